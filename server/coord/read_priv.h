@@ -130,6 +130,8 @@ struct unit {
     uint32_t unanswered; /* of `overtaken`: have not answered the request since */
     uint32_t recovered;  /* of `unmended`: the repair that they held up has succeeded since */
     uint32_t unmendable; /* a repair has failed there, and was not only slow */
+    /* Of a SERIAL read: a merged answer was discarded, as updates may have come in between. */
+    bool is_outrun;
     /* Of a sloppy read (sloppy.c): those that must all answer; 0: the level says who. And those
      * whose answers do not count. */
     uint32_t wanted, uncounted;

@@ -625,6 +625,7 @@ enum coord_progress replicated_told(struct replicated *r, const struct coord_dec
             d && d->is_known && was.is_known && d->us == was.us && d->proposer == was.proposer;
         bool is_true = d && (is_same || !(u->is_merged || w->is_unvoted)) &&
                        near_expiry(u, w->agreed_s) > d->time_s;
+        u->is_outrun |= u->is_merged && !is_same;
         u->is_merged = false;
         u->is_timely = true;
         w->is_unvoted &= d == NULL;

@@ -446,7 +446,8 @@ static void plan_speculation(struct unit *u, struct message_queue *out)
     if (!read_may_speculate(&r->o))
         return;
     if (u->spare == UINT16_MAX) {
-        if ((u->overtaken | u->unmended) & ~u->asked) /* they were avoided, but may have to do */
+        /* Replicas that were avoided may have to do. */
+        if (u->is_outrun || ((u->overtaken | u->unmended) & ~u->asked))
             plan_long_wait(u);
         return;
     }
@@ -479,6 +480,22 @@ static bool may_share_pick(const struct unit *u)
            unit_features(u) >= FEATURE_PICKS;
 }
 
+/* If distant replicas form a quorum, they can decide updates faster than the near ones learn of
+ * them, and the two groups never agree. A read that must leave its datacenter anyway therefore does
+ * without as many near replicas as it can. */
+static void prefer_distant_quorum(struct unit *u)
+{
+    struct contacts nearest;
+    bool is_local = true;
+    if (read_contacts(u->r->o.cl, u->r->o.env, &u->all, u->avoided, &nearest, NULL) != OK)
+        return;
+    for (uint8_t i = 0; i < nearest.count; i++)
+        is_local &= u->view->members[u->all.nodes[nearest.replicas[i]]].is_local_dc;
+    for (uint8_t i = 0; !is_local && i < nearest.count; i++)
+        if (can_do_without(u, u->avoided | bit(nearest.replicas[i])))
+            u->avoided |= bit(nearest.replicas[i]);
+}
+
 void unit_read(struct unit *u, struct message_queue *out)
 {
     struct replicated *r = u->r;
@@ -496,6 +513,8 @@ void unit_read(struct unit *u, struct message_queue *out)
         u->avoided |= u->unmended;
     if (u->overtaken && can_do_without(u, u->avoided | u->overtaken))
         u->avoided |= u->overtaken;
+    if (__builtin_expect(u->is_outrun, 0))
+        prefer_distant_quorum(u);
     if (windows_any(r->o.env) && !is_sloppy && !avoid_crowded(u))
         return;
     err_t err = __builtin_expect(is_sloppy, 0)

@@ -599,6 +599,17 @@ static void is_monotonic_after_a_blocking_repair(void **state)
 
 /* --- What is told ----------------------------------------------------------------------------- */
 
+static void read_first_key(struct world *w, struct read_command *c)
+{
+    *c = (struct read_command){.table = &w->table,
+                               .now_s = NOW_S,
+                               .slices = whole,
+                               .slices_count = 1,
+                               .keys = w->pks,
+                               .keys_count = 1};
+    w->wanted = UINT32_MAX;
+}
+
 /* Three nodes, three replicas, the same row everywhere. */
 static void three(struct world *w, struct read_command *c)
 {
@@ -609,13 +620,7 @@ static void three(struct world *w, struct read_command *c)
     w->nodes_count = 3;
     world_set_view(w, 6);
     world_write(w, CL_ALL, 30, true);
-    *c = (struct read_command){.table = &w->table,
-                               .now_s = NOW_S,
-                               .slices = whole,
-                               .slices_count = 1,
-                               .keys = w->pks,
-                               .keys_count = 1};
-    w->wanted = UINT32_MAX;
+    read_first_key(w, c);
 }
 
 static struct message *hold_oldest(struct world *w)
@@ -727,6 +732,56 @@ static void shows_one_moment(void **state)
     assert_non_null(strstr((const char *)w.text.p, "1@901=new"));
     assert_non_null(strstr((const char *)w.text.p, "1@902=new"));
     three_free(&w, made);
+}
+
+/* Nodes 0 and 2 are in this datacenter, and have so many of the three replicas. Starts a SERIAL
+ * read whose merged answer is discarded, as the nodes of `ahead` keep getting updates. */
+static struct coord_read *outrun_read(struct world *w, struct read_command *c, int32_t local,
+                                      uint32_t ahead)
+{
+    static const struct read_position from;
+    uint64_t seed = 0;
+    for (world_init(w, seed);
+         w->nodes_count != 4 || w->dcs[0].factor != local || w->dcs[1].factor != 3 - local;
+         world_init(w, ++seed))
+        world_free(w);
+    w->table.options.speculative = (struct retry_policy){.kind = RETRY_FIXED, .fixed_ms = 50};
+    read_first_key(w, c);
+    in_one_chunk = true;
+    struct coord_read *r = start(w, CL_QUORUM, c, &from);
+    for (int64_t timestamp = 900; !coord_read_asks(r); timestamp++) {
+        for (uint32_t left = ahead; left; left &= left - 1)
+            decide(w, (uint32_t)__builtin_ctz(left), 0, timestamp);
+        assert_int_equal(answer_with(w, r, OK, 0), COORD_WAIT);
+    }
+    const struct coord_decision last = {.is_known = true, .us = 2, .proposer = 1};
+    assert_int_equal(coord_read_told(r, &last, &w->out), COORD_WAIT);
+    in_one_chunk = false;
+    fly(w);
+    return r;
+}
+
+static void a_read_that_is_outrun_asks_replicas_that_are_close_together(void **state)
+{
+    (void)state;
+    enum { HERE = 1 << 0 | 1 << 2, THERE = 1 << 1 | 1 << 3 };
+    static const struct {
+        int32_t local;
+        uint32_t ahead, asked, mute;
+    } cases[] = {{1, THERE, THERE, 0}, {1, THERE, THERE, 1 << 3}, {2, 1 << 2, HERE, 0}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct world w;
+        struct read_command c;
+        struct fail fail;
+        struct coord_read *r = outrun_read(&w, &c, cases[i].local, cases[i].ahead);
+        uint32_t asked = 0;
+        for (uint32_t k = 0; k < w.flying_count; k++)
+            asked |= 1u << (w.flying[k]->node ? w.flying[k]->node - 1 : 0);
+        assert_int_equal(asked, cases[i].asked);
+        w.mute = cases[i].mute;
+        assert_int_equal(run(&w, r, &fail), OK);
+        world_free(&w);
+    }
 }
 
 /* Nobody has looked whether something is decided, as there were no votes. So the caller is asked
@@ -1420,6 +1475,7 @@ int main(void)
         cmocka_unit_test(speculates_until_one_answers),
         cmocka_unit_test(does_not_believe_a_new_replica_alone),
         cmocka_unit_test(shows_one_moment),
+        cmocka_unit_test(a_read_that_is_outrun_asks_replicas_that_are_close_together),
         cmocka_unit_test(asks_where_nobody_voted_yet),
         cmocka_unit_test(tells_how_it_failed),
         cmocka_unit_test(says_that_only_the_data_is_missing),
