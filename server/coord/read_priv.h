@@ -287,13 +287,16 @@ void unit_read(struct unit *u, struct message_queue *out);
 /* Does so once more: what came of u until now does not count. */
 void unit_read_again(struct unit *u, struct message_queue *out);
 void unit_reply(struct unit *u, struct contact *c, struct message_queue *out);
-void unit_repair_reply(struct unit *u, struct repair_write *w, struct message_queue *out);
 /* Asks one more replica if it is time to speculate. */
 void unit_tick(struct unit *u, struct message_queue *out);
 /* Gives up the contacts that are back; the others come to nothing. */
 void unit_drop_contacts(struct unit *u);
 /* Returns the newest feature that all its replicas know. */
 uint32_t unit_features(const struct unit *u);
+
+/* --- read_repair.c ---------------------------------------------------------------------------- */
+
+void unit_repair_reply(struct unit *u, struct repair_write *w, struct message_queue *out);
 
 /* --- sloppy.c --------------------------------------------------------------------------------- */
 

@@ -1,58 +1,23 @@
-/* Reads one key, or one section of the ring, in a cluster: chooses the replicas, compares their
- * digests, and performs read repair and speculative retry.
+/* Reads one key, or one section of the ring, in a cluster: asks the replicas that read_choice.c
+ * chooses, compares their digests, and hands the differences to read_repair.c.
  *
  * All replicas get the same command, position and budget for a chunk. If their data is equal, their
  * digests therefore agree, including the end of the chunk. Otherwise the full responses are merged
  * up to the earliest of their end positions (cql/data/resolve.h). A replica that fails is replaced
  * as long as another is available. If a replica is slow (by the table's speculative_retry), another
- * is asked as well. Sources: Cassandra's AbstractReadExecutor, DigestResolver, DataResolver,
- * BlockingReadRepair. */
-#include "server/coord/read_priv.h"
+ * is asked as well. Sources: Cassandra's AbstractReadExecutor, DigestResolver, DataResolver. */
+#include "server/coord/read_unit_priv.h"
 
 #include "cql/data/bucket.h"
 #include "cql/data/consistency.h"
 #include "cql/data/read_wire.h"
 #include "server/cluster/features.h"
-#include "server/coord/mend.h"
 #include "server/coord/outcome.h"
-#include "server/coord/window.h"
 
 #include <stdlib.h>
 
 /* Speculation that has to wait looks again at the next multiple of this, with all others. */
 enum { SPECULATE_AGAIN_US = 50 * 1000 };
-
-static uint32_t bit(uint16_t replica)
-{
-    return UINT32_C(1) << replica;
-}
-
-static bool level_has(const struct unit *u, uint32_t set)
-{
-    if (__builtin_expect(u->wanted != 0, 0))
-        return (u->wanted & ~set) == 0;
-    return level_reached(u->r->o.cl, &u->all, set & ~u->uncounted, false);
-}
-
-/* Those that were asked in this round and have neither answered nor failed. */
-static uint32_t outstanding(const struct unit *u)
-{
-    return u->asked & ~u->acked & ~u->failed;
-}
-
-static member_number number_of(const struct unit *u, uint16_t replica)
-{
-    return u->view->members[u->all.nodes[replica]].number;
-}
-
-/* Returns the member's bit in the sets of u; 0 if it is no replica. */
-static uint32_t bit_of_member(const struct unit *u, member_number member)
-{
-    for (uint16_t i = 0; i < u->all.count; i++)
-        if (number_of(u, i) == member)
-            return bit(i);
-    return 0;
-}
 
 uint32_t unit_features(const struct unit *u)
 {
@@ -63,58 +28,6 @@ uint32_t unit_features(const struct unit *u)
             least = m->features;
     }
     return least;
-}
-
-/* --- Replicas that are overloaded ------------------------------------------------------------- */
-
-static struct window_key window_of(const struct unit *u, uint16_t replica)
-{
-    bool is_self = u->all.nodes[replica] == u->view->self;
-    return (struct window_key){is_self ? MEMBER_NONE : number_of(u, replica), !u->keyed, u->token,
-                               u->r->o.role};
-}
-
-static bool is_marking(const struct unit *u, uint16_t replica)
-{
-    return windows_any(u->r->o.env) && window_is_open(u->r->o.env, window_of(u, replica));
-}
-
-/* Replicas whose windows have no room are passed over where the level can do without them. Else a
- * request that has not begun is refused (false), and one that has asks them all the same. */
-static bool avoid_crowded(struct unit *u)
-{
-    struct replicated *r = u->r;
-    uint32_t up = replicas_up(&u->all) & ~u->avoided, crowded = 0;
-    for (uint16_t i = 0; i < u->all.count; i++)
-        if ((up & bit(i)) && !window_admits(r->o.env, window_of(u, i), u->command.table))
-            crowded |= bit(i);
-    if (level_check(r->o.cl, &u->all, up & ~crowded, false, NULL) == OK) {
-        u->avoided |= crowded;
-        return true;
-    }
-    if (!r->o.may_be_refused || r->out || level_check(r->o.cl, &u->all, up, false, NULL) != OK)
-        return true;
-    u->failed = crowded;
-    for (uint16_t i = 0; i < u->all.count; i++)
-        u->errs[i] = crowded & bit(i) ? ERR_BUSY : OK;
-    r->o.env->metrics.refused_by_limit++;
-    unit_fail(u);
-    return false;
-}
-
-/* Extra work would keep an overload alive: none goes to a shard that marks, and it has a budget. A
- * replica that hangs is no overload, though, and all who wait for it may ask another one. */
-static bool may_ask_more(const struct unit *u, uint16_t replica)
-{
-    struct coord_env *e = u->r->o.env;
-    bool hangs = false;
-    for (uint16_t i = 0; e->latency && i < u->all.count; i++)
-        hangs |= (outstanding(u) & bit(i)) && !is_marking(u, i) &&
-                 latency_is_silent(e->latency, number_of(u, i), e->now.mono);
-    bool may = hangs || (!is_marking(u, replica) &&
-                         (e->latency == NULL || latency_may_ask_more(e->latency, e->now.mono)));
-    e->metrics.extra_denied += !may;
-    return may;
 }
 
 /* --- Contacts --------------------------------------------------------------------------------- */
@@ -238,48 +151,6 @@ static void probe(struct unit *u, struct message_queue *out)
     }
 }
 
-/* Answers without tombstones cannot be merged. While the range moves, a replica of only one set is
- * therefore of no use to a read that was planned for one answer. */
-static bool is_of_use(const struct unit *u, uint16_t replica)
-{
-    return !u->lone || level_has(u, bit(replica));
-}
-
-/* A live replica that may be asked besides those that were: while the level lacks votes one that
- * has such a vote, else the next best. UINT16_MAX: there is none. */
-static uint16_t another_without(const struct unit *u, uint32_t without)
-{
-    const struct replicated *r = u->r;
-    uint32_t have = u->acked | outstanding(u);
-    bool any = level_has(u, have);
-    without |= u->failed | u->uncounted;
-    for (struct contacts c; read_contacts(r->o.cl, r->o.env, &u->all, without, &c, NULL) == OK;) {
-        if (c.spare != UINT16_MAX)
-            c.replicas[c.count++] = (uint8_t)c.spare;
-        for (uint8_t i = 0; i < c.count; i++)
-            if (!(u->asked & bit(c.replicas[i])) && is_of_use(u, c.replicas[i]) &&
-                (any || level_lacks(r->o.cl, &u->all, have, c.replicas[i])))
-                return c.replicas[i];
-        if (c.spare == UINT16_MAX)
-            break;
-        without |= bit(c.spare); /* the next best becomes the spare */
-    }
-    return UINT16_MAX;
-}
-
-/* Those that have held up a repair come last. */
-static uint16_t another(const struct unit *u)
-{
-    uint16_t next = another_without(u, u->unmended);
-    return next == UINT16_MAX && u->unmended ? another_without(u, 0) : next;
-}
-
-static bool can_do_without(const struct unit *u, uint32_t replicas)
-{
-    struct contacts c;
-    return read_contacts(u->r->o.cl, u->r->o.env, &u->all, replicas, &c, NULL) == OK;
-}
-
 static bool data_is_coming(const struct unit *u)
 {
     for (const struct contact *c = u->contacts; c; c = c->next)
@@ -306,14 +177,6 @@ static void ask_another(struct unit *u, uint16_t replica, bool is_slow, struct m
 
 /* --- Sources ---------------------------------------------------------------------------------- */
 
-static bool set_has(const struct unit *u, uint32_t set, member_number number)
-{
-    for (uint16_t i = 0; i < u->all.count; i++)
-        if ((set & bit(i)) && u->view->members[u->all.nodes[i]].number == number)
-            return true;
-    return false;
-}
-
 /* A chunk is made of what these replicas have. Who is missing in one is no source of the answer. */
 static void note_sources(struct unit *u, uint32_t set)
 {
@@ -322,7 +185,7 @@ static void note_sources(struct unit *u, uint32_t set)
         return;
     uint16_t kept = 0;
     for (uint16_t i = 0; s->any && i < s->count; i++)
-        if (set_has(u, set, s->members[i]))
+        if (set & bit_of_member(u, s->members[i]))
             s->members[kept++] = s->members[i];
     for (uint16_t i = 0; !s->any && i < u->all.count; i++)
         if (set & bit(i))
@@ -392,7 +255,7 @@ static void set_budget(struct unit *u)
         u->budget.rows_max = most;
 }
 
-static void begin_round(struct unit *u, enum unit_phase phase)
+void unit_begin_round(struct unit *u, enum unit_phase phase)
 {
     u->round++;
     u->phase = phase;
@@ -401,7 +264,7 @@ static void begin_round(struct unit *u, enum unit_phase phase)
     memset(u->errs, 0, sizeof u->errs);
 }
 
-static void count_speculation(const struct replicated *r)
+void read_count_speculation(const struct replicated *r)
 {
     r->o.env->metrics.speculative_retries++;
     table_metrics_of(&r->o.env->tables, r->o.command->table->slot)->speculative_retries++;
@@ -427,7 +290,7 @@ struct mono_us read_long_wait(const struct coord_read_options *o, int64_t trip_u
     return (struct mono_us){o->env->now.mono.us + (us > LONG_WAIT_US_MIN ? us : LONG_WAIT_US_MIN)};
 }
 
-static void plan_long_wait(struct unit *u)
+void unit_plan_long_wait(struct unit *u)
 {
     u->speculate_at = read_long_wait(&u->r->o, u->trip_us);
 }
@@ -448,17 +311,17 @@ static void plan_speculation(struct unit *u, struct message_queue *out)
     if (u->spare == UINT16_MAX) {
         /* Replicas that were avoided may have to do. */
         if (u->is_outrun || ((u->overtaken | u->unmended) & ~u->asked))
-            plan_long_wait(u);
+            unit_plan_long_wait(u);
         return;
     }
     if (r->o.command->is_range || r->o.cl == CL_EACH_QUORUM) { /* slow by nature */
-        plan_long_wait(u);
+        unit_plan_long_wait(u);
         return;
     }
     if (p->kind == RETRY_ALWAYS) {
-        if (is_marking(u, u->spare))
+        if (unit_is_overloaded_at(u, u->spare))
             return;
-        count_speculation(r);
+        read_count_speculation(r);
         ask_replica(u, u->spare, false, out);
         return;
     }
@@ -480,22 +343,6 @@ static bool may_share_pick(const struct unit *u)
            unit_features(u) >= FEATURE_PICKS;
 }
 
-/* If distant replicas form a quorum, they can decide updates faster than the near ones learn of
- * them, and the two groups never agree. A read that must leave its datacenter anyway therefore does
- * without as many near replicas as it can. */
-static void prefer_distant_quorum(struct unit *u)
-{
-    struct contacts nearest;
-    bool is_local = true;
-    if (read_contacts(u->r->o.cl, u->r->o.env, &u->all, u->avoided, &nearest, NULL) != OK)
-        return;
-    for (uint8_t i = 0; i < nearest.count; i++)
-        is_local &= u->view->members[u->all.nodes[nearest.replicas[i]]].is_local_dc;
-    for (uint8_t i = 0; !is_local && i < nearest.count; i++)
-        if (can_do_without(u, u->avoided | bit(nearest.replicas[i])))
-            u->avoided |= bit(nearest.replicas[i]);
-}
-
 void unit_read(struct unit *u, struct message_queue *out)
 {
     struct replicated *r = u->r;
@@ -507,24 +354,10 @@ void unit_read(struct unit *u, struct message_queue *out)
         u->command.projection.put = NULL; /* they go by the reader's second */
         u->command.projection.rejects = NULL;
     }
-    begin_round(u, u->keyed ? UNIT_READ : UNIT_FULL);
-    bool is_sloppy = u->command.table->options.sloppy_quorum && sloppy_reads(u);
-    if (u->unmended && can_do_without(u, u->avoided | u->unmended))
-        u->avoided |= u->unmended;
-    if (u->overtaken && can_do_without(u, u->avoided | u->overtaken))
-        u->avoided |= u->overtaken;
-    if (__builtin_expect(u->is_outrun, 0))
-        prefer_distant_quorum(u);
-    if (windows_any(r->o.env) && !is_sloppy && !avoid_crowded(u))
+    unit_begin_round(u, u->keyed ? UNIT_READ : UNIT_FULL);
+    if (!unit_choose_replicas(u, &contacts))
         return;
-    err_t err = __builtin_expect(is_sloppy, 0)
-                    ? sloppy_contacts(u, &contacts)
-                    : read_contacts(r->o.cl, r->o.env, &u->all, u->avoided, &contacts, &r->fail);
     u->avoided = 0;
-    if (err != OK) {
-        replicated_stop(r, err);
-        return;
-    }
     u->spare = contacts.spare;
     u->lone = contacts.count == 1;
     if (u->command.find)
@@ -561,6 +394,14 @@ static struct bytes keep(struct buf *b, struct bytes s)
     return buf_bytes(b);
 }
 
+/* Notes where the chunk begins that is being mended, should it have to be read again. */
+static void keep_start(struct unit *u)
+{
+    u->start = u->position;
+    u->start.pk = keep(&u->start_pk, u->position.pk);
+    u->start.ck = keep(&u->start_ck, u->position.ck);
+}
+
 /* The chunk is in u->chunk; `end` is where the next one begins. */
 static void chunk_done(struct unit *u, bool more, const struct read_position *end)
 {
@@ -576,7 +417,7 @@ static void chunk_done(struct unit *u, bool more, const struct read_position *en
     }
 }
 
-static void ready(struct unit *u)
+void unit_ready(struct unit *u)
 {
     u->phase = UNIT_READY;
     u->speculate_at = MONO_NEVER;
@@ -596,7 +437,7 @@ static void take_lone(struct unit *u)
     c->message.result = chunk;
     note_sources(u, bit(c->replica));
     chunk_done(u, c->message.more, &c->message.position);
-    ready(u);
+    unit_ready(u);
 }
 
 /* --- A view that is too old ------------------------------------------------------------------- */
@@ -616,11 +457,10 @@ static void await_view(struct unit *u, struct message_queue *out)
     r->out++;
 }
 
-/* A replica knows of others that count now. What is under way of the chunk comes to nothing. */
-static void view_refused(struct unit *u, struct message_queue *out)
+void unit_view_refused(struct unit *u, struct message_queue *out)
 {
     unit_drop_contacts(u);
-    begin_round(u, u->phase);
+    unit_begin_round(u, u->phase);
     if (u->r->o.env->view->epoch > u->view->epoch)
         replicated_plan_anew(u->r, u, out);
     else
@@ -629,7 +469,7 @@ static void view_refused(struct unit *u, struct message_queue *out)
 
 /* Too few replicas are left. Silent ones may have gone with a change of the range: then a newer
  * view says whether the others will do. What has come so far is only counted, should none come. */
-static void fall_short(struct unit *u, struct message_queue *out)
+void unit_fall_short(struct unit *u, struct message_queue *out)
 {
     uint32_t asked = u->asked, acked = u->acked, failed = u->failed;
     err_t errs[REPLICAS_MAX];
@@ -641,7 +481,7 @@ static void fall_short(struct unit *u, struct message_queue *out)
     if (u->phase == UNIT_REPAIR)
         u->position = u->start;
     unit_drop_contacts(u);
-    begin_round(u, u->phase);
+    unit_begin_round(u, u->phase);
     u->asked = asked;
     u->acked = acked;
     u->failed = failed;
@@ -655,169 +495,6 @@ static void view_has_come(struct unit *u, err_t err, struct message_queue *out)
         replicated_plan_anew(u->r, u, out);
     else
         unit_fail(u);
-}
-
-/* --- Repair ----------------------------------------------------------------------------------- */
-
-static void send_repair(struct unit *u, struct repair_batch *batch, uint16_t replica,
-                        const struct result_repair *x, struct message_queue *out)
-{
-    struct replicated *r = u->r;
-    struct repair_write *w = arena_new(&batch->arena, struct repair_write);
-    *w = (struct repair_write){
-        .unit = u,
-        .batch = batch,
-        .next = batch->writes,
-        .round = u->round,
-        .replica = (uint8_t)replica,
-        .message = {.head = {.sender = r->o.sender, .part = r->read}, .mutation = x->mutation}};
-    struct mend mend = {.env = r->o.env,
-                        .view = u->view,
-                        .all = &u->all,
-                        .table = u->command.table,
-                        .token = x->token,
-                        .target = replica,
-                        .sources = u->asked & ~bit(replica),
-                        .deadline = r->o.deadline,
-                        .asked = &w->asked};
-    batch->writes = w;
-    r->o.env->metrics.read_repairs++;
-    u->repairs_left[replica]++;
-    batch->out++;
-    u->out++;
-    r->out++;
-    mend_send(&mend, &w->message, out);
-}
-
-/* Notes where the chunk begins that is being mended, should it have to be read again. */
-static void keep_start(struct unit *u)
-{
-    u->start = u->position;
-    u->start.pk = keep(&u->start_pk, u->position.pk);
-    u->start.ck = keep(&u->start_ck, u->position.ck);
-}
-
-static void judge_repair(struct unit *u, struct message_queue *out)
-{
-    if (level_has(u, u->acked))
-        ready(u);
-    else if (!level_has(u, u->acked | outstanding(u)))
-        fall_short(u, out);
-}
-
-/* Replicas that lack nothing count as mended. replicas: of each answer. The batch owns the
- * mutations from now on. */
-static void begin_repair(struct unit *u, const uint16_t *replicas, size_t answers,
-                         const struct resolution *found, struct repair_batch *batch,
-                         struct message_queue *out)
-{
-    unit_drop_contacts(u);
-    begin_round(u, UNIT_REPAIR);
-    u->batch = batch;
-    memset(u->repairs_left, 0, sizeof u->repairs_left);
-    for (size_t i = 0; i < answers; i++)
-        u->asked |= bit(replicas[i]);
-    for (size_t i = 0; i < found->repairs_count; i++)
-        send_repair(u, batch, replicas[found->repairs[i].answer], &found->repairs[i], out);
-    for (size_t i = 0; i < answers; i++)
-        if (u->repairs_left[replicas[i]] == 0)
-            u->acked |= bit(replicas[i]);
-    if (read_may_speculate(&u->r->o))
-        plan_long_wait(u);
-    judge_repair(u, out);
-}
-
-/* Replicas hold up a repair: they have no room, have failed or are silent. True if the
- * level can do without them: then the chunk is read again from others, so that later reads see no
- * less than this one. */
-static bool read_without(struct unit *u, uint32_t replicas, struct message_queue *out)
-{
-    if ((replicas & ~u->unmended) == 0 || !can_do_without(u, u->unmended | replicas))
-        return false;
-    u->unmended |= replicas;
-    u->recovered &= ~replicas;
-    u->position = u->start;
-    begin_round(u, u->phase);
-    replicated_plan_anew(u->r, u, out);
-    return true;
-}
-
-/* Does the same after a repair has failed at one replica. If need be, the read returns to replicas
- * that it has left only because they were slow. */
-static bool read_without_failed(struct unit *u, uint32_t replica, struct message_queue *out)
-{
-    if (!(u->unmendable & replica) && !can_do_without(u, u->unmended | replica)) {
-        u->unmended &= u->unmendable;
-        u->recovered &= u->unmended;
-    }
-    u->unmendable |= replica;
-    return read_without(u, replica, out);
-}
-
-static uint32_t awaited_by_repairs(const struct unit *u)
-{
-    uint32_t replicas = 0;
-    for (const struct repair_write *w = u->batch ? u->batch->writes : NULL; w; w = w->next)
-        replicas |= w->is_back ? 0 : bit(w->asked);
-    return replicas;
-}
-
-/* Notes who holds up each repair that is out, before the read goes on without them. */
-static void note_holders(struct unit *u)
-{
-    if (u->batch == NULL)
-        return;
-    memset(u->batch->held, 0, sizeof u->batch->held);
-    for (struct repair_write *w = u->batch->writes; w; w = w->next) {
-        if (w->is_back)
-            continue;
-        w->holder = w->asked;
-        w->holder_member = number_of(u, w->asked);
-        u->batch->held[w->holder]++;
-    }
-}
-
-/* A repair that was held up has succeeded. Its unit may have been replaced by others. */
-static void note_late_repair(struct replicated *r, const struct repair_write *w)
-{
-    if (--w->batch->held[w->holder])
-        return;
-    for (struct unit *u = r->units; u; u = u->next)
-        if (u->unmended)
-            u->recovered |= u->unmended & bit_of_member(u, w->holder_member);
-}
-
-void unit_repair_reply(struct unit *u, struct repair_write *w, struct message_queue *out)
-{
-    uint16_t replica = w->replica, asked = w->asked;
-    bool current = w->round == u->round && u->phase == UNIT_REPAIR && !u->r->stopped;
-    err_t err = w->message.head.err;
-    u->out--;
-    w->is_back = true;
-    if (err == OK && w->holder_member != MEMBER_NONE && !u->r->stopped)
-        note_late_repair(u->r, w);
-    if (--w->batch->out == 0) {
-        struct repair_batch *batch = w->batch;
-        u->batch = u->batch == batch ? NULL : u->batch;
-        arena_free(&batch->arena);
-        free(batch);
-    }
-    if (!current)
-        return;
-    if (err == ERR_STALE_EPOCH) {
-        u->position = u->start;
-        view_refused(u, out);
-        return;
-    }
-    if (err != OK && read_without_failed(u, bit(asked), out))
-        return;
-    if (err != OK) {
-        u->failed |= bit(replica);
-        u->errs[replica] = err;
-    } else if (--u->repairs_left[replica] == 0 && !(u->failed & bit(replica))) {
-        u->acked |= bit(replica);
-    }
-    judge_repair(u, out);
 }
 
 /* --- What answers mean together --------------------------------------------------------------- */
@@ -924,7 +601,7 @@ static void resolve(struct unit *u, const struct replica_answer *answers, const 
         u->chunk.n = 0;
     }
     if (repairs) {
-        begin_repair(u, replicas, count, &found, batch, out);
+        unit_begin_repair(u, replicas, count, &found, batch, out);
         return;
     }
     if (batch) {
@@ -934,7 +611,7 @@ static void resolve(struct unit *u, const struct replica_answer *answers, const 
     if (err != OK)
         blame(u, answers, replicas, count, out);
     else
-        ready(u);
+        unit_ready(u);
 }
 
 /* They differ: what came as a digest, or with picked cells, is asked for in full; what came in full
@@ -947,7 +624,7 @@ static void begin_full(struct unit *u, struct message_queue *out)
     memcpy(errs, u->errs, sizeof errs);
     uint16_t ask_again[REPLICAS_MAX], count = 0;
     u->command.shares_pick = false;
-    begin_round(u, UNIT_FULL);
+    unit_begin_round(u, UNIT_FULL);
     u->failed = failed;
     u->asked = failed;
     memcpy(u->errs, errs, sizeof errs);
@@ -977,7 +654,7 @@ static void begin_full(struct unit *u, struct message_queue *out)
     for (uint16_t i = 0; i < count; i++)
         if (!(u->asked & bit(ask_again[i])))
             ask_replica(u, ask_again[i], false, out);
-    u->spare = another(u);
+    u->spare = unit_another(u);
     if (u->command.table->options.speculative.kind != RETRY_ALWAYS)
         plan_speculation(u, out);
     judge(u, out);
@@ -1030,7 +707,7 @@ static void take_found(struct unit *u, const struct replica_answer *answers, siz
     }
     u->chunk.n = 0;
     chunk_done(u, false, NULL);
-    ready(u);
+    unit_ready(u);
 }
 
 /* After an answer, or a failure. */
@@ -1041,7 +718,7 @@ static void judge(struct unit *u, struct message_queue *out)
     size_t in_full = gather(u, answers, replicas);
     if (!level_has(u, u->acked)) {
         if (!level_has(u, u->acked | outstanding(u)))
-            fall_short(u, out);
+            unit_fall_short(u, out);
     } else if (in_full == 0) {
         if (!data_is_coming(u)) /* the one that was to give the data has failed */
             begin_full(u, out);
@@ -1081,8 +758,8 @@ static void lose(struct unit *u, uint16_t replica, err_t err, struct message_que
     if (reads_several_without(u, u->failed, out))
         return;
     while (!level_has(u, u->acked | outstanding(u)) || !data_is_coming(u)) {
-        uint16_t next = another(u);
-        if (next == UINT16_MAX || (err == ERR_BUSY && !may_ask_more(u, next)))
+        uint16_t next = unit_another(u);
+        if (next == UINT16_MAX || (err == ERR_BUSY && !unit_may_ask_more(u, next)))
             break;
         u->r->o.env->metrics.replacements++;
         ask_another(u, next, false, out);
@@ -1166,7 +843,7 @@ void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
     if (is_view) {
         view_has_come(u, err, out);
     } else if (err == ERR_STALE_EPOCH) {
-        view_refused(u, out);
+        unit_view_refused(u, out);
     } else if (err == ERR_NOT_FOUND || err == ERR_STALE) {
         replicated_stop(r, outcome_table_is_gone(false, &r->fail));
     } else if (err == ERR_UNINDEXED) {
@@ -1195,52 +872,28 @@ static void speculate(struct unit *u, struct message_queue *out)
         if (!(u->asked & bit(i)) && !level_lacks(CL_EACH_QUORUM, &u->all, u->acked, i))
             without |= bit(i); /* its datacenter has answered */
     /* The answers of unmended replicas may need a repair again, so they come last. */
-    uint16_t next = another_without(u, without | u->unmended);
+    uint16_t next = unit_another_without(u, without | u->unmended);
     if (next == UINT16_MAX && u->recovered)
-        next = another_without(u, without | (u->unmended & ~u->recovered));
+        next = unit_another_without(u, without | (u->unmended & ~u->recovered));
     if (next == UINT16_MAX) {
         bool may_recover = u->unmended & ~u->recovered & ~u->asked;
         if (!reads_several_without(u, u->failed | outstanding(u), out) && may_recover)
-            plan_long_wait(u);
+            unit_plan_long_wait(u);
         return;
     }
-    if (!may_ask_more(u, next)) {
+    if (!unit_may_ask_more(u, next)) {
         u->speculate_at.us =
             (u->r->o.env->now.mono.us / SPECULATE_AGAIN_US + 1) * SPECULATE_AGAIN_US;
         return;
     }
-    count_speculation(u->r);
+    read_count_speculation(u->r);
     u->overtaken |= outstanding(u);
     u->unanswered |= outstanding(u);
     u->unmended &= ~bit(next); /* if it holds up another repair, the read may leave it again */
     u->recovered &= ~bit(next);
     ask_another(u, next, true, out);
-    if (another(u) != UINT16_MAX || u->all.before != u->all.after) /* it may be silent, too */
-        plan_long_wait(u);
-}
-
-/* Returns the replicas that the newest view has as down. The view of u may be older. */
-static uint32_t down_by_now(const struct unit *u)
-{
-    uint32_t down = 0;
-    for (uint16_t i = 0; i < u->all.count; i++) {
-        const struct member *m = view_member(u->r->o.env->view, number_of(u, i));
-        down |= m && m->up ? 0 : bit(i);
-    }
-    return down;
-}
-
-/* A slow repair is still better than a read of a silent replica. That replica may answer later, so
- * the decision is repeated. */
-static void speculate_on_repair(struct unit *u, struct message_queue *out)
-{
-    uint32_t awaited = awaited_by_repairs(u), silent = u->unanswered;
-    note_holders(u);
-    if (can_do_without(u, awaited | u->unmended | silent | down_by_now(u)) &&
-        read_without(u, awaited, out))
-        count_speculation(u->r);
-    else if (silent)
-        plan_long_wait(u);
+    if (unit_another(u) != UINT16_MAX || u->all.before != u->all.after) /* it may be silent, too */
+        unit_plan_long_wait(u);
 }
 
 void unit_tick(struct unit *u, struct message_queue *out)
@@ -1249,7 +902,7 @@ void unit_tick(struct unit *u, struct message_queue *out)
         return;
     u->speculate_at = MONO_NEVER;
     if (u->phase == UNIT_REPAIR)
-        speculate_on_repair(u, out);
+        unit_speculate_on_repair(u, out);
     else if (u->phase == UNIT_READ || u->phase == UNIT_FULL || u->phase == UNIT_FIND)
         speculate(u, out);
 }
