@@ -234,8 +234,8 @@ static err_t decode_table(struct cur *c, const struct schema *schema, struct rea
         return ERR_CORRUPT;
     struct uuid table_id;
     memcpy(&table_id, id.p, sizeof table_id);
-    out->table = schema_table_by_id(schema, &table_id);
-    return out->table && out->table->incarnation == incarnation ? OK : ERR_NOT_FOUND;
+    out->table = schema_live_table(schema, &table_id, incarnation);
+    return out->table ? OK : ERR_NOT_FOUND;
 }
 
 err_t read_command_decode(struct bytes b, const struct schema *schema, struct arena *a,

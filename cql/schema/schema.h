@@ -397,6 +397,14 @@ static inline struct table *schema_live_table(const struct schema *s, const stru
     struct table *t = schema_table_by_id(s, id);
     return t && t->incarnation == incarnation ? t : NULL;
 }
+/* The same for the table that owns the rows in a storage slot. Also returns NULL if the table now
+ * has another slot, or if its entries are derived from a base table. */
+static inline struct table *schema_live_base_table(const struct schema *s, const struct uuid *id,
+                                                   uint64_t incarnation, uint32_t slot)
+{
+    struct table *t = schema_live_table(s, id, incarnation);
+    return t && t->slot == slot && t->base == NULL ? t : NULL;
+}
 /* These return one after another, in the order of names, and NULL at the end:
  *     for (size_t i = 0; (t = schema_next_table(s, ks, &i));)
  * ks limits them to one keyspace; with NULL they come keyspace by keyspace. */

@@ -132,10 +132,10 @@ bool store_tree_wanted(struct store *s, const struct table **out)
 {
     for (uint32_t i = 0; s->schema && i < s->tables.cap; i++) {
         const struct level_table *t = s->tables.by_slot[i];
-        const struct table *table = t ? schema_live_table(s->schema, &t->id, t->incarnation) : NULL;
-        if (table && table->slot == t->slot && table->base == NULL &&
-            (t->tree_leaves < TREE_LEAVES ||
-             t->tree_shift != bucket_shift_of_gc_grace(table->options.gc_grace_seconds))) {
+        const struct table *table =
+            t ? schema_live_base_table(s->schema, &t->id, t->incarnation, t->slot) : NULL;
+        if (table && (t->tree_leaves < TREE_LEAVES ||
+                      t->tree_shift != bucket_shift_of_gc_grace(table->options.gc_grace_seconds))) {
             *out = table;
             return true;
         }

@@ -200,8 +200,9 @@ static struct level_table *next_table(struct emptying *e, const struct table **t
 {
     for (; e->at < e->tables.cap; e->at++) {
         struct level_table *t = e->tables.by_slot[e->at];
-        const struct table *found = t ? schema_live_table(e->schema, &t->id, t->incarnation) : NULL;
-        if (found == NULL || found->slot != t->slot || found->base)
+        const struct table *found =
+            t ? schema_live_base_table(e->schema, &t->id, t->incarnation, t->slot) : NULL;
+        if (found == NULL)
             continue; /* a flush empties it; or it has the entries of another */
         *tokens = token_map_find(&e->tokens, found->ks->name);
         if (*tokens == NULL)

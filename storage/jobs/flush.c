@@ -350,10 +350,9 @@ static err_t merge_some(struct flush_job *j, struct progress *p, struct kv_txn *
             p->in_table = true;
             memtable_walk_begin(&p->walk, j->memtable, p->table.slot);
         }
-        const struct table *table =
-            schema_live_table(j->schema, &p->table.table_id, p->table.incarnation);
-        if (!table || table->slot != p->table.slot || table->base ||
-            run_flush_has(&j->runs, table->slot)) {
+        const struct table *table = schema_live_base_table(j->schema, &p->table.table_id,
+                                                           p->table.incarnation, p->table.slot);
+        if (!table || run_flush_has(&j->runs, table->slot)) {
             /* Dropped or truncated since; or entries, which follow from rows; or in a run. */
             p->in_table = false;
             continue;
