@@ -309,8 +309,7 @@ static void plan_speculation(struct unit *u, struct message_queue *out)
     if (!read_may_speculate(&r->o))
         return;
     if (u->spare == UINT16_MAX) {
-        /* Replicas that were avoided may have to do. */
-        if (u->is_outrun || ((u->overtaken | u->unmended) & ~u->asked))
+        if (u->avoided) /* they are needed if another replica hangs */
             unit_plan_long_wait(u);
         return;
     }
@@ -319,10 +318,13 @@ static void plan_speculation(struct unit *u, struct message_queue *out)
         return;
     }
     if (p->kind == RETRY_ALWAYS) {
-        if (unit_is_overloaded_at(u, u->spare))
-            return;
-        read_count_speculation(r);
-        ask_replica(u, u->spare, false, out);
+        bool is_after_digests = u->keyed && u->phase == UNIT_FULL;
+        if (!is_after_digests && !unit_is_overloaded_at(u, u->spare)) {
+            read_count_speculation(r);
+            ask_replica(u, u->spare, false, out);
+        }
+        if (replicas_up(&u->all) & ~u->asked)
+            unit_plan_long_wait(u);
         return;
     }
     int64_t timeout_us = r->o.deadline.us - r->o.env->now.mono.us;
@@ -357,7 +359,6 @@ void unit_read(struct unit *u, struct message_queue *out)
     unit_begin_round(u, u->keyed ? UNIT_READ : UNIT_FULL);
     if (!unit_choose_replicas(u, &contacts))
         return;
-    u->avoided = 0;
     u->spare = contacts.spare;
     u->lone = contacts.count == 1;
     if (u->command.find)
@@ -375,6 +376,7 @@ void unit_read(struct unit *u, struct message_queue *out)
     for (uint8_t i = 0; i < contacts.count; i++)
         ask_replica(u, contacts.replicas[i], u->keyed && i > 0, out);
     plan_speculation(u, out);
+    u->avoided = 0;
     probe(u, out);
 }
 
@@ -655,8 +657,7 @@ static void begin_full(struct unit *u, struct message_queue *out)
         if (!(u->asked & bit(ask_again[i])))
             ask_replica(u, ask_again[i], false, out);
     u->spare = unit_another(u);
-    if (u->command.table->options.speculative.kind != RETRY_ALWAYS)
-        plan_speculation(u, out);
+    plan_speculation(u, out);
     judge(u, out);
 }
 

@@ -4,6 +4,7 @@
  * would give: wherever the level of the writes and that of the read overlap, and whatever gets lost
  * on the way. */
 #include "server/coord/latency.h"
+#include "server/coord/window.h"
 #include "tests/unit/coord/read_world.h"
 
 #include "cql/data/consistency.h"
@@ -485,15 +486,15 @@ static void speculates_until_one_answers(void **state)
 {
     (void)state;
     uint32_t twice = 0;
-    for (uint64_t seed = 31000; seed < 31100; seed++) {
+    for (uint64_t seed = 31000; seed < 31200; seed++) {
         struct world w;
         struct fail fail;
         world_init(&w, seed);
         struct read_command c = read_command_of_partition(&w.table, w.pks, NOW_S);
         if ((uint32_t)replication_factor_total(&w.ks.replication) == w.nodes_count) {
             w.mute = ~(1u << below(&w, w.nodes_count));
-            w.table.options.speculative =
-                (struct retry_policy){.kind = RETRY_FIXED, .fixed_ms = 50};
+            w.table.options.speculative = (struct retry_policy){
+                .kind = seed % 2 ? RETRY_FIXED : RETRY_ALWAYS, .fixed_ms = 50};
             assert_int_equal(read_all(&w, CL_ONE, &c, false, &fail), OK);
             twice += w.speculated > 1;
         }
@@ -732,6 +733,65 @@ static void shows_one_moment(void **state)
     assert_non_null(strstr((const char *)w.text.p, "1@901=new"));
     assert_non_null(strstr((const char *)w.text.p, "1@902=new"));
     three_free(&w, made);
+}
+
+/* The member marks a response as overloaded. With is_full, its window admits no further read. */
+static void overload(struct world *w, const struct read_command *c, member_number member,
+                     bool is_full)
+{
+    const struct window_key to = {.member = member};
+    struct message_read m = {.command = c,
+                             .load = {.is_told = true, .is_marked = true, .shards = 1}};
+    window_answered(&w->env, to, &m);
+    while (is_full && window_admits(&w->env, to, c->table))
+        window_asked(&w->env, to, &m);
+}
+
+static void asks_an_overloaded_replica_when_another_hangs(void **state)
+{
+    (void)state;
+    static const struct read_position from;
+    for (int i = 0; i < 4; i++) {
+        struct world w;
+        struct read_command c;
+        struct fail fail;
+        three(&w, &c);
+        uint32_t made = nodes_made(&w);
+        w.table.options.speculative =
+            (struct retry_policy){.kind = i / 2 ? RETRY_ALWAYS : RETRY_FIXED, .fixed_ms = 50};
+        overload(&w, &c, 2, false);
+        overload(&w, &c, 3, i % 2);
+        struct coord_read *r = start(&w, CL_QUORUM, &c, &from);
+        fly(&w);
+        assert_int_equal(w.flying_count, 2);
+        w.mute = 1u << (w.flying[1]->node - 1);
+        assert_int_equal(run(&w, r, &fail), OK);
+        windows_free(&w.env);
+        three_free(&w, made);
+    }
+}
+
+static void replaces_a_replica_that_hangs_after_its_digest(void **state)
+{
+    (void)state;
+    static const struct read_position from;
+    for (int i = 0; i < 2; i++) {
+        struct world w;
+        struct read_command c;
+        struct fail fail;
+        three(&w, &c);
+        uint32_t made = nodes_made(&w);
+        w.table.options.speculative =
+            (struct retry_policy){.kind = i ? RETRY_ALWAYS : RETRY_FIXED, .fixed_ms = 50};
+        decide(&w, 0, 0, 900);
+        struct coord_read *r = start(&w, CL_QUORUM, &c, &from);
+        assert_int_equal(answer(&w, r, OK), COORD_WAIT);
+        member_number differing = w.flying[0]->node;
+        assert_int_equal(answer(&w, r, OK), COORD_WAIT);
+        w.mute = 1u << (differing - 1);
+        assert_int_equal(run(&w, r, &fail), OK);
+        three_free(&w, made);
+    }
 }
 
 /* Nodes 0 and 2 are in this datacenter, and have so many of the three replicas. Starts a SERIAL
@@ -1473,6 +1533,8 @@ int main(void)
         cmocka_unit_test(is_monotonic_after_a_blocking_repair),
         cmocka_unit_test(does_without_a_replica_that_is_not_mended),
         cmocka_unit_test(speculates_until_one_answers),
+        cmocka_unit_test(asks_an_overloaded_replica_when_another_hangs),
+        cmocka_unit_test(replaces_a_replica_that_hangs_after_its_digest),
         cmocka_unit_test(does_not_believe_a_new_replica_alone),
         cmocka_unit_test(shows_one_moment),
         cmocka_unit_test(a_read_that_is_outrun_asks_replicas_that_are_close_together),
