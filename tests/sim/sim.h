@@ -85,6 +85,7 @@ struct sim_options {
     bool clients_in_one_dc; /* because the levels are local */
     uint32_t weak_percent;  /* operations at levels that promise less */
     bool read_repair;       /* BLOCKING */
+    bool always_speculates; /* speculative_retry is ALWAYS, not the default */
     bool hints;       /* kept for replicas that miss a write; else only reads bring them level */
     bool holds_hints; /* an operator has paused their delivery until all is healed */
     bool descending;  /* clustering order of the rows */

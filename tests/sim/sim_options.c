@@ -402,6 +402,7 @@ void sim_options_draw(struct sim *s, const struct mix_wish *wish)
     draw_purges(s, &r);
     draw_mishaps(s, &r);
     draw_log(s, &r);
+    o->always_speculates = sim_chance(&r, 15);
     plant_options(o);
     if (sim_has(s, MIX(PRESSURE)))
         pressure_options(s);

@@ -80,10 +80,11 @@ static void describe_options(const struct sim *s)
     for (uint32_t d = 0; d < o->dcs_count; d++)
         printf(" %u", o->factor[d]);
     printf(", writes at %s, reads at %s, %s hints, %s read repair, skew %lld ms, %lld ms between "
-           "datacenters\n",
+           "datacenters%s\n",
            consistency_name(o->write_level), consistency_name(o->read_level),
            o->hints ? "with" : "no", o->read_repair ? "with" : "no",
-           (long long)o->skew_us_max / 1000, (long long)o->dc_latency_us / 1000);
+           (long long)o->skew_us_max / 1000, (long long)o->dc_latency_us / 1000,
+           o->always_speculates ? ", speculative retry ALWAYS" : "");
     buf_free(&mix);
 }
 

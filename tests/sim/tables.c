@@ -156,6 +156,8 @@ void sim_table_put_create(const struct sim *s, const struct sim_table *t, const 
     if (k->has_order)
         buf_printf(out, "CLUSTERING ORDER BY (c %s) AND ", s->options.descending ? "DESC" : "ASC");
     buf_printf(out, "read_repair = '%s'", s->options.read_repair ? "BLOCKING" : "NONE");
+    if (s->options.always_speculates)
+        buf_printf(out, " AND speculative_retry = 'ALWAYS'");
     if (k->options)
         buf_printf(out, " AND %s", k->options);
     put_grace(s, k, out);
