@@ -186,16 +186,6 @@ void history_free(struct history *h)
         buf_free(&h->replicas[i]);
 }
 
-void history_of_mutation(struct bytes mutation, struct buf *out)
-{
-    struct mutation m;
-    assert_int_equal(mutation_validate(mutation), OK);
-    assert_int_equal(mutation_decode(mutation, &m), OK);
-    result_begin_partition(out, m.pk);
-    buf_put_bytes(out, m.ops);
-    op_put_end(out);
-}
-
 void history_merge_all(struct history *h, struct buf *out)
 {
     struct bytes all[HISTORY_REPLICAS];

@@ -20,8 +20,6 @@ void history_init(struct history *h, uint64_t seed);
 void history_free(struct history *h);
 // Puts a result's content over a replica's.
 void history_apply(struct history *h, uint32_t replica, struct bytes result);
-// A mutation as a result.
-void history_of_mutation(struct bytes mutation, struct buf *out);
 void history_merge_all(struct history *h, struct buf *out);
 // Every atom as text: equal where the content is.
 void history_print(struct bytes result, struct buf *out);

@@ -6,6 +6,7 @@
 #include "cql/data/digest.h"
 #include "cql/data/resolve.h"
 #include "tests/unit/data/history.h"
+#include "tests/unit/data/mutation_result.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -101,7 +102,7 @@ static void applied_it_makes_replicas_equal(void **state)
             assert_int_equal(mutation_decode(out.repairs[i].mutation, &m), OK);
             assert_int_equal(m.created.us, CREATED_US);
             assert_int_equal(m.token.value, out.repairs[i].token.value);
-            history_of_mutation(out.repairs[i].mutation, &as_result);
+            put_mutation_result(out.repairs[i].mutation, &as_result);
             told[out.repairs[i].answer] = true;
             history_apply(&h, out.repairs[i].answer, buf_bytes(&as_result));
             buf_free(&as_result);
@@ -199,7 +200,7 @@ static void behind_a_horizon_only_what_matters_is_sent(void **state)
         sent += (uint32_t)out.repairs_count;
         for (size_t i = 0; i < out.repairs_count; i++) {
             struct buf as_result = {0};
-            history_of_mutation(out.repairs[i].mutation, &as_result);
+            put_mutation_result(out.repairs[i].mutation, &as_result);
             history_apply(&h, out.repairs[i].answer, buf_bytes(&as_result));
             buf_free(&as_result);
         }
@@ -259,7 +260,7 @@ static void sends_no_more_than_is_missing(void **state)
     op_put_end(&merged);
     assert_int_equal(
         result_diff(&cmd, (struct wall_us){1}, buf_bytes(&merged), buf_bytes(&own), &out), OK);
-    history_of_mutation(buf_bytes(&out), &result);
+    put_mutation_result(buf_bytes(&out), &result);
     history_print(buf_bytes(&result), &text);
     buf_u8(&text, 0);
     assert_string_equal((char *)text.p, "partition 'p' \n"

@@ -6,6 +6,7 @@
 #include "server/execute/checks.h"
 #include "server/execute/execute_priv.h"
 #include "tests/unit/cluster/six_members.h"
+#include "tests/unit/data/mutation_result.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -114,16 +115,10 @@ static struct bytes sent(const char *text)
     return sent_to(FEATURES_KNOWN, NULL, text);
 }
 
-static struct cas_moment moment_of(struct message_cas *c)
-{
-    return (struct cas_moment){
-        .now = host.now, .random = &host.random, .timeuuid = &host.timeuuid, .arena = &c->answer};
-}
-
 /* first: the rows of its first partition. The others are empty. */
 static err_t judge_on(struct message_cas *c, struct bytes first)
 {
-    struct cas_moment m = moment_of(c);
+    struct cas_moment m = cas_moment_of(&host, 0, &c->answer);
     struct bytes rows[] = {first, bytes_str(""), bytes_str(""), bytes_str("")};
     struct built_mutation mutations[4];
     err_t err = transaction_judge(c->run, &m, rows, mutations, &c->verdict);
@@ -308,25 +303,21 @@ static void calls_may_become_long_after_forwarding(void **state)
 {
     (void)state;
     struct message_cas here = {0}, there = {0};
-    struct buf rows = buf_in(&arena), outcome = buf_in(&arena);
-    struct mutation written;
+    struct buf outcome = buf_in(&arena);
     struct bytes operation =
         sent("BEGIN TRANSACTION LET x = (SELECT spin(v) AS v FROM t WHERE k = 1); "
              "IF x.v IS NULL THEN UPDATE t SET v = ? WHERE k = ?; END IF COMMIT TRANSACTION");
     assert_int_equal(cas_take(&host, operation, &here), OK);
     assert_true(judge(&here).applied);
-    assert_int_equal(mutation_decode(here.verdict.mutation.bytes, &written), OK);
-    result_begin_partition(&rows, written.pk);
-    buf_put_bytes(&rows, written.ops);
-    op_put_end(&rows);
+    struct bytes rows = mutation_result(here.verdict.mutation.bytes, &arena);
 
     assert_int_equal(cas_take(&host, operation, &there), OK);
-    assert_int_equal(judge_on(&there, buf_bytes(&rows)), ERR_LONG_CALLS);
+    assert_int_equal(judge_on(&there, rows), ERR_LONG_CALLS);
     assert_true(cas_put_outcome(&outcome, &there, ERR_LONG_CALLS));
     assert_int_equal(cas_take_outcome(buf_bytes(&outcome), &here), ERR_LONG_CALLS);
 
     /* There is only one rehearsal. */
-    struct cas_moment m = moment_of(&here);
+    struct cas_moment m = cas_moment_of(&host, 0, &here.answer);
     assert_int_equal(transaction_rehearse(here.run, &m, NULL), OK);
     assert_int_equal(cas_take_outcome(buf_bytes(&outcome), &here), ERR_CORRUPT);
     cas_forget(&here);

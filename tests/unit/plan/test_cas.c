@@ -1,6 +1,7 @@
 // Statements with an IF are judged on the rows that they name, whatever else was read.
 #include "cql/plan/statement.h"
 #include "cql/plan/write/cas.h"
+#include "tests/unit/data/mutation_result.h"
 #include "tests/unit/plan/modify_fixture.h"
 
 #include <setjmp.h>
@@ -62,14 +63,8 @@ static struct cas_verdict judge(struct cas_run *run, struct bytes rows)
 /* What a statement has written, as the next one's read finds it. */
 static struct bytes as_read(const struct cas_verdict *v)
 {
-    struct mutation m;
-    struct buf out = buf_in(&f.arena);
     assert_true(v->applied);
-    assert_int_equal(mutation_decode(v->mutation.bytes, &m), OK);
-    result_begin_partition(&out, m.pk);
-    buf_put_bytes(&out, m.ops);
-    op_put_end(&out);
-    return buf_bytes(&out);
+    return mutation_result(v->mutation.bytes, &f.arena);
 }
 
 static void other_rows_do_not_count(void **state)

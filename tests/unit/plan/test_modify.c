@@ -3,6 +3,7 @@
 #include "tests/unit/plan/modify_fixture.h"
 
 #include "cql/types/value.h"
+#include "tests/unit/data/mutation_result.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -317,13 +318,7 @@ static struct bytes existing_lists(void)
     struct bytes bytes = mutation_of(
         &f,
         "INSERT INTO t (k, c, d, l, sl) VALUES (1, 2, 3, [7, 8, 7], [7, 8, 7]) USING TIMESTAMP 1");
-    struct mutation m;
-    assert_int_equal(mutation_decode(bytes, &m), OK);
-    struct buf out = buf_in(&f.arena);
-    result_begin_partition(&out, m.pk);
-    buf_put_bytes(&out, m.ops);
-    op_put_end(&out);
-    return buf_bytes(&out);
+    return mutation_result(bytes, &f.arena);
 }
 
 static const char *with_lists(const char *cql)

@@ -1,6 +1,7 @@
 // Transactions: which partitions they touch, and the timestamp that each gets. What they answer and
 // refuse is in tests/golden/cassandra6.
 #include "cql/plan/write/transaction.h"
+#include "tests/unit/data/mutation_result.h"
 #include "tests/unit/plan/modify_fixture.h"
 
 #include <setjmp.h>
@@ -75,14 +76,8 @@ static struct cas_verdict judge(struct cas_run *run, const struct bytes *rows)
 /* What a statement writes into an empty partition, as a read finds it. */
 static struct bytes rows_of(const char *text)
 {
-    struct mutation m;
-    struct buf out = buf_in(&f.arena);
     judge(begin(text), (struct bytes[]){bytes_str("")});
-    assert_int_equal(mutation_decode(mutations[0].bytes, &m), OK);
-    result_begin_partition(&out, m.pk);
-    buf_put_bytes(&out, m.ops);
-    op_put_end(&out);
-    return buf_bytes(&out);
+    return mutation_result(mutations[0].bytes, &f.arena);
 }
 
 /* Of the deletion, or the cell, with which a mutation begins. */

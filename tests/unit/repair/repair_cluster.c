@@ -3,6 +3,7 @@
 #include "cql/data/atom_hash.h"
 #include "cql/data/reconcile.h"
 #include "cql/schema/change.h"
+#include "tests/unit/data/mutation_result.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -94,24 +95,12 @@ static void apply_slice(struct cluster *w, struct cluster_replica *r, struct byt
         part_remove(r, &r->parts[i]);
 }
 
-static void mutation_slice(struct bytes mutation, struct bytes *pk, struct buf *out)
-{
-    struct mutation m;
-    assert_int_equal(mutation_validate(mutation), OK);
-    assert_int_equal(mutation_decode(mutation, &m), OK);
-    *pk = m.pk;
-    result_begin_partition(out, m.pk);
-    buf_put_bytes(out, m.ops);
-    op_put_end(out);
-}
-
 void cluster_flush(struct cluster *w, size_t replica)
 {
     struct cluster_replica *r = &w->replicas[replica];
     for (size_t i = 0; i < r->mem_count; i++) {
         struct buf slice = {0};
-        struct bytes pk;
-        mutation_slice(buf_bytes(&r->mem[i]), &pk, &slice);
+        struct bytes pk = put_mutation_result(buf_bytes(&r->mem[i]), &slice);
         apply_slice(w, r, pk, buf_bytes(&slice));
         buf_free(&slice);
         buf_free(&r->mem[i]);
