@@ -67,6 +67,8 @@ void sim_clone_has_turned(struct sim_node *n, bool stops);
 sim_strike strike_upgrade;
 /* True if the upgrade has yet to restart the node. */
 bool sim_is_outdated(const struct sim_node *n);
+/* Returns whether the node, which is starting, gets hold_new_formats. */
+bool sim_decide_hold(struct sim_node *n);
 /* Checks that hold_new_formats has worked. Nodes start without it from now on. */
 void sim_end_hold(struct sim *s);
 /* True if a node may have run the old version during the operation, as far as others know. */

@@ -255,7 +255,7 @@ static void resolve_seeds(struct sim *s, void *ctx, uint64_t life)
 static void start_control(struct sim_node *n, struct fail *fail)
 {
     struct sim *s = n->sim;
-    n->holds_formats = s->holds_formats && n->features == FEATURES_KNOWN;
+    n->holds_formats = sim_decide_hold(n);
     struct control_options o = {
         .views_enabled = true,
         .masks_enabled = true,

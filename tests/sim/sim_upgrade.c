@@ -12,13 +12,36 @@ bool sim_is_outdated(const struct sim_node *n)
     return n->features < FEATURES_KNOWN || (n->holds_formats && !n->sim->holds_formats);
 }
 
+static uint32_t features_in_force(const struct sim_node *n)
+{
+    const struct view *v = n->up ? n->machines.control.view : NULL;
+    return v ? v->features : FEATURE_NONE;
+}
+
+/* A hold refuses the first LWT of a cluster, so the operator begins none before that LWT. */
+static bool is_too_early_to_hold(const struct sim *s)
+{
+    for (uint32_t i = 0; i < s->options.nodes_count; i++)
+        if (s->nodes[i].holds_formats || features_in_force(&s->nodes[i]) >= FEATURE_ROUNDS)
+            return false;
+    return sim_has(s, MIX(CAS));
+}
+
+bool sim_decide_hold(struct sim_node *n)
+{
+    struct sim *s = n->sim;
+    if (n->features < FEATURES_KNOWN)
+        return false;
+    s->holds_formats = s->holds_formats && !is_too_early_to_hold(s);
+    return s->holds_formats;
+}
+
 void sim_end_hold(struct sim *s)
 {
     for (uint32_t i = 0; s->holds_formats && i < s->options.nodes_count; i++) {
-        const struct sim_node *n = &s->nodes[i];
-        const struct view *v = n->up ? n->machines.control.view : NULL;
-        if (v && v->features > s->options.old_features)
-            sim_fail(s, "node %u: feature %u is in force in spite of the hold", i, v->features);
+        uint32_t features = features_in_force(&s->nodes[i]);
+        if (features > s->options.old_features)
+            sim_fail(s, "node %u: feature %u is in force in spite of the hold", i, features);
     }
     s->holds_formats = false;
 }
