@@ -735,6 +735,13 @@ static void shows_one_moment(void **state)
     three_free(&w, made);
 }
 
+static void three_speculating(struct world *w, struct read_command *c, bool always)
+{
+    three(w, c);
+    w->table.options.speculative =
+        (struct retry_policy){.kind = always ? RETRY_ALWAYS : RETRY_FIXED, .fixed_ms = 50};
+}
+
 /* The member marks a response as overloaded. With is_full, its window admits no further read. */
 static void overload(struct world *w, const struct read_command *c, member_number member,
                      bool is_full)
@@ -755,10 +762,7 @@ static void asks_an_overloaded_replica_when_another_hangs(void **state)
         struct world w;
         struct read_command c;
         struct fail fail;
-        three(&w, &c);
-        uint32_t made = nodes_made(&w);
-        w.table.options.speculative =
-            (struct retry_policy){.kind = i / 2 ? RETRY_ALWAYS : RETRY_FIXED, .fixed_ms = 50};
+        three_speculating(&w, &c, i / 2);
         overload(&w, &c, 2, false);
         overload(&w, &c, 3, i % 2);
         struct coord_read *r = start(&w, CL_QUORUM, &c, &from);
@@ -767,7 +771,7 @@ static void asks_an_overloaded_replica_when_another_hangs(void **state)
         w.mute = 1u << (w.flying[1]->node - 1);
         assert_int_equal(run(&w, r, &fail), OK);
         windows_free(&w.env);
-        three_free(&w, made);
+        three_free(&w, nodes_made(&w));
     }
 }
 
@@ -779,10 +783,7 @@ static void replaces_a_replica_that_hangs_after_its_digest(void **state)
         struct world w;
         struct read_command c;
         struct fail fail;
-        three(&w, &c);
-        uint32_t made = nodes_made(&w);
-        w.table.options.speculative =
-            (struct retry_policy){.kind = i ? RETRY_ALWAYS : RETRY_FIXED, .fixed_ms = 50};
+        three_speculating(&w, &c, i);
         decide(&w, 0, 0, 900);
         struct coord_read *r = start(&w, CL_QUORUM, &c, &from);
         assert_int_equal(answer(&w, r, OK), COORD_WAIT);
@@ -790,7 +791,7 @@ static void replaces_a_replica_that_hangs_after_its_digest(void **state)
         assert_int_equal(answer(&w, r, OK), COORD_WAIT);
         w.mute = 1u << (differing - 1);
         assert_int_equal(run(&w, r, &fail), OK);
-        three_free(&w, made);
+        three_free(&w, nodes_made(&w));
     }
 }
 
