@@ -480,10 +480,10 @@ static err_t check_update(struct counters *c, const struct message *m, const str
     if (view_is_alone(e->view))
         return OK;
     replicas_of(e, t->ks, x->token, &all);
-    for (uint16_t i = 0; i < all.count; i++)
-        if (all.nodes[i] == e->view->self)
-            return level_check(cl, &all, replicas_up(&all), true, NULL);
-    return ERR_INVALID;
+    /* view_refuses() does not notice this if the node has skipped the sender's view. */
+    if (!replicas_have(&all, e->view->self))
+        return ERR_STALE_EPOCH;
+    return level_check(cl, &all, replicas_up(&all), true, NULL);
 }
 
 /* What a VERB_COUNTER asks for. */

@@ -279,6 +279,43 @@ static void placed_anew_means_new_ids(void **state)
     world_stop(&w);
 }
 
+// The first update reaches this node, which is not a replica. Later ones succeed.
+static void misdirect_first_update(struct world *w, struct message *m)
+{
+    int *sent = w->remote_ctx;
+    if (m->verb != VERB_COUNTER || (*sent)++ > 0) {
+        message_reply(&w->queue, m, m->verb == VERB_COUNTER ? OK : ERR_TIMED_OUT);
+        return;
+    }
+    m->node = MEMBER_NONE;
+    m->to = 0;
+    message_push(&w->queue, m);
+}
+
+// A node may skip the only view in which it was a replica. Its fence then admits the update.
+static void an_update_for_a_non_replica_is_sent_again(void **state)
+{
+    (void)state;
+    struct world w;
+    struct client c;
+    int sent = 0;
+    begin(&w);
+    w.remote = misdirect_first_update;
+    w.remote_ctx = &sent;
+    world_show_owner(&w, false, 100);
+    w.shards[0].host.coord.view->features = FEATURES_KNOWN;
+    client_open(&c, &w, 1, 4);
+    client_query_send(&c, "UPDATE k.t SET n = n + 1 WHERE a = 1");
+    world_pump(&w);
+    assert_int_equal(sent, 1);
+    world_show_owner(&w, false, 101);
+    assert_int_equal(client_receive(&c).e.opcode, OPCODE_RESULT);
+    assert_int_equal(sent, 2);
+    assert_int_equal(read_counter(&w).count, 0);
+    client_close(&c);
+    world_stop(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -290,6 +327,7 @@ int main(void)
         cmocka_unit_test(tables_made_again_have_new_ids),
         cmocka_unit_test(healed_tables_have_new_ids),
         cmocka_unit_test(placed_anew_means_new_ids),
+        cmocka_unit_test(an_update_for_a_non_replica_is_sent_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
