@@ -105,6 +105,7 @@ static void forget_leaving(struct leaving *l)
     *l = (struct leaving){0};
 }
 
+/* After a failure the shard is fenced until tick() has saved the state. */
 static bool save(struct ranges_given_up *g)
 {
     const struct leaving *l = &g->leaving;
@@ -117,6 +118,8 @@ static bool save(struct ranges_given_up *g)
     err_t err = store_state_put(g->shard->store, bytes_str(state_key), buf_bytes(&b));
     buf_free(&b);
     g->unsaved = err != OK;
+    if (g->unsaved)
+        g->due = after_us(g, FAILED_US);
     return err == OK;
 }
 
@@ -366,7 +369,7 @@ static void look_at_view(struct ranges_given_up *g)
 
 static bool is_awaited(const struct ranges_given_up *g)
 {
-    return g->back.count || g->asks.head || g->asked.head;
+    return is_wary(g) || g->asks.head || g->asked.head;
 }
 
 static void answer(struct ranges_given_up *g, struct message_queue *asks, err_t err,
@@ -491,10 +494,8 @@ static void tick(struct part *p)
     struct ranges_given_up *g = ranges_given_up_of(p);
     if (!has_work(g) || g->shard->host.now.mono.us < g->due.us)
         return;
-    if ((g->unsaved && !save(g)) || (g->back.count && !take_back(g) && g->unsaved)) {
-        g->due = after_us(g, FAILED_US);
+    if ((g->unsaved && !save(g)) || (g->back.count && !take_back(g) && g->unsaved))
         return;
-    }
     if (!is_wary(g))
         shard_open_again(g->shard);
     if (!has_work(g))

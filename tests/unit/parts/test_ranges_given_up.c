@@ -3,6 +3,7 @@
 #include "server/cluster/features.h"
 #include "server/cluster/metadata/change.h"
 #include "server/parts/ranges_given_up.h"
+#include "server/shard/admin_call.h"
 #include "tests/unit/node/world.h"
 
 #include <setjmp.h>
@@ -237,12 +238,69 @@ static void test_given_up_while_down(void **state)
     end(&w, &c);
 }
 
+static bool disk_fails;
+
+err_t __real_store_state_put(struct store *s, struct bytes key, struct bytes value);
+err_t __wrap_store_state_put(struct store *s, struct bytes key, struct bytes value);
+err_t __wrap_store_state_put(struct store *s, struct bytes key, struct bytes value)
+{
+    return disk_fails ? ERR_IO : __real_store_state_put(s, key, value);
+}
+
+static void cleanup_ended(struct sender *sender, struct message *m)
+{
+    (void)sender;
+    json_decref(container_of(m, struct message_admin, head)->result);
+}
+
+/* Sends `nodetool cleanup` to shard 0, and gives it time to finish. */
+static void clean_up(struct world *w, struct message_admin *m)
+{
+    static struct sender sender = {.reply = cleanup_ended};
+    *m =
+        (struct message_admin){.head = {.sender = &sender, .verb = VERB_ADMIN, .needs_reply = true},
+                               .call = ADMIN_CLEANUP,
+                               .fail.arena = &w->arena};
+    message_push(&w->queue, &m->head);
+    for (int i = 0; i < MOMENTS_MAX && !m->head.is_reply; i++)
+        world_advance(w, MOMENT_US);
+}
+
+/* A shard that cannot save its state holds back LWTs and counter updates. The retry must not wait
+ * for the next walk, whether the last one has ended or is about to end. */
+static void test_a_failed_save_is_retried_soon(void **state)
+{
+    (void)state;
+    for (int is_walking = 0; is_walking < 2; is_walking++) {
+        struct world w;
+        struct client c;
+        struct message_admin first, second, failing;
+        begin(&w, &c);
+        show(&w, JOINED, 101);
+        clean_up(&w, &first); /* the second one then needs no flush */
+        w.jobs_stuck = is_walking;
+        clean_up(&w, &second);
+        assert_int_equal(second.head.is_reply, !is_walking);
+        disk_fails = true;
+        clean_up(&w, &failing);
+        disk_fails = w.jobs_stuck = false;
+        assert_int_equal(failing.head.err, ERR_SERVER);
+        assert_true(is_wary(&w));
+        settle(&w);
+        assert_true(second.head.is_reply);
+        end(&w, &c);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_given_up_while_down),  cmocka_unit_test(test_come_back),
-        cmocka_unit_test(test_copied_in_vain),       cmocka_unit_test(test_power_loss),
+        cmocka_unit_test(test_given_up_while_down),
+        cmocka_unit_test(test_come_back),
+        cmocka_unit_test(test_copied_in_vain),
+        cmocka_unit_test(test_power_loss),
         cmocka_unit_test(test_taken_without_a_join),
+        cmocka_unit_test(test_a_failed_save_is_retried_soon),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
