@@ -482,9 +482,8 @@ static void does_without_a_replica_that_is_not_mended(void **state)
 }
 
 /* All replicas but one are silent: each is asked in turn, not only the first spare. */
-static void speculates_until_one_answers(void **state)
+static void read_with_one_answering(struct retry_policy policy)
 {
-    (void)state;
     uint32_t twice = 0;
     for (uint64_t seed = 31000; seed < 31200; seed++) {
         struct world w;
@@ -493,14 +492,20 @@ static void speculates_until_one_answers(void **state)
         struct read_command c = read_command_of_partition(&w.table, w.pks, NOW_S);
         if ((uint32_t)replication_factor_total(&w.ks.replication) == w.nodes_count) {
             w.mute = ~(1u << below(&w, w.nodes_count));
-            w.table.options.speculative = (struct retry_policy){
-                .kind = seed % 2 ? RETRY_FIXED : RETRY_ALWAYS, .fixed_ms = 50};
+            w.table.options.speculative = policy;
             assert_int_equal(read_all(&w, CL_ONE, &c, false, &fail), OK);
             twice += w.speculated > 1;
         }
         world_free(&w);
     }
     assert_true(twice > 0);
+}
+
+static void speculates_until_one_answers(void **state)
+{
+    (void)state;
+    read_with_one_answering((struct retry_policy){.kind = RETRY_FIXED, .fixed_ms = 50});
+    read_with_one_answering((struct retry_policy){.kind = RETRY_ALWAYS});
 }
 
 /* All ranges move, and nothing has been copied yet. Whoever is silent or fails, a read at ONE does
@@ -763,13 +768,16 @@ static void asks_an_overloaded_replica_when_another_hangs(void **state)
         struct read_command c;
         struct fail fail;
         three_speculating(&w, &c, i / 2);
-        overload(&w, &c, 2, false);
+        latency_sample(w.env.latency, 2, 100); /* member 3 becomes the spare */
+        latency_sample(w.env.latency, 3, 1000);
         overload(&w, &c, 3, i % 2);
         struct coord_read *r = start(&w, CL_QUORUM, &c, &from);
         fly(&w);
         assert_int_equal(w.flying_count, 2);
-        w.mute = 1u << (w.flying[1]->node - 1);
+        assert_int_equal(w.flying[1]->node, 2);
+        w.mute = 1u << 1;
         assert_int_equal(run(&w, r, &fail), OK);
+        assert_true(window_is_open(&w.env, (struct window_key){.member = 3}));
         windows_free(&w.env);
         three_free(&w, nodes_made(&w));
     }
