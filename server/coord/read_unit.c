@@ -300,33 +300,9 @@ bool read_may_speculate(const struct coord_read_options *o)
     return o->command->table->options.speculative.kind != RETRY_NEVER;
 }
 
-/* When the table says that those who were asked are slow. Source:
- * AbstractReadExecutor.getReadExecutor(). */
-static void plan_speculation(struct unit *u, struct message_queue *out)
+static void plan_policy_delay(struct unit *u, const struct retry_policy *p)
 {
-    struct replicated *r = u->r;
-    const struct retry_policy *p = &r->o.command->table->options.speculative;
-    if (!read_may_speculate(&r->o))
-        return;
-    if (u->spare == UINT16_MAX) {
-        if (u->avoided) /* they are needed if another replica hangs */
-            unit_plan_long_wait(u);
-        return;
-    }
-    if (r->o.command->is_range || r->o.cl == CL_EACH_QUORUM) { /* slow by nature */
-        unit_plan_long_wait(u);
-        return;
-    }
-    if (p->kind == RETRY_ALWAYS) {
-        bool is_after_digests = u->keyed && u->phase == UNIT_FULL;
-        if (!is_after_digests && !unit_is_overloaded_at(u, u->spare)) {
-            read_count_speculation(r);
-            ask_replica(u, u->spare, false, out);
-        }
-        if (replicas_up(&u->all) & ~u->asked)
-            unit_plan_long_wait(u);
-        return;
-    }
+    const struct replicated *r = u->r;
     int64_t timeout_us = r->o.deadline.us - r->o.env->now.mono.us;
     int64_t percentile_us = -1;
     if (r->o.env->latency && p->kind != RETRY_FIXED)
@@ -335,6 +311,31 @@ static void plan_speculation(struct unit *u, struct message_queue *out)
     int64_t delay_us = retry_policy_delay_us(p, percentile_us, timeout_us / WAITING_PART);
     if (delay_us < timeout_us)
         u->speculate_at.us = r->o.env->now.mono.us + delay_us;
+}
+
+/* Decides when to ask another replica. If the table's policy gives no delay for this read, the long
+ * wait applies, so that a replica that hangs is still replaced. Source:
+ * AbstractReadExecutor.getReadExecutor(). */
+static void plan_speculation(struct unit *u, struct message_queue *out)
+{
+    struct replicated *r = u->r;
+    const struct retry_policy *p = &r->o.command->table->options.speculative;
+    if (!read_may_speculate(&r->o))
+        return;
+    bool is_slow_by_nature = r->o.command->is_range || r->o.cl == CL_EACH_QUORUM;
+    if (u->spare != UINT16_MAX && !is_slow_by_nature) {
+        if (p->kind != RETRY_ALWAYS) {
+            plan_policy_delay(u, p);
+            return;
+        }
+        bool is_after_digests = u->keyed && u->phase == UNIT_FULL;
+        if (!is_after_digests && !unit_is_overloaded_at(u, u->spare)) {
+            read_count_speculation(r);
+            ask_replica(u, u->spare, false, out);
+        }
+    }
+    if (replicas_up(&u->all) & ~u->asked)
+        unit_plan_long_wait(u);
 }
 
 /* True if all replicas can leave out what the reader does not look at, and that is worth it. */
