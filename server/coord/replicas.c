@@ -84,6 +84,11 @@ bool replicas_have(const struct replicas *all, uint32_t node)
     return false;
 }
 
+bool replicas_refuse(const struct replicas *all, uint64_t epoch, const struct uuid *table_id)
+{
+    return view_refuses(all->view, epoch, table_id) || !replicas_have(all, all->view->self);
+}
+
 uint32_t replicas_up(const struct replicas *all)
 {
     uint32_t set = 0;

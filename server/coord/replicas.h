@@ -150,6 +150,10 @@ static inline void replicas_of(const struct coord_env *e, const struct keyspace 
 bool replicas_lack_attached(const struct replicas *all, struct token token, struct bytes mutation);
 /* True if a node, an index into the view's members, is one of them. */
 bool replicas_have(const struct replicas *all, uint32_t node);
+/* True if this node must refuse (ERR_STALE_EPOCH) to lead or vote on a request that was planned in
+ * that epoch. view_refuses() is not enough: the node may have been a replica only in a view that it
+ * has skipped. */
+bool replicas_refuse(const struct replicas *all, uint64_t epoch, const struct uuid *table_id);
 /* Returns those of them that are up, so far as the view knows. */
 uint32_t replicas_up(const struct replicas *all);
 /* Those that neither join the cluster nor leave it. The others may be gone at any moment, without a

@@ -471,19 +471,14 @@ static err_t check_update(struct counters *c, const struct message *m, const str
     /* Who has waited for too long was given up, and must not be counted any more. */
     if (m->deadline.us && m->deadline.us <= e->now.mono.us)
         return ERR_TIMED_OUT;
-    if (t == NULL || t->incarnation != x->incarnation || !t->is_counter)
+    if (t == NULL || !t->is_counter)
         return ERR_NOT_FOUND;
-    if (view_refuses(e->view, m->epoch, &x->table_id))
+    replicas_of(e, t->ks, x->token, &all);
+    if (replicas_refuse(&all, m->epoch, &x->table_id))
         return ERR_STALE_EPOCH;
     if (store_is_rebuilding(c->shard->store))
         return ERR_BOOTSTRAPPING;
-    if (view_is_alone(e->view))
-        return OK;
-    replicas_of(e, t->ks, x->token, &all);
-    /* view_refuses() does not notice this if the node has skipped the sender's view. */
-    if (!replicas_have(&all, e->view->self))
-        return ERR_STALE_EPOCH;
-    return level_check(cl, &all, replicas_up(&all), true, NULL);
+    return view_is_alone(e->view) ? OK : level_check(cl, &all, replicas_up(&all), true, NULL);
 }
 
 /* What a VERB_COUNTER asks for. */
@@ -503,7 +498,8 @@ static bool accept(struct counters *c, struct message_bytes *ask, struct request
     out->update = bytes_skip(body, body.n ? 1 : 0);
     err_t err = mutation_decode(out->update, &out->mutation);
     if (err == OK) {
-        out->table = schema_table_by_id(c->shard->host.schema, &out->mutation.table_id);
+        out->table = schema_live_table(c->shard->host.schema, &out->mutation.table_id,
+                                       out->mutation.incarnation);
         err = check_update(c, &ask->head, out->table, out->cl, &out->mutation);
     }
     if (err != OK)

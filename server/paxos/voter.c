@@ -613,8 +613,7 @@ static err_t find_tables(struct vote *x, const struct message *m)
     if (x->rounds == NULL || !table_is_rounds(x->rounds))
         return ERR_NOT_FOUND;
     replicas_of(&h->coord, x->rounds->ks, x->ask.token, &all);
-    if (!replicas_have(&all, all.view->self) ||
-        view_refuses(h->coord.view, m->epoch, &x->rounds->id))
+    if (replicas_refuse(&all, m->epoch, &x->rounds->id))
         return ERR_STALE_EPOCH;
     bool is_decided = x->ask.what == ROUND_COMMIT || x->ask.what == ROUND_FORGET;
     return !is_decided && view_refuses_outdated(h->coord.view, m->epoch, &x->rounds->id)
