@@ -6,11 +6,6 @@
 #include "server/coord/read_priv.h"
 #include "server/coord/window.h"
 
-static inline uint32_t bit(uint16_t replica)
-{
-    return UINT32_C(1) << replica;
-}
-
 static inline bool level_has(const struct unit *u, uint32_t set)
 {
     if (__builtin_expect(u->wanted != 0, 0))

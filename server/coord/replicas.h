@@ -135,6 +135,11 @@ struct replicas {
         uint32_t voters;
     } noted;
 };
+/* Returns the set that has only this replica. */
+static inline uint32_t bit(uint32_t replica)
+{
+    return UINT32_C(1) << replica;
+}
 /* Finds the replicas of a token under a view: this node alone for LocalStrategy, none for a
  * keyspace that the view does not have. */
 void replicas_in(const struct view *v, const struct keyspace *ks, struct token token,

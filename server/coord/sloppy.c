@@ -14,11 +14,6 @@
 #include "server/coord/read_priv.h"
 #include "server/coord/write_priv.h"
 
-static uint32_t bit(uint16_t replica)
-{
-    return UINT32_C(1) << replica;
-}
-
 static bool is_quorum_of_who_stays(uint16_t cl, const struct replicas *all)
 {
     return (cl == CL_QUORUM || cl == CL_LOCAL_QUORUM) && all->before == all->after;

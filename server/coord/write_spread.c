@@ -30,11 +30,6 @@ enum {
     FORWARDER_US_MAX = 700 * 1000,
 };
 
-static uint32_t bit(uint16_t replica)
-{
-    return UINT32_C(1) << replica;
-}
-
 static const struct member *member_of(const struct part *p, uint16_t replica)
 {
     return &p->all.view->members[p->all.nodes[replica]];

@@ -31,11 +31,6 @@ struct shown {
     struct bytes rows; /* merged; null where all are the same */
 };
 
-static uint32_t bit(uint32_t voter)
-{
-    return UINT32_C(1) << voter;
-}
-
 static bool is_majority(const struct write_back *w, uint32_t voters)
 {
     return voters && level_reached(w->serial, w->all, voters, false);
