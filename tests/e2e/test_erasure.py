@@ -255,7 +255,9 @@ def test_a_long_compaction_shows_its_progress():
         def do_GET(self):
             self.answer({'active': [
                 {'shard': 0, 'kind': 'Purge', 'table': 'k.t', 'completed': 64, 'total': 256},
-                {'shard': 1, 'kind': 'Compaction', 'table': '', 'completed': 1, 'total': 2}]})
+                {'shard': 1, 'kind': 'Compaction', 'table': '', 'completed': 1, 'total': 2},
+                {'shard': 2, 'kind': 'Purge', 'table': 'k.u', 'completed': 0, 'total': 0},
+                {'shard': 3, 'kind': 'Compaction', 'table': '', 'completed': 5, 'total': 6}]})
             asked.set()
 
         def do_POST(self):
@@ -271,4 +273,5 @@ def test_a_long_compaction_shows_its_progress():
         finally:
             server.shutdown()
     assert done.stdout == 'Rewrote 2 MiB as 1 MiB: 1 MiB freed\n', done.stderr
-    assert 'compact: shard 0: Purge of k.t, 25%; shard 1: Compaction, 50%\n' in done.stderr
+    assert ('compact: shard 0: Purge of k.t, 25%; 2 shards: Compaction, 75%; '
+            'shard 2: Purge of k.u\n') in done.stderr

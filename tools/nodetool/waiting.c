@@ -79,22 +79,43 @@ void nodetool_wait(struct nodetool *n, struct nodetool_wait *w)
         n->pause(n, POLL_MS);
 }
 
+/* Removes the first task, and those of other shards that have the same kind and table. Describes
+ * them as one, so that the line stays short on a node with many shards. */
+static void take_similar_tasks(json_t *tasks, struct buf *line)
+{
+    json_t *first = json_incref(json_array_get(tasks, 0));
+    const char *kind = json_text(first, "kind"), *table = json_text(first, "table");
+    double completed = 0, total = 0;
+    size_t count = 0;
+    for (size_t i = json_array_size(tasks); i-- > 0;) {
+        const json_t *task = json_array_get(tasks, i);
+        if (strcmp(json_text(task, "kind"), kind) != 0 ||
+            strcmp(json_text(task, "table"), table) != 0)
+            continue;
+        completed += json_number(task, "completed");
+        total += json_number(task, "total");
+        count++;
+        json_array_remove(tasks, i);
+    }
+    if (count == 1)
+        buf_printf(line, "shard %lld", (long long)json_int(first, "shard"));
+    else
+        buf_printf(line, "%zu shards", count);
+    buf_printf(line, ": %s%s%s", kind, *table ? " of " : "", table);
+    if (total > 0)
+        buf_printf(line, ", %.0f%%", 100 * completed / total);
+    json_decref(first);
+}
+
 /* GET compactionstats: "active". */
 void nodetool_tell_progress(struct nodetool *n)
 {
     json_t *stats = nodetool_ask_quietly(n, "compactionstats"),
            *active = json_object_get(stats, "active");
-    json_t *task;
     struct buf line = {0};
-    size_t i;
-    json_array_foreach(active, i, task)
-    {
-        const char *table = json_text(task, "table");
-        double total = json_number(task, "total");
-        buf_printf(&line, "%sshard %lld: %s%s%s", i ? "; " : "", (long long)json_int(task, "shard"),
-                   json_text(task, "kind"), *table ? " of " : "", table);
-        if (total > 0)
-            buf_printf(&line, ", %.0f%%", 100 * json_number(task, "completed") / total);
+    while (json_array_size(active)) {
+        buf_put_str(&line, line.n ? "; " : "");
+        take_similar_tasks(active, &line);
     }
     if (stats && line.n == 0)
         buf_put_str(&line, "waits for a flush or another job: see nodetool compactionstats");
