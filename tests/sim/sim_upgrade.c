@@ -18,7 +18,8 @@ static uint32_t features_in_force(const struct sim_node *n)
     return v ? v->features : FEATURE_NONE;
 }
 
-/* A hold refuses the first LWT of a cluster, so the operator begins none before that LWT. */
+/* A hold refuses the first LWT of a cluster, so the operator begins none before that LWT.
+ * If no node is up, the operator cannot tell, and begins none either. */
 static bool is_too_early_to_hold(const struct sim *s)
 {
     for (uint32_t i = 0; i < s->options.nodes_count; i++)
