@@ -458,6 +458,16 @@ static void ghost_parked(struct sim_node *n)
     }
 }
 
+/* The writes of roles with shares wait for that flush in the gate. They leave it as late ones. */
+bool __real_shard_drops_late(struct shard *s, struct message *m);
+bool __wrap_shard_drops_late(struct shard *s, struct message *m);
+bool __wrap_shard_drops_late(struct shard *s, struct message *m)
+{
+    if (container_of(s->node, struct sim_node, node)->ghost)
+        m->deadline = s->host.now.mono;
+    return __real_shard_drops_late(s, m);
+}
+
 static bool is_quiet(const struct sim_node *n)
 {
     for (uint32_t i = 0; i < n->threads_count; i++)
