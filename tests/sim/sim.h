@@ -573,7 +573,8 @@ struct sim {
     enum sim_phase phase;
     uint32_t script_workload, script_at; /* set-up and verification: which statement is next */
     uint32_t operations_left;
-    int64_t aged_us; /* by which all wall clocks have leapt: see sim_fault_clock.c */
+    int64_t last_operation_us; /* when the latest operation of the load began */
+    int64_t aged_us;           /* by which all wall clocks have leapt: see sim_fault_clock.c */
     int64_t run_began_us, healed_us, gone_us;
     int64_t lacked_us; /* when a node was last seen to lack the data of a damaged or lost file */
     int64_t lost_us;   /* when a node died for good, or with a file of its own */

@@ -169,6 +169,7 @@ static bool next_run(struct sim_client *c)
     if (s->operations_left == 0)
         return false;
     s->operations_left--;
+    s->last_operation_us = s->now_us;
     op_reset(op);
     op->workload = access_has_client(c) ? &workload_access : draw_workload(s);
     if (sim_has(s, MIX(ORPHANS)) && s->doomed && !access_has_client(c)) {

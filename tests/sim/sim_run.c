@@ -13,6 +13,9 @@ enum {
     CALM_OPERATIONS = 40,
     QUIET_US = 25000000,
     QUIET_CLUSTER_US = 40000000,
+    /* A slow load can use up the quiet period. Its last operation still needs this long, as work
+     * goes on after the client is answered: a transaction deletes its witnesses, for example. */
+    LAST_OPERATION_US = 5000000,
     /* Nodes that join are members so long after all is well; who asked to, and was given a new
      * directory meanwhile, is given up after ten minutes. */
     JOINED_US_MAX = 700000000,
@@ -158,8 +161,8 @@ static void begin_verify(struct sim *s, void *ctx, uint64_t n)
     bool settles = s->options.going || s->now_us - s->gone_us < GONE_US ||
                    s->now_us - s->lacked_us < REBUILT_US;
     const struct sim_command *command = sim_nodetool_running(s);
-    bool is_busy =
-        command || s->operations_left || !sim_clients_are_idle(s) || sim_backups_are_busy(s);
+    bool is_busy = command || s->operations_left || !sim_clients_are_idle(s) ||
+                   sim_backups_are_busy(s) || s->now_us - s->last_operation_us < LAST_OPERATION_US;
     if ((is_busy || (changed && (!sim_cluster_is_whole(s) || sim_is_changing(s) || settles))) &&
         s->now_us - s->healed_us < JOINED_US_MAX) {
         sim_in(s, 1000000, begin_verify, NULL, 0);
