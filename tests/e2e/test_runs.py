@@ -4,6 +4,7 @@ rows in runs. A table gets runs here as soon as it has more than 1 MiB in a shar
 import os
 import random
 import re
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -47,8 +48,12 @@ class Table:
             del self.rows[k]
         return self.put(wire, keys[FEW:], cl)
 
+    @staticmethod
+    def read(wire):
+        return {int.from_bytes(k): v for k, v in wire.query('SELECT k, v FROM ks.t').rows}
+
     def check(self, wire):
-        got = {int.from_bytes(k): v for k, v in wire.query('SELECT k, v FROM ks.t').rows}
+        got = self.read(wire)
         assert [k for k in {*got, *self.rows} if got.get(k) != self.rows.get(k)] == []
 
 
@@ -210,6 +215,53 @@ def test_copies_have_the_rows_of_runs(make_node, tmp_path, how):
     nodetool(node, 'clearsnapshot', '--all')
     nodetool(node, 'garbagecollect')
     eventually(lambda: not run_files(node))
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+def test_snapshots_during_flushes_compactions_and_sweeps(make_node):
+    """The simulator takes no snapshots. In a snapshot, each row must be as it was at some time
+    between the start and the end of the command."""
+    rng = random.Random(int(os.environ.get('HELENUS_SEED', 1)))
+    node, wire, table = filled(make_node, 'concurrent_compactors=2', 'auto_snapshot=false')
+    states = {}
+    with ThreadPoolExecutor() as pool:
+        for tag in map(str, range(30)):
+            add_runs(node, wire, table, rng.randrange(10))
+            table.put(wire, rng.sample(range(KEYS), rng.randrange(KEYS // 10)))
+            states[tag] = [dict(table.rows)]
+            beside = rng.choice([['flush'], ['compact'], ['garbagecollect'], ['verify', '-f']])
+            jobs = [pool.submit(nodetool, node, *words)
+                    for words in rng.sample([beside, ['snapshot', '-t', tag, 'ks']], 2)]
+            while not all(job.done() for job in jobs):
+                add_runs(node, wire, table, 1)
+                states[tag].append(dict(table.rows))
+            for job in jobs:
+                job.result()
+            if rng.random() < 0.3:
+                node.kill()
+                wire = node.start().connect()
+            table.check(wire)
+    for tag, allowed in states.items():
+        wire.query('TRUNCATE ks.t')
+        nodetool(node, 'restoresnapshot', '-t', tag, 'ks')
+        got = table.read(wire)
+        assert [k for k in range(KEYS) if all(got.get(k) != s.get(k) for s in allowed)] == [], tag
+
+
+@pytest.mark.long  # it needs a file system whose pages can leave memory
+def test_reads_of_pages_that_are_not_in_memory_are_parked(make_node):
+    node, wire, table = filled(make_node)
+    table.put(wire, range(KEYS, 10 * KEYS))  # more than the start reads ahead
+    nodetool(node, 'flush')
+    add_runs(node, wire, table, 3)
+    node.terminate()
+    for path in node.directory.glob('shards/**/*.mdb'):
+        with path.open('rb') as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    table.check(node.start().connect())
+    assert metric(node, 'helenus_runs') > 0
+    assert metric(node, 'helenus_parked_reads_total') > 0
 
 
 def test_a_new_index_finds_the_rows_of_runs(make_node):
