@@ -178,7 +178,34 @@ class ChangeLogs(Keys):
         return [k for k, v in self.ask('SELECT k, v FROM ks.logged_scylla_cdc_log') if v == k]
 
 
-ALL = (LargeRows, Counters, Conditions, Indexes, Views, Siblings, Transactions, ChangeLogs)
+class SortedRuns(Workload):
+    """Overwrites a few rows of a table that is large enough for its flushes to make sorted runs."""
+    SETTINGS = ('sorted_runs_from_size=0MiB',)
+    SCHEMA = ('CREATE TABLE ks.sparse (k int PRIMARY KEY, n int, padding blob)',)
+    ROWS, PADDING_BYTES = 400, 10_000
+
+    def __init__(self, session):
+        super().__init__(session)
+        self.rng = random.Random(1)
+        self.acknowledged, self.tried = [0] * self.ROWS, [0] * self.ROWS
+        for k in range(self.ROWS):
+            padding = self.rng.randbytes(self.PADDING_BYTES).hex()
+            self.ask(f'INSERT INTO ks.sparse (k, n, padding) VALUES ({k}, 0, 0x{padding})')
+
+    def write(self):
+        k = self.rng.randrange(self.ROWS)
+        self.tried[k] += 1
+        self.ask(f'UPDATE ks.sparse SET n = {self.tried[k]} WHERE k = {k}')
+        self.acknowledged[k] = self.tried[k]
+
+    def check(self):
+        found = dict(self.ask('SELECT k, n FROM ks.sparse').all())
+        for k, (least, most) in enumerate(zip(self.acknowledged, self.tried, strict=True)):
+            assert least <= found[k] <= most, f'row {k} has {found[k]}, not {least} to {most}'
+
+
+ALL = (LargeRows, Counters, Conditions, Indexes, Views, Siblings, Transactions, ChangeLogs,
+       SortedRuns)
 
 
 def settings(kinds):

@@ -10,6 +10,7 @@ import pytest
 
 import ledger
 import mixed
+from test_admin import metrics, total
 from test_nodetool import nodetool
 
 ROUNDS = int(os.environ.get('MIXED_ROUNDS', 20))
@@ -27,6 +28,9 @@ def test_mixed_load_with_kills(make_cluster):
     cluster.keyspace(session, 'ks')
     session.execute(ledger.TABLE)
     features = mixed.Mixed(cluster, session, mixed.ALL)
+    for node in cluster.nodes:
+        nodetool(node, 'flush')
+    runs_seen = 0
     with ledger.Ledger([session], pause_s=mixed.PAUSE_S) as rows, features:
         for turn in range(ROUNDS):
             working, victim = rng.choice(cluster.nodes), rng.choice(cluster.nodes)
@@ -35,6 +39,7 @@ def test_mixed_load_with_kills(make_cluster):
             for job in ['flush'], JOBS[turn % len(JOBS)]:
                 features.progress()
                 nodetool(working, *job)
+                runs_seen += total(metrics(working, 7199), 'helenus_runs')
             cluster.kill(victim)
             features.progress()
             rows.progress()
@@ -44,6 +49,7 @@ def test_mixed_load_with_kills(make_cluster):
                 cluster.sees(node, 'ks.ledger')
         cluster.add('dc1:1')
         features.progress()
+    assert runs_seen >= ROUNDS
     cluster.moved()
     for node in cluster.nodes:
         own = cluster.session(node)
