@@ -6,7 +6,8 @@
  * What comes of several is merged up to the least of their ends. Whoever reads the rows that the
  * entries name sees which of them are true. So there is no repair here, and no second try: when
  * somebody answers with an error, the view is read without entries. Where nodes are silent the
- * listing begins again without them, if the level allows it. */
+ * listing begins again without them, if the level allows it. A node that answers late is no longer
+ * silent, and can replace another one. */
 #include "server/coord/read_priv.h"
 
 #include "cql/base/order.h"
@@ -18,6 +19,7 @@ enum { FAR_TRIP_US = 100 * 1000 };
 
 struct asked {
     struct message_read message;
+    struct mono_us sent;
     uint16_t node; /* index into view->members */
     bool out;
     bool is_dropped; /* the listing has begun again: this answer counts for nothing */
@@ -31,6 +33,7 @@ struct listing {
     uint32_t count, out, dropped; /* `out` includes those that are dropped */
     struct buf silent;            /* member_number each */
     struct mono_us speculate_at;
+    int64_t trip_us; /* FAR_TRIP_US, or the time of the slowest late answer */
     struct read_position start;
     size_t held;
     bool stopped;
@@ -109,7 +112,7 @@ static void ask_for_entries(struct listing *l, uint32_t i, struct message_queue 
         m->head.deadline = l->o.deadline;
         m->head.to = e->self;
         if (read_may_speculate(&l->o))
-            l->speculate_at = read_long_wait(&l->o, FAR_TRIP_US);
+            l->speculate_at = read_long_wait(&l->o, l->trip_us);
         if (a->node != l->view->self) {
             m->head.to = ENDPOINT_TOKEN;
             m->head.node = l->view->members[a->node].number;
@@ -123,6 +126,7 @@ static void ask_for_entries(struct listing *l, uint32_t i, struct message_queue 
     m->position = l->start;
     m->result.n = m->marks.n = 0;
     m->horizon_s = INT64_MIN;
+    a->sent = e->now.mono;
     a->out = true;
     l->out++;
     message_push(out, &m->head);
@@ -137,6 +141,7 @@ struct listing *listing_start(struct coord_read *read, const struct coord_read_o
     l->start = *o->position;
     l->silent = buf_in(o->arena);
     l->speculate_at = MONO_NEVER;
+    l->trip_us = FAR_TRIP_US;
     if (all_nodes) {
         l->view = view_ref(o->env->view);
         err_t err = choose(l);
@@ -184,6 +189,24 @@ void listing_tick(struct listing *l, struct message_queue *out)
     l->o.env->metrics.speculative_retries++;
     for (uint32_t i = 0; i < l->count; i++)
         ask_for_entries(l, i, out);
+}
+
+/* If the node was taken for silent, plans another try. The others may be just as slow, so the wait
+ * grows with the time that this answer took. */
+static void note_answer(struct listing *l, const struct asked *a)
+{
+    member_number *silent = (void *)l->silent.p;
+    size_t count = l->silent.n / sizeof *silent, kept = 0;
+    for (size_t i = 0; i < count; i++)
+        if (silent[i] != a->message.head.node)
+            silent[kept++] = silent[i];
+    if (kept == count)
+        return;
+    l->silent.n = kept * sizeof *silent;
+    int64_t trip_us = l->o.env->now.mono.us - a->sent.us;
+    if (trip_us > l->trip_us)
+        l->trip_us = trip_us;
+    l->speculate_at = read_long_wait(&l->o, l->trip_us);
 }
 
 /* --- The merge -------------------------------------------------------------------------------- */
@@ -284,6 +307,8 @@ enum coord_progress listing_reply(struct listing *l, struct message *m, struct m
     a->out = false;
     l->out--;
     l->dropped -= a->is_dropped;
+    if (m->err == OK && !l->stopped)
+        note_answer(l, a);
     if (a->is_dropped)
         read_give_back(l->o.spares, &a->message);
     else

@@ -3,6 +3,7 @@
  * any order, late, or not at all. What the sink gets has to be what one node that saw everything
  * would give: wherever the level of the writes and that of the read overlap, and whatever gets lost
  * on the way. */
+#include "server/cluster/features.h"
 #include "server/coord/latency.h"
 #include "server/coord/window.h"
 #include "tests/unit/coord/read_world.h"
@@ -1021,6 +1022,61 @@ static void tick(struct world *w, struct coord_read *r)
     fly(w);
 }
 
+static enum coord_progress answer_no_entries(struct world *w, struct coord_read *r,
+                                             struct message *m)
+{
+    struct message_queue reply = {0};
+    container_of(m, struct message_read, head)->more = false;
+    message_reply(&reply, m, OK);
+    return coord_read_reply(r, message_pop(&reply), &w->out);
+}
+
+/* A listing at QUORUM has asked this node and one peer. Answers the first request, and returns the
+ * second. */
+static struct message *hold_listing_at_peer(struct world *w, struct coord_read *r)
+{
+    fly(w);
+    assert_int_equal(w->flying_count, 2);
+    assert_int_equal(answer_no_entries(w, r, hold_oldest(w)), COORD_WAIT);
+    return hold_oldest(w);
+}
+
+static void a_view_returns_to_a_slow_node_when_another_hangs(void **state)
+{
+    (void)state;
+    static const struct read_position from;
+    struct world w;
+    struct read_command c;
+    three_speculating(&w, &c, false);
+    w.members[1].features = w.members[2].features = FEATURE_SEARCHES;
+    world_set_view(&w, 7);
+    latency_sample(w.env.latency, 2, 100); /* member 2 is preferred in all ranges */
+    latency_sample(w.env.latency, 3, 1000);
+    struct table view = w.table;
+    view.base = &w.table;
+    c.table = &view;
+    int64_t began_us = w.env.now.mono.us;
+    struct coord_read *r = start(&w, CL_QUORUM, &c, &from);
+    struct message *slow = hold_listing_at_peer(&w, r);
+    tick(&w, r);
+    struct message *hanging = hold_listing_at_peer(&w, r);
+    tick(&w, r);
+    assert_int_equal(w.flying_count, 0); /* both peers are silent */
+
+    int64_t slow_us = w.env.now.mono.us - began_us;
+    assert_int_equal(answer_no_entries(&w, r, slow), COORD_WAIT);
+    /* The other peer may only be equally slow. */
+    assert_true(coord_read_deadline(r).us > w.env.now.mono.us + slow_us);
+    tick(&w, r);
+    struct message *again = hold_listing_at_peer(&w, r);
+    assert_int_equal(again->node, 2);
+    assert_int_equal(answer_no_entries(&w, r, again), COORD_DECIDED);
+    assert_int_equal(answer_no_entries(&w, r, hanging), COORD_ENDED);
+    assert_int_equal(coord_read_err(r, NULL), OK);
+    coord_read_end(r);
+    three_free(&w, nodes_made(&w));
+}
+
 /* One replica is slow, and the repair of the one that was asked in its place hangs. The read waits
  * for the repair while the slow replica is silent, and uses that replica once it has answered. */
 static void returns_to_a_slow_replica_when_a_repair_hangs(void **state)
@@ -1551,6 +1607,7 @@ int main(void)
         cmocka_unit_test(tells_how_it_failed),
         cmocka_unit_test(says_that_only_the_data_is_missing),
         cmocka_unit_test(probes_who_is_silent),
+        cmocka_unit_test(a_view_returns_to_a_slow_node_when_another_hangs),
         cmocka_unit_test(returns_to_a_slow_replica_when_a_repair_hangs),
         cmocka_unit_test(does_not_return_to_a_replica_that_has_not_answered),
         cmocka_unit_test(does_not_leave_a_repair_for_a_replica_that_has_gone_down),
