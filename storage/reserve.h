@@ -1,6 +1,6 @@
 /* A share of the reserve: a file of real blocks, which are given to who frees space, or keeps the
- * node's state, when the disk has none. Nobody else gets them: they are lent for one transaction,
- * and what is left is taken back at once.
+ * node's state, when the disk has none. Nobody else gets them: they are lent for one transaction
+ * or one small compaction, and what is left is taken back at once.
  *
  * Any thread may call anything but reserve_open() and reserve_close(). A share that is NULL lends
  * nothing. Nothing here fails: a share that cannot be made or filled is as large as it can be. */
@@ -34,8 +34,8 @@ void reserve_close(struct reserve *r);
 void reserve_enlarge(struct reserve *r, uint64_t bytes);
 
 /* How many quarters of the share a borrower may use up. Flushes and other jobs get half, which they
- * may never return. The commit log gets a further quarter, since flushes wait for it. The rest is
- * for DROP and TRUNCATE. */
+ * may never return. A further quarter is for the commit log, since flushes wait for it, and for
+ * compactions, which return it. The rest is for DROP and TRUNCATE. */
 enum reserve_part { RESERVE_HALF = 2, RESERVE_THREE_QUARTERS, RESERVE_ALL };
 /* Gives the disk as much as it lacks to have a portion free. reserve_take_back() must follow. */
 void reserve_lend(struct reserve *r, enum reserve_part part);

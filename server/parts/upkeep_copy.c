@@ -71,6 +71,7 @@ static void unasked_ended(struct upkeep *u, err_t err, const struct copy_result 
         return;
     const char *state = u->sparse_since.us ? "mostly free space" : "fragmented";
     u->sparse_since.us = 0;
+    u->unasked_has_failed = err != OK;
     store_forget_fragmentation(s->store);
     if (err == OK)
         buf_printf(&line,
@@ -93,11 +94,13 @@ void upkeep_compact_unasked(struct upkeep *u)
         u->sparse_since.us = 0;
     else if (u->sparse_since.us == 0)
         u->sparse_since = s->host.now.mono;
-    bool is_sparse =
-        u->sparse_since.us && s->host.now.mono.us - u->sparse_since.us >= n->auto_compact_us;
+    /* Other shards and the commit log cannot use this file's free pages. So it does not wait while
+     * they are more than half of the free space that this shard sees. */
+    bool is_urgent = r.unused_bytes > r.free_bytes / 2 && !u->unasked_has_failed;
+    bool is_sparse = u->sparse_since.us &&
+                     (is_urgent || s->host.now.mono.us - u->sparse_since.us >= n->auto_compact_us);
     if (!(is_sparse || store_is_fragmented(s->store)) || u->asks.head || u->drained ||
-        store_is_releasing(s->store) ||
-        room_spare_bytes(n->room) <= r.used_bytes + r.used_bytes / 4 ||
+        store_is_releasing(s->store) || !store_has_room_to_compact(s->store) ||
         !room_begin_compaction(n->room))
         return;
     arena_reset(&u->arena);

@@ -26,8 +26,8 @@ struct upkeep {
     /* How it has ended, while the file that it leaves is shed. */
     err_t copy_err;
     struct copy_result copy_result;
-    /* The copy is a compaction that nobody asked for. */
-    bool is_unasked;
+    /* The copy is a compaction that nobody asked for; the last such compaction has failed. */
+    bool is_unasked, unasked_has_failed;
     struct arena arena;
     struct fail fail;
     /* Since when the file is mostly free; 0: it is not. */
@@ -70,7 +70,7 @@ bool upkeep_claim_file(struct upkeep *u);
 void upkeep_give_up_file(struct upkeep *u);
 void upkeep_begin_copy(struct upkeep *u, struct copy_job *job, struct fail *fail);
 void upkeep_begin_compact(struct upkeep *u);
-/* Begins a compaction if the file has been mostly free for long. */
+/* Begins a compaction if the file has been mostly free for long, or the disk needs its space. */
 void upkeep_compact_unasked(struct upkeep *u);
 /* Sends the copy's next step if that is due. */
 void upkeep_follow_copy(struct upkeep *u);

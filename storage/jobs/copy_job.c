@@ -9,10 +9,13 @@
 /* A clone is as long as the shard's file, and tools that do not know holes read all of it. So a
  * table is cloned only if the file is at most this many times its size. */
 enum { CLONE_TIMES_MAX = 4 };
+/* For the lock file and the pages that belong to no table. */
+enum { FILE_OVERHEAD_BYTES = 64 << 10 };
 
 struct copy_job {
     struct store *store;
     struct room *room;
+    struct reserve *lender; /* NULL unless the copy is written to borrowed space */
     /* One of these three is set. */
     struct kv_copy *copy;
     struct kv_clone *clone;
@@ -43,6 +46,7 @@ static struct copy_job *job_new(struct store *s, struct fail *fail)
 static void job_free(struct copy_job *j)
 {
     j->store->is_copied = false;
+    reserve_take_back(j->lender);
     kv_reader_free(j->reader);
     free(j);
 }
@@ -56,12 +60,34 @@ static struct copy_job *begin_copy(struct copy_job *j, const char *directory, st
     return NULL;
 }
 
+/* Returns the disk space that a compaction needs, with a margin. */
+static uint64_t compacted_bytes(const struct store *s)
+{
+    return s->room.used_bytes + s->room.used_bytes / 4 + FILE_OVERHEAD_BYTES;
+}
+
+static bool fits_on_disk(const struct store *s)
+{
+    return s->options.room == NULL || room_spare_bytes(s->options.room) > compacted_bytes(s);
+}
+
+bool store_has_room_to_compact(const struct store *s)
+{
+    return fits_on_disk(s) || reserve_is_enough(s->options.reserve, compacted_bytes(s));
+}
+
 struct copy_job *store_compact_begin(struct store *s, struct fail *fail)
 {
-    struct copy_job *j = begin_copy(job_new(s, fail), NULL, fail);
-    if (j)
-        j->swaps = true;
-    return j;
+    struct copy_job *j = job_new(s, fail);
+    if (j == NULL)
+        return NULL;
+    j->swaps = true;
+    if (!fits_on_disk(s) && reserve_is_enough(s->options.reserve, compacted_bytes(s))) {
+        j->lender = s->options.reserve;
+        /* Twice its size, because the copy follows the flushes that go on meanwhile. */
+        reserve_lend_bytes(j->lender, RESERVE_THREE_QUARTERS, 2 * compacted_bytes(s));
+    }
+    return begin_copy(j, NULL, fail);
 }
 
 static err_t fail_copy(const struct store *s, err_t err, struct fail *fail)
@@ -195,7 +221,7 @@ static err_t dump_some(struct copy_job *j, size_t bytes_max, bool *done, struct 
 err_t copy_job_step(struct copy_job *j, size_t bytes_max, bool *done, struct fail *fail)
 {
     bool copied = false;
-    if (j->room && !j->done && room_spare_bytes(j->room) == 0)
+    if (j->room && !j->lender && !j->done && room_spare_bytes(j->room) == 0)
         return fail_set(fail, ERR_DISK_FULL,
                         "copying shard %u: the remaining disk space is reserved for writes",
                         j->store->options.shard);

@@ -14,9 +14,11 @@
 struct copy_job;
 
 /* Begins to rewrite the file: free pages go back to the disk, and entries lie in order. It needs as
- * much free disk as there is data. Returns NULL with fail: ERR_BUSY while another copy is made, or
- * ERR_IO. */
+ * much free disk as there is data. If the disk is full and the data is small, it borrows from the
+ * reserve until it ends. Returns NULL with fail: ERR_BUSY while another copy is made, or ERR_IO. */
 struct copy_job *store_compact_begin(struct store *s, struct fail *fail);
+/* True if the disk or the reserve has room for that. It costs a system call. */
+bool store_has_room_to_compact(const struct store *s);
 
 /* Begins to copy one table into a directory, which is made; its parent must be there. The copy is
  * without the node's state and hash trees, and is read with the schema that s has now (restore.h).

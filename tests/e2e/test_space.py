@@ -274,6 +274,31 @@ def test_a_file_gives_space_back(make_node):
 
 
 @pytest.mark.long
+def test_all_shards_get_the_space_that_one_has_freed(mount, make_node):
+    """One shard holds all of the truncated table. The disk has no room for a copy of its file."""
+    node = make_node(*SMALL, '--auto-snapshot', 'false')
+    mount(node.directory, 500)
+    c = start(node)
+    c.query('CREATE TABLE ks.wide (p int, k int, v blob, PRIMARY KEY (p, k))')
+    insert, values = c.prepare('INSERT INTO ks.wide (p, k, v) VALUES (0, ?, ?)'), random.Random(1)
+    for k in range(600):
+        c.execute(insert, [struct.pack('>i', k), values.randbytes(500_000)])
+    write_all(c, 'small', range(10), 1000)
+    nodetool(node, 'flush')
+
+    def is_full():
+        fill_up(node.directory)  # the log gives up files that it can spare
+        return item(node, 'disk_full')
+
+    clusters.eventually(is_full, 60, 'a full disk')
+    fill_up(node.directory)
+    c.query('TRUNCATE ks.wide')
+    write_all(c, 'small', range(10, 1000))
+    node.kill()
+    assert keys_of(node.start().connect(), 'small') == set(range(1000))
+
+
+@pytest.mark.long
 @pytest.mark.unsanitized('measures time')
 def test_writes_do_not_wait_for_large_jobs(make_node):
     """Memtables hold a fraction of a second of the load, so writers would wait for the job."""

@@ -344,6 +344,23 @@ UNUSED static size_t node_purge(struct node *n)
     return steps;
 }
 
+/* Restarts the node with a room on that disk. The level's files do not count against it. The caller
+ * closes the room after the node. */
+UNUSED static struct room *node_add_room(struct node *n, struct disk_sim *disk, uint64_t step_bytes,
+                                         uint64_t reserve_bytes)
+{
+    node_close(n);
+    n->room = room_open(&(struct room_options){.disk = disk_sim_disk(disk),
+                                               .directory = "data",
+                                               .shards = 1,
+                                               .step_bytes = step_bytes,
+                                               .segment_bytes = step_bytes,
+                                               .reserve_bytes = reserve_bytes});
+    n->reserve = room_share(n->room, SHARE_LEVELS);
+    node_open(n);
+    return n->room;
+}
+
 static err_t node_put(struct node *n, const struct table *t, struct bytes pk, const struct buf *ops,
                       bool is_copied)
 {

@@ -114,6 +114,37 @@ static void test_compact(void **state)
     node_free(&n);
 }
 
+/* It borrows from the reserve, if its data is small enough. */
+static void test_compact_on_a_full_disk(void **state)
+{
+    (void)state;
+    enum { STEP = 64 << 10, RESERVE = 2 << 20 };
+    struct node n;
+    struct disk_sim *disk = disk_sim_new();
+    node_init_as(&n, 64 << 20, FORM_PLAIN);
+    const struct table *t = node_plain_table(&n, "t");
+    struct room *room = node_add_room(&n, disk, STEP, RESERVE);
+    for (int rows = 100; rows <= 1000; rows *= 10) {
+        bool fits = rows == 100, done;
+        struct fail f = {.arena = &n.arena};
+        disk_sim_set_capacity(disk, 100 * RESERVE);
+        store_look_at_room(n.store, n.now.mono);
+        put_many(&n, t, rows, 1);
+        disk_sim_set_capacity(disk, RESERVE + STEP);
+        store_look_at_room(n.store, n.now.mono);
+        assert_int_equal(store_has_room_to_compact(n.store), fits);
+        struct copy_job *j = store_compact_begin(n.store, &f);
+        assert_int_equal(reserve_lacks(n.reserve) > store_room(n.store).used_bytes, fits);
+        assert_int_equal(copy_job_step(j, RESERVE, &done, &f), fits ? OK : ERR_DISK_FULL);
+        check_ok(store_copy_end(n.store, j, fits, NULL, &f), &f, "end");
+        assert_int_equal(reserve_lacks(n.reserve), 0);
+        assert_int_equal(rows_of(&n, t), rows);
+    }
+    node_free(&n);
+    room_close(room);
+    disk_sim_free(disk);
+}
+
 /* What a killed process leaves: a part of the copy, which is removed, and the file. */
 static void test_compact_given_up(void **state)
 {
@@ -237,7 +268,8 @@ static void test_table_changes_meanwhile(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_compact), cmocka_unit_test(test_compact_given_up),
-        cmocka_unit_test(test_table_copy), cmocka_unit_test(test_table_changes_meanwhile)};
+        cmocka_unit_test(test_compact), cmocka_unit_test(test_compact_on_a_full_disk),
+        cmocka_unit_test(test_compact_given_up), cmocka_unit_test(test_table_copy),
+        cmocka_unit_test(test_table_changes_meanwhile)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -113,12 +113,7 @@ static void test_admission_keeps_room_for_a_sweep(void **state)
     struct disk_sim *disk = disk_sim_new();
     struct bench *b = bench_new(RUNS_ALWAYS);
     disk_sim_set_capacity(disk, 100 * RUN_BYTES);
-    struct room *room = b->node.room = room_open(&(struct room_options){.disk = disk_sim_disk(disk),
-                                                                        .directory = "data",
-                                                                        .shards = 1,
-                                                                        .step_bytes = STEP,
-                                                                        .segment_bytes = STEP});
-    restart(b);
+    struct room *room = node_add_room(&b->node, disk, STEP, 0);
     disk_sim_set_capacity(disk, 4 * RUN_BYTES);
     assert_true(takes_writes(b));
     disk_sim_set_capacity(disk, 100 * RUN_BYTES);
