@@ -163,8 +163,9 @@ err_t store_write_again(struct store *s, struct bytes mutation, bool log, uint64
 /* Does what store_write_again() does, through the log. While the store is full it still takes 1 MiB
  * of such mutations, unless the log has no space either: they are for what reads need written. */
 err_t store_write_reserved(struct store *s, struct bytes mutation, uint64_t *seq) MUST_USE;
-/* While this is set, full memtables refuse no write. It is for the rest of several mutations that
- * belong together: if the first one fills the memtables, each attempt would end behind it. */
+/* While this is set, no write gets ERR_OVERLOADED. It is for the rest of several mutations that
+ * belong together: if the first one fills the memtables, or takes the last room on the disk, each
+ * attempt would end behind it. */
 void store_set_continued(struct store *s, bool is_continued);
 /* True if writes are refused with ERR_DISK_FULL. */
 bool store_is_full(const struct store *s);

@@ -108,6 +108,8 @@ static __attribute__((noinline)) err_t ask_for_room(struct store *s, struct byte
     err_t err = disk_is_full(s) ? ERR_DISK_FULL : store_admit(s);
     if (err == OK)
         s->room.reserved_bytes = 0;
+    if (err == ERR_OVERLOADED && s->is_continued)
+        return OK;
     if (err != OK && !disk_is_full(s) && frees_room(s, mutation))
         return OK;
     if (err != OK && s->room.takes_reserved && !s->log_disk_full &&

@@ -1407,9 +1407,35 @@ static void test_marks_count_the_tombstones_before_plain_rows(void **state)
     node_free(&n);
 }
 
+/* Otherwise each retry of the first write would use up the room that a flush has just made. */
+static void test_a_continued_write_does_not_wait_for_room(void **state)
+{
+    (void)state;
+    enum { STEP = 8 << 10 };
+    static const char value[16 * STEP];
+    struct node n;
+    struct buf ops = {0};
+    struct disk_sim *disk = disk_sim_new();
+    disk_sim_set_capacity(disk, 4 * STEP);
+    node_init_as(&n, 64 << 20, FORM_PLAIN);
+    const struct table *t = node_plain_table(&n, "t");
+    struct room *room = node_add_room(&n, disk, STEP, 0);
+    put_simple(&n, t, bytes_str("first"), bytes_str(""), 1, bytes_of(value, sizeof value));
+    store_look_at_room(n.store, n.now.mono);
+    op_simple_row(&ops, t, bytes_str(""), 1, bytes_str("v"));
+    assert_int_equal(node_write(&n, t, bytes_str("second"), &ops), ERR_OVERLOADED);
+    store_set_continued(n.store, true);
+    assert_int_equal(node_write(&n, t, bytes_str("second"), &ops), OK);
+    buf_free(&ops);
+    node_free(&n);
+    room_close(room);
+    disk_sim_free(disk);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_continued_write_does_not_wait_for_room),
         cmocka_unit_test(test_marks_count_the_tombstones_before_plain_rows),
         cmocka_unit_test(test_reopen),
         cmocka_unit_test(test_limits),
