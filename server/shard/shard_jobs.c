@@ -80,7 +80,8 @@ void shard_flush_reply(struct sender *sender, struct message *m)
     s->flush.job = NULL;
     s->flush_out = false;
     s->flush_met_damage = m->err == ERR_CORRUPT;
-    s->runs.waits_for_turn = !s->runs.is_drained; /* it may have written a run */
+    /* It may have written a run. */
+    s->runs.waits_for_turn = !s->runs.is_drained && !s->runs.waits_to_retry;
     shard_each_part(p, s, flushed) p->calls->flushed(p);
     if (!s->flush_of_copied || m->err != OK)
         answer_flushes(s, m->err);

@@ -182,6 +182,7 @@ static void step_reply(struct sender *sender, struct message *m)
     s->file_jobs -= had_turn;
     store_run_job_end(s->store, j, m->err, s->host.now);
     end_waits(s, m->err);
+    s->runs.waits_to_retry = m->err != OK;
     /* Other jobs get the turn first: the next one begins in a later turn of the loop. */
     if (!s->runs.is_drained)
         s->runs.due.us = s->host.now.mono.us + (m->err == OK ? had_turn : RETRY_US);
@@ -205,7 +206,7 @@ void shard_runs_go_on(struct shard *s)
     bool is_awaited = any_waits_for_sweep(s), waits;
     bool has_work = is_awaited || store_has_run_work(s->store);
     r->due.us = now.mono.us + (has_work ? LOOK_US : IDLE_US);
-    r->waits_for_turn = false;
+    r->waits_for_turn = r->waits_to_retry = false;
     if (r->step.job || !has_work)
         return;
     int64_t until_us = __atomic_load_n(&s->node->job_pace->merges_rest_until_us, __ATOMIC_RELAXED);

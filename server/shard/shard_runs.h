@@ -17,6 +17,8 @@ struct shard_runs {
     struct mono_us due;
     /* True if the next job is due as soon as no other one writes the level. */
     bool waits_for_turn;
+    /* True from a failed job until `due`. */
+    bool waits_to_retry;
     bool is_drained;
     /* Of struct sweep_wait. */
     struct list waits;

@@ -196,6 +196,27 @@ static void insert(struct client *c, uint16_t shard, int row, int value_bytes)
     buf_free(&text);
 }
 
+/* Each shard has one run. */
+static void start_with_runs(struct world *w, struct client *c)
+{
+    static struct run_policy policy;
+    policy = run_policy_default(0);
+    policy.table_bytes_min = 0;
+    policy.dense_permille = 1 << 20;
+    world_start(w);
+    w->runs = &policy;
+    world_power_loss(w, 1);
+    client_open(c, w, 0, 4);
+    client_query(c, "CREATE KEYSPACE k WITH replication = "
+                    "{'class': 'SimpleStrategy', 'replication_factor': 1}");
+    client_query(c, "CREATE TABLE k.t (a int, b int, v text, PRIMARY KEY (a, b))");
+    for (uint16_t i = 0; i < 2 * WORLD_SHARDS; i++) {
+        insert(c, i / 2, i, 10);
+        w->shards[i / 2].flush_now = true;
+        world_advance(w, 1000000);
+    }
+}
+
 /* Each shard has a sweep waiting at the one merge thread, and the last one's memtable fills up. */
 static void the_sweep_that_holds_up_a_flush_goes_first(void **state)
 {
@@ -203,21 +224,7 @@ static void the_sweep_that_holds_up_a_flush_goes_first(void **state)
     enum { LAST = WORLD_SHARDS - 1 };
     struct world w;
     struct client c;
-    struct run_policy policy = run_policy_default(0);
-    policy.table_bytes_min = 0;
-    policy.dense_permille = 1 << 20;
-    world_start(&w);
-    w.runs = &policy;
-    world_power_loss(&w, 1);
-    client_open(&c, &w, 0, 4);
-    client_query(&c, "CREATE KEYSPACE k WITH replication = "
-                     "{'class': 'SimpleStrategy', 'replication_factor': 1}");
-    client_query(&c, "CREATE TABLE k.t (a int, b int, v text, PRIMARY KEY (a, b))");
-    for (uint16_t i = 0; i < 2 * WORLD_SHARDS; i++) {
-        insert(&c, i / 2, i, 10);
-        w.shards[i / 2].flush_now = true;
-        world_advance(&w, 1000000);
-    }
+    start_with_runs(&w, &c);
     w.merges_stuck = true;
     for (uint16_t i = 0; i < WORLD_SHARDS; i++) {
         assert_true(store_sweep_ask(w.shards[i].store, NULL, NULL));
@@ -231,6 +238,29 @@ static void the_sweep_that_holds_up_a_flush_goes_first(void **state)
     turn_deliver(merges);
     assert_true(jobs_step(turn_jobs(merges), w.now));
     assert_ptr_equal(turn_jobs(merges)->out.head, &w.shards[LAST].runs.step.head);
+    w.merges_stuck = false;
+    client_close(&c);
+    world_stop(&w);
+}
+
+static void a_flush_does_not_hasten_the_retry_of_a_sweep(void **state)
+{
+    (void)state;
+    struct world w;
+    struct client c;
+    start_with_runs(&w, &c);
+    struct shard *s = &w.shards[0];
+    w.merges_stuck = true;
+    assert_true(store_sweep_ask(s->store, NULL, NULL));
+    world_advance(&w, 1000000);
+    message_reply(&w.queue, message_pop(turn_local(&w.turns[WORLD_THREADS - 1])), ERR_DISK_FULL);
+    insert(&c, 0, 0, 10);
+    s->flush_now = true;
+    world_advance(&w, 500000);
+    assert_false(s->flush_now || s->flush_out);
+    assert_null(s->runs.step.job);
+    world_advance(&w, 500000);
+    assert_non_null(s->runs.step.job);
     w.merges_stuck = false;
     client_close(&c);
     world_stop(&w);
@@ -389,6 +419,7 @@ int main(void)
         cmocka_unit_test(does_not_rest_before_urgent_emptying),
         cmocka_unit_test(idle_time_earns_no_rest),
         cmocka_unit_test(the_sweep_that_holds_up_a_flush_goes_first),
+        cmocka_unit_test(a_flush_does_not_hasten_the_retry_of_a_sweep),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
