@@ -334,7 +334,7 @@ static void plan_speculation(struct unit *u, struct message_queue *out)
             ask_replica(u, u->spare, false, out);
         }
     }
-    if (replicas_up(&u->all) & ~u->asked)
+    if (replicas_up(&u->all) & level_voters(r->o.cl, &u->all) & ~u->asked)
         unit_plan_long_wait(u);
 }
 

@@ -764,13 +764,16 @@ static void asks_an_overloaded_replica_when_another_hangs(void **state)
 {
     (void)state;
     static const struct read_position from;
-    for (int i = 0; i < 4; i++) {
+    for (int i = 0; i < 8; i++) {
         struct world w;
         struct read_command c;
         struct fail fail;
-        three_speculating(&w, &c, i / 2);
+        three_speculating(&w, &c, i / 2 % 2);
         latency_sample(w.env.latency, 2, 100); /* member 3 becomes the spare */
         latency_sample(w.env.latency, 3, 1000);
+        bool both_are_overloaded = i / 4;
+        if (both_are_overloaded)
+            overload(&w, &c, 2, false);
         overload(&w, &c, 3, i % 2);
         struct coord_read *r = start(&w, CL_QUORUM, &c, &from);
         fly(&w);
@@ -778,7 +781,9 @@ static void asks_an_overloaded_replica_when_another_hangs(void **state)
         assert_int_equal(w.flying[1]->node, 2);
         w.mute = 1u << 1;
         assert_int_equal(run(&w, r, &fail), OK);
-        assert_true(window_is_open(&w.env, (struct window_key){.member = 3}));
+        /* If the silent replica is overloaded too, the read first waits for the overload to end. */
+        assert_int_equal(window_is_open(&w.env, (struct window_key){.member = 3}),
+                         !both_are_overloaded);
         windows_free(&w.env);
         three_free(&w, nodes_made(&w));
     }
