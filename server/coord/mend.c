@@ -332,7 +332,7 @@ static err_t take_log_chunk(struct mending *x, struct message_read *r, err_t err
         send_read(x, r, source, &x->command);
         return OK;
     }
-    x->left &= ~(UINT32_C(1) << source);
+    x->left &= ~bit(source);
     if (x->left) {
         note_awaited(&x->m, first_of(x->left));
         return OK;

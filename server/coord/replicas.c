@@ -266,7 +266,7 @@ err_t read_contacts(uint16_t cl, const struct coord_env *e, const struct replica
             if ((staying >> replica & 1) == (round == 1))
                 continue;
             if (level_lacks(cl, all, asked, replica)) {
-                asked |= UINT32_C(1) << replica;
+                asked |= bit(replica);
                 out->replicas[out->count++] = replica;
             } else if (out->spare == UINT16_MAX) {
                 out->spare = replica;
