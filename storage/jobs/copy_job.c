@@ -241,6 +241,7 @@ static err_t swap(struct store *s, struct copy_job *j)
     err_t err = kv_copy_swap(j->copy, &s->env);
     store_reader_open(s);
     s->room.commit = 0; /* the new file counts its own */
+    s->room.file_bytes = kv_bytes(s->env);
     return err;
 }
 

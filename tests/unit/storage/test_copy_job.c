@@ -129,7 +129,8 @@ static void test_compact_on_a_full_disk(void **state)
         struct fail f = {.arena = &n.arena};
         disk_sim_set_capacity(disk, 100 * RESERVE);
         store_look_at_room(n.store, n.now.mono);
-        put_many(&n, t, rows, 1);
+        for (int64_t ts = 1; ts < 4; ts++) /* overwrites leave free pages */
+            put_many(&n, t, rows, ts);
         disk_sim_set_capacity(disk, RESERVE + STEP);
         store_look_at_room(n.store, n.now.mono);
         assert_int_equal(store_has_room_to_compact(n.store), fits);
@@ -138,6 +139,8 @@ static void test_compact_on_a_full_disk(void **state)
         assert_int_equal(copy_job_step(j, RESERVE, &done, &f), fits ? OK : ERR_DISK_FULL);
         check_ok(store_copy_end(n.store, j, fits, NULL, &f), &f, "end");
         assert_int_equal(reserve_lacks(n.reserve), 0);
+        struct store_room after = store_room(n.store);
+        assert_true(after.used_bytes + after.unused_bytes <= file_bytes(&n, "data.mdb"));
         assert_int_equal(rows_of(&n, t), rows);
     }
     node_free(&n);
