@@ -215,11 +215,14 @@ static void replay(struct sim_node *n, struct store **stores, const struct view 
 {
     const struct sim_options *o = &n->sim->options;
     struct replay_result replayed;
+    /* The records of repairs every five seconds would overflow a tiny limit for unsent segments, so
+     * that a continuous backup had gaps even without clients and faults. */
+    size_t repair_records_bytes = o->mix & MIX(AUTO_REPAIR) ? 1 << 20 : 0;
     struct commitlog_options lo = {.directory = "log",
                                    .segment_bytes = o->segment_bytes,
                                    .total_bytes_max = o->log_bytes_max,
                                    .replay_us_max = o->replay_us_max,
-                                   .unsent_bytes_max = o->log_bytes_max,
+                                   .unsent_bytes_max = o->log_bytes_max + repair_records_bytes,
                                    .shards = n->node.topology.shards,
                                    .directory_id = n->node.host_id};
     struct lost_log lost = {.directory = &(struct directory){.path = "", .shards = lo.shards},
