@@ -13,12 +13,12 @@
 #include <stdlib.h>
 
 enum { KEYS = 64, ROWS_MAX = 3000 };
-enum { WRITE, WRITE_TWICE, READ_LOG, READ_TABLE };
+enum { WRITE, WRITE_TWICE, READ_LOG, READ_TABLE, READ_PARTITION };
 
 struct logged {
     int32_t key;
     int64_t start_us, acked_us; /* SIM_NEVER: it was not */
-    bool is_strong, is_stored;
+    bool is_strong, is_stored, needs_serial_read;
     int64_t read_us; /* when a read of the table that mends replicas has first shown it */
 };
 struct model {
@@ -61,11 +61,16 @@ static void read_of(struct sim_op *op, int kind)
                  : "SELECT i, \"cdc$stream_id\", \"cdc$time\" FROM ks.logged_scylla_cdc_log");
 }
 
+static bool is_in_mode_full(const struct sim *s)
+{
+    const struct sim_table *t = sim_table_named(s, "logged");
+    return (t->has & MIX(TRANSACTIONAL)) && t->is_full;
+}
+
 /* In the mode `full` a write waits for a majority, whatever its level; the log is read as asked. */
 static bool reads_meet_writes(const struct sim *s)
 {
-    const struct sim_table *t = sim_table_named(s, "logged");
-    return !(t->has & MIX(TRANSACTIONAL)) || !t->is_full || s->options.read_level == CL_QUORUM ||
+    return !is_in_mode_full(s) || s->options.read_level == CL_QUORUM ||
            s->options.read_level == CL_ALL;
 }
 
@@ -75,7 +80,11 @@ static void add_row(struct sim *s, struct sim_op *op, bool is_conditional)
     /* Few partitions have conditions, so that these meet and are decided together. */
     int32_t key = (int32_t)prng_below(&s->work, is_conditional ? 4 : KEYS);
     bool is_strong = op->strong && reads_meet_writes(s);
-    m->rows[m->count] = (struct logged){key, s->now_us, SIM_NEVER, is_strong, false, SIM_NEVER};
+    m->rows[m->count] = (struct logged){.key = key,
+                                        .start_us = s->now_us,
+                                        .acked_us = SIM_NEVER,
+                                        .is_strong = is_strong,
+                                        .read_us = SIM_NEVER};
     sim_op_int(op, key);
     sim_op_int(op, m->count++);
     op->b = m->count;
@@ -126,9 +135,21 @@ static bool next(struct sim *s, struct sim_op *op)
 
 static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
 {
-    (void)s;
-    read_of(op, i == 0 ? READ_TABLE : READ_LOG);
-    return i < 2;
+    if (i < 2) {
+        read_of(op, i == 0 ? READ_TABLE : READ_LOG);
+        return true;
+    }
+    for (int32_t row = 0; row < model(s)->count; row++) {
+        const struct logged *x = &model(s)->rows[row];
+        if (!x->needs_serial_read || x->is_stored)
+            continue;
+        op->kind = READ_PARTITION;
+        op->a = row;
+        sim_op_say(op, "SELECT i FROM ks.logged WHERE k = ?");
+        sim_op_int(op, x->key);
+        return true;
+    }
+    return false;
 }
 
 static int32_t row_of(struct sim *s, struct bytes value)
@@ -156,11 +177,14 @@ static bool is_in_its_stream(struct sim *s, const struct sim_op *op, int32_t key
 /* seen: how often the log has the row, and `found` how often in its stream. */
 static void judge_at_end(struct sim *s, int32_t i, unsigned seen, unsigned found)
 {
-    const struct logged *x = &model(s)->rows[i];
+    struct logged *x = &model(s)->rows[i];
     /* Who is cut off for long may not know that a generation has begun. */
     bool all_knew = !sim_has(s, MIX(PARTITIONS) | MIX(CLOGS) | MIX(PAUSES));
     bool is_kept = (x->is_strong && x->acked_us != SIM_NEVER) || sim_keeps_weak(s, x->start_us);
-    if (is_kept && x->is_stored != (seen > 0))
+    /* In the mode `full` a scan runs at QUORUM, also if it asks for ALL. It may miss a write whose
+     * coordinator died while committing it. A read of the partition must find that write. */
+    x->needs_serial_read = is_kept && seen && x->acked_us == SIM_NEVER && is_in_mode_full(s);
+    if (is_kept && !x->needs_serial_read && x->is_stored != (seen > 0))
         sim_fail(s, "row %d of key %d is in the %s only", (int)i, (int)x->key,
                  x->is_stored ? "table" : "log");
     if (x->is_strong && x->acked_us != SIM_NEVER && !x->is_stored)
@@ -218,8 +242,10 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
         return false;
     if (op->kind == READ_LOG)
         check_log(s, op, a->response);
-    if (op->kind == READ_TABLE)
+    if (op->kind == READ_TABLE || op->kind == READ_PARTITION)
         take_table(s, op, a->response);
+    if (op->kind == READ_PARTITION && !m->rows[op->a].is_stored)
+        sim_fail(s, "row %d is in the log, but a serial read does not find it", (int)op->a);
     for (int64_t i = op->a; op->kind == WRITE && i < op->b; i++)
         m->rows[i].acked_us = s->now_us;
     return false;
