@@ -470,7 +470,7 @@ uint64_t store_entries_read(const struct store *s);
 /* How often a number was met: one bucket for 0, 1, 2, 3, then two for each power of two. */
 enum { SPREAD_BUCKETS = 32 };
 struct store_spread {
-    uint32_t counts[SPREAD_BUCKETS];
+    uint64_t counts[SPREAD_BUCKETS];
 };
 /* Returns the least number that counts in the bucket. */
 uint64_t store_spread_value(uint32_t bucket);

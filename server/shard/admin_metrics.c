@@ -199,6 +199,10 @@ void table_stats_add(struct store_table_stats *into, const struct store_table_st
     into->level_static_rows += from->level_static_rows;
     into->level_partition_deletions += from->level_partition_deletions;
     into->level_range_tombstones += from->level_range_tombstones;
+    for (size_t i = 0; i < SPREAD_BUCKETS; i++) {
+        into->rows.counts[i] += from->rows.counts[i];
+        into->tombstones.counts[i] += from->tombstones.counts[i];
+    }
     add_runs(&into->runs, &from->runs);
     if (from->rows_max > into->rows_max)
         into->rows_max = from->rows_max;

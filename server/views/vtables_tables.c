@@ -48,14 +48,6 @@ static void put_pairs(struct buf *out, const uint64_t *counts, size_t count)
         }
 }
 
-static void put_spread(struct buf *out, const struct store_spread *x)
-{
-    uint64_t counts[SPREAD_BUCKETS];
-    for (size_t i = 0; i < SPREAD_BUCKETS; i++)
-        counts[i] = x->counts[i];
-    put_pairs(out, counts, SPREAD_BUCKETS);
-}
-
 static uint64_t largest_partition(struct shard *s, const struct table *t, struct arena *a)
 {
     struct sample_options o = {.partitions_max = 16,
@@ -93,7 +85,8 @@ static void put_numbers(struct shard *s, const struct table *t, int what, struct
         put_pairs(out, h ? h->buckets : NULL, h ? HISTOGRAM_BUCKETS : 0);
     } else if (what == WHAT_ROWS || what == WHAT_TOMBSTONES) {
         store_table_stats(s->store, t, &stats);
-        put_spread(out, what == WHAT_ROWS ? &stats.rows : &stats.tombstones);
+        put_pairs(out, what == WHAT_ROWS ? stats.rows.counts : stats.tombstones.counts,
+                  SPREAD_BUCKETS);
     } else {
         uint64_t bytes =
             what == WHAT_DISK ? store_table_bytes(s->store, t) : largest_partition(s, t, a);

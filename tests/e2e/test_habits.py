@@ -202,12 +202,16 @@ def test_collectors_and_alerts_find_what_they_look_for(make_node):
         c.query('SELECT k FROM ks.t WHERE k = 1', cl='THREE')
     with pytest.raises(cqlwire.CqlError):
         node.connect(login=('', ''))
+    c.query('DELETE FROM ks.t WHERE k = -1 AND c IN (1, 2, 3)')
+    c.query('SELECT * FROM ks.t WHERE k = -1')
     url = f'http://127.0.0.1:{node.admin_port}/metrics'
     assert b'\ncassandra_' not in urllib.request.urlopen(url, timeout=30).read()
     text = urllib.request.urlopen(url + '?names=cassandra', timeout=30).read().decode()
     for series, value in (
             ('cassandra_endpoint_active{', '1'),
             ('cassandra_table_estimated_pending_compactions{.*table="t"', '0'),
+            ('cassandra_table_tombstones_scanned{.*table="t"', '3'),
+            ('cassandra_stats{.*:tombstonescannedhistogram:99thpercentile"', '3'),
             ('cassandra_client_request_unavailable_exceptions_total{.*operation="read"', '1'),
             ('cassandra_client_request_unavailable_exceptions_total{.*operation="write"', '0'),
             ('cassandra_stats{.*:clientrequest:read:unavailables:count"', '1'),

@@ -256,6 +256,16 @@ static void test_figures_of_tables(void **state)
     pretended_end(&p);
 }
 
+static void test_the_sum_of_shards_has_every_figure_of_a_table(void **state)
+{
+    (void)state;
+    struct store_table_stats one, sum = {0};
+    for (size_t i = 0; i < sizeof one; i++)
+        ((uint8_t *)&one)[i] = (uint8_t)(i % 251);
+    table_stats_add(&sum, &one);
+    assert_memory_equal(&sum, &one, sizeof one);
+}
+
 static void test_figures_of_the_node(void **state)
 {
     (void)state;
@@ -296,6 +306,7 @@ int main(void)
         cmocka_unit_test(test_askers_that_hang_up),
         cmocka_unit_test(test_what_is_wrong_is_said),
         cmocka_unit_test(test_figures_of_tables),
+        cmocka_unit_test(test_the_sum_of_shards_has_every_figure_of_a_table),
         cmocka_unit_test(test_figures_of_the_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
