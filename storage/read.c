@@ -782,6 +782,7 @@ err_t read_sources(struct read_sources *sources, const struct read_command *cmd,
         if (sources->memtables[i] &&
             source_of_memtable(&r.sources[r.sources_count], sources->memtables[i], cmd))
             r.sources_count++;
+    const struct source *runs = &r.sources[r.sources_count];
     for (size_t i = 0; i < sources->runs_count; i++)
         source_of_run(&r.sources[r.sources_count++], sources->runs[i], cmd);
     if (sources->level)
@@ -794,6 +795,8 @@ err_t read_sources(struct read_sources *sources, const struct read_command *cmd,
         err = cmd->is_range ? read_range(&r, more) : read_keys(&r, more);
     for (size_t i = 0; i < r.sources_count; i++)
         source_end(&r.sources[i]);
+    for (size_t i = 0; i < sources->runs_count; i++)
+        sources->runs_searched += runs[i].was_searched;
     if (r.row.met_large)
         read_scratch_trim(sources->scratch);
     sources->scanned += r.scanned;

@@ -32,6 +32,7 @@ void source_of_run(struct source *s, const struct run_reader *r, const struct re
 {
     source_of_level(s, &r->view, cmd);
     s->run = r;
+    s->was_searched = cmd->is_range;
 }
 
 void source_end(struct source *s)
@@ -82,6 +83,7 @@ err_t source_find(struct source *s, struct token token, struct bytes pk)
         TRY(run_reader_may_have(s->run, token, &s->in));
         if (!s->in)
             return OK;
+        s->was_searched = true;
     }
     s->stored.first_kind = LEVEL_HEADER;
     s->stored.at_cursor = false;

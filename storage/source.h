@@ -26,6 +26,8 @@ struct source {
     const struct level_view *level;
     /* NULL, or the run that `level` is the view of. */
     const struct run_reader *run;
+    /* Only for a run: false as long as its filter has excluded every key of the read. */
+    bool was_searched;
     /* Its own, for large rows; set by who has made the source. */
     struct body_scratch *scratch;
 

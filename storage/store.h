@@ -474,6 +474,8 @@ struct store_spread {
 };
 /* Returns the least number that counts in the bucket. */
 uint64_t store_spread_value(uint32_t bucket);
+/* Returns that value of the bucket that has the quantile q, or 0 if nothing was counted. */
+uint64_t store_spread_quantile(const struct store_spread *x, double q);
 
 /* What was done with one table in this shard since the start, but for what the level has. */
 struct store_table_stats {
@@ -495,7 +497,7 @@ struct store_table_stats {
     /* Likewise: the bytes of its blocks, and of the keys and rows that are packed in them. */
     uint64_t block_bytes, entry_bytes;
     /* Of each answer. */
-    struct store_spread rows, tombstones;
+    struct store_spread rows, tombstones, runs_searched;
     struct run_stats runs;
 };
 /* Begins another period, for what is told as recent. */

@@ -23,7 +23,7 @@ struct table_counters {
         uint64_t damaged_reads;
         /* How many stored blocks its last sweep or direct flush has changed. */
         uint64_t changed_blocks;
-        struct store_spread rows, tombstones;
+        struct store_spread rows, tombstones, runs_searched;
         /* This period and the last one: what the counters were when it began, and the most of one
          * answer in it. */
         struct table_period {
@@ -305,7 +305,7 @@ struct read_sources {
     struct read_scratch *scratch;
     /* Raised by what the read meets. Rows that the deletion of a partition or a range covers are no
      * tombstones, as in Cassandra. */
-    uint64_t rows_read, tombstones_read, covered_read;
+    uint64_t rows_read, tombstones_read, covered_read, runs_searched;
     /* Likewise: all that counts against read_budget.scanned_max. */
     uint64_t scanned;
 };

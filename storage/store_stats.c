@@ -54,6 +54,19 @@ uint64_t store_spread_value(uint32_t bucket)
     return bucket < 2 ? bucket : (2 + (bucket & 1)) * (1ull << (bucket / 2 - 1));
 }
 
+uint64_t store_spread_quantile(const struct store_spread *x, double q)
+{
+    uint64_t all = 0, below = 0;
+    for (uint32_t i = 0; i < SPREAD_BUCKETS; i++)
+        all += x->counts[i];
+    for (uint32_t i = 0; i < SPREAD_BUCKETS; i++) {
+        below += x->counts[i];
+        if (below && (double)below >= q * (double)all)
+            return store_spread_value(i);
+    }
+    return 0;
+}
+
 void store_count_read(struct store *s, const struct table *t, const struct read_sources *from)
 {
     if (__builtin_expect(s->uncounted != NULL, 0)) {
@@ -74,6 +87,7 @@ void store_count_read(struct store *s, const struct table *t, const struct read_
         c->now.tombstones_max = from->tombstones_read;
     spread_count(&c->rows, from->rows_read);
     spread_count(&c->tombstones, from->tombstones_read);
+    spread_count(&c->runs_searched, from->runs_searched);
 }
 
 void store_stats(const struct store *s, struct store_stats *out)
@@ -137,7 +151,8 @@ void store_table_stats(const struct store *s, const struct table *t, struct stor
             .atoms_purged = c->atoms_purged,
             .conflicts = c->conflicts,
             .rows = c->rows,
-            .tombstones = c->tombstones};
+            .tombstones = c->tombstones,
+            .runs_searched = c->runs_searched};
     }
     const struct level_table *l = catalogue_record(&s->tables, t);
     if (l) {

@@ -88,13 +88,7 @@ static double members_down(const struct view *v)
  * bad hour is not to be told for ever. */
 static double tombstones_met(const struct store_table_stats *x)
 {
-    uint64_t all = 0, below = 0;
-    uint32_t bucket = 0;
-    for (uint32_t i = 0; i < SPREAD_BUCKETS; i++)
-        all += x->tombstones.counts[i];
-    while (bucket + 1 < SPREAD_BUCKETS && (below += x->tombstones.counts[bucket]) * 100 < all * 99)
-        bucket++;
-    uint64_t value = store_spread_value(bucket);
+    uint64_t value = store_spread_quantile(&x->tombstones, 0.99);
     return (double)(value < x->tombstones_max ? value : x->tombstones_max);
 }
 

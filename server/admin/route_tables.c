@@ -256,17 +256,28 @@ void route_tablestats(struct admin_request *r)
 
 /* --- tablehistograms -------------------------------------------------------------------------- */
 
+static const struct {
+    const char *name;
+    double q;
+} quantiles[] = {{"p50", 0.5},  {"p75", 0.75}, {"p95", 0.95}, {"p98", 0.98},
+                 {"p99", 0.99}, {"min", 0},    {"max", 1}};
+enum { QUANTILES = sizeof quantiles / sizeof *quantiles };
+
 static json_t *json_of_values(uint64_t *values, size_t n)
 {
-    static const struct {
-        const char *name;
-        double q;
-    } parts[] = {{"p50", 0.5},  {"p75", 0.75}, {"p95", 0.95}, {"p98", 0.98},
-                 {"p99", 0.99}, {"min", 0},    {"max", 1}};
     json_t *o = json_object();
     qsort(values, n, sizeof *values, order_u64);
-    for (size_t p = 0; p < sizeof parts / sizeof *parts; p++)
-        put_number(o, parts[p].name, n ? values[(size_t)(parts[p].q * (double)(n - 1))] : 0);
+    for (size_t p = 0; p < QUANTILES; p++)
+        put_number(o, quantiles[p].name,
+                   n ? values[(size_t)(quantiles[p].q * (double)(n - 1))] : 0);
+    return o;
+}
+
+static json_t *json_of_spread(const struct store_spread *x)
+{
+    json_t *o = json_object();
+    for (size_t p = 0; p < QUANTILES; p++)
+        put_number(o, quantiles[p].name, store_spread_quantile(x, quantiles[p].q));
     return o;
 }
 
@@ -274,6 +285,7 @@ static json_t *histograms_json(struct admin_request *r, size_t table, const stru
 {
     struct histogram *read = arena_new(&r->arena, struct histogram),
                      *write = arena_new(&r->arena, struct histogram);
+    struct store_table_stats sum = {0};
     size_t count = 0, n = 0;
     for (uint32_t k = 0; k < r->answers_count; k++)
         count += figures_of(r, k, table)->sample.count;
@@ -281,6 +293,7 @@ static json_t *histograms_json(struct admin_request *r, size_t table, const stru
              *cells = arena_array(&r->arena, uint64_t, count + 1);
     for (uint32_t k = 0; k < r->answers_count; k++) {
         const struct table_figures *x = figures_of(r, k, table);
+        table_stats_add(&sum, &x->store);
         if (x->read)
             histogram_add(read, x->read);
         if (x->write)
@@ -290,10 +303,10 @@ static json_t *histograms_json(struct admin_request *r, size_t table, const stru
             cells[n] = x->sample.list[i].cells;
         }
     }
-    return json_pack("{s:o,s:o,s:o,s:o,s:o,s:o}", "keyspace", json_of(t->keyspace), "table",
+    return json_pack("{s:o,s:o,s:o,s:o,s:o,s:o,s:o}", "keyspace", json_of(t->keyspace), "table",
                      json_of(t->name), "read", json_of_histogram(read), "write",
                      json_of_histogram(write), "partition_bytes", json_of_values(bytes, n), "cells",
-                     json_of_values(cells, n));
+                     json_of_values(cells, n), "sstables", json_of_spread(&sum.runs_searched));
 }
 
 static void tablehistograms_answer(struct admin_request *r)
@@ -313,7 +326,8 @@ static void tablehistograms_answer(struct admin_request *r)
 
 /* ?keyspace=&table=, or all: {"tables": [{"keyspace", "table", "read", "write": as
  * json_of_histogram(), of this replica, "partition_bytes", "cells": {"p50" … "max"} of partitions
- * looked at: a thousand, or all where there are fewer}]} */
+ * looked at: a thousand, or all where there are fewer, "sstables": likewise, of the runs that a
+ * read has searched}]} */
 void route_tablehistograms(struct admin_request *r)
 {
     const char *ks = admin_text(r, "keyspace"), *table = admin_text(r, "table");

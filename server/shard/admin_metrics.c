@@ -202,6 +202,7 @@ void table_stats_add(struct store_table_stats *into, const struct store_table_st
     for (size_t i = 0; i < SPREAD_BUCKETS; i++) {
         into->rows.counts[i] += from->rows.counts[i];
         into->tombstones.counts[i] += from->tombstones.counts[i];
+        into->runs_searched.counts[i] += from->runs_searched.counts[i];
     }
     add_runs(&into->runs, &from->runs);
     if (from->rows_max > into->rows_max)

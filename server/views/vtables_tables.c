@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 /* The argument "what" of ADMIN_TABLE_NUMBERS: an enum table_latency, or one of these. */
-enum { WHAT_ROWS = TABLE_LATENCIES, WHAT_TOMBSTONES, WHAT_DISK, WHAT_PARTITION };
+enum { WHAT_ROWS = TABLE_LATENCIES, WHAT_TOMBSTONES, WHAT_DISK, WHAT_PARTITION, WHAT_RUN };
 
 /* --- A shard's answers ------------------------------------------------------------------------ */
 
@@ -88,8 +88,9 @@ static void put_numbers(struct shard *s, const struct table *t, int what, struct
         put_pairs(out, what == WHAT_ROWS ? stats.rows.counts : stats.tombstones.counts,
                   SPREAD_BUCKETS);
     } else {
-        uint64_t bytes =
-            what == WHAT_DISK ? store_table_bytes(s->store, t) : largest_partition(s, t, a);
+        uint64_t bytes = what == WHAT_DISK  ? store_table_bytes(s->store, t)
+                         : what == WHAT_RUN ? store_run_stats(s->store, t).bytes_max
+                                            : largest_partition(s, t, a);
         put_pairs(out, &bytes, 1);
     }
     if (out->n == empty)
@@ -183,7 +184,7 @@ static void put_row_of(struct maker *mk, const struct table *t, const struct tab
         count += n->counts[i];
     set(&r, "keyspace_name", of->keyspace);
     set(&r, "table_name", of->name);
-    if (what == WHAT_DISK || what == WHAT_PARTITION) {
+    if (what == WHAT_DISK || what == WHAT_PARTITION || what == WHAT_RUN) {
         /* Begun ones count. */
         set(&r, "mebibytes", value_of_i64(r.a, (int64_t)((n->counts[0] + (1 << 20) - 1) >> 20)));
     } else {
@@ -206,7 +207,7 @@ static void make_numbers(struct maker *mk, const struct table *t, const struct v
     arena_init(&arena, 64 * 1024);
     for (size_t i = 0; i < a->data_count; i++)
         for (struct cur c = cur_of(buf_bytes(&a->data[i])); !cur_at_end(&c);)
-            add_numbers(&sums, &arena, &c, x->what == WHAT_PARTITION);
+            add_numbers(&sums, &arena, &c, x->what == WHAT_PARTITION || x->what == WHAT_RUN);
     for (size_t i = 0; (of = next_wanted(v->schema, a->keyspace, a->name, &i));)
         if (!table_is_made(of) && !of->is_hidden)
             put_row_of(mk, t, of, x->what, map_get(&sums, bytes_of(of->id.b, sizeof of->id.b)));
@@ -479,6 +480,7 @@ static const struct asked_table tables[] = {
     NUMBERS("tombstones_per_read", WHAT_TOMBSTONES),
     NUMBERS("disk_usage", WHAT_DISK),
     NUMBERS("max_partition_size", WHAT_PARTITION),
+    NUMBERS("max_sstable_size", WHAT_RUN),
 };
 
 void vtables_add_tables(struct shard *s)

@@ -124,6 +124,22 @@ def test_operators_see_and_control_compaction(make_node):
     table.check(wire)
 
 
+def test_operators_see_the_runs_that_reads_search(make_node):
+    node, wire, table = filled(make_node)
+
+    def largest_run_mib():
+        return int.from_bytes(wire.query("SELECT mebibytes FROM system_views.max_sstable_size WHERE "
+                                         "keyspace_name = 'ks' AND table_name = 't'").rows[0][0])
+
+    assert largest_run_mib() == 0
+    add_runs(node, wire, table, 3)
+    assert largest_run_mib() == 1
+    wire.query('SELECT * FROM ks.t WHERE k = -1')
+    table.check(wire)
+    histograms = nodetool(node, 'tablehistograms', 'ks.t')
+    assert re.findall(r'(?m)^(?:Min|Max) +\S+ +\S+ +(\S+)', histograms) == ['0.00', '3.00']
+
+
 def test_a_limited_compaction_is_listed_and_stopped(make_node):
     node, wire, table = filled(make_node, 'compaction_throughput=1KiB/s')
     nodetool(node, 'disableautocompaction')

@@ -226,7 +226,7 @@ static void put_table_histogram(struct nodetool *n, const json_t *t)
 }
 
 /* GET tablehistograms?keyspace=&table=: {"tables": [{"keyspace", "table", "read", "write": µs as
- * above, "partition_bytes", "cells": null when not known}]} */
+ * above, "sstables", "partition_bytes", "cells": null when not known}]} */
 int command_tablehistograms(struct nodetool *n)
 {
     const char *ks = nodetool_word(n, 0), *table = nodetool_word(n, 1);

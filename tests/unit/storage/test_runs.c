@@ -524,6 +524,25 @@ static void test_covered_rows_ask_for_a_sweep(void **state)
     bench_free(b);
 }
 
+/* After a restart no reader is open, so the filters are asked only in the course of the read. */
+static void test_reads_count_the_runs_that_they_search(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(RUNS_ALWAYS);
+    struct store_table_stats x;
+    for (size_t keys = 1; keys <= 3; keys++)
+        put_run(b, 0, keys, 2);
+    restart(b);
+    assert_rows(b, 3, 4, 1);
+    assert_rows(b, 0, 3, 2);
+    store_table_stats(b->node.store, table_of(b), &x);
+    for (uint64_t runs = 0; runs <= 3; runs++) {
+        assert_int_equal(x.runs_searched.counts[runs], 1);
+        assert_int_equal(store_spread_quantile(&x.runs_searched, (double)runs / 3), runs);
+    }
+    bench_free(b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -547,6 +566,7 @@ int main(void)
         cmocka_unit_test(test_a_kept_table_keeps_its_runs),
         cmocka_unit_test(test_an_only_replica_keeps_its_runs),
         cmocka_unit_test(test_covered_rows_ask_for_a_sweep),
+        cmocka_unit_test(test_reads_count_the_runs_that_they_search),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
