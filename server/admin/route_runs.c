@@ -60,6 +60,22 @@ void route_compactionstats(struct admin_request *r)
     snapshot_take(r, SNAPSHOT_NO_WRITERS, compactionstats_counted);
 }
 
+static void compactionhistory_answer(struct admin_request *r)
+{
+    if (admin_refuse_failed(r))
+        return;
+    json_t *all = json_array();
+    for (uint32_t i = 0; i < r->answers_count; i++)
+        json_array_extend(all, r->answers[i].result);
+    admin_answer(r, json_pack("{s:o}", "compactions", all));
+}
+
+/* {"compactions": those of admin_compaction_history(), shard by shard} */
+void route_compactionhistory(struct admin_request *r)
+{
+    admin_ask_shards(r, ADMIN_COMPACTION_HISTORY, NULL, compactionhistory_answer);
+}
+
 /* All shards say the same. */
 static void autocompaction_answer(struct admin_request *r)
 {

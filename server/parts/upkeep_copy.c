@@ -1,6 +1,8 @@
 /* A copy of the shard's file, or of one table: a compaction, asked for or not, or a snapshot. */
 #include "server/parts/upkeep_priv.h"
 
+#include "server/shard/compaction_history.h"
+
 enum { FOLLOW_US = 10 * 1000 };
 
 static bool copy_has_file(const struct upkeep *u)
@@ -127,6 +129,9 @@ static void copy_ended(struct upkeep *u)
 {
     struct copy_result result = u->copy_result;
     err_t err = u->copy_err;
+    if (err == OK && (u->is_unasked || ask_of(u)->call == ADMIN_COMPACT))
+        compaction_history_add(u->shard, "Major compaction", NULL, result.bytes_before,
+                               result.bytes_after);
     if (u->is_unasked) {
         unasked_ended(u, err, &result);
         return;

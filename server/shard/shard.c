@@ -79,6 +79,7 @@ void shard_free(struct shard *s)
     buf_free(&s->log.batch);
     buf_free(&s->said);
     buf_free(&s->placed);
+    json_decref(s->compaction_history);
     store_close(s->store);
     shard_horizons_free(s);
 }

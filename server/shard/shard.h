@@ -96,6 +96,8 @@ struct shard {
     } pace;
     /* Compactions and sweeps. */
     struct shard_runs runs;
+    /* NULL, or an array with the oldest entry first: see compaction_history.h. */
+    struct json_t *compaction_history;
     /* The VERB_DRAIN, which is answered when nothing is left to flush. */
     struct message *draining;
     /* Say what may be purged; the store reads them. They come from the records, which are

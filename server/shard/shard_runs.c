@@ -1,6 +1,7 @@
 /* See shard_runs.h. */
 #include "server/shard/shard_priv.h"
 
+#include "server/shard/compaction_history.h"
 #include "storage/horizon.h"
 
 #include <stdlib.h>
@@ -180,7 +181,10 @@ static void step_reply(struct sender *sender, struct message *m)
         rest_after(s, j);
     s->runs.step.job = NULL;
     s->file_jobs -= had_turn;
-    store_run_job_end(s->store, j, m->err, s->host.now);
+    struct run_result result = store_run_job_end(s->store, j, m->err, s->host.now);
+    if (result.table)
+        compaction_history_add(s, result.is_sweep ? "Sweep" : "Compaction", result.table,
+                               result.input_bytes, result.written_bytes);
     end_waits(s, m->err);
     s->runs.waits_to_retry = m->err != OK;
     /* Other jobs get the turn first: the next one begins in a later turn of the loop. */

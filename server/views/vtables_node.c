@@ -1,4 +1,4 @@
-/* What this node does and has counted, as rows of system_views. */
+/* What this node does and has counted, as rows of system_views and system. */
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_metrics.h"
 #include "server/shard/shard.h"
@@ -241,6 +241,40 @@ static void make_tasks(struct maker *mk, const struct table *t, const struct vie
         put_task(mk, t, one, k << 16 | shard);
 }
 
+/* --- system.compaction_history ---------------------------------------------------------------- */
+
+static void put_compaction(struct maker *mk, const struct table *t, const json_t *one)
+{
+    struct made_row r = row_new(t, &mk->arena);
+    struct bytes shard = arena_printf(r.a, "%d", (int)number_at(one, "shard"));
+    struct buf properties = buf_in(r.a);
+    struct uuid id;
+    ensure(uuid_parse(bytes_str(text_at(one, "id")), id.b));
+    collection_begin(&properties, 2);
+    value_put(&properties, bytes_str("compaction_type"));
+    value_put(&properties, bytes_str(text_at(one, "type")));
+    value_put(&properties, bytes_str("shard"));
+    value_put(&properties, shard);
+    set(&r, "id", bytes_of(id.b, sizeof id.b));
+    set_str(&r, "keyspace_name", text_at(one, "keyspace"));
+    set_str(&r, "columnfamily_name", text_at(one, "table"));
+    set(&r, "compacted_at", value_of_i64(r.a, number_at(one, "us") / 1000));
+    set(&r, "bytes_in", value_of_i64(r.a, number_at(one, "bytes_in")));
+    set(&r, "bytes_out", value_of_i64(r.a, number_at(one, "bytes_out")));
+    set(&r, "compaction_properties", buf_bytes(&properties));
+    vtables_put_row(mk, t, r.values);
+}
+
+static void make_history(struct maker *mk, const struct table *t, const struct view *v,
+                         const json_t *answers)
+{
+    json_t *history, *one;
+    size_t shard, k;
+    (void)v;
+    json_array_foreach((json_t *)answers, shard, history) json_array_foreach(history, k, one)
+        put_compaction(mk, t, one);
+}
+
 /* --- snapshots -------------------------------------------------------------------------------- */
 
 static void put_snapshot(struct maker *mk, const struct table *t, const json_t *manifest,
@@ -284,6 +318,8 @@ static const struct asked_table tables[] = {
     {"lost_writes", ADMIN_LOST_WRITES, .all = true, .make = make_lost_writes},
     {"snapshots", ADMIN_SNAPSHOTS, ENDPOINT_CONTROL, .make = make_snapshots},
     {"sstable_tasks", ADMIN_UPKEEP, .all = true, .make = make_tasks},
+    {"compaction_history", ADMIN_COMPACTION_HISTORY, .all = true, .keyspace = "system",
+     .make = make_history},
 };
 
 void vtables_add_node(struct shard *s)

@@ -38,6 +38,8 @@ static bool add_sweep(struct store *s, const struct table *t, const struct token
                         .ticket = ticket,
                         .is_whole = tokens == NULL,
                         .place.done = TOKEN_MIN};
+    for (size_t i = 0; i < l->count; i++)
+        w->file_bytes += l->runs[i].identity.bytes;
     s->runs.sweeps = xrealloc(s->runs.sweeps, (s->runs.sweeps_count + 1) * sizeof w);
     s->runs.sweeps[s->runs.sweeps_count++] = w;
     if (counts_as_sweeping(w) && s->options.runs)
@@ -109,7 +111,6 @@ void store_runs_note_covered(struct store *s, const struct table *t, struct toke
 static void add_compaction(struct store *s, const struct table *t, const struct run_list *l)
 {
     size_t first, count = runs_to_compact(s, t, l, &first);
-    uint64_t file_bytes = 0;
     struct run_compaction c = {.table_id = t->id,
                                .incarnation = t->incarnation,
                                .reported = TOKEN_MIN,
@@ -120,9 +121,9 @@ static void add_compaction(struct store *s, const struct table *t, const struct 
             return;
         c.bytes += r->content.blocks.entry_bytes;
         c.partitions += r->partitions;
-        file_bytes += r->identity.bytes;
+        c.file_bytes += r->identity.bytes;
     }
-    if (count == 0 || (s->options.room && room_spare_bytes(s->options.room) < 2 * file_bytes))
+    if (count == 0 || (s->options.room && room_spare_bytes(s->options.room) < 2 * c.file_bytes))
         return;
     c.first = c.writer.run.first = l->runs[first].first;
     c.last = c.writer.run.last = l->runs[first + count - 1].last;
@@ -367,7 +368,7 @@ uint64_t run_job_read_bytes(const struct run_job *j)
     return j->slices.bytes;
 }
 
-static void end_sweep(struct store *s, struct run_job *j, err_t err)
+static void end_sweep(struct store *s, struct run_job *j, err_t err, struct run_result *result)
 {
     struct sweep *w = j->sweep;
     const struct run_list *l = catalogue_runs(&s->tables, j->table);
@@ -382,11 +383,17 @@ static void end_sweep(struct store *s, struct run_job *j, err_t err)
         return;
     run_place_copy(&w->place, &j->place);
     w->changed_blocks += j->changed_blocks;
+    w->written_bytes += j->written_bytes;
     if (l && run_list_is_live_in(l, w->last, &w->tokens))
         return;
     s->runs.totals.sweeps++;
-    if (w->is_whole)
-        table_counters_of(&s->counters, j->table->slot)->changed_blocks = w->changed_blocks;
+    if (!w->is_whole)
+        return;
+    table_counters_of(&s->counters, j->table->slot)->changed_blocks = w->changed_blocks;
+    *result = (struct run_result){.table = schema_table_by_id(s->schema, &w->table_id),
+                                  .is_sweep = true,
+                                  .input_bytes = w->file_bytes,
+                                  .written_bytes = w->written_bytes};
 }
 
 /* A damaged input gets a sweep, which passes over the damage. */
@@ -399,8 +406,18 @@ static void end_compaction(struct store *s, struct run_job *j, err_t err)
         j->list.runs[j->list.count - 1].file->is_damaged = true;
 }
 
-void store_run_job_end(struct store *s, struct run_job *j, err_t err, struct now now)
+static void end_replacement(struct store *s, struct run_result *result)
 {
+    const struct run_compaction *c = s->runs.compaction;
+    s->runs.totals.compactions++;
+    *result = (struct run_result){.table = schema_table_by_id(s->schema, &c->table_id),
+                                  .input_bytes = c->file_bytes,
+                                  .written_bytes = c->writer.run.identity.bytes};
+}
+
+struct run_result store_run_job_end(struct store *s, struct run_job *j, err_t err, struct now now)
+{
+    struct run_result result = {0};
     ensure(s->runs.job == j);
     s->runs.job = NULL;
     if (run_job_writes_level(j)) {
@@ -411,10 +428,11 @@ void store_run_job_end(struct store *s, struct run_job *j, err_t err, struct now
         store_indexes_look(s);
     }
     if (j->kind == RUN_SWEEP)
-        end_sweep(s, j, err);
+        end_sweep(s, j, err, &result);
     if (j->kind == RUN_COMPACT)
         end_compaction(s, j, err);
-    s->runs.totals.compactions += j->kind == RUN_REPLACE && err == OK;
+    if (j->kind == RUN_REPLACE && err == OK)
+        end_replacement(s, &result);
     for (size_t i = 0; i < j->files.count; i++)
         store_runs_retire(s, j->files.items[i]);
     s->runs.throttle.has_failed = err != OK;
@@ -428,6 +446,7 @@ void store_run_job_end(struct store *s, struct run_job *j, err_t err, struct now
     if (j->schema)
         schema_unref(j->schema);
     free(j);
+    return result;
 }
 
 /* --- For operators ---------------------------------------------------------------------------- */

@@ -75,8 +75,16 @@ uint64_t run_job_read_bytes(const struct run_job *j);
 /* Runs at most one LMDB transaction, of about budget_us; on any thread. *done: the job is to be
  * ended. ERR_IO means that the level cannot be written any more. */
 err_t run_job_step(struct run_job *j, int64_t budget_us, bool *done, struct fail *fail) MUST_USE;
+/* A finished compaction, or a finished sweep of all tokens. */
+struct run_result {
+    /* Of the store's schema. NULL if the job has finished neither. */
+    const struct table *table;
+    bool is_sweep;
+    /* The size of the merged runs, and what was written to the new run or the level. */
+    uint64_t input_bytes, written_bytes;
+};
 /* err: what the last step returned. After an error the same work is tried again. */
-void store_run_job_end(struct store *s, struct run_job *j, err_t err, struct now now);
+struct run_result store_run_job_end(struct store *s, struct run_job *j, err_t err, struct now now);
 
 /* True if sweeps write the level in such small pieces that its file should be compacted
  * (storage/jobs/copy_job.h). */

@@ -18,8 +18,10 @@ struct sweep {
     bool is_whole;
     bool is_cancelled;
     struct run_place place;
+    /* Of its runs, when it began. */
+    uint64_t file_bytes;
     /* Of the level, so far. */
-    uint64_t changed_blocks;
+    uint64_t changed_blocks, written_bytes;
 };
 
 /* Merges the runs of a table from flush `first` to flush `last` into one. While a job compacts,
@@ -28,7 +30,7 @@ struct run_compaction {
     struct uuid table_id;
     uint64_t incarnation;
     /* Of its inputs. */
-    uint64_t first, last, bytes, partitions;
+    uint64_t first, last, bytes, file_bytes, partitions;
     /* place.done, when the last job ended. */
     struct token reported;
     struct run_writer writer;

@@ -1,6 +1,7 @@
 """Sorted runs on real nodes: what operators see and control, and the features that must find the
 rows in runs. A table gets runs here as soon as it has more than 1 MiB in a shard."""
 
+import json
 import os
 import random
 import re
@@ -138,6 +139,47 @@ def test_operators_see_the_runs_that_reads_search(make_node):
     table.check(wire)
     histograms = nodetool(node, 'tablehistograms', 'ks.t')
     assert re.findall(r'(?m)^(?:Min|Max) +\S+ +\S+ +(\S+)', histograms) == ['0.00', '3.00']
+
+
+def history(node):
+    return json.loads(nodetool(node, 'compactionhistory', '-F', 'json'))['CompactionHistory']
+
+
+def test_the_history_lists_compactions_and_sweeps(make_node):
+    node, wire, table = filled(make_node, 'autocompaction_on_startup_enabled=false')
+
+    def sums(kind, name):
+        rows = [x for x in history(node) if f':{kind},' in x['compaction_properties']]
+        assert [x['columnfamily_name'] for x in rows] == [name] * 2
+        return sum(x['bytes_in'] for x in rows), sum(x['bytes_out'] for x in rows)
+
+    nodetool(node, 'snapshot', 'ks')  # it copies the data files, but is no compaction
+    add_runs(node, wire, table, 8)
+    assert 'There is no compaction history' in nodetool(node, 'compactionhistory')
+    flushed = metric(node, 'helenus_runs_bytes')
+    nodetool(node, 'enableautocompaction')
+    eventually(lambda: len(run_files(node)) == 2)
+    compacted = sum(f.stat().st_size for f in run_files(node))
+    assert sums('Compaction', 't') == (flushed, compacted)
+
+    nodetool(node, 'compact')
+    read, written = sums('Sweep', 't')
+    assert compacted == read < written
+    before, after = sums('Major compaction', '*')
+    assert before > after > len(table.rows) * VALUE_BYTES
+
+    rows = history(node)
+    assert rows == sorted(rows, key=lambda x: x['compacted_at'], reverse=True)
+    lines = [line.split() for line in nodetool(node, 'compactionhistory').splitlines()]
+    assert lines[1] == ['id', 'keyspace_name', 'columnfamily_name', 'compacted_at', 'bytes_in',
+                        'bytes_out', 'rows_merged', 'compaction_properties']
+    assert lines[2:] == [' '.join(str(x[name]) for name in lines[1]).split() for x in rows]
+    for x in rows:
+        found = wire.query(f"SELECT JSON * FROM system.compaction_history WHERE id = {x['id']}")
+        row = json.loads(found.rows[0][0])
+        assert row['compaction_properties']['compaction_type'] in x['compaction_properties']
+        for name in 'keyspace_name', 'columnfamily_name', 'bytes_in', 'bytes_out':
+            assert row[name] == x[name]
 
 
 def test_a_limited_compaction_is_listed_and_stopped(make_node):

@@ -5,13 +5,16 @@
 #include "storage/runs/runs.h"
 #include "tests/sim/sim.h"
 
-void __real_store_run_job_end(struct store *s, struct run_job *j, err_t err, struct now now);
-void __wrap_store_run_job_end(struct store *s, struct run_job *j, err_t err, struct now now);
-void __wrap_store_run_job_end(struct store *s, struct run_job *j, err_t err, struct now now)
+struct run_result __real_store_run_job_end(struct store *s, struct run_job *j, err_t err,
+                                           struct now now);
+struct run_result __wrap_store_run_job_end(struct store *s, struct run_job *j, err_t err,
+                                           struct now now);
+struct run_result __wrap_store_run_job_end(struct store *s, struct run_job *j, err_t err,
+                                           struct now now)
 {
     if (err == OK && run_job_writes_level(j))
         coverage_reach(run_job_swept_table(j) ? SITUATION_RUNS_SWEPT : SITUATION_RUNS_COMPACTED);
-    __real_store_run_job_end(s, j, err, now);
+    return __real_store_run_job_end(s, j, err, now);
 }
 
 void __real_repair_put_prepared(struct buf *out, bool lacks, uint8_t grid_bits);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
+#include <time.h>
 
 static void put_active(struct nodetool *n, const json_t *active)
 {
@@ -78,13 +79,72 @@ int command_compactionstats(struct nodetool *n)
     return EXIT_FINE;
 }
 
-/* No history is kept, so this is what Cassandra says before the first compaction. */
+static int newest_first(const void *a, const void *b)
+{
+    int64_t x = json_int(*(json_t *const *)a, "us"), y = json_int(*(json_t *const *)b, "us");
+    return (x < y) - (x > y);
+}
+
+/* Returns a compaction with Cassandra's columns, in their order. Merged rows are not counted. */
+static json_t *history_row(const json_t *x)
+{
+    int64_t ms = json_int(x, "us") / 1000;
+    char second[32] = "";
+    struct tm tm;
+    if (localtime_r(&(time_t){ms / 1000}, &tm))
+        strftime(second, sizeof second, "%Y-%m-%dT%H:%M:%S", &tm);
+    json_t *at = json_sprintf("%s.%03d", second, (int)(ms % 1000));
+    json_t *properties = json_sprintf("{compaction_type:%s, shard:%d}", json_text(x, "type"),
+                                      (int)json_int(x, "shard"));
+    return json_pack("{s:s,s:s,s:s,s:o,s:I,s:I,s:s,s:o}", "id", json_text(x, "id"), "keyspace_name",
+                     json_text(x, "keyspace"), "columnfamily_name", json_text(x, "table"),
+                     "compacted_at", at, "bytes_in", (json_int_t)json_int(x, "bytes_in"),
+                     "bytes_out", (json_int_t)json_int(x, "bytes_out"), "rows_merged", "",
+                     "compaction_properties", properties);
+}
+
+static void put_history(struct nodetool *n, const json_t *rows)
+{
+    json_t *first = json_array_get(rows, 0), *value;
+    const char *column;
+    buf_put_str(n->out, "Compaction History: \n");
+    if (first == NULL) {
+        buf_put_str(n->out, "There is no compaction history\n");
+        return;
+    }
+    struct table t = table_new(n->arena, (uint32_t)json_object_size(first));
+    json_object_foreach(first, column, value) table_cell(&t, "%s", column);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_object_foreach(json_array_get(rows, i), column, value)
+        {
+            if (json_is_string(value))
+                table_cell(&t, "%s", json_string_value(value));
+            else
+                table_cell(&t, "%lld", (long long)json_integer_value(value));
+        }
+    }
+    table_print(&t, " ", n->out);
+}
+
+/* GET compactionhistory: see server/admin/route_runs.c. Nodes of older releases keep no history. */
 int command_compactionhistory(struct nodetool *n)
 {
-    json_t *history = json_pack("{s:[]}", "CompactionHistory");
-    if (!print_formatted(n, history) && n->status == EXIT_FINE)
-        buf_put_str(n->out, "Compaction History: \nThere is no compaction history\n");
+    json_t *a = nodetool_ask_if_known(n, NODETOOL_GET, "compactionhistory", NULL);
+    if (n->status != EXIT_FINE)
+        return n->status;
+    const json_t *all = json_object_get(a, "compactions");
+    size_t count = json_array_size(all);
+    json_t **sorted = arena_array(n->arena, json_t *, count + 1), *rows = json_array();
+    for (size_t i = 0; i < count; i++)
+        sorted[i] = json_array_get(all, i);
+    qsort(sorted, count, sizeof *sorted, newest_first);
+    for (size_t i = 0; i < count; i++)
+        json_array_append_new(rows, history_row(sorted[i]));
+    json_t *history = json_pack("{s:o}", "CompactionHistory", rows);
+    if (!print_formatted(n, history))
+        put_history(n, rows);
     json_decref(history);
+    json_decref(a);
     return n->status;
 }
 

@@ -2,6 +2,7 @@
 #include "tests/unit/node/world.h"
 
 #include "server/shard/admin_call.h"
+#include "server/shard/compaction_history.h"
 #include "storage/jobs/scrub.h"
 #include "storage/runs/runs.h"
 
@@ -266,6 +267,19 @@ static void a_flush_does_not_hasten_the_retry_of_a_sweep(void **state)
     world_stop(&w);
 }
 
+static void the_history_keeps_the_newest_compactions(void **state)
+{
+    (void)state;
+    struct world w;
+    world_start(&w);
+    for (uint64_t i = 0; i < COMPACTION_HISTORY_MAX + 3; i++)
+        compaction_history_add(&w.shards[0], "Major compaction", NULL, i, 0);
+    const json_t *history = w.shards[0].compaction_history;
+    assert_int_equal(json_array_size(history), COMPACTION_HISTORY_MAX);
+    assert_int_equal(number_at(json_array_get(history, 0), "bytes_in"), 3);
+    world_stop(&w);
+}
+
 /* Shard 0 has so many rows in its data file that a walk takes several steps. */
 static void start_with_stored_rows(struct world *w, struct client *c)
 {
@@ -420,6 +434,7 @@ int main(void)
         cmocka_unit_test(idle_time_earns_no_rest),
         cmocka_unit_test(the_sweep_that_holds_up_a_flush_goes_first),
         cmocka_unit_test(a_flush_does_not_hasten_the_retry_of_a_sweep),
+        cmocka_unit_test(the_history_keeps_the_newest_compactions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

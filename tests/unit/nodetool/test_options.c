@@ -184,7 +184,6 @@ static void test_missing(void **state)
          0},
         {"getsnapshotthrottle", "Snapshot throttle is disabled\n",
          "nodetool: getsnapshotthrottle: snapshots have no rate limit\n", 0},
-        {"compactionhistory", "Compaction History: \nThere is no compaction history\n", "", 0},
         {"help nosuch", "Unknown command nosuch\n", "", 0},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
