@@ -3,6 +3,7 @@
  * few entries, and looks at the position after each. */
 #include "storage/jobs/merge.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 enum { PIECE_WORK_MAX = 4 };
 
@@ -14,14 +15,7 @@ static bool is_further(const struct merge_position *now, const struct merge_posi
            (!was->has_ck || bytes_compare(buf_bytes(&now->ck), buf_bytes(&was->ck)) > 0);
 }
 
-err_t __real_merge_partition(struct level_writer *w, const struct merge_rules *rules,
-                             const struct memtable_partition *p, struct merge_position *pos,
-                             uint64_t work_max, uint64_t *work, uint64_t *corrupt_count,
-                             bool *done);
-err_t __wrap_merge_partition(struct level_writer *w, const struct merge_rules *rules,
-                             const struct memtable_partition *p, struct merge_position *pos,
-                             uint64_t work_max, uint64_t *work, uint64_t *corrupt_count,
-                             bool *done);
+WRAPS(merge_partition);
 err_t __wrap_merge_partition(struct level_writer *w, const struct merge_rules *rules,
                              const struct memtable_partition *p, struct merge_position *pos,
                              uint64_t work_max, uint64_t *work, uint64_t *corrupt_count, bool *done)

@@ -4,7 +4,10 @@
 #include "cql/data/reconcile.h"
 #include "cql/schema/patch.h"
 #include "repair/hints.h"
+#include "repair/local.h"
+#include "server/run/alive.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 static const struct {
     const char *name;
@@ -60,8 +63,7 @@ const char *plant_name(uint32_t i)
 
 /* --- The log says it is synced, and is not ---------------------------------------------------- */
 
-err_t __real_commitlog_sync(struct commitlog *l, struct fail *fail);
-err_t __wrap_commitlog_sync(struct commitlog *l, struct fail *fail);
+WRAPS(commitlog_sync);
 err_t __wrap_commitlog_sync(struct commitlog *l, struct fail *fail)
 {
     return planted == PLANT_LOG_NOT_SYNCED ? OK : __real_commitlog_sync(l, fail);
@@ -69,8 +71,7 @@ err_t __wrap_commitlog_sync(struct commitlog *l, struct fail *fail)
 
 /* --- A write is acknowledged before the log is synced ----------------------------------------- */
 
-uint64_t __real_store_synced_seq(const struct store *s);
-uint64_t __wrap_store_synced_seq(const struct store *s);
+WRAPS(store_synced_seq);
 uint64_t __wrap_store_synced_seq(const struct store *s)
 {
     return planted == PLANT_ACK_BEFORE_SYNC ? UINT64_MAX : __real_store_synced_seq(s);
@@ -78,8 +79,7 @@ uint64_t __wrap_store_synced_seq(const struct store *s)
 
 /* --- The log forgets what is not in the level yet, or nothing at all -------------------------- */
 
-err_t __real_commitlog_trim(struct commitlog *l, const uint64_t *flushed_seq, struct fail *fail);
-err_t __wrap_commitlog_trim(struct commitlog *l, const uint64_t *flushed_seq, struct fail *fail);
+WRAPS(commitlog_trim);
 err_t __wrap_commitlog_trim(struct commitlog *l, const uint64_t *flushed_seq, struct fail *fail)
 {
     uint64_t all[SIM_SHARDS_MAX];
@@ -91,8 +91,7 @@ err_t __wrap_commitlog_trim(struct commitlog *l, const uint64_t *flushed_seq, st
 
 /* --- Replay leaves records out ---------------------------------------------------------------- */
 
-err_t __real_store_replay(struct store *s, uint64_t seq, struct bytes mutation);
-err_t __wrap_store_replay(struct store *s, uint64_t seq, struct bytes mutation);
+WRAPS(store_replay);
 err_t __wrap_store_replay(struct store *s, uint64_t seq, struct bytes mutation)
 {
     if (planted == PLANT_REPLAY_DROPS && seq % 16 == 7)
@@ -102,8 +101,7 @@ err_t __wrap_store_replay(struct store *s, uint64_t seq, struct bytes mutation)
 
 /* --- Range tombstones get lost ---------------------------------------------------------------- */
 
-void __real_range_list_add(struct range_list *l, struct arena *a, struct range_tombstone t);
-void __wrap_range_list_add(struct range_list *l, struct arena *a, struct range_tombstone t);
+WRAPS(range_list_add);
 void __wrap_range_list_add(struct range_list *l, struct arena *a, struct range_tombstone t)
 {
     if (planted != PLANT_RANGE_TOMBSTONE_DROPPED)
@@ -124,10 +122,7 @@ static bool lone_cell(struct bytes body, struct cell *out)
            !cell_next(&it, &more);
 }
 
-err_t __real_row_merge(struct bytes a, struct bytes b, struct deletion covering, struct buf *out,
-                       bool *out_empty);
-err_t __wrap_row_merge(struct bytes a, struct bytes b, struct deletion covering, struct buf *out,
-                       bool *out_empty);
+WRAPS(row_merge);
 err_t __wrap_row_merge(struct bytes a, struct bytes b, struct deletion covering, struct buf *out,
                        bool *out_empty)
 {
@@ -142,8 +137,7 @@ err_t __wrap_row_merge(struct bytes a, struct bytes b, struct deletion covering,
 
 /* --- Hints are thrown away -------------------------------------------------------------------- */
 
-bool __real_hint_is_useless(const struct schema *s, struct bytes mutation, struct wall_us now);
-bool __wrap_hint_is_useless(const struct schema *s, struct bytes mutation, struct wall_us now);
+WRAPS(hint_is_useless);
 bool __wrap_hint_is_useless(const struct schema *s, struct bytes mutation, struct wall_us now)
 {
     return planted == PLANT_HINT_DROPPED || __real_hint_is_useless(s, mutation, now);
@@ -151,8 +145,7 @@ bool __wrap_hint_is_useless(const struct schema *s, struct bytes mutation, struc
 
 /* --- A hint is deleted that its target calls too old ------------------------------------------ */
 
-enum hint_outcome __real_hint_outcome_of(err_t err);
-enum hint_outcome __wrap_hint_outcome_of(err_t err);
+WRAPS(hint_outcome_of);
 enum hint_outcome __wrap_hint_outcome_of(err_t err)
 {
     bool drops = planted == PLANT_STALE_DELETES_HINT && err == ERR_STALE;
@@ -161,8 +154,7 @@ enum hint_outcome __wrap_hint_outcome_of(err_t err)
 
 /* --- The batchlog lets a batch go as soon as its level is reached ----------------------------- */
 
-bool __real_coord_write_is_settled(struct coord_write *w);
-bool __wrap_coord_write_is_settled(struct coord_write *w);
+WRAPS(coord_write_is_settled);
 bool __wrap_coord_write_is_settled(struct coord_write *w)
 {
     return planted == PLANT_EMPTIED_AT_LEVEL || __real_coord_write_is_settled(w);
@@ -170,8 +162,7 @@ bool __wrap_coord_write_is_settled(struct coord_write *w)
 
 /* --- What a dead coordinator left of a batch is thrown away ----------------------------------- */
 
-err_t __real_batch_of_row(const struct table *batches, struct bytes body, struct buf *out);
-err_t __wrap_batch_of_row(const struct table *batches, struct bytes body, struct buf *out);
+WRAPS(batch_of_row);
 err_t __wrap_batch_of_row(const struct table *batches, struct bytes body, struct buf *out)
 {
     return planted == PLANT_BATCH_NOT_REPLAYED ? OK : __real_batch_of_row(batches, body, out);
@@ -179,10 +170,7 @@ err_t __wrap_batch_of_row(const struct table *batches, struct bytes body, struct
 
 /* --- A node that was away for too long starts as if nothing were ------------------------------ */
 
-const struct table *__real_alive_stale_table(const struct schema *s, int64_t alive_s,
-                                             int64_t now_s);
-const struct table *__wrap_alive_stale_table(const struct schema *s, int64_t alive_s,
-                                             int64_t now_s);
+WRAPS(alive_stale_table);
 const struct table *__wrap_alive_stale_table(const struct schema *s, int64_t alive_s, int64_t now_s)
 {
     return planted == PLANT_BACK_LATE_UNTOLD ? NULL : __real_alive_stale_table(s, alive_s, now_s);
@@ -196,10 +184,7 @@ static bool is_hint(const struct message *m)
            container_of((struct message *)m, struct message_write, head)->kind == WRITE_LOCAL;
 }
 
-enum coord_progress __real_coord_write_reply(struct coord_write *w, struct message *m,
-                                             struct message_queue *out);
-enum coord_progress __wrap_coord_write_reply(struct coord_write *w, struct message *m,
-                                             struct message_queue *out);
+WRAPS(coord_write_reply);
 enum coord_progress __wrap_coord_write_reply(struct coord_write *w, struct message *m,
                                              struct message_queue *out)
 {
@@ -218,8 +203,7 @@ enum coord_progress __wrap_coord_write_reply(struct coord_write *w, struct messa
 
 /* --- A write is acknowledged one answer short of its level ------------------------------------ */
 
-bool __real_level_reached(uint16_t cl, const struct replicas *all, uint32_t acked, bool hinted);
-bool __wrap_level_reached(uint16_t cl, const struct replicas *all, uint32_t acked, bool hinted);
+WRAPS(level_reached);
 bool __wrap_level_reached(uint16_t cl, const struct replicas *all, uint32_t acked, bool hinted)
 {
     if (planted == PLANT_ACK_ONE_SHORT && acked)
@@ -229,8 +213,7 @@ bool __wrap_level_reached(uint16_t cl, const struct replicas *all, uint32_t acke
 
 /* --- Replicas take what was judged by an older view ------------------------------------------- */
 
-bool __real_view_refuses(const struct view *v, uint64_t epoch, const struct uuid *table_id);
-bool __wrap_view_refuses(const struct view *v, uint64_t epoch, const struct uuid *table_id);
+WRAPS(view_refuses);
 bool __wrap_view_refuses(const struct view *v, uint64_t epoch, const struct uuid *table_id)
 {
     return coverage_reach_if(SITUATION_FENCED,
@@ -239,8 +222,7 @@ bool __wrap_view_refuses(const struct view *v, uint64_t epoch, const struct uuid
 
 /* --- A message says the epoch of the lane that sends it, not of the view that judges it ------- */
 
-void __real_lane_send(struct lane *l, struct now now, struct message *m, struct message_queue *out);
-void __wrap_lane_send(struct lane *l, struct now now, struct message *m, struct message_queue *out);
+WRAPS(lane_send);
 void __wrap_lane_send(struct lane *l, struct now now, struct message *m, struct message_queue *out)
 {
     sim_trace_message(m);
@@ -251,10 +233,7 @@ void __wrap_lane_send(struct lane *l, struct now now, struct message *m, struct 
 
 /* --- While replicas move only the old ones judge ---------------------------------------------- */
 
-void __real_replicas_in(const struct view *v, const struct keyspace *ks, struct token token,
-                        struct replicas *out);
-void __wrap_replicas_in(const struct view *v, const struct keyspace *ks, struct token token,
-                        struct replicas *out);
+WRAPS(replicas_in);
 void __wrap_replicas_in(const struct view *v, const struct keyspace *ks, struct token token,
                         struct replicas *out)
 {
@@ -267,10 +246,7 @@ void __wrap_replicas_in(const struct view *v, const struct keyspace *ks, struct 
 
 /* --- The epoch goes on, and the change of the schema is not made ------------------------------ */
 
-err_t __real_schema_patch_apply(const struct schema *base, struct bytes patch, struct schema **out,
-                                struct fail *fail);
-err_t __wrap_schema_patch_apply(const struct schema *base, struct bytes patch, struct schema **out,
-                                struct fail *fail);
+WRAPS(schema_patch_apply);
 err_t __wrap_schema_patch_apply(const struct schema *base, struct bytes patch, struct schema **out,
                                 struct fail *fail)
 {

@@ -3,13 +3,13 @@
 #include "cql/plan/access/needs.h"
 #include "server/control/control.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 #include <stdio.h>
 
 /* --- What a role was permitted once, or refused, stays so ------------------------------------- */
 
-err_t __real_needs_check(const struct statement *s, const struct requester *who, struct fail *fail);
-err_t __wrap_needs_check(const struct statement *s, const struct requester *who, struct fail *fail);
+WRAPS(needs_check);
 err_t __wrap_needs_check(const struct statement *s, const struct requester *who, struct fail *fail)
 {
     static uint64_t permitted[4096], refused[4096];
@@ -28,8 +28,7 @@ err_t __wrap_needs_check(const struct statement *s, const struct requester *who,
 
 static char dropped[32];
 
-void __real_access_drop_role(struct access *a, uint32_t id);
-void __wrap_access_drop_role(struct access *a, uint32_t id);
+WRAPS(access_drop_role);
 void __wrap_access_drop_role(struct access *a, uint32_t id)
 {
     const struct access_role *r = access_role(a, id);
@@ -38,8 +37,7 @@ void __wrap_access_drop_role(struct access *a, uint32_t id)
     __real_access_drop_role(a, id);
 }
 
-struct access_role *__real_access_add_role(struct access *a, struct bytes name);
-struct access_role *__wrap_access_add_role(struct access *a, struct bytes name);
+WRAPS(access_add_role);
 struct access_role *__wrap_access_add_role(struct access *a, struct bytes name)
 {
     struct access_role *r = __real_access_add_role(a, name);

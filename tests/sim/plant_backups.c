@@ -1,12 +1,14 @@
 /* The planted bugs of backups. */
+#include "server/backup/commands/job.h"
+#include "server/backup/files/backups.h"
 #include "server/backup/files/seal.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 #include <unistd.h>
 
 /* The ranges of a step that got no reply are taken as done. */
-void __real_job_step_returned(struct message_bytes *m);
-void __wrap_job_step_returned(struct message_bytes *m);
+WRAPS(job_step_returned);
 void __wrap_job_step_returned(struct message_bytes *m)
 {
     if (plant_is(PLANT_LOST_STEP_SKIPPED) && m->head.err != OK) {
@@ -27,8 +29,7 @@ static bool is_taken_as_intact(struct backup_io *io)
 }
 
 /* A piece is reused because it exists. A restore to a time replays a minute too much. */
-void __real_backups_work(void *arg);
-void __wrap_backups_work(void *arg);
+WRAPS(backups_work);
 void __wrap_backups_work(void *arg)
 {
     struct backup_io *io = arg;

@@ -1,11 +1,11 @@
 /* Planted bugs of votes on conditional updates: see plant.c. */
 #include "server/paxos/state.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 /* --- A replica forgets what it has promised --------------------------------------------------- */
 
-bool __real_round_state_promise(struct round_state *s, struct ballot b);
-bool __wrap_round_state_promise(struct round_state *s, struct ballot b);
+WRAPS(round_state_promise);
 bool __wrap_round_state_promise(struct round_state *s, struct ballot b)
 {
     if (!plant_is(PLANT_PROMISE_FORGOTTEN))
@@ -15,8 +15,7 @@ bool __wrap_round_state_promise(struct round_state *s, struct ballot b)
 
 /* --- Who was refused does not look whether others have finished its proposal ------------------ */
 
-bool __real_proposal_has(const struct proposal *p, struct ballot b);
-bool __wrap_proposal_has(const struct proposal *p, struct ballot b);
+WRAPS(proposal_has);
 bool __wrap_proposal_has(const struct proposal *p, struct ballot b)
 {
     return !plant_is(PLANT_JUDGED_ANEW) && __real_proposal_has(p, b);

@@ -1,11 +1,11 @@
 /* Planted bugs of counters: see plant.c. */
 #include "server/shard/shard.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 /* --- A shard goes on under its old id, though it lost what it had counted --------------------- */
 
-bool __real_shard_syncs(const struct shard *s, const struct table *t);
-bool __wrap_shard_syncs(const struct shard *s, const struct table *t);
+WRAPS(shard_syncs);
 bool __wrap_shard_syncs(const struct shard *s, const struct table *t)
 {
     return plant_is(PLANT_COUNTER_ID_KEPT) || __real_shard_syncs(s, t);

@@ -3,11 +3,11 @@
 #include "server/execute/hot_partitions.h"
 #include "server/execute/slices.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 /* --- The rows that arrive while a request is paused are lost ---------------------------------- */
 
-void __real_slices_reply(struct request *r, struct message *m);
-void __wrap_slices_reply(struct request *r, struct message *m);
+WRAPS(slices_reply);
 void __wrap_slices_reply(struct request *r, struct message *m)
 {
     if (slices_is_in_step(r) && message_as_read(m)) {
@@ -21,8 +21,7 @@ void __wrap_slices_reply(struct request *r, struct message *m)
 
 /* --- A rehearsed call is used although its row has changed ------------------------------------ */
 
-bool __real_call_log_replay(struct call_log *l, struct logged_call *call);
-bool __wrap_call_log_replay(struct call_log *l, struct logged_call *call);
+WRAPS(call_log_replay);
 bool __wrap_call_log_replay(struct call_log *l, struct logged_call *call)
 {
     struct call_log again = *l;
@@ -46,10 +45,7 @@ bool __wrap_call_log_replay(struct call_log *l, struct logged_call *call)
 
 /* --- The rate limit is ignored, or counts all partitions together ----------------------------- */
 
-err_t __real_hot_partitions_check(struct request *r, const struct table *t,
-                                  const struct bytes *keys, size_t count, bool is_write);
-err_t __wrap_hot_partitions_check(struct request *r, const struct table *t,
-                                  const struct bytes *keys, size_t count, bool is_write);
+WRAPS(hot_partitions_check);
 err_t __wrap_hot_partitions_check(struct request *r, const struct table *t,
                                   const struct bytes *keys, size_t count, bool is_write)
 {

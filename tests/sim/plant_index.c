@@ -2,6 +2,7 @@
 #include "cql/data/resolve.h"
 #include "storage/index/entries.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 struct unit;
 
@@ -16,10 +17,7 @@ err_t __wrap_unit_found(struct unit *u, const struct replica_answer *answers, si
 
 /* --- A changed row keeps the entries that it had ---------------------------------------------- */
 
-err_t __real_entries_note(struct entries_writer *e, enum level_kind kind, struct bytes ck,
-                          struct bytes stored, struct bytes body);
-err_t __wrap_entries_note(struct entries_writer *e, enum level_kind kind, struct bytes ck,
-                          struct bytes stored, struct bytes body);
+WRAPS(entries_note);
 err_t __wrap_entries_note(struct entries_writer *e, enum level_kind kind, struct bytes ck,
                           struct bytes stored, struct bytes body)
 {

@@ -3,13 +3,11 @@
 #include "server/repairer/move_plan.h"
 #include "storage/jobs/emptying.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 /* --- Old and new replicas are not made equal -------------------------------------------------- */
 
-err_t __real_move_plan_make(const struct view *v, struct bytes keyspace, enum move_kind kind,
-                            struct arena *a, struct repair_plan *out, struct fail *fail);
-err_t __wrap_move_plan_make(const struct view *v, struct bytes keyspace, enum move_kind kind,
-                            struct arena *a, struct repair_plan *out, struct fail *fail);
+WRAPS(move_plan_make);
 
 /* The replicas that leave take no part. */
 static void leave_out_leaving(const struct view *v, struct repair_plan *p)
@@ -43,8 +41,7 @@ err_t __wrap_move_plan_make(const struct view *v, struct bytes keyspace, enum mo
 
 /* --- Who gives up a range drops all that it has of the keyspace ------------------------------- */
 
-bool __real_emptying_begin(struct emptying *e, const struct token_map *tokens);
-bool __wrap_emptying_begin(struct emptying *e, const struct token_map *tokens);
+WRAPS(emptying_begin);
 bool __wrap_emptying_begin(struct emptying *e, const struct token_map *tokens)
 {
     if (plant_is(PLANT_NOT_EMPTIED)) /* as if nothing were there */
@@ -96,10 +93,7 @@ static bool is_coming(const struct uuid *host_id, struct token token)
     return false;
 }
 
-void __real_hint_put(struct buf *out, const struct table *hints, const struct hint *h,
-                     struct arena *a);
-void __wrap_hint_put(struct buf *out, const struct table *hints, const struct hint *h,
-                     struct arena *a);
+WRAPS(hint_put);
 void __wrap_hint_put(struct buf *out, const struct table *hints, const struct hint *h,
                      struct arena *a)
 {

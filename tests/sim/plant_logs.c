@@ -3,11 +3,11 @@
 #include "server/coord/mend.h"
 #include "server/shard/attached.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 /* --- A replica stores the rows of a log that are not its own, and tells nobody ---------------- */
 
-struct bytes __real_shard_place_attached(struct shard *s, struct bytes mutation);
-struct bytes __wrap_shard_place_attached(struct shard *s, struct bytes mutation);
+WRAPS(shard_place_attached);
 struct bytes __wrap_shard_place_attached(struct shard *s, struct bytes mutation)
 {
     return plant_is(PLANT_LOG_ROWS_STRANDED) ? mutation : __real_shard_place_attached(s, mutation);
@@ -15,10 +15,7 @@ struct bytes __wrap_shard_place_attached(struct shard *s, struct bytes mutation)
 
 /* --- A write is acknowledged when the change has reached its level, wherever its stream is ---- */
 
-bool __real_replicas_lack_attached(const struct replicas *all, struct token token,
-                                   struct bytes mutation);
-bool __wrap_replicas_lack_attached(const struct replicas *all, struct token token,
-                                   struct bytes mutation);
+WRAPS(replicas_lack_attached);
 bool __wrap_replicas_lack_attached(const struct replicas *all, struct token token,
                                    struct bytes mutation)
 {
@@ -29,8 +26,7 @@ bool __wrap_replicas_lack_attached(const struct replicas *all, struct token toke
 
 /* --- A read repair leaves the rows of the log behind ------------------------------------------ */
 
-void __real_mend_send(const struct mend *m, struct message_write *w, struct message_queue *out);
-void __wrap_mend_send(const struct mend *m, struct message_write *w, struct message_queue *out);
+WRAPS(mend_send);
 void __wrap_mend_send(const struct mend *m, struct message_write *w, struct message_queue *out)
 {
     struct mend bent = *m;
@@ -43,10 +39,7 @@ void __wrap_mend_send(const struct mend *m, struct message_write *w, struct mess
 
 static uint64_t second_in_uuids;
 
-err_t __real_change_log_attach(struct built_mutation *m, const struct change_before *before,
-                               size_t *room, struct exec_env *env);
-err_t __wrap_change_log_attach(struct built_mutation *m, const struct change_before *before,
-                               size_t *room, struct exec_env *env);
+WRAPS(change_log_attach);
 err_t __wrap_change_log_attach(struct built_mutation *m, const struct change_before *before,
                                size_t *room, struct exec_env *env)
 {
@@ -59,8 +52,7 @@ err_t __wrap_change_log_attach(struct built_mutation *m, const struct change_bef
     return err;
 }
 
-void __real_uuid_of_ticks(int64_t ticks, uint64_t clock_seq_node, uint8_t *out);
-void __wrap_uuid_of_ticks(int64_t ticks, uint64_t clock_seq_node, uint8_t *out);
+WRAPS(uuid_of_ticks);
 void __wrap_uuid_of_ticks(int64_t ticks, uint64_t clock_seq_node, uint8_t *out)
 {
     __real_uuid_of_ticks(ticks, clock_seq_node ^ second_in_uuids, out);

@@ -6,13 +6,11 @@
 #include "storage/horizon.h"
 #include "storage/jobs/emptying.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 /* --- Who has lost a file counts as if it had everything --------------------------------------- */
 
-bool __real_move_plan_counts(const struct view *v, const struct keyspace *ks,
-                             const struct repair_group *g, uint64_t lacking, uint64_t full);
-bool __wrap_move_plan_counts(const struct view *v, const struct keyspace *ks,
-                             const struct repair_group *g, uint64_t lacking, uint64_t full);
+WRAPS(move_plan_counts);
 bool __wrap_move_plan_counts(const struct view *v, const struct keyspace *ks,
                              const struct repair_group *g, uint64_t lacking, uint64_t full)
 {
@@ -70,8 +68,7 @@ static void drop_early(struct shard *s)
     token_map_free(&tokens);
 }
 
-void __real_rebuild_tell(struct shard *s, uint8_t *told);
-void __wrap_rebuild_tell(struct shard *s, uint8_t *told);
+WRAPS(rebuild_tell);
 void __wrap_rebuild_tell(struct shard *s, uint8_t *told)
 {
     if (plant_is(PLANT_DROPPED_EARLY))
@@ -82,8 +79,7 @@ void __wrap_rebuild_tell(struct shard *s, uint8_t *told)
 
 /* --- Deletions are forgotten while ranges are copied ------------------------------------------ */
 
-void __real_horizons_stand(struct horizons *h, int64_t since_s);
-void __wrap_horizons_stand(struct horizons *h, int64_t since_s);
+WRAPS(horizons_stand);
 void __wrap_horizons_stand(struct horizons *h, int64_t since_s)
 {
     __real_horizons_stand(h, plant_is(PLANT_HORIZON_MOVES) ? INT64_MAX : since_s);
@@ -102,8 +98,7 @@ static struct emptied *emptied_of(const struct uuid *id)
     return &emptied[id->b[0] ^ id->b[1] ^ id->b[2] ^ id->b[3]];
 }
 
-void __real_store_set_schema(struct store *s, struct schema *schema);
-void __wrap_store_set_schema(struct store *s, struct schema *schema);
+WRAPS(store_set_schema);
 void __wrap_store_set_schema(struct store *s, struct schema *schema)
 {
     const struct table *t;
@@ -135,8 +130,7 @@ static struct bytes renewed(struct bytes mutation, struct buf *b)
     return buf_bytes(b);
 }
 
-err_t __real_store_write(struct store *s, struct bytes mutation, bool log, uint64_t *seq);
-err_t __wrap_store_write(struct store *s, struct bytes mutation, bool log, uint64_t *seq);
+WRAPS(store_write);
 err_t __wrap_store_write(struct store *s, struct bytes mutation, bool log, uint64_t *seq)
 {
     struct buf b = {0};
@@ -145,8 +139,7 @@ err_t __wrap_store_write(struct store *s, struct bytes mutation, bool log, uint6
     return err;
 }
 
-err_t __real_store_write_again(struct store *s, struct bytes mutation, bool log, uint64_t *seq);
-err_t __wrap_store_write_again(struct store *s, struct bytes mutation, bool log, uint64_t *seq);
+WRAPS(store_write_again);
 err_t __wrap_store_write_again(struct store *s, struct bytes mutation, bool log, uint64_t *seq)
 {
     struct buf b = {0};
@@ -155,10 +148,7 @@ err_t __wrap_store_write_again(struct store *s, struct bytes mutation, bool log,
     return err;
 }
 
-err_t __real_store_write_of_client(struct store *s, struct bytes mutation, bool log, uint64_t *seq,
-                                   struct row_loss *loss);
-err_t __wrap_store_write_of_client(struct store *s, struct bytes mutation, bool log, uint64_t *seq,
-                                   struct row_loss *loss);
+WRAPS(store_write_of_client);
 err_t __wrap_store_write_of_client(struct store *s, struct bytes mutation, bool log, uint64_t *seq,
                                    struct row_loss *loss)
 {

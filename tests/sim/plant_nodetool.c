@@ -1,6 +1,7 @@
 /* The planted bugs of maintenance commands. */
 #include "storage/repair_view.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 struct upkeep;
 
@@ -14,8 +15,7 @@ void __wrap_upkeep_check_ended(struct upkeep *u, err_t err)
 }
 
 /* The check reports damage in intact data. */
-err_t __real_store_check_end(struct store *s, struct check_job *j, struct check_result *out);
-err_t __wrap_store_check_end(struct store *s, struct check_job *j, struct check_result *out);
+WRAPS(store_check_end);
 err_t __wrap_store_check_end(struct store *s, struct check_job *j, struct check_result *out)
 {
     TRY(__real_store_check_end(s, j, out));

@@ -1,15 +1,13 @@
 /* Planted bugs of siblings and of writes that are tried again: see plant.c. */
 #include "cql/data/row.h"
+#include "cql/plan/context.h"
 #include "cql/plan/write/request_id.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 /* --- A context names a value that was not returned -------------------------------------------- */
 
-struct selector;
-err_t __real_context_eval_selector(struct select_run *r, const struct selector *s,
-                                   struct bytes *out);
-err_t __wrap_context_eval_selector(struct select_run *r, const struct selector *s,
-                                   struct bytes *out);
+WRAPS(context_eval_selector);
 err_t __wrap_context_eval_selector(struct select_run *r, const struct selector *s,
                                    struct bytes *out)
 {
@@ -40,8 +38,7 @@ void __wrap_modify_cells_push(struct modify_cells *l, const struct cell *cell)
 
 /* --- What is drawn follows from the id's time alone ------------------------------------------- */
 
-err_t __real_request_id_follow(const struct modify_part *parts, size_t count, struct exec_env *env);
-err_t __wrap_request_id_follow(const struct modify_part *parts, size_t count, struct exec_env *env);
+WRAPS(request_id_follow);
 err_t __wrap_request_id_follow(const struct modify_part *parts, size_t count, struct exec_env *env)
 {
     TRY(__real_request_id_follow(parts, count, env));

@@ -3,13 +3,11 @@
 #include "server/coord/window.h"
 #include "server/internode/link_clock.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 /* --- The time of a request counts from when it is taken out of the socket --------------------- */
 
-uint64_t __real_link_clock_moment(const struct link_clock *c, struct mono_us moment,
-                                  struct mono_us now);
-uint64_t __wrap_link_clock_moment(const struct link_clock *c, struct mono_us moment,
-                                  struct mono_us now);
+WRAPS(link_clock_moment);
 uint64_t __wrap_link_clock_moment(const struct link_clock *c, struct mono_us moment,
                                   struct mono_us now)
 {
@@ -18,10 +16,7 @@ uint64_t __wrap_link_clock_moment(const struct link_clock *c, struct mono_us mom
 
 /* --- The gate serves whatever is not late ----------------------------------------------------- */
 
-enum gate_verdict __real_gate_judge(struct gate_line *l, const struct message *m,
-                                    bool may_be_refused, struct mono_us now, int64_t limit_us);
-enum gate_verdict __wrap_gate_judge(struct gate_line *l, const struct message *m,
-                                    bool may_be_refused, struct mono_us now, int64_t limit_us);
+WRAPS(gate_judge);
 enum gate_verdict __wrap_gate_judge(struct gate_line *l, const struct message *m,
                                     bool may_be_refused, struct mono_us now, int64_t limit_us)
 {
@@ -31,8 +26,7 @@ enum gate_verdict __wrap_gate_judge(struct gate_line *l, const struct message *m
 
 /* --- A shard that is over refuses writes ------------------------------------------------------ */
 
-void __real_shard_message(struct shard *s, struct message *m);
-void __wrap_shard_message(struct shard *s, struct message *m);
+WRAPS(shard_message);
 void __wrap_shard_message(struct shard *s, struct message *m)
 {
     if (s->overload.is_on && m->verb == VERB_WRITE && !m->is_reply &&
@@ -44,10 +38,7 @@ void __wrap_shard_message(struct shard *s, struct message *m)
 
 /* --- The gate ignores shares, or what is long ------------------------------------------------- */
 
-void __real_gate_put(struct gate *g, struct message *m, const struct gate_ask *ask,
-                     struct mono_us now);
-void __wrap_gate_put(struct gate *g, struct message *m, const struct gate_ask *ask,
-                     struct mono_us now);
+WRAPS(gate_put);
 void __wrap_gate_put(struct gate *g, struct message *m, const struct gate_ask *ask,
                      struct mono_us now)
 {
@@ -59,10 +50,7 @@ void __wrap_gate_put(struct gate *g, struct message *m, const struct gate_ask *a
     __real_gate_put(g, m, &told, now);
 }
 
-bool __real_gate_takes_room(struct gate *g, const struct gate_pick *p, size_t bytes,
-                            struct mono_us now);
-bool __wrap_gate_takes_room(struct gate *g, const struct gate_pick *p, size_t bytes,
-                            struct mono_us now);
+WRAPS(gate_takes_room);
 bool __wrap_gate_takes_room(struct gate *g, const struct gate_pick *p, size_t bytes,
                             struct mono_us now)
 {
@@ -74,8 +62,7 @@ bool __wrap_gate_takes_room(struct gate *g, const struct gate_pick *p, size_t by
 
 /* --- All reads count alike in a window -------------------------------------------------------- */
 
-void __real_window_answered(struct coord_env *e, struct window_key to, struct message_read *m);
-void __wrap_window_answered(struct coord_env *e, struct window_key to, struct message_read *m);
+WRAPS(window_answered);
 void __wrap_window_answered(struct coord_env *e, struct window_key to, struct message_read *m)
 {
     if (plant_is(PLANT_LIMIT_BY_COUNT) && m->load.work_us)
@@ -85,16 +72,14 @@ void __wrap_window_answered(struct coord_env *e, struct window_key to, struct me
 
 /* --- A replica is judged by the answers that it gives ----------------------------------------- */
 
-double __real_latency_score_us(const struct latency *l, member_number node, struct mono_us now);
-double __wrap_latency_score_us(const struct latency *l, member_number node, struct mono_us now);
+WRAPS(latency_score_us);
 double __wrap_latency_score_us(const struct latency *l, member_number node, struct mono_us now)
 {
     return __real_latency_score_us(l, node,
                                    plant_is(PLANT_SILENCE_UNSEEN) ? (struct mono_us){0} : now);
 }
 
-bool __real_latency_is_silent(struct latency *l, member_number node, struct mono_us now);
-bool __wrap_latency_is_silent(struct latency *l, member_number node, struct mono_us now);
+WRAPS(latency_is_silent);
 bool __wrap_latency_is_silent(struct latency *l, member_number node, struct mono_us now)
 {
     return !plant_is(PLANT_SILENCE_UNSEEN) && __real_latency_is_silent(l, node, now);

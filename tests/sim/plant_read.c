@@ -5,6 +5,7 @@
 #include "cql/data/result_diff.h"
 #include "storage/store.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 /* --- Digests do not count tombstones ---------------------------------------------------------- */
 
@@ -43,10 +44,7 @@ static void without_tombstones(struct bytes result, struct buf *out)
     }
 }
 
-err_t __real_result_digest(struct bytes result, const struct read_position *end, int64_t horizon_s,
-                           uint8_t bucket_shift, uint8_t out[DIGEST_BYTES]);
-err_t __wrap_result_digest(struct bytes result, const struct read_position *end, int64_t horizon_s,
-                           uint8_t bucket_shift, uint8_t out[DIGEST_BYTES]);
+WRAPS(result_digest);
 err_t __wrap_result_digest(struct bytes result, const struct read_position *end, int64_t horizon_s,
                            uint8_t bucket_shift, uint8_t out[DIGEST_BYTES])
 {
@@ -104,12 +102,7 @@ static void newer(const struct table *t, struct bytes repair, struct buf *out)
     }
 }
 
-err_t __real_result_diff_behind(const struct read_command *cmd, struct wall_us created,
-                                struct bytes merged, struct bytes own, int64_t horizon_s,
-                                struct buf *out);
-err_t __wrap_result_diff_behind(const struct read_command *cmd, struct wall_us created,
-                                struct bytes merged, struct bytes own, int64_t horizon_s,
-                                struct buf *out);
+WRAPS(result_diff_behind);
 err_t __wrap_result_diff_behind(const struct read_command *cmd, struct wall_us created,
                                 struct bytes merged, struct bytes own, int64_t horizon_s,
                                 struct buf *out)
@@ -128,12 +121,7 @@ err_t __wrap_result_diff_behind(const struct read_command *cmd, struct wall_us c
 
 /* --- Of several answers only the first is looked at ------------------------------------------- */
 
-err_t __real_result_resolve(const struct read_command *cmd, const struct read_position *start,
-                            const struct replica_answer *answers, size_t count,
-                            struct resolution *out);
-err_t __wrap_result_resolve(const struct read_command *cmd, const struct read_position *start,
-                            const struct replica_answer *answers, size_t count,
-                            struct resolution *out);
+WRAPS(result_resolve);
 err_t __wrap_result_resolve(const struct read_command *cmd, const struct read_position *start,
                             const struct replica_answer *answers, size_t count,
                             struct resolution *out)
@@ -144,12 +132,7 @@ err_t __wrap_result_resolve(const struct read_command *cmd, const struct read_po
 
 /* --- Deleted rows count among those that are wanted ------------------------------------------- */
 
-err_t __real_store_read(struct store *s, const struct read_command *cmd, struct read_position *pos,
-                        const struct read_budget *budget, struct arena *a, struct buf *out,
-                        bool *more, uint64_t *seq_used);
-err_t __wrap_store_read(struct store *s, const struct read_command *cmd, struct read_position *pos,
-                        const struct read_budget *budget, struct arena *a, struct buf *out,
-                        bool *more, uint64_t *seq_used);
+WRAPS(store_read);
 err_t __wrap_store_read(struct store *s, const struct read_command *cmd, struct read_position *pos,
                         const struct read_budget *budget, struct arena *a, struct buf *out,
                         bool *more, uint64_t *seq_used)
@@ -174,12 +157,7 @@ err_t __wrap_store_read(struct store *s, const struct read_command *cmd, struct 
 
 /* --- A trial that fails is taken for the whole answer ----------------------------------------- */
 
-err_t __real_store_read_whole(struct store *s, const struct read_command *cmd,
-                              struct read_position *pos, const struct read_budget *budget,
-                              struct arena *a, struct buf *out, bool *more, uint64_t *seq_used);
-err_t __wrap_store_read_whole(struct store *s, const struct read_command *cmd,
-                              struct read_position *pos, const struct read_budget *budget,
-                              struct arena *a, struct buf *out, bool *more, uint64_t *seq_used);
+WRAPS(store_read_whole);
 err_t __wrap_store_read_whole(struct store *s, const struct read_command *cmd,
                               struct read_position *pos, const struct read_budget *budget,
                               struct arena *a, struct buf *out, bool *more, uint64_t *seq_used)
@@ -200,10 +178,7 @@ err_t __wrap_store_read_whole(struct store *s, const struct read_command *cmd,
 
 /* --- A read waits for a replica that is silent ------------------------------------------------ */
 
-int64_t __real_retry_policy_delay_us(const struct retry_policy *p, int64_t percentile_us,
-                                     int64_t unknown_us);
-int64_t __wrap_retry_policy_delay_us(const struct retry_policy *p, int64_t percentile_us,
-                                     int64_t unknown_us);
+WRAPS(retry_policy_delay_us);
 int64_t __wrap_retry_policy_delay_us(const struct retry_policy *p, int64_t percentile_us,
                                      int64_t unknown_us)
 {

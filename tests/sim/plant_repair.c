@@ -4,13 +4,11 @@
 #include "storage/horizon.h"
 #include "storage/jobs/merge.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 /* --- Purged before a repair has taken it everywhere ------------------------------------------- */
 
-int64_t __real_horizon_for_purge(const struct horizons *h, const struct table *t,
-                                 struct token token, int64_t now_s);
-int64_t __wrap_horizon_for_purge(const struct horizons *h, const struct table *t,
-                                 struct token token, int64_t now_s);
+WRAPS(horizon_for_purge);
 int64_t __wrap_horizon_for_purge(const struct horizons *h, const struct table *t,
                                  struct token token, int64_t now_s)
 {
@@ -19,12 +17,7 @@ int64_t __wrap_horizon_for_purge(const struct horizons *h, const struct table *t
 
 /* --- A purge leaves the hash tree as it was --------------------------------------------------- */
 
-err_t __real_purge_partition(struct level_writer *w, const struct merge_rules *rules,
-                             const struct level_partition *p, struct merge_position *pos,
-                             uint64_t work_max, uint64_t *work, bool *done);
-err_t __wrap_purge_partition(struct level_writer *w, const struct merge_rules *rules,
-                             const struct level_partition *p, struct merge_position *pos,
-                             uint64_t work_max, uint64_t *work, bool *done);
+WRAPS(purge_partition);
 err_t __wrap_purge_partition(struct level_writer *w, const struct merge_rules *rules,
                              const struct level_partition *p, struct merge_position *pos,
                              uint64_t work_max, uint64_t *work, bool *done)
@@ -39,8 +32,7 @@ err_t __wrap_purge_partition(struct level_writer *w, const struct merge_rules *r
 
 /* --- One range less than was asked for is repaired -------------------------------------------- */
 
-struct repair_session *__real_repair_session_new(const struct repair_session_options *o);
-struct repair_session *__wrap_repair_session_new(const struct repair_session_options *o);
+WRAPS(repair_session_new);
 struct repair_session *__wrap_repair_session_new(const struct repair_session_options *o)
 {
     struct repair_session_options less = *o;
@@ -51,14 +43,7 @@ struct repair_session *__wrap_repair_session_new(const struct repair_session_opt
 
 /* --- The first row of each copy in bulk is left out ------------------------------------------- */
 
-err_t __real_store_tree_mutations(struct store *s, const struct table *t, struct token after,
-                                  struct token to, int64_t horizon_s, struct wall_us created,
-                                  size_t bytes_max, struct tree_position *pos, struct buf *out,
-                                  size_t *rows, bool *more);
-err_t __wrap_store_tree_mutations(struct store *s, const struct table *t, struct token after,
-                                  struct token to, int64_t horizon_s, struct wall_us created,
-                                  size_t bytes_max, struct tree_position *pos, struct buf *out,
-                                  size_t *rows, bool *more);
+WRAPS(store_tree_mutations);
 err_t __wrap_store_tree_mutations(struct store *s, const struct table *t, struct token after,
                                   struct token to, int64_t horizon_s, struct wall_us created,
                                   size_t bytes_max, struct tree_position *pos, struct buf *out,
@@ -92,12 +77,7 @@ static void drop_tombstones(struct buf *out, size_t start)
     buf_free(&kept);
 }
 
-err_t __real_store_tree_rows(struct store *s, const struct table *t, const struct tree_entry *keys,
-                             size_t count, int64_t horizon_s, size_t bytes_max, struct buf *out,
-                             size_t *done);
-err_t __wrap_store_tree_rows(struct store *s, const struct table *t, const struct tree_entry *keys,
-                             size_t count, int64_t horizon_s, size_t bytes_max, struct buf *out,
-                             size_t *done);
+WRAPS(store_tree_rows);
 err_t __wrap_store_tree_rows(struct store *s, const struct table *t, const struct tree_entry *keys,
                              size_t count, int64_t horizon_s, size_t bytes_max, struct buf *out,
                              size_t *done)
@@ -130,14 +110,7 @@ static bool has_expired(struct bytes body)
     return any;
 }
 
-err_t __real_atom_sum_body(struct bucket_sums *s, const struct atom_entry *e, struct bytes body,
-                           bool subtract,
-                           bool (*keep)(const void *ctx, uint32_t column_id, int64_t ts),
-                           const void *ctx);
-err_t __wrap_atom_sum_body(struct bucket_sums *s, const struct atom_entry *e, struct bytes body,
-                           bool subtract,
-                           bool (*keep)(const void *ctx, uint32_t column_id, int64_t ts),
-                           const void *ctx);
+WRAPS(atom_sum_body);
 err_t __wrap_atom_sum_body(struct bucket_sums *s, const struct atom_entry *e, struct bytes body,
                            bool subtract,
                            bool (*keep)(const void *ctx, uint32_t column_id, int64_t ts),

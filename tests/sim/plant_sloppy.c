@@ -2,11 +2,11 @@
 #include "cql/schema/change.h"
 #include "server/coord/replicas.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 /* --- A replica that is up stands in for one that is down -------------------------------------- */
 
-bool __real_replicas_have(const struct replicas *all, uint32_t node);
-bool __wrap_replicas_have(const struct replicas *all, uint32_t node);
+WRAPS(replicas_have);
 bool __wrap_replicas_have(const struct replicas *all, uint32_t node)
 {
     return !plant_is(PLANT_HOME_STANDS_IN) && __real_replicas_have(all, node);
@@ -14,8 +14,7 @@ bool __wrap_replicas_have(const struct replicas *all, uint32_t node)
 
 /* --- Who comes back passes as good, or as a replica of what it has missed --------------------- */
 
-err_t __real_view_new(const struct view_input *in, struct view **out, struct fail *fail);
-err_t __wrap_view_new(const struct view_input *in, struct view **out, struct fail *fail);
+WRAPS(view_new);
 err_t __wrap_view_new(const struct view_input *in, struct view **out, struct fail *fail)
 {
     struct member *members = (struct member *)(uintptr_t)in->members;
@@ -34,10 +33,7 @@ err_t __wrap_view_new(const struct view_input *in, struct view **out, struct fai
 
 /* --- New votes count at once ------------------------------------------------------------------ */
 
-struct schema *__real_schema_ask_replication(const struct schema *before,
-                                             const struct schema *after, struct bytes name);
-struct schema *__wrap_schema_ask_replication(const struct schema *before,
-                                             const struct schema *after, struct bytes name);
+WRAPS(schema_ask_replication);
 struct schema *__wrap_schema_ask_replication(const struct schema *before,
                                              const struct schema *after, struct bytes name)
 {

@@ -1,11 +1,9 @@
 /* A planted bug of a node's time: see plant.c. */
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 /* A step of the system's clock counts after a while, whatever the other members say. */
-void __real_common_time_judge(struct common_time *t, struct mono_us now,
-                              struct common_time_role role);
-void __wrap_common_time_judge(struct common_time *t, struct mono_us now,
-                              struct common_time_role role);
+WRAPS(common_time_judge);
 void __wrap_common_time_judge(struct common_time *t, struct mono_us now,
                               struct common_time_role role)
 {

@@ -7,6 +7,7 @@
 #include "server/paxos/proposer.h"
 #include "server/paxos/write_back.h"
 #include "tests/sim/faults.h"
+#include "tests/wrap.h"
 
 /* --- What leaders and finishers hear ---------------------------------------------------------- */
 
@@ -17,10 +18,7 @@ static void hide_witness(struct ballot id, struct round_reply *r)
         r->committed.chosen[i].proposer ^= ballot_compare(r->committed.chosen[i], id) == 0;
 }
 
-void __real_joint_answer(struct joint *j, uint32_t attempt, uint32_t part, uint32_t voter,
-                         const struct round_reply *a);
-void __wrap_joint_answer(struct joint *j, uint32_t attempt, uint32_t part, uint32_t voter,
-                         const struct round_reply *a);
+WRAPS(joint_answer);
 void __wrap_joint_answer(struct joint *j, uint32_t attempt, uint32_t part, uint32_t voter,
                          const struct round_reply *a)
 {
@@ -43,8 +41,7 @@ static bool are_the_same(struct joint *j, uint32_t part)
     return true;
 }
 
-void __real_joint_attempt(struct joint *j);
-void __wrap_joint_attempt(struct joint *j);
+WRAPS(joint_attempt);
 void __wrap_joint_attempt(struct joint *j)
 {
     static struct joint_calls bent;
@@ -60,10 +57,7 @@ void __wrap_joint_attempt(struct joint *j)
 
 /* --- An IF takes an intent along -------------------------------------------------------------- */
 
-void __real_round_answer(struct round *r, uint32_t attempt, uint32_t voter,
-                         const struct round_reply *a);
-void __wrap_round_answer(struct round *r, uint32_t attempt, uint32_t voter,
-                         const struct round_reply *a);
+WRAPS(round_answer);
 void __wrap_round_answer(struct round *r, uint32_t attempt, uint32_t voter,
                          const struct round_reply *a)
 {
@@ -75,8 +69,7 @@ void __wrap_round_answer(struct round *r, uint32_t attempt, uint32_t voter,
 
 /* --- What voters are asked -------------------------------------------------------------------- */
 
-void __real_ask_put(struct buf *out, const struct ask *a);
-void __wrap_ask_put(struct buf *out, const struct ask *a);
+WRAPS(ask_put);
 void __wrap_ask_put(struct buf *out, const struct ask *a)
 {
     struct ask bent = *a;
@@ -94,8 +87,7 @@ void __wrap_ask_put(struct buf *out, const struct ask *a)
 
 /* --- Only who meets an intent has it finished ------------------------------------------------- */
 
-void __real_proposer_finish(struct proposer *p, const struct proposal *intent);
-void __wrap_proposer_finish(struct proposer *p, const struct proposal *intent);
+WRAPS(proposer_finish);
 void __wrap_proposer_finish(struct proposer *p, const struct proposal *intent)
 {
     /* A ballot has the number of its node in its highest bits. */
@@ -108,8 +100,7 @@ void __wrap_proposer_finish(struct proposer *p, const struct proposal *intent)
 
 /* --- Time ------------------------------------------------------------------------------------- */
 
-err_t __real_proposal_decode(struct bytes b, struct proposal *out);
-err_t __wrap_proposal_decode(struct bytes b, struct proposal *out);
+WRAPS(proposal_decode);
 err_t __wrap_proposal_decode(struct bytes b, struct proposal *out)
 {
     TRY(__real_proposal_decode(b, out));
@@ -128,10 +119,7 @@ int64_t __wrap_modify_element_ticks(struct bytes uuid)
 
 /* --- What was read, or decided long ago, stays on the replicas that have it ------------------- */
 
-uint32_t __real_write_back_take(struct write_back *w, uint32_t voter,
-                                const struct round_reply *reply);
-uint32_t __wrap_write_back_take(struct write_back *w, uint32_t voter,
-                                const struct round_reply *reply);
+WRAPS(write_back_take);
 uint32_t __wrap_write_back_take(struct write_back *w, uint32_t voter,
                                 const struct round_reply *reply)
 {
@@ -145,10 +133,7 @@ uint32_t __wrap_write_back_take(struct write_back *w, uint32_t voter,
     return 0;
 }
 
-void __real_mend_copy(const struct mend *m, const struct read_command *rows,
-                      struct message_write *w, struct message_queue *out);
-void __wrap_mend_copy(const struct mend *m, const struct read_command *rows,
-                      struct message_write *w, struct message_queue *out);
+WRAPS(mend_copy);
 void __wrap_mend_copy(const struct mend *m, const struct read_command *rows,
                       struct message_write *w, struct message_queue *out)
 {
@@ -158,10 +143,7 @@ void __wrap_mend_copy(const struct mend *m, const struct read_command *rows,
 
 /* --- Replicas take what was planned with an outdated table ------------------------------------ */
 
-bool __real_view_refuses_outdated(const struct view *v, uint64_t epoch,
-                                  const struct uuid *table_id);
-bool __wrap_view_refuses_outdated(const struct view *v, uint64_t epoch,
-                                  const struct uuid *table_id);
+WRAPS(view_refuses_outdated);
 bool __wrap_view_refuses_outdated(const struct view *v, uint64_t epoch, const struct uuid *table_id)
 {
     return coverage_reach_if(SITUATION_OUTDATED_WRITE,

@@ -1,6 +1,7 @@
 /* A machine starts at another address with a copy of a running node's disks: see faults.h. It must
  * stop before it serves, and the member that it is a copy of must not notice anything. */
 #include "tests/sim/faults.h"
+#include "tests/wrap.h"
 
 #include <fcntl.h>
 #include <ftw.h>
@@ -93,8 +94,7 @@ void sim_clone_has_turned(struct sim_node *n, bool stops)
 
 /* --- Planted: a copy goes on though its original has answered --------------------------------- */
 
-void __real_control_twin(struct control *c, struct now now, struct address peer);
-void __wrap_control_twin(struct control *c, struct now now, struct address peer);
+WRAPS(control_twin);
 void __wrap_control_twin(struct control *c, struct now now, struct address peer)
 {
     if (!plant_is(PLANT_TWIN_IGNORED))

@@ -5,6 +5,7 @@
 #include "server/run/lost_files.h"
 #include "storage/level/kv.h"
 #include "tests/sim/faults.h"
+#include "tests/wrap.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -222,8 +223,7 @@ int64_t strike_damage(struct sim *s)
 /* --- In front of what server/run calls -------------------------------------------------------- */
 
 /* What one replica has acknowledged since the damage goes with the file. */
-err_t __real_kv_set_aside(const char *directory, int64_t now_s, struct fail *fail);
-err_t __wrap_kv_set_aside(const char *directory, int64_t now_s, struct fail *fail);
+WRAPS(kv_set_aside);
 err_t __wrap_kv_set_aside(const char *directory, int64_t now_s, struct fail *fail)
 {
     struct sim_node *n = sim_booting();
@@ -236,10 +236,7 @@ err_t __wrap_kv_set_aside(const char *directory, int64_t now_s, struct fail *fai
 }
 
 /* Planted: a shard serves with what is left to it. */
-err_t __real_lost_log_settle(const struct lost_log *x, struct commitlog *log,
-                             const struct replay_loss *losses, struct fail *fail);
-err_t __wrap_lost_log_settle(const struct lost_log *x, struct commitlog *log,
-                             const struct replay_loss *losses, struct fail *fail);
+WRAPS(lost_log_settle);
 err_t __wrap_lost_log_settle(const struct lost_log *x, struct commitlog *log,
                              const struct replay_loss *losses, struct fail *fail)
 {
@@ -250,8 +247,7 @@ err_t __wrap_lost_log_settle(const struct lost_log *x, struct commitlog *log,
     return OK;
 }
 
-void __wrap_log_line(enum log_level level, const char *component, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
+WRAPS(log_line);
 void __wrap_log_line(enum log_level level, const char *component, const char *fmt, ...)
 {
     char text[512];

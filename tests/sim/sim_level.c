@@ -6,6 +6,7 @@
 #include "storage/level/kv_ahead.h"
 #include "storage/store.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 static struct sim_node *writer; /* whose thread has its turn */
 
@@ -30,7 +31,7 @@ void sim_level_begin(const struct sim *s)
     kv_ahead_share_memory(is_cold ? (size_t)1 << sim_between(&residence, 18, 22) : SIZE_MAX, 32);
 }
 
-bool __wrap_kv_page_is_in_memory(const struct kv_file *f, uint64_t number);
+WRAPS(kv_page_is_in_memory);
 bool __wrap_kv_page_is_in_memory(const struct kv_file *f, uint64_t number)
 {
     (void)f;
@@ -61,8 +62,7 @@ struct sim_node *sim_level_writer(void)
     return writer;
 }
 
-err_t __real_kv_write_commit(struct kv_txn *t);
-err_t __wrap_kv_write_commit(struct kv_txn *t);
+WRAPS(kv_write_commit);
 err_t __wrap_kv_write_commit(struct kv_txn *t)
 {
     if (writer)
@@ -80,8 +80,7 @@ err_t __wrap_kv_write_commit(struct kv_txn *t)
     return full ? ERR_DISK_FULL : ERR_IO;
 }
 
-err_t __real_store_state_put(struct store *s, struct bytes key, struct bytes value);
-err_t __wrap_store_state_put(struct store *s, struct bytes key, struct bytes value);
+WRAPS(store_state_put);
 err_t __wrap_store_state_put(struct store *s, struct bytes key, struct bytes value)
 {
     if (plant_is(PLANT_STATE_NOT_WRITTEN) || (writer && writer->ghost))

@@ -5,6 +5,7 @@
 #include "tests/sim/faults.h"
 
 #include "storage/log/log_record.h"
+#include "tests/wrap.h"
 
 #include <stdlib.h>
 
@@ -203,8 +204,7 @@ static void check_bundles(struct sim_node *n, const struct log_writer *w)
     }
 }
 
-size_t __real_log_bundle_decompress(struct bytes content, uint8_t *out);
-size_t __wrap_log_bundle_decompress(struct bytes content, uint8_t *out);
+WRAPS(log_bundle_decompress);
 size_t __wrap_log_bundle_decompress(struct bytes content, uint8_t *out)
 {
     coverage_reach(SITUATION_LOG_BUNDLE_REPLAYED);

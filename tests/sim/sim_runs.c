@@ -4,11 +4,9 @@
 #include "storage/runs/run_list.h"
 #include "storage/runs/runs.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
-struct run_result __real_store_run_job_end(struct store *s, struct run_job *j, err_t err,
-                                           struct now now);
-struct run_result __wrap_store_run_job_end(struct store *s, struct run_job *j, err_t err,
-                                           struct now now);
+WRAPS(store_run_job_end);
 struct run_result __wrap_store_run_job_end(struct store *s, struct run_job *j, err_t err,
                                            struct now now)
 {
@@ -17,8 +15,7 @@ struct run_result __wrap_store_run_job_end(struct store *s, struct run_job *j, e
     return __real_store_run_job_end(s, j, err, now);
 }
 
-void __real_repair_put_prepared(struct buf *out, bool lacks, uint8_t grid_bits);
-void __wrap_repair_put_prepared(struct buf *out, bool lacks, uint8_t grid_bits);
+WRAPS(repair_put_prepared);
 void __wrap_repair_put_prepared(struct buf *out, bool lacks, uint8_t grid_bits)
 {
     if (grid_bits)
@@ -28,10 +25,7 @@ void __wrap_repair_put_prepared(struct buf *out, bool lacks, uint8_t grid_bits)
 
 /* A session has a few KiB here, but takes a second between datacenters. With hundreds of them for a
  * table, a membership change would outlast the run. */
-uint8_t __real_repair_plan_grid_bits(const struct view *v, struct bytes keyspace, double part,
-                                     const struct repair_range *ranges, size_t count);
-uint8_t __wrap_repair_plan_grid_bits(const struct view *v, struct bytes keyspace, double part,
-                                     const struct repair_range *ranges, size_t count);
+WRAPS(repair_plan_grid_bits);
 uint8_t __wrap_repair_plan_grid_bits(const struct view *v, struct bytes keyspace, double part,
                                      const struct repair_range *ranges, size_t count)
 {
@@ -41,10 +35,7 @@ uint8_t __wrap_repair_plan_grid_bits(const struct view *v, struct bytes keyspace
 }
 
 /* Planted: repair and streaming do not see the rows in runs. */
-uint64_t __real_store_sweep_ask(struct store *s, const struct table *t,
-                                const struct token_set *tokens);
-uint64_t __wrap_store_sweep_ask(struct store *s, const struct table *t,
-                                const struct token_set *tokens);
+WRAPS(store_sweep_ask);
 uint64_t __wrap_store_sweep_ask(struct store *s, const struct table *t,
                                 const struct token_set *tokens)
 {
@@ -55,8 +46,7 @@ uint64_t __wrap_store_sweep_ask(struct store *s, const struct table *t,
 }
 
 /* Planted: a sweep also makes the runs void that were written after it began. */
-bool __real_run_list_void(struct run_list *l, uint64_t last, const struct token_set *tokens);
-bool __wrap_run_list_void(struct run_list *l, uint64_t last, const struct token_set *tokens);
+WRAPS(run_list_void);
 bool __wrap_run_list_void(struct run_list *l, uint64_t last, const struct token_set *tokens)
 {
     return __real_run_list_void(l, plant_is(PLANT_SWEEP_VOIDS_NEWER) ? UINT64_MAX : last, tokens);

@@ -4,7 +4,9 @@
  * sees to that, by a limit. The bugs that prove the checks of workload_space.c are here too. */
 #include "storage/jobs/copy_job.h"
 #include "storage/level/kv.h"
+#include "storage/level/kv_immutable.h"
 #include "tests/sim/sim.h"
+#include "tests/wrap.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -70,8 +72,7 @@ bool sim_space_has_reserve(const struct sim_node *n)
     return reserve_lacks(room_share(n->node.room, SHARE_LEVELS)) <= reserve_bytes(n) / 4 * 3;
 }
 
-err_t __real_kv_write_begin(struct kv_env *e, struct kv_txn **out);
-err_t __wrap_kv_write_begin(struct kv_env *e, struct kv_txn **out);
+WRAPS(kv_write_begin);
 err_t __wrap_kv_write_begin(struct kv_env *e, struct kv_txn **out)
 {
     written = e;
@@ -98,10 +99,7 @@ err_t sim_space_commit(struct sim_node *n, struct kv_txn *t, err_t (*commit)(str
 }
 
 /* Of the file and its copy one is left. */
-err_t __real_store_copy_end(struct store *s, struct copy_job *j, bool wanted,
-                            struct copy_result *out, struct fail *fail);
-err_t __wrap_store_copy_end(struct store *s, struct copy_job *j, bool wanted,
-                            struct copy_result *out, struct fail *fail);
+WRAPS(store_copy_end);
 err_t __wrap_store_copy_end(struct store *s, struct copy_job *j, bool wanted,
                             struct copy_result *out, struct fail *fail)
 {
@@ -134,8 +132,7 @@ static uint64_t committed_bytes(const char *path)
     return (last - 1) * PAGE_BYTES;
 }
 
-void __real_kv_immutable_remove(const char *directory, const char *name);
-void __wrap_kv_immutable_remove(const char *directory, const char *name);
+WRAPS(kv_immutable_remove);
 void __wrap_kv_immutable_remove(const char *directory, const char *name)
 {
     struct sim_node *n = sim_level_writer();
@@ -149,8 +146,7 @@ void __wrap_kv_immutable_remove(const char *directory, const char *name)
 /* --- Planted bugs ----------------------------------------------------------------------------- */
 
 /* A table is emptied in one transaction with the rows that found no room. */
-err_t __real_kv_slot_empty(struct kv_txn *t, uint32_t slot);
-err_t __wrap_kv_slot_empty(struct kv_txn *t, uint32_t slot);
+WRAPS(kv_slot_empty);
 err_t __wrap_kv_slot_empty(struct kv_txn *t, uint32_t slot)
 {
     struct sim_node *n = sim_level_writer();
@@ -163,15 +159,13 @@ err_t __wrap_kv_slot_empty(struct kv_txn *t, uint32_t slot)
 }
 
 /* Every flush may use all of the reserve. */
-bool __real_reserve_is_enough(const struct reserve *r, uint64_t bytes);
-bool __wrap_reserve_is_enough(const struct reserve *r, uint64_t bytes);
+WRAPS(reserve_is_enough);
 bool __wrap_reserve_is_enough(const struct reserve *r, uint64_t bytes)
 {
     return plant_is(PLANT_RESERVE_FOR_ALL) || __real_reserve_is_enough(r, bytes);
 }
 
-void __real_reserve_lend(struct reserve *r, enum reserve_part part);
-void __wrap_reserve_lend(struct reserve *r, enum reserve_part part);
+WRAPS(reserve_lend);
 void __wrap_reserve_lend(struct reserve *r, enum reserve_part part)
 {
     __real_reserve_lend(r, plant_is(PLANT_RESERVE_FOR_ALL) ? RESERVE_ALL : part);

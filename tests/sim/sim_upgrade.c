@@ -4,6 +4,7 @@
  * force under load. In some runs it holds them back, until it has started once more after all are
  * upgraded. The linker puts the wrappers in front of the real functions. */
 #include "tests/sim/faults.h"
+#include "tests/wrap.h"
 
 enum { STRAGGLES_US = 4000000 };
 
@@ -87,8 +88,7 @@ bool sim_is_upgrading(const struct sim *s, const struct sim_op *op)
     return sim_has(s, MIX(UPGRADE)) && !sim_is_calm(s, op);
 }
 
-void __real_gossip_announce(struct gossip *g, enum gossip_key key, struct bytes value);
-void __wrap_gossip_announce(struct gossip *g, enum gossip_key key, struct bytes value);
+WRAPS(gossip_announce);
 void __wrap_gossip_announce(struct gossip *g, enum gossip_key key, struct bytes value)
 {
     uint8_t known[2];
@@ -100,10 +100,7 @@ void __wrap_gossip_announce(struct gossip *g, enum gossip_key key, struct bytes 
 }
 
 typedef err_t load_value(void *ctx, struct bytes key, struct arena *a, struct bytes *value);
-err_t __real_metadata_open(const struct metadata_options *o, load_value *load, void *ctx,
-                           struct schema *schema, struct metadata **out, struct fail *fail);
-err_t __wrap_metadata_open(const struct metadata_options *o, load_value *load, void *ctx,
-                           struct schema *schema, struct metadata **out, struct fail *fail);
+WRAPS(metadata_open);
 err_t __wrap_metadata_open(const struct metadata_options *o, load_value *load, void *ctx,
                            struct schema *schema, struct metadata **out, struct fail *fail)
 {

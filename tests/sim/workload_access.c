@@ -7,6 +7,7 @@
 #include "cql/access/access.h"
 #include "cql/access/resource.h"
 #include "tests/sim/tables.h"
+#include "tests/wrap.h"
 
 #include <crypt.h>
 #include <stdio.h>
@@ -71,8 +72,7 @@ static struct role *new_role(struct model *m, uint32_t i)
 
 /* The nodes hash with the least cost, too. Their checks of unknown roles would otherwise take an
  * eighth of the simulator's time. */
-char *__real_crypt_rn(const char *phrase, const char *setting, void *data, int size);
-char *__wrap_crypt_rn(const char *phrase, const char *setting, void *data, int size);
+WRAPS(crypt_rn);
 char *__wrap_crypt_rn(const char *phrase, const char *setting, void *data, int size)
 {
     char cheap[CRYPT_OUTPUT_SIZE];

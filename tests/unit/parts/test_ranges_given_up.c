@@ -5,6 +5,7 @@
 #include "server/parts/ranges_given_up.h"
 #include "server/shard/admin_call.h"
 #include "tests/unit/node/world.h"
+#include "tests/wrap.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -240,8 +241,7 @@ static void test_given_up_while_down(void **state)
 
 static bool disk_fails;
 
-err_t __real_store_state_put(struct store *s, struct bytes key, struct bytes value);
-err_t __wrap_store_state_put(struct store *s, struct bytes key, struct bytes value);
+WRAPS(store_state_put);
 err_t __wrap_store_state_put(struct store *s, struct bytes key, struct bytes value)
 {
     return disk_fails ? ERR_IO : __real_store_state_put(s, key, value);

@@ -4,6 +4,7 @@
 
 #include "storage/level/level.h"
 #include "storage/reserve.h"
+#include "tests/wrap.h"
 
 static struct read_command whole(const struct table *t, const struct node *n)
 {
@@ -233,8 +234,7 @@ static void test_truncate_ends_full_map(void **state)
 /* A transaction that changes more pages than this finds the disk full. */
 static uint64_t commit_pages_max = UINT64_MAX;
 
-err_t __real_kv_write_commit(struct kv_txn *t);
-err_t __wrap_kv_write_commit(struct kv_txn *t);
+WRAPS(kv_write_commit);
 err_t __wrap_kv_write_commit(struct kv_txn *t)
 {
     if (kv_write_pages(t) <= commit_pages_max)
