@@ -25,6 +25,11 @@ struct coord_sink {
     bool any_order;
 };
 
+static inline bool table_has_read_repair(const struct table *t)
+{
+    return bytes_equal_str(t->options.read_repair, "BLOCKING");
+}
+
 /* Names what was decided last of conditional updates of a partition, while no other one was under
  * way. */
 struct coord_decision {

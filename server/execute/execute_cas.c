@@ -292,8 +292,9 @@ bool execute_look_again(struct request *r)
         make_rounds_table(r, c->table->keyspace);
         return true;
     }
-    /* Another node would not tell the time that is recorded. */
-    r->cas->stays = coord_read_expiry(r->read, 0) != INT64_MAX;
+    /* Another node would report neither the recorded time nor the last decision. Without read
+     * repair the replicas stay different, so only that decision lets the read end. */
+    r->cas->stays = coord_read_expiry(r->read, 0) != INT64_MAX || !table_has_read_repair(c->table);
     r->cas->wanted_s = wanted_s;
     r->cas->decided = (struct coord_decision){0};
     arena_reset(&r->cas->answer);

@@ -202,6 +202,7 @@ static bool wait_for_others(struct round *r)
 static void catch_up(struct round *r)
 {
     uint32_t have = 0;
+    r->ballot = (struct ballot){0}; /* it proposes nothing, even if it has prepared */
     for (uint32_t i = 0; i < ROUND_VOTERS_MAX; i++)
         if ((r->yes >> i & 1) && ballot_compare(r->commits[i], r->base.ballot) == 0)
             have |= UINT32_C(1) << i;
@@ -209,7 +210,6 @@ static void catch_up(struct round *r)
         r->outcome = ROUND_JUDGED;
         return;
     }
-    r->ballot = (struct ballot){0};
     r->proposal = r->base;
     commit(r, have);
 }

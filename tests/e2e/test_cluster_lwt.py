@@ -251,6 +251,24 @@ def test_replicas_that_were_down_get_what_was_decided(make_cluster):
         lambda: c.query('SELECT n FROM ks.t WHERE k = 1', cl='ONE').rows == [[int4(7)]])
 
 
+def test_a_serial_read_of_replicas_that_stay_different(make_cluster):
+    """Each failed condition leaves an open promise, and so does the read that closes it."""
+    cluster = make_cluster({'dc1': 2}, 'hinted_handoff_enabled=false', 'auto_repair.enabled=false')
+    first, second = cluster.nodes
+    cluster.keyspace(cluster.session(first), 'ks', dc1=2)
+    c = cluster.wire(first)
+    c.query("CREATE TABLE ks.t (k int, c int, PRIMARY KEY (k, c)) WITH read_repair = 'NONE'")
+    insert = 'INSERT INTO ks.t (k, c) VALUES (1, 1) IF NOT EXISTS'
+    c.query(insert, cl='ALL')
+    cluster.kill(second)
+    c.query('INSERT INTO ks.t (k, c) VALUES (1, 2)', cl='ONE')
+    cluster.start(second)
+    for node in cluster.nodes:  # one leads the partition, and the other forwards to it
+        c = cluster.wire(node)
+        clusters.eventually(lambda c=c: c.query(insert, cl='ALL').rows[0][0] == b'\0')
+        assert c.query('SELECT c FROM ks.t WHERE k = 1', cl='SERIAL').rows == [[int4(1)], [int4(2)]]
+
+
 def test_too_few_alive_is_told_before_anything_is_done(make_cluster):
     cluster = make(make_cluster)
     cluster.kill(*cluster.nodes[1:])
