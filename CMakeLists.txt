@@ -77,7 +77,7 @@ helenus_library(node       server/node       LAYERS control parts views internod
 helenus_library(paxos      server/paxos      LAYERS node)
 helenus_library(repairer   server/repairer   LAYERS paxos)
 helenus_library(admin      server/admin      LAYERS node                    LIBRARIES llhttp
-    ALSO server/backup/commands)
+    ALSO server/backup/commands server/backup/documents)
 helenus_library(os         server/os         LAYERS base)
 helenus_library(config     server/config     LAYERS repairer os             LIBRARIES yaml)
 helenus_library(run        server/run        LAYERS admin config tls        LIBRARIES ev ssl crypto curl expat pthread

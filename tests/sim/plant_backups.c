@@ -13,17 +13,19 @@ void __wrap_job_step_returned(struct message_bytes *m)
 {
     if (plant_is(PLANT_LOST_STEP_SKIPPED) && m->head.err != OK) {
         m->head.err = OK;
-        buf_put_str(&m->reply, "{\"ranges\": [], \"pieces\": [], \"done\": 100}");
+        const struct step_work *w = &container_of(m, struct job_task, message)->work;
+        struct step_reply all = {.kind = w->kind, .has_progress = true, .done = w->files.count};
+        codec_write(step_reply_members, &all, &m->reply);
     }
     __real_job_step_returned(m);
 }
 
 static bool is_taken_as_intact(struct backup_io *io)
 {
-    seal_name(&(struct seal_key){0}, buf_bytes(&io->bytes), io->name);
-    struct bytes path =
-        arena_printf(&io->arena, "%s/pieces/%.2s/%s", io->place.location, io->name, io->name);
-    io->stored_bytes = 0;
+    seal_name(&(struct seal_key){0}, buf_bytes(&io->bytes), io->put.name);
+    struct bytes path = arena_printf(&io->arena, "%s/pieces/%.2s/%s", io->place.location,
+                                     io->put.name, io->put.name);
+    io->put.stored_bytes = 0;
     io->err = OK;
     return access((const char *)path.p, F_OK) == 0;
 }
@@ -35,7 +37,11 @@ void __wrap_backups_work(void *arg)
     struct backup_io *io = arg;
     if (plant_is(PLANT_DAMAGED_PIECE_REUSED) && io->task == IO_PUT && is_taken_as_intact(io))
         return;
-    if (plant_is(PLANT_LOG_CUT_LATE) && io->task == IO_GET_LOG)
-        io->archive.at_ms += 60000;
+    static struct step_work late;
+    if (plant_is(PLANT_LOG_CUT_LATE) && io->task == IO_GET_LOG) {
+        late = *io->get.log.work;
+        late.at_ms += 60000;
+        io->get.log.work = &late;
+    }
     __real_backups_work(io);
 }

@@ -117,6 +117,7 @@ INSIDE = {
 }
 # Folders that belong to a layer elsewhere.
 BELONGS_TO = {"server/backup/commands": "server/admin", "server/backup/rows": "server/parts",
+              "server/backup/documents": "server/admin",
               "server/backup/files": "server/run", "server/backup/files/s3": "server/run"}
 # Layers whose private headers are for all of their folders.
 SHARE_PRIVATE = {"storage", "cql/plan", "cql/schema", "server/admin", "server/parts"}

@@ -67,10 +67,10 @@ function(helenus_embed folder sources_out)
     set(${sources_out} ${sources} PARENT_SCOPE)
 endfunction()
 
-# helenus_library(<target> <folder> LAYERS <targets> LIBRARIES <system libraries> [ALSO <folder>])
-# With the folders in it, and the one that ALSO names. main.c of a folder is left to helenus_program.
+# helenus_library(<target> <folder> LAYERS <targets> LIBRARIES <system libraries> [ALSO <folders>])
+# With the folders in it, and those that ALSO names. main.c of a folder is left to helenus_program.
 function(helenus_library target folder)
-    cmake_parse_arguments(PARSE_ARGV 2 arg "" "ALSO" "LAYERS;LIBRARIES")
+    cmake_parse_arguments(PARSE_ARGV 2 arg "" "" "LAYERS;LIBRARIES;ALSO")
     set(patterns ${folder} ${arg_ALSO})
     list(TRANSFORM patterns REPLACE ".+" "${CMAKE_SOURCE_DIR}/\\0/*.c")
     file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${patterns})

@@ -9,24 +9,15 @@
 enum { BEHIND_MS = 120 * 1000 };
 
 /* A clone of a cluster has its setting, and must not write into its archive. */
-json_t *continuous_setting(const struct admin *a)
+const struct backup_setting *continuous_setting(const struct admin *a, struct arena *arena)
 {
     const struct metadata_state *s = metadata_current(a->control->metadata);
     if (s == NULL || s->backup.n == 0)
         return NULL;
-    json_t *setting = json_loadb((const char *)s->backup.p, s->backup.n, 0, NULL),
-           *cluster = json_of_uuid(&s->cluster_id);
-    bool is_valid =
-        json_equal(cluster, json_object_get(setting, "cluster_id")) &&
-        text_at(setting, "directory") && backup_is_digits(text_at(setting, "id"), RUN_ID_BYTES) &&
-        text_at(setting, "key_id") && strlen(text_at(setting, "key_id")) <= KEY_ID_BYTES &&
-        number_at(setting, "keep_s") > 0 && number_at(setting, "keep_s") <= INT32_MAX &&
-        number_at(setting, "base_interval_s") > 0 &&
-        number_at(setting, "base_interval_s") <= INT32_MAX;
-    json_decref(cluster);
-    if (!is_valid)
-        json_decref(setting);
-    return is_valid ? setting : NULL;
+    struct backup_setting *setting = arena_new(arena, struct backup_setting);
+    bool is_ours = codec_read(backup_setting_members, s->backup, arena, setting) &&
+                   strcmp(setting->cluster_id, uuid_text(s->cluster_id.b, arena)) == 0;
+    return is_ours ? setting : NULL;
 }
 
 /* --- The loops -------------------------------------------------------------------------------- */
@@ -36,7 +27,6 @@ static void free_loop(struct admin_request *r)
     struct continuous *c = r->state;
     struct continuous_loop *loop = r == c->log.request ? &c->log : &c->bases;
     backup_io_free(&loop->io);
-    json_decref(loop->setting);
     json_decref(loop->problem);
     *loop = (struct continuous_loop){0};
     if (c->log.request || c->bases.request)
@@ -44,8 +34,8 @@ static void free_loop(struct admin_request *r)
     if (c->admin->continuous == c)
         c->admin->continuous = NULL;
     continuous_log_free(c);
-    json_decref(c->setting);
-    json_decref(c->host);
+    arena_free(&c->catalog.arena);
+    arena_free(&c->arena);
     free(c);
 }
 
@@ -62,18 +52,12 @@ void continuous_do(struct continuous *c, struct continuous_loop *loop, enum back
 {
     struct admin *a = c->admin;
     struct backup_io *io = &loop->io;
-    json_decref(loop->setting);
-    const json_t *s = loop->setting = json_incref(c->setting);
-    backup_io_reset(io);
-    io->task = task;
-    io->place =
-        (struct backup_place){text_at(s, "directory"), text_at(s, "key_file"), a->options.s3};
-    snprintf(io->key_id, sizeof io->key_id, "%s", text_at(s, "key_id"));
-    io->run = text_at(s, "id");
-    io->archive.cluster = text_at(s, "cluster_id");
-    io->host = json_string_value(c->host);
-    io->now_ms = a->now.wall.us / 1000;
-    io->runs = job_runs(a);
+    const struct backup_setting *s = c->setting;
+    job_prepare_io(a, io, task);
+    io->place = (struct backup_place){s->location, s->key_file, a->options.s3};
+    snprintf(io->key_id, sizeof io->key_id, "%s", s->key_id);
+    io->run = s->id;
+    io->host = c->host;
     admin_do_aside(loop->request, a->options.driver->backups, io, then);
 }
 
@@ -86,12 +70,19 @@ void continuous_set_problem(struct continuous *c, struct continuous_loop *loop, 
     loop->problem = problem;
 }
 
-static void begin(struct admin *a, json_t *setting)
+static void take_setting(struct continuous *c)
+{
+    c->encoded_setting =
+        arena_dup(&c->arena, metadata_current(c->admin->control->metadata)->backup);
+    c->setting = continuous_setting(c->admin, &c->arena);
+}
+
+static void begin(struct admin *a)
 {
     struct continuous *c = a->continuous = xcalloc(1, sizeof *c);
     c->admin = a;
-    c->setting = json_incref(setting);
-    c->host = json_of_uuid(&a->node->host_id);
+    take_setting(c);
+    c->host = uuid_text(a->node->host_id.b, &c->arena);
     c->log.request = admin_request_of_own(a, NULL, free_loop);
     c->bases.request = admin_request_of_own(a, NULL, free_loop);
     c->log.request->state = c->bases.request->state = c;
@@ -101,7 +92,6 @@ static void begin(struct admin *a, json_t *setting)
 
 static void end(struct continuous *c)
 {
-    json_decref(c->setting);
     c->setting = NULL;
     c->admin->continuous = NULL;
     admin_wake(c->log.request);
@@ -115,27 +105,27 @@ void admin_see_to_backup(struct admin *a, struct now now)
         a->options.log_directory == NULL)
         return;
     a->now = now;
-    json_t *setting = continuous_setting(a);
+    struct arena arena;
+    arena_init(&arena, 0);
+    const struct backup_setting *setting = continuous_setting(a, &arena);
     struct continuous *c = a->continuous;
     /* Segments may be left from before this start. */
     bool may_have_kept =
         c || (a->continuous_epoch == 0 && s->features >= FEATURE_CONTINUOUS_BACKUP);
     a->continuous_epoch = a->control->view->epoch;
-    if (c && json_equal(json_object_get(setting, "id"), json_object_get(c->setting, "id"))) {
-        if (!json_equal(setting, c->setting))
-            c->bases_due = now.mono;
-        json_decref(c->setting);
-        c->setting = json_incref(setting);
-    } else if (c) {
+    if (c && (setting == NULL || strcmp(setting->id, c->setting->id) != 0)) {
         end(c);
+    } else if (c && !bytes_equal(s->backup, c->encoded_setting)) {
+        take_setting(c);
+        c->bases_due = now.mono;
     }
     if (setting && a->continuous == NULL)
-        begin(a, setting);
+        begin(a);
     if (setting)
         continuous_log_note_state(a->continuous);
     else if (may_have_kept)
         continuous_log_release(a);
-    json_decref(setting);
+    arena_free(&arena);
 }
 
 /* --- For operators ---------------------------------------------------------------------------- */
@@ -143,7 +133,7 @@ void admin_see_to_backup(struct admin *a, struct now now)
 bool continuous_is_sending(const struct admin *a, const char *id)
 {
     const struct continuous *c = a->continuous;
-    return c && strcmp(text_at(c->setting, "id"), id) == 0 && number_at(c->progress, "from_ms") > 0;
+    return c && strcmp(c->setting->id, id) == 0 && c->progress.from_ms > 0;
 }
 
 json_t *continuous_problem(const struct admin *a)
@@ -151,10 +141,10 @@ json_t *continuous_problem(const struct admin *a)
     const struct continuous *c = a->continuous;
     if (c == NULL)
         return NULL;
-    int64_t sent_ms = number_at(c->progress, "from_ms"), age_ms = a->now.wall.us / 1000 - sent_ms;
+    int64_t sent_ms = c->progress.from_ms, age_ms = a->now.wall.us / 1000 - sent_ms;
     if (c->log.problem || c->bases.problem)
         return json_copy(c->log.problem ? c->log.problem : c->bases.problem);
-    if (number_at(c->progress, "gap_ms") > c->base_ms)
+    if (c->progress.gap_ms > c->base_ms)
         return json_string("a part of the commit log was not archived, and no base backup has been "
                            "completed since then");
     if (sent_ms && age_ms > BEHIND_MS)
@@ -168,9 +158,9 @@ json_t *continuous_status(const struct admin *a)
     const struct continuous *c = a->continuous;
     if (c == NULL)
         return json_null();
-    return json_pack("{s:s,s:I,s:I,s:I,s:I,s:o*}", "directory", text_at(c->setting, "directory"),
-                     "keep_s", number_at(c->setting, "keep_s"), "base_interval_s",
-                     number_at(c->setting, "base_interval_s"), "sent_ms",
-                     number_at(c->progress, "from_ms"), "unsent_bytes", c->unsent_bytes, "problem",
+    return json_pack("{s:s,s:I,s:I,s:I,s:I,s:o*}", "directory", c->setting->location, "keep_s",
+                     (json_int_t)c->setting->keep_s, "base_interval_s",
+                     (json_int_t)c->setting->base_interval_s, "sent_ms",
+                     (json_int_t)c->progress.from_ms, "unsent_bytes", c->unsent_bytes, "problem",
                      continuous_problem(a));
 }

@@ -7,9 +7,11 @@
 
 #include "server/admin/admin.h"
 #include "server/backup/commands/backup_io.h"
+#include "server/backup/documents/progress.h"
+#include "server/backup/documents/setting.h"
 
-/* Returns a new reference to the cluster's setting, or NULL if it has none. */
-json_t *continuous_setting(const struct admin *a);
+/* Returns the cluster's setting in the arena, or NULL if it has none. */
+const struct backup_setting *continuous_setting(const struct admin *a, struct arena *arena);
 /* Returns a text for nodetool health, or NULL if all is well. */
 json_t *continuous_problem(const struct admin *a);
 /* Returns {"directory", "keep_s", "base_interval_s", "sent_ms": up to when this node's log is sent,
@@ -25,28 +27,27 @@ struct noted_state {
     struct list item;
     uint64_t epoch;
     int64_t ms;
-    json_t *json;
-    struct buf schema, roles;
+    struct cluster_state value;
+    struct arena arena;
 };
 
 struct continuous_loop {
     struct admin_request *request; /* NULL: it has ended */
     struct backup_io io;
-    json_t *setting; /* what io points into */
     json_t *problem; /* NULL: its last attempt succeeded */
 };
 
 struct continuous {
     struct admin *admin;
     /* NULL: it has been turned off, or another one has taken its place, and the loops end. */
-    json_t *setting;
-    json_t *host;
+    const struct backup_setting *setting;
+    struct bytes encoded_setting;
+    const char *host;
+    /* It also keeps the earlier versions of the setting, because a running task may use them. */
+    struct arena arena;
     struct continuous_loop log, bases;
 
-    /* What the node's state keeps: {"id": of the setting, "segment", "offset", "part", "from_ms":
-     * how far the log is sent; "epoch": of the last state that is sent; "lacks_state": a later one
-     * is not; "gap_ms": the end of the last part of the log that was lost}. */
-    json_t *progress;
+    struct archive_progress progress;
     struct list states;
     size_t states_bytes;
     /* The round that is being sent goes to this position and time; 0: there is none. */
@@ -55,6 +56,7 @@ struct continuous {
     bool is_lost;               /* the log cannot be sent from where it is */
     json_int_t unsent_bytes;
 
+    struct catalog catalog;
     /* The newest complete base began at this time, as far as this node knows. */
     int64_t base_ms;
     struct mono_us bases_due;
@@ -71,6 +73,10 @@ void continuous_set_problem(struct continuous *c, struct continuous_loop *loop, 
 
 /* continuous_log.c */
 void continuous_log_begin(struct continuous *c);
+/* Returns the placement of a keyspace whose writes are archived. Returns NULL for a system
+ * keyspace, and for one without tables or without durable writes. */
+const struct placement *continuous_logged_placement(const struct view *v,
+                                                    const struct keyspace *ks);
 /* Notes the state of the present view. */
 void continuous_log_note_state(struct continuous *c);
 void continuous_log_free(struct continuous *c);

@@ -12,7 +12,7 @@ static admin_route wait_for_turn;
 
 static int64_t interval_ms(const struct continuous *c)
 {
-    return number_at(c->setting, "base_interval_s") * 1000;
+    return c->setting->base_interval_s * 1000;
 }
 
 static void look_again(struct continuous *c, int64_t us)
@@ -64,7 +64,7 @@ static void run_command(struct continuous *c, const char *command, const char *k
 {
     struct admin_request *r = c->command = admin_request_new(c->admin);
     r->method = ADMIN_METHOD_POST;
-    r->args = json_copy(c->setting);
+    r->args = codec_encode(backup_setting_members, c->setting);
     json_object_set_new(r->args, key, value);
     r->done = command_done;
     r->ctx = c;
@@ -74,53 +74,48 @@ static void run_command(struct continuous *c, const char *command, const char *k
 
 /* --- Deciding --------------------------------------------------------------------------------- */
 
-static bool is_base_in(const struct continuous *c, const json_t *backup, const char *state)
+static bool is_base_in(const struct continuous *c, const struct catalog_entry *b,
+                       enum backup_state state)
 {
-    return json_is_true(json_object_get(backup, "is_base")) &&
-           json_equal(json_object_get(backup, "cluster_id"),
-                      json_object_get(c->setting, "cluster_id")) &&
-           strcmp(text_at(backup, "state"), state) == 0;
+    return b->state == state && b->head.is_base &&
+           strcmp(b->head.cluster.id, c->setting->cluster_id) == 0;
 }
 
 /* A base has expired when a later one serves all times that are to be kept. An interrupted one is
  * kept, so that its files are reused, until a later one is complete. */
-static json_t *find_expired(const struct continuous *c, const json_t *backups)
+static const char *find_expired(const struct continuous *c)
 {
-    int64_t kept_ms = c->admin->now.wall.us / 1000 - number_at(c->setting, "keep_s") * 1000;
-    const json_t *oldest = NULL;
-    for (size_t i = 0; i < json_array_size(backups); i++) {
-        const json_t *b = json_array_get(backups, i);
-        if (is_base_in(c, b, "interrupted") && number_at(b, "created_ms") < c->base_ms)
-            return json_object_get(b, "tag");
-        if (!is_base_in(c, b, "complete"))
+    int64_t kept_ms = c->admin->now.wall.us / 1000 - c->setting->keep_s * 1000;
+    const struct catalog_entry *oldest = NULL;
+    catalog_for_each (b, &c->catalog) {
+        if (is_base_in(c, b, BACKUP_INTERRUPTED) && b->head.created_ms < c->base_ms)
+            return b->tag;
+        if (!is_base_in(c, b, BACKUP_COMPLETE))
             continue;
-        if (oldest && number_at(b, "finished_ms") <= kept_ms - BASE_MARGIN_MS)
-            return json_object_get(oldest, "tag");
+        if (oldest && b->head.finished_ms <= kept_ms - BASE_MARGIN_MS)
+            return oldest->tag;
         oldest = oldest ? oldest : b;
     }
     return NULL;
 }
 
-static void decide(struct continuous *c, const json_t *backups)
+static void decide(struct continuous *c)
 {
     int64_t now_ms = c->admin->now.wall.us / 1000;
     bool is_running = false;
     c->base_ms = 0;
-    for (size_t i = 0; i < json_array_size(backups); i++) {
-        const json_t *b = json_array_get(backups, i);
-        is_running |= is_base_in(c, b, "running");
-        if (is_base_in(c, b, "complete") &&
-            number_at(b, "created_ms") <= now_ms + STAGGER_US / 1000)
-            c->base_ms = number_at(b, "created_ms");
+    catalog_for_each (b, &c->catalog) {
+        is_running |= is_base_in(c, b, BACKUP_RUNNING);
+        if (is_base_in(c, b, BACKUP_COMPLETE) && b->head.created_ms <= now_ms + STAGGER_US / 1000)
+            c->base_ms = b->head.created_ms;
     }
-    bool is_due = c->base_ms <= now_ms - interval_ms(c) ||
-                  c->base_ms < number_at(c->progress, "gap_ms") ||
-                  c->base_ms < number_at(c->setting, "since_ms");
-    json_t *expired = find_expired(c, backups);
+    bool is_due = c->base_ms <= now_ms - interval_ms(c) || c->base_ms < c->progress.gap_ms ||
+                  c->base_ms < c->setting->since_ms;
+    const char *expired = find_expired(c);
     if (is_running) {
         retry_later(c);
     } else if (expired && !(is_due && c->command_failed)) {
-        run_command(c, "clearbackup", "tag", json_incref(expired));
+        run_command(c, "clearbackup", "tag", json_string(expired));
     } else if (is_due) {
         run_command(c, "backup", "base", json_true());
     } else {
@@ -138,7 +133,7 @@ static void listed(struct admin_request *r)
     if (continuous_has_ended(c, &c->bases))
         return;
     if (io->err == OK) {
-        decide(c, io->result);
+        decide(c);
         return;
     }
     continuous_set_problem(
@@ -176,5 +171,6 @@ static void wait_for_turn(struct admin_request *r)
 /* The command that has turned the backup on takes the first base. */
 void continuous_bases_begin(struct continuous *c)
 {
+    c->bases.io.catalog = &c->catalog;
     retry_later(c);
 }

@@ -20,26 +20,19 @@ static int64_t now_ms(const struct continuous *c)
     return c->admin->now.wall.us / 1000;
 }
 
-static void set(struct continuous *c, const char *key, json_int_t n)
-{
-    json_object_set_new(c->progress, key, json_integer(n));
-}
-
 /* If that fails, a restart sends a part again, or finds it deleted and leaves a gap. */
 static void save_progress(struct continuous *c)
 {
-    job_state_save(c->admin, PROGRESS_KEY, c->progress);
+    job_state_save(c->admin, PROGRESS_KEY, archive_progress_members, &c->progress);
 }
 
 /* --- States ----------------------------------------------------------------------------------- */
 
 static void free_state(struct continuous *c, struct noted_state *s)
 {
-    c->states_bytes -= s->schema.n + s->roles.n;
+    c->states_bytes -= arena_bytes(&s->arena);
     list_remove(&s->item);
-    json_decref(s->json);
-    buf_free(&s->schema);
-    buf_free(&s->roles);
+    arena_free(&s->arena);
     free(s);
 }
 
@@ -47,7 +40,6 @@ void continuous_log_free(struct continuous *c)
 {
     list_for_each_safe(it, tmp, &c->states)
         free_state(c, container_of(it, struct noted_state, item));
-    json_decref(c->progress);
 }
 
 static int by_index(const void *a, const void *b)
@@ -55,48 +47,63 @@ static int by_index(const void *a, const void *b)
     return *(const uint16_t *)a - *(const uint16_t *)b;
 }
 
-/* Returns each set of replicas once, as an array of host ids. */
-static json_t *replica_sets(const struct view *v, const struct placement *p, struct arena *a)
+/* Lists each set of replicas once. */
+static void list_sets(const struct view *v, const struct placement *p, struct arena *a,
+                      struct keyspace_replicas *out)
 {
-    json_t *sets = json_array();
+    struct buf sets = buf_in(a);
     struct map seen = {0};
+    struct arena scratch;
+    arena_init(&scratch, 0);
     for (uint32_t i = 0; i < p->ring->tokens_count; i++) {
-        uint16_t count = p->counts[i], *nodes = arena_array(a, uint16_t, count + 1u);
+        uint16_t count = p->counts[i], *nodes = arena_array(&scratch, uint16_t, count + 1u);
         memcpy(nodes, p->nodes + (size_t)i * p->width, count * sizeof *nodes);
         qsort(nodes, count, sizeof *nodes, by_index);
         if (map_put(&seen, bytes_of(nodes, count * sizeof *nodes), nodes))
             continue;
-        json_t *hosts = json_array();
+        struct names hosts = names_in(a);
         for (uint16_t k = 0; k < count; k++)
-            json_array_append_new(hosts, json_of_uuid(&v->members[nodes[k]].host_id));
-        json_array_append_new(sets, hosts);
+            names_add(&hosts, bytes_str(uuid_text(v->members[nodes[k]].host_id.b, &scratch)));
+        buf_put(&sets, &hosts, sizeof hosts);
     }
+    out->sets = (void *)sets.p;
+    out->sets_count = seen.count;
     map_free(&seen);
-    return sets;
+    arena_free(&scratch);
 }
 
-/* Keyspaces without tables or without durable writes have nothing in the log. */
-static json_t *describe_state(const struct view *v)
+const struct placement *continuous_logged_placement(const struct view *v, const struct keyspace *ks)
 {
-    json_t *keyspaces = json_array(), *replicas = json_object();
+    const struct view_keyspace *placed = view_keyspace(v, ks->name);
+    size_t first = 0;
+    bool is_logged = !ks->is_system && !ks->is_virtual && ks->durable_writes &&
+                     schema_next_table(v->schema, ks, &first);
+    return is_logged && placed ? placed->placement : NULL;
+}
+
+static struct cluster_state describe_state(const struct view *v, struct arena *a)
+{
+    struct names keyspaces = names_in(a);
+    struct buf replicas = buf_in(a), schema = buf_in(a), roles = buf_in(a);
+    struct keyspace_replicas of_keyspace = {0};
+    const struct placement *listed = NULL;
     const struct keyspace *ks;
-    struct arena a;
-    arena_init(&a, 0);
     for (size_t i = 0; (ks = schema_next_keyspace(v->schema, &i));) {
-        const struct view_keyspace *placed = view_keyspace(v, ks->name);
-        size_t first = 0;
-        if (ks->is_system || ks->is_virtual)
+        const struct placement *p = continuous_logged_placement(v, ks);
+        if (!ks->is_system && !ks->is_virtual)
+            names_add(&keyspaces, ks->name);
+        if (p == NULL)
             continue;
-        json_array_append_new(keyspaces, json_of(ks->name));
-        if (ks->durable_writes && placed && placed->placement &&
-            schema_next_table(v->schema, ks, &first))
-            json_object_set_new(replicas, arena_cstr(&a, ks->name),
-                                replica_sets(v, placed->placement, &a));
-        arena_reset(&a);
+        if (p != listed)
+            list_sets(v, listed = p, a, &of_keyspace);
+        of_keyspace.keyspace = arena_cstr(a, ks->name);
+        buf_put(&replicas, &of_keyspace, sizeof of_keyspace);
     }
-    arena_free(&a);
-    return json_pack("{s:i,s:o,s:[],s:o}", "version", MANIFEST_VERSION, "keyspaces", keyspaces,
-                     "tables", "replicas", replicas);
+    schema_encode(v->schema, &schema);
+    if (v->access)
+        access_encode(v->access, &roles);
+    return (struct cluster_state){keyspaces, (void *)replicas.p, replicas.n / sizeof of_keyspace,
+                                  buf_bytes(&schema), buf_bytes(&roles)};
 }
 
 void continuous_log_note_state(struct continuous *c)
@@ -108,16 +115,13 @@ void continuous_log_note_state(struct continuous *c)
         c->is_lost = true;
     }
     struct noted_state *s = xcalloc(1, sizeof *s);
-    *s = (struct noted_state){.epoch = v->epoch, .ms = now_ms(c), .json = describe_state(v)};
-    schema_encode(v->schema, &s->schema);
-    if (v->access)
-        access_encode(v->access, &s->roles);
-    c->states_bytes += s->schema.n + s->roles.n;
+    *s = (struct noted_state){.epoch = v->epoch, .ms = now_ms(c)};
+    s->value = describe_state(v, &s->arena);
+    c->states_bytes += arena_bytes(&s->arena);
     list_push_back(&c->states, &s->item);
     /* After a restart the node knows only its newest state, and not since when. */
-    if (number_at(c->progress, "epoch") != (json_int_t)v->epoch &&
-        !number_at(c->progress, "lacks_state")) {
-        set(c, "lacks_state", 1);
+    if (c->progress.epoch != v->epoch && !c->progress.lacks_state) {
+        c->progress.lacks_state = 1;
         save_progress(c);
     }
     if (c->log.problem == NULL)
@@ -132,7 +136,6 @@ static void rest(struct continuous *c)
 {
     const struct admin *a = c->admin;
     bool is_needed = c->round_ms || !list_empty(&c->states);
-    c->log.io.json = NULL;
     admin_sleep(c->log.request,
                 (struct mono_us){a->now.mono.us +
                                  (is_needed && !c->log.problem ? 0 : a->options.log_interval_us)},
@@ -155,8 +158,8 @@ static void state_sent(struct admin_request *r)
         return;
     if (!has_failed(c)) {
         free_state(c, container_of(c->states.next, struct noted_state, item));
-        set(c, "epoch", (json_int_t)c->log.io.archive.epoch);
-        set(c, "lacks_state", c->is_lost || !list_empty(&c->states));
+        c->progress.epoch = c->log.io.send.state.epoch;
+        c->progress.lacks_state = c->is_lost || !list_empty(&c->states);
         save_progress(c);
     }
     rest(c);
@@ -165,36 +168,31 @@ static void state_sent(struct admin_request *r)
 static void send_state(struct continuous *c)
 {
     const struct noted_state *s = container_of(c->states.next, struct noted_state, item);
-    struct backup_io *io = &c->log.io;
-    io->json = s->json;
-    io->schema.n = io->roles.n = 0;
-    buf_put_bytes(&io->schema, buf_bytes(&s->schema));
-    buf_put_bytes(&io->roles, buf_bytes(&s->roles));
-    io->archive = (struct backup_archive){.epoch = s->epoch, .to_ms = s->ms};
+    c->log.io.send = (struct io_send){.cluster_id = c->setting->cluster_id,
+                                      .state = {&s->value, s->epoch, s->ms}};
     continuous_do(c, &c->log, IO_SEND_STATE, state_sent);
 }
 
 static void move_to(struct continuous *c, struct commitlog_position at, int64_t from_ms,
                     uint32_t part)
 {
-    set(c, "segment", (json_int_t)at.segment);
-    set(c, "offset", (json_int_t)at.offset);
-    set(c, "from_ms", from_ms);
-    set(c, "part", part);
+    c->progress.at = at;
+    c->progress.from_ms = from_ms;
+    c->progress.part = part;
     save_progress(c);
 }
 
 static void chunk_sent(struct admin_request *r)
 {
     struct continuous *c = r->state;
-    const struct backup_archive *sent = &c->log.io.archive;
+    const struct io_log *sent = &c->log.io.send.log;
     if (continuous_has_ended(c, &c->log))
         return;
     c->is_lost |= sent->is_lost;
     if (!has_failed(c)) {
-        struct commitlog_position at = sent->log.at;
+        struct commitlog_position at = sent->reading.at;
         bool is_last = at.segment == c->round_end.segment && at.offset == c->round_end.offset;
-        move_to(c, at, is_last ? c->round_ms : sent->from_ms, is_last ? 0 : sent->part + 1);
+        move_to(c, at, is_last ? c->round_ms : sent->round.from_ms, is_last ? 0 : sent->part + 1);
         c->round_ms = is_last ? 0 : c->round_ms;
     }
     /* The next attempt reaches further. */
@@ -213,15 +211,13 @@ static void send_chunk(struct continuous *c)
     for (size_t i = 0; (t = schema_next_table(a->control->view->schema, NULL, &i));)
         if (!backup_takes_table(t))
             buf_put(&io->bytes, t->id.b, sizeof t->id.b);
-    io->archive =
-        (struct backup_archive){.from_ms = number_at(c->progress, "from_ms"),
-                                .to_ms = c->round_ms,
-                                .part = (uint32_t)number_at(c->progress, "part"),
-                                .log = {.disk = a->options.log_disk,
-                                        .directory = a->options.log_directory,
-                                        .at = {(uint64_t)number_at(c->progress, "segment"),
-                                               (uint64_t)number_at(c->progress, "offset")},
-                                        .end = c->round_end}};
+    io->send = (struct io_send){.cluster_id = c->setting->cluster_id,
+                                .log = {.round = {c->progress.from_ms, c->round_ms},
+                                        .part = c->progress.part,
+                                        .reading = {.disk = a->options.log_disk,
+                                                    .directory = a->options.log_directory,
+                                                    .at = c->progress.at,
+                                                    .end = c->round_end}}};
     continuous_do(c, &c->log, IO_SEND_LOG, chunk_sent);
 }
 
@@ -235,15 +231,15 @@ static void log_told(struct admin_request *r)
                                      (uint64_t)number_at(told, "offset")};
     int64_t end_ms = c->asked_ms - number_at(told, "age_us") / 1000;
     c->unsent_bytes = number_at(told, "unsent_bytes");
-    if (told && (c->is_lost || number_at(c->progress, "from_ms") == 0)) {
+    if (told && (c->is_lost || c->progress.from_ms == 0)) {
         /* What is before that position was written until now, not only until end_ms. */
-        set(c, "gap_ms", c->is_lost ? now_ms(c) : 0);
-        set(c, "lacks_state", !list_empty(&c->states));
+        c->progress.gap_ms = c->is_lost ? now_ms(c) : 0;
+        c->progress.lacks_state = !list_empty(&c->states);
         move_to(c, end, now_ms(c), 0);
         c->bases_due = c->is_lost ? c->admin->now.mono : c->bases_due;
         c->is_lost = false;
         c->round_ms = 0;
-    } else if (told && c->round_ms == 0 && end_ms > number_at(c->progress, "from_ms")) {
+    } else if (told && c->round_ms == 0 && end_ms > c->progress.from_ms) {
         c->round_end = end;
         c->round_ms = end_ms;
     }
@@ -262,19 +258,17 @@ static void ask_log(struct admin_request *r)
         return;
     c->asked_ms = now_ms(c);
     admin_ask(r, &commit_log, 1, ADMIN_LOG_UNSENT,
-              json_pack("{s:I}", "from", number_at(c->progress, "segment")), log_told);
+              json_pack("{s:I}", "from", (json_int_t)c->progress.at.segment), log_told);
 }
 
 void continuous_log_begin(struct continuous *c)
 {
-    json_t *id = json_object_get(c->setting, "id");
     list_init(&c->states);
-    c->progress = job_state_load(c->admin, PROGRESS_KEY);
-    if (!json_equal(json_object_get(c->progress, "id"), id)) {
-        json_decref(c->progress);
-        c->progress = json_pack("{s:O}", "id", id);
-    }
-    c->is_lost = number_at(c->progress, "lacks_state") != 0;
+    if (!job_state_load(c->admin, PROGRESS_KEY, archive_progress_members, &c->arena,
+                        &c->progress) ||
+        strcmp(c->progress.setting_id, c->setting->id) != 0)
+        c->progress = (struct archive_progress){.setting_id = c->setting->id};
+    c->is_lost = c->progress.lacks_state != 0;
     ask_log(c->log.request);
 }
 

@@ -3,6 +3,15 @@
 
 enum { TASK_PIECES = 16 };
 
+struct feed_source feed_source_of_archive(const struct survey *s)
+{
+    return (struct feed_source){.files = {.pieces = s->chunks, .count = s->chunks.count},
+                                .work = {.kind = STEP_REPLAY,
+                                         .table.name = "the commit log",
+                                         .at_ms = s->asked.at_ms,
+                                         .replay.cluster_id = s->asked.cluster_id}};
+}
+
 /* Small backups get small tasks, so that all nodes have some. */
 static size_t task_pieces(const struct job *j)
 {
@@ -10,65 +19,54 @@ static size_t task_pieces(const struct job *j)
     return each < 1 ? 1 : each < TASK_PIECES ? (size_t)each : TASK_PIECES;
 }
 
-static void add_task(struct feed *f, struct job *j, const json_t *table)
+static const char *next_piece(const struct feed *f)
 {
-    json_t *pieces = json_array(), *name;
+    return names_next(f->list ? &f->listed : &f->sources[f->source].files.pieces, f->last);
+}
+
+static void add_task(struct feed *f, struct job *j)
+{
+    struct step_work work = f->sources[f->source].work;
     uint64_t first = f->index;
-    for (; json_array_size(pieces) < task_pieces(j) && (name = json_array_get(f->names, f->at));
-         f->at++, f->index++) {
-        if (f->index >= f->skipped &&
-            !(f->left_out && name_set_has(f->left_out, json_string_value(name))))
-            json_array_append(pieces, name);
+    for (const char *name; work.files.count < task_pieces(j) && (name = next_piece(f));
+         f->index++) {
+        f->last = name;
+        if (f->index >= f->skipped && !(f->left_out && name_set_has(f->left_out, name)))
+            names_add(&work.files, bytes_str(name));
         else
             j->done++;
-        first += json_array_size(pieces) == 0;
+        first += work.files.count == 0;
     }
-    json_t *step = json_copy(json_object_get(table, "step"));
-    json_object_set_new(step, "pieces", pieces);
-    if (json_array_size(pieces))
-        job_add_task(j, step, first);
-    else
-        json_decref(step);
+    if (work.files.count)
+        job_add_task(j, work, first);
 }
 
 bool feed_add_tasks(struct feed *f, struct job *j, job_function *then)
 {
-    for (const json_t *table;
-         job_wants_tasks(j) && (table = json_array_get(f->tables, f->table));) {
-        const json_t *list = json_array_get(json_object_get(table, "lists"), f->list);
-        if (f->names == NULL)
-            f->names = json_incref(json_object_get(table, "pieces"));
-        if (f->at < json_array_size(f->names)) {
-            add_task(f, j, table);
-        } else if (list) {
-            memcpy(j->io.name, json_string_value(list), sizeof j->io.name);
+    while (job_wants_tasks(j) && f->source < f->sources_count) {
+        if (next_piece(f)) {
+            add_task(f, j);
+            continue;
+        }
+        names_free(&f->listed);
+        f->last = NULL;
+        f->list = names_next(&f->sources[f->source].files.lists, f->list);
+        if (f->list) {
+            j->io.get = (struct io_get){.name = f->list, .list = &f->listed};
             job_do(j, IO_GET_LIST, NULL, then);
             return true;
-        } else {
-            feed_free(f);
-            f->table++;
-            f->list = f->at = 0;
         }
+        f->source++;
     }
     return false;
 }
 
-void feed_take_list(struct feed *f, struct job *j)
+bool feed_take_reply(struct job *j, struct job_task *t, const struct step_reply *reply)
 {
-    json_decref(f->names);
-    f->names = j->io.err == OK ? json_incref(j->io.result) : json_array();
-    f->list++;
-    f->at = 0;
-}
-
-bool feed_take_reply(struct job *j, struct job_task *t, const json_t *reply)
-{
-    json_t *pieces = json_object_get(t->step, "pieces");
-    for (json_int_t n = number_at(reply, "done"); n > 0 && json_array_remove(pieces, 0) == 0; n--) {
-        t->index++;
-        j->done++;
-    }
-    return json_array_size(pieces) == 0;
+    names_drop(&t->work.files, reply->done);
+    t->index += reply->done;
+    j->done += (double)reply->done;
+    return t->work.files.count == 0;
 }
 
 uint64_t feed_first_undone(const struct feed *f, const struct job *j)
@@ -78,16 +76,15 @@ uint64_t feed_first_undone(const struct feed *f, const struct job *j)
     return f->index > f->skipped ? f->index : f->skipped;
 }
 
-double feed_total(const json_t *tables)
+uint64_t feed_total(const struct feed *f)
 {
-    double total = 0;
-    for (size_t i = 0; i < json_array_size(tables); i++)
-        total += (double)number_at(json_array_get(tables, i), "files");
+    uint64_t total = 0;
+    for (size_t i = 0; i < f->sources_count; i++)
+        total += f->sources[i].files.count;
     return total;
 }
 
 void feed_free(struct feed *f)
 {
-    json_decref(f->names);
-    f->names = NULL;
+    names_free(&f->listed);
 }

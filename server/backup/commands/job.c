@@ -24,7 +24,6 @@ static void free_job(struct admin_request *r)
     job_free_tasks(j);
     backup_io_free(&j->io);
     json_decref(j->warnings);
-    json_decref(j->common);
     free(j->workers);
 }
 
@@ -127,30 +126,33 @@ const char *job_new_id(struct job *j)
     return (const char *)arena_printf(j->arena, "%016llx", id).p;
 }
 
-json_t *job_runs(const struct admin *a)
+const char *job_cluster_id(struct job *j)
 {
-    json_t *runs = json_object();
+    return uuid_text(j->admin->control->view->cluster_id.b, j->arena);
+}
+
+void job_prepare_io(const struct admin *a, struct backup_io *io, enum backup_task task)
+{
+    backup_io_reset(io);
+    io->task = task;
+    io->now_ms = a->now.wall.us / 1000;
     jobs_for_each(j, a)
     {
         if (j->io.run)
-            json_object_set_new(runs, j->io.run, json_true());
+            names_add(&io->runs, bytes_str(j->io.run));
     }
-    return runs;
 }
 
 void job_do(struct job *j, enum backup_task task, const char *phase, job_function *then)
 {
     struct admin *a = j->admin;
-    backup_io_reset(&j->io);
+    job_prepare_io(a, &j->io, task);
     j->phase = phase ? phase : j->phase;
     if (a->is_stopping) { /* the driver no longer waits for new work */
         j->io.err = fail_set(&j->io.fail, ERR_UNAVAILABLE, "the node is stopping");
         job_pause(j, 0, then);
         return;
     }
-    j->io.task = task;
-    j->io.now_ms = a->now.wall.us / 1000;
-    j->io.runs = job_runs(a);
     j->then = then;
     admin_do_aside(j->request, a->options.driver->backups, &j->io, go_on);
 }
@@ -170,24 +172,23 @@ static void client_woken(struct admin_request *r)
 
 /* --- The node's state ------------------------------------------------------------------------- */
 
-json_t *job_state_load(struct admin *a, const char *key)
+bool job_state_load(struct admin *a, const char *key, codec_members *members, struct arena *arena,
+                    void *out)
 {
     const struct control_options *o = &a->control->options;
-    struct arena arena;
     struct bytes text;
-    arena_init(&arena, 0);
-    json_t *state = o->load(o->ctx, bytes_str(key), &arena, &text) == OK && text.n
-                        ? json_loadb((const char *)text.p, text.n, 0, NULL)
-                        : NULL;
-    arena_free(&arena);
-    return state;
+    return o->load(o->ctx, bytes_str(key), arena, &text) == OK &&
+           codec_read(members, text, arena, out);
 }
 
-void job_state_save(struct admin *a, const char *key, const json_t *state)
+void job_state_save(struct admin *a, const char *key, codec_members *members, const void *value)
 {
     const struct control_options *o = &a->control->options;
     struct buf text = {0};
-    json_put(&text, state, JSON_COMPACT);
+    if (value)
+        codec_write(members, value, &text);
+    else
+        buf_put_str(&text, "{}");
     err_t err = o->persist(o->ctx, bytes_str(key), buf_bytes(&text));
     (void)err;
     buf_free(&text);
@@ -209,7 +210,7 @@ static void check_arguments(struct admin_request *r, enum consistency *cl)
                *key_file = admin_text(r, "key_file"), *level = admin_text(r, "consistency");
     if (d == NULL || d->backups == NULL)
         admin_refuse(r, 501, "this node cannot write backups");
-    else if (location == NULL || (*location != '/' && !backup_is_in_s3(location)))
+    else if (location == NULL || !backup_is_location(location))
         admin_refuse(r, 400,
                      "the location must be an absolute path on the node's machine, or "
                      "s3://bucket/prefix");
@@ -217,9 +218,10 @@ static void check_arguments(struct admin_request *r, enum consistency *cl)
         admin_refuse(r, 400,
                      "a tag must have 1 to 200 bytes, and must not contain /, begin with a dot, or "
                      "be \"pieces\"");
-    else if (backup_is_in_s3(location) &&
+    else if (location_scheme(location)->is_shared &&
              (has_control_character(location) || has_control_character(tag)))
-        admin_refuse(r, 400, "a location or tag in S3 must not contain control characters");
+        admin_refuse(r, 400,
+                     "a location or tag in an object store must not contain control characters");
     else if (key_file && *key_file != '/')
         admin_refuse(r, 400, "the key file must be an absolute path on the node's machine");
     else if (level && !consistency_parse(bytes_str(level), cl))
@@ -262,12 +264,16 @@ struct job *job_new(struct admin_request *client, const struct job_calls *calls,
         .arena = &r->arena,
         .state = arena_zalloc(&r->arena, 1, state_bytes),
         .cl = cl,
+        .asked = names_in(&r->arena),
         .io = {.place = {admin_text(r, "directory"), admin_text(r, "key_file"), a->options.s3},
                .tag = admin_text(r, "tag"),
                .host = uuid_text(a->node->host_id.b, &r->arena)},
         .why = bytes_str(""),
         .warnings = json_array(),
         .began = a->now.mono};
+    const char *const *asked;
+    for (size_t i = 0, count = admin_list(r, "keyspaces", &asked); i < count; i++)
+        names_add(&j->asked, bytes_str(asked[i]));
     list_init(&j->tasks);
     list_push_back(&a->backup_jobs, &j->item);
     client->state = j;
@@ -289,8 +295,9 @@ void route_backupstatus(struct admin_request *r)
             json_pack("{s:s,s:s,s:s?,s:s,s:I,s:I,s:I,s:i,s:f,s:I}", "command", j->calls->command,
                       "directory", j->io.place.location, "tag", j->io.tag, "phase", j->phase,
                       "seconds", (json_int_t)((r->admin->now.mono.us - j->began.us) / 1000000),
-                      "rows", j->rows, "bytes", j->bytes, "nodes", (int)job_nodes_count(j),
-                      "fraction", j->total > 0 ? j->done / j->total : 0.0, "files_seen",
+                      "rows", (json_int_t)j->rows, "bytes", (json_int_t)j->bytes, "nodes",
+                      (int)job_nodes_count(j), "fraction", j->total > 0 ? j->done / j->total : 0.0,
+                      "files_seen",
                       (json_int_t)__atomic_load_n(&j->io.files_seen, __ATOMIC_RELAXED)));
     }
     admin_answer(r,

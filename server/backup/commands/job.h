@@ -23,8 +23,8 @@ typedef void job_function(struct job *j);
 struct job_task {
     struct list item;
     struct job *job;
-    /* What its next step has beside the members that all steps of the job have. */
-    json_t *step;
+    /* What is left to do. The task owns work.files. */
+    struct step_work work;
     /* Its place in the work, which only the command interprets. */
     uint64_t index;
     bool is_out, is_back;
@@ -43,8 +43,8 @@ struct job_calls {
     /* The following are for job_work(). prepare() adds tasks while job_wants_tasks(). It returns
      * true if it has called job_do() instead, whose `then` calls job_work() again. */
     bool (*prepare)(struct job *j);
-    /* Takes a reply, and changes the task's step to what is left. Returns true if nothing is. */
-    bool (*take_reply)(struct job *j, struct job_task *t, const json_t *reply);
+    /* Takes a reply, and changes the task's work to what is left. Returns true if nothing is. */
+    bool (*take_reply)(struct job *j, struct job_task *t, const struct step_reply *reply);
     /* Is called when no task is left, or when j->err is set and no step is out. */
     job_function *end_work;
     /* Frees what the command's state holds. May be NULL. */
@@ -62,6 +62,7 @@ struct job {
     void *state;   /* the command's, zeroed at first */
     void *prelude; /* of a part that runs before the command's own work */
     enum consistency cl;
+    struct names asked; /* the keyspaces and tables that the client has named */
     /* place, tag and host are set at first. */
     struct backup_io io;
     job_function *then;
@@ -70,8 +71,6 @@ struct job {
     struct bytes why;
     json_t *warnings;
 
-    /* The members that all steps have. */
-    json_t *common;
     struct list tasks;
     uint32_t tasks_count, out_count;
     struct job_worker *workers; /* by member number */
@@ -87,12 +86,12 @@ struct job {
     /* For backupstatus. */
     const char *phase;
     struct mono_us began;
-    json_int_t rows, bytes;
+    uint64_t rows, bytes;
     double done, total;
 };
 
 /* Makes the job of a request, which then waits for it. The arguments are "directory" (the
- * location), "tag", "key_file" and "consistency". Returns NULL after a refusal. Otherwise the
+ * location), "tag", "keyspaces", "key_file" and "consistency". Returns NULL after a refusal. Otherwise the
  * caller goes on with job_do(). */
 struct job *job_new(struct admin_request *client, const struct job_calls *calls,
                     size_t state_bytes);
@@ -111,19 +110,20 @@ void job_end(struct job *j, json_t *answer);
 
 /* Returns a random id of RUN_ID_BYTES digits. */
 const char *job_new_id(struct job *j);
-/* Returns what backup_io.runs is to be. */
-json_t *job_runs(const struct admin *a);
-/* These keep an object in the node's own state. The first returns NULL if there is none. The second
- * ignores errors, so a caller must be able to go on from an older one. */
-json_t *job_state_load(struct admin *a, const char *key);
-void job_state_save(struct admin *a, const char *key, const json_t *state);
+/* Returns the id of this node's cluster. */
+const char *job_cluster_id(struct job *j);
+/* Prepares any backup_io for a task. */
+void job_prepare_io(const struct admin *a, struct backup_io *io, enum backup_task task);
+/* These keep a document in the node's own state. The first returns false if there is no valid one.
+ * The second ignores errors, so a caller must be able to go on from an older document. If its value
+ * is NULL, it deletes the document. */
+bool job_state_load(struct admin *a, const char *key, codec_members *members, struct arena *arena,
+                    void *out);
+void job_state_save(struct admin *a, const char *key, codec_members *members, const void *value);
 
 /* --- Tasks: job_work.c ------------------------------------------------------------------------ */
 
-/* Sets what all steps have. kind: as in step.h. */
-void job_set_kind(struct job *j, const char *kind);
-/* Takes over the reference to the step. */
-void job_add_task(struct job *j, json_t *step, uint64_t index);
+void job_add_task(struct job *j, struct step_work work, uint64_t index);
 bool job_wants_tasks(const struct job *j);
 /* Runs the tasks, until it calls end_work(). */
 void job_work(struct job *j);

@@ -55,19 +55,10 @@ uint32_t job_nodes_count(const struct job *j)
 
 /* --- Tasks ------------------------------------------------------------------------------------ */
 
-void job_set_kind(struct job *j, const char *kind)
-{
-    const struct backup_io *io = &j->io;
-    json_decref(j->common);
-    j->common = json_pack("{s:s,s:s,s:s*,s:s,s:s*,s:s,s:i}", "kind", kind, "location",
-                          io->place.location, "key_file", io->place.key_file, "key_id", io->key_id,
-                          "run", io->run, "tag", io->tag, "consistency", (int)j->cl);
-}
-
-void job_add_task(struct job *j, json_t *step, uint64_t index)
+void job_add_task(struct job *j, struct step_work work, uint64_t index)
 {
     struct job_task *t = xcalloc(1, sizeof *t);
-    *t = (struct job_task){.job = j, .step = step, .index = index};
+    *t = (struct job_task){.job = j, .work = work, .index = index};
     list_push_back(&j->tasks, &t->item);
     j->tasks_count++;
 }
@@ -81,7 +72,7 @@ static void free_task(struct job_task *t)
 {
     t->job->tasks_count--;
     list_remove(&t->item);
-    json_decref(t->step);
+    names_free(&t->work.files);
     buf_free(&t->message.request);
     buf_free(&t->message.reply);
     free(t);
@@ -117,17 +108,14 @@ static bool has_room(struct job *j, member_number node)
            w->busy_until.us <= j->admin->now.mono.us;
 }
 
-static member_number first_replica(struct job *j, const struct view *v, const json_t *step)
+static member_number first_replica(struct job *j, const struct view *v, const struct step_work *w)
 {
-    const struct table *t = backup_find_table(v->schema, step);
+    const struct table *t = backup_find_table(v->schema, &w->table);
     const struct view_keyspace *ks = t ? view_keyspace(v, t->keyspace) : NULL;
-    const json_t *range = json_array_get(json_object_get(step, "ranges"), 0);
     uint16_t count = 0;
     const uint16_t *replicas =
         ks && ks->placement
-            ? placement_replicas(ks->placement,
-                                 (struct token){json_integer_value(json_array_get(range, 1))},
-                                 &count)
+            ? placement_replicas(ks->placement, w->backup.share->ranges[0].to, &count)
             : NULL;
     for (uint16_t i = 0; i < count; i++)
         if (can_work(j, v, replicas[i]))
@@ -152,12 +140,16 @@ static member_number least_busy(struct job *j, const struct view *v)
 static void send_step(struct job *j, struct job_task *t, member_number node)
 {
     struct admin *a = j->admin;
-    json_t *request = json_copy(j->common);
-    json_object_update(request, t->step);
-    json_object_set_new(request, "bytes_max", json_integer(node ? j->limit : 0));
+    struct step_request request = {.location = j->io.place.location,
+                                   .key_file = j->io.place.key_file,
+                                   .key_id = j->io.key_id,
+                                   .run = j->io.run,
+                                   .tag = j->io.tag,
+                                   .cl = j->cl,
+                                   .bytes_max = node ? (uint64_t)j->limit : 0,
+                                   .work = t->work};
     t->message.request.n = t->message.reply.n = 0;
-    json_put(&t->message.request, request, JSON_COMPACT);
-    json_decref(request);
+    codec_write(step_request_members, &request, &t->message.request);
     /* With the epoch, the other node first learns of all tables that this one knows. */
     t->message.head = (struct message){.sender = a->options.sender,
                                        .from = ENDPOINT_CONTROL,
@@ -189,9 +181,9 @@ static int64_t send_steps(struct job *j)
         struct job_task *t = container_of(it, struct job_task, item);
         if (t->is_out)
             continue;
-        bool has_ranges = json_object_get(t->step, "ranges") != NULL;
+        bool has_ranges = t->work.kind == STEP_BACKUP;
         member_number node = t->failures >= FAILURES_ELSEWHERE ? 0
-                             : has_ranges                      ? first_replica(j, v, t->step)
+                             : has_ranges                      ? first_replica(j, v, &t->work)
                                                                : least_busy(j, v);
         if (t->not_before.us > now_us)
             due_us = t->not_before.us < due_us ? t->not_before.us : due_us;
@@ -224,59 +216,78 @@ static void exclude(struct job *j, member_number node, const char *why, bool is_
     if (m)
         address_format(m->internode, address);
     if (!worker_of(j, node)->is_excluded &&
-        (!is_unseen || j->needs_all || backup_is_in_s3(j->io.place.location)))
+        (!is_unseen || j->needs_all || location_scheme(j->io.place.location)->is_shared))
         job_warn(j, "other nodes did the work of %s, which failed: %s", address, why);
     worker_of(j, node)->is_excluded = true;
 }
 
-static void take_failure(struct job *j, struct job_task *t, const json_t *reply)
+static void take_failure(struct job *j, struct job_task *t, const struct step_reply *reply)
 {
-    err_t err = t->message.head.err;
-    const char *why = reply ? text_at(reply, "error") : err_text(err ? err : ERR_CORRUPT);
-    bool may_pass =
-        reply ? json_is_true(json_object_get(reply, "may_pass")) : err != OK && err != ERR_CORRUPT;
     /* A cluster that was unavailable from the beginning is not waited for. */
-    bool is_hopeless = !j->has_succeeded && json_is_true(json_object_get(reply, "is_unavailable"));
+    bool is_hopeless = !j->has_succeeded && reply->is_unavailable;
     int64_t now_us = j->admin->now.mono.us;
-    if (!may_pass && t->node) {
-        exclude(j, t->node, why, json_is_true(json_object_get(reply, "is_unseen")));
-    } else if (t->node == 0 && (!may_pass || is_hopeless || t->failures + 1 >= FAILURES_MAX)) {
-        job_fail(j, may_pass ? ERR_UNAVAILABLE : ERR_IO, "%s%s%s",
-                 may_pass ? text_at(t->step, "table") : "", may_pass ? ": " : "", why);
+    if (!reply->may_pass && t->node) {
+        exclude(j, t->node, reply->error, reply->is_unseen);
+    } else if (!reply->may_pass) {
+        job_fail(j, ERR_IO, "%s", reply->error);
+    } else if (t->node == 0 && (is_hopeless || t->failures + 1 >= FAILURES_MAX)) {
+        job_fail(j, ERR_UNAVAILABLE, "%s: %s", t->work.table.name, reply->error);
     } else {
         worker_of(j, t->node)->avoided_until.us = now_us + AVOID_US;
         t->not_before.us = now_us + backoff_after_us(retry_pauses, t->failures++);
     }
 }
 
+/* True if the reply reports nothing as done that was not asked for. */
+static bool fits_work(const struct step_reply *reply, const struct step_work *w)
+{
+    if (w->kind != STEP_BACKUP)
+        return reply->done <= w->files.count;
+    const struct backup_share *asked = w->backup.share;
+    size_t count = reply->left.ranges_count;
+    return count == 0 || (count <= asked->ranges_count &&
+                          memcmp(reply->left.ranges, asked->ranges + asked->ranges_count - count,
+                                 count * sizeof *asked->ranges) == 0);
+}
+
+/* A lost or malformed reply becomes that of a failed step. */
+static struct step_reply decode_reply(const struct job_task *t, struct arena *a)
+{
+    struct step_reply reply = {.kind = t->work.kind};
+    err_t err = t->message.head.err;
+    if (err == OK && codec_read(step_reply_members, buf_bytes(&t->message.reply), a, &reply) &&
+        fits_work(&reply, &t->work))
+        return reply;
+    err = err == OK ? ERR_CORRUPT : err;
+    return (struct step_reply){
+        .kind = t->work.kind, .error = err_text(err), .may_pass = err != ERR_CORRUPT};
+}
+
 static void take_reply(struct job *j, struct job_task *t)
 {
-    const struct message_bytes *m = &t->message;
-    json_t *reply = m->head.err != OK
-                        ? NULL
-                        : json_loadb((const char *)buf_bytes(&m->reply).p, m->reply.n, 0, NULL);
+    struct arena a;
+    arena_init(&a, 0);
+    struct step_reply reply = decode_reply(t, &a);
     struct job_worker *w = worker_of(j, t->node);
-    bool has_failed = reply == NULL || text_at(reply, "error");
-    uint32_t bytes = (uint32_t)number_at(reply, "bytes");
     t->is_out = t->is_back = false;
     j->out_count--;
     w->out_count--;
-    w->has_worked |= bytes > 0;
+    w->has_worked |= reply.bytes > 0;
     if (t->node)
-        w->busy_until = rate_take(w->busy_until, t->sent, bytes, j->limit);
-    if (bytes || !has_failed) {
+        w->busy_until = rate_take(w->busy_until, t->sent, (uint32_t)reply.bytes, j->limit);
+    if (reply.bytes || reply.error == NULL) {
         t->failures = 0;
         j->has_succeeded = true;
     }
-    j->rows = wrapping_sum(j->rows, number_at(reply, "rows"));
-    j->bytes = wrapping_sum(j->bytes, number_at(reply, "bytes"));
-    if (bytes && (uint64_t)number_at(reply, "epoch") > j->epoch)
-        j->epoch = (uint64_t)number_at(reply, "epoch");
-    if (j->calls->take_reply(j, t, reply))
+    j->rows += reply.kind == STEP_REPLAY ? 0 : reply.rows;
+    j->bytes += reply.bytes;
+    if (reply.bytes && reply.epoch > j->epoch)
+        j->epoch = reply.epoch;
+    if (j->calls->take_reply(j, t, &reply))
         free_task(t);
-    else if (has_failed)
-        take_failure(j, t, reply);
-    json_decref(reply);
+    else if (reply.error)
+        take_failure(j, t, &reply);
+    arena_free(&a);
 }
 
 void job_work(struct job *j)

@@ -4,7 +4,6 @@
 #include "cql/base/ascii.h"
 #include "cql/schema/describe/describe.h"
 #include "server/admin/route_tools.h"
-#include "server/backup/commands/step.h"
 #include "server/coord/replicas.h"
 
 #include <stdlib.h>
@@ -21,15 +20,12 @@ static struct name name_of(const char *text)
                : (struct name){bytes_str(text), BYTES_NULL};
 }
 
-static const struct keyspace *find_keyspace(const struct restore_plan *p, const json_t *manifest,
-                                            struct bytes name)
+static const struct keyspace *find_keyspace(const struct restore_plan *p, struct bytes name)
 {
-    const json_t *all = json_object_get(manifest, "keyspaces");
     const struct keyspace *ks = schema_keyspace(p->was, name);
-    for (size_t i = 0; ks && !ks->is_system && !ks->is_virtual && i < json_array_size(all); i++)
-        if (bytes_equal_str(name, json_string_value(json_array_get(all, i))))
-            return ks;
-    return NULL;
+    return ks && !ks->is_system && !ks->is_virtual && names_have(&p->manifest->head.keyspaces, name)
+               ? ks
+               : NULL;
 }
 
 static const struct table *find_table(const struct schema *s, const char *name)
@@ -38,19 +34,20 @@ static const struct table *find_table(const struct schema *s, const char *name)
     return t && backup_takes_table(t) ? t : NULL;
 }
 
-err_t restore_plan_open(struct restore_plan *p, const struct backup_io *opened, struct fail *fail)
+err_t restore_plan_open(struct restore_plan *p, const struct manifest *m, struct backup_io *io)
 {
-    const json_t *tables = json_object_get(opened->result, "tables");
-    err_t err = schema_decode(buf_bytes(&opened->schema), &p->was, fail);
-    if (err == OK && opened->roles.n)
-        err = access_decode(buf_bytes(&opened->roles), &p->roles, fail);
+    struct fail *fail = &io->fail;
+    p->manifest = m;
+    err_t err = schema_decode(m->schema, &p->was, fail);
+    if (err == OK && m->roles.n)
+        err = access_decode(m->roles, &p->roles, fail);
     if (err != OK)
         return fail_set(fail, ERR_CORRUPT, "the schema of %s/%s cannot be read: %.*s",
-                        opened->place.location, opened->tag, BYTES_FMT(fail->message));
-    for (size_t i = 0; i < json_array_size(tables); i++) {
-        const char *name = text_at(json_array_get(tables, i), "table");
+                        io->place.location, io->tag, BYTES_FMT(fail->message));
+    for (size_t i = 0; i < m->tables_count; i++) {
+        const char *name = m->tables[i].table.name;
         const struct table *t = find_table(p->was, name);
-        if (t == NULL || find_keyspace(p, opened->result, t->keyspace) == NULL)
+        if (t == NULL || find_keyspace(p, t->keyspace) == NULL)
             return fail_set(fail, ERR_CORRUPT, "the backup's schema does not contain the table %s",
                             name);
     }
@@ -64,7 +61,8 @@ void restore_plan_free(struct restore_plan *p)
     if (p->roles)
         access_unref(p->roles);
     json_decref(p->statements.created);
-    json_decref(p->tables);
+    for (size_t i = 0; i < p->count; i++)
+        restore_map_free(&p->targets[i].map);
     *p = (struct restore_plan){0};
 }
 
@@ -149,29 +147,37 @@ static void check_target(struct restore_plan *p, struct job *j, const struct key
 
 /* --- Choosing --------------------------------------------------------------------------------- */
 
-static void choose_tables(struct restore_plan *p, const json_t *manifest, struct name from,
-                          struct name to)
+const char *restore_target_name(struct job *j, const char *table)
 {
-    json_t *entry;
-    size_t i;
-    json_array_foreach(json_object_get(manifest, "tables"), i, entry)
-    {
-        struct name own = name_of(text_at(entry, "table"));
-        if (!bytes_equal(own.keyspace, from.keyspace) || json_object_get(entry, "into") ||
-            (from.table.p && !bytes_equal(own.table, from.table)))
+    const char *into = admin_text(j->request, "into");
+    struct name own = name_of(table);
+    bool is_named = names_have(&j->asked, bytes_str(table));
+    if (j->asked.count && !is_named && !names_have(&j->asked, own.keyspace))
+        return NULL;
+    if (into == NULL || is_named)
+        return into ? into : table;
+    return (const char *)arena_printf(j->arena, "%s.%.*s", into, BYTES_FMT(own.table)).p;
+}
+
+static void choose_tables(struct restore_plan *p, struct job *j)
+{
+    const struct manifest *m = p->manifest;
+    p->tables = arena_array(j->arena, struct manifest_table, m->tables_count);
+    p->targets = arena_array(j->arena, struct restore_target, m->tables_count);
+    for (size_t i = 0; i < m->tables_count; i++) {
+        const char *name = m->tables[i].table.name, *target = restore_target_name(j, name);
+        if (target == NULL)
             continue;
-        json_object_set_new(entry, "into",
-                            json_sprintf("%.*s.%.*s", BYTES_FMT(to.keyspace),
-                                         BYTES_FMT(to.table.p ? to.table : own.table)));
-        json_array_append(p->tables, entry);
+        p->tables[p->count] = m->tables[i];
+        p->targets[p->count++] =
+            (struct restore_target){.was = find_table(p->was, name), .table.name = target};
     }
 }
 
-static void choose(struct restore_plan *p, struct job *j, const json_t *manifest, const char *text,
-                   const char *into)
+static void choose(struct restore_plan *p, struct job *j, const char *text, const char *into)
 {
     struct name from = name_of(text), to = into ? name_of(into) : from;
-    const struct keyspace *ks = find_keyspace(p, manifest, from.keyspace);
+    const struct keyspace *ks = find_keyspace(p, from.keyspace);
     const struct table *t = from.table.p ? find_table(p->was, text) : NULL;
     if (ks == NULL || (from.table.p && t == NULL)) {
         job_fail(j, ERR_NOT_FOUND, "there is no %s %s in %s/%s",
@@ -190,7 +196,6 @@ static void choose(struct restore_plan *p, struct job *j, const json_t *manifest
         statements_add_keyspace(&p->statements, ks, to.keyspace);
     if (t && bytes_equal(from.table, to.table))
         statements_add_views(&p->statements, t, to.keyspace);
-    choose_tables(p, manifest, from, to);
 }
 
 static void add_access(struct restore_plan *p, struct job *j)
@@ -207,47 +212,35 @@ static void add_access(struct restore_plan *p, struct job *j)
                  absent_count);
 }
 
-void restore_plan_make(struct restore_plan *p, struct job *j, const json_t *manifest,
-                       json_t *created)
+void restore_plan_make(struct restore_plan *p, struct job *j, json_t *created)
 {
-    const json_t *all = json_object_get(manifest, "keyspaces");
-    const char *const *names, *into = admin_text(j->request, "into"),
-                              *replication = admin_text(j->request, "replication");
-    size_t count = admin_list(j->request, "keyspaces", &names);
-    p->tables = json_array();
+    const struct names *wanted = j->asked.count ? &j->asked : &p->manifest->head.keyspaces;
+    const char *into = admin_text(j->request, "into"),
+               *replication = admin_text(j->request, "replication");
     p->statements =
         (struct statements){.arena = j->arena,
                             .was = p->was,
                             .is = j->admin->control->view->schema,
                             .replication = replication ? parse_replication(j, replication) : NULL,
                             .created = created};
-    for (size_t i = 0; i < count; i++)
-        choose(p, j, manifest, names[i], into);
-    for (size_t i = 0; count == 0 && i < json_array_size(all); i++)
-        choose(p, j, manifest, json_string_value(json_array_get(all, i)), NULL);
+    names_for_each (name, wanted)
+        choose(p, j, name, into);
+    choose_tables(p, j);
     add_access(p, j);
     p->statements.is = NULL; /* the view may be gone in the next turn */
 }
 
 void restore_plan_map(struct restore_plan *p, struct job *j)
 {
-    json_t *entry;
-    size_t i;
-    json_array_foreach(p->tables, i, entry)
-    {
-        const char *into = text_at(entry, "into");
-        const struct table *t = find_table(j->admin->control->view->schema, into);
+    for (size_t i = 0; i < p->count; i++) {
+        struct restore_target *target = &p->targets[i];
+        const struct table *t = find_table(j->admin->control->view->schema, target->table.name);
         struct fail fail = {.arena = j->arena};
-        struct restore_map map = {0};
-        err_t err =
-            t ? restore_map_init(&map, find_table(p->was, text_at(entry, "table")), t, &fail)
-              : fail_set(&fail, ERR_INVALID, "%s is not a table that can be restored", into);
-        if (err == OK)
-            json_object_set_new(entry, "step",
-                                json_pack("{s:s,s:o,s:o}", "table", into, "id",
-                                          json_of_uuid(&t->id), "map", backup_step_map(&map)));
+        if (t == NULL)
+            job_fail(j, ERR_INVALID, "%s is not a table that can be restored", target->table.name);
+        else if (restore_map_init(&target->map, target->was, t, &fail) != OK)
+            job_fail(j, fail.err, "%.*s", BYTES_FMT(fail.message));
         else
-            job_fail(j, err, "%.*s", BYTES_FMT(fail.message));
-        restore_map_free(&map);
+            target->table.id = t->id;
     }
 }

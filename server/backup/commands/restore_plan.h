@@ -6,25 +6,39 @@
 #include "server/backup/commands/job.h"
 #include "server/backup/commands/statements.h"
 
+/* Where the rows of one table of the backup go. */
+struct restore_target {
+    const struct table *was;
+    /* The id and the map are set by restore_plan_map(). */
+    struct backup_table table;
+    struct restore_map map;
+};
+
 /* It begins zeroed. */
 struct restore_plan {
+    const struct manifest *manifest;
     struct schema *was;
     struct access *roles; /* NULL: the backup has none */
     struct statements statements;
-    /* The entries of the manifest that are wanted. Each gets "into": the name of its target. */
-    json_t *tables;
+    /* The entries of the manifest that are wanted, and the target of each. */
+    struct manifest_table *tables;
+    struct restore_target *targets;
+    size_t count;
 };
 
-/* Decodes the schema and the roles of the backup that the job has opened. Returns ERR_CORRUPT with
- * a message if that fails, or if the manifest names something that the schema lacks. */
-err_t restore_plan_open(struct restore_plan *p, const struct backup_io *opened,
-                        struct fail *fail) MUST_USE;
+/* Returns the name under which the job's arguments restore the table "keyspace.table" of a backup,
+ * or NULL if they leave it out. */
+const char *restore_target_name(struct job *j, const char *table);
+
+/* Decodes the schema and the roles of a manifest, which must outlive the plan. Returns ERR_CORRUPT
+ * with a message in io->fail if that fails, or if the manifest names something that the schema
+ * lacks. */
+err_t restore_plan_open(struct restore_plan *p, const struct manifest *m,
+                        struct backup_io *io) MUST_USE;
 /* Chooses the tables and makes the statements, or fails the job. created: as in struct statements;
  * the reference is taken over. */
-void restore_plan_make(struct restore_plan *p, struct job *j, const json_t *manifest,
-                       json_t *created);
-/* Gives each table its member "step" once the statements have run, or fails the job if a table
- * does not fit. */
+void restore_plan_make(struct restore_plan *p, struct job *j, json_t *created);
+/* Completes the targets once the statements have run, or fails the job if a table does not fit. */
 void restore_plan_map(struct restore_plan *p, struct job *j);
 void restore_plan_free(struct restore_plan *p);
 

@@ -19,56 +19,46 @@ const char *restore_time_text(struct arena *a, int64_t ms)
 
 void restore_time_free(struct restore_time *t)
 {
-    json_decref(t->base);
-    json_decref(t->survey);
+    arena_free(&t->survey.arena);
     backup_read_free(&t->read);
 }
 
 /* --- The base and the archive ----------------------------------------------------------------- */
 
-/* A table that was truncated or created since the base began has all its rows in the log. */
-static json_t *entry_of(struct job *j, const struct table *table, const json_t *of_base)
+/* Turns the manifest of the base into that of the moment. A table that was truncated or created
+ * since the base began has all its rows in the log. */
+static err_t make_manifest(struct manifest *m, const struct cluster_state *state, struct fail *fail)
 {
-    json_t *id = json_of_uuid(&table->id);
-    const json_t *entry = json_object_get(of_base, json_string_value(id));
-    json_decref(id);
-    if (entry && (uint64_t)number_at(entry, "incarnation") == table->incarnation)
-        return json_copy((json_t *)entry);
-    return json_pack("{s:o,s:[],s:[]}", "table",
-                     json_of(arena_printf(j->arena, "%.*s.%.*s", BYTES_FMT(table->keyspace),
-                                          BYTES_FMT(table->name))),
-                     "pieces", "lists");
-}
-
-static err_t make_manifest(struct restore_time *t, struct job *j)
-{
-    json_t *of_base = json_object(), *tables = json_array(), *entry;
-    struct schema *s = NULL;
-    const struct table *table;
-    size_t i;
-    json_array_foreach(json_object_get(t->base, "tables"), i, entry)
-    {
-        if (text_at(entry, "id"))
-            json_object_set(of_base, text_at(entry, "id"), entry);
+    struct buf tables = buf_in(&m->arena);
+    struct map of_base = {0};
+    struct schema *s;
+    const struct table *t;
+    TRY(schema_decode(state->schema, &s, fail));
+    for (size_t i = 0; i < m->tables_count; i++)
+        map_put(&of_base, bytes_of(m->tables[i].table.id.b, sizeof(struct uuid)), &m->tables[i]);
+    for (size_t i = 0; (t = schema_next_table(s, NULL, &i));) {
+        if (!backup_takes_table(t))
+            continue;
+        const struct manifest_table *saved = map_get(&of_base, bytes_of(t->id.b, sizeof t->id.b));
+        struct manifest_table entry = {.table = backup_table_of(t, &m->arena)};
+        if (saved && saved->incarnation == t->incarnation)
+            entry.files = saved->files;
+        buf_put(&tables, &entry, sizeof entry);
     }
-    err_t err = schema_decode(buf_bytes(&j->io.schema), &s, &j->io.fail);
-    for (i = 0; err == OK && (table = schema_next_table(s, NULL, &i));)
-        if (backup_takes_table(table))
-            json_array_append_new(tables, entry_of(j, table, of_base));
-    if (err == OK)
-        schema_unref(s);
-    json_decref(of_base);
-    json_decref(j->io.result);
-    j->io.result = json_pack("{s:O,s:o}", "keyspaces", json_object_get(t->survey, "keyspaces"),
-                             "tables", tables);
-    return err;
+    schema_unref(s);
+    map_free(&of_base);
+    m->tables = (void *)tables.p;
+    m->tables_count = tables.n / sizeof *m->tables;
+    m->head.keyspaces = state->keyspaces;
+    m->schema = state->schema;
+    m->roles = state->roles;
+    return OK;
 }
 
 static bool is_still_being_sent(const struct restore_time *t, const struct job *j)
 {
-    const json_t *gaps = json_object_get(j->io.result, "gaps");
-    for (size_t i = 0; i < json_array_size(gaps); i++)
-        if (number_at(json_array_get(gaps, i), "to_ms") == j->io.archive.to_ms)
+    for (size_t i = 0; i < t->survey.gaps_count; i++)
+        if (t->survey.gaps[i].span.to_ms == t->survey.asked.span.to_ms)
             return (j->admin->now.wall.us - 2 * j->admin->options.log_interval_us) / 1000 <
                    t->at_ms + RECENT_MS;
     return false;
@@ -84,9 +74,8 @@ static void surveyed(struct job *j)
         job_pause(j, WAIT_US, survey);
         return;
     }
-    t->survey = json_incref(j->io.result);
     if (j->err == OK)
-        j->io.err = make_manifest(t, j);
+        j->io.err = make_manifest(t->manifest, &t->survey.state, &j->io.fail);
     t->then(j);
 }
 
@@ -98,15 +87,12 @@ static void survey(struct job *j)
 static void base_opened(struct job *j)
 {
     struct restore_time *t = j->prelude;
-    t->base = json_incref(j->io.result);
-    j->io.archive = (struct backup_archive){.cluster = text_at(t->base, "cluster_id"),
-                                            .from_ms = number_at(t->base, "created_ms"),
-                                            .to_ms = t->at_ms + SETTLE_MS,
-                                            .at_ms = t->at_ms};
-    if (!job_has_failed(j) && !backup_is_archive_name(j->io.archive.cluster))
-        job_fail(j, ERR_CORRUPT, "the backup %s does not name its cluster", j->io.tag);
+    const struct manifest_head *base = &t->manifest->head;
+    t->survey.asked = (struct survey_question){
+        base->cluster.id, {base->created_ms, t->at_ms + SETTLE_MS}, t->at_ms};
+    j->io.survey = &t->survey;
     j->phase = "reading the list of archived commit logs";
-    if (j->err != OK)
+    if (job_has_failed(j))
         t->then(j);
     else
         survey(j);
@@ -116,15 +102,15 @@ static void base_opened(struct job *j)
 static void listed(struct job *j)
 {
     struct restore_time *t = j->prelude;
-    json_t *backups = job_has_failed(j) ? NULL : j->io.result, *b;
     const char *asked = j->io.tag;
-    size_t i;
+    (void)job_has_failed(j);
     j->io.tag = NULL;
-    json_array_foreach(backups, i, b)
-    {
-        if (backup_is_base(b) && number_at(b, "finished_ms") <= t->at_ms - BASE_MARGIN_MS &&
-            (asked == NULL || strcmp(asked, text_at(b, "tag")) == 0))
-            j->io.tag = arena_cstr(j->arena, bytes_str(text_at(b, "tag")));
+    j->io.manifest = t->manifest;
+    catalog_for_each (b, t->catalog) {
+        if (catalog_is_base_of(b, b->head.cluster.id) &&
+            b->head.finished_ms <= t->at_ms - BASE_MARGIN_MS &&
+            (asked == NULL || strcmp(asked, b->tag) == 0))
+            j->io.tag = b->tag;
     }
     if (j->io.tag == NULL)
         job_fail(j, ERR_NOT_FOUND,
@@ -142,6 +128,7 @@ void restore_time_open(struct restore_time *t, struct job *j, job_function *then
 {
     j->prelude = t;
     t->then = then;
+    j->io.catalog = t->catalog;
     job_do(j, IO_CATALOG, "starting", listed);
 }
 
@@ -149,17 +136,16 @@ void restore_time_open(struct restore_time *t, struct job *j, job_function *then
 
 static void check_keyspace(const struct restore_time *t, struct job *j, const struct keyspace *ks)
 {
-    const json_t *gaps = json_object_get(t->survey, "gaps");
     if (!ks->durable_writes)
         job_warn(j, "%.*s has durable_writes = false, so its rows are those of the base backup %s",
                  BYTES_FMT(ks->name), j->io.tag);
-    for (size_t i = 0; i < json_array_size(gaps); i++) {
-        const json_t *gap = json_array_get(gaps, i);
-        if (!bytes_equal_str(ks->name, text_at(gap, "keyspace")))
+    for (size_t i = 0; i < t->survey.gaps_count; i++) {
+        const struct archive_gap *gap = &t->survey.gaps[i];
+        if (!bytes_equal_str(ks->name, gap->keyspace))
             continue;
-        const char *from = restore_time_text(j->arena, number_at(gap, "from_ms")),
-                   *to = restore_time_text(j->arena, number_at(gap, "to_ms"));
-        if (json_is_true(json_object_get(gap, "is_total")))
+        const char *from = restore_time_text(j->arena, gap->span.from_ms),
+                   *to = restore_time_text(j->arena, gap->span.to_ms);
+        if (gap->is_total)
             job_fail(j, ERR_NOT_FOUND,
                      "for a part of %.*s, no replica's commit log is archived from %s to %s: "
                      "nodetool listbackups shows the times that can be restored",
@@ -177,9 +163,8 @@ void restore_time_check_gaps(const struct restore_time *t, struct job *j,
                              const struct restore_plan *p)
 {
     const struct keyspace *last = NULL;
-    for (size_t i = 0; i < json_array_size(p->tables); i++) {
-        const struct table *table =
-            admin_find_table(p->was, text_at(json_array_get(p->tables, i), "table"));
+    for (size_t i = 0; i < p->count; i++) {
+        const struct table *table = p->targets[i].was;
         if (table->ks != last)
             check_keyspace(t, j, last = table->ks);
     }
@@ -192,7 +177,7 @@ static void table_read(struct admin_request *r)
     struct job *j = r->state;
     struct restore_time *t = j->prelude;
     const struct message_admin *m = &r->answers[0];
-    const char *name = text_at(json_array_get(t->tables, t->table++), "into");
+    const char *name = t->plan->targets[t->table++].table.name;
     if (m->head.err != OK)
         job_fail(j, ERR_UNAVAILABLE, "cannot check that %s is empty: %.*s", name,
                  BYTES_FMT(m->fail.message));
@@ -208,10 +193,9 @@ static void check_next(struct job *j)
 {
     static const struct backup_range all = {{INT64_MIN}, {INT64_MAX}};
     struct restore_time *t = j->prelude;
-    for (const json_t *entry; !job_has_failed(j) && (entry = json_array_get(t->tables, t->table));
-         t->table++) {
-        const struct table *table =
-            admin_find_table(j->admin->control->view->schema, text_at(entry, "into"));
+    for (; !job_has_failed(j) && t->table < t->plan->count; t->table++) {
+        const struct table *table = admin_find_table(j->admin->control->view->schema,
+                                                     t->plan->targets[t->table].table.name);
         if (table == NULL || !backup_takes_table(table))
             continue;
         backup_read_free(&t->read);
@@ -227,10 +211,10 @@ static void check_next(struct job *j)
     t->then(j);
 }
 
-void restore_time_check_empty(struct restore_time *t, struct job *j, const json_t *tables,
+void restore_time_check_empty(struct restore_time *t, struct job *j, const struct restore_plan *p,
                               job_function *then)
 {
-    t->tables = tables;
+    t->plan = p;
     t->then = then;
     j->phase = "checking that the tables are empty";
     check_next(j);
@@ -238,35 +222,31 @@ void restore_time_check_empty(struct restore_time *t, struct job *j, const json_
 
 /* --- The replay ------------------------------------------------------------------------------- */
 
-static void check_columns(struct job *j, const struct table *was, const json_t *step)
+static void check_columns(struct job *j, const struct restore_target *t)
 {
-    const json_t *columns = json_object_get(json_object_get(step, "map"), "columns");
-    for (uint16_t i = 0; i < was->columns_count; i++)
-        if (json_integer_value(json_array_get(columns, was->columns[i].id)) == 0)
+    for (uint16_t i = 0; i < t->was->columns_count; i++)
+        if (t->map.columns[t->was->columns[i].id] == 0)
             job_fail(j, ERR_INVALID,
                      "%s lacks the column %.*s that it had at that time: drop the table first, or "
                      "use --into",
-                     text_at(step, "table"), BYTES_FMT(was->columns[i].name));
+                     t->table.name, BYTES_FMT(t->was->columns[i].name));
 }
 
-json_t *restore_time_replay(const struct restore_time *t, struct job *j,
-                            const struct restore_plan *p)
+struct feed_source restore_time_replay(const struct restore_time *t, struct job *j,
+                                       const struct restore_plan *p)
 {
-    json_t *targets = json_object(), *chunks = json_object_get(t->survey, "chunks"), *entry;
-    size_t i;
-    json_array_foreach(p->tables, i, entry)
-    {
-        const struct table *was = admin_find_table(p->was, text_at(entry, "table"));
-        json_t *target = json_copy(json_object_get(entry, "step")), *id = json_of_uuid(&was->id);
-        check_columns(j, was, target);
-        json_object_set_new(json_object_get(entry, "step"), "at_ms", json_integer(t->at_ms));
-        json_object_set_new(target, "incarnation", json_integer((json_int_t)was->incarnation));
-        json_object_set_new(target, "is_transactional", json_boolean(table_is_transactional(was)));
-        json_object_set_new(targets, json_string_value(id), target);
-        json_decref(id);
+    struct replay_target *targets = arena_array(j->arena, struct replay_target, p->count);
+    for (size_t i = 0; i < p->count; i++) {
+        const struct restore_target *to = &p->targets[i];
+        check_columns(j, to);
+        targets[i] = (struct replay_target){.source_id = uuid_text(to->was->id.b, j->arena),
+                                            .incarnation = to->was->incarnation,
+                                            .is_transactional = table_is_transactional(to->was),
+                                            .table = to->table,
+                                            .map = to->map};
     }
-    return json_pack("{s:O,s:[],s:I,s:{s:s,s:s,s:s,s:I,s:o}}", "pieces", chunks, "lists", "files",
-                     (json_int_t)json_array_size(chunks), "step", "kind", "replay", "table",
-                     "the commit log", "cluster_id", j->io.archive.cluster, "at_ms",
-                     (json_int_t)t->at_ms, "targets", targets);
+    struct feed_source replay = feed_source_of_archive(&t->survey);
+    replay.work.replay.targets = targets;
+    replay.work.replay.targets_count = p->count;
+    return replay;
 }

@@ -3,16 +3,18 @@
 #ifndef SERVER_BACKUP_COMMANDS_RESTORE_TIME_H
 #define SERVER_BACKUP_COMMANDS_RESTORE_TIME_H
 
+#include "server/backup/commands/feed.h"
 #include "server/backup/commands/restore_plan.h"
 
-/* It begins zeroed, but for at_ms. */
+/* It begins zeroed, but for the first three fields. */
 struct restore_time {
     int64_t at_ms;
-    json_t *base;   /* its manifest */
-    json_t *survey; /* the result of IO_ARCHIVE_SURVEY */
+    struct catalog *catalog;
+    struct manifest *manifest;
+    struct survey survey;
     job_function *then;
     /* The table whose emptiness is being checked. */
-    const json_t *tables;
+    const struct restore_plan *plan;
     size_t table;
     struct backup_read read;
 };
@@ -25,12 +27,12 @@ void restore_time_open(struct restore_time *t, struct job *j, job_function *then
 void restore_time_check_gaps(const struct restore_time *t, struct job *j,
                              const struct restore_plan *p);
 /* Calls then(), after it has failed the job if a target of the plan has rows or tombstones. */
-void restore_time_check_empty(struct restore_time *t, struct job *j, const json_t *tables,
+void restore_time_check_empty(struct restore_time *t, struct job *j, const struct restore_plan *p,
                               job_function *then);
 /* Returns an entry for a feed that replays the archive into the mapped tables of the plan. It fails
  * the job if one of them lacks a column. */
-json_t *restore_time_replay(const struct restore_time *t, struct job *j,
-                            const struct restore_plan *p);
+struct feed_source restore_time_replay(const struct restore_time *t, struct job *j,
+                                       const struct restore_plan *p);
 void restore_time_free(struct restore_time *t);
 /* Returns "2027-01-05T14:03:00.000Z". */
 const char *restore_time_text(struct arena *a, int64_t ms);

@@ -9,7 +9,6 @@
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/route_continuous.h"
 #include "server/backup/commands/statements.h"
-#include "server/backup/commands/step.h"
 #include "server/coord/replicas.h"
 
 enum {
@@ -22,23 +21,32 @@ enum {
 };
 
 struct backing {
-    json_t *record;
-    size_t next;     /* the first table that has no tasks yet */
-    size_t unlisted; /* the first table that may still need a list */
-    json_t *listed;  /* the table whose list is being written */
+    struct manifest record;
+    size_t next;                   /* the first table that has no tasks yet */
+    size_t unlisted;               /* the first table that may still need a list */
+    struct manifest_files *listed; /* whose list is being written */
+    /* The ranges of each member in the keyspace that was divided last. Its tables share them. */
+    struct division {
+        struct bytes keyspace;
+        uint64_t epoch;
+        struct buf *ranges;
+        uint32_t count;
+    } division;
     struct mono_us record_due;
     uint32_t epoch_waits;
-    json_int_t written, written_bytes;
+    uint64_t written, written_bytes;
 };
 
-static json_t *tables_of(const struct job *j)
+static const struct table *find_table(const struct job *j, const struct manifest_table *t)
 {
-    return json_object_get(((const struct backing *)j->state)->record, "tables");
+    return backup_find_table(j->admin->control->view->schema, &t->table);
 }
 
-static bool was_dropped(const struct job *j, const json_t *table)
+static void do_with_record(struct job *j, enum backup_task task, const char *phase,
+                           job_function *then)
 {
-    return backup_find_table(j->admin->control->view->schema, table) == NULL;
+    j->io.manifest = &((struct backing *)j->state)->record;
+    job_do(j, task, phase, then);
 }
 
 /* --- Tasks ------------------------------------------------------------------------------------ */
@@ -55,94 +63,115 @@ static uint32_t owner_of(const struct job *j, const struct view *v, const struct
     return 0;
 }
 
-static void add_range(json_t *ranges, struct token after, struct token to)
+static void add_range(struct buf *ranges, struct backup_range range)
 {
-    json_t *last = json_array_get(ranges, json_array_size(ranges) - 1);
-    if (last && json_integer_value(json_array_get(last, 1)) == after.value)
-        json_array_set_new(last, 1, json_integer(to.value));
+    struct backup_range *last = ranges->n ? (void *)(ranges->p + ranges->n - sizeof range) : NULL;
+    if (last && last->to.value == range.after.value)
+        last->to = range.to;
     else
-        json_array_append_new(ranges,
-                              json_pack("[II]", (json_int_t)after.value, (json_int_t)to.value));
+        buf_put(ranges, &range, sizeof range);
 }
 
-/* Returns [{"ranges"}], one for each node that owns some. */
-static json_t *divide(const struct job *j, const struct table *t)
+static const struct division *divide_keyspace(struct job *j, struct bytes keyspace)
 {
+    struct division *d = &((struct backing *)j->state)->division;
     const struct view *v = j->admin->control->view;
-    const struct placement *p = view_keyspace(v, t->keyspace)->placement;
-    json_t *shares = json_array(), **of_member = xcalloc(v->members_count + 1, sizeof *of_member);
-    struct token after, to;
-    for (uint32_t i = 0; p && i <= p->ring->tokens_count; i++) {
-        if (!ring_piece(p->ring, i, &after, &to))
-            continue;
-        json_t **ranges = &of_member[owner_of(j, v, p, to)];
-        if (*ranges == NULL)
-            json_array_append_new(shares, json_pack("{s:o}", "ranges", *ranges = json_array()));
-        add_range(*ranges, after, to);
-    }
-    free(of_member);
-    return shares;
+    const struct placement *p = view_keyspace(v, keyspace)->placement;
+    struct backup_range range;
+    if (d->ranges && d->epoch == v->epoch && bytes_equal(d->keyspace, keyspace))
+        return d;
+    *d = (struct division){arena_dup(j->arena, keyspace), v->epoch,
+                           arena_array(j->arena, struct buf, v->members_count + 1),
+                           v->members_count + 1};
+    for (uint32_t i = 0; i < d->count; i++)
+        d->ranges[i] = buf_in(j->arena);
+    for (uint32_t i = 0; p && i <= p->ring->tokens_count; i++)
+        if (ring_piece(p->ring, i, &range.after, &range.to))
+            add_range(&d->ranges[owner_of(j, v, p, range.to)], range);
+    return d;
+}
+
+/* Gives the table a share for each node that owns some ranges. */
+static void divide(struct job *j, struct manifest_table *table, struct bytes keyspace)
+{
+    const struct division *d = divide_keyspace(j, keyspace);
+    table->shares = arena_array(j->arena, struct backup_share, d->count);
+    for (uint32_t i = 0; i < d->count; i++)
+        if (d->ranges[i].n)
+            table->shares[table->shares_count++] =
+                (struct backup_share){.ranges = (const void *)d->ranges[i].p,
+                                      .ranges_count = d->ranges[i].n / sizeof(struct backup_range)};
 }
 
 /* Returns which part of the ring a share has still to read. */
-static double part_left(const json_t *share)
+static double part_left(const struct backup_share *s)
 {
-    const json_t *ranges = json_object_get(share, "ranges"),
-                 *at = json_object_get(share, "position");
     double tokens = 0;
-    for (size_t i = 0; i < json_array_size(ranges); i++) {
-        const json_t *range = json_array_get(ranges, i);
-        json_int_t after = i == 0 && json_is_object(at)
-                               ? number_at(at, "token")
-                               : json_integer_value(json_array_get(range, 0));
-        tokens += (double)json_integer_value(json_array_get(range, 1)) - (double)after;
+    for (size_t i = 0; i < s->ranges_count; i++) {
+        struct token after =
+            i == 0 && s->at.begun ? token_of_key(buf_bytes(&s->at.pk)) : s->ranges[i].after;
+        tokens += (double)s->ranges[i].to.value - (double)after.value;
     }
     return tokens / 0x1p64;
 }
 
-/* A task's step is the very object that stands in the member "left" of its table, so the record is
- * always up to date. */
+/* Tasks point to the shares, so a finished one is removed only when it is the last. A table
+ * without shares is complete. */
+static void trim_shares(struct manifest_table *t)
+{
+    while (t->shares_count && t->shares[t->shares_count - 1].ranges_count == 0)
+        t->shares_count--;
+}
+
+/* A task works on a share in the record, which is therefore always up to date. */
 static void add_tasks(struct job *j, size_t index)
 {
-    json_t *table = json_array_get(tables_of(j), index), *share;
-    const struct table *t = backup_find_table(j->admin->control->view->schema, table);
-    size_t i;
-    if (t == NULL || json_object_get(table, "left") == NULL)
-        json_object_set_new(table, "left", t ? divide(j, t) : json_array());
+    struct backing *x = j->state;
+    struct manifest_table *table = &x->record.tables[index];
+    const struct table *t = find_table(j, table);
+    if (t == NULL)
+        table->shares_count = 0;
+    else if (!table->is_divided)
+        divide(j, table, t->keyspace);
+    table->is_divided = true;
+    trim_shares(table);
     j->done++;
-    json_array_foreach(json_object_get(table, "left"), i, share)
-    {
-        json_object_set(share, "table", json_object_get(table, "table"));
-        json_object_set(share, "id", json_object_get(table, "id"));
-        j->done -= part_left(share);
-        job_add_task(j, json_incref(share), index);
+    for (size_t i = 0; i < table->shares_count; i++) {
+        struct backup_share *s = &table->shares[i];
+        struct step_work work = {
+            .kind = STEP_BACKUP,
+            .table = table->table,
+            .backup = {.share = s, .keeps_tombstones = x->record.head.is_base}};
+        if (!s->at.begun)
+            s->at.pk = s->at.ck = buf_in(j->arena);
+        j->done -= part_left(s);
+        if (s->ranges_count)
+            job_add_task(j, work, index);
     }
 }
 
-static bool take_reply(struct job *j, struct job_task *t, const json_t *reply)
+static bool take_reply(struct job *j, struct job_task *t, const struct step_reply *reply)
 {
     struct backing *x = j->state;
-    json_t *table = json_array_get(tables_of(j), t->index), *left = json_object_get(table, "left");
-    json_t *ranges = json_object_get(reply, "ranges"), *pieces = json_object_get(reply, "pieces");
-    j->done += part_left(t->step);
-    if (backup_step_are_ranges(ranges) && backup_are_names(pieces)) {
-        json_object_set(t->step, "ranges", ranges);
-        json_object_set(t->step, "position", json_object_get(reply, "position"));
-        json_array_extend(json_object_get(table, "pieces"), pieces);
-        add_at(table, "files", (json_int_t)json_array_size(pieces));
-        add_at(table, "rows", number_at(reply, "rows"));
-        add_at(table, "bytes", number_at(reply, "bytes"));
-        x->written = wrapping_sum(x->written, number_at(reply, "written"));
-        x->written_bytes = wrapping_sum(x->written_bytes, number_at(reply, "written_bytes"));
+    struct manifest_table *table = &x->record.tables[t->index];
+    struct backup_share *s = t->work.backup.share;
+    j->done += part_left(s);
+    if (reply->has_progress) {
+        s->ranges += s->ranges_count - reply->left.ranges_count;
+        s->ranges_count = reply->left.ranges_count;
+        backup_position_copy(&s->at, &reply->left.at);
+        names_add_all(&table->files.pieces, &reply->pieces);
+        table->files.count += reply->pieces.count;
+        table->rows += reply->rows;
+        table->bytes += reply->bytes;
+        x->written += reply->written;
+        x->written_bytes += reply->written_bytes;
     }
-    if (json_array_size(json_object_get(t->step, "ranges")) && !was_dropped(j, table)) {
-        j->done -= part_left(t->step);
-        return false;
-    }
-    for (size_t i = json_array_size(left); i-- > 0;)
-        if (json_array_get(left, i) == t->step)
-            json_array_remove(left, i);
-    return true;
+    if (find_table(j, table) == NULL)
+        s->ranges_count = 0;
+    j->done -= part_left(s);
+    trim_shares(table);
+    return s->ranges_count == 0;
 }
 
 /* --- Lists and the record --------------------------------------------------------------------- */
@@ -152,8 +181,8 @@ static void list_stored(struct job *j)
 {
     struct backing *x = j->state;
     if (j->io.err == OK) {
-        json_array_append_new(json_object_get(x->listed, "lists"), json_string(j->io.name));
-        json_array_clear(json_object_get(x->listed, "pieces"));
+        names_add(&x->listed->lists, bytes_str(j->io.put.name));
+        names_drop(&x->listed->pieces, x->listed->pieces.count);
     }
     job_work(j);
 }
@@ -162,12 +191,13 @@ static bool store_list(struct job *j)
 {
     struct backing *x = j->state;
     for (size_t i = x->unlisted; i < x->next; i++) {
-        json_t *table = json_array_get(tables_of(j), i), *pieces = json_object_get(table, "pieces");
-        bool is_complete = json_array_size(json_object_get(table, "left")) == 0;
-        if (json_array_size(pieces) > (is_complete ? INLINE_PIECES_MAX : LIST_PIECES - 1)) {
-            x->listed = table;
+        struct manifest_table *t = &x->record.tables[i];
+        bool is_complete = t->shares_count == 0;
+        if (t->files.pieces.count > (is_complete ? INLINE_PIECES_MAX : LIST_PIECES - 1)) {
+            x->listed = &t->files;
             j->io.bytes.n = 0;
-            json_put(&j->io.bytes, pieces, JSON_COMPACT);
+            j->io.put = (struct io_put){0};
+            codec_write(piece_list_members, &t->files.pieces, &j->io.bytes);
             job_do(j, IO_PUT, NULL, list_stored);
             return true;
         }
@@ -189,13 +219,13 @@ static void recorded(struct job *j)
 static bool prepare(struct job *j)
 {
     struct backing *x = j->state;
-    while (job_wants_tasks(j) && x->next < json_array_size(tables_of(j)))
+    while (job_wants_tasks(j) && x->next < x->record.tables_count)
         add_tasks(j, x->next++);
     if (store_list(j))
         return true;
     if (j->admin->now.mono.us < x->record_due.us)
         return false;
-    job_do(j, IO_RECORD, NULL, recorded);
+    do_with_record(j, IO_RECORD, NULL, recorded);
     return true;
 }
 
@@ -220,16 +250,8 @@ static void stopped(struct job *j)
 static void stop(struct job *j)
 {
     struct backing *x = j->state;
-    json_object_set_new(x->record, "stopped", json_true());
-    job_do(j, IO_RECORD, "stopping", stopped);
-}
-
-static json_int_t sum_of(const json_t *tables, const char *key)
-{
-    json_int_t sum = 0;
-    for (size_t i = 0; i < json_array_size(tables); i++)
-        sum = wrapping_sum(sum, number_at(json_array_get(tables, i), key));
-    return sum;
+    x->record.run.is_stopped = true;
+    do_with_record(j, IO_RECORD, "stopping", stopped);
 }
 
 static job_function end_work;
@@ -237,7 +259,7 @@ static job_function end_work;
 static void committed(struct job *j)
 {
     const struct backing *x = j->state;
-    const json_t *tables = tables_of(j);
+    struct manifest_totals sum = manifest_totals(&x->record);
     err_t err = j->io.err;
     if (err == ERR_BUSY) {
         j->io.err = OK;
@@ -251,54 +273,61 @@ static void committed(struct job *j)
     } else if (err != OK && job_has_failed(j)) {
         stop(j);
     } else {
-        job_end(j, json_pack("{s:s,s:I,s:I,s:I,s:I,s:I,s:I}", "tag", j->io.tag, "tables",
-                             (json_int_t)json_array_size(tables), "rows", sum_of(tables, "rows"),
-                             "bytes", sum_of(tables, "bytes"), "pieces", sum_of(tables, "files"),
-                             "written", x->written, "written_bytes", x->written_bytes));
+        job_end(j,
+                json_pack("{s:s,s:I,s:I,s:I,s:I,s:I,s:I}", "tag", j->io.tag, "tables",
+                          (json_int_t)sum.tables, "rows", (json_int_t)sum.rows, "bytes",
+                          (json_int_t)sum.bytes, "pieces", (json_int_t)sum.files, "written",
+                          (json_int_t)x->written, "written_bytes", (json_int_t)x->written_bytes));
     }
 }
 
-static bool is_asked(const json_t *asked, struct bytes keyspace)
+static bool takes_keyspace(const struct manifest *record, struct bytes keyspace)
 {
-    for (size_t i = 0; i < json_array_size(asked); i++) {
-        const char *name = json_string_value(json_array_get(asked, i));
-        if (name && bytes_equal_str(keyspace, name))
-            return true;
-    }
-    return json_array_size(asked) == 0;
+    return record->run.asked.count == 0 || names_have(&record->run.asked, keyspace);
 }
 
 static void describe_schema(struct job *j, const struct view *v)
 {
     struct backing *x = j->state;
     struct statements s = {.arena = j->arena, .was = v->schema, .created = json_object()};
-    json_t *keyspaces = json_array();
+    struct names keyspaces = names_in(j->arena);
+    struct buf schema = buf_in(j->arena), roles = buf_in(j->arena);
     const struct keyspace *ks;
     const struct restore_statement *statement;
     for (size_t i = 0; (ks = schema_next_keyspace(v->schema, &i));) {
-        if (ks->is_system || ks->is_virtual ||
-            !is_asked(json_object_get(x->record, "asked"), ks->name))
+        if (ks->is_system || ks->is_virtual || !takes_keyspace(&x->record, ks->name))
             continue;
-        json_array_append_new(keyspaces, json_of(ks->name));
+        names_add(&keyspaces, ks->name);
         statements_add_keyspace(&s, ks, ks->name);
     }
-    json_object_set_new(x->record, "keyspaces", keyspaces);
+    x->record.head.keyspaces = keyspaces;
     json_decref(s.created);
-    j->io.cql.n = j->io.schema.n = j->io.roles.n = 0;
+    j->io.bytes.n = 0;
     for (size_t i = 0; (statement = statements_at(&s, i)); i++) {
-        buf_put_bytes(&j->io.cql, statement->change.statement);
-        buf_put_str(&j->io.cql, "\n\n");
+        buf_put_bytes(&j->io.bytes, statement->change.statement);
+        buf_put_str(&j->io.bytes, "\n\n");
     }
-    schema_encode(v->schema, &j->io.schema);
+    schema_encode(v->schema, &schema);
     if (v->access)
-        access_encode(v->access, &j->io.roles);
+        access_encode(v->access, &roles);
+    x->record.schema = buf_bytes(&schema);
+    x->record.roles = buf_bytes(&roles);
+}
+
+static void remove_dropped_tables(struct job *j)
+{
+    struct manifest *m = &((struct backing *)j->state)->record;
+    size_t count = 0;
+    for (size_t i = 0; i < m->tables_count; i++)
+        if (find_table(j, &m->tables[i]))
+            m->tables[count++] = m->tables[i];
+    m->tables_count = count;
 }
 
 static void end_work(struct job *j)
 {
     struct backing *x = j->state;
     const struct view *v = j->admin->control->view;
-    json_t *tables = tables_of(j);
     /* Another node may have read columns of which this one has not heard yet. */
     if (v->epoch < j->epoch && ++x->epoch_waits > EPOCH_WAITS_MAX)
         job_fail(j, ERR_UNAVAILABLE, "this node has not caught up with the schema of the others");
@@ -310,12 +339,10 @@ static void end_work(struct job *j)
         job_pause(j, COMMIT_PAUSE_US, end_work);
         return;
     }
-    for (size_t i = json_array_size(tables); i-- > 0;)
-        if (was_dropped(j, json_array_get(tables, i)))
-            json_array_remove(tables, i);
+    remove_dropped_tables(j);
     describe_schema(j, v);
-    json_object_set_new(x->record, "finished_ms", json_integer(j->admin->now.wall.us / 1000));
-    job_do(j, IO_COMMIT, "checking that all files are there", committed);
+    x->record.head.finished_ms = j->admin->now.wall.us / 1000;
+    do_with_record(j, IO_COMMIT, "checking that all files are there", committed);
 }
 
 /* --- The beginning ---------------------------------------------------------------------------- */
@@ -327,72 +354,51 @@ static void begun(struct job *j)
         job_end(j, NULL);
         return;
     }
-    j->io.json = x->record;
     j->phase = "copying rows";
-    j->total = (double)json_array_size(tables_of(j));
-    job_set_kind(j, "backup");
-    json_object_set(j->common, "keeps_tombstones", json_object_get(x->record, "is_base"));
+    j->total = (double)x->record.tables_count;
     recorded(j);
-}
-
-static bool has_sound_shares(const json_t *tables)
-{
-    for (size_t i = 0; i < json_array_size(tables); i++) {
-        const json_t *left = json_object_get(json_array_get(tables, i), "left");
-        for (size_t k = 0; k < json_array_size(left); k++)
-            if (!backup_step_are_ranges(json_object_get(json_array_get(left, k), "ranges")))
-                return false;
-    }
-    return true;
 }
 
 /* Tables that were created since the backup began would be restored as empty, so they are added. */
 static void add_new_tables(struct job *j)
 {
-    const struct backing *x = j->state;
-    const struct schema *s = j->admin->control->view->schema;
-    json_t *tables = tables_of(j), *known = json_object(), *entry;
+    struct manifest *m = &((struct backing *)j->state)->record;
+    struct buf tables = buf_in(&m->arena);
+    struct map known = {0};
     const struct table *t;
-    size_t i;
-    json_array_foreach(tables, i, entry)
-    {
-        if (!was_dropped(j, entry))
-            json_object_set_new(known, text_at(entry, "table"), json_true());
-    }
-    for (i = 0; (t = schema_next_table(s, NULL, &i));) {
-        if (!backup_takes_table(t) || !is_asked(json_object_get(x->record, "asked"), t->keyspace))
+    buf_put(&tables, m->tables, m->tables_count * sizeof *m->tables);
+    for (size_t i = 0; i < m->tables_count; i++)
+        map_put(&known, bytes_of(m->tables[i].table.id.b, sizeof(struct uuid)), m);
+    for (size_t i = 0; (t = schema_next_table(j->admin->control->view->schema, NULL, &i));) {
+        if (!backup_takes_table(t) || !takes_keyspace(m, t->keyspace) ||
+            map_get(&known, bytes_of(t->id.b, sizeof t->id.b)))
             continue;
-        const char *name = (const char *)arena_printf(j->arena, "%.*s.%.*s", BYTES_FMT(t->keyspace),
-                                                      BYTES_FMT(t->name))
-                               .p;
-        if (json_object_get(known, name) == NULL)
-            json_array_append_new(tables, json_pack("{s:s,s:o,s:I,s:i,s:i,s:i,s:[],s:[]}", "table",
-                                                    name, "id", json_of_uuid(&t->id), "incarnation",
-                                                    (json_int_t)t->incarnation, "rows", 0, "bytes",
-                                                    0, "files", 0, "pieces", "lists"));
+        struct manifest_table added = {
+            .table = backup_table_of(t, &m->arena),
+            .incarnation = t->incarnation,
+            .files = {.pieces = names_in(&m->arena), .lists = names_in(&m->arena)}};
+        buf_put(&tables, &added, sizeof added);
     }
-    json_decref(known);
+    map_free(&known);
+    m->tables = (void *)tables.p;
+    m->tables_count = tables.n / sizeof *m->tables;
 }
 
 static void resumed(struct job *j)
 {
-    struct backing *x = j->state;
-    x->record = json_incref(j->io.result);
-    const char *level = text_at(x->record, "consistency");
-    json_t *cluster = json_of_uuid(&j->admin->control->view->cluster_id);
-    bool is_ours = json_equal(cluster, json_object_get(x->record, "cluster_id"));
-    json_decref(cluster);
-    if (j->io.err == OK && (!is_ours || !has_sound_shares(tables_of(j)) || level == NULL ||
-                            !consistency_parse(bytes_str(level), &j->cl)))
-        job_fail(j, ERR_INVALID, "the interrupted backup %s is not of this cluster",
-                 text_at(x->record, "tag"));
+    const struct manifest *m = &((struct backing *)j->state)->record;
+    if (j->io.err == OK && strcmp(m->head.cluster.id, job_cluster_id(j)) != 0)
+        job_fail(j, ERR_INVALID, "the interrupted backup %s is not of this cluster", m->run.tag);
     if (job_has_failed(j)) {
         job_end(j, NULL);
         return;
     }
-    j->io.tag = text_at(x->record, "tag");
-    j->rows = sum_of(tables_of(j), "rows");
-    j->bytes = sum_of(tables_of(j), "bytes");
+    remove_dropped_tables(j);
+    struct manifest_totals sum = manifest_totals(m);
+    j->cl = m->cl;
+    j->io.tag = m->run.tag;
+    j->rows = sum.rows;
+    j->bytes = sum.bytes;
     add_new_tables(j);
     begun(j);
 }
@@ -412,32 +418,27 @@ static const char *tag_of_now(struct job *j)
  * had been deleted. */
 static void begin_anew(struct job *j)
 {
-    const char *const *keyspaces;
-    size_t count = admin_list(j->request, "keyspaces", &keyspaces);
     bool is_base = admin_flag(j->request, "continuous") || admin_flag(j->request, "base");
     struct backing *x = j->state;
     const struct admin *a = j->admin;
-    json_t *asked = json_array();
-    for (size_t i = 0; i < count; i++)
-        json_array_append_new(asked, json_string(keyspaces[i]));
     j->io.tag = j->io.tag ? j->io.tag : tag_of_now(j);
-    j->io.json = x->record = json_pack(
-        "{s:i,s:s,s:I,s:o,s:o,s:o,s:s,s:o,s:[],s:[]}", "version", MANIFEST_VERSION, "tag",
-        j->io.tag, "created_ms", (json_int_t)(a->now.wall.us / 1000), "cluster",
-        json_of(a->node->cluster_name), "cluster_id", json_of_uuid(&a->control->view->cluster_id),
-        "product", json_of(a->node->product_version), "consistency", consistency_name(j->cl),
-        "asked", asked, "keyspaces", "tables");
-    if (is_base)
-        json_object_set_new(x->record, "is_base", json_true());
+    x->record = (struct manifest){
+        .version = MANIFEST_VERSION,
+        .head = {.cluster = {arena_cstr(j->arena, a->node->cluster_name), job_cluster_id(j)},
+                 .created_ms = a->now.wall.us / 1000,
+                 .is_base = is_base},
+        .product = arena_cstr(j->arena, a->node->product_version),
+        .cl = j->cl,
+        .run = {.tag = j->io.tag, .asked = j->asked}};
     j->needs_all = is_base;
     j->io.run = job_new_id(j);
     add_new_tables(j);
-    job_do(j, IO_BEGIN, "starting", begun);
+    do_with_record(j, IO_BEGIN, "starting", begun);
 }
 
 static void free_backing(struct job *j)
 {
-    json_decref(((struct backing *)j->state)->record);
+    manifest_free(&((struct backing *)j->state)->record);
 }
 
 static bool check_keyspaces(struct admin_request *r, const char *const *names, size_t count)
@@ -481,7 +482,7 @@ void route_backup(struct admin_request *r)
         return;
     if (resumes) {
         j->io.run = job_new_id(j);
-        job_do(j, IO_RESUME, "starting", resumed);
+        do_with_record(j, IO_RESUME, "starting", resumed);
     } else if (admin_flag(r, "continuous")) {
         continuous_turn_on(j, begin_anew);
     } else {

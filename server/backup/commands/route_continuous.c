@@ -120,15 +120,14 @@ static void await_setting(struct job *j)
 static void choose_id(struct job *j)
 {
     struct turning_on *x = j->prelude;
-    json_t *old = continuous_setting(j->admin);
-    const char *key_file = j->io.place.key_file, *old_key_file = text_at(old, "key_file");
-    x->is_new = old == NULL || strcmp(text_at(old, "directory"), j->io.place.location) != 0 ||
-                strcmp(key_file ? key_file : "", old_key_file ? old_key_file : "") != 0;
-    j->io.run = x->is_new ? job_new_id(j) : arena_cstr(j->arena, bytes_str(text_at(old, "id")));
-    x->since_ms = x->is_new ? j->admin->now.wall.us / 1000 : number_at(old, "since_ms");
+    const struct backup_setting *old = continuous_setting(j->admin, j->arena);
+    const char *key_file = j->io.place.key_file;
+    x->is_new = old == NULL || strcmp(old->location, j->io.place.location) != 0 ||
+                strcmp(key_file ? key_file : "", old->key_file ? old->key_file : "") != 0;
+    j->io.run = x->is_new ? job_new_id(j) : old->id;
+    x->since_ms = x->is_new ? j->admin->now.wall.us / 1000 : old->since_ms;
     if (old && x->is_new)
-        job_warn(j, "the continuous backup to %s has ended", text_at(old, "directory"));
-    json_decref(old);
+        job_warn(j, "the continuous backup to %s has ended", old->location);
 }
 
 static void archive_begun(struct job *j)
@@ -141,14 +140,18 @@ static void archive_begun(struct job *j)
         job_end(j, NULL);
         return;
     }
-    json_t *setting = json_pack(
-        "{s:s,s:s,s:I,s:s,s:s*,s:s,s:s,s:I,s:I}", "id", io->run, "cluster_id", io->archive.cluster,
-        "since_ms", (json_int_t)x->since_ms, "directory", io->place.location, "key_file",
-        io->place.key_file, "key_id", io->key_id, "consistency", consistency_name(j->cl), "keep_s",
-        (json_int_t)keep_s, "base_interval_s",
-        (json_int_t)seconds_of(j->request, "base_interval", keep_s < DAY_S ? keep_s : DAY_S));
-    json_put(&text, setting, JSON_COMPACT);
-    json_decref(setting);
+    struct backup_setting setting = {
+        .id = io->run,
+        .since_ms = x->since_ms,
+        .cluster_id = job_cluster_id(j),
+        .location = io->place.location,
+        .key_file = io->place.key_file,
+        .key_id = io->key_id,
+        .cl = j->cl,
+        .keep_s = keep_s,
+        .base_interval_s =
+            seconds_of(j->request, "base_interval", keep_s < DAY_S ? keep_s : DAY_S)};
+    codec_write(backup_setting_members, &setting, &text);
     propose(j->admin, &x->proposing, buf_bytes(&text));
     await_setting(j);
 }
@@ -157,7 +160,7 @@ void continuous_turn_on(struct job *j, job_function *then)
 {
     struct turning_on *x = j->prelude = arena_new(j->arena, struct turning_on);
     x->then = then;
-    j->io.archive.cluster = uuid_text(j->admin->control->view->cluster_id.b, j->arena);
+    j->io.send.cluster_id = job_cluster_id(j);
     choose_id(j);
     job_do(j, IO_ARCHIVE_BEGIN, "turning the continuous backup on", archive_begun);
 }

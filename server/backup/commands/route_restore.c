@@ -2,116 +2,123 @@
  * missing of the schema, and has the nodes write the pieces. With a time they
  * then replay the archived commit logs (restore_time.h).
  *
- * The location may be read-only, so the job keeps its progress in the node's own state:
- *
- *   {"command": a digest of the backup and the arguments, "created": what the statements create,
- *    while they run, "targets": a digest of the tables that are written, "done": pieces,
- *    "began_ms": when the first of them was written}
- *
+ * The location may be read-only, so the job keeps its progress in the node's own state.
  * When the same command is run again after a failure, it goes on from there. */
+#include "cql/base/base64.h"
 #include "cql/base/sha256.h"
 #include "cql/types/calendar.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/feed.h"
 #include "server/backup/commands/restore_time.h"
+#include "server/backup/documents/progress.h"
 
 #define PROGRESS_KEY "backup/restore"
 
 struct restoring {
-    json_t *manifest, *progress;
+    struct catalog catalog;
+    struct manifest manifest;
+    struct restore_progress progress;
     struct restore_plan plan;
     struct restore_time time; /* at_ms is 0 without one */
     size_t statement;
-    json_t *fed; /* the tables of the plan, and the replay */
     struct feed feed;
     struct mono_us progress_due;
-    json_int_t replayed; /* rows of the commit logs, counted once for each replica */
-    json_int_t omitted;  /* statements that failed, but are not needed for the rows */
+    uint64_t replayed;  /* rows of the commit logs, counted once for each replica */
+    json_int_t omitted; /* statements that failed, but are not needed for the rows */
 };
 
 /* --- Progress --------------------------------------------------------------------------------- */
 
-/* Takes over the reference. */
-static json_t *digest_of(json_t *v)
+/* Frees the text. */
+static const char *digest_of(struct job *j, struct buf *text)
 {
     uint8_t digest[SHA256_BYTES];
+    char *digits = arena_array(j->arena, char, base64_digits_for(sizeof digest) + 1);
+    sha256(buf_bytes(text), digest);
+    buf_free(text);
+    base64_encode(BASE64_STANDARD, bytes_of(digest, sizeof digest), digits);
+    return digits;
+}
+
+static const char *digest_of_source(struct job *j, const struct manifest *m)
+{
     struct buf text = {0};
-    json_put(&text, v, JSON_COMPACT);
-    sha256(buf_bytes(&text), digest);
-    buf_free(&text);
-    json_decref(v);
-    return json_of_hex(bytes_of(digest, sizeof digest));
+    buf_lstr(&text, m->schema);
+    for (size_t i = 0; i < m->tables_count; i++) {
+        buf_lstr(&text, buf_bytes(&m->tables[i].files.pieces.packed));
+        buf_lstr(&text, buf_bytes(&m->tables[i].files.lists.packed));
+    }
+    return digest_of(j, &text);
 }
 
 static void load_progress(struct job *j)
 {
     struct restoring *x = j->state;
-    json_t *command = digest_of(json_pack("[OO]", j->request->args, x->manifest));
-    x->progress = job_state_load(j->admin, PROGRESS_KEY);
-    if (!json_equal(json_object_get(x->progress, "command"), command)) {
-        json_decref(x->progress);
-        x->progress = json_pack("{s:O}", "command", command);
-    }
-    json_decref(command);
+    struct restore_progress *p = &x->progress;
+    struct buf args = {0};
+    json_put(&args, j->request->args, JSON_COMPACT);
+    const char *command = digest_of(j, &args), *source = digest_of_source(j, &x->manifest);
+    if (job_state_load(j->admin, PROGRESS_KEY, restore_progress_members, j->arena, p) &&
+        strcmp(p->command, command) == 0 && strcmp(p->source, source) == 0)
+        return;
+    json_decref(p->created);
+    *p = (struct restore_progress){.command = command, .source = source};
+}
+
+static void forget_progress(struct job *j)
+{
+    job_state_save(j->admin, PROGRESS_KEY, restore_progress_members, NULL);
 }
 
 /* If it cannot be saved, a repeated restore only does more than it needs to. */
 static void save_progress(struct job *j)
 {
     struct restoring *x = j->state;
-    job_state_save(j->admin, PROGRESS_KEY, x->progress);
+    job_state_save(j->admin, PROGRESS_KEY, restore_progress_members, &x->progress);
     x->progress_due.us = j->admin->now.mono.us + RECORD_PERIOD_MS * 1000ll;
 }
 
 static void save_position(struct job *j)
 {
     struct restoring *x = j->state;
-    json_object_set_new(x->progress, "done",
-                        json_integer((json_int_t)feed_first_undone(&x->feed, j)));
+    x->progress.done = feed_first_undone(&x->feed, j);
     save_progress(j);
 }
 
 /* Pieces are skipped only if their rows are certainly still there: not after DROP or TRUNCATE, and
  * not after a restart if acknowledged writes may have been unsynced. */
-static json_t *digest_of_targets(struct job *j)
+static const char *digest_of_targets(struct job *j)
 {
     const struct restoring *x = j->state;
     const struct control *c = j->admin->control;
-    json_t *all = json_array(), *entry;
-    size_t i;
-    json_array_foreach(x->plan.tables, i, entry)
-    {
-        json_t *step = json_object_get(entry, "step");
-        const struct table *t = backup_find_table(c->view->schema, step);
+    struct buf text = {0};
+    for (size_t i = 0; i < x->plan.count; i++) {
+        const struct restore_target *target = &x->plan.targets[i];
+        const struct table *t = backup_find_table(c->view->schema, &target->table);
         bool is_synced = t->ks->durable_writes && c->node->sync_mode != SYNC_PERIODIC;
-        json_array_append_new(all, json_pack("[OII]", step, (json_int_t)t->incarnation,
-                                             (json_int_t)(is_synced ? 0 : c->options.generation)));
+        codec_write(backup_table_members, &target->table, &text);
+        codec_write(restore_map_members, &target->map, &text);
+        buf_be64(&text, t->incarnation);
+        buf_be64(&text, is_synced ? 0 : c->options.generation);
     }
-    return digest_of(all);
+    return digest_of(j, &text);
 }
 
 /* --- Rows ------------------------------------------------------------------------------------- */
-
-static void list_read(struct job *j)
-{
-    struct restoring *x = j->state;
-    feed_take_list(&x->feed, j);
-    job_work(j);
-}
 
 static bool prepare(struct job *j)
 {
     struct restoring *x = j->state;
     if (j->admin->now.mono.us >= x->progress_due.us)
         save_position(j);
-    return feed_add_tasks(&x->feed, j, list_read);
+    return feed_add_tasks(&x->feed, j, job_work);
 }
 
-static bool take_reply(struct job *j, struct job_task *t, const json_t *reply)
+static bool take_reply(struct job *j, struct job_task *t, const struct step_reply *reply)
 {
     struct restoring *x = j->state;
-    x->replayed = wrapping_sum(x->replayed, number_at(reply, "replayed"));
+    x->replayed += reply->kind == STEP_REPLAY ? reply->rows : 0;
     return feed_take_reply(j, t, reply);
 }
 
@@ -120,7 +127,7 @@ static void warn_if_purged(struct job *j, const char *name)
 {
     const struct restoring *x = j->state;
     const struct table *t = admin_find_table(j->admin->control->view->schema, name);
-    int64_t began_ms = number_at(x->progress, "began_ms"), now_ms = j->admin->now.wall.us / 1000;
+    int64_t began_ms = x->progress.began_ms, now_ms = j->admin->now.wall.us / 1000;
     if (t && began_ms < now_ms - TABLE_LOADED_DELETIONS_KEPT_S * 1000ll &&
         began_ms < now_ms - table_grace_us(t) / 1000)
         job_warn(j,
@@ -132,8 +139,6 @@ static void warn_if_purged(struct job *j, const char *name)
 static void end_work(struct job *j)
 {
     struct restoring *x = j->state;
-    json_t *entry;
-    size_t i;
     if (j->err != OK) {
         save_position(j);
         j->why =
@@ -142,60 +147,73 @@ static void end_work(struct job *j)
         job_end(j, NULL);
         return;
     }
-    json_array_foreach(x->plan.tables, i, entry)
-    {
+    for (size_t i = 0; i < x->plan.count; i++) {
+        const char *name = x->plan.targets[i].table.name;
         if (x->time.at_ms)
-            warn_if_purged(j, text_at(entry, "into"));
-        else if (number_at(entry, "files"))
-            snapshot_warn_of_age(j->admin, "backup", number_at(x->manifest, "created_ms"),
-                                 text_at(entry, "into"), j->warnings);
+            warn_if_purged(j, name);
+        else if (x->plan.tables[i].files.count)
+            snapshot_warn_of_age(j->admin, "backup", x->manifest.head.created_ms, name,
+                                 j->warnings);
     }
-    json_object_clear(x->progress);
-    save_progress(j);
-    job_end(j,
-            json_pack("{s:s,s:I,s:I,s:I,s:I,s:I}", "tag", j->io.tag, "tables",
-                      (json_int_t)json_array_size(x->plan.tables), "rows", j->rows, "replayed",
-                      x->replayed, "skipped", (json_int_t)x->feed.skipped, "omitted", x->omitted));
+    forget_progress(j);
+    job_end(j, json_pack("{s:s,s:I,s:I,s:I,s:I,s:I}", "tag", j->io.tag, "tables",
+                         (json_int_t)x->plan.count, "rows", (json_int_t)j->rows, "replayed",
+                         (json_int_t)x->replayed, "skipped", (json_int_t)x->feed.skipped, "omitted",
+                         x->omitted));
 }
 
 /* The archive may have grown since an earlier attempt, so all of it is replayed again. */
 static uint64_t count_skipped(struct job *j)
 {
     struct restoring *x = j->state;
-    json_t *targets = digest_of_targets(j), *earlier = json_object_get(x->progress, "targets");
-    bool goes_on = json_equal(targets, earlier);
-    double done = (double)number_at(x->progress, "done"), all = feed_total(x->plan.tables);
-    if (earlier && !goes_on && x->time.at_ms) {
+    struct restore_progress *p = &x->progress;
+    const char *targets = digest_of_targets(j);
+    uint64_t all = feed_total(&x->feed);
+    if (p->targets && strcmp(p->targets, targets) == 0)
+        return p->done < all ? p->done : all;
+    if (p->targets && x->time.at_ms) {
         job_fail(j, ERR_ALREADY_EXISTS,
                  "the tables have changed since an interrupted restore: TRUNCATE or drop them, and "
                  "run the command again");
-        json_object_clear(x->progress);
-        save_progress(j);
+        forget_progress(j);
     }
-    json_object_set_new(x->progress, "targets", targets);
-    if (!goes_on)
-        json_object_set_new(x->progress, "began_ms", json_integer(j->admin->now.wall.us / 1000));
-    return goes_on && done > 0 && all > 0 ? (uint64_t)(done < all ? done : all) : 0;
+    p->targets = targets;
+    p->began_ms = j->admin->now.wall.us / 1000;
+    return 0;
+}
+
+static void make_feed(struct job *j)
+{
+    struct restoring *x = j->state;
+    const struct restore_plan *p = &x->plan;
+    struct feed_source *sources = arena_array(j->arena, struct feed_source, p->count + 1);
+    for (size_t i = 0; i < p->count; i++)
+        sources[i] = (struct feed_source){p->tables[i].files,
+                                          {.kind = STEP_RESTORE,
+                                           .table = p->targets[i].table,
+                                           .at_ms = x->time.at_ms,
+                                           .map = p->targets[i].map}};
+    x->feed = (struct feed){.sources = sources, .sources_count = p->count};
+    x->feed.skipped = count_skipped(j);
+    if (x->time.at_ms)
+        sources[x->feed.sources_count++] = restore_time_replay(&x->time, j, p);
 }
 
 static void begin_rows(struct job *j)
 {
     struct restoring *x = j->state;
     restore_plan_map(&x->plan, j);
-    x->fed = json_copy(x->plan.tables);
-    if (!job_has_failed(j) && x->time.at_ms)
-        json_array_append_new(x->fed, restore_time_replay(&x->time, j, &x->plan));
-    if (j->err == OK)
-        x->feed = (struct feed){.tables = x->fed, .skipped = count_skipped(j)};
+    if (!job_has_failed(j))
+        make_feed(j);
     if (j->err != OK) {
         job_end(j, NULL);
         return;
     }
-    json_object_del(x->progress, "created");
-    j->total = feed_total(x->fed);
+    json_decref(x->progress.created);
+    x->progress.created = NULL;
+    j->total = (double)feed_total(&x->feed);
     j->done = 0;
     j->phase = "writing rows";
-    job_set_kind(j, "restore");
     save_position(j);
     job_work(j);
 }
@@ -239,10 +257,8 @@ static void run_statement(struct job *j)
 static void begin_statements(struct job *j)
 {
     struct restoring *x = j->state;
-    if (!job_has_failed(j)) {
-        json_object_set(x->progress, "created", x->plan.statements.created);
+    if (!job_has_failed(j))
         save_progress(j);
-    }
     j->phase = "creating the schema";
     while (statements_at(&x->plan.statements, (size_t)j->total))
         j->total++;
@@ -258,8 +274,8 @@ static void checked(struct job *j)
     if (j->io.err == ERR_CORRUPT || j->io.err == ERR_NOT_FOUND)
         job_fail(j, ERR_CORRUPT, "%.*s, so nothing was restored: see nodetool verifybackup",
                  BYTES_FMT(j->io.fail.message));
-    if (x->time.at_ms && json_object_get(x->progress, "targets") == NULL)
-        restore_time_check_empty(&x->time, j, x->plan.tables, begin_statements);
+    if (x->time.at_ms && x->progress.targets == NULL)
+        restore_time_check_empty(&x->time, j, &x->plan, begin_statements);
     else
         begin_statements(j);
 }
@@ -268,43 +284,46 @@ static void opened(struct job *j)
 {
     struct restoring *x = j->state;
     if (!job_has_failed(j))
-        j->io.err = restore_plan_open(&x->plan, &j->io, &j->io.fail);
+        j->io.err = restore_plan_open(&x->plan, &x->manifest, &j->io);
     if (!job_has_failed(j)) {
-        x->manifest = json_incref(j->io.result);
         load_progress(j);
-        json_t *created = json_object_get(x->progress, "created");
-        restore_plan_make(&x->plan, j, x->manifest,
-                          json_is_object(created) ? json_incref(created) : json_object());
+        if (x->progress.created == NULL)
+            x->progress.created = json_object();
+        restore_plan_make(&x->plan, j, json_incref(x->progress.created));
     }
     if (j->err == OK && x->time.at_ms)
         restore_time_check_gaps(&x->time, j, &x->plan);
-    j->io.json = x->plan.tables;
+    j->io.check = (struct io_check){x->plan.tables, x->plan.count};
     if (job_has_failed(j))
         job_end(j, NULL);
     else
         job_do(j, IO_CHECK, "checking that all files are there", checked);
 }
 
+static void open_backup(struct job *j)
+{
+    j->io.manifest = &((struct restoring *)j->state)->manifest;
+    job_do(j, IO_OPEN, "starting", opened);
+}
+
 /* An older backup is never restored in the place of a damaged one without being asked for. */
 static void listed(struct job *j)
 {
-    json_t *backups = job_has_failed(j) ? NULL : j->io.result, *backup;
-    size_t i;
-    json_array_foreach(backups, i, backup)
-    {
-        if (strcmp(text_at(backup, "state"), "complete") == 0)
-            j->io.tag = arena_cstr(j->arena, bytes_str(text_at(backup, "tag")));
-        else if (text_at(backup, "problem"))
+    (void)job_has_failed(j);
+    catalog_for_each (b, j->io.catalog) {
+        if (b->state == BACKUP_COMPLETE)
+            j->io.tag = b->tag;
+        else if (b->problem)
             job_fail(j, ERR_CORRUPT,
                      "%s, so it is not known which backup is the newest: name one with -t",
-                     text_at(backup, "problem"));
+                     b->problem);
     }
     if (j->io.tag == NULL)
         job_fail(j, ERR_NOT_FOUND, "there is no backup in %s", j->io.place.location);
     if (j->err != OK)
         job_end(j, NULL);
     else
-        job_do(j, IO_OPEN, NULL, opened);
+        open_backup(j);
 }
 
 static void free_restoring(struct job *j)
@@ -313,9 +332,9 @@ static void free_restoring(struct job *j)
     feed_free(&x->feed);
     restore_plan_free(&x->plan);
     restore_time_free(&x->time);
-    json_decref(x->fed);
-    json_decref(x->manifest);
-    json_decref(x->progress);
+    arena_free(&x->catalog.arena);
+    manifest_free(&x->manifest);
+    json_decref(x->progress.created);
 }
 
 /* A time without a zone would silently be taken as UTC, and be hours off. */
@@ -349,9 +368,16 @@ void route_restorebackup(struct admin_request *r)
     else if (admin_flag(r, "roles") && r->is_restricted)
         admin_refuse(r, 403, "Only superusers can restore roles");
     struct job *j = r->answered ? NULL : job_new(r, &calls, sizeof(struct restoring));
-    struct restoring *x = j ? j->state : NULL;
-    if (j && (x->time.at_ms = at_ms) != 0)
+    if (j == NULL)
+        return;
+    struct restoring *x = j->state;
+    x->time =
+        (struct restore_time){.at_ms = at_ms, .catalog = &x->catalog, .manifest = &x->manifest};
+    j->io.catalog = &x->catalog;
+    if (at_ms)
         restore_time_open(&x->time, j, opened);
-    else if (j)
-        job_do(j, j->io.tag ? IO_OPEN : IO_CATALOG, "starting", j->io.tag ? opened : listed);
+    else if (j->io.tag)
+        open_backup(j);
+    else
+        job_do(j, IO_CATALOG, "starting", listed);
 }

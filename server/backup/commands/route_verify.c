@@ -7,23 +7,50 @@
 enum { PROBLEMS_MAX = 1000 };
 
 struct verifying {
-    /* [{"tag", "files", "problems_count", "problems": [{"table", "problem"}]}] */
-    json_t *backups;
+    struct catalog catalog;
+    /* The job goes through the catalog twice: for the backups, and then for the archives. */
     size_t next;
-    json_t *manifest;
-    struct feed feed;
-    struct name_set intact;
+    json_t *reports;
     size_t problems_count; /* of all backups */
+    struct name_set intact;
+
+    /* The backup or archive that is being read. */
+    struct report {
+        const char *tag; /* NULL: there is none */
+        const char *unreadable;
+        uint64_t files, problems_count;
+        json_t *problems;
+    } report;
+    struct manifest manifest;
+    struct survey survey;
+    struct feed feed;
 };
 
 static void add_problem(struct job *j, const char *table, struct bytes problem)
 {
     struct verifying *x = j->state;
-    json_t *backup = json_array_get(x->backups, x->next - 1);
-    add_at(backup, "problems_count", 1);
+    x->report.problems_count++;
     if (x->problems_count++ < PROBLEMS_MAX)
-        json_array_append_new(json_object_get(backup, "problems"),
+        json_array_append_new(x->report.problems,
                               json_pack("{s:s*,s:o}", "table", table, "problem", json_of(problem)));
+}
+
+static void begin_report(struct verifying *x, const char *tag)
+{
+    x->report = (struct report){.tag = tag, .problems = json_array()};
+}
+
+static void end_report(struct verifying *x)
+{
+    const struct report *p = &x->report;
+    if (p->tag)
+        json_array_append_new(x->reports,
+                              json_pack("{s:o,s:o*,s:I,s:I,s:o}", "tag", json_of(bytes_str(p->tag)),
+                                        "unreadable",
+                                        p->unreadable ? json_of(bytes_str(p->unreadable)) : NULL,
+                                        "files", (json_int_t)p->files, "problems_count",
+                                        (json_int_t)p->problems_count, "problems", p->problems));
+    x->report = (struct report){0};
 }
 
 /* Other errors say nothing about the backup, and fail the job. */
@@ -40,8 +67,7 @@ static void note_damage(struct job *j, const char *table)
 static void list_read(struct job *j)
 {
     struct verifying *x = j->state;
-    feed_take_list(&x->feed, j);
-    note_damage(j, text_at(json_array_get(x->feed.tables, x->feed.table), "table"));
+    note_damage(j, x->feed.sources[x->feed.source].work.table.name);
     job_work(j);
 }
 
@@ -50,17 +76,24 @@ static bool prepare(struct job *j)
     return feed_add_tasks(&((struct verifying *)j->state)->feed, j, list_read);
 }
 
-static bool take_reply(struct job *j, struct job_task *t, const json_t *reply)
+static const char *problem_of(const struct step_reply *reply, const char *file)
+{
+    for (size_t i = 0; i < reply->problems_count; i++)
+        if (strcmp(reply->problems[i].file, file) == 0)
+            return reply->problems[i].text;
+    return NULL;
+}
+
+static bool take_reply(struct job *j, struct job_task *t, const struct step_reply *reply)
 {
     struct verifying *x = j->state;
-    const json_t *pieces = json_object_get(t->step, "pieces");
-    for (size_t i = 0; i < json_array_size(pieces) && (json_int_t)i < number_at(reply, "done");
-         i++) {
-        const char *name = json_string_value(json_array_get(pieces, i)),
-                   *problem = text_at(json_object_get(reply, "problems"), name);
+    bool are_pieces = t->work.kind == STEP_VERIFY;
+    const char *name = NULL;
+    for (uint64_t i = 0; i < reply->done; i++) {
+        const char *problem = problem_of(reply, name = names_next(&t->work.files, name));
         if (problem)
-            add_problem(j, text_at(t->step, "table"), bytes_str(problem));
-        else if (backup_is_digits(name, PIECE_NAME_BYTES))
+            add_problem(j, are_pieces ? t->work.table.name : NULL, bytes_str(problem));
+        else if (are_pieces)
             name_set_add(&x->intact, name);
     }
     return feed_take_reply(j, t, reply);
@@ -68,120 +101,99 @@ static bool take_reply(struct job *j, struct job_task *t, const json_t *reply)
 
 /* --- Backups ---------------------------------------------------------------------------------- */
 
-static job_function open_next;
-
-static void read_files(struct job *j, json_t *tables, struct name_set *left_out)
+static void read_files(struct job *j, struct feed feed)
 {
     struct verifying *x = j->state;
-    x->feed = (struct feed){.tables = tables, .left_out = left_out};
-    j->total = feed_total(tables);
+    x->feed = feed;
+    x->report.files = feed_total(&feed);
+    j->total = (double)x->report.files;
     j->done = 0;
-    add_at(json_array_get(x->backups, x->next - 1), "files", (json_int_t)j->total);
-    job_set_kind(j, "verify");
     job_work(j);
 }
 
 static void surveyed(struct job *j)
 {
     struct verifying *x = j->state;
-    json_t *chunks = json_object_get(j->io.result, "chunks");
+    struct feed_source *source = arena_new(j->arena, struct feed_source);
+    *source = feed_source_of_archive(&x->survey);
     note_damage(j, NULL);
-    json_decref(x->manifest);
-    x->manifest =
-        json_pack("[{s:o,s:I,s:{s:s,s:s}}]", "pieces", chunks ? json_incref(chunks) : json_array(),
-                  "files", (json_int_t)json_array_size(chunks), "step", "kind", "replay",
-                  "cluster_id", j->io.archive.cluster);
-    read_files(j, x->manifest, NULL);
+    read_files(j, (struct feed){.sources = source, .sources_count = 1});
 }
 
-static void survey(struct job *j, const json_t *base)
+static void verify_archive(struct job *j, const struct catalog_entry *base)
 {
+    struct verifying *x = j->state;
     int64_t now_ms = j->admin->now.wall.us / 1000;
-    j->io.tag = text_at(base, "tag");
-    j->io.archive = (struct backup_archive){.cluster = text_at(base, "cluster_id"),
-                                            .from_ms = number_at(base, "created_ms"),
-                                            .to_ms = now_ms,
-                                            .at_ms = now_ms};
+    begin_report(x, (const char *)arena_printf(j->arena, "archive/%s", base->head.cluster.id).p);
+    x->survey.asked = (struct survey_question){.cluster_id = base->head.cluster.id,
+                                               .span = {base->head.created_ms, now_ms},
+                                               .at_ms = now_ms};
+    j->io.tag = base->tag;
+    j->io.survey = &x->survey;
     job_do(j, IO_ARCHIVE_SURVEY, "reading the archived commit logs", surveyed);
 }
 
 static void opened(struct job *j)
 {
     struct verifying *x = j->state;
+    struct manifest *m = &x->manifest;
     struct restore_plan plan = {0};
     if (j->io.err == OK) {
-        j->io.err = restore_plan_open(&plan, &j->io, &j->io.fail);
+        j->io.err = restore_plan_open(&plan, m, &j->io);
         restore_plan_free(&plan);
     }
-    if (j->io.err == ERR_NOT_FOUND && j->io.result == NULL)
+    if (j->io.err == ERR_NOT_FOUND && m->version == 0)
         (void)job_has_failed(j); /* there is no such backup */
     note_damage(j, NULL);
-    json_decref(x->manifest);
-    x->manifest = json_incref(j->io.result);
-    json_t *tables = json_object_get(x->manifest, "tables"), *table;
-    size_t i;
-    json_array_foreach(tables, i, table)
-    {
-        json_object_set_new(table, "step", json_pack("{s:s}", "table", text_at(table, "table")));
-    }
-    read_files(j, tables, &x->intact);
+    struct feed_source *sources = arena_array(&m->arena, struct feed_source, m->tables_count);
+    for (size_t i = 0; i < m->tables_count; i++)
+        sources[i] = (struct feed_source){m->tables[i].files,
+                                          {.kind = STEP_VERIFY, .table = m->tables[i].table}};
+    read_files(j, (struct feed){.sources = sources,
+                                .sources_count = m->tables_count,
+                                .left_out = &x->intact});
 }
 
-static void open_next(struct job *j)
+static void verify_backup(struct job *j, const char *tag)
 {
     struct verifying *x = j->state;
-    json_t *backup;
-    while (!job_has_failed(j) && (backup = json_array_get(x->backups, x->next++))) {
-        j->io.tag = text_at(backup, "tag");
-        if (text_at(backup, "unreadable")) {
-            add_problem(j, NULL, bytes_str(text_at(backup, "unreadable")));
-            continue;
+    begin_report(x, tag);
+    j->io.tag = tag;
+    j->io.manifest = &x->manifest;
+    job_do(j, IO_OPEN, "reading files", opened);
+}
+
+static void report_unreadable(struct job *j, const struct catalog_entry *b)
+{
+    struct verifying *x = j->state;
+    begin_report(x, b->tag);
+    x->report.unreadable = b->problem;
+    add_problem(j, NULL, bytes_str(b->problem));
+    end_report(x);
+}
+
+static void verify_next(struct job *j)
+{
+    struct verifying *x = j->state;
+    const struct catalog *c = &x->catalog;
+    end_report(x);
+    while (!job_has_failed(j) && x->next < 2 * c->count) {
+        bool wants_archive = x->next >= c->count;
+        const struct catalog_entry *b = &c->entries[x->next++ % c->count];
+        if (wants_archive && b == catalog_oldest_base(c, b->head.cluster.id)) {
+            verify_archive(j, b);
+            return;
         }
-        if (json_object_get(backup, "base"))
-            survey(j, json_object_get(backup, "base"));
-        else
-            job_do(j, IO_OPEN, "reading files", opened);
-        return;
+        if (!wants_archive && b->state == BACKUP_COMPLETE) {
+            verify_backup(j, b->tag);
+            return;
+        }
+        if (!wants_archive && b->state == BACKUP_UNREADABLE)
+            report_unreadable(j, b);
     }
-    job_end(j, json_pack("{s:O}", "backups", x->backups));
-}
-
-static void add_backup(struct job *j, const char *tag, const char *unreadable)
-{
-    json_array_append_new(((struct verifying *)j->state)->backups,
-                          json_pack("{s:s,s:s*,s:i,s:i,s:[]}", "tag", tag, "unreadable", unreadable,
-                                    "files", 0, "problems_count", 0, "problems"));
-}
-
-/* The archive of a cluster is needed from its oldest base on. */
-static void add_archives(struct job *j, const json_t *listed)
-{
-    json_t *backups = ((struct verifying *)j->state)->backups, *base;
-    json_t *bases = backup_oldest_bases(listed);
-    size_t i;
-    json_array_foreach(bases, i, base)
-    {
-        const char *cluster = text_at(base, "cluster_id");
-        add_backup(j, (const char *)arena_printf(j->arena, "archive/%s", cluster).p, NULL);
-        json_object_set(json_array_get(backups, json_array_size(backups) - 1), "base", base);
-    }
-    json_decref(bases);
-}
-
-static void listed(struct job *j)
-{
-    struct verifying *x = j->state;
-    json_t *backup;
-    size_t i;
-    json_array_foreach(j->io.result, i, backup)
-    {
-        if (strcmp(text_at(backup, "state"), "complete") == 0 || text_at(backup, "problem"))
-            add_backup(j, text_at(backup, "tag"), text_at(backup, "problem"));
-    }
-    add_archives(j, j->io.result);
-    if (!job_has_failed(j) && json_array_size(x->backups) == 0)
+    if (json_array_size(x->reports) == 0)
         job_fail(j, ERR_NOT_FOUND, "there is no backup in %s", j->io.place.location);
-    open_next(j);
+    job_end(j, json_pack("{s:O}", "backups", x->reports));
 }
 
 static void free_verifying(struct job *j)
@@ -189,8 +201,11 @@ static void free_verifying(struct job *j)
     struct verifying *x = j->state;
     feed_free(&x->feed);
     name_set_free(&x->intact);
-    json_decref(x->backups);
-    json_decref(x->manifest);
+    json_decref(x->reports);
+    json_decref(x->report.problems);
+    manifest_free(&x->manifest);
+    arena_free(&x->catalog.arena);
+    arena_free(&x->survey.arena);
 }
 
 /* POST {"directory", "tag": or all backups, "key_file"} → {"directory", "backups": [{"tag",
@@ -200,18 +215,19 @@ void route_verifybackup(struct admin_request *r)
     static const struct job_calls calls = {.command = "verifybackup",
                                            .prepare = prepare,
                                            .take_reply = take_reply,
-                                           .end_work = open_next,
+                                           .end_work = verify_next,
                                            .free = free_verifying};
     struct job *j = job_new(r, &calls, sizeof(struct verifying));
     if (j == NULL)
         return;
-    ((struct verifying *)j->state)->backups = json_array();
+    struct verifying *x = j->state;
+    x->reports = json_array();
     /* Another node may have its own copy at the same path, which says nothing about this one. */
-    j->works_alone = !backup_is_in_s3(j->io.place.location);
+    j->works_alone = !location_scheme(j->io.place.location)->is_shared;
     if (j->io.tag) {
-        add_backup(j, j->io.tag, NULL);
-        open_next(j);
+        verify_backup(j, j->io.tag);
     } else {
-        job_do(j, IO_CATALOG, "starting", listed);
+        j->io.catalog = &x->catalog;
+        job_do(j, IO_CATALOG, "starting", verify_next);
     }
 }

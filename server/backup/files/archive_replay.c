@@ -9,32 +9,25 @@
 enum { PIECE_BYTES = 1024 * 1024 };
 
 struct target {
+    const struct replay_target *asked;
     struct uuid id;
-    bool is_wanted, is_transactional;
-    uint64_t incarnation;
     struct buf piece;
 };
 
 struct picking {
     struct backup_io *io;
     struct map targets; /* by id */
+    struct buf pieces;  /* of struct replay_piece */
 };
 
-static struct target *target_of(struct picking *p, const struct uuid *id)
+static void add_targets(struct picking *p, const struct step_replay *replay)
 {
-    struct target *t = map_get(&p->targets, bytes_of(id->b, sizeof id->b));
-    if (t)
-        return t;
-    json_t *text = json_of_uuid(id), *asked = json_object_get(p->io->json, json_string_value(text));
-    json_decref(text);
-    t = arena_new(&p->io->arena, struct target);
-    *t = (struct target){.id = *id,
-                         .is_wanted = asked != NULL,
-                         .is_transactional =
-                             json_is_true(json_object_get(asked, "is_transactional")),
-                         .incarnation = (uint64_t)number_at(asked, "incarnation")};
-    map_put(&p->targets, bytes_of(t->id.b, sizeof t->id.b), t);
-    return t;
+    for (size_t i = 0; i < replay->targets_count; i++) {
+        struct target *t = arena_new(&p->io->arena, struct target);
+        t->asked = &replay->targets[i];
+        ensure(uuid_parse(bytes_str(t->asked->source_id), t->id.b));
+        map_put(&p->targets, bytes_of(t->id.b, sizeof t->id.b), t);
+    }
 }
 
 static void raise_to(int64_t *newest, int64_t timestamp)
@@ -66,19 +59,19 @@ static int64_t newest_timestamp(const struct mutation *m)
  * time of creation (server/paxos/combined.h). Both are the same on all replicas. */
 static int64_t time_of(const struct mutation *m, const struct target *t)
 {
-    int64_t newest = t->is_transactional ? TIMESTAMP_NONE : newest_timestamp(m);
+    int64_t newest = t->asked->is_transactional ? TIMESTAMP_NONE : newest_timestamp(m);
     double apart_us = (double)newest - (double)m->created.us;
     return apart_us >= -1000.0 * ARCHIVE_NEAR_MS && apart_us <= 1000.0 * ARCHIVE_NEAR_MS
                ? newest
                : m->created.us;
 }
 
-static void end_piece(struct backup_io *io, struct target *t)
+static void end_piece(struct picking *p, struct target *t)
 {
+    struct replay_piece piece = {t->asked, p->io->bytes.n, t->piece.n};
     if (t->piece.n)
-        json_array_append_new(io->result, json_pack("{s:o,s:I}", "id", json_of_uuid(&t->id),
-                                                    "bytes", (json_int_t)t->piece.n));
-    buf_put_bytes(&io->bytes, buf_bytes(&t->piece));
+        buf_put(&p->pieces, &piece, sizeof piece);
+    buf_put_bytes(&p->io->bytes, buf_bytes(&t->piece));
     buf_free(&t->piece);
 }
 
@@ -89,15 +82,15 @@ static err_t pick(struct picking *p, struct bytes mutations)
         struct mutation m;
         TRY(cur_ok(&c) ? mutation_validate(bytes) : ERR_CORRUPT);
         TRY(mutation_decode(bytes, &m));
-        struct target *t = target_of(p, &m.table_id);
-        if (!t->is_wanted || m.incarnation != t->incarnation ||
-            time_of(&m, t) / 1000 > p->io->archive.at_ms)
+        struct target *t = map_get(&p->targets, bytes_of(m.table_id.b, sizeof m.table_id.b));
+        if (t == NULL || m.incarnation != t->asked->incarnation ||
+            time_of(&m, t) / 1000 > p->io->get.log.work->at_ms)
             continue;
         result_begin_partition(&t->piece, m.pk);
         buf_put_bytes(&t->piece, m.ops);
         op_put_end(&t->piece);
         if (t->piece.n >= PIECE_BYTES)
-            end_piece(p->io, t);
+            end_piece(p, t);
     }
     return OK;
 }
@@ -113,18 +106,21 @@ static err_t read_chunk(struct repository *r, const char *key, struct buf *out)
 err_t archive_get_log(struct repository *r)
 {
     struct backup_io *io = r->io;
-    const char *key = archive_key(r, "logs", io->archive.chunk);
-    struct picking p = {.io = io};
+    const struct step_replay *replay = &io->get.log.work->replay;
+    const char *key = archive_key(r, replay->cluster_id, "logs", io->get.name);
+    struct picking p = {.io = io, .pieces = buf_in(&io->arena)};
     struct buf mutations = {0};
     struct map_slot *slot;
     TRY(r->objects->calls->get(r->objects, key, &r->stored));
-    io->result = json_array();
+    add_targets(&p, replay);
     io->bytes.n = 0;
     err_t err = read_chunk(r, key, &mutations);
     if (err == OK)
         err = pick(&p, buf_bytes(&mutations));
     for (size_t i = 0; (slot = map_next(&p.targets, &i));)
-        end_piece(io, slot->value);
+        end_piece(&p, slot->value);
+    io->get.log.pieces = (void *)p.pieces.p;
+    io->get.log.pieces_count = p.pieces.n / sizeof(struct replay_piece);
     map_free(&p.targets);
     buf_free(&mutations);
     return err == OK ? OK

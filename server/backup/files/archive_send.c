@@ -11,11 +11,11 @@
 
 enum { CHUNK_BYTES = 8 * 1024 * 1024 };
 
-const char *archive_key(struct repository *r, const char *folder, const char *name)
+const char *archive_key(struct repository *r, const char *cluster_id, const char *folder,
+                        const char *name)
 {
-    return (const char *)arena_printf(r->fail->arena, ARCHIVE_FOLDER "/%s/%s%s%s",
-                                      r->io->archive.cluster, folder, name ? "/" : "",
-                                      name ? name : "")
+    return (const char *)arena_printf(r->fail->arena, ARCHIVE_FOLDER "/%s/%s%s%s", cluster_id,
+                                      folder, name ? "/" : "", name ? name : "")
         .p;
 }
 
@@ -28,7 +28,7 @@ const char *archive_checksum(struct repository *r)
 /* A directory that is not shared, or not mounted, must not collect an archive of its own. */
 static err_t check_setting(struct repository *r)
 {
-    const char *key = archive_key(r, "settings", r->io->run);
+    const char *key = archive_key(r, r->io->send.cluster_id, "settings", r->io->run);
     err_t err = r->objects->calls->get(r->objects, key, NULL);
     return err == ERR_NOT_FOUND
                ? fail_set(r->fail, err,
@@ -39,31 +39,24 @@ static err_t check_setting(struct repository *r)
 
 err_t archive_send_state(struct repository *r)
 {
-    const struct backup_io *io = r->io;
-    const char *epoch =
-        (const char *)arena_printf(r->fail->arena, "%016llx", (unsigned long long)io->archive.epoch)
-            .p;
-    const char *key = archive_key(r, "states", epoch);
+    const struct io_state *s = &r->io->send.state;
+    struct arena *a = r->fail->arena;
+    const char *epoch = (const char *)arena_printf(a, "%016llx", (unsigned long long)s->epoch).p;
+    const char *key = archive_key(r, r->io->send.cluster_id, "states", epoch);
+    struct buf replicas = buf_in(a);
     char digest[PIECE_NAME_BYTES + 1];
-    json_t *found;
     TRY(check_setting(r));
-    err_t err = manifest_read(r, key, &found);
-    json_decref(found);
-    if (err == ERR_NOT_FOUND || err == ERR_CORRUPT) {
-        json_t *state = json_copy(io->json);
-        manifest_add_schema(r, state);
-        err = manifest_write(r, key, state, false);
-        json_decref(state);
-    }
+    err_t err = document_read(r, key, cluster_state_members, a, &(struct cluster_state){0});
+    if (err == ERR_NOT_FOUND || err == ERR_CORRUPT)
+        err = document_write(r, key, cluster_state_members, s->value, false);
     TRY(err);
-    char *replicas = json_dumps(json_object_get(io->json, "replicas"), JSON_COMPACT);
-    ensure(replicas != NULL);
-    seal_name(&r->key, bytes_str(replicas), digest);
-    free(replicas);
-    struct bytes name = arena_printf(r->fail->arena, "%s-%011llx-%.16s", epoch,
-                                     (unsigned long long)io->archive.to_ms, digest);
-    return r->objects->calls->put(r->objects, archive_key(r, "times", (const char *)name.p),
-                                  bytes_str(""), false);
+    codec_write(cluster_replicas_members, s->value, &replicas);
+    seal_name(&r->key, buf_bytes(&replicas), digest);
+    struct bytes name =
+        arena_printf(a, "%s-%011llx-%.16s", epoch, (unsigned long long)s->since_ms, digest);
+    return r->objects->calls->put(
+        r->objects, archive_key(r, r->io->send.cluster_id, "times", (const char *)name.p),
+        bytes_str(""), false);
 }
 
 struct chunk {
@@ -91,23 +84,24 @@ static void take_mutation(void *ctx, struct bytes mutation)
 
 static err_t put_chunk(struct repository *r, const struct chunk *c, bool is_last)
 {
-    const struct backup_archive *a = &r->io->archive;
+    const struct time_span *a = &r->io->send.log.round;
     int64_t oldest_ms = c->mutations->n == 0 ? 0 : c->oldest_us < 1000 ? 1 : c->oldest_us / 1000;
     if (oldest_ms > a->to_ms) /* a wrong clock must not make the name longer */
         oldest_ms = a->to_ms;
     TRY(seal(&r->key, buf_bytes(c->mutations), SEAL_SAVES_THIRD, &r->stored, r->fail));
-    struct bytes name = arena_printf(r->fail->arena, "%s/%011llx-%011llx-%08x-%011llx-%s",
-                                     r->io->host, (unsigned long long)a->from_ms,
-                                     (unsigned long long)(is_last ? a->to_ms : a->from_ms), a->part,
-                                     (unsigned long long)oldest_ms, archive_checksum(r));
-    return r->objects->calls->put(r->objects, archive_key(r, "logs", (const char *)name.p),
-                                  buf_bytes(&r->stored), false);
+    struct bytes name = arena_printf(
+        r->fail->arena, "%s/%011llx-%011llx-%08x-%011llx-%s", r->io->host,
+        (unsigned long long)a->from_ms, (unsigned long long)(is_last ? a->to_ms : a->from_ms),
+        r->io->send.log.part, (unsigned long long)oldest_ms, archive_checksum(r));
+    return r->objects->calls->put(
+        r->objects, archive_key(r, r->io->send.cluster_id, "logs", (const char *)name.p),
+        buf_bytes(&r->stored), false);
 }
 
 err_t archive_send_log(struct repository *r)
 {
     struct backup_io *io = r->io;
-    struct commitlog_reading log = io->archive.log;
+    struct commitlog_reading log = io->send.log.reading;
     struct chunk c = {.mutations = &io->plain, .oldest_us = INT64_MAX};
     struct disk real;
     TRY(check_setting(r));
@@ -121,15 +115,15 @@ err_t archive_send_log(struct repository *r)
     log.take = take_mutation;
     log.ctx = &c;
     err_t err = commitlog_read(&log, r->fail);
-    io->archive.is_lost = err == ERR_NOT_FOUND || err == ERR_CORRUPT;
+    io->send.log.is_lost = err == ERR_NOT_FOUND || err == ERR_CORRUPT;
     if (err == OK)
         err =
             put_chunk(r, &c, log.at.segment == log.end.segment && log.at.offset == log.end.offset);
     if (err == OK)
-        io->archive.log.at = log.at;
+        io->send.log.reading.at = log.at;
     map_free(&c.left_out);
     if (io->plain.n < CHUNK_BYTES / 8 &&
-        io->archive.part == 0) { /* a quiet node needs no buffers */
+        io->send.log.part == 0) { /* a quiet node needs no buffers */
         buf_free(&io->plain);
         buf_free(&r->stored);
     }

@@ -4,16 +4,12 @@
 #include "server/backup/files/backups_priv.h"
 
 #include "cql/base/ascii.h"
+#include "cql/base/map.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { CHUNK_NAME_BYTES = 61, STAMP_NAME_BYTES = 45 };
-
-/* The times from <= t < to, in milliseconds. */
-struct span {
-    int64_t from, to;
-};
+enum { CHUNK_NAME_BYTES = 61, STAMP_NAME_BYTES = 45, HOST_BYTES_MAX = 63 };
 
 /* A chunk, or the stamp of a state. Names of one kind have one length, and sort by time. */
 struct entry {
@@ -118,9 +114,10 @@ static size_t stamp_at(const struct entries *stamps, int64_t ms)
     return found;
 }
 
-static const char *state_key(struct repository *r, const struct entry *stamp)
+static const char *state_key(struct repository *r, const char *cluster_id,
+                             const struct entry *stamp)
 {
-    return archive_key(r, "states",
+    return archive_key(r, cluster_id, "states",
                        (const char *)arena_printf(r->fail->arena, "%.16s", stamp->name).p);
 }
 
@@ -169,22 +166,25 @@ static err_t prune_node(void *ctx, const char *folder)
     return err;
 }
 
-err_t archive_visit_needless(struct repository *r, int64_t needed_ms, objects_visitor *visit,
-                             void *ctx)
+err_t archive_visit_needless(struct repository *r, const char *cluster_id, int64_t needed_ms,
+                             objects_visitor *visit, void *ctx)
 {
     struct pruning p = {r, needed_ms, visit, ctx, NULL};
     struct entries stamps;
-    TRY(r->objects->calls->list_folders(r->objects, archive_key(r, "logs", NULL), prune_node, &p));
-    err_t err = list_entries(r, archive_key(r, "times", NULL), STAMP_NAME_BYTES, &stamps);
+    TRY(r->objects->calls->list_folders(r->objects, archive_key(r, cluster_id, "logs", NULL),
+                                        prune_node, &p));
+    err_t err =
+        list_entries(r, archive_key(r, cluster_id, "times", NULL), STAMP_NAME_BYTES, &stamps);
     size_t end = stamp_at(&stamps, p.ms);
     if (err == OK && end)
         err = prune_leftovers(p, stamps.folder, stamps.at[end - 1].name);
     if (err == OK && end)
-        err = prune_leftovers(p, archive_key(r, "states", NULL), stamps.at[end - 1].name);
+        err =
+            prune_leftovers(p, archive_key(r, cluster_id, "states", NULL), stamps.at[end - 1].name);
     for (size_t i = 0; err == OK && i < end; i++) {
         err = visit_entry(&p, &stamps, i);
         if (err == OK && STAMP_EPOCH(&stamps.at[i]) != STAMP_EPOCH(&stamps.at[i + 1]))
-            err = visit(ctx, state_key(r, &stamps.at[i]));
+            err = visit(ctx, state_key(r, cluster_id, &stamps.at[i]));
     }
     buf_free(&stamps.all);
     return err;
@@ -192,58 +192,57 @@ err_t archive_visit_needless(struct repository *r, int64_t needed_ms, objects_vi
 
 /* --- What each node covers -------------------------------------------------------------------- */
 
-struct survey {
+struct surveying {
     struct repository *repository;
-    /* By host id, the ascending bounds of the times that its log covers: [from, to, from, to…] */
-    json_t *covered;
-    json_t *chunks; /* NULL: they are not wanted */
-    /* By keyspace, [[from, to]…] in no order: gaps in a quorum, and in all replicas. */
-    json_t *gaps[2];
+    struct survey *survey;
+    /* By host id, a struct buf of the ascending time_spans that its log covers. */
+    struct map covered;
+    struct buf gaps; /* the memory of survey->gaps */
+    struct entries stamps;
+    struct arena state_arena; /* holds the state that was read last */
 };
 
-static int64_t bound_at(const json_t *bounds, size_t i)
+static void cover(struct buf *spans, struct time_span s)
 {
-    return json_integer_value(json_array_get(bounds, i));
-}
-
-static void cover(json_t *bounds, struct span s)
-{
-    size_t count = json_array_size(bounds);
-    if (count == 0 || bound_at(bounds, count - 1) < s.from) {
-        json_array_append_new(bounds, json_integer(s.from));
-        json_array_append_new(bounds, json_integer(s.to));
-    } else if (bound_at(bounds, count - 1) < s.to) {
-        json_array_set_new(bounds, count - 1, json_integer(s.to));
-    }
+    struct time_span *last = spans->n ? (void *)(spans->p + spans->n - sizeof s) : NULL;
+    if (last == NULL || last->to_ms < s.from_ms)
+        buf_put(spans, &s, sizeof s);
+    else if (last->to_ms < s.to_ms)
+        last->to_ms = s.to_ms;
 }
 
 /* A round covers its time if all parts before its last one are there. They sort before it. */
-static void take_chunks(struct survey *s, const char *host, const struct entries *chunks)
+static void take_chunks(struct surveying *s, const char *host, const struct entries *chunks)
 {
-    const struct backup_archive *a = &s->repository->io->archive;
-    json_t *bounds = json_array();
+    const struct survey_question *q = &s->survey->asked;
+    struct arena *a = s->repository->fail->arena;
+    struct buf *spans = arena_new(a, struct buf);
     uint64_t parts = 0;
-    for (size_t i = first_replayed(chunks, a->from_ms); i < chunks->count; i++) {
+    *spans = buf_in(a);
+    for (size_t i = first_replayed(chunks, q->span.from_ms); i < chunks->count; i++) {
         const struct entry *e = &chunks->at[i];
         if (i && CHUNK_FROM(e) != CHUNK_FROM(e - 1))
             parts = 0;
         if (CHUNK_TO(e) == CHUNK_FROM(e))
             parts += CHUNK_PART(e) == parts;
         else if (CHUNK_PART(e) <= parts)
-            cover(bounds, (struct span){CHUNK_FROM(e), CHUNK_TO(e)});
-        if (s->chunks && CHUNK_OLDEST(e) && CHUNK_OLDEST(e) - ARCHIVE_NEAR_MS <= a->at_ms)
-            json_array_append_new(s->chunks, json_sprintf("%s/%s", host, e->name));
+            cover(spans, (struct time_span){CHUNK_FROM(e), CHUNK_TO(e)});
+        if (q->at_ms && CHUNK_OLDEST(e) && CHUNK_OLDEST(e) - ARCHIVE_NEAR_MS <= q->at_ms) {
+            char name[HOST_BYTES_MAX + 1 + sizeof e->name];
+            snprintf(name, sizeof name, "%.*s/%s", HOST_BYTES_MAX, host, e->name);
+            names_add(&s->survey->chunks, bytes_str(name));
+        }
     }
-    json_object_set_new(s->covered, host, bounds);
+    map_put(&s->covered, arena_dup(a, bytes_str(host)), spans);
 }
 
 static err_t survey_node(void *ctx, const char *folder)
 {
-    struct survey *s = ctx;
+    struct surveying *s = ctx;
     const char *host = strrchr(folder, '/') + 1;
     struct entries chunks;
     err_t err = list_entries(s->repository, folder, CHUNK_NAME_BYTES, &chunks);
-    if (err == OK && backup_is_archive_name(host) && strlen(host) < 64)
+    if (err == OK && backup_is_archive_name(host) && strlen(host) <= HOST_BYTES_MAX)
         take_chunks(s, host, &chunks);
     buf_free(&chunks.all);
     return err;
@@ -251,146 +250,122 @@ static err_t survey_node(void *ctx, const char *folder)
 
 /* --- Gaps ------------------------------------------------------------------------------------- */
 
-/* Returns how many of the hosts cover that time, and lowers *until to when that may change. */
-static size_t count_covering(const struct survey *s, const json_t *hosts, int64_t ms,
-                             int64_t *until)
+/* True if the host covers that time. Lowers *until to when that may change. */
+static bool covers(const struct surveying *s, const char *host, int64_t ms, int64_t *until)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const char *host = json_string_value(json_array_get(hosts, i));
-        const json_t *bounds = host ? json_object_get(s->covered, host) : NULL;
-        size_t passed = 0;
-        while (passed < json_array_size(bounds) && bound_at(bounds, passed) <= ms)
-            passed++;
-        count += passed % 2;
-        if (passed < json_array_size(bounds) && bound_at(bounds, passed) < *until)
-            *until = bound_at(bounds, passed);
-    }
-    return count;
-}
-
-static void add_gap(json_t *gaps, const char *keyspace, struct span gap)
-{
-    if (json_object_get(gaps, keyspace) == NULL)
-        json_object_set_new(gaps, keyspace, json_array());
-    json_t *all = json_object_get(gaps, keyspace), *other;
-    for (size_t i = json_array_size(all); i-- > 0;) {
-        other = json_array_get(all, i);
-        if (bound_at(other, 0) > gap.to || bound_at(other, 1) < gap.from)
+    const struct buf *all = map_get(&s->covered, bytes_str(host));
+    for (size_t at = 0; all && at < all->n; at += sizeof(struct time_span)) {
+        const struct time_span *span = (const void *)(all->p + at);
+        if (span->to_ms <= ms)
             continue;
-        gap.from = bound_at(other, 0) < gap.from ? bound_at(other, 0) : gap.from;
-        gap.to = bound_at(other, 1) > gap.to ? bound_at(other, 1) : gap.to;
-        json_array_remove(all, i);
+        int64_t next_ms = span->from_ms <= ms ? span->to_ms : span->from_ms;
+        *until = next_ms < *until ? next_ms : *until;
+        return span->from_ms <= ms;
     }
-    json_array_append_new(all, json_pack("[II]", (json_int_t)gap.from, (json_int_t)gap.to));
+    return false;
 }
 
-static void find_gaps(struct survey *s, json_t *replicas, struct span during)
+/* Merges it with the gaps of its keyspace and kind that it touches. */
+static void add_gap(struct surveying *s, struct archive_gap gap)
 {
-    const char *keyspace;
-    json_t *sets, *hosts;
-    size_t i;
-    json_object_foreach(replicas, keyspace, sets)
-    {
-        json_array_foreach(sets, i, hosts)
-        {
-            size_t all = json_array_size(hosts);
-            for (int64_t ms = during.from, until; all && ms < during.to; ms = until) {
-                until = during.to;
-                size_t count = count_covering(s, hosts, ms, &until);
-                if (all - count > all / 2)
-                    add_gap(s->gaps[0], keyspace, (struct span){ms, until});
-                if (count == 0)
-                    add_gap(s->gaps[1], keyspace, (struct span){ms, until});
-            }
-        }
+    struct survey *v = s->survey;
+    const char *kept_name = NULL;
+    for (size_t i = v->gaps_count; i-- > 0;) {
+        struct archive_gap *other = &v->gaps[i];
+        if (other->is_total != gap.is_total || other->span.from_ms > gap.span.to_ms ||
+            other->span.to_ms < gap.span.from_ms || strcmp(other->keyspace, gap.keyspace) != 0)
+            continue;
+        if (other->span.from_ms < gap.span.from_ms)
+            gap.span.from_ms = other->span.from_ms;
+        if (other->span.to_ms > gap.span.to_ms)
+            gap.span.to_ms = other->span.to_ms;
+        kept_name = other->keyspace;
+        *other = v->gaps[--v->gaps_count];
     }
+    gap.keyspace = kept_name ? kept_name : arena_cstr(&v->arena, bytes_str(gap.keyspace));
+    s->gaps.n = v->gaps_count++ * sizeof gap;
+    buf_put(&s->gaps, &gap, sizeof gap);
+    v->gaps = (void *)s->gaps.p;
+}
+
+static void find_gaps(struct surveying *s, const char *keyspace, const struct names *hosts,
+                      struct time_span during)
+{
+    for (int64_t ms = during.from_ms, until; hosts->count && ms < during.to_ms; ms = until) {
+        size_t count = 0;
+        until = during.to_ms;
+        names_for_each (host, hosts)
+            count += covers(s, host, ms, &until);
+        if (hosts->count - count > hosts->count / 2)
+            add_gap(s, (struct archive_gap){keyspace, {ms, until}, false});
+        if (count == 0)
+            add_gap(s, (struct archive_gap){keyspace, {ms, until}, true});
+    }
+}
+
+static err_t read_state(struct surveying *s, const struct entry *stamp, struct arena *a,
+                        struct cluster_state *out)
+{
+    struct repository *r = s->repository;
+    return document_read(r, state_key(r, s->survey->asked.cluster_id, stamp), cluster_state_members,
+                         a, out);
 }
 
 /* The state is read again only where the replicas have changed. */
-static err_t walk_states(struct survey *s, const struct entries *stamps)
+static err_t walk_states(struct surveying *s)
 {
-    struct repository *r = s->repository;
-    const struct backup_archive *a = &r->io->archive;
-    size_t i = stamp_at(stamps, a->from_ms);
-    for (int64_t ms = a->from_ms; i < stamps->count && ms < a->to_ms;) {
+    const struct entries *stamps = &s->stamps;
+    const struct time_span *span = &s->survey->asked.span;
+    size_t i = stamp_at(stamps, span->from_ms);
+    for (int64_t ms = span->from_ms; i < stamps->count && ms < span->to_ms;) {
         const struct entry *first = &stamps->at[i];
-        json_t *state;
+        struct cluster_state state = {0};
         while (i < stamps->count && (STAMP_EPOCH(&stamps->at[i]) == STAMP_EPOCH(first) ||
                                      STAMP_DIGEST(&stamps->at[i]) == STAMP_DIGEST(first)))
             i++;
-        int64_t until = a->to_ms;
+        int64_t until = span->to_ms;
         for (size_t k = i; k < stamps->count; k++)
             until = STAMP_MS(&stamps->at[k]) < until ? STAMP_MS(&stamps->at[k]) : until;
         if (until <= ms)
             continue;
-        TRY(manifest_read(r, state_key(r, first), &state));
-        find_gaps(s, json_object_get(state, "replicas"), (struct span){ms, until});
-        json_decref(state);
+        arena_free(&s->state_arena);
+        TRY(read_state(s, first, &s->state_arena, &state));
+        for (size_t k = 0; k < state.replicas_count; k++)
+            for (size_t n = 0; n < state.replicas[k].sets_count; n++)
+                find_gaps(s, state.replicas[k].keyspace, &state.replicas[k].sets[n],
+                          (struct time_span){ms, until});
         ms = until;
     }
     return OK;
 }
 
-static json_t *list_gaps(const struct survey *s)
-{
-    json_t *list = json_array(), *all, *gap;
-    const char *keyspace;
-    size_t i;
-    for (int is_total = 0; is_total < 2; is_total++)
-        json_object_foreach(s->gaps[is_total], keyspace, all)
-        {
-            json_array_foreach(all, i, gap)
-            {
-                json_array_append_new(list,
-                                      json_pack("{s:s,s:O,s:O,s:b}", "keyspace", keyspace,
-                                                "from_ms", json_array_get(gap, 0), "to_ms",
-                                                json_array_get(gap, 1), "is_total", is_total));
-            }
-        }
-    return list;
-}
-
-static err_t take_state(struct repository *r, const struct entry *stamp)
-{
-    const char *key = state_key(r, stamp);
-    json_t *state;
-    TRY(manifest_read(r, key, &state));
-    json_object_set(r->io->result, "keyspaces", json_object_get(state, "keyspaces"));
-    err_t err = manifest_take_schema(r, key, state);
-    json_decref(state);
-    return err;
-}
-
 /* A node sends a state before the log that follows it, so the logs are listed first. */
-static err_t run_survey(struct survey *s, struct entries *stamps)
+static err_t run_survey(struct surveying *s)
 {
     struct repository *r = s->repository;
-    const struct backup_archive *a = &r->io->archive;
-    const char *folder = archive_key(r, "times", NULL);
-    TRY(r->objects->calls->list_folders(r->objects, archive_key(r, "logs", NULL), survey_node, s));
-    TRY(list_entries(r, folder, STAMP_NAME_BYTES, stamps));
-    size_t stamp = stamp_at(stamps, a->at_ms);
-    if (stamps->count == 0 || (a->at_ms && STAMP_MS(&stamps->at[stamp]) > a->at_ms))
+    struct survey *v = s->survey;
+    const struct survey_question *q = &v->asked;
+    const char *folder = archive_key(r, q->cluster_id, "times", NULL);
+    TRY(r->objects->calls->list_folders(r->objects, archive_key(r, q->cluster_id, "logs", NULL),
+                                        survey_node, s));
+    TRY(list_entries(r, folder, STAMP_NAME_BYTES, &s->stamps));
+    size_t stamp = stamp_at(&s->stamps, q->at_ms);
+    if (s->stamps.count == 0 || (q->at_ms && STAMP_MS(&s->stamps.at[stamp]) > q->at_ms))
         return fail_set(r->fail, ERR_NOT_FOUND, "%s/%s has no schema of that time",
                         r->objects->location, folder);
-    TRY(walk_states(s, stamps));
-    r->io->result = json_pack("{s:o,s:O*}", "gaps", list_gaps(s), "chunks", s->chunks);
-    return a->at_ms ? take_state(r, &stamps->at[stamp]) : OK;
+    TRY(walk_states(s));
+    return q->at_ms ? read_state(s, &s->stamps.at[stamp], &v->arena, &v->state) : OK;
 }
 
 err_t archive_survey(struct repository *r)
 {
-    struct survey s = {.repository = r,
-                       .covered = json_object(),
-                       .chunks = r->io->archive.at_ms ? json_array() : NULL,
-                       .gaps = {json_object(), json_object()}};
-    struct entries stamps = {0};
-    err_t err = run_survey(&s, &stamps);
-    buf_free(&stamps.all);
-    json_decref(s.covered);
-    json_decref(s.chunks);
-    json_decref(s.gaps[0]);
-    json_decref(s.gaps[1]);
+    struct survey *v = r->io->survey;
+    struct surveying s = {.repository = r, .survey = v, .gaps = buf_in(&v->arena)};
+    arena_free(&v->arena);
+    *v = (struct survey){.asked = v->asked, .chunks = names_in(&v->arena)};
+    err_t err = run_survey(&s);
+    buf_free(&s.stamps.all);
+    map_free(&s.covered);
+    arena_free(&s.state_arena);
     return err;
 }

@@ -32,30 +32,33 @@ int64_t repository_now_ms(const struct repository *r);
 err_t backup_piece_put(struct repository *r) MUST_USE;
 err_t backup_piece_get(struct repository *r, const char *name, struct buf *out) MUST_USE;
 err_t backup_piece_verify(struct repository *r) MUST_USE;
-/* *out is a new array of names. */
-err_t backup_piece_get_list(struct repository *r, const char *name, json_t **out) MUST_USE;
+/* Appends the names that are in the list. */
+err_t backup_piece_get_list(struct repository *r, const char *name, struct names *out) MUST_USE;
 /* Returns the name of the piece with that key, or NULL if the key is not that of a piece. */
 const char *backup_piece_name_in(const char *key);
 /* Visits the names of all pieces and lists of an array of tables of a manifest. */
-err_t backup_pieces_visit(struct repository *r, const json_t *tables, objects_visitor *visit,
-                          void *ctx) MUST_USE;
+err_t backup_pieces_visit(struct repository *r, const struct manifest_table *tables, size_t count,
+                          objects_visitor *visit, void *ctx) MUST_USE;
 /* ERR_CORRUPT: some of them are missing. */
-err_t backup_pieces_check(struct repository *r, const json_t *tables) MUST_USE;
+err_t backup_pieces_check(struct repository *r, const struct manifest_table *tables,
+                          size_t count) MUST_USE;
 
 /* --- manifests.c ------------------------------------------------------------------------------ */
 
-/* Manifests and records have the same form. Writing one adds its checksum. */
-err_t manifest_write(struct repository *r, const char *key, json_t *manifest,
-                     bool is_exclusive) MUST_USE;
-/* *out is a new reference, and has the members of MANIFEST_VERSION whatever its version is.
- * ERR_CONFIG: it needs another key or a newer program. ERR_CORRUPT: it is damaged. */
-err_t manifest_read(struct repository *r, const char *key, json_t **out) MUST_USE;
+/* Writes a document of documents/manifest.h, with its checksum, and encrypted if there is a key. */
+err_t document_write(struct repository *r, const char *key, codec_members *members,
+                     const void *value, bool is_exclusive) MUST_USE;
+/* Decodes a document into the arena. ERR_CONFIG: it needs another key or a newer program.
+ * ERR_CORRUPT: it is damaged. */
+err_t document_read(struct repository *r, const char *key, codec_members *members, struct arena *a,
+                    void *out) MUST_USE;
 
 struct manifest_entry {
     const char *key;
     const char *tag; /* NULL if it is an unreadable record */
     bool is_record;
-    json_t *manifest; /* NULL: it cannot be read, and err and the repository's fail say why */
+    /* NULL: it cannot be read, and err and the repository's fail say why. */
+    const struct manifest *manifest;
     err_t err;
 };
 typedef err_t manifest_visitor(struct repository *r, const struct manifest_entry *e, void *ctx);
@@ -63,13 +66,9 @@ typedef err_t manifest_visitor(struct repository *r, const struct manifest_entry
 err_t manifests_visit(struct repository *r, manifest_visitor *visit, void *ctx) MUST_USE;
 err_t records_visit(struct repository *r, manifest_visitor *visit, void *ctx) MUST_USE;
 /* True if a node seems to be working on the backup of that record. */
-bool record_is_running(const struct repository *r, const json_t *record);
+bool record_is_running(const struct repository *r, const struct manifest *record);
 /* True if the record is too old to be resumed. */
-bool record_is_expired(const struct repository *r, const json_t *record);
-
-/* Adds io->schema and io->roles to a manifest, and takes them from one that has been read. */
-void manifest_add_schema(const struct repository *r, json_t *manifest);
-err_t manifest_take_schema(struct repository *r, const char *key, const json_t *manifest) MUST_USE;
+bool record_is_expired(const struct repository *r, const struct manifest *record);
 
 /* --- archive_send.c, archive_survey.c and archive_replay.c ------------------------------------ */
 
@@ -78,16 +77,17 @@ err_t manifest_take_schema(struct repository *r, const char *key, const json_t *
 enum { ARCHIVE_NEAR_MS = 60 * 1000 };
 
 /* Returns "archive/<cluster>/<folder>", or with a name also "/<name>". */
-const char *archive_key(struct repository *r, const char *folder, const char *name);
+const char *archive_key(struct repository *r, const char *cluster_id, const char *folder,
+                        const char *name);
 /* Returns the digits with which the name of the chunk in r->stored ends. */
 const char *archive_checksum(struct repository *r);
 err_t archive_send_state(struct repository *r) MUST_USE;
 err_t archive_send_log(struct repository *r) MUST_USE;
 err_t archive_survey(struct repository *r) MUST_USE;
-/* Visits the keys of all chunks and states of io->archive.cluster that are only of earlier times,
+/* Visits the keys of all chunks and states of a cluster that are only of earlier times,
  * and of the temporary files that are left from those times. */
-err_t archive_visit_needless(struct repository *r, int64_t needed_ms, objects_visitor *visit,
-                             void *ctx) MUST_USE;
+err_t archive_visit_needless(struct repository *r, const char *cluster_id, int64_t needed_ms,
+                             objects_visitor *visit, void *ctx) MUST_USE;
 err_t archive_get_log(struct repository *r) MUST_USE;
 
 /* --- removal.c -------------------------------------------------------------------------------- */

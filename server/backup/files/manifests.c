@@ -1,49 +1,26 @@
 /* The manifests of complete backups, and the records of unfinished ones. See backups_priv.h. */
 #include "server/backup/files/backups_priv.h"
 
-#include <openssl/evp.h>
 #include <stdlib.h>
-
-#define ENVELOPE "encrypted_manifest"
 
 enum { RUNNING_MS = 12 * RECORD_PERIOD_MS, EXPIRED_MS = 7 * 24 * 3600 * 1000 };
 
-/* --- Bytes in JSON ---------------------------------------------------------------------------- */
+/* --- The stored form -------------------------------------------------------------------------- */
 
-static json_t *manifest_blob(struct bytes b)
-{
-    uint8_t *text = xmalloc((b.n + 2) / 3 * 4 + 1);
-    json_t *blob = json_stringn((char *)text, (size_t)EVP_EncodeBlock(text, b.p, (int)b.n));
-    free(text);
-    return blob;
-}
+/* The members that say how to read the rest of a document. */
+struct envelope {
+    int64_t version;
+    const char *checksum;
+    struct bytes sealed; /* null: it is not encrypted */
+};
 
-static bool manifest_unblob(const json_t *blob, struct buf *out)
+static void envelope_members(struct codec *c, void *value)
 {
-    const uint8_t *text = (const uint8_t *)json_string_value(blob);
-    size_t length = json_string_length(blob);
-    out->n = 0;
-    if (length == 0 || length % 4)
-        return text && length == 0;
-    buf_reserve(out, length / 4 * 3);
-    if (EVP_DecodeBlock(out->p, text, (int)length) != (int)(length / 4 * 3))
-        return false;
-    out->n = length / 4 * 3 - (text[length - 1] == '=') - (text[length - 2] == '=');
-    return true;
-}
-
-void manifest_add_schema(const struct repository *r, json_t *manifest)
-{
-    json_object_set_new(manifest, "schema", manifest_blob(buf_bytes(&r->io->schema)));
-    json_object_set_new(manifest, "roles", manifest_blob(buf_bytes(&r->io->roles)));
-}
-
-err_t manifest_take_schema(struct repository *r, const char *key, const json_t *manifest)
-{
-    return manifest_unblob(json_object_get(manifest, "schema"), &r->io->schema) &&
-                   manifest_unblob(json_object_get(manifest, "roles"), &r->io->roles)
-               ? OK
-               : fail_set(r->fail, ERR_CORRUPT, "%s/%s is damaged", r->objects->location, key);
+    struct envelope *e = value;
+    codec_int(c, "version", &e->version, 1, INT64_MAX);
+    codec_optional_text(c, "checksum", &e->checksum, NULL);
+    if (codec_has(c, "encrypted_manifest", e->sealed.p != NULL))
+        codec_base64(c, "encrypted_manifest", &e->sealed);
 }
 
 static void dump(const json_t *v, size_t flags, struct buf *out)
@@ -74,21 +51,24 @@ static void compute_checksum(json_t *manifest, char out[PIECE_NAME_BYTES + 1])
 static err_t encrypt(struct repository *r, struct buf *text)
 {
     TRY(seal(&r->key, buf_bytes(text), SEAL_SAVES_EIGHTH, &r->stored, r->fail));
-    json_t *envelope = json_pack("{s:i,s:o}", "version", MANIFEST_VERSION, ENVELOPE,
-                                 manifest_blob(buf_bytes(&r->stored)));
+    json_t *envelope = codec_encode(
+        envelope_members, &(struct envelope){MANIFEST_VERSION, NULL, buf_bytes(&r->stored)});
     dump(envelope, JSON_INDENT(1), text);
     json_decref(envelope);
     return OK;
 }
 
-err_t manifest_write(struct repository *r, const char *key, json_t *manifest, bool is_exclusive)
+err_t document_write(struct repository *r, const char *key, codec_members *members,
+                     const void *value, bool is_exclusive)
 {
+    json_t *manifest = codec_encode(members, value);
     struct objects *o = r->objects;
     struct buf text = {0};
     char checksum[PIECE_NAME_BYTES + 1];
     compute_checksum(manifest, checksum);
     json_object_set_new(manifest, "checksum", json_string(checksum));
     dump(manifest, JSON_INDENT(1), &text);
+    json_decref(manifest);
     err_t err = r->key.is_set ? encrypt(r, &text) : OK;
     if (err == OK)
         err = o->calls->put(o, key, buf_bytes(&text), is_exclusive);
@@ -102,107 +82,71 @@ err_t manifest_write(struct repository *r, const char *key, json_t *manifest, bo
 
 /* --- Reading ---------------------------------------------------------------------------------- */
 
+static err_t fail_damaged(struct repository *r, const char *key)
+{
+    return fail_set(r->fail, ERR_CORRUPT, "%s/%s is damaged", r->objects->location, key);
+}
+
 /* Replaces the envelope with its contents. */
-static err_t decrypt(struct repository *r, json_t **manifest)
+static err_t decrypt(struct repository *r, struct bytes sealed, json_t **document)
 {
     struct buf text = {0};
-    err_t err = manifest_unblob(json_object_get(*manifest, ENVELOPE), &r->stored)
-                    ? unseal(&r->key, &r->stored, &text)
-                    : ERR_CORRUPT;
-    json_decref(*manifest);
-    *manifest = err == OK ? parse(buf_bytes(&text)) : NULL;
+    r->stored.n = 0;
+    buf_put_bytes(&r->stored, sealed);
+    err_t err = unseal(&r->key, &r->stored, &text);
+    json_decref(*document);
+    *document = err == OK ? parse(buf_bytes(&text)) : NULL;
     buf_free(&text);
     return err;
 }
 
-static bool has_its_checksum(json_t *manifest)
+/* Version 1 has no checksum. */
+static bool has_its_checksum(json_t *document, const struct envelope *e)
 {
     char computed[PIECE_NAME_BYTES + 1];
-    json_t *given = json_incref(json_object_get(manifest, "checksum"));
-    if (given)
-        compute_checksum(manifest, computed);
-    bool is_same = json_is_string(given) && strcmp(json_string_value(given), computed) == 0;
-    json_object_set_new(manifest, "checksum", given);
-    return is_same;
+    if (e->checksum == NULL)
+        return e->version == 1 && e->sealed.p == NULL;
+    compute_checksum(document, computed);
+    return strcmp(e->checksum, computed) == 0;
 }
 
-/* Version 1 has no lists, and names its keyspaces with its CREATE statements. */
-static void upgrade(json_t *manifest)
-{
-    json_t *keyspaces = json_array(), *v;
-    size_t i;
-    json_array_foreach(json_object_get(manifest, "schema"), i, v)
-    {
-        json_t *name = json_object_get(v, "keyspace");
-        if (!json_equal(name, json_array_get(keyspaces, json_array_size(keyspaces) - 1)))
-            json_array_append(keyspaces, name ? name : json_null());
-    }
-    json_object_del(manifest, "schema");
-    json_object_set_new(manifest, "keyspaces", keyspaces);
-    json_array_foreach(json_object_get(manifest, "tables"), i, v)
-    {
-        add_at(v, "files", (json_int_t)json_array_size(json_object_get(v, "pieces")));
-        json_object_set_new(v, "lists", json_array());
-    }
-}
-
-static bool is_well_formed(const json_t *manifest)
-{
-    json_t *tables = json_object_get(manifest, "tables"),
-           *keyspaces = json_object_get(manifest, "keyspaces"), *v;
-    size_t i;
-    json_array_foreach(keyspaces, i, v)
-    {
-        if (!json_is_string(v))
-            return false;
-    }
-    json_array_foreach(tables, i, v)
-    {
-        const char *name = text_at(v, "table");
-        if (name == NULL || strchr(name, '.') == NULL ||
-            !backup_are_names(json_object_get(v, "pieces")) ||
-            !backup_are_names(json_object_get(v, "lists")))
-            return false;
-    }
-    return json_is_array(tables) && json_is_array(keyspaces);
-}
-
-static err_t interpret(struct repository *r, const char *key, json_t **manifest)
+static err_t unwrap(struct repository *r, const char *key, struct arena *a, json_t **document)
 {
     const char *at = r->objects->location;
-    json_int_t version = number_at(*manifest, "version");
-    bool is_encrypted = json_object_get(*manifest, ENVELOPE) != NULL;
-    if (version > MANIFEST_VERSION)
+    struct envelope e = {0};
+    bool is_malformed = codec_decode(envelope_members, *document, a, &e) != NULL;
+    bool is_encrypted = e.sealed.p != NULL;
+    if (e.version > MANIFEST_VERSION)
         return fail_set(r->fail, ERR_CONFIG, "%s/%s cannot be read by this version of Helenus", at,
                         key);
-    if (version > 0 && is_encrypted != r->key.is_set)
+    if (is_malformed)
+        return fail_damaged(r, key);
+    if (is_encrypted != r->key.is_set)
         return fail_set(r->fail, ERR_CONFIG,
                         is_encrypted ? "%s/%s is encrypted: give its key with --key-file"
                                      : "%s/%s is not encrypted: omit --key-file, or use another "
                                        "location for encrypted backups",
                         at, key);
-    if (version > 0 && is_encrypted && decrypt(r, manifest) == ERR_CONFIG)
+    if (is_encrypted && decrypt(r, e.sealed, document) == ERR_CONFIG)
         return fail_set(r->fail, ERR_CONFIG, "%s/%s was encrypted with another key than that in %s",
                         at, key, r->io->place.key_file);
-    bool is_old = version == 1 && !is_encrypted && json_object_get(*manifest, "checksum") == NULL;
-    if (is_old)
-        upgrade(*manifest);
-    return (is_old || has_its_checksum(*manifest)) && is_well_formed(*manifest)
-               ? OK
-               : fail_set(r->fail, ERR_CORRUPT, "%s/%s is damaged", at, key);
+    if (is_encrypted && codec_decode(envelope_members, *document, a, &e) != NULL)
+        return fail_damaged(r, key);
+    return has_its_checksum(*document, &e) ? OK : fail_damaged(r, key);
 }
 
-err_t manifest_read(struct repository *r, const char *key, json_t **out)
+err_t document_read(struct repository *r, const char *key, codec_members *members, struct arena *a,
+                    void *out)
 {
-    *out = NULL;
     TRY(r->objects->calls->get(r->objects, key, &r->stored));
-    json_t *manifest = parse(buf_bytes(&r->stored));
-    err_t err = interpret(r, key, &manifest);
-    if (err == OK)
-        *out = manifest;
-    else
-        json_decref(manifest);
-    return err;
+    json_t *document = parse(buf_bytes(&r->stored));
+    err_t err = unwrap(r, key, a, &document);
+    const char *bad_key = err == OK ? codec_decode(members, document, a, out) : NULL;
+    json_decref(document);
+    return bad_key ? fail_set(r->fail, ERR_CORRUPT,
+                              "%s/%s is damaged: its member \"%s\" is missing or malformed",
+                              r->objects->location, key, bad_key)
+                   : err;
 }
 
 /* --- All of them ------------------------------------------------------------------------------ */
@@ -227,7 +171,7 @@ static err_t note_folder(void *ctx, const char *name)
 
 static err_t note_record(void *ctx, const char *key)
 {
-    if (backup_is_digits(key + sizeof RECORDS_FOLDER, RUN_ID_BYTES))
+    if (backup_is_run_id(key + sizeof RECORDS_FOLDER))
         add_name(ctx, key);
     return OK;
 }
@@ -248,13 +192,16 @@ static err_t visit_found(struct found *f, bool are_records, manifest_visitor *vi
         struct manifest_entry e = {.key = names[i], .tag = names[i], .is_record = are_records};
         if (!are_records)
             e.key = repository_key(r, e.tag, "manifest.json");
-        e.err = manifest_read(r, e.key, &e.manifest);
+        struct manifest m = {0};
+        e.err =
+            document_read(r, e.key, are_records ? record_members : manifest_members, &m.arena, &m);
+        e.manifest = e.err == OK ? &m : NULL;
         if (are_records)
-            e.tag = text_at(e.manifest, "tag");
+            e.tag = e.manifest ? m.run.tag : NULL;
         err_t err = e.err == ERR_NOT_FOUND   ? OK
                     : e.err == ERR_TIMED_OUT ? e.err
                                              : visit(r, &e, ctx);
-        json_decref(e.manifest);
+        manifest_free(&m);
         TRY(err);
     }
     return OK;
@@ -275,16 +222,15 @@ err_t records_visit(struct repository *r, manifest_visitor *visit, void *ctx)
 }
 
 /* A node knows which of its own backups are running. */
-bool record_is_running(const struct repository *r, const json_t *record)
+bool record_is_running(const struct repository *r, const struct manifest *record)
 {
-    const char *host = text_at(record, "host"), *run = text_at(record, "run");
-    if (host && strcmp(host, r->io->host) == 0)
-        return run && json_object_get(r->io->runs, run);
-    return !json_is_true(json_object_get(record, "stopped")) &&
-           number_at(record, "recorded_ms") > repository_now_ms(r) - RUNNING_MS;
+    const struct manifest_run *run = &record->run;
+    if (strcmp(run->host, r->io->host) == 0)
+        return names_have(&r->io->runs, bytes_str(run->id));
+    return !run->is_stopped && run->recorded_ms > repository_now_ms(r) - RUNNING_MS;
 }
 
-bool record_is_expired(const struct repository *r, const json_t *record)
+bool record_is_expired(const struct repository *r, const struct manifest *record)
 {
-    return number_at(record, "recorded_ms") < repository_now_ms(r) - EXPIRED_MS;
+    return record->run.recorded_ms < repository_now_ms(r) - EXPIRED_MS;
 }

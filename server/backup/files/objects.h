@@ -36,7 +36,8 @@ struct objects {
 };
 
 /* Returns the objects of a directory, which is made when the first object is written. */
-struct objects *objects_in_directory(const char *path, struct fail *fail);
+err_t objects_in_directory(const char *path, const struct s3_options *options, struct objects **out,
+                           struct fail *fail) MUST_USE;
 /* Returns the objects of s3://bucket/prefix. ERR_INVALID or ERR_CONFIG: the location or the node's
  * options are wrong. */
 err_t objects_in_s3(const char *location, const struct s3_options *options, struct objects **out,

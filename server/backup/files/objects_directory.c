@@ -165,13 +165,15 @@ static err_t list_folders(struct objects *o, const char *folder, objects_visitor
     return walk(&(struct listing){o, visit, ctx, true}, folder, 0);
 }
 
-struct objects *objects_in_directory(const char *path, struct fail *fail)
+err_t objects_in_directory(const char *path, const struct s3_options *options, struct objects **out,
+                           struct fail *fail)
 {
     static const struct objects_calls calls = {get, put, remove_files, list, list_folders};
-    struct objects *o = arena_new(fail->arena, struct objects);
+    struct objects *o = *out = arena_new(fail->arena, struct objects);
+    (void)options;
     size_t length = strlen(path);
     while (length && path[length - 1] == '/')
         length--;
     *o = (struct objects){&calls, arena_cstr(fail->arena, bytes_of(path, length)), fail};
-    return o;
+    return OK;
 }

@@ -19,9 +19,8 @@ static struct piece_key key_of(const char *name)
 const char *backup_piece_name_in(const char *key)
 {
     const char *name = strrchr(key, '/');
-    return name && backup_is_digits(++name, PIECE_NAME_BYTES) && strcmp(key, key_of(name).text) == 0
-               ? name
-               : NULL;
+    return name && backup_is_piece_name(++name) && strcmp(key, key_of(name).text) == 0 ? name
+                                                                                       : NULL;
 }
 
 static err_t fail_damaged(struct repository *r, const char *name)
@@ -40,15 +39,16 @@ static err_t read_contents(struct repository *r, const char *name, struct buf *o
 err_t backup_piece_put(struct repository *r)
 {
     struct backup_io *io = r->io;
-    seal_name(&r->key, buf_bytes(&io->bytes), io->name);
-    err_t err = read_contents(r, io->name, &io->plain);
+    seal_name(&r->key, buf_bytes(&io->bytes), io->put.name);
+    err_t err = read_contents(r, io->put.name, &io->plain);
     bool is_intact = err == OK && bytes_equal(buf_bytes(&io->plain), buf_bytes(&io->bytes));
-    io->stored_bytes = 0;
+    io->put.stored_bytes = 0;
     if (is_intact || err == ERR_TIMED_OUT)
         return err;
     TRY(seal(&r->key, buf_bytes(&io->bytes), SEAL_SAVES_EIGHTH, &r->stored, r->fail));
-    io->stored_bytes = r->stored.n;
-    return r->objects->calls->put(r->objects, key_of(io->name).text, buf_bytes(&r->stored), false);
+    io->put.stored_bytes = r->stored.n;
+    return r->objects->calls->put(r->objects, key_of(io->put.name).text, buf_bytes(&r->stored),
+                                  false);
 }
 
 err_t backup_piece_get(struct repository *r, const char *name, struct buf *out)
@@ -79,45 +79,51 @@ static err_t decode_rows(struct bytes piece)
 
 err_t backup_piece_verify(struct repository *r)
 {
-    TRY(backup_piece_get(r, r->io->name, &r->io->bytes));
-    return decode_rows(buf_bytes(&r->io->bytes)) == OK ? OK : fail_damaged(r, r->io->name);
+    TRY(backup_piece_get(r, r->io->get.name, &r->io->bytes));
+    return decode_rows(buf_bytes(&r->io->bytes)) == OK ? OK : fail_damaged(r, r->io->get.name);
 }
 
-err_t backup_piece_get_list(struct repository *r, const char *name, json_t **out)
+err_t backup_piece_get_list(struct repository *r, const char *name, struct names *out)
 {
     struct buf text = {0};
+    struct names list;
+    struct arena a;
+    arena_init(&a, 0);
     err_t err = backup_piece_get(r, name, &text);
-    json_t *names =
-        err == OK ? json_loadb((const char *)buf_bytes(&text).p, text.n, 0, NULL) : NULL;
+    if (err == OK && codec_read(piece_list_members, buf_bytes(&text), &a, &list))
+        names_add_all(out, &list);
+    else if (err == OK)
+        err = fail_damaged(r, name);
     buf_free(&text);
-    *out = backup_are_names(names) ? names : NULL;
-    if (*out)
-        return OK;
-    json_decref(names);
-    return err != OK ? err : fail_damaged(r, name);
+    arena_free(&a);
+    return err;
 }
 
-static err_t visit_names(const json_t *names, objects_visitor *visit, void *ctx)
+static err_t visit_names(const struct names *names, objects_visitor *visit, void *ctx)
 {
-    for (size_t i = 0; i < json_array_size(names); i++)
-        TRY(visit(ctx, json_string_value(json_array_get(names, i))));
+    names_for_each (name, names)
+        TRY(visit(ctx, name));
     return OK;
 }
 
-err_t backup_pieces_visit(struct repository *r, const json_t *tables, objects_visitor *visit,
-                          void *ctx)
+static err_t visit_list(struct repository *r, const char *name, objects_visitor *visit, void *ctx)
 {
-    for (size_t i = 0; i < json_array_size(tables); i++) {
-        const json_t *table = json_array_get(tables, i), *lists = json_object_get(table, "lists");
-        TRY(visit_names(json_object_get(table, "pieces"), visit, ctx));
-        TRY(visit_names(lists, visit, ctx));
-        for (size_t k = 0; k < json_array_size(lists); k++) {
-            json_t *names;
-            TRY(backup_piece_get_list(r, json_string_value(json_array_get(lists, k)), &names));
-            err_t err = visit_names(names, visit, ctx);
-            json_decref(names);
-            TRY(err);
-        }
+    struct names list = {0};
+    TRY(backup_piece_get_list(r, name, &list));
+    err_t err = visit_names(&list, visit, ctx);
+    names_free(&list);
+    return err;
+}
+
+err_t backup_pieces_visit(struct repository *r, const struct manifest_table *tables, size_t count,
+                          objects_visitor *visit, void *ctx)
+{
+    for (size_t i = 0; i < count; i++) {
+        const struct manifest_files *files = &tables[i].files;
+        TRY(visit_names(&files->pieces, visit, ctx));
+        TRY(visit_names(&files->lists, visit, ctx));
+        names_for_each (list, &files->lists)
+            TRY(visit_list(r, list, visit, ctx));
     }
     return OK;
 }
@@ -155,12 +161,12 @@ static err_t check_one(void *ctx, const char *name)
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-err_t backup_pieces_check(struct repository *r, const json_t *tables)
+err_t backup_pieces_check(struct repository *r, const struct manifest_table *tables, size_t count)
 {
     struct check c = {.repository = r};
     err_t err = r->objects->calls->list(r->objects, PIECES_FOLDER, note_listed, &c);
     if (err == OK)
-        err = backup_pieces_visit(r, tables, check_one, &c);
+        err = backup_pieces_visit(r, tables, count, check_one, &c);
     name_set_free(&c.listed);
     TRY(err);
     if (c.missing > 1)

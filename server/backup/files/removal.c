@@ -2,6 +2,8 @@
  * a removal and a backup on different nodes stay out of each other's way. */
 #include "server/backup/files/backups_priv.h"
 
+#include "cql/base/map.h"
+
 #include <stdlib.h>
 
 enum {
@@ -49,7 +51,8 @@ struct removal {
     /* Of const char *: the manifest and the records of the tag, and expired records. */
     struct buf documents;
     bool is_found;
-    json_t *bases; /* when the oldest base that stays began, by the id of its cluster */
+    /* By the id of a cluster, the time (int64_t) at which its oldest remaining base began. */
+    struct map bases;
 };
 
 static err_t mark(struct removal *x)
@@ -86,13 +89,15 @@ static err_t fail_unclear(struct repository *r, err_t err)
                     BYTES_FMT(r->fail->message));
 }
 
-static void note_base(struct removal *x, const json_t *manifest)
+static void note_base(struct removal *x, const struct manifest_head *base)
 {
-    const char *cluster = text_at(manifest, "cluster_id");
-    json_int_t created_ms = number_at(manifest, "created_ms");
-    if (cluster && json_is_true(json_object_get(manifest, "is_base")) &&
-        (json_object_get(x->bases, cluster) == NULL || created_ms < number_at(x->bases, cluster)))
-        json_object_set_new(x->bases, cluster, json_integer(created_ms));
+    struct arena *a = x->repository->fail->arena;
+    int64_t *oldest_ms = map_get(&x->bases, bytes_str(base->cluster.id));
+    if (oldest_ms && *oldest_ms <= base->created_ms)
+        return;
+    oldest_ms = arena_new(a, int64_t);
+    *oldest_ms = base->created_ms;
+    map_put(&x->bases, arena_dup(a, bytes_str(base->cluster.id)), oldest_ms);
 }
 
 static err_t look_at(struct repository *r, const struct manifest_entry *e, void *ctx)
@@ -103,7 +108,7 @@ static err_t look_at(struct repository *r, const struct manifest_entry *e, void 
         return fail_set(r->fail, ERR_BUSY,
                         "the backup %s is running and needs the files in %s: try again when it has "
                         "finished",
-                        e->tag ? e->tag : "", r->objects->location);
+                        e->tag, r->objects->location);
     /* A damaged record cannot be resumed. */
     bool is_useless =
         e->is_record && (e->manifest ? record_is_expired(r, e->manifest) : e->err == ERR_CORRUPT);
@@ -112,10 +117,11 @@ static err_t look_at(struct repository *r, const struct manifest_entry *e, void 
         buf_put(&x->documents, &e->key, sizeof e->key);
         return OK;
     }
-    note_base(x, e->manifest);
-    err_t err = e->manifest
-                    ? backup_pieces_visit(r, json_object_get(e->manifest, "tables"), note_used, x)
-                    : e->err;
+    if (e->manifest && e->manifest->head.is_base)
+        note_base(x, &e->manifest->head);
+    err_t err = e->manifest ? backup_pieces_visit(r, e->manifest->tables, e->manifest->tables_count,
+                                                  note_used, x)
+                            : e->err;
     return err == OK ? OK : fail_unclear(r, err);
 }
 
@@ -153,7 +159,7 @@ static err_t sweep_piece(void *ctx, const char *key)
     const char *name = backup_piece_name_in(key);
     bool is_unused = name && !name_set_has(&x->used, name);
     __atomic_add_fetch(&io->files_seen, 1, __ATOMIC_RELAXED);
-    io->count += is_unused;
+    io->removed_count += is_unused;
     return is_unused || removal_is_leftover(key) ? doom(x, key) : mark(x);
 }
 
@@ -166,11 +172,10 @@ static err_t sweep_archive(void *ctx, const char *folder)
 {
     struct removal *x = ctx;
     struct repository *r = x->repository;
-    const char *cluster = r->io->archive.cluster = folder + sizeof ARCHIVE_FOLDER;
-    int64_t needed_ms = json_object_get(x->bases, cluster)
-                            ? wrapping_sum(number_at(x->bases, cluster), -ARCHIVE_NEAR_MS)
-                            : r->io->now_ms;
-    return archive_visit_needless(r, needed_ms, doom, x);
+    const char *cluster_id = folder + sizeof ARCHIVE_FOLDER;
+    const int64_t *oldest_ms = map_get(&x->bases, bytes_str(cluster_id));
+    return archive_visit_needless(
+        r, cluster_id, oldest_ms ? *oldest_ms - ARCHIVE_NEAR_MS : r->io->now_ms, doom, x);
 }
 
 /* The records are read before the manifests: a backup that completes meanwhile writes its manifest
@@ -215,11 +220,10 @@ err_t removal_run(struct repository *r)
     x->repository = r;
     x->marker = repository_key(r, REMOVALS_FOLDER, r->io->host);
     x->documents = buf_in(r->fail->arena);
-    r->io->count = 0;
+    r->io->removed_count = 0;
     TRY(mark(x));
-    x->bases = json_object();
     err_t err = remove_backup(x);
-    json_decref(x->bases);
+    map_free(&x->bases);
     struct fail first = *r->fail;
     err_t unmarked = o->calls->remove(o, &x->marker, 1);
     if (err != OK)

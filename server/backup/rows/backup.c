@@ -62,18 +62,21 @@ struct backup {
 
 void backup_read_free(struct backup_read *x)
 {
-    buf_free(&x->pk);
-    buf_free(&x->ck);
+    buf_free(&x->at.pk);
+    buf_free(&x->at.ck);
     buf_free(&x->rows);
 }
 
-const struct table *backup_find_table(const struct schema *s, const json_t *named)
+const struct table *backup_find_table(const struct schema *s, const struct backup_table *named)
 {
-    const struct table *t = admin_find_table(s, json_string_value(json_object_get(named, "table")));
-    json_t *id = t ? json_of_uuid(&t->id) : NULL;
-    bool is_it = json_equal(id, json_object_get(named, "id"));
-    json_decref(id);
-    return is_it && backup_takes_table(t) ? t : NULL;
+    const struct table *t = admin_find_table(s, named->name);
+    return t && uuid_equal(&t->id, &named->id) && backup_takes_table(t) ? t : NULL;
+}
+
+struct backup_table backup_table_of(const struct table *t, struct arena *a)
+{
+    struct bytes name = arena_printf(a, "%.*s.%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+    return (struct backup_table){(const char *)name.p, t->id};
 }
 
 static struct coord_env *env_of(const struct task *t)
@@ -155,16 +158,25 @@ static void set_bytes(struct buf *b, struct bytes v)
     buf_put_bytes(b, v);
 }
 
+void backup_position_copy(struct backup_position *to, const struct backup_position *from)
+{
+    to->begun = from->begun;
+    to->partition_done = from->partition_done;
+    to->rows_begun = from->rows_begun;
+    set_bytes(&to->pk, buf_bytes(&from->pk));
+    set_bytes(&to->ck, buf_bytes(&from->ck));
+}
+
 /* Every eighth partition may end a piece, always the same ones: behind a change the pieces are soon
  * those of before. */
 static bool ends_behind(const struct backup_read *x)
 {
-    return x->rows.n >= PIECE_BYTES && token_of_key(buf_bytes(&x->pk)).value % 8 == 0;
+    return x->rows.n >= PIECE_BYTES && token_of_key(buf_bytes(&x->at.pk)).value % 8 == 0;
 }
 
 static void end_piece(struct task *t, bool partition_done, bool *want_more)
 {
-    t->piece->partition_done = partition_done;
+    t->piece->at.partition_done = partition_done;
     t->is_full = true;
     *want_more = false;
 }
@@ -176,10 +188,10 @@ static void begin_partition(struct task *t, struct bytes pk)
         op_put_end(&x->rows);
     t->is_open = true;
     result_begin_partition(&x->rows, pk);
-    set_bytes(&x->pk, pk);
-    x->ck.n = t->passed.n = 0;
-    x->begun = true;
-    x->rows_begun = false;
+    set_bytes(&x->at.pk, pk);
+    x->at.ck.n = t->passed.n = 0;
+    x->at.begun = true;
+    x->at.rows_begun = false;
 }
 
 static void put_deletion(struct task *t, const struct op *op)
@@ -202,14 +214,14 @@ static void go_on_in_partition(struct task *t, struct cur ops, bool *want_more)
     if (op_next(&ops, &op) != OK || op.kind == OP_ROW || op.kind == OP_END)
         return;
     if (x->rows.n >= PIECE_BYTES_MAX &&
-        bytes_compare(buf_bytes(&t->passed), buf_bytes(&x->ck)) > 0) {
-        set_bytes(&x->ck, buf_bytes(&t->passed));
-        x->rows_begun = true;
+        bytes_compare(buf_bytes(&t->passed), buf_bytes(&x->at.ck)) > 0) {
+        set_bytes(&x->at.ck, buf_bytes(&t->passed));
+        x->at.rows_begun = true;
         end_piece(t, false, want_more);
         return;
     }
     op_put_end(&x->rows);
-    result_begin_partition(&x->rows, buf_bytes(&x->pk));
+    result_begin_partition(&x->rows, buf_bytes(&x->at.pk));
 }
 
 static err_t take_ops(struct task *t, struct cur *ops, bool *want_more)
@@ -236,8 +248,8 @@ static err_t take_ops(struct task *t, struct cur *ops, bool *want_more)
             continue;
         }
         op_put_row(&x->rows, op.ck, op.body);
-        set_bytes(&x->ck, op.ck);
-        x->rows_begun = true;
+        set_bytes(&x->at.ck, op.ck);
+        x->at.rows_begun = true;
         x->rows_count++;
     }
 }
@@ -250,7 +262,7 @@ static err_t consume(void *ctx, struct bytes result, bool more, bool *want_more)
     struct cur ops;
     (void)more;
     while (!t->is_full && result_next(&it, &pk, &ops)) {
-        bool same = t->is_open && bytes_equal(pk, buf_bytes(&t->piece->pk));
+        bool same = t->is_open && bytes_equal(pk, buf_bytes(&t->piece->at.pk));
         if (!same && t->is_open && ends_behind(t->piece)) {
             end_piece(t, true, want_more);
             return OK;
@@ -292,7 +304,7 @@ static bool end_range(struct task *t)
     t->is_open = false;
     if (t->is_full)
         return false;
-    x->begun = false;
+    x->at.begun = false;
     return ++x->range < x->ranges_count && !ends_behind(x);
 }
 
@@ -328,11 +340,11 @@ static void begin_read(struct task *t)
     t->command.end = x->ranges[x->range].to;
     t->command.want_static = true;
     t->command.with_tombstones = x->keeps_tombstones;
-    t->position = (struct read_position){.set = x->begun,
-                                         .pk = arena_dup(&t->arena, buf_bytes(&x->pk)),
-                                         .partition_done = x->partition_done,
-                                         .rows_begun = x->rows_begun,
-                                         .ck = arena_dup(&t->arena, buf_bytes(&x->ck))};
+    t->position = (struct read_position){.set = x->at.begun,
+                                         .pk = arena_dup(&t->arena, buf_bytes(&x->at.pk)),
+                                         .partition_done = x->at.partition_done,
+                                         .rows_begun = x->at.rows_begun,
+                                         .ck = arena_dup(&t->arena, buf_bytes(&x->at.ck))};
     /* Such a table is written at QUORUM, whichever level its clients ask for. */
     bool needs_majority = t->table->options.transactional_mode == TRANSACTIONAL_FULL;
     uint16_t cl = needs_majority && x->cl != CL_ALL ? CL_QUORUM : x->cl;

@@ -24,14 +24,26 @@ static inline bool backup_takes_table(const struct table *t)
     return !t->is_system && !t->is_virtual && !t->is_hidden && !t->is_log;
 }
 
-/* Returns the table that an object names as {"table": "keyspace.table", "id"}, or NULL if it has
- * been dropped. */
-const struct table *backup_find_table(const struct schema *s, const json_t *named);
+struct backup_table {
+    const char *name; /* "keyspace.table" */
+    struct uuid id;
+};
+/* Returns NULL if the table has been dropped. */
+const struct table *backup_find_table(const struct schema *s, const struct backup_table *named);
+struct backup_table backup_table_of(const struct table *t, struct arena *a);
 
 /* The tokens with after < token <= to. */
 struct backup_range {
     struct token after, to;
 };
+
+/* Where the reading of a range goes on. */
+struct backup_position {
+    bool begun, partition_done, rows_begun;
+    struct buf pk, ck;
+};
+/* Copies the keys into the buffers that `to` has. */
+void backup_position_copy(struct backup_position *to, const struct backup_position *from);
 
 /* ADMIN_BACKUP_READ: the next piece of these ranges, which ascend. */
 struct backup_read {
@@ -42,8 +54,7 @@ struct backup_read {
     size_t ranges_count;
     /* Where it goes on; the shard moves it. Nothing is left when range is ranges_count. */
     size_t range;
-    bool begun, partition_done, rows_begun;
-    struct buf pk, ck;
+    struct backup_position at;
     /* Reply: whole partitions, or parts of large ones, as cql/data/read.h lays out results. The
      * asker frees it. */
     struct buf rows;

@@ -159,8 +159,6 @@ UNUSED static void pretended_backups(void *arg)
     struct backup_io *io = arg;
     bool needs_backup = io->task == IO_OPEN || io->task == IO_REMOVE || io->task == IO_RESUME;
     io->err = needs_backup ? fail_set(&io->fail, ERR_NOT_FOUND, "there is no backup") : OK;
-    if (io->task == IO_CATALOG)
-        io->result = json_array();
 }
 
 /* The reply comes when those of the shards do. */

@@ -62,19 +62,26 @@ static void put(struct backup_io *io, const char *rows)
 {
     io->bytes.n = 0;
     buf_put_str(&io->bytes, rows);
+    io->put = (struct io_put){0};
     assert_int_equal(work(io, IO_PUT, NULL), OK);
 }
 
 /* Of the piece that was put last. Its cluster and its schema are the text. */
 static err_t commit(struct backup_io *io, const char *tag, const char *text)
 {
-    io->schema.n = 0;
-    buf_put_str(&io->schema, text);
-    io->json = json_pack("{s:i,s:s,s:s,s:[],s:[{s:s,s:[s],s:[]}]}", "version", MANIFEST_VERSION,
-                         "tag", tag, "cluster", text, "keyspaces", "tables", "table", "ks.t",
-                         "pieces", io->name, "lists");
+    struct io_put last = io->put;
+    struct manifest_table table = {.table.name = "ks.t", .files.count = 1};
+    names_add(&table.files.pieces, bytes_str(last.name));
+    io->manifest = &(struct manifest){.version = MANIFEST_VERSION,
+                                      .head.cluster = {text, "c1"},
+                                      .product = "",
+                                      .tables = &table,
+                                      .tables_count = 1,
+                                      .schema = bytes_str(text),
+                                      .run.tag = tag};
     err_t err = work(io, IO_COMMIT, tag);
-    json_decref(io->json);
+    names_free(&table.files.pieces);
+    io->put = last;
     return err;
 }
 
@@ -87,17 +94,19 @@ static void make(struct place *p, const char *tag, const char *rows)
 
 static void assert_listed(struct place *p, size_t complete, size_t unreadable)
 {
+    struct catalog *c = p->io.catalog = arena_new(&p->arena, struct catalog);
     assert_int_equal(work(&p->io, IO_CATALOG, NULL), OK);
-    assert_int_equal(json_array_size(p->io.result), complete + unreadable);
-    for (size_t i = 0; i < json_array_size(p->io.result); i++)
-        complete -= strcmp(text_at(json_array_get(p->io.result, i), "state"), "complete") == 0;
+    assert_int_equal(c->count, complete + unreadable);
+    catalog_for_each (b, c)
+        complete -= b->state == BACKUP_COMPLETE;
     assert_int_equal(complete, 0);
+    arena_free(&c->arena);
 }
 
 static void assert_removes(struct place *p, const char *tag, uint64_t pieces)
 {
     assert_int_equal(work(&p->io, IO_REMOVE, tag), OK);
-    assert_int_equal(p->io.count, pieces);
+    assert_int_equal(p->io.removed_count, pieces);
 }
 
 static void pieces_go_with_their_last_backup(void **state)
@@ -150,7 +159,7 @@ static void pieces_that_are_written_twice_are_whole(void **state)
     struct place p;
     open_place(&p);
     make(&p, "a", "shared");
-    const char *name = p.io.name;
+    const char *name = arena_cstr(&p.arena, bytes_str(p.io.put.name));
     const char *piece =
         path_of(&p, arena_cstr(&p.arena, arena_printf(&p.arena, "pieces/%.2s/%s", name, name)));
     const char *other = arena_cstr(&p.arena, arena_printf(&p.arena, "%s.new", piece));
@@ -158,9 +167,10 @@ static void pieces_that_are_written_twice_are_whole(void **state)
     FILE *f = fopen(other, "w");
     assert_non_null(f);
     put(&p.io, "shared");
-    assert_true(p.io.stored_bytes > 0);
+    assert_true(p.io.put.stored_bytes > 0);
     assert_true(fputs("what comes later", f) >= 0);
     assert_int_equal(fclose(f), 0);
+    p.io.get.name = name;
     assert_int_equal(work(&p.io, IO_GET, NULL), OK);
     assert_removes(&p, "a", 1);
     close_place(&p);
@@ -200,9 +210,11 @@ static void of_two_backups_of_one_tag_one_is_kept_whole(void **state)
         int kept = x[0].io.err != OK;
         assert_int_equal(x[kept].io.err, OK);
         assert_int_equal(x[!kept].io.err, ERR_ALREADY_EXISTS);
+        struct manifest *m = p.io.manifest = arena_new(&p.arena, struct manifest);
         assert_int_equal(work(&p.io, IO_OPEN, "same"), OK);
-        assert_true(bytes_equal_str(buf_bytes(&p.io.schema), x[kept].text));
-        assert_string_equal(text_at(p.io.result, "cluster"), x[kept].text);
+        assert_true(bytes_equal_str(m->schema, x[kept].text));
+        assert_string_equal(m->head.cluster.name, x[kept].text);
+        manifest_free(m);
         backup_io_free(&x[0].io);
         backup_io_free(&x[1].io);
         close_place(&p);

@@ -1,0 +1,73 @@
+/* What a location contains: a summary of each backup, and a survey of the archive of a continuous
+ * backup. */
+#ifndef SERVER_BACKUP_DOCUMENTS_CATALOG_H
+#define SERVER_BACKUP_DOCUMENTS_CATALOG_H
+
+#include "server/backup/documents/manifest.h"
+
+enum {
+    /* A base serves restores to times that are at least so much later than its end, because clocks
+     * differ. */
+    BASE_MARGIN_MS = 1000,
+    /* The archive must reach so far beyond the time of a restore, for the rest of batches and
+     * transactions that were under way. */
+    SETTLE_MS = 5000,
+};
+
+enum backup_state { BACKUP_COMPLETE, BACKUP_RUNNING, BACKUP_INTERRUPTED, BACKUP_UNREADABLE };
+
+struct catalog_entry {
+    const char *tag;
+    enum backup_state state;
+    /* Why the backup is unreadable. The fields below are zeroed in that case. */
+    err_t err;
+    const char *problem;
+    struct manifest_head head;
+    struct manifest_totals totals;
+};
+
+/* It begins zeroed, and its arena holds all that it points to. */
+struct catalog {
+    struct arena arena;
+    struct catalog_entry *entries; /* by the time at which they began, the oldest first */
+    size_t count;
+};
+#define catalog_for_each(entry, catalog)                         \
+    for (const struct catalog_entry *entry = (catalog)->entries; \
+         (catalog)->count && entry < (catalog)->entries + (catalog)->count; entry++)
+
+/* True if the entry is a complete base of that cluster. The id may be NULL. */
+bool catalog_is_base_of(const struct catalog_entry *e, const char *cluster_id);
+/* Returns the cluster's oldest complete base, from which on its archive is needed, or NULL. */
+const struct catalog_entry *catalog_oldest_base(const struct catalog *c, const char *cluster_id);
+
+/* The times from_ms <= t < to_ms. */
+struct time_span {
+    int64_t from_ms, to_ms;
+};
+
+/* A span for which too few replicas of some token range have archived their commit logs. */
+struct archive_gap {
+    const char *keyspace;
+    struct time_span span;
+    /* No replica covers it. Otherwise too few do to have every write at QUORUM. */
+    bool is_total;
+};
+
+/* It begins zeroed, and its arena holds the results. */
+struct survey {
+    struct survey_question {
+        const char *cluster_id;
+        struct time_span span;
+        int64_t at_ms; /* 0, or the moment that is to be restored */
+    } asked;
+
+    struct arena arena;
+    struct archive_gap *gaps;
+    size_t gaps_count;
+    /* If at_ms is set: the chunks that a restore to that moment needs, and the state then. */
+    struct names chunks;
+    struct cluster_state state;
+};
+
+#endif

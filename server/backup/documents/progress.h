@@ -1,0 +1,38 @@
+/* What a node keeps in its own state so that it can go on after a restart. */
+#ifndef SERVER_BACKUP_DOCUMENTS_PROGRESS_H
+#define SERVER_BACKUP_DOCUMENTS_PROGRESS_H
+
+#include "server/backup/documents/codec.h"
+#include "storage/log/commitlog.h"
+
+/* How far the node has sent its commit log to the archive. */
+struct archive_progress {
+    const char *setting_id;
+    /* The next chunk begins at this position, and is this part of the round from from_ms. If
+     * from_ms is 0, the node has not begun. */
+    struct commitlog_position at;
+    uint32_t part;
+    int64_t from_ms;
+    /* The end of the last part of the log that was lost, or 0. */
+    int64_t gap_ms;
+    /* The epoch of the last state that was sent, and 1 if a later one is still to be sent. */
+    uint64_t epoch;
+    int64_t lacks_state;
+};
+
+/* How far the last restore has come, unless it has succeeded. */
+struct restore_progress {
+    /* A digest of the arguments, and one of the backup. */
+    const char *command, *source;
+    /* What the statements create (struct statements), while they run. The owner drops this
+     * reference. */
+    json_t *created;
+    /* A digest of the tables that are written. NULL: no row has been written yet. */
+    const char *targets;
+    int64_t began_ms;
+    uint64_t done; /* pieces */
+};
+
+codec_members archive_progress_members, restore_progress_members;
+
+#endif
