@@ -299,7 +299,7 @@ def test_lost_archives(make_cluster, tmp_path):
     for i in range(3):
         assert 'arning' not in restore_without([i], f'copy{i}')
         assert len(rows(session, f'ks.copy{i}')) == 50
-    assert 'writes of that time may be missing' in restore_without([0, 1], 'doubtful')
+    assert 'writes of that time may be missing' in restore_without([0, 1], 'doubtful', status=2)
     assert "no replica's commit log" in restore_without([0, 1, 2], 'none', status=1)
     chunk = max(tmp_path.glob('whole/archive/*/logs/*/*'), key=lambda p: p.stat().st_size)
     chunk.write_bytes(chunk.read_bytes()[:-1] + bytes([chunk.read_bytes()[-1] ^ 1]))

@@ -3,6 +3,7 @@
 #include "tools/nodetool/commands.h"
 
 #include "cql/base/amount.h"
+#include "cql/base/utf8.h"
 
 #include <time.h>
 
@@ -14,6 +15,13 @@ static const char *time_text(struct nodetool *n, int64_t ms)
     if (ms && gmtime_r(&s, &utc))
         strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &utc);
     return arena_cstr(n->arena, bytes_str(*text ? text : "-"));
+}
+
+static const char *exact_time_text(struct nodetool *n, int64_t ms)
+{
+    const char *text = time_text(n, ms);
+    return ms % 1000 ? (const char *)arena_printf(n->arena, "%.19s.%03dZ", text, (int)(ms % 1000)).p
+                     : text;
 }
 
 /* --- Progress --------------------------------------------------------------------------------- */
@@ -107,36 +115,40 @@ int command_backupstatus(struct nodetool *n)
 
 static const struct {
     const char *option, *argument;
-    bool is_flag, is_known_to_all;
+    bool is_flag;
+    /* The first revision of the backup commands that knows it. 1 has introduced backupstatus. */
+    int64_t revision;
 } options[] = {
-    {"-t", "tag", false, true},
-    {"-cl", "consistency", false, true},
-    {"--key-file", "key_file", false, false},
-    {"--into", "into", false, false},
-    {"--replication", "replication", false, false},
-    {"--roles", "roles", true, false},
-    {"--resume", "resume", true, false},
-    {"--continuous", "continuous", true, false},
-    {"--keep", "keep", false, false},
-    {"--base-interval", "base_interval", false, false},
-    {"--time", "time", false, false},
+    {"-t", "tag", false, 0},
+    {"-cl", "consistency", false, 0},
+    {"--key-file", "key_file", false, 1},
+    {"--into", "into", false, 1},
+    {"--replication", "replication", false, 1},
+    {"--roles", "roles", true, 1},
+    {"--resume", "resume", true, 1},
+    {"--continuous", "continuous", true, 1},
+    {"--keep", "keep", false, 1},
+    {"--base-interval", "base_interval", false, 1},
+    {"--time", "time", false, 1},
+    {"--cluster", "cluster", false, 2},
 };
 
 /* An older node would ignore the option, and for example restore into the original table. */
-static bool takes_option(struct nodetool *n, const char *option)
+static bool takes_option(struct nodetool *n, const char *option, int64_t revision)
 {
     json_t *status = nodetool_ask_if_known(n, NODETOOL_GET, "backupstatus", NULL);
-    if (status == NULL && n->status == EXIT_FINE)
+    bool is_known = status && (revision == 1 || json_int(status, "revision") >= revision);
+    if (!is_known && n->status == EXIT_FINE)
         n->status = nodetool_refuse(n, "the node runs an older version, which has no %s", option);
     json_decref(status);
-    return status != NULL;
+    return is_known;
 }
 
 static json_t *ask(struct nodetool *n, const char *command)
 {
     json_t *keyspaces = json_array(), *args = json_pack("{s:o}", "keyspaces", keyspaces);
     bool is_text = json_object_set_new(args, "directory", json_string(nodetool_word(n, 0))) == 0;
-    const char *newer = NULL;
+    size_t newest = 0;
     for (uint32_t i = 1; i < n->options->words_count; i++)
         is_text &= json_array_append_new(keyspaces, json_string(nodetool_word(n, i))) == 0;
     for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
@@ -146,11 +158,12 @@ static json_t *ask(struct nodetool *n, const char *command)
                             ? json_true()
                             : json_string(nodetool_option(n->options, options[i].option));
         is_text &= json_object_set_new(args, options[i].argument, value) == 0;
-        newer = options[i].is_known_to_all ? newer : options[i].option;
+        newest = options[i].revision >= options[newest].revision ? i : newest;
     }
     if (!is_text)
         n->status = nodetool_refuse(n, "the arguments are not valid UTF-8");
-    if (!is_text || (newer && !takes_option(n, newer))) {
+    if (!is_text || (options[newest].revision &&
+                     !takes_option(n, options[newest].option, options[newest].revision))) {
         json_decref(args);
         return NULL;
     }
@@ -163,6 +176,9 @@ static int finish(struct nodetool *n, json_t *answer)
     if (json_int(answer, "nodes") > 1)
         buf_printf(n->out, "%lld nodes shared the work\n", (long long)json_int(answer, "nodes"));
     nodetool_put_warnings(n, answer);
+    if (json_int(answer, "shortfalls"))
+        n->status = nodetool_error(
+            n, "the command has finished, but its result is incomplete: see the warnings");
     json_decref(answer);
     return n->status;
 }
@@ -189,8 +205,35 @@ int command_backup(struct nodetool *n)
     return finish(n, a);
 }
 
-/* POST restorebackup: {"directory", "tag", "tables", "rows", "replayed", "skipped", "omitted",
- * "nodes", "warnings"} */
+/* Of an object with "cluster", and possibly "cluster_id" and "is_own". */
+static void put_cluster(struct nodetool *n, const json_t *c)
+{
+    const char *id = json_text(c, "cluster_id");
+    buf_put_str(n->out, "Cluster: \"");
+    utf8_put_line(n->out, bytes_str(json_text(c, "cluster")));
+    buf_printf(n->out, "\", id %s%s\n", *id ? id : "not recorded",
+               json_flag(c, "is_own") ? " (this cluster)" : "");
+}
+
+/* An older node names neither the cluster nor the moment. */
+static void put_source(struct nodetool *n, const json_t *a)
+{
+    const char *moment = json_int(a, "at_ms") ? exact_time_text(n, json_int(a, "at_ms"))
+                                              : nodetool_option(n->options, "--time");
+    if (json_int(a, "created_ms"))
+        put_cluster(n, a);
+    if (json_int(a, "created_ms") && json_int(a, "at_ms") == 0)
+        buf_printf(n->out, "The rows are those of the backup that began at %s\n",
+                   exact_time_text(n, json_int(a, "created_ms")));
+    else if (moment)
+        buf_printf(n->out,
+                   "The commit logs were replayed up to %s: %lld more rows, counting the copy of "
+                   "each replica\n",
+                   moment, (long long)json_int(a, "replayed"));
+}
+
+/* POST restorebackup: {"directory", "tag", "cluster", "cluster_id", "created_ms", "at_ms",
+ * "tables", "rows", "replayed", "skipped", "omitted", "nodes", "warnings", "shortfalls"} */
 int command_restorebackup(struct nodetool *n)
 {
     json_t *a = ask(n, "restorebackup");
@@ -199,11 +242,7 @@ int command_restorebackup(struct nodetool *n)
     buf_printf(n->out, "Restored %lld tables from %s/%s: %lld rows\n",
                (long long)json_int(a, "tables"), json_text(a, "directory"), json_text(a, "tag"),
                (long long)json_int(a, "rows"));
-    if (nodetool_has(n, "--time"))
-        buf_printf(n->out,
-                   "The commit logs were replayed up to %s: %lld more rows, counting the copy of "
-                   "each replica\n",
-                   nodetool_option(n->options, "--time"), (long long)json_int(a, "replayed"));
+    put_source(n, a);
     if (json_int(a, "skipped"))
         buf_printf(n->out, "An earlier attempt had restored the rows of %lld more files\n",
                    (long long)json_int(a, "skipped"));
@@ -253,17 +292,23 @@ int command_verifybackup(struct nodetool *n)
     return a ? finish(n, a) : n->status;
 }
 
+static const char *joined(struct nodetool *n, const json_t *names)
+{
+    struct buf text = buf_in(n->arena);
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        buf_printf(&text, "%s%s", i ? "," : "", name ? name : "");
+    }
+    return arena_cstr(n->arena, buf_bytes(&text));
+}
+
 static void add_backup(struct nodetool *n, struct table *t, const json_t *backup)
 {
-    struct buf size = buf_in(n->arena), keyspaces = buf_in(n->arena);
-    json_t *name;
-    size_t i;
+    struct buf size = buf_in(n->arena);
+    const char *keyspaces = joined(n, json_object_get(backup, "keyspaces")),
+               *left_out = joined(n, json_object_get(backup, "left_out")),
+               *cluster_id = json_text(backup, "cluster_id");
     print_size(&size, json_number(backup, "bytes"));
-    json_array_foreach(json_object_get(backup, "keyspaces"), i, name)
-    {
-        buf_printf(&keyspaces, "%s%s", i ? "," : "",
-                   json_is_string(name) ? json_string_value(name) : "");
-    }
     table_cell(t, "%s", json_text(backup, "tag"));
     table_cell(t, "%s%s", json_text(backup, "state"), json_flag(backup, "is_base") ? " base" : "");
     table_cell(t, "%s", time_text(n, json_int(backup, "created_ms")));
@@ -271,34 +316,53 @@ static void add_backup(struct nodetool *n, struct table *t, const json_t *backup
     table_cell(t, "%lld", (long long)json_int(backup, "tables"));
     table_cell(t, "%lld", (long long)json_int(backup, "rows"));
     table_cell(t, "%.*s", BYTES_FMT(buf_bytes(&size)));
-    table_cell(t, "%.*s", BYTES_FMT(buf_bytes(&keyspaces)));
+    table_cell(t, "%s%s%s", *keyspaces ? keyspaces : "-", *left_out ? " without " : "", left_out);
+    table_cell(t, "%.8s", *cluster_id ? cluster_id : "-");
     if (*json_text(backup, "problem"))
         nodetool_note(n, json_text(backup, "problem"));
 }
 
+/* Both ends are rounded inwards. */
+static void put_spans(struct nodetool *n, const json_t *spans, const char *cluster_id)
+{
+    for (size_t i = 0; i < json_array_size(spans); i++) {
+        const json_t *span = json_array_get(spans, i);
+        const char *keyspace = json_text(span, "keyspace");
+        int64_t from_ms = json_int(span, "from_ms") + 999, to_ms = json_int(span, "to_ms");
+        if (strcmp(json_text(span, "cluster_id"), cluster_id) != 0 || from_ms / 1000 > to_ms / 1000)
+            continue;
+        if (*keyspace)
+            buf_printf(n->out, "The keyspace %s alone can be restored from %s to %s\n", keyspace,
+                       time_text(n, from_ms), time_text(n, to_ms));
+        else
+            buf_printf(n->out, "Any time from %s to %s can be restored\n", time_text(n, from_ms),
+                       time_text(n, to_ms));
+    }
+}
+
 /* POST listbackups: {"directory", "backups": [{"tag", "state", "problem", "created_ms",
- * "finished_ms", "keyspaces", "tables", "rows", "bytes", "is_base"}], "spans": [{"from_ms",
- * "to_ms"}]} */
+ * "finished_ms", "keyspaces", "left_out", "tables", "rows", "bytes", "is_base", "cluster_id"}],
+ * "clusters": [{"cluster", "cluster_id", "is_own"}], "spans" and "keyspace_spans": [{"cluster_id",
+ * "keyspace", "from_ms", "to_ms"}]} */
 int command_listbackups(struct nodetool *n)
 {
-    json_t *a = ask(n, "listbackups"), *backup;
-    struct table t = table_new(n->arena, 8);
+    json_t *a = ask(n, "listbackups"), *backup, *cluster;
+    struct table t = table_new(n->arena, 9);
     size_t i;
     table_row(&t, "Tag", "State", "Started", "Finished", "Tables", "Rows", "Size", "Keyspaces",
-              NULL);
+              "Cluster", NULL);
     json_array_foreach(json_object_get(a, "backups"), i, backup) add_backup(n, &t, backup);
     if (i)
         table_print(&t, "  ", n->out);
     else if (a)
         buf_printf(n->out, "There are no backups in %s\n", json_text(a, "directory"));
-    /* Both ends are rounded inwards. */
-    json_array_foreach(json_object_get(a, "spans"), i, backup)
+    json_array_foreach(json_object_get(a, "clusters"), i, cluster)
     {
-        if ((json_int(backup, "from_ms") + 999) / 1000 <= json_int(backup, "to_ms") / 1000)
-            buf_printf(n->out, "Any time from %s to %s can be restored\n",
-                       time_text(n, json_int(backup, "from_ms") + 999),
-                       time_text(n, json_int(backup, "to_ms")));
+        put_cluster(n, cluster);
+        put_spans(n, json_object_get(a, "spans"), json_text(cluster, "cluster_id"));
+        put_spans(n, json_object_get(a, "keyspace_spans"), json_text(cluster, "cluster_id"));
     }
+    put_spans(n, json_object_get(a, "spans"), ""); /* of an older node */
     return a ? finish(n, a) : n->status;
 }
 

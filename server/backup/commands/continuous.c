@@ -136,6 +136,12 @@ bool continuous_is_sending(const struct admin *a, const char *id)
     return c && strcmp(c->setting->id, id) == 0 && c->progress.from_ms > 0;
 }
 
+bool continuous_is_sending_state(const struct admin *a)
+{
+    const struct continuous *c = a->continuous;
+    return c && !list_empty(&c->states) && c->log.problem == NULL;
+}
+
 json_t *continuous_problem(const struct admin *a)
 {
     const struct continuous *c = a->continuous;

@@ -19,6 +19,8 @@ json_t *continuous_problem(const struct admin *a);
 json_t *continuous_status(const struct admin *a);
 /* True if this node is sending its log for the setting with that id. */
 bool continuous_is_sending(const struct admin *a, const char *id);
+/* True if this node knows a schema that it is about to archive. */
+bool continuous_is_sending_state(const struct admin *a);
 
 /* --- For the two loops ------------------------------------------------------------------------ */
 

@@ -52,6 +52,7 @@ void job_end(struct job *j, json_t *answer)
     if (client && j->err == OK) {
         json_object_set_new(answer, "directory", json_string(j->io.place.location));
         json_object_set(answer, "warnings", j->warnings);
+        json_object_set_new(answer, "shortfalls", json_integer(j->shortfalls));
         json_object_set_new(answer, "nodes", json_integer(job_nodes_count(j)));
         admin_answer(client, json_incref(answer));
     } else if (client) {
@@ -91,6 +92,14 @@ bool job_has_failed(struct job *j)
     if (j->admin->is_stopping)
         job_fail(j, ERR_UNAVAILABLE, "the node is stopping");
     return j->err != OK;
+}
+
+bool job_end_if_failed(struct job *j)
+{
+    bool has_failed = job_has_failed(j);
+    if (has_failed)
+        job_end(j, NULL);
+    return has_failed;
 }
 
 void job_warn(struct job *j, const char *fmt, ...)
@@ -155,6 +164,12 @@ void job_do(struct job *j, enum backup_task task, const char *phase, job_functio
     }
     j->then = then;
     admin_do_aside(j->request, a->options.driver->backups, &j->io, go_on);
+}
+
+void job_survey(struct job *j, struct survey *v, job_function *then)
+{
+    j->io.survey = v;
+    job_do(j, IO_ARCHIVE_SURVEY, "reading the list of archived commit logs", then);
 }
 
 /* The client's request sleeps until job_end() answers it, or until the client goes away. */
@@ -284,7 +299,8 @@ struct job *job_new(struct admin_request *client, const struct job_calls *calls,
 
 /* GET → {"jobs": [{"command", "directory", "tag", "phase", "seconds", "rows", "bytes", "nodes",
  * "fraction": from 0 to 1, "files_seen": by a phase that lists the location}]: the backup commands
- * that this node runs, "continuous": see continuous_status()} */
+ * that this node runs, "continuous": see continuous_status(), "revision": it is raised when the
+ * backup commands get an argument that must not be ignored} */
 void route_backupstatus(struct admin_request *r)
 {
     json_t *list = json_array();
@@ -300,6 +316,6 @@ void route_backupstatus(struct admin_request *r)
                       "files_seen",
                       (json_int_t)__atomic_load_n(&j->io.files_seen, __ATOMIC_RELAXED)));
     }
-    admin_answer(r,
-                 json_pack("{s:o,s:o}", "jobs", list, "continuous", continuous_status(r->admin)));
+    admin_answer(r, json_pack("{s:i,s:o,s:o}", "revision", 2, "jobs", list, "continuous",
+                              continuous_status(r->admin)));
 }

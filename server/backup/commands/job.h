@@ -70,6 +70,7 @@ struct job {
     err_t err;
     struct bytes why;
     json_t *warnings;
+    uint32_t shortfalls; /* see job_fall_short() */
 
     struct list tasks;
     uint32_t tasks_count, out_count;
@@ -97,6 +98,8 @@ struct job *job_new(struct admin_request *client, const struct job_calls *calls,
                     size_t state_bytes);
 /* Does the task with j->io, and calls then() afterwards, whatever its outcome. */
 void job_do(struct job *j, enum backup_task task, const char *phase, job_function *then);
+/* Does IO_ARCHIVE_SURVEY. */
+void job_survey(struct job *j, struct survey *v, job_function *then);
 /* Calls then() after that time, or earlier if job_fail() is called. */
 void job_pause(struct job *j, int64_t us, job_function *then);
 /* Sets j->err, unless it is set. */
@@ -104,8 +107,14 @@ void job_fail(struct job *j, err_t err, const char *fmt, ...) __attribute__((for
 /* Fails the job if its last task has failed. True if the job has failed, now or before. */
 bool job_has_failed(struct job *j);
 void job_warn(struct job *j, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Warns that the result is less than the user has asked for. The job goes on, and nodetool exits
+ * with an error in the end. */
+#define job_fall_short(j, ...) ((j)->shortfalls++, job_warn(j, __VA_ARGS__))
+/* Ends the job and returns true if job_has_failed(). */
+bool job_end_if_failed(struct job *j);
 /* Ends the job. It answers with j->err if that is set. Otherwise it answers with the object, whose
- * reference is taken over, and adds "directory", "warnings" and "nodes": how many have worked. */
+ * reference is taken over, and adds "directory", "warnings", "shortfalls" and "nodes": how many
+ * have worked. */
 void job_end(struct job *j, json_t *answer);
 
 /* Returns a random id of RUN_ID_BYTES digits. */

@@ -22,6 +22,7 @@ enum {
 
 struct backing {
     struct manifest record;
+    struct catalog catalog;        /* for continuous_turn_on() */
     size_t next;                   /* the first table that has no tasks yet */
     size_t unlisted;               /* the first table that may still need a list */
     struct manifest_files *listed; /* whose list is being written */
@@ -389,10 +390,8 @@ static void resumed(struct job *j)
     const struct manifest *m = &((struct backing *)j->state)->record;
     if (j->io.err == OK && strcmp(m->head.cluster.id, job_cluster_id(j)) != 0)
         job_fail(j, ERR_INVALID, "the interrupted backup %s is not of this cluster", m->run.tag);
-    if (job_has_failed(j)) {
-        job_end(j, NULL);
+    if (job_end_if_failed(j))
         return;
-    }
     remove_dropped_tables(j);
     struct manifest_totals sum = manifest_totals(m);
     j->cl = m->cl;
@@ -438,7 +437,9 @@ static void begin_anew(struct job *j)
 
 static void free_backing(struct job *j)
 {
-    manifest_free(&((struct backing *)j->state)->record);
+    struct backing *x = j->state;
+    manifest_free(&x->record);
+    arena_free(&x->catalog.arena);
 }
 
 static bool check_keyspaces(struct admin_request *r, const char *const *names, size_t count)
@@ -484,7 +485,7 @@ void route_backup(struct admin_request *r)
         j->io.run = job_new_id(j);
         do_with_record(j, IO_RESUME, "starting", resumed);
     } else if (admin_flag(r, "continuous")) {
-        continuous_turn_on(j, begin_anew);
+        continuous_turn_on(j, &((struct backing *)j->state)->catalog, begin_anew);
     } else {
         begin_anew(j);
     }

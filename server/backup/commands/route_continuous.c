@@ -4,6 +4,7 @@
 #include "cql/base/amount.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/continuous.h"
+#include "server/backup/documents/restorable.h"
 
 enum {
     DAY_S = 86400,
@@ -101,10 +102,8 @@ static void await_setting(struct job *j)
     err_t err = outcome_of(a, &x->proposing, &why);
     if (err != OK && err != ERR_BUSY)
         job_fail(j, err, "%.*s", BYTES_FMT(why));
-    if (job_has_failed(j)) {
-        job_end(j, NULL);
+    if (job_end_if_failed(j))
         return;
-    }
     if (err != OK || !continuous_is_sending(a, j->io.run))
         x->decided = a->now.mono;
     bool has_others = a->control->view->members_count > 1;
@@ -136,10 +135,8 @@ static void archive_begun(struct job *j)
     const struct backup_io *io = &j->io;
     int64_t keep_s = seconds_of(j->request, "keep", KEEP_DEFAULT_S);
     struct buf text = buf_in(j->arena);
-    if (job_has_failed(j)) {
-        job_end(j, NULL);
+    if (job_end_if_failed(j))
         return;
-    }
     struct backup_setting setting = {
         .id = io->run,
         .since_ms = x->since_ms,
@@ -156,13 +153,32 @@ static void archive_begun(struct job *j)
     await_setting(j);
 }
 
-void continuous_turn_on(struct job *j, job_function *then)
+/* A second cluster is not refused, because it may be the successor of a lost one. A location that
+ * cannot be read is reported by the next task. */
+static void listed(struct job *j)
+{
+    struct backup_cluster *all;
+    const char *own_id = job_cluster_id(j);
+    size_t count = restorable_clusters(j->io.catalog, j->arena, &all);
+    for (size_t i = 0; i < count; i++)
+        if (all[i].id && strcmp(all[i].id, own_id) != 0)
+            job_warn(j,
+                     "%s also has backups of the cluster %s (\"%s\"). This cluster never deletes "
+                     "them, and a restore needs --cluster",
+                     j->io.place.location, all[i].id, all[i].name);
+    if (j->io.err == ERR_TIMED_OUT && job_end_if_failed(j))
+        return;
+    j->io.send.cluster_id = own_id;
+    choose_id(j);
+    job_do(j, IO_ARCHIVE_BEGIN, NULL, archive_begun);
+}
+
+void continuous_turn_on(struct job *j, struct catalog *scratch, job_function *then)
 {
     struct turning_on *x = j->prelude = arena_new(j->arena, struct turning_on);
     x->then = then;
-    j->io.send.cluster_id = job_cluster_id(j);
-    choose_id(j);
-    job_do(j, IO_ARCHIVE_BEGIN, "turning the continuous backup on", archive_begun);
+    j->io.catalog = scratch;
+    job_do(j, IO_CATALOG, "turning the continuous backup on", listed);
 }
 
 /* --- Turning it off --------------------------------------------------------------------------- */

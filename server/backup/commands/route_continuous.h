@@ -8,7 +8,7 @@
  * refusal. */
 bool continuous_check_arguments(struct admin_request *r);
 /* Puts the setting into the metadata log. Calls then() when the nodes are sending their logs, or
- * ends the job with an error. */
-void continuous_turn_on(struct job *j, job_function *then);
+ * ends the job with an error. The caller frees the catalog. */
+void continuous_turn_on(struct job *j, struct catalog *scratch, job_function *then);
 
 #endif

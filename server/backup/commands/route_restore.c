@@ -1,26 +1,24 @@
-/* nodetool restorebackup: opens the backup, checks that all its pieces exist, creates what is
- * missing of the schema, and has the nodes write the pieces. With a time they
- * then replay the archived commit logs (restore_time.h).
+/* nodetool restorebackup: chooses a backup (restore_source.h), checks that all its pieces exist,
+ * creates what is missing of the schema, and has the nodes write the pieces. For a moment they then
+ * replay the archived commit logs.
  *
- * The location may be read-only, so the job keeps its progress in the node's own state.
- * When the same command is run again after a failure, it goes on from there. */
+ * The location may be read-only, so the job keeps its progress in the node's own state. When the
+ * same command is run again after a failure, it goes on from there. */
 #include "cql/base/base64.h"
 #include "cql/base/sha256.h"
 #include "cql/types/calendar.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/feed.h"
-#include "server/backup/commands/restore_time.h"
-#include "server/backup/documents/progress.h"
+#include "server/backup/commands/restore_replay.h"
+#include "server/backup/commands/restore_source.h"
 
 #define PROGRESS_KEY "backup/restore"
 
 struct restoring {
-    struct catalog catalog;
-    struct manifest manifest;
+    struct restore_source source;
     struct restore_progress progress;
     struct restore_plan plan;
-    struct restore_time time; /* at_ms is 0 without one */
     size_t statement;
     struct feed feed;
     struct mono_us progress_due;
@@ -52,18 +50,26 @@ static const char *digest_of_source(struct job *j, const struct manifest *m)
     return digest_of(j, &text);
 }
 
+static void reset_progress(struct restore_progress *p, const char *command, const char *source)
+{
+    json_decref(p->created);
+    *p = (struct restore_progress){.command = command, .source = source};
+}
+
+/* A restore that needs empty tables keeps its choice, because they are no longer empty. Any other
+ * chooses again, and may find a newer backup. */
 static void load_progress(struct job *j)
 {
     struct restoring *x = j->state;
     struct restore_progress *p = &x->progress;
     struct buf args = {0};
     json_put(&args, j->request->args, JSON_COMPACT);
-    const char *command = digest_of(j, &args), *source = digest_of_source(j, &x->manifest);
-    if (job_state_load(j->admin, PROGRESS_KEY, restore_progress_members, j->arena, p) &&
-        strcmp(p->command, command) == 0 && strcmp(p->source, source) == 0)
-        return;
-    json_decref(p->created);
-    *p = (struct restore_progress){.command = command, .source = source};
+    const char *command = digest_of(j, &args);
+    if (!job_state_load(j->admin, PROGRESS_KEY, restore_progress_members, j->arena, p) ||
+        strcmp(p->command, command) != 0)
+        reset_progress(p, command, "");
+    if (p->targets && (p->choice.at_ms || x->source.when != RESTORE_DEFAULT))
+        x->source.earlier = &p->choice;
 }
 
 static void forget_progress(struct job *j)
@@ -130,10 +136,11 @@ static void warn_if_purged(struct job *j, const char *name)
     int64_t began_ms = x->progress.began_ms, now_ms = j->admin->now.wall.us / 1000;
     if (t && began_ms < now_ms - TABLE_LOADED_DELETIONS_KEPT_S * 1000ll &&
         began_ms < now_ms - table_grace_us(t) / 1000)
-        job_warn(j,
-                 "the restore has taken longer than a day and than gc_grace_seconds of %s, so "
-                 "deleted rows may have reappeared",
-                 name);
+        job_fall_short(
+            j,
+            "the restore has taken longer than a day and than gc_grace_seconds of %s, so "
+            "deleted rows may have reappeared",
+            name);
 }
 
 static void end_work(struct job *j)
@@ -149,17 +156,20 @@ static void end_work(struct job *j)
     }
     for (size_t i = 0; i < x->plan.count; i++) {
         const char *name = x->plan.targets[i].table.name;
-        if (x->time.at_ms)
+        if (x->source.choice.at_ms && !names_have(&x->source.choice.merged, bytes_str(name)))
             warn_if_purged(j, name);
         else if (x->plan.tables[i].files.count)
-            snapshot_warn_of_age(j->admin, "backup", x->manifest.head.created_ms, name,
+            snapshot_warn_of_age(j->admin, "backup", x->source.manifest.head.created_ms, name,
                                  j->warnings);
     }
     forget_progress(j);
-    job_end(j, json_pack("{s:s,s:I,s:I,s:I,s:I,s:I}", "tag", j->io.tag, "tables",
-                         (json_int_t)x->plan.count, "rows", (json_int_t)j->rows, "replayed",
-                         (json_int_t)x->replayed, "skipped", (json_int_t)x->feed.skipped, "omitted",
-                         x->omitted));
+    const struct manifest_head *head = &x->source.manifest.head;
+    job_end(j, json_pack("{s:s,s:s,s:s*,s:I,s:I,s:I,s:I,s:I,s:I,s:I}", "tag", j->io.tag, "cluster",
+                         head->cluster.name, "cluster_id", head->cluster.id, "created_ms",
+                         (json_int_t)head->created_ms, "at_ms", (json_int_t)x->source.choice.at_ms,
+                         "tables", (json_int_t)x->plan.count, "rows", (json_int_t)j->rows,
+                         "replayed", (json_int_t)x->replayed, "skipped",
+                         (json_int_t)x->feed.skipped, "omitted", x->omitted));
 }
 
 /* The archive may have grown since an earlier attempt, so all of it is replayed again. */
@@ -171,7 +181,7 @@ static uint64_t count_skipped(struct job *j)
     uint64_t all = feed_total(&x->feed);
     if (p->targets && strcmp(p->targets, targets) == 0)
         return p->done < all ? p->done : all;
-    if (p->targets && x->time.at_ms) {
+    if (x->source.earlier) {
         job_fail(j, ERR_ALREADY_EXISTS,
                  "the tables have changed since an interrupted restore: TRUNCATE or drop them, and "
                  "run the command again");
@@ -180,6 +190,28 @@ static uint64_t count_skipped(struct job *j)
     p->targets = targets;
     p->began_ms = j->admin->now.wall.us / 1000;
     return 0;
+}
+
+/* A column that was dropped from the very table stays dropped, as a deleted row stays deleted. */
+static void check_columns(struct job *j, const struct restore_target *t)
+{
+    const struct restoring *x = j->state;
+    for (uint16_t i = 0; i < t->was->columns_count; i++) {
+        const struct column *c = &t->was->columns[i];
+        if (t->map.columns[c->id] != 0)
+            continue;
+        if (x->source.when != RESTORE_DEFAULT)
+            job_fail(j, ERR_INVALID,
+                     "%s lacks the column %.*s that it had at that time: drop the table first, or "
+                     "use --into",
+                     t->table.name, BYTES_FMT(c->name));
+        else if (uuid_equal(&t->table.id, &t->was->id))
+            job_warn(j, "the column %.*s of %s has been dropped, so its values are left out",
+                     BYTES_FMT(c->name), t->table.name);
+        else
+            job_fall_short(j, "%s lacks the column %.*s, so its values are left out", t->table.name,
+                           BYTES_FMT(c->name));
+    }
 }
 
 static void make_feed(struct job *j)
@@ -191,24 +223,25 @@ static void make_feed(struct job *j)
         sources[i] = (struct feed_source){p->tables[i].files,
                                           {.kind = STEP_RESTORE,
                                            .table = p->targets[i].table,
-                                           .at_ms = x->time.at_ms,
+                                           .at_ms = x->source.choice.at_ms,
                                            .map = p->targets[i].map}};
     x->feed = (struct feed){.sources = sources, .sources_count = p->count};
     x->feed.skipped = count_skipped(j);
-    if (x->time.at_ms)
-        sources[x->feed.sources_count++] = restore_time_replay(&x->time, j, p);
+    if (x->source.choice.at_ms)
+        sources[x->feed.sources_count++] =
+            restore_replay_source(&x->source.survey, j, p, &x->source.choice.merged);
 }
 
 static void begin_rows(struct job *j)
 {
     struct restoring *x = j->state;
     restore_plan_map(&x->plan, j);
+    for (size_t i = 0; j->err == OK && i < x->plan.count; i++)
+        check_columns(j, &x->plan.targets[i]);
     if (!job_has_failed(j))
         make_feed(j);
-    if (j->err != OK) {
-        job_end(j, NULL);
+    if (job_end_if_failed(j))
         return;
-    }
     json_decref(x->progress.created);
     x->progress.created = NULL;
     j->total = (double)feed_total(&x->feed);
@@ -267,63 +300,33 @@ static void begin_statements(struct job *j)
 
 /* --- The beginning ---------------------------------------------------------------------------- */
 
-/* The rows that an earlier attempt of the same command has written are no obstacle. */
 static void checked(struct job *j)
 {
-    struct restoring *x = j->state;
     if (j->io.err == ERR_CORRUPT || j->io.err == ERR_NOT_FOUND)
         job_fail(j, ERR_CORRUPT, "%.*s, so nothing was restored: see nodetool verifybackup",
                  BYTES_FMT(j->io.fail.message));
-    if (x->time.at_ms && x->progress.targets == NULL)
-        restore_time_check_empty(&x->time, j, &x->plan, begin_statements);
-    else
-        begin_statements(j);
+    begin_statements(j);
 }
 
 static void opened(struct job *j)
 {
     struct restoring *x = j->state;
-    if (!job_has_failed(j))
-        j->io.err = restore_plan_open(&x->plan, &x->manifest, &j->io);
-    if (!job_has_failed(j)) {
-        load_progress(j);
-        if (x->progress.created == NULL)
-            x->progress.created = json_object();
-        restore_plan_make(&x->plan, j, json_incref(x->progress.created));
-    }
-    if (j->err == OK && x->time.at_ms)
-        restore_time_check_gaps(&x->time, j, &x->plan);
+    struct restore_progress *p = &x->progress;
+    const char *source = digest_of_source(j, &x->source.manifest);
+    if (strcmp(p->source, source) != 0)
+        reset_progress(p, p->command, source);
+    p->choice = x->source.choice;
+    p->created = p->created ? p->created : json_object();
+    j->io.err = restore_plan_open(&x->plan, &x->source.manifest, &j->io);
+    if (job_end_if_failed(j))
+        return;
+    restore_plan_make(&x->plan, j, json_incref(p->created));
+    restore_source_check_keyspaces(&x->source, j, x->plan.was);
+    if (j->err == OK && p->choice.at_ms)
+        restore_replay_check_gaps(&x->source.survey, j, &x->plan);
     j->io.check = (struct io_check){x->plan.tables, x->plan.count};
-    if (job_has_failed(j))
-        job_end(j, NULL);
-    else
+    if (!job_end_if_failed(j))
         job_do(j, IO_CHECK, "checking that all files are there", checked);
-}
-
-static void open_backup(struct job *j)
-{
-    j->io.manifest = &((struct restoring *)j->state)->manifest;
-    job_do(j, IO_OPEN, "starting", opened);
-}
-
-/* An older backup is never restored in the place of a damaged one without being asked for. */
-static void listed(struct job *j)
-{
-    (void)job_has_failed(j);
-    catalog_for_each (b, j->io.catalog) {
-        if (b->state == BACKUP_COMPLETE)
-            j->io.tag = b->tag;
-        else if (b->problem)
-            job_fail(j, ERR_CORRUPT,
-                     "%s, so it is not known which backup is the newest: name one with -t",
-                     b->problem);
-    }
-    if (j->io.tag == NULL)
-        job_fail(j, ERR_NOT_FOUND, "there is no backup in %s", j->io.place.location);
-    if (j->err != OK)
-        job_end(j, NULL);
-    else
-        open_backup(j);
 }
 
 static void free_restoring(struct job *j)
@@ -331,9 +334,7 @@ static void free_restoring(struct job *j)
     struct restoring *x = j->state;
     feed_free(&x->feed);
     restore_plan_free(&x->plan);
-    restore_time_free(&x->time);
-    arena_free(&x->catalog.arena);
-    manifest_free(&x->manifest);
+    restore_source_free(&x->source);
     json_decref(x->progress.created);
 }
 
@@ -345,10 +346,11 @@ static bool parse_time(const char *text, int64_t *ms)
 }
 
 /* POST {"directory", "tag": or the newest, "keyspaces": [names, or "keyspace.table"],
- * "consistency": or QUORUM, "key_file", "into": a new name, "replication", "roles", "time"} →
- * {"directory", "tag", "tables", "rows", "replayed": rows of the logs, "skipped": pieces that an
- * earlier attempt has written, "omitted": comments, roles or grants that could not be restored,
- * "nodes", "warnings": [texts]} */
+ * "consistency": or QUORUM, "key_file", "into": a new name, "replication", "roles", "cluster",
+ * "time": or "latest"} → {"directory", "tag", "cluster", "cluster_id", "created_ms": when the backup
+ * began, "at_ms": the moment or 0, "tables", "rows", "replayed": rows of the
+ * logs, "skipped": pieces that an earlier attempt has written, "omitted": comments, roles or grants
+ * that could not be restored, "nodes", "warnings": [texts], "shortfalls"} */
 void route_restorebackup(struct admin_request *r)
 {
     static const struct job_calls calls = {.command = "restorebackup",
@@ -359,8 +361,13 @@ void route_restorebackup(struct admin_request *r)
                                            .free = free_restoring};
     const char *const *names, *time = admin_text(r, "time");
     int64_t at_ms = 0;
-    if (time && !parse_time(time, &at_ms))
-        admin_refuse(r, 400, "--time takes a time with its zone, such as 2027-01-05T14:03:00Z");
+    enum restore_when when = time == NULL                  ? RESTORE_DEFAULT
+                             : strcmp(time, "latest") == 0 ? RESTORE_LATEST
+                                                           : RESTORE_AT;
+    if (when == RESTORE_AT && !parse_time(time, &at_ms))
+        admin_refuse(
+            r, 400,
+            "--time takes \"latest\", or a time with its zone, such as 2027-01-05T14:03:00Z");
     else if (at_ms > r->admin->now.wall.us / 1000 + SETTLE_MS)
         admin_refuse(r, 400, "%s is in the future", time);
     else if (admin_text(r, "into") && admin_list(r, "keyspaces", &names) != 1)
@@ -371,13 +378,7 @@ void route_restorebackup(struct admin_request *r)
     if (j == NULL)
         return;
     struct restoring *x = j->state;
-    x->time =
-        (struct restore_time){.at_ms = at_ms, .catalog = &x->catalog, .manifest = &x->manifest};
-    j->io.catalog = &x->catalog;
-    if (at_ms)
-        restore_time_open(&x->time, j, opened);
-    else if (j->io.tag)
-        open_backup(j);
-    else
-        job_do(j, IO_CATALOG, "starting", listed);
+    x->source = (struct restore_source){.when = when, .asked_ms = at_ms};
+    load_progress(j);
+    restore_source_open(&x->source, j, opened);
 }

@@ -48,10 +48,16 @@ struct time_span {
 
 /* A span for which too few replicas of some token range have archived their commit logs. */
 struct archive_gap {
-    const char *keyspace;
+    const char *keyspace; /* empty: all, because no node at all covers the span */
     struct time_span span;
     /* No replica covers it. Otherwise too few do to have every write at QUORUM. */
     bool is_total;
+};
+
+/* A DROP or a TRUNCATE. The moment `ms` is the last one at which the table had its rows. */
+struct table_removal {
+    const char *table;
+    int64_t ms;
 };
 
 /* It begins zeroed, and its arena holds the results. */
@@ -59,12 +65,19 @@ struct survey {
     struct survey_question {
         const char *cluster_id;
         struct time_span span;
-        int64_t at_ms; /* 0, or the moment that is to be restored */
+        int64_t at_ms;             /* 0, or the moment that is to be restored */
+        int64_t removals_since_ms; /* 0: they are not wanted */
     } asked;
 
     struct arena arena;
     struct archive_gap *gaps;
     size_t gaps_count;
+    struct names keyspaces; /* whose writes were archived in the span */
+    /* The end of the log that reaches furthest, a lower bound for the time of the last write in any
+     * log, and how long a round of sending usually lasts. All are 0 if there is no log. */
+    int64_t end_ms, last_write_ms, round_ms;
+    struct table_removal *removals; /* the oldest first */
+    size_t removals_count;
     /* If at_ms is set: the chunks that a restore to that moment needs, and the state then. */
     struct names chunks;
     struct cluster_state state;

@@ -127,7 +127,14 @@ static void common_members(struct codec *c, struct manifest *m, int64_t version_
     codec_text(c, "cluster_id", &m->head.cluster.id, backup_is_archive_name);
     codec_consistency(c, "consistency", &m->cl);
     codec_names(c, "keyspaces", &m->head.keyspaces, NULL);
-    codec_flag(c, "is_base", &m->head.is_base);
+    /* To versions that do not know this member, an incomplete base is an ordinary backup. */
+    if (!codec_has(c, "base_without", m->head.left_out.count > 0)) {
+        codec_flag(c, "is_base", &m->head.is_base);
+        return;
+    }
+    codec_names(c, "base_without", &m->head.left_out, NULL);
+    if (codec_is_decoding(c))
+        m->head.is_base = true;
 }
 
 void manifest_members(struct codec *c, void *value)
@@ -155,6 +162,12 @@ void record_members(struct codec *c, void *value)
     codec_time(c, "recorded_ms", &m->run.recorded_ms);
     codec_flag(c, "stopped", &m->run.is_stopped);
     codec_names(c, "asked", &m->run.asked, NULL);
+}
+
+struct backup_cluster backup_cluster_copy(const struct backup_cluster *c, struct arena *a)
+{
+    return (struct backup_cluster){arena_cstr(a, bytes_str(c->name)),
+                                   c->id ? arena_cstr(a, bytes_str(c->id)) : NULL};
 }
 
 struct manifest_totals manifest_totals(const struct manifest *m)

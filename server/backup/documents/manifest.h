@@ -38,6 +38,7 @@ struct backup_cluster {
     const char *name;
     const char *id; /* NULL in a manifest of version 1 */
 };
+struct backup_cluster backup_cluster_copy(const struct backup_cluster *c, struct arena *a);
 
 /* The part of a manifest by which backups are listed and chosen. */
 struct manifest_head {
@@ -46,6 +47,8 @@ struct manifest_head {
     int64_t finished_ms; /* 0 in a record, and in a manifest of version 1 */
     bool is_base;
     struct names keyspaces;
+    /* The keyspaces that a base lacks because they were unavailable. */
+    struct names left_out;
 };
 
 /* A manifest or a record. It begins zeroed, and its arena holds all that it points to. */

@@ -51,6 +51,14 @@ bool names_have(const struct names *n, struct bytes name)
     return false;
 }
 
+bool names_have_all(const struct names *n, const struct names *wanted)
+{
+    names_for_each (name, wanted)
+        if (!names_have(n, bytes_str(name)))
+            return false;
+    return true;
+}
+
 const char *names_text(const struct names *n, struct arena *a)
 {
     struct buf text = buf_in(a);

@@ -27,6 +27,7 @@ struct names names_copy(const struct names *n, struct arena *a);
 void names_drop(struct names *n, size_t count);
 /* Takes linear time. */
 bool names_have(const struct names *n, struct bytes name);
+bool names_have_all(const struct names *n, const struct names *wanted);
 /* Returns "a, b, c" for a message. A long list is cut short, and says how many more it has. */
 const char *names_text(const struct names *n, struct arena *a);
 void names_free(struct names *n);

@@ -29,4 +29,8 @@ void restore_progress_members(struct codec *c, void *value)
     codec_text(c, "targets", &p->targets, NULL);
     codec_time(c, "began_ms", &p->began_ms);
     codec_count(c, "done", &p->done);
+    codec_text(c, "tag", &p->choice.tag, NULL);
+    codec_time(c, "at_ms", &p->choice.at_ms);
+    codec_names(c, "merged", &p->choice.merged, NULL);
+    codec_optional_text(c, "shortfall", &p->choice.shortfall, NULL);
 }

@@ -20,6 +20,15 @@ struct archive_progress {
     int64_t lacks_state;
 };
 
+/* What a restore has chosen to restore. */
+struct restore_choice {
+    const char *tag;
+    int64_t at_ms; /* 0: no commit log is replayed */
+    /* The target tables that had rows, into which no commit log is replayed. */
+    struct names merged;
+    const char *shortfall; /* NULL, or why the moment is older than the user expects */
+};
+
 /* How far the last restore has come, unless it has succeeded. */
 struct restore_progress {
     /* A digest of the arguments, and one of the backup. */
@@ -31,6 +40,7 @@ struct restore_progress {
     const char *targets;
     int64_t began_ms;
     uint64_t done; /* pieces */
+    struct restore_choice choice;
 };
 
 codec_members archive_progress_members, restore_progress_members;

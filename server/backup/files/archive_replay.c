@@ -30,11 +30,6 @@ static void add_targets(struct picking *p, const struct step_replay *replay)
     }
 }
 
-static void raise_to(int64_t *newest, int64_t timestamp)
-{
-    *newest = timestamp > *newest ? timestamp : *newest;
-}
-
 /* The mutation is valid. */
 static int64_t newest_timestamp(const struct mutation *m)
 {

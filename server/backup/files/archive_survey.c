@@ -197,7 +197,8 @@ struct surveying {
     struct survey *survey;
     /* By host id, a struct buf of the ascending time_spans that its log covers. */
     struct map covered;
-    struct buf gaps; /* the memory of survey->gaps */
+    struct names hosts;
+    struct buf gaps, removals; /* the memory of those of the survey */
     struct entries stamps;
     struct arena state_arena; /* holds the state that was read last */
 };
@@ -209,6 +210,24 @@ static void cover(struct buf *spans, struct time_span s)
         buf_put(spans, &s, sizeof s);
     else if (last->to_ms < s.to_ms)
         last->to_ms = s.to_ms;
+}
+
+/* Returns the median length of a node's last rounds. Single ones are long after an outage. */
+static int64_t usual_round_ms(const struct entries *chunks)
+{
+    enum { ROUNDS = 9 };
+    int64_t sorted[ROUNDS] = {0};
+    size_t count = 0;
+    for (size_t i = chunks->count; i-- > 0 && count < ROUNDS;) {
+        int64_t ms = CHUNK_TO(&chunks->at[i]) - CHUNK_FROM(&chunks->at[i]);
+        if (ms <= 0)
+            continue;
+        size_t at = count++;
+        for (; at && sorted[at - 1] > ms; at--)
+            sorted[at] = sorted[at - 1];
+        sorted[at] = ms;
+    }
+    return sorted[count ? (count - 1) / 2 : 0];
 }
 
 /* A round covers its time if all parts before its last one are there. They sort before it. */
@@ -227,12 +246,17 @@ static void take_chunks(struct surveying *s, const char *host, const struct entr
             parts += CHUNK_PART(e) == parts;
         else if (CHUNK_PART(e) <= parts)
             cover(spans, (struct time_span){CHUNK_FROM(e), CHUNK_TO(e)});
+        raise_to(&s->survey->end_ms, CHUNK_TO(e));
+        raise_to(&s->survey->last_write_ms, CHUNK_OLDEST(e));
         if (q->at_ms && CHUNK_OLDEST(e) && CHUNK_OLDEST(e) - ARCHIVE_NEAR_MS <= q->at_ms) {
             char name[HOST_BYTES_MAX + 1 + sizeof e->name];
             snprintf(name, sizeof name, "%.*s/%s", HOST_BYTES_MAX, host, e->name);
             names_add(&s->survey->chunks, bytes_str(name));
         }
     }
+    if (spans->n)
+        raise_to(&s->survey->round_ms, usual_round_ms(chunks));
+    names_add(&s->hosts, bytes_str(host));
     map_put(&s->covered, arena_dup(a, bytes_str(host)), spans);
 }
 
@@ -291,16 +315,26 @@ static void add_gap(struct surveying *s, struct archive_gap gap)
 static void find_gaps(struct surveying *s, const char *keyspace, const struct names *hosts,
                       struct time_span during)
 {
-    for (int64_t ms = during.from_ms, until; hosts->count && ms < during.to_ms; ms = until) {
+    for (int64_t ms = during.from_ms, until; ms < during.to_ms; ms = until) {
         size_t count = 0;
         until = during.to_ms;
         names_for_each (host, hosts)
             count += covers(s, host, ms, &until);
-        if (hosts->count - count > hosts->count / 2)
+        if (*keyspace && hosts->count - count > hosts->count / 2)
             add_gap(s, (struct archive_gap){keyspace, {ms, until}, false});
         if (count == 0)
             add_gap(s, (struct archive_gap){keyspace, {ms, until}, true});
     }
+}
+
+static void find_gaps_of(struct surveying *s, const struct keyspace_replicas *r,
+                         struct time_span during)
+{
+    if (!names_have(&s->survey->keyspaces, bytes_str(r->keyspace)))
+        names_add(&s->survey->keyspaces, bytes_str(r->keyspace));
+    for (size_t i = 0; i < r->sets_count; i++)
+        if (r->sets[i].count && *r->keyspace)
+            find_gaps(s, r->keyspace, &r->sets[i], during);
 }
 
 static err_t read_state(struct surveying *s, const struct entry *stamp, struct arena *a,
@@ -331,13 +365,62 @@ static err_t walk_states(struct surveying *s)
         arena_free(&s->state_arena);
         TRY(read_state(s, first, &s->state_arena, &state));
         for (size_t k = 0; k < state.replicas_count; k++)
-            for (size_t n = 0; n < state.replicas[k].sets_count; n++)
-                find_gaps(s, state.replicas[k].keyspace, &state.replicas[k].sets[n],
-                          (struct time_span){ms, until});
+            find_gaps_of(s, &state.replicas[k], (struct time_span){ms, until});
         ms = until;
     }
     return OK;
 }
+
+/* --- Tables that were dropped or truncated ---------------------------------------------------- */
+
+static void note_removals(struct surveying *s, const struct schema *was, const struct schema *is,
+                          int64_t ms)
+{
+    struct survey *v = s->survey;
+    const struct table *t;
+    for (size_t i = 0; (t = schema_next_table(was, NULL, &i));) {
+        const struct table *now = schema_table(is, t->keyspace, t->name);
+        if (!backup_takes_table(t) ||
+            (now && uuid_equal(&now->id, &t->id) && now->incarnation == t->incarnation))
+            continue;
+        struct table_removal removal = {backup_table_of(t, &v->arena).name, ms};
+        buf_put(&s->removals, &removal, sizeof removal);
+        v->removals = (void *)s->removals.p;
+        v->removals_count++;
+    }
+}
+
+/* Compares the schema of a state with *last, and replaces that. */
+static err_t compare_state(struct surveying *s, const struct entry *stamp, struct schema **last)
+{
+    struct cluster_state state = {0};
+    struct schema *next;
+    arena_free(&s->state_arena);
+    TRY(read_state(s, stamp, &s->state_arena, &state));
+    TRY(schema_decode(state.schema, &next, s->repository->fail));
+    if (*last) {
+        note_removals(s, *last, next, STAMP_MS(stamp));
+        schema_unref(*last);
+    }
+    *last = next;
+    return OK;
+}
+
+static err_t find_removals(struct surveying *s)
+{
+    const struct entry *stamps = s->stamps.at;
+    struct schema *last = NULL;
+    err_t err = OK;
+    for (size_t i = stamp_at(&s->stamps, s->survey->asked.removals_since_ms);
+         err == OK && i < s->stamps.count; i++)
+        if (last == NULL || STAMP_EPOCH(&stamps[i]) != STAMP_EPOCH(&stamps[i - 1]))
+            err = compare_state(s, &stamps[i], &last);
+    if (last)
+        schema_unref(last);
+    return err;
+}
+
+/* --- The survey ------------------------------------------------------------------------------- */
 
 /* A node sends a state before the log that follows it, so the logs are listed first. */
 static err_t run_survey(struct surveying *s)
@@ -349,20 +432,30 @@ static err_t run_survey(struct surveying *s)
     TRY(r->objects->calls->list_folders(r->objects, archive_key(r, q->cluster_id, "logs", NULL),
                                         survey_node, s));
     TRY(list_entries(r, folder, STAMP_NAME_BYTES, &s->stamps));
-    size_t stamp = stamp_at(&s->stamps, q->at_ms);
-    if (s->stamps.count == 0 || (q->at_ms && STAMP_MS(&s->stamps.at[stamp]) > q->at_ms))
+    /* A state counts from the next millisecond, so the time of a DROP has all writes before it. */
+    size_t stamp = stamp_at(&s->stamps, q->at_ms - 1);
+    if (s->stamps.count ? q->at_ms && STAMP_MS(&s->stamps.at[stamp]) > q->at_ms
+                        : q->at_ms || v->end_ms)
         return fail_set(r->fail, ERR_NOT_FOUND, "%s/%s has no schema of that time",
                         r->objects->location, folder);
+    find_gaps(s, "", &s->hosts, q->span);
     TRY(walk_states(s));
+    if (q->removals_since_ms)
+        TRY(find_removals(s));
     return q->at_ms ? read_state(s, &s->stamps.at[stamp], &v->arena, &v->state) : OK;
 }
 
 err_t archive_survey(struct repository *r)
 {
     struct survey *v = r->io->survey;
-    struct surveying s = {.repository = r, .survey = v, .gaps = buf_in(&v->arena)};
+    struct surveying s = {.repository = r,
+                          .survey = v,
+                          .hosts = names_in(r->fail->arena),
+                          .gaps = buf_in(&v->arena),
+                          .removals = buf_in(&v->arena)};
     arena_free(&v->arena);
-    *v = (struct survey){.asked = v->asked, .chunks = names_in(&v->arena)};
+    *v = (struct survey){
+        .asked = v->asked, .keyspaces = names_in(&v->arena), .chunks = names_in(&v->arena)};
     err_t err = run_survey(&s);
     buf_free(&s.stamps.all);
     map_free(&s.covered);

@@ -164,17 +164,12 @@ static err_t probe(struct repository *r)
                                   NULL);
 }
 
-static const char *copy_text(struct arena *a, const char *text)
-{
-    return text ? arena_cstr(a, bytes_str(text)) : NULL;
-}
-
 static struct catalog_entry summary_of(struct repository *r, const struct manifest_entry *e,
                                        struct arena *a)
 {
     const struct manifest *m = e->manifest;
     struct catalog_entry s = {
-        .tag = copy_text(a, e->tag), .state = BACKUP_UNREADABLE, .err = e->err};
+        .tag = arena_cstr(a, bytes_str(e->tag)), .state = BACKUP_UNREADABLE, .err = e->err};
     /* A folder may have been renamed to something that no command can name. */
     if (!utf8_is_well_formed(bytes_str(e->tag)))
         s.err = fail_set(r->fail, ERR_CORRUPT, "the name of its folder is not UTF-8");
@@ -187,8 +182,8 @@ static struct catalog_entry summary_of(struct repository *r, const struct manife
                                         : BACKUP_INTERRUPTED;
     s.totals = manifest_totals(m);
     s.head = m->head;
-    s.head.cluster = (struct backup_cluster){copy_text(a, m->head.cluster.name),
-                                             copy_text(a, m->head.cluster.id)};
+    s.head.cluster = backup_cluster_copy(&m->head.cluster, a);
+    s.head.left_out = names_copy(&m->head.left_out, a);
     s.head.keyspaces = names_copy(&m->head.keyspaces, a);
     return s;
 }

@@ -76,6 +76,11 @@ bool record_is_expired(const struct repository *r, const struct manifest *record
  * also replays this much of the log from before its base. */
 enum { ARCHIVE_NEAR_MS = 60 * 1000 };
 
+static inline void raise_to(int64_t *most, int64_t n)
+{
+    *most = n > *most ? n : *most;
+}
+
 /* Returns "archive/<cluster>/<folder>", or with a name also "/<name>". */
 const char *archive_key(struct repository *r, const char *cluster_id, const char *folder,
                         const char *name);

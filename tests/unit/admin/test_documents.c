@@ -84,7 +84,9 @@ static const struct sample {
              "'part':5,'gap_ms':6}",
      .optional = "'epoch'"},
     {.members = restore_progress_members,
-     .text = "{'command':'a','source':'b','targets':'c','began_ms':1,'done':2}"},
+     .text = "{'command':'a','source':'b','targets':'c','began_ms':1,'done':2,"
+             "'tag':'a','at_ms':3,'merged':['ks.t'],'shortfall':'s'}",
+     .optional = "'shortfall'"},
 };
 
 static struct arena arena;

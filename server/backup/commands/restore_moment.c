@@ -1,0 +1,84 @@
+/* Chooses the moment of a restore for which the user has given none. See restore_source.h. */
+#include "server/backup/commands/restore_plan.h"
+#include "server/backup/commands/restore_source.h"
+
+/* Tables that were dropped or truncated within this time count as one mistake. */
+enum { ONE_MISTAKE_MS = 60 * 1000 };
+
+/* A copy of a table that still exists is that of the newest moment. */
+static bool is_to_be_undone(struct job *j, const struct table_removal *r)
+{
+    return restore_target_name(j, r->table) &&
+           !(admin_text(j->request, "into") &&
+             admin_find_table(j->admin->control->view->schema, r->table));
+}
+
+int64_t restore_moment_limit(const struct restore_source *s, struct job *j)
+{
+    const struct table_removal *first = NULL, *last = NULL;
+    for (size_t i = 0; i < s->survey.removals_count; i++) {
+        if (is_to_be_undone(j, &s->survey.removals[i]))
+            last = &s->survey.removals[i];
+        first = first ? first : last;
+    }
+    if (first && last->ms - first->ms > ONE_MISTAKE_MS)
+        job_fail(
+            j, ERR_INVALID,
+            "since the last backup, %s was dropped or truncated at %s, and %s at %s. Give one of "
+            "these times with --time to restore the moment before it, or give --time latest, or "
+            "-t %s for only that backup",
+            first->table, backup_time_text(j->arena, first->ms), last->table,
+            backup_time_text(j->arena, last->ms), j->io.tag);
+    return first ? first->ms : INT64_MAX;
+}
+
+/* One keyspace whose archive has ended early must not hold back the others. */
+static void refuse_if_uneven(const struct restore_source *s, struct job *j, int64_t common_ms,
+                             int64_t limit_ms)
+{
+    struct names behind = names_in(j->arena), ahead = names_in(j->arena);
+    names_for_each (keyspace, &s->survey.keyspaces) {
+        if (!restorable_wants(&s->scope, keyspace))
+            continue;
+        struct restore_scope one = restorable_narrow(&s->scope, keyspace, j->arena);
+        int64_t lead_ms = restorable_newest_ms(&one, &s->survey, limit_ms) - common_ms;
+        names_add(lead_ms > restorable_usual_lag_ms(&s->survey) ? &ahead : &behind,
+                  bytes_str(keyspace));
+    }
+    if (ahead.count)
+        job_fail(j, ERR_INVALID,
+                 "%s can be restored only up to %s, but %s up to a later time. Restore them "
+                 "separately by naming the keyspaces, or give --time: see nodetool listbackups",
+                 behind.count ? names_text(&behind, j->arena) : "all keyspaces together",
+                 backup_time_text(j->arena, common_ms), names_text(&ahead, j->arena));
+}
+
+void restore_moment_choose(struct restore_source *s, struct job *j, int64_t limit_ms)
+{
+    const struct survey *v = &s->survey;
+    int64_t moment_ms = restorable_newest_ms(&s->scope, v, limit_ms),
+            written_ms = v->last_write_ms < limit_ms ? v->last_write_ms : limit_ms;
+    if (moment_ms >= s->manifest.head.created_ms)
+        s->choice.at_ms = moment_ms;
+    else
+        moment_ms = s->manifest.head.created_ms;
+    if (limit_ms != INT64_MAX)
+        job_warn(j,
+                 "tables were dropped or truncated at %s, so the restore ends before that. "
+                 "--time latest restores the newest moment",
+                 backup_time_text(j->arena, limit_ms));
+    if (written_ms <= moment_ms)
+        return;
+    refuse_if_uneven(s, j, moment_ms, limit_ms);
+    const char *text =
+        (const char *)arena_printf(
+            j->arena,
+            "the cluster took writes until at least %s, but those after %s are left out, because "
+            "the archive is incomplete for that time",
+            backup_time_text(j->arena, written_ms), backup_time_text(j->arena, moment_ms))
+            .p;
+    if (written_ms - moment_ms > restorable_usual_lag_ms(v))
+        s->choice.shortfall = text;
+    else
+        job_warn(j, "%s", text);
+}

@@ -1,0 +1,19 @@
+/* What a restore to a moment needs beside its base: the tables of that moment, a check of the
+ * archive for gaps, and the replay of the commit logs. */
+#ifndef SERVER_BACKUP_COMMANDS_RESTORE_REPLAY_H
+#define SERVER_BACKUP_COMMANDS_RESTORE_REPLAY_H
+
+#include "server/backup/commands/feed.h"
+#include "server/backup/commands/restore_plan.h"
+
+/* Turns the manifest of a base into that of a later moment, whose state must outlive it. */
+err_t restore_replay_make_manifest(struct manifest *m, const struct cluster_state *state,
+                                   struct fail *fail) MUST_USE;
+/* Fails the job, or notes a shortfall, where the archive has gaps in a keyspace of the plan. */
+void restore_replay_check_gaps(const struct survey *v, struct job *j, const struct restore_plan *p);
+/* Returns the source that replays the archive into the mapped targets of the plan, except those
+ * that are named in `merged`. */
+struct feed_source restore_replay_source(const struct survey *v, struct job *j,
+                                         const struct restore_plan *p, const struct names *merged);
+
+#endif

@@ -1,0 +1,65 @@
+/* Chooses what restorebackup restores: a cluster, one of its backups, and possibly a moment up to
+ * which its archived commit logs are replayed. A location with several clusters needs --cluster or
+ * -t.
+ *
+ *   arguments       the target tables        what is restored
+ *   --time T        must be absent or empty  the moment T
+ *   --time latest   must be absent or empty  the newest moment, or a backup that is newer
+ *   -t TAG          any                      that backup
+ *   none            all have rows            the newest backup
+ *   none            otherwise                as with --time latest, but tables with rows get only
+ *                                            the base
+ *
+ * In the last case, a cluster that restores its own archive means the moment before it dropped or
+ * truncated the tables, because the newest moment would bring nothing back. */
+#ifndef SERVER_BACKUP_COMMANDS_RESTORE_SOURCE_H
+#define SERVER_BACKUP_COMMANDS_RESTORE_SOURCE_H
+
+#include "server/backup/commands/job.h"
+#include "server/backup/documents/progress.h"
+#include "server/backup/documents/restorable.h"
+
+enum restore_when { RESTORE_DEFAULT, RESTORE_LATEST, RESTORE_AT };
+
+/* It begins zeroed, but for the first three fields. */
+struct restore_source {
+    enum restore_when when;
+    int64_t asked_ms; /* of RESTORE_AT */
+    /* NULL, or the choice of an interrupted attempt that has written rows. */
+    const struct restore_choice *earlier;
+
+    struct restore_choice choice;
+    /* That of the backup. With a moment, it has the schema and the tables of that moment, with the
+     * pieces of the base, and the survey has the chunks to replay. */
+    struct manifest manifest;
+    struct survey survey;
+
+    struct catalog catalog;
+    struct restore_scope scope;
+    job_function *then;
+    /* The search for target tables that have rows. */
+    struct row_search {
+        size_t next, targets_count;
+        const char *target;
+        struct backup_read read;
+        job_function *then;
+    } search;
+};
+
+/* Chooses, sets j->io.tag, and calls then(). It ends the job instead if that has failed. */
+void restore_source_open(struct restore_source *s, struct job *j, job_function *then);
+/* Tells the user of wanted keyspaces that the chosen backup lacks. `was` is its schema. */
+void restore_source_check_keyspaces(const struct restore_source *s, struct job *j,
+                                    const struct schema *was);
+void restore_source_free(struct restore_source *s);
+
+/* --- restore_moment.c ------------------------------------------------------------------------- */
+
+/* Returns the first time at which a wanted table was dropped or truncated, or INT64_MAX. Fails the
+ * job if there are several that are far apart. */
+int64_t restore_moment_limit(const struct restore_source *s, struct job *j);
+/* Sets choice.at_ms to the newest moment up to that limit, unless s->manifest is newer. If the
+ * archive has later writes, it warns, notes a shortfall, or fails the job. */
+void restore_moment_choose(struct restore_source *s, struct job *j, int64_t limit_ms);
+
+#endif

@@ -1,0 +1,31 @@
+"""The backups and the snapshot that release 1c597a3c has written (directories/record_backups.py)
+are restored."""
+
+import shutil
+
+import helenus
+from test_old_directory import extracted
+from test_snapshots import nodetool
+
+
+def test_all_of_them_are_restored(make_node, tmp_path):
+    old = extracted(helenus.HERE / 'directories/backups-v4.tar.gz', tmp_path)
+    node = make_node('--shards', '2').start()
+    query = node.connect().query
+    continuous = '--key-file', str(old / 'key'), str(old / 'continuous')
+
+    def keys(keyspace):
+        return sorted(k[-1] for k, in query(f'SELECT k FROM {keyspace}.t').rows)
+
+    def restored(into, *words):
+        assert '"recorded"' in nodetool(node, 'restorebackup', '--into', into, *words, 'ks')
+        return keys(into)
+    assert 'can be restored' in nodetool(node, 'listbackups', *continuous)
+    nodetool(node, 'verifybackup', *continuous)
+    assert restored('newest', *continuous) == [1, 2, 3]
+    assert restored('plain', str(old / 'plain')) == [1, 2, 3]
+    assert restored('earlier', '--time', (old / 'time').read_text(), *continuous) == [1, 2]
+
+    shutil.copytree(old / 'snapshot', node.directory / 'snapshots/whole')
+    nodetool(node, 'restoresnapshot', '-t', 'whole')
+    assert keys('ks') == [1, 2, 3]
