@@ -203,6 +203,14 @@ void admin_free(struct admin *a);
 /* Is told that the node stops. Backup commands and their steps end, and give the driver no further
  * work. */
 void admin_stop(struct admin *a);
+/* At a clean stop, the continuous backup gets the rest of the commit log. The driver calls
+ * admin_keep_archiving() before admin_stop(), and admin_close_archive() when no more writes can
+ * arrive. It then waits while admin_is_archiving(), for at most ADMIN_CLOSE_ARCHIVE_US. These are in
+ * server/backup/commands/continuous.c. */
+enum { ADMIN_CLOSE_ARCHIVE_US = 10 * 1000 * 1000 };
+void admin_keep_archiving(struct admin *a);
+void admin_close_archive(struct admin *a, struct now now);
+bool admin_is_archiving(const struct admin *a);
 /* Does what is due: samples, snapshots that expire, the load for gossip, requests that sleep. It
  * must be called at admin_deadline() at the latest. */
 void admin_tick(struct admin *a, struct now now);

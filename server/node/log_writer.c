@@ -214,13 +214,20 @@ static err_t rotate(struct log_writer *w, struct message_admin *m)
     return err;
 }
 
+/* True if a stopping node waits to archive the log up to its very end. */
+static bool asks_for_all(const struct message *ask)
+{
+    return json_is_true(
+        json_object_get(container_of(ask, struct message_admin, head)->args, "all"));
+}
+
 static err_t keep_unsent(struct log_writer *w, struct message_admin *m, struct now now)
 {
     const json_t *from = json_object_get(m->args, "from");
     struct commitlog_position end;
     bool is_ahead = w->node->sync_mode == SYNC_PERIODIC && w->was_dirty;
     commitlog_keep_unsent(w->log, from ? (uint64_t)json_integer_value(from) : UINT64_MAX);
-    if (!commitlog_synced_end(w->log, &end))
+    if ((is_ahead && asks_for_all(&m->head)) || !commitlog_synced_end(w->log, &end))
         return ERR_BUSY;
     m->result = json_pack("{s:I,s:I,s:I,s:I}", "segment", (json_int_t)end.segment, "offset",
                           (json_int_t)end.offset, "age_us",
@@ -286,6 +293,9 @@ static bool wants_sync(const struct log_writer *w, struct now now)
     if (w->dirty &&
         (now.mono.us - w->synced_at.us >= w->node->sync_period_us || commitlog_wants_sync(w->log)))
         return true;
+    for (const struct message *m = w->asks.head; m && w->dirty; m = m->next)
+        if (asks_for_all(m))
+            return true;
     for (struct message *m = w->appended.head; m; m = m->next) {
         const struct message_log *l = container_of(m, struct message_log, head);
         if (l->sync && !is_synced(w, l))

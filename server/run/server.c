@@ -5,11 +5,13 @@
  * input → requests in flight end → memtables flushed → threads joined → stores closed. */
 #include "server/run/server.h"
 
+#include "server/backup/files/s3/http_client.h"
 #include "server/backup/files/snapshots.h"
 #include "server/config/config_address.h"
 #include "server/config/machine.h"
 #include "server/config/superuser_file.h"
 #include "server/os/log.h"
+#include "server/os/monotonic.h"
 #include "server/parts/upkeep.h"
 #include "server/repairer/parts.h"
 #include "server/run/admin_http.h"
@@ -863,6 +865,22 @@ static void wait_for_clients(struct server *s)
     }
 }
 
+/* A second VERB_STOP tells control that the commit log gets no more writes. */
+static void archive_rest_of_log(struct server *s)
+{
+    send_to(s, ENDPOINT_CONTROL, VERB_STOP);
+    int64_t until_us = monotonic_us() + ADMIN_CLOSE_ARCHIVE_US;
+    while (!__atomic_load_n(&s->is_archived, __ATOMIC_ACQUIRE) && monotonic_us() < until_us)
+        pause_us(POLL_US);
+    if (monotonic_us() < until_us)
+        return;
+    log_warn(
+        "stop",
+        "the rest of the commit log is not archived after %d s, and will be sent at the next start",
+        ADMIN_CLOSE_ARCHIVE_US / 1000000);
+    http_give_up();
+}
+
 /* What is lent to it cannot be freed before. */
 static bool wait_for_aside(long limit_us)
 {
@@ -907,7 +925,9 @@ void server_stop(struct server *s)
     bool drained = wait_for_shards(s, DRAIN_WAIT_US);
     if (quiet)
         wait_for_clients(s);
-    if (!stop_lanes(s, STOP_WAIT_US) || !quiet || !drained || !wait_for_aside(STOP_WAIT_US)) {
+    bool is_cut_off = stop_lanes(s, STOP_WAIT_US);
+    archive_rest_of_log(s);
+    if (!is_cut_off || !quiet || !drained || !wait_for_aside(STOP_WAIT_US)) {
         /* Nothing acknowledged is in danger: the log holds what is not flushed. */
         log_warn("stop", "%s; the commit log will be replayed at the next start",
                  aside_count() ? "a file operation or a name lookup did not finish in time"

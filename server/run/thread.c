@@ -101,8 +101,8 @@ static void stop_control(struct thread *t)
     struct control *c = &t->server->machines.control;
     admin_http_stop(t->server->admin_http);
     seed_watch_stop(t->server->seed_watch);
+    admin_keep_archiving(&t->server->admin);
     admin_stop(&t->server->admin);
-    http_give_up();
     control_shut_down(c, t->turn.now);
     turn_route(&t->turn, &c->out);
 }
@@ -113,7 +113,9 @@ static void stop(struct thread *t, struct message *m)
         stop_loop(t, m);
         return;
     }
-    if (m->to == ENDPOINT_CONTROL) {
+    if (m->to == ENDPOINT_CONTROL && t->server->admin.is_stopping) {
+        admin_close_archive(&t->server->admin, t->turn.now);
+    } else if (m->to == ENDPOINT_CONTROL) {
         stop_control(t);
     } else {
         internode_stop(t->internode);
@@ -336,6 +338,10 @@ static void end_turn_control(struct thread *t)
     note_alive(t);
     if (admin_deadline(a).us <= t->turn.now.mono.us)
         admin_tick(a, t->turn.now);
+    if (a->is_stopping && !admin_is_archiving(a)) {
+        http_give_up();
+        __atomic_store_n(&t->server->is_archived, true, __ATOMIC_RELEASE);
+    }
     turn_route(&t->turn, &a->out);
     turn_wake_at(&t->turn, admin_deadline(a));
     internode_end_turn(t->internode);

@@ -106,6 +106,7 @@ struct server {
     struct seed_watch *seed_watch;
     uint32_t drained;           /* atomic: shards that have drained */
     struct sender drain_sender; /* counts them */
+    bool is_archived;           /* atomic: a stopping node sends no more of its log */
     bool open;                  /* loop 0's: the node is ready for clients */
 };
 

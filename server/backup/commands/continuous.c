@@ -41,7 +41,8 @@ static void free_loop(struct admin_request *r)
 
 bool continuous_has_ended(struct continuous *c, struct continuous_loop *loop)
 {
-    bool has_ended = c->setting == NULL || c->admin->is_stopping;
+    bool outlasts_stop = loop == &c->log && c->admin->now.mono.us < c->sends_until.us;
+    bool has_ended = c->setting == NULL || (c->admin->is_stopping && !outlasts_stop);
     if (has_ended)
         admin_request_free(loop->request);
     return has_ended;
@@ -94,14 +95,13 @@ static void end(struct continuous *c)
 {
     c->setting = NULL;
     c->admin->continuous = NULL;
-    admin_wake(c->log.request);
-    admin_wake(c->bases.request);
+    admin_wake_all(c->admin);
 }
 
 void admin_see_to_backup(struct admin *a, struct now now)
 {
     const struct metadata_state *s = metadata_current(a->control->metadata);
-    if (s == NULL || a->continuous_epoch == a->control->view->epoch || a->is_stopping ||
+    if (s == NULL || a->continuous_epoch == a->control->view->epoch ||
         a->options.log_directory == NULL)
         return;
     a->now = now;
@@ -119,13 +119,36 @@ void admin_see_to_backup(struct admin *a, struct now now)
         take_setting(c);
         c->bases_due = now.mono;
     }
-    if (setting && a->continuous == NULL)
+    if (setting && a->continuous == NULL && !a->is_stopping)
         begin(a);
-    if (setting)
+    if (admin_is_archiving(a))
         continuous_log_note_state(a->continuous);
-    else if (may_have_kept)
+    else if (may_have_kept && !a->is_stopping)
         continuous_log_release(a);
     arena_free(&arena);
+}
+
+/* --- A clean stop ----------------------------------------------------------------------------- */
+
+bool admin_is_archiving(const struct admin *a)
+{
+    return a->continuous && a->continuous->log.request;
+}
+
+void admin_keep_archiving(struct admin *a)
+{
+    if (admin_is_archiving(a))
+        a->continuous->sends_until = MONO_NEVER;
+}
+
+void admin_close_archive(struct admin *a, struct now now)
+{
+    struct continuous *c = a->continuous;
+    if (!admin_is_archiving(a))
+        return;
+    a->now = c->closed = now;
+    c->sends_until.us = now.mono.us + ADMIN_CLOSE_ARCHIVE_US;
+    admin_wake(c->log.request);
 }
 
 /* --- For operators ---------------------------------------------------------------------------- */

@@ -57,6 +57,10 @@ struct continuous {
     int64_t round_ms, asked_ms; /* the second: when the commit log was last asked for its end */
     bool is_lost;               /* the log cannot be sent from where it is */
     json_int_t unsent_bytes;
+    /* If the node stops, the log is sent until this time. */
+    struct mono_us sends_until;
+    /* When the stopping node took its last write at the latest, or zero. */
+    struct now closed;
 
     struct catalog catalog;
     /* The newest complete base began at this time, as far as this node knows. */

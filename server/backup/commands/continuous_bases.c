@@ -159,7 +159,8 @@ static void wait_for_turn(struct admin_request *r)
     const struct admin *a = r->admin;
     if (continuous_has_ended(c, &c->bases))
         return;
-    if (!a->control->ready || c->log.problem || c->is_lost || !list_empty(&c->states))
+    if (!a->control->ready || c->log.problem || c->is_lost ||
+        a->now.wall.us / 1000 < c->progress.gap_ms || !list_empty(&c->states))
         c->bases_due.us =
             c->bases_due.us > a->now.mono.us ? c->bases_due.us : a->now.mono.us + TURN_US;
     if (a->now.mono.us < c->bases_due.us + rank(a->control->view) * STAGGER_US)

@@ -1,6 +1,9 @@
 /* Sends this node's commit log in rounds, and before it the states of the cluster that the node has
  * seen. A round that is complete therefore vouches for the writes and for the schema of its time.
- * If a part of either is lost, the node goes on at the present, which leaves a gap. */
+ * If a part of either is lost, the node goes on at the present, which leaves a gap.
+ *
+ * The last round of a stopping node ends in the future, so that a restore can reach its last write.
+ * The node stays down until the newest moment that this round allows has passed. */
 #include "server/backup/commands/continuous.h"
 
 #include "server/admin/route_tools.h"
@@ -132,14 +135,36 @@ void continuous_log_note_state(struct continuous *c)
 
 static admin_route ask_log;
 
+static int64_t last_round_ms(const struct continuous *c)
+{
+    return c->closed.wall.us / 1000 + BASE_MARGIN_MS + SETTLE_MS;
+}
+
+/* A stopping node gives up at the first failure, because the store's client has already retried. */
+static struct mono_us next_attempt_when_closed(struct continuous *c)
+{
+    const struct admin_options *o = &c->admin->options;
+    if (c->log.problem) {
+        c->sends_until = c->admin->now.mono;
+        o->driver->say(
+            o->ctx, false,
+            "the rest of the commit log is not archived, and will be sent at the next start");
+    } else if (c->progress.from_ms >= last_round_ms(c)) {
+        c->sends_until.us = c->closed.mono.us + BASE_MARGIN_MS * 1000;
+        return c->sends_until;
+    }
+    return c->admin->now.mono;
+}
+
 static void rest(struct continuous *c)
 {
-    const struct admin *a = c->admin;
+    struct mono_us next = c->admin->now.mono;
     bool is_needed = c->round_ms || !list_empty(&c->states);
-    admin_sleep(c->log.request,
-                (struct mono_us){a->now.mono.us +
-                                 (is_needed && !c->log.problem ? 0 : a->options.log_interval_us)},
-                ask_log);
+    if (c->closed.mono.us)
+        next = next_attempt_when_closed(c);
+    else if (!is_needed || c->log.problem)
+        next.us += c->admin->options.log_interval_us;
+    admin_sleep(c->log.request, next, ask_log);
 }
 
 static bool has_failed(struct continuous *c)
@@ -232,10 +257,12 @@ static void log_told(struct admin_request *r)
     int64_t end_ms = c->asked_ms - number_at(told, "age_us") / 1000;
     c->unsent_bytes = number_at(told, "unsent_bytes");
     if (told && (c->is_lost || c->progress.from_ms == 0)) {
-        /* What is before that position was written until now, not only until end_ms. */
-        c->progress.gap_ms = c->is_lost ? now_ms(c) : 0;
+        /* What is before that position was written until now, not only until end_ms. The last round
+ * before a restart may end even later, and must not hide the gap. */
+        int64_t from_ms = now_ms(c) > c->progress.from_ms ? now_ms(c) : c->progress.from_ms + 1;
+        c->progress.gap_ms = c->is_lost ? from_ms : 0;
         c->progress.lacks_state = !list_empty(&c->states);
-        move_to(c, end, now_ms(c), 0);
+        move_to(c, end, from_ms, 0);
         c->bases_due = c->is_lost ? c->admin->now.mono : c->bases_due;
         c->is_lost = false;
         c->round_ms = 0;
@@ -256,9 +283,11 @@ static void ask_log(struct admin_request *r)
     struct continuous *c = r->state;
     if (continuous_has_ended(c, &c->log))
         return;
-    c->asked_ms = now_ms(c);
+    bool is_closed = c->closed.mono.us != 0;
+    c->asked_ms = is_closed ? last_round_ms(c) : now_ms(c);
     admin_ask(r, &commit_log, 1, ADMIN_LOG_UNSENT,
-              json_pack("{s:I}", "from", (json_int_t)c->progress.at.segment), log_told);
+              json_pack("{s:I,s:b}", "from", (json_int_t)c->progress.at.segment, "all", is_closed),
+              log_told);
 }
 
 void continuous_log_begin(struct continuous *c)
