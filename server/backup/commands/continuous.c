@@ -35,6 +35,7 @@ static void free_loop(struct admin_request *r)
         c->admin->continuous = NULL;
     continuous_log_free(c);
     arena_free(&c->catalog.arena);
+    names_free(&c->left_out);
     arena_free(&c->arena);
     free(c);
 }

@@ -17,6 +17,10 @@ json_t *continuous_problem(const struct admin *a);
 /* Returns {"directory", "keep_s", "base_interval_s", "sent_ms": up to when this node's log is sent,
  * "unsent_bytes", "problem"}, or null. */
 json_t *continuous_status(const struct admin *a);
+/* True if the keyspace has tables, and too few replicas are up to read all of it at that level. */
+bool continuous_is_unavailable(const struct admin *a, struct bytes keyspace, enum consistency cl);
+/* Is told that a command on this node has completed a base. */
+void continuous_note_base(struct admin *a);
 /* True if this node is sending its log for the setting with that id. */
 bool continuous_is_sending(const struct admin *a, const char *id);
 /* True if this node knows a schema that it is about to archive. */
@@ -65,6 +69,7 @@ struct continuous {
     struct catalog catalog;
     /* The newest complete base began at this time, as far as this node knows. */
     int64_t base_ms;
+    struct names left_out; /* of that base */
     struct mono_us bases_due;
     struct admin_request *command; /* NULL, or the backup or removal that is running */
     bool command_failed;

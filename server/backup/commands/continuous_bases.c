@@ -1,9 +1,13 @@
 /* Takes a base backup when the newest is older than the interval, or than a gap in this node's
  * archive, and removes the bases that have expired. Every node does this, but they wait in the
- * order of their numbers, so the later ones find the work done. */
+ * order of their numbers, so the later ones find the work done.
+ *
+ * A base leaves out the keyspaces that are unavailable. The next one is due as soon as all are
+ * available again. */
 #include "server/backup/commands/continuous.h"
 
 #include "server/admin/route_tools.h"
+#include "server/coord/replicas.h"
 
 enum { TURN_US = 1000 * 1000, STAGGER_US = 5 * 1000 * 1000, RETRY_US = 30 * 1000 * 1000 };
 enum { LOOK_MS_MAX = 3600 * 1000 };
@@ -74,48 +78,66 @@ static void run_command(struct continuous *c, const char *command, const char *k
 
 /* --- Deciding --------------------------------------------------------------------------------- */
 
-static bool is_base_in(const struct continuous *c, const struct catalog_entry *b,
-                       enum backup_state state)
+bool continuous_is_unavailable(const struct admin *a, struct bytes keyspace, enum consistency cl)
 {
-    return b->state == state && b->head.is_base &&
-           strcmp(b->head.cluster.id, c->setting->cluster_id) == 0;
+    struct view *v = a->control->view;
+    const struct coord_env env = {.view = v, .topology = &a->node->topology};
+    const struct keyspace *ks = schema_keyspace(v->schema, keyspace);
+    if (ks == NULL || ks->is_system || ks->is_virtual ||
+        !schema_next_table(v->schema, ks, &(size_t){0}))
+        return false;
+    for (uint32_t i = 0; i < v->ring->tokens_count; i++) {
+        struct replicas all;
+        replicas_of(&env, ks, v->ring->tokens[i].token, &all);
+        if (!level_reached((uint16_t)cl, &all, replicas_up(&all), false))
+            return true;
+    }
+    return false;
 }
 
-/* A base has expired when a later one serves all times that are to be kept. An interrupted one is
- * kept, so that its files are reused, until a later one is complete. */
-static const char *find_expired(const struct continuous *c)
+/* All keyspaces must be available. Otherwise two nodes that see different ones, as they do at a
+ * local level, would take bases in turn for ever. */
+static bool can_complete_base(const struct continuous *c)
 {
-    int64_t kept_ms = c->admin->now.wall.us / 1000 - c->setting->keep_s * 1000;
-    const struct catalog_entry *oldest = NULL;
+    const struct keyspace *ks;
+    for (size_t i = 0;
+         c->left_out.count && (ks = schema_next_keyspace(c->admin->control->view->schema, &i));)
+        if (continuous_is_unavailable(c->admin, ks->name, c->setting->cl))
+            return false;
+    return c->left_out.count > 0;
+}
+
+/* Notes the newest complete base. Returns true if another one is running. */
+static bool note_bases(struct continuous *c, int64_t now_ms)
+{
+    bool is_running = false;
+    c->base_ms = 0;
+    names_free(&c->left_out);
     catalog_for_each (b, &c->catalog) {
-        if (is_base_in(c, b, BACKUP_INTERRUPTED) && b->head.created_ms < c->base_ms)
-            return b->tag;
-        if (!is_base_in(c, b, BACKUP_COMPLETE))
+        if (!b->head.is_base || strcmp(b->head.cluster.id, c->setting->cluster_id) != 0)
             continue;
-        if (oldest && b->head.finished_ms <= kept_ms - BASE_MARGIN_MS)
-            return oldest->tag;
-        oldest = oldest ? oldest : b;
+        is_running |= b->state == BACKUP_RUNNING;
+        if (b->state != BACKUP_COMPLETE || b->head.created_ms > now_ms + STAGGER_US / 1000)
+            continue;
+        c->base_ms = b->head.created_ms;
+        names_free(&c->left_out);
+        names_add_all(&c->left_out, &b->head.left_out);
     }
-    return NULL;
+    return is_running;
 }
 
 static void decide(struct continuous *c)
 {
     int64_t now_ms = c->admin->now.wall.us / 1000;
-    bool is_running = false;
-    c->base_ms = 0;
-    catalog_for_each (b, &c->catalog) {
-        is_running |= is_base_in(c, b, BACKUP_RUNNING);
-        if (is_base_in(c, b, BACKUP_COMPLETE) && b->head.created_ms <= now_ms + STAGGER_US / 1000)
-            c->base_ms = b->head.created_ms;
-    }
+    bool is_running = note_bases(c, now_ms);
     bool is_due = c->base_ms <= now_ms - interval_ms(c) || c->base_ms < c->progress.gap_ms ||
-                  c->base_ms < c->setting->since_ms;
-    const char *expired = find_expired(c);
+                  c->base_ms < c->setting->since_ms || can_complete_base(c);
+    const struct catalog_entry *expired = catalog_expired_base(&c->catalog, c->setting->cluster_id,
+                                                               now_ms - c->setting->keep_s * 1000);
     if (is_running) {
         retry_later(c);
     } else if (expired && !(is_due && c->command_failed)) {
-        run_command(c, "clearbackup", "tag", json_string(expired));
+        run_command(c, "clearbackup", "tag", json_string(expired->tag));
     } else if (is_due) {
         run_command(c, "backup", "base", json_true());
     } else {
@@ -124,6 +146,12 @@ static void decide(struct continuous *c)
         int64_t left_ms = c->base_ms + interval_ms(c) - now_ms;
         look_again(c, (left_ms < LOOK_MS_MAX ? left_ms : LOOK_MS_MAX) * 1000);
     }
+}
+
+void continuous_note_base(struct admin *a)
+{
+    if (a->continuous)
+        a->continuous->bases_due = a->now.mono;
 }
 
 static void listed(struct admin_request *r)
@@ -159,6 +187,8 @@ static void wait_for_turn(struct admin_request *r)
     const struct admin *a = r->admin;
     if (continuous_has_ended(c, &c->bases))
         return;
+    if (c->bases_due.us > a->now.mono.us + RETRY_US && can_complete_base(c))
+        c->bases_due = a->now.mono;
     if (!a->control->ready || c->log.problem || c->is_lost ||
         a->now.wall.us / 1000 < c->progress.gap_ms || !list_empty(&c->states))
         c->bases_due.us =

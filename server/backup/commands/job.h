@@ -45,6 +45,9 @@ struct job_calls {
     bool (*prepare)(struct job *j);
     /* Takes a reply, and changes the task's work to what is left. Returns true if nothing is. */
     bool (*take_reply)(struct job *j, struct job_task *t, const struct step_reply *reply);
+    /* May be NULL. Is called instead of failing the job when a task has been retried in vain, and
+     * returns true if the job can do without the task. */
+    bool (*give_up)(struct job *j, struct job_task *t);
     /* Is called when no task is left, or when j->err is set and no step is out. */
     job_function *end_work;
     /* Frees what the command's state holds. May be NULL. */

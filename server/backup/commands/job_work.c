@@ -231,7 +231,10 @@ static void take_failure(struct job *j, struct job_task *t, const struct step_re
     } else if (!reply->may_pass) {
         job_fail(j, ERR_IO, "%s", reply->error);
     } else if (t->node == 0 && (is_hopeless || t->failures + 1 >= FAILURES_MAX)) {
-        job_fail(j, ERR_UNAVAILABLE, "%s: %s", t->work.table.name, reply->error);
+        if (j->calls->give_up && j->calls->give_up(j, t))
+            free_task(t);
+        else
+            job_fail(j, ERR_UNAVAILABLE, "%s: %s", t->work.table.name, reply->error);
     } else {
         worker_of(j, t->node)->avoided_until.us = now_us + AVOID_US;
         t->not_before.us = now_us + backoff_after_us(retry_pauses, t->failures++);

@@ -7,6 +7,7 @@
  * read, also of a table that was altered meanwhile. */
 #include "cql/types/calendar.h"
 #include "server/admin/route_tools.h"
+#include "server/backup/commands/continuous.h"
 #include "server/backup/commands/route_continuous.h"
 #include "server/backup/commands/statements.h"
 #include "server/coord/replicas.h"
@@ -38,9 +39,38 @@ struct backing {
     uint64_t written, written_bytes;
 };
 
-static const struct table *find_table(const struct job *j, const struct manifest_table *t)
+static bool takes_keyspace(const struct manifest *record, struct bytes keyspace)
 {
-    return backup_find_table(j->admin->control->view->schema, &t->table);
+    return (record->run.asked.count == 0 || names_have(&record->run.asked, keyspace)) &&
+           !names_have(&record->head.left_out, keyspace);
+}
+
+/* Returns NULL if the table has been dropped, or its keyspace has been left out. */
+static const struct table *find_table(const struct job *j, const struct manifest_table *entry)
+{
+    const struct backing *x = j->state;
+    const struct table *t = backup_find_table(j->admin->control->view->schema, &entry->table);
+    return t && takes_keyspace(&x->record, t->keyspace) ? t : NULL;
+}
+
+/* A base goes on without the keyspaces that are unavailable, unless no table would be left. */
+static void leave_out_unavailable(struct job *j)
+{
+    struct manifest *m = &((struct backing *)j->state)->record;
+    const struct schema *s = j->admin->control->view->schema;
+    struct names left_out = names_copy(&m->head.left_out, j->arena);
+    const struct keyspace *ks;
+    bool has_tables = false;
+    for (size_t i = 0; m->head.is_base && (ks = schema_next_keyspace(s, &i));) {
+        if (ks->is_system || ks->is_virtual || !takes_keyspace(m, ks->name))
+            continue;
+        if (continuous_is_unavailable(j->admin, ks->name, j->cl))
+            names_add(&left_out, ks->name);
+        else
+            has_tables |= schema_next_table(s, ks, &(size_t){0}) != NULL;
+    }
+    if (has_tables)
+        m->head.left_out = left_out;
 }
 
 static void do_with_record(struct job *j, enum backup_task task, const char *phase,
@@ -175,6 +205,12 @@ static bool take_reply(struct job *j, struct job_task *t, const struct step_repl
     return s->ranges_count == 0;
 }
 
+static bool give_up(struct job *j, struct job_task *t)
+{
+    leave_out_unavailable(j);
+    return take_reply(j, t, &(struct step_reply){0});
+}
+
 /* --- Lists and the record --------------------------------------------------------------------- */
 
 /* No reply was taken meanwhile, so the list has all of the table's names. */
@@ -262,6 +298,13 @@ static void committed(struct job *j)
     const struct backing *x = j->state;
     struct manifest_totals sum = manifest_totals(&x->record);
     err_t err = j->io.err;
+    if (err == OK && x->record.head.is_base)
+        continuous_note_base(j->admin);
+    if (err == OK && x->record.head.left_out.count)
+        job_fall_short(j,
+                       "the base lacks the keyspaces that are unavailable: %s. The cluster takes "
+                       "another when they are back",
+                       names_text(&x->record.head.left_out, j->arena));
     if (err == ERR_BUSY) {
         j->io.err = OK;
         j->phase = "waiting for the removal of another backup";
@@ -280,11 +323,6 @@ static void committed(struct job *j)
                           (json_int_t)sum.bytes, "pieces", (json_int_t)sum.files, "written",
                           (json_int_t)x->written, "written_bytes", (json_int_t)x->written_bytes));
     }
-}
-
-static bool takes_keyspace(const struct manifest *record, struct bytes keyspace)
-{
-    return record->run.asked.count == 0 || names_have(&record->run.asked, keyspace);
 }
 
 static void describe_schema(struct job *j, const struct view *v)
@@ -431,6 +469,7 @@ static void begin_anew(struct job *j)
         .run = {.tag = j->io.tag, .asked = j->asked}};
     j->needs_all = is_base;
     j->io.run = job_new_id(j);
+    leave_out_unavailable(j);
     add_new_tables(j);
     do_with_record(j, IO_BEGIN, "starting", begun);
 }
@@ -466,6 +505,7 @@ void route_backup(struct admin_request *r)
     static const struct job_calls calls = {.command = "backup",
                                            .prepare = prepare,
                                            .take_reply = take_reply,
+                                           .give_up = give_up,
                                            .end_work = end_work,
                                            .free = free_backing};
     const char *const *names;

@@ -40,6 +40,9 @@ struct catalog {
 bool catalog_is_base_of(const struct catalog_entry *e, const char *cluster_id);
 /* Returns the cluster's oldest complete base, from which on its archive is needed, or NULL. */
 const struct catalog_entry *catalog_oldest_base(const struct catalog *c, const char *cluster_id);
+/* Returns a base that the cluster does not need to restore the moments from kept_ms on, or NULL. */
+const struct catalog_entry *catalog_expired_base(const struct catalog *c, const char *cluster_id,
+                                                 int64_t kept_ms);
 
 /* The times from_ms <= t < to_ms. */
 struct time_span {

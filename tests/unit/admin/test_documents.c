@@ -41,10 +41,11 @@ static const struct sample {
          ",'is_base':true,'finished_ms':6,'schema':'YQ==','roles':'YWI=','tables':[{" TABLE_2 "}]}",
      .optional = "'is_base'"},
     {.members = record_members,
-     .text = "{" HEAD_2 ",'tag':'a','run':" RUN ",'host':" ID
-             ",'recorded_ms':7,'stopped':true,'asked':['ks'],'tables':[{" TABLE_2 ",'left':[{" SHARE
-             "}]}]}",
-     .optional = "'stopped' 'left' 'position'"},
+     .text =
+         "{" HEAD_2 ",'tag':'a','run':" RUN ",'host':" ID
+         ",'recorded_ms':7,'stopped':true,'base_without':['a'],'asked':['ks'],'tables':[{" TABLE_2
+         ",'left':[{" SHARE "}]}]}",
+     .optional = "'stopped' 'base_without' 'left' 'position'"},
     {.members = cluster_state_members,
      .text = "{'version':2,'keyspaces':['ks'],'tables':[],'replicas':{'ks':[[" ID
              "]]},'schema':'YWJj','roles':''}",
