@@ -560,11 +560,15 @@ static void judge_compaction(struct judge *j)
 
 static void judge_backup(struct judge *j)
 {
-    json_t *problem = continuous_problem(j->a);
-    if (problem)
-        note(j, HEALTH_WARN, ITEM_backup_behind, problem,
-             "Check that this node can write to the location: see nodetool backupstatus. The node "
-             "keeps trying, and takes a new base backup if a part of its commit log was lost");
+    struct continuous_health h;
+    struct arena a;
+    arena_init(&a, 0);
+    if (continuous_health(j->a, &a, &h) && h.problem)
+        note(j, HEALTH_WARN, ITEM_backup_behind, json_string(h.problem),
+             "Check that all nodes are up and can write to the location: see nodetool "
+             "backupstatus. The nodes "
+             "keep trying, and take a new base backup if a part of a commit log was lost");
+    arena_free(&a);
 }
 
 static void judge_damage(struct judge *j)

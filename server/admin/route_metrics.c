@@ -6,6 +6,7 @@
 #include "server/admin/prometheus.h"
 #include "server/admin/route_tools.h"
 #include "server/admin/snapshot.h"
+#include "server/backup/commands/continuous.h"
 
 #include "cql/data/consistency.h"
 
@@ -418,6 +419,26 @@ static void put_health(struct prometheus *p, const struct admin *a, const struct
         prometheus_put(p, items[i], "item", names[i], NULL);
 }
 
+static void put_backup(struct prometheus *p, struct admin_request *r)
+{
+    static const enum metric metrics[] = {METRIC_helenus_backup_restorable_age_seconds,
+                                          METRIC_helenus_backup_base_age_seconds,
+                                          METRIC_helenus_backup_base_interval_seconds};
+    int64_t now_ms = r->admin->now.wall.us / 1000, values_ms[3] = {0};
+    struct continuous_health h;
+    bool is_on = continuous_health(r->admin, &r->arena, &h);
+    if (is_on) {
+        values_ms[0] = now_ms - (h.base_ms ? h.restorable_ms : h.setting->since_ms);
+        values_ms[1] = now_ms - (h.base_ms ? h.base_ms : h.setting->since_ms);
+        values_ms[2] = h.setting->base_interval_s * 1000;
+    }
+    for (size_t i = 0; i < sizeof metrics / sizeof *metrics; i++) {
+        prometheus_family(p, metrics[i]);
+        if (is_on)
+            prometheus_put(p, (double)values_ms[i] / 1e3, NULL);
+    }
+}
+
 static void put_process(struct prometheus *p, struct admin *a, const struct admin_process *x)
 {
     static const char *const names[] = {"version", "release_version", "cluster", "dc", "rack"};
@@ -460,6 +481,7 @@ static void metrics_answer(struct admin_request *r)
     put_cluster(&p, r->admin);
     put_troubles(&p, r->admin->control);
     put_health(&p, r->admin, s);
+    put_backup(&p, r);
     if (s->threads_count)
         put_counted(&p, r, s);
     if (s->threads_count && admin_text(r, "names"))

@@ -496,7 +496,7 @@ static bool handle_gossip_events(struct control *c)
     struct gossip_event e;
     bool any = false;
     while (gossip_next_event(c->gossip, &e)) {
-        if (e.kind == GOSSIP_CHANGED && e.key == GOSSIP_VITALS)
+        if (e.kind == GOSSIP_CHANGED && (e.key == GOSSIP_VITALS || e.key == GOSSIP_BACKUP))
             continue;
         any = true;
         if (e.kind == GOSSIP_CONFLICT) {

@@ -78,6 +78,15 @@ def test_each_alert_fires(tmp_path):
                         'exp_labels': labels, 'exp_annotations': {
                             'summary': summary, 'description':
                             'nodetool health says there what is wrong and what to do'}}]}]})
+    ages = {'restorable_age': '0+60x30', 'base_age': '0+60x30', 'base_interval': '500x30'}
+    tests.append({
+        'interval': '1m',
+        'input_series': [{'series': f'helenus_backup_{name}_seconds', 'values': values}
+                         for name, values in ages.items()],
+        'promql_expr_test': [
+            {'expr': 'count(ALERTS{alertstate="firing"}) or vector(0)', 'eval_time': at,
+             'exp_samples': [{'value': count}]}
+            for at, count in (('20m', 0), ('21m', 1), ('22m', 2))]})
     path = tmp_path / 'tests.yml'
     path.write_text(json.dumps({'rule_files': [str(alerts)], 'evaluation_interval': '1m',
                                 'tests': tests}))

@@ -83,13 +83,19 @@ static void put_continuous(struct nodetool *n, const json_t *c)
                time_text(n, json_int(c, "sent_ms")));
     print_size(n->out, json_number(c, "unsent_bytes"));
     buf_put_str(n->out, " of older segments wait\n");
+    if (json_int(c, "base_ms"))
+        buf_printf(n->out,
+                   "The cluster can be restored up to %s; its newest base with all keyspaces began "
+                   "at %s\n",
+                   time_text(n, json_int(c, "restorable_ms")),
+                   time_text(n, json_int(c, "base_ms")));
     if (*json_text(c, "problem"))
         buf_printf(n->out, "Problem: %s\n", json_text(c, "problem"));
 }
 
 /* GET backupstatus: {"continuous": null or {"directory", "keep_s", "base_interval_s", "sent_ms",
- * "unsent_bytes", "problem"}, "jobs": [{"command", "directory", "tag", "phase", "seconds", "rows",
- * "bytes", "nodes", "fraction", "files_seen"}]} */
+ * "unsent_bytes", "restorable_ms", "base_ms", "problem"}, "jobs": [{"command", "directory", "tag",
+ * "phase", "seconds", "rows", "bytes", "nodes", "fraction", "files_seen"}]} */
 int command_backupstatus(struct nodetool *n)
 {
     json_t *a = nodetool_ask(n, NODETOOL_GET, "backupstatus", NULL), *job;

@@ -74,7 +74,23 @@ static void put_alerts(void)
         "          severity: critical\n"
         "        annotations:\n"
         "          summary: \"{{ $labels.instance }} does not answer Prometheus\"\n"
-        "          description: \"Look whether the node runs, and at its log\"\n",
+        "          description: \"Look whether the node runs, and at its log\"\n"
+        "      - alert: HelenusBackupStale\n"
+        "        expr: helenus_backup_restorable_age_seconds > 900\n"
+        "        for: 5m\n"
+        "        labels:\n"
+        "          severity: critical\n"
+        "        annotations:\n"
+        "          summary: \"The writes of the last 15 minutes cannot be restored\"\n"
+        "          description: \"nodetool backupstatus shows the cause\"\n"
+        "      - alert: HelenusBackupBaseOld\n"
+        "        expr: helenus_backup_base_age_seconds > 2 * helenus_backup_base_interval_seconds\n"
+        "        for: 5m\n"
+        "        labels:\n"
+        "          severity: warning\n"
+        "        annotations:\n"
+        "          summary: \"The newest base backup is more than two intervals old\"\n"
+        "          description: \"nodetool backupstatus shows the cause\"\n",
         stdout);
     for (size_t i = 0; i < COUNT(items); i++) {
         put_alert(items[i].name, items[i].summary, 1, "warning", "5m");
@@ -97,6 +113,7 @@ static const struct {
     {"Tables", "helenus_table "},
     {"Hints and batches", "helenus_hint helenus_batches "},
     {"Repair", "helenus_repair helenus_autorepair "},
+    {"Backups", "helenus_backup "},
     {"Between nodes and threads", "helenus_internode helenus_dropped helenus_mailbox "},
     {"Process and disk", "process helenus_disk helenus_info "},
     {"Storage", ""},

@@ -6,8 +6,6 @@
 
 #include <stdlib.h>
 
-enum { BEHIND_MS = 120 * 1000 };
-
 /* A clone of a cluster has its setting, and must not write into its archive. */
 const struct backup_setting *continuous_setting(const struct admin *a, struct arena *arena)
 {
@@ -70,6 +68,7 @@ void continuous_set_problem(struct continuous *c, struct continuous_loop *loop, 
         o->driver->say(o->ctx, false, json_string_value(problem));
     json_decref(loop->problem);
     loop->problem = problem;
+    continuous_announce(c);
 }
 
 static void take_setting(struct continuous *c)
@@ -152,7 +151,7 @@ void admin_close_archive(struct admin *a, struct now now)
     admin_wake(c->log.request);
 }
 
-/* --- For operators ---------------------------------------------------------------------------- */
+/* --- For commands ----------------------------------------------------------------------------- */
 
 bool continuous_is_sending(const struct admin *a, const char *id)
 {
@@ -164,33 +163,4 @@ bool continuous_is_sending_state(const struct admin *a)
 {
     const struct continuous *c = a->continuous;
     return c && !list_empty(&c->states) && c->log.problem == NULL;
-}
-
-json_t *continuous_problem(const struct admin *a)
-{
-    const struct continuous *c = a->continuous;
-    if (c == NULL)
-        return NULL;
-    int64_t sent_ms = c->progress.from_ms, age_ms = a->now.wall.us / 1000 - sent_ms;
-    if (c->log.problem || c->bases.problem)
-        return json_copy(c->log.problem ? c->log.problem : c->bases.problem);
-    if (c->progress.gap_ms > c->base_ms)
-        return json_string("a part of the commit log was not archived, and no base backup has been "
-                           "completed since then");
-    if (sent_ms && age_ms > BEHIND_MS)
-        return json_sprintf("the commit log of the last %lld s is not archived yet",
-                            (long long)age_ms / 1000);
-    return NULL;
-}
-
-json_t *continuous_status(const struct admin *a)
-{
-    const struct continuous *c = a->continuous;
-    if (c == NULL)
-        return json_null();
-    return json_pack("{s:s,s:I,s:I,s:I,s:I,s:o*}", "directory", c->setting->location, "keep_s",
-                     (json_int_t)c->setting->keep_s, "base_interval_s",
-                     (json_int_t)c->setting->base_interval_s, "sent_ms",
-                     (json_int_t)c->progress.from_ms, "unsent_bytes", c->unsent_bytes, "problem",
-                     continuous_problem(a));
 }

@@ -12,15 +12,24 @@
 
 /* Returns the cluster's setting in the arena, or NULL if it has none. */
 const struct backup_setting *continuous_setting(const struct admin *a, struct arena *arena);
-/* Returns a text for nodetool health, or NULL if all is well. */
-json_t *continuous_problem(const struct admin *a);
+
+struct continuous_health {
+    const struct backup_setting *setting;
+    /* The newest moment to which all keyspaces can be restored, and when the newest base with all
+     * of them began. Both are 0 before the first base. */
+    int64_t restorable_ms, base_ms;
+    const char *problem; /* on any node; NULL if all is well */
+};
+/* Returns false if the cluster has no continuous backup. */
+bool continuous_health(const struct admin *a, struct arena *arena, struct continuous_health *out);
 /* Returns {"directory", "keep_s", "base_interval_s", "sent_ms": up to when this node's log is sent,
- * "unsent_bytes", "problem"}, or null. */
-json_t *continuous_status(const struct admin *a);
+ * "unsent_bytes", "restorable_ms", "base_ms", "problem"}, or null. */
+json_t *continuous_status(const struct admin *a, struct arena *arena);
+
 /* True if the keyspace has tables, and too few replicas are up to read all of it at that level. */
 bool continuous_is_unavailable(const struct admin *a, struct bytes keyspace, enum consistency cl);
 /* Is told that a command on this node has completed a base. */
-void continuous_note_base(struct admin *a);
+void continuous_note_base(struct admin *a, const struct manifest_head *base);
 /* True if this node is sending its log for the setting with that id. */
 bool continuous_is_sending(const struct admin *a, const char *id);
 /* True if this node knows a schema that it is about to archive. */
@@ -67,9 +76,7 @@ struct continuous {
     struct now closed;
 
     struct catalog catalog;
-    /* The newest complete base began at this time, as far as this node knows. */
-    int64_t base_ms;
-    struct names left_out; /* of that base */
+    struct names left_out; /* of the newest complete base */
     struct mono_us bases_due;
     struct admin_request *command; /* NULL, or the backup or removal that is running */
     bool command_failed;
@@ -81,6 +88,9 @@ void continuous_do(struct continuous *c, struct continuous_loop *loop, enum back
                    admin_route *then);
 /* Takes over the reference, which may be NULL. A new problem goes into the server log. */
 void continuous_set_problem(struct continuous *c, struct continuous_loop *loop, json_t *problem);
+
+/* continuous_health.c: tells the other nodes of the progress and the problem. */
+void continuous_announce(struct continuous *c);
 
 /* continuous_log.c */
 void continuous_log_begin(struct continuous *c);

@@ -107,31 +107,50 @@ static bool can_complete_base(const struct continuous *c)
     return c->left_out.count > 0;
 }
 
-/* Notes the newest complete base. Returns true if another one is running. */
-static bool note_bases(struct continuous *c, int64_t now_ms)
+/* The base is newer than any that was noted before. */
+static void note_base(struct continuous *c, const struct manifest_head *base)
 {
-    bool is_running = false;
-    c->base_ms = 0;
     names_free(&c->left_out);
+    names_add_all(&c->left_out, &base->left_out);
+    if (base->left_out.count == 0)
+        c->progress.base_ms = base->created_ms;
+}
+
+void continuous_note_base(struct admin *a, const struct manifest_head *base)
+{
+    struct continuous *c = a->continuous;
+    if (c == NULL || base->created_ms < c->setting->since_ms ||
+        base->created_ms < c->progress.base_ms)
+        return;
+    note_base(c, base);
+    continuous_announce(c);
+}
+
+/* Returns when the newest complete base of the present setting began, or 0. */
+static int64_t note_bases(struct continuous *c, int64_t now_ms, bool *is_running)
+{
+    int64_t newest_ms = 0;
+    note_base(c, &(struct manifest_head){0});
     catalog_for_each (b, &c->catalog) {
         if (!b->head.is_base || strcmp(b->head.cluster.id, c->setting->cluster_id) != 0)
             continue;
-        is_running |= b->state == BACKUP_RUNNING;
-        if (b->state != BACKUP_COMPLETE || b->head.created_ms > now_ms + STAGGER_US / 1000)
+        *is_running |= b->state == BACKUP_RUNNING;
+        if (b->state != BACKUP_COMPLETE || b->head.created_ms < c->setting->since_ms ||
+            b->head.created_ms > now_ms + STAGGER_US / 1000)
             continue;
-        c->base_ms = b->head.created_ms;
-        names_free(&c->left_out);
-        names_add_all(&c->left_out, &b->head.left_out);
+        newest_ms = b->head.created_ms;
+        note_base(c, &b->head);
     }
-    return is_running;
+    return newest_ms;
 }
 
 static void decide(struct continuous *c)
 {
     int64_t now_ms = c->admin->now.wall.us / 1000;
-    bool is_running = note_bases(c, now_ms);
-    bool is_due = c->base_ms <= now_ms - interval_ms(c) || c->base_ms < c->progress.gap_ms ||
-                  c->base_ms < c->setting->since_ms || can_complete_base(c);
+    bool is_running = false;
+    int64_t base_ms = note_bases(c, now_ms, &is_running);
+    bool is_due = base_ms <= now_ms - interval_ms(c) || base_ms < c->progress.gap_ms ||
+                  base_ms == 0 || can_complete_base(c);
     const struct catalog_entry *expired = catalog_expired_base(&c->catalog, c->setting->cluster_id,
                                                                now_ms - c->setting->keep_s * 1000);
     if (is_running) {
@@ -143,15 +162,9 @@ static void decide(struct continuous *c)
     } else {
         continuous_set_problem(c, &c->bases, NULL);
         /* An operator may remove the bases meanwhile. */
-        int64_t left_ms = c->base_ms + interval_ms(c) - now_ms;
+        int64_t left_ms = base_ms + interval_ms(c) - now_ms;
         look_again(c, (left_ms < LOOK_MS_MAX ? left_ms : LOOK_MS_MAX) * 1000);
     }
-}
-
-void continuous_note_base(struct admin *a)
-{
-    if (a->continuous)
-        a->continuous->bases_due = a->now.mono;
 }
 
 static void listed(struct admin_request *r)

@@ -27,6 +27,7 @@ static int64_t now_ms(const struct continuous *c)
 static void save_progress(struct continuous *c)
 {
     job_state_save(c->admin, PROGRESS_KEY, archive_progress_members, &c->progress);
+    continuous_announce(c);
 }
 
 /* --- States ----------------------------------------------------------------------------------- */
@@ -260,6 +261,8 @@ static void log_told(struct admin_request *r)
         /* What is before that position was written until now, not only until end_ms. The last round
  * before a restart may end even later, and must not hide the gap. */
         int64_t from_ms = now_ms(c) > c->progress.from_ms ? now_ms(c) : c->progress.from_ms + 1;
+        if (c->progress.gap_ms <= c->progress.base_ms)
+            c->progress.gap_began_ms = c->progress.from_ms;
         c->progress.gap_ms = c->is_lost ? from_ms : 0;
         c->progress.lacks_state = !list_empty(&c->states);
         move_to(c, end, from_ms, 0);
@@ -298,6 +301,7 @@ void continuous_log_begin(struct continuous *c)
         strcmp(c->progress.setting_id, c->setting->id) != 0)
         c->progress = (struct archive_progress){.setting_id = c->setting->id};
     c->is_lost = c->progress.lacks_state != 0;
+    continuous_announce(c);
     ask_log(c->log.request);
 }
 

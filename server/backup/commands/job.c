@@ -317,5 +317,5 @@ void route_backupstatus(struct admin_request *r)
                       (json_int_t)__atomic_load_n(&j->io.files_seen, __ATOMIC_RELAXED)));
     }
     admin_answer(r, json_pack("{s:i,s:o,s:o}", "revision", 2, "jobs", list, "continuous",
-                              continuous_status(r->admin)));
+                              continuous_status(r->admin, &r->arena)));
 }

@@ -299,7 +299,7 @@ static void committed(struct job *j)
     struct manifest_totals sum = manifest_totals(&x->record);
     err_t err = j->io.err;
     if (err == OK && x->record.head.is_base)
-        continuous_note_base(j->admin);
+        continuous_note_base(j->admin, &x->record.head);
     if (err == OK && x->record.head.left_out.count)
         job_fall_short(j,
                        "the base lacks the keyspaces that are unavailable: %s. The cluster takes "

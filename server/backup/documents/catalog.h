@@ -49,6 +49,12 @@ struct time_span {
     int64_t from_ms, to_ms;
 };
 
+/* True if the logs of so many replicas have every write that was acknowledged at QUORUM. */
+static inline bool archive_has_quorum_writes(size_t covering, size_t replicas)
+{
+    return replicas - covering <= replicas / 2;
+}
+
 /* A span for which too few replicas of some token range have archived their commit logs. */
 struct archive_gap {
     const char *keyspace; /* empty: all, because no node at all covers the span */

@@ -15,6 +15,19 @@ void archive_progress_members(struct codec *c, void *value)
     codec_count(c, "offset", &p->at.offset);
     codec_u32(c, "part", &p->part);
     codec_time(c, "gap_ms", &p->gap_ms);
+    if (codec_has(c, "base_ms", true)) {
+        codec_time(c, "base_ms", &p->base_ms);
+        codec_time(c, "gap_began_ms", &p->gap_began_ms);
+    }
+}
+
+void archive_report_members(struct codec *c, void *value)
+{
+    struct archive_report *p = value;
+    codec_text(c, "id", &p->setting_id, NULL);
+    codec_time(c, "base_ms", &p->base_ms);
+    codec_time(c, "covered_ms", &p->covered_ms);
+    codec_optional_text(c, "problem", &p->problem, NULL);
 }
 
 void restore_progress_members(struct codec *c, void *value)

@@ -1,4 +1,5 @@
-/* What a node keeps in its own state so that it can go on after a restart. */
+/* What a node keeps in its own state so that it can go on after a restart, and what it tells
+ * the other nodes of that. */
 #ifndef SERVER_BACKUP_DOCUMENTS_PROGRESS_H
 #define SERVER_BACKUP_DOCUMENTS_PROGRESS_H
 
@@ -15,9 +16,19 @@ struct archive_progress {
     int64_t from_ms;
     /* The end of the last part of the log that was lost, or 0. */
     int64_t gap_ms;
+    /* When the newest base with all keyspaces began, and when the first gap after it did; or 0. */
+    int64_t base_ms, gap_began_ms;
     /* The epoch of the last state that was sent, and 1 if a later one is still to be sent. */
     uint64_t epoch;
     int64_t lacks_state;
+};
+
+/* The value of GOSSIP_BACKUP. */
+struct archive_report {
+    const char *setting_id;
+    int64_t base_ms;
+    int64_t covered_ms;  /* the node's log is archived without a gap from that base to this time */
+    const char *problem; /* or NULL */
 };
 
 /* What a restore has chosen to restore. */
@@ -43,6 +54,6 @@ struct restore_progress {
     struct restore_choice choice;
 };
 
-codec_members archive_progress_members, restore_progress_members;
+codec_members archive_progress_members, archive_report_members, restore_progress_members;
 
 #endif

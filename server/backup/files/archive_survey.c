@@ -320,7 +320,7 @@ static void find_gaps(struct surveying *s, const char *keyspace, const struct na
         until = during.to_ms;
         names_for_each (host, hosts)
             count += covers(s, host, ms, &until);
-        if (*keyspace && hosts->count - count > hosts->count / 2)
+        if (*keyspace && !archive_has_quorum_writes(count, hosts->count))
             add_gap(s, (struct archive_gap){keyspace, {ms, until}, false});
         if (count == 0)
             add_gap(s, (struct archive_gap){keyspace, {ms, until}, true});

@@ -81,8 +81,8 @@ void gossip_free(struct gossip *g);
 void gossip_set_seeds(struct gossip *g, const struct address *seeds, size_t count);
 /* Announces a value of this node, of at most GOSSIP_VALUE_MAX bytes. It goes out with the next
  * round, which is due at once, unless the value is the same as before. Gossip announces ADDRESS
- * itself. In a large cluster new values of LOAD, ROOM and VITALS wait, up to a second for every
- * four nodes. */
+ * itself. In a large cluster new values of LOAD, ROOM, VITALS and BACKUP wait, up to a second for
+ * every four nodes. */
 enum { GOSSIP_VALUE_MAX = 16 * 1024 };
 void gossip_announce(struct gossip *g, enum gossip_key key, struct bytes value);
 /* Disables gossip, as nodetool disablegossip asks: the node says STATUS shutdown, and then neither

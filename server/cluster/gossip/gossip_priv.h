@@ -141,7 +141,7 @@ static inline bool gossip_is_large(const struct gossip *g)
 /* True of values that change all the time, and that nobody waits for. */
 static inline bool gossip_is_gauge(unsigned key)
 {
-    return key == GOSSIP_VITALS || key == GOSSIP_LOAD || key == GOSSIP_ROOM;
+    return key == GOSSIP_VITALS || key == GOSSIP_LOAD || key == GOSSIP_ROOM || key == GOSSIP_BACKUP;
 }
 
 /* The finalizer of SplitMix64. Places and checks are made with it, so it never changes. */

@@ -1,0 +1,173 @@
+/* The state of the continuous backup in the whole cluster, for health, metrics and backupstatus.
+ * Each node tells the others by gossip how far it has come, so no request to the store is needed. */
+#include "server/backup/commands/continuous.h"
+
+#include "server/admin/route_tools.h"
+
+enum { BEHIND_MS = 120 * 1000, PROBLEM_BYTES_MAX = 400 };
+/* In a large cluster, gossip holds a report back for up to so long for each node. */
+enum { GOSSIP_MS_PER_NODE = 250 };
+
+static int64_t later_of(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* --- This node -------------------------------------------------------------------------------- */
+
+static const char *own_problem(const struct continuous *c, struct arena *a)
+{
+    if (c->log.problem || c->bases.problem)
+        return json_string_value(c->log.problem ? c->log.problem : c->bases.problem);
+    if (c->left_out.count)
+        return (const char *)arena_printf(
+                   a, "the newest base backup lacks the keyspaces that were unavailable: %s",
+                   names_text(&c->left_out, a))
+            .p;
+    if (c->progress.gap_ms > c->progress.base_ms)
+        return "a part of the commit log was not archived, and no base backup has been completed "
+               "since then";
+    return NULL;
+}
+
+static struct archive_report own_report(const struct continuous *c, struct arena *a)
+{
+    const struct archive_progress *p = &c->progress;
+    return (struct archive_report){.setting_id = c->setting->id,
+                                   .covered_ms =
+                                       p->gap_ms > p->base_ms ? p->gap_began_ms : p->from_ms,
+                                   .base_ms = p->base_ms,
+                                   .problem = own_problem(c, a)};
+}
+
+void continuous_announce(struct continuous *c)
+{
+    if (c->setting == NULL || c->admin->is_stopping)
+        return;
+    struct arena a;
+    arena_init(&a, 0);
+    struct archive_report report = own_report(c, &a);
+    struct buf text = buf_in(&a);
+    if (report.problem)
+        report.problem =
+            (const char *)arena_printf(&a, "%.*s", PROBLEM_BYTES_MAX, report.problem).p;
+    codec_write(archive_report_members, &report, &text);
+    gossip_announce(c->admin->control->gossip, GOSSIP_BACKUP, buf_bytes(&text));
+    arena_free(&a);
+}
+
+/* --- The cluster ------------------------------------------------------------------------------ */
+
+/* A node that is up and has never reported runs an older version, and is assumed to be current. */
+static struct archive_report report_of(const struct continuous *c, const struct member *m,
+                                       struct arena *a)
+{
+    struct bytes text = gossip_value(c->admin->control->gossip, &m->host_id, GOSSIP_BACKUP);
+    struct archive_report report = {0};
+    if (text.n && codec_read(archive_report_members, text, a, &report) &&
+        strcmp(report.setting_id, c->setting->id) == 0)
+        return report;
+    return (struct archive_report){.covered_ms =
+                                       m->up && text.n == 0 ? c->admin->now.wall.us / 1000 : 0};
+}
+
+/* Returns up to when enough of these replicas have archived their logs. */
+static int64_t covered_by(const uint16_t *replicas, uint16_t count, const int64_t *covered_ms)
+{
+    int64_t best_ms = count ? 0 : INT64_MAX;
+    for (uint16_t i = 0; i < count; i++) {
+        size_t covering = 0;
+        for (uint16_t k = 0; k < count; k++)
+            covering += covered_ms[replicas[k]] >= covered_ms[replicas[i]];
+        if (archive_has_quorum_writes(covering, count))
+            best_ms = later_of(best_ms, covered_ms[replicas[i]]);
+    }
+    return best_ms;
+}
+
+/* Lowers *ms to the time up to which all keyspaces are covered. Returns the keyspace that is
+ * furthest behind, or NULL if none lowers it. */
+static const struct keyspace *find_last_keyspace(const struct view *v, const int64_t *covered_ms,
+                                                 int64_t *ms)
+{
+    const struct placement *seen = NULL;
+    const struct keyspace *ks, *last = NULL;
+    for (size_t i = 0; (ks = schema_next_keyspace(v->schema, &i));) {
+        const struct placement *p = continuous_logged_placement(v, ks);
+        if (p == NULL || p == seen)
+            continue;
+        seen = p;
+        for (uint32_t k = 0; k < p->ring->tokens_count; k++) {
+            int64_t range_ms =
+                covered_by(p->nodes + (size_t)k * p->width, p->counts[k], covered_ms);
+            last = range_ms < *ms ? ks : last;
+            *ms = range_ms < *ms ? range_ms : *ms;
+        }
+    }
+    return last;
+}
+
+static const char *problem_of_age(const struct continuous *c, const struct keyspace *last,
+                                  int64_t restorable_ms, struct arena *a)
+{
+    const struct admin *admin = c->admin;
+    int64_t now_ms = admin->now.wall.us / 1000, sent_ms = c->progress.from_ms,
+            patience_ms = later_of(BEHIND_MS, 2 * admin->options.log_interval_us / 1000);
+    if (sent_ms && now_ms - sent_ms > patience_ms)
+        return (const char *)arena_printf(a,
+                                          "the commit log of the last %lld s is not archived yet",
+                                          (long long)(now_ms - sent_ms) / 1000)
+            .p;
+    if (last && now_ms - restorable_ms >
+                    patience_ms + GOSSIP_MS_PER_NODE * admin->control->view->members_count)
+        return (const char *)arena_printf(
+                   a,
+                   "the last %lld s of the keyspace %.*s cannot be restored, because too few of "
+                   "its replicas have archived their commit logs",
+                   (long long)(now_ms - restorable_ms) / 1000, BYTES_FMT(last->name))
+            .p;
+    return NULL;
+}
+
+bool continuous_health(const struct admin *a, struct arena *arena, struct continuous_health *out)
+{
+    const struct continuous *c = a->continuous;
+    const struct view *v = a->control->view;
+    if (c == NULL)
+        return false;
+    struct archive_report own = own_report(c, arena);
+    int64_t *covered_ms = arena_array(arena, int64_t, v->members_count),
+            all_ms = a->now.wall.us / 1000;
+    *out = (struct continuous_health){.setting = c->setting, .problem = own.problem};
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        const struct member *m = &v->members[i];
+        struct archive_report report = i == v->self ? own : report_of(c, m, arena);
+        char address[ADDRESS_TEXT_MAX];
+        covered_ms[i] = report.covered_ms;
+        out->base_ms = later_of(out->base_ms, report.base_ms);
+        if (out->problem || report.problem == NULL || !m->up)
+            continue;
+        address_format(m->internode, address);
+        out->problem = (const char *)arena_printf(arena, "on %s, %s", address, report.problem).p;
+    }
+    const struct keyspace *last = find_last_keyspace(v, covered_ms, &all_ms);
+    int64_t moment_ms = later_of(all_ms - SETTLE_MS, out->base_ms);
+    out->restorable_ms = out->base_ms ? moment_ms : 0;
+    if (out->problem == NULL)
+        out->problem = problem_of_age(c, last, later_of(moment_ms, c->setting->since_ms), arena);
+    return true;
+}
+
+json_t *continuous_status(const struct admin *a, struct arena *arena)
+{
+    const struct continuous *c = a->continuous;
+    struct continuous_health h;
+    if (!continuous_health(a, arena, &h))
+        return json_null();
+    return json_pack("{s:s,s:I,s:I,s:I,s:I,s:I,s:I,s:s*}", "directory", c->setting->location,
+                     "keep_s", (json_int_t)c->setting->keep_s, "base_interval_s",
+                     (json_int_t)c->setting->base_interval_s, "sent_ms",
+                     (json_int_t)c->progress.from_ms, "unsent_bytes", c->unsent_bytes,
+                     "restorable_ms", (json_int_t)h.restorable_ms, "base_ms", (json_int_t)h.base_ms,
+                     "problem", h.problem);
+}
