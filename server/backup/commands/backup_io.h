@@ -23,7 +23,7 @@ struct backup_place {
 
 /* Each task names the member of the union in struct backup_io that it uses. */
 enum backup_task {
-    /* manifest: checks that the backup can be made, and writes its record. */
+    /* manifest: checks that the backup can be made, sets its check_turn, and writes its record. */
     IO_BEGIN,
     /* manifest: reads the record of the newest interrupted backup, or of the one named `tag`, and
      * begins it again as `run`. */
@@ -69,6 +69,8 @@ enum backup_task {
 };
 
 struct io_put {
+    struct piece_check check;
+    /* Results. */
     char name[PIECE_NAME_BYTES + 1];
     uint64_t stored_bytes; /* 0: the piece was there */
 };

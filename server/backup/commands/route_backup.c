@@ -34,6 +34,7 @@ struct backing {
         struct buf *ranges;
         uint32_t count;
     } division;
+    struct piece_check check;
     struct mono_us record_due;
     uint32_t epoch_waits;
     uint64_t written, written_bytes;
@@ -172,7 +173,7 @@ static void add_tasks(struct job *j, size_t index)
         struct step_work work = {
             .kind = STEP_BACKUP,
             .table = table->table,
-            .backup = {.share = s, .keeps_tombstones = x->record.head.is_base}};
+            .backup = {.share = s, .keeps_tombstones = x->record.head.is_base, .check = x->check}};
         if (!s->at.begun)
             s->at.pk = s->at.ck = buf_in(j->arena);
         j->done -= part_left(s);
@@ -393,6 +394,9 @@ static void begun(struct job *j)
         job_end(j, NULL);
         return;
     }
+    if (!admin_flag(j->request, "check_files"))
+        x->check = (struct piece_check){location_scheme(j->io.place.location)->check_period,
+                                        x->record.run.check_turn};
     j->phase = "copying rows";
     j->total = (double)x->record.tables_count;
     recorded(j);
@@ -497,9 +501,9 @@ static bool check_keyspaces(struct admin_request *r, const char *const *names, s
 }
 
 /* POST {"directory", "tag": or the time, "keyspaces": […], "consistency": or QUORUM, "key_file",
- * "resume"; "continuous", "keep", "base_interval"; "base": it is one of a continuous backup} →
- * {"directory", "tag", "tables", "rows", "bytes", "pieces", "written": how many of these were new,
- * "written_bytes", "nodes", "warnings"} */
+ * "resume", "check_files"; "continuous", "keep", "base_interval"; "base": it is one of a continuous
+ * backup} → {"directory", "tag", "tables", "rows", "bytes", "pieces", "written": how many of these
+ * were new, "written_bytes", "nodes", "warnings", "shortfalls"} */
 void route_backup(struct admin_request *r)
 {
     static const struct job_calls calls = {.command = "backup",

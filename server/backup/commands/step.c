@@ -187,6 +187,7 @@ static void piece_came(struct admin_request *r)
         return;
     if (x->read.rows.n) {
         struct buf spare = x->io[x->count].bytes;
+        x->io[x->count].put.check = x->request.work.backup.check;
         x->io[x->count++].bytes = x->read.rows;
         x->read.rows = spare;
         x->rows += x->read.rows_count;

@@ -161,6 +161,8 @@ void record_members(struct codec *c, void *value)
     codec_text(c, "host", &m->run.host, NULL);
     codec_time(c, "recorded_ms", &m->run.recorded_ms);
     codec_flag(c, "stopped", &m->run.is_stopped);
+    if (codec_has(c, "check_turn", m->run.check_turn > 0))
+        codec_u32(c, "check_turn", &m->run.check_turn);
     codec_names(c, "asked", &m->run.asked, NULL);
 }
 

@@ -66,8 +66,9 @@ struct manifest {
         const char *tag, *id, *host;
         int64_t recorded_ms;
         bool is_stopped;
-        struct names asked; /* keyspaces; none stands for all */
-    } run;                  /* only in a record */
+        uint32_t check_turn; /* see struct piece_check */
+        struct names asked;  /* keyspaces; none stands for all */
+    } run;                   /* only in a record */
 };
 
 struct keyspace_replicas {

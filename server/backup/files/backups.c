@@ -17,6 +17,55 @@ const char *repository_key(struct repository *r, const char *folder, const char 
     return (const char *)arena_printf(r->fail->arena, "%s/%s", folder, name).p;
 }
 
+err_t repository_get_number(struct repository *r, const char *key, int64_t *out)
+{
+    char digits[24] = "";
+    err_t err = r->objects->calls->get(r->objects, key, &r->stored);
+    if (err == OK && r->stored.n < sizeof digits)
+        memcpy(digits, buf_bytes(&r->stored).p, r->stored.n);
+    *out = strtoll(digits, NULL, 10);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+err_t repository_put_number(struct repository *r, const char *key, int64_t n)
+{
+    return r->objects->calls->put(r->objects, key,
+                                  arena_printf(r->fail->arena, "%lld\n", (long long)n), false);
+}
+
+/* --- Which reused pieces are compared --------------------------------------------------------- */
+
+/* Backups of other clusters or keyspaces have other pieces, and so do bases, so each such series
+ * counts its own turns. Returns NULL if every backup compares all pieces. */
+static const char *turn_key(struct repository *r)
+{
+    const struct manifest *m = r->io->manifest;
+    struct buf series = buf_in(r->fail->arena);
+    char name[PIECE_NAME_BYTES + 1];
+    if (location_scheme(r->io->place.location)->check_period == 1)
+        return NULL;
+    buf_printf(&series, "%s %d ", m->head.cluster.id, m->head.is_base);
+    buf_put_bytes(&series, buf_bytes(&m->run.asked.packed));
+    seal_name(&r->key, buf_bytes(&series), name);
+    return repository_key(r, TURNS_FOLDER, name);
+}
+
+static err_t take_turn(struct repository *r)
+{
+    const char *key = turn_key(r);
+    int64_t turn = 0;
+    if (key)
+        TRY(repository_get_number(r, key, &turn));
+    r->io->manifest->run.check_turn = (uint32_t)turn;
+    return OK;
+}
+
+static err_t end_turn(struct repository *r)
+{
+    const char *key = turn_key(r);
+    return key ? repository_put_number(r, key, r->io->manifest->run.check_turn + 1u) : OK;
+}
+
 /* --- Beginning a backup ----------------------------------------------------------------------- */
 
 static err_t write_record(struct repository *r)
@@ -78,6 +127,8 @@ static err_t begin(struct repository *r)
     err_t err = o->calls->get(o, repository_key(r, tag, "manifest.json"), NULL);
     if (err != ERR_NOT_FOUND)
         return err == OK ? fail_exists(r, tag) : err;
+    if (r->io->task == IO_BEGIN)
+        TRY(take_turn(r));
     TRY(write_record(r));
     err = removal_check_none(r);
     if (err == ERR_BUSY)
@@ -143,6 +194,7 @@ static err_t commit(struct repository *r)
     TRY(write_record(r));
     TRY(removal_check_none(r));
     TRY(backup_pieces_check(r, io->manifest->tables, io->manifest->tables_count));
+    TRY(end_turn(r));
     err_t err = document_write(r, repository_key(r, io->tag, "manifest.json"), manifest_members,
                                io->manifest, true);
     if (err != OK)

@@ -9,6 +9,7 @@
 #define PIECES_FOLDER   "pieces"
 #define RECORDS_FOLDER  ".unfinished"
 #define REMOVALS_FOLDER ".removals"
+#define TURNS_FOLDER    ".turns"
 #define ARCHIVE_FOLDER  "archive"
 
 /* A location, while one task works on it. */
@@ -26,6 +27,9 @@ struct repository {
 const char *repository_key(struct repository *r, const char *folder, const char *name);
 /* Returns the node's time. */
 int64_t repository_now_ms(const struct repository *r);
+/* These read and write an object that has one decimal number. A missing or malformed one is 0. */
+err_t repository_get_number(struct repository *r, const char *key, int64_t *out) MUST_USE;
+err_t repository_put_number(struct repository *r, const char *key, int64_t n) MUST_USE;
 
 /* --- pieces.c --------------------------------------------------------------------------------- */
 

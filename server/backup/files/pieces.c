@@ -1,6 +1,7 @@
 /* Pieces, and the lists that name them. See backups_priv.h. */
 #include "server/backup/files/backups_priv.h"
 
+#include "cql/base/ascii.h"
 #include "cql/data/read.h"
 
 #include <stdio.h>
@@ -36,14 +37,31 @@ static err_t read_contents(struct repository *r, const char *name, struct buf *o
     return unseal(&r->key, &r->stored, out) == OK ? OK : fail_damaged(r, name);
 }
 
+static bool is_its_turn(const char *name, struct piece_check check)
+{
+    uint32_t bits = 0;
+    for (size_t i = 0; i < 8; i++)
+        bits = bits << 4 | (uint32_t)hex_digit((uint8_t)name[i]);
+    return check.period == 0 || bits % check.period == check.turn % check.period;
+}
+
+/* Returns OK if the stored copy of the piece can be reused. */
+static err_t check_stored(struct repository *r)
+{
+    struct backup_io *io = r->io;
+    if (!is_its_turn(io->put.name, io->put.check))
+        return r->objects->calls->get(r->objects, key_of(io->put.name).text, NULL);
+    TRY(read_contents(r, io->put.name, &io->plain));
+    return bytes_equal(buf_bytes(&io->plain), buf_bytes(&io->bytes)) ? OK : ERR_CORRUPT;
+}
+
 err_t backup_piece_put(struct repository *r)
 {
     struct backup_io *io = r->io;
     seal_name(&r->key, buf_bytes(&io->bytes), io->put.name);
-    err_t err = read_contents(r, io->put.name, &io->plain);
-    bool is_intact = err == OK && bytes_equal(buf_bytes(&io->plain), buf_bytes(&io->bytes));
+    err_t err = check_stored(r);
     io->put.stored_bytes = 0;
-    if (is_intact || err == ERR_TIMED_OUT)
+    if (err == OK || err == ERR_TIMED_OUT)
         return err;
     TRY(seal(&r->key, buf_bytes(&io->bytes), SEAL_SAVES_EIGHTH, &r->stored, r->fail));
     io->put.stored_bytes = r->stored.n;

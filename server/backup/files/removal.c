@@ -19,15 +19,12 @@ enum {
 static err_t check_marker(void *ctx, const char *key)
 {
     struct repository *r = ctx;
-    char digits[24] = "";
+    int64_t marked_ms;
     /* This node does not back up while it removes, so its own marker is left from a crash. */
     if (strcmp(key + sizeof REMOVALS_FOLDER, r->io->host) == 0 || strstr(key, ".new"))
         return OK;
-    err_t err = r->objects->calls->get(r->objects, key, &r->stored);
-    if (err != OK)
-        return err == ERR_NOT_FOUND ? OK : err;
-    memcpy(digits, buf_bytes(&r->stored).p, r->stored.n < sizeof digits ? r->stored.n : 0);
-    return strtoll(digits, NULL, 10) > repository_now_ms(r) - STALE_MS
+    TRY(repository_get_number(r, key, &marked_ms));
+    return marked_ms && marked_ms > repository_now_ms(r) - STALE_MS
                ? fail_set(r->fail, ERR_BUSY,
                           "node %s is removing a backup from %s: try again when that has finished",
                           key + sizeof REMOVALS_FOLDER, r->objects->location)
@@ -61,8 +58,7 @@ static err_t mark(struct removal *x)
     int64_t now_ms = repository_now_ms(r), last_ms = x->marked_ms;
     if (last_ms && now_ms - last_ms < RENEW_MS)
         return OK;
-    TRY(r->objects->calls->put(r->objects, x->marker,
-                               arena_printf(r->fail->arena, "%lld\n", (long long)now_ms), false));
+    TRY(repository_put_number(r, x->marker, now_ms));
     x->marked_ms = now_ms;
     return last_ms && repository_now_ms(r) - last_ms > GIVE_UP_MS
                ? fail_set(r->fail, ERR_TIMED_OUT,

@@ -52,8 +52,9 @@ static const struct sample {
      .optional = "'ks'"},
     {.members = piece_list_members, .text = "[" PIECE "]"},
     {.members = step_request_members,
-     .text = "{'kind':'backup'," STEP ",'run':" RUN "," NAMED "," SHARE ",'keeps_tombstones':true}",
-     .optional = "'position' 'keeps_tombstones'"},
+     .text = "{'kind':'backup'," STEP ",'run':" RUN "," NAMED "," SHARE
+             ",'keeps_tombstones':true,'check_period':2,'check_turn':1}",
+     .optional = "'position' 'keeps_tombstones' 'check_period'"},
     {.members = step_request_members,
      .text =
          "{'kind':'restore'," STEP ",'tag':'a','pieces':[" PIECE "]," NAMED "," MAP ",'at_ms':1}",
