@@ -151,6 +151,13 @@ struct backup_io {
     struct arena arena;
 };
 
+/* True if the error of a read says that a file is damaged or missing. Any other, such as a refusal
+ * by the store, says nothing about the backup. */
+static inline bool backup_is_damage(err_t err)
+{
+    return err == ERR_CORRUPT || err == ERR_NOT_FOUND;
+}
+
 /* Forgets the outcome of the last task. */
 static inline void backup_io_reset(struct backup_io *io)
 {

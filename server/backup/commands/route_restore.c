@@ -302,7 +302,7 @@ static void begin_statements(struct job *j)
 
 static void checked(struct job *j)
 {
-    if (j->io.err == ERR_CORRUPT || j->io.err == ERR_NOT_FOUND)
+    if (backup_is_damage(j->io.err))
         job_fail(j, ERR_CORRUPT, "%.*s, so nothing was restored: see nodetool verifybackup",
                  BYTES_FMT(j->io.fail.message));
     begin_statements(j);

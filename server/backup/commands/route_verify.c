@@ -56,7 +56,7 @@ static void end_report(struct verifying *x)
 /* Other errors say nothing about the backup, and fail the job. */
 static void note_damage(struct job *j, const char *table)
 {
-    if (j->io.err != ERR_CORRUPT && j->io.err != ERR_NOT_FOUND)
+    if (!backup_is_damage(j->io.err))
         return;
     add_problem(j, table, j->io.fail.message);
     j->io.err = OK;
@@ -166,6 +166,10 @@ static void verify_backup(struct job *j, const char *tag)
 static void report_unreadable(struct job *j, const struct catalog_entry *b)
 {
     struct verifying *x = j->state;
+    if (!backup_is_damage(b->err)) {
+        job_fall_short(j, "%s could not be verified: %s", b->tag, b->problem);
+        return;
+    }
     begin_report(x, b->tag);
     x->report.unreadable = b->problem;
     add_problem(j, NULL, bytes_str(b->problem));
@@ -191,7 +195,7 @@ static void verify_next(struct job *j)
         if (!wants_archive && b->state == BACKUP_UNREADABLE)
             report_unreadable(j, b);
     }
-    if (json_array_size(x->reports) == 0)
+    if (json_array_size(x->reports) == 0 && j->shortfalls == 0)
         job_fail(j, ERR_NOT_FOUND, "there is no backup in %s", j->io.place.location);
     job_end(j, json_pack("{s:O}", "backups", x->reports));
 }

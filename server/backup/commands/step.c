@@ -291,7 +291,7 @@ static void batch_verified(struct admin_request *r)
     struct step *x = r->state;
     for (uint32_t i = 0; i < x->count; i++) {
         const struct backup_io *io = &x->io[i];
-        if (io->err == ERR_NOT_FOUND || io->err == ERR_CORRUPT)
+        if (backup_is_damage(io->err))
             x->reply.problems[x->reply.problems_count++] =
                 (struct step_problem){arena_cstr(&r->arena, bytes_str(io->get.name)),
                                       arena_cstr(&r->arena, io->fail.message)};

@@ -78,7 +78,7 @@ static err_t note_used(void *ctx, const char *name)
 
 static err_t fail_unclear(struct repository *r, err_t err)
 {
-    if (err == ERR_CONFIG || err == ERR_TIMED_OUT)
+    if (!backup_is_damage(err))
         return err;
     return fail_set(r->fail, ERR_CORRUPT,
                     "%.*s, and that backup may need files that would be removed: remove it first",
