@@ -3,6 +3,7 @@
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/feed.h"
 #include "server/backup/commands/restore_plan.h"
+#include "server/backup/documents/restorable.h"
 
 enum { PROBLEMS_MAX = 1000 };
 
@@ -111,11 +112,33 @@ static void read_files(struct job *j, struct feed feed)
     job_work(j);
 }
 
+/* No document names the chunks, so a missing one shows only as a gap. A gap before the newest base
+ * costs only old moments, and one that is still open is the part that has not been sent yet. */
+static void note_gap(struct job *j, const struct archive_gap *gap)
+{
+    const struct verifying *x = j->state;
+    const struct survey_question *q = &x->survey.asked;
+    struct restore_scope all = {.catalog = &x->catalog, .cluster = {"", q->cluster_id}};
+    if (gap->is_total || gap->span.to_ms == q->span.to_ms) /* a total gap lies within another */
+        return;
+    struct restore_scope one = restorable_narrow(&all, gap->keyspace, j->arena);
+    const struct catalog_entry *base = restorable_base_for(&one, CODEC_TIME_MS_MAX);
+    struct bytes text = arena_printf(j->arena, "the commit logs of %s from %s to %s are missing",
+                                     gap->keyspace, backup_time_text(j->arena, gap->span.from_ms),
+                                     backup_time_text(j->arena, gap->span.to_ms));
+    if (base && base->head.created_ms >= gap->span.to_ms)
+        job_warn(j, "%.*s, but there is a later base", BYTES_FMT(text));
+    else
+        add_problem(j, NULL, text);
+}
+
 static void surveyed(struct job *j)
 {
     struct verifying *x = j->state;
     struct feed_source *source = arena_new(j->arena, struct feed_source);
     *source = feed_source_of_archive(&x->survey);
+    for (size_t i = 0; i < x->survey.gaps_count; i++)
+        note_gap(j, &x->survey.gaps[i]);
     note_damage(j, NULL);
     read_files(j, (struct feed){.sources = source, .sources_count = 1});
 }
@@ -123,11 +146,10 @@ static void surveyed(struct job *j)
 static void verify_archive(struct job *j, const struct catalog_entry *base)
 {
     struct verifying *x = j->state;
-    int64_t now_ms = j->admin->now.wall.us / 1000;
     begin_report(x, (const char *)arena_printf(j->arena, "archive/%s", base->head.cluster.id).p);
     x->survey.asked = (struct survey_question){.cluster_id = base->head.cluster.id,
-                                               .span = {base->head.created_ms, now_ms},
-                                               .at_ms = now_ms};
+                                               .span = {base->head.created_ms, CODEC_TIME_MS_MAX},
+                                               .at_ms = CODEC_TIME_MS_MAX};
     j->io.tag = base->tag;
     j->io.survey = &x->survey;
     job_do(j, IO_ARCHIVE_SURVEY, "reading the archived commit logs", surveyed);
