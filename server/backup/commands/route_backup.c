@@ -354,13 +354,15 @@ static void describe_schema(struct job *j, const struct view *v)
     x->record.roles = buf_bytes(&roles);
 }
 
-static void remove_dropped_tables(struct job *j)
+static void remove_stale_tables(struct job *j, bool also_truncated)
 {
     struct manifest *m = &((struct backing *)j->state)->record;
     size_t count = 0;
-    for (size_t i = 0; i < m->tables_count; i++)
-        if (find_table(j, &m->tables[i]))
+    for (size_t i = 0; i < m->tables_count; i++) {
+        const struct table *t = find_table(j, &m->tables[i]);
+        if (t && (!also_truncated || t->incarnation == m->tables[i].incarnation))
             m->tables[count++] = m->tables[i];
+    }
     m->tables_count = count;
 }
 
@@ -379,7 +381,7 @@ static void end_work(struct job *j)
         job_pause(j, COMMIT_PAUSE_US, end_work);
         return;
     }
-    remove_dropped_tables(j);
+    remove_stale_tables(j, false);
     describe_schema(j, v);
     x->record.head.finished_ms = j->admin->now.wall.us / 1000;
     do_with_record(j, IO_COMMIT, "checking that all files are there", committed);
@@ -430,11 +432,9 @@ static void add_new_tables(struct job *j)
 static void resumed(struct job *j)
 {
     const struct manifest *m = &((struct backing *)j->state)->record;
-    if (j->io.err == OK && strcmp(m->head.cluster.id, job_cluster_id(j)) != 0)
-        job_fail(j, ERR_INVALID, "the interrupted backup %s is not of this cluster", m->run.tag);
     if (job_end_if_failed(j))
         return;
-    remove_dropped_tables(j);
+    remove_stale_tables(j, true); /* a truncated table is read again from its beginning */
     struct manifest_totals sum = manifest_totals(m);
     j->cl = m->cl;
     j->io.tag = m->run.tag;
@@ -525,11 +525,13 @@ void route_backup(struct admin_request *r)
         check_keyspaces(r, names, count) ? job_new(r, &calls, sizeof(struct backing)) : NULL;
     if (j == NULL)
         return;
+    struct backing *x = j->state;
     if (resumes) {
         j->io.run = job_new_id(j);
+        x->record.head.cluster.id = job_cluster_id(j);
         do_with_record(j, IO_RESUME, "starting", resumed);
     } else if (admin_flag(r, "continuous")) {
-        continuous_turn_on(j, &((struct backing *)j->state)->catalog, begin_anew);
+        continuous_turn_on(j, &x->catalog, begin_anew);
     } else {
         begin_anew(j);
     }

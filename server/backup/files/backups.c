@@ -145,10 +145,11 @@ static err_t find_interrupted(struct repository *r, const struct manifest_entry 
 {
     struct interrupted *newest = ctx;
     const char *asked = r->io->tag;
-    if (e->err == ERR_CONFIG)
-        return e->err;
-    if (e->manifest && (asked == NULL || strcmp(e->tag, asked) == 0) &&
-        !record_is_expired(r, e->manifest) && e->manifest->run.recorded_ms >= newest->recorded_ms)
+    if (e->err != OK)
+        return backup_is_damage(e->err) ? OK : e->err;
+    if (strcmp(e->manifest->head.cluster.id, r->io->manifest->head.cluster.id) == 0 &&
+        (asked == NULL || strcmp(e->tag, asked) == 0) && !record_is_expired(r, e->manifest) &&
+        e->manifest->run.recorded_ms >= newest->recorded_ms)
         *newest = (struct interrupted){e->key, e->manifest->run.recorded_ms};
     return OK;
 }
@@ -160,7 +161,8 @@ static err_t resume(struct repository *r)
     struct interrupted found = {0};
     TRY(records_visit(r, find_interrupted, &found));
     if (found.key == NULL)
-        return fail_set(r->fail, ERR_NOT_FOUND, "there is no interrupted backup%s%s in %s",
+        return fail_set(r->fail, ERR_NOT_FOUND,
+                        "there is no interrupted backup%s%s of this cluster in %s",
                         io->tag ? " " : "", io->tag ? io->tag : "", r->objects->location);
     manifest_free(record);
     TRY(document_read(r, found.key, record_members, &record->arena, record));
