@@ -325,7 +325,9 @@ static void add_backup(struct nodetool *n, struct table *t, const json_t *backup
     table_cell(t, "%lld", (long long)json_int(backup, "rows"));
     table_cell(t, "%.*s", BYTES_FMT(buf_bytes(&size)));
     table_cell(t, "%s%s%s", *keyspaces ? keyspaces : "-", *left_out ? " without " : "", left_out);
-    table_cell(t, "%.8s", *cluster_id ? cluster_id : "-");
+    struct buf name = buf_in(n->arena);
+    utf8_put_line(&name, bytes_str(json_text(backup, "cluster")));
+    table_cell(t, "%.8s %.*s", *cluster_id ? cluster_id : "-", BYTES_FMT(buf_bytes(&name)));
     if (*json_text(backup, "problem"))
         nodetool_note(n, json_text(backup, "problem"));
 }
@@ -366,7 +368,8 @@ int command_listbackups(struct nodetool *n)
         buf_printf(n->out, "There are no backups in %s\n", json_text(a, "directory"));
     json_array_foreach(json_object_get(a, "clusters"), i, cluster)
     {
-        put_cluster(n, cluster);
+        if (json_array_size(json_object_get(a, "clusters")) > 1)
+            put_cluster(n, cluster);
         put_spans(n, json_object_get(a, "spans"), json_text(cluster, "cluster_id"));
         put_spans(n, json_object_get(a, "keyspace_spans"), json_text(cluster, "cluster_id"));
     }
