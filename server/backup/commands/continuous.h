@@ -29,7 +29,7 @@ json_t *continuous_status(const struct admin *a, struct arena *arena);
 /* True if the keyspace has tables, and too few replicas are up to read all of it at that level. */
 bool continuous_is_unavailable(const struct admin *a, struct bytes keyspace, enum consistency cl);
 /* Is told that a command on this node has completed a base. */
-void continuous_note_base(struct admin *a, const struct manifest_head *base);
+void continuous_note_base(struct admin *a, const char *location, const struct manifest_head *base);
 /* True if this node is sending its log for the setting with that id. */
 bool continuous_is_sending(const struct admin *a, const char *id);
 /* True if this node knows a schema that it is about to archive. */

@@ -116,11 +116,11 @@ static void note_base(struct continuous *c, const struct manifest_head *base)
         c->progress.base_ms = base->created_ms;
 }
 
-void continuous_note_base(struct admin *a, const struct manifest_head *base)
+void continuous_note_base(struct admin *a, const char *location, const struct manifest_head *base)
 {
     struct continuous *c = a->continuous;
-    if (c == NULL || base->created_ms < c->setting->since_ms ||
-        base->created_ms < c->progress.base_ms)
+    if (c == NULL || strcmp(location, c->setting->location) != 0 ||
+        base->created_ms < c->setting->since_ms || base->created_ms < c->progress.base_ms)
         return;
     note_base(c, base);
     continuous_announce(c);

@@ -111,15 +111,14 @@ static const char *problem_of_age(const struct continuous *c, const struct keysp
                                   int64_t restorable_ms, struct arena *a)
 {
     const struct admin *admin = c->admin;
-    int64_t now_ms = admin->now.wall.us / 1000, sent_ms = c->progress.from_ms,
-            patience_ms = later_of(BEHIND_MS, 2 * admin->options.log_interval_us / 1000);
-    if (sent_ms && now_ms - sent_ms > patience_ms)
+    int64_t now_ms = admin->now.wall.us / 1000, sent_ms = c->progress.from_ms;
+    if (sent_ms && now_ms - sent_ms > BEHIND_MS)
         return (const char *)arena_printf(a,
                                           "the commit log of the last %lld s is not archived yet",
                                           (long long)(now_ms - sent_ms) / 1000)
             .p;
     if (last && now_ms - restorable_ms >
-                    patience_ms + GOSSIP_MS_PER_NODE * admin->control->view->members_count)
+                    BEHIND_MS + GOSSIP_MS_PER_NODE * admin->control->view->members_count)
         return (const char *)arena_printf(
                    a,
                    "the last %lld s of the keyspace %.*s cannot be restored, because too few of "

@@ -300,7 +300,7 @@ static void committed(struct job *j)
     struct manifest_totals sum = manifest_totals(&x->record);
     err_t err = j->io.err;
     if (err == OK && x->record.head.is_base)
-        continuous_note_base(j->admin, &x->record.head);
+        continuous_note_base(j->admin, j->io.place.location, &x->record.head);
     if (err == OK && x->record.head.left_out.count)
         job_fall_short(j,
                        "the base lacks the keyspaces that are unavailable: %s. The cluster takes "

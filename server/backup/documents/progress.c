@@ -1,6 +1,8 @@
 /* See progress.h. */
 #include "server/backup/documents/progress.h"
 
+#include "server/backup/documents/location.h"
+
 void archive_progress_members(struct codec *c, void *value)
 {
     struct archive_progress *p = value;
@@ -42,7 +44,7 @@ void restore_progress_members(struct codec *c, void *value)
     codec_text(c, "targets", &p->targets, NULL);
     codec_time(c, "began_ms", &p->began_ms);
     codec_count(c, "done", &p->done);
-    codec_text(c, "tag", &p->choice.tag, NULL);
+    codec_text(c, "tag", &p->choice.tag, backup_is_tag);
     codec_time(c, "at_ms", &p->choice.at_ms);
     codec_names(c, "merged", &p->choice.merged, NULL);
     codec_optional_text(c, "shortfall", &p->choice.shortfall, NULL);
