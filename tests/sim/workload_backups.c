@@ -3,8 +3,9 @@
  * between backups. In the end each restored table must be what a scan at the time of its backup
  * could have returned. Once all is well, a backup and its restore must succeed.
  *
- * In some runs the backup is continuous, and the table is restored to a point in time. It must then
- * be what a scan within the clocks' skew of that time could have returned. */
+ * In some runs the backup is continuous, and the table is restored to a point in time, or to the
+ * latest moment. It must then be what a scan within the clocks' skew of that time could have
+ * returned. */
 #include "cql/types/calendar.h"
 #include "server/backup/commands/backup_io.h"
 #include "tests/sim/items.h"
@@ -25,6 +26,7 @@ struct backup {
     int64_t start_us, end_us;
     uint32_t tag;
     int64_t at_ms;   /* 0: it is not restored to a time */
+    bool is_latest;  /* the restore chooses the time */
     bool is_partial; /* no promise covers all acknowledged writes */
 };
 struct model {
@@ -87,6 +89,31 @@ static void damage_pieces(struct sim *s)
     globfree(&found);
 }
 
+static void set_time(struct sim *s, struct backup *b, int64_t ms)
+{
+    int64_t margin_us = 2 * s->options.skew_us_max + 2000,
+            then_us = s->now_us - sim_true_wall_us(s) + ms * 1000;
+    b->at_ms = ms;
+    b->start_us = then_us - margin_us;
+    b->end_us = then_us + margin_us;
+}
+
+/* The latest moment is no older than the base that the operator has just taken. If the archive
+ * does not reach beyond a base, that is restored alone. */
+static void take_latest(struct sim *s, struct backup *b, const char *text)
+{
+    json_t *answer = json_loads(text, 0, NULL);
+    int64_t at_ms = number_at(answer, "at_ms"), base_began_us = b->start_us;
+    set_time(s, b, at_ms ? at_ms : number_at(answer, "created_ms"));
+    json_decref(answer);
+    if (b->end_us < base_began_us)
+        sim_fail(s, "the latest moment is older than a complete base: %s", text);
+    if (at_ms)
+        coverage_reach(SITUATION_LATEST_RESTORED);
+    else
+        b->end_us = s->now_us;
+}
+
 static void take_success(struct sim *s, const char *answer)
 {
     struct model *m = model(s);
@@ -94,6 +121,8 @@ static void take_success(struct sim *s, const char *answer)
     if (m->stage == TO_RESTORE) {
         if (!strstr(answer, "\"skipped\":0,"))
             coverage_reach(SITUATION_RESTORE_RESUMED);
+        if (b->is_latest)
+            take_latest(s, b, answer);
         m->stage = TO_BACK_UP;
         /* The clients have stopped by then, so the second backup reuses the first one's pieces. */
         m->restores_when_well += s->phase != SIM_RUN;
@@ -111,6 +140,7 @@ static void take_success(struct sim *s, const char *answer)
     if (m->stage == TO_RESUME)
         coverage_reach(SITUATION_BACKUP_RESUMED);
     b->end_us = s->now_us;
+    b->is_latest = m->is_continuous && b->tag % 2 == 0 && strstr(answer, "\"shortfalls\":0");
     m->stage = TO_RESTORE;
 }
 
@@ -136,7 +166,8 @@ static void command_done(struct sim_command *c, uint32_t status, const char *ans
         m->stage = m->stage == TO_RESUME && status / 100 == 4 ? TO_BACK_UP : TO_RESUME;
     int64_t pause_us = sim_between(&s->work, 1000, 2000000);
     if (m->is_continuous && m->stage == TO_RESTORE)
-        pause_us = 2 * pause_us + BASE_MARGIN_MS * 1000 + s->options.skew_us_max;
+        pause_us = 2 * pause_us + BASE_MARGIN_MS * 1000 + s->options.skew_us_max +
+                   (m->backups[m->count].is_latest ? SETTLE_MS * 1000 : 0);
     sim_in(s, pause_us, operate, NULL, 0);
 }
 
@@ -157,14 +188,6 @@ static struct sim_node *choose_node(struct sim *s)
     return sim_admin_takes_commands(&s->nodes[m->last_node]) ? &s->nodes[m->last_node] : NULL;
 }
 
-static void choose_time(struct sim *s, struct backup *b)
-{
-    int64_t margin_us = 2 * s->options.skew_us_max + 2000;
-    b->at_ms = sim_true_wall_us(s) / 1000;
-    b->start_us = s->now_us - margin_us;
-    b->end_us = s->now_us + margin_us;
-}
-
 /* A restore writes at ALL, so that any later read sees its rows. */
 static json_t *arguments(struct sim *s)
 {
@@ -183,8 +206,12 @@ static json_t *arguments(struct sim *s)
                        ? json_pack("{s:b}", "resume", true)
                        : json_pack("{s:[s],s:o,s:s}", "keyspaces", "ks.saved", "into",
                                    json_sprintf("ks.restored%u", b->tag), "consistency", "ALL");
+    if (b->is_latest) {
+        json_object_set_new(args, "time", json_string("latest"));
+        return args;
+    }
     if (m->is_continuous && b->at_ms == 0)
-        choose_time(s, b);
+        set_time(s, b, sim_true_wall_us(s) / 1000);
     struct buf time = {0};
     timestamp_print(b->at_ms, &time);
     json_object_set_new(args, m->is_continuous ? "time" : "tag",
