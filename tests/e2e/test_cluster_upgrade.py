@@ -17,6 +17,8 @@ import helenus
 import ledger
 import mixed
 from directories import record_cluster
+from test_backup import digest, load as load_table
+from test_backup_time import OFTEN, moment, turn_on
 from test_nodetool import nodetool, program as nodetool_program
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
@@ -31,6 +33,8 @@ RELEASES = {
         mixed.LargeRows, mixed.Counters, mixed.Conditions, mixed.Indexes, mixed.Views,
         mixed.Siblings, mixed.Transactions, mixed.ChangeLogs),
 }
+WITH_BACKUPS = '1c597a3c582c55bac01c0ab9a46a232a60c471e9'  # the first with continuous ones
+RELEASES[WITH_BACKUPS] = list(RELEASES.values())[-1]
 WANTED = [os.environ['HELENUS_UPGRADE_FROM']] if 'HELENUS_UPGRADE_FROM' in os.environ else RELEASES
 
 
@@ -159,9 +163,11 @@ def test_all_nodes_go_back_while_new_formats_are_held(make_cluster, earlier):
         return done.stdout + done.stderr
     hold = 'hold_new_formats: true\n'
     restart(cluster.nodes[:2], helenus.binary(), hold)
-    assert f'{cluster.nodes[2]}:7000 runs 0.1.0' in ask('health')
-    assert f'0.1.0: [{cluster.nodes[2]}:7000]' in ask('describecluster')
-    assert 'upgrade it first' in ask('releaseformats')
+    lacks_features = earlier.parent.name != WITH_BACKUPS
+    if lacks_features:
+        assert f'{cluster.nodes[2]}:7000 runs 0.1.0' in ask('health')
+        assert f'0.1.0: [{cluster.nodes[2]}:7000]' in ask('describecluster')
+        assert 'upgrade it first' in ask('releaseformats')
     restart(cluster.nodes[2:], helenus.binary(), hold)
     assert '0.1.0' not in ask('health') + ask('describecluster')
 
@@ -174,6 +180,37 @@ def test_all_nodes_go_back_while_new_formats_are_held(make_cluster, earlier):
 
     restart(cluster.nodes, helenus.binary(), hold)
     assert ask('releaseformats') == ''
+    if not lacks_features:
+        restart([first], earlier)
+        return
     with pytest.raises(RuntimeError, match='format'):
         restart([first], earlier)
     cluster.expected_dead.add(first)
+
+
+@pytest.mark.parametrize('earlier', [WITH_BACKUPS], ids=[WITH_BACKUPS[:8]], indirect=True)
+def test_both_versions_share_a_backup(make_cluster, earlier, tmp_path):
+    cluster = make_cluster({'dc1': 2}, OFTEN, program=earlier)
+    old, new = cluster.nodes
+    session, place = cluster.session(old), str(tmp_path)
+    cluster.keyspace(session, 'ks', dc1=1)
+    load_table(session, 'ks.before', 6)
+    turn_on(old, place)
+    cluster.use(helenus.binary())
+    cluster.stop(new)
+    cluster.start(new)
+    cluster.sees(old, 'ks.before')
+    cluster.sees(new, 'ks.before')
+    load_table(session, 'ks.after', 6)
+    then = moment()
+    for i, (node, other) in enumerate(((old, new), (new, old))):
+        nodetool(node, 'setbackupthroughput', '2')  # so that each range takes several steps
+        said = [nodetool(node, 'backup', '-t', f'b{i}', place)]
+        nodetool(node, 'setbackupthroughput', '0')
+        for into, words in (f'tag{i}', ('-t', f'b{i}')), (f'time{i}', ('--time', then)):
+            said.append(nodetool(other, 'restorebackup', *words, '--into', into, place, 'ks'))
+            for table in 'before', 'after':
+                assert digest(session, f'{into}.{table}') == digest(session, f'ks.{table}')
+        assert all('2 nodes shared' in text and 'which failed' not in text for text in said), said
+        nodetool(other, 'verifybackup', place)
+        assert 'Problem' not in nodetool(node, 'backupstatus')
