@@ -94,6 +94,18 @@ def test_an_interrupted_backup_is_resumed(loaded, tmp_path):
     assert digest(session, 'ks.t') == before
 
 
+def test_a_resumed_backup_has_no_truncated_rows(loaded, make_cluster, tmp_path):
+    _, node, session = loaded
+    directory = str(tmp_path)
+    clusters.terminate(under_way(node, 'backup', directory))
+    clusters.eventually(lambda: 'interrupted' in nodetool(node, 'listbackups', directory))
+    stranger = make_cluster({'dc1': 1}).nodes[0]
+    assert 'no interrupted backup of this cluster' in nodetool(stranger, 'backup', '--resume',
+                                                               directory, status=1)
+    session.execute('TRUNCATE ks.t')
+    assert '1 tables, 0 rows' in nodetool(node, 'backup', '--resume', directory)
+
+
 def test_an_interrupted_restore_goes_on(loaded, tmp_path):
     cluster, node, session = loaded
     directory, before = str(tmp_path), digest(session, 'ks.t')

@@ -9,8 +9,11 @@ The archive has:
                   the base, and rows 2 and 3 are in the log. `time` is a moment between these two.
     plain/        the backup `whole`, with all three rows
     snapshot/     the snapshot `whole` of a node with two shards, with all three rows
+
+The script runs itself with a clock that is two years behind, so that `time` is past everywhere.
 """
 
+import os
 import pathlib
 import subprocess
 import sys
@@ -21,6 +24,7 @@ import time
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent))
 
+import faults  # noqa: E402
 import helenus  # noqa: E402
 from test_backup_time import moment  # noqa: E402
 
@@ -52,6 +56,10 @@ def record(top):
 
 if __name__ == '__main__':
     with tempfile.TemporaryDirectory() as scratch:
+        if 'HELENUS_FAULTS' not in os.environ:
+            clock = faults.Faults(pathlib.Path(scratch))
+            clock.set(clock_ahead_s=-2 * 365 * 86400)
+            sys.exit(subprocess.run([sys.executable, *sys.argv], env=clock.environment).returncode)
         record(pathlib.Path(scratch))
         with tarfile.open(HERE / f'{sys.argv[1]}.tar.gz', 'w:gz') as archive:
             for name in 'continuous', 'key', 'time', 'plain', 'snapshot':
