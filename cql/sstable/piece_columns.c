@@ -5,6 +5,8 @@
 #include "cql/schema/compact.h"
 #include "cql/wire/response.h"
 
+#include <stdlib.h>
+
 #define MARSHAL "org.apache.cassandra.db.marshal."
 
 static bool has_fields(const struct type *t)
@@ -125,17 +127,42 @@ static err_t check_column(struct conversion *x, const struct layout_column *from
     return OK;
 }
 
+/* Columns of one kind keep their order in the header, into which their names point. Cassandra's
+ * order of names that are not ASCII differs from that of their bytes. */
+static int compare_columns(const void *a, const void *b)
+{
+    const struct layout_column *x = a, *y = b;
+    return x->is_complex != y->is_complex ? x->is_complex - y->is_complex
+                                          : (x->name.p > y->name.p) - (x->name.p < y->name.p);
+}
+
+/* Puts the columns into the order of a row's cells: simple columns first, then complex ones.
+ * Cassandra's header has that order already, but ScyllaDB's is sorted by name alone. */
+static void order_columns(struct conversion *x, struct layout_columns *from, bool may_omit_frozen)
+{
+    bool is_by_name = true, has_guessed = false;
+    for (struct layout_column *f = from->items; f < from->items + from->count; f++) {
+        is_by_name &= f == from->items || bytes_compare(f[-1].name, f->name) < 0;
+        if (may_omit_frozen && layout_is_user_cells(f)) {
+            const struct column *c = find_column(x->to->table, f->name);
+            f->is_complex = c ? type_is_multicell(c->type) : !x->guesses_frozen;
+            has_guessed |= c == NULL;
+        }
+    }
+    x->has_guessed |= has_guessed;
+    /* A guess, which may be wrong, must not reorder a header that Cassandra has ordered. */
+    if (from->count > 1 && (is_by_name || !has_guessed))
+        qsort(from->items, from->count, sizeof *from->items, compare_columns);
+}
+
 static err_t match_all(struct conversion *x, struct layout_columns *from, enum column_kind kind,
                        const struct map *drops, const struct piece_head *head, struct match **out)
 {
+    order_columns(x, from, head->may_omit_frozen);
     *out = arena_array(x->arena, struct match, from->count);
     for (uint16_t i = 0; i < from->count; i++) {
         const struct column *c = find_column(x->to->table, from->items[i].name);
         const int64_t *dropped_us = map_get(drops, from->items[i].name);
-        if (head->may_omit_frozen && layout_is_user_cells(&from->items[i])) {
-            from->items[i].is_complex = c ? type_is_multicell(c->type) : !x->guesses_frozen;
-            x->has_guessed |= c == NULL;
-        }
         if (c) {
             TRY(check_column(x, &from->items[i], c, kind));
             (*out)[i] =

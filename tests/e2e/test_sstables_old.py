@@ -113,3 +113,28 @@ def test_scylladb(node, tmp_path):
     shadowable = b'\xa4\x80' + write.row(0, b'v')[1:]
     write.write(place, 1, write.partition(1) + shadowable + write.END, version='me')
     assert 'of a materialized view' in nodetool(node, 'import', 'ks', 't', place, status=1)
+
+
+@pytest.mark.sanitized
+def test_columns_in_the_order_of_either_writer(node, tmp_path):
+    """ScyllaDB lists the columns by name, but its rows have the collections last."""
+    c = plain_table(node)
+    c.query('CREATE TABLE ks.o (k int, c int, a set<text>, b text, d text, sa set<text> static, '
+            'sb text static, sd text static, PRIMARY KEY (k, c))')
+    columns = [('b', 'UTF8Type'), ('d', 'UTF8Type'), ('a', f'SetType({write.MARSHAL}UTF8Type)')]
+    cells = [b'\x08\1B', b'\x08\1D', b'\1\x0c\1A']
+    values = [b'B', b'D', b'\0\0\0\1\0\0\0\1A']
+    wanted = {}
+    for number, order in enumerate((columns, sorted(columns))):
+        data = b''
+        for missing in range(7):
+            body = write.sized(bytes([0, 0, missing]) + b''.join(
+                cell for i, cell in enumerate(cells) if not missing >> i & 1))
+            k = len(wanted)
+            data += write.partition(k) + b'\x84\1' + body + b'\4' + bytes(5) + body + write.END
+            wanted[k] = [None if missing >> i & 1 else v for i, v in enumerate(values)] * 2
+        write.write(tmp_path / 'ks/o', number, data, version='me', regulars=order,
+                    statics=[('s' + name, kind) for name, kind in order])
+    migrate(node, tmp_path / 'ks')
+    rows = c.query('SELECT k, b, d, a, sb, sd, sa FROM ks.o').rows
+    assert {int.from_bytes(k, 'big'): rest for k, *rest in rows} == wanted

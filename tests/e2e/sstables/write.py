@@ -43,10 +43,15 @@ def marker(kind, c, *ats):
             + sized(b'\0' + b''.join(vint(at) + b'\0' for at in ats)))
 
 
-def statistics(partitioner, version):
-    number, blob = (sized((MARSHAL + name).encode()) for name in ('Int32Type', 'BytesType'))
+def listed(columns):
+    return vint(len(columns)) + b''.join(sized(name.encode()) + sized((MARSHAL + kind).encode())
+                                         for name, kind in columns)
+
+
+def statistics(partitioner, version, statics, regulars):
+    number = sized((MARSHAL + 'Int32Type').encode())
     parts = {0: utf('org.apache.cassandra.dht.' + partitioner),
-             3: b'\0\0\0' + number + b'\1' + number + b'\0\1' + sized(b'v') + blob}
+             3: b'\0\0\0' + number + b'\1' + number + listed(statics) + listed(regulars)}
     count, places, rest = struct.pack('>i', len(parts)), b'', b''
     if version == 'me':  # without checksums, and listed in another order than they are stored
         first = 4 + 8 * len(parts)
@@ -58,8 +63,8 @@ def statistics(partitioner, version):
 
 
 def write(directory, number, data, partitioner='Murmur3Partitioner', compressor='LZ4Compressor',
-          chunk=16384, version='nb'):
-    """Returns the path of Data.db."""
+          chunk=16384, version='nb', statics=(), regulars=(('v', 'BytesType'),)):
+    """Returns the path of Data.db. statics, regulars: the names and classes in the header."""
     stored, places = bytearray(), bytearray()
     for at in range(0, len(data), chunk):
         places += struct.pack('>q', len(stored))
@@ -69,7 +74,7 @@ def write(directory, number, data, partitioner='Murmur3Partitioner', compressor=
     info = (utf(compressor) + struct.pack('>ii', 0, chunk) + raw_bytes
             + struct.pack('>qi', len(data), count))
     directory.mkdir(parents=True, exist_ok=True)
-    for name, content in (('Statistics.db', statistics(partitioner, version)),
+    for name, content in (('Statistics.db', statistics(partitioner, version, statics, regulars)),
                           ('CompressionInfo.db', info + places),
                           ('Digest.crc32', str(zlib.crc32(stored)).encode()), ('Data.db', stored)):
         path = directory / f'{version}-{number}-big-{name}'
