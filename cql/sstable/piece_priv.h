@@ -29,6 +29,8 @@ struct conversion {
     /* Deletions count as made at this second at the earliest. */
     int64_t least_deletion_s;
     struct buf warning;
+    /* If set, it is called with each cell as the file has it. */
+    void (*on_cell)(struct conversion *x, const struct layout_column *c, const struct cell *cell);
     /* Of the row at hand: the forms of its key, and what it becomes. */
     struct bytes form;
     struct buf body;

@@ -5,6 +5,7 @@
 
 #include "cql/base/order.h"
 #include "cql/data/counter.h"
+#include "cql/sstable/counters.h"
 #include "cql/types/key_form.h"
 
 #include <stdlib.h>
@@ -129,22 +130,11 @@ static void read_cell(struct row_reading *r, const struct layout_column *from, s
     c->bad |= flags >= HAS_ROWS_TTL << 1;
 }
 
-/* Cassandra keeps a count of numbers, these numbers, and *shards* that are laid out as our entries
- * are. The numbers mark shards as global (negative) or local. Local ones, which were written before
- * Cassandra 2.1, add up when they meet. */
 static err_t convert_counter(struct conversion *x, int64_t covered_us, struct cell *cell)
 {
-    struct cur c = cur_of(cell->value);
-    int count = (int16_t)cur_be16(&c);
-    for (int i = 0; i < abs(count); i++)
-        if ((int16_t)cur_be16(&c) >= 0 && count > 0 && cur_ok(&c))
-            return fail_set(x->fail, ERR_INVALID,
-                            "it has counters with local shards, as Cassandra wrote them before "
-                            "2.1: these could be counted twice");
-    if (!cur_ok(&c) || cur_left(&c) % COUNTER_ENTRY_BYTES || cell->ttl)
+    if (cell->ttl)
         return ERR_CORRUPT;
-    x->counter.n = 0;
-    counter_union(bytes_of(c.p, cur_left(&c)), bytes_str(""), covered_us, &x->counter);
+    TRY(counters_convert(cell->value, covered_us, &x->counter, x->fail));
     cell->value = buf_bytes(&x->counter);
     cell->timestamp = TIMESTAMP_NONE;
     for (size_t i = 0; i < cell->value.n; i += COUNTER_ENTRY_BYTES) {
@@ -264,6 +254,8 @@ static err_t convert_column(struct row_reading *r, const struct layout_column *f
         read_cell(r, from, &cell);
         if (!cur_ok(&r->in))
             return ERR_CORRUPT;
+        if (r->x->on_cell)
+            r->x->on_cell(r->x, from, &cell);
         if (m->column && cell.timestamp > m->dropped_us && cell.timestamp > covering.timestamp)
             TRY(convert_cell(r, m->column, covering.timestamp, &cell));
     }

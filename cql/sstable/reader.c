@@ -70,6 +70,7 @@ err_t sstable_open(const struct components *files, const struct sstable_options 
     out->ranges = statistics.is_murmur3 ? o->ranges : NULL;
     TRY(layout_read(statistics.header, out->version->has_unsigned_times, &out->arena, &out->layout,
                     fail));
+    out->local_shards = counters_are_in(&out->layout) ? o->local_shards : NULL;
     struct buf drops = buf_in(&out->arena);
     put_drops(o->schema, &drops);
     struct piece_head head = {.has_unsigned_times = out->version->has_unsigned_times,
@@ -220,6 +221,7 @@ static void note_item(struct sstable *s, const struct layout_item *item, struct 
 err_t sstable_next(struct sstable *s, struct buf *out, struct fail *fail)
 {
     buf_put_bytes(out, buf_bytes(&s->head));
+    size_t data_at = out->n;
     if (s->is_within && !s->is_skipping) {
         buf_put_bytes(out, buf_bytes(&s->partition));
         buf_put_bytes(out, buf_bytes(&s->marker));
@@ -235,5 +237,7 @@ err_t sstable_next(struct sstable *s, struct buf *out, struct fail *fail)
             buf_put_bytes(out, bytes);
         ends += item.kind == LAYOUT_END;
     }
+    if (s->local_shards)
+        local_shards_visit(s->local_shards, &s->layout, out, data_at);
     return OK;
 }

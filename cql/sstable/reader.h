@@ -10,7 +10,7 @@
 #define CQL_SSTABLE_READER_H
 
 #include "cql/sstable/chunks.h"
-#include "cql/sstable/layout.h"
+#include "cql/sstable/counters.h"
 
 /* The token ranges that a node is a replica of. Range i ends with tokens[i] and begins after the
  * token before it; range 0 also has what is beyond the last token. */
@@ -30,6 +30,9 @@ struct sstable_options {
     /* Partitions outside of these ranges are skipped; NULL: none is. They outlive the reader, and
      * apply only to a file of the Murmur3Partitioner. */
     const struct sstable_ranges *ranges;
+    /* Collects or replaces the local shards of counters. If it is NULL, they stay in the pieces,
+     * and piece_convert() refuses them. */
+    struct local_shards *local_shards;
     /* Where to begin: 0, or a position that an earlier reader of this file has reached. */
     uint64_t position;
     /* A piece ends when it has so many bytes of rows; 0: 256 KiB. */
@@ -51,6 +54,7 @@ struct sstable {
     struct buf head; /* what each piece begins with */
     size_t piece_bytes;
     const struct sstable_ranges *ranges;
+    struct local_shards *local_shards;
     /* Unpacked data: it is read from byte `at` on, and ends at window_end of the data. */
     struct buf window;
     size_t at;

@@ -138,3 +138,45 @@ def test_columns_in_the_order_of_either_writer(node, tmp_path):
     migrate(node, tmp_path / 'ks')
     rows = c.query('SELECT k, b, d, a, sb, sd, sa FROM ks.o').rows
     assert {int.from_bytes(k, 'big'): rest for k, *rest in rows} == wanted
+
+
+def counter_file(directory, number, rows):
+    """rows: for each (k, c), the shards as (kind, id, clock, count)."""
+    data = b''
+    for (k, c), shards in rows.items():
+        marks = [i - 32768 * (s[0] == 'global') for i, s in enumerate(shards) if s[0] != 'remote']
+        value = struct.pack(f'>{len(marks) + 1}h', len(marks), *marks) + b''.join(
+            struct.pack('>B15xqq', *s[1:]) for s in shards)
+        body = b'\0\0' + write.vint(number) + write.sized(value)
+        data += write.partition(k) + struct.pack('>BBi', 0x20, 0, c) + write.sized(body) + write.END
+    write.write(directory, number, data, version='me', regulars=[('v', 'CounterColumnType')])
+
+
+@pytest.mark.sanitized
+def test_counters_with_local_and_unordered_shards(node, tmp_path):
+    c = plain_table(node)
+    c.query('CREATE TABLE ks.n (k int, c int, v counter, PRIMARY KEY (k, c))')
+
+    def counters():
+        return numbers(c, 'SELECT v FROM ks.n WHERE k IN (1, 2, 3, 4)')
+
+    first, second, copy = (tmp_path / 'all' / name / 'ks/n' for name in 'abc')
+    for place in first, copy:
+        counter_file(place, 1, {(1, 0): [('local', 1, 2, 10)], (2, 0): [('local', 1, 1, 7)]})
+    counter_file(first, 2, {(1, 0): [('local', 1, 2, 10), ('remote', 2, 1, 100)]})
+    counter_file(first, 3, {(1, 1): [('local', 1, 1, -4)], (2, 0): [('global', 1, 10 ** 15, 8)]})
+    counter_file(second, 4, {
+        (1, 0): [('remote', 1, 3, 15), ('local', 2, 2, 300)],
+        (3, 0): [('global', 200, 5, 1), ('global', 3, 6, 20), ('remote', 1, 1, 300)],
+        (4, 0): [('global', 2, 5, 1), ('global', 1, 5, 20), ('global', 2, 4, 300)]})
+    said = nodetool(node, 'import', 'ks', 'n', first, status=1)
+    assert '`helenus-migrate --sstables`' in said and counters() == []
+    nodetool(node, 'import', '-cd', 'ks', 'n', second)
+    assert counters() == [315, 321, 321]
+    for _ in range(2):
+        migrate(node, tmp_path / 'all')
+        assert counters() == [320, -4, 8, 321, 321]
+    counter_file(first / 'snapshots/compacted', 5, {(1, 0): [('local', 1, 4, 20)]})
+    assert 'one snapshot at a time' in migrate(node, first, '--tag', 'live,compacted', status=1)
+    c.query('UPDATE ks.n SET v = v + 1 WHERE k = 1 AND c = 0')
+    assert counters() == [321, -4, 8, 321, 321]

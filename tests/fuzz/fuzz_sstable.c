@@ -236,12 +236,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct txn_log log;
     if (storage == 7 && txn_log_read(rest, &a, &log, &(struct fail){.arena = &a}) == OK)
         ensure(!(log.is_committed && log.is_torn));
+    struct local_shards local = {0};
+    o.local_shards = &local;
+    if (memmem(data, size, "Counter", 7))
+        read_all(&m, o, &a, &(uint64_t){0});
+    local_shards_sum(&local);
     bool is_taken = read_all(&m, o, &a, &whole);
     /* Each piece has the header again. */
     o.piece_bytes = 1 + size / 16 * (kind >> 4) / 8 + header.n / 64;
     /* Whether a dropped type was frozen is decided for each piece, and may then be refused. */
     if (is_taken && storage == 0 && !(flags & DROPPED))
         ensure(read_all(&m, o, &a, &cut) && cut == whole);
+    buf_free(&local.all);
     arena_free(&a);
     for (int i = 0; i < COMPONENTS; i++)
         buf_free(&m.files[i]);

@@ -25,6 +25,8 @@ struct found_table {
     /* The name of the first directory that was read, "<table>-<id>"; null if none had an id. */
     struct bytes directory;
     bool has_several_ids;
+    size_t files_count;
+    struct local_shards local_shards;
     /* Whoever looks at TO sets these. */
     bool is_at_to, is_view;
     uint8_t id[16];
@@ -54,5 +56,10 @@ struct found {
  * chosen, or if it is not known which files Cassandra would serve. */
 err_t found_below(const char *directory, const struct migrate_options *o, struct arena *a,
                   struct found *out, struct fail *fail) MUST_USE;
+/* Reads the files of the counter tables that TO has, and sums their local shards. The caller frees
+ * each table's local_shards. Returns an error with a message if there are too many, or when *stop
+ * is set. */
+err_t found_sum_local_shards(const struct found *f, const _Atomic bool *stop,
+                             struct fail *fail) MUST_USE;
 
 #endif

@@ -137,6 +137,7 @@ void search_add_file(struct search *s, struct found_table *t, const char *path,
     } else if (search_is_new(s, &st)) {
         struct found_file f = {path, t, (uint64_t)st.st_size, st.st_mtime, ranges};
         buf_put(&s->files, &f, sizeof f);
+        t->files_count++;
     }
 }
 

@@ -132,6 +132,8 @@ static err_t open_file(struct sender *s, struct fail *fail)
                                     f->table->may_lack_columns || s->run->options->leave_out,
                                 .ranges = f->ranges,
                                 .position = s->parcel->position};
+    if (f->table->local_shards.is_summed)
+        o.local_shards = &f->table->local_shards;
     s->is_at_fault = true;
     TRY(sstable_files_open(f->path, o, &s->files, fail));
     bool is_checked = o.position > 0 && s->files.reader.chunks.has_checksums;

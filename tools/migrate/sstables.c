@@ -214,7 +214,14 @@ err_t sstables_run(struct run *r, struct schema *s, int *status, struct fail *fa
     TRY(schema_check_refused(s, fail));
     plan(&all, &f, a);
     TRY(load_state(&all, path, a, fail));
-    go(&all, path, a);
-    *status = finish(&all, &f, path);
-    return OK;
+    /* Several tags can hold both the input and the output of a compaction, which must not be added
+     * to each other. Files with local shards are then refused. */
+    err_t err = o->tag && strchr(o->tag, ',') ? OK : found_sum_local_shards(&f, &r->stop, fail);
+    if (err == OK) {
+        go(&all, path, a);
+        *status = finish(&all, &f, path);
+    }
+    for (size_t i = 0; i < f.tables_count; i++)
+        buf_free(&f.tables[i]->local_shards.all);
+    return err;
 }

@@ -71,17 +71,16 @@ static err_t add_files(struct sstable_search *x, const char *const *directories,
     return OK;
 }
 
-static bool has_sstables(struct sstable_search *x, const char *directory)
+/* Returns SIZE_MAX if the directory cannot be listed, which add_files() reports. */
+static size_t count_sstables(const char *directory, struct arena *a)
 {
-    struct fail ignored = {.arena = &x->arena};
     const char **names;
-    size_t count;
-    bool has = false;
-    if (sstable_files_list(directory, &x->arena, &names, &count, &ignored) != OK)
-        return true; /* add_files() reports it */
+    size_t count, found = 0;
+    if (sstable_files_list(directory, a, &names, &count, &(struct fail){.arena = a}) != OK)
+        return SIZE_MAX;
     for (size_t i = 0; i < count; i++)
-        has |= sstable_is_named(bytes_str(names[i]));
-    return has;
+        found += sstable_is_named(bytes_str(names[i]));
+    return found;
 }
 
 /* The table's directory is <table>-<id>. One with another id was copied from Cassandra, or is that
@@ -106,7 +105,7 @@ static err_t add_own_files(struct sstable_search *x)
         bool is_dropped = false;
         if (!bytes_equal_str(live_table_name(bytes_str(names[i])), x->table))
             continue;
-        if (strcmp(names[i], own) != 0 && has_sstables(x, path))
+        if (strcmp(names[i], own) != 0 && count_sstables(path, &x->arena))
             TRY(live_check_table(path, own, &is_dropped, &x->fail));
         if (is_dropped)
             add_note(x, arena_printf(&x->arena, "%s: skipped: its table was dropped", path));
@@ -139,6 +138,11 @@ static err_t open_file(struct sstable_work *w)
         schema.n = 0;
     w->files = arena_new(&w->arena, struct sstable_files);
     struct sstable_options o = {.schema = buf_bytes(&schema), .position = w->position};
+    /* The node reads one file at a time, so it cannot add up the local shards of several. */
+    if (count_sstables(arena_cstr(&w->arena, directory), &w->arena) == 1) {
+        o.local_shards = arena_new(&w->arena, struct local_shards);
+        local_shards_sum(o.local_shards);
+    }
     TRY(sstable_files_open(w->path, o, w->files, &w->fail));
     for (bool done = !w->verifies && w->files->reader.chunks.has_checksums; !done;)
         TRY(sstable_verify(&w->files->reader, &done, &w->fail));
