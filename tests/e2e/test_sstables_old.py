@@ -180,3 +180,35 @@ def test_counters_with_local_and_unordered_shards(node, tmp_path):
     assert 'one snapshot at a time' in migrate(node, first, '--tag', 'live,compacted', status=1)
     c.query('UPDATE ks.n SET v = v + 1 WHERE k = 1 AND c = 0')
     assert counters() == [321, -4, 8, 321, 321]
+
+
+def test_scylladb_schema_imports_unedited(node, tmp_path):
+    def add(table, statement):
+        place = tmp_path / f'ks/{table}-{"1" * 32}/snapshots/one'
+        write.write(place, 1, one_row(1), version='me')
+        (place / 'schema.cql').write_text(statement + ';\n')
+
+    options = {
+        'paxos_grace_seconds': 'paxos_grace_seconds = 864000',
+        'per_partition_rate_limit': "per_partition_rate_limit = {'max_reads_per_second': 5}",
+        'tablets': "tablets = {'min_tablet_count': '8'} AND cdc = {'enabled': 'true'}",
+        'in_memory': "in_memory = true AND compaction = {'class': 'InMemoryCompactionStrategy'}",
+        "'enabled' of caching": "caching = {'enabled': 'false', 'keys': 'NONE'}",
+        'LZ4WithDictsCompressor': "compression = {'sstable_compression': 'LZ4WithDictsCompressor'}",
+        'ZstdWithDictsCompressor': "compression = {'compression_level': '5', 'crc_check_chance': "
+                                   "'1', 'sstable_compression': 'ZstdWithDictsCompressor'}"}
+    create = 'CREATE TABLE ks.{} (k int, c int, v blob, PRIMARY KEY (k, c)) WITH {}'
+    for i, option in enumerate(options.values()):
+        add(f't{i}', create.format(f't{i}', option))
+    add('by_v_index', 'CREATE INDEX by_v ON ks.t0(v)')
+    add('t2_scylla_cdc_log', "ALTER TABLE ks.t2_scylla_cdc_log WITH comment = 'CDC log'")
+    add('by_c', 'CREATE MATERIALIZED VIEW ks.by_c AS SELECT * FROM ks.t1 WHERE k IS NOT null AND '
+        'c IS NOT null PRIMARY KEY (c, k) WITH synchronous_updates = true')
+    said = migrate(node, tmp_path / 'ks', '--replication', ONE)
+    c = node.connect()
+    for i, name in enumerate(options):
+        assert said.count(f' {name} is ') == 1 and numbers(c, f'SELECT k FROM ks.t{i}') == [1]
+    assert [b'by_v'] in c.query('SELECT index_name FROM system_schema.indexes').rows
+    add('secret', create.format('secret', "scylla_encryption_options = {'key_provider': 'x'}"))
+    for _ in range(2):
+        assert 'scylla_encryption_options' in migrate(node, tmp_path / 'ks', status=1)

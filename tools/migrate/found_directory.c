@@ -13,6 +13,23 @@ struct chosen {
     size_t count;
 };
 
+/* ScyllaDB keeps an index and a change log in tables of their own. Returns true for the snapshot of
+ * one, after it has taken the statement that creates an index. */
+static bool take_derived(struct search *s, const struct place *p, const struct made *all,
+                         size_t count)
+{
+    static const char log[] = "_scylla_cdc_log";
+    struct bytes name = p->table;
+    bool is_index = count == 1 && all->kind == MADE_INDEX && !bytes_equal(all->name, name);
+    if (is_index)
+        search_add_statements(s, all, count);
+    else if (name.n >= sizeof log && bytes_equal_str(bytes_skip(name, name.n - strlen(log)), log))
+        say("%s: skipped: a change log belongs to the token ring of its cluster", p->path);
+    else
+        return false;
+    return true;
+}
+
 /* The names in its schema.cql count more than those in its path. */
 static struct found_table *table_of_place(struct search *s, struct place *p)
 {
@@ -32,7 +49,7 @@ static struct found_table *table_of_place(struct search *s, struct place *p)
                        "it has no schema.cql, and its path does not end in KEYSPACE/TABLE");
         return NULL;
     }
-    if (!search_wants(s, p->keyspace))
+    if (!search_wants(s, p->keyspace) || take_derived(s, p, all, count))
         return NULL;
     struct found_table *t = search_table(s, p->keyspace, p->table);
     if (count && bytes_is_null(t->schema)) {

@@ -7,45 +7,85 @@
 /* A tree takes up to a hundred times the bytes of its statement. */
 enum { STATEMENT_BYTES_MAX = 1 << 20 };
 
-const char *legacy_explain(enum legacy_change change)
-{
-    switch (change) {
-    case LEGACY_READ_REPAIR:
-        return "the options read_repair_chance and dclocal_read_repair_chance are left out, "
-               "because Cassandra 4.0 removed them";
-    case LEGACY_DATE_TIERED:
-        return "DateTieredCompactionStrategy, which Cassandra 5.0 removed, is replaced by "
-               "TimeWindowCompactionStrategy with its default options";
-    case LEGACY_INCREMENTAL:
-        return "ScyllaDB's IncrementalCompactionStrategy is replaced by "
-               "SizeTieredCompactionStrategy with its default options";
+#define TUNING(name) "the option " name " is left out, because it only tunes ScyllaDB's engine"
+#define OPTION(name)               \
+    {                              \
+        name, .note = TUNING(name) \
     }
-    return "";
-}
+#define ENTRY(option, key)                                  \
+    {                                                       \
+        option, key, .note = TUNING("'" key "' of " option) \
+    }
+#define CLASS(option, old, new, more)                                      \
+    {                                                                      \
+        option, "class", old, new, .note = old " is replaced by " new more \
+    }
 
-/* These two return true if they have changed the option. */
-static bool adapt_compaction(struct ast_property *p, unsigned *changes)
+/* A rule removes an option, or one key of its map, or it replaces a class. Options that change what
+ * a table stores or protects, such as encryption, have no rule: TO refuses them. */
+static const struct rule {
+    const char *option, *key, *old_class, *new_class, *other_option, *note;
+} rules[] = {
+    {"read_repair_chance", .other_option = "dclocal_read_repair_chance",
+     .note = "the options read_repair_chance and dclocal_read_repair_chance are left out, because "
+             "Cassandra 4.0 removed them"},
+    CLASS("compaction", "DateTieredCompactionStrategy", "TimeWindowCompactionStrategy",
+          " with its default options"),
+    CLASS("compaction", "IncrementalCompactionStrategy", "SizeTieredCompactionStrategy",
+          " with its default options"),
+    CLASS("compaction", "InMemoryCompactionStrategy", "SizeTieredCompactionStrategy",
+          " with its default options"),
+    CLASS("compaction", "NullCompactionStrategy", "SizeTieredCompactionStrategy",
+          " with its default options"),
+    CLASS("compression", "LZ4WithDictsCompressor", "LZ4Compressor", ""),
+    CLASS("compression", "ZstdWithDictsCompressor", "ZstdCompressor", ""),
+    ENTRY("caching", "enabled"),
+    ENTRY("compaction", "cold_reads_to_omit"),
+    ENTRY("compression", "crc_check_chance"),
+    OPTION("in_memory"),
+    OPTION("large_data_guardrails_enabled"),
+    OPTION("paxos_grace_seconds"),
+    OPTION("per_partition_rate_limit"),
+    OPTION("storage"),
+    OPTION("storage_engine"),
+    OPTION("synchronous_updates"),
+    OPTION("tablets"),
+};
+enum { RULES = sizeof rules / sizeof *rules };
+_Static_assert(RULES < 32, "each rule needs a bit");
+
+const char *legacy_explain(unsigned change)
 {
-    static const struct {
-        const char *old, *new;
-        enum legacy_change change;
-    } strategies[] = {
-        {"DateTieredCompactionStrategy", "TimeWindowCompactionStrategy", LEGACY_DATE_TIERED},
-        {"IncrementalCompactionStrategy", "SizeTieredCompactionStrategy", LEGACY_INCREMENTAL}};
-    for (struct ast_property_entry *e = p->entries; e < p->entries + p->entries_count; e++)
-        for (size_t i = 0; i < sizeof strategies / sizeof *strategies; i++)
-            if (bytes_equal_str(e->key.text, "class") &&
-                bytes_equal_str(class_name(e->value.text), strategies[i].old)) {
-                e->value.text = bytes_str(strategies[i].new);
-                p->entries = e;
-                p->entries_count = 1;
-                *changes |= strategies[i].change;
-                return true;
-            }
-    return false;
+    return rules[__builtin_ctz(change)].note;
 }
 
-/* ScyllaDB uses the names that these options had before Cassandra 3.0. */
+/* Returns true if the rule applies to the option. The caller removes a whole option itself. */
+static bool apply(const struct rule *r, struct ast_property *p)
+{
+    if (!bytes_equal_str(p->name.text, r->option) &&
+        !(r->other_option && bytes_equal_str(p->name.text, r->other_option)))
+        return false;
+    for (size_t i = 0; r->key && i < p->entries_count; i++) {
+        struct ast_property_entry *e = &p->entries[i];
+        if (!bytes_equal_str(e->key.text, r->key) ||
+            (r->old_class && !bytes_equal_str(class_name(e->value.text), r->old_class)))
+            continue;
+        if (r->new_class == NULL) {
+            *e = p->entries[--p->entries_count];
+            return true;
+        }
+        e->value.text = bytes_str(r->new_class);
+        if (strcmp(r->option, "compaction") == 0) { /* each strategy has its own options */
+            p->entries = e;
+            p->entries_count = 1;
+        }
+        return true;
+    }
+    return r->key == NULL;
+}
+
+/* ScyllaDB uses the names that these options had before Cassandra 3.0. Returns true if it has
+ * changed the option. */
 static bool adapt_compression(struct ast_property *p)
 {
     bool is_changed = false;
@@ -69,20 +109,30 @@ static bool adapt_options(struct ast_properties *with, unsigned *changes)
     bool is_changed = false;
     for (size_t i = 0; i < with->items_count; i++) {
         struct ast_property *p = &with->items[i];
-        if (bytes_equal_str(p->name.text, "read_repair_chance") ||
-            bytes_equal_str(p->name.text, "dclocal_read_repair_chance")) {
-            *changes |= LEGACY_READ_REPAIR;
-            is_changed = true;
-            continue;
-        }
-        if (p->entries_count && bytes_equal_str(p->name.text, "compaction"))
-            is_changed |= adapt_compaction(p, changes);
+        bool stays = true;
         if (p->entries_count && bytes_equal_str(p->name.text, "compression"))
             is_changed |= adapt_compression(p);
-        with->items[kept++] = *p;
+        for (unsigned k = 0; k < RULES; k++)
+            if (apply(&rules[k], p)) {
+                *changes |= 1u << k;
+                is_changed = true;
+                stays = rules[k].key != NULL;
+            }
+        if (stays)
+            with->items[kept++] = *p;
     }
     with->items_count = kept;
     return is_changed;
+}
+
+static struct ast_properties *options_of(struct ast_statement *s)
+{
+    switch (s->kind) {
+    case AST_CREATE_KEYSPACE: return &s->keyspace.with;
+    case AST_CREATE_TABLE: return &s->create_table.with;
+    case AST_CREATE_VIEW: return &s->create_view.with;
+    default: return NULL;
+    }
 }
 
 struct bytes legacy_adapt(struct bytes statement, struct arena *a, unsigned *changes)
@@ -91,10 +141,8 @@ struct bytes legacy_adapt(struct bytes statement, struct arena *a, unsigned *cha
     struct ast_statement *s;
     arena_init(&tree, 0);
     if (statement.n <= STATEMENT_BYTES_MAX &&
-        cql_parse(statement, &tree, &s, &(struct fail){.arena = &tree}) == OK &&
-        (s->kind == AST_CREATE_TABLE || s->kind == AST_CREATE_VIEW) &&
-        adapt_options(s->kind == AST_CREATE_VIEW ? &s->create_view.with : &s->create_table.with,
-                      changes)) {
+        cql_parse(statement, &tree, &s, &(struct fail){.arena = &tree}) == OK && options_of(s) &&
+        adapt_options(options_of(s), changes)) {
         struct buf text = buf_in(a);
         ast_print(&text, s);
         statement = buf_bytes(&text);

@@ -4,13 +4,11 @@
 
 #include "cql/base/buf.h"
 
-/* The changes that the user is told about, as bits. */
-enum legacy_change { LEGACY_READ_REPAIR = 1, LEGACY_DATE_TIERED = 2, LEGACY_INCREMENTAL = 4 };
-
-/* Returns the CREATE statement of a table or view with such options removed or replaced, in a, and
- * adds what was changed to *changes. Any other statement is returned as it is. */
+/* Returns the CREATE statement of a keyspace, table or view with such options removed or replaced,
+ * in a, and adds a bit for each kind of change to *changes. Any other statement is returned as it
+ * is. */
 struct bytes legacy_adapt(struct bytes statement, struct arena *a, unsigned *changes);
-/* Returns a sentence about one change. */
-const char *legacy_explain(enum legacy_change change);
+/* Returns a sentence about the change with one such bit. */
+const char *legacy_explain(unsigned change);
 
 #endif

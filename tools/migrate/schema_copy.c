@@ -12,7 +12,7 @@ static struct bytes without_legacy_options(struct schema *s, struct bytes statem
     statement = legacy_adapt(statement, s->arena, &s->legacy_changes);
     for (unsigned change = 1; change <= s->legacy_changes; change <<= 1)
         if (s->legacy_changes & ~told & change)
-            say("note: %s", legacy_explain((enum legacy_change)change));
+            say("note: %s", legacy_explain(change));
     return statement;
 }
 
