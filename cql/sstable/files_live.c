@@ -48,11 +48,12 @@ static struct bytes path_in(const struct survey *s, size_t directory, struct byt
 }
 
 /* Cassandra deletes temporary files when it starts. */
-static bool is_component(const char *name)
+bool live_is_component(const char *name)
 {
     const char *dot = strrchr(name, '.');
     return sstable_is_named(bytes_str(name)) ||
-           ((strstr(name, "-big-") || strstr(name, "-bti-")) && dot && strcmp(dot, ".tmp") != 0);
+           (strchr(name, '-') == name + 2 && (strstr(name, "-big-") || strstr(name, "-bti-")) &&
+            dot && strcmp(dot, ".tmp") != 0);
 }
 
 static void add_component(struct survey *s, size_t directory, const char *name, const char *path)
@@ -78,7 +79,7 @@ static err_t list_directory(struct survey *s, size_t directory)
     for (size_t i = 0; i < count; i++) {
         const char *path = (const char *)path_in(s, directory, bytes_str(names[i]), s->arena).p;
         struct stat st;
-        if (is_component(names[i])) {
+        if (live_is_component(names[i])) {
             add_component(s, directory, names[i], path);
         } else if (txn_log_is_named(bytes_str(names[i]))) {
             if (stat(path, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size > LOG_BYTES_MAX)
@@ -247,12 +248,6 @@ static err_t apply_all(struct survey *s)
 
 static const char *note_of(const struct group *g, struct arena *a)
 {
-    if (g->disowner == NULL)
-        return (const char *)arena_printf(a,
-                                          "%.*sData.db: it is missing; the other files of this "
-                                          "SSTable are skipped, as Cassandra skips them",
-                                          BYTES_FMT(g->stem_path))
-            .p;
     return (const char *)arena_printf(a, "%s: skipped: %s according to %s", g->data,
                                       g->is_replaced ? "obsolete" : "unfinished", g->disowner)
         .p;
@@ -260,7 +255,8 @@ static const char *note_of(const struct group *g, struct arena *a)
 
 static void make_listing(const struct survey *s, struct live_listing *out)
 {
-    struct buf sstables = buf_in(s->arena), leftovers = sstables, notes = sstables;
+    struct buf sstables = buf_in(s->arena), leftovers = sstables, notes = sstables,
+               missing = sstables;
     struct group *const *groups = (void *)s->groups.p;
     const struct copy *copies = (void *)s->copies.p;
     for (size_t i = 0; i < s->groups.n / sizeof *groups; i++) {
@@ -270,8 +266,13 @@ static void make_listing(const struct survey *s, struct live_listing *out)
         if (g->data && !g->disowner)
             buf_put(&sstables, &(struct live_sstable){g->data, g->directory},
                     sizeof *out->sstables);
-        else if (g->data || !g->disowner)
+        else if (g->data)
             buf_put(&notes, &(const char *){note_of(g, s->arena)}, sizeof *out->notes);
+        else if (!g->disowner)
+            buf_put(
+                &missing,
+                &(const void *){arena_printf(s->arena, "%.*sData.db", BYTES_FMT(g->stem_path)).p},
+                sizeof *out->missing);
     }
     for (size_t i = 0; i < s->copies.n / sizeof *copies; i++)
         buf_put(&leftovers, &copies[i].path, sizeof *out->leftovers);
@@ -279,6 +280,8 @@ static void make_listing(const struct survey *s, struct live_listing *out)
                                  .sstables_count = sstables.n / sizeof *out->sstables,
                                  .leftovers = (void *)leftovers.p,
                                  .leftovers_count = leftovers.n / sizeof *out->leftovers,
+                                 .missing = (void *)missing.p,
+                                 .missing_count = missing.n / sizeof *out->missing,
                                  .notes = (void *)notes.p,
                                  .notes_count = notes.n / sizeof *out->notes};
 }

@@ -17,7 +17,9 @@ struct live_listing {
     const char **leftovers;
     /* A line for the user about each SSTable that is skipped. */
     const char **notes;
-    size_t sstables_count, leftovers_count, notes_count;
+    /* The path of each Data.db that is missing although other files of its SSTable are there. */
+    const char **missing;
+    size_t sstables_count, leftovers_count, notes_count, missing_count;
 };
 
 /* Lists the live SSTables of some directories, in a. All data directories of a node must be given
@@ -26,6 +28,9 @@ struct live_listing {
  * are live. The message names the file. */
 err_t live_list(const char *const *directories, size_t count, struct arena *a,
                 struct live_listing *out, struct fail *fail) MUST_USE;
+
+/* True if the name is that of any file of an SSTable, except a temporary one. */
+bool live_is_component(const char *name);
 
 /* Returns "orders" for the name of a table's directory, "orders-<32 hex digits>"; else null. */
 struct bytes live_table_name(struct bytes directory_name);

@@ -38,7 +38,9 @@ static void put_drops(struct bytes schema, struct buf *out)
     while (schema.n && out->n < LAYOUT_HEADER_BYTES_MAX) {
         const uint8_t *end = memchr(schema.p, '\n', schema.n);
         struct bytes line = bytes_of(schema.p, end ? (size_t)(end + 1 - schema.p) : schema.n);
-        if (line.n < STATEMENT_BYTES_MAX && bytes_starts_with(line, bytes_str("ALTER TABLE ")))
+        struct cur c = cur_of(line);
+        cur_skip_spaces(&c);
+        if (line.n < STATEMENT_BYTES_MAX && bytes_equal_nocase(cur_take(&c, 5), bytes_str("ALTER")))
             put_drop(line, out);
         schema = bytes_skip(schema, line.n);
     }

@@ -89,7 +89,7 @@ def test_nodetool_import_and_refresh(node, files):
 
     older = [snapshot(files, version, 'n') for version in ('nb', 'oa')]
     nodetool(node, 'import', '-q', 'counted', 'n', *older)
-    assert {p.name for d in older for p in d.iterdir()} == {'manifest.json', 'schema.cql'}
+    assert {p.name for d in older for p in d.iterdir()} == {'schema.cql'}
     said = nodetool(node, 'refresh', 'counted', 'n')
     place = pathlib.Path(re.fullmatch(r'No new SSTables were found for \S+ in (.*)\n', said)[1])
     shutil.copytree(snapshot(files, 'da', 'n'), place)
@@ -158,6 +158,8 @@ def medusa_backup(files, version, root, name, differential):
     (backup / 'meta').mkdir(parents=True)
     shutil.copy(files / 'driver.cql', backup / 'meta/schema.cql')
     (backup / 'meta/manifest.json').write_text(json.dumps(manifest))
+    (backup / 'meta/tokenmap.json').write_text(json.dumps(
+        {f'node-{version}': {'tokens': [0], 'rack': 'r', 'dc': version}}))
     if differential:
         (backup / 'meta/differential').write_text('differential')
     return data

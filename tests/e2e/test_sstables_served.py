@@ -159,14 +159,47 @@ def test_what_cassandra_ignores_in_a_directory(node, tmp_path):
     c, place = plain_table(node), tmp_path / 'data/ks' / NEW
     for k, folder in enumerate(('.', 'tmp', '.by_v', 'snapshots/one', 'backups')):
         sstable(place / folder, k)
-    sstable(place, 5).rename(place / 'nb-5-big-Data.db.tmp')
-    (place / 'snapshots/one/manifest.json').write_text('{"files": ["nb-9-big-Data.db"]}')
-    for said in (migrate(node, tmp_path / 'data', '--tag', 'live'),
-                 nodetool(node, 'import', '-cd', 'ks', 't', place)):
-        assert f'{place}/nb-5-big-Data.db: it is missing' in said
+    (place / 'nb-5-big-Data.db.tmp').touch()
+    migrate(node, tmp_path / 'data', '--tag', 'live')
     assert take_keys(c) == [0]
-    said = nodetool(node, 'import', 'ks', 't', place / 'snapshots/one')
-    assert "nb-9-big-Data.db is listed in the snapshot's manifest" in said
+    nodetool(node, 'import', '-cd', 'ks', 't', place)
+    assert take_keys(c) == [0]
+
+
+def test_nothing_is_skipped_with_status_0(node, tmp_path):
+    c = plain_table(node)
+    for i, (damage, text) in enumerate((
+            (lambda d: sstable(d, 5).rename(d / 'nb-5-big-Data.db.gz'), 'nb-5-big-Data.db: it is'),
+            (lambda d: (d / 'manifest.json').write_text('{"files": ["nb-9-big-Data.db"]}'), 'nb-9-'),
+            (lambda d: (d / 'manifest.json').write_text('{"files'), 'not valid JSON'),
+            (lambda d: (d / 'schema.cql').symlink_to('nowhere'), 'schema.cql'))):
+        good, bad = (tmp_path / f'{i}/{name}/ks/{NEW}/snapshots/one' for name in 'ab')
+        sstable(good, 1)
+        bad.mkdir(parents=True)
+        damage(bad)
+        assert text in migrate(node, tmp_path / str(i), status=1) and take_keys(c) == [1]
+        data = sstable(bad, 2)
+        assert text in nodetool(node, 'import', 'ks', 't', bad, status=1)
+        assert data.exists() and take_keys(c) == []
+    assert 'subdirectories are not' in nodetool(node, 'import', 'ks', 't', good.parent, status=1)
+    (good.parents[2] / 'unmounted').symlink_to('nowhere')
+    assert 'unmounted: it is a broken link' in migrate(node, good.parents[2], status=1)
+
+
+def test_a_schema_file_that_was_edited(node, tmp_path):
+    c, place = plain_table(node), sstable(tmp_path / 'ks/t', 1).parent
+    create = 'CREATE TABLE ks.{} (k int, c int, v blob, PRIMARY KEY (k, c))'
+    text = f'{create.format("t")};\r\n  alter table ks.t drop v using timestamp {2 ** 60};\r\n'
+    (place / 'schema.cql').write_text(text, encoding='utf-16')
+    assert 'is not UTF-8' in nodetool(node, 'import', 'ks', 't', place, status=1)
+    migrate(node, place)
+    (place / 'schema.cql').write_text(text, encoding='utf-8-sig')
+    nodetool(node, 'import', '-cd', 'ks', 't', place)
+    assert c.query('SELECT v FROM ks.t').rows == [[None]]
+    (place / 'schema.cql').write_text(
+        f'/*\r\nWarning: Table ks.u omitted\r\n{create.format("u")} WITH COMPACT STORAGE;\r\n*/')
+    migrate(node, place)
+    assert c.query('SELECT v FROM ks.u').rows == [[b'v']]
 
 
 def test_dropped_and_recreated_tables(node, tmp_path):
@@ -319,4 +352,5 @@ def test_what_a_backup_does_not_tell(node, tmp_path):
     said = migrate(node, download(tmp_path / 'b', 'alias', tokenmap, ONE, one_row(1)))
     assert 'does not list its node' in said and take_keys(c) == [1]
     (tmp_path / 'a/tokenmap.json').unlink()
-    assert 'tokenmap.json is missing' in migrate(node, tmp_path / 'a') and take_keys(c) == [1]
+    assert 'tokenmap.json: it is missing' in migrate(node, tmp_path / 'a', status=1)
+    assert take_keys(c) == [1]

@@ -5,6 +5,8 @@
 #include "cql/sstable/files_live.h"
 #include "tools/migrate/schema.h"
 
+#include <errno.h>
+
 enum { DEPTH_MAX = 32 };
 
 /* --- The walk --------------------------------------------------------------------------------- */
@@ -40,6 +42,13 @@ static bool has_backups(struct search *s, const char *path, const char **names, 
     return false;
 }
 
+static bool is_snapshot(const char *path)
+{
+    struct bytes rest = bytes_str(path);
+    path_take_last(&rest);
+    return bytes_equal_str(path_take_last(&rest), "snapshots");
+}
+
 static void walk(struct search *s, const char *path, unsigned depth)
 {
     const char **names;
@@ -58,10 +67,10 @@ static void walk(struct search *s, const char *path, unsigned depth)
         return;
     }
     /* The schema of a table without files is made too. */
-    bool is_place = path_exists(search_join(s, path, "schema.cql")) &&
-                    path_exists(search_join(s, path, "manifest.json"));
+    bool is_place = path_exists(search_join(s, path, "manifest.json")) &&
+                    (path_exists(search_join(s, path, "schema.cql")) || is_snapshot(path));
     for (size_t i = 0; i < count; i++)
-        is_place |= sstable_is_named(bytes_str(names[i]));
+        is_place |= live_is_component(names[i]);
     if (is_place)
         add_directory(s, path);
     for (size_t i = 0; i < count; i++) {
@@ -69,8 +78,11 @@ static void walk(struct search *s, const char *path, unsigned depth)
         struct stat st;
         /* Beside a node's backups `data` has the files of all that are differential. */
         bool is_shared = strcmp(names[i], "data") == 0 && has_backups(s, path, names, count);
-        if (!is_shared && !is_ignored(path, names[i]) && stat(child, &st) == 0 &&
-            S_ISDIR(st.st_mode) && search_is_new(s, &st))
+        if (is_shared || is_ignored(path, names[i]))
+            continue;
+        if (stat(child, &st) != 0)
+            search_problem(s, child, errno == ENOENT ? "it is a broken link" : strerror(errno));
+        else if (S_ISDIR(st.st_mode) && search_is_new(s, &st))
             walk(s, child, depth + 1);
     }
 }

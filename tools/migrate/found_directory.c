@@ -114,7 +114,7 @@ static struct bytes key_of_file(struct search *s, const struct place *p, const c
 }
 
 /* Reports the files that a snapshot's manifest names, and that are neither beside it nor among
- * `elsewhere`. Files of indexes are in directories of their own, and are not needed. */
+ * `elsewhere`, which also has the paths that were reported already. Files of indexes are in directories of their own, and are not needed. */
 static void check_manifest(struct search *s, const struct place *p, const struct map *elsewhere)
 {
     json_t *manifest = search_read_json(s, search_join(s, p->path, "manifest.json")), *file;
@@ -125,7 +125,8 @@ static void check_manifest(struct search *s, const struct place *p, const struct
         if (name == NULL || strchr(name, '/'))
             continue;
         const char *path = search_join(s, p->path, name);
-        if (!path_exists(path) && map_get(elsewhere, key_of_file(s, p, name)) == NULL)
+        if (!path_exists(path) && map_get(elsewhere, bytes_str(path)) == NULL &&
+            map_get(elsewhere, key_of_file(s, p, name)) == NULL)
             search_problem(s, path, "it is missing");
     }
     json_decref(manifest);
@@ -140,6 +141,10 @@ err_t search_read_directories(struct search *s, struct fail *fail)
     TRY(live_list(c.paths, c.count, s->arena, &live, fail));
     for (size_t i = 0; i < live.notes_count; i++)
         say("%s", live.notes[i]);
+    for (size_t i = 0; i < live.missing_count; i++) {
+        search_problem(s, live.missing[i], "it is missing");
+        map_put(&elsewhere, bytes_str(live.missing[i]), s);
+    }
     for (size_t i = 0; i < live.sstables_count; i++) {
         const struct live_sstable *f = &live.sstables[i];
         const struct place *p = c.places[f->directory];

@@ -145,9 +145,9 @@ static void read_tokenmap(struct backup *b)
     const char *path = search_join(s, b->meta, "tokenmap.json");
     json_t *json = search_read_json(s, path);
     if (!path_exists(path)) {
-        say("warning: %s is missing, so neither missing nodes nor ranges that this node no longer "
-            "owned are detected",
-            path);
+        search_problem(s, path,
+                       "it is missing, so neither missing nodes nor ranges that this node no "
+                       "longer owned are detected");
     } else if (json && !tokenmap_read(json, &b->arena, &b->map)) {
         search_problem(s, path, "it does not list the nodes of one datacenter with their tokens");
     } else if (json) {
@@ -218,8 +218,8 @@ static void read_schema(struct backup *b)
     struct bytes text;
     struct made *all;
     if (!path_exists(path))
-        say("warning: %s is missing, so ranges that this node no longer owned are not detected",
-            path);
+        search_problem(s, path,
+                       "it is missing, so ranges that this node no longer owned are not detected");
     if (!search_read_file(s, path, SCHEMA_BYTES_MAX, &b->arena, &text))
         return;
     size_t count = schema_file_read(text, b->all->has_schema ? &b->arena : s->arena, &all);

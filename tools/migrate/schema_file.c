@@ -20,7 +20,8 @@ static struct bytes from(struct bytes text, const uint8_t *at)
 /* Appends the text without the comment marks and the warning around tables of the "legacy API". */
 static void uncover(struct bytes text, struct buf *out)
 {
-    for (const uint8_t *open; (open = find(text, "/*\nWarning: Table "));) {
+    const char *start = find(text, "/*\r\n") ? "/*\r\nWarning: Table " : "/*\nWarning: Table ";
+    for (const uint8_t *open; (open = find(text, start));) {
         const uint8_t *close = find(from(text, open), "\n*/");
         if (close == NULL)
             break;

@@ -12,7 +12,7 @@ struct sstable_search {
     size_t directories_count; /* 0: those of the table in the data directory */
     const char *data_directory, *keyspace, *table;
     struct uuid id;
-    /* Transaction logs and the SSTables that they disown are deleted. */
+    /* Transaction logs, the SSTables that they disown, and manifests are deleted. */
     bool removes_leftovers;
     /* What came of it: the paths of the live SSTables, and lines about what was skipped. The asker
      * frees both arrays and the arena. */

@@ -8,13 +8,35 @@
 #include "server/os/whole_file.h"
 
 #include <errno.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
-enum { SCHEMA_BYTES_MAX = 4 << 20, MANIFEST_BYTES_MAX = 4 << 20 };
+enum { TEXT_BYTES_MAX = 4 << 20 };
 
 static const char *join(struct arena *a, const char *directory, const char *name)
 {
     return (const char *)arena_printf(a, "%s/%s", directory, name).p;
+}
+
+/* Reads a snapshot's schema or manifest, without a byte order mark. *out is null if there is none. */
+static err_t read_text(const char *path, struct arena *a, struct bytes *out, struct fail *fail)
+{
+    struct buf text = buf_in(a);
+    struct stat st;
+    *out = BYTES_NULL;
+    if (lstat(path, &st) != 0 && errno == ENOENT)
+        return OK;
+    if (stat(path, &st) == 0 && (!S_ISREG(st.st_mode) || st.st_size > TEXT_BYTES_MAX))
+        return fail_set(fail, ERR_INVALID, "%s must be a file of at most %d MiB", path,
+                        TEXT_BYTES_MAX >> 20);
+    if (whole_file_read(path, TEXT_BYTES_MAX, &text) != OK)
+        return fail_set(fail, ERR_INVALID, "%s cannot be read: %s", path, strerror(errno));
+    if (memchr(text.p, 0, text.n))
+        return fail_set(fail, ERR_INVALID, "%s is not UTF-8 text", path);
+    *out = buf_bytes(&text);
+    if (bytes_starts_with(*out, bytes_str("\xef\xbb\xbf")))
+        *out = bytes_skip(*out, 3);
+    return OK;
 }
 
 /* --- Finding ---------------------------------------------------------------------------------- */
@@ -26,41 +48,67 @@ static void add_note(struct sstable_search *x, struct bytes text)
     json_array_append_new(x->notes, json_stringn((const char *)line.p, line.n));
 }
 
-/* This is no error, because the file may be in another data directory, or an earlier import may
- * have taken it. */
-static void note_missing(struct sstable_search *x, const char *directory)
+static bool is_in_any(const char *const *directories, size_t count, const char *name,
+                      struct arena *a)
 {
-    struct buf text = {0};
-    json_t *manifest = NULL, *file;
+    bool is_there = false;
+    for (size_t i = 0; i < count && !is_there; i++)
+        is_there = access(join(a, directories[i], name), F_OK) == 0;
+    return is_there;
+}
+
+/* A snapshot's manifest lists the files in all data directories of its node. */
+static err_t check_manifest(struct sstable_search *x, const char *const *directories, size_t count,
+                            const char *path)
+{
+    struct bytes text;
+    TRY(read_text(path, &x->arena, &text, &x->fail));
+    if (bytes_is_null(text))
+        return OK;
+    json_t *manifest = json_loadb((const char *)text.p, text.n, 0, NULL), *file;
+    err_t err = manifest ? OK : fail_set(&x->fail, ERR_INVALID, "%s is not valid JSON", path);
     size_t i;
-    if (whole_file_read(join(&x->arena, directory, "manifest.json"), MANIFEST_BYTES_MAX, &text) ==
-        OK)
-        manifest = json_loadb((const char *)buf_bytes(&text).p, text.n, 0, NULL);
     json_array_foreach(json_object_get(manifest, "files"), i, file)
     {
         const char *name = json_string_value(file);
-        if (name && !strchr(name, '/') && access(join(&x->arena, directory, name), F_OK) != 0)
-            add_note(x,
-                     arena_printf(&x->arena,
-                                  "%s/%s is listed in the snapshot's manifest, but does not exist",
-                                  directory, name));
+        if (err == OK && name && !strchr(name, '/') &&
+            !is_in_any(directories, count, name, &x->arena))
+            err = fail_set(&x->fail, ERR_INVALID,
+                           "%s is listed in the snapshot's manifest, but does not exist. Nothing "
+                           "is imported: restore the file, or delete %s to import the rest",
+                           name, path);
     }
     json_decref(manifest);
-    buf_free(&text);
+    return err;
 }
 
 static err_t add_files(struct sstable_search *x, const char *const *directories, size_t count)
 {
     struct live_listing live;
     TRY(live_list(directories, count, &x->arena, &live, &x->fail));
+    if (live.missing_count)
+        return fail_set(&x->fail, ERR_INVALID,
+                        "%s: it is missing. Nothing is imported: restore the file, or delete the "
+                        "other files of this SSTable to import the rest",
+                        live.missing[0]);
+    for (size_t i = 0; i < count; i++)
+        TRY(check_manifest(x, directories, count,
+                           join(&x->arena, directories[i], "manifest.json")));
+    /* The snapshot of an empty table has a manifest. */
+    if (x->directories_count && live.sstables_count + live.leftovers_count == 0 &&
+        !is_in_any(directories, count, "manifest.json", &x->arena))
+        return fail_set(&x->fail, ERR_INVALID,
+                        "No SSTables were found in %s; subdirectories are not read",
+                        directories[0]);
     for (size_t i = 0; i < live.sstables_count; i++)
         if (json_array_append_new(x->found, json_string(live.sstables[i].path)))
             return fail_set(&x->fail, ERR_INVALID, "the name of a file in %s is not UTF-8",
                             directories[live.sstables[i].directory]);
     for (size_t i = 0; i < live.notes_count; i++)
         add_note(x, bytes_str(live.notes[i]));
-    for (size_t i = 0; i < count; i++)
-        note_missing(x, directories[i]);
+    /* A manifest that stayed would keep an interrupted import from being repeated. */
+    for (size_t i = 0; x->removes_leftovers && live.sstables_count && i < count; i++)
+        unlink(join(&x->arena, directories[i], "manifest.json"));
     /* A log that stayed would not fit the files that the import leaves, or those that come next. */
     for (size_t i = 0; x->removes_leftovers && i < live.leftovers_count; i++)
         if (unlink(live.leftovers[i]) != 0 && errno != ENOENT) {
@@ -132,12 +180,10 @@ static err_t open_file(struct sstable_work *w)
     struct bytes directory = bytes_of(w->path, (size_t)(strrchr(w->path, '/') - w->path));
     arena_init(&w->arena, 0);
     w->fail.arena = &w->arena;
-    struct buf schema = buf_in(&w->arena);
     const char *schema_path = join(&w->arena, arena_cstr(&w->arena, directory), "schema.cql");
-    if (whole_file_read(schema_path, SCHEMA_BYTES_MAX, &schema) != OK)
-        schema.n = 0;
+    struct sstable_options o = {.position = w->position};
+    TRY(read_text(schema_path, &w->arena, &o.schema, &w->fail));
     w->files = arena_new(&w->arena, struct sstable_files);
-    struct sstable_options o = {.schema = buf_bytes(&schema), .position = w->position};
     /* The node reads one file at a time, so it cannot add up the local shards of several. */
     if (count_sstables(arena_cstr(&w->arena, directory), &w->arena) == 1) {
         o.local_shards = arena_new(&w->arena, struct local_shards);
@@ -174,7 +220,8 @@ static void work(void *arg)
     case SSTABLE_READ: w->err = read_pieces(w); return;
     case SSTABLE_REMOVE: w->err = sstable_files_remove(w->path, &w->fail); return;
     case SSTABLE_CLOSE:
-        sstable_files_close(w->files);
+        if (w->files)
+            sstable_files_close(w->files);
         for (size_t i = 0; i < SSTABLE_WORK_PIECES; i++)
             buf_free(&w->pieces[i]);
         arena_free(&w->arena);
