@@ -293,8 +293,23 @@ def test_what_cannot_be_taken_is_named_first(pair, sessions, ks):
     assert f'table {ks}.other: v is int at FROM and text at TO' in done.stderr
     assert 'no row is copied' in done.stderr
     assert not list(target.execute('SELECT * FROM fine'))
-    pair.run('--leave-out', ks)
+    assert 'were left out' in pair.run('--leave-out', ks, status=1).stderr
     assert len(list(target.execute('SELECT * FROM fine'))) == 1
+
+
+def test_nothing_is_passed_over_or_mixed_up(pair):
+    source, target = pair.source.connect(), pair.target.connect()
+    *command, first, second, _ = pair.command('')
+    swapped = subprocess.run([*command, second, first], capture_output=True, text=True)
+    assert swapped.returncode == 1 and 'FROM has only system keyspaces' in swapped.stderr
+    for c, fields in (source, 'x int, y int'), (target, 'y int, x int'):
+        c.query("CREATE KEYSPACE system_events WITH replication = "
+                "{'class': 'SimpleStrategy', 'replication_factor': 1}")
+        c.query(f'CREATE TYPE system_events.point ({fields})')
+    source.query('CREATE TABLE system_events.t (k int PRIMARY KEY, v list<frozen<point>>)')
+    done = subprocess.run([*command, first, second], capture_output=True, text=True)
+    source.query('DROP KEYSPACE system_events')
+    assert done.returncode == 1 and 'column v has different fields at TO' in done.stderr
 
 
 def test_masks_are_not_copied_for_values(make_node, tmp_path):

@@ -354,3 +354,15 @@ def test_what_a_backup_does_not_tell(node, tmp_path):
     (tmp_path / 'a/tokenmap.json').unlink()
     assert 'tokenmap.json: it is missing' in migrate(node, tmp_path / 'a', status=1)
     assert take_keys(c) == [1]
+
+
+def test_a_table_that_differs_from_the_schema_file(node, tmp_path):
+    c, tokenmap = plain_table(node), {'n0': {'tokens': [0], 'rack': 'r', 'dc': 'dc'}}
+    backup = download(tmp_path / 'a', 'n0', tokenmap, ONE, one_row(1))
+    for rest, text, keys in (('v blob, PRIMARY KEY (c, k)', 'k has another position at TO', []),
+                             ('PRIMARY KEY (k, c)', 'TO has no column v', [1])):
+        c.query('DROP TABLE ks.t')
+        c.query(f'CREATE TABLE ks.t (k int, c int, {rest})')
+        assert text in migrate(node, backup, status=1) and take_keys(c) == []
+        migrate(node, backup, '--leave-out', status=0 if keys else 1)
+        assert take_keys(c) == keys

@@ -449,7 +449,9 @@ int migrate_run(const struct migrate_options *o)
             s.servers[side] = r.servers[side] = &servers[side];
         status = 1;
         err = o->sstables ? sstables_run(&r, &s, &status, &fail) : copy(&r, &s, &status, &fail);
-        if (s.refused && !o->leave_out)
+        if (err == OK && s.lacks_rows)
+            say("helenus-migrate: the tables that are listed above were left out");
+        if (s.lacks_rows || (s.refused && !o->leave_out))
             status = 1;
         net_free(s.net);
     }

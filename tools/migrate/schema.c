@@ -28,6 +28,13 @@ void schema_refuse(struct schema *s, const char *what, struct bytes keyspace, st
         BYTES_FMT(why));
 }
 
+void schema_refuse_rows(struct schema *s, struct bytes keyspace, struct bytes name,
+                        struct bytes why)
+{
+    s->lacks_rows = true;
+    schema_refuse(s, "table", keyspace, name, why);
+}
+
 err_t schema_check_refused(const struct schema *s, struct fail *fail)
 {
     if (s->refused && !s->options->leave_out && !s->options->verify)
@@ -66,7 +73,27 @@ err_t schema_check_servers(struct schema *s, struct fail *fail)
 
 bool schema_is_of_the_server(struct bytes keyspace)
 {
-    return bytes_equal_str(keyspace, "system") || bytes_starts_with(keyspace, bytes_str("system_"));
+    /* Users may have keyspaces whose names begin with "system_" too. */
+    static const char *const names[] = {"system",
+                                        "system_accord",
+                                        "system_auth",
+                                        "system_auth_v2",
+                                        "system_backups",
+                                        "system_cluster_metadata",
+                                        "system_distributed",
+                                        "system_distributed_everywhere",
+                                        "system_metrics",
+                                        "system_multiregion_info",
+                                        "system_replicated_keys",
+                                        "system_schema",
+                                        "system_schema_mcs",
+                                        "system_traces",
+                                        "system_views",
+                                        "system_virtual_schema"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (bytes_equal_str(keyspace, names[i]))
+            return true;
+    return false;
 }
 
 err_t schema_find_keyspaces(struct schema *s, struct fail *fail)
@@ -91,7 +118,11 @@ err_t schema_find_keyspaces(struct schema *s, struct fail *fail)
         if (schema_is_of_the_server(bytes_str(o->keyspaces[i])))
             return fail_set(fail, ERR_CONFIG, "%s is a system keyspace", o->keyspaces[i]);
     }
-    return OK;
+    return s->keyspaces_count
+               ? OK
+               : fail_set(
+                     fail, ERR_NOT_FOUND,
+                     "FROM has only system keyspaces; the source must be named before the target");
 }
 
 /* --- tables ----------------------------------------------------------------------------------- */
@@ -162,21 +193,13 @@ err_t schema_read_columns(struct schema *s, enum side side, struct table *t, str
     return OK;
 }
 
-static const struct column *column_find(const struct table *t, struct bytes name)
-{
-    for (uint16_t i = 0; i < t->count; i++)
-        if (bytes_equal(t->columns[i].name, name))
-            return &t->columns[i];
-    return NULL;
-}
-
 /* Whether the rows of one fit into the other; adds columns that TO lacks. */
 static err_t match_columns(struct schema *s, const struct table *from, const struct table *to,
                            bool *same, struct fail *fail)
 {
     *same = true;
     for (uint16_t i = 0; i < from->count; i++) {
-        const struct column *c = &from->columns[i], *other = column_find(to, c->name);
+        const struct column *c = &from->columns[i], *other = table_find_column(to, c->name);
         struct fail why = {.arena = s->arena};
         err_t err = OK;
         if (other && (other->kind != c->kind || !bytes_equal(other->type_text, c->type_text) ||
@@ -185,7 +208,7 @@ static err_t match_columns(struct schema *s, const struct table *from, const str
                 &why, ERR_INVALID,
                 "%.*s is %.*s at FROM and %.*s at TO, or its kind, position or order differs",
                 BYTES_FMT(c->name), BYTES_FMT(c->type_text), BYTES_FMT(other->type_text));
-        else if (!other && s->options->verify)
+        else if (!other && (s->options->verify || c->kind < COLUMN_STATIC))
             err = fail_set(&why, ERR_INVALID, "TO has no column %.*s", BYTES_FMT(c->name));
         else if (!other) {
             struct buf text = buf_in(s->arena);
@@ -204,7 +227,7 @@ static err_t match_columns(struct schema *s, const struct table *from, const str
                 return fail_set(fail, err, "%.*s", BYTES_FMT(why.message));
         }
         if (err != OK) {
-            schema_refuse(s, "table", from->keyspace, from->name, why.message);
+            schema_refuse_rows(s, from->keyspace, from->name, why.message);
             *same = false;
             return OK;
         }
@@ -264,6 +287,16 @@ static err_t learn_times(struct schema *s, enum side side, struct table *t, stru
     return err;
 }
 
+/* Values hold the fields of a user type by position, so TO's type must begin with FROM's fields. */
+static bool has_fields_of(const struct type *to, const struct type *from)
+{
+    bool has = to->id == from->id && to->params_count >= from->params_count;
+    for (uint16_t i = 0; has && i < from->params_count; i++)
+        has = has_fields_of(to->params[i], from->params[i]) &&
+              (from->id != TYPE_UDT || bytes_equal(to->field_names[i], from->field_names[i]));
+    return has;
+}
+
 /* Learns the columns' types, and whether both sides can tell what the copy asks for. */
 static err_t learn_types(struct schema *s, struct table *t, struct fail *fail)
 {
@@ -280,6 +313,12 @@ static err_t learn_types(struct schema *s, struct table *t, struct fail *fail)
     for (uint16_t i = 0; i < t->count; i++)
         t->columns[i].type = r.result_metadata.columns[t->columns[i].at[FROM]].type;
     TRY(learn_times(s, TO, t, &r, fail));
+    for (const struct column *c = t->columns; c < t->columns + t->count; c++)
+        if (type_contains(c->type, TYPE_UDT) &&
+            !has_fields_of(r.result_metadata.columns[c->at[TO]].type, c->type))
+            return fail_set(fail, ERR_INVALID,
+                            "a user type in its column %.*s has different fields at TO",
+                            BYTES_FMT(c->name));
     /* Whether TO takes writes of that kind. */
     struct buf write = buf_in(s->arena);
     table_put_statement(t, t->counters ? STATEMENT_COUNT : STATEMENT_INSERT, t->keys_count, &write);
@@ -338,11 +377,11 @@ static err_t check_masks(struct schema *s, const struct table *t, bool *fine, st
             continue;
         TRY(sees_values(s, (enum side)side, t, fine, fail));
         if (!*fine)
-            schema_refuse(s, "table", t->keyspace, t->name,
-                          arena_printf(s->arena,
-                                       "%s masks its column %.*s: the role that logs in there "
-                                       "needs UNMASK on the table",
-                                       s->servers[side]->label, BYTES_FMT(column)));
+            schema_refuse_rows(s, t->keyspace, t->name,
+                               arena_printf(s->arena,
+                                            "%s masks its column %.*s: the role that logs in there "
+                                            "needs UNMASK on the table",
+                                            s->servers[side]->label, BYTES_FMT(column)));
     }
     return OK;
 }
@@ -363,7 +402,7 @@ static err_t find_table(struct schema *s, struct table *from, struct fail *fail)
                    "table_name = '%.*s'",
                    BYTES_FMT(from->keyspace), BYTES_FMT(from->name)));
     if (!server_row(&r, row) || row[0].n != 16) {
-        schema_refuse(s, "table", from->keyspace, from->name, bytes_str("TO does not have it"));
+        schema_refuse_rows(s, from->keyspace, from->name, bytes_str("TO does not have it"));
         return OK;
     }
     struct schema_table *out = &s->tables[s->tables_count];
@@ -382,7 +421,7 @@ static err_t find_table(struct schema *s, struct table *from, struct fail *fail)
     if (err == ERR_LOST || err == ERR_CLIENT_TIMEOUT)
         return fail_set(fail, err, "%.*s", BYTES_FMT(why.message));
     if (err != OK) {
-        schema_refuse(s, "table", from->keyspace, from->name, why.message);
+        schema_refuse_rows(s, from->keyspace, from->name, why.message);
         return OK;
     }
     out->table = *from;

@@ -26,6 +26,7 @@ struct schema {
     struct schema_table *tables;
     uint32_t tables_count;
     uint32_t refused;        /* what TO cannot take; each was named on standard error */
+    bool lacks_rows;         /* a whole table is among that */
     unsigned legacy_changes; /* those of legacy.h that the user has been told about */
 };
 

@@ -34,7 +34,9 @@ err_t schema_create(struct schema *s, const char *what, struct bytes keyspace, s
             return fail_set(fail, err, "%.*s", BYTES_FMT(why.message));
         schema_refuse(s, what, keyspace, name, why.message);
         struct bytes property = create_unknown_property(why.message);
-        if (bytes_is_null(property) || !create_without_property(now, property, s->arena, &now))
+        /* Once the table exists, a later run would not notice that the property is lost. */
+        if (!s->options->leave_out || bytes_is_null(property) ||
+            !create_without_property(now, property, s->arena, &now))
             return OK;
     }
 }

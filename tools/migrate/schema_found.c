@@ -1,6 +1,7 @@
 /* Making at TO what the schema.cql of snapshots and backups say: see schema.h. */
 #include "tools/migrate/schema_priv.h"
 
+#include "cql/lang/parse.h"
 #include "tools/migrate/create.h"
 #include "tools/migrate/found.h"
 #include "tools/migrate/replicas.h"
@@ -54,6 +55,66 @@ static err_t make_all(struct schema *s, const struct found *f, struct fail *fail
     return OK;
 }
 
+/* SSTables have no names for their key columns, so keys in another order would be swapped. */
+static void check_keys(struct schema *s, const struct ast_primary_key *key, const struct table *to,
+                       struct found_table *t)
+{
+    for (size_t i = 0; t->is_at_to && i < key->partition_count + key->clustering_count; i++) {
+        struct bytes name = i < key->partition_count
+                                ? key->partition[i].text
+                                : key->clustering[i - key->partition_count].text;
+        const struct column *c = table_find_column(to, name);
+        t->is_at_to = c == NULL || (size_t)(c - to->columns) == i;
+        if (!t->is_at_to)
+            schema_refuse_rows(s, t->keyspace, t->name,
+                               arena_printf(s->arena,
+                                            "its key column %.*s has another position at TO",
+                                            BYTES_FMT(name)));
+    }
+}
+
+/* Names the columns that TO's table lacks. Its key columns may have been renamed. */
+static void check_columns(struct schema *s, const struct ast_create_table *from,
+                          const struct table *to)
+{
+    const struct ast_primary_key *key = from->primary_keys;
+    for (size_t i = 0; i < from->columns_count; i++) {
+        struct bytes name = from->columns[i].name.text;
+        bool is_there = table_find_column(to, name) != NULL;
+        for (size_t k = 0; k < key->partition_count; k++)
+            is_there |= bytes_equal(key->partition[k].text, name);
+        for (size_t k = 0; k < key->clustering_count; k++)
+            is_there |= bytes_equal(key->clustering[k].text, name);
+        if (!is_there)
+            schema_refuse(s, "table", to->keyspace, to->name,
+                          arena_printf(s->arena, "TO has no column %.*s", BYTES_FMT(name)));
+    }
+}
+
+/* Compares TO's table, which the user may have created, with the one in the schema.cql. This finds
+ * the differences that TO does not find when it gets the rows. */
+static err_t check_table(struct schema *s, const struct found *f, struct found_table *t,
+                         struct fail *fail)
+{
+    for (size_t i = 0; i < f->statements_count; i++) {
+        const struct made *m = &f->statements[i];
+        struct table to = {.keyspace = t->keyspace, .name = t->name};
+        struct ast_statement *from;
+        if (m->kind != MADE_TABLE || !bytes_equal(m->keyspace, t->keyspace) ||
+            !bytes_equal(m->name, t->name))
+            continue;
+        TRY(cql_parse(m->statement, s->arena, &from, fail));
+        TRY(schema_read_columns(s, TO, &to, fail));
+        if (from->create_table.primary_keys_count != 1)
+            break;
+        check_keys(s, from->create_table.primary_keys, &to, t);
+        if (t->may_lack_columns)
+            check_columns(s, &from->create_table, &to);
+        break;
+    }
+    return OK;
+}
+
 static err_t find_at_to(struct schema *s, const struct found *f, struct found_table *t,
                         struct fail *fail)
 {
@@ -66,7 +127,7 @@ static err_t find_at_to(struct schema *s, const struct found *f, struct found_ta
     t->is_at_to = server_row(&r, &id) && id.n == sizeof t->id;
     if (t->is_at_to) {
         memcpy(t->id, id.p, id.n);
-        return OK;
+        return check_table(s, f, t, fail);
     }
     TRY(schema_ask(s, TO, &r, fail, query, "view", BYTES_FMT(t->keyspace), "view",
                    BYTES_FMT(t->name)));
@@ -76,7 +137,7 @@ static err_t find_at_to(struct schema *s, const struct found *f, struct found_ta
                       bytes_equal(f->statements[i].keyspace, t->keyspace) &&
                       bytes_equal(f->statements[i].name, t->name);
     if (!t->is_view)
-        schema_refuse(s, "table", t->keyspace, t->name, bytes_str("TO does not have it"));
+        schema_refuse_rows(s, t->keyspace, t->name, bytes_str("TO does not have it"));
     return OK;
 }
 

@@ -18,7 +18,11 @@ err_t schema_describe(struct schema *s, struct bytes keyspace, struct made **out
 /* Names what TO cannot take, and why. */
 void schema_refuse(struct schema *s, const char *what, struct bytes keyspace, struct bytes name,
                    struct bytes why);
-/* Creates one thing; without the properties that TO does not know, each of which is named. */
+/* The same for a table whose rows cannot be copied. */
+void schema_refuse_rows(struct schema *s, struct bytes keyspace, struct bytes name,
+                        struct bytes why);
+/* Creates one thing, and names the properties that TO does not know. With --leave-out, it is
+ * created without them. */
 err_t schema_create(struct schema *s, const char *what, struct bytes keyspace, struct bytes name,
                     struct bytes statement, struct fail *fail) MUST_USE;
 

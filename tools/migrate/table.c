@@ -44,6 +44,14 @@ void table_columns(const struct table *t, enum column_kind kind, uint16_t *first
     }
 }
 
+const struct column *table_find_column(const struct table *t, struct bytes name)
+{
+    for (uint16_t i = 0; i < t->count; i++)
+        if (bytes_equal(t->columns[i].name, name))
+            return &t->columns[i];
+    return NULL;
+}
+
 static void put_table(const struct table *t, struct buf *out)
 {
     identifier_print(t->keyspace, out);

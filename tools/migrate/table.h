@@ -46,6 +46,8 @@ enum statement {
 void table_arrange(struct table *t);
 /* Columns [first, first + count) of a kind. */
 void table_columns(const struct table *t, enum column_kind kind, uint16_t *first, uint16_t *count);
+/* Returns NULL if the table has no such column. */
+const struct column *table_find_column(const struct table *t, struct bytes name);
 static inline bool column_has_time(const struct column *c, enum side side)
 {
     return c->kind >= COLUMN_STATIC && !c->timeless[side];
