@@ -183,6 +183,16 @@ def test_the_last_run_keeps_deletions_of_rows_without_a_time(pair, sessions, ks)
     assert {row.k for row in target.execute(f'SELECT k FROM {ks}.t')} == {0, 2}
 
 
+def test_schema_only(pair, sessions, ks):
+    source, target = sessions
+    keyspace(source, ks)
+    source.execute('CREATE TABLE t (k int PRIMARY KEY)')
+    source.execute('INSERT INTO t (k) VALUES (1)')
+    pair.run('--schema-only', '--mirror', ks, status=2)
+    pair.run('--schema-only', ks)
+    assert not list(target.execute(f'SELECT k FROM {ks}.t'))
+
+
 def test_compact_storage(pair, ks):
     """system_schema lists columns of such tables that no statement can name."""
     source, target = pair.source.connect(), pair.target.connect()

@@ -47,7 +47,9 @@ def snapshot(files, version, table):
 
 def test_snapshots_of_three_nodes(node, files):
     assert 'do not record its replication' in migrate(node, files, status=1)
-    said = migrate(node, files, '--replication', ONE)
+    migrate(node, files, '--schema-only', '--replication', ONE)
+    assert not node.connect().query('SELECT * FROM counted.n').rows
+    said = migrate(node, files)
     # The three nodes were clusters of their own.
     assert re.fullmatch(r'warning: the files of counted.n come from tables with different ids .*\n'
                         r'\d+ rows in .* s; (\d+) of \1 SSTables are at TO\n', said)

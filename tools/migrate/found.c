@@ -166,7 +166,7 @@ static err_t search(struct search *s, struct fail *fail)
             return fail_set(fail, ERR_NOT_FOUND, "%s has no files of a user keyspace %s", directory,
                             o->keyspaces[k]);
     }
-    return s->files.n
+    return s->files.n || (o->schema_only && s->statements.n)
                ? OK
                : fail_set(fail, ERR_NOT_FOUND, "%s has no SSTables of user tables", directory);
 }

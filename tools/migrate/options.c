@@ -59,10 +59,10 @@ static err_t take_hosts(struct migrate_options *o, struct fail *fail)
         o->hosts[side] = *o->keyspaces++;
         o->keyspaces_count--;
     }
-    if (o->sstables && (o->verify || o->mirror))
-        return fail_set(fail, ERR_CONFIG,
-                        "%s compares two servers and cannot be used with --sstables",
-                        o->verify ? "--verify" : "--mirror");
+    if ((o->sstables || o->schema_only) && (o->verify || o->mirror))
+        return fail_set(fail, ERR_CONFIG, "%s compares two servers and cannot be used with %s",
+                        o->verify ? "--verify" : "--mirror",
+                        o->sstables ? "--sstables" : "--schema-only");
     return o->tag && !o->sstables ? fail_set(fail, ERR_CONFIG, "--tag needs --sstables") : OK;
 }
 

@@ -15,7 +15,7 @@ struct migrate_options {
     struct arguments login[SIDES]; /* as cqlsh takes them */
     struct arguments both;         /* what was given for both servers; login has it too */
 
-    bool verify, leave_out, mirror;
+    bool verify, schema_only, leave_out, mirror;
     const char *sstables, *tag, *replication, *state, *consistency; /* NULL: not given */
     int64_t threads, rate, latency, interval;
 };

@@ -406,7 +406,7 @@ static err_t prepare(struct run *r, struct schema *s, struct state *state, const
     }
     TRY(schema_find_tables(s, fail));
     TRY(schema_check_refused(s, fail));
-    return plan(r, s, state, fail);
+    return o->schema_only ? OK : plan(r, s, state, fail);
 }
 
 /* Like sstables_run(). */
@@ -421,7 +421,8 @@ static err_t copy(struct run *r, struct schema *s, int *status, struct fail *fai
         *status = finish(r, &state, path);
     } else if (err == OK) {
         *status = 0;
-        run_say(r, stderr, "FROM has no table to copy");
+        if (s->tables_count == 0)
+            run_say(r, stderr, "FROM has no table to copy");
     }
     state_free(&state);
     return err;
@@ -449,6 +450,8 @@ int migrate_run(const struct migrate_options *o)
             s.servers[side] = r.servers[side] = &servers[side];
         status = 1;
         err = o->sstables ? sstables_run(&r, &s, &status, &fail) : copy(&r, &s, &status, &fail);
+        if (err == OK && o->schema_only)
+            say("the schema was created at TO, and no rows were copied");
         if (err == OK && s.lacks_rows)
             say("helenus-migrate: the tables that are listed above were left out");
         if (s.lacks_rows || (s.refused && !o->leave_out))

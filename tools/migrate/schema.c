@@ -412,7 +412,7 @@ static err_t find_table(struct schema *s, struct table *from, struct fail *fail)
     TRY(schema_read_columns(s, TO, &to, fail));
     bool same;
     TRY(match_columns(s, from, &to, &same, fail));
-    if (same)
+    if (same && !s->options->schema_only)
         TRY(check_masks(s, from, &same, fail));
     if (!same)
         return OK;

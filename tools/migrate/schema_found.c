@@ -108,7 +108,7 @@ static err_t check_table(struct schema *s, const struct found *f, struct found_t
         if (from->create_table.primary_keys_count != 1)
             break;
         check_keys(s, from->create_table.primary_keys, &to, t);
-        if (t->may_lack_columns)
+        if (t->may_lack_columns || s->options->schema_only)
             check_columns(s, &from->create_table, &to);
         break;
     }

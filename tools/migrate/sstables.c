@@ -212,6 +212,10 @@ err_t sstables_run(struct run *r, struct schema *s, int *status, struct fail *fa
     TRY(run_lock_state(path, a, fail));
     TRY(schema_make_found(s, &f, fail));
     TRY(schema_check_refused(s, fail));
+    if (o->schema_only) {
+        *status = f.problems > 0;
+        return OK;
+    }
     plan(&all, &f, a);
     TRY(load_state(&all, path, a, fail));
     /* Several tags can hold both the input and the output of a compaction, which must not be added
