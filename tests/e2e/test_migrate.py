@@ -291,6 +291,29 @@ def test_interrupted(pair, sessions, ks):
     assert not copied & {row.k for row in target.execute(f'SELECT DISTINCT k FROM {ks}.t')}
 
 
+def test_state_file_of_version_1(pair, sessions, ks):
+    """The sample is from a copy that release 0.2 had begun."""
+    source, target = sessions
+    for session in sessions:
+        keyspace(session, ks)
+        fill(session, 100)
+    [[table]] = target.execute('SELECT id FROM system_schema.tables WHERE keyspace_name = '
+                               f"'{ks}' AND table_name = 'n'")
+    heading, line = (helenus.HERE / 'sstables/state-1.txt').read_text().splitlines()
+    name = f'migrate-{pair.command(ks)[-3]}-to-{pair.command(ks)[-2]}'
+    path = pair.state / 'helenus' / name
+    path.parent.mkdir(parents=True)
+    path.write_text(f'{heading}\n{ks} n {table} {line.split(" ", 3)[3]}\n')
+    source.execute('DROP TABLE t')
+    for [k] in list(target.execute('SELECT k FROM n WHERE token(k) > 0')):
+        target.execute(f'DELETE FROM n WHERE k = {k}')
+    program, _, _, *words = pair.command(ks)
+    done = subprocess.run([program, *words], capture_output=True, text=True,
+                          env={**os.environ, 'XDG_STATE_HOME': str(pair.state)})
+    assert done.returncode == 0 and 'resuming it' in done.stderr, done
+    pair.run('--verify', ks)
+
+
 def test_what_cannot_be_taken_is_named_first(pair, sessions, ks):
     source, target = sessions
     keyspace(source, ks)
