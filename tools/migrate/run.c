@@ -7,11 +7,11 @@
 #include "tools/migrate/rows.h"
 #include "tools/migrate/say.h"
 #include "tools/migrate/sstables.h"
+#include "tools/migrate/state_file.h"
 #include "tools/migrate/worker.h"
 
 #include <signal.h>
 #include <stdarg.h>
-#include <sys/file.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -183,57 +183,7 @@ static void say_end(struct run *r, const struct progress *p)
 
 /* --- the file of the state -------------------------------------------------------------------- */
 
-const char *run_state_path(const struct migrate_options *o, const char *from, struct arena *a)
-{
-    if (o->state)
-        return o->state;
-    const char *home = getenv("XDG_STATE_HOME");
-    if (!home || *home != '/')
-        home = path_expand(bytes_str("~/.local/state"), a);
-    struct bytes path = arena_printf(a, "%s/helenus/migrate-%s-to-%s", home, from, o->hosts[TO]);
-    char *name = arena_cstr(a, path);
-    for (char *p = name + strlen(home) + sizeof "/helenus"; *p; p++)
-        if (*p == '/')
-            *p = '_';
-    return name;
-}
-
-err_t run_lock_state(const char *path, struct arena *a, struct fail *fail)
-{
-    const char *name = (const char *)arena_printf(a, "%s.lock", path).p;
-    if (!directory_make_for(path, a))
-        return fail_set(fail, ERR_IO, "%s: cannot create its directory", path);
-    FILE *f = fopen(name, "we");
-    if (!f)
-        return fail_set(fail, ERR_IO, "%s cannot be written", name);
-    if (flock(fileno(f), LOCK_EX | LOCK_NB) != 0)
-        return fail_set(fail, ERR_BUSY,
-                        "another helenus-migrate is already copying between these two servers");
-    return OK;
-}
-
-/* A run that mirrors begins anew where the one before it did not. */
-static err_t load_state(const char *path, bool mirrors, struct arena *a, struct state *out,
-                        struct fail *fail)
-{
-    struct bytes text;
-    struct fail why = {.arena = a};
-    out->mirrors = mirrors;
-    if (access(path, F_OK) != 0)
-        return OK;
-    if (!file_read(path, a, &text))
-        return fail_set(fail, ERR_IO, "%s cannot be read", path);
-    if (state_parse(text, out, &why) != OK)
-        return fail_set(fail, ERR_CORRUPT,
-                        "%s: %.*s; delete this file to start the copy from the beginning", path,
-                        BYTES_FMT(why.message));
-    for (uint32_t i = 0; mirrors && !out->mirrors && i < out->count; i++)
-        state_rewind(&out->tables[i]);
-    out->mirrors = mirrors;
-    return OK;
-}
-
-static void save_state(struct run *r, const struct state *s, const char *path)
+static void save_state(struct run *r, const struct state *s)
 {
     struct arena a;
     arena_init(&a, 0);
@@ -241,8 +191,8 @@ static void save_state(struct run *r, const struct state *s, const char *path)
     pthread_mutex_lock(&r->lock);
     state_print(s, &text);
     pthread_mutex_unlock(&r->lock);
-    if (!r->options->verify && !file_write_private(path, buf_bytes(&text), &a))
-        run_fail(r, arena_printf(&a, "%s cannot be written", path));
+    if (!r->options->verify && !file_write_private(r->state_path, buf_bytes(&text), &a))
+        run_fail(r, arena_printf(&a, "%s cannot be written", r->state_path));
     arena_free(&a);
 }
 
@@ -302,6 +252,7 @@ static err_t plan(struct run *r, struct schema *s, struct state *state, struct f
         r->jobs[i].small = !large;
         entries[i] = (uint32_t)(e - state->tables);
     }
+    memcpy(state->hosts, s->hosts, sizeof s->hosts);
     /* The entries lie still from here on. */
     r->jobs_count = s->tables_count;
     for (uint32_t i = 0; i < s->tables_count; i++) {
@@ -345,12 +296,12 @@ bool run_has_workers(struct run *r)
 }
 
 /* Until every range is through, or the run is ended. */
-static void go(struct run *r, struct schema *s, const struct state *state, const char *path)
+static void go(struct run *r, struct schema *s, const struct state *state)
 {
     struct progress p = {.terminal = isatty(STDERR_FILENO), .started_ns = clock_mono_ns()};
     p.said_ns = p.started_ns;
     p.interval_ns = p.terminal ? 1000000000 : r->options->interval * 1000000000;
-    save_state(r, state, path); /* the times of this run, before it writes with them */
+    save_state(r, state); /* the times of this run, before it writes with them */
     r->workers = (uint32_t)r->options->threads;
     struct worker **workers = arena_array(s->arena, struct worker *, r->workers);
     for (uint32_t i = 0; i < (uint32_t)r->options->threads; i++)
@@ -363,14 +314,14 @@ static void go(struct run *r, struct schema *s, const struct state *state, const
         pthread_cond_broadcast(&r->pace.changed);
         say_progress(r, &p);
         if (tick % SAVE_TICKS == 0)
-            save_state(r, state, path);
+            save_state(r, state);
     }
     for (uint32_t i = 0; i < (uint32_t)r->options->threads; i++)
         worker_join(workers[i]);
     say_end(r, &p);
 }
 
-static int finish(struct run *r, const struct state *state, const char *path)
+static int finish(struct run *r, const struct state *state)
 {
     const struct totals *t = &r->totals;
     if (r->failure[0])
@@ -380,7 +331,7 @@ static int finish(struct run *r, const struct state *state, const char *path)
     /* What is whole begins anew the next time. */
     for (uint32_t i = 0; i < r->jobs_count && !r->stop; i++)
         state_rewind(r->jobs[i].state);
-    save_state(r, state, path);
+    save_state(r, state);
     if (r->stop)
         fprintf(stderr, "the copy is incomplete: run the same command again to resume it\n");
     else if (r->resumed)
@@ -389,8 +340,7 @@ static int finish(struct run *r, const struct state *state, const char *path)
     return r->stop;
 }
 
-static err_t prepare(struct run *r, struct schema *s, struct state *state, const char *path,
-                     struct fail *fail)
+static err_t prepare(struct run *r, struct schema *s, struct state *state, struct fail *fail)
 {
     const struct migrate_options *o = r->options;
     for (int side = FROM; side < SIDES; side++)
@@ -398,10 +348,10 @@ static err_t prepare(struct run *r, struct schema *s, struct state *state, const
                            &s->connections[side], fail));
     TRY(schema_check_servers(s, fail));
     TRY(schema_find_keyspaces(s, fail));
+    if (!o->verify && !o->schema_only)
+        TRY(state_file_open(o, s->hosts, s->arena, &r->state_path, state, fail));
     if (!o->verify) {
         TRY(replicas_check(s, fail));
-        TRY(run_lock_state(path, s->arena, fail));
-        TRY(load_state(path, o->mirror, s->arena, state, fail));
         TRY(schema_copy(s, fail));
     }
     TRY(schema_find_tables(s, fail));
@@ -412,13 +362,11 @@ static err_t prepare(struct run *r, struct schema *s, struct state *state, const
 /* Like sstables_run(). */
 static err_t copy(struct run *r, struct schema *s, int *status, struct fail *fail)
 {
-    const struct migrate_options *o = r->options;
-    const char *path = run_state_path(o, o->hosts[FROM], s->arena);
     struct state state = {0};
-    err_t err = prepare(r, s, &state, path, fail);
+    err_t err = prepare(r, s, &state, fail);
     if (err == OK && r->jobs_count) {
-        go(r, s, &state, path);
-        *status = finish(r, &state, path);
+        go(r, s, &state);
+        *status = finish(r, &state);
     } else if (err == OK) {
         *status = 0;
         if (s->tables_count == 0)

@@ -30,7 +30,8 @@ struct run {
     const struct server *servers[SIDES];
     _Atomic bool stop;
     struct pace pace;
-    int64_t started_us; /* wall clock */
+    const char *state_path; /* of a copy between two clusters; NULL with --verify */
+    int64_t started_us;     /* wall clock */
 
     pthread_mutex_t lock; /* of what follows */
     struct job *jobs;
@@ -57,11 +58,5 @@ void run_fail(struct run *r, struct bytes why);
  * there were and returns true; else, and after too many, it ends the run. */
 bool run_try_again(struct run *r, uint32_t *tries, err_t err, struct bytes why);
 bool run_has_workers(struct run *r);
-
-/* Returns the file of the state, in a: the user's, or one that is named after `from` and TO. */
-const char *run_state_path(const struct migrate_options *o, const char *from, struct arena *a);
-/* Refuses a second run at a time, which would count counters twice. The lock ends with the
- * process. */
-err_t run_lock_state(const char *path, struct arena *a, struct fail *fail) MUST_USE;
 
 #endif

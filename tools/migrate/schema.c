@@ -2,8 +2,10 @@
  * see schema.h. */
 #include "tools/migrate/schema_priv.h"
 
+#include "cql/base/order.h"
 #include "cql/types/value.h"
 #include "tools/migrate/say.h"
+#include "tools/migrate/state.h"
 
 #include <stdarg.h>
 
@@ -46,10 +48,30 @@ err_t schema_check_refused(const struct schema *s, struct fail *fail)
 
 /* --- servers and keyspaces -------------------------------------------------------------------- */
 
+/* Lists the host IDs in ascending order, so that every node gives the same text. */
+static err_t read_hosts(struct schema *s, enum side side, struct bytes local, struct fail *fail)
+{
+    struct response r;
+    struct buf text = buf_in(s->arena);
+    TRY(schema_ask(s, side, &r, fail, "SELECT host_id FROM system.peers"));
+    struct bytes *ids = arena_array(s->arena, struct bytes, r.rows_count + 2);
+    size_t count = 1;
+    for (ids[0] = local; server_row(&r, &ids[count]);)
+        count++;
+    qsort(ids, count, sizeof *ids, order_bytes);
+    for (size_t i = 0; i < count; i++)
+        if (ids[i].n == 16) {
+            buf_put_str(&text, text.n ? " " : "");
+            uuid_print(ids[i].p, &text);
+        }
+    s->hosts[side] = buf_bytes(&text);
+    return text.n ? OK : fail_set(fail, ERR_PROTOCOL, "%s has no host ID", s->servers[side]->label);
+}
+
 err_t schema_check_servers(struct schema *s, struct fail *fail)
 {
     struct response r;
-    struct bytes row[2], host = BYTES_NULL;
+    struct bytes row[2];
     for (int side = FROM; side < SIDES; side++) {
         TRY(schema_ask(s, (enum side)side, &r, fail,
                        "SELECT partitioner, host_id FROM system.local"));
@@ -61,13 +83,9 @@ err_t schema_check_servers(struct schema *s, struct fail *fail)
         if (!bytes_equal_str(name, "Murmur3Partitioner"))
             return fail_set(fail, ERR_CONFIG, "%s has %.*s: only Murmur3Partitioner is supported",
                             s->servers[side]->label, BYTES_FMT(name));
-        if (side == FROM)
-            host = row[1];
+        TRY(read_hosts(s, (enum side)side, row[1], fail));
     }
-    bool same = bytes_equal(host, row[1]);
-    TRY(schema_ask(s, TO, &r, fail, "SELECT host_id FROM system.peers"));
-    while (server_row(&r, row))
-        same = same || bytes_equal(host, row[0]);
+    bool same = state_hosts_overlap(s->hosts[FROM], s->hosts[TO]);
     return same ? fail_set(fail, ERR_CONFIG, "FROM and TO are the same cluster") : OK;
 }
 

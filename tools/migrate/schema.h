@@ -18,7 +18,8 @@ struct schema {
     const struct server *servers[SIDES];
     struct net *net;
     struct net_connection *connections[SIDES];
-    struct arena *arena; /* of all that is returned */
+    struct arena *arena;       /* of all that is returned */
+    struct bytes hosts[SIDES]; /* as in struct state */
     struct bytes *keyspaces;
     uint32_t keyspaces_count;
     /* Of SSTables: the map of each keyspace as the files have it, or NULL. Else FROM is asked. */
@@ -32,7 +33,7 @@ struct schema {
 
 /* True of a keyspace that servers make themselves. */
 bool schema_is_of_the_server(struct bytes keyspace);
-/* Refuses clusters that cannot be copied between: of another partitioner, or one and the same. */
+/* Refuses clusters that cannot be copied between: of another partitioner, or one and the same. Sets `hosts`. */
 err_t schema_check_servers(struct schema *s, struct fail *fail) MUST_USE;
 /* Finds the keyspaces to copy: those that were named, which must be there, or all of the users'. */
 err_t schema_find_keyspaces(struct schema *s, struct fail *fail) MUST_USE;

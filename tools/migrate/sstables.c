@@ -7,6 +7,7 @@
 #include "cql/types/value.h"
 #include "tools/migrate/rows.h"
 #include "tools/migrate/sender.h"
+#include "tools/migrate/state_file.h"
 
 #include <errno.h>
 #include <time.h>
@@ -208,8 +209,8 @@ err_t sstables_run(struct run *r, struct schema *s, int *status, struct fail *fa
     TRY(found_below(directory, o, a, &f, fail));
     TRY(connect_to(s, fail));
     struct bytes from = arena_printf(a, "sstables-%08x", crc32c(0, directory, strlen(directory)));
-    const char *path = run_state_path(o, (const char *)from.p, a);
-    TRY(run_lock_state(path, a, fail));
+    const char *path = state_file_path(o, (const char *)from.p, a);
+    TRY(state_file_lock(path, a, fail));
     TRY(schema_make_found(s, &f, fail));
     TRY(schema_check_refused(s, fail));
     if (o->schema_only) {

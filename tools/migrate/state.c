@@ -5,7 +5,9 @@
 
 #include <errno.h>
 
-static const char *const headings[] = {"helenus-migrate 1\n", "helenus-migrate 1 mirror\n"};
+static const char *const headings[] = {"helenus-migrate 2", "helenus-migrate 2 mirror",
+                                       "helenus-migrate 1", "helenus-migrate 1 mirror"};
+static const char *const labels[SIDES] = {"from", "to"};
 
 int64_t state_range_after(uint32_t range)
 {
@@ -19,7 +21,9 @@ int64_t state_range_last(uint32_t range)
 
 void state_print(const struct state *s, struct buf *out)
 {
-    buf_put_str(out, headings[s->mirrors]);
+    buf_printf(out, "%s\n", headings[s->mirrors]);
+    for (int side = FROM; side < SIDES; side++)
+        buf_printf(out, "%s %.*s\n", labels[side], BYTES_FMT(s->hosts[side]));
     for (uint32_t i = 0; i < s->count; i++) {
         const struct state_table *t = &s->tables[i];
         buf_printf(out, "%.*s %.*s ", BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
@@ -38,6 +42,41 @@ static struct bytes word(struct bytes *line)
     struct bytes out = bytes_of(line->p, n);
     *line = bytes_skip(*line, n < line->n ? n + 1 : n);
     return out;
+}
+
+bool state_hosts_overlap(struct bytes a, struct bytes b)
+{
+    while (a.n) {
+        struct bytes id = word(&a);
+        for (struct bytes rest = b; rest.n;)
+            if (bytes_equal(word(&rest), id))
+                return true;
+    }
+    return false;
+}
+
+/* Takes a line off the text, without its LF or CRLF. Returns false if it has no end. */
+static bool take_line(struct bytes *text, struct bytes *out)
+{
+    const uint8_t *end = text->n ? memchr(text->p, '\n', text->n) : NULL;
+    *out = bytes_of(text->p, end ? (size_t)(end - text->p) : text->n);
+    *text = bytes_skip(*text, out->n + (end != NULL));
+    out->n -= out->n && out->p[out->n - 1] == '\r';
+    return end != NULL;
+}
+
+static bool parse_heading(struct bytes *text, struct state *out)
+{
+    struct bytes line;
+    size_t i = 0, count = take_line(text, &line) ? sizeof headings / sizeof *headings : 0;
+    while (i < count && !bytes_equal_str(line, headings[i]))
+        i++;
+    out->mirrors = i % 2;
+    for (int side = FROM; i < 2 && side < SIDES; side++)
+        if (!take_line(text, &out->hosts[side]) ||
+            !bytes_equal_str(word(&out->hosts[side]), labels[side]))
+            return false;
+    return i < count;
 }
 
 static bool number(struct bytes text, int64_t *out)
@@ -78,17 +117,12 @@ static bool parse_line(struct bytes line, struct state_table *t)
 
 err_t state_parse(struct bytes text, struct state *out, struct fail *fail)
 {
-    out->mirrors = bytes_starts_with(text, bytes_str(headings[1]));
-    if (!bytes_starts_with(text, bytes_str(headings[out->mirrors])))
+    if (!parse_heading(&text, out))
         return fail_set(fail, ERR_CORRUPT, "it is not a state file of helenus-migrate");
-    text = bytes_skip(text, strlen(headings[out->mirrors]));
-    while (text.n) {
-        const uint8_t *end = memchr(text.p, '\n', text.n);
-        struct bytes line = bytes_of(text.p, end ? (size_t)(end - text.p) : text.n);
-        if (!end || !parse_line(line, add(out)))
+    for (struct bytes line; text.n;) {
+        if (!take_line(&text, &line) || !parse_line(line, add(out)))
             return fail_set(fail, ERR_CORRUPT, "\"%.*s\" is not a valid line",
                             line.n < 80 ? (int)line.n : 80, (const char *)line.p);
-        text = bytes_skip(text, line.n + 1);
     }
     return OK;
 }

@@ -1,14 +1,18 @@
 /* What a run leaves for the next one, in a file. A run that was killed is resumed from it.
  *
- *   helenus-migrate 1 [mirror]
+ *   helenus-migrate 2 [mirror]
+ *   from HOST_ID…
+ *   to HOST_ID…
  *   KEYSPACE TABLE ID REACHED… [TIME]
  *
  * There is one line for each table. ID is that of the table at TO. REACHED is the last token of
- * each range that has been copied. TIME is timeless_us, which files of earlier releases lack. */
+ * each range that has been copied. TIME is timeless_us, which files of earlier releases lack.
+ * Version 1 has no lines with host IDs. */
 #ifndef TOOLS_MIGRATE_STATE_H
 #define TOOLS_MIGRATE_STATE_H
 
 #include "cql/base/buf.h"
+#include "tools/migrate/options.h"
 
 enum { STATE_RANGES = 64 };
 
@@ -21,12 +25,17 @@ struct state_table {
 struct state {
     struct state_table *tables;
     uint32_t count, room;
+    /* The host IDs of each cluster, separated by spaces. They are null in version 1. */
+    struct bytes hosts[SIDES];
     bool mirrors; /* what is copied was mirrored */
 };
 
 /* The tokens of a range: after < token <= last. */
 int64_t state_range_after(uint32_t range);
 int64_t state_range_last(uint32_t range);
+
+/* True if two lists of host IDs have one in common, so that they are of the same cluster. */
+bool state_hosts_overlap(struct bytes a, struct bytes b);
 
 void state_print(const struct state *s, struct buf *out);
 /* ERR_CORRUPT: it is no such text. Names point into text. */

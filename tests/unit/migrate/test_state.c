@@ -23,7 +23,7 @@ static void test_ranges(void **state)
 static void test_file(void **state)
 {
     (void)state;
-    struct state s = {0}, back = {0};
+    struct state s = {.hosts = {bytes_str("a b"), bytes_str("c")}}, back = {0};
     struct buf text = {0}, again = {0};
     uint8_t id[16] = {1, 2, 3}, other[16] = {9};
     struct state_table *t = state_find(&s, bytes_str("ks"), bytes_str("t"), id);
@@ -40,6 +40,9 @@ static void test_file(void **state)
     assert_int_equal(t->reached[3], state_range_after(3) + 77);
     assert_int_equal(t->timeless_us, 1234);
 
+    assert_true(state_hosts_overlap(back.hosts[FROM], bytes_str("b d")));
+    assert_false(state_hosts_overlap(back.hosts[FROM], bytes_str("ab c")));
+
     back.mirrors = true;
     again.n = 0;
     state_print(&back, &again);
@@ -54,9 +57,9 @@ static void test_file(void **state)
 
     /* Cut anywhere but behind a line, it is refused. */
     for (size_t n = 0; n < text.n; n++) {
-        bool whole = n > 17 && text.p[n - 1] == '\n';
+        bool whole = n >= strlen("helenus-migrate 2\nfrom a b\nto c\n") && text.p[n - 1] == '\n';
         err_t err = state_parse(bytes_of(text.p, n), &back, NULL);
-        assert_int_equal(err, whole || n == 18 ? OK : ERR_CORRUPT);
+        assert_int_equal(err, whole ? OK : ERR_CORRUPT);
         state_free(&back);
     }
     buf_free(&text);
