@@ -156,13 +156,14 @@ def test_later_runs_bring_changes(pair, sessions, ks):
             'SELECT k, c, st, v, s, l, extra FROM t')} for session in (source, target))
         return sorted(k for k in wanted.keys() | got.keys() if wanted.get(k) != got.get(k))
 
-    pair.run(ks)
-    # What was deleted is only at TO, and what TO's clients wrote stays.
-    assert differ() == [(0, 0), (0, 1), (0, 2), (1, 1), *((2, c) for c in range(3)), (3, 0), (3, 1),
-                        (4, 2), (4, 9)]
+    # Rows that were deleted are listed, and what TO's clients wrote stays.
+    assert f'{ks}.t k = 1 AND c = 1: deleted at FROM\n' in pair.run(ks, status=1).stdout
+    assert differ() == [(0, 0), (0, 1), (0, 2), (1, 1), (4, 2), (4, 9)]
     assert sorted(source.execute('SELECT * FROM n')) == sorted(target.execute('SELECT * FROM n'))
 
-    assert '10 deleted, 1 newer' in pair.run('--mirror', ks).stderr
+    done = pair.run('--mirror', ks, status=1)
+    assert '6 deleted' in done.stderr
+    assert done.stdout == f'{ks}.t k = 4 AND c = 2: changed or deleted at TO\n'
     assert differ() == [(4, 2)]
     assert pair.run('--verify', ks, status=1).stdout == f'{ks}.t k = 4 AND c = 2: v is newer\n'
 
@@ -305,12 +306,17 @@ def test_state_file_of_version_1(pair, sessions, ks):
     path.parent.mkdir(parents=True)
     path.write_text(f'{heading}\n{ks} n {table} {line.split(" ", 3)[3]}\n')
     source.execute('DROP TABLE t')
+    # A resumed run also looks at the part that had been copied.
+    [[first]] = source.execute('SELECT k FROM n LIMIT 1')
+    source.execute(f'UPDATE n SET a = a + 1 WHERE k = {first}')
     for [k] in list(target.execute('SELECT k FROM n WHERE token(k) > 0')):
         target.execute(f'DELETE FROM n WHERE k = {k}')
     program, _, _, *words = pair.command(ks)
     done = subprocess.run([program, *words], capture_output=True, text=True,
                           env={**os.environ, 'XDG_STATE_HOME': str(pair.state)})
-    assert done.returncode == 0 and 'resuming it' in done.stderr, done
+    assert done.returncode == 1 and 'resuming it' in done.stderr, done
+    assert done.stdout == f'{ks}.n k = {first}: a differs, and it is not known which side changed it\n'
+    target.execute(f'UPDATE n SET a = a + 1 WHERE k = {first}')
     pair.run('--verify', ks)
 
 

@@ -7,6 +7,7 @@ import pytest
 
 from sstables import record, record_old
 from sstables.importing import run
+from test_migrate_changes import check_every_pair_of_writes
 
 # An address that no other test uses.
 NODE = 211
@@ -70,9 +71,9 @@ def test_the_last_run_keeps_the_collections_of_the_targets_clients(cassandra, ma
                      '{1: 1, 2: 2}, [1])')
     node = make_node().start()
 
-    def copy(*words, state='state'):
+    def copy(*words, state='state', status=0):
         return run('helenus-migrate', '--state', tmp_path / state, *words, cassandra.host,
-                   f'{node.host}:{node.port}')
+                   f'{node.host}:{node.port}', status=status)
 
     def rows(server):
         found = server.query('SELECT k, v, l, s, m, f FROM me.t').rows
@@ -97,4 +98,7 @@ def test_the_last_run_keeps_the_collections_of_the_targets_clients(cassandra, ma
     expected = rows(target) | {k: rows(source)[k] for k in (4, 5)}
     assert 'no earlier run' not in copy()
     assert rows(target) == expected
-    assert 'me.t: TO has rows, but the state file records no earlier run' in copy(state='lost')
+    assert 'me.t k = 2: ' in copy(state='lost', status=1)
+    assert rows(target) == expected
+    source.query('DROP TABLE t')
+    check_every_pair_of_writes(source, target, copy)

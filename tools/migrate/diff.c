@@ -1,4 +1,4 @@
-/* Rows and plain columns; collections and user types are in diff_cells.c: see diff.h. */
+/* The writes for rows and plain columns; collections and user types are in diff_cells.c: see diff.h. */
 #include "tools/migrate/diff_priv.h"
 
 #include "cql/types/value.h"
@@ -6,8 +6,7 @@
 
 #include <stdlib.h>
 
-enum verdict diff_judge(const struct diff_rules *rules, const struct cell *from,
-                        const struct cell *to, unsigned *found)
+enum verdict diff_judge(struct cell *from, const struct cell *to, unsigned *found)
 {
     if (!from && !to)
         return LEAVE;
@@ -17,19 +16,20 @@ enum verdict diff_judge(const struct diff_rules *rules, const struct cell *from,
     }
     if (!from) {
         *found |= FOUND_EXTRA;
-        return rules->mirror_us != INT64_MIN && to->time_us <= rules->mirror_us ? REMOVE : LEAVE;
+        return REMOVE;
     }
-    bool same = bytes_equal(from->value, to->value);
-    if (same && from->timeless)
+    int order = bytes_compare(from->value, to->value);
+    if (order == 0 && (from->timeless || from->time_us <= to->time_us)) {
+        from->time_us = to->time_us;
         return LEAVE;
-    if (from->time_us > to->time_us) {
-        *found |= FOUND_OLDER;
-        return WRITE;
     }
-    if (same)
-        return LEAVE;
-    *found |= from->time_us < to->time_us ? FOUND_NEWER : FOUND_OTHER;
-    return from->time_us < to->time_us ? LEAVE : WRITE;
+    *found |= from->time_us > to->time_us   ? FOUND_OLDER
+              : from->time_us < to->time_us ? FOUND_NEWER
+                                            : FOUND_OTHER;
+    /* Of two values with the same time, the greater one wins. */
+    if (from->time_us < to->time_us || (from->time_us == to->time_us && order < 0))
+        *found |= FOUND_BLOCKED;
+    return WRITE;
 }
 
 static int compare(const void *a, const void *b)
@@ -76,20 +76,6 @@ struct bytes *diff_add(struct diff *d, enum statement s, uint16_t column, uint32
     return v;
 }
 
-void diff_note(struct diff *d, const struct column *c, unsigned found)
-{
-    static const char *const words[] = {" is missing", " is older",
-                                        " has a different value with the same timestamp",
-                                        " is only at TO", " is newer"};
-    d->found |= found;
-    for (unsigned i = 0; d->text && i < sizeof words / sizeof *words; i++)
-        if (found & 1u << i) {
-            buf_put_str(d->text, d->text->n ? ", " : "");
-            identifier_print(c->name, d->text);
-            buf_put_str(d->text, words[i]);
-        }
-}
-
 static uint32_t put_keys(const struct pair *p, bool partition_only, struct bytes *out)
 {
     uint16_t n = partition_only ? p->t->partition_count : p->t->keys_count;
@@ -126,51 +112,51 @@ static bool read_cell(const struct pair *p, enum side side, const struct column 
     return true;
 }
 
-static void diff_counter(const struct pair *p, uint16_t i)
+struct cells diff_read(const struct pair *p, enum side side, const struct column *c)
 {
-    const struct column *c = &p->t->columns[i];
-    struct cell from, to;
-    bool has_from = read_cell(p, FROM, c, &from), has_to = read_cell(p, TO, c, &to);
-    unsigned found = 0;
-    if (!has_from && has_to)
-        found = FOUND_EXTRA; /* a deleted counter cannot be counted again: it stays */
-    else if (has_from && !has_to)
-        found = FOUND_MISSING;
-    else if (has_from && !bytes_equal(from.value, to.value))
-        found = from.time_us >= to.time_us || to.time_us <= p->rules->mirror_us ? FOUND_OLDER
-                                                                                : FOUND_NEWER;
-    if (found & (FOUND_MISSING | FOUND_OLDER)) {
-        bool is_static = c->kind == COLUMN_STATIC;
-        struct bytes *v = diff_add(p->out, STATEMENT_COUNT, i,
-                                   1u + (is_static ? p->t->partition_count : p->t->keys_count));
-        uint64_t more = load_be64(from.value.p) - (has_to ? load_be64(to.value.p) : 0);
-        v[0] = value_of_i64(p->out->arena, (int64_t)more);
-        put_keys(p, is_static, v + 1);
-    }
-    diff_note(p->out, c, found);
+    if (c->multicell)
+        return diff_read_multicell(p, side, c);
+    struct cell *one = arena_new(p->out->arena, struct cell);
+    return (struct cells){one, read_cell(p, side, c, one)};
 }
 
-/* Plain columns of a kind that are to be written or removed. */
-static void read_plain(const struct pair *p, enum column_kind kind, struct cells *out)
+static uint64_t count_of(const struct cell *c)
 {
-    uint16_t first, count;
-    table_columns(p->t, kind, &first, &count);
-    out->p = arena_array(p->out->arena, struct cell, count);
-    for (uint16_t i = first; i < first + count; i++) {
-        const struct column *c = &p->t->columns[i];
-        struct cell from, to;
-        unsigned found = 0;
-        if (!column_is_plain(c))
-            continue;
-        bool has_from = read_cell(p, FROM, c, &from), has_to = read_cell(p, TO, c, &to);
-        enum verdict v = diff_judge(p->rules, has_from ? &from : NULL, has_to ? &to : NULL, &found);
-        if (v == REMOVE)
-            from = (struct cell){.time_us = to.time_us, .remove = true};
-        from.index = i;
-        if (v != LEAVE)
-            out->p[out->count++] = from;
-        diff_note(p->out, c, found);
+    return c && c->value.n == 8 ? load_be64(c->value.p) : 0;
+}
+
+static unsigned diff_counter(const struct pair *p, uint16_t i, const struct cell *from,
+                             const struct cell *to)
+{
+    bool is_static = p->t->columns[i].kind == COLUMN_STATIC;
+    uint32_t keys = is_static ? p->t->partition_count : p->t->keys_count;
+    if (!from == !to && count_of(from) == count_of(to))
+        return 0;
+    if (!from) {
+        put_keys(p, is_static, diff_add(p->out, STATEMENT_CLEAR, i, keys));
+        return FOUND_EXTRA;
     }
+    struct bytes *v = diff_add(p->out, STATEMENT_COUNT, i, 1 + keys);
+    v[0] = value_of_i64(p->out->arena, (int64_t)(count_of(from) - count_of(to)));
+    put_keys(p, is_static, v + 1);
+    return !to ? FOUND_MISSING : from->time_us >= to->time_us ? FOUND_OLDER : FOUND_NEWER;
+}
+
+unsigned diff_column(const struct pair *p, uint16_t i, struct cells from, struct cells to)
+{
+    struct cell *f = from.count ? from.p : NULL, *g = to.count ? to.p : NULL;
+    unsigned found = 0;
+    if (p->t->columns[i].multicell)
+        return diff_multicell(p, i, from, to);
+    if (p->t->counters)
+        return diff_counter(p, i, f, g);
+    enum verdict v = diff_judge(f, g, &found);
+    if (v != LEAVE) {
+        struct cell *out = &p->plain->p[p->plain->count++];
+        *out = v == WRITE ? *from.p : (struct cell){.time_us = to.p->time_us, .remove = true};
+        out->index = i;
+    }
+    return found;
 }
 
 /* The statement that writes a group of plain cells. */
@@ -201,114 +187,29 @@ static void write_group(const struct pair *p, enum column_kind kind, const struc
         values[place[cells[i].index - first]] = cells[i].remove ? BYTES_NULL : cells[i].value;
 }
 
-static void write_plain(const struct pair *p, enum column_kind kind, struct cells *cells,
-                        bool insert)
+void diff_write(const struct pair *p, enum column_kind kind, const struct cell *oldest)
 {
-    diff_sort(cells);
-    for (uint32_t i = 0, end; i < cells->count; i = end) {
-        end = diff_group(cells, i);
-        write_group(p, kind, cells->p + i, end - i, insert && i == 0);
+    bool inserts = kind == COLUMN_REGULAR && !p->to && !p->t->counters;
+    diff_sort(p->plain);
+    for (uint32_t i = 0, end; i < p->plain->count; i = end) {
+        end = diff_group(p->plain, i);
+        write_group(p, kind, p->plain->p + i, end - i, inserts && i == 0);
     }
-}
-
-static int64_t later(int64_t a_us, int64_t b_us)
-{
-    return a_us > b_us ? a_us : b_us;
-}
-
-/* The time of a row's newest cell; INT64_MIN: it has none. */
-static int64_t newest(const struct pair *p, enum side side)
-{
-    const struct table *t = p->t;
-    int64_t out = INT64_MIN;
-    for (uint16_t i = t->keys_count + t->statics_count; i < t->count; i++) {
-        const struct column *c = &t->columns[i];
-        const struct bytes *v = diff_value(p, side, c);
-        if (v && c->timeless[side]) {
-            out = later(out, diff_assumed_us(p, side));
-        } else if (v && c->multicell) {
-            struct type list = {.id = TYPE_LIST};
-            struct collection_iter it = collection_iter(&list, v[1]);
-            for (struct bytes one; collection_next(&it, &one);)
-                if (one.n == 8)
-                    out = later(out, value_i64(one));
-        } else if (v && v[1].n == 8) {
-            out = later(out, value_i64(v[1]));
-        }
-    }
-    return out;
-}
-
-/* Only TO has the row. */
-static void diff_extra(const struct pair *p)
-{
-    int64_t mirror_us = p->rules->mirror_us, time_us = newest(p, TO);
-    p->out->found |= FOUND_EXTRA;
-    if (p->t->counters || mirror_us == INT64_MIN || time_us > mirror_us)
-        return;
-    struct bytes *v = diff_add(p->out, STATEMENT_DELETE, 0, 1u + p->t->keys_count);
-    /* One that is only a key tells no time. */
-    v[0] = value_of_i64(p->out->arena, time_us == INT64_MIN ? mirror_us : time_us);
-    put_keys(p, false, v + 1);
-}
-
-static void diff_columns(const struct pair *p, enum column_kind kind, struct cell *oldest)
-{
-    uint16_t first, count;
-    table_columns(p->t, kind, &first, &count);
-    for (uint16_t i = first; i < first + count; i++)
-        if (p->t->counters)
-            diff_counter(p, i);
-        else if (p->t->columns[i].multicell)
-            diff_multicell(p, i, oldest);
-}
-
-void diff_statics(const struct table *t, const struct diff_rules *rules, const struct bytes *from,
-                  const struct bytes *to, struct diff *out)
-{
-    struct pair p = {t, rules, from, to, out};
-    struct cell oldest = {.time_us = INT64_MAX};
-    diff_columns(&p, COLUMN_STATIC, &oldest);
-    if (t->counters)
-        return;
-    struct cells cells = {0};
-    read_plain(&p, COLUMN_STATIC, &cells);
-    write_plain(&p, COLUMN_STATIC, &cells, false);
-}
-
-void diff_row(const struct table *t, const struct diff_rules *rules, const struct bytes *from,
-              const struct bytes *to, struct diff *out)
-{
-    struct pair p = {t, rules, from, to, out};
-    struct cell oldest = {.time_us = INT64_MAX};
-    if (!from) {
-        diff_extra(&p);
-        return;
-    }
-    struct buf *text = out->text;
-    if (!to) /* the row is missing: so are its columns */
-        out->text = NULL;
-    struct cells cells = {0};
-    if (!t->counters)
-        read_plain(&p, COLUMN_REGULAR, &cells);
-    write_plain(&p, COLUMN_REGULAR, &cells, !to);
-    diff_columns(&p, COLUMN_REGULAR, &oldest);
-    out->text = text;
-    if (to)
-        return;
-    /* All that it had has expired since it was read. A key that outlives it comes with a later
-     * run: written now it would stay where it expires, too. */
-    if (cells.count == 0 && oldest.time_us == INT64_MAX && newest(&p, FROM) != INT64_MIN)
-        return;
-    out->found |= FOUND_MISSING;
-    if (cells.count > 0 || t->counters)
+    if (!inserts || p->plain->count)
         return;
     /* The row itself, which no plain column brought: as old as its oldest element. */
-    if (oldest.time_us < INT64_MAX) {
-        write_group(&p, COLUMN_REGULAR, &oldest, 0, true);
+    if (oldest) {
+        write_group(p, kind, oldest, 0, true);
         return;
     }
-    struct bytes *v = diff_add(out, STATEMENT_INSERT_KEY, 0, 1u + t->keys_count);
-    put_keys(&p, false, v);
-    v[t->keys_count] = value_of_i64(out->arena, rules->timeless_us);
+    struct bytes *v = diff_add(p->out, STATEMENT_INSERT_KEY, 0, 1u + p->t->keys_count);
+    v[put_keys(p, false, v)] = value_of_i64(p->out->arena, p->rules->timeless_us);
+}
+
+void diff_delete(const struct pair *p, int64_t newest_us)
+{
+    struct bytes *v = diff_add(p->out, STATEMENT_DELETE, 0, 1u + p->t->keys_count);
+    /* One that is only a key tells no time. */
+    v[0] = value_of_i64(p->out->arena, newest_us == INT64_MIN ? p->rules->mirror_us : newest_us);
+    put_keys(p, false, v + 1);
 }

@@ -1,15 +1,8 @@
-/* What has to be written at TO for a row to be what it is at FROM, cell by cell: the write with the
- * later time stays. Pure.
+/* Compares a row on both sides, and computes the writes for the columns that are to be copied
+ * (decide.h). Pure.
  *
- *   only FROM has the cell             it is written, with its time and what is left of its TTL
- *   both, FROM's is later              the same
- *   both, of one time, other values    the same: which of them wins is TO's to say
- *   both, TO's is later                it stays
- *   only TO has it                     it stays: it was deleted at FROM, or TO's clients wrote it.
- *                                      If TO is to mirror FROM it is deleted, with its own time, so
- *                                      that no later write is lost
- *
- * A counter is counted to what FROM has, unless TO counted later and is no mirror.
+ * A cell is written with its time and what is left of its TTL. A cell that only TO has is deleted
+ * with its own time, so that no later write is lost. A counter is incremented by the difference.
  *
  * Elements of lists have no name. A list is written in as many appends as its elements have times,
  * where TO has none. Where TO has another one, that is deleted first, and elements that are not
@@ -20,12 +13,19 @@
 #include "tools/migrate/table.h"
 
 struct diff_rules {
-    /* TO mirrors FROM: what only TO has and was written until then goes. INT64_MIN: it stays */
+    /* TO mirrors FROM: what was written to TO until then is replaced. INT64_MIN: no mirror */
     int64_t mirror_us;
     /* The write time for what FROM reports none of: a row that is only a key, and the columns that
      * are `timeless`. It is later than the one of any earlier run. */
     int64_t timeless_us;
     int32_t age_s; /* since FROM's row was read: its cells have so much less left */
+    int64_t now_s;
+    /* The row's value in the baseline; null if it has none. */
+    struct bytes baseline;
+    bool is_partial; /* rows may have been copied that the baseline lacks */
+    bool repeats;    /* see struct facts */
+    /* Only report all differences. The changes must not be written. */
+    bool verifies;
 };
 
 /* What was found, as bits. */
@@ -49,11 +49,16 @@ struct diff {
     struct change *changes;
     uint32_t count, room;
     unsigned found;
-    /* NULL, or where the differing columns are named: " a is older," */
+    /* The row's value in the baseline once the changes are written; empty if it needs none. */
+    struct bytes baseline;
+    bool is_undecided; /* there are no changes then */
+    bool keeps;        /* a difference stays, because it is a change at TO */
+    bool overrides;    /* a change at TO is replaced */
+    /* NULL, or where the differing or undecided columns are named: " a is older," */
     struct buf *text;
 };
 
-/* Adds what is to be done. from, to: a row of table_put_select() each, one of them may be NULL. For
+/* Fills *out, of which only arena and text are set. from, to: a row of table_put_select() each, one of them may be NULL. For
  * statics any row of the partition does. */
 void diff_row(const struct table *t, const struct diff_rules *rules, const struct bytes *from,
               const struct bytes *to, struct diff *out);

@@ -22,8 +22,7 @@ static bool next_time(struct collection_iter *times, struct collection_iter *ttl
     return out->ttl_s > 0;
 }
 
-/* The cells of a column that are there, in their order. A user type's are its fields. */
-static struct cells read_cells(const struct pair *p, enum side side, const struct column *c)
+struct cells diff_read_multicell(const struct pair *p, enum side side, const struct column *c)
 {
     struct cells out = {0};
     const struct bytes *v = diff_value(p, side, c);
@@ -40,7 +39,7 @@ static struct cells read_cells(const struct pair *p, enum side side, const struc
     out.p = arena_array(p->out->arena, struct cell, n);
     for (uint32_t i = 0; i < n; i++) {
         struct cell *one = &out.p[out.count];
-        *one = (struct cell){.index = (uint16_t)i,
+        *one = (struct cell){.index = fields ? (uint16_t)i : 0,
                              .value = bytes_str(""),
                              .time_us = diff_assumed_us(p, side),
                              .timeless = c->timeless[side]};
@@ -117,8 +116,8 @@ static unsigned diff_named(const struct pair *p, uint16_t column, struct cells f
     unsigned found = 0;
     for (uint32_t i = 0, j = 0; i < from.count || j < to.count;) {
         int c = i == from.count ? 1 : j == to.count ? -1 : compare_cells(t, &from.p[i], &to.p[j]);
-        const struct cell *f = c <= 0 ? &from.p[i++] : NULL, *g = c >= 0 ? &to.p[j++] : NULL;
-        enum verdict v = diff_judge(p->rules, f, g, &found);
+        struct cell *f = c <= 0 ? &from.p[i++] : NULL, *g = c >= 0 ? &to.p[j++] : NULL;
+        enum verdict v = diff_judge(f, g, &found);
         if (v == LEAVE)
             continue;
         todo.p[todo.count] = v == WRITE ? *f : *g;
@@ -134,7 +133,7 @@ static unsigned diff_named(const struct pair *p, uint16_t column, struct cells f
     return found;
 }
 
-static int64_t newest_of(const struct cells *c)
+int64_t diff_newest_us(const struct cells *c)
 {
     int64_t out = INT64_MIN;
     for (uint32_t i = 0; i < c->count; i++)
@@ -142,12 +141,13 @@ static int64_t newest_of(const struct cells *c)
     return out;
 }
 
-static bool lists_equal(const struct cells *a, const struct cells *b)
+bool diff_cells_equal(const struct cells *a, const struct cells *b)
 {
     if (a->count != b->count)
         return false;
     for (uint32_t i = 0; i < a->count; i++)
-        if (!bytes_equal(a->p[i].value, b->p[i].value))
+        if (a->p[i].index != b->p[i].index || !bytes_equal(a->p[i].key, b->p[i].key) ||
+            !bytes_equal(a->p[i].value, b->p[i].value))
             return false;
     return true;
 }
@@ -164,38 +164,36 @@ static void append(const struct pair *p, uint16_t column, struct cells *from, in
         write_cells(p, column, from->p + i, end - i);
         p->out->changes[p->out->count - 1].joined = joined;
         joined = true;
+        for (uint32_t k = i; k < end; k++)
+            from->p[k].time_us = from->p[i].time_us;
     }
 }
 
 static unsigned diff_list(const struct pair *p, uint16_t column, struct cells from, struct cells to)
 {
     const struct column *c = &p->t->columns[column];
-    if (lists_equal(&from, &to))
+    int64_t last_us = diff_newest_us(&to);
+    /* A list that FROM has written again may have a new TTL. */
+    if (diff_cells_equal(&from, &to) && (c->timeless[FROM] || diff_newest_us(&from) <= last_us)) {
+        for (uint32_t i = 0; i < from.count; i++)
+            from.p[i].time_us = to.p[i].time_us;
         return 0;
+    }
     if (to.count == 0) {
         append(p, column, &from, INT64_MIN);
         return FOUND_MISSING;
     }
-    int64_t last_us = newest_of(&to);
-    unsigned found = from.count == 0               ? FOUND_EXTRA
-                     : newest_of(&from) >= last_us ? FOUND_OLDER
-                                                   : FOUND_NEWER;
-    if (found != FOUND_OLDER && last_us > p->rules->mirror_us)
-        return found;
+    unsigned found = from.count == 0                    ? FOUND_EXTRA
+                     : diff_newest_us(&from) >= last_us ? FOUND_OLDER
+                                                        : FOUND_NEWER;
     struct bytes *v = diff_add(p->out, STATEMENT_CLEAR, column, 1 + put_keys(p, c, NULL));
     v[0] = value_of_i64(p->out->arena, last_us);
     put_keys(p, c, v + 1);
     append(p, column, &from, last_us);
-    return found == FOUND_EXTRA ? FOUND_EXTRA : FOUND_OLDER;
+    return found;
 }
 
-void diff_multicell(const struct pair *p, uint16_t i, struct cell *oldest)
+unsigned diff_multicell(const struct pair *p, uint16_t i, struct cells from, struct cells to)
 {
-    const struct column *c = &p->t->columns[i];
-    struct cells from = read_cells(p, FROM, c), to = read_cells(p, TO, c);
-    for (uint32_t k = 0; k < from.count; k++)
-        if (from.p[k].time_us < oldest->time_us)
-            *oldest = from.p[k];
-    diff_note(p->out, c,
-              c->type->id == TYPE_LIST ? diff_list(p, i, from, to) : diff_named(p, i, from, to));
+    return (p->t->columns[i].type->id == TYPE_LIST ? diff_list : diff_named)(p, i, from, to);
 }

@@ -96,7 +96,8 @@ void migrate_options_help(struct buf *out)
                      "keyspaces except the system keyspaces are copied.\n\n"
                      "An interrupted copy resumes where it stopped when you run the same command "
                      "again. A further run\ncopies what was written in the meantime. With "
-                     "--mirror, it also applies deletions.\n");
+                     "--mirror, it also deletes rows. Rows that cannot be\ncopied safely are left "
+                     "alone, and are listed on standard output.\n");
     options_put_help(out, &syntax, HELP_COLUMN);
     buf_put_str(out,
                 "\nThe login, TLS and timeout options apply to both clusters. To set one for a "

@@ -3,6 +3,7 @@
 
 #include "client/shell/files.h"
 #include "cql/base/backoff.h"
+#include "tools/migrate/baseline.h"
 #include "tools/migrate/replicas.h"
 #include "tools/migrate/rows.h"
 #include "tools/migrate/say.h"
@@ -45,7 +46,7 @@ bool run_take(struct run *r, struct job **job, uint32_t *range, int64_t *last)
             *job = &r->jobs[i];
             *range = (*job)->taken;
             (*job)->taken = (*job)->small ? STATE_RANGES : *range + 1;
-            *last = state_range_last((*job)->taken - 1);
+            *last = r->revisits ? (*job)->resumed_at[*range] : state_range_last((*job)->taken - 1);
             found = (*job)->state->reached[*range] < *last;
             (*job)->done += !found;
         }
@@ -57,11 +58,11 @@ void run_reached(struct run *r, struct job *job, uint32_t range, int64_t token,
                  struct totals *totals)
 {
     pthread_mutex_lock(&r->lock);
-    for (; range < STATE_RANGES && token > state_range_after(range); range++) {
-        int64_t last = state_range_last(range);
-        job->state->reached[range] = token < last ? token : last;
-        job->done += token >= last;
+    if (token > job->state->reached[range]) {
+        job->state->reached[range] = token;
+        job->done += token == (r->revisits ? job->resumed_at[range] : state_range_last(range));
     }
+    r->totals.left += totals->left;
     r->totals.rows += totals->rows;
     r->totals.written += totals->written;
     r->totals.extra += totals->extra;
@@ -216,21 +217,22 @@ static err_t has_rows(struct schema *s, enum side side, const struct table *t, u
     return OK;
 }
 
-/* Warns if the table was filled by something that the state does not know of, and this run has no
- * way to tell those writes from older ones. */
-static err_t check_first_run(struct run *r, struct schema *s, const struct table *t,
-                             struct fail *fail)
+/* A baseline is valid only together with the table's line in the state file. */
+static err_t plan_baseline(struct run *r, struct schema *s, const struct schema_table *t,
+                           bool is_recorded, struct job *job, struct fail *fail)
 {
-    bool timeless = false, filled = false;
-    for (uint16_t i = 0; i < t->count; i++)
-        timeless |= t->columns[i].timeless[FROM];
-    if (timeless && !r->options->verify && !r->options->mirror)
-        TRY(has_rows(s, TO, t, 1, &filled, fail));
-    if (filled)
-        run_say(r, stderr,
-                "%.*s.%.*s: TO has rows, but the state file records no earlier run: FROM's "
-                "collections replace the changes that TO's clients have made to them",
-                BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+    bool filled;
+    TRY(has_rows(s, TO, &t->table, 1, &filled, fail));
+    job->was_empty = !filled;
+    job->baseline = baseline_directory(r->state_path, t->id, s->arena);
+    TRY(baseline_prepare(job->baseline, !is_recorded, fail));
+    if (!is_recorded && !filled)
+        TRY(baseline_set_complete(job->baseline, fail));
+    job->is_partial = !baseline_is_complete(job->baseline, s->arena);
+    if (job->is_partial && !r->options->mirror)
+        say("%.*s.%.*s: TO has rows that no earlier run has recorded, so their deletion at FROM is "
+            "not detected",
+            BYTES_FMT(t->table.keyspace), BYTES_FMT(t->table.name));
     return OK;
 }
 
@@ -245,8 +247,11 @@ static err_t plan(struct run *r, struct schema *s, struct state *state, struct f
         bool large = true, fresh = state_is_new(e);
         if (fresh)
             TRY(has_rows(s, FROM, &t->table, SMALL_ROWS, &large, fail));
-        if (e->timeless_us == 0)
-            TRY(check_first_run(r, s, &t->table, fail));
+        bool has_hosts = !bytes_is_null(state->hosts[FROM]);
+        if (!r->options->verify)
+            TRY(plan_baseline(r, s, t, has_hosts && e->timeless_us != 0, &r->jobs[i], fail));
+        r->jobs[i].resumes_version_1 = !fresh && !has_hosts;
+        memcpy(r->jobs[i].resumed_at, e->reached, sizeof e->reached);
         state_advance_time(e, r->options->mirror, r->started_us);
         r->resumed |= !fresh;
         r->jobs[i].small = !large;
@@ -296,11 +301,9 @@ bool run_has_workers(struct run *r)
 }
 
 /* Until every range is through, or the run is ended. */
-static void go(struct run *r, struct schema *s, const struct state *state)
+static void go_through(struct run *r, struct schema *s, const struct state *state,
+                       struct progress *p)
 {
-    struct progress p = {.terminal = isatty(STDERR_FILENO), .started_ns = clock_mono_ns()};
-    p.said_ns = p.started_ns;
-    p.interval_ns = p.terminal ? 1000000000 : r->options->interval * 1000000000;
     save_state(r, state); /* the times of this run, before it writes with them */
     r->workers = (uint32_t)r->options->threads;
     struct worker **workers = arena_array(s->arena, struct worker *, r->workers);
@@ -312,32 +315,58 @@ static void go(struct run *r, struct schema *s, const struct state *state)
         if (!r->stop)
             watch_latency(r, s);
         pthread_cond_broadcast(&r->pace.changed);
-        say_progress(r, &p);
+        say_progress(r, p);
         if (tick % SAVE_TICKS == 0)
             save_state(r, state);
     }
     for (uint32_t i = 0; i < (uint32_t)r->options->threads; i++)
         worker_join(workers[i]);
+}
+
+/* A resumed run first copies the rest. FROM may have changed since the interruption, so it then
+ * compares the part that had been copied. */
+static void go(struct run *r, struct schema *s, const struct state *state)
+{
+    struct progress p = {.terminal = isatty(STDERR_FILENO), .started_ns = clock_mono_ns()};
+    p.said_ns = p.started_ns;
+    p.interval_ns = p.terminal ? 1000000000 : r->options->interval * 1000000000;
+    go_through(r, s, state, &p);
+    if (r->resumed && !r->stop) {
+        run_say(r, stderr, "looking for changes to the rows that the last run had copied");
+        r->revisits = true;
+        for (struct job *j = r->jobs; j < r->jobs + r->jobs_count; j++) {
+            state_rewind(j->state);
+            j->taken = j->done = 0;
+            j->small = j->resumes_version_1 = false;
+        }
+        go_through(r, s, state, &p);
+    }
+    struct fail fail = {.arena = s->arena};
+    for (uint32_t i = 0; r->options->mirror && !r->stop && i < r->jobs_count; i++)
+        if (r->jobs[i].is_partial && baseline_set_complete(r->jobs[i].baseline, &fail) != OK)
+            run_fail(r, fail.message);
     say_end(r, &p);
 }
 
 static int finish(struct run *r, const struct state *state)
 {
     const struct totals *t = &r->totals;
-    if (r->failure[0])
-        say("helenus-migrate: %s", r->failure);
-    if (r->options->verify)
-        return r->stop || t->written || t->extra || t->newer;
     /* What is whole begins anew the next time. */
     for (uint32_t i = 0; i < r->jobs_count && !r->stop; i++)
         state_rewind(r->jobs[i].state);
     save_state(r, state);
+    if (r->failure[0])
+        say("helenus-migrate: %s", r->failure);
+    if (r->options->verify)
+        return r->stop || t->written || t->extra || t->newer;
+    if (t->left)
+        say("helenus-migrate: %llu rows could not be copied, and are listed on standard output. "
+            "Correct them at TO%s",
+            (unsigned long long)t->left,
+            r->options->mirror ? "" : ", or run with --mirror if no client has written to TO yet");
     if (r->stop)
         fprintf(stderr, "the copy is incomplete: run the same command again to resume it\n");
-    else if (r->resumed)
-        fprintf(stderr, "later writes to rows that an earlier run had already copied will be "
-                        "copied by the next run\n");
-    return r->stop;
+    return r->stop || t->left;
 }
 
 static err_t prepare(struct run *r, struct schema *s, struct state *state, struct fail *fail)

@@ -16,6 +16,13 @@ struct job {
     struct state_table *state;
     uint32_t taken, done; /* ranges */
     bool small;           /* one reader goes through all ranges at once */
+    /* How far an interrupted run had come in each range. */
+    int64_t resumed_at[STATE_RANGES];
+    const char *baseline; /* its directory; NULL with --verify */
+    bool is_partial;      /* TO may have copied rows that the baseline lacks */
+    bool was_empty;       /* at TO, when the run began */
+    /* The interrupted run kept no baseline. What TO lacks of the rest counts as never copied. */
+    bool resumes_version_1;
 };
 
 struct totals {
@@ -23,6 +30,7 @@ struct totals {
     uint64_t written; /* rows that were missing at TO or older */
     uint64_t extra;   /* where TO has what FROM has not */
     uint64_t newer;   /* where TO has something later, which stays */
+    uint64_t left;    /* rows that were listed because they could not be copied */
 };
 
 struct run {
@@ -36,7 +44,8 @@ struct run {
     pthread_mutex_t lock; /* of what follows */
     struct job *jobs;
     uint32_t jobs_count, workers;
-    bool resumed; /* a part was copied by the run before */
+    bool resumed;  /* a part was copied by the run before */
+    bool revisits; /* the rest is done, and that part is being compared again */
     struct totals totals;
     char failure[FAILURE_BYTES]; /* why the run cannot go on, "" */
     bool line;                   /* the terminal shows a line of progress */

@@ -164,7 +164,7 @@ static void put_of_column(const struct table *t, enum statement s, const struct 
         identifier_print(c->name, out);
         buf_put_str(out, " FROM ");
         put_table(t, out);
-        buf_put_str(out, " USING TIMESTAMP ?");
+        buf_put_str(out, t->counters ? "" : " USING TIMESTAMP ?");
     } else {
         buf_put_str(out, "UPDATE ");
         put_table(t, out);

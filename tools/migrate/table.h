@@ -38,7 +38,7 @@ enum statement {
     /* Of one column that has several cells. Keys: the partition key's only when it is static. */
     STATEMENT_ADD,    /* time, TTL, elements (a user type: its fields), keys */
     STATEMENT_REMOVE, /* time, set of elements or of a map's keys, keys */
-    STATEMENT_CLEAR,  /* time, keys */
+    STATEMENT_CLEAR,  /* time (not for a counter), keys */
     STATEMENT_COUNT,  /* of one counter: what to add, keys */
 };
 

@@ -1,11 +1,14 @@
 /* See worker.h. */
 #include "tools/migrate/worker.h"
 
+#include "tools/migrate/baseline.h"
 #include "tools/migrate/diff.h"
 #include "tools/migrate/rows.h"
 #include "tools/migrate/writer.h"
 
-enum { CHECKPOINT_WRITES = 2000, CHECKPOINT_MS = 500 };
+#include <time.h>
+
+enum { CHECKPOINT_WRITES = 2000, CHECKPOINT_BYTES = 1 << 20, CHECKPOINT_MS = 500 };
 
 struct worker {
     struct run *run;
@@ -17,7 +20,11 @@ struct worker {
     struct writer writer; /* with the connection to TO */
     struct job *job;      /* whose statements are prepared */
     uint32_t range;
-    int64_t last; /* token of the range */
+    int64_t reached, last; /* the tokens that are left: reached < token <= last */
+    struct baseline baseline;
+    struct buf key;           /* of the current row in the baseline */
+    bool has_unconfirmed;     /* there were writes since the last checkpoint */
+    bool needs_check, checks; /* the second reading of worker.h */
     struct rows rows[SIDES];
     struct arena statements, arena; /* arena: of one row */
     struct totals totals;           /* since the last checkpoint */
@@ -114,35 +121,82 @@ static struct diff_rules rules(const struct worker *w)
 {
     int64_t time_us = w->job->state->timeless_us;
     return (struct diff_rules){
-        .mirror_us = w->run->options->mirror ? time_us : INT64_MIN,
+        .mirror_us = w->run->options->mirror && !w->checks ? time_us : INT64_MIN,
         .timeless_us = time_us,
         .age_s = (int32_t)((clock_mono_ns() - w->rows[FROM].read_ns) / 1000000000),
+        .now_s = time(NULL),
+        .is_partial = w->job->is_partial && !w->job->resumes_version_1,
+        .repeats = w->baseline.was_interrupted || w->job->resumes_version_1,
+        .verifies = w->run->options->verify,
     };
+}
+
+/* Returns a key that sorts as the servers sort rows, with the static columns first. */
+static struct bytes key_of(struct worker *w, const struct rows *r, bool statics)
+{
+    const struct table *t = r->table;
+    w->key.n = 0;
+    baseline_put_token(&w->key, r->token.value);
+    type_key_encode(type_native(TYPE_BLOB), buf_bytes(&r->key), false, &w->key);
+    for (uint16_t i = t->partition_count; !statics && i < t->keys_count && r->row[i].p; i++) {
+        const struct type *type = t->columns[i].type;
+        if (type_validate(type, r->row[i], &(struct fail){.arena = &w->arena}) != OK)
+            type = type_native(TYPE_BLOB);
+        type_key_encode(type, r->row[i], t->columns[i].descending, &w->key);
+    }
+    return buf_bytes(&w->key);
+}
+
+/* Waits until TO has all writes, and records them in the baseline. */
+static err_t confirm(struct worker *w, struct fail *fail)
+{
+    TRY(writer_drain(&w->writer, fail));
+    w->has_unconfirmed = false;
+    return w->job->baseline ? baseline_commit(&w->baseline, fail) : OK;
+}
+
+static void report(struct worker *w, const struct diff_rules *r, const struct diff *d,
+                   const struct bytes *row, bool statics)
+{
+    /* A mirror lists rows only in the second reading. Otherwise that reading skips the rows that the
+     * first one has listed: their baseline has not changed since. */
+    bool mirror = w->run->options->mirror;
+    bool is_new = w->checks ? mirror || !bytes_equal(d->baseline, r->baseline) : !mirror;
+    bool is_left = d->is_undecided ? is_new : w->checks && d->keeps;
+    if (is_left || (r->verifies && d->found))
+        name_row(w, row, statics, w->text.n ? "" : "changed or deleted at TO");
+    w->totals.left += is_left;
+    w->totals.written += (d->found & (FOUND_MISSING | FOUND_OLDER | FOUND_OTHER)) != 0;
+    w->totals.extra += (d->found & FOUND_EXTRA) != 0;
+    w->totals.newer += (d->found & FOUND_NEWER) != 0;
 }
 
 /* What a row, or a partition's static columns, need. from or to may be NULL. */
 static err_t settle(struct worker *w, const struct bytes *from, const struct bytes *to,
                     bool statics, struct fail *fail)
 {
-    const struct table *t = w->job->table;
     struct diff_rules r = rules(w);
-    bool verify = w->run->options->verify;
     arena_reset(&w->arena);
     w->text.n = 0;
-    struct diff d = {.arena = &w->arena, .text = verify ? &w->text : NULL};
-    (statics ? diff_statics : diff_row)(t, &r, from, to, &d);
-    if (!d.found)
+    struct diff d = {.arena = &w->arena, .text = &w->text};
+    struct bytes key = key_of(w, &w->rows[from ? FROM : TO], statics);
+    if (!r.verifies)
+        TRY(baseline_get(&w->baseline, key, &r.baseline, fail));
+    (statics ? diff_statics : diff_row)(w->job->table, &r, from, to, &d);
+    report(w, &r, &d, from ? from : to, statics);
+    if (r.verifies)
         return OK;
-    w->totals.written += (d.found & (FOUND_MISSING | FOUND_OLDER | FOUND_OTHER)) != 0;
-    w->totals.extra += (d.found & FOUND_EXTRA) != 0;
-    w->totals.newer += (d.found & FOUND_NEWER) != 0;
-    if (!verify)
-        return writer_put(&w->writer, &d, fail);
-    name_row(w, from ? from : to, statics,
-             statics || (from && to) ? ""
-             : from                  ? "missing at TO"
-                                     : "only at TO");
-    return OK;
+    if (w->checks)
+        d = (struct diff){.baseline = r.baseline};
+    /* A client's deletion can hide what a mirror writes. A table that has become empty was more
+     * likely truncated for a new copy than emptied by clients. */
+    w->needs_check |= w->run->options->mirror ? d.keeps || d.overrides || d.is_undecided
+                                              : d.keeps && !to && w->job->was_empty;
+    w->has_unconfirmed |= d.count > 0;
+    TRY(writer_put(&w->writer, &d, fail));
+    if (d.baseline.n)
+        baseline_put(&w->baseline, key, d.baseline);
+    return w->baseline.pending.n < CHECKPOINT_BYTES ? OK : confirm(w, fail);
 }
 
 /* The partition that is next on one side or on both. */
@@ -175,32 +229,52 @@ static err_t go_through_partition(struct worker *w, struct fail *fail)
     return err;
 }
 
-static err_t checkpoint(struct worker *w, struct token reached, struct fail *fail)
+static err_t checkpoint(struct worker *w, int64_t reached, struct fail *fail)
 {
-    TRY(writer_drain(&w->writer, fail));
-    run_reached(w->run, w->job, w->range, reached.value, &w->totals);
+    TRY(confirm(w, fail));
+    if (w->checks)
+        w->totals = (struct totals){.left = w->totals.left};
+    run_reached(w->run, w->job, w->range, w->checks ? INT64_MIN : reached, &w->totals);
+    w->tries = reached > w->reached ? 0 : w->tries;
+    w->reached = reached;
     w->checkpoint_ns = clock_mono_ns();
-    w->tries = 0;
     return OK;
 }
 
-static err_t go_through_range(struct worker *w, struct job *job, struct fail *fail)
+/* The rows up to the end of w->range. */
+static err_t go_through_range(struct worker *w, struct fail *fail)
 {
-    TRY(ready(w, job, fail));
-    struct token after = {job->state->reached[w->range]}, last = {w->last};
     struct rows *from = &w->rows[FROM], *to = &w->rows[TO];
-    TRY(rows_begin(from, after, last, fail));
-    TRY(rows_begin(to, after, last, fail));
+    const char *directory = w->job->baseline;
+    int64_t last = state_range_last(w->range) < w->last ? state_range_last(w->range) : w->last;
+    if (directory)
+        TRY(baseline_open(&w->baseline, directory, w->range, w->reached, fail));
     while (from->row || to->row) {
         struct token t = rows_compare_partition(from, to) <= 0 ? from->token : to->token;
+        if (t.value > last)
+            break;
+        if (t.value > w->reached &&
+            (w->writer.since_drain >= CHECKPOINT_WRITES ||
+             clock_mono_ns() - w->checkpoint_ns > CHECKPOINT_MS * INT64_C(1000000)))
+            TRY(checkpoint(w, t.value - 1, fail));
         TRY(go_through_partition(w, fail));
         if (w->run->stop)
             return fail_set(fail, ERR_CANCELLED, "stopped");
-        if (w->writer.since_drain >= CHECKPOINT_WRITES ||
-            clock_mono_ns() - w->checkpoint_ns > CHECKPOINT_MS * INT64_C(1000000))
-            TRY(checkpoint(w, t, fail));
     }
-    return checkpoint(w, last, fail);
+    TRY(checkpoint(w, last, fail));
+    return directory ? baseline_finish(&w->baseline, last, fail) : OK;
+}
+
+/* The tokens that are left. For a small table, they span all ranges. */
+static err_t go_through_tokens(struct worker *w, struct job *job, struct fail *fail)
+{
+    TRY(ready(w, job, fail));
+    for (int side = FROM; side < SIDES; side++)
+        TRY(rows_begin(&w->rows[side], (struct token){w->reached}, (struct token){w->last}, fail));
+    for (w->range = 0; w->reached < w->last; w->range++)
+        if (w->reached < state_range_last(w->range))
+            TRY(go_through_range(w, fail));
+    return OK;
 }
 
 /* --- the thread ------------------------------------------------------------------------------- */
@@ -209,28 +283,42 @@ static err_t go_through_range(struct worker *w, struct job *job, struct fail *fa
 static bool try_again(struct worker *w, const struct job *job, err_t err, const struct fail *fail)
 {
     const struct table *t = job->table;
+    /* An increment without an answer may still arrive after it has been sent again. */
+    w->needs_check |= t->counters && w->has_unconfirmed;
+    baseline_close(&w->baseline);
     disconnect(w);
     return run_try_again(w->run, &w->tries, err,
                          arena_printf(fail->arena, "%.*s.%.*s: %.*s", BYTES_FMT(t->keyspace),
                                       BYTES_FMT(t->name), BYTES_FMT(fail->message)));
 }
 
+/* Goes through the tokens from `after` to w->last, with retries. False: the run is over. */
+static bool persist(struct worker *w, struct job *job, int64_t after)
+{
+    err_t err = OK;
+    w->reached = after;
+    for (bool again = true; again;) {
+        struct arena a;
+        arena_init(&a, 0);
+        struct fail fail = {.arena = &a};
+        err = go_through_tokens(w, job, &fail);
+        w->totals = (struct totals){0};
+        again = err != OK && try_again(w, job, err, &fail);
+        arena_free(&a);
+    }
+    return err == OK;
+}
+
 static void *work(void *context)
 {
     struct worker *w = context;
     struct job *job;
-    bool going = true;
-    while (going && run_take(w->run, &job, &w->range, &w->last)) {
-        for (bool again = true; again;) {
-            struct arena a;
-            arena_init(&a, 0);
-            struct fail fail = {.arena = &a};
-            err_t err = go_through_range(w, job, &fail);
-            w->totals = (struct totals){0};
-            again = err != OK && try_again(w, job, err, &fail);
-            going = err == OK || again;
-            arena_free(&a);
-        }
+    while (run_take(w->run, &job, &w->range, &w->last)) {
+        int64_t after = job->state->reached[w->range];
+        w->checks = w->needs_check = false;
+        w->checks = persist(w, job, after) && w->needs_check;
+        if (w->checks)
+            persist(w, job, after);
     }
     disconnect(w);
     pthread_mutex_lock(&w->run->lock);
@@ -266,5 +354,6 @@ void worker_join(struct worker *w)
     arena_free(&w->statements);
     arena_free(&w->arena);
     buf_free(&w->text);
+    buf_free(&w->key);
     free(w);
 }

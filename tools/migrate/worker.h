@@ -1,7 +1,10 @@
 /* One thread of a run. It goes through a token range of both sides at a time, row beside row, and
  * writes to TO what diff.h finds, with many writes under way. When anything fails it waits,
  * connects again and goes on behind the last partition that is surely at TO: what was written twice
- * is found equal then. */
+ * is found equal then.
+ *
+ * If its writes may not have had the intended effect, it reads the range again and lists the rows
+ * that still differ. */
 #ifndef TOOLS_MIGRATE_WORKER_H
 #define TOOLS_MIGRATE_WORKER_H
 

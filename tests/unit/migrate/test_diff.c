@@ -1,6 +1,7 @@
 /* What is written at TO for each way in which a cell can differ, with which time, and as few
  * statements as there are times. */
 #include "tools/migrate/create.h"
+#include "tools/migrate/decide.h"
 #include "tools/migrate/diff.h"
 
 #include "cql/types/value.h"
@@ -100,6 +101,18 @@ static struct diff diff_of(const struct table *t, const struct bytes *from, cons
     return d;
 }
 
+/* A run without --mirror, after one that found `was` at FROM and the same values at TO. */
+static struct diff diff_after(const struct table *t, const struct bytes *was,
+                              const struct bytes *from, const struct bytes *to)
+{
+    struct diff_rules rules = {.mirror_us = INT64_MIN,
+                               .timeless_us = 999,
+                               .baseline = diff_of(t, was, to, INT64_MIN).baseline};
+    struct diff d = {.arena = &arena};
+    diff_row(t, &rules, from, to, &d);
+    return d;
+}
+
 static void expect(const struct change *c, enum statement s, int64_t time_us, int32_t ttl_s)
 {
     assert_int_equal(c->statement, s);
@@ -156,10 +169,12 @@ static void test_cell_of_both(void **state)
     struct diff d = diff_of(&t, from, to, 100);
     assert_int_equal(d.found, FOUND_OLDER);
     expect(&d.changes[0], STATEMENT_UPDATE, 50, 0);
-    put_plain(&t, to, A, 11, 50, 0);
+    put_plain(&t, to, A, 9, 50, 0);
     assert_int_equal(diff_of(&t, from, to, 100).found, FOUND_OTHER);
+    put_plain(&t, to, A, 11, 50, 0);
+    assert_true(diff_of(&t, from, to, 100).is_undecided);
     put_plain(&t, to, A, 11, 51, 0);
-    d = diff_of(&t, from, to, 100);
+    d = diff_of(&t, from, to, INT64_MIN);
     assert_int_equal(d.found, FOUND_NEWER);
     assert_int_equal(d.count, 0);
 }
@@ -201,7 +216,8 @@ static void test_map(void **state)
     expect(&d.changes[2], STATEMENT_INSERT, 5, 0);
 
     put_cells(&t, to, M, CELLS({1, 5}, {2, 6}, {3, 8}, {4, 5}));
-    d = diff_of(&t, from, to, 6);
+    assert_true(diff_of(&t, from, to, 7).is_undecided);
+    d = diff_of(&t, from, to, 8);
     assert_int_equal(d.count, 1);
     expect(&d.changes[0], STATEMENT_REMOVE, 6, 0);
     assert_int_equal(d.found, FOUND_EXTRA);
@@ -227,7 +243,7 @@ static void test_list(void **state)
     assert_int_equal(diff_of(&t, from, to, 100).found, 0);
     /* As a write that was tried twice leaves it. */
     put_cells(&t, to, L, CELLS({1, 5}, {2, 5}, {1, 5}, {2, 5}));
-    d = diff_of(&t, from, to, INT64_MIN);
+    d = diff_of(&t, from, to, 100);
     assert_int_equal(d.count, 2);
     expect(&d.changes[0], STATEMENT_CLEAR, 5, 0);
     expect(&d.changes[1], STATEMENT_ADD, 6, 0);
@@ -264,14 +280,17 @@ static void test_timeless_source(void **state)
     (void)state;
     struct table t = timeless_table(false);
     struct bytes *from = timeless_row(&t, L, 1, 2), *to = row_of(&t);
-    put_cells(&t, to, L, CELLS({1, 900}));
-    struct diff d = diff_of(&t, from, to, INT64_MIN);
+    put_cells(&t, to, L, CELLS({1, 900}, {7, 900}));
+    struct diff d = diff_after(&t, timeless_row(&t, L, 1, 7), from, to);
     assert_int_equal(d.count, 2);
     expect(&d.changes[0], STATEMENT_CLEAR, 900, 0);
     expect(&d.changes[1], STATEMENT_ADD, 999, 0);
     put_cells(&t, to, L, CELLS({1, 900}, {2, 900}, {3, 5000}));
     d = diff_of(&t, from, to, INT64_MIN);
-    assert_true(d.count == 0 && d.found == FOUND_NEWER);
+    assert_true(d.count == 0 && d.is_undecided);
+    /* A client that wrote the same value has left a deletion that would hide the new elements. */
+    put_cells(&t, to, L, CELLS({1, 5000}, {7, 5000}));
+    assert_true(diff_after(&t, timeless_row(&t, L, 1, 7), from, to).is_undecided);
 
     /* A mirror deletes a row with all of its elements. */
     put_plain(&t, to, A, 10, 50, 0);
@@ -287,7 +306,7 @@ static void test_timeless_target(void **state)
     (void)state;
     struct table t = timeless_table(true);
     struct bytes *from = timeless_row(&t, L, 1, 2), *to = timeless_row(&t, L, 1, 3);
-    struct diff d = diff_of(&t, from, to, INT64_MIN);
+    struct diff d = diff_after(&t, to, from, to);
     assert_int_equal(d.count, 2);
     expect(&d.changes[0], STATEMENT_CLEAR, 998, 0);
     expect(&d.changes[1], STATEMENT_ADD, 999, 0);
@@ -296,6 +315,43 @@ static void test_timeless_target(void **state)
     d = diff_of(&t, NULL, to, 999);
     assert_int_equal(d.count, 1);
     expect(&d.changes[0], STATEMENT_DELETE, 998, 0);
+}
+
+/* The promises of decide.h hold for every combination of facts. */
+static void test_every_decision(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 4 << 10; i++) {
+        struct facts f = {(enum subject)(i >> 10),
+                          i & 1,
+                          i & 2,
+                          i & 4,
+                          i & 8,
+                          i & 16,
+                          i & 32,
+                          i & 64,
+                          i & 128,
+                          i & 256,
+                          i & 512};
+        enum decision d = decide(&f);
+        bool writes = d == COPY && !f.is_equal;
+        bool times_decide = f.subject == SUBJECT_CELL && f.is_at_from && f.is_at_to;
+        bool deletes_row = f.subject == SUBJECT_ROW && !f.is_at_from;
+        assert_false(writes && f.is_blocked);
+        if (f.mirrors) {
+            assert_int_equal(d, f.is_blocked && !f.is_equal ? UNDECIDED : COPY);
+            continue;
+        }
+        /* No write or deletion of a client is undone. */
+        assert_false(writes && f.to_changed && !(times_decide && f.from_changed));
+        assert_false(writes && f.is_unknown && !f.is_at_to && !f.yields_to_deletion);
+        assert_false(writes && deletes_row);
+        /* No change at FROM is dropped silently, and no row is listed without a reason. */
+        assert_false(d == KEEP && f.from_changed && !(times_decide && f.is_blocked));
+        assert_false(d == UNDECIDED && !f.from_changed);
+        assert_false(d == UNDECIDED &&
+                     !(f.to_changed || f.is_unknown || f.is_blocked || deletes_row));
+    }
 }
 
 static void expect_text(struct bytes got, const char *text)
@@ -333,13 +389,10 @@ static void test_create(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_missing_row),
-        cmocka_unit_test(test_cell_of_both),
-        cmocka_unit_test(test_extra),
-        cmocka_unit_test(test_map),
-        cmocka_unit_test(test_list),
-        cmocka_unit_test(test_create),
-        cmocka_unit_test(test_timeless_source),
+        cmocka_unit_test(test_missing_row),     cmocka_unit_test(test_cell_of_both),
+        cmocka_unit_test(test_extra),           cmocka_unit_test(test_map),
+        cmocka_unit_test(test_every_decision),  cmocka_unit_test(test_list),
+        cmocka_unit_test(test_create),          cmocka_unit_test(test_timeless_source),
         cmocka_unit_test(test_timeless_target),
     };
     arena_init(&arena, 0);
