@@ -3,6 +3,7 @@ real Cassandra read from them (sstables/record.py) is what Helenus holds, byte f
 times and TTLs."""
 
 import json
+import os
 import pathlib
 import re
 import shutil
@@ -277,6 +278,7 @@ def test_goes_on_where_it_was(node, tmp_path):
             clusters.eventually(lambda: 'Data.db' in state.read_text())
         finally:
             slow.send_signal(signal.SIGKILL)
+    interrupted = state.read_text()
     with subprocess.Popen([*command, '--rate=20000'], stderr=subprocess.PIPE, text=True) as again:
         assert 'did not finish: resuming it' in again.stderr.readline()
         node.kill()
@@ -287,6 +289,9 @@ def test_goes_on_where_it_was(node, tmp_path):
     c = node.connect()
     assert numbers(c, 'SELECT count(*) FROM ks.t') == [count]
     assert 'Data.db' not in state.read_text()
+    state.write_text(interrupted)
+    os.utime(state, (0, time.time() - 13 * 3600))
+    assert f'{count} rows in' in migrate(node, tmp_path / 'ks', '--state', state)
 
 
 def test_only_superusers_import(make_node, tmp_path):

@@ -10,12 +10,15 @@
 #include "tools/migrate/state_file.h"
 
 #include <errno.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #define HEADING "helenus-migrate 1 sstables\n"
 
 enum { LOOK_NS = 10 * 1000 * 1000, SECOND_NS = 1000 * 1000 * 1000 };
+/* Half of the day for which TO keeps an imported deletion. */
+enum { RESUME_WITHIN_S = 12 * 60 * 60 };
 
 /* --- The state -------------------------------------------------------------------------------- */
 
@@ -54,13 +57,20 @@ static void take_positions(struct sending *all, char *lines, struct arena *a)
 static err_t load_state(struct sending *all, const char *path, struct arena *a, struct fail *fail)
 {
     struct bytes text;
-    if (access(path, F_OK) != 0)
+    struct stat st;
+    if (stat(path, &st) != 0)
         return OK;
     if (!file_read(path, a, &text))
         return fail_set(fail, ERR_IO, "%s cannot be read", path);
     if (!bytes_starts_with(text, bytes_str(HEADING)))
         return fail_set(fail, ERR_CORRUPT, "%s is not a state file of helenus-migrate --sstables",
                         path);
+    if (text.n > strlen(HEADING) && st.st_mtime < time(NULL) - RESUME_WITHIN_S) {
+        run_say(all->run, stderr,
+                "the last run stopped more than 12 hours ago, and TO may purge the deletions that "
+                "it imported: starting again");
+        return OK;
+    }
     take_positions(all, arena_cstr(a, bytes_skip(text, strlen(HEADING))), a);
     if (all->run->resumed)
         run_say(all->run, stderr, "the last run did not finish: resuming it");
