@@ -110,9 +110,12 @@ static void compare_with_baseline(struct comparison *x, struct item *it)
     f->is_at_from = it->now.from != ABSENT;
     f->is_at_to = it->now.to != ABSENT;
     if (old.expires_s && old.expires_s <= (uint64_t)rules->now_s + EXPIRY_SLACK_S) {
+        /* A key that stays at TO long after its cells will not expire by itself. */
+        bool expires_at_to =
+            x->has_cells[TO] || (uint64_t)rules->now_s <= old.expires_s + EXPIRY_SLACK_S;
         if (!f->is_at_to)
             old.from = old.to = ABSENT;
-        else if (!f->is_at_from && x->has_cells[TO])
+        else if (!f->is_at_from && expires_at_to)
             old.from = ABSENT;
     }
     f->from_changed |= it->now.from != old.from;

@@ -202,6 +202,24 @@ static void test_extra(void **state)
     assert_int_equal(diff_of(&t, NULL, to, INT64_MIN).count, 0);
 }
 
+/* TO expires a row a little later than FROM. That is not a deletion at FROM. */
+static void test_expiry(void **state)
+{
+    (void)state;
+    struct table t = table_of();
+    struct bytes *row = row_of(&t);
+    put_plain(&t, row, A, 10, 50, 103);
+    struct diff_rules rules = {.mirror_us = INT64_MIN,
+                               .baseline = diff_of(&t, row, NULL, INT64_MIN).baseline};
+    for (rules.now_s = 90; rules.now_s <= 110; rules.now_s += 10) {
+        struct diff whole = {.arena = &arena}, only_key = whole;
+        diff_row(&t, &rules, NULL, row, &whole);
+        diff_row(&t, &rules, NULL, row_of(&t), &only_key);
+        assert_int_equal(whole.is_undecided, rules.now_s < 100);
+        assert_int_equal(only_key.is_undecided, rules.now_s != 100);
+    }
+}
+
 static void test_map(void **state)
 {
     (void)state;
@@ -389,10 +407,15 @@ static void test_create(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_missing_row),     cmocka_unit_test(test_cell_of_both),
-        cmocka_unit_test(test_extra),           cmocka_unit_test(test_map),
-        cmocka_unit_test(test_every_decision),  cmocka_unit_test(test_list),
-        cmocka_unit_test(test_create),          cmocka_unit_test(test_timeless_source),
+        cmocka_unit_test(test_missing_row),
+        cmocka_unit_test(test_cell_of_both),
+        cmocka_unit_test(test_extra),
+        cmocka_unit_test(test_expiry),
+        cmocka_unit_test(test_map),
+        cmocka_unit_test(test_every_decision),
+        cmocka_unit_test(test_list),
+        cmocka_unit_test(test_create),
+        cmocka_unit_test(test_timeless_source),
         cmocka_unit_test(test_timeless_target),
     };
     arena_init(&arena, 0);
