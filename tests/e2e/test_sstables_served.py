@@ -182,6 +182,16 @@ def test_nothing_is_skipped_with_status_0(node, tmp_path):
         assert text in nodetool(node, 'import', 'ks', 't', bad, status=1)
         assert data.exists() and take_keys(c) == []
     assert 'subdirectories are not' in nodetool(node, 'import', 'ks', 't', good.parent, status=1)
+    # The same name on another node is another file.
+    (good / 'schema.cql').touch()
+    (bad / 'manifest.json').write_text('{"files": ["nb-1-big-Data.db"]}')
+    assert 'nb-1-big-Data.db is listed' in nodetool(node, 'import', 'ks', 't', good, bad, status=1)
+    for manifest, status in ('{"files": []}', 0), ('[]', 1):
+        (tmp_path / 'manifest.json').write_text(manifest)
+        nodetool(node, 'import', 'ks', 't', tmp_path, status=status)
+    c.query('INSERT INTO ks.t (k, c) VALUES (1, 1)')
+    nodetool(node, 'snapshot', '-t', 'own', 'ks')
+    nodetool(node, 'import', 'ks', 't', own_directory(node) / 'snapshots/own', status=1)
     (good.parents[2] / 'unmounted').symlink_to('nowhere')
     assert 'unmounted: it is a broken link' in migrate(node, good.parents[2], status=1)
 

@@ -18,7 +18,8 @@ static const char *join(struct arena *a, const char *directory, const char *name
     return (const char *)arena_printf(a, "%s/%s", directory, name).p;
 }
 
-/* Reads a snapshot's schema or manifest, without a byte order mark. *out is null if there is none. */
+/* Reads a snapshot's schema or manifest, without a byte order mark. *out is null if the file does
+ * not exist. */
 static err_t read_text(const char *path, struct arena *a, struct bytes *out, struct fail *fail)
 {
     struct buf text = buf_in(a);
@@ -48,19 +49,23 @@ static void add_note(struct sstable_search *x, struct bytes text)
     json_array_append_new(x->notes, json_stringn((const char *)line.p, line.n));
 }
 
-static bool is_in_any(const char *const *directories, size_t count, const char *name,
-                      struct arena *a)
+/* A manifest lists the files in all data directories of its node, of which only one has the
+ * schema.cql. Another directory with a schema.cql belongs to another node. */
+static bool is_in_snapshot(const char *const *directories, size_t count, size_t own,
+                           const char *name, struct arena *a)
 {
-    bool is_there = false;
-    for (size_t i = 0; i < count && !is_there; i++)
-        is_there = access(join(a, directories[i], name), F_OK) == 0;
-    return is_there;
+    for (size_t i = 0; i < count; i++)
+        if (access(join(a, directories[i], name), F_OK) == 0 &&
+            (i == own || access(join(a, directories[i], "schema.cql"), F_OK) != 0))
+            return true;
+    return false;
 }
 
-/* A snapshot's manifest lists the files in all data directories of its node. */
+/* Sets *is_empty if the directory with the index `own` is the snapshot of an empty table. */
 static err_t check_manifest(struct sstable_search *x, const char *const *directories, size_t count,
-                            const char *path)
+                            size_t own, bool *is_empty)
 {
+    const char *path = join(&x->arena, directories[own], "manifest.json");
     struct bytes text;
     TRY(read_text(path, &x->arena, &text, &x->fail));
     if (bytes_is_null(text))
@@ -68,11 +73,13 @@ static err_t check_manifest(struct sstable_search *x, const char *const *directo
     json_t *manifest = json_loadb((const char *)text.p, text.n, 0, NULL), *file;
     err_t err = manifest ? OK : fail_set(&x->fail, ERR_INVALID, "%s is not valid JSON", path);
     size_t i;
-    json_array_foreach(json_object_get(manifest, "files"), i, file)
+    const json_t *files = json_object_get(manifest, "files");
+    *is_empty |= json_is_array(files) && json_array_size(files) == 0;
+    json_array_foreach(files, i, file)
     {
         const char *name = json_string_value(file);
         if (err == OK && name && !strchr(name, '/') &&
-            !is_in_any(directories, count, name, &x->arena))
+            !is_in_snapshot(directories, count, own, name, &x->arena))
             err = fail_set(&x->fail, ERR_INVALID,
                            "%s is listed in the snapshot's manifest, but does not exist. Nothing "
                            "is imported: restore the file, or delete %s to import the rest",
@@ -91,12 +98,10 @@ static err_t add_files(struct sstable_search *x, const char *const *directories,
                         "%s: it is missing. Nothing is imported: restore the file, or delete the "
                         "other files of this SSTable to import the rest",
                         live.missing[0]);
+    bool is_empty = false;
     for (size_t i = 0; i < count; i++)
-        TRY(check_manifest(x, directories, count,
-                           join(&x->arena, directories[i], "manifest.json")));
-    /* The snapshot of an empty table has a manifest. */
-    if (x->directories_count && live.sstables_count + live.leftovers_count == 0 &&
-        !is_in_any(directories, count, "manifest.json", &x->arena))
+        TRY(check_manifest(x, directories, count, i, &is_empty));
+    if (x->directories_count && live.sstables_count + live.leftovers_count == 0 && !is_empty)
         return fail_set(&x->fail, ERR_INVALID,
                         "No SSTables were found in %s; subdirectories are not read",
                         directories[0]);
