@@ -9,8 +9,9 @@
  *   no                yes             TO keeps its value
  *   yes               yes             undecided, except that the later of two single cells wins
  *
- * A row with an undecided value is left alone and listed. So is a row that was deleted at FROM. With
- * --mirror the user declares that TO has no clients, so FROM's value counts and rows are deleted. */
+ * A row with an undecided value is left alone and listed. So is a row that was deleted at FROM.
+ * With --mirror the user declares that TO has no clients, so FROM's value counts and rows are
+ * deleted. */
 #ifndef TOOLS_MIGRATE_DECIDE_H
 #define TOOLS_MIGRATE_DECIDE_H
 

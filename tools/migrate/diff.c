@@ -1,4 +1,5 @@
-/* The writes for rows and plain columns; collections and user types are in diff_cells.c: see diff.h. */
+/* The writes for rows and plain columns; collections and user types are in diff_cells.c:
+ * see diff.h. */
 #include "tools/migrate/diff_priv.h"
 
 #include "cql/types/value.h"

@@ -58,8 +58,8 @@ struct diff {
     struct buf *text;
 };
 
-/* Fills *out, of which only arena and text are set. from, to: a row of table_put_select() each, one of them may be NULL. For
- * statics any row of the partition does. */
+/* Fills *out, of which only arena and text are set. from, to: a row of table_put_select() each,
+ * one of them may be NULL. For statics any row of the partition does. */
 void diff_row(const struct table *t, const struct diff_rules *rules, const struct bytes *from,
               const struct bytes *to, struct diff *out);
 void diff_statics(const struct table *t, const struct diff_rules *rules, const struct bytes *from,

@@ -47,8 +47,8 @@ static inline int32_t diff_age_s(const struct pair *p, enum side side)
 enum { FOUND_BLOCKED = 32 };
 
 enum verdict { LEAVE, WRITE, REMOVE };
-/* One of from and to may be NULL. Notes in found what differs. If TO's cell is left, `from` gets its
- * write time. */
+/* One of from and to may be NULL. Notes in found what differs. If TO's cell is left, `from` gets
+ * its write time. */
 enum verdict diff_judge(struct cell *from, const struct cell *to, unsigned *found);
 /* By time, then by TTL: what one statement can write stands together. */
 void diff_sort(struct cells *c);

@@ -303,8 +303,8 @@ static void compare(struct pair p, enum column_kind kind)
     x.columns = arena_array(p.out->arena, struct item, x.count);
     for (uint16_t i = 0; i < x.count; i++)
         compare_column(&x, x.first + i, &x.columns[i]);
-    /* If all values of a new row have expired since it was read, a key that outlives them comes with
-     * a later run. Written now, it would stay even if it has expired too. */
+    /* If all values of a new row have expired since it was read, a key that outlives them comes
+     * with a later run. Written now, it would stay even if it has expired too. */
     if (!x.has_cells[FROM] && !x.has_cells[TO] &&
         (kind == COLUMN_STATIC || (x.has_expired && !p.to)))
         return;

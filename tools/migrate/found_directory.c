@@ -114,7 +114,8 @@ static struct bytes key_of_file(struct search *s, const struct place *p, const c
 }
 
 /* Reports the files that a snapshot's manifest names, and that are neither beside it nor among
- * `elsewhere`, which also has the paths that were reported already. Files of indexes are in directories of their own, and are not needed. */
+ * `elsewhere`, which also has the paths that were reported already. Files of indexes are in
+ * directories of their own, and are not needed. */
 static void check_manifest(struct search *s, const struct place *p, const struct map *elsewhere)
 {
     json_t *manifest = search_read_json(s, search_join(s, p->path, "manifest.json")), *file;

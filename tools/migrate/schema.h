@@ -33,7 +33,8 @@ struct schema {
 
 /* True of a keyspace that servers make themselves. */
 bool schema_is_of_the_server(struct bytes keyspace);
-/* Refuses clusters that cannot be copied between: of another partitioner, or one and the same. Sets `hosts`. */
+/* Refuses clusters that cannot be copied between: of another partitioner, or one and the same.
+ * Sets `hosts`. */
 err_t schema_check_servers(struct schema *s, struct fail *fail) MUST_USE;
 /* Finds the keyspaces to copy: those that were named, which must be there, or all of the users'. */
 err_t schema_find_keyspaces(struct schema *s, struct fail *fail) MUST_USE;

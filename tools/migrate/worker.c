@@ -158,8 +158,8 @@ static err_t confirm(struct worker *w, struct fail *fail)
 static void report(struct worker *w, const struct diff_rules *r, const struct diff *d,
                    const struct bytes *row, bool statics)
 {
-    /* A mirror lists rows only in the second reading. Otherwise that reading skips the rows that the
-     * first one has listed: their baseline has not changed since. */
+    /* A mirror lists rows only in the second reading. Otherwise that reading skips the rows that
+     * the first one has listed: their baseline has not changed since. */
     bool mirror = w->run->options->mirror;
     bool is_new = w->checks ? mirror || !bytes_equal(d->baseline, r->baseline) : !mirror;
     bool is_left = d->is_undecided ? is_new : w->checks && d->keeps;
