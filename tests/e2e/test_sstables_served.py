@@ -170,7 +170,8 @@ def test_nothing_is_skipped_with_status_0(node, tmp_path):
     c = plain_table(node)
     for i, (damage, text) in enumerate((
             (lambda d: sstable(d, 5).rename(d / 'nb-5-big-Data.db.gz'), 'nb-5-big-Data.db: it is'),
-            (lambda d: (d / 'manifest.json').write_text('{"files": ["nb-9-big-Data.db"]}'), 'nb-9-'),
+            (lambda d: (d / 'manifest.json').write_text('{"files": ["nb-9-big-Data.db"]}'),
+             'nb-9-big-Data.db'),
             (lambda d: (d / 'manifest.json').write_text('{"files'), 'not valid JSON'),
             (lambda d: (d / 'schema.cql').symlink_to('nowhere'), 'schema.cql'))):
         good, bad = (tmp_path / f'{i}/{name}/ks/{NEW}/snapshots/one' for name in 'ab')
