@@ -613,11 +613,7 @@ static err_t set_config(struct config_values *v, struct config *c)
     if (c->loops == 0)
         c->loops = machine.cores;
     set_merge_threads(v, c);
-    c->s3 = (struct s3_options){.endpoint = config_text(v, "backup_s3_endpoint"),
-                                .region = config_text(v, "backup_s3_region"),
-                                .ca_file = config_text(v, "backup_s3_ca_file"),
-                                .credentials_file = config_text(v, "backup_s3_credentials_file"),
-                                .addressing_style = config_text(v, "backup_s3_addressing_style")};
+    TRY(config_set_s3(v, c));
     TRY(set_names(v, c));
     TRY(config_set_access(v, c));
     config_set_audit(v, c);

@@ -66,6 +66,8 @@ err_t config_set_access(struct config_values *v, struct config *c) MUST_USE;
 err_t config_set_guardrails(struct config_values *v, struct config *c) MUST_USE;
 /* config_audit.c */
 void config_set_audit(struct config_values *v, struct config *c);
+/* config_s3.c */
+err_t config_set_s3(struct config_values *v, struct config *c) MUST_USE;
 /* config_tls.c; the ports of c are set. */
 err_t config_set_tls(struct config_values *v, struct config *c) MUST_USE;
 

@@ -7,6 +7,8 @@ struct s3_options {
     const char *endpoint, *region, *ca_file, *credentials_file;
     /* "auto", "path" or "virtual" */
     const char *addressing_style;
+    /* The values of the headers for server-side encryption. NULL: the header is not sent. */
+    const char *encryption, *kms_key_id;
 };
 
 #endif

@@ -144,6 +144,8 @@ class Mock(Server, Client):
         self.identity_token = None
         self.lacks_extensions = False  # conditional writes, and DeleteObjects
         self.hosts = set()
+        self.has_object_lock = False
+        self.encryption = {}  # the headers that the bucket's policy demands
 
     def assume_role(self, form):
         if form['WebIdentityToken'] != self.identity_token:
@@ -169,6 +171,17 @@ class Mock(Server, Client):
         if (given != signature(secret, q.command, path, query, signed, scope)
                 or signed.get('x-amz-security-token') != token):
             return error(403, 'SignatureDoesNotMatch')
+        if any(name.startswith('x-amz-') and name not in signed
+               for name in map(str.lower, q.headers)):
+            return error(403, 'AccessDenied', 'There are headers that are not signed')
+        encryption = {name: value for name, value in signed.items() if 'encryption' in name}
+        if encryption != (self.encryption if q.command == 'PUT' else {}):
+            return error(403, 'AccessDenied') if q.command == 'PUT' else error(400, 'BadRequest')
+        if digest := q.headers['Content-MD5']:
+            if base64.b64decode(digest) != hashlib.md5(body).digest():
+                return error(400, 'BadDigest')
+        elif q.command == 'POST' or (q.command == 'PUT' and self.has_object_lock):
+            return error(400, 'InvalidRequest', 'Content-MD5 is required')
         if signed['x-amz-content-sha256'] != hashlib.sha256(body).hexdigest():
             return error(400, 'XAmzContentSHA256Mismatch')
         return error(400, 'ExpiredToken') if key_id in self.expired else None
@@ -189,12 +202,11 @@ class Mock(Server, Client):
         return 200, (f'<ListBucketResult><Prefix>{escape(prefix)}</Prefix><IsTruncated>'
                      f'{str(has_more).lower()}</IsTruncated>{text}</ListBucketResult>').encode()
 
-    def delete_all(self, q, body):
+    def delete_all(self, body):
         keys = [key.text for key in ElementTree.fromstring(body).iter('Key')]
         if self.lacks_extensions:
             return error(501, 'NotImplemented')
-        digest = base64.b64decode(q.headers['Content-MD5'])
-        if len(keys) > 1000 or digest != hashlib.md5(body).digest():
+        if len(keys) > 1000:
             return error(400, 'MalformedXML')
         for key in keys:
             self.objects.pop(key, None)
@@ -228,7 +240,7 @@ class Mock(Server, Client):
         with self.lock:
             if key:
                 return self.of_object(q, key, body)
-            return self.delete_all(q, body) if 'delete' in query else self.listing(query)
+            return self.delete_all(body) if 'delete' in query else self.listing(query)
 
 
 class Seaweed(Client):

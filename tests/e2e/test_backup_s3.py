@@ -135,6 +135,24 @@ def test_a_store_without_extensions_at_a_virtual_host(make, mock):
     assert mock.objects == {} and mock.hosts == {f'{BUCKET}.localhost'}
 
 
+@pytest.mark.parametrize(('kind', 'key'), [
+    ('AES256', None), ('aws:kms', f'arn:aws:kms:{REGION}:111122223333:key/1234abcd-12ab')])
+def test_object_lock_and_a_policy_that_demands_encryption(make, mock, kind, key):
+    mock.has_object_lock = True
+    mock.encryption = {'x-amz-server-side-encryption': kind}
+    settings = [f'backup_s3_server_side_encryption={kind.swapcase()}']
+    if key:
+        mock.encryption['x-amz-server-side-encryption-aws-kms-key-id'] = key
+        settings.append(f'backup_s3_kms_key_id={key}')
+    _, node, session = make(mock.url, *settings)
+    nodetool(node, 'backup', '-t', 'a', LOCATION)
+    nodetool(node, 'restorebackup', '--into', 'ks.copy', LOCATION, 'ks.t')
+    assert digest(session, 'ks.copy') == digest(session, 'ks.t')
+    nodetool(node, 'clearbackup', '-t', 'a', LOCATION)
+    assert mock.objects == {}
+    nodetool(node, 'backup', '--continuous', LOCATION)  # it writes empty objects too
+
+
 def test_tls(make, mock):
     with contextlib.closing(Proxy(mock, CERTIFICATES / 'server.pem')) as proxy:
         _, node, _ = make(proxy.url)

@@ -560,6 +560,16 @@ static void test_help_names_every_option(void **state)
 }
 
 /* Accepting these without effect would leave a node open that its owner believes closed. */
+static void test_a_kms_key_needs_kms_and_fits_a_header(void **state)
+{
+    (void)state;
+#define KMS "--directory /d --backup-s3-server-side-encryption aws:kms "
+    assert_int_equal(load(KMS "--backup-s3-kms-key-id alias/a"), OK);
+    assert_int_equal(load(KMS "--backup-s3-kms-key-id a\r\nx-amz-acl:public-read"), ERR_CONFIG);
+    assert_int_equal(load("--directory /d --backup-s3-kms-key-id alias/a"), ERR_CONFIG);
+#undef KMS
+}
+
 static void test_promises_of_safety_are_refused(void **state)
 {
     (void)state;
@@ -744,6 +754,7 @@ int main(void)
         T(test_settings_tell_what_is_in_force),
         T(test_print_config_is_a_configuration),
         T(test_help_names_every_option),
+        T(test_a_kms_key_needs_kms_and_fits_a_header),
         T(test_promises_of_safety_are_refused),
         T(test_what_is_not_promised_is_taken),
         T(test_each_bound_of_writes_counts),

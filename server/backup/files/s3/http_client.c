@@ -54,7 +54,7 @@ static CURL *idle[IDLE_MAX];
 static size_t idle_count;
 static _Atomic bool has_given_up;
 
-/* Version 7.88 is the first that signs S3's header x-amz-content-sha256 correctly. */
+/* Version 7.88 is the oldest that has been tested. */
 static bool load(void)
 {
     void *library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
@@ -134,7 +134,6 @@ static int should_abort(void *ctx, curl_off_t down_total, curl_off_t down, curl_
 
 static bool prepare(CURL *h, struct http_call *c, struct curl_slist *headers, char *error)
 {
-    char signer[128];
     bool ok = true;
 #define SET(option, value) ok &= curl.easy_setopt(h, CURLOPT_##option, value) == CURLE_OK
     SET(URL, c->url);
@@ -166,12 +165,6 @@ static bool prepare(CURL *h, struct http_call *c, struct curl_slist *headers, ch
         SET(CAINFO, c->ca_file);
         SET(CAPATH, NULL);
     }
-    if (c->key_id) {
-        snprintf(signer, sizeof signer, "aws:amz:%s:s3", c->region);
-        SET(AWS_SIGV4, signer);
-        SET(USERNAME, c->key_id);
-        SET(PASSWORD, c->secret);
-    }
 #undef SET
     return ok;
 }
@@ -193,8 +186,8 @@ static bool asks_for_retry(const struct http_call *c)
 /* Returns "https://host", without the path. */
 static struct bytes server_of(const char *url)
 {
-    const char *host = strstr(url, "//") + 2;
-    return bytes_of(url, (size_t)(host - url) + strcspn(host, "/"));
+    struct bytes host = http_authority(url);
+    return bytes_of(url, (size_t)((const char *)host.p - url) + host.n);
 }
 
 static err_t attempt(CURL *h, struct http_call *c, char *error, struct fail *fail)
@@ -250,10 +243,9 @@ err_t http_call(struct http_call *c, struct fail *fail)
                         "tools/image --s3 puts it into the container image");
     for (const char *const *line = c->headers; *line; line++)
         ensure((headers = curl.slist_append(headers, *line)) != NULL);
-    err_t err =
-        prepare(h, c, headers, error)
-            ? attempt(h, c, error, fail)
-            : fail_set(fail, ERR_CONFIG, "libcurl lacks support for HTTPS or AWS signatures");
+    err_t err = prepare(h, c, headers, error)
+                    ? attempt(h, c, error, fail)
+                    : fail_set(fail, ERR_CONFIG, "libcurl lacks support for HTTPS");
     for (uint32_t attempts = 1; err == ERR_TIMED_OUT && !has_given_up && attempts < ATTEMPTS_MAX &&
                                 monotonic_ms() - began_ms < RETRY_S * 1000;
          attempts++) {
@@ -266,6 +258,12 @@ err_t http_call(struct http_call *c, struct fail *fail)
 }
 
 /* --- URLs ------------------------------------------------------------------------------------- */
+
+struct bytes http_authority(const char *url)
+{
+    const char *host = strstr(url, "//") + 2;
+    return bytes_of(host, strcspn(host, "/?#"));
+}
 
 void http_put_escaped(struct buf *out, struct bytes text, bool keeps_slashes)
 {

@@ -11,9 +11,6 @@ struct http_call {
     const char *const *headers; /* "Name: value", up to a NULL */
     struct bytes body;          /* null: there is none */
     const char *ca_file;        /* NULL: the system's certificates are trusted */
-    /* If key_id is set, the request gets an AWS signature of version 4 for S3. libcurl before 8.3
-     * signs the path and the query as they are, so they must be in canonical form. */
-    const char *key_id, *secret, *region;
     /* A larger response is ERR_CORRUPT. */
     size_t response_bytes_max;
 
@@ -31,6 +28,8 @@ err_t http_call(struct http_call *c, struct fail *fail) MUST_USE;
 void http_close_idle(void);
 /* Makes all present and future requests fail within a second, because the node is stopping. */
 void http_give_up(void);
+/* Returns the host and port of a URL that begins with http:// or https://. */
+struct bytes http_authority(const char *url) PURE;
 /* Appends text in the percent-encoding of AWS signatures. */
 void http_put_escaped(struct buf *out, struct bytes text, bool keeps_slashes);
 /* ERR_CONFIG, naming the setting, unless the text is an http or https URL without a user, a query

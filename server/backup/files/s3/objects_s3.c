@@ -6,8 +6,8 @@
 #include "cql/base/md5.h"
 #include "server/backup/files/s3/credentials.h"
 #include "server/backup/files/s3/http_client.h"
+#include "server/backup/files/s3/signature.h"
 #include "server/backup/files/s3/xml.h"
-#include "server/backup/files/seal.h"
 #include "server/config/s3_options.h"
 
 #include <openssl/evp.h>
@@ -29,6 +29,8 @@ struct bucket {
     const char *url;    /* of the bucket, without a slash at its end */
     const char *prefix; /* empty, or with a slash at its end */
     bool is_path_style;
+    /* The headers that ask for server-side encryption. Either may be NULL. */
+    const char *encryption, *kms_key;
 };
 
 static struct bucket *bucket_of(struct objects *o)
@@ -42,7 +44,7 @@ struct request {
     const char *method;
     const char *key;   /* NULL: the request is for the bucket */
     const char *query; /* NULL, or in canonical form */
-    const char *header;
+    bool is_exclusive; /* of a PUT */
     struct bytes body;
     struct buf *response;
 
@@ -77,37 +79,58 @@ static void note_error(const struct bucket *b, struct request *q, const struct h
     buf_free(&text);
 }
 
+struct request_headers {
+    const char *lines[6]; /* up to a NULL */
+    char checksum[48];
+};
+
+/* S3 requires Content-MD5 for DeleteObjects, and for PutObject under a retention period of Object
+ * Lock. It refuses the headers for encryption in a request that reads. */
+static void make_headers(const struct bucket *b, const struct request *q,
+                         struct request_headers *out)
+{
+    const char **next = out->lines;
+    bool is_put = strcmp(q->method, "PUT") == 0;
+    uint8_t digest[16];
+    *out = (struct request_headers){.checksum = "content-md5:"};
+    if (bytes_is_null(q->body))
+        return;
+    if (!EVP_Digest(q->body.p, q->body.n, digest, NULL, EVP_md5(), NULL))
+        md5(q->body, digest); /* it is slower, but OpenSSL has no MD5 in FIPS mode */
+    EVP_EncodeBlock((uint8_t *)out->checksum + strlen(out->checksum), digest, sizeof digest);
+    *next++ = out->checksum;
+    *next++ = "content-type:application/octet-stream";
+    if (q->is_exclusive)
+        *next++ = "if-none-match:*";
+    if (is_put && b->encryption)
+        *next++ = b->encryption;
+    if (is_put && b->kms_key)
+        *next = b->kms_key;
+}
+
 /* The store compares the body with its SHA-256, so what is damaged on the way is refused. */
 static err_t send_signed(struct bucket *b, struct request *q, const struct s3_credentials *c)
 {
-    char digest[PIECE_NAME_BYTES + 1], hash[128], token[sizeof c->token + 32];
-    const char *headers[5] = {hash}, **next = headers + 1;
+    struct request_headers own;
+    struct s3_signed_headers all;
     struct buf url = {0};
-    seal_name(&(struct seal_key){0}, q->body.p ? q->body : bytes_str(""), digest);
-    snprintf(hash, sizeof hash, "x-amz-content-sha256: %s", digest);
-    snprintf(token, sizeof token, "x-amz-security-token: %s", c->token);
-    if (*c->token)
-        *next++ = token;
-    if (q->body.p)
-        *next++ = "Content-Type: application/octet-stream";
-    *next = q->header;
+    make_headers(b, q, &own);
     put_url(b, q, &url);
     struct http_call call = {.method = q->method,
                              .url = (const char *)url.p,
-                             .headers = headers,
+                             .headers = own.lines,
                              .body = q->body,
                              .ca_file = b->identity.ca_file,
-                             .key_id = c->key_id,
-                             .secret = c->secret,
-                             .region = b->identity.region,
                              .response = q->response,
                              .response_bytes_max = q->key ? OBJECT_BYTES_MAX : DOCUMENT_BYTES_MAX};
+    s3_sign(&call, c, b->identity.region, time(NULL), &all);
+    call.headers = all.lines;
     err_t err = http_call(&call, b->objects.fail);
     q->status = call.status;
     *q->code = *q->reason = 0;
     if (err == OK && q->status / 100 != 2)
         note_error(b, q, &call, c);
-    explicit_bzero(token, sizeof token);
+    explicit_bzero(&all, sizeof all);
     buf_free(&url);
     return err;
 }
@@ -158,10 +181,7 @@ static err_t get(struct objects *o, const char *key, struct buf *out)
 
 static err_t put(struct objects *o, const char *key, struct bytes body, bool is_exclusive)
 {
-    struct request q = {.method = "PUT",
-                        .key = key,
-                        .body = body,
-                        .header = is_exclusive ? "If-None-Match: *" : NULL};
+    struct request q = {.method = "PUT", .key = key, .body = body, .is_exclusive = is_exclusive};
     TRY(exchange(bucket_of(o), &q));
     if (is_exclusive && q.status == 501) { /* the store has no conditional writes */
         err_t err = get(o, key, NULL);
@@ -206,8 +226,6 @@ static err_t remove_objects(struct objects *o, const char *const *keys, size_t c
 {
     struct bucket *b = bucket_of(o);
     struct buf body = {0}, response = {0};
-    uint8_t digest[16];
-    char header[64] = "Content-MD5: ";
     if (count == 1)
         return remove_each(b, keys, count);
     buf_put_str(&body, "<Delete><Quiet>true</Quiet>");
@@ -218,13 +236,8 @@ static err_t remove_objects(struct objects *o, const char *const *keys, size_t c
         buf_put_str(&body, "</Key></Object>");
     }
     buf_put_str(&body, "</Delete>");
-    md5(buf_bytes(&body), digest);
-    EVP_EncodeBlock((uint8_t *)header + strlen(header), digest, sizeof digest);
-    struct request q = {.method = "POST",
-                        .query = "delete=",
-                        .header = header,
-                        .body = buf_bytes(&body),
-                        .response = &response};
+    struct request q = {
+        .method = "POST", .query = "delete=", .body = buf_bytes(&body), .response = &response};
     err_t err = exchange(b, &q);
     if (err == OK &&
         (q.status != 200 || xml_visit(buf_bytes(&response), refuse_errors, NULL) != OK))
@@ -404,6 +417,11 @@ static err_t find_url(struct bucket *b, struct bytes name, const struct s3_optio
     return OK;
 }
 
+static const char *header_or_null(struct arena *a, const char *name, const char *value)
+{
+    return value ? (const char *)arena_printf(a, "%s:%s", name, value).p : NULL;
+}
+
 err_t objects_in_s3(const char *location, const struct s3_options *options, struct objects **out,
                     struct fail *fail)
 {
@@ -416,6 +434,10 @@ err_t objects_in_s3(const char *location, const struct s3_options *options, stru
                                        .region = region ? region : "us-east-1",
                                        .ca_file = options->ca_file ? options->ca_file
                                                                    : s3_variable("AWS_CA_BUNDLE")};
+    b->encryption =
+        header_or_null(fail->arena, "x-amz-server-side-encryption", options->encryption);
+    b->kms_key = header_or_null(fail->arena, "x-amz-server-side-encryption-aws-kms-key-id",
+                                options->kms_key_id);
     TRY(parse_location(location, &name, b, fail));
     *out = &b->objects;
     return find_url(b, name, options, fail);
