@@ -145,6 +145,7 @@ class Mock(Server, Client):
         self.lacks_extensions = False  # conditional writes, and DeleteObjects
         self.hosts = set()
         self.has_object_lock = False
+        self.throttled = set()  # the keys for which DeleteObjects fails
         self.encryption = {}  # the headers that the bucket's policy demands
 
     def assume_role(self, form):
@@ -208,9 +209,11 @@ class Mock(Server, Client):
             return error(501, 'NotImplemented')
         if len(keys) > 1000:
             return error(400, 'MalformedXML')
-        for key in keys:
+        for key in set(keys) - self.throttled:
             self.objects.pop(key, None)
-        return 200, b'<DeleteResult/>'
+        errors = ''.join(f'<Error><Key>{escape(key)}</Key><Code>SlowDown</Code></Error>'
+                         for key in set(keys) & self.throttled)
+        return 200, f'<DeleteResult>{errors}</DeleteResult>'.encode()
 
     def of_object(self, q, key, body):
         if q.command == 'PUT':
@@ -281,7 +284,7 @@ class Proxy(Server):
         super().__init__(certificate)
         self.store = store
         self.share = 0
-        self.always = None  # a function of the request, which returns its fault
+        self.always = None  # a function of the request, which returns its fault or a response
         self.random = random.Random(1)
         self.met = set()
 
@@ -290,6 +293,8 @@ class Proxy(Server):
         if self.random.random() < self.share:
             fault = self.random.choice(self.FAULTS)
         self.met.add(fault)
+        if isinstance(fault, tuple):
+            return fault
         if fault in (500, 503):
             return error(fault, 'InternalError' if fault == 500 else 'SlowDown')
         if fault == 'drop':

@@ -1,6 +1,7 @@
 """Backups in an object store. The long tier runs the tests that take `store` against SeaweedFS too,
 which tools/setup installs for it."""
 
+import collections
 import contextlib
 import itertools
 import os
@@ -9,9 +10,10 @@ import random
 
 import pytest
 
+import clusters
 import object_stores
-from object_stores import BUCKET, KEY_ID, REGION, SECRET, Mock, Proxy
-from test_backup import digest, load, nodetool
+from object_stores import BUCKET, KEY_ID, REGION, SECRET, Mock, Proxy, error
+from test_backup import begin_nodetool, digest, load, nodetool
 
 pytestmark = pytest.mark.timeout(600)
 CERTIFICATES = pathlib.Path(__file__).with_name('certificates')
@@ -220,9 +222,61 @@ def test_credentials_in_the_environment(make_cluster, mock, tmp_path):
     assert len(mock.secrets) == 3
 
 
-@pytest.mark.slow
-def test_a_store_that_is_away_is_an_error(make, mock):
+@pytest.mark.parametrize('status', [pytest.param(500, marks=pytest.mark.slow),
+                                    pytest.param(503, marks=pytest.mark.long)])
+def test_a_store_that_is_away_is_an_error(make, mock, status):
     with contextlib.closing(Proxy(mock)) as proxy:
         _, node, _ = make(proxy.url)
-        proxy.always = lambda q: 503
-        assert 'keeps answering with status 503' in nodetool(node, 'backup', LOCATION, status=1)
+        proxy.always = lambda q: status
+        assert f'answering with status {status}' in nodetool(node, 'backup', LOCATION, status=1)
+
+
+@pytest.mark.slow
+def test_throttling_does_not_use_up_the_attempts(make, proxy):
+    _, node, _ = make(proxy.url)
+    faults = [503, error(200, 'SlowDown'), error(400, 'KMS.ThrottlingException'), 503] * 2
+    proxy.always = lambda q: faults.pop() if faults and 'pieces%2F' in q.path else None
+    nodetool(node, 'backup', f's3://{BUCKET}/throttled{next(prefixes)}')
+    assert not faults
+
+
+def test_throttling_does_not_hold_up_a_stop(make, proxy):
+    cluster, node, _ = make(proxy.url)
+    proxy.always = lambda q: 503
+    with begin_nodetool(node, 'backup', LOCATION) as backup:
+        clusters.eventually(lambda: 503 in proxy.met)
+        cluster.stop(node)
+        assert backup.wait(30) != 0
+    log = cluster.log_text(node)
+    assert 'drained and closed' in log and 'did not finish in time' not in log
+
+
+@pytest.mark.slow
+def test_errors_with_status_200_at_every_stage(make, mock):
+    seen = collections.Counter()
+
+    def fail_at_first(q):
+        seen[q.command, q.path] += 1
+        if seen[q.command, q.path] == 1:
+            return error(503 if q.command == 'HEAD' else 200, 'SlowDown')
+        return None
+
+    with contextlib.closing(Proxy(mock)) as proxy:
+        _, node, session = make(proxy.url, megabytes=3)
+        proxy.always = fail_at_first
+        nodetool(node, 'backup', '-t', 'a', LOCATION)
+        seen.clear()
+        nodetool(node, 'restorebackup', '--into', 'ks.copy', LOCATION, 'ks.t')
+        assert digest(session, 'ks.copy') == digest(session, 'ks.t')
+        piece, *others = mock.keys('prod/pieces/')
+        mock.throttled = {piece}
+        nodetool(node, 'clearbackup', '-t', 'a', LOCATION)
+    assert others and mock.objects == {}
+    alone = [path for method, path in seen if method == 'DELETE' and '/pieces/' in path]
+    assert alone == [f'/{BUCKET}/{piece}']
+
+
+def test_a_refused_head_request_is_reported_with_its_code(make, proxy):
+    _, node, _ = make(proxy.url)
+    proxy.always = lambda q: q.path.endswith('manifest.json') and error(403, 'AccessDenied')
+    assert 'manifest.json: AccessDenied' in nodetool(node, 'backup', LOCATION, status=1)

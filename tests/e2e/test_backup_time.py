@@ -232,7 +232,7 @@ def test_an_unreachable_store(single, tmp_path):
             return sum(p.stat().st_size for p in cluster.directory.rglob('commitlog-unsent-*'))
 
         def during_outage(table, megabytes):
-            proxy.always = lambda _: 503
+            proxy.always = lambda _: 500
             load(session, table, megabytes)
             nodetool(node, 'flush')
             clusters.eventually(lambda: 'cannot be archived' in nodetool(node, 'backupstatus'), 60)

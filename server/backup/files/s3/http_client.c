@@ -17,8 +17,7 @@
 
 enum {
     ATTEMPTS_MAX = 8,
-    /* No further attempt begins after this time. */
-    RETRY_S = 60,
+    ERROR_DOCUMENT_BYTES_MAX = 8192,
     CONNECT_S = 10,
     /* A transfer is given up if it moves less than a kilobyte a second for this long. */
     STALL_S = 30,
@@ -169,14 +168,34 @@ static bool prepare(CURL *h, struct http_call *c, struct curl_slist *headers, ch
     return ok;
 }
 
-static bool asks_for_retry(const struct http_call *c)
+static err_t check_root_is_error(void *ctx, const struct xml_element *e)
+{
+    (void)ctx;
+    return *e->parent || strcmp(e->name, "Error") == 0 ? OK : ERR_NOT_FOUND;
+}
+
+/* S3 may send the status 200 before it knows the outcome. No object of a backup is XML, so even a
+ * response to GetObject cannot be mistaken for such an error. */
+static bool is_error(const struct http_call *c)
+{
+    return c->status / 100 != 2 ||
+           (c->response->n && c->response->n <= ERROR_DOCUMENT_BYTES_MAX &&
+            xml_visit(buf_bytes(c->response), check_root_is_error, NULL) == OK);
+}
+
+/* STS has the code Throttling, and S3 passes on KMS.ThrottlingException. */
+static bool asks_to_slow_down(long status, const char *code)
+{
+    return status == 503 || status == 429 ||
+           (status != 403 && (strcmp(code, "SlowDown") == 0 || strstr(code, "Throttling")));
+}
+
+static bool asks_for_retry(long status, const char *code)
 {
     static const char *const codes[] = {"RequestTimeout", "ConditionalRequestConflict",
-                                        "OperationAborted", "Throttling", "IDPCommunicationError"};
-    char code[64];
-    if (c->status != 400 && c->status != 409)
-        return c->status == 408 || c->status == 429 || (c->status >= 500 && c->status != 501);
-    xml_first(buf_bytes(c->response), "Code", code, sizeof code);
+                                        "OperationAborted", "IDPCommunicationError"};
+    if (status != 400 && status != 409)
+        return status / 100 == 2 || status == 408 || (status >= 500 && status != 501);
     for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
         if (strcmp(code, codes[i]) == 0)
             return true;
@@ -190,6 +209,21 @@ static struct bytes server_of(const char *url)
     return bytes_of(url, (size_t)((const char *)host.p - url) + host.n);
 }
 
+static err_t judge_response(const struct http_call *c, struct bytes server, struct fail *fail)
+{
+    char code[64];
+    if (!is_error(c))
+        return OK;
+    xml_first(buf_bytes(c->response), "Code", code, sizeof code);
+    bool is_throttled = asks_to_slow_down(c->status, code);
+    if (!is_throttled && !asks_for_retry(c->status, code))
+        return OK;
+    err_t err = fail_set(fail, ERR_TIMED_OUT, "%.*s keeps answering with status %ld%s%s",
+                         BYTES_FMT(server), c->status, *code ? " and the error " : "", code);
+    return is_throttled && monotonic_ms() < c->deadline_ms ? ERR_OVERLOADED : err;
+}
+
+/* ERR_OVERLOADED: like ERR_TIMED_OUT, but the attempt was throttled and does not count. */
 static err_t attempt(CURL *h, struct http_call *c, char *error, struct fail *fail)
 {
     struct bytes server = server_of(c->url);
@@ -197,6 +231,7 @@ static err_t attempt(CURL *h, struct http_call *c, char *error, struct fail *fai
     *error = 0;
     CURLcode code = curl.easy_perform(h);
     const char *why = *error ? error : curl.easy_strerror(code);
+    curl.easy_getinfo(h, CURLINFO_RESPONSE_CODE, &c->status);
     switch (code) {
     case CURLE_OK: break;
     case CURLE_PEER_FAILED_VERIFICATION:
@@ -208,14 +243,12 @@ static err_t attempt(CURL *h, struct http_call *c, char *error, struct fail *fai
         return fail_set(fail, ERR_CONFIG, "%.*s is not a valid address: %s", BYTES_FMT(server),
                         why);
     case CURLE_WRITE_ERROR:
-        return fail_set(fail, ERR_CORRUPT, "%.*s sent a response of more than %zu MiB",
-                        BYTES_FMT(server), c->response_bytes_max >> 20);
+        return fail_set(fail, c->status == 200 ? ERR_CORRUPT : ERR_IO,
+                        "%.*s sent a response of more than %zu MiB", BYTES_FMT(server),
+                        c->response_bytes_max >> 20);
     default: return fail_set(fail, ERR_TIMED_OUT, "cannot reach %.*s: %s", BYTES_FMT(server), why);
     }
-    curl.easy_getinfo(h, CURLINFO_RESPONSE_CODE, &c->status);
-    return asks_for_retry(c) ? fail_set(fail, ERR_TIMED_OUT, "%.*s keeps answering with status %ld",
-                                        BYTES_FMT(server), c->status)
-                             : OK;
+    return judge_response(c, server, fail);
 }
 
 /* --- Retries ---------------------------------------------------------------------------------- */
@@ -231,11 +264,25 @@ static void pause_after(uint32_t attempts)
         nanosleep(&(struct timespec){0, (us < NAP_US ? us : NAP_US) * 1000}, NULL);
 }
 
+static err_t attempt_repeatedly(CURL *h, struct http_call *c, char *error, struct fail *fail)
+{
+    int64_t until_ms = monotonic_ms() + HTTP_RETRY_MS;
+    uint32_t attempts_left = ATTEMPTS_MAX;
+    for (uint32_t attempts = 1;; attempts++) {
+        err_t err = attempt(h, c, error, fail);
+        if (err != ERR_TIMED_OUT && err != ERR_OVERLOADED)
+            return err;
+        attempts_left -= err == ERR_TIMED_OUT;
+        if (attempts_left == 0 || has_given_up || monotonic_ms() >= until_ms)
+            return ERR_TIMED_OUT;
+        pause_after(attempts);
+    }
+}
+
 err_t http_call(struct http_call *c, struct fail *fail)
 {
     char error[CURL_ERROR_SIZE];
     struct curl_slist *headers = NULL;
-    int64_t began_ms = monotonic_ms();
     CURL *h = take_handle();
     if (h == NULL)
         return fail_set(fail, ERR_CONFIG,
@@ -244,14 +291,8 @@ err_t http_call(struct http_call *c, struct fail *fail)
     for (const char *const *line = c->headers; *line; line++)
         ensure((headers = curl.slist_append(headers, *line)) != NULL);
     err_t err = prepare(h, c, headers, error)
-                    ? attempt(h, c, error, fail)
+                    ? attempt_repeatedly(h, c, error, fail)
                     : fail_set(fail, ERR_CONFIG, "libcurl lacks support for HTTPS");
-    for (uint32_t attempts = 1; err == ERR_TIMED_OUT && !has_given_up && attempts < ATTEMPTS_MAX &&
-                                monotonic_ms() - began_ms < RETRY_S * 1000;
-         attempts++) {
-        pause_after(attempts);
-        err = attempt(h, c, error, fail);
-    }
     give_back(h);
     curl.slist_free_all(headers);
     return err;

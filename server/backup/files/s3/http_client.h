@@ -6,13 +6,17 @@
 
 #include "cql/base/buf.h"
 
+enum { HTTP_RETRY_MS = 60 * 1000 };
+
 struct http_call {
     const char *method, *url;
     const char *const *headers; /* "Name: value", up to a NULL */
     struct bytes body;          /* null: there is none */
     const char *ca_file;        /* NULL: the system's certificates are trusted */
-    /* A larger response is ERR_CORRUPT. */
+    /* A larger response is ERR_CORRUPT if its status is 200, and ERR_IO otherwise. */
     size_t response_bytes_max;
+    /* Until this time of monotonic_ms(), attempts that the server throttles are not counted. */
+    int64_t deadline_ms;
 
     long status;
     struct buf *response;
@@ -20,9 +24,10 @@ struct http_call {
 };
 
 /* Sends the request, and repeats it with growing pauses while it fails in a way that may pass: a
- * broken connection, a stalled transfer, or a status or error code that asks for a retry. Returns
- * OK with any other response. ERR_TIMED_OUT: the last attempt failed too. ERR_CONFIG: libcurl is
- * missing, or the server's certificate is not trusted. */
+ * broken connection, a stalled transfer, a status or error code that asks for a retry, or an error
+ * document with the status 200. It makes up to eight attempts within HTTP_RETRY_MS. Returns OK with
+ * any other response. ERR_TIMED_OUT: the last attempt failed too. ERR_CONFIG: libcurl is missing, or
+ * the server's certificate is not trusted. */
 err_t http_call(struct http_call *c, struct fail *fail) MUST_USE;
 /* Closes the connections that no request is using. */
 void http_close_idle(void);

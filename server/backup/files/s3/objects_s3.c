@@ -9,6 +9,7 @@
 #include "server/backup/files/s3/signature.h"
 #include "server/backup/files/s3/xml.h"
 #include "server/config/s3_options.h"
+#include "server/os/monotonic.h"
 
 #include <openssl/evp.h>
 #include <stdio.h>
@@ -47,6 +48,7 @@ struct request {
     bool is_exclusive; /* of a PUT */
     struct bytes body;
     struct buf *response;
+    int64_t deadline_ms; /* as in struct http_call; 0: after HTTP_RETRY_MS */
 
     long status;
     char code[64];    /* of an error */
@@ -121,6 +123,7 @@ static err_t send_signed(struct bucket *b, struct request *q, const struct s3_cr
                              .headers = own.lines,
                              .body = q->body,
                              .ca_file = b->identity.ca_file,
+                             .deadline_ms = q->deadline_ms,
                              .response = q->response,
                              .response_bytes_max = q->key ? OBJECT_BYTES_MAX : DOCUMENT_BYTES_MAX};
     s3_sign(&call, c, b->identity.region, time(NULL), &all);
@@ -135,7 +138,7 @@ static err_t send_signed(struct bucket *b, struct request *q, const struct s3_cr
     return err;
 }
 
-/* Returns OK with any response. The response to HEAD has no error code, only the status. */
+/* Returns OK with any response. */
 static err_t exchange(struct bucket *b, struct request *q)
 {
     struct s3_credentials c;
@@ -145,13 +148,13 @@ static err_t exchange(struct bucket *b, struct request *q)
     err_t err;
     if (!wants_response)
         q->response = &ignored;
+    if (q->deadline_ms == 0)
+        q->deadline_ms = monotonic_ms() + HTTP_RETRY_MS;
     for (;; who.is_expired = true) {
         err = s3_credentials_find(&who, &c, b->objects.fail);
         if (err == OK)
             err = send_signed(b, q, &c);
-        bool has_expired = strcmp(q->code, "ExpiredToken") == 0 ||
-                           (q->status == 400 && strcmp(q->method, "HEAD") == 0);
-        if (err != OK || who.is_expired || !has_expired)
+        if (err != OK || who.is_expired || strcmp(q->code, "ExpiredToken") != 0)
             break;
     }
     explicit_bzero(&c, sizeof c);
@@ -174,6 +177,11 @@ static err_t get(struct objects *o, const char *key, struct buf *out)
 {
     struct request q = {.method = out ? "GET" : "HEAD", .key = key, .response = out};
     TRY(exchange(bucket_of(o), &q));
+    /* A response to HEAD has no error code, so the reason for a refusal takes a GET. */
+    if (out == NULL && (q.status == 400 || q.status == 403)) {
+        q.method = "GET";
+        TRY(exchange(bucket_of(o), &q));
+    }
     if (q.status == 404 && strcmp(q.code, "NoSuchBucket") != 0)
         return fail_set(o->fail, ERR_NOT_FOUND, "%s/%s is missing", o->location, key);
     return judge(bucket_of(o), &q, "read", key);
@@ -194,13 +202,26 @@ static err_t put(struct objects *o, const char *key, struct bytes body, bool is_
     return judge(bucket_of(o), &q, "write", key);
 }
 
-static err_t remove_each(struct bucket *b, const char *const *keys, size_t count)
+/* The requests of a removal share one deadline, because its caller has a lease to renew. */
+struct multi_delete {
+    struct bucket *bucket;
+    const char *const *keys;
+    size_t count;
+    int64_t deadline_ms;
+    /* From the response to DeleteObjects: its errors, and those that name one of the keys. */
+    size_t errors_count, failed_count;
+    bool has_failed[OBJECTS_REMOVED_MAX];
+};
+
+static err_t remove_each(const struct multi_delete *d, bool only_failed)
 {
-    for (size_t i = 0; i < count; i++) {
-        struct request q = {.method = "DELETE", .key = keys[i]};
-        TRY(exchange(b, &q));
+    for (size_t i = 0; i < d->count; i++) {
+        struct request q = {.method = "DELETE", .key = d->keys[i], .deadline_ms = d->deadline_ms};
+        if (only_failed && !d->has_failed[i])
+            continue;
+        TRY(exchange(d->bucket, &q));
         if (q.status != 404)
-            TRY(judge(b, &q, "remove", keys[i]));
+            TRY(judge(d->bucket, &q, "remove", q.key));
     }
     return OK;
 }
@@ -214,20 +235,34 @@ static void put_xml_text(struct buf *out, const char *text)
             buf_u8(out, (uint8_t)*text);
 }
 
-static err_t refuse_errors(void *ctx, const struct xml_element *e)
+static err_t note_failed_key(void *ctx, const struct xml_element *e)
 {
-    (void)ctx;
-    return strcmp(e->name, "Error") == 0 ? ERR_IO : OK;
+    struct multi_delete *d = ctx;
+    size_t prefix_bytes = strlen(d->bucket->prefix);
+    d->errors_count += strcmp(e->name, "Error") == 0;
+    if (strcmp(e->parent, "Error") != 0 || strcmp(e->name, "Key") != 0 ||
+        strncmp(e->text, d->bucket->prefix, prefix_bytes) != 0)
+        return OK;
+    for (size_t i = 0; i < d->count; i++)
+        if (!d->has_failed[i] && strcmp(e->text + prefix_bytes, d->keys[i]) == 0) {
+            d->has_failed[i] = true;
+            d->failed_count++;
+            return OK;
+        }
+    return ERR_NOT_FOUND;
 }
 
-/* Some stores lack DeleteObjects, and it may fail for single keys. Then each key is tried alone,
- * which also gives the better message. */
+/* DeleteObjects may fail for single keys, for example with SlowDown. Those are then deleted one by
+ * one, with the usual retries and messages. So are all keys if the store lacks DeleteObjects. */
 static err_t remove_objects(struct objects *o, const char *const *keys, size_t count)
 {
     struct bucket *b = bucket_of(o);
     struct buf body = {0}, response = {0};
-    if (count == 1)
-        return remove_each(b, keys, count);
+    struct multi_delete d = {
+        .bucket = b, .keys = keys, .count = count, .deadline_ms = monotonic_ms() + HTTP_RETRY_MS};
+    ensure(count <= OBJECTS_REMOVED_MAX);
+    if (count <= 1)
+        return remove_each(&d, false);
     buf_put_str(&body, "<Delete><Quiet>true</Quiet>");
     for (size_t i = 0; i < count; i++) {
         buf_put_str(&body, "<Object><Key>");
@@ -239,9 +274,12 @@ static err_t remove_objects(struct objects *o, const char *const *keys, size_t c
     struct request q = {
         .method = "POST", .query = "delete=", .body = buf_bytes(&body), .response = &response};
     err_t err = exchange(b, &q);
-    if (err == OK &&
-        (q.status != 200 || xml_visit(buf_bytes(&response), refuse_errors, NULL) != OK))
-        err = remove_each(b, keys, count);
+    if (err == OK) {
+        bool knows_failed = q.status == 200 &&
+                            xml_visit(buf_bytes(&response), note_failed_key, &d) == OK &&
+                            d.failed_count == d.errors_count;
+        err = remove_each(&d, knows_failed);
+    }
     buf_free(&body);
     buf_free(&response);
     return err;
