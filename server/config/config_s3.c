@@ -23,6 +23,8 @@ err_t config_set_s3(struct config_values *v, struct config *c)
                                 .credentials_file = config_text(v, "backup_s3_credentials_file"),
                                 .addressing_style = config_text(v, "backup_s3_addressing_style"),
                                 .encryption = strcmp(encryption, "default") ? encryption : NULL,
-                                .kms_key_id = key};
+                                .kms_key_id = key,
+                                .uses_instance_profile =
+                                    config_number(v, "backup_s3_use_instance_profile")};
     return OK;
 }

@@ -3,12 +3,15 @@
 #ifndef SERVER_CONFIG_S3_OPTIONS_H
 #define SERVER_CONFIG_S3_OPTIONS_H
 
+#include <stdbool.h>
+
 struct s3_options {
     const char *endpoint, *region, *ca_file, *credentials_file;
     /* "auto", "path" or "virtual" */
     const char *addressing_style;
     /* The values of the headers for server-side encryption. NULL: the header is not sent. */
     const char *encryption, *kms_key_id;
+    bool uses_instance_profile;
 };
 
 #endif

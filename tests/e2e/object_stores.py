@@ -148,12 +148,16 @@ class Mock(Server, Client):
         self.throttled = set()  # the keys for which DeleteObjects fails
         self.encryption = {}  # the headers that the bucket's policy demands
 
+    def new_session(self, lifetime_s):
+        key_id = f'ASIA{len(self.secrets)}'
+        self.secrets[key_id] = secret, token = f'secret-of-{key_id}', f'token/of+{key_id}=='
+        until = time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime(time.time() + lifetime_s))
+        return key_id, secret, token, until
+
     def assume_role(self, form):
         if form['WebIdentityToken'] != self.identity_token:
             return error(400, 'InvalidIdentityToken', f'Bad token {form["WebIdentityToken"]}')
-        key_id = f'ASIA{len(self.secrets)}'
-        self.secrets[key_id] = secret, token = f'secret-of-{key_id}', f'token/of+{key_id}=='
-        until = time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime(time.time() + 3600))
+        key_id, secret, token, until = self.new_session(3600)
         return 200, (f'<Response><Result><Credentials><AccessKeyId>{key_id}</AccessKeyId>'
                      f'<SecretAccessKey>{secret}</SecretAccessKey><SessionToken>{token}'
                      f'</SessionToken><Expiration>{until}</Expiration></Credentials></Result>'
@@ -244,6 +248,38 @@ class Mock(Server, Client):
             if key:
                 return self.of_object(q, key, body)
             return self.delete_all(body) if 'delete' in query else self.listing(query)
+
+
+class Metadata(Server):
+    """A container credentials endpoint and an instance metadata service (IMDSv2) for a Mock."""
+
+    TOKEN, ROLES = 'the metadata token', '/latest/meta-data/iam/security-credentials/'
+
+    def __init__(self, store):
+        super().__init__()
+        self.store = store
+        self.lifetime_s = 3600
+        self.failure = None  # the response that replaces the credentials
+        self.requests = 0
+
+    def answer(self, q, body):
+        self.requests += 1
+        if (q.command, q.path) == ('PUT', '/latest/api/token'):
+            has_lifetime = 'x-aws-ec2-metadata-token-ttl-seconds' in q.headers
+            return (200, self.TOKEN.encode()) if has_lifetime else (400, b'')
+        is_container = q.path == '/v1/credentials?id=1'
+        token = q.headers['Authorization' if is_container else 'x-aws-ec2-metadata-token']
+        if token != self.TOKEN:
+            return 401, f'Bad token {token}'.encode()
+        if q.path == self.ROLES:
+            return 200, b'backups+db@prod'
+        if not is_container and q.path != f'{self.ROLES}backups+db@prod':
+            return 404, b''
+        if self.failure:
+            return self.failure
+        session = zip(('AccessKeyId', 'SecretAccessKey', 'Token', 'Expiration'),
+                      self.store.new_session(self.lifetime_s), strict=True)
+        return 200, json.dumps(dict(session)).encode()
 
 
 class Seaweed(Client):

@@ -12,7 +12,7 @@ import pytest
 
 import clusters
 import object_stores
-from object_stores import BUCKET, KEY_ID, REGION, SECRET, Mock, Proxy, error
+from object_stores import BUCKET, KEY_ID, REGION, SECRET, Metadata, Mock, Proxy, error
 from test_backup import begin_nodetool, digest, load, nodetool
 
 pytestmark = pytest.mark.timeout(600)
@@ -29,11 +29,21 @@ def own_environment(monkeypatch, tmp_path):
         if name.startswith('AWS_') or name.lower().endswith('_proxy'):
             monkeypatch.delenv(name)
     monkeypatch.setenv('HOME', str(tmp_path))
+    monkeypatch.setenv('AWS_EC2_METADATA_DISABLED', 'true')
 
 
 @pytest.fixture
 def mock():
     with contextlib.closing(Mock()) as server:
+        yield server
+
+
+@pytest.fixture
+def metadata(mock, monkeypatch, own_environment):
+    """Takes the place of the instance metadata service for all nodes of the test."""
+    with contextlib.closing(Metadata(mock)) as server:
+        monkeypatch.setenv('AWS_EC2_METADATA_SERVICE_ENDPOINT', server.url + '/')
+        monkeypatch.delenv('AWS_EC2_METADATA_DISABLED')
         yield server
 
 
@@ -220,6 +230,59 @@ def test_credentials_in_the_environment(make_cluster, mock, tmp_path):
     mock.expired.update(mock.secrets)
     nodetool(node, 'restorebackup', LOCATION)
     assert len(mock.secrets) == 3
+
+
+def test_credentials_of_a_container(make, mock, metadata, monkeypatch, tmp_path):
+    token = tmp_path / 'token'
+    monkeypatch.setenv('AWS_CONTAINER_CREDENTIALS_FULL_URI', f'{metadata.url}/v1/credentials?id=1')
+    monkeypatch.setenv('AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE', str(token))
+    monkeypatch.setenv('AWS_CONTAINER_AUTHORIZATION_TOKEN', 'the file takes precedence')
+    cluster, node, _ = make(mock.url, has_file=False)
+    for text, message in ('a.wrong.token', 'status 401'), ('a.wrong.token\nX: y', 'one line'):
+        token.write_text(text)
+        said = nodetool(node, 'backup', LOCATION, status=1)
+        assert message in said and 'a.wrong.token' not in said + cluster.log_text(node)
+    token.write_bytes(f'\ufeff{Metadata.TOKEN}\r\n'.encode())
+    for body in b'', b'[]', b'{"AccessKeyId": "a\\nb", "SecretAccessKey": "c"}', bytes(2 << 20):
+        metadata.failure = 200, body
+        assert 'container' in nodetool(node, 'backup', LOCATION, status=1)
+    metadata.failure = None
+    nodetool(node, 'backup', LOCATION)
+    assert len(mock.secrets) == 2  # one session serves all requests
+
+
+def test_credentials_are_kept_if_their_renewal_fails(make, mock, metadata, monkeypatch):
+    monkeypatch.setenv('AWS_CONTAINER_CREDENTIALS_FULL_URI', f'{metadata.url}/v1/credentials?id=1')
+    monkeypatch.setenv('AWS_CONTAINER_AUTHORIZATION_TOKEN', Metadata.TOKEN)
+    cluster, node, _ = make(mock.url, has_file=False)
+    metadata.lifetime_s = 290  # so the renewal is due
+    nodetool(node, 'backup', LOCATION)
+    metadata.failure, before = (500, b''), metadata.requests
+    while metadata.requests == before:
+        nodetool(node, 'listbackups', LOCATION)
+    nodetool(node, 'verifybackup', LOCATION)
+    assert metadata.requests == before + 1
+    assert 'cannot renew the credentials' in cluster.log_text(node)
+    mock.expired.update(mock.secrets)
+    assert 'status 500' in nodetool(node, 'listbackups', LOCATION, status=1)
+    metadata.failure = None
+    nodetool(node, 'verifybackup', LOCATION)
+
+
+def test_credentials_of_an_instance_profile(make, mock, metadata):
+    _, node, _ = make(mock.url, has_file=False)
+    assert 'backup_s3_use_instance_profile' in nodetool(node, 'backup', LOCATION, status=1)
+    assert metadata.requests == 0
+    cluster, node, _ = make(f'http://localhost:{mock.port}', 'backup_s3_use_instance_profile=true',
+                            has_file=False)
+    # A request for metadata would fail if it went through this proxy.
+    cluster.stop()
+    cluster.start(env=os.environ | {'http_proxy': mock.url, 'no_proxy': f'localhost,{node}'})
+    metadata.failure = 200, b'{"Code": "AssumeRoleUnauthorizedAccess"}'
+    assert 'AssumeRoleUnauthorizedAccess' in nodetool(node, 'backup', LOCATION, status=1)
+    metadata.failure = None
+    nodetool(node, 'backup', LOCATION)
+    assert len(mock.secrets) == 2
 
 
 @pytest.mark.parametrize('status', [pytest.param(500, marks=pytest.mark.slow),

@@ -1,10 +1,9 @@
 /* See credentials.h. */
-#include "server/backup/files/s3/credentials.h"
+#include "server/backup/files/s3/credentials_priv.h"
 
 #include "cql/base/ascii.h"
-#include "cql/types/calendar.h"
-#include "server/backup/files/s3/http_client.h"
 #include "server/backup/files/s3/xml.h"
+#include "server/os/log.h"
 #include "server/os/whole_file.h"
 
 #include <errno.h>
@@ -14,7 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { FILE_BYTES_MAX = 64 * 1024, STS_BYTES_MAX = 1 << 20, RENEW_BEFORE_S = 300 };
+enum { FILE_BYTES_MAX = 64 * 1024, RENEW_BEFORE_S = 300, RENEW_AGAIN_S = 30 };
 
 const char *s3_variable(const char *name)
 {
@@ -37,8 +36,7 @@ void s3_describe_error(long status, struct bytes response, const char *const *se
         buf_printf(out, "status %ld", status);
 }
 
-/* The values go into HTTP headers. */
-static bool set(char *to, size_t to_bytes, struct bytes value)
+bool credential_set(char *to, size_t to_bytes, struct bytes value)
 {
     value = ascii_trim(value, " \t\r\n\"'");
     for (size_t i = 0; i < value.n; i++)
@@ -48,8 +46,8 @@ static bool set(char *to, size_t to_bytes, struct bytes value)
     return value.n < to_bytes;
 }
 
-static err_t check(const struct s3_credentials *c, bool is_well_formed, const char *source,
-                   struct fail *fail)
+err_t credentials_check(const struct s3_credentials *c, bool is_well_formed, const char *source,
+                        struct fail *fail)
 {
     if (!is_well_formed)
         return fail_set(
@@ -63,19 +61,23 @@ static err_t check(const struct s3_credentials *c, bool is_well_formed, const ch
                           source);
 }
 
-static err_t read_secret_file(const char *path, struct buf *out, struct fail *fail)
+err_t secret_read_file(const char *path, struct buf *out, struct fail *fail)
 {
     buf_reserve(out, 2 * FILE_BYTES_MAX); /* so that no copy is left behind as it grows */
     if (whole_file_read(path, FILE_BYTES_MAX + 1, out) != OK)
         return fail_set(fail, ERR_CONFIG, "cannot read %s: %s", path, strerror(errno));
     if (out->n > FILE_BYTES_MAX)
         return fail_set(fail, ERR_CONFIG, "%s has more than %d KiB", path, FILE_BYTES_MAX >> 10);
+    if (bytes_starts_with(buf_bytes(out), bytes_str("\xef\xbb\xbf"))) {
+        out->n -= 3;
+        memmove(out->p, out->p + 3, out->n + 1);
+    }
     return memchr(out->p, 0, out->n)
                ? fail_set(fail, ERR_CONFIG, "%s is not UTF-8 text; it may be UTF-16", path)
                : OK;
 }
 
-static void erase(struct buf *b)
+void secret_erase(struct buf *b)
 {
     if (b->p)
         explicit_bzero(b->p, b->cap);
@@ -94,11 +96,11 @@ static bool take_setting(struct bytes line, struct s3_credentials *c)
     name =
         ascii_trim(bytes_skip(name, bytes_starts_with(name, bytes_str("export ")) ? 7 : 0), " \t");
     if (bytes_equal_nocase(name, bytes_str("aws_access_key_id")))
-        return set(c->key_id, sizeof c->key_id, value);
+        return credential_set(c->key_id, sizeof c->key_id, value);
     if (bytes_equal_nocase(name, bytes_str("aws_secret_access_key")))
-        return set(c->secret, sizeof c->secret, value);
+        return credential_set(c->secret, sizeof c->secret, value);
     if (bytes_equal_nocase(name, bytes_str("aws_session_token")))
-        return set(c->token, sizeof c->token, value);
+        return credential_set(c->token, sizeof c->token, value);
     return true;
 }
 
@@ -109,10 +111,8 @@ static err_t from_file(const char *path, struct s3_credentials *c, struct fail *
     const char *profile = s3_variable("AWS_PROFILE") ? s3_variable("AWS_PROFILE") : "default";
     struct buf file = {0};
     bool is_wanted = true, is_well_formed = true;
-    err_t err = read_secret_file(path, &file, fail);
+    err_t err = secret_read_file(path, &file, fail);
     char *rest = err == OK ? (char *)file.p : NULL;
-    if (rest && strncmp(rest, "\xef\xbb\xbf", 3) == 0)
-        rest += 3;
     while (rest) {
         struct bytes line = ascii_trim(bytes_str(strsep(&rest, "\r\n")), " \t");
         if (line.n && *line.p == '[')
@@ -120,11 +120,11 @@ static err_t from_file(const char *path, struct s3_credentials *c, struct fail *
         else if (line.n && is_wanted)
             is_well_formed &= take_setting(line, c);
     }
-    erase(&file);
+    secret_erase(&file);
     TRY(err);
-    return check(c, is_well_formed,
-                 (const char *)arena_printf(fail->arena, "the profile [%s] of %s", profile, path).p,
-                 fail);
+    return credentials_check(
+        c, is_well_formed,
+        (const char *)arena_printf(fail->arena, "the profile [%s] of %s", profile, path).p, fail);
 }
 
 static struct bytes variable_or_empty(const char *name)
@@ -135,102 +135,70 @@ static struct bytes variable_or_empty(const char *name)
 static err_t from_variables(struct s3_credentials *c, struct fail *fail)
 {
     bool is_well_formed =
-        set(c->key_id, sizeof c->key_id, variable_or_empty("AWS_ACCESS_KEY_ID")) &&
-        set(c->secret, sizeof c->secret, variable_or_empty("AWS_SECRET_ACCESS_KEY")) &&
-        set(c->token, sizeof c->token, variable_or_empty("AWS_SESSION_TOKEN"));
-    return check(c, is_well_formed, "the node's environment", fail);
+        credential_set(c->key_id, sizeof c->key_id, variable_or_empty("AWS_ACCESS_KEY_ID")) &&
+        credential_set(c->secret, sizeof c->secret, variable_or_empty("AWS_SECRET_ACCESS_KEY")) &&
+        credential_set(c->token, sizeof c->token, variable_or_empty("AWS_SESSION_TOKEN"));
+    return credentials_check(c, is_well_formed, "the node's environment", fail);
 }
 
-/* --- Web identity ----------------------------------------------------------------------------- */
+/* --- Temporary credentials -------------------------------------------------------------------- */
 
-/* The temporary credentials that STS gave for the token. */
+/* The credentials that a service has given. `lock` guards them. One thread at a time renews them,
+ * without the lock, and the others wait for it only if they have no valid credentials. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct s3_credentials session;
-static int64_t renew_at_s;
+static pthread_cond_t renewed = PTHREAD_COND_INITIALIZER;
+static struct {
+    struct s3_credentials credentials;
+    int64_t expiry_s, renew_at_s;
+    bool is_renewing;
+} session;
 
-static err_t sts_endpoint(const char *region, const char **out, struct fail *fail)
+/* Is called with the lock. A failure is no error while the present credentials are valid. */
+static err_t renew(err_t (*ask)(struct renewal *r), const struct s3_identity *who,
+                   struct fail *fail)
 {
-    const char *name =
-        s3_variable("AWS_ENDPOINT_URL_STS") ? "AWS_ENDPOINT_URL_STS" : "AWS_ENDPOINT_URL";
-    *out = s3_variable(name);
-    if (*out)
-        return http_check_endpoint(name, *out, fail);
-    *out = (const char *)arena_printf(fail->arena, "https://sts.%s.amazonaws.com%s/", region,
-                                      strncmp(region, "cn-", 3) == 0 ? ".cn" : "")
-               .p;
-    return OK;
-}
-
-static err_t take_session(const struct http_call *call, const char *token, struct fail *fail)
-{
-    struct bytes response = buf_bytes(call->response);
-    char text[sizeof session.token];
-    int64_t expiry_ms, now_s = time(NULL);
-    if (call->status != 200) {
-        struct buf why = buf_in(fail->arena);
-        s3_describe_error(call->status, response, (const char *[]){token, NULL}, &why);
-        return fail_set(fail, ERR_CONFIG, "STS refused the web identity token: %.*s",
-                        BYTES_FMT(buf_bytes(&why)));
+    struct renewal r = {.who = who, .is_early = time(NULL) < session.expiry_s, .fail = fail};
+    session.is_renewing = true;
+    pthread_mutex_unlock(&lock);
+    err_t err = ask(&r);
+    pthread_mutex_lock(&lock);
+    session.is_renewing = false;
+    pthread_cond_broadcast(&renewed);
+    int64_t now_s = time(NULL);
+    if (err == OK) {
+        /* A service may return credentials that are about to expire. It is still not asked more
+         * than once a second. */
+        session.credentials = r.credentials;
+        session.expiry_s = r.expiry_s > now_s ? r.expiry_s : now_s + 1;
+        session.renew_at_s =
+            r.expiry_s - RENEW_BEFORE_S > now_s ? r.expiry_s - RENEW_BEFORE_S : now_s + 1;
+    } else if (now_s < session.expiry_s) {
+        log_warn("admin", "cannot renew the credentials for S3, which expire in %lld s: %.*s",
+                 (long long)(session.expiry_s - now_s), BYTES_FMT(fail->message));
+        session.renew_at_s = now_s + RENEW_AGAIN_S;
+        err = OK;
     }
-    xml_first(response, "AccessKeyId", text, sizeof text);
-    bool is_well_formed = set(session.key_id, sizeof session.key_id, bytes_str(text));
-    xml_first(response, "SecretAccessKey", text, sizeof text);
-    is_well_formed &= set(session.secret, sizeof session.secret, bytes_str(text));
-    xml_first(response, "SessionToken", text, sizeof text);
-    is_well_formed &= set(session.token, sizeof session.token, bytes_str(text));
-    explicit_bzero(text, sizeof text);
-    TRY(check(&session, is_well_formed, "the response of STS", fail));
-    xml_first(response, "Expiration", text, sizeof text);
-    /* A session lasts for at least 15 minutes. The fraction of a second is left out. */
-    renew_at_s = timestamp_parse(bytes_of(text, strcspn(text, ".")), NULL, &expiry_ms)
-                     ? expiry_ms / 1000 - RENEW_BEFORE_S
-                     : now_s + RENEW_BEFORE_S;
-    return OK;
-}
-
-static err_t assume_role(const struct s3_identity *who, struct buf *token, struct fail *fail)
-{
-    const char *role = s3_variable("AWS_ROLE_ARN"), *name = s3_variable("AWS_ROLE_SESSION_NAME");
-    struct buf form = {0}, response = {0};
-    struct http_call call = {
-        .method = "POST",
-        .headers = (const char *[]){"Content-Type: application/x-www-form-urlencoded", NULL},
-        .ca_file = who->ca_file,
-        .response = &response,
-        .response_bytes_max = STS_BYTES_MAX};
-    if (role == NULL)
-        return fail_set(fail, ERR_CONFIG, "AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN too");
-    TRY(sts_endpoint(who->region, &call.url, fail));
-    TRY(read_secret_file(s3_variable("AWS_WEB_IDENTITY_TOKEN_FILE"), token, fail));
-    token->p[strcspn((char *)token->p, "\r\n")] = 0;
-    buf_put_str(&form, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=");
-    http_put_escaped(&form, bytes_str(role), false);
-    buf_put_str(&form, "&RoleSessionName=");
-    http_put_escaped(&form, bytes_str(name ? name : "helenus-backup"), false);
-    buf_put_str(&form, "&WebIdentityToken=");
-    http_put_escaped(&form, bytes_str((char *)token->p), false);
-    call.body = buf_bytes(&form);
-    err_t err = http_call(&call, fail);
-    if (err == OK)
-        err = take_session(&call, (char *)token->p, fail);
-    erase(&form);
-    erase(&response);
+    secret_erase(&r.token);
+    secret_erase(&r.request);
+    secret_erase(&r.response);
+    explicit_bzero(&r, sizeof r);
     return err;
 }
 
-static err_t from_web_identity(const struct s3_identity *who, struct s3_credentials *c,
-                               struct fail *fail)
+static err_t from_service(err_t (*ask)(struct renewal *r), const struct s3_identity *who,
+                          struct s3_credentials *c, struct fail *fail)
 {
-    struct buf token = {0};
     err_t err = OK;
     pthread_mutex_lock(&lock);
-    if (who->is_expired || time(NULL) >= renew_at_s) {
-        renew_at_s = 0;
-        err = assume_role(who, &token, fail);
-    }
-    *c = session;
+    if (who->is_expired)
+        session.expiry_s = 0;
+    while (session.is_renewing && time(NULL) >= session.expiry_s)
+        pthread_cond_wait(&renewed, &lock);
+    if (!session.is_renewing &&
+        (time(NULL) >= session.renew_at_s || time(NULL) >= session.expiry_s))
+        err = renew(ask, who, fail);
+    *c = session.credentials;
     pthread_mutex_unlock(&lock);
-    erase(&token);
     return err;
 }
 
@@ -244,16 +212,20 @@ err_t s3_credentials_find(const struct s3_identity *who, struct s3_credentials *
     if (s3_variable("AWS_ACCESS_KEY_ID"))
         return from_variables(out, fail);
     if (s3_variable("AWS_WEB_IDENTITY_TOKEN_FILE"))
-        return from_web_identity(who, out, fail);
+        return from_service(credentials_ask_sts, who, out, fail);
     if (shared)
         return from_file(shared, out, fail);
     const char *own =
         home ? (const char *)arena_printf(fail->arena, "%s/.aws/credentials", home).p : "";
     if (access(own, F_OK) == 0)
         return from_file(own, out, fail);
-    return fail_set(
-        fail, ERR_CONFIG,
-        "the node has no credentials for S3: set its option backup_s3_credentials_file, "
-        "or start it with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or with "
-        "AWS_WEB_IDENTITY_TOKEN_FILE (instance profiles are not supported)");
+    if (s3_variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") ||
+        s3_variable("AWS_CONTAINER_CREDENTIALS_FULL_URI"))
+        return from_service(credentials_ask_container, who, out, fail);
+    if (who->uses_instance_profile)
+        return from_service(credentials_ask_instance, who, out, fail);
+    return fail_set(fail, ERR_CONFIG,
+                    "the node has no credentials for S3: set its option backup_s3_credentials_file "
+                    "or backup_s3_use_instance_profile, or start it with AWS_ACCESS_KEY_ID and "
+                    "AWS_SECRET_ACCESS_KEY");
 }

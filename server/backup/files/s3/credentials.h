@@ -14,13 +14,15 @@ struct s3_credentials {
 struct s3_identity {
     const char *file; /* backup_s3_credentials_file, or NULL */
     const char *region, *ca_file;
+    bool uses_instance_profile;
     /* The store has said that the last credentials have expired. */
     bool is_expired;
 };
 
 /* Takes the first of these that is configured: the file, AWS_ACCESS_KEY_ID, a web identity token,
- * and the shared credentials file of the AWS tools. The caller erases *out after use. ERR_CONFIG:
- * there are none, or they are malformed. */
+ * the shared credentials file of the AWS tools, a container credentials endpoint, and the instance
+ * profile. The caller erases *out after use. ERR_CONFIG: there are none, or they are malformed.
+ * ERR_TIMED_OUT: the service that gives them cannot be reached. */
 err_t s3_credentials_find(const struct s3_identity *who, struct s3_credentials *out,
                           struct fail *fail) MUST_USE;
 /* Appends "Code: message" of an error response of S3 or STS, or its status. The message is left out
@@ -29,5 +31,10 @@ void s3_describe_error(long status, struct bytes response, const char *const *se
                        struct buf *out);
 /* Returns the value of an environment variable, or NULL if it is unset or empty. */
 const char *s3_variable(const char *name);
+
+/* These choose a service's URL by the environment, and send no request. That of the instance
+ * metadata service has no slash at its end. ERR_CONFIG: a variable is wrong, or disables it. */
+err_t credentials_container_url(const char **out, struct fail *fail) MUST_USE;
+err_t credentials_instance_url(const char **out, struct fail *fail) MUST_USE;
 
 #endif

@@ -19,6 +19,7 @@ enum {
     ATTEMPTS_MAX = 8,
     ERROR_DOCUMENT_BYTES_MAX = 8192,
     CONNECT_S = 10,
+    LOCAL_TIMEOUT_S = 5,
     /* A transfer is given up if it moves less than a kilobyte a second for this long. */
     STALL_S = 30,
     IDLE_MAX = 16,
@@ -164,6 +165,10 @@ static bool prepare(CURL *h, struct http_call *c, struct curl_slist *headers, ch
         SET(CAINFO, c->ca_file);
         SET(CAPATH, NULL);
     }
+    if (c->is_local) {
+        SET(PROXY, "");
+        SET(TIMEOUT, (long)LOCAL_TIMEOUT_S);
+    }
 #undef SET
     return ok;
 }
@@ -267,7 +272,7 @@ static void pause_after(uint32_t attempts)
 static err_t attempt_repeatedly(CURL *h, struct http_call *c, char *error, struct fail *fail)
 {
     int64_t until_ms = monotonic_ms() + HTTP_RETRY_MS;
-    uint32_t attempts_left = ATTEMPTS_MAX;
+    uint32_t attempts_left = c->attempts_max ? c->attempts_max : ATTEMPTS_MAX;
     for (uint32_t attempts = 1;; attempts++) {
         err_t err = attempt(h, c, error, fail);
         if (err != ERR_TIMED_OUT && err != ERR_OVERLOADED)

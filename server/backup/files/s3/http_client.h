@@ -17,6 +17,10 @@ struct http_call {
     size_t response_bytes_max;
     /* Until this time of monotonic_ms(), attempts that the server throttles are not counted. */
     int64_t deadline_ms;
+    uint32_t attempts_max; /* 0: eight */
+    /* The server is a metadata service of this machine: no proxy is used, and it must answer within
+     * seconds. */
+    bool is_local;
 
     long status;
     struct buf *response;
@@ -25,9 +29,9 @@ struct http_call {
 
 /* Sends the request, and repeats it with growing pauses while it fails in a way that may pass: a
  * broken connection, a stalled transfer, a status or error code that asks for a retry, or an error
- * document with the status 200. It makes up to eight attempts within HTTP_RETRY_MS. Returns OK with
- * any other response. ERR_TIMED_OUT: the last attempt failed too. ERR_CONFIG: libcurl is missing, or
- * the server's certificate is not trusted. */
+ * document with the status 200. All attempts begin within about HTTP_RETRY_MS. Returns OK with
+ * any other response. ERR_TIMED_OUT: the last attempt failed too. ERR_CONFIG: libcurl is missing,
+ * or the server's certificate is not trusted. */
 err_t http_call(struct http_call *c, struct fail *fail) MUST_USE;
 /* Closes the connections that no request is using. */
 void http_close_idle(void);

@@ -469,6 +469,7 @@ err_t objects_in_s3(const char *location, const struct s3_options *options, stru
     struct bytes name;
     b->objects = (struct objects){.calls = &calls, .fail = fail};
     b->identity = (struct s3_identity){.file = options->credentials_file,
+                                       .uses_instance_profile = options->uses_instance_profile,
                                        .region = region ? region : "us-east-1",
                                        .ca_file = options->ca_file ? options->ca_file
                                                                    : s3_variable("AWS_CA_BUNDLE")};
