@@ -1,5 +1,6 @@
 /* See admin.h. */
 #include "server/admin/admin_priv.h"
+#include "server/admin/command_log.h"
 #include "server/admin/hour.h"
 #include "server/admin/login.h"
 #include "server/admin/route_tools.h"
@@ -46,6 +47,7 @@ static void resume(struct admin_request *r);
 
 static void request_end(struct admin_request *r)
 {
+    command_log_fail(r, ERR_CANCELLED, bytes_str("it was interrupted"));
     if (r->clean_up)
         r->clean_up(r);
     admin_gather_free(&r->asked);
@@ -59,6 +61,7 @@ static void request_end(struct admin_request *r)
 
 void admin_free(struct admin *a)
 {
+    a->is_stopping = true;
     list_for_each_safe(it, tmp, &a->requests)
         request_end(container_of(it, struct admin_request, item));
     json_decref(a->settings);
@@ -210,6 +213,7 @@ void admin_answer_text(struct admin_request *r, uint32_t status, const char *con
 
 void admin_answer_status(struct admin_request *r, uint32_t status, json_t *object)
 {
+    command_log_answer(r, status, object);
     r->body.n = 0;
     if (!json_put(&r->body, object, JSON_COMPACT)) {
         r->body.n = 0;
@@ -251,6 +255,7 @@ static uint32_t status_of(err_t err)
     case ERR_SYNTAX:
     case ERR_INVALID:
     case ERR_CONFIG: return 400;
+    case ERR_UNAUTHORIZED: return 403;
     case ERR_NOT_FOUND: return 404;
     case ERR_ALREADY_EXISTS: return 409;
     case ERR_UNAVAILABLE:
@@ -275,6 +280,7 @@ void admin_begin(struct admin_request *r, struct now now, struct bytes command)
 {
     r->admin->now = now;
     const struct route *known = NULL;
+    command_log_begin(r, command);
     r->delivering++;
     for (size_t i = 0; i < sizeof routes / sizeof *routes; i++) {
         if (!bytes_equal_str(command, routes[i].command))

@@ -65,6 +65,8 @@ struct admin_driver {
     void (*serve_clients)(void *ctx, bool on, bool force);
     /* Puts a line into the log, as a warning or an error. */
     void (*say)(void *ctx, bool is_error, const char *text);
+    /* Likewise, as information. */
+    void (*inform)(void *ctx, const char *text);
     /* Ends the process as SIGTERM would. */
     void (*stop)(void *ctx);
     /* The node has started, or had nothing to do for ten seconds: memory that this took, or that it
@@ -155,6 +157,15 @@ struct admin {
 enum admin_method { ADMIN_METHOD_GET, ADMIN_METHOD_POST };
 typedef void admin_route(struct admin_request *r);
 
+/* Who has sent a request. It is zeroed for the node's own requests. */
+struct admin_caller {
+    bool is_client;
+    struct address address;
+    /* ROLE_NOBODY and no name, unless the client has logged in. The name is in the request's arena. */
+    uint32_t role;
+    struct bytes name;
+};
+
 struct admin_request {
     struct list item;
     struct admin *admin;
@@ -173,6 +184,10 @@ struct admin_request {
     bool logs_in;
     /* It comes from a role whose permissions are limited. */
     bool is_restricted;
+    struct admin_caller caller;
+    /* NULL, or the command whose end has yet to be logged, and its arguments: see command_log.h. */
+    const struct logged_command *logged;
+    struct bytes logged_text;
     /* The answer. */
     bool answered;
     uint32_t status;

@@ -496,6 +496,7 @@ static void begin_request(struct http_connection *c)
     struct admin_request *r = admin_request_new(c->server->admin);
     r->method = post ? ADMIN_METHOD_POST : ADMIN_METHOD_GET;
     r->args = args;
+    r->caller = (struct admin_caller){.is_client = true, .address = c->client};
     r->nonce = arena_cstr(&r->arena, bytes_str(c->nonce));
     r->done = on_answer;
     r->ctx = c;

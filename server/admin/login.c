@@ -3,6 +3,7 @@
 
 #include "cql/base/base64.h"
 #include "cql/base/hash.h"
+#include "server/admin/command_log.h"
 
 struct asked {
     struct message_password m; /* first: a reply is found by it */
@@ -73,7 +74,7 @@ struct admin_request *admin_login_request(const struct message *m)
 #define REFUSE(r, status, ...) (admin_refuse(r, status, __VA_ARGS__), false)
 
 /* The role may have changed while its password was checked: the newest state counts. */
-static bool check(struct admin_request *r, const struct message_password *m)
+static bool check(struct admin_request *r, const struct message_password *m, struct bytes command)
 {
     const struct execute_access *rules = &r->admin->node->access;
     const struct access *a = r->admin->control->view->access;
@@ -89,6 +90,9 @@ static bool check(struct admin_request *r, const struct message_password *m)
         return REFUSE(r, 401, "%s", arena_cstr(&r->arena, login_refusal(m, &r->arena)));
     if (!role->login)
         return REFUSE(r, 401, "%.*s is not permitted to log in", BYTES_FMT(m->role));
+    r->caller.role = role->id;
+    r->caller.name = m->role;
+    command_log_begin(r, command);
     if (!access_has_datacenter(a, role->id, rules->datacenter))
         return REFUSE(r, 403, "%.*s does not have access to this datacenter", BYTES_FMT(m->role));
     if (rules->authorizes && !access_permits(a, role->id, needed, all_of_cassandra))
@@ -104,5 +108,5 @@ struct bytes admin_login_reply(struct admin_request *r, const struct message *m)
     struct asked *asked = container_of(m, struct asked, m.head);
     r->logs_in = false;
     explicit_bzero((void *)asked->m.password.p, asked->m.password.n);
-    return check(r, &asked->m) ? asked->command : BYTES_NULL;
+    return check(r, &asked->m, asked->command) ? asked->command : BYTES_NULL;
 }

@@ -52,18 +52,17 @@ static void put_field(struct buf *out, const char *name, struct bytes text)
     put_escaped(out, text);
 }
 
-static void put_line(struct request *r, const struct entry *e, struct bytes batch)
+struct source {
+    struct bytes user;
+    const char *address;
+    uint16_t port;
+};
+
+static void put_entry(struct execute_host *h, const struct source *s, const struct entry *e,
+                      struct bytes keyspace, struct bytes batch)
 {
-    struct execute_host *h = r->host;
-    const struct caller *s = r->caller;
     const struct execute_audit *a = h->audit;
-    struct bytes user = bytes_is_null(s->role_name) ? bytes_str("anonymous") : s->role_name;
-    /* The caller's keyspace excludes nothing: else `USE system` would hide what is done to
-     * roles. */
-    struct bytes keyspace = e->keyspace.n ? e->keyspace : s->keyspace;
-    if ((e->keyspace.n ? is_filtered(&a->keyspaces, keyspace)
-                       : !is_included(&a->keyspaces, keyspace)) ||
-        is_filtered(&a->categories, bytes_str(e->category)) || is_filtered(&a->users, user))
+    if (is_filtered(&a->categories, bytes_str(e->category)) || is_filtered(&a->users, s->user))
         return;
     struct buf *out = &h->audited;
     if (out->n > a->waiting_bytes_max) {
@@ -73,7 +72,7 @@ static void put_line(struct request *r, const struct entry *e, struct bytes batc
     if (a->put_head)
         a->put_head(out, h->now.wall);
     buf_put_str(out, "user:");
-    put_escaped(out, user);
+    put_escaped(out, s->user);
     buf_put_str(out, "|host:/");
     type_to_text(type_native(TYPE_INET), h->address, out);
     buf_printf(out, ":%u|source:/%s", h->port, s->address);
@@ -86,6 +85,25 @@ static void put_line(struct request *r, const struct entry *e, struct bytes batc
     put_field(out, "scope", e->scope);
     put_field(out, "operation", e->operation);
     buf_u8(out, '\n');
+}
+
+static void put_line(struct request *r, const struct entry *e, struct bytes batch)
+{
+    const struct caller *s = r->caller;
+    const struct audit_filter *keyspaces = &r->host->audit->keyspaces;
+    struct bytes user = bytes_is_null(s->role_name) ? bytes_str("anonymous") : s->role_name;
+    /* The caller's keyspace excludes nothing: else `USE system` would hide what is done to
+     * roles. */
+    struct bytes keyspace = e->keyspace.n ? e->keyspace : s->keyspace;
+    if (e->keyspace.n ? !is_filtered(keyspaces, keyspace) : is_included(keyspaces, keyspace))
+        put_entry(r->host, &(struct source){user, s->address, s->port}, e, keyspace, batch);
+}
+
+void audit_command(struct execute_host *h, const struct audit_command *c)
+{
+    put_entry(h, &(struct source){c->user, c->address, c->port},
+              &(struct entry){c->type, c->category, .operation = c->operation}, BYTES_NULL,
+              BYTES_NULL);
 }
 
 /* --- What was done ---------------------------------------------------------------------------- */

@@ -32,4 +32,17 @@ struct request;
 /* Appends the line of a request that is being answered to its host's. */
 void audit_request(struct request *r, bool has_failed);
 
+/* A line about a command of the admin interface. */
+struct audit_command {
+    struct bytes user;
+    const char *address;
+    uint16_t port;
+    const char *type, *category;
+    struct bytes operation;
+};
+struct execute_host;
+/* Appends it to the host's lines. A command can concern any keyspace, so no filter of keyspaces
+ * applies. */
+void audit_command(struct execute_host *h, const struct audit_command *c);
+
 #endif

@@ -53,6 +53,12 @@ static void say(void *ctx, bool is_error, const char *text)
         log_warn("admin", "%s", text);
 }
 
+static void inform(void *ctx, const char *text)
+{
+    (void)ctx;
+    log_info("admin", "%s", text);
+}
+
 /* main() waits for the signal. */
 static void stop(void *ctx)
 {
@@ -218,6 +224,7 @@ const struct admin_driver server_admin_driver = {
     .aside = aside,
     .serve_clients = serve_clients,
     .say = say,
+    .inform = inform,
     .stop = stop,
     .rest = rest,
     .set_log_level = set_log_level,

@@ -1,6 +1,7 @@
 /* See admin_call.h. The calls that take a few lines are here. */
 #include "server/shard/admin_call.h"
 
+#include "server/execute/audit.h"
 #include "server/shard/shard.h"
 
 void shard_admin(struct shard *s, struct message_admin *m)
@@ -25,6 +26,13 @@ void shard_admin(struct shard *s, struct message_admin *m)
     message_reply(&s->out, &m->head,
                   fail_set(&m->fail, ERR_INVALID, "Shard %u has no handler for this request",
                            (unsigned)s->id));
+}
+
+/* The question lends a struct audit_command. */
+void admin_audit(struct shard *s, struct message_admin *m)
+{
+    audit_command(&s->host, (const void *)m->data.p);
+    message_reply(&s->out, &m->head, OK);
 }
 
 void admin_store(struct shard *s, struct message_admin *m)
