@@ -9,6 +9,7 @@
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/pace.h"
+#include "server/backup/commands/permissions.h"
 #include "server/backup/commands/sstable_work.h"
 #include "server/backup/rows/backup.h"
 
@@ -29,7 +30,7 @@ static const struct table *take_table(struct admin_request *r)
         admin_refuse(r, 400, "%s.%s is a system table", keyspace, name);
     else if (d == NULL || d->sstables == NULL)
         admin_refuse(r, 501, "this node cannot read SSTables");
-    return r->answered ? NULL : t;
+    return r->answered || !permissions_allow_import(r, t) ? NULL : t;
 }
 
 static bool is_absolute(struct admin_request *r, const char *path)

@@ -10,6 +10,7 @@
 #include "cql/types/calendar.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
+#include "server/backup/commands/permissions.h"
 #include "server/cluster/features.h"
 
 #include <errno.h>
@@ -403,6 +404,8 @@ void route_snapshot(struct admin_request *r)
     r->kept =
         json_pack("{s:o,s:o}", "names", names, "manifest",
                   snapshot_manifest(r->admin, r->admin->control->view->schema, names, tag, ttl_ms));
+    if (!permissions_allow_snapshot(r, names))
+        return;
     if (tag_is_taken(r, tag, names)) {
         admin_refuse(r, 409, "Snapshot %s already exists.", tag);
         return;

@@ -3,7 +3,9 @@
 
 #include "cql/schema/cdc.h"
 #include "cql/schema/describe/describe.h"
+#include "cql/schema/index.h"
 #include "cql/schema/notes.h"
+#include "server/backup/commands/permissions.h"
 
 void statements_append(struct statements *s, struct restore_statement statement)
 {
@@ -26,7 +28,8 @@ bool statements_creates(struct statements *s, struct bytes resource, struct byte
 }
 
 /* The words go behind CREATE TABLE, CREATE CUSTOM INDEX and so on. */
-static void add_create(struct statements *s, const struct buf *text, const char *purpose)
+static void add_create(struct statements *s, const struct buf *text, const char *purpose,
+                       struct bytes adds_to)
 {
     const char *all = arena_cstr(s->arena, buf_bytes(text));
     size_t words = strcspn(all, " ");
@@ -39,7 +42,7 @@ static void add_create(struct statements *s, const struct buf *text, const char 
     buf_put(&out, all, words);
     buf_put_str(&out, s->is ? " IF NOT EXISTS" : "");
     buf_put_bytes(&out, bytes_skip(buf_bytes(text), words));
-    statements_append(s, (struct restore_statement){{buf_bytes(&out), false}, purpose});
+    statements_append(s, (struct restore_statement){{buf_bytes(&out), false}, purpose, adds_to});
 }
 
 /* The text has several statements, each behind a line break. */
@@ -54,8 +57,9 @@ static void add_notes(struct statements *s, struct bytes text, struct bytes name
             quote = quote ? 0 : c;
         if (quote || c != ';')
             continue;
-        statements_append(s, (struct restore_statement){
-                                 {bytes_of(text.p + start, i + 1 - start), false}, purpose});
+        statements_append(
+            s, (struct restore_statement){{bytes_of(text.p + start, i + 1 - start), false},
+                                          .purpose = purpose});
         start = i + 2;
     }
 }
@@ -84,7 +88,7 @@ static void add_keyspace_itself(struct statements *s, const struct keyspace *ks,
     }
     /* Its replication may name datacenters that this cluster does not have. */
     if (!exists)
-        add_create(s, &text, NULL);
+        add_create(s, &text, NULL, resource_data(a, BYTES_NULL, BYTES_NULL));
     creates(s, resource_data(a, ks->name, bytes_str("*")), name, BYTES_NULL, exists);
     creates(s, resource_functions(a, ks->name), name, BYTES_NULL, exists);
     if (creates(s, resource_data(a, ks->name, BYTES_NULL), name, BYTES_NULL, exists))
@@ -98,11 +102,13 @@ static void add_type(struct statements *s, const struct user_type *type, struct 
     struct buf text = buf_in(s->arena), notes = buf_in(s->arena);
     copy.keyspace = keyspace;
     describe_type(&copy, &text);
-    add_create(s, &text, NULL);
+    bool exists = s->is && schema_type(s->is, keyspace, type->name);
+    add_create(s, &text, NULL,
+               exists ? BYTES_NULL : resource_data(s->arena, keyspace, bytes_str("*")));
     /* Types have no permissions, so this is no resource that a grant names. */
     struct bytes key =
         arena_printf(s->arena, "types/%.*s/%.*s", BYTES_FMT(type->keyspace), BYTES_FMT(type->name));
-    if (statements_creates(s, key, key, s->is && schema_type(s->is, keyspace, type->name)))
+    if (statements_creates(s, key, key, exists))
         describe_type_notes(&copy, &notes);
     add_notes(s, buf_bytes(&notes), type->name);
 }
@@ -113,18 +119,66 @@ static void add_function(struct statements *s, const struct user_function *f, st
     struct buf text = buf_in(s->arena);
     copy.keyspace = keyspace;
     describe_function(&copy, &text);
-    add_create(s, &text, NULL);
+    bool exists = s->is && schema_function_signed(s->is, keyspace, f->signature);
+    add_create(s, &text, NULL, exists ? BYTES_NULL : resource_functions(s->arena, keyspace));
     creates(s, resource_function(s->arena, f->keyspace, f->signature), keyspace, BYTES_NULL,
-            s->is && schema_function_signed(s->is, keyspace, f->signature));
+            exists);
+}
+
+/* Adds the types of a schema that the arguments of one of its functions use. */
+static void add_argument_types(struct statements *s, const struct user_function *f,
+                               struct bytes keyspace)
+{
+    const struct schema *from =
+        schema_function_signed(s->was, f->keyspace, f->signature) == f ? s->was : s->is;
+    size_t count;
+    const struct user_type **types =
+        describe_types_order(from, schema_keyspace(from, f->keyspace), s->arena, &count);
+    for (size_t i = 0; i < count; i++)
+        for (uint16_t k = 0; k < f->args_count; k++)
+            if (type_references_udt(f->args[k], f->keyspace, types[i]->name))
+                add_type(s, types[i], keyspace);
+}
+
+/* A mask must be a function of its table's keyspace. Another function with the same signature might
+ * reveal the values. */
+static void add_mask_function(struct statements *s, const struct user_function *f,
+                              struct bytes keyspace)
+{
+    const struct user_function *there = schema_function_signed(s->is, keyspace, f->signature);
+    if (there && !bytes_equal(keyspace, f->keyspace) && !bytes_equal(there->body, f->body))
+        s->conflict = (const char *)arena_printf(
+                          s->arena,
+                          "the function %.*s.%.*s masks a column, but %.*s has a different "
+                          "function with that signature: drop it, or restore into another keyspace",
+                          BYTES_FMT(f->keyspace), BYTES_FMT(f->signature), BYTES_FMT(keyspace))
+                          .p;
+    add_argument_types(s, f, keyspace);
+    add_function(s, f, keyspace);
+}
+
+/* Gives a new table its masks, and adds their functions. */
+static void add_masks(struct statements *s, const struct table *t, struct table *copy)
+{
+    copy->columns = arena_array(s->arena, struct column, t->columns_count);
+    for (uint16_t i = 0; i < t->columns_count; i++) {
+        struct column *c = &copy->columns[i];
+        *c = t->columns[i];
+        c->mask = permissions_mask_of_copy(s->is, t, c);
+        const struct user_function *f =
+            column_mask_function(c->mask == t->columns[i].mask ? s->was : s->is, t->keyspace, c);
+        if (f)
+            add_mask_function(s, permissions_function_of_copy(s->is, f), copy->keyspace);
+    }
 }
 
 static void add_view(struct statements *s, const struct mview *v, struct bytes keyspace)
 {
     struct buf text = buf_in(s->arena);
     describe_view(s->was, v, keyspace, &text);
-    add_create(s, &text, NULL);
-    creates(s, resource_data(s->arena, v->keyspace, v->name), keyspace, v->name,
-            s->is && schema_view(s->is, keyspace, v->name));
+    bool exists = s->is && schema_view(s->is, keyspace, v->name);
+    add_create(s, &text, NULL, exists ? BYTES_NULL : resource_data(s->arena, keyspace, v->base));
+    creates(s, resource_data(s->arena, v->keyspace, v->name), keyspace, v->name, exists);
 }
 
 /* The option cdc of the table creates its log. */
@@ -143,11 +197,11 @@ static void add_log(struct statements *s, const struct table *log, const struct 
         copy.options.comment = arena_printf(s->arena, "CDC log for %.*s.%.*s",
                                             BYTES_FMT(base->keyspace), BYTES_FMT(base->name));
     describe_log_options(&copy, &text);
-    statements_append(
-        s,
-        (struct restore_statement){
-            {buf_bytes(&text), false},
-            (const char *)arena_printf(s->arena, "the options of %.*s", BYTES_FMT(copy.name)).p});
+    statements_append(s, (struct restore_statement){
+                             {buf_bytes(&text), false},
+                             .purpose = (const char *)arena_printf(s->arena, "the options of %.*s",
+                                                                   BYTES_FMT(copy.name))
+                                            .p});
 }
 
 /* The name of an index is unique in its keyspace, so that of a renamed table gets a prefix. */
@@ -158,10 +212,13 @@ static void add_index(struct statements *s, const struct table *t, struct index 
     if (is_renamed)
         index.name = arena_printf(s->arena, "%.*s_%.*s", BYTES_FMT(t->name), BYTES_FMT(index.name));
     describe_index(t, &index, &text);
+    const struct table *indexed;
+    bool exists = s->is && schema_index(s->is, t->keyspace, index.name, &indexed);
     add_create(s, &text,
                is_renamed
                    ? (const char *)arena_printf(s->arena, "the index %.*s", BYTES_FMT(index.name)).p
-                   : NULL);
+                   : NULL,
+               exists ? BYTES_NULL : resource_data(s->arena, t->keyspace, t->name));
 }
 
 static void add_table_itself(struct statements *s, const struct table *t, struct bytes keyspace,
@@ -173,11 +230,14 @@ static void add_table_itself(struct statements *s, const struct table *t, struct
     bool exists = s->is && schema_table(s->is, keyspace, name);
     copy.keyspace = keyspace;
     copy.name = name;
+    if (s->is && !exists)
+        add_masks(s, t, &copy);
     if (t->is_compact)
         describe_compact_table(&copy, &text);
     else
         describe_table(&copy, false, &text);
-    add_create(s, &text, NULL);
+    add_create(s, &text, NULL,
+               exists ? BYTES_NULL : resource_data(s->arena, keyspace, bytes_str("*")));
     if (creates(s, resource_data(s->arena, t->keyspace, t->name), keyspace, name, exists))
         describe_table_notes(&copy, &notes);
     add_notes(s, buf_bytes(&notes), name);
@@ -201,7 +261,7 @@ void statements_add_keyspace(struct statements *s, const struct keyspace *ks, st
     for (int aggregates = 0; aggregates < 2; aggregates++)
         for (size_t i = 0; (f = schema_next_function(s->was, ks, &i));)
             if (f->is_aggregate == aggregates)
-                add_function(s, f, name);
+                add_function(s, s->is ? permissions_function_of_copy(s->is, f) : f, name);
     for (size_t i = 0; (t = schema_next_table(s->was, ks, &i));)
         if (backup_takes_table(t))
             add_table_itself(s, t, name, t->name);

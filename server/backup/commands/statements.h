@@ -11,6 +11,9 @@ struct restore_statement {
     /* NULL: the rows cannot be restored without it. Otherwise it says what the statement does,
      * for a warning, without any secret that the statement has. */
     const char *purpose;
+    /* The resource to which the statement adds an object: all keyspaces, the tables or functions of
+     * a keyspace, or a table. It is null if the object exists, and for other statements. */
+    struct bytes adds_to;
 };
 
 /* The caller sets the fields up to `created`. */
@@ -26,6 +29,8 @@ struct statements {
      * from the beginning counts as created even if it exists. */
     json_t *created;
     struct buf list; /* of struct restore_statement */
+    /* NULL, or why the statements must not run. */
+    const char *conflict;
 };
 
 /* These add a whole keyspace, or one table with what it needs, or the views of a table, under the
@@ -34,7 +39,8 @@ void statements_add_keyspace(struct statements *s, const struct keyspace *ks, st
 void statements_add_table(struct statements *s, const struct table *t, struct bytes keyspace,
                           struct bytes name);
 void statements_add_views(struct statements *s, const struct table *t, struct bytes keyspace);
-/* Adds the grants on what has been created so far. With with_roles it also adds the roles that are
+/* Adds the grants on what has been created so far: those of the backup, or for a copy those of its
+ * original (permissions.h). With with_roles it also adds the roles that are
  * missing, with all of their grants. Either snapshot of roles may be NULL. Returns how many roles
  * have such grants but do not exist. In statements_access.c. */
 size_t statements_add_access(struct statements *s, const struct access *was,

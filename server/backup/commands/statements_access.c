@@ -2,6 +2,9 @@
 #include "server/backup/commands/statements.h"
 
 #include "cql/schema/describe/describe.h"
+#include "server/backup/commands/permissions.h"
+
+#include <stdlib.h>
 
 static void put_qualified(struct buf *out, const char *what, struct bytes keyspace)
 {
@@ -18,6 +21,8 @@ struct bytes statements_resource(const struct statements *s, struct bytes resour
          is_function = bytes_starts_with(resource, bytes_str("functions"));
     const struct user_function *f =
         signature.p ? schema_function_signed(s->was, resource_keyspace(resource), signature) : NULL;
+    if (signature.p && f == NULL && s->is) /* a mask that is newer than the backup */
+        f = schema_function_signed(s->is, resource_keyspace(resource), signature);
     if (!bytes_is_null(table)) {
         put_qualified(&out, "TABLE ", keyspace);
         put_qualified(&out, ".", table);
@@ -50,8 +55,8 @@ struct bytes statements_resource(const struct statements *s, struct bytes resour
 
 static void add(struct statements *s, const struct buf *text, struct bytes purpose)
 {
-    statements_append(
-        s, (struct restore_statement){{buf_bytes(text), true}, arena_cstr(s->arena, purpose)});
+    statements_append(s, (struct restore_statement){{buf_bytes(text), true},
+                                                    .purpose = arena_cstr(s->arena, purpose)});
 }
 
 /* --- Roles ------------------------------------------------------------------------------------ */
@@ -132,16 +137,27 @@ static bool exists(const struct statements *s, struct bytes resource)
     return bytes_is_null(keyspace) || schema_keyspace(s->is, keyspace);
 }
 
-/* Returns null if the grant is not to be restored. */
+static struct bytes own_name(const struct statements *s, struct bytes resource)
+{
+    return statements_resource(s, resource, resource_keyspace(resource), resource_table(resource));
+}
+
+/* True if the resource exists, and the statements create it again under another name. */
+static bool is_copied(const struct statements *s, struct bytes resource)
+{
+    const char *target = created_as(s, resource);
+    return target && exists(s, resource) && !bytes_equal_str(own_name(s, resource), target);
+}
+
+/* Returns null if the backup's grant is not to be restored. */
 static struct bytes target_of(const struct statements *s, const struct access_role *role,
                               struct bytes resource)
 {
+    if (is_copied(s, resource) && !is_new(s, role))
+        return BYTES_NULL;
     if (created_as(s, resource))
         return bytes_str(created_as(s, resource));
-    return is_new(s, role) && exists(s, resource)
-               ? statements_resource(s, resource, resource_keyspace(resource),
-                                     resource_table(resource))
-               : BYTES_NULL;
+    return is_new(s, role) && exists(s, resource) ? own_name(s, resource) : BYTES_NULL;
 }
 
 static void add_grant(struct statements *s, const struct access_role *role, uint32_t permissions,
@@ -154,6 +170,37 @@ static void add_grant(struct statements *s, const struct access_role *role, uint
     buf_printf(&text, " ON %.*s TO ", BYTES_FMT(target));
     describe_string(role->name, &text);
     add(s, &text, buf_bytes(&text));
+}
+
+static int compare_grant(const void *resource, const void *grant)
+{
+    return bytes_compare(*(const struct bytes *)resource,
+                         ((const struct access_grant *)grant)->resource);
+}
+
+/* Returns the permissions that were granted on exactly this resource. The role may be NULL. */
+static uint32_t granted_on(const struct access_role *role, struct bytes resource)
+{
+    const struct access_grant *g =
+        role && role->grants_count
+            ? bsearch(&resource, role->grants, role->grants_count, sizeof *g, compare_grant)
+            : NULL;
+    return g ? g->permissions : 0;
+}
+
+static void add_grants_on_copies(struct statements *s, const struct access *was,
+                                 const struct access_role *present)
+{
+    const struct access_role *saved = access_role_named(was, present->name);
+    for (uint32_t i = 0; i < present->grants_count; i++) {
+        const struct access_grant *g = &present->grants[i];
+        if (!is_copied(s, g->resource))
+            continue;
+        uint32_t permissions =
+            permissions_of_copy(s, g->resource, granted_on(saved, g->resource), g->permissions);
+        if (permissions)
+            add_grant(s, present, permissions, bytes_str(created_as(s, g->resource)));
+    }
 }
 
 size_t statements_add_access(struct statements *s, const struct access *was,
@@ -183,5 +230,7 @@ size_t statements_add_access(struct statements *s, const struct access *was,
         }
         absent_count += is_absent && has_grants;
     }
+    for (uint32_t i = 0; is && i < is->roles_count; i++)
+        add_grants_on_copies(s, was, &is->roles[i]);
     return absent_count;
 }
