@@ -51,6 +51,7 @@ struct admin_snapshots {
     err_t (*remove_tables)(void *ctx, const char *directory, const json_t *tables,
                            const json_t *manifest, struct fail *fail);
     json_t *(*list)(void *ctx);
+    err_t (*check_listed)(void *ctx, const char *tag, struct fail *fail);
     err_t (*schema)(void *ctx, const char *directory, struct arena *a, struct bytes *out,
                     struct fail *fail);
 };
@@ -161,7 +162,8 @@ typedef void admin_route(struct admin_request *r);
 struct admin_caller {
     bool is_client;
     struct address address;
-    /* ROLE_NOBODY and no name, unless the client has logged in. The name is in the request's arena. */
+    /* ROLE_NOBODY and no name, unless the client has logged in. The name is in the request's
+     * arena. */
     uint32_t role;
     struct bytes name;
 };

@@ -201,6 +201,11 @@ static json_t *snapshot_list(void *ctx)
     return snapshots_list(directory(ctx));
 }
 
+static err_t snapshot_check_listed(void *ctx, const char *tag, struct fail *fail)
+{
+    return snapshots_check_listed(directory(ctx), tag, fail);
+}
+
 static err_t snapshot_schema(void *ctx, const char *path, struct arena *a, struct bytes *out,
                              struct fail *fail)
 {
@@ -217,6 +222,7 @@ static const struct admin_snapshots admin_snapshots = {
     .remove = snapshot_remove,
     .remove_tables = snapshot_remove_tables,
     .list = snapshot_list,
+    .check_listed = snapshot_check_listed,
     .schema = snapshot_schema,
 };
 

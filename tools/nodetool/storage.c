@@ -246,10 +246,22 @@ static json_t *table_list(const char *text)
     return tables;
 }
 
+/* An empty list, as an unset shell variable gives it, would otherwise select all tables. */
+static bool refuse_empty_list(struct nodetool *n)
+{
+    const char *list = nodetool_option(n->options, "-kt");
+    if (list == NULL || list[strspn(list, ", ")])
+        return false;
+    nodetool_refuse(n, "-kt needs at least one keyspace.table");
+    return true;
+}
+
 /* POST snapshot {"tag", "keyspaces", "tables": ["keyspace.table"], "skip_flush", "ttl"} →
  * {"tag"} */
 int command_snapshot(struct nodetool *n)
 {
+    if (refuse_empty_list(n))
+        return n->status;
     const char *tag = nodetool_option(n->options, "-t"),
                *ttl = nodetool_option(n->options, "--ttl"),
                *one = nodetool_option(n->options, "-cf"),
@@ -363,9 +375,11 @@ int command_clearsnapshot(struct nodetool *n)
 }
 
 /* POST restoresnapshot {"tag", "keyspaces", "tables": ["keyspace.table"]} → {"tables":
- * ["keyspace.table"], "made": likewise, "rows", "warnings"} */
+ * ["keyspace.table"], "made": likewise, "rows", "omitted", "warnings"} */
 int command_restoresnapshot(struct nodetool *n)
 {
+    if (refuse_empty_list(n))
+        return n->status;
     const char *tag = nodetool_option(n->options, "-t");
     json_t *args = json_pack("{s:s,s:o,s:o}", "tag", tag, "keyspaces", word_array(n), "tables",
                              table_list(nodetool_option(n->options, "-kt")));
@@ -382,6 +396,8 @@ int command_restoresnapshot(struct nodetool *n)
     else
         buf_printf(n->out, " from snapshot %s: %lld rows\n", tag, (long long)json_int(a, "rows"));
     nodetool_put_warnings(n, a);
+    if (json_int(a, "omitted"))
+        nodetool_error(n, "the restore is incomplete: see the warnings");
     json_decref(a);
     return n->status;
 }

@@ -100,6 +100,10 @@ static bool check_names(struct admin_request *r)
             admin_refuse(r, 404, "Unknown keyspace/cf pair (%.*s.%s)", BYTES_FMT(ks), dot + 1);
             return false;
         }
+        if (admin_find_table(s, names[i])->is_log) {
+            admin_refuse(r, 400, "%s is a change log, which a snapshot cannot contain", names[i]);
+            return false;
+        }
     }
     return true;
 }
@@ -343,11 +347,36 @@ static void copy_next(struct admin_request *r)
                     copied);
 }
 
+/* Returns a table that has been dropped or truncated since the snapshot began, or NULL. */
+static const char *find_lost_table(const struct admin_request *r)
+{
+    const json_t *tables = json_object_get(json_object_get(r->kept, "manifest"), "tables");
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        const json_t *entry = json_array_get(tables, i);
+        const struct table *t =
+            admin_find_table(r->admin->control->view->schema, text_at(entry, "table"));
+        json_t *id = t ? json_of_uuid(&t->id) : NULL;
+        bool is_same = t && json_equal(id, json_object_get(entry, "id")) &&
+                       (json_int_t)t->incarnation == number_at(entry, "incarnation");
+        json_decref(id);
+        if (!is_same)
+            return text_at(entry, "table");
+    }
+    return NULL;
+}
+
 static void copied(struct admin_request *r)
 {
     struct taking *t = r->state;
     if (taking_failed(r))
         return;
+    const char *lost = find_lost_table(r);
+    if (lost) {
+        remove_taken(r);
+        admin_refuse(r, 409, "%s was dropped or truncated while the snapshot was being taken",
+                     lost);
+        return;
+    }
     note_copies(r);
     if (++t->shard < r->admin->node->topology.shards)
         copy_next(r);
@@ -518,6 +547,16 @@ static err_t clear(struct admin_request *r, json_t *m, struct fail *fail)
     return err;
 }
 
+static void cleared(struct admin_request *r)
+{
+    struct fail fail = {.arena = &r->arena};
+    if (files(r)->check_listed(ctx_of(r), admin_text(r, "tag"), &fail) != OK)
+        admin_refuse(r, 409, "%.*s, so that directory was not cleared: delete it by hand",
+                     BYTES_FMT(fail.message));
+    else
+        admin_answer_done(r);
+}
+
 /* POST {"tag" or "all", "keyspaces": […], "older_than": "1h", "older_than_timestamp":
  * "2022-12-03T10:15:30Z"}. What is not there is no error, as in Cassandra. */
 void route_clearsnapshot(struct admin_request *r)
@@ -556,7 +595,7 @@ void route_clearsnapshot(struct admin_request *r)
     if (err != OK)
         admin_refuse_err(r, err, fail.message);
     else
-        admin_tell_kept(r, admin_answer_done);
+        admin_tell_kept(r, cleared);
 }
 
 static void expired_done(void *ctx, struct admin_request *r)

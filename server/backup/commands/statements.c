@@ -177,7 +177,10 @@ static void add_view(struct statements *s, const struct mview *v, struct bytes k
     struct buf text = buf_in(s->arena);
     describe_view(s->was, v, keyspace, &text);
     bool exists = s->is && schema_view(s->is, keyspace, v->name);
-    add_create(s, &text, NULL, exists ? BYTES_NULL : resource_data(s->arena, keyspace, v->base));
+    const char *purpose =
+        (const char *)arena_printf(s->arena, "the view %.*s", BYTES_FMT(v->name)).p;
+    add_create(s, &text, s->are_views_optional ? purpose : NULL,
+               exists ? BYTES_NULL : resource_data(s->arena, keyspace, v->base));
     creates(s, resource_data(s->arena, v->keyspace, v->name), keyspace, v->name, exists);
 }
 

@@ -24,6 +24,8 @@ struct statements {
     const struct schema *was, *is;
     /* NULL, or the replication of new keyspaces as a CQL map. */
     const char *replication;
+    /* The rows are restored even if a view cannot be created. */
+    bool are_views_optional;
     /* An object. Its keys are the resources (cql/access/resource.h) of the backup that the
      * statements create, and its values are their new names as GRANT takes them. What is in it
      * from the beginning counts as created even if it exists. */

@@ -412,6 +412,39 @@ json_t *snapshots_list(const char *data_directory)
     return list;
 }
 
+/* A directory without the file `schema` is somebody else's, such as a snapshot of Cassandra. */
+static err_t check_listed(const char *directory, const char *tag, struct fail *fail)
+{
+    const char *name = strrchr(directory, '/') + 1;
+    size_t n = tag ? strlen(tag) : 0;
+    if ((tag && (strncmp(name, tag, n) != 0 || (name[n] && name[n] != '~'))) ||
+        (!exists(join(fail->arena, directory, "schema")) && (errno != EACCES || tag == NULL)))
+        return OK;
+    json_t *m = read_manifest(directory, fail->arena);
+    if (m == NULL)
+        return fail_set(fail, ERR_CORRUPT, "%s/manifest.json is missing, damaged or unreadable",
+                        directory);
+    json_decref(m);
+    return OK;
+}
+
+err_t snapshots_check_listed(const char *data_directory, const char *tag, struct fail *fail)
+{
+    const char *top = join(fail->arena, data_directory, "snapshots");
+    json_t *places = snapshot_links_find(data_directory, fail->arena);
+    DIR *d = opendir(top);
+    err_t err = OK;
+    for (struct dirent *e; err == OK && d && (e = readdir(d));)
+        if (is_whole(e))
+            err = check_listed(join(fail->arena, top, e->d_name), tag, fail);
+    for (size_t i = 0; err == OK && i < json_array_size(places); i++)
+        err = check_listed(json_string_value(json_array_get(places, i)), tag, fail);
+    if (d)
+        closedir(d);
+    json_decref(places);
+    return err;
+}
+
 err_t snapshots_ready(const char *directory, struct fail *fail)
 {
     json_t *m = read_manifest(directory, fail->arena);

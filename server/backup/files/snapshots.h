@@ -49,6 +49,10 @@ err_t snapshots_remove_tables(const char *data_directory, const char *directory,
 /* Returns the manifests of all whole snapshots, by name, each with its "directory": a new
  * reference. A snapshot whose manifest cannot be read is passed over. */
 json_t *snapshots_list(const char *data_directory);
+/* ERR_CORRUPT, naming the directory, if snapshots_list() passes over a snapshot with that tag, or
+ * with any tag if it is NULL. */
+err_t snapshots_check_listed(const char *data_directory, const char *tag,
+                             struct fail *fail) MUST_USE;
 /* Makes a snapshot that is listed ready to be restored. */
 err_t snapshots_ready(const char *directory, struct fail *fail) MUST_USE;
 /* Reads the file `schema` of a snapshot into a. */

@@ -179,6 +179,7 @@ UNUSED static void pretended_begin(struct pretended *p)
                                                      .sync_dumps = pretended_snapshot_remove,
                                                      .sync_places = pretended_places_sync,
                                                      .remove = pretended_snapshot_remove,
+                                                     .check_listed = pretended_snapshot_remove,
                                                      .list = pretended_snapshots};
     static const char *const hosts[] = {"127.0.0.1",    "localhost",          "[::1]",
                                         "node.example", "proxy.example:8080", NULL};

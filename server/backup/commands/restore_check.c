@@ -1,0 +1,50 @@
+/* See restore_check.h. */
+#include "server/backup/commands/restore_check.h"
+
+#include "cql/schema/compact.h"
+#include "server/admin/route_tools.h"
+#include "server/backup/commands/permissions.h"
+#include "storage/jobs/restore_map.h"
+
+static bool was_dropped(const struct table *t, struct bytes column)
+{
+    for (size_t i = 0; i < t->dropped_count; i++)
+        if (bytes_equal(t->dropped[i].name, column))
+            return true;
+    return false;
+}
+
+/* Dropping a column is a later deletion, which a restore does not undo. So it is no omission. */
+err_t restore_check_table(struct admin_request *r, const struct table *saved, const char *into,
+                          json_t *warnings, json_int_t *omitted, struct fail *fail)
+{
+    const struct schema *is = r->admin->control->view->schema;
+    const struct table *t = admin_find_table(is, into);
+    struct restore_map map;
+    TRY(permissions_check_restore(r, saved, into, fail));
+    if (t == NULL)
+        return OK;
+    err_t err = restore_map_init(&map, saved, t, fail);
+    restore_map_free(&map);
+    TRY(err);
+    for (uint16_t i = 0; i < saved->columns_count; i++) {
+        const struct column *c = &saved->columns[i], *now = table_column(t, c->name);
+        const char *problem = NULL;
+        if (column_is_hidden(saved, c))
+            continue;
+        if (now == NULL && !was_dropped(t, c->name)) {
+            problem = "does not exist, so its values are not restored";
+            ++*omitted;
+        } else if (now == NULL || now->dropped_us > c->dropped_us) {
+            problem = "was dropped, so its earlier values are not restored";
+        } else if (!now->mask && !uuid_equal(&t->id, &saved->id) &&
+                   permissions_mask_of_copy(is, saved, c)) {
+            problem = "has no mask, although its source has one";
+        }
+        if (problem)
+            json_array_append_new(warnings,
+                                  json_of(arena_printf(&r->arena, "the column %.*s of %s %s",
+                                                       BYTES_FMT(c->name), into, problem)));
+    }
+    return OK;
+}

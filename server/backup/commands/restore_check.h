@@ -1,0 +1,13 @@
+/* The checks on each table of a backup or snapshot, before a restore changes anything. */
+#ifndef SERVER_BACKUP_COMMANDS_RESTORE_CHECK_H
+#define SERVER_BACKUP_COMMANDS_RESTORE_CHECK_H
+
+#include "server/admin/admin.h"
+
+/* Checks that the caller may restore the saved table into "keyspace.table" (ERR_UNAUTHORIZED), and
+ * that the rows fit if that table exists (ERR_INVALID). Appends a warning for each column that
+ * loses its values or its mask. Adds to *omitted the columns that the target has never had. */
+err_t restore_check_table(struct admin_request *r, const struct table *saved, const char *into,
+                          json_t *warnings, json_int_t *omitted, struct fail *fail) MUST_USE;
+
+#endif

@@ -1,0 +1,90 @@
+"""The commands for snapshots exit with 0 only if they have done all that was asked."""
+
+import shutil
+import subprocess
+
+import pytest
+
+import clusters
+from test_snapshots import content, directory_of, fill, listed, nodetool, program
+
+
+@pytest.fixture
+def taken(make_node):
+    """A node with the snapshot s of ks.t and ks.u, and a connection."""
+    node = make_node('--materialized-views-enabled=true', '--auto-snapshot=false').start()
+    c = node.connect()
+    fill(c, tables=('t', 'u'), rows=20)
+    nodetool(node, 'snapshot', '-t', 's', 'ks')
+    return node, c
+
+
+def test_what_cannot_be_done_is_refused_beforehand(taken):
+    node, c = taken
+    c.query('TRUNCATE ks.t')
+    c.query('DROP TABLE ks.u')
+    for words, message in ((('ks', 'typo'), 'typo is not among'), (('ks.t',), 'ks.t is not among'),
+                           (('-kt', 'ks.t,ks.typo'), 'ks.typo is not among'),
+                           (('-kt', ''), 'at least one')):
+        assert message in nodetool(node, 'restoresnapshot', '-t', 's', *words, status=1)
+    c.query("CREATE TABLE ks.u (k text PRIMARY KEY) WITH cdc = {'enabled': true}")
+    assert 'different primary key' in nodetool(node, 'restoresnapshot', '-t', 's', status=1)
+    assert content(c) == []
+    assert 'change log' in nodetool(node, 'snapshot', '-kt', 'ks.u_scylla_cdc_log', status=1)
+
+
+def test_columns_that_are_left_out_are_named(taken):
+    node, c = taken
+    c.query('ALTER TABLE ks.t DROP v')
+    nodetool(node, 'restoresnapshot', '-t', 's')
+    c.query('ALTER TABLE ks.u DROP v')
+    c.query('DROP TABLE ks.t')
+    c.query('CREATE TABLE ks.t (k int, c int, PRIMARY KEY (k, c))')
+    said = nodetool(node, 'restoresnapshot', '-t', 's', status=2)
+    assert 'v of ks.t does not exist' in said and 'v of ks.u was dropped' in said
+
+
+def test_views_come_back_or_are_named(taken, make_node):
+    node, c = taken
+    c.query('CREATE MATERIALIZED VIEW ks.by_c AS SELECT k, c, v FROM ks.t '
+            'WHERE k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (c, k)')
+    before = content(c)
+    nodetool(node, 'snapshot', '-t', 'views', 'ks')
+    c.query('DROP KEYSPACE ks')
+    nodetool(node, 'restoresnapshot', '-t', 'views')
+    assert len(c.query('SELECT k FROM ks.by_c WHERE c = 0').rows) == 2
+    other = make_node().start()
+    shutil.copytree(directory_of(node, 'views'), directory_of(other, 'views'))
+    assert 'view by_c could not' in nodetool(other, 'restoresnapshot', '-t', 'views', status=2)
+    assert content(other.connect()) == before
+
+
+def test_an_unreadable_manifest_is_named(taken, make_node):
+    node, c = taken
+    other = make_node().start()
+    shutil.copytree(node.directory / 'ks', other.directory / 'ks')
+    manifest, = other.directory.glob('ks/u-*/snapshots/s/manifest.json')
+    manifest.write_text('{')
+    assert str(manifest) in nodetool(other, 'restoresnapshot', '-t', 's', status=2)
+    assert content(other.connect()) == content(c)
+    nodetool(other, 'clearsnapshot', '-t', 'another')
+    assert str(manifest) in nodetool(other, 'clearsnapshot', '--all', status=1)
+    assert not listed(other)
+
+
+def test_a_truncate_never_leaves_a_partial_snapshot(make_node):
+    """The shards copy one after another, so the TRUNCATE usually comes between two of them."""
+    node = make_node('--shards=32', '--auto-snapshot=false').start()
+    c = node.connect()
+    fill(c)
+    before = content(c)
+    with subprocess.Popen([program(), '-p', str(node.admin_port), 'snapshot', '-t', 's', 'ks'],
+                          stderr=subprocess.PIPE, text=True) as snapshot:
+        clusters.eventually(lambda: any(node.directory.glob('snapshots/*')), pause_s=0)
+        c.query('TRUNCATE ks.t')
+        said = snapshot.communicate()[1]
+    if snapshot.returncode:
+        assert 'truncated while' in said and not listed(node)
+    else:
+        nodetool(node, 'restoresnapshot', '-t', 's')
+        assert content(c) == before
