@@ -4,6 +4,8 @@
 #include "cql/base/ascii.h"
 #include "cql/schema/describe/describe.h"
 #include "server/admin/route_tools.h"
+#include "server/backup/commands/permissions.h"
+#include "server/backup/commands/restore_check.h"
 #include "server/coord/replicas.h"
 
 #include <stdlib.h>
@@ -212,6 +214,16 @@ static void add_access(struct restore_plan *p, struct job *j)
                  absent_count);
 }
 
+static err_t check_plan(struct restore_plan *p, struct job *j, struct fail *fail)
+{
+    for (size_t i = 0; i < p->count; i++)
+        TRY(restore_check_table(j->request, p->targets[i].was, p->targets[i].table.name,
+                                j->warnings, &p->omitted, fail));
+    TRY(permissions_check_statements(j->request, &p->statements, fail));
+    return p->statements.conflict ? fail_set(fail, ERR_ALREADY_EXISTS, "%s", p->statements.conflict)
+                                  : OK;
+}
+
 void restore_plan_make(struct restore_plan *p, struct job *j, json_t *created)
 {
     const struct names *wanted = j->asked.count ? &j->asked : &p->manifest->head.keyspaces;
@@ -227,6 +239,9 @@ void restore_plan_make(struct restore_plan *p, struct job *j, json_t *created)
         choose(p, j, name, into);
     choose_tables(p, j);
     add_access(p, j);
+    struct fail fail = {.arena = j->arena};
+    if (j->err == OK && check_plan(p, j, &fail) != OK)
+        job_fail(j, fail.err, "%.*s", BYTES_FMT(fail.message));
     p->statements.is = NULL; /* the view may be gone in the next turn */
 }
 
