@@ -29,7 +29,8 @@ struct access_role {
     bool superuser, login;
     /* Of bcrypt ("$2a$10$…"); null: the role has no password. */
     struct bytes hash;
-    /* When the password was changed last, in seconds of the wall clock. */
+    /* When the password was changed last, in seconds of the wall clock. It is 0 while the first
+     * role of a cluster has its initial password. */
     int64_t changed_s;
     /* The roles that it was granted, ascending. */
     uint32_t *member_of;

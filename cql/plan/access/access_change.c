@@ -165,6 +165,8 @@ static err_t create_role(struct change *c)
     struct access_role *role = access_add_role(c->next, name);
     role->login = c->s->kind == AST_CREATE_USER;
     set_options(c, role, r);
+    if (c->who->access == NULL)
+        role->changed_s = 0;
     struct access_role *author = access_edit_role(c->next, c->who->role);
     struct bytes resource = resource_role(&c->next->arena, name);
     if (author)

@@ -146,6 +146,16 @@ err_t permissions_check_statements(struct admin_request *r, const struct stateme
     return OK;
 }
 
+struct bytes permissions_replaceable_role(const struct admin *a, const struct access *saved)
+{
+    enum { FIRST_ROLE = 1 };
+    const struct access_role *now = access_role(a->control->view->access, FIRST_ROLE),
+                             *then = now ? access_role_named(saved, now->name) : NULL;
+    bool is_initial = now && now->changed_s == 0 && now->login && now->superuser;
+    return is_initial && then && then->hash.n && !bytes_equal(then->hash, now->hash) ? then->name
+                                                                                     : BYTES_NULL;
+}
+
 /* --- How a copy is protected ------------------------------------------------------------------ */
 
 /* A table of the same name counts even if it is not the original, because a restore gives a dropped

@@ -28,6 +28,9 @@ err_t permissions_check_restore(struct admin_request *r, const struct table *sav
                                 const char *into, struct fail *fail) MUST_USE;
 err_t permissions_check_statements(struct admin_request *r, const struct statements *s,
                                    struct fail *fail) MUST_USE;
+/* Returns the name of the initial superuser if --roles may replace it with the saved role of that
+ * name, and otherwise null. It may if nobody has changed its password or disabled it. */
+struct bytes permissions_replaceable_role(const struct admin *a, const struct access *saved);
 
 /* --- How a copy is protected ------------------------------------------------------------------ */
 

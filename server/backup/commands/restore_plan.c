@@ -203,6 +203,8 @@ static void choose(struct restore_plan *p, struct job *j, const char *text, cons
 static void add_access(struct restore_plan *p, struct job *j)
 {
     bool with_roles = admin_flag(j->request, "roles");
+    if (with_roles)
+        p->statements.replaced_role = permissions_replaceable_role(j->admin, p->roles);
     size_t absent_count = statements_add_access(&p->statements, p->roles,
                                                 j->admin->control->view->access, with_roles);
     if (with_roles && p->roles == NULL)
@@ -245,8 +247,35 @@ void restore_plan_make(struct restore_plan *p, struct job *j, json_t *created)
     p->statements.is = NULL; /* the view may be gone in the next turn */
 }
 
+/* In the backup's own cluster a difference is a later change, which stays as later writes do. In
+ * another cluster it means that the role has not been restored. */
+static void report_roles(struct restore_plan *p, struct job *j)
+{
+    const struct view *v = j->admin->control->view;
+    const char *cluster_id = p->manifest->head.cluster.id;
+    bool is_own = cluster_id && strcmp(cluster_id, job_cluster_id(j)) == 0;
+    struct statements s = p->statements;
+    s.is = v->schema;
+    for (uint32_t i = 0; i < p->roles->roles_count; i++) {
+        const struct access_role *saved = &p->roles->roles[i],
+                                 *now = access_role_named(v->access, saved->name);
+        struct bytes differences = statements_compare_role(&s, p->roles, v->access, saved);
+        if (now && bytes_equal(saved->name, s.replaced_role) && bytes_equal(saved->hash, now->hash))
+            job_warn(j,
+                     "the role %.*s now has the password and the attributes from the backup, so "
+                     "this cluster's initial password may no longer work",
+                     BYTES_FMT(saved->name));
+        if (differences.n)
+            job_warn(j, "the existing role %.*s differs from the backup in: %.*s",
+                     BYTES_FMT(saved->name), BYTES_FMT(differences));
+        p->omitted += differences.n && !is_own;
+    }
+}
+
 void restore_plan_map(struct restore_plan *p, struct job *j)
 {
+    if (admin_flag(j->request, "roles"))
+        report_roles(p, j);
     for (size_t i = 0; i < p->count; i++) {
         struct restore_target *target = &p->targets[i];
         const struct table *t = find_table(j->admin->control->view->schema, target->table.name);

@@ -40,7 +40,8 @@ err_t restore_plan_open(struct restore_plan *p, const struct manifest *m,
 /* Chooses the tables and makes the statements, or fails the job. created: as in struct statements;
  * the reference is taken over. */
 void restore_plan_make(struct restore_plan *p, struct job *j, json_t *created);
-/* Completes the targets once the statements have run, or fails the job if a table does not fit. */
+/* Completes the targets once the statements have run, or fails the job if a table does not fit.
+ * It also names the roles that --roles has left different from the backup. */
 void restore_plan_map(struct restore_plan *p, struct job *j);
 void restore_plan_free(struct restore_plan *p);
 

@@ -26,6 +26,8 @@ struct statements {
     const char *replication;
     /* The rows are restored even if a view cannot be created. */
     bool are_views_optional;
+    /* Null, or the name of a role that exists, but is restored as if it were missing. */
+    struct bytes replaced_role;
     /* An object. Its keys are the resources (cql/access/resource.h) of the backup that the
      * statements create, and its values are their new names as GRANT takes them. What is in it
      * from the beginning counts as created even if it exists. */
@@ -47,6 +49,10 @@ void statements_add_views(struct statements *s, const struct table *t, struct by
  * have such grants but do not exist. In statements_access.c. */
 size_t statements_add_access(struct statements *s, const struct access *was,
                              const struct access *is, bool with_roles);
+/* Returns in what a role differs from the backup's role once the statements have run, such as
+ * "password, permissions", or an empty text. s->is must be the schema of that time. */
+struct bytes statements_compare_role(const struct statements *s, const struct access *was,
+                                     const struct access *is, const struct access_role *saved);
 /* Returns statement i, or NULL behind the last. */
 const struct restore_statement *statements_at(const struct statements *s, size_t i);
 

@@ -1,6 +1,7 @@
 /* The statements that create roles and grant permissions. See statements.h. */
 #include "server/backup/commands/statements.h"
 
+#include "cql/plan/access/needs.h"
 #include "cql/schema/describe/describe.h"
 #include "server/backup/commands/permissions.h"
 
@@ -73,10 +74,10 @@ static void put_limits(const struct access_role *role, struct buf *out)
     buf_put_str(out, count ? "}" : "");
 }
 
-static void add_role(struct statements *s, const struct access_role *role)
+static void add_role(struct statements *s, const char *verb, const struct access_role *role)
 {
     struct buf text = buf_in(s->arena);
-    buf_put_str(&text, "CREATE ROLE IF NOT EXISTS ");
+    buf_put_str(&text, verb);
     describe_string(role->name, &text);
     buf_printf(&text, " WITH LOGIN = %s AND SUPERUSER = %s", role->login ? "true" : "false",
                role->superuser ? "true" : "false");
@@ -103,17 +104,23 @@ static bool is_new(const struct statements *s, const struct access_role *role)
     return created_as(s, resource_role(s->arena, role->name)) != NULL;
 }
 
+/* The role may be NULL. */
+static bool is_member(const struct access *all, const struct access_role *role, struct bytes of)
+{
+    const struct access_role *granted = access_role_named(all, of);
+    for (uint32_t i = 0; role && granted && i < role->member_of_count; i++)
+        if (role->member_of[i] == granted->id)
+            return true;
+    return false;
+}
+
 static void add_memberships(struct statements *s, const struct access *was, const struct access *is,
                             const struct access_role *role)
 {
     const struct access_role *present = access_role_named(is, role->name);
     for (uint32_t i = 0; i < role->member_of_count; i++) {
-        const struct access_role *granted = access_role(was, role->member_of[i]),
-                                 *present_granted = access_role_named(is, granted->name);
-        bool has_it = false;
-        for (uint32_t k = 0; present && present_granted && k < present->member_of_count; k++)
-            has_it |= present->member_of[k] == present_granted->id;
-        if (has_it || (!is_new(s, role) && !is_new(s, granted)))
+        const struct access_role *granted = access_role(was, role->member_of[i]);
+        if (is_member(is, present, granted->name) || (!is_new(s, role) && !is_new(s, granted)))
             continue;
         struct buf text = buf_in(s->arena);
         buf_put_str(&text, "GRANT ");
@@ -206,6 +213,8 @@ static void add_grants_on_copies(struct statements *s, const struct access *was,
 size_t statements_add_access(struct statements *s, const struct access *was,
                              const struct access *is, bool with_roles)
 {
+    const struct access_role *replaced =
+        s->replaced_role.p ? access_role_named(was, s->replaced_role) : NULL;
     size_t absent_count = 0;
     uint32_t count = was ? was->roles_count : 0;
     for (uint32_t i = 0; with_roles && i < count; i++) {
@@ -213,8 +222,9 @@ size_t statements_add_access(struct statements *s, const struct access *was,
         struct bytes resource = resource_role(s->arena, role->name);
         if (statements_creates(s, resource,
                                statements_resource(s, resource, BYTES_NULL, BYTES_NULL),
-                               access_role_named(is, role->name) != NULL))
-            add_role(s, role);
+                               role != replaced && access_role_named(is, role->name) != NULL) &&
+            role != replaced)
+            add_role(s, "CREATE ROLE IF NOT EXISTS ", role);
     }
     for (uint32_t i = 0; i < count; i++) {
         const struct access_role *role = &was->roles[i];
@@ -232,5 +242,59 @@ size_t statements_add_access(struct statements *s, const struct access *was,
     }
     for (uint32_t i = 0; is && i < is->roles_count; i++)
         add_grants_on_copies(s, was, &is->roles[i]);
+    /* This comes last, because it changes the password that the caller needs for a retry. */
+    if (replaced)
+        add_role(s, "ALTER ROLE ", replaced);
     return absent_count;
+}
+
+/* --- Differences ------------------------------------------------------------------------------ */
+
+/* True if the other role has each grant of this one whose resource exists on the other's side. */
+static bool shares_grants(const struct access_role *role, const struct access_role *other,
+                          const struct schema *others_schema, const struct access *others_roles)
+{
+    for (uint32_t i = 0; i < role->grants_count; i++) {
+        const struct access_grant *g = &role->grants[i];
+        if (granted_on(other, g->resource) != g->permissions &&
+            needs_resource_exists(g->resource, others_schema, others_roles))
+            return false;
+    }
+    return true;
+}
+
+static void put_difference(struct buf *out, const char *what, bool is_same)
+{
+    if (!is_same)
+        buf_printf(out, "%s%s", out->n ? ", " : "", what);
+}
+
+struct bytes statements_compare_role(const struct statements *s, const struct access *was,
+                                     const struct access *is, const struct access_role *saved)
+{
+    const struct access_role *now = access_role_named(is, saved->name);
+    struct buf out = buf_in(s->arena);
+    if (now == NULL) /* its statement has failed, which has been reported */
+        return bytes_str("");
+    bool has_datacenters = now->datacenters_count == saved->datacenters_count,
+         has_roles = now->member_of_count == saved->member_of_count;
+    for (uint32_t i = 0; has_datacenters && i < saved->datacenters_count; i++)
+        has_datacenters = bytes_equal(now->datacenters[i], saved->datacenters[i]);
+    for (uint32_t i = 0; has_roles && i < saved->member_of_count; i++)
+        has_roles = is_member(is, now, access_role(was, saved->member_of[i])->name);
+    put_difference(&out, "password", bytes_equal(now->hash, saved->hash));
+    put_difference(&out, "LOGIN", now->login == saved->login);
+    put_difference(&out, "SUPERUSER", now->superuser == saved->superuser);
+    put_difference(&out, "OPTIONS",
+                   now->requests_per_second_max == saved->requests_per_second_max &&
+                       now->connections_max == saved->connections_max &&
+                       now->shares == saved->shares);
+    put_difference(&out, "datacenters", has_datacenters);
+    put_difference(&out, "granted roles", has_roles);
+    /* The grants of a superuser have no effect, and those of a new role may be on a copy. */
+    put_difference(
+        &out, "permissions",
+        now->superuser || is_new(s, saved) ||
+            (shares_grants(saved, now, s->is, is) && shares_grants(now, saved, s->was, was)));
+    return buf_bytes(&out);
 }
