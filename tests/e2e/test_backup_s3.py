@@ -304,7 +304,7 @@ def test_throttling_does_not_use_up_the_attempts(make, proxy):
 
 
 def test_throttling_does_not_hold_up_a_stop(make, proxy):
-    cluster, node, _ = make(proxy.url)
+    cluster, node, _ = make(proxy.url, 'audit_logging_options.enabled=true')
     proxy.always = lambda q: 503
     with begin_nodetool(node, 'backup', LOCATION) as backup:
         clusters.eventually(lambda: 503 in proxy.met)
@@ -312,6 +312,7 @@ def test_throttling_does_not_hold_up_a_stop(make, proxy):
         assert backup.wait(30) != 0
     log = cluster.log_text(node)
     assert 'drained and closed' in log and 'did not finish in time' not in log
+    assert 'backup failed' in log
 
 
 @pytest.mark.slow

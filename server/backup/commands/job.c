@@ -1,6 +1,7 @@
 /* See job.h. */
 #include "server/backup/commands/job.h"
 
+#include "server/admin/command_log.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/continuous.h"
 
@@ -27,25 +28,15 @@ static void free_job(struct admin_request *r)
     free(j->workers);
 }
 
-static void tell_log(struct job *j)
-{
-    const struct admin_options *o = &j->admin->options;
-    const char *text =
-        (const char *)arena_printf(j->arena, "%s of %s, whose client has gone, has %s%.*s",
-                                   j->calls->command, j->io.place.location,
-                                   j->err == OK ? "finished" : "failed: ", BYTES_FMT(j->why))
-            .p;
-    if (o->driver->say && j->calls->outlives_client)
-        o->driver->say(o->ctx, j->err != OK, text);
-}
-
 void job_end(struct job *j, json_t *answer)
 {
     struct admin_request *client = j->client;
     list_remove(&j->item);
-    if (client == NULL) {
-        tell_log(j);
-    } else {
+    if (j->err == OK)
+        command_log_answer(j->request, 200, answer);
+    else
+        command_log_fail(j->request, j->err, j->why);
+    if (client) {
         client->state = NULL;
         admin_wake(client);
     }
@@ -270,6 +261,7 @@ struct job *job_new(struct admin_request *client, const struct job_calls *calls,
     if (client->answered)
         return NULL;
     struct admin_request *r = admin_request_of_own(a, json_deep_copy(client->args), free_job);
+    command_log_hand_over(client, r);
     struct job *j = r->state = arena_new(&r->arena, struct job);
     *j = (struct job){
         .calls = calls,

@@ -8,6 +8,7 @@
 #include "cql/types/calendar.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/continuous.h"
+#include "server/backup/commands/permissions.h"
 #include "server/backup/commands/route_continuous.h"
 #include "server/backup/commands/statements.h"
 #include "server/coord/replicas.h"
@@ -519,7 +520,7 @@ void route_backup(struct admin_request *r)
         admin_refuse(r, 400, "a resumed backup keeps its keyspaces and its consistency level");
         return;
     }
-    if (!continuous_check_arguments(r))
+    if (!continuous_check_arguments(r) || !permissions_allow_backup(r))
         return;
     struct job *j =
         check_keyspaces(r, names, count) ? job_new(r, &calls, sizeof(struct backing)) : NULL;

@@ -8,6 +8,7 @@
 #include "cql/base/sha256.h"
 #include "cql/types/calendar.h"
 #include "server/admin/admin_priv.h"
+#include "server/admin/command_log.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/feed.h"
 #include "server/backup/commands/restore_replay.h"
@@ -268,6 +269,8 @@ static void statement_done(struct admin_request *r)
         x->omitted++;
     } else if (err != OK) {
         job_fail(j, err, "%.*s", BYTES_FMT(why));
+    } else if (s->change.about_roles) {
+        command_log_access(j->request, s->purpose);
     }
     j->done++;
     run_statement(j);

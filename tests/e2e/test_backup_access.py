@@ -1,0 +1,229 @@
+"""Backups, restores, snapshots and imports respect permissions and masks, and are logged."""
+
+import pytest
+from cassandra import Unauthorized
+from cassandra.auth import PlainTextAuthProvider
+
+import clusters
+from test_backup import nodetool
+from test_backup_trust import FEATURES
+
+ONE = "WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}"
+
+
+def function(name, result, arguments='s text'):
+    return (f'CREATE OR REPLACE FUNCTION {name} ({arguments}) CALLED ON NULL INPUT RETURNS text '
+            f"LANGUAGE java AS 'return {result};'")
+
+
+class Shop:
+    """A node on which each role has its name as its password."""
+
+    def __init__(self, cluster, place):
+        self.cluster, self.node, self.place = cluster, cluster.nodes[0], place
+        self.sessions = {}
+
+    def cql(self, *texts, role='cassandra'):
+        if role not in self.sessions:
+            self.sessions[role] = self.cluster.session(
+                self.node, auth_provider=PlainTextAuthProvider(role, role))
+        return [self.sessions[role].execute(text) for text in texts][-1]
+
+    def card(self, role, table):
+        try:
+            return self.cql(f'SELECT card FROM {table}', role=role).one()[0]
+        except Unauthorized:
+            return 'refused'
+
+    def run(self, *words, role=None, status=0):
+        login = ('-u', role, '-pw', role) if role else ()
+        return nodetool(self.node, *login, *words, status=status)
+
+    def into(self, target):
+        """The command that copies the table or its keyspace."""
+        source = 'shop.cards' if '.' in target else 'shop'
+        return 'restorebackup', '--into', target, self.place, source
+
+    def needs(self, command, *grants):
+        """The role op is refused for each of these grants in turn, and then succeeds."""
+        version = 'SELECT schema_version FROM system.local'
+        before = self.cql(version).one()
+        for grant in grants:
+            assert f'no {grant.split()[0]} permission' in self.run(*command, role='op', status=1)
+            self.cql(f'GRANT {grant} TO op')
+        assert self.cql(version).one() == before
+        self.run(*command, role='op')
+        self.cql(*(f'REVOKE {grant} FROM op' for grant in grants))
+
+    def log(self):
+        return self.cluster.log_text(self.node)
+
+    def audit(self, awaited):
+        def read():
+            files = sorted(self.cluster.directory.rglob('audit/audit-*'))
+            text = ''.join(file.read_text() for file in files)
+            return awaited in text and text
+        return clusters.eventually(read)
+
+
+@pytest.fixture
+def make_shop(make_cluster, tmp_path):
+    return lambda *settings: Shop(
+        make_cluster({'dc1': 1}, *FEATURES, 'authenticator=PasswordAuthenticator',
+                     'audit_logging_options.enabled=true', *settings), str(tmp_path / 'backups'))
+
+
+@pytest.fixture
+def shop(make_shop, request):
+    made = make_shop(*getattr(request, 'param', ()))
+    made.cql(f'CREATE KEYSPACE shop {ONE}', f'CREATE KEYSPACE scratch {ONE}',
+             'CREATE TABLE shop.cards (id int PRIMARY KEY, card text)',
+             "INSERT INTO shop.cards (id, card) VALUES (1, '4111')",
+             *(f"CREATE ROLE {r} WITH LOGIN = true AND PASSWORD = '{r}'" for r in ('app', 'op')),
+             'GRANT SELECT ON shop.cards TO app', 'GRANT EXECUTE ON ALL MBEANS TO op')
+    return made
+
+
+EVERYTHING = 'SELECT ON ALL KEYSPACES', 'UNMASK ON ALL KEYSPACES'
+CARDS = 'SELECT ON shop.cards', 'UNMASK ON shop.cards'
+SCRATCH = 'MODIFY ON KEYSPACE scratch', 'CREATE ON KEYSPACE scratch'
+MASK = 'ALTER TABLE shop.cards ALTER card MASKED WITH '
+
+
+@pytest.mark.sanitized
+def test_a_copy_is_protected_as_its_original_is_now(shop):
+    shop.cql('GRANT SELECT ON KEYSPACE shop TO app')
+    shop.run('backup', shop.place)
+    shop.cql('REVOKE SELECT ON shop.cards FROM app', 'REVOKE SELECT ON KEYSPACE shop FROM app',
+             'GRANT SELECT ON shop.cards TO op', MASK + 'DEFAULT', 'TRUNCATE shop.cards')
+    for target, table in ('shop.a', 'shop.a'), ('b.b', 'b.b'), ('c', 'c.cards'):
+        shop.run(*shop.into(target))
+        assert [shop.card(r, table) for r in ('app', 'op', 'cassandra')] == [
+            'refused', '****', '4111']
+    shop.cql('CREATE TABLE shop.plain (id int PRIMARY KEY, card text)')
+    assert 'card of shop.plain has no mask' in shop.run(*shop.into('shop.plain'))
+
+    # Another table of the same name gives nobody access to the old rows, but its masks count.
+    shop.cql('DROP TABLE shop.cards',
+             'CREATE TABLE shop.cards (id int PRIMARY KEY, card int MASKED WITH mask_replace(0))',
+             'GRANT SELECT ON shop.cards TO op', 'GRANT SELECT ON shop.cards TO app')
+    shop.run(*shop.into('shop.d'))
+    assert [shop.card(r, 'shop.d') for r in ('app', 'op')] == ['****', 'refused']
+
+
+@pytest.mark.sanitized
+def test_a_function_as_a_mask(shop):
+    shop.cql(function('shop.hide', '"old"'), MASK + 'shop.hide()')
+    shop.run('backup', shop.place)
+    shop.run('snapshot', '-t', 's')
+    shop.cql(function('shop.hide', '"new"'), function('scratch.hide', 's'))
+    assert 'a different function' in shop.run(*shop.into('scratch.cards'), status=1)
+    for target in 'a.cards', 'b':
+        shop.run(*shop.into(target))
+        assert shop.card('app', f'{target[0]}.cards') == 'new'
+    shop.cql('CREATE TYPE shop.style (n int)', function('shop.later', '"later"', 's text, t style'),
+             MASK + 'shop.later({n: 1})')
+    shop.run(*shop.into('c.cards'))
+    assert shop.card('app', 'c.cards') == 'later'
+    shop.cql('DROP KEYSPACE shop')
+    shop.run(*shop.into('d.cards'))
+    assert 'grant them again' in shop.run('restoresnapshot', '-t', 's')
+    shop.cql('GRANT SELECT ON shop.cards TO app')
+    assert shop.card('app', 'd.cards') == shop.card('app', 'shop.cards') == 'old'
+
+
+@pytest.mark.slow
+def test_permissions_to_save_and_import(shop):
+    shop.cql(MASK + 'DEFAULT', 'CREATE TABLE scratch.t (k int PRIMARY KEY)')
+    roles = 'SELECT ON system_auth.roles'
+    shop.needs(('snapshot', 'shop'), *CARDS)
+    shop.needs(('backup', shop.place, 'shop'), *CARDS, roles)
+    assert 'no SELECT' in shop.run('backup', '--resume', shop.place, role='op', status=1)
+    shop.needs(('refresh', 'scratch', 't'), 'MODIFY ON scratch.t', *EVERYTHING)
+    shop.needs(('backup', '--continuous', '--base-interval', '1s', shop.place), *EVERYTHING, roles)
+    clusters.eventually(lambda: 'system at 127.0.0.1: backup finished' in shop.log())
+
+
+def test_permissions_to_restore(shop):
+    shop.cql(function('shop.hide', '"*"'), MASK + 'shop.hide()',
+             'CREATE INDEX by_card ON shop.cards (card)')
+    shop.run('backup', shop.place)
+    shop.run('snapshot', '-t', 's')
+    shop.cql('ALTER TABLE shop.cards ALTER card DROP MASKED', 'DROP INDEX shop.by_card')
+    shop.needs(shop.into('scratch.a'), *CARDS, *SCRATCH,
+               'CREATE ON ALL FUNCTIONS IN KEYSPACE scratch')
+    shop.needs(shop.into('b'), *CARDS, 'MODIFY ON ALL KEYSPACES', 'CREATE ON ALL KEYSPACES')
+    shop.needs(('restorebackup', shop.place), *CARDS, 'MODIFY ON shop.cards', 'ALTER ON shop.cards')
+    shop.needs(('restoresnapshot', '-t', 's'), *CARDS, 'MODIFY ON shop.cards')
+
+
+def test_a_dropped_table_is_not_claimed_by_its_name_and_id(shop):
+    shop.run('backup', shop.place)
+    shop.run('snapshot', '-t', 's')
+    table_id, = shop.cql("SELECT id FROM system_schema.tables WHERE keyspace_name = 'shop'").one()
+    shop.cql('DROP TABLE shop.cards')
+    shop.needs(('restoresnapshot', '-t', 's'), *EVERYTHING, 'MODIFY ON KEYSPACE shop',
+               'CREATE ON KEYSPACE shop')
+    shop.cql('DROP TABLE shop.cards', 'GRANT CREATE ON KEYSPACE shop TO op')
+    shop.cql(f'CREATE TABLE shop.cards (id int PRIMARY KEY, card text) WITH ID = {table_id}',
+             role='op')
+    shop.needs(('restorebackup', shop.place), *EVERYTHING)
+    shop.needs(('restoresnapshot', '-t', 's'), *EVERYTHING)
+
+
+@pytest.mark.parametrize('shop', [
+    ['authorizer={class_name: CassandraAuthorizer, parameters: {mode: MONITOR}}']], indirect=True)
+def test_the_monitor_mode_only_logs(shop):
+    shop.run('snapshot', role='op')
+    assert 'would refuse: User op has no SELECT permission on <table shop.cards>' in shop.log()
+
+
+@pytest.mark.sanitized
+@pytest.mark.parametrize('shop', [['audit_logging_options.included_keyspaces=shop']], indirect=True)
+def test_both_logs(shop):
+    shop.run('backup', shop.place, role='app', status=1)
+    shop.run('backup', 's3://id:hush@bucket', status=1)
+    shop.run('backup', shop.place)
+    shop.run(*shop.into('shop.copy'), role='op', status=1)
+    shop.run(*shop.into('shop.copy'), role='cassandra')
+    shop.run('restoresnapshot', '-t', 'a|type:FORGED\nforged', status=1)
+    audit, log = shop.audit('restoresnapshot failed'), shop.log()
+    for user, kind, text in (
+            ('app', 'UNAUTHORIZED_ATTEMPT|category:AUTH', 'backup refused'),
+            ('owner', 'REQUEST_FAILURE|category:ERROR', 'backup failed'),
+            ('owner', 'BACKUP|category:OTHER', 'backup finished'),
+            ('op', 'UNAUTHORIZED_ATTEMPT|category:AUTH', 'restorebackup refused'),
+            ('cassandra', 'RESTORE_BACKUP|category:OTHER', 'restorebackup started'),
+            ('cassandra', 'RESTORE_BACKUP|category:DCL',
+             "restorebackup restored: GRANT SELECT ON TABLE shop.copy TO 'app'"),
+            ('cassandra', 'RESTORE_BACKUP|category:OTHER', 'restorebackup finished')):
+        assert sum(f'user:{user}|' in line and f'|type:{kind}|operation:{text}' in line
+                   for line in audit.splitlines()) == 1, text
+        assert sum(f' {user} at ' in line and f': {text}' in line for line in log.splitlines()) == 1
+    for text in audit, log:
+        assert '"into":"shop.copy"' in text and 'hush' not in text and '\nforged' not in text
+    assert 'a|type:FORGED' not in audit
+
+
+@pytest.mark.slow
+def test_the_superuser_is_restored_or_named(shop, make_shop):
+    shop.cql("ALTER ROLE cassandra WITH PASSWORD = 'old'")
+    shop.run('backup', shop.place)
+    shop.cql('REVOKE SELECT ON shop.cards FROM app')
+    restore = 'restorebackup', '--roles', shop.place
+    assert 'app differs from the backup in: permissions' in shop.run(*restore)
+
+    new = make_shop()
+    said = new.run(*restore, role='cassandra')
+    assert 'cassandra now has the password' in said and 'differs' not in said
+    new.run('-u', 'cassandra', '-pw', 'old', 'flush')
+    new.run('flush', role='cassandra', status=1)
+    assert 'restored: the role app' in new.audit('restorebackup finished')
+    assert '$2' not in new.audit('') + new.log()
+
+    used = make_shop()
+    used.cql("ALTER ROLE cassandra WITH PASSWORD = 'chosen'", 'CREATE ROLE app')
+    said = used.run(*restore, status=2)
+    assert 'cassandra differs from the backup in: password' in said
+    assert 'app differs from the backup in: password, LOGIN' in said
+    used.run('-u', 'cassandra', '-pw', 'chosen', 'flush')
