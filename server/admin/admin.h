@@ -222,8 +222,8 @@ void admin_free(struct admin *a);
 void admin_stop(struct admin *a);
 /* At a clean stop, the continuous backup gets the rest of the commit log. The driver calls
  * admin_keep_archiving() before admin_stop(), and admin_close_archive() when no more writes can
- * arrive. It then waits while admin_is_archiving(), for at most ADMIN_CLOSE_ARCHIVE_US. These are in
- * server/backup/commands/continuous.c. */
+ * arrive. It then waits while admin_is_archiving(), for at most ADMIN_CLOSE_ARCHIVE_US. These are
+ * in server/backup/commands/continuous.c. */
 enum { ADMIN_CLOSE_ARCHIVE_US = 10 * 1000 * 1000 };
 void admin_keep_archiving(struct admin *a);
 void admin_close_archive(struct admin *a, struct now now);

@@ -132,7 +132,8 @@ void command_log_answer(struct admin_request *r, uint32_t status, const json_t *
     const char *error = text_at(answer, "error"), *problem = text_at(answer, "problem");
     if (error)
         command_log_fail(r, status == 403 ? ERR_UNAUTHORIZED : ERR_SERVER, bytes_str(error));
-    else if ((problem && *problem) || number_at(answer, "omitted"))
+    else if ((problem && *problem) || number_at(answer, "omitted") ||
+             number_at(answer, "shortfalls"))
         command_log_fail(r, ERR_SERVER, bytes_str("the result is incomplete"));
     else
         put_line(r, r->logged->type, "OTHER", "finished", r->logged_text);

@@ -13,7 +13,7 @@ void command_log_hand_over(struct admin_request *from, struct admin_request *to)
 /* Logs a change of roles or permissions that the command has made. The text has no secret. */
 void command_log_access(struct admin_request *r, const char *text);
 /* These log the end, unless that has been done. An answer counts as a failure if it has an "error"
- * or a "problem", or if its "omitted" is not 0. */
+ * or a "problem", or if its "omitted" or "shortfalls" is not 0. */
 void command_log_answer(struct admin_request *r, uint32_t status, const json_t *answer);
 void command_log_fail(struct admin_request *r, err_t err, struct bytes why);
 

@@ -102,6 +102,9 @@ def test_a_copy_is_protected_as_its_original_is_now(shop):
             'refused', '****', '4111']
     shop.cql('CREATE TABLE shop.plain (id int PRIMARY KEY, card text)')
     assert 'card of shop.plain has no mask' in shop.run(*shop.into('shop.plain'))
+    shop.cql('CREATE TABLE shop.narrow (id int PRIMARY KEY)')
+    assert 'card of shop.narrow does not exist' in shop.run(*shop.into('shop.narrow'), status=2)
+    assert 'the result is incomplete' in shop.log()
 
     # Another table of the same name gives nobody access to the old rows, but its masks count.
     shop.cql('DROP TABLE shop.cards',
@@ -115,7 +118,7 @@ def test_a_copy_is_protected_as_its_original_is_now(shop):
 def test_a_function_as_a_mask(shop):
     shop.cql(function('shop.hide', '"old"'), MASK + 'shop.hide()')
     shop.run('backup', shop.place)
-    shop.run('snapshot', '-t', 's')
+    shop.run('snapshot', '-t', 's', 'shop')
     shop.cql(function('shop.hide', '"new"'), function('scratch.hide', 's'))
     assert 'a different function' in shop.run(*shop.into('scratch.cards'), status=1)
     for target in 'a.cards', 'b':
@@ -148,7 +151,7 @@ def test_permissions_to_restore(shop):
     shop.cql(function('shop.hide', '"*"'), MASK + 'shop.hide()',
              'CREATE INDEX by_card ON shop.cards (card)')
     shop.run('backup', shop.place)
-    shop.run('snapshot', '-t', 's')
+    shop.run('snapshot', '-t', 's', 'shop')
     shop.cql('ALTER TABLE shop.cards ALTER card DROP MASKED', 'DROP INDEX shop.by_card')
     shop.needs(shop.into('scratch.a'), *CARDS, *SCRATCH,
                'CREATE ON ALL FUNCTIONS IN KEYSPACE scratch')
@@ -159,7 +162,7 @@ def test_permissions_to_restore(shop):
 
 def test_a_dropped_table_is_not_claimed_by_its_name_and_id(shop):
     shop.run('backup', shop.place)
-    shop.run('snapshot', '-t', 's')
+    shop.run('snapshot', '-t', 's', 'shop')
     table_id, = shop.cql("SELECT id FROM system_schema.tables WHERE keyspace_name = 'shop'").one()
     shop.cql('DROP TABLE shop.cards')
     shop.needs(('restoresnapshot', '-t', 's'), *EVERYTHING, 'MODIFY ON KEYSPACE shop',

@@ -375,7 +375,7 @@ int command_clearsnapshot(struct nodetool *n)
 }
 
 /* POST restoresnapshot {"tag", "keyspaces", "tables": ["keyspace.table"]} → {"tables":
- * ["keyspace.table"], "made": likewise, "rows", "omitted", "warnings"} */
+ * ["keyspace.table"], "made": likewise, "rows", "shortfalls", "warnings"} */
 int command_restoresnapshot(struct nodetool *n)
 {
     if (refuse_empty_list(n))
@@ -396,7 +396,7 @@ int command_restoresnapshot(struct nodetool *n)
     else
         buf_printf(n->out, " from snapshot %s: %lld rows\n", tag, (long long)json_int(a, "rows"));
     nodetool_put_warnings(n, a);
-    if (json_int(a, "omitted"))
+    if (json_int(a, "shortfalls"))
         nodetool_error(n, "the restore is incomplete: see the warnings");
     json_decref(a);
     return n->status;

@@ -32,6 +32,7 @@ void job_end(struct job *j, json_t *answer)
 {
     struct admin_request *client = j->client;
     list_remove(&j->item);
+    json_object_set_new(answer, "shortfalls", json_integer(j->shortfalls));
     if (j->err == OK)
         command_log_answer(j->request, 200, answer);
     else
@@ -43,7 +44,6 @@ void job_end(struct job *j, json_t *answer)
     if (client && j->err == OK) {
         json_object_set_new(answer, "directory", json_string(j->io.place.location));
         json_object_set(answer, "warnings", j->warnings);
-        json_object_set_new(answer, "shortfalls", json_integer(j->shortfalls));
         json_object_set_new(answer, "nodes", json_integer(job_nodes_count(j)));
         admin_answer(client, json_incref(answer));
     } else if (client) {

@@ -14,9 +14,9 @@ static bool was_dropped(const struct table *t, struct bytes column)
     return false;
 }
 
-/* Dropping a column is a later deletion, which a restore does not undo. So it is no omission. */
+/* Dropping a column is a later deletion, which only a restore with --time is meant to undo. */
 err_t restore_check_table(struct admin_request *r, const struct table *saved, const char *into,
-                          json_t *warnings, json_int_t *omitted, struct fail *fail)
+                          json_t *warnings, uint32_t *shortfalls, struct fail *fail)
 {
     const struct schema *is = r->admin->control->view->schema;
     const struct table *t = admin_find_table(is, into);
@@ -34,9 +34,10 @@ err_t restore_check_table(struct admin_request *r, const struct table *saved, co
             continue;
         if (now == NULL && !was_dropped(t, c->name)) {
             problem = "does not exist, so its values are not restored";
-            ++*omitted;
+            ++*shortfalls;
         } else if (now == NULL || now->dropped_us > c->dropped_us) {
             problem = "was dropped, so its earlier values are not restored";
+            *shortfalls += admin_text(r, "time") != NULL;
         } else if (!now->mask && !uuid_equal(&t->id, &saved->id) &&
                    permissions_mask_of_copy(is, saved, c)) {
             problem = "has no mask, although its source has one";

@@ -6,8 +6,9 @@
 
 /* Checks that the caller may restore the saved table into "keyspace.table" (ERR_UNAUTHORIZED), and
  * that the rows fit if that table exists (ERR_INVALID). Appends a warning for each column that
- * loses its values or its mask. Adds to *omitted the columns that the target has never had. */
+ * loses its values or its mask. Adds to *shortfalls the columns that make the restore
+ * incomplete. */
 err_t restore_check_table(struct admin_request *r, const struct table *saved, const char *into,
-                          json_t *warnings, json_int_t *omitted, struct fail *fail) MUST_USE;
+                          json_t *warnings, uint32_t *shortfalls, struct fail *fail) MUST_USE;
 
 #endif

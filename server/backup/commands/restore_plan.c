@@ -220,7 +220,7 @@ static err_t check_plan(struct restore_plan *p, struct job *j, struct fail *fail
 {
     for (size_t i = 0; i < p->count; i++)
         TRY(restore_check_table(j->request, p->targets[i].was, p->targets[i].table.name,
-                                j->warnings, &p->omitted, fail));
+                                j->warnings, &j->shortfalls, fail));
     TRY(permissions_check_statements(j->request, &p->statements, fail));
     return p->statements.conflict ? fail_set(fail, ERR_ALREADY_EXISTS, "%s", p->statements.conflict)
                                   : OK;
@@ -268,7 +268,7 @@ static void report_roles(struct restore_plan *p, struct job *j)
         if (differences.n)
             job_warn(j, "the existing role %.*s differs from the backup in: %.*s",
                      BYTES_FMT(saved->name), BYTES_FMT(differences));
-        p->omitted += differences.n && !is_own;
+        j->shortfalls += differences.n && !is_own;
     }
 }
 

@@ -24,8 +24,6 @@ struct restore_plan {
     struct manifest_table *tables;
     struct restore_target *targets;
     size_t count;
-    /* How many things are not restored although the rows are. Each has a warning. */
-    json_int_t omitted;
 };
 
 /* Returns the name under which the job's arguments restore the table "keyspace.table" of a backup,

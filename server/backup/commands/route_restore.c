@@ -350,8 +350,8 @@ static bool parse_time(const char *text, int64_t *ms)
 
 /* POST {"directory", "tag": or the newest, "keyspaces": [names, or "keyspace.table"],
  * "consistency": or QUORUM, "key_file", "into": a new name, "replication", "roles", "cluster",
- * "time": or "latest"} → {"directory", "tag", "cluster", "cluster_id", "created_ms": when the backup
- * began, "at_ms": the moment or 0, "tables", "rows", "replayed": rows of the
+ * "time": or "latest"} → {"directory", "tag", "cluster", "cluster_id", "created_ms": when the
+ * backup began, "at_ms": the moment or 0, "tables", "rows", "replayed": rows of the
  * logs, "skipped": pieces that an earlier attempt has written, "omitted": comments, roles or grants
  * that could not be restored, "nodes", "warnings": [texts], "shortfalls"} */
 void route_restorebackup(struct admin_request *r)

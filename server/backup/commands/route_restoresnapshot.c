@@ -14,7 +14,7 @@ struct restoring {
     size_t next, statement;       /* of the manifests, and of the statements */
     struct statements statements; /* that make the missing tables */
     json_int_t rows;
-    json_int_t omitted; /* things that are not restored, each of which has a warning */
+    uint32_t shortfalls; /* things that are not restored, each of which has a warning */
 };
 
 void snapshot_warn_of_age(const struct admin *a, const char *what, int64_t created_ms,
@@ -55,7 +55,8 @@ static err_t plan_table(struct admin_request *r, const json_t *m, const char *na
     if (t == NULL || (!exists && (t->is_system || t->is_hidden)))
         return fail_set(fail, ERR_NOT_FOUND, "%s does not contain the definition of the table %s",
                         text_at(m, "directory"), name);
-    TRY(restore_check_table(r, t, name, json_object_get(r->kept, "warnings"), &x->omitted, fail));
+    TRY(restore_check_table(r, t, name, json_object_get(r->kept, "warnings"), &x->shortfalls,
+                            fail));
     json_object_set_new(found, name, json_true());
     json_object_set_new(found, arena_cstr(&r->arena, t->keyspace), json_true());
     if (exists)
@@ -135,7 +136,7 @@ static void restore_next(struct admin_request *r)
     if (m == NULL) {
         admin_answer(r, json_pack("{s:O,s:O,s:I,s:I,s:O}", "made", json_object_get(r->kept, "made"),
                                   "tables", json_object_get(r->kept, "tables"), "rows", x->rows,
-                                  "omitted", x->omitted, "warnings",
+                                  "shortfalls", (json_int_t)x->shortfalls, "warnings",
                                   json_object_get(r->kept, "warnings")));
         return;
     }
@@ -152,7 +153,7 @@ static void restore_next(struct admin_request *r)
 
 static void omit(struct admin_request *r, const char *what, struct bytes why)
 {
-    ((struct restoring *)r->state)->omitted++;
+    ((struct restoring *)r->state)->shortfalls++;
     json_array_append_new(
         json_object_get(r->kept, "warnings"),
         json_of(arena_printf(&r->arena, "%s could not be restored: %.*s", what, BYTES_FMT(why))));
@@ -255,7 +256,7 @@ static bool find_wanted(struct admin_request *r, const char *tag)
 }
 
 /* POST {"tag", "keyspaces": […], "tables": ["keyspace.table"]} → {"tables": [those of which there
- * was something], "made": [those that were not there], "rows", "omitted", "warnings": [texts]}:
+ * was something], "made": [those that were not there], "rows", "shortfalls", "warnings": [texts]}:
  * writes what the snapshot has into this node's shards, with the timestamps of then. */
 void route_restoresnapshot(struct admin_request *r)
 {
