@@ -1,7 +1,6 @@
 /* See http.h. States of a connection:
  *
- *   reading ──complete──▶ busy ──answered──▶ writing ──all sent──▶ reading (what came meanwhile
- *   first)
+ *   reading ──complete──▶ busy ──answered──▶ writing ──all sent──▶ reading (what came meanwhile first)
  *      │                                        │
  *      └──wrong, late──▶ writing, then over     └──the peer or the request asked for it──▶ over */
 #include "server/admin/http.h"

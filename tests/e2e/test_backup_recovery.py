@@ -145,7 +145,8 @@ def test_one_unavailable_keyspace(make_cluster, tmp_path):
     cluster.sees(node, 'ks.t')
     said = nodetool(node, 'backup', '--continuous', '-t', 'part', place, status=2)
     assert 'lacks the keyspaces that are unavailable: scratch' in said
-    clusters.eventually(lambda: 'unavailable: scratch' in nodetool(cluster.nodes[1], 'backupstatus'))
+    clusters.eventually(
+        lambda: 'unavailable: scratch' in nodetool(cluster.nodes[1], 'backupstatus'))
 
     def reaches_further():
         listed = nodetool(node, 'listbackups', place)
@@ -161,7 +162,8 @@ def test_one_unavailable_keyspace(make_cluster, tmp_path):
     restored = other.session(other.nodes[0])
 
     def restore(*words, status=0):
-        return nodetool(other.nodes[0], 'restorebackup', '--replication', '1', *words, status=status)
+        return nodetool(other.nodes[0], 'restorebackup', '--replication', '1', *words,
+                        status=status)
     assert re.search('scratch can be restored only up to 20.*, but ks', restore(place, status=1))
     assert '/part: ' in restore(place, 'ks')
     assert 'the archive is incomplete' in restore(place, 'scratch', status=2)

@@ -25,8 +25,8 @@ struct backup_place {
 enum backup_task {
     /* manifest: checks that the backup can be made, sets its check_turn, and writes its record. */
     IO_BEGIN,
-    /* manifest: reads the record of the newest interrupted backup of the cluster that it names, or of
-     * the one named `tag`, and begins it again as `run`. */
+    /* manifest: reads the record of the newest interrupted backup of the cluster that it names, or
+     * of the one named `tag`, and begins it again as `run`. */
     IO_RESUME,
     /* manifest: writes the record. */
     IO_RECORD,

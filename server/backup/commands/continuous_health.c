@@ -1,5 +1,6 @@
 /* The state of the continuous backup in the whole cluster, for health, metrics and backupstatus.
- * Each node tells the others by gossip how far it has come, so no request to the store is needed. */
+ * Each node tells the others by gossip how far it has come, so no request to the store is
+ * needed. */
 #include "server/backup/commands/continuous.h"
 
 #include "server/admin/route_tools.h"

@@ -95,8 +95,8 @@ struct job {
 };
 
 /* Makes the job of a request, which then waits for it. The arguments are "directory" (the
- * location), "tag", "keyspaces", "key_file" and "consistency". Returns NULL after a refusal. Otherwise the
- * caller goes on with job_do(). */
+ * location), "tag", "keyspaces", "key_file" and "consistency". Returns NULL after a refusal.
+ * Otherwise the caller goes on with job_do(). */
 struct job *job_new(struct admin_request *client, const struct job_calls *calls,
                     size_t state_bytes);
 /* Does the task with j->io, and calls then() afterwards, whatever its outcome. */
