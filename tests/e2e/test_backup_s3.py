@@ -113,6 +113,46 @@ def test_a_store_that_fails_now_and_then(make, store, proxy):
 
 
 @pytest.mark.slow
+def test_reused_files_are_checked_in_turn(make, store, proxy):
+    cluster, node, session = make(proxy.url)
+    cluster.keyspace(session, 'other')
+    for i in range(40):  # a file each, whose name is the same in every run
+        session.execute(f'CREATE TABLE ks.t{i} (k int PRIMARY KEY)')
+        session.execute(f'INSERT INTO ks.t{i} (k) VALUES ({i}) USING TIMESTAMP 1')
+    session.execute('DROP TABLE ks.t')
+    prefix, fetched = f'turns{next(prefixes)}', []
+    location = f's3://{BUCKET}/{prefix}'
+    nodetool(node, 'backup', location, 'ks')
+    for key in store.keys(f'{prefix}/pieces/'):
+        store.request('PUT', key, b'damaged')
+    proxy.always = lambda q: q.command == 'GET' and '/pieces/' in q.path and fetched.append(q.path)
+    for _ in range(12):
+        before = len(fetched)
+        nodetool(node, 'backup', location, 'other')  # it must not use up a turn
+        nodetool(node, 'backup', location, 'ks')
+        assert len(fetched) - before <= 40 / 5
+    assert len(fetched) == len(set(fetched)) == 40
+    nodetool(node, 'verifybackup', location)
+
+
+def test_a_refusal_is_not_damage(make, proxy):
+    _, node, _ = make(proxy.url)
+    location = f's3://{BUCKET}/archived{next(prefixes)}'
+    for tag in 'yearly', 'daily':
+        nodetool(node, 'backup', '-t', tag, location)
+    refusal = object_stores.error(403, 'InvalidObjectState')
+    for part, words, status in (('/yearly/', ('clearbackup', '-t', 'daily'), 1),
+                                ('/yearly/', ('verifybackup',), 2),
+                                ('/yearly/', ('restorebackup',), 1),
+                                ('/pieces/', ('verifybackup',), 1),
+                                ('/pieces/', ('restorebackup',), 1)):
+        proxy.always = lambda q, part=part: q.command == 'GET' and part in q.path and refusal
+        said = nodetool(node, *words, location, status=status)
+        assert 'InvalidObjectState' in said
+        assert 'damaged' not in said.lower() and 'remove it' not in said
+
+
+@pytest.mark.slow
 def test_more_objects_than_one_request_takes(make, store, proxy):
     _, node, _ = make(proxy.url)
     prefix, noise = f'many{next(prefixes)}', random.Random(1)

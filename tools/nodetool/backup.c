@@ -136,7 +136,6 @@ static const struct {
     {"--keep", "keep", false, 1},
     {"--base-interval", "base_interval", false, 1},
     {"--time", "time", false, 1},
-    {"--check-files", "check_files", true, 0}, /* older nodes always do that */
     {"--cluster", "cluster", false, 2},
 };
 
@@ -292,11 +291,10 @@ int command_verifybackup(struct nodetool *n)
         bad_count += is_bad;
     }
     if (bad_count)
-        n->status = nodetool_error(
-            n,
-            "%zu of %zu backups cannot be restored completely. A new backup with --check-files "
-            "rewrites the bad files whose rows have not changed",
-            bad_count, i);
+        n->status = nodetool_error(n,
+                                   "%zu of %zu backups cannot be restored completely. A new backup "
+                                   "rewrites the bad files whose rows have not changed",
+                                   bad_count, i);
     return a ? finish(n, a) : n->status;
 }
 

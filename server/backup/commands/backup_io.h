@@ -23,7 +23,7 @@ struct backup_place {
 
 /* Each task names the member of the union in struct backup_io that it uses. */
 enum backup_task {
-    /* manifest: checks that the backup can be made, sets its check_turn, and writes its record. */
+    /* manifest: checks that the backup can be made, sets run.check, and writes its record. */
     IO_BEGIN,
     /* manifest: reads the record of the newest interrupted backup of the cluster that it names, or
      * of the one named `tag`, and begins it again as `run`. */
@@ -53,6 +53,8 @@ enum backup_task {
     /* removed_count: removes the backup `tag`, the pieces that no other backup uses, and the part
      * of the archive that no base needs. */
     IO_REMOVE,
+    /* is_damaged: notes whether the following backups must compare all pieces that they reuse. */
+    IO_NOTE_DAMAGE,
 
     /* send: checks the location as IO_BEGIN does, and marks it as that of the setting `run`. */
     IO_ARCHIVE_BEGIN,
@@ -136,6 +138,7 @@ struct backup_io {
         struct io_get get;
         struct io_check check;
         struct io_send send;
+        bool is_damaged;
         uint64_t removed_count; /* pieces */
     };
     struct buf bytes;

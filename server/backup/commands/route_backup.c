@@ -35,7 +35,6 @@ struct backing {
         struct buf *ranges;
         uint32_t count;
     } division;
-    struct piece_check check;
     struct mono_us record_due;
     uint32_t epoch_waits;
     uint64_t written, written_bytes;
@@ -171,10 +170,11 @@ static void add_tasks(struct job *j, size_t index)
     j->done++;
     for (size_t i = 0; i < table->shares_count; i++) {
         struct backup_share *s = &table->shares[i];
-        struct step_work work = {
-            .kind = STEP_BACKUP,
-            .table = table->table,
-            .backup = {.share = s, .keeps_tombstones = x->record.head.is_base, .check = x->check}};
+        struct step_work work = {.kind = STEP_BACKUP,
+                                 .table = table->table,
+                                 .backup = {.share = s,
+                                            .keeps_tombstones = x->record.head.is_base,
+                                            .check = x->record.run.check}};
         if (!s->at.begun)
             s->at.pk = s->at.ck = buf_in(j->arena);
         j->done -= part_left(s);
@@ -397,9 +397,6 @@ static void begun(struct job *j)
         job_end(j, NULL);
         return;
     }
-    if (!admin_flag(j->request, "check_files"))
-        x->check = (struct piece_check){location_scheme(j->io.place.location)->check_period,
-                                        x->record.run.check_turn};
     j->phase = "copying rows";
     j->total = (double)x->record.tables_count;
     recorded(j);
@@ -502,7 +499,7 @@ static bool check_keyspaces(struct admin_request *r, const char *const *names, s
 }
 
 /* POST {"directory", "tag": or the time, "keyspaces": […], "consistency": or QUORUM, "key_file",
- * "resume", "check_files"; "continuous", "keep", "base_interval"; "base": it is one of a continuous
+ * "resume"; "continuous", "keep", "base_interval"; "base": it is one of a continuous
  * backup} → {"directory", "tag", "tables", "rows", "bytes", "pieces", "written": how many of these
  * were new, "written_bytes", "nodes", "warnings", "shortfalls"} */
 void route_backup(struct admin_request *r)

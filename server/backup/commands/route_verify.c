@@ -14,6 +14,7 @@ struct verifying {
     json_t *reports;
     size_t problems_count; /* of all backups */
     struct name_set intact;
+    bool has_bad_pieces;
 
     /* The backup or archive that is being read. */
     struct report {
@@ -92,6 +93,7 @@ static bool take_reply(struct job *j, struct job_task *t, const struct step_repl
     const char *name = NULL;
     for (uint64_t i = 0; i < reply->done; i++) {
         const char *problem = problem_of(reply, name = names_next(&t->work.files, name));
+        x->has_bad_pieces |= problem && are_pieces;
         if (problem)
             add_problem(j, are_pieces ? t->work.table.name : NULL, bytes_str(problem));
         else if (are_pieces)
@@ -198,6 +200,17 @@ static void report_unreadable(struct job *j, const struct catalog_entry *b)
     end_report(x);
 }
 
+static void answer(struct job *j)
+{
+    const struct verifying *x = j->state;
+    if (j->io.err != OK && x->has_bad_pieces)
+        job_warn(j,
+                 "the next backup may reuse the damaged files, because the damage could not be "
+                 "noted: %.*s",
+                 BYTES_FMT(j->io.fail.message));
+    job_end(j, json_pack("{s:O}", "backups", x->reports));
+}
+
 static void verify_next(struct job *j)
 {
     struct verifying *x = j->state;
@@ -219,7 +232,12 @@ static void verify_next(struct job *j)
     }
     if (json_array_size(x->reports) == 0 && j->shortfalls == 0)
         job_fail(j, ERR_NOT_FOUND, "there is no backup in %s", j->io.place.location);
-    job_end(j, json_pack("{s:O}", "backups", x->reports));
+    j->io.is_damaged = x->has_bad_pieces;
+    /* One intact backup says nothing about the others. */
+    if (j->err == OK && (x->has_bad_pieces || (c->count && j->shortfalls == 0)))
+        job_do(j, IO_NOTE_DAMAGE, NULL, answer);
+    else
+        answer(j);
 }
 
 static void free_verifying(struct job *j)

@@ -98,6 +98,15 @@ void codec_consistency(struct codec *c, const char *key, enum consistency *cl)
         codec_require(c, key, consistency_parse(bytes_str(name), cl));
 }
 
+void piece_check_members(struct codec *c, void *value)
+{
+    struct piece_check *p = value;
+    if (codec_has(c, "check_period", p->period > 0)) {
+        codec_u32(c, "check_period", &p->period);
+        codec_u32(c, "check_turn", &p->turn);
+    }
+}
+
 static void statement_members(struct codec *c, void *keyspace)
 {
     codec_text(c, "keyspace", keyspace, NULL);
@@ -161,8 +170,7 @@ void record_members(struct codec *c, void *value)
     codec_text(c, "host", &m->run.host, NULL);
     codec_time(c, "recorded_ms", &m->run.recorded_ms);
     codec_flag(c, "stopped", &m->run.is_stopped);
-    if (codec_has(c, "check_turn", m->run.check_turn > 0))
-        codec_u32(c, "check_turn", &m->run.check_turn);
+    piece_check_members(c, &m->run.check);
     codec_names(c, "asked", &m->run.asked, NULL);
 }
 

@@ -34,6 +34,12 @@ struct manifest_table {
     size_t shares_count;
 };
 
+/* A backup compares the stored copy of a piece if the first 32 bits of its name equal the turn,
+ * modulo the period. For the others it is enough that they exist. A period of 0 compares all. */
+struct piece_check {
+    uint32_t period, turn;
+};
+
 struct backup_cluster {
     const char *name;
     const char *id; /* NULL in a manifest of version 1 */
@@ -66,9 +72,9 @@ struct manifest {
         const char *tag, *id, *host;
         int64_t recorded_ms;
         bool is_stopped;
-        uint32_t check_turn; /* see struct piece_check */
-        struct names asked;  /* keyspaces; none stands for all */
-    } run;                   /* only in a record */
+        struct piece_check check;
+        struct names asked; /* keyspaces; none stands for all */
+    } run;                  /* only in a record */
 };
 
 struct keyspace_replicas {
@@ -91,7 +97,7 @@ codec_members cluster_state_members;
 /* Only the value of the member "replicas" of a struct cluster_state. */
 codec_members cluster_replicas_members;
 codec_members piece_list_members; /* of struct names */
-codec_members backup_share_members, backup_table_members;
+codec_members backup_share_members, backup_table_members, piece_check_members;
 /* A consistency level, stored by its name. */
 void codec_consistency(struct codec *c, const char *key, enum consistency *cl);
 

@@ -50,10 +50,7 @@ static void backup_members(struct codec *c, struct step_work *w)
     backup_share_members(c, w->backup.share);
     codec_require(c, "ranges", w->backup.share->ranges_count > 0);
     codec_flag(c, "keeps_tombstones", &w->backup.keeps_tombstones);
-    if (codec_has(c, "check_period", w->backup.check.period > 0)) {
-        codec_u32(c, "check_period", &w->backup.check.period);
-        codec_u32(c, "check_turn", &w->backup.check.turn);
-    }
+    piece_check_members(c, &w->backup.check);
 }
 
 static void restore_members(struct codec *c, struct step_work *w)

@@ -31,12 +31,6 @@ struct step_replay {
     size_t targets_count;
 };
 
-/* A backup compares the stored copy of a piece if the first 32 bits of its name, modulo the period,
- * are the turn. For the others it is enough that they exist. A zeroed struct compares all. */
-struct piece_check {
-    uint32_t period, turn;
-};
-
 /* What a task asks of a node. */
 struct step_work {
     enum step_kind kind;

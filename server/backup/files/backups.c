@@ -33,39 +33,6 @@ err_t repository_put_number(struct repository *r, const char *key, int64_t n)
                                   arena_printf(r->fail->arena, "%lld\n", (long long)n), false);
 }
 
-/* --- Which reused pieces are compared --------------------------------------------------------- */
-
-/* Backups of other clusters or keyspaces have other pieces, and so do bases, so each such series
- * counts its own turns. Returns NULL if every backup compares all pieces. */
-static const char *turn_key(struct repository *r)
-{
-    const struct manifest *m = r->io->manifest;
-    struct buf series = buf_in(r->fail->arena);
-    char name[PIECE_NAME_BYTES + 1];
-    if (location_scheme(r->io->place.location)->check_period == 1)
-        return NULL;
-    buf_printf(&series, "%s %d ", m->head.cluster.id, m->head.is_base);
-    buf_put_bytes(&series, buf_bytes(&m->run.asked.packed));
-    seal_name(&r->key, buf_bytes(&series), name);
-    return repository_key(r, TURNS_FOLDER, name);
-}
-
-static err_t take_turn(struct repository *r)
-{
-    const char *key = turn_key(r);
-    int64_t turn = 0;
-    if (key)
-        TRY(repository_get_number(r, key, &turn));
-    r->io->manifest->run.check_turn = (uint32_t)turn;
-    return OK;
-}
-
-static err_t end_turn(struct repository *r)
-{
-    const char *key = turn_key(r);
-    return key ? repository_put_number(r, key, r->io->manifest->run.check_turn + 1u) : OK;
-}
-
 /* --- Beginning a backup ----------------------------------------------------------------------- */
 
 static err_t write_record(struct repository *r)
@@ -128,7 +95,7 @@ static err_t begin(struct repository *r)
     if (err != ERR_NOT_FOUND)
         return err == OK ? fail_exists(r, tag) : err;
     if (r->io->task == IO_BEGIN)
-        TRY(take_turn(r));
+        TRY(turns_take(r));
     TRY(write_record(r));
     err = removal_check_none(r);
     if (err == ERR_BUSY)
@@ -196,7 +163,7 @@ static err_t commit(struct repository *r)
     TRY(write_record(r));
     TRY(removal_check_none(r));
     TRY(backup_pieces_check(r, io->manifest->tables, io->manifest->tables_count));
-    TRY(end_turn(r));
+    TRY(turns_end(r));
     err_t err = document_write(r, repository_key(r, io->tag, "manifest.json"), manifest_members,
                                io->manifest, true);
     if (err != OK)
@@ -331,6 +298,7 @@ static err_t run(struct repository *r)
     case IO_OPEN: return open_backup(r);
     case IO_CHECK: return backup_pieces_check(r, io->check.tables, io->check.count);
     case IO_REMOVE: return removal_run(r);
+    case IO_NOTE_DAMAGE: return turns_note_damage(r, io->is_damaged);
     case IO_ARCHIVE_BEGIN: return begin_archive(r);
     case IO_SEND_STATE: return archive_send_state(r);
     case IO_SEND_LOG: return archive_send_log(r);

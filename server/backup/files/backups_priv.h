@@ -47,6 +47,14 @@ err_t backup_pieces_visit(struct repository *r, const struct manifest_table *tab
 err_t backup_pieces_check(struct repository *r, const struct manifest_table *tables,
                           size_t count) MUST_USE;
 
+/* --- turns.c ---------------------------------------------------------------------------------- */
+
+/* The first sets run.check of io->manifest. The second is called when that backup has all its
+ * pieces. */
+err_t turns_take(struct repository *r) MUST_USE;
+err_t turns_end(struct repository *r) MUST_USE;
+err_t turns_note_damage(struct repository *r, bool is_damaged) MUST_USE;
+
 /* --- manifests.c ------------------------------------------------------------------------------ */
 
 /* Writes a document of documents/manifest.h, with its checksum, and encrypted if there is a key. */

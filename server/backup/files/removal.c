@@ -193,6 +193,8 @@ static err_t remove_backup(struct removal *x)
     TRY(o->calls->list(o, tag, sweep_leftover, x));
     TRY(o->calls->list(o, RECORDS_FOLDER, sweep_leftover, x));
     TRY(o->calls->list(o, PIECES_FOLDER, sweep_piece, x));
+    if (x->used.count == 0)
+        TRY(o->calls->list(o, TURNS_FOLDER, doom, x));
     TRY(o->calls->list_folders(o, ARCHIVE_FOLDER, sweep_archive, x));
     return remove_doomed(x);
 }
