@@ -222,8 +222,6 @@ def test_what_a_restore_leaves_out_is_named(make_cluster, tmp_path):
     cluster = make_cluster({'dc1': 1})
     node, place = cluster.nodes[0], str(tmp_path)
     session = cluster.session(node)
-    nodetool(node, 'backup', place)
-    assert 'had no keyspace' in nodetool(node, 'restorebackup', place, status=1)
     for keyspace in 'ab':
         cluster.keyspace(session, keyspace)
         session.execute(f'CREATE TABLE {keyspace}.t (k int PRIMARY KEY, v int)')
@@ -240,3 +238,7 @@ def test_what_a_restore_leaves_out_is_named(make_cluster, tmp_path):
                                             'b.t', status=2)
     session.execute('ALTER TABLE b.t DROP v')
     assert 'v of b.t has been dropped' in nodetool(node, 'restorebackup', place, 'b')
+    for keyspace in 'ab':
+        session.execute(f'DROP KEYSPACE {keyspace}')
+    nodetool(node, 'backup', place)
+    assert 'had no keyspace' in nodetool(node, 'restorebackup', place, status=1)

@@ -114,9 +114,12 @@ void restore_source_check_keyspaces(const struct restore_source *s, struct job *
                        names_text(&head->left_out, j->arena));
     if (s->scope.tag)
         return;
-    if (head->keyspaces.count == 0 && !admin_flag(j->request, "roles"))
+    bool has_any = false;
+    catalog_for_each (b, &s->catalog)
+        has_any |= b->head.keyspaces.count > 0;
+    if (head->keyspaces.count == 0 && has_any)
         job_fail(j, ERR_NOT_FOUND,
-                 "the cluster had no keyspace at %s: nodetool listbackups shows earlier backups "
+                 "the cluster had no keyspace at %s: nodetool listbackups shows other backups "
                  "and times",
                  backup_time_text(j->arena, s->choice.at_ms ? s->choice.at_ms : head->created_ms));
     for (size_t i = 0; (ks = schema_next_keyspace(was, &i));) {
