@@ -234,10 +234,10 @@ def test_what_a_restore_leaves_out_is_named(make_cluster, tmp_path):
                                                      place, 'a')
     assert keys(session, 'a.t') == [1]
     session.execute('CREATE TABLE b.narrow (k int PRIMARY KEY)')
-    assert 'lacks the column v' in nodetool(node, 'restorebackup', '--into', 'b.narrow', place,
-                                            'b.t', status=2)
+    assert 'v of b.narrow does not exist' in nodetool(
+        node, 'restorebackup', '--into', 'b.narrow', place, 'b.t', status=2)
     session.execute('ALTER TABLE b.t DROP v')
-    assert 'v of b.t has been dropped' in nodetool(node, 'restorebackup', place, 'b')
+    assert 'v of b.t was dropped' in nodetool(node, 'restorebackup', place, 'b')
     for keyspace in 'ab':
         session.execute(f'DROP KEYSPACE {keyspace}')
     nodetool(node, 'backup', place)

@@ -32,6 +32,11 @@ err_t restore_check_table(struct admin_request *r, const struct table *saved, co
         const char *problem = NULL;
         if (column_is_hidden(saved, c))
             continue;
+        if (now == NULL && admin_text(r, "time"))
+            return fail_set(fail, ERR_INVALID,
+                            "%s lacks the column %.*s that it had at that time: drop the table "
+                            "first, or use --into",
+                            into, BYTES_FMT(c->name));
         if (now == NULL && !was_dropped(t, c->name)) {
             problem = "does not exist, so its values are not restored";
             ++*shortfalls;

@@ -193,28 +193,6 @@ static uint64_t count_skipped(struct job *j)
     return 0;
 }
 
-/* A column that was dropped from the very table stays dropped, as a deleted row stays deleted. */
-static void check_columns(struct job *j, const struct restore_target *t)
-{
-    const struct restoring *x = j->state;
-    for (uint16_t i = 0; i < t->was->columns_count; i++) {
-        const struct column *c = &t->was->columns[i];
-        if (t->map.columns[c->id] != 0)
-            continue;
-        if (x->source.when != RESTORE_DEFAULT)
-            job_fail(j, ERR_INVALID,
-                     "%s lacks the column %.*s that it had at that time: drop the table first, or "
-                     "use --into",
-                     t->table.name, BYTES_FMT(c->name));
-        else if (uuid_equal(&t->table.id, &t->was->id))
-            job_warn(j, "the column %.*s of %s has been dropped, so its values are left out",
-                     BYTES_FMT(c->name), t->table.name);
-        else
-            job_fall_short(j, "%s lacks the column %.*s, so its values are left out", t->table.name,
-                           BYTES_FMT(c->name));
-    }
-}
-
 static void make_feed(struct job *j)
 {
     struct restoring *x = j->state;
@@ -237,8 +215,6 @@ static void begin_rows(struct job *j)
 {
     struct restoring *x = j->state;
     restore_plan_map(&x->plan, j);
-    for (size_t i = 0; j->err == OK && i < x->plan.count; i++)
-        check_columns(j, &x->plan.targets[i]);
     if (!job_has_failed(j))
         make_feed(j);
     if (job_end_if_failed(j))
