@@ -190,7 +190,6 @@ def test_scylladb_schema_imports_unedited(node, tmp_path):
 
     options = {
         'paxos_grace_seconds': 'paxos_grace_seconds = 864000',
-        'per_partition_rate_limit': "per_partition_rate_limit = {'max_reads_per_second': 5}",
         'tablets': "tablets = {'min_tablet_count': '8'} AND cdc = {'enabled': 'true'}",
         'in_memory': "in_memory = true AND compaction = {'class': 'InMemoryCompactionStrategy'}",
         "'enabled' of caching": "caching = {'enabled': 'false', 'keys': 'NONE'}",
@@ -200,6 +199,8 @@ def test_scylladb_schema_imports_unedited(node, tmp_path):
     create = 'CREATE TABLE ks.{} (k int, c int, v blob, PRIMARY KEY (k, c)) WITH {}'
     for i, option in enumerate(options.values()):
         add(f't{i}', create.format(f't{i}', option))
+    limit = "per_partition_rate_limit = {'max_reads_per_second': 5}"
+    add('limited', create.format('limited', limit))
     add('by_v_index', 'CREATE INDEX by_v ON ks.t0(v)')
     add('t2_scylla_cdc_log', "ALTER TABLE ks.t2_scylla_cdc_log WITH comment = 'CDC log'")
     add('by_c', 'CREATE MATERIALIZED VIEW ks.by_c AS SELECT * FROM ks.t1 WHERE k IS NOT null AND '
@@ -209,6 +210,7 @@ def test_scylladb_schema_imports_unedited(node, tmp_path):
     for i, name in enumerate(options):
         assert said.count(f' {name} is ') == 1 and numbers(c, f'SELECT k FROM ks.t{i}') == [1]
     assert [b'by_v'] in c.query('SELECT index_name FROM system_schema.indexes').rows
+    assert b'max_reads_per_second' in c.query('DESCRIBE TABLE ks.limited').rows[0][-1]
     add('secret', create.format('secret', "scylla_encryption_options = {'key_provider': 'x'}"))
     for _ in range(2):
         assert 'scylla_encryption_options' in migrate(node, tmp_path / 'ks', status=1)

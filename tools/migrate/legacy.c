@@ -45,7 +45,6 @@ static const struct rule {
     OPTION("in_memory"),
     OPTION("large_data_guardrails_enabled"),
     OPTION("paxos_grace_seconds"),
-    OPTION("per_partition_rate_limit"),
     OPTION("storage"),
     OPTION("storage_engine"),
     OPTION("synchronous_updates"),
