@@ -211,6 +211,26 @@ err_t schema_read_columns(struct schema *s, enum side side, struct table *t, str
     return OK;
 }
 
+/* Sets *found to a masked column of the table, or to null. If `wanted` is not null, only that
+ * column counts. */
+static err_t find_mask(struct schema *s, enum side side, const struct table *t, struct bytes wanted,
+                       struct bytes *found, struct fail *fail)
+{
+    struct response r;
+    struct fail why = {.arena = s->arena};
+    err_t err = schema_ask(s, side, &r, &why,
+                           "SELECT column_name FROM system_schema.column_masks WHERE "
+                           "keyspace_name = '%.*s' AND table_name = '%.*s'",
+                           BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+    while (err == OK && server_row(&r, found))
+        if (bytes_is_null(wanted) || bytes_equal(*found, wanted))
+            return OK;
+    *found = BYTES_NULL;
+    /* A server without masks has no such table. */
+    return err == OK || err == ERR_INVALID ? OK
+                                           : fail_set(fail, err, "%.*s", BYTES_FMT(why.message));
+}
+
 /* Whether the rows of one fit into the other; adds columns that TO lacks. */
 static err_t match_columns(struct schema *s, const struct table *from, const struct table *to,
                            bool *same, struct fail *fail)
@@ -220,6 +240,9 @@ static err_t match_columns(struct schema *s, const struct table *from, const str
         const struct column *c = &from->columns[i], *other = table_find_column(to, c->name);
         struct fail why = {.arena = s->arena};
         err_t err = OK;
+        struct bytes masked = BYTES_NULL;
+        if (!other)
+            TRY(find_mask(s, FROM, from, c->name, &masked, fail));
         if (other && (other->kind != c->kind || !bytes_equal(other->type_text, c->type_text) ||
                       other->position != c->position || other->descending != c->descending))
             err = fail_set(
@@ -228,6 +251,10 @@ static err_t match_columns(struct schema *s, const struct table *from, const str
                 BYTES_FMT(c->name), BYTES_FMT(c->type_text), BYTES_FMT(other->type_text));
         else if (!other && (s->options->verify || c->kind < COLUMN_STATIC))
             err = fail_set(&why, ERR_INVALID, "TO has no column %.*s", BYTES_FMT(c->name));
+        else if (masked.p)
+            err = fail_set(&why, ERR_INVALID,
+                           "TO has no column %.*s, which is masked at FROM: add it with its mask",
+                           BYTES_FMT(c->name));
         else if (!other) {
             struct buf text = buf_in(s->arena);
             struct response r;
@@ -380,18 +407,9 @@ static err_t sees_values(struct schema *s, enum side side, const struct table *t
 static err_t check_masks(struct schema *s, const struct table *t, bool *fine, struct fail *fail)
 {
     for (int side = FROM; side < SIDES && *fine; side++) {
-        struct response r;
         struct bytes column;
-        struct fail why = {.arena = s->arena};
-        err_t err = schema_ask(s, (enum side)side, &r, &why,
-                               "SELECT column_name FROM system_schema.column_masks WHERE "
-                               "keyspace_name = '%.*s' AND table_name = '%.*s'",
-                               BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
-        if (err == ERR_INVALID) /* a server without masks */
-            continue;
-        if (err != OK)
-            return fail_set(fail, err, "%.*s", BYTES_FMT(why.message));
-        if (!server_row(&r, &column))
+        TRY(find_mask(s, (enum side)side, t, BYTES_NULL, &column, fail));
+        if (bytes_is_null(column))
             continue;
         TRY(sees_values(s, (enum side)side, t, fine, fail));
         if (!*fine)
