@@ -7,9 +7,13 @@ import time
 import urllib.request
 
 import pytest
+from cassandra.auth import PlainTextAuthProvider
 
 import clusters
+from object_stores import BUCKET, REGION
+from pages import MANUAL, block, blocks
 from test_backup import nodetool
+from test_backup_s3 import CREDENTIALS, mock, own_environment  # noqa: F401
 from test_backup_time import OFTEN, bases, moment, single, text_of, turn_on  # noqa: F401
 from test_backup_time import rows, wait_for_archive
 
@@ -80,6 +84,49 @@ def test_after_the_loss_of_a_cluster(single, tmp_path, sync):  # noqa: F811
                                                'base', *words, status=1)
     nodetool(node, 'restorebackup', '--cluster', lost_id[:8], *words)
     assert keys(session, 'again.t') == [1, 2]
+
+
+@pytest.mark.slow
+def test_the_manual_on_disaster_recovery(make_cluster, mock, tmp_path):  # noqa: F811
+    """test_chart.py follows the page's last section."""
+    page = (MANUAL / 'disaster-recovery.md').read_text().replace('/etc/helenus/', f'{tmp_path}/')
+    page = page.replace('s3://bucket', f's3://{BUCKET}').replace('eu-central-1', REGION)
+    (tmp_path / 's3-credentials').write_text(CREDENTIALS)
+    (tmp_path / 'backup.key').write_text('5a' * 32)
+    settings = (*block(page, 'backup_s3_').replace(': ', '=').split(),
+                f'backup_s3_endpoint={mock.url}', 'authenticator=PasswordAuthenticator',
+                'authorizer=CassandraAuthorizer')
+    listing, restore, turn_on_again = blocks(page, 'nodetool ')
+
+    def log_in(cluster, role, password):
+        return cluster.session(cluster.nodes[0],
+                               auth_provider=PlainTextAuthProvider(role, password))
+
+    def follow(cluster, command, status=0):
+        return nodetool(cluster.nodes[0], *command.split()[1:], status=status)
+    lost = make_cluster({'east': 3}, OFTEN, *settings)
+    session = log_in(lost, 'cassandra', 'cassandra')
+    follow(lost, turn_on_again.replace('prod-2', 'prod'))
+    for text in ("CREATE KEYSPACE ks WITH replication = {'class': 'NetworkTopologyStrategy', "
+                 "'east': 3}", 'CREATE TABLE ks.t (k int PRIMARY KEY)',
+                 "CREATE ROLE app WITH PASSWORD = 'app' AND LOGIN = true",
+                 'GRANT SELECT ON ks.t TO app', "ALTER ROLE cassandra WITH PASSWORD = 'old'"):
+        session.execute(text)
+    insert(session, 'ks.t', *range(100))
+    written = time.time() + 1
+    for node in lost.nodes:
+        wait_for_archive(node, written)
+    lost.kill(*lost.nodes)
+
+    new = make_cluster({'west': 2}, *settings)
+    (cluster_id,) = re.findall(r' complete base .* ([0-9a-f]{8}) ', follow(new, listing))
+    restore = restore.replace('<id>', cluster_id)
+    (replication,) = re.findall(r'--replication \S+', follow(new, restore, status=1))
+    assert f'id {cluster_id}' in follow(new, f'{restore} {replication}')
+    for role, password in ('app', 'app'), ('cassandra', 'old'):
+        assert keys(log_in(new, role, password), 'ks.t') == list(range(100))
+    said = follow(new, turn_on_again)
+    assert '100 rows' in said and 'arning' not in said
 
 
 @pytest.mark.slow

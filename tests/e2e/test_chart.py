@@ -14,6 +14,7 @@ import clusters
 import helenus
 import kube
 import object_stores
+import pages
 
 pytestmark = [pytest.mark.timeout(900), pytest.mark.unsanitized('packs the programs in an image')]
 CHART = helenus.ROOT / 'tools/install/chart'
@@ -418,6 +419,50 @@ def test_backups_and_a_second_datacenter(k8s, db):
         db.apply(backup=secrets)
         until(lambda: db.records()['backup'] == '', 'the backup being turned off')
         assert location not in db.run(1, 'nodetool', 'backupstatus')
+
+
+@pytest.mark.long
+def test_disaster_recovery(k8s, db, tmp_path):
+    """Runs the commands of the manual's page."""
+    page = (pages.MANUAL / 'disaster-recovery.md').read_text()
+    for text, ours in {'s3://bucket': f's3://{object_stores.BUCKET}',
+                       'tools/install/chart': str(CHART), '-f ': f'-f {tmp_path}/',
+                       '--from-file=': f'--from-file={tmp_path}/'}.items():
+        page = page.replace(text, ours)
+    *secrets, install = pages.block(page, 'kubectl create').splitlines()
+    listing, restore, upgrade = pages.block(page, 'kubectl exec').splitlines()
+
+    def follow(*commands):
+        return ''.join(getattr(k8s, program)('-n', db.namespace, *words)
+                       for program, *words in map(str.split, commands))
+    (tmp_path / 'backup.key').write_text('5a' * 32)
+    (tmp_path / 'credentials').write_text(f'aws_access_key_id={object_stores.KEY_ID}\n'
+                                          f'aws_secret_access_key={object_stores.SECRET}\n')
+    with client(k8s, 's3', kube.CONTROL) as store:
+        follow(*secrets)
+        db.apply(minReadySeconds=0,
+                 config={'backup_s3_endpoint': store.stdout.readline().strip(),
+                         'backup_s3_region': object_stores.REGION},
+                 backup={'location': f's3://{object_stores.BUCKET}/prod',
+                         'credentialsSecret': 's3-credentials', 'keySecret': 'backup-key'})
+        (tmp_path / 'values.yaml').write_text(json.dumps(db.values))
+        db.settle()
+        until(lambda: 'backup' in db.records(), 'the backup being turned on')
+        db.cql(0, "CREATE KEYSPACE ks WITH replication = {'class': 'NetworkTopologyStrategy', "
+                  "'datacenter1': 3}; CREATE TABLE ks.t (k text PRIMARY KEY); "
+                  "CONSISTENCY QUORUM; INSERT INTO ks.t (k) VALUES ('kept')")
+        password = db.password()
+        db.helm('uninstall')
+        until(lambda: not k8s.get('-n', db.namespace, 'pods')['items'], 'all pods stopping')
+        db.kubectl('delete', 'pvc,secret', '--all')
+
+        follow(*secrets, install)
+        cluster_id = re.search(r' complete base .* ([0-9a-f]{8}) ', follow(listing))[1]
+        follow(restore.replace('<id>', cluster_id), upgrade)
+        db.settle()
+        assert 'kept' in db.run(1, 'cqlsh', db.set, '-u', 'cassandra', '-p', password, '-e',
+                                'CONSISTENCY QUORUM; SELECT * FROM ks.t')
+        until(lambda: 'prod-2' in db.run(2, 'nodetool', 'backupstatus'), 'the new backup')
 
 
 @pytest.mark.long
