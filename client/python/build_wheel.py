@@ -111,11 +111,8 @@ def build_wheel(wheel_directory: str, config_settings: object = None,
         wheel.add(f'helenus_testing/lib/{pathlib.Path(library).name}',
                   pathlib.Path(library).read_bytes(), 0o755)
     wheel.add(f'{info}/licenses/LICENSE', (ROOT / 'LICENSE').read_bytes())
-    # It has the notice of llhttp, whose code may be linked into the programs.
-    wheel.add(f'{info}/licenses/helenus.txt',
-              (ROOT / 'tools/install/debian/copyright').read_bytes())
-    for path in sorted(tools.licences(libraries).values()):
-        wheel.add(f'{info}/licenses/{tools.licence_name(path)}.txt', path.read_bytes())
+    for place, licence in sorted(tools.licences(libraries).items()):
+        wheel.add(f'{info}/licenses/{tools.licence_name(place)}.txt', licence.read_bytes())
     wheel.add(f'{info}/entry_points.txt', b'[pytest11]\nhelenus = helenus_testing.plugin\n')
     wheel.add(f'{info}/METADATA', text.encode())
     wheel.add(f'{info}/WHEEL', f'Wheel-Version: 1.0\nGenerator: build_wheel.py\n'

@@ -45,11 +45,8 @@ def pack(programs: pathlib.Path, top: str) -> bytes:
     for file in map(system.file, sorted(libraries)):
         place = 'bin/.loader' if file.name.startswith('ld-') else f'lib/{file.name}'
         tar.add(f'{top}/{place}', data=file.read_bytes(), mode=0o755)
-    for file in sorted(image['licences'](libraries, system).values()):
-        tar.add(f'{top}/doc/licences/{image["licence_name"](file)}', data=file.read_bytes())
-    # It has the notice of llhttp, whose code may be linked into the programs.
-    tar.add(f'{top}/doc/licences/helenus',
-            data=(ROOT / 'tools/install/debian/copyright').read_bytes())
+    for path, file in sorted(image['licences'](libraries, system).items()):
+        tar.add(f'{top}/doc/licences/{image["licence_name"](path)}', data=file.read_bytes())
     for file in (ROOT / 'LICENSE', ROOT / 'server/config/helenus.yaml',
                  *sorted((ROOT / 'tools/manual').glob('*.md'))):
         tar.add(f'{top}/doc/{file.name}', data=file.read_bytes())
