@@ -522,9 +522,6 @@ static void find_out(struct parse *p, struct grammar *parser, struct finding *f)
 
 void parse_error_token(struct parse *p, int token, struct grammar *parser)
 {
-    if (p->err != OK) {
-        return;
-    }
     struct finding f = {.token = token, .text = p->token, .marked = p->token};
     f.wanted = buf_in(p->arena);
     find_out(p, parser, &f);

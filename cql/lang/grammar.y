@@ -30,7 +30,7 @@
 %token_type {struct bytes}
 %default_type {struct bytes}
 %extra_context {struct parse *p}
-/* Enough for CQL_DEPTH_MAX levels of anything. Only the entries in use are touched. */
+/* Enough for CQL_DEPTH_MAX levels of anything. A valid text touches only the entries in use. */
 %stack_size 6400
 %start_symbol input
 
@@ -1778,7 +1778,7 @@ err_t grammar_parse(struct parse *p, int first_token) {
 
 void grammar_feed(struct grammar *g, int token, struct bytes text) {
     grammar_lemon(&g->parser, token, text);
-    if (g->parse->is_refused) {
+    if (g->parse->is_refused && g->parse->err == OK) {
         memcpy(&g->at_error, &g->parser, sizeof g->parser);
         parse_error_token(g->parse, token, g);
     }
