@@ -13,7 +13,8 @@ make_targets()
 {
     local preset=$1 targets=("${@:2}")
     # Once it is configured, ninja sees by itself when to do so again.
-    if [ -n "${HELENUS_WERROR-}" ]; then
+    if [ -n "${HELENUS_WERROR-}" ] &&
+        ! grep -qsx "HELENUS_WERROR:BOOL=$HELENUS_WERROR" "build/$preset/CMakeCache.txt"; then
         cmake --preset "$preset" -DHELENUS_WERROR="$HELENUS_WERROR"
     elif [ "build/$preset/build.ninja" -nt CMakePresets.json ]; then
         ninja -C "build/$preset" build.ninja
