@@ -160,11 +160,21 @@ def test_a_cluster_undoes_its_own_drop(single, tmp_path):  # noqa: F811
     session.execute('CREATE TABLE ks.u (k int PRIMARY KEY)')
     insert(session, 'ks.u', 3)
     insert(session, 'ks.t', 2)
+    session.execute('DROP TABLE ks.u')
+    insert(session, 'ks.t', 4)
+    wait_for_archive(node, time.time())
+    nodetool(node, 'restorebackup', '--into', 'newest', place, 'ks')
+    assert keys(session, 'newest.t') == [1, 2, 4]
+    nodetool(node, 'restorebackup', place, 'ks')
+    assert keys(session, 'ks.u') == [3]
+
+    turn_on(node, place)
+    session.execute('DELETE FROM ks.t WHERE k = 4')
     session.execute('TRUNCATE ks.t')
     session.execute('DROP KEYSPACE ks')
     assert 'dropped or truncated' in nodetool(node, 'restorebackup', '--into', 'copy', place, 'ks')
     assert keys(session, 'copy.t') == [1, 2] and keys(session, 'copy.u') == [3]
-    nodetool(node, 'restorebackup', place)
+    nodetool(node, 'restorebackup', '--time', 'latest', place, 'ks')
     assert keys(session, 'ks.t') == [1, 2] and keys(session, 'ks.u') == [3]
 
     # In a copy of the location, the next DROP is made an hour later.
@@ -285,6 +295,9 @@ def test_what_a_restore_leaves_out_is_named(make_cluster, tmp_path):
         node, 'restorebackup', '--into', 'b.narrow', place, 'b.t', status=2)
     session.execute('ALTER TABLE b.t DROP v')
     assert 'v of b.t was dropped' in nodetool(node, 'restorebackup', place, 'b')
+    session.execute('TRUNCATE a.t')
+    nodetool(node, 'backup', place, 'a')
+    assert 'of-a has more rows' in nodetool(node, 'restorebackup', place, 'a', status=2)
     for keyspace in 'ab':
         session.execute(f'DROP KEYSPACE {keyspace}')
     nodetool(node, 'backup', place)

@@ -5,27 +5,32 @@
 /* Tables that were dropped or truncated within this time count as one mistake. */
 enum { ONE_MISTAKE_MS = 60 * 1000 };
 
-/* A copy of a table that still exists is that of the newest moment. */
-static bool is_to_be_undone(struct job *j, const struct table_removal *r)
+/* A copy of a keyspace or table that still exists is that of the newest moment. */
+bool restore_moment_undoes(const struct restore_source *s, struct job *j)
 {
-    return restore_target_name(j, r->table) &&
-           !(admin_text(j->request, "into") &&
-             admin_find_table(j->admin->control->view->schema, r->table));
+    const struct schema *is = j->admin->control->view->schema;
+    const char *source = names_next(&j->asked, NULL);
+    bool is_copy = admin_text(j->request, "into") &&
+                   (admin_find_table(is, source) || schema_keyspace(is, bytes_str(source)));
+    return !is_copy && strcmp(s->scope.cluster.id, job_cluster_id(j)) == 0;
 }
 
 int64_t restore_moment_limit(const struct restore_source *s, struct job *j)
 {
-    const struct table_removal *first = NULL, *last = NULL;
-    for (size_t i = 0; i < s->survey.removals_count; i++) {
-        if (is_to_be_undone(j, &s->survey.removals[i]))
-            last = &s->survey.removals[i];
+    const struct table_change *first = NULL, *last = NULL;
+    if (!restore_moment_undoes(s, j))
+        return INT64_MAX;
+    for (size_t i = 0; i < s->survey.changes_count; i++) {
+        const struct table_change *c = &s->survey.changes[i];
+        if (!c->is_creation && restore_target_name(j, c->table))
+            last = c;
         first = first ? first : last;
     }
     if (first && last->ms - first->ms > ONE_MISTAKE_MS)
         job_fail(
             j, ERR_INVALID,
             "since the last backup, %s was dropped or truncated at %s, and %s at %s. Give one of "
-            "these times with --time to restore the moment before it, or give --time latest, or "
+            "these times with --time to restore the moment before it, or "
             "-t %s for only that backup",
             first->table, backup_time_text(j->arena, first->ms), last->table,
             backup_time_text(j->arena, last->ms), j->io.tag);
@@ -63,9 +68,7 @@ void restore_moment_choose(struct restore_source *s, struct job *j, int64_t limi
     else
         moment_ms = s->manifest.head.created_ms;
     if (limit_ms != INT64_MAX)
-        job_warn(j,
-                 "tables were dropped or truncated at %s, so the restore ends before that. "
-                 "--time latest restores the newest moment",
+        job_warn(j, "tables were dropped or truncated at %s, so the restore ends before that",
                  backup_time_text(j->arena, limit_ms));
     if (written_ms <= moment_ms)
         return;

@@ -136,6 +136,24 @@ void restore_source_check_keyspaces(const struct restore_source *s, struct job *
     }
 }
 
+void restore_source_check_older(const struct restore_source *s, struct job *j)
+{
+    const struct catalog_entry *chosen = NULL, *fuller = NULL;
+    catalog_for_each (b, &s->catalog)
+        if (b->state == BACKUP_COMPLETE && strcmp(b->tag, s->choice.tag) == 0)
+            chosen = b;
+    for (const struct catalog_entry *b = s->catalog.entries; chosen && b < chosen; b++)
+        if (b->state == BACKUP_COMPLETE && restorable_is_of(b, &s->scope.cluster) &&
+            names_have_all(&chosen->head.keyspaces, &b->head.keyspaces) &&
+            b->totals.rows > chosen->totals.rows)
+            fuller = b;
+    if (fuller && s->scope.tag == NULL && s->when != RESTORE_AT)
+        job_fall_short(j,
+                       "these tables were empty at that time. The older backup %s has more rows: "
+                       "use -t or --time",
+                       fuller->tag);
+}
+
 /* --- A given moment --------------------------------------------------------------------------- */
 
 /* True if again() will be called, because the nodes may still be sending the log of that moment. */
@@ -201,55 +219,6 @@ static void open_base(struct job *j)
     job_end(j, NULL);
 }
 
-/* --- The newest moment ------------------------------------------------------------------------ */
-
-/* Surveys the archive from the base before the open backup to its end. That base serves if the
- * archive ends while the open backup was running. */
-static void survey_to_end(struct job *j, bool wants_removals, job_function *then)
-{
-    struct restore_source *s = j->prelude;
-    int64_t began_ms = s->manifest.head.created_ms;
-    const struct catalog_entry *base = restorable_base_for(&s->scope, began_ms + BASE_MARGIN_MS);
-    s->survey.asked = (struct survey_question){
-        .cluster_id = s->scope.cluster.id,
-        .span = {base ? base->head.created_ms : began_ms, CODEC_TIME_MS_MAX},
-        .removals_since_ms = wants_removals ? began_ms : 0};
-    job_survey(j, &s->survey, then);
-}
-
-static job_function survey_newest;
-
-static void newest_surveyed(struct job *j)
-{
-    struct restore_source *s = j->prelude;
-    if (j->io.err != OK)
-        job_fail(j, j->io.err,
-                 "%.*s, so the newest moment is not known: -t %s restores only that backup",
-                 BYTES_FMT(j->io.fail.message), j->io.tag);
-    int64_t limit_ms = restore_moment_limit(s, j);
-    if (job_end_if_failed(j) ||
-        (limit_ms != INT64_MAX && waits_for_log(j, limit_ms, survey_newest)))
-        return;
-    restore_moment_choose(s, j, limit_ms);
-    if (j->err == OK && s->choice.at_ms)
-        open_base(j);
-    else
-        finish(j);
-}
-
-/* A DROP that has just returned is not in the archive yet. */
-static void survey_newest(struct job *j)
-{
-    struct restore_source *s = j->prelude;
-    bool undoes = s->when == RESTORE_DEFAULT && strcmp(s->scope.cluster.id, job_cluster_id(j)) == 0;
-    if (job_end_if_failed(j))
-        return;
-    if (undoes && continuous_is_sending_state(j->admin))
-        job_pause(j, WAIT_US / 10, survey_newest);
-    else
-        survey_to_end(j, undoes, newest_surveyed);
-}
-
 /* --- One backup ------------------------------------------------------------------------------- */
 
 static void tell_later_writes(struct job *j)
@@ -275,6 +244,73 @@ static void tell_later_writes(struct job *j)
     finish(j);
 }
 
+/* --- The newest moment ------------------------------------------------------------------------ */
+
+/* Surveys the archive from the base before the open backup to its end. That base serves if the
+ * archive ends while the open backup was running. */
+static void survey_to_end(struct job *j, bool wants_changes, job_function *then)
+{
+    struct restore_source *s = j->prelude;
+    int64_t began_ms = s->manifest.head.created_ms;
+    const struct catalog_entry *base = restorable_base_for(&s->scope, began_ms + BASE_MARGIN_MS);
+    s->survey.asked = (struct survey_question){
+        .cluster_id = s->scope.cluster.id,
+        .span = {base ? base->head.created_ms : began_ms, CODEC_TIME_MS_MAX},
+        .changes_since_ms = wants_changes ? began_ms : 0};
+    job_survey(j, &s->survey, then);
+}
+
+/* True if all targets have rows, as far as the survey knows of tables that the backup lacks. */
+static bool only_merges(struct job *j)
+{
+    const struct restore_source *s = j->prelude;
+    for (size_t i = 0; i < s->survey.changes_count; i++) {
+        const char *target = restore_target_name(j, s->survey.changes[i].table);
+        if (target && !names_have(&s->choice.merged, bytes_str(target)))
+            return false;
+    }
+    return s->choice.merged.count && s->choice.merged.count == s->search.targets_count;
+}
+
+static job_function survey_newest;
+
+static void newest_surveyed(struct job *j)
+{
+    struct restore_source *s = j->prelude;
+    if (only_merges(j)) {
+        tell_later_writes(j);
+        return;
+    }
+    if (j->io.err != OK)
+        job_fail(j, j->io.err,
+                 "%.*s, so the newest moment is not known: -t %s restores only that backup",
+                 BYTES_FMT(j->io.fail.message), j->io.tag);
+    int64_t limit_ms = restore_moment_limit(s, j);
+    if (job_end_if_failed(j) ||
+        (limit_ms != INT64_MAX && waits_for_log(j, limit_ms, survey_newest)))
+        return;
+    restore_moment_choose(s, j, limit_ms);
+    if (j->err == OK && s->choice.at_ms)
+        open_base(j);
+    else
+        finish(j);
+}
+
+/* A DROP that has just returned is not in the archive yet. */
+static void survey_newest(struct job *j)
+{
+    struct restore_source *s = j->prelude;
+    bool undoes = restore_moment_undoes(s, j);
+    if (job_end_if_failed(j))
+        return;
+    if (undoes && continuous_is_sending_state(j->admin))
+        job_pause(j, WAIT_US / 10, survey_newest);
+    else
+        survey_to_end(j, undoes || s->choice.merged.count, newest_surveyed);
+}
+
+/* --- The newest backup ------------------------------------------------------------------------ */
+
 static bool has_archive(const struct restore_source *s)
 {
     return catalog_oldest_base(&s->catalog, s->scope.cluster.id) != NULL;
@@ -286,17 +322,6 @@ static void take_backup_alone(struct job *j)
         survey_to_end(j, false, tell_later_writes);
     else
         tell_later_writes(j);
-}
-
-static void backup_searched(struct job *j)
-{
-    const struct restore_source *s = j->prelude;
-    size_t merged_count = s->choice.merged.count;
-    if (!has_archive(s) ||
-        (s->when == RESTORE_DEFAULT && merged_count && merged_count == s->search.targets_count))
-        take_backup_alone(j);
-    else
-        survey_newest(j);
 }
 
 static void backup_opened(struct job *j)
@@ -316,7 +341,7 @@ static void backup_opened(struct job *j)
     } else if (s->when == RESTORE_DEFAULT && (s->scope.tag || !has_archive(s))) {
         take_backup_alone(j);
     } else {
-        search_rows(j, backup_searched);
+        search_rows(j, has_archive(s) ? survey_newest : finish);
     }
 }
 

@@ -10,8 +10,8 @@
  *   none            otherwise                as with --time latest, but tables with rows get only
  *                                            the base
  *
- * In the last case, a cluster that restores its own archive means the moment before it dropped or
- * truncated the tables, because the newest moment would bring nothing back. */
+ * Where the table says "the newest moment", a cluster that restores tables which it has itself
+ * dropped or truncated gets the moment before that, because the newest would bring nothing back. */
 #ifndef SERVER_BACKUP_COMMANDS_RESTORE_SOURCE_H
 #define SERVER_BACKUP_COMMANDS_RESTORE_SOURCE_H
 
@@ -51,11 +51,15 @@ void restore_source_open(struct restore_source *s, struct job *j, job_function *
 /* Tells the user of wanted keyspaces that the chosen backup lacks. `was` is its schema. */
 void restore_source_check_keyspaces(const struct restore_source *s, struct job *j,
                                     const struct schema *was);
+/* Is called if the restore has found no row. */
+void restore_source_check_older(const struct restore_source *s, struct job *j);
 void restore_source_free(struct restore_source *s);
 
 /* --- restore_moment.c ------------------------------------------------------------------------- */
 
-/* Returns the first time at which a wanted table was dropped or truncated, or INT64_MAX. Fails the
+/* True if the restore is to undo the DROP or TRUNCATE of a wanted table. */
+bool restore_moment_undoes(const struct restore_source *s, struct job *j);
+/* Returns the first time of such a statement, or INT64_MAX. Fails the
  * job if there are several that are far apart. */
 int64_t restore_moment_limit(const struct restore_source *s, struct job *j);
 /* Sets choice.at_ms to the newest moment up to that limit, unless s->manifest is newer. If the

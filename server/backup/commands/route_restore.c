@@ -163,6 +163,8 @@ static void end_work(struct job *j)
             snapshot_warn_of_age(j->admin, "backup", x->source.manifest.head.created_ms, name,
                                  j->warnings);
     }
+    if (x->plan.count && j->bytes + x->feed.skipped == 0)
+        restore_source_check_older(&x->source, j);
     forget_progress(j);
     const struct manifest_head *head = &x->source.manifest.head;
     job_end(j, json_pack("{s:s,s:s,s:s*,s:I,s:I,s:I,s:I,s:I,s:I,s:I}", "tag", j->io.tag, "cluster",

@@ -63,10 +63,11 @@ struct archive_gap {
     bool is_total;
 };
 
-/* A DROP or a TRUNCATE. The moment `ms` is the last one at which the table had its rows. */
-struct table_removal {
+/* A CREATE, or else a DROP or a TRUNCATE. The moment `ms` is the last one before it. */
+struct table_change {
     const char *table;
     int64_t ms;
+    bool is_creation;
 };
 
 /* It begins zeroed, and its arena holds the results. */
@@ -74,8 +75,8 @@ struct survey {
     struct survey_question {
         const char *cluster_id;
         struct time_span span;
-        int64_t at_ms;             /* 0, or the moment that is to be restored */
-        int64_t removals_since_ms; /* 0: they are not wanted */
+        int64_t at_ms;            /* 0, or the moment that is to be restored */
+        int64_t changes_since_ms; /* 0: they are not wanted */
     } asked;
 
     struct arena arena;
@@ -85,8 +86,8 @@ struct survey {
     /* The end of the log that reaches furthest, a lower bound for the time of the last write in any
      * log, and how long a round of sending usually lasts. All are 0 if there is no log. */
     int64_t end_ms, last_write_ms, round_ms;
-    struct table_removal *removals; /* the oldest first */
-    size_t removals_count;
+    struct table_change *changes; /* the oldest first */
+    size_t changes_count;
     /* If at_ms is set: the chunks that a restore to that moment needs, and the state then. */
     struct names chunks;
     struct cluster_state state;

@@ -198,7 +198,7 @@ struct surveying {
     /* By host id, a struct buf of the ascending time_spans that its log covers. */
     struct map covered;
     struct names hosts;
-    struct buf gaps, removals; /* the memory of those of the survey */
+    struct buf gaps, changes; /* the memory of those of the survey */
     struct entries stamps;
     struct arena state_arena; /* holds the state that was read last */
 };
@@ -371,23 +371,31 @@ static err_t walk_states(struct surveying *s)
     return OK;
 }
 
-/* --- Tables that were dropped or truncated ---------------------------------------------------- */
+/* --- Tables that were created, dropped or truncated ------------------------------------------- */
 
-static void note_removals(struct surveying *s, const struct schema *was, const struct schema *is,
-                          int64_t ms)
+static void add_change(struct surveying *s, const struct table *t, int64_t ms, bool is_creation)
 {
     struct survey *v = s->survey;
+    if (!backup_takes_table(t))
+        return;
+    struct table_change change = {backup_table_of(t, &v->arena).name, ms, is_creation};
+    buf_put(&s->changes, &change, sizeof change);
+    v->changes = (void *)s->changes.p;
+    v->changes_count++;
+}
+
+static void note_changes(struct surveying *s, const struct schema *was, const struct schema *is,
+                         int64_t ms)
+{
     const struct table *t;
     for (size_t i = 0; (t = schema_next_table(was, NULL, &i));) {
         const struct table *now = schema_table(is, t->keyspace, t->name);
-        if (!backup_takes_table(t) ||
-            (now && uuid_equal(&now->id, &t->id) && now->incarnation == t->incarnation))
-            continue;
-        struct table_removal removal = {backup_table_of(t, &v->arena).name, ms};
-        buf_put(&s->removals, &removal, sizeof removal);
-        v->removals = (void *)s->removals.p;
-        v->removals_count++;
+        if (now == NULL || !uuid_equal(&now->id, &t->id) || now->incarnation != t->incarnation)
+            add_change(s, t, ms, false);
     }
+    for (size_t i = 0; (t = schema_next_table(is, NULL, &i));)
+        if (schema_table(was, t->keyspace, t->name) == NULL)
+            add_change(s, t, ms, true);
 }
 
 /* Compares the schema of a state with *last, and replaces that. */
@@ -399,19 +407,19 @@ static err_t compare_state(struct surveying *s, const struct entry *stamp, struc
     TRY(read_state(s, stamp, &s->state_arena, &state));
     TRY(schema_decode(state.schema, &next, s->repository->fail));
     if (*last) {
-        note_removals(s, *last, next, STAMP_MS(stamp));
+        note_changes(s, *last, next, STAMP_MS(stamp));
         schema_unref(*last);
     }
     *last = next;
     return OK;
 }
 
-static err_t find_removals(struct surveying *s)
+static err_t find_changes(struct surveying *s)
 {
     const struct entry *stamps = s->stamps.at;
     struct schema *last = NULL;
     err_t err = OK;
-    for (size_t i = stamp_at(&s->stamps, s->survey->asked.removals_since_ms);
+    for (size_t i = stamp_at(&s->stamps, s->survey->asked.changes_since_ms);
          err == OK && i < s->stamps.count; i++)
         if (last == NULL || STAMP_EPOCH(&stamps[i]) != STAMP_EPOCH(&stamps[i - 1]))
             err = compare_state(s, &stamps[i], &last);
@@ -440,8 +448,8 @@ static err_t run_survey(struct surveying *s)
                         r->objects->location, folder);
     find_gaps(s, "", &s->hosts, q->span);
     TRY(walk_states(s));
-    if (q->removals_since_ms)
-        TRY(find_removals(s));
+    if (q->changes_since_ms)
+        TRY(find_changes(s));
     return q->at_ms ? read_state(s, &s->stamps.at[stamp], &v->arena, &v->state) : OK;
 }
 
@@ -452,7 +460,7 @@ err_t archive_survey(struct repository *r)
                           .survey = v,
                           .hosts = names_in(r->fail->arena),
                           .gaps = buf_in(&v->arena),
-                          .removals = buf_in(&v->arena)};
+                          .changes = buf_in(&v->arena)};
     arena_free(&v->arena);
     *v = (struct survey){
         .asked = v->asked, .keyspaces = names_in(&v->arena), .chunks = names_in(&v->arena)};
