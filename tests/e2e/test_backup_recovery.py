@@ -137,18 +137,30 @@ def test_an_interrupted_restore_keeps_its_moment(single, tmp_path):  # noqa: F81
     insert(session, 'ks.t', 1)
     turn_on(node, place)
     insert(session, 'ks.t', 2)
+    wait_for_archive(node, time.time() - 5)
     lost.stop()
     chunk = max(tmp_path.glob('backups/archive/*/logs/*/*'), key=lambda p: p.stat().st_size)
     whole = chunk.read_bytes()
     chunk.write_bytes(whole[:-1])
-    cluster, node, session = single()
+    cluster, node, session = single('commitlog_sync=periodic')
     assert 'the same command continues it' in nodetool(node, 'restorebackup', place, status=1)
     assert keys(session, 'ks.t') == [1]
     chunk.write_bytes(whole)
-    cluster.kill(node)
+    cluster.stop(node)
     cluster.start(node)
-    assert 'arning' not in nodetool(node, 'restorebackup', place)
-    assert keys(cluster.session(node), 'ks.t') == [1, 2]
+    session = cluster.session(node)
+    assert 'arning' not in nodetool(node, 'restorebackup', '-cl', 'ONE', place)
+    assert keys(session, 'ks.t') == [1, 2]
+
+    # Without the chunk, that moment cannot be restored, and a new attempt chooses another.
+    session.execute('TRUNCATE ks.t')
+    chunk.write_bytes(whole[:-1])
+    nodetool(node, 'restorebackup', place, status=1)
+    chunk.unlink()
+    assert "no replica's commit log" in nodetool(node, 'restorebackup', place, status=1)
+    session.execute('DROP KEYSPACE ks')
+    assert 'the archive is incomplete' in nodetool(node, 'restorebackup', place, status=2)
+    assert keys(session, 'ks.t') == [1]
 
 
 @pytest.mark.slow

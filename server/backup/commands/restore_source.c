@@ -102,6 +102,28 @@ static void finish(struct job *j)
         s->then(j);
 }
 
+static job_function listed;
+
+/* The rows of an earlier attempt are no obstacle. Once they are gone, its choice no longer
+ * binds. */
+static void targets_searched(struct job *j)
+{
+    struct restore_source *s = j->prelude;
+    if (s->earlier && names_have_all(&s->earlier->merged, &s->choice.merged)) {
+        s->earlier = NULL;
+        listed(j);
+        return;
+    }
+    if (s->earlier)
+        s->choice = *s->earlier;
+    finish(j);
+}
+
+static void check_targets(struct job *j)
+{
+    search_rows(j, targets_searched);
+}
+
 void restore_source_check_keyspaces(const struct restore_source *s, struct job *j,
                                     const struct schema *was)
 {
@@ -177,17 +199,13 @@ static bool waits_for_log(struct job *j, int64_t at_ms, job_function *again)
 
 static job_function survey_moment;
 
-/* The rows that an earlier attempt of the same command has written are no obstacle. */
 static void moment_surveyed(struct job *j)
 {
     struct restore_source *s = j->prelude;
     if (job_end_if_failed(j) || waits_for_log(j, s->choice.at_ms, survey_moment))
         return;
     j->io.err = restore_replay_make_manifest(&s->manifest, &s->survey.state, &j->io.fail);
-    if (s->earlier)
-        finish(j);
-    else
-        search_rows(j, finish);
+    check_targets(j);
 }
 
 static void survey_moment(struct job *j)
@@ -409,7 +427,7 @@ static bool continues(struct job *j)
             continue;
         s->choice = *s->earlier;
         s->scope.cluster = b->head.cluster;
-        open_manifest(j, b->tag, s->choice.at_ms ? survey_moment : finish);
+        open_manifest(j, b->tag, s->choice.at_ms ? survey_moment : check_targets);
         return true;
     }
     s->earlier = NULL;
@@ -427,6 +445,7 @@ static void listed(struct job *j)
     }
     if (job_end_if_failed(j) || (s->earlier && continues(j)))
         return;
+    s->choice = (struct restore_choice){.at_ms = s->asked_ms};
     const char *tag = s->scope.tag ? s->scope.tag : choose_newest(j);
     if (job_end_if_failed(j))
         return;
@@ -439,7 +458,6 @@ static void listed(struct job *j)
 void restore_source_open(struct restore_source *s, struct job *j, job_function *then)
 {
     s->then = then;
-    s->choice.at_ms = s->asked_ms;
     s->scope = (struct restore_scope){
         .catalog = &s->catalog, .tag = j->io.tag, .keyspaces = names_in(j->arena)};
     names_for_each (name, &j->asked)

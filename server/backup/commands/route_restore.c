@@ -64,18 +64,16 @@ static void load_progress(struct job *j)
     struct restoring *x = j->state;
     struct restore_progress *p = &x->progress;
     struct buf args = {0};
-    json_put(&args, j->request->args, JSON_COMPACT);
+    json_t *relevant = json_copy(j->request->args);
+    json_object_del(relevant, "consistency");
+    json_put(&args, relevant, JSON_COMPACT);
+    json_decref(relevant);
     const char *command = digest_of(j, &args);
     if (!job_state_load(j->admin, PROGRESS_KEY, restore_progress_members, j->arena, p) ||
         strcmp(p->command, command) != 0)
         reset_progress(p, command, "");
     if (p->targets && (p->choice.at_ms || x->source.when != RESTORE_DEFAULT))
         x->source.earlier = &p->choice;
-}
-
-static void forget_progress(struct job *j)
-{
-    job_state_save(j->admin, PROGRESS_KEY, restore_progress_members, NULL);
 }
 
 /* If it cannot be saved, a repeated restore only does more than it needs to. */
@@ -95,7 +93,7 @@ static void save_position(struct job *j)
 
 /* Pieces are skipped only if their rows are certainly still there: not after DROP or TRUNCATE, and
  * not after a restart if acknowledged writes may have been unsynced. */
-static const char *digest_of_targets(struct job *j)
+static const char *digest_of_targets(struct job *j, uint32_t *generation)
 {
     const struct restoring *x = j->state;
     const struct control *c = j->admin->control;
@@ -107,7 +105,8 @@ static const char *digest_of_targets(struct job *j)
         codec_write(backup_table_members, &target->table, &text);
         codec_write(restore_map_members, &target->map, &text);
         buf_be64(&text, t->incarnation);
-        buf_be64(&text, is_synced ? 0 : c->options.generation);
+        if (!is_synced)
+            *generation = c->options.generation;
     }
     return digest_of(j, &text);
 }
@@ -165,7 +164,7 @@ static void end_work(struct job *j)
     }
     if (x->plan.count && j->bytes + x->feed.skipped == 0)
         restore_source_check_older(&x->source, j);
-    forget_progress(j);
+    job_state_save(j->admin, PROGRESS_KEY, restore_progress_members, NULL);
     const struct manifest_head *head = &x->source.manifest.head;
     job_end(j, json_pack("{s:s,s:s,s:s*,s:I,s:I,s:I,s:I,s:I,s:I,s:I}", "tag", j->io.tag, "cluster",
                          head->cluster.name, "cluster_id", head->cluster.id, "created_ms",
@@ -180,19 +179,21 @@ static uint64_t count_skipped(struct job *j)
 {
     struct restoring *x = j->state;
     struct restore_progress *p = &x->progress;
-    const char *targets = digest_of_targets(j);
-    uint64_t all = feed_total(&x->feed);
-    if (p->targets && strcmp(p->targets, targets) == 0)
-        return p->done < all ? p->done : all;
-    if (x->source.earlier) {
+    uint32_t generation = 0;
+    const char *targets = digest_of_targets(j, &generation);
+    bool are_same = p->targets && strcmp(p->targets, targets) == 0;
+    uint64_t all = feed_total(&x->feed),
+             done = are_same && p->generation == generation && p->cl == j->cl ? p->done : 0;
+    if (!are_same && x->source.earlier)
         job_fail(j, ERR_ALREADY_EXISTS,
                  "the tables have changed since an interrupted restore: TRUNCATE or drop them, and "
                  "run the command again");
-        forget_progress(j);
-    }
+    if (!are_same)
+        p->began_ms = j->admin->now.wall.us / 1000;
     p->targets = targets;
-    p->began_ms = j->admin->now.wall.us / 1000;
-    return 0;
+    p->generation = generation;
+    p->cl = j->cl;
+    return done < all ? done : all;
 }
 
 static void make_feed(struct job *j)
@@ -294,8 +295,11 @@ static void opened(struct job *j)
     struct restoring *x = j->state;
     struct restore_progress *p = &x->progress;
     const char *source = digest_of_source(j, &x->source.manifest);
-    if (strcmp(p->source, source) != 0)
+    if (strcmp(p->source, source) != 0 && x->source.earlier == NULL)
         reset_progress(p, p->command, source);
+    else if (strcmp(p->source, source) != 0)
+        p->done = 0;
+    p->source = source;
     p->choice = x->source.choice;
     p->created = p->created ? p->created : json_object();
     j->io.err = restore_plan_open(&x->plan, &x->source.manifest, &j->io);

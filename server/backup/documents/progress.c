@@ -1,8 +1,6 @@
 /* See progress.h. */
 #include "server/backup/documents/progress.h"
 
-#include "server/backup/documents/location.h"
-
 void archive_progress_members(struct codec *c, void *value)
 {
     struct archive_progress *p = value;
@@ -44,6 +42,8 @@ void restore_progress_members(struct codec *c, void *value)
     codec_text(c, "targets", &p->targets, NULL);
     codec_time(c, "began_ms", &p->began_ms);
     codec_count(c, "done", &p->done);
+    codec_u32(c, "generation", &p->generation);
+    codec_consistency(c, "consistency", &p->cl);
     codec_text(c, "tag", &p->choice.tag, backup_is_tag);
     codec_time(c, "at_ms", &p->choice.at_ms);
     codec_names(c, "merged", &p->choice.merged, NULL);

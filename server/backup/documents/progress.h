@@ -3,7 +3,7 @@
 #ifndef SERVER_BACKUP_DOCUMENTS_PROGRESS_H
 #define SERVER_BACKUP_DOCUMENTS_PROGRESS_H
 
-#include "server/backup/documents/codec.h"
+#include "server/backup/documents/manifest.h"
 #include "storage/log/commitlog.h"
 
 /* How far the node has sent its commit log to the archive. */
@@ -51,6 +51,9 @@ struct restore_progress {
     const char *targets;
     int64_t began_ms;
     uint64_t done; /* pieces */
+    /* The start of the node in which they were done, if a restart may lose them; otherwise 0. */
+    uint32_t generation;
+    enum consistency cl;
     struct restore_choice choice;
 };
 

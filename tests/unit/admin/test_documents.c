@@ -90,6 +90,7 @@ static const struct sample {
      .optional = "'problem'"},
     {.members = restore_progress_members,
      .text = "{'command':'a','source':'b','targets':'c','began_ms':1,'done':2,"
+             "'generation':0,'consistency':'ONE',"
              "'tag':'a','at_ms':3,'merged':['ks.t'],'shortfall':'s'}",
      .optional = "'shortfall'"},
 };
