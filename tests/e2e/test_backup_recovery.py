@@ -200,6 +200,47 @@ def test_a_cluster_undoes_its_own_drop(single, tmp_path):  # noqa: F811
 
 
 @pytest.mark.slow
+def test_writes_that_bypass_the_log(single, tmp_path):  # noqa: F811
+    place = str(tmp_path)
+    lost, node, session = single()
+    for keyspace in 'quick', 'bulk':
+        lost.keyspace(session, keyspace, 'AND durable_writes = false')
+        session.execute(f'CREATE TABLE {keyspace}.t (k int PRIMARY KEY)')
+    turn_on(node, '-t', 'first', place)
+    insert(session, 'bulk.t', 1)
+    session.execute('ALTER KEYSPACE bulk WITH durable_writes = true')
+    switched = moment()
+    clusters.eventually(lambda: len(bases(node, place)) == 2, 60, 'a new base', 0.2)
+    for table in 'ks.t', 'quick.t':
+        insert(session, table, 1)
+    nodetool(node, 'backup', place)
+    lost.stop()
+
+    _, node, session = single()
+    insert(session, 'ks.t', 2)
+    nodetool(node, 'restorebackup', place)
+    assert [keys(session, f'{ks}.t') for ks in ('ks', 'quick', 'bulk')] == [[1, 2], [1], [1]]
+    assert 'may be missing' in nodetool(node, 'restorebackup', '--time', switched, '-t', 'first',
+                                        '--into', 'early', place, 'bulk', status=2)
+
+
+@pytest.mark.slow
+def test_a_base_follows_the_removal_of_an_only_replica(make_cluster, tmp_path):
+    cluster = make_cluster({'dc1': 3}, OFTEN)
+    node, _, dead = cluster.nodes
+    session = cluster.session(dead)
+    cluster.keyspace(session, 'ks', dc1=1)
+    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY)')
+    host = session.execute('SELECT host_id FROM system.local').one()[0]
+    turn_on(node, str(tmp_path))
+    cluster.kill(dead)
+    for each in cluster.nodes[:2]:
+        clusters.eventually(lambda n=each: '\nDN ' in nodetool(n, 'status'))
+    nodetool(node, 'removenode', 'force', str(host))
+    clusters.eventually(lambda: len(bases(node, str(tmp_path))) > 1, 60, 'a new base', 0.2)
+
+
+@pytest.mark.slow
 def test_one_unavailable_keyspace(make_cluster, tmp_path):
     cluster = make_cluster({'dc1': 3}, OFTEN)
     node, place = cluster.nodes[0], str(tmp_path / 'backups')

@@ -3,24 +3,37 @@
 
 #include "server/backup/documents/restorable.h"
 
+static struct map index_tables(const struct manifest *m)
+{
+    struct map by_id = {0};
+    for (size_t i = 0; i < m->tables_count; i++)
+        map_put(&by_id, bytes_of(m->tables[i].table.id.b, sizeof(struct uuid)), &m->tables[i]);
+    return by_id;
+}
+
+static void take_files(struct manifest_table *t, const struct map *by_id)
+{
+    const struct manifest_table *saved =
+        map_get(by_id, bytes_of(t->table.id.b, sizeof(struct uuid)));
+    if (saved && saved->incarnation == t->incarnation)
+        t->files = saved->files;
+}
+
 /* A table that was truncated or created since the base began has all its rows in the log. */
 err_t restore_replay_make_manifest(struct manifest *m, const struct cluster_state *state,
                                    struct fail *fail)
 {
     struct buf tables = buf_in(&m->arena);
-    struct map of_base = {0};
     struct schema *s;
     const struct table *t;
     TRY(schema_decode(state->schema, &s, fail));
-    for (size_t i = 0; i < m->tables_count; i++)
-        map_put(&of_base, bytes_of(m->tables[i].table.id.b, sizeof(struct uuid)), &m->tables[i]);
+    struct map of_base = index_tables(m);
     for (size_t i = 0; (t = schema_next_table(s, NULL, &i));) {
         if (!backup_takes_table(t))
             continue;
-        const struct manifest_table *saved = map_get(&of_base, bytes_of(t->id.b, sizeof t->id.b));
-        struct manifest_table entry = {.table = backup_table_of(t, &m->arena)};
-        if (saved && saved->incarnation == t->incarnation)
-            entry.files = saved->files;
+        struct manifest_table entry = {.table = backup_table_of(t, &m->arena),
+                                       .incarnation = t->incarnation};
+        take_files(&entry, &of_base);
         buf_put(&tables, &entry, sizeof entry);
     }
     schema_unref(s);
@@ -33,11 +46,25 @@ err_t restore_replay_make_manifest(struct manifest *m, const struct cluster_stat
     return OK;
 }
 
+void restore_replay_prefer_newer(struct manifest *m, const struct manifest *newer,
+                                 const struct cluster_state *state, struct job *j,
+                                 const struct names *merged)
+{
+    struct map of_newer = index_tables(newer);
+    for (size_t i = 0; i < m->tables_count; i++) {
+        const char *name = m->tables[i].table.name, *target = restore_target_name(j, name);
+        if (target && (names_have(merged, bytes_str(target)) ||
+                       !cluster_state_logs(state, bytes_of(name, strcspn(name, ".")))))
+            take_files(&m->tables[i], &of_newer);
+    }
+    map_free(&of_newer);
+}
+
 static void check_keyspace(const struct survey *v, struct job *j, const struct keyspace *ks)
 {
     if (!ks->durable_writes)
-        job_warn(j, "%.*s has durable_writes = false, so its rows are those of the base backup %s",
-                 BYTES_FMT(ks->name), j->io.tag);
+        job_warn(j, "%.*s has durable_writes = false, so its rows are those of the last backup",
+                 BYTES_FMT(ks->name));
     for (size_t i = 0; i < v->gaps_count; i++) {
         const struct archive_gap *gap = &v->gaps[i];
         if (*gap->keyspace ? !bytes_equal_str(ks->name, gap->keyspace) : !ks->durable_writes)

@@ -9,6 +9,10 @@
 /* Turns the manifest of a base into that of a later moment, whose state must outlive it. */
 err_t restore_replay_make_manifest(struct manifest *m, const struct cluster_state *state,
                                    struct fail *fail) MUST_USE;
+/* Gives the tables of that manifest into which no log is replayed the pieces of a newer backup. */
+void restore_replay_prefer_newer(struct manifest *m, const struct manifest *newer,
+                                 const struct cluster_state *state, struct job *j,
+                                 const struct names *merged);
 /* Fails the job, or notes a shortfall, where the archive has gaps in a keyspace of the plan. */
 void restore_replay_check_gaps(const struct survey *v, struct job *j, const struct restore_plan *p);
 /* Returns the source that replays the archive into the mapped targets of the plan, except those

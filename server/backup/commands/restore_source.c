@@ -13,6 +13,7 @@ enum {
 void restore_source_free(struct restore_source *s)
 {
     manifest_free(&s->manifest);
+    manifest_free(&s->newer);
     arena_free(&s->survey.arena);
     arena_free(&s->catalog.arena);
     backup_read_free(&s->search.read);
@@ -85,6 +86,8 @@ static void finish(struct job *j)
 {
     struct restore_source *s = j->prelude;
     const struct restore_choice *c = &s->choice;
+    bool is_newer_whole =
+        s->newer.version && names_have_all(&s->newer.head.keyspaces, &s->manifest.head.keyspaces);
     if (c->merged.count && s->when != RESTORE_DEFAULT)
         job_fail(j, ERR_ALREADY_EXISTS,
                  "%s has rows or tombstones, which would win over the restored rows: restore it "
@@ -94,12 +97,37 @@ static void finish(struct job *j)
         job_warn(j,
                  "the later writes from %s to %s are left out of the tables that had rows: %s. To "
                  "get them, restore these tables with --into, or TRUNCATE them first",
-                 backup_time_text(j->arena, s->manifest.head.created_ms),
+                 backup_time_text(j->arena,
+                                  (is_newer_whole ? &s->newer : &s->manifest)->head.created_ms),
                  backup_time_text(j->arena, c->at_ms), names_text(&c->merged, j->arena));
     if (c->shortfall)
         job_fall_short(j, "%s", c->shortfall);
     if (!job_end_if_failed(j))
         s->then(j);
+}
+
+static void newer_opened(struct job *j)
+{
+    struct restore_source *s = j->prelude;
+    j->io.tag = s->choice.tag;
+    restore_replay_prefer_newer(&s->manifest, &s->newer, &s->survey.state, j, &s->choice.merged);
+    finish(j);
+}
+
+static void open_newer(struct job *j)
+{
+    struct restore_source *s = j->prelude;
+    struct restore_scope before = s->scope;
+    before.until_ms = s->choice.at_ms;
+    const struct catalog_entry *b = restorable_newest_backup(&before);
+    if (s->when == RESTORE_AT || s->choice.at_ms == 0 || b == NULL ||
+        b->head.created_ms <= s->manifest.head.created_ms) {
+        finish(j);
+        return;
+    }
+    j->io.tag = b->tag;
+    j->io.manifest = &s->newer;
+    job_do(j, IO_OPEN, NULL, newer_opened);
 }
 
 static job_function listed;
@@ -116,7 +144,7 @@ static void targets_searched(struct job *j)
     }
     if (s->earlier)
         s->choice = *s->earlier;
-    finish(j);
+    open_newer(j);
 }
 
 static void check_targets(struct job *j)

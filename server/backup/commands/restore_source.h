@@ -8,7 +8,7 @@
  *   -t TAG          any                      that backup
  *   none            all have rows            the newest backup
  *   none            otherwise                as with --time latest, but tables with rows get only
- *                                            the base
+ *                                            the last backup
  *
  * Where the table says "the newest moment", a cluster that restores tables which it has itself
  * dropped or truncated gets the moment before that, because the newest would bring nothing back. */
@@ -33,6 +33,9 @@ struct restore_source {
      * pieces of the base, and the survey has the chunks to replay. */
     struct manifest manifest;
     struct survey survey;
+    /* An ordinary backup between the base and the moment. Tables into which no log is replayed have
+ * its pieces instead. */
+    struct manifest newer;
 
     struct catalog catalog;
     struct restore_scope scope;

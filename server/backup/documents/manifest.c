@@ -199,6 +199,14 @@ void manifest_free(struct manifest *m)
 
 /* --- States ----------------------------------------------------------------------------------- */
 
+bool cluster_state_logs(const struct cluster_state *s, struct bytes keyspace)
+{
+    for (size_t i = 0; i < s->replicas_count; i++)
+        if (bytes_equal_str(keyspace, s->replicas[i].keyspace))
+            return true;
+    return false;
+}
+
 static void hosts_members(struct codec *c, void *hosts)
 {
     codec_names(c, NULL, hosts, NULL);

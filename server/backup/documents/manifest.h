@@ -92,6 +92,9 @@ struct cluster_state {
     struct bytes schema, roles;
 };
 
+/* True if the writes of that keyspace go through the commit log. */
+bool cluster_state_logs(const struct cluster_state *s, struct bytes keyspace);
+
 codec_members manifest_members, record_members; /* of struct manifest */
 codec_members cluster_state_members;
 /* Only the value of the member "replicas" of a struct cluster_state. */

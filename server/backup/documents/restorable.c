@@ -71,6 +71,7 @@ struct restore_scope restorable_narrow(const struct restore_scope *s, const char
 static bool is_candidate(const struct restore_scope *s, const struct catalog_entry *e)
 {
     return e->state == BACKUP_COMPLETE && restorable_is_of(e, &s->cluster) &&
+           (s->until_ms == 0 || e->head.finished_ms <= s->until_ms) &&
            (s->tag == NULL || strcmp(s->tag, e->tag) == 0);
 }
 

@@ -9,6 +9,7 @@
 struct restore_scope {
     const struct catalog *catalog;
     struct backup_cluster cluster;
+    int64_t until_ms;       /* when they must have ended; 0: at any time */
     const char *tag;        /* NULL: any */
     struct names keyspaces; /* that are wanted; none stands for all */
 };
