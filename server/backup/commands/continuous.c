@@ -34,6 +34,8 @@ static void free_loop(struct admin_request *r)
     continuous_log_free(c);
     arena_free(&c->catalog.arena);
     names_free(&c->left_out);
+    names_free(&c->unlogged);
+    names_free(&c->awaited);
     arena_free(&c->arena);
     free(c);
 }

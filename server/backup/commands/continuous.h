@@ -75,6 +75,10 @@ struct continuous {
     /* When the stopping node took its last write at the latest, or zero. */
     struct now closed;
 
+    /* At the last epoch: the keyspaces whose tables had no durable writes, and the host ids of the
+     * nodes that were down while too few replicas of some range were up. */
+    struct names unlogged, awaited;
+
     struct catalog catalog;
     struct names left_out; /* of the newest complete base */
     struct mono_us bases_due;
@@ -91,6 +95,9 @@ void continuous_set_problem(struct continuous *c, struct continuous_loop *loop, 
 
 /* continuous_health.c: tells the other nodes of the progress and the problem. */
 void continuous_announce(struct continuous *c);
+/* Is called at each epoch. True if the logs will never have all writes since the last base,
+ * although no node has lost a part of its own. */
+bool continuous_is_broken_by_epoch(struct continuous *c);
 
 /* continuous_log.c */
 void continuous_log_begin(struct continuous *c);

@@ -108,6 +108,52 @@ static const struct keyspace *find_last_keyspace(const struct view *v, const int
     return last;
 }
 
+static bool has_awaited_node_left(struct continuous *c, const struct view *v, struct arena *a)
+{
+    struct names members = names_in(a), down = names_in(a);
+    int64_t *covers = arena_array(a, int64_t, v->members_count);
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        struct bytes id = bytes_str(uuid_text(v->members[i].host_id.b, a));
+        covers[i] = v->members[i].up;
+        names_add(&members, id);
+        if (!v->members[i].up)
+            names_add(&down, id);
+    }
+    bool has_left = !names_have_all(&members, &c->awaited);
+    /* Its ranges move some epochs before it leaves, so it stays awaited until it is up again. */
+    bool is_short = (c->awaited.count && !has_left && names_have_all(&down, &c->awaited)) ||
+                    find_last_keyspace(v, covers, &(int64_t){1});
+    names_free(&c->awaited);
+    if (is_short)
+        names_add_all(&c->awaited, &down);
+    return has_left;
+}
+
+static bool has_keyspace_become_durable(struct continuous *c, const struct view *v)
+{
+    struct names before = c->unlogged;
+    const struct keyspace *ks;
+    bool has_become = false;
+    c->unlogged = (struct names){0};
+    for (size_t i = 0; (ks = schema_next_keyspace(v->schema, &i));) {
+        has_become |= ks->durable_writes && names_have(&before, ks->name);
+        if (backup_bypasses_log(v->schema, ks))
+            names_add(&c->unlogged, ks->name);
+    }
+    names_free(&before);
+    return has_become;
+}
+
+bool continuous_is_broken_by_epoch(struct continuous *c)
+{
+    const struct view *v = c->admin->control->view;
+    struct arena a;
+    arena_init(&a, 0);
+    bool has_left = has_awaited_node_left(c, v, &a);
+    arena_free(&a);
+    return has_keyspace_become_durable(c, v) || has_left;
+}
+
 static const char *problem_of_age(const struct continuous *c, const struct keyspace *last,
                                   int64_t restorable_ms, struct arena *a)
 {

@@ -30,6 +30,16 @@ static void save_progress(struct continuous *c)
     continuous_announce(c);
 }
 
+/* Only a base that begins after the gap makes later moments restorable. */
+static void note_gap(struct continuous *c, struct time_span gap)
+{
+    if (c->progress.gap_ms <= c->progress.base_ms)
+        c->progress.gap_began_ms = gap.from_ms;
+    if (c->progress.gap_ms < gap.to_ms)
+        c->progress.gap_ms = gap.to_ms;
+    c->bases_due = c->admin->now.mono;
+}
+
 /* --- States ----------------------------------------------------------------------------------- */
 
 static void free_state(struct continuous *c, struct noted_state *s)
@@ -123,6 +133,10 @@ void continuous_log_note_state(struct continuous *c)
     s->value = describe_state(v, &s->arena);
     c->states_bytes += arena_bytes(&s->arena);
     list_push_back(&c->states, &s->item);
+    if (continuous_is_broken_by_epoch(c)) {
+        note_gap(c, (struct time_span){c->progress.base_ms, s->ms + BASE_MARGIN_MS});
+        save_progress(c);
+    }
     /* After a restart the node knows only its newest state, and not since when. */
     if (c->progress.epoch != v->epoch && !c->progress.lacks_state) {
         c->progress.lacks_state = 1;
@@ -261,12 +275,10 @@ static void log_told(struct admin_request *r)
         /* What is before that position was written until now, not only until end_ms. The last round
  * before a restart may end even later, and must not hide the gap. */
         int64_t from_ms = now_ms(c) > c->progress.from_ms ? now_ms(c) : c->progress.from_ms + 1;
-        if (c->progress.gap_ms <= c->progress.base_ms)
-            c->progress.gap_began_ms = c->progress.from_ms;
-        c->progress.gap_ms = c->is_lost ? from_ms : 0;
+        if (c->is_lost)
+            note_gap(c, (struct time_span){c->progress.from_ms, from_ms});
         c->progress.lacks_state = !list_empty(&c->states);
         move_to(c, end, from_ms, 0);
-        c->bases_due = c->is_lost ? c->admin->now.mono : c->bases_due;
         c->is_lost = false;
         c->round_ms = 0;
     } else if (told && c->round_ms == 0 && end_ms > c->progress.from_ms) {

@@ -345,11 +345,35 @@ static err_t read_state(struct surveying *s, const struct entry *stamp, struct a
                          a, out);
 }
 
+static err_t read_schema(struct surveying *s, const struct entry *stamp, struct schema **out)
+{
+    struct cluster_state state = {0};
+    TRY(read_state(s, stamp, &s->state_arena, &state));
+    return schema_decode(state.schema, out, s->repository->fail);
+}
+
+/* The logs of a keyspace that gets durable writes back do not continue an earlier base. That counts
+ * as a short gap. `before` is the last stamp before the state. */
+static err_t find_unlogged(struct surveying *s, const struct entry *before,
+                           const struct cluster_state *state, int64_t ms)
+{
+    struct schema *was;
+    const struct keyspace *ks;
+    TRY(read_schema(s, before, &was));
+    for (size_t i = 0; (ks = schema_next_keyspace(was, &i));)
+        if (backup_bypasses_log(was, ks) && cluster_state_logs(state, ks->name))
+            add_gap(s, (struct archive_gap){
+                           arena_cstr(&s->state_arena, ks->name), {ms - 1, ms}, false});
+    schema_unref(was);
+    return OK;
+}
+
 /* The state is read again only where the replicas have changed. */
 static err_t walk_states(struct surveying *s)
 {
     const struct entries *stamps = &s->stamps;
     const struct time_span *span = &s->survey->asked.span;
+    const struct entry *before = NULL;
     size_t i = stamp_at(stamps, span->from_ms);
     for (int64_t ms = span->from_ms; i < stamps->count && ms < span->to_ms;) {
         const struct entry *first = &stamps->at[i];
@@ -364,6 +388,9 @@ static err_t walk_states(struct surveying *s)
             continue;
         arena_free(&s->state_arena);
         TRY(read_state(s, first, &s->state_arena, &state));
+        if (before)
+            TRY(find_unlogged(s, before, &state, ms));
+        before = &stamps->at[i - 1];
         for (size_t k = 0; k < state.replicas_count; k++)
             find_gaps_of(s, &state.replicas[k], (struct time_span){ms, until});
         ms = until;
@@ -401,11 +428,9 @@ static void note_changes(struct surveying *s, const struct schema *was, const st
 /* Compares the schema of a state with *last, and replaces that. */
 static err_t compare_state(struct surveying *s, const struct entry *stamp, struct schema **last)
 {
-    struct cluster_state state = {0};
     struct schema *next;
     arena_free(&s->state_arena);
-    TRY(read_state(s, stamp, &s->state_arena, &state));
-    TRY(schema_decode(state.schema, &next, s->repository->fail));
+    TRY(read_schema(s, stamp, &next));
     if (*last) {
         note_changes(s, *last, next, STAMP_MS(stamp));
         schema_unref(*last);

@@ -24,6 +24,13 @@ static inline bool backup_takes_table(const struct table *t)
     return !t->is_system && !t->is_virtual && !t->is_hidden && !t->is_log;
 }
 
+/* True if the keyspace has tables whose writes do not go through the commit log. */
+static inline bool backup_bypasses_log(const struct schema *s, const struct keyspace *ks)
+{
+    return !ks->is_system && !ks->is_virtual && !ks->durable_writes &&
+           schema_next_table(s, ks, &(size_t){0});
+}
+
 struct backup_table {
     const char *name; /* "keyspace.table" */
     struct uuid id;
