@@ -29,3 +29,11 @@ def test_all_of_them_are_restored(make_node, tmp_path):
     shutil.copytree(old / 'snapshot', node.directory / 'snapshots/whole')
     nodetool(node, 'restoresnapshot', '-t', 'whole')
     assert keys('ks') == [1, 2, 3]
+
+
+def test_a_copy_without_the_logs_is_incomplete(make_node, tmp_path):
+    old = extracted(helenus.HERE / 'directories/backups-v4.tar.gz', tmp_path)
+    node, place = make_node().start(), ('--key-file', str(old / 'key'), str(old / 'continuous'))
+    shutil.rmtree(old / 'continuous/archive')
+    assert 'all commit logs are missing' in nodetool(node, 'verifybackup', *place, status=2)
+    assert 'the archive is incomplete' in nodetool(node, 'restorebackup', *place, status=2)

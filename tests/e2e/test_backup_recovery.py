@@ -268,6 +268,7 @@ def test_one_unavailable_keyspace(make_cluster, tmp_path):
     insert(session, 'ks.t', 10)
     wait_for_archive(node, time.time() - 5)
 
+    assert 'logs of scratch from 20' in nodetool(node, 'verifybackup', place, status=2)
     other = make_cluster({'dc1': 1})
     restored = other.session(other.nodes[0])
 

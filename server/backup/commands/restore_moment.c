@@ -58,6 +58,19 @@ static void refuse_if_uneven(const struct restore_source *s, struct job *j, int6
                  backup_time_text(j->arena, common_ms), names_text(&ahead, j->arena));
 }
 
+/* True if the archive goes on after a gap between these times. The gap may have had writes. */
+static bool has_hole(const struct restore_source *s, int64_t from_ms, int64_t to_ms)
+{
+    const struct survey *v = &s->survey;
+    for (size_t i = 0; i < v->gaps_count; i++) {
+        const struct time_span *gap = &v->gaps[i].span;
+        if (gap->to_ms > from_ms && gap->from_ms < to_ms && gap->to_ms < v->asked.span.to_ms &&
+            restorable_is_hit(&s->scope, &v->gaps[i]))
+            return true;
+    }
+    return false;
+}
+
 void restore_moment_choose(struct restore_source *s, struct job *j, int64_t limit_ms)
 {
     const struct survey *v = &s->survey;
@@ -70,17 +83,19 @@ void restore_moment_choose(struct restore_source *s, struct job *j, int64_t limi
     if (limit_ms != INT64_MAX)
         job_warn(j, "tables were dropped or truncated at %s, so the restore ends before that",
                  backup_time_text(j->arena, limit_ms));
-    if (written_ms <= moment_ms)
+    bool is_lost =
+        has_hole(s, moment_ms, limit_ms) ||
+        (s->manifest.head.is_base && restorable_lacks_logs(v, j->admin->now.wall.us / 1000));
+    if (written_ms <= moment_ms && !is_lost)
         return;
     refuse_if_uneven(s, j, moment_ms, limit_ms);
     const char *text =
         (const char *)arena_printf(
             j->arena,
-            "the cluster took writes until at least %s, but those after %s are left out, because "
-            "the archive is incomplete for that time",
-            backup_time_text(j->arena, written_ms), backup_time_text(j->arena, moment_ms))
+            "the writes after %s are left out, because the archive is incomplete from then on",
+            backup_time_text(j->arena, moment_ms))
             .p;
-    if (written_ms - moment_ms > restorable_usual_lag_ms(v))
+    if (is_lost || written_ms - moment_ms > restorable_usual_lag_ms(v))
         s->choice.shortfall = text;
     else
         job_warn(j, "%s", text);

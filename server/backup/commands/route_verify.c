@@ -115,19 +115,25 @@ static void read_files(struct job *j, struct feed feed)
 }
 
 /* No document names the chunks, so a missing one shows only as a gap. A gap before the newest base
- * costs only old moments, and one that is still open is the part that has not been sent yet. */
+ * costs only old moments, and one that is still open is usually the part that has not been sent
+ * yet. */
 static void note_gap(struct job *j, const struct archive_gap *gap)
 {
     const struct verifying *x = j->state;
     const struct survey_question *q = &x->survey.asked;
     struct restore_scope all = {.catalog = &x->catalog, .cluster = {"", q->cluster_id}};
-    if (gap->is_total || gap->span.to_ms == q->span.to_ms) /* a total gap lies within another */
+    bool is_open = gap->span.to_ms == q->span.to_ms;
+    if (is_open &&
+        gap->span.from_ms >= x->survey.last_write_ms - restorable_usual_lag_ms(&x->survey))
+        return;
+    if (gap->is_total) /* a total gap lies within another */
         return;
     struct restore_scope one = restorable_narrow(&all, gap->keyspace, j->arena);
     const struct catalog_entry *base = restorable_base_for(&one, CODEC_TIME_MS_MAX);
-    struct bytes text = arena_printf(j->arena, "the commit logs of %s from %s to %s are missing",
-                                     gap->keyspace, backup_time_text(j->arena, gap->span.from_ms),
-                                     backup_time_text(j->arena, gap->span.to_ms));
+    struct bytes text =
+        arena_printf(j->arena, "the commit logs of %s from %s to %s are missing", gap->keyspace,
+                     backup_time_text(j->arena, gap->span.from_ms),
+                     is_open ? "the end" : backup_time_text(j->arena, gap->span.to_ms));
     if (base && base->head.created_ms >= gap->span.to_ms)
         job_warn(j, "%.*s, but there is a later base", BYTES_FMT(text));
     else
@@ -139,6 +145,8 @@ static void surveyed(struct job *j)
     struct verifying *x = j->state;
     struct feed_source *source = arena_new(j->arena, struct feed_source);
     *source = feed_source_of_archive(&x->survey);
+    if (j->io.err == OK && restorable_lacks_logs(&x->survey, j->admin->now.wall.us / 1000))
+        add_problem(j, NULL, bytes_str("all commit logs are missing"));
     for (size_t i = 0; i < x->survey.gaps_count; i++)
         note_gap(j, &x->survey.gaps[i]);
     note_damage(j, NULL);

@@ -86,6 +86,7 @@ struct survey {
     /* The end of the log that reaches furthest, a lower bound for the time of the last write in any
      * log, and how long a round of sending usually lasts. All are 0 if there is no log. */
     int64_t end_ms, last_write_ms, round_ms;
+    bool has_logs;                /* of any time */
     struct table_change *changes; /* the oldest first */
     size_t changes_count;
     /* If at_ms is set: the chunks that a restore to that moment needs, and the state then. */

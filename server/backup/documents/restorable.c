@@ -3,7 +3,7 @@
 
 #include "cql/types/calendar.h"
 
-enum { SHORT_ID_BYTES = 8 };
+enum { SHORT_ID_BYTES = 8, FIRST_ROUND_MS = 60 * 1000 };
 
 const char *backup_time_text(struct arena *a, int64_t ms)
 {
@@ -161,4 +161,9 @@ int64_t restorable_newest_ms(const struct restore_scope *s, const struct survey 
 int64_t restorable_usual_lag_ms(const struct survey *v)
 {
     return SETTLE_MS + BASE_MARGIN_MS + 2 * v->round_ms;
+}
+
+bool restorable_lacks_logs(const struct survey *v, int64_t now_ms)
+{
+    return !v->has_logs && v->asked.span.from_ms < now_ms - FIRST_ROUND_MS;
 }

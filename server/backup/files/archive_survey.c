@@ -238,6 +238,7 @@ static void take_chunks(struct surveying *s, const char *host, const struct entr
     struct buf *spans = arena_new(a, struct buf);
     uint64_t parts = 0;
     *spans = buf_in(a);
+    s->survey->has_logs |= chunks->count > 0;
     for (size_t i = first_replayed(chunks, q->span.from_ms); i < chunks->count; i++) {
         const struct entry *e = &chunks->at[i];
         if (i && CHUNK_FROM(e) != CHUNK_FROM(e - 1))
