@@ -236,6 +236,9 @@ static void put_source(struct nodetool *n, const json_t *a)
                    "The commit logs were replayed up to %s: %lld more rows, counting the copy of "
                    "each replica\n",
                    moment, (long long)json_int(a, "replayed"));
+    else
+        buf_put_str(n->out, "Warning: the node runs an older version, which replays the commit "
+                            "logs of a continuous backup only with --time\n");
 }
 
 /* POST restorebackup: {"directory", "tag", "cluster", "cluster_id", "created_ms", "at_ms",
@@ -377,7 +380,10 @@ int command_listbackups(struct nodetool *n)
 
 int command_disablecontinuousbackup(struct nodetool *n)
 {
-    return nodetool_post(n, "disablecontinuousbackup", NULL);
+    if (nodetool_post(n, "disablecontinuousbackup", NULL) == EXIT_FINE)
+        buf_put_str(n->out, "The continuous backup is off. It lacks the writes of the last "
+                            "seconds: nodetool listbackups shows up to when it can be restored\n");
+    return n->status;
 }
 
 /* POST clearbackup: {"pieces"} */
