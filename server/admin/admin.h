@@ -23,6 +23,9 @@
 #include "server/shard/admin_call.h"
 
 struct admin_request;
+struct snapshot_list;
+struct snapshot_manifest;
+struct snapshot_tables;
 
 /* What only the driver can tell of the process and its disk. */
 struct admin_process {
@@ -41,16 +44,15 @@ struct admin_process {
 /* What is done with the files of this node's snapshots. Each function is explained in
  * server/backup/files/snapshots.h. */
 struct admin_snapshots {
-    err_t (*begin)(void *ctx, const char *tag, const json_t *tables, const char **out,
-                   struct fail *fail);
-    err_t (*end)(void *ctx, const char *directory, const json_t *manifest, struct bytes cql,
-                 struct bytes schema, const char **out, struct fail *fail);
+    err_t (*begin)(void *ctx, const char *tag, const struct snapshot_tables *tables,
+                   const char **out, struct fail *fail);
+    err_t (*end)(void *ctx, const char *directory, const struct snapshot_manifest *manifest,
+                 struct bytes cql, struct bytes schema, const char **out, struct fail *fail);
     err_t (*sync_dumps)(void *ctx, const char *directory, struct fail *fail);
-    err_t (*sync_places)(void *ctx, const json_t *manifest, struct fail *fail);
+    err_t (*sync_places)(void *ctx, const struct snapshot_manifest *manifest, struct fail *fail);
     err_t (*remove)(void *ctx, const char *directory, struct fail *fail);
-    err_t (*remove_tables)(void *ctx, const char *directory, const json_t *tables,
-                           const json_t *manifest, struct fail *fail);
-    json_t *(*list)(void *ctx);
+    err_t (*remove_tables)(void *ctx, const struct snapshot_manifest *part, struct fail *fail);
+    struct snapshot_list (*list)(void *ctx, struct arena *a);
     err_t (*check_listed)(void *ctx, const char *tag, struct fail *fail);
     err_t (*schema)(void *ctx, const char *directory, struct arena *a, struct bytes *out,
                     struct fail *fail);

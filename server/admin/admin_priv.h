@@ -2,6 +2,7 @@
 #ifndef SERVER_ADMIN_ADMIN_PRIV_H
 #define SERVER_ADMIN_ADMIN_PRIV_H
 
+#include "cql/base/map.h"
 #include "server/admin/admin.h"
 
 enum { LOAD_FIRST_US = 1000 * 1000, LOAD_US = 30 * 1000 * 1000 };
@@ -9,16 +10,8 @@ enum { LOAD_FIRST_US = 1000 * 1000, LOAD_US = 30 * 1000 * 1000 };
 void admin_tell_load(struct admin *a);
 /* Begins with the guardrails of the configuration. */
 void admin_begin_guardrails(struct admin *a);
-/* Removes the snapshots that have expired, and sets a->snapshot_due. In route_snapshot.c, as are
- * the next two. */
+/* Removes the snapshots that have expired, and sets a->snapshot_due. In route_snapshot.c. */
 void admin_expire_snapshots(struct admin *a);
-/* Returns the manifest of a new snapshot of the tables of a schema that names lists
- * (["keyspace.table"]). */
-json_t *snapshot_manifest(const struct admin *a, const struct schema *s, const json_t *names,
-                          const char *tag, int64_t ttl_ms);
-/* Returns the statements that make those keyspaces and tables, as DESCRIBE tells them, types first.
- * The built-in keyspaces are left out, as they are always there. */
-struct bytes snapshot_describe(const struct schema *s, const json_t *names, struct arena *a);
 /* Appends a text to warnings if tombstones of "keyspace.table" that are younger than a copy of it
  * may have been purged: to restore the copy brings back what they deleted. what: "snapshot" or
  * "backup". In route_restoresnapshot.c. */
@@ -29,8 +22,9 @@ void snapshot_warn_of_age(const struct admin *a, const char *what, int64_t creat
 void admin_tell_kept(struct admin_request *r, admin_route *then);
 /* Lets the shards have the new schema now. What was not kept by then is lost. */
 void admin_keep_no_longer(struct admin *a);
-/* Returns {"keyspace.table": bytes} of all snapshots together, as a new reference. */
-json_t *snapshot_sizes(const struct admin *a);
+/* Returns a map from "keyspace.table" to its bytes in all snapshots, as a uint64_t in the request's
+ * arena. The caller frees the map. */
+struct map snapshot_sizes(struct admin_request *r);
 /* True if the tables that the arguments keyspace and tables name are there; without these it is all
  * tables. Else the request is refused. In route_storage.c. */
 bool request_check_tables(struct admin_request *r);

@@ -204,7 +204,7 @@ static void tablestats_answer(struct admin_request *r)
         json_decref(keyspaces);
         return;
     }
-    json_t *snapshots = snapshot_sizes(r->admin);
+    struct map snapshots = snapshot_sizes(r);
     for (size_t i = 0; i < json_array_size(names); i++) {
         const struct table *t = table_asked(r, names, i);
         const char *name = json_string_value(json_array_get(names, i));
@@ -216,13 +216,13 @@ static void tablestats_answer(struct admin_request *r)
                 keyspaces, json_pack("{s:o,s:o}", "name", json_of(t->keyspace), "tables", tables));
             last = t->keyspace;
         }
-        json_array_append_new(
-            tables,
-            table_json(r, i, t,
-                       repaired_share(ages, t->keyspace, t->name, wall_s(r->admin->now.wall)),
-                       (uint64_t)json_integer_value(json_object_get(snapshots, name))));
+        const uint64_t *snapshot_bytes = map_get(&snapshots, bytes_str(name));
+        json_array_append_new(tables, table_json(r, i, t,
+                                                 repaired_share(ages, t->keyspace, t->name,
+                                                                wall_s(r->admin->now.wall)),
+                                                 snapshot_bytes ? *snapshot_bytes : 0));
     }
-    json_decref(snapshots);
+    map_free(&snapshots);
     admin_answer(r, json_pack("{s:o}", "keyspaces", keyspaces));
 }
 

@@ -256,8 +256,8 @@ struct control {
      * get the schema when control_go_on() is called. */
     bool (*before_schema)(void *ctx, struct now now, struct schema *was, struct schema *is);
     void *before_ctx;
-    /* Returns the manifests of this node's snapshots as a new JSON array. NULL: there are none. */
-    struct json_t *(*snapshots)(void *ctx);
+    /* NULL, or it returns the reply to ADMIN_SNAPSHOTS (server/shard/admin_snapshots.h). */
+    struct bytes (*snapshots)(void *ctx, struct arena *a);
     /* The epoch of the last schema that it was told of, and whether that is held. */
     uint64_t before_epoch;
     bool held;

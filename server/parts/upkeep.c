@@ -54,7 +54,7 @@ void upkeep_answer(struct upkeep *u, err_t err, uint64_t seq)
     }
     tree_position_free(&u->drop_at);
     u->drop_at = (struct tree_position){0};
-    u->begun = u->dropping = false;
+    u->dropping = false;
     u->next = 0;
     if (err == ERR_CORRUPT && store_is_damaged(u->shard->store))
         fail_set(&container_of(m, struct message_admin, head)->fail, err,
@@ -99,9 +99,6 @@ static void upkeep_end_turn(struct part *p)
         return;
     }
     enum admin_call_kind call = ask_of(u)->call;
-    if (!u->begun && (call == ADMIN_COPY || call == ADMIN_RESTORE))
-        ask_of(u)->result = json_object();
-    u->begun = true;
     if (call == ADMIN_CHECK)
         upkeep_begin_check(u);
     else if (call == ADMIN_RESTORE && may_restore(u))
@@ -169,14 +166,7 @@ static void upkeep_drain(struct part *p)
  *   CHECK    {"table": "keyspace.table", "heal": put right what can be, "drop_damaged": entries
  *            that cannot be read} → {"entries", "damaged", "leaves", "leaves_wrong", "bytes",
  *            "dropped"}
- *   COPY     {"directory", "tables": ["keyspace.table"], "dumps": true if small tables may be
- *            dumped}: dumps each into directory/keyspace/table, which is there, or copies it into
- *            <shard> below that → {"keyspace.table": {"bytes", "is_dump"}} of those of which
- *            something is stored. What is in memory only is left out
- *   RESTORE  {"schema": of the copies, as hex, "tables": [{"table": "keyspace.table", "directory":
- *            as of the copy, or none: the store keeps it, "shards": [those that have some of it],
- *            "dumped": [those of them that have dumped it]}]}
- *            → {"rows"} written */
+ *   COPY, RESTORE: see server/backup/rows/snapshot_rows.h */
 static void queue_ask(struct upkeep *u, struct message_admin *m)
 {
     if (u->is_unasked)
@@ -211,13 +201,13 @@ static json_t *progress_of_walk(const struct shard *s, struct arena *a)
 /* Returns NULL if nothing is under way. */
 static json_t *progress_of_own(const struct upkeep *u, struct arena *a)
 {
-    const json_t *args = u->asks.head && !u->is_unasked ? ask_of(u)->args : NULL;
-    const json_t *entry = json_array_get(json_object_get(args, "tables"), u->next);
+    bool is_asked = u->asks.head && !u->is_unasked;
+    const json_t *args = is_asked ? ask_of(u)->args : NULL;
+    const char *table = is_asked ? upkeep_snapshot_table(u) : NULL;
     size_t bytes, total;
     if (u->copy.job) {
         copy_job_progress(u->copy.job, &bytes, &total);
-        return progress(entry ? "Snapshot" : "Compaction", json_string_value(entry), bytes, total,
-                        "bytes");
+        return progress(table ? "Snapshot" : "Compaction", table, bytes, total, "bytes");
     }
     if (u->check_out) {
         uint64_t leaf = u->check.after.value == INT64_MIN ? 0 : tree_leaf(u->check.after) + 1;
@@ -225,8 +215,7 @@ static json_t *progress_of_own(const struct upkeep *u, struct arena *a)
                         TREE_LEAVES, "ranges");
     }
     if (u->restore)
-        return progress("Restore", text_at(entry, "table"), store_restore_rows(u->restore), 0,
-                        "rows");
+        return progress("Restore", table, store_restore_rows(u->restore), 0, "rows");
     return progress_of_walk(u->shard, a);
 }
 

@@ -23,8 +23,7 @@ struct shard;
 
 /* Adds the part to a shard. */
 void upkeep_new(struct shard *s);
-/* Makes the store keep those tables from now on that these manifests of snapshots
- * (server/backup/files/snapshots.h) say are kept. */
-void upkeep_keep(struct store *store, const json_t *manifests);
+/* Calls store_keep() with the data of ADMIN_KEEP (server/backup/rows/snapshot_rows.h). */
+void upkeep_keep(struct store *store, struct bytes tables);
 
 #endif

@@ -14,7 +14,7 @@ struct upkeep {
     struct sender sender;
     struct shard *shard;
     struct message_queue asks; /* the first one is under way */
-    bool begun, drained;
+    bool drained;
     size_t next;              /* of the ask's tables: the one under way, or to begin with */
     struct message_copy copy; /* … */
     bool copy_out;
@@ -82,6 +82,8 @@ void upkeep_check_ended(struct upkeep *u, err_t err);
 void upkeep_drop_some(struct upkeep *u);
 
 /* server/backup/rows/snapshot_rows.c */
+/* Returns the table that the current ask copies or restores, or NULL if it does neither. */
+const char *upkeep_snapshot_table(const struct upkeep *u);
 void upkeep_begin_table_copy(struct upkeep *u);
 /* Notes the dumps, or the copy of a table, that have ended well. */
 void upkeep_note_copy(struct upkeep *u, size_t bytes);

@@ -156,8 +156,8 @@ static struct reserve *share_of(void *ctx)
     return room_share(((struct server *)ctx)->room, SHARE_STATE);
 }
 
-static err_t snapshot_begin(void *ctx, const char *tag, const json_t *tables, const char **out,
-                            struct fail *fail)
+static err_t snapshot_begin(void *ctx, const char *tag, const struct snapshot_tables *tables,
+                            const char **out, struct fail *fail)
 {
     reserve_lend(share_of(ctx), RESERVE_HALF);
     err_t err = snapshots_begin(directory(ctx), tag, tables, out, fail);
@@ -165,8 +165,9 @@ static err_t snapshot_begin(void *ctx, const char *tag, const json_t *tables, co
     return err;
 }
 
-static err_t snapshot_end(void *ctx, const char *path, const json_t *manifest, struct bytes cql,
-                          struct bytes schema, const char **out, struct fail *fail)
+static err_t snapshot_end(void *ctx, const char *path, const struct snapshot_manifest *manifest,
+                          struct bytes cql, struct bytes schema, const char **out,
+                          struct fail *fail)
 {
     reserve_lend(share_of(ctx), RESERVE_HALF);
     err_t err = snapshots_end(directory(ctx), path, manifest, cql, schema, out, fail);
@@ -180,7 +181,8 @@ static err_t snapshot_sync_dumps(void *ctx, const char *path, struct fail *fail)
     return snapshots_sync_dumps(path, fail);
 }
 
-static err_t snapshot_sync_places(void *ctx, const json_t *manifest, struct fail *fail)
+static err_t snapshot_sync_places(void *ctx, const struct snapshot_manifest *manifest,
+                                  struct fail *fail)
 {
     return snapshots_sync_places(directory(ctx), manifest, fail);
 }
@@ -190,15 +192,15 @@ static err_t snapshot_remove(void *ctx, const char *path, struct fail *fail)
     return snapshots_remove(directory(ctx), path, fail);
 }
 
-static err_t snapshot_remove_tables(void *ctx, const char *path, const json_t *tables,
-                                    const json_t *manifest, struct fail *fail)
+static err_t snapshot_remove_tables(void *ctx, const struct snapshot_manifest *part,
+                                    struct fail *fail)
 {
-    return snapshots_remove_tables(directory(ctx), path, tables, manifest, fail);
+    return snapshots_remove_tables(directory(ctx), part, fail);
 }
 
-static json_t *snapshot_list(void *ctx)
+static struct snapshot_list snapshot_list(void *ctx, struct arena *a)
 {
-    return snapshots_list(directory(ctx));
+    return snapshots_list(directory(ctx), a);
 }
 
 static err_t snapshot_check_listed(void *ctx, const char *tag, struct fail *fail)

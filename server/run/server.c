@@ -153,10 +153,13 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
 static void keep_tables(struct server *s, struct store **stores, uint32_t count)
 {
     snapshots_sweep(s->directory);
-    json_t *manifests = snapshots_list(s->directory);
+    struct arena a;
+    arena_init(&a, 0);
+    struct snapshot_list all = snapshots_list(s->directory, &a);
+    struct bytes kept = snapshot_list_kept(&all, &a);
     for (uint32_t i = 0; i < count; i++)
-        upkeep_keep(stores[i], manifests);
-    json_decref(manifests);
+        upkeep_keep(stores[i], kept);
+    arena_free(&a);
 }
 
 /* --- What the node keeps of itself ------------------------------------------------------------ */
@@ -574,9 +577,10 @@ static bool before_schema(void *ctx, struct now now, struct schema *was, struct 
     return held;
 }
 
-static json_t *snapshots_of(void *ctx)
+static struct bytes snapshots_of(void *ctx, struct arena *a)
 {
-    return server_admin_driver.snapshots->list(ctx);
+    struct snapshot_list all = server_admin_driver.snapshots->list(ctx, a);
+    return snapshot_list_entries(&all, a);
 }
 
 static err_t open_admin(struct server *s, struct fail *fail)

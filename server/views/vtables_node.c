@@ -1,6 +1,7 @@
 /* What this node does and has counted, as rows of system_views and system. */
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_metrics.h"
+#include "server/shard/admin_snapshots.h"
 #include "server/shard/shard.h"
 #include "server/views/vtables_make.h"
 
@@ -277,37 +278,32 @@ static void make_history(struct maker *mk, const struct table *t, const struct v
 
 /* --- snapshots -------------------------------------------------------------------------------- */
 
-static void put_snapshot(struct maker *mk, const struct table *t, const json_t *manifest,
-                         const json_t *of)
+static void put_snapshot(struct maker *mk, const struct table *t, const struct snapshot_entry *e)
 {
     struct made_row r = row_new(t, &mk->arena);
-    const char *name = json_string_value(json_object_get(of, "table")), *dot = strchr(name, '.');
-    const json_t *created = json_object_get(manifest, "created_ms"),
-                 *expires = json_object_get(manifest, "expires_ms");
-    struct bytes size = value_of_i64(r.a, json_integer_value(json_object_get(of, "bytes")));
-    if (dot == NULL)
-        return;
-    set_str(&r, "name", json_string_value(json_object_get(manifest, "tag")));
+    const char *name = e->table, *dot = strchr(name, '.');
+    struct bytes size = value_of_i64(r.a, (int64_t)e->bytes);
+    set_str(&r, "name", e->tag);
     set(&r, "keyspace_name", bytes_of(name, (size_t)(dot - name)));
     set_str(&r, "table_name", dot + 1);
     set(&r, "size_on_disk", size);
     set(&r, "true_size", size);
-    set(&r, "created_at", value_of_i64(r.a, json_integer_value(created)));
-    if (expires)
-        set(&r, "expires_at", value_of_i64(r.a, json_integer_value(expires)));
+    set(&r, "created_at", value_of_i64(r.a, e->created_ms));
+    if (e->expires_ms)
+        set(&r, "expires_at", value_of_i64(r.a, e->expires_ms));
     set(&r, "ephemeral", value_of_bool(r.a, false));
     vtables_put_row(mk, t, r.values);
 }
 
 static void make_snapshots(struct maker *mk, const struct table *t, const struct view *v,
-                           const json_t *answers)
+                           const struct asked_table *x, const struct asked_answers *answers)
 {
-    json_t *manifest, *of;
-    size_t i, k;
-    (void)v;
-    json_array_foreach(json_array_get(answers, 0), i, manifest)
-        json_array_foreach(json_object_get(manifest, "tables"), k, of)
-            put_snapshot(mk, t, manifest, of);
+    (void)v, (void)x;
+    if (answers->data_count == 0)
+        return;
+    const struct snapshot_entry *entries = (const void *)answers->data[0].p;
+    for (size_t i = 0; i < answers->data[0].n / sizeof *entries; i++)
+        put_snapshot(mk, t, &entries[i]);
 }
 
 static const struct asked_table tables[] = {
@@ -316,7 +312,7 @@ static const struct asked_table tables[] = {
     {"cql_metrics", ADMIN_METRICS, .all = true, .make_of = make_cql_metrics},
     {"queries", ADMIN_QUERIES, .all = true, .make = make_queries},
     {"lost_writes", ADMIN_LOST_WRITES, .all = true, .make = make_lost_writes},
-    {"snapshots", ADMIN_SNAPSHOTS, ENDPOINT_CONTROL, .make = make_snapshots},
+    {"snapshots", ADMIN_SNAPSHOTS, ENDPOINT_CONTROL, .make_of = make_snapshots},
     {"sstable_tasks", ADMIN_UPKEEP, .all = true, .make = make_tasks},
     {"compaction_history", ADMIN_COMPACTION_HISTORY, .all = true, .keyspace = "system",
      .make = make_history},

@@ -8,17 +8,12 @@
  * in time is told in the log, and dropped. On every node, of its own part. */
 #include "cql/schema/rounds.h"
 #include "server/admin/admin_priv.h"
-#include "server/admin/route_tools.h"
+#include "server/backup/commands/route_snapshot.h"
 #include "server/shard/admin_metrics.h"
 
 /* A shard's file has room for some more tables than there may be in the schema: the oldest are let
  * go. */
 enum { KEPT_MAX = 256, WAIT_US = 10 * 1000 * 1000 };
-
-static const struct admin_snapshots *files(const struct admin *a)
-{
-    return a->options.driver ? a->options.driver->snapshots : NULL;
-}
 
 static void note(struct admin *a, const char *what, struct bytes why)
 {
@@ -28,91 +23,85 @@ static void note(struct admin *a, const char *what, struct bytes why)
 /* --- What is kept ----------------------------------------------------------------------------- */
 
 /* The manifests of kept tables, the oldest first. */
-static json_t *kept_manifests(const struct admin *a)
+static struct snapshot_list kept_manifests(struct admin_request *r)
 {
-    json_t *all = files(a) ? files(a)->list(a->options.ctx) : NULL, *kept = json_array(), *m;
-    size_t i;
-    json_array_foreach(all, i, m)
-    {
-        json_int_t ms = json_integer_value(json_object_get(m, "created_ms"));
-        size_t at = json_array_size(kept);
-        if (!json_is_true(json_object_get(m, "kept")))
+    struct snapshot_list all = snapshot_list_all(r->admin, &r->arena);
+    struct snapshot_list kept = {.items =
+                                     arena_array(&r->arena, struct snapshot_manifest, all.count)};
+    snapshot_list_for_each (m, &all) {
+        if (!m->is_kept)
             continue;
-        while (at > 0 &&
-               json_integer_value(json_object_get(json_array_get(kept, at - 1), "created_ms")) > ms)
-            at--;
-        json_array_insert(kept, at, m);
+        size_t at = kept.count++;
+        for (; at > 0 && kept.items[at - 1].created_ms > m->created_ms; at--)
+            kept.items[at] = kept.items[at - 1];
+        kept.items[at] = *m;
     }
-    json_decref(all);
     return kept;
 }
 
-static void let_oldest_go(struct admin *a)
+static void let_oldest_go(struct admin_request *r)
 {
-    json_t *kept = kept_manifests(a), *m;
-    size_t count = 0, i;
-    struct arena arena;
-    arena_init(&arena, 0);
-    json_array_foreach(kept, i, m) count += json_array_size(json_object_get(m, "tables"));
-    json_array_foreach(kept, i, m)
-    {
-        struct fail fail = {.arena = &arena};
+    struct snapshot_list kept = kept_manifests(r);
+    size_t count = 0;
+    snapshot_list_for_each (m, &kept)
+        count += m->tables.count;
+    snapshot_list_for_each (m, &kept) {
+        struct fail fail = {.arena = &r->arena};
         if (count <= KEPT_MAX)
             break;
-        if (files(a)->remove(a->options.ctx, text_at(m, "directory"), &fail) != OK)
-            note(a, text_at(m, "tag"), fail.message);
-        count -= json_array_size(json_object_get(m, "tables"));
+        if (files(r)->remove(ctx_of(r), m->directory, &fail) != OK)
+            note(r->admin, m->tag, fail.message);
+        count -= m->tables.count;
     }
-    arena_free(&arena);
-    json_decref(kept);
 }
 
 void admin_tell_kept(struct admin_request *r, admin_route *then)
 {
-    admin_ask_shards(r, ADMIN_KEEP, json_pack("{s:o}", "manifests", kept_manifests(r->admin)),
-                     then);
+    struct snapshot_list all = snapshot_list_all(r->admin, &r->arena);
+    snapshot_ask_shards(r, ADMIN_KEEP, snapshot_list_kept(&all, &r->arena), then);
 }
 
 /* --- A schema that lacks tables --------------------------------------------------------------- */
 
-static bool is_kept(const json_t *manifests, const struct table *t)
+/* The state of the request that takes an automatic snapshot. */
+struct lost {
+    struct snapshot_tables tables;
+    struct names truncated; /* the other tables were dropped */
+};
+
+static bool is_kept(const struct snapshot_list *kept, const struct table *t)
 {
-    json_t *id = json_of_uuid(&t->id), *m, *x;
-    size_t i, k;
-    bool found = false;
-    json_array_foreach((json_t *)manifests, i, m)
-    {
-        json_array_foreach(json_object_get(m, "tables"), k, x)
-        {
-            json_int_t incarnation = json_integer_value(json_object_get(x, "incarnation"));
-            found |=
-                json_equal(json_object_get(x, "id"), id) && (uint64_t)incarnation == t->incarnation;
-        }
-    }
-    json_decref(id);
-    return found;
+    snapshot_list_for_each (m, kept)
+        snapshot_tables_for_each (entry, &m->tables)
+            if (uuid_equal(&entry->id, &t->id) && entry->incarnation == t->incarnation)
+                return true;
+    return false;
 }
 
-/* {"keyspace.table": {"how": "dropped" or "truncated", "bytes": 0, "shards": []}} */
-static json_t *lost_tables(const struct admin *a, const struct schema *was, const struct schema *is)
+static struct lost *lost_tables(struct admin_request *r, const struct schema *was,
+                                const struct schema *is)
 {
-    json_t *lost = json_object(), *manifests = NULL;
+    struct lost *lost = arena_new(&r->arena, struct lost);
+    struct buf tables = buf_in(&r->arena);
+    struct snapshot_list kept = {0};
     struct schema_changes c = schema_changes(was, is);
     const struct table *t, *next;
+    lost->truncated = names_in(&r->arena);
     while (schema_next_change(&c, &t, &next)) {
         if (t == NULL || !table_is_lost(t, next) || t->is_system || table_is_rounds(t) ||
             t->is_log || !t->options.allow_auto_snapshot)
             continue;
-        if (manifests == NULL)
-            manifests = kept_manifests(a);
-        char name[256];
-        snprintf(name, sizeof name, "%.*s.%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
-        const char *how = schema_table_by_id(is, &t->id) ? "truncated" : "dropped";
-        if (!is_kept(manifests, t))
-            json_object_set_new(lost, name,
-                                json_pack("{s:s,s:i,s:[]}", "how", how, "bytes", 0, "shards"));
+        if (kept.items == NULL)
+            kept = kept_manifests(r);
+        if (is_kept(&kept, t))
+            continue;
+        struct snapshot_table entry = snapshot_table_new(r, t);
+        buf_put(&tables, &entry, sizeof entry);
+        if (schema_table_by_id(is, &t->id))
+            names_add(&lost->truncated, bytes_str(entry.name));
     }
-    json_decref(manifests);
+    lost->tables =
+        (struct snapshot_tables){(void *)tables.p, tables.n / sizeof(struct snapshot_table)};
     return lost;
 }
 
@@ -148,83 +137,51 @@ static bool is_late(struct admin_request *r)
     return true;
 }
 
-/* Names of those that have something, in `lost`'s order; removes the others. */
-static json_t *names_of_stored(json_t *lost)
-{
-    json_t *names = json_array(), *v;
-    const char *name;
-    void *next;
-    json_object_foreach_safe(lost, next, name, v)
-    {
-        if (json_array_size(json_object_get(v, "shards")))
-            json_array_append_new(names, json_string(name));
-        else
-            json_object_del(lost, name);
-    }
-    return names;
-}
-
 /* "dropped-<ms>-<table>", or the keyspace's name for several tables. */
-static const char *tag_of(struct admin_request *r, const json_t *names, const char *how)
+static const char *tag_of(struct admin_request *r, const struct lost *lost)
 {
-    const char *first = json_string_value(json_array_get(names, 0)), *dot = strchr(first, '.');
+    const char *first = lost->tables.items[0].name, *dot = strchr(first, '.');
+    const char *how = names_have(&lost->truncated, bytes_str(first)) ? "truncated" : "dropped";
     struct bytes what =
-        json_array_size(names) == 1 ? bytes_str(dot + 1) : bytes_of(first, (size_t)(dot - first));
+        lost->tables.count == 1 ? bytes_str(dot + 1) : bytes_of(first, (size_t)(dot - first));
     return arena_cstr(&r->arena,
                       arena_printf(&r->arena, "%s-%lld-%.*s", how,
                                    (long long)(r->admin->now.wall.us / 1000), BYTES_FMT(what)));
 }
 
-static err_t write_snapshot(struct admin_request *r, const json_t *names, struct fail *fail)
+static err_t write_snapshot(struct admin_request *r, const struct lost *lost, struct fail *fail)
 {
-    struct admin *a = r->admin;
-    const char *directory, *whole,
-        *how =
-            text_at(json_object_get(r->kept, json_string_value(json_array_get(names, 0))), "how");
-    const char *tag = tag_of(r, names, how);
-    json_t *none = json_array(), *t,
-           *m =
-               snapshot_manifest(a, a->keeping, names, tag, a->options.auto_snapshot_ttl_us / 1000);
-    size_t i;
+    const struct admin *a = r->admin;
+    const char *directory, *whole;
+    struct snapshot_manifest m = snapshot_manifest_new(r, lost->tables, tag_of(r, lost),
+                                                       a->options.auto_snapshot_ttl_us / 1000);
     struct buf schema = buf_in(&r->arena);
     schema_encode(a->keeping, &schema);
-    json_object_set_new(m, "kept", json_true());
-    json_array_foreach(json_object_get(m, "tables"), i, t)
-    {
-        const json_t *lost = json_object_get(r->kept, text_at(t, "table"));
-        json_object_set(t, "bytes", json_object_get(lost, "bytes"));
-        json_object_set(t, "shards", json_object_get(lost, "shards"));
-    }
-    err_t err = files(a)->begin(a->options.ctx, tag, none, &directory, fail);
-    if (err == OK)
-        err = files(a)->end(a->options.ctx, directory, m,
-                            snapshot_describe(a->keeping, names, &r->arena), buf_bytes(&schema),
-                            &whole, fail);
-    json_decref(none);
-    json_decref(m);
-    return err;
+    m.is_kept = true;
+    TRY(files(r)->begin(ctx_of(r), m.tag, &(struct snapshot_tables){0}, &directory, fail));
+    return files(r)->end(ctx_of(r), directory, &m,
+                         snapshot_describe(a->keeping, &m.tables, &r->arena), buf_bytes(&schema),
+                         &whole, fail);
 }
 
 /* Adds what the shards store of the lost tables: of ADMIN_TABLES. */
-static void add_sizes(struct admin_request *r, json_t *lost)
+static void add_sizes(struct admin_request *r, struct snapshot_tables *tables)
 {
+    struct map by_id = {0};
+    snapshot_tables_for_each (t, tables)
+        map_put(&by_id, bytes_of(&t->id, sizeof t->id), t);
     for (uint32_t i = 0; i < r->answers_count; i++) {
         const struct table_counts *all = (const void *)r->answers[i].data.p;
         for (size_t k = 0; k < r->answers[i].data.n / sizeof *all; k++) {
-            const struct table *t = schema_table_by_id(r->admin->keeping, &all[k].id);
+            struct snapshot_table *t = map_get(&by_id, bytes_of(&all[k].id, sizeof all[k].id));
             if (t == NULL || all[k].disk_bytes == 0)
                 continue;
-            char name[256];
-            snprintf(name, sizeof name, "%.*s.%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
-            json_t *x = json_object_get(lost, name);
-            if (x == NULL)
-                continue;
-            json_object_set_new(x, "bytes",
-                                json_integer(json_integer_value(json_object_get(x, "bytes")) +
-                                             (json_int_t)all[k].disk_bytes));
-            json_array_append_new(json_object_get(x, "shards"), json_integer(i));
+            t->bytes += all[k].disk_bytes;
+            if (!shard_list_has(&t->shards, i))
+                t->shards.ids[t->shards.count++] = i;
         }
     }
+    map_free(&by_id);
 }
 
 static void sized(struct admin_request *r)
@@ -232,21 +189,21 @@ static void sized(struct admin_request *r)
     struct fail fail = {.arena = &r->arena};
     if (admin_refuse_failed(r) || is_late(r))
         return;
-    add_sizes(r, r->kept);
-    json_t *names = names_of_stored(r->kept);
-    size_t count = json_array_size(names);
+    struct lost *lost = r->state;
+    add_sizes(r, &lost->tables);
+    snapshot_tables_remove_empty(&lost->tables);
+    size_t count = lost->tables.count;
     err_t err = OK;
     if (count > KEPT_MAX)
         err = fail_set(&fail, ERR_FULL, "there are %zu tables, more than %d", count, KEPT_MAX);
     else if (count)
-        err = write_snapshot(r, names, &fail);
-    json_decref(names);
+        err = write_snapshot(r, lost, &fail);
     if (err != OK) {
         admin_refuse_err(r, err, fail.message);
     } else if (count == 0) {
         admin_answer(r, json_object());
     } else {
-        let_oldest_go(r->admin);
+        let_oldest_go(r);
         r->admin->snapshot_due = r->admin->now.mono;
         admin_tell_kept(r, admin_answer_done);
     }
@@ -266,9 +223,8 @@ static void held(struct admin_request *r)
     if (admin_refuse_failed(r))
         return;
     for (uint32_t i = 0; i < r->answers_count; i++) {
-        const json_t *x = r->answers[i].result;
-        any |= json_is_true(json_object_get(x, "level"));
-        if (json_is_true(json_object_get(x, "memory")))
+        any |= (r->answers[i].number & SNAPSHOT_IN_LEVEL) != 0;
+        if (r->answers[i].number & SNAPSHOT_IN_MEMORY)
             endpoints[count++] = (uint16_t)i;
     }
     if (count)
@@ -279,31 +235,24 @@ static void held(struct admin_request *r)
         admin_answer(r, json_object());
 }
 
-static json_t *names_of(json_t *lost)
-{
-    json_t *names = json_array(), *v;
-    const char *name;
-    json_object_foreach(lost, name, v) json_array_append_new(names, json_string(name));
-    return names;
-}
-
 bool admin_before_schema(struct admin *a, struct now now, struct schema *was, struct schema *is)
 {
-    if (!a->options.auto_snapshot || a->keeping || a->drained || files(a) == NULL)
+    const struct admin_driver *d = a->options.driver;
+    if (!a->options.auto_snapshot || a->keeping || a->drained || d == NULL || d->snapshots == NULL)
         return false;
-    json_t *lost = lost_tables(a, was, is);
-    if (json_object_size(lost) == 0) {
-        json_decref(lost);
+    struct admin_request *r = admin_request_new(a);
+    struct lost *lost = lost_tables(r, was, is);
+    if (lost->tables.count == 0) {
+        admin_request_free(r);
         return false;
     }
     a->now = now;
     a->keeping = schema_ref(was);
     a->keeping_until.us = now.mono.us + WAIT_US;
-    struct admin_request *r = admin_request_new(a);
     r->args = json_object();
-    r->kept = lost;
+    r->state = lost;
     r->done = keeping_done;
     r->ctx = a;
-    admin_ask_shards(r, ADMIN_HOLDS, json_pack("{s:o}", "tables", names_of(lost)), held);
+    snapshot_ask_shards(r, ADMIN_HOLDS, bytes_of(&lost->tables, sizeof lost->tables), held);
     return true;
 }

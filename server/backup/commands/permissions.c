@@ -87,13 +87,12 @@ bool permissions_allow_backup(struct admin_request *r)
 }
 
 /* System tables can only be restored into themselves, so they reveal nothing. */
-bool permissions_allow_snapshot(struct admin_request *r, const json_t *tables)
+bool permissions_allow_snapshot(struct admin_request *r, const struct snapshot_tables *tables)
 {
     struct fail fail = {.arena = &r->arena};
     err_t err = OK;
-    for (size_t i = 0; err == OK && i < json_array_size(tables); i++) {
-        const struct table *t =
-            admin_find_table(schema_of(r), json_string_value(json_array_get(tables, i)));
+    for (size_t i = 0; err == OK && i < tables->count; i++) {
+        const struct table *t = admin_find_table(schema_of(r), tables->items[i].name);
         if (backup_takes_table(t))
             err = need_to_read(r, t, &fail);
     }

@@ -13,13 +13,14 @@
 
 #include "server/admin/admin.h"
 #include "server/backup/commands/statements.h"
+#include "server/backup/rows/snapshot_rows.h"
 
 /* --- What the caller may do ------------------------------------------------------------------- */
 
 /* These return false after refusing the request. The first reads the arguments of route_backup().
- * tables: an array of "keyspace.table", all of which exist. */
+ * All tables of a snapshot must exist. */
 bool permissions_allow_backup(struct admin_request *r);
-bool permissions_allow_snapshot(struct admin_request *r, const json_t *tables);
+bool permissions_allow_snapshot(struct admin_request *r, const struct snapshot_tables *tables);
 bool permissions_allow_import(struct admin_request *r, const struct table *into);
 
 /* A restore checks each saved table with its target "keyspace.table", which need not exist yet, and

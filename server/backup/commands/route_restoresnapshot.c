@@ -7,15 +7,27 @@
 #include "server/backup/commands/route_snapshot.h"
 #include "server/backup/commands/statements.h"
 
-/* r->kept: {"manifests": […], "tables": [names that were restored], "warnings": […], "made":
- * [names], "created": of the statements, "found": the wanted tables and their keyspaces, as
- * keys} */
 struct restoring {
-    size_t next, statement;       /* of the manifests, and of the statements */
+    /* One question for each directory of the snapshot that has wanted rows. */
+    struct snapshot_restore *questions;
+    size_t questions_count;
+    size_t next, statement;       /* of the questions, and of the statements */
     struct statements statements; /* that make the missing tables */
+    struct names found;           /* the wanted tables and their keyspaces */
+    /* The members of the answer. */
+    json_t *tables, *made, *warnings;
     json_int_t rows;
     uint32_t shortfalls; /* things that are not restored, each of which has a warning */
 };
+
+static void restoring_free(struct admin_request *r)
+{
+    struct restoring *x = r->state;
+    json_decref(x->statements.created);
+    json_decref(x->tables);
+    json_decref(x->made);
+    json_decref(x->warnings);
+}
 
 void snapshot_warn_of_age(const struct admin *a, const char *what, int64_t created_ms,
                           const char *table, json_t *warnings)
@@ -40,79 +52,72 @@ void snapshot_warn_of_age(const struct admin *a, const char *what, int64_t creat
 
 /* Checks a wanted table of the manifest, and notes the statements that create it if it is missing.
  * The snapshot's schema is read into *was unless it has been. */
-static err_t plan_table(struct admin_request *r, const json_t *m, const char *name,
-                        struct schema **was, struct fail *fail)
+static err_t plan_table(struct admin_request *r, const struct snapshot_manifest *m,
+                        const char *name, struct schema **was, struct fail *fail)
 {
     struct restoring *x = r->state;
-    json_t *found = json_object_get(r->kept, "found");
     if (*was == NULL) {
         struct bytes bytes;
-        TRY(files(r)->schema(ctx_of(r), text_at(m, "directory"), &r->arena, &bytes, fail));
+        TRY(files(r)->schema(ctx_of(r), m->directory, &r->arena, &bytes, fail));
         TRY(schema_decode(bytes, was, fail));
     }
     const struct table *t = admin_find_table(*was, name);
     bool exists = admin_find_table(x->statements.is, name) != NULL;
     if (t == NULL || (!exists && (t->is_system || t->is_hidden)))
         return fail_set(fail, ERR_NOT_FOUND, "%s does not contain the definition of the table %s",
-                        text_at(m, "directory"), name);
-    TRY(restore_check_table(r, t, name, json_object_get(r->kept, "warnings"), &x->shortfalls,
-                            fail));
-    json_object_set_new(found, name, json_true());
-    json_object_set_new(found, arena_cstr(&r->arena, t->keyspace), json_true());
+                        m->directory, name);
+    TRY(restore_check_table(r, t, name, x->warnings, &x->shortfalls, fail));
+    names_add(&x->found, bytes_str(name));
+    names_add(&x->found, t->keyspace);
     if (exists)
         return OK;
     x->statements.was = *was;
     statements_add_table(&x->statements, t, t->keyspace, t->name);
     statements_add_views(&x->statements, t, t->keyspace);
-    json_array_append_new(json_object_get(r->kept, "made"), json_string(name));
+    json_array_append_new(x->made, json_string(name));
     return OK;
 }
 
-/* The tables of a manifest that are wanted; NULL after a refusal. */
-static json_t *tables_to_restore(struct admin_request *r, const json_t *m)
+/* Returns false after a refusal. */
+static bool check_manifest(struct admin_request *r, const struct snapshot_manifest *m)
 {
-    struct fail fail = {.arena = &r->arena};
     const struct topology *now = &r->admin->node->topology;
-    json_t *list = json_array(), *t;
-    struct schema *was = NULL;
-    size_t i;
-    json_int_t version = number_at(m, "version");
-    if (version != SNAPSHOT_WITHOUT_DUMPS && version != SNAPSHOT_WITH_DUMPS)
+    if (m->version > SNAPSHOT_WITH_DUMPS)
         admin_refuse(r, 409, "%s has version %lld of the format, which this program cannot read",
-                     text_at(m, "directory"), (long long)version);
-    else if (number_at(m, "shards") != now->shards || number_at(m, "ignore_msb") != now->ignore_msb)
+                     m->directory, (long long)m->version);
+    else if (m->bad_key)
+        admin_refuse(r, 409, "%s/manifest.json is damaged: \"%s\" is missing or malformed",
+                     m->directory, m->bad_key);
+    else if (m->shards_count != now->shards || m->ignore_msb != now->ignore_msb)
         admin_refuse(r, 409,
                      "%s was made by a node with a different shard layout: this node has %u shards "
                      "and ignores %u token bits",
-                     text_at(m, "directory"), now->shards, now->ignore_msb);
-    if (r->answered) {
-        json_decref(list);
-        return NULL;
-    }
-    json_array_foreach(json_object_get(m, "tables"), i, t)
-    {
-        const char *name = text_at(t, "table");
-        if (!snapshot_is_asked(r, name))
-            continue;
-        err_t err = plan_table(r, m, name, &was, &fail);
-        if (err != OK) {
-            admin_refuse_err(r, err, fail.message);
-            json_decref(list);
-            list = NULL;
-            break;
-        }
-        if (json_array_size(json_object_get(t, "shards")) == 0)
-            continue;
-        json_t *entry =
-            json_pack("{s:s,s:O,s:O*}", "table", name, "shards", json_object_get(t, "shards"),
-                      "dumped", json_object_get(t, "dumped"));
-        if (!json_is_true(json_object_get(m, "kept")))
-            json_object_set(entry, "directory", json_object_get(m, "directory"));
-        json_array_append_new(list, entry);
-    }
+                     m->directory, now->shards, now->ignore_msb);
+    return !r->answered;
+}
+
+/* Checks the wanted tables of a manifest, and adds a question if any of them has rows. */
+static err_t plan_manifest(struct admin_request *r, const struct snapshot_manifest *m,
+                           struct fail *fail)
+{
+    struct restoring *x = r->state;
+    struct snapshot_tables wanted = snapshot_asked_tables(r, m);
+    struct schema *was = NULL;
+    err_t err = OK;
+    for (size_t i = 0; err == OK && i < wanted.count; i++)
+        err = plan_table(r, m, wanted.items[i].name, &was, fail);
     if (was)
         schema_unref(was);
-    return list;
+    TRY(err);
+    snapshot_tables_remove_empty(&wanted);
+    snapshot_tables_for_each (t, &wanted) {
+        json_array_append_new(x->tables, json_string(t->name));
+        snapshot_warn_of_age(r->admin, "snapshot", m->created_ms, t->name, x->warnings);
+    }
+    if (wanted.count)
+        x->questions[x->questions_count++] = (struct snapshot_restore){
+            .directory = m->directory, .is_kept = m->is_kept, .tables = wanted};
+    return OK;
 }
 
 static void restore_next(struct admin_request *r);
@@ -122,7 +127,8 @@ static void restored(struct admin_request *r)
     struct restoring *x = r->state;
     if (admin_refuse_failed(r))
         return;
-    x->rows += admin_sum(r, "rows");
+    for (uint32_t i = 0; i < r->answers_count; i++)
+        x->rows += (json_int_t)r->answers[i].number;
     x->next++;
     restore_next(r);
 }
@@ -130,32 +136,29 @@ static void restored(struct admin_request *r)
 static void restore_next(struct admin_request *r)
 {
     const struct restoring *x = r->state;
-    const json_t *m = json_array_get(json_object_get(r->kept, "manifests"), x->next);
     struct fail fail = {.arena = &r->arena};
-    struct bytes schema;
-    if (m == NULL) {
-        admin_answer(r, json_pack("{s:O,s:O,s:I,s:I,s:O}", "made", json_object_get(r->kept, "made"),
-                                  "tables", json_object_get(r->kept, "tables"), "rows", x->rows,
-                                  "shortfalls", (json_int_t)x->shortfalls, "warnings",
-                                  json_object_get(r->kept, "warnings")));
+    if (x->next == x->questions_count) {
+        admin_answer(r, json_pack("{s:O,s:O,s:I,s:I,s:O}", "made", x->made, "tables", x->tables,
+                                  "rows", x->rows, "shortfalls", (json_int_t)x->shortfalls,
+                                  "warnings", x->warnings));
         return;
     }
-    err_t err = files(r)->schema(ctx_of(r), text_at(m, "directory"), &r->arena, &schema, &fail);
+    struct snapshot_restore *question = &x->questions[x->next];
+    err_t err =
+        files(r)->schema(ctx_of(r), question->directory, &r->arena, &question->schema, &fail);
     if (err != OK) {
         admin_refuse_err(r, err, fail.message);
         return;
     }
-    admin_ask_shards(r, ADMIN_RESTORE,
-                     json_pack("{s:o,s:O}", "schema", json_of_hex(schema), "tables",
-                               json_object_get(m, "wanted")),
-                     restored);
+    snapshot_ask_shards(r, ADMIN_RESTORE, bytes_of(question, sizeof *question), restored);
 }
 
 static void omit(struct admin_request *r, const char *what, struct bytes why)
 {
-    ((struct restoring *)r->state)->shortfalls++;
+    struct restoring *x = r->state;
+    x->shortfalls++;
     json_array_append_new(
-        json_object_get(r->kept, "warnings"),
+        x->warnings,
         json_of(arena_printf(&r->arena, "%s could not be restored: %.*s", what, BYTES_FMT(why))));
 }
 
@@ -185,10 +188,11 @@ static bool has_nothing_to_take(const struct schema *s, const char *keyspace)
 
 static err_t check_found(struct admin_request *r, const char *argument, struct fail *fail)
 {
+    const struct restoring *x = r->state;
     const char *const *names;
     size_t count = admin_list(r, argument, &names);
     for (size_t i = 0; i < count; i++)
-        if (!json_object_get(json_object_get(r->kept, "found"), names[i]) &&
+        if (!names_have(&x->found, bytes_str(names[i])) &&
             !has_nothing_to_take(r->admin->control->view->schema, names[i]))
             return fail_set(fail, ERR_NOT_FOUND,
                             "%s is not among the selected %s of the snapshot %s on this node, so "
@@ -209,7 +213,7 @@ static err_t check_plan(struct admin_request *r, const char *tag, bool is_known,
     TRY(check_found(r, "tables", fail));
     if (r->admin->node->access.authorizes && statements_at(&x->statements, 0))
         json_array_append_new(
-            json_object_get(r->kept, "warnings"),
+            x->warnings,
             json_string(
                 "a snapshot contains no permissions: grant them again on what was created"));
     return permissions_check_statements(r, &x->statements, fail);
@@ -218,41 +222,25 @@ static err_t check_plan(struct admin_request *r, const char *tag, bool is_known,
 /* Of the snapshots of that tag; false after a refusal. */
 static bool find_wanted(struct admin_request *r, const char *tag)
 {
-    json_t *all = files(r)->list(ctx_of(r)), *m, *t;
-    json_t *manifests = json_array(), *names = json_array(), *warnings = json_array();
-    size_t i, k;
+    struct restoring *x = r->state;
+    struct snapshot_list all = snapshot_list_all(r->admin, &r->arena);
+    struct fail fail = {.arena = &r->arena};
     bool known = false;
-    r->kept = json_pack("{s:o,s:o,s:o,s:[],s:{},s:{}}", "manifests", manifests, "tables", names,
-                        "warnings", warnings, "made", "created", "found");
-    ((struct restoring *)r->state)->statements =
-        (struct statements){.arena = &r->arena,
-                            .is = r->admin->control->view->schema,
-                            .are_views_optional = true,
-                            .created = json_object_get(r->kept, "created")};
-    json_array_foreach(all, i, m)
-    {
-        if (strcmp(text_at(m, "tag"), tag) != 0)
+    err_t err = OK;
+    x->questions = arena_array(&r->arena, struct snapshot_restore, all.count);
+    snapshot_list_for_each (m, &all) {
+        if (err != OK || strcmp(m->tag, tag) != 0)
             continue;
         known = true;
-        json_t *wanted = tables_to_restore(r, m);
-        if (wanted == NULL)
-            break;
-        json_array_foreach(wanted, k, t)
-        {
-            json_array_append(names, json_object_get(t, "table"));
-            snapshot_warn_of_age(r->admin, "snapshot", number_at(m, "created_ms"),
-                                 text_at(t, "table"), warnings);
-        }
-        json_object_set_new(m, "wanted", wanted);
-        if (json_array_size(wanted))
-            json_array_append(manifests, m);
+        if (!check_manifest(r, m))
+            return false;
+        err = plan_manifest(r, m, &fail);
     }
-    json_decref(all);
-    struct fail fail = {.arena = &r->arena};
-    err_t err = r->answered ? OK : check_plan(r, tag, known, &fail);
+    if (err == OK)
+        err = check_plan(r, tag, known, &fail);
     if (err != OK)
         admin_refuse_err(r, err, fail.message);
-    return !r->answered;
+    return err == OK;
 }
 
 /* POST {"tag", "keyspaces": […], "tables": ["keyspace.table"]} → {"tables": [those of which there
@@ -267,7 +255,17 @@ void route_restoresnapshot(struct admin_request *r)
         admin_refuse(r, 400, "Specify snapshot name");
         return;
     }
-    r->state = arena_new(&r->arena, struct restoring);
+    struct restoring *x = arena_new(&r->arena, struct restoring);
+    *x = (struct restoring){.statements = {.arena = &r->arena,
+                                           .is = r->admin->control->view->schema,
+                                           .are_views_optional = true,
+                                           .created = json_object()},
+                            .found = names_in(&r->arena),
+                            .tables = json_array(),
+                            .made = json_array(),
+                            .warnings = json_array()};
+    r->state = x;
+    r->clean_up = restoring_free;
     if (find_wanted(r, tag))
         make_next(r);
 }

@@ -27,6 +27,21 @@ bool snapshot_has_files(struct admin_request *r)
     return false;
 }
 
+struct snapshot_list snapshot_list_all(const struct admin *a, struct arena *arena)
+{
+    const struct admin_driver *d = a->options.driver;
+    return d && d->snapshots ? d->snapshots->list(a->options.ctx, arena)
+                             : (struct snapshot_list){0};
+}
+
+void snapshot_ask_shards(struct admin_request *r, enum admin_call_kind call, struct bytes data,
+                         admin_route *then)
+{
+    admin_ask_shards(r, call, NULL, then);
+    for (uint32_t i = 0; i < r->answers_count; i++)
+        r->answers[i].data = data;
+}
+
 static int64_t now_ms(const struct admin *a)
 {
     return a->now.wall.us / 1000;
@@ -40,7 +55,8 @@ static bool starts_with_keyspace(const char *table, const char *keyspace)
     return strncmp(table, keyspace, n) == 0 && table[n] == '.';
 }
 
-bool snapshot_is_asked(struct admin_request *r, const char *table)
+/* True if the request names "keyspace.table" or its keyspace, or names nothing. */
+static bool is_asked(struct admin_request *r, const char *table)
 {
     const char *const *keyspaces, *const *tables;
     size_t keyspaces_count = admin_list(r, "keyspaces", &keyspaces),
@@ -52,6 +68,17 @@ bool snapshot_is_asked(struct admin_request *r, const char *table)
         if (starts_with_keyspace(table, keyspaces[i]))
             return true;
     return tables_count + keyspaces_count == 0;
+}
+
+struct snapshot_tables snapshot_asked_tables(struct admin_request *r,
+                                             const struct snapshot_manifest *m)
+{
+    struct snapshot_tables asked = {
+        .items = arena_array(&r->arena, struct snapshot_table, m->tables.count)};
+    snapshot_tables_for_each (t, &m->tables)
+        if (is_asked(r, t->name))
+            asked.items[asked.count++] = *t;
+    return asked;
 }
 
 /* "1h": milliseconds; false after a refusal. */
@@ -110,57 +137,54 @@ static bool check_names(struct admin_request *r)
 
 /* --- snapshot --------------------------------------------------------------------------------- */
 
-/* r->kept: {"names": ["keyspace.table"], "manifest"} */
 struct taking {
-    const char *tag, *directory;
-    struct bytes cql, schema; /* of the beginning */
-    uint16_t shard;           /* the one that copies */
-    bool has_dumps;
+    struct snapshot_manifest manifest;
+    struct bytes cql, schema;  /* of the beginning */
+    uint16_t shard;            /* the one that copies */
+    struct snapshot_copy copy; /* lent to that shard */
     /* For sync_dumps() and sync_places(), which run aside. */
     const struct admin_options *options;
-    const json_t *manifest;
     struct fail fail;
 };
 
-/* The tables asked for that clients' rows are in: a node's own (hints, batches), votes, and logs
- * of changes say nothing later. */
-static json_t *names_to_take(struct admin_request *r)
+struct snapshot_table snapshot_table_new(struct admin_request *r, const struct table *t)
 {
-    const struct schema *s = r->admin->control->view->schema;
-    json_t *names = json_array();
-    const struct table *t;
-    for (size_t i = 0; (t = schema_next_table(s, NULL, &i));) {
-        struct bytes name =
-            arena_printf(&r->arena, "%.*s.%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
-        if (!table_is_local(t) && !table_is_rounds(t) && !t->is_log &&
-            snapshot_is_asked(r, arena_cstr(&r->arena, name)))
-            json_array_append_new(names, json_of(name));
-    }
-    return names;
+    uint16_t shards_count = r->admin->node->topology.shards;
+    return (struct snapshot_table){.name = backup_table_of(t, &r->arena).name,
+                                   .id = t->id,
+                                   .incarnation = t->incarnation,
+                                   .shards.ids = arena_array(&r->arena, uint32_t, shards_count),
+                                   .dumped.ids = arena_array(&r->arena, uint32_t, shards_count)};
 }
 
-/* Returns a new object with these keys. */
-static json_t *set_of(const json_t *names)
+/* The tables asked for that clients' rows are in: a node's own (hints, batches), votes, and logs
+ * of changes say nothing later. */
+static struct snapshot_tables tables_to_take(struct admin_request *r)
 {
-    json_t *set = json_object();
-    for (size_t i = 0; i < json_array_size(names); i++)
-        json_object_set_new(set, json_string_value(json_array_get(names, i)), json_true());
-    return set;
+    const struct schema *s = r->admin->control->view->schema;
+    struct buf all = buf_in(&r->arena);
+    const struct table *t;
+    for (size_t i = 0; (t = schema_next_table(s, NULL, &i));) {
+        if (table_is_local(t) || table_is_rounds(t) || t->is_log ||
+            !is_asked(r, backup_table_of(t, &r->arena).name))
+            continue;
+        struct snapshot_table entry = snapshot_table_new(r, t);
+        buf_put(&all, &entry, sizeof entry);
+    }
+    return (struct snapshot_tables){(void *)all.p, all.n / sizeof(struct snapshot_table)};
 }
 
 /* A tag may be taken again for other tables. */
-static bool tag_is_taken(struct admin_request *r, const char *tag, const json_t *names)
+static bool tag_is_taken(struct admin_request *r, const char *tag,
+                         const struct snapshot_tables *tables)
 {
-    json_t *list = files(r)->list(ctx_of(r)), *wanted = set_of(names), *m, *t;
-    size_t i, k;
+    struct snapshot_list all = snapshot_list_all(r->admin, &r->arena);
+    struct map wanted = snapshot_tables_by_name(tables);
     bool taken = false;
-    json_array_foreach(list, i, m)
-    {
-        json_array_foreach(json_object_get(m, "tables"), k, t) taken |=
-            strcmp(text_at(m, "tag"), tag) == 0 && json_object_get(wanted, text_at(t, "table"));
-    }
-    json_decref(list);
-    json_decref(wanted);
+    snapshot_list_for_each (m, &all)
+        snapshot_tables_for_each (t, &m->tables)
+            taken |= strcmp(m->tag, tag) == 0 && map_get(&wanted, bytes_str(t->name));
+    map_free(&wanted);
     return taken;
 }
 
@@ -178,16 +202,17 @@ static void describe_place(const struct schema *s, const struct keyspace *ks, st
     buf_put_str(out, "\n\n");
 }
 
-struct bytes snapshot_describe(const struct schema *s, const json_t *names, struct arena *a)
+struct bytes snapshot_describe(const struct schema *s, const struct snapshot_tables *tables,
+                               struct arena *a)
 {
     struct buf out = buf_in(a);
     const struct keyspace *begun = NULL;
-    json_t *wanted = set_of(names);
+    struct map wanted = snapshot_tables_by_name(tables);
     const struct table *t;
     for (size_t i = 0; (t = schema_next_table(s, NULL, &i));) {
         struct bytes name =
             arena_printf(a, "%.*s.%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
-        if (t->is_system || !json_object_get(wanted, arena_cstr(a, name)))
+        if (t->is_system || !map_get(&wanted, name))
             continue;
         if (begun != t->ks)
             describe_place(s, t->ks, a, &out);
@@ -199,33 +224,24 @@ struct bytes snapshot_describe(const struct schema *s, const json_t *names, stru
             buf_put_str(&out, "\n\n");
         }
     }
-    json_decref(wanted);
+    map_free(&wanted);
     return buf_bytes(&out);
 }
 
-json_t *snapshot_manifest(const struct admin *a, const struct schema *s, const json_t *names,
-                          const char *tag, int64_t ttl_ms)
+struct snapshot_manifest snapshot_manifest_new(struct admin_request *r,
+                                               struct snapshot_tables tables, const char *tag,
+                                               int64_t ttl_ms)
 {
-    const struct node *n = a->node;
-    int64_t ms = now_ms(a);
-    json_t *tables = json_array(), *v;
-    size_t i;
-    json_array_foreach((json_t *)names, i, v)
-    {
-        const char *name = json_string_value(v), *dot = strchr(name, '.');
-        const struct table *t =
-            schema_table(s, bytes_of(name, (size_t)(dot - name)), bytes_str(dot + 1));
-        json_array_append_new(tables, json_pack("{s:O,s:o,s:I,s:i,s:[]}", "table", v, "id",
-                                                json_of_uuid(&t->id), "incarnation",
-                                                (json_int_t)t->incarnation, "bytes", 0, "shards"));
-    }
-    json_t *m = json_pack("{s:i,s:s,s:I,s:i,s:i,s:o,s:o}", "version", SNAPSHOT_WITHOUT_DUMPS, "tag",
-                          tag, "created_ms", (json_int_t)ms, "shards", (int)n->topology.shards,
-                          "ignore_msb", (int)n->topology.ignore_msb, "product",
-                          json_of(n->product_version), "tables", tables);
-    if (ttl_ms)
-        json_object_set_new(m, "expires_ms", json_integer(ms + ttl_ms));
-    return m;
+    const struct node *n = r->admin->node;
+    int64_t ms = now_ms(r->admin);
+    return (struct snapshot_manifest){.version = SNAPSHOT_WITHOUT_DUMPS,
+                                      .tag = tag,
+                                      .product = arena_cstr(&r->arena, n->product_version),
+                                      .created_ms = ms,
+                                      .expires_ms = ttl_ms ? ms + ttl_ms : 0,
+                                      .shards_count = n->topology.shards,
+                                      .ignore_msb = n->topology.ignore_msb,
+                                      .tables = tables};
 }
 
 /* What cannot be removed now is removed at the next start. */
@@ -233,7 +249,7 @@ static void remove_taken(struct admin_request *r)
 {
     const struct taking *t = r->state;
     struct fail ignored = {.arena = &r->arena};
-    err_t err = t->directory ? files(r)->remove(ctx_of(r), t->directory, &ignored) : OK;
+    err_t err = t->copy.directory ? files(r)->remove(ctx_of(r), t->copy.directory, &ignored) : OK;
     (void)err;
 }
 
@@ -251,50 +267,41 @@ static bool taking_failed(struct admin_request *r)
 static void note_copies(struct admin_request *r)
 {
     const struct taking *t = r->state;
-    const json_t *copies = r->answers[0].result;
-    size_t i;
-    json_t *v;
-    json_array_foreach(json_object_get(json_object_get(r->kept, "manifest"), "tables"), i, v)
-    {
-        const json_t *copy = json_object_get(copies, text_at(v, "table"));
-        if (copy == NULL)
-            continue;
-        json_object_set_new(v, "bytes",
-                            json_integer(number_at(v, "bytes") + number_at(copy, "bytes")));
-        json_array_append_new(json_object_get(v, "shards"), json_integer(t->shard));
-        if (!json_is_true(json_object_get(copy, "is_dump")))
-            continue;
-        if (json_object_get(v, "dumped") == NULL)
-            json_object_set_new(v, "dumped", json_array());
-        json_array_append_new(json_object_get(v, "dumped"), json_integer(t->shard));
+    for (size_t i = 0; i < t->manifest.tables.count; i++) {
+        struct snapshot_table *table = &t->manifest.tables.items[i];
+        const struct snapshot_part *part = &t->copy.parts[i];
+        table->bytes += part->bytes;
+        if (part->is_stored)
+            table->shards.ids[table->shards.count++] = t->shard;
+        if (part->is_dump)
+            table->dumped.ids[table->dumped.count++] = t->shard;
     }
 }
 
 /* Built-in tables in which nothing is stored are not worth a line. */
-static void drop_empty(json_t *manifest, const struct schema *s)
+static void drop_empty(struct snapshot_tables *tables, const struct schema *s)
 {
-    json_t *tables = json_object_get(manifest, "tables");
-    for (size_t i = json_array_size(tables); i-- > 0;) {
-        const json_t *t = json_array_get(tables, i);
-        const char *name = text_at(t, "table");
-        const struct keyspace *ks = schema_keyspace(s, bytes_of(name, strcspn(name, ".")));
-        if (ks && ks->is_system && json_array_size(json_object_get(t, "shards")) == 0)
-            json_array_remove(tables, i);
+    size_t count = 0;
+    snapshot_tables_for_each (t, tables) {
+        const struct keyspace *ks = schema_keyspace(s, bytes_of(t->name, strcspn(t->name, ".")));
+        if (t->shards.count || ks == NULL || !ks->is_system)
+            tables->items[count++] = *t;
     }
+    tables->count = count;
 }
 
 static void sync_dumps(void *arg)
 {
     struct taking *t = arg;
     t->fail.err =
-        t->options->driver->snapshots->sync_dumps(t->options->ctx, t->directory, &t->fail);
+        t->options->driver->snapshots->sync_dumps(t->options->ctx, t->copy.directory, &t->fail);
 }
 
 static void sync_places(void *arg)
 {
     struct taking *t = arg;
     t->fail.err =
-        t->options->driver->snapshots->sync_places(t->options->ctx, t->manifest, &t->fail);
+        t->options->driver->snapshots->sync_places(t->options->ctx, &t->manifest, &t->fail);
 }
 
 /* True if one of those has failed. The request has then been refused. */
@@ -312,27 +319,26 @@ static void places_synced(struct admin_request *r)
 {
     const struct taking *t = r->state;
     if (!sync_failed(r))
-        admin_answer(r, json_pack("{s:s,s:s}", "tag", t->tag, "directory", t->directory));
+        admin_answer(
+            r, json_pack("{s:s,s:s}", "tag", t->manifest.tag, "directory", t->copy.directory));
 }
 
 static void copies_synced(struct admin_request *r)
 {
     struct taking *t = r->state;
-    json_t *manifest = json_object_get(r->kept, "manifest");
     if (sync_failed(r))
         return;
-    drop_empty(manifest, r->admin->control->view->schema);
-    if (t->has_dumps)
-        json_object_set_new(manifest, "version", json_integer(SNAPSHOT_WITH_DUMPS));
-    err_t err = files(r)->end(ctx_of(r), t->directory, manifest, t->cql, t->schema, &t->directory,
-                              &t->fail);
+    drop_empty(&t->manifest.tables, r->admin->control->view->schema);
+    if (t->copy.may_dump)
+        t->manifest.version = SNAPSHOT_WITH_DUMPS;
+    err_t err = files(r)->end(ctx_of(r), t->copy.directory, &t->manifest, t->cql, t->schema,
+                              &t->copy.directory, &t->fail);
     if (err != OK) {
         admin_refuse_err(r, err, t->fail.message);
         return;
     }
-    if (json_object_get(manifest, "expires_ms"))
+    if (t->manifest.expires_ms)
         r->admin->snapshot_due = r->admin->now.mono;
-    t->manifest = manifest;
     admin_do_aside(r, sync_places, t, places_synced);
 }
 
@@ -341,26 +347,18 @@ static void copied(struct admin_request *r);
 static void copy_next(struct admin_request *r)
 {
     const struct taking *t = r->state;
-    admin_ask_shard(r, t->shard, ADMIN_COPY,
-                    json_pack("{s:s,s:O,s:b}", "directory", t->directory, "tables",
-                              json_object_get(r->kept, "names"), "dumps", t->has_dumps),
-                    copied);
+    memset(t->copy.parts, 0, t->copy.tables.count * sizeof *t->copy.parts);
+    admin_ask_shard(r, t->shard, ADMIN_COPY, NULL, copied);
+    r->answers[0].data = bytes_of(&t->copy, sizeof t->copy);
 }
 
 /* Returns a table that has been dropped or truncated since the snapshot began, or NULL. */
-static const char *find_lost_table(const struct admin_request *r)
+static const char *find_lost_table(const struct snapshot_tables *tables, const struct schema *s)
 {
-    const json_t *tables = json_object_get(json_object_get(r->kept, "manifest"), "tables");
-    for (size_t i = 0; i < json_array_size(tables); i++) {
-        const json_t *entry = json_array_get(tables, i);
-        const struct table *t =
-            admin_find_table(r->admin->control->view->schema, text_at(entry, "table"));
-        json_t *id = t ? json_of_uuid(&t->id) : NULL;
-        bool is_same = t && json_equal(id, json_object_get(entry, "id")) &&
-                       (json_int_t)t->incarnation == number_at(entry, "incarnation");
-        json_decref(id);
-        if (!is_same)
-            return text_at(entry, "table");
+    snapshot_tables_for_each (entry, tables) {
+        const struct table *t = admin_find_table(s, entry->name);
+        if (t == NULL || !uuid_equal(&t->id, &entry->id) || t->incarnation != entry->incarnation)
+            return entry->name;
     }
     return NULL;
 }
@@ -370,7 +368,7 @@ static void copied(struct admin_request *r)
     struct taking *t = r->state;
     if (taking_failed(r))
         return;
-    const char *lost = find_lost_table(r);
+    const char *lost = find_lost_table(&t->manifest.tables, r->admin->control->view->schema);
     if (lost) {
         remove_taken(r);
         admin_refuse(r, 409, "%s was dropped or truncated while the snapshot was being taken",
@@ -391,11 +389,22 @@ static void begin_copies(struct admin_request *r)
     if (taking_failed(r))
         return;
     err_t err =
-        files(r)->begin(ctx_of(r), t->tag, json_object_get(r->kept, "names"), &t->directory, &fail);
+        files(r)->begin(ctx_of(r), t->manifest.tag, &t->manifest.tables, &t->copy.directory, &fail);
     if (err != OK)
         admin_refuse_err(r, err, fail.message);
     else
         copy_next(r);
+}
+
+static void sweep(struct admin_request *r, const struct snapshot_tables *tables)
+{
+    json_t *names = json_array();
+    snapshot_tables_for_each (t, tables)
+        json_array_append_new(names, json_string(t->name));
+    admin_ask_shards(
+        r, ADMIN_SWEEP,
+        json_pack("{s:o,s:b}", "tables", names, "skip_flush", (int)admin_flag(r, "skip_flush")),
+        begin_copies);
 }
 
 /* The tag given, or the time; NULL after a refusal. */
@@ -429,41 +438,37 @@ void route_snapshot(struct admin_request *r)
         admin_refuse(r, 400, "ttl for snapshot must be at least %d seconds", TTL_MIN_S);
         return;
     }
-    json_t *names = names_to_take(r);
-    r->kept =
-        json_pack("{s:o,s:o}", "names", names, "manifest",
-                  snapshot_manifest(r->admin, r->admin->control->view->schema, names, tag, ttl_ms));
-    if (!permissions_allow_snapshot(r, names))
+    struct snapshot_tables tables = tables_to_take(r);
+    if (!permissions_allow_snapshot(r, &tables))
         return;
-    if (tag_is_taken(r, tag, names)) {
+    if (tag_is_taken(r, tag, &tables)) {
         admin_refuse(r, 409, "Snapshot %s already exists.", tag);
         return;
     }
     struct taking *t = arena_new(&r->arena, struct taking);
     struct buf schema = buf_in(&r->arena);
     schema_encode(r->admin->control->view->schema, &schema);
-    *t =
-        (struct taking){.tag = tag,
-                        .cql = snapshot_describe(r->admin->control->view->schema, names, &r->arena),
-                        .schema = buf_bytes(&schema),
-                        .has_dumps = r->admin->control->view->features >= FEATURE_DUMPS,
-                        .options = &r->admin->options,
-                        .fail = {.arena = &r->arena}};
+    *t = (struct taking){
+        .manifest = snapshot_manifest_new(r, tables, tag, ttl_ms),
+        .cql = snapshot_describe(r->admin->control->view->schema, &tables, &r->arena),
+        .schema = buf_bytes(&schema),
+        .copy = {.tables = tables,
+                 .may_dump = r->admin->control->view->features >= FEATURE_DUMPS,
+                 .parts = arena_array(&r->arena, struct snapshot_part, tables.count)},
+        .options = &r->admin->options,
+        .fail = {.arena = &r->arena}};
     r->state = t;
     r->goes_on = true;
-    admin_ask_shards(
-        r, ADMIN_SWEEP,
-        json_pack("{s:O,s:b}", "tables", names, "skip_flush", (int)admin_flag(r, "skip_flush")),
-        begin_copies);
+    sweep(r, &tables);
 }
 
 /* --- listsnapshots ---------------------------------------------------------------------------- */
 
-static json_t *time_text(struct admin_request *r, const json_t *ms)
+static json_t *time_text(struct admin_request *r, int64_t ms)
 {
     struct buf b = buf_in(&r->arena);
     if (ms)
-        timestamp_print(json_integer_value(ms), &b);
+        timestamp_print(ms, &b);
     return json_stringn(b.n ? (const char *)b.p : "", b.n);
 }
 
@@ -475,76 +480,52 @@ void route_listsnapshots(struct admin_request *r)
     if (!snapshot_has_files(r))
         return;
     bool no_ttl = admin_flag(r, "no_ttl");
-    json_t *all = files(r)->list(ctx_of(r)), *list = json_array(), *m, *t;
+    struct snapshot_list all = snapshot_list_all(r->admin, &r->arena);
+    json_t *list = json_array();
     json_int_t sum = 0;
-    size_t i, k;
-    json_array_foreach(all, i, m)
-    {
-        const json_t *expires = json_object_get(m, "expires_ms");
-        if (no_ttl && expires)
+    snapshot_list_for_each (m, &all) {
+        if (no_ttl && m->expires_ms)
             continue;
-        json_array_foreach(json_object_get(m, "tables"), k, t)
-        {
-            const char *name = text_at(t, "table"), *dot = strchr(name, '.');
-            json_int_t bytes = number_at(t, "bytes");
+        snapshot_tables_for_each (t, &m->tables) {
+            const char *dot = strchr(t->name, '.');
+            json_int_t bytes = (json_int_t)t->bytes;
             sum += bytes;
             json_array_append_new(
-                list,
-                json_pack("{s:O,s:o,s:s,s:I,s:I,s:o,s:o,s:O}", "tag", json_object_get(m, "tag"),
-                          "keyspace", json_stringn(name, (size_t)(dot - name)), "table", dot + 1,
-                          "true_bytes", bytes, "disk_bytes", bytes, "created",
-                          time_text(r, json_object_get(m, "created_ms")), "expires",
-                          time_text(r, expires), "directory", json_object_get(m, "directory")));
+                list, json_pack("{s:s,s:o,s:s,s:I,s:I,s:o,s:o,s:s}", "tag", m->tag, "keyspace",
+                                json_stringn(t->name, (size_t)(dot - t->name)), "table", dot + 1,
+                                "true_bytes", bytes, "disk_bytes", bytes, "created",
+                                time_text(r, m->created_ms), "expires", time_text(r, m->expires_ms),
+                                "directory", m->directory));
         }
     }
-    json_decref(all);
     admin_answer(r, json_pack("{s:o,s:I}", "snapshots", list, "true_bytes", sum));
 }
 
-json_t *snapshot_sizes(const struct admin *a)
+struct map snapshot_sizes(struct admin_request *r)
 {
-    const struct admin_driver *d = a->options.driver;
-    json_t *all = d && d->snapshots ? d->snapshots->list(a->options.ctx) : NULL,
-           *sizes = json_object(), *m, *t;
-    size_t i, k;
-    json_array_foreach(all, i, m)
-    {
-        json_array_foreach(json_object_get(m, "tables"), k, t)
-        {
-            const char *name = text_at(t, "table");
-            json_object_set_new(sizes, name,
-                                json_integer(number_at(sizes, name) + number_at(t, "bytes")));
+    struct snapshot_list all = snapshot_list_all(r->admin, &r->arena);
+    struct map sizes = {0};
+    snapshot_list_for_each (m, &all)
+        snapshot_tables_for_each (t, &m->tables) {
+            uint64_t *sum = map_get(&sizes, bytes_str(t->name));
+            if (sum)
+                *sum += t->bytes;
+            else
+                map_put(&sizes, bytes_str(t->name), &t->bytes);
         }
-    }
-    json_decref(all);
     return sizes;
 }
 
 /* --- clearsnapshot ---------------------------------------------------------------------------- */
 
 /* Of one snapshot the tables of the keyspaces asked for; all of it when none is left. */
-static err_t clear(struct admin_request *r, json_t *m, struct fail *fail)
+static err_t clear(struct admin_request *r, const struct snapshot_manifest *m, struct fail *fail)
 {
-    json_t *left = json_array(), *gone = json_array(), *t;
-    char *directory = arena_cstr(&r->arena, bytes_str(text_at(m, "directory")));
-    size_t i;
-    json_array_foreach(json_object_get(m, "tables"), i, t)
-    {
-        if (snapshot_is_asked(r, text_at(t, "table")))
-            json_array_append(gone, json_object_get(t, "table"));
-        else
-            json_array_append(left, t);
-    }
-    err_t err = OK;
-    json_object_set(m, "tables", left);
-    json_object_del(m, "directory");
-    if (json_array_size(left) == 0)
-        err = files(r)->remove(ctx_of(r), directory, fail);
-    else if (json_array_size(gone))
-        err = files(r)->remove_tables(ctx_of(r), directory, gone, m, fail);
-    json_decref(left);
-    json_decref(gone);
-    return err;
+    struct snapshot_manifest part = *m;
+    part.tables = snapshot_asked_tables(r, m);
+    if (part.tables.count == m->tables.count)
+        return files(r)->remove(ctx_of(r), m->directory, fail);
+    return part.tables.count ? files(r)->remove_tables(ctx_of(r), &part, fail) : OK;
 }
 
 static void cleared(struct admin_request *r)
@@ -582,16 +563,11 @@ void route_clearsnapshot(struct admin_request *r)
         admin_refuse(r, 400, "Specify snapshot name or --all");
         return;
     }
-    json_t *all = files(r)->list(ctx_of(r)), *m;
-    size_t i;
+    struct snapshot_list all = snapshot_list_all(r->admin, &r->arena);
     err_t err = OK;
-    json_array_foreach(all, i, m)
-    {
-        if (err == OK && (tag == NULL || strcmp(tag, text_at(m, "tag")) == 0) &&
-            number_at(m, "created_ms") < limit_ms)
+    snapshot_list_for_each (m, &all)
+        if (err == OK && (tag == NULL || strcmp(tag, m->tag) == 0) && m->created_ms < limit_ms)
             err = clear(r, m, &fail);
-    }
-    json_decref(all);
     if (err != OK)
         admin_refuse_err(r, err, fail.message);
     else
@@ -615,27 +591,24 @@ static void tell_expired(struct admin *a)
 void admin_expire_snapshots(struct admin *a)
 {
     const struct admin_driver *d = a->options.driver;
-    json_t *all = d && d->snapshots ? d->snapshots->list(a->options.ctx) : NULL, *m;
     int64_t next_ms = SNAPSHOT_LOOK_MS; /* clocks may be set */
     struct arena arena;
-    size_t i;
     bool any = false;
     arena_init(&arena, 0);
-    json_array_foreach(all, i, m)
-    {
+    struct snapshot_list all = snapshot_list_all(a, &arena);
+    snapshot_list_for_each (m, &all) {
+        if (m->expires_ms == 0)
+            continue;
         struct fail fail = {.arena = &arena};
-        const json_t *expires = json_object_get(m, "expires_ms");
-        int64_t left_ms = json_integer_value(expires) - now_ms(a);
-        any |= expires && left_ms <= 0;
-        if (expires && left_ms <= 0 &&
-            d->snapshots->remove(a->options.ctx, text_at(m, "directory"), &fail) != OK)
+        int64_t left_ms = m->expires_ms - now_ms(a);
+        any |= left_ms <= 0;
+        if (left_ms <= 0 && d->snapshots->remove(a->options.ctx, m->directory, &fail) != OK)
             left_ms = TTL_MIN_S * 1000; /* to be tried again */
-        if (expires && left_ms > 0 && left_ms < next_ms)
+        if (left_ms > 0 && left_ms < next_ms)
             next_ms = left_ms;
     }
     a->snapshot_due.us = a->now.mono.us + next_ms * 1000;
     if (any)
         tell_expired(a);
-    json_decref(all);
     arena_free(&arena);
 }

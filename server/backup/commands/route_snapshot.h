@@ -1,18 +1,9 @@
-/* What the commands for snapshots share. A snapshot's manifest is
- *
- *   {"version", "tag", "created_ms", "expires_ms" (or not), "shards", "ignore_msb", "product",
- *    "tables": [{"table": "keyspace.table", "id", "incarnation", "bytes",
- *                "shards": [those that have some of it],
- *                "dumped": [those of them whose part is in the table's dump]}]}
- *
- * It also has "kept": true if the shards keep the tables in their own files (auto_snapshot.c). */
+/* What the commands for snapshots share. */
 #ifndef SERVER_BACKUP_COMMANDS_ROUTE_SNAPSHOT_H
 #define SERVER_BACKUP_COMMANDS_ROUTE_SNAPSHOT_H
 
 #include "server/admin/admin.h"
-
-/* The versions of a manifest. The first one has no "dumped". */
-enum { SNAPSHOT_WITHOUT_DUMPS = 1, SNAPSHOT_WITH_DUMPS = 2 };
+#include "server/backup/documents/snapshot_manifest.h"
 
 static inline const struct admin_snapshots *files(const struct admin_request *r)
 {
@@ -26,7 +17,28 @@ static inline void *ctx_of(const struct admin_request *r)
 
 /* True if the node can have snapshots. Otherwise the request has been refused. */
 bool snapshot_has_files(struct admin_request *r);
-/* True if the request names "keyspace.table" or its keyspace, or names nothing. */
-bool snapshot_is_asked(struct admin_request *r, const char *table);
+/* Returns a copy of the tables that the request selects by name or by keyspace. A request that
+ * names nothing selects all. */
+struct snapshot_tables snapshot_asked_tables(struct admin_request *r,
+                                             const struct snapshot_manifest *m);
+/* Returns the node's snapshots, in the arena. There are none if it has no directory for them. */
+struct snapshot_list snapshot_list_all(const struct admin *a, struct arena *arena);
+/* Asks all shards, and lends them the data, which must live as long as the request. */
+void snapshot_ask_shards(struct admin_request *r, enum admin_call_kind call, struct bytes data,
+                         admin_route *then);
+
+/* --- New snapshots ---------------------------------------------------------------------------- */
+
+/* Returns the entry for a table, in the request's arena. Its lists of shards are empty, and have
+ * room for all shards. */
+struct snapshot_table snapshot_table_new(struct admin_request *r, const struct table *t);
+/* Returns the manifest of a snapshot that is taken now. It never expires if ttl_ms is 0. */
+struct snapshot_manifest snapshot_manifest_new(struct admin_request *r,
+                                               struct snapshot_tables tables, const char *tag,
+                                               int64_t ttl_ms);
+/* Returns the statements that create the tables with their keyspaces and types, as DESCRIBE prints
+ * them. The built-in keyspaces are left out, because they always exist. */
+struct bytes snapshot_describe(const struct schema *s, const struct snapshot_tables *tables,
+                               struct arena *a);
 
 #endif

@@ -39,21 +39,18 @@ const char *snapshot_links_keyspace(const char *data_directory, const char *name
                                       is_taken(data_directory, name, a) ? "-keyspace" : ""));
 }
 
-const char *snapshot_links_place(const char *data_directory, const json_t *manifest,
-                                 const json_t *table, struct arena *a)
+const char *snapshot_links_place(const char *data_directory,
+                                 const struct snapshot_manifest *manifest,
+                                 const struct snapshot_table *table, struct arena *a)
 {
-    const char *tag = json_string_value(json_object_get(manifest, "tag")),
-               *name = json_string_value(json_object_get(table, "table")), *dot = strchr(name, '.'),
-               *id = json_string_value(json_object_get(table, "id"));
-    if (json_is_true(json_object_get(manifest, "kept")) || *tag == 0 || *tag == '.' ||
-        strchr(tag, '/') || id == NULL || id[strspn(id, "0123456789abcdef-")])
+    const char *tag = manifest->tag, *name = table->name, *dot = strchr(name, '.');
+    if (manifest->is_kept || *tag == 0 || *tag == '.' || strchr(tag, '/'))
         return NULL;
     const char *keyspace = arena_cstr(a, bytes_of(name, (size_t)(dot - name)));
     struct buf path = buf_in(a);
     buf_printf(&path, "%s/%s-", snapshot_links_keyspace(data_directory, keyspace, a), dot + 1);
-    for (; *id; id++)
-        if (*id != '-')
-            buf_u8(&path, (uint8_t)*id);
+    for (size_t i = 0; i < sizeof table->id.b; i++)
+        buf_printf(&path, "%02x", table->id.b[i]);
     buf_printf(&path, "/snapshots/%s", tag);
     return arena_cstr(a, buf_bytes(&path));
 }
@@ -85,37 +82,27 @@ struct table_file {
     const char *deep, *flat;
 };
 
-bool snapshot_list_has(const json_t *list, const json_t *value)
-{
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (json_equal(json_array_get(list, i), value))
-            return true;
-    return false;
-}
-
 /* Returns the dump and the file of each other shard. The last one has no names. */
-static const struct table_file *files_of(const json_t *table, struct arena *a)
+static const struct table_file *files_of(const struct snapshot_table *table, struct arena *a)
 {
-    const char *name = json_string_value(json_object_get(table, "table")), *dot = strchr(name, '.');
+    const char *name = table->name, *dot = strchr(name, '.');
     const char *below = arena_cstr(a, arena_printf(a, "%.*s/%s", (int)(dot - name), name, dot + 1));
-    const json_t *shards = json_object_get(table, "shards");
-    struct table_file *all = arena_array(a, struct table_file, json_array_size(shards) + 2),
-                      *f = all;
-    if (json_array_size(json_object_get(table, "dumped")))
+    struct table_file *all = arena_array(a, struct table_file, table->shards.count + 2), *f = all;
+    if (table->dumped.count)
         *f++ = (struct table_file){join(a, below, DUMP_FILE), DUMP_FILE};
-    for (size_t i = 0; i < json_array_size(shards); i++) {
-        long long number = json_integer_value(json_array_get(shards, i));
-        if (!snapshot_list_has(json_object_get(table, "dumped"), json_array_get(shards, i)))
+    for (size_t i = 0; i < table->shards.count; i++) {
+        uint32_t number = table->shards.ids[i];
+        if (!shard_list_has(&table->dumped, number))
             *f++ = (struct table_file){
-                arena_cstr(a, arena_printf(a, "%s/%03lld/data.mdb", below, number)),
-                arena_cstr(a, arena_printf(a, "%03lld-data.mdb", number))};
+                arena_cstr(a, arena_printf(a, "%s/%03u/data.mdb", below, number)),
+                arena_cstr(a, arena_printf(a, "%03u-data.mdb", number))};
     }
     *f = (struct table_file){0};
     return all;
 }
 
-err_t snapshot_links_make(const char *place, const char *directory, const json_t *table,
-                          struct fail *fail)
+err_t snapshot_links_make(const char *place, const char *directory,
+                          const struct snapshot_table *table, struct fail *fail)
 {
     struct arena *a = fail->arena;
     TRY(link_as(join(a, directory, "schema"), place, "schema", fail));
@@ -125,7 +112,8 @@ err_t snapshot_links_make(const char *place, const char *directory, const json_t
     return OK;
 }
 
-err_t snapshot_links_unfold(const char *directory, const json_t *table, struct fail *fail)
+err_t snapshot_links_unfold(const char *directory, const struct snapshot_table *table,
+                            struct fail *fail)
 {
     struct arena *a = fail->arena;
     for (const struct table_file *f = files_of(table, a); f->flat; f++) {
@@ -146,17 +134,17 @@ void snapshot_links_tidy(const char *place, struct arena *a)
     }
 }
 
-json_t *snapshot_links_find(const char *data_directory, struct arena *a)
+struct names snapshot_links_find(const char *data_directory, struct arena *a)
 {
     struct buf pattern = buf_in(a);
-    json_t *all = json_array();
+    struct names all = names_in(a);
     glob_t found = {0};
     for (const char *p = data_directory; *p; p++)
         buf_printf(&pattern, "%s%c", strchr("*?[\\", *p) ? "\\" : "", *p);
     buf_put_str(&pattern, "/*/*-*/snapshots/*");
     if (glob(arena_cstr(a, buf_bytes(&pattern)), 0, NULL, &found) == 0)
         for (size_t i = 0; i < found.gl_pathc; i++)
-            json_array_append_new(all, json_string(found.gl_pathv[i]));
+            names_add(&all, bytes_str(found.gl_pathv[i]));
     globfree(&found);
     return all;
 }
@@ -173,7 +161,7 @@ err_t snapshot_links_sweep(const char *data_directory,
     struct arena *a = fail->arena;
     const char *notes = join(a, data_directory, NOTES), *top = join(a, data_directory, "snapshots");
     DIR *d = opendir(notes);
-    json_t *places = NULL;
+    struct names places = names_in(a);
     err_t err = OK;
     for (struct dirent *e; d && err == OK && (e = readdir(d));) {
         const char *note = join(a, notes, e->d_name);
@@ -184,16 +172,15 @@ err_t snapshot_links_sweep(const char *data_directory,
                          "schema"),
                     &schema))
             continue;
-        places = places ? places : snapshot_links_find(data_directory, a);
-        for (size_t i = 0; i < json_array_size(places) && err == OK; i++) {
-            const char *place = json_string_value(json_array_get(places, i));
-            err = is_file(join(a, place, "schema"), &schema) ? remove(place, fail) : OK;
-        }
+        if (places.count == 0)
+            places = snapshot_links_find(data_directory, a);
+        names_for_each (place, &places)
+            if (err == OK && is_file(join(a, place, "schema"), &schema))
+                err = remove(place, fail);
         if (err == OK)
             (void)unlink(note);
     }
     if (d)
         closedir(d);
-    json_decref(places);
     return err;
 }

@@ -14,26 +14,23 @@
 #ifndef SERVER_BACKUP_FILES_SNAPSHOT_LINKS_H
 #define SERVER_BACKUP_FILES_SNAPSHOT_LINKS_H
 
-#include "cql/base/arena.h"
-#include "cql/base/err.h"
+#include "server/backup/documents/snapshot_manifest.h"
 
-#include <jansson.h>
-
-/* True if a JSON array, such as one of a manifest, contains the value. */
-bool snapshot_list_has(const json_t *list, const json_t *value);
 /* Returns the directory of a keyspace, in a. It need not be there. */
 const char *snapshot_links_keyspace(const char *data_directory, const char *name, struct arena *a);
 /* Returns that place, in a, for one of a manifest's tables. NULL: the manifest's texts are no names
  * of files, or the snapshot has no files. */
-const char *snapshot_links_place(const char *data_directory, const json_t *manifest,
-                                 const json_t *table, struct arena *a);
+const char *snapshot_links_place(const char *data_directory,
+                                 const struct snapshot_manifest *manifest,
+                                 const struct snapshot_table *table, struct arena *a);
 /* Makes the place, and in it links to the files that the snapshot in `directory` has of the table,
  * and to its schema. The manifest is the caller's to write. */
-err_t snapshot_links_make(const char *place, const char *directory, const json_t *table,
-                          struct fail *fail) MUST_USE;
+err_t snapshot_links_make(const char *place, const char *directory,
+                          const struct snapshot_table *table, struct fail *fail) MUST_USE;
 /* If the directory is a place, gives the table's files their names of a snapshot too, by which
  * shards open them. */
-err_t snapshot_links_unfold(const char *directory, const json_t *table, struct fail *fail) MUST_USE;
+err_t snapshot_links_unfold(const char *directory, const struct snapshot_table *table,
+                            struct fail *fail) MUST_USE;
 /* Notes that the snapshot in `directory`, which is to have that name, gets places. */
 err_t snapshot_links_note(const char *data_directory, const char *directory, const char *name,
                           struct fail *fail) MUST_USE;
@@ -43,7 +40,7 @@ err_t snapshot_links_sweep(const char *data_directory,
                            struct fail *fail) MUST_USE;
 /* Removes the directories above a place that is gone, as far as they are empty. */
 void snapshot_links_tidy(const char *place, struct arena *a);
-/* Returns all directories that look like such places, as a new array of texts. */
-json_t *snapshot_links_find(const char *data_directory, struct arena *a);
+/* Returns all directories that look like such places, in a. */
+struct names snapshot_links_find(const char *data_directory, struct arena *a);
 
 #endif

@@ -1,7 +1,6 @@
 /* See snapshots.h. */
 #include "server/backup/files/snapshots.h"
 
-#include "cql/base/hash.h"
 #include "server/backup/files/snapshot_links.h"
 #include "server/os/log.h"
 #include "server/os/whole_file.h"
@@ -50,42 +49,32 @@ static err_t write_file(const char *directory, const char *name, struct bytes b,
     return whole_file_write(&f, b, fail);
 }
 
-static const char checksum_key[] = "crc32c";
-
-/* Of the manifest's other members, and of the file `schema` beside it, which has these bytes. */
-static uint32_t checksum_of(const json_t *manifest, struct bytes schema)
+/* Returns a new reference, or NULL. */
+static json_t *load_manifest(const char *directory, struct arena *a)
 {
-    json_t *rest = json_copy((json_t *)manifest);
-    json_object_del(rest, checksum_key);
-    char *text = json_dumps(rest, JSON_COMPACT | JSON_SORT_KEYS);
-    uint32_t crc = text ? crc32c(0, text, strlen(text)) : 0;
-    free(text);
-    json_decref(rest);
-    return schema.n ? crc32c(crc, schema.p, schema.n) : crc;
+    return json_load_file(join(a, directory, "manifest.json"), 0, NULL);
 }
 
-/* Manifests of older programs have no checksum. A damaged one stays listed, so that the tables that
- * it keeps are not emptied. */
+/* A damaged manifest stays listed, so that the tables that it keeps are not emptied. */
 static err_t check_manifest(const char *directory, struct bytes schema, struct fail *fail)
 {
-    json_t *m = json_load_file(join(fail->arena, directory, "manifest.json"), 0, NULL);
-    const json_t *crc = json_object_get(m, checksum_key);
-    bool is_good = !crc || json_integer_value(crc) == checksum_of(m, schema);
-    json_decref(m);
+    json_t *json = load_manifest(directory, fail->arena);
+    bool is_good = snapshot_json_is_intact(json, schema);
+    json_decref(json);
     return is_good ? OK
                    : fail_set(fail, ERR_CORRUPT,
                               "%s: manifest.json or schema is damaged. To use the snapshot "
                               "regardless, remove \"%s\" from manifest.json",
-                              directory, checksum_key);
+                              directory, SNAPSHOT_CHECKSUM_KEY);
 }
 
-static err_t write_manifest(const char *directory, const json_t *manifest, struct bytes schema,
-                            bool syncs, struct fail *fail)
+/* Takes over the reference. NULL gives an error. */
+static err_t write_manifest(const char *directory, json_t *json, struct bytes schema, bool syncs,
+                            struct fail *fail)
 {
-    json_t *checked = json_copy((json_t *)manifest);
-    json_object_set_new(checked, checksum_key, json_integer(checksum_of(manifest, schema)));
-    char *text = json_dumps(checked, JSON_INDENT(2));
-    json_decref(checked);
+    snapshot_json_set_checksum(json, schema);
+    char *text = json_dumps(json, JSON_INDENT(2));
+    json_decref(json);
     if (text == NULL)
         return fail_set(fail, ERR_IO, "the manifest of %s cannot be written as JSON", directory);
     err_t err = write_file(directory, "manifest.json", bytes_str(text), syncs, fail);
@@ -93,50 +82,28 @@ static err_t write_manifest(const char *directory, const json_t *manifest, struc
     return err;
 }
 
-/* "keyspace.table": names that are paths too. */
-static bool is_table_name(const char *s)
+/* Returns false if the directory has no manifest that can be listed. */
+static bool read_manifest(const char *directory, struct arena *a, struct snapshot_manifest *out)
 {
-    static const char word[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_";
-    size_t n = s ? strspn(s, word) : 0;
-    return n && s[n] == '.' && s[n + 1] && s[n + 1 + strspn(s + n + 1, word)] == 0;
-}
-
-/* Somebody may have put it there, from another node or from before. */
-static bool is_manifest(const json_t *m)
-{
-    size_t i;
-    json_t *v;
-    json_array_foreach(json_object_get(m, "tables"), i, v)
-    {
-        if (!is_table_name(json_string_value(json_object_get(v, "table"))))
-            return false;
-    }
-    return json_is_string(json_object_get(m, "tag")) && json_is_array(json_object_get(m, "tables"));
-}
-
-/* Returns a new reference, or NULL if the directory has no manifest that can be read. */
-static json_t *read_manifest(const char *directory, struct arena *a)
-{
-    json_t *m = json_load_file(join(a, directory, "manifest.json"), 0, NULL);
-    json_object_del(m, checksum_key);
-    if (is_manifest(m))
-        return m;
-    json_decref(m);
-    return NULL;
+    json_t *json = load_manifest(directory, a);
+    bool is_listed = snapshot_manifest_decode(json, a, out);
+    json_decref(json);
+    out->directory = arena_cstr(a, bytes_str(directory));
+    return is_listed;
 }
 
 /* --- The places of tables: see snapshot_links.h ----------------------------------------------- */
 
-static err_t make_place(const char *place, const char *directory, const json_t *manifest,
-                        json_t *table, struct bytes schema, struct fail *fail)
+static err_t make_place(const char *place, const char *directory,
+                        const struct snapshot_manifest *manifest, struct snapshot_table *table,
+                        struct bytes schema, struct fail *fail)
 {
     TRY(whole_file_remove(place, fail)); /* what is there was not listed, so it is not whole */
     TRY(snapshot_links_make(place, directory, table, fail));
-    json_t *own = json_copy((json_t *)manifest);
-    json_object_set_new(own, "tables", json_pack("[O]", table));
-    err_t err = write_manifest(place, own, schema, false, fail);
-    json_decref(own);
-    return err;
+    struct snapshot_manifest own = *manifest;
+    own.tables = (struct snapshot_tables){table, 1};
+    return write_manifest(place, codec_encode(snapshot_manifest_members, &own), schema, false,
+                          fail);
 }
 
 static err_t remove_place(const char *place, struct fail *fail)
@@ -147,21 +114,15 @@ static err_t remove_place(const char *place, struct fail *fail)
     return OK;
 }
 
-/* Removes the places of those tables of a snapshot that are named. */
-static err_t remove_places(const char *data_directory, const char *directory, const json_t *names,
+static err_t remove_places(const char *data_directory, const struct snapshot_manifest *manifest,
                            struct fail *fail)
 {
-    json_t *m = read_manifest(directory, fail->arena), *t;
-    err_t err = OK;
-    size_t i;
-    json_array_foreach(json_object_get(m, "tables"), i, t)
-    {
-        const char *place = snapshot_links_place(data_directory, m, t, fail->arena);
-        if (err == OK && place && snapshot_list_has(names, json_object_get(t, "table")))
-            err = remove_place(place, fail);
+    snapshot_tables_for_each (t, &manifest->tables) {
+        const char *place = snapshot_links_place(data_directory, manifest, t, fail->arena);
+        if (place)
+            TRY(remove_place(place, fail));
     }
-    json_decref(m);
-    return err;
+    return OK;
 }
 
 static void sweep_places(const char *data_directory, struct arena *a)
@@ -174,16 +135,14 @@ static void sweep_places(const char *data_directory, struct arena *a)
 /* A snapshot is good without them, as where snapshots/ is another file system, or one that has no
  * hard links. Only a full disk fails it. */
 static err_t make_places(const char *data_directory, const char *directory, const char *name,
-                         const json_t *manifest, struct bytes schema, struct fail *fail)
+                         const struct snapshot_manifest *manifest, struct bytes schema,
+                         struct fail *fail)
 {
-    json_t *t;
-    size_t i;
-    if (json_is_true(json_object_get(manifest, "kept")))
+    if (manifest->is_kept)
         return OK;
     sweep_places(data_directory, fail->arena);
     err_t err = snapshot_links_note(data_directory, directory, name, fail);
-    json_array_foreach(json_object_get(manifest, "tables"), i, t)
-    {
+    snapshot_tables_for_each (t, &manifest->tables) {
         const char *place = snapshot_links_place(data_directory, manifest, t, fail->arena);
         if (err == OK && place)
             err = make_place(place, directory, manifest, t, schema, fail);
@@ -238,14 +197,12 @@ static err_t free_name(const char *top, const char *tag, const char **out, struc
     return fail_set(fail, ERR_FULL, "there are too many snapshots named %s", tag);
 }
 
-static err_t make_tables(const char *directory, const json_t *tables, struct fail *fail)
+static err_t make_tables(const char *directory, const struct snapshot_tables *tables,
+                         struct fail *fail)
 {
     struct arena *a = fail->arena;
-    size_t i;
-    json_t *v;
-    json_array_foreach((json_t *)tables, i, v)
-    {
-        const char *name = json_string_value(v), *dot = strchr(name, '.');
+    snapshot_tables_for_each (t, tables) {
+        const char *name = t->name, *dot = strchr(name, '.');
         const char *keyspace =
             arena_cstr(a, arena_printf(a, "%s/%.*s", directory, (int)(dot - name), name));
         TRY(whole_file_make_directory(keyspace, fail));
@@ -254,8 +211,8 @@ static err_t make_tables(const char *directory, const json_t *tables, struct fai
     return OK;
 }
 
-err_t snapshots_begin(const char *data_directory, const char *tag, const json_t *tables,
-                      const char **out, struct fail *fail)
+err_t snapshots_begin(const char *data_directory, const char *tag,
+                      const struct snapshot_tables *tables, const char **out, struct fail *fail)
 {
     const char *top = join(fail->arena, data_directory, "snapshots");
     struct fail ignored = {.arena = fail->arena};
@@ -269,23 +226,26 @@ err_t snapshots_begin(const char *data_directory, const char *tag, const json_t 
     return err;
 }
 
-static err_t complete(const char *data_directory, const char *directory, const json_t *manifest,
-                      struct bytes cql, struct bytes schema, const char **out, struct fail *fail)
+static err_t complete(const char *data_directory, const char *directory,
+                      const struct snapshot_manifest *manifest, struct bytes cql,
+                      struct bytes schema, const char **out, struct fail *fail)
 {
     struct arena *a = fail->arena;
     const char *top = join(a, data_directory, "snapshots");
     *out = join(a, top, strrchr(directory, '/') + 1 + strlen(BEING_MADE));
     TRY(write_file(directory, "schema.cql", cql, true, fail));
     TRY(write_file(directory, "schema", schema, true, fail));
-    TRY(write_manifest(directory, manifest, schema, true, fail));
+    TRY(write_manifest(directory, codec_encode(snapshot_manifest_members, manifest), schema, true,
+                       fail));
     TRY(make_places(data_directory, directory, strrchr(*out, '/') + 1, manifest, schema, fail));
     if (rename(directory, *out) != 0)
         return whole_file_fail(fail, "rename", directory);
     return whole_file_sync_directory(top, fail);
 }
 
-err_t snapshots_end(const char *data_directory, const char *directory, const json_t *manifest,
-                    struct bytes cql, struct bytes schema, const char **out, struct fail *fail)
+err_t snapshots_end(const char *data_directory, const char *directory,
+                    const struct snapshot_manifest *manifest, struct bytes cql, struct bytes schema,
+                    const char **out, struct fail *fail)
 {
     struct fail ignored = {.arena = fail->arena};
     err_t err = complete(data_directory, directory, manifest, cql, schema, out, fail);
@@ -301,12 +261,11 @@ err_t snapshots_sync_dumps(const char *directory, struct fail *fail)
     return OK;
 }
 
-err_t snapshots_sync_places(const char *data_directory, const json_t *manifest, struct fail *fail)
+err_t snapshots_sync_places(const char *data_directory, const struct snapshot_manifest *manifest,
+                            struct fail *fail)
 {
-    const json_t *tables = json_object_get(manifest, "tables");
-    for (size_t i = 0; i < json_array_size(tables); i++) {
-        const char *place =
-            snapshot_links_place(data_directory, manifest, json_array_get(tables, i), fail->arena);
+    snapshot_tables_for_each (t, &manifest->tables) {
+        const char *place = snapshot_links_place(data_directory, manifest, t, fail->arena);
         if (place &&
             (sync_one(join(fail->arena, place, "manifest.json"), NULL, 0, NULL) != 0 ||
              sync_one(place, NULL, 0, NULL) != 0) &&
@@ -333,21 +292,21 @@ err_t snapshots_remove(const char *data_directory, const char *directory, struct
     return whole_file_remove(old, fail);
 }
 
-err_t snapshots_remove_tables(const char *data_directory, const char *directory,
-                              const json_t *tables, const json_t *manifest, struct fail *fail)
+err_t snapshots_remove_tables(const char *data_directory, const struct snapshot_manifest *part,
+                              struct fail *fail)
 {
     struct arena *a = fail->arena;
-    size_t i;
-    json_t *v;
+    const char *directory = part->directory;
     struct buf read = buf_in(a);
     bool has_schema = whole_file_read(join(a, directory, "schema"), FILE_BYTES_MAX, &read) == OK;
     struct bytes schema = has_schema ? buf_bytes(&read) : BYTES_NULL;
     TRY(check_manifest(directory, schema, fail));
-    TRY(remove_places(data_directory, directory, tables, fail));
-    TRY(write_manifest(directory, manifest, schema, true, fail));
-    json_array_foreach((json_t *)tables, i, v)
-    {
-        const char *name = json_string_value(v), *dot = strchr(name, '.');
+    TRY(remove_places(data_directory, part, fail));
+    json_t *json = load_manifest(directory, a);
+    snapshot_json_remove_tables(json, &part->tables);
+    TRY(write_manifest(directory, json, schema, true, fail));
+    snapshot_tables_for_each (t, &part->tables) {
+        const char *name = t->name, *dot = strchr(name, '.');
         const char *keyspace =
             arena_cstr(a, arena_printf(a, "%s/%.*s", directory, (int)(dot - name), name));
         TRY(whole_file_remove(join(a, keyspace, dot + 1), fail));
@@ -368,48 +327,42 @@ static int is_whole(const struct dirent *e)
 
 /* Appends the manifest of a directory to list, if it has one, and the places of its tables to the
  * set `listed`. */
-static void add_listed(const char *data_directory, const char *directory, json_t *list,
-                       json_t *listed, struct arena *a)
+static void add_listed(const char *data_directory, const char *directory, struct buf *list,
+                       struct map *listed, struct arena *scratch)
 {
-    json_t *m = read_manifest(directory, a), *t;
-    size_t i;
-    if (m == NULL)
+    struct snapshot_manifest m;
+    if (!read_manifest(directory, list->arena, &m))
         return;
-    json_array_foreach(json_object_get(m, "tables"), i, t)
-    {
-        const char *place = snapshot_links_place(data_directory, m, t, a);
+    snapshot_tables_for_each (t, &m.tables) {
+        const char *place = snapshot_links_place(data_directory, &m, t, scratch);
         if (place)
-            json_object_set_new(listed, place, json_true());
+            map_put(listed, bytes_str(place), t);
     }
-    json_object_set_new(m, "directory", json_string(directory));
-    json_array_append_new(list, m);
+    buf_put(list, &m, sizeof m);
 }
 
-json_t *snapshots_list(const char *data_directory)
+struct snapshot_list snapshots_list(const char *data_directory, struct arena *a)
 {
-    struct arena a;
+    struct arena scratch;
     struct dirent **names = NULL;
-    arena_init(&a, 0);
-    sweep_places(data_directory, &a);
-    json_t *list = json_array(), *listed = json_object(),
-           *places = snapshot_links_find(data_directory, &a), *place;
-    const char *top = join(&a, data_directory, "snapshots");
+    struct buf list = buf_in(a);
+    struct map listed = {0};
+    arena_init(&scratch, 0);
+    sweep_places(data_directory, &scratch);
+    struct names places = snapshot_links_find(data_directory, &scratch);
+    const char *top = join(&scratch, data_directory, "snapshots");
     int count = scandir(top, &names, is_whole, compare_names);
     for (int i = 0; i < count; i++) {
-        add_listed(data_directory, join(&a, top, names[i]->d_name), list, listed, &a);
+        add_listed(data_directory, join(&scratch, top, names[i]->d_name), &list, &listed, &scratch);
         free(names[i]);
     }
-    size_t k;
-    json_array_foreach(places, k, place)
-    {
-        if (json_object_get(listed, json_string_value(place)) == NULL)
-            add_listed(data_directory, json_string_value(place), list, listed, &a);
-    }
+    names_for_each (place, &places)
+        if (map_get(&listed, bytes_str(place)) == NULL)
+            add_listed(data_directory, place, &list, &listed, &scratch);
     free(names);
-    json_decref(places);
-    json_decref(listed);
-    arena_free(&a);
-    return list;
+    map_free(&listed);
+    arena_free(&scratch);
+    return (struct snapshot_list){(void *)list.p, list.n / sizeof(struct snapshot_manifest)};
 }
 
 /* A directory without the file `schema` is somebody else's, such as a snapshot of Cassandra. */
@@ -420,40 +373,36 @@ static err_t check_listed(const char *directory, const char *tag, struct fail *f
     if ((tag && (strncmp(name, tag, n) != 0 || (name[n] && name[n] != '~'))) ||
         (!exists(join(fail->arena, directory, "schema")) && (errno != EACCES || tag == NULL)))
         return OK;
-    json_t *m = read_manifest(directory, fail->arena);
-    if (m == NULL)
+    struct snapshot_manifest m;
+    if (!read_manifest(directory, fail->arena, &m))
         return fail_set(fail, ERR_CORRUPT, "%s/manifest.json is missing, damaged or unreadable",
                         directory);
-    json_decref(m);
     return OK;
 }
 
 err_t snapshots_check_listed(const char *data_directory, const char *tag, struct fail *fail)
 {
     const char *top = join(fail->arena, data_directory, "snapshots");
-    json_t *places = snapshot_links_find(data_directory, fail->arena);
+    struct names places = snapshot_links_find(data_directory, fail->arena);
     DIR *d = opendir(top);
     err_t err = OK;
     for (struct dirent *e; err == OK && d && (e = readdir(d));)
         if (is_whole(e))
             err = check_listed(join(fail->arena, top, e->d_name), tag, fail);
-    for (size_t i = 0; err == OK && i < json_array_size(places); i++)
-        err = check_listed(json_string_value(json_array_get(places, i)), tag, fail);
+    names_for_each (place, &places)
+        if (err == OK)
+            err = check_listed(place, tag, fail);
     if (d)
         closedir(d);
-    json_decref(places);
     return err;
 }
 
 err_t snapshots_ready(const char *directory, struct fail *fail)
 {
-    json_t *m = read_manifest(directory, fail->arena);
-    const json_t *tables = json_object_get(m, "tables");
-    err_t err = json_array_size(tables) == 1
-                    ? snapshot_links_unfold(directory, json_array_get(tables, 0), fail)
-                    : OK;
-    json_decref(m);
-    return err;
+    struct snapshot_manifest m;
+    if (!read_manifest(directory, fail->arena, &m) || m.tables.count != 1)
+        return OK;
+    return snapshot_links_unfold(directory, m.tables.items, fail);
 }
 
 err_t snapshots_schema(const char *directory, struct arena *a, struct bytes *out, struct fail *fail)

@@ -17,38 +17,35 @@
 #ifndef SERVER_BACKUP_FILES_SNAPSHOTS_H
 #define SERVER_BACKUP_FILES_SNAPSHOTS_H
 
-#include "cql/base/arena.h"
-#include "cql/base/err.h"
-
-#include <jansson.h>
+#include "server/backup/documents/snapshot_manifest.h"
 
 /* Removes what was begun and not ended. */
 void snapshots_sweep(const char *data_directory);
-/* Begins a snapshot: makes directories for its tables (["keyspace.table"]). *out is its own
- * directory, in fail->arena. */
-err_t snapshots_begin(const char *data_directory, const char *tag, const json_t *tables,
-                      const char **out, struct fail *fail) MUST_USE;
+/* Begins a snapshot: makes directories for its tables. *out is its own directory, in
+ * fail->arena. */
+err_t snapshots_begin(const char *data_directory, const char *tag,
+                      const struct snapshot_tables *tables, const char **out,
+                      struct fail *fail) MUST_USE;
 /* Completes what snapshots_begin() made with the other files, and gives it its name. *out is where
  * it is now, in fail->arena. After an error it is gone. */
-err_t snapshots_end(const char *data_directory, const char *directory, const json_t *manifest,
-                    struct bytes cql, struct bytes schema, const char **out,
-                    struct fail *fail) MUST_USE;
+err_t snapshots_end(const char *data_directory, const char *directory,
+                    const struct snapshot_manifest *manifest, struct bytes cql, struct bytes schema,
+                    const char **out, struct fail *fail) MUST_USE;
 /* These sync the files of which there is one for each table, which can take long. Any thread may
  * call them: the first before snapshots_end(), the second after it. */
 err_t snapshots_sync_dumps(const char *directory, struct fail *fail) MUST_USE;
-err_t snapshots_sync_places(const char *data_directory, const json_t *manifest,
+err_t snapshots_sync_places(const char *data_directory, const struct snapshot_manifest *manifest,
                             struct fail *fail) MUST_USE;
 /* Removes a snapshot, begun or whole. */
 err_t snapshots_remove(const char *data_directory, const char *directory,
                        struct fail *fail) MUST_USE;
-/* Removes some tables (["keyspace.table"]) of a whole snapshot, which gets this manifest, without
- * them. */
-err_t snapshots_remove_tables(const char *data_directory, const char *directory,
-                              const json_t *tables, const json_t *manifest,
+/* Removes some tables of a whole snapshot. `part` is its listed manifest, reduced to the tables to
+ * remove. */
+err_t snapshots_remove_tables(const char *data_directory, const struct snapshot_manifest *part,
                               struct fail *fail) MUST_USE;
-/* Returns the manifests of all whole snapshots, by name, each with its "directory": a new
- * reference. A snapshot whose manifest cannot be read is passed over. */
-json_t *snapshots_list(const char *data_directory);
+/* Returns the manifests of all whole snapshots, ordered by name, in a. A snapshot is passed over if
+ * snapshot_manifest_decode() returns false for it. */
+struct snapshot_list snapshots_list(const char *data_directory, struct arena *a);
 /* ERR_CORRUPT, naming the directory, if snapshots_list() passes over a snapshot with that tag, or
  * with any tag if it is NULL. */
 err_t snapshots_check_listed(const char *data_directory, const char *tag,

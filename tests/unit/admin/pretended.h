@@ -7,6 +7,7 @@
 #include "server/admin/admin.h"
 #include "server/admin/http.h"
 #include "server/backup/commands/backup_io.h"
+#include "server/backup/documents/snapshot_manifest.h"
 #include "server/node/turn.h"
 #include "server/shard/admin_metrics.h"
 
@@ -112,8 +113,9 @@ UNUSED static err_t pretended_reload_tls(void *ctx, struct fail *fail)
 }
 
 /* Snapshots that are all gone at once. */
-UNUSED static err_t pretended_snapshot(void *ctx, const char *tag, const json_t *tables,
-                                       const char **out, struct fail *fail)
+UNUSED static err_t pretended_snapshot(void *ctx, const char *tag,
+                                       const struct snapshot_tables *tables, const char **out,
+                                       struct fail *fail)
 {
     (void)ctx;
     (void)tag;
@@ -123,7 +125,8 @@ UNUSED static err_t pretended_snapshot(void *ctx, const char *tag, const json_t 
     return OK;
 }
 
-UNUSED static err_t pretended_snapshot_end(void *ctx, const char *directory, const json_t *manifest,
+UNUSED static err_t pretended_snapshot_end(void *ctx, const char *directory,
+                                           const struct snapshot_manifest *manifest,
                                            struct bytes cql, struct bytes schema, const char **out,
                                            struct fail *fail)
 {
@@ -141,16 +144,18 @@ UNUSED static err_t pretended_snapshot_remove(void *ctx, const char *directory, 
     return OK;
 }
 
-UNUSED static err_t pretended_places_sync(void *ctx, const json_t *manifest, struct fail *fail)
+UNUSED static err_t pretended_places_sync(void *ctx, const struct snapshot_manifest *manifest,
+                                          struct fail *fail)
 {
     (void)manifest;
     return pretended_snapshot_remove(ctx, "", fail);
 }
 
-UNUSED static json_t *pretended_snapshots(void *ctx)
+UNUSED static struct snapshot_list pretended_snapshots(void *ctx, struct arena *a)
 {
     (void)ctx;
-    return json_array();
+    (void)a;
+    return (struct snapshot_list){0};
 }
 
 /* A location that takes everything, and has nothing. */

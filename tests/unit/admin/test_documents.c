@@ -2,6 +2,7 @@
  * rejected if any required member is removed, or if any value has another type. */
 #include "server/backup/documents/progress.h"
 #include "server/backup/documents/setting.h"
+#include "server/backup/documents/snapshot_manifest.h"
 #include "server/backup/documents/step_message.h"
 
 #include <setjmp.h>
@@ -25,12 +26,16 @@
 #define STEP "'location':'/b','key_id':'','consistency':4,'bytes_max':0"
 #define MAP  "'map':{'columns':[0,1],'dropped_us':[-1,7],'same_columns':true,'rows_to_static':false}"
 
+#define SNAPSHOT       "'tag':'a b','created_ms':5,'shards':4,'ignore_msb':8,'product':'p'"
+#define SNAPSHOT_TABLE NAMED ",'incarnation':-3,'bytes':2,'shards':[0,3]"
+
 static const struct sample {
     codec_members *members;
     const char *text;
     const char *optional; /* keys, each in quotes */
     enum step_kind reply_kind;
     bool is_only_decoded;
+    const char *unlimited; /* keys whose range is wider than in the other documents */
 } samples[] = {
     {.members = manifest_members,
      .text = "{'version':1," HEAD ",'schema':[{'keyspace':'ks'}],'tables':[{" TABLE "}]}",
@@ -93,11 +98,21 @@ static const struct sample {
              "'generation':0,'consistency':'ONE',"
              "'tag':'a','at_ms':3,'merged':['ks.t'],'shortfall':'s'}",
      .optional = "'shortfall'"},
+    {.members = snapshot_manifest_members,
+     .text = "{'version':1," SNAPSHOT ",'tables':[{" SNAPSHOT_TABLE "}],'kept':true}",
+     .optional = "'kept'",
+     .unlimited = "version tag"},
+    {.members = snapshot_manifest_members,
+     .text = "{'version':2," SNAPSHOT ",'tables':[{" SNAPSHOT_TABLE
+             ",'dumped':[3]},{" SNAPSHOT_TABLE "}],'expires_ms':185544000000000000}",
+     .optional = "'dumped' 'expires_ms'",
+     .unlimited = "version tag"},
 };
 
 static struct arena arena;
 static union {
     struct manifest manifest;
+    struct snapshot_manifest snapshot;
     struct cluster_state state;
     struct step_request request;
     struct step_reply reply;
@@ -207,7 +222,8 @@ static void values_out_of_range_are_rejected(void **state)
         size_t tried = 0;
         for (const struct sample *s = samples; s < samples + sizeof samples / sizeof *s; s++) {
             json_t *document = parse(s->text);
-            if (json_object_get(document, wrong[i][0])) {
+            bool is_unlimited = s->unlimited && strstr(s->unlimited, wrong[i][0]);
+            if (json_object_get(document, wrong[i][0]) && !is_unlimited) {
                 json_object_set_new(document, wrong[i][0], parse(wrong[i][1]));
                 const char *bad_key = decode(s, document);
                 assert_string_equal(bad_key ? bad_key : "none", wrong[i][0]);

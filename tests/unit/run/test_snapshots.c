@@ -53,32 +53,31 @@ static void put_file(const struct place *p, const char *path, const char *conten
     fclose(f);
 }
 
+static struct snapshot_table entries[] = {{.name = "ks.t"}, {.name = "ks.u"}};
+static const struct snapshot_tables tables = {entries, 2};
+
 static const char *begin(struct place *p, const char *tag)
 {
     const char *directory;
-    json_t *tables = json_pack("[ss]", "ks.t", "ks.u");
-    assert_int_equal(snapshots_begin(p->directory, tag, tables, &directory, &p->fail), OK);
-    json_decref(tables);
+    assert_int_equal(snapshots_begin(p->directory, tag, &tables, &directory, &p->fail), OK);
     return directory;
 }
 
 static const char *make(struct place *p, const char *tag)
 {
     const char *whole, *directory = begin(p, tag);
-    json_t *m =
-        json_pack("{s:s,s:[{s:s},{s:s}]}", "tag", tag, "tables", "table", "ks.t", "table", "ks.u");
-    assert_int_equal(snapshots_end(p->directory, directory, m, bytes_str("CREATE"),
+    struct snapshot_manifest m = {.version = 1, .tag = tag, .product = "p", .tables = tables};
+    /* An automatic snapshot has no links, which would be listed in place of a bad manifest. */
+    m.is_kept = true;
+    assert_int_equal(snapshots_end(p->directory, directory, &m, bytes_str("CREATE"),
                                    bytes_str("binary"), &whole, &p->fail),
                      OK);
-    json_decref(m);
     return whole;
 }
 
-static void assert_listed(const struct place *p, size_t count)
+static void assert_listed(struct place *p, size_t count)
 {
-    json_t *list = snapshots_list(p->directory);
-    assert_int_equal(json_array_size(list), count);
-    json_decref(list);
+    assert_int_equal(snapshots_list(p->directory, &p->arena).count, count);
 }
 
 static void test_life(void **state)
@@ -104,13 +103,10 @@ static void test_life(void **state)
     assert_listed(&p, 2);
     assert_int_equal(snapshots_remove(p.directory, directory, &p.fail), OK); /* gone already */
 
-    json_t *gone = json_pack("[s]", "ks.t"),
-           *left = json_pack("{s:s,s:[{s:s}]}", "tag", "a", "tables", "table", "ks.u");
-    assert_int_equal(snapshots_remove_tables(p.directory, first, gone, left, &p.fail), OK);
+    struct snapshot_manifest part = {.tag = "a", .directory = first, .tables = {entries, 1}};
+    assert_int_equal(snapshots_remove_tables(p.directory, &part, &p.fail), OK);
     assert_false(is_there(&p, "snapshots/a/ks/t"));
     assert_true(is_there(&p, "snapshots/a/ks/u"));
-    json_decref(gone);
-    json_decref(left);
     assert_int_equal(snapshots_remove(p.directory, first, &p.fail), OK);
     assert_int_equal(snapshots_remove(p.directory, second, &p.fail), OK);
     assert_listed(&p, 0);

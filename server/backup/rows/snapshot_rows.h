@@ -1,0 +1,60 @@
+/* What the snapshot commands ask of a shard. The asker lends the data of each question in
+ * message_admin.data. Shards only read it, except where a field is marked as the reply. */
+#ifndef SERVER_BACKUP_ROWS_SNAPSHOT_ROWS_H
+#define SERVER_BACKUP_ROWS_SNAPSHOT_ROWS_H
+
+#include "server/shard/admin_call.h"
+
+struct shard_list {
+    uint32_t *ids;
+    size_t count;
+};
+bool shard_list_has(const struct shard_list *list, uint32_t shard);
+
+struct snapshot_table {
+    const char *name; /* "keyspace.table" */
+    struct uuid id;
+    uint64_t incarnation, bytes;
+    /* The shards that have rows of the table, and those among them whose rows are in its dump. */
+    struct shard_list shards, dumped;
+    /* NULL, or the first member of the table's entry in a manifest that is missing or malformed. */
+    const char *bad_key;
+};
+
+struct snapshot_tables {
+    struct snapshot_table *items;
+    size_t count;
+};
+#define snapshot_tables_for_each(t, tables)                                                      \
+    for (struct snapshot_table *t = (tables)->items; t && t < (tables)->items + (tables)->count; \
+         t++)
+
+/* ADMIN_COPY: dumps each table into directory/keyspace/table, which must exist, or copies it into
+ * <shard> below that. Rows that are only in memory are left out. */
+struct snapshot_copy {
+    const char *directory;
+    struct snapshot_tables tables;
+    bool may_dump; /* small tables */
+    /* The reply, with one element for each table. The asker zeroes them. */
+    struct snapshot_part {
+        bool is_stored, is_dump;
+        uint64_t bytes;
+    } * parts;
+};
+
+/* ADMIN_RESTORE: writes the shard's rows of these tables back. The reply in message_admin.number is
+ * the number of rows. */
+struct snapshot_restore {
+    const char *directory;
+    bool is_kept;        /* the rows are in the shard's own file, not in the directory */
+    struct bytes schema; /* of the snapshot, from schema_encode() */
+    struct snapshot_tables tables;
+};
+
+/* ADMIN_HOLDS: the data is a struct snapshot_tables. These bits of the reply in
+ * message_admin.number tell where the shard has rows of any of the tables. */
+enum { SNAPSHOT_IN_MEMORY = 1, SNAPSHOT_IN_LEVEL = 2 };
+
+/* ADMIN_KEEP: the data is an array of struct kept_table, for store_keep(). */
+
+#endif
