@@ -1,5 +1,6 @@
 """The commands for snapshots exit with 0 only if they have done all that was asked."""
 
+import json
 import shutil
 import subprocess
 
@@ -70,6 +71,48 @@ def test_an_unreadable_manifest_is_named(taken, make_node):
     nodetool(other, 'clearsnapshot', '-t', 'another')
     assert str(manifest) in nodetool(other, 'clearsnapshot', '--all', status=1)
     assert not listed(other)
+
+
+def test_an_incomplete_manifest_is_refused_and_keeps_its_rows(make_node):
+    node = make_node().start()
+    c = node.connect()
+    fill(c, tables=('t', 'u'), rows=20)
+    before = content(c), content(c, 'ks.u')
+    c.query('DROP KEYSPACE ks')
+    node.terminate()
+    path, = node.directory.glob('snapshots/dropped-*/manifest.json')
+    tag, good = path.parent.name, path.read_text()
+    manifest = json.loads(good)
+    del manifest['crc32c'], manifest['created_ms'], manifest['tables'][0]['shards']
+    path.write_text(json.dumps(manifest))
+    c = node.start().connect()
+    assert '"created_ms" is missing' in nodetool(node, 'restoresnapshot', '-t', tag, status=1)
+    assert len(c.query('SELECT * FROM system_views.snapshots').rows) == 2
+    # A flush deletes the rows of dropped tables that no snapshot keeps.
+    fill(c, 'other', rows=500)
+    nodetool(node, 'flush')
+    nodetool(node, 'compact')
+    path.write_text(good)
+    nodetool(node, 'restoresnapshot', '-t', tag)
+    assert (content(c), content(c, 'ks.u')) == before
+
+
+def test_clearing_a_keyspace_preserves_unknown_members(taken):
+    node, c = taken
+    fill(c, 'other', rows=20)
+    nodetool(node, 'snapshot', '-t', 'both', '--ttl', '2000000000d', 'ks', 'other')
+    path = directory_of(node, 'both') / 'manifest.json'
+    manifest = json.loads(path.read_text())
+    del manifest['crc32c']
+    for part in manifest, *manifest['tables']:
+        part['of_a_later_version'] = [1]
+    path.write_text(json.dumps(manifest))
+    nodetool(node, 'clearsnapshot', '-t', 'both', 'other')
+    rewritten = json.loads(path.read_text())
+    del rewritten['crc32c']
+    manifest['tables'] = [t for t in manifest['tables'] if t['table'] != 'other.t']
+    assert rewritten == manifest
+    assert '40 rows' in nodetool(node, 'restoresnapshot', '-t', 'both')
 
 
 def test_a_truncate_never_leaves_a_partial_snapshot(make_node):
