@@ -53,8 +53,7 @@ def test_after_the_loss_of_a_cluster(single, tmp_path, sync):  # noqa: F811
     assert keys(session, 'ks.t') == [1, 2] and keys(session, 'ks.u') == [2]
     assert 'arning' not in said and re.search(r'replayed up to 20\S+Z', said)
     (lost_id,) = re.findall(r'^Cluster: .*, id (\S+)$', said, re.M)
-    (last,) = re.findall(r'to (\S+) can be restored', nodetool(node, 'listbackups', place)) or [
-        'latest']  # a span of less than a second is not listed
+    (last,) = re.findall(r'to (\S+) can be restored', nodetool(node, 'listbackups', place))
     nodetool(node, 'restorebackup', '--time', last, '--into', 'listed', place, 'ks')
     assert keys(session, 'listed.t') == [1, 2]
 

@@ -339,15 +339,18 @@ static void put_spans(struct nodetool *n, const json_t *spans, const char *clust
     for (size_t i = 0; i < json_array_size(spans); i++) {
         const json_t *span = json_array_get(spans, i);
         const char *keyspace = json_text(span, "keyspace");
-        int64_t from_ms = json_int(span, "from_ms") + 999, to_ms = json_int(span, "to_ms");
-        if (strcmp(json_text(span, "cluster_id"), cluster_id) != 0 || from_ms / 1000 > to_ms / 1000)
+        int64_t from_ms = json_int(span, "from_ms"), to_ms = json_int(span, "to_ms");
+        if (strcmp(json_text(span, "cluster_id"), cluster_id) != 0)
             continue;
+        bool has_whole_second = (from_ms + 999) / 1000 <= to_ms / 1000;
+        const char *from =
+            has_whole_second ? time_text(n, from_ms + 999) : exact_time_text(n, from_ms);
+        const char *to = has_whole_second ? time_text(n, to_ms) : exact_time_text(n, to_ms);
         if (*keyspace)
             buf_printf(n->out, "The keyspace %s alone can be restored from %s to %s\n", keyspace,
-                       time_text(n, from_ms), time_text(n, to_ms));
+                       from, to);
         else
-            buf_printf(n->out, "Any time from %s to %s can be restored\n", time_text(n, from_ms),
-                       time_text(n, to_ms));
+            buf_printf(n->out, "Any time from %s to %s can be restored\n", from, to);
     }
 }
 
