@@ -34,6 +34,7 @@ def test_all_of_them_are_restored(make_node, tmp_path):
 def test_a_copy_without_the_logs_is_incomplete(make_node, tmp_path):
     old = extracted(helenus.HERE / 'directories/backups-v4.tar.gz', tmp_path)
     node, place = make_node().start(), ('--key-file', str(old / 'key'), str(old / 'continuous'))
-    shutil.rmtree(old / 'continuous/archive')
+    (logs,) = old.glob('continuous/archive/*/logs')
+    shutil.rmtree(logs)
     assert 'all commit logs are missing' in nodetool(node, 'verifybackup', *place, status=2)
     assert 'the archive is incomplete' in nodetool(node, 'restorebackup', *place, status=2)

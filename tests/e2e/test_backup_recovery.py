@@ -5,6 +5,7 @@ import re
 import shutil
 import time
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from cassandra.auth import PlainTextAuthProvider
@@ -235,7 +236,12 @@ def test_a_base_follows_the_removal_of_an_only_replica(make_cluster, tmp_path):
     cluster.kill(dead)
     for each in cluster.nodes[:2]:
         clusters.eventually(lambda n=each: '\nDN ' in nodetool(n, 'status'))
-    nodetool(node, 'removenode', 'force', str(host))
+    with ThreadPoolExecutor() as pool:
+        removal = pool.submit(nodetool, node, 'removenode', str(host))
+        clusters.eventually(lambda: any('nodetool removenode force' in cluster.log_text(each)
+                                        for each in cluster.nodes[:2]), 30)
+        nodetool(node, 'removenode', 'force')
+        removal.result()
     clusters.eventually(lambda: len(bases(node, str(tmp_path))) > 1, 60, 'a new base', 0.2)
 
 

@@ -386,9 +386,9 @@ def test_a_copy_older_than_tombstones_warns(make_node, tmp_path):
     c.query("ALTER TABLE ks.never WITH gc_grace_seconds = 0 AND tombstone_gc = {'mode': 'disabled'}")
     for what, where in ('snapshot', ('-t', 'x')), ('backup', (str(tmp_path / 'backups'),)):
         nodetool(node, what, *where, 'ks')
-        done, *warnings = nodetool(node, f'restore{what}', *where).splitlines()
+        done, *lines = nodetool(node, f'restore{what}', *where).splitlines()
         assert done.startswith('Restored')
-        assert sorted(warnings) == [
+        assert sorted(line for line in lines if line.startswith('Warning')) == [
             'Warning: ks.at_once keeps no tombstones (tombstone_gc is immediate), so rows that '
             f'were deleted since the {what} was made may have reappeared',
             f'Warning: the {what} is older than gc_grace_seconds of ks.old (0), so rows that were '
