@@ -248,7 +248,8 @@ err_t __wrap_lost_log_settle(const struct lost_log *x, struct commitlog *log,
 }
 
 WRAPS(log_line);
-void __wrap_log_line(enum log_level level, const char *component, const char *fmt, ...)
+__attribute__((format(printf, 3, 4))) void
+__wrap_log_line(enum log_level level, const char *component, const char *fmt, ...)
 {
     char text[512];
     va_list args;
