@@ -289,6 +289,12 @@ def test_goes_on_where_it_was(node, tmp_path):
     c = node.connect()
     assert numbers(c, 'SELECT count(*) FROM ks.t') == [count]
     assert 'Data.db' not in state.read_text()
+    began = re.search(r'began (\d+)\n', interrupted)
+    for line, status in ('', 0), (f'began {int(began[1]) - 25 * 3600}\n', 1):
+        state.write_text(interrupted.replace(began[0], line))
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        assert done.returncode == status and 'resuming it' in done.stderr
+        assert ('deleted rows may have reappeared' in done.stderr) == bool(status)
     state.write_text(interrupted)
     os.utime(state, (0, time.time() - 13 * 3600))
     assert f'{count} rows in' in migrate(node, tmp_path / 'ks', '--state', state)

@@ -22,6 +22,7 @@ struct sending {
     struct parcel *parcels;
     size_t count, taken; /* taken is under the run's lock */
     int64_t started_ns;
+    int64_t began_s; /* the wall time of the first of the runs that this one resumes */
 };
 
 /* The function of a thread: takes parcels until none is left or the run ends. A file that cannot be

@@ -15,10 +15,11 @@
 #include <unistd.h>
 
 #define HEADING "helenus-migrate 1 sstables\n"
+#define BEGAN   "began "
 
 enum { LOOK_NS = 10 * 1000 * 1000, SECOND_NS = 1000 * 1000 * 1000 };
-/* Half of the day for which TO keeps an imported deletion. */
-enum { RESUME_WITHIN_S = 12 * 60 * 60 };
+/* TO keeps an imported deletion for at least a day. */
+enum { DELETIONS_KEPT_S = 24 * 60 * 60, RESUME_WITHIN_S = DELETIONS_KEPT_S / 2 };
 
 /* --- The state -------------------------------------------------------------------------------- */
 
@@ -71,7 +72,10 @@ static err_t load_state(struct sending *all, const char *path, struct arena *a, 
                 "it imported: starting again");
         return OK;
     }
-    take_positions(all, arena_cstr(a, bytes_skip(text, strlen(HEADING))), a);
+    char *lines = arena_cstr(a, bytes_skip(text, strlen(HEADING)));
+    take_positions(all, lines, a);
+    if (all->run->resumed && strncmp(lines, BEGAN, strlen(BEGAN)) == 0)
+        all->began_s = strtoll(lines + strlen(BEGAN), NULL, 10);
     if (all->run->resumed)
         run_say(all->run, stderr, "the last run did not finish: resuming it");
     return OK;
@@ -84,6 +88,8 @@ static void save_state(struct sending *all, const char *path, bool has_ended)
     arena_init(&a, 0);
     struct buf text = buf_in(&a);
     buf_put_str(&text, HEADING);
+    if (!has_ended)
+        buf_printf(&text, BEGAN "%lld\n", (long long)all->began_s);
     pthread_mutex_lock(&all->run->lock);
     for (size_t i = 0; i < all->count && !has_ended; i++) {
         if (all->parcels[i].position == 0)
@@ -157,13 +163,19 @@ static void plan(struct sending *all, const struct found *f, struct arena *a)
 static void go(struct sending *all, const char *path, struct arena *a)
 {
     struct run *r = all->run;
-    bool is_terminal = isatty(STDERR_FILENO);
+    bool is_terminal = isatty(STDERR_FILENO), has_warned = false;
     uint32_t count = r->workers = (uint32_t)r->options->threads;
     pthread_t *threads = arena_array(a, pthread_t, count);
     all->started_ns = clock_mono_ns();
     for (uint32_t i = 0; i < count; i++)
         ensure(pthread_create(&threads[i], NULL, sender_work, all) == 0);
     for (int64_t second = 1; run_has_workers(r);) {
+        if (!has_warned && all->began_s < time(NULL) - DELETIONS_KEPT_S / 2) {
+            run_say(r, stderr,
+                    "the import began more than 12 hours ago. If it will take more than a day, "
+                    "raise gc_grace_seconds at TO now, so that the imported deletions are kept");
+            has_warned = true;
+        }
         nanosleep(&(struct timespec){.tv_nsec = LOOK_NS}, NULL);
         if (clock_mono_ns() - all->started_ns < second * SECOND_NS)
             continue;
@@ -181,6 +193,7 @@ static int finish(struct sending *all, const struct found *f, const char *path)
     struct run *r = all->run;
     struct tally t = tally_of(all);
     bool has_ended = t.done + t.failed == all->count;
+    bool is_late = has_ended && all->began_s < time(NULL) - DELETIONS_KEPT_S;
     save_state(all, path, has_ended);
     run_say(r, stderr, "%llu rows in %.1f s; %zu of %zu SSTables are at TO", t.rows, t.seconds,
             t.done, all->count);
@@ -191,7 +204,12 @@ static int finish(struct sending *all, const struct found *f, const char *path)
         run_say(r, stderr, "helenus-migrate: %s", r->failure);
     if (!has_ended)
         run_say(r, stderr, "the copy is incomplete: run the same command again to resume it");
-    return t.done < all->count || f->problems || r->failure[0];
+    if (is_late)
+        run_say(
+            r, stderr,
+            "the import has taken more than a day, so deleted rows may have reappeared, unless you "
+            "have raised gc_grace_seconds at TO. Otherwise raise it, and run the command again");
+    return t.done < all->count || f->problems || r->failure[0] || is_late;
 }
 
 static err_t connect_to(struct schema *s, struct fail *fail)
@@ -228,6 +246,7 @@ err_t sstables_run(struct run *r, struct schema *s, int *status, struct fail *fa
         return OK;
     }
     plan(&all, &f, a);
+    all.began_s = time(NULL);
     TRY(load_state(&all, path, a, fail));
     /* Several tags can hold both the input and the output of a compaction, which must not be added
      * to each other. Files with local shards are then refused. */

@@ -2,6 +2,7 @@
  * the senders, says how far they are and writes that down:
  *
  *   helenus-migrate 1 sstables
+ *   began SECONDS
  *   POSITION ID BYTES MODIFIED PATH
  *
  * One line for each file of which something is at TO. ID is that of its table there: a file that

@@ -3,6 +3,8 @@
 #include "tools/nodetool/commands.h"
 
 enum { PROGRESS_MS = 10 * 1000 };
+/* The node keeps an imported deletion for at least this long. */
+enum { DELETIONS_KEPT_MS = 24 * 60 * 60 * 1000 };
 
 struct import {
     struct nodetool *n;
@@ -94,7 +96,7 @@ static int import_all(struct import *x)
     for (size_t i = 0; i < json_array_size(notes); i++)
         if (json_is_string(json_array_get(notes, i)))
             buf_printf(n->out, "Warning: %s\n", json_string_value(json_array_get(notes, i)));
-    x->said_ms = n->now_ms ? n->now_ms(n) : 0;
+    int64_t began_ms = x->said_ms = n->now_ms ? n->now_ms(n) : 0;
     for (size_t i = 0; i < json_array_size(files) && n->status == EXIT_FINE; i++)
         if (json_is_string(json_array_get(files, i)))
             import_file(x, json_string_value(json_array_get(files, i)));
@@ -106,6 +108,10 @@ static int import_all(struct import *x)
                    nodetool_word(n, 1), *json_text(a, "place") ? " in " : "",
                    json_text(a, "place"));
     json_decref(a);
+    if (n->now_ms && n->now_ms(n) - began_ms > DELETIONS_KEPT_MS)
+        n->status =
+            nodetool_error(n, "the import has taken more than a day, so deleted rows may have "
+                              "reappeared, unless you have raised the table's gc_grace_seconds");
     return x->failed && n->status == EXIT_FINE ? (n->status = EXIT_REFUSED) : n->status;
 }
 

@@ -120,8 +120,38 @@ static void test_layouts(void **state)
     assert_true(cases >= 30);
 }
 
+static int64_t a_day_for_each_request(struct nodetool *n)
+{
+    return ((struct recorded *)n->ctx)->used * 25ll * 3600 * 1000;
+}
+
+static void test_an_import_of_more_than_a_day_fails(void **state)
+{
+    (void)state;
+    char command[] = "refresh", name[] = "t", *words[] = {command, name, name};
+    char listed[] = "POST sstables {\"files\": [\"/f\"]}", imported[] = "POST import {}";
+    struct recorded r = {{listed, imported}, 2, 0};
+    struct arena a;
+    arena_init(&a, 0);
+    struct fail fail = {.arena = &a};
+    struct nodetool_options o;
+    struct buf out = buf_in(&a);
+    assert_int_equal(nodetool_options_parse(3, words, &a, &o, &fail), OK);
+    struct nodetool n = {.options = &o,
+                         .arena = &a,
+                         .out = &out,
+                         .err = &out,
+                         .ask = answer,
+                         .now_ms = a_day_for_each_request,
+                         .ctx = &r};
+    assert_int_equal(nodetool_run(&n), EXIT_FAILED);
+    assert_non_null(strstr(arena_cstr(&a, buf_bytes(&out)), "deleted rows may have reappeared"));
+    arena_free(&a);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_layouts)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_layouts),
+                                       cmocka_unit_test(test_an_import_of_more_than_a_day_fails)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
