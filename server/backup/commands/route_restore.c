@@ -148,9 +148,10 @@ static void end_work(struct job *j)
     struct restoring *x = j->state;
     if (j->err != OK) {
         save_position(j);
-        j->why =
-            arena_printf(j->arena, "%.*s. The restore is incomplete: the same command continues it",
-                         BYTES_FMT(j->why));
+        j->why = arena_printf(
+            j->arena,
+            "%.*s. The restore is incomplete: the same command continues it, but only on this node",
+            BYTES_FMT(j->why));
         job_end(j, NULL);
         return;
     }
