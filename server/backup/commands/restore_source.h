@@ -34,7 +34,7 @@ struct restore_source {
     struct manifest manifest;
     struct survey survey;
     /* An ordinary backup between the base and the moment. Tables into which no log is replayed have
- * its pieces instead. */
+     * its pieces instead. */
     struct manifest newer;
 
     struct catalog catalog;
@@ -62,8 +62,8 @@ void restore_source_free(struct restore_source *s);
 
 /* True if the restore is to undo the DROP or TRUNCATE of a wanted table. */
 bool restore_moment_undoes(const struct restore_source *s, struct job *j);
-/* Returns the first time of such a statement, or INT64_MAX. Fails the
- * job if there are several that are far apart. */
+/* Returns the first time of such a statement, or INT64_MAX. Fails the job if there are several that
+ * are far apart. */
 int64_t restore_moment_limit(const struct restore_source *s, struct job *j);
 /* Sets choice.at_ms to the newest moment up to that limit, unless s->manifest is newer. If the
  * archive has later writes, it warns, notes a shortfall, or fails the job. */

@@ -1,98 +1,23 @@
 /* What the names in the archive of a continuous backup say: for which times each node's commit log
- * is there, where too few replicas cover a time, and what a restore needs or no longer needs. See
+ * is there, where too few replicas cover a time, and what a restore needs. See
  * server/backup/FORMAT.md. */
-#include "server/backup/files/backups_priv.h"
+#include "server/backup/files/archive_entries.h"
 
-#include "cql/base/ascii.h"
 #include "cql/base/map.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
-enum { CHUNK_NAME_BYTES = 61, STAMP_NAME_BYTES = 45, HOST_BYTES_MAX = 63 };
-
-/* A chunk, or the stamp of a state. Names of one kind have one length, and sort by time. */
-struct entry {
-    char name[CHUNK_NAME_BYTES + 1];
-};
-
-struct entries {
-    struct repository *repository;
-    const char *folder;
-    size_t name_bytes;
-    struct buf all;
-    struct entry *at;
-    size_t count;
-};
-
-static uint64_t field(const struct entry *e, size_t at, size_t digits)
-{
-    uint64_t n = 0;
-    for (size_t i = 0; i < digits; i++)
-        n = n << 4 | (hex_digit((uint8_t)e->name[at + i]) & 15);
-    return n;
-}
-
-#define CHUNK_FROM(e)   ((int64_t)field(e, 0, 11))
-#define CHUNK_TO(e)     ((int64_t)field(e, 12, 11))
-#define CHUNK_PART(e)   field(e, 24, 8)
-#define CHUNK_OLDEST(e) ((int64_t)field(e, 33, 11))
-#define STAMP_EPOCH(e)  field(e, 0, 16)
-#define STAMP_MS(e)     ((int64_t)field(e, 17, 11))
-#define STAMP_DIGEST(e) field(e, 29, 16)
-
-static err_t note_entry(void *ctx, const char *key)
-{
-    struct entries *l = ctx;
-    const char *name = key + strlen(l->folder) + 1;
-    struct entry e = {""};
-    __atomic_add_fetch(&l->repository->io->files_seen, 1, __ATOMIC_RELAXED);
-    if (strlen(name) != l->name_bytes || !backup_is_archive_name(name) || strchr(name, '/'))
-        return OK;
-    memcpy(e.name, name, l->name_bytes);
-    buf_put(&l->all, &e, sizeof e);
-    return OK;
-}
-
-static int by_name(const void *a, const void *b)
-{
-    return strcmp(a, b);
-}
-
-/* The caller frees out->all, also after an error. */
-static err_t list_entries(struct repository *r, const char *folder, size_t name_bytes,
-                          struct entries *out)
-{
-    *out = (struct entries){.repository = r, .folder = folder, .name_bytes = name_bytes};
-    TRY(r->objects->calls->list(r->objects, folder, note_entry, out));
-    out->at = (void *)out->all.p;
-    out->count = out->all.n / sizeof *out->at;
-    if (out->count)
-        qsort(out->at, out->count, sizeof *out->at, by_name);
-    return OK;
-}
-
-/* Returns the first chunk that may have writes which arrived at that time or later. */
-static size_t first_needed(const struct entries *chunks, int64_t ms)
-{
-    size_t first = 0;
-    for (size_t i = 0; i < chunks->count && CHUNK_FROM(&chunks->at[i]) <= ms; i++) {
-        const struct entry *e = &chunks->at[i];
-        if (CHUNK_TO(e) > CHUNK_FROM(e) && CHUNK_TO(e) < ms)
-            first = i + 1;
-    }
-    return first;
-}
+enum { HOST_BYTES_MAX = 63 };
 
 /* Returns the first chunk to replay after a base that began at that time. Chunks count only if the
  * log continues from them to the base without a gap. Otherwise they could bring back a row whose
  * deletion is in the gap, and whose tombstone was purged before the base. */
-static size_t first_replayed(const struct entries *chunks, int64_t base_ms)
+static size_t first_replayed(const struct archive_entries *chunks, int64_t base_ms)
 {
-    size_t first = first_needed(chunks, base_ms - ARCHIVE_NEAR_MS);
+    size_t first = archive_first_needed(chunks, base_ms - ARCHIVE_NEAR_MS);
     int64_t reached_ms = INT64_MIN;
     for (size_t i = first; i < chunks->count; i++) {
-        const struct entry *e = &chunks->at[i];
+        const struct archive_entry *e = &chunks->at[i];
         if (CHUNK_FROM(e) > reached_ms)
             first = i;
         if (CHUNK_TO(e) > reached_ms)
@@ -101,93 +26,6 @@ static size_t first_replayed(const struct entries *chunks, int64_t base_ms)
             return first;
     }
     return chunks->count;
-}
-
-/* Returns the stamp that says which state was the newest at that time, or the first one. */
-static size_t stamp_at(const struct entries *stamps, int64_t ms)
-{
-    size_t found = 0;
-    for (size_t i = 0; i < stamps->count; i++)
-        if (STAMP_MS(&stamps->at[i]) <= ms &&
-            STAMP_EPOCH(&stamps->at[i]) != STAMP_EPOCH(&stamps->at[found]))
-            found = i;
-    return found;
-}
-
-static const char *state_key(struct repository *r, const char *cluster_id,
-                             const struct entry *stamp)
-{
-    return archive_key(r, cluster_id, "states",
-                       (const char *)arena_printf(r->fail->arena, "%.16s", stamp->name).p);
-}
-
-/* --- What no base needs ----------------------------------------------------------------------- */
-
-struct pruning {
-    struct repository *repository;
-    int64_t ms;
-    objects_visitor *visit;
-    void *ctx;
-    const char *first_kept; /* the name before which temporary files are needless */
-};
-
-static err_t visit_leftover(void *ctx, const char *key)
-{
-    const struct pruning *p = ctx;
-    bool is_old = strcmp(strrchr(key, '/') + 1, p->first_kept) < 0;
-    return is_old && removal_is_leftover(key) ? p->visit(p->ctx, key) : OK;
-}
-
-/* Later ones may be files that are being written. */
-static err_t prune_leftovers(struct pruning p, const char *folder, const char *first_kept)
-{
-    p.first_kept = first_kept;
-    return p.repository->objects->calls->list(p.repository->objects, folder, visit_leftover, &p);
-}
-
-static err_t visit_entry(const struct pruning *p, const struct entries *l, size_t i)
-{
-    char key[512];
-    snprintf(key, sizeof key, "%s/%s", l->folder, l->at[i].name);
-    return p->visit(p->ctx, key);
-}
-
-static err_t prune_node(void *ctx, const char *folder)
-{
-    const struct pruning *p = ctx;
-    struct entries chunks;
-    err_t err = list_entries(p->repository, folder, CHUNK_NAME_BYTES, &chunks);
-    size_t end = first_needed(&chunks, p->ms);
-    for (size_t i = 0; err == OK && i < end; i++)
-        err = visit_entry(p, &chunks, i);
-    if (err == OK && end)
-        err = prune_leftovers(*p, folder, chunks.at[end - 1].name);
-    buf_free(&chunks.all);
-    return err;
-}
-
-err_t archive_visit_needless(struct repository *r, const char *cluster_id, int64_t needed_ms,
-                             objects_visitor *visit, void *ctx)
-{
-    struct pruning p = {r, needed_ms, visit, ctx, NULL};
-    struct entries stamps;
-    TRY(r->objects->calls->list_folders(r->objects, archive_key(r, cluster_id, "logs", NULL),
-                                        prune_node, &p));
-    err_t err =
-        list_entries(r, archive_key(r, cluster_id, "times", NULL), STAMP_NAME_BYTES, &stamps);
-    size_t end = stamp_at(&stamps, p.ms);
-    if (err == OK && end)
-        err = prune_leftovers(p, stamps.folder, stamps.at[end - 1].name);
-    if (err == OK && end)
-        err =
-            prune_leftovers(p, archive_key(r, cluster_id, "states", NULL), stamps.at[end - 1].name);
-    for (size_t i = 0; err == OK && i < end; i++) {
-        err = visit_entry(&p, &stamps, i);
-        if (err == OK && STAMP_EPOCH(&stamps.at[i]) != STAMP_EPOCH(&stamps.at[i + 1]))
-            err = visit(ctx, state_key(r, cluster_id, &stamps.at[i]));
-    }
-    buf_free(&stamps.all);
-    return err;
 }
 
 /* --- What each node covers -------------------------------------------------------------------- */
@@ -199,7 +37,7 @@ struct surveying {
     struct map covered;
     struct names hosts;
     struct buf gaps, changes; /* the memory of those of the survey */
-    struct entries stamps;
+    struct archive_entries stamps;
     struct arena state_arena; /* holds the state that was read last */
 };
 
@@ -213,7 +51,7 @@ static void cover(struct buf *spans, struct time_span s)
 }
 
 /* Returns the median length of a node's last rounds. Single ones are long after an outage. */
-static int64_t usual_round_ms(const struct entries *chunks)
+static int64_t usual_round_ms(const struct archive_entries *chunks)
 {
     enum { ROUNDS = 9 };
     int64_t sorted[ROUNDS] = {0};
@@ -231,7 +69,7 @@ static int64_t usual_round_ms(const struct entries *chunks)
 }
 
 /* A round covers its time if all parts before its last one are there. They sort before it. */
-static void take_chunks(struct surveying *s, const char *host, const struct entries *chunks)
+static void take_chunks(struct surveying *s, const char *host, const struct archive_entries *chunks)
 {
     const struct survey_question *q = &s->survey->asked;
     struct arena *a = s->repository->fail->arena;
@@ -240,7 +78,7 @@ static void take_chunks(struct surveying *s, const char *host, const struct entr
     *spans = buf_in(a);
     s->survey->has_logs |= chunks->count > 0;
     for (size_t i = first_replayed(chunks, q->span.from_ms); i < chunks->count; i++) {
-        const struct entry *e = &chunks->at[i];
+        const struct archive_entry *e = &chunks->at[i];
         if (i && CHUNK_FROM(e) != CHUNK_FROM(e - 1))
             parts = 0;
         if (CHUNK_TO(e) == CHUNK_FROM(e))
@@ -265,8 +103,8 @@ static err_t survey_node(void *ctx, const char *folder)
 {
     struct surveying *s = ctx;
     const char *host = strrchr(folder, '/') + 1;
-    struct entries chunks;
-    err_t err = list_entries(s->repository, folder, CHUNK_NAME_BYTES, &chunks);
+    struct archive_entries chunks;
+    err_t err = archive_list_entries(s->repository, folder, CHUNK_NAME_BYTES, &chunks);
     if (err == OK && backup_is_archive_name(host) && strlen(host) <= HOST_BYTES_MAX)
         take_chunks(s, host, &chunks);
     buf_free(&chunks.all);
@@ -338,15 +176,16 @@ static void find_gaps_of(struct surveying *s, const struct keyspace_replicas *r,
             find_gaps(s, r->keyspace, &r->sets[i], during);
 }
 
-static err_t read_state(struct surveying *s, const struct entry *stamp, struct arena *a,
+static err_t read_state(struct surveying *s, const struct archive_entry *stamp, struct arena *a,
                         struct cluster_state *out)
 {
     struct repository *r = s->repository;
-    return document_read(r, state_key(r, s->survey->asked.cluster_id, stamp), cluster_state_members,
-                         a, out);
+    return document_read(r, archive_state_key(r, s->survey->asked.cluster_id, stamp),
+                         cluster_state_members, a, out);
 }
 
-static err_t read_schema(struct surveying *s, const struct entry *stamp, struct schema **out)
+static err_t read_schema(struct surveying *s, const struct archive_entry *stamp,
+                         struct schema **out)
 {
     struct cluster_state state = {0};
     TRY(read_state(s, stamp, &s->state_arena, &state));
@@ -355,7 +194,7 @@ static err_t read_schema(struct surveying *s, const struct entry *stamp, struct 
 
 /* The logs of a keyspace that gets durable writes back do not continue an earlier base. That counts
  * as a short gap. `before` is the last stamp before the state. */
-static err_t find_unlogged(struct surveying *s, const struct entry *before,
+static err_t find_unlogged(struct surveying *s, const struct archive_entry *before,
                            const struct cluster_state *state, int64_t ms)
 {
     struct schema *was;
@@ -372,12 +211,12 @@ static err_t find_unlogged(struct surveying *s, const struct entry *before,
 /* The state is read again only where the replicas have changed. */
 static err_t walk_states(struct surveying *s)
 {
-    const struct entries *stamps = &s->stamps;
+    const struct archive_entries *stamps = &s->stamps;
     const struct time_span *span = &s->survey->asked.span;
-    const struct entry *before = NULL;
-    size_t i = stamp_at(stamps, span->from_ms);
+    const struct archive_entry *before = NULL;
+    size_t i = archive_stamp_at(stamps, span->from_ms);
     for (int64_t ms = span->from_ms; i < stamps->count && ms < span->to_ms;) {
-        const struct entry *first = &stamps->at[i];
+        const struct archive_entry *first = &stamps->at[i];
         struct cluster_state state = {0};
         while (i < stamps->count && (STAMP_EPOCH(&stamps->at[i]) == STAMP_EPOCH(first) ||
                                      STAMP_DIGEST(&stamps->at[i]) == STAMP_DIGEST(first)))
@@ -427,7 +266,8 @@ static void note_changes(struct surveying *s, const struct schema *was, const st
 }
 
 /* Compares the schema of a state with *last, and replaces that. */
-static err_t compare_state(struct surveying *s, const struct entry *stamp, struct schema **last)
+static err_t compare_state(struct surveying *s, const struct archive_entry *stamp,
+                           struct schema **last)
 {
     struct schema *next;
     arena_free(&s->state_arena);
@@ -442,10 +282,10 @@ static err_t compare_state(struct surveying *s, const struct entry *stamp, struc
 
 static err_t find_changes(struct surveying *s)
 {
-    const struct entry *stamps = s->stamps.at;
+    const struct archive_entry *stamps = s->stamps.at;
     struct schema *last = NULL;
     err_t err = OK;
-    for (size_t i = stamp_at(&s->stamps, s->survey->asked.changes_since_ms);
+    for (size_t i = archive_stamp_at(&s->stamps, s->survey->asked.changes_since_ms);
          err == OK && i < s->stamps.count; i++)
         if (last == NULL || STAMP_EPOCH(&stamps[i]) != STAMP_EPOCH(&stamps[i - 1]))
             err = compare_state(s, &stamps[i], &last);
@@ -465,9 +305,9 @@ static err_t run_survey(struct surveying *s)
     const char *folder = archive_key(r, q->cluster_id, "times", NULL);
     TRY(r->objects->calls->list_folders(r->objects, archive_key(r, q->cluster_id, "logs", NULL),
                                         survey_node, s));
-    TRY(list_entries(r, folder, STAMP_NAME_BYTES, &s->stamps));
+    TRY(archive_list_entries(r, folder, STAMP_NAME_BYTES, &s->stamps));
     /* A state counts from the next millisecond, so the time of a DROP has all writes before it. */
-    size_t stamp = stamp_at(&s->stamps, q->at_ms - 1);
+    size_t stamp = archive_stamp_at(&s->stamps, q->at_ms - 1);
     if (s->stamps.count ? q->at_ms && STAMP_MS(&s->stamps.at[stamp]) > q->at_ms
                         : q->at_ms || v->end_ms)
         return fail_set(r->fail, ERR_NOT_FOUND, "%s/%s has no schema of that time",

@@ -82,7 +82,7 @@ bool record_is_running(const struct repository *r, const struct manifest *record
 /* True if the record is too old to be resumed. */
 bool record_is_expired(const struct repository *r, const struct manifest *record);
 
-/* --- archive_send.c, archive_survey.c and archive_replay.c ------------------------------------ */
+/* --- archive_send.c, archive_survey.c, archive_prune.c and archive_replay.c ------------------- */
 
 /* A write whose timestamp is further from the time of its creation is cut by that time. A restore
  * also replays this much of the log from before its base. */
@@ -101,8 +101,8 @@ const char *archive_checksum(struct repository *r);
 err_t archive_send_state(struct repository *r) MUST_USE;
 err_t archive_send_log(struct repository *r) MUST_USE;
 err_t archive_survey(struct repository *r) MUST_USE;
-/* Visits the keys of all chunks and states of a cluster that are only of earlier times,
- * and of the temporary files that are left from those times. */
+/* Visits the keys of all chunks and states of a cluster that are only of earlier times, and of the
+ * temporary files that are left from those times. */
 err_t archive_visit_needless(struct repository *r, const char *cluster_id, int64_t needed_ms,
                              objects_visitor *visit, void *ctx) MUST_USE;
 err_t archive_get_log(struct repository *r) MUST_USE;
