@@ -273,7 +273,7 @@ static void log_told(struct admin_request *r)
     c->unsent_bytes = number_at(told, "unsent_bytes");
     if (told && (c->is_lost || c->progress.from_ms == 0)) {
         /* What is before that position was written until now, not only until end_ms. The last round
- * before a restart may end even later, and must not hide the gap. */
+         * before a restart may end even later, and must not hide the gap. */
         int64_t from_ms = now_ms(c) > c->progress.from_ms ? now_ms(c) : c->progress.from_ms + 1;
         if (c->is_lost)
             note_gap(c, (struct time_span){c->progress.from_ms, from_ms});
