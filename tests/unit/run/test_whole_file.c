@@ -143,13 +143,17 @@ static void test_read(void **state)
 static void test_a_snapshot_loses_a_table(void **state)
 {
     (void)state;
-    json_t *tables = json_pack("[s]", "ks.t"), *manifest = json_pack("{s:[]}", "tables");
+    struct snapshot_table table = {.name = "ks.t"};
+    struct snapshot_manifest part = {.tag = "a", .directory = base, .tables = {&table, 1}};
+    FILE *manifest = fopen(inside("manifest.json"), "w");
+    assert_non_null(manifest);
+    fputs("{\"tag\": \"a\", \"tables\": [{\"table\": \"ks.t\"}]}", manifest);
+    fclose(manifest);
     assert_int_equal(mkdir(inside("ks"), 0700), 0);
     assert_int_equal(mkdir(inside("ks/t"), 0700), 0);
-    assert_int_equal(snapshots_remove_tables(base, base, tables, manifest, &fail), OK);
+    assert_int_equal(snapshots_remove_tables(base, &part, &fail), OK);
     assert_string_equal(steps, "frdx");
-    json_decref(tables);
-    json_decref(manifest);
+    assert_null(strstr(text_of("manifest.json"), "ks.t"));
 }
 
 int main(void)
