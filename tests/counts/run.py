@@ -50,6 +50,9 @@ ALLOCATORS = {"malloc", "calloc", "realloc", "aligned_alloc", "posix_memalign", 
               "reallocarray", "strdup", "strndup"}
 # valgrind has no room for the address space that shards reserve.
 SMALL_MAPS = ["--level-map-size", "16MiB"]
+# The node is about 50 times slower under valgrind. No request may fail because of that.
+LONG_TIMEOUTS = [word for kind in ("read-", "range-", "write-", "")
+                 for word in (f"--{kind}request-timeout", "60s")]
 # Where a small absolute difference is no news: a timer that happened to fire in between.
 SLACK = {"instructions": 200, "allocations": 0.02}
 
@@ -67,7 +70,7 @@ class Node:
         self.process = subprocess.Popen(
             [*(valgrind if counts else []), helenusd, "--directory", str(folder / "data"),
              "--native-transport-port", str(self.port), "--storage-port", str(free_port()),
-             "--admin-port", "0", *SMALL_MAPS, *options,
+             "--admin-port", "0", *SMALL_MAPS, *LONG_TIMEOUTS, *options,
              *os.environ.get("HELENUSD_OPTIONS", "").split()],
             stdout=self.log, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL)
         limit = time.monotonic() + START_LIMIT_S
