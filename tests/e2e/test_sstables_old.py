@@ -169,8 +169,9 @@ def test_counters_with_local_and_unordered_shards(node, tmp_path):
         (1, 0): [('remote', 1, 3, 15), ('local', 2, 2, 300)],
         (3, 0): [('global', 200, 5, 1), ('global', 3, 6, 20), ('remote', 1, 1, 300)],
         (4, 0): [('global', 2, 5, 1), ('global', 1, 5, 20), ('global', 2, 4, 300)]})
-    said = nodetool(node, 'import', 'ks', 'n', first, status=1)
-    assert '`helenus-migrate --sstables`' in said and counters() == []
+    for directories in [first], [copy, second]:
+        said = nodetool(node, 'import', 'ks', 'n', *directories, status=1)
+        assert '`helenus-migrate --sstables`' in said and counters() == []
     nodetool(node, 'import', '-cd', 'ks', 'n', second)
     assert counters() == [315, 321, 321]
     for _ in range(2):

@@ -8,7 +8,7 @@ enum { DELETIONS_KEPT_MS = 24 * 60 * 60 * 1000 };
 
 struct import {
     struct nodetool *n;
-    bool verifies, checks, removes;
+    bool verifies, checks, removes, has_one_file;
     int64_t said_ms;
     long long rows, files, failed;
 };
@@ -41,9 +41,10 @@ static bool go_through(struct import *x, const char *path, bool checks, long lon
     *rows = 0;
     for (json_int_t position = 0; !is_done;) {
         json_t *args = of_table(n);
-        json_object_update_new(args, json_pack("{s:s,s:I,s:b,s:b,s:b}", "file", path, "position",
-                                               position, "verify", x->verifies && position == 0,
-                                               "check", checks, "remove", x->removes));
+        json_object_update_new(args, json_pack("{s:s,s:I,s:b,s:b,s:b,s:b}", "file", path,
+                                               "position", position, "verify",
+                                               x->verifies && position == 0, "check", checks,
+                                               "remove", x->removes, "only_file", x->has_one_file));
         json_t *a = nodetool_ask(n, NODETOOL_POST, "import", args);
         if (a == NULL)
             return false;
@@ -96,6 +97,7 @@ static int import_all(struct import *x)
     for (size_t i = 0; i < json_array_size(notes); i++)
         if (json_is_string(json_array_get(notes, i)))
             buf_printf(n->out, "Warning: %s\n", json_string_value(json_array_get(notes, i)));
+    x->has_one_file = json_array_size(files) == 1;
     int64_t began_ms = x->said_ms = n->now_ms ? n->now_ms(n) : 0;
     for (size_t i = 0; i < json_array_size(files) && n->status == EXIT_FINE; i++)
         if (json_is_string(json_array_get(files, i)))

@@ -203,8 +203,9 @@ static void pieces_read(struct admin_request *r)
 
 /* POST {"keyspace", "table", "file": the path of a Data.db, "position": where to go on, "verify":
  * check the whole file's checksum first, "check": write nothing, "remove": the files once all is
- * written} → {"position": reached, "length": at which it ends, "rows": of this request, "problem":
- * why the file cannot be imported, or "", "warning"}. What fails in the cluster is an error. */
+ * written, "only_file": the import has no other file} → {"position": reached, "length": at which it
+ * ends, "rows": of this request, "problem": why the file cannot be imported, or "", "warning"}.
+ * What fails in the cluster is an error. */
 void route_import(struct admin_request *r)
 {
     struct importing *x = arena_new(&r->arena, struct importing);
@@ -217,6 +218,7 @@ void route_import(struct admin_request *r)
     x->table = t->id;
     x->began_at = x->file.position = (uint64_t)position;
     x->file.verifies = admin_flag(r, "verify");
+    x->file.is_only_file = admin_flag(r, "only_file");
     x->only_checks = admin_flag(r, "check");
     x->removes = admin_flag(r, "remove") && !x->only_checks;
     x->until.us = r->admin->now.mono.us + WORK_US;

@@ -26,12 +26,13 @@ struct sstable_search {
 /* So many pieces are written at a time. */
 enum { SSTABLE_WORK_PIECES = 4 };
 
-/* It begins zeroed, but for path, position and verifies. The last task is SSTABLE_CLOSE, which
+/* It begins zeroed, but for path, position and the two flags. The last task is SSTABLE_CLOSE, which
  * frees all that it holds. */
 struct sstable_work {
     enum sstable_task { SSTABLE_READ, SSTABLE_REMOVE, SSTABLE_CLOSE } task;
     const char *path;
     bool verifies;
+    bool is_only_file; /* of the whole import */
     /* After SSTABLE_READ: the next pieces, and how far the reader is with them. */
     struct buf pieces[SSTABLE_WORK_PIECES];
     uint32_t pieces_count;

@@ -124,16 +124,17 @@ static err_t add_files(struct sstable_search *x, const char *const *directories,
     return OK;
 }
 
-/* Returns SIZE_MAX if the directory cannot be listed, which add_files() reports. */
-static size_t count_sstables(const char *directory, struct arena *a)
+/* Also true if the directory cannot be listed, which add_files() reports. */
+static bool has_sstables(const char *directory, struct arena *a)
 {
     const char **names;
-    size_t count, found = 0;
+    size_t count;
     if (sstable_files_list(directory, a, &names, &count, &(struct fail){.arena = a}) != OK)
-        return SIZE_MAX;
+        return true;
     for (size_t i = 0; i < count; i++)
-        found += sstable_is_named(bytes_str(names[i]));
-    return found;
+        if (sstable_is_named(bytes_str(names[i])))
+            return true;
+    return false;
 }
 
 /* The table's directory is <table>-<id>. One with another id was copied from Cassandra, or is that
@@ -158,7 +159,7 @@ static err_t add_own_files(struct sstable_search *x)
         bool is_dropped = false;
         if (!bytes_equal_str(live_table_name(bytes_str(names[i])), x->table))
             continue;
-        if (strcmp(names[i], own) != 0 && count_sstables(path, &x->arena))
+        if (strcmp(names[i], own) != 0 && has_sstables(path, &x->arena))
             TRY(live_check_table(path, own, &is_dropped, &x->fail));
         if (is_dropped)
             add_note(x, arena_printf(&x->arena, "%s: skipped: its table was dropped", path));
@@ -190,7 +191,7 @@ static err_t open_file(struct sstable_work *w)
     TRY(read_text(schema_path, &w->arena, &o.schema, &w->fail));
     w->files = arena_new(&w->arena, struct sstable_files);
     /* The node reads one file at a time, so it cannot add up the local shards of several. */
-    if (count_sstables(arena_cstr(&w->arena, directory), &w->arena) == 1) {
+    if (w->is_only_file) {
         o.local_shards = arena_new(&w->arena, struct local_shards);
         local_shards_sum(o.local_shards);
     }
