@@ -33,8 +33,7 @@ err_t ini_parse(struct bytes text, struct arena *a, struct ini *out, struct fail
     *out = (struct ini){0};
     struct bytes section = BYTES_NULL;
     struct ini_entry *last = NULL;
-    if (text.n >= 3 && memcmp(text.p, "\xEF\xBB\xBF", 3) == 0)
-        text = bytes_skip(text, 3);
+    text = ascii_skip_bom(text);
     for (unsigned number = 1; text.n > 0; number++) {
         const uint8_t *nl = memchr(text.p, '\n', text.n);
         struct bytes line = bytes_of(text.p, nl != NULL ? (size_t)(nl - text.p) : text.n);

@@ -55,3 +55,8 @@ uint32_t edit_distance(struct bytes a, struct bytes b)
     }
     return last[b.n];
 }
+
+struct bytes ascii_skip_bom(struct bytes text)
+{
+    return bytes_starts_with(text, bytes_str("\xef\xbb\xbf")) ? bytes_skip(text, 3) : text;
+}

@@ -22,6 +22,8 @@ struct bytes ascii_lower_copy(struct arena *a, struct bytes text);
 struct bytes ascii_trim(struct bytes text, const char *blanks) PURE;
 /* The same for all characters up to the space, as Java's String.trim() does. */
 struct bytes ascii_trim_as_java(struct bytes text) PURE;
+/* Returns the text without the UTF-8 byte order mark that some editors put at its start. */
+struct bytes ascii_skip_bom(struct bytes text) PURE;
 
 enum { EDIT_DISTANCE_BYTES_MAX = 128 };
 /* Returns how many insertions, deletions, replacements and exchanges of neighbours make b of a

@@ -183,8 +183,7 @@ err_t rackdc_parse(const char *file, struct bytes text, const struct address *no
 {
     *out = (struct rackdc){0};
     unsigned line = 0;
-    if (bytes_starts_with(text, bytes_str("\xEF\xBB\xBF")))
-        text = bytes_skip(text, 3);
+    text = ascii_skip_bom(text);
     while (text.n) {
         unsigned at = line + 1;
         struct bytes l = take_line(&text, a, &line);

@@ -161,8 +161,7 @@ static void verify_archive(struct job *j, const struct catalog_entry *base)
                                                .span = {base->head.created_ms, CODEC_TIME_MS_MAX},
                                                .at_ms = CODEC_TIME_MS_MAX};
     j->io.tag = base->tag;
-    j->io.survey = &x->survey;
-    job_do(j, IO_ARCHIVE_SURVEY, "reading the archived commit logs", surveyed);
+    job_survey(j, &x->survey, surveyed);
 }
 
 static void opened(struct job *j)

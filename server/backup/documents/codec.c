@@ -286,3 +286,8 @@ void codec_items(struct codec *c, const char *key, codec_members *members, void 
     *(void **)items = memcpy(arena_alloc(c->arena, decoded.n), buf_bytes(&decoded).p, decoded.n);
     buf_free(&decoded);
 }
+
+void codec_u32_element(struct codec *c, void *n)
+{
+    codec_u32(c, NULL, n);
+}

@@ -76,6 +76,9 @@ void codec_hex(struct codec *c, const char *key, struct buf *b, size_t bytes_max
 void codec_json(struct codec *c, const char *key, json_t **object);
 void codec_object(struct codec *c, const char *key, codec_members *members, void *value);
 
+/* The members of an array of uint32_t. */
+codec_members codec_u32_element;
+
 /* An array of structs. `items` is the address of the pointer to the first. */
 #define codec_array(c, key, members, items, count) \
     codec_items(c, key, members, items, sizeof **(items), count, false)

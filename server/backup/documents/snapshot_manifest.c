@@ -13,11 +13,6 @@ static bool is_table_name(const char *s)
     return n && s[n] == '.' && s[n + 1] && s[n + 1 + strspn(s + n + 1, word)] == 0;
 }
 
-static void shard_members(struct codec *c, void *id)
-{
-    codec_u32(c, NULL, id);
-}
-
 /* An array ends at its first bad element. A table therefore keeps its error to itself, so that the
  * tables after it are still decoded. */
 static void table_members(struct codec *c, void *value)
@@ -27,9 +22,9 @@ static void table_members(struct codec *c, void *value)
     codec_uuid(c, "id", &t->id);
     codec_bits(c, "incarnation", &t->incarnation);
     codec_count(c, "bytes", &t->bytes);
-    codec_array(c, "shards", shard_members, &t->shards.ids, &t->shards.count);
+    codec_array(c, "shards", codec_u32_element, &t->shards.ids, &t->shards.count);
     if (codec_has(c, "dumped", t->dumped.count > 0))
-        codec_array(c, "dumped", shard_members, &t->dumped.ids, &t->dumped.count);
+        codec_array(c, "dumped", codec_u32_element, &t->dumped.ids, &t->dumped.count);
     if (codec_is_decoding(c))
         t->bad_key = c->bad_key;
     c->bad_key = NULL;

@@ -3,16 +3,11 @@
 
 /* --- Requests --------------------------------------------------------------------------------- */
 
-static void column_members(struct codec *c, void *id)
-{
-    codec_u32(c, NULL, id);
-}
-
 void restore_map_members(struct codec *c, void *value)
 {
     struct restore_map *m = value;
     size_t count = m->columns_count, dropped_count = count;
-    codec_array(c, "columns", column_members, &m->columns, &count);
+    codec_array(c, "columns", codec_u32_element, &m->columns, &count);
     codec_array(c, "dropped_us", codec_any_int, &m->dropped_us, &dropped_count);
     codec_bool(c, "same_columns", &m->same_columns);
     codec_bool(c, "rows_to_static", &m->rows_to_static);

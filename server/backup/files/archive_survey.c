@@ -251,18 +251,14 @@ static void add_change(struct surveying *s, const struct table *t, int64_t ms, b
     v->changes_count++;
 }
 
-static void note_changes(struct surveying *s, const struct schema *was, const struct schema *is,
-                         int64_t ms)
+static void note_changes(struct surveying *s, const struct schema *before,
+                         const struct schema *after, int64_t ms)
 {
-    const struct table *t;
-    for (size_t i = 0; (t = schema_next_table(was, NULL, &i));) {
-        const struct table *now = schema_table(is, t->keyspace, t->name);
-        if (now == NULL || !uuid_equal(&now->id, &t->id) || now->incarnation != t->incarnation)
-            add_change(s, t, ms, false);
-    }
-    for (size_t i = 0; (t = schema_next_table(is, NULL, &i));)
-        if (schema_table(was, t->keyspace, t->name) == NULL)
-            add_change(s, t, ms, true);
+    const struct table *was, *is;
+    for (struct schema_changes c = schema_changes(before, after);
+         schema_next_change(&c, &was, &is);)
+        if (was == NULL || table_is_lost(was, is))
+            add_change(s, was ? was : is, ms, was == NULL);
 }
 
 /* Compares the schema of a state with *last, and replaces that. */

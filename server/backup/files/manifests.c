@@ -1,6 +1,8 @@
 /* The manifests of complete backups, and the records of unfinished ones. See backups_priv.h. */
 #include "server/backup/files/backups_priv.h"
 
+#include "cql/base/ascii.h"
+
 #include <stdlib.h>
 
 enum { RUNNING_MS = 12 * RECORD_PERIOD_MS, EXPIRED_MS = 7 * 24 * 3600 * 1000 };
@@ -31,8 +33,7 @@ static void dump(const json_t *v, size_t flags, struct buf *out)
 
 static json_t *parse(struct bytes text)
 {
-    if (bytes_starts_with(text, bytes_str("\xef\xbb\xbf")))
-        text = bytes_skip(text, 3);
+    text = ascii_skip_bom(text);
     return json_loadb((const char *)text.p, text.n, 0, NULL);
 }
 

@@ -30,9 +30,7 @@ enum {
 /* An editor may add a byte order mark or a line ending to a key that is text. */
 static struct bytes key_in(struct bytes file)
 {
-    struct bytes text =
-        bytes_starts_with(file, bytes_str("\xef\xbb\xbf")) ? bytes_skip(file, 3) : file;
-    text = ascii_trim(text, " \t\r\n");
+    struct bytes text = ascii_trim(ascii_skip_bom(file), " \t\r\n");
     for (size_t i = 0; i < text.n; i++)
         if (text.p[i] < ' ' || text.p[i] > '~')
             return file;

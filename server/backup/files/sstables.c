@@ -1,6 +1,7 @@
 /* See sstables.h. */
 #include "server/backup/files/sstables.h"
 
+#include "cql/base/ascii.h"
 #include "cql/base/utf8.h"
 #include "cql/sstable/files.h"
 #include "cql/sstable/files_live.h"
@@ -34,9 +35,7 @@ static err_t read_text(const char *path, struct arena *a, struct bytes *out, str
         return fail_set(fail, ERR_INVALID, "%s cannot be read: %s", path, strerror(errno));
     if (memchr(text.p, 0, text.n))
         return fail_set(fail, ERR_INVALID, "%s is not UTF-8 text", path);
-    *out = buf_bytes(&text);
-    if (bytes_starts_with(*out, bytes_str("\xef\xbb\xbf")))
-        *out = bytes_skip(*out, 3);
+    *out = ascii_skip_bom(buf_bytes(&text));
     return OK;
 }
 

@@ -68,10 +68,10 @@ err_t secret_read_file(const char *path, struct buf *out, struct fail *fail)
         return fail_set(fail, ERR_CONFIG, "cannot read %s: %s", path, strerror(errno));
     if (out->n > FILE_BYTES_MAX)
         return fail_set(fail, ERR_CONFIG, "%s has more than %d KiB", path, FILE_BYTES_MAX >> 10);
-    if (bytes_starts_with(buf_bytes(out), bytes_str("\xef\xbb\xbf"))) {
-        out->n -= 3;
-        memmove(out->p, out->p + 3, out->n + 1);
-    }
+    struct bytes text = ascii_skip_bom(buf_bytes(out));
+    if (text.n < out->n)
+        memmove(out->p, text.p, text.n + 1);
+    out->n = text.n;
     return memchr(out->p, 0, out->n)
                ? fail_set(fail, ERR_CONFIG, "%s is not UTF-8 text; it may be UTF-16", path)
                : OK;
