@@ -194,4 +194,7 @@ err_t coord_read_digest(struct message_read *m) MUST_USE;
  * over large rows would hold one of them for every shard. */
 void coord_read_limit_ahead(struct message_read *m);
 
+/* Aborts if the read violates one of its invariants. For tests, between two events. */
+void coord_read_check_invariants(const struct coord_read *r);
+
 #endif

@@ -132,10 +132,10 @@ static err_t choose_leader(const struct coord_write_options *o, const struct cou
             return OK;
         }
     uint16_t one = level_is_local(o->cl) ? CL_LOCAL_ONE : CL_ONE;
-    contacts_all(one, o->env, &all, replicas_up(&all) & replicas_settled(&all) & ~without,
+    read_ranking(one, o->env, &all, NULL, replicas_up(&all) & replicas_settled(&all) & ~without,
                  &nearest);
     if (nearest.count == 0)
-        TRY(read_contacts(one, o->env, &all, without, &nearest, fail));
+        TRY(read_contacts(one, o->env, &all, NULL, without, &nearest, fail));
     *out = &all.view->members[all.nodes[nearest.replicas[0]]];
     return OK;
 }

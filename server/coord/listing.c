@@ -5,9 +5,8 @@
  *
  * What comes of several is merged up to the least of their ends. Whoever reads the rows that the
  * entries name sees which of them are true. So there is no repair here, and no second try: when
- * somebody answers with an error, the view is read without entries. Where nodes are silent the
- * listing begins again without them, if the level allows it. A node that answers late is no longer
- * silent, and can replace another one. */
+ * somebody answers with an error, the view is read without entries. If responses are overdue, the
+ * listing begins again as soon as the replica plan has enough nodes that owe none. */
 #include "server/coord/read_priv.h"
 
 #include "cql/base/order.h"
@@ -19,7 +18,7 @@ enum { FAR_TRIP_US = 100 * 1000 };
 
 struct asked {
     struct message_read message;
-    struct mono_us sent;
+    struct plan_call call;
     uint16_t node; /* index into view->members */
     bool out;
     bool is_dropped; /* the listing has begun again: this answer counts for nothing */
@@ -31,7 +30,7 @@ struct listing {
     struct view *view; /* a reference; NULL: only this node is asked */
     struct asked *asked;
     uint32_t count, out, dropped; /* `out` includes those that are dropped */
-    struct buf silent;            /* member_number each */
+    struct replica_plan plan;
     struct mono_us speculate_at;
     int64_t trip_us; /* FAR_TRIP_US, or the time of the slowest late answer */
     struct read_position start;
@@ -56,16 +55,6 @@ static void add(struct listing *l, uint16_t node)
     l->asked[l->count++].node = node;
 }
 
-static uint32_t silent_among(const struct listing *l, const struct replicas *all)
-{
-    const member_number *silent = (const void *)l->silent.p;
-    uint32_t set = 0;
-    for (size_t k = 0; k < l->silent.n / sizeof *silent; k++)
-        for (uint16_t i = 0; i < all->count; i++)
-            set |= (uint32_t)(l->view->members[all->nodes[i]].number == silent[k]) << i;
-    return set;
-}
-
 /* Chooses nodes that satisfy the level everywhere on the ring. What a sloppy quorum took may lie
  * with one replica alone: then all rows are read, as sloppy.c has it. */
 static err_t choose(struct listing *l)
@@ -80,7 +69,7 @@ static err_t choose(struct listing *l)
         after = replicated_piece_end(e, t->ks, after, &all);
         if (t->options.sloppy_quorum && l->o.may_be_sloppy && level_may_be_sloppy(l->o.cl, &all))
             return ERR_UNINDEXED;
-        TRY(read_contacts(l->o.cl, e, &all, silent_among(l, &all), &c, NULL));
+        TRY(read_contacts(l->o.cl, e, &all, &l->plan, 0, &c, NULL));
         for (uint8_t i = 0; i < c.count; i++)
             add(l, all.nodes[c.replicas[i]]);
     } while (after.value < INT64_MAX);
@@ -126,7 +115,8 @@ static void ask_for_entries(struct listing *l, uint32_t i, struct message_queue 
     m->position = l->start;
     m->result.n = m->marks.n = 0;
     m->horizon_s = INT64_MIN;
-    a->sent = e->now.mono;
+    a->call = (struct plan_call){&l->plan, e->now.mono, CALL_READ,
+                                 l->view ? l->view->members[a->node].number : MEMBER_NONE, false};
     a->out = true;
     l->out++;
     message_push(out, &m->head);
@@ -139,7 +129,7 @@ struct listing *listing_start(struct coord_read *read, const struct coord_read_o
     l->read = read;
     l->o = *o;
     l->start = *o->position;
-    l->silent = buf_in(o->arena);
+    l->plan = replica_plan_in(o->arena);
     l->speculate_at = MONO_NEVER;
     l->trip_us = FAR_TRIP_US;
     if (all_nodes) {
@@ -163,19 +153,27 @@ struct mono_us listing_deadline(const struct listing *l)
     return l->stopped ? MONO_NEVER : l->speculate_at;
 }
 
+static bool has_chosen_overdue(const struct listing *l)
+{
+    for (uint32_t i = 0; i < l->count; i++)
+        if (replica_plan_doubt(&l->plan, l->view->members[l->asked[i].node].number) >=
+            DOUBT_READ_OVERDUE)
+            return true;
+    return false;
+}
+
 void listing_tick(struct listing *l, struct message_queue *out)
 {
     if (listing_deadline(l).us > l->o.env->now.mono.us)
         return;
     l->speculate_at = MONO_NEVER;
-    size_t known = l->silent.n;
     for (uint32_t i = 0; i < l->count; i++)
-        if (l->asked[i].out && l->asked[i].node != l->view->self)
-            buf_put(&l->silent, &l->view->members[l->asked[i].node].number, sizeof(member_number));
+        if (l->asked[i].out)
+            replica_plan_record(&l->asked[i].call, PLAN_OVERDUE, l->o.env->now.mono);
     struct listing anew = *l;
     anew.view = l->o.env->view;
     anew.count = 0;
-    if (l->silent.n == known || choose(&anew) != OK)
+    if (choose(&anew) != OK || has_chosen_overdue(&anew))
         return;
     for (uint32_t i = 0; i < l->count; i++) {
         l->asked[i].is_dropped = true;
@@ -186,24 +184,21 @@ void listing_tick(struct listing *l, struct message_queue *out)
     view_unref(l->view);
     *l = anew;
     l->dropped = l->out;
-    l->o.env->metrics.speculative_retries++;
+    read_count_speculation(&l->o);
     for (uint32_t i = 0; i < l->count; i++)
         ask_for_entries(l, i, out);
 }
 
-/* If the node was taken for silent, plans another try. The others may be just as slow, so the wait
- * grows with the time that this answer took. */
-static void note_answer(struct listing *l, const struct asked *a)
+/* If the response was overdue, plans another try. The others may be just as slow, so the wait grows
+ * with the time that this one took. */
+static void note_answer(struct listing *l, struct asked *a)
 {
-    member_number *silent = (void *)l->silent.p;
-    size_t count = l->silent.n / sizeof *silent, kept = 0;
-    for (size_t i = 0; i < count; i++)
-        if (silent[i] != a->message.head.node)
-            silent[kept++] = silent[i];
-    if (kept == count)
+    bool was_overdue = a->call.is_overdue;
+    replica_plan_record(&a->call, a->is_dropped ? PLAN_ANSWERED_LATE : PLAN_ANSWERED,
+                        l->o.env->now.mono);
+    if (!was_overdue || a->message.head.err != OK)
         return;
-    l->silent.n = kept * sizeof *silent;
-    int64_t trip_us = l->o.env->now.mono.us - a->sent.us;
+    int64_t trip_us = l->o.env->now.mono.us - a->call.sent.us;
     if (trip_us > l->trip_us)
         l->trip_us = trip_us;
     l->speculate_at = read_long_wait(&l->o, l->trip_us);
@@ -307,8 +302,7 @@ enum coord_progress listing_reply(struct listing *l, struct message *m, struct m
     a->out = false;
     l->out--;
     l->dropped -= a->is_dropped;
-    if (m->err == OK && !l->stopped)
-        note_answer(l, a);
+    note_answer(l, a);
     if (a->is_dropped)
         read_give_back(l->o.spares, &a->message);
     else
@@ -340,6 +334,15 @@ size_t listing_bytes(const struct listing *l)
 err_t listing_err(const struct listing *l)
 {
     return l->err;
+}
+
+void listing_check_invariants(const struct listing *l)
+{
+    uint32_t awaited = 0;
+    for (uint32_t i = 0; i < l->count; i++)
+        awaited += l->asked[i].out;
+    ensure(awaited + l->dropped == l->out && replica_plan_overdue(&l->plan) <= l->out);
+    ensure(awaited > 0 || l->stopped);
 }
 
 void listing_end(struct listing *l)

@@ -58,8 +58,8 @@ struct mending {
 
 static void note_awaited(const struct mend *m, uint16_t replica)
 {
-    if (m->asked)
-        *m->asked = (uint8_t)replica;
+    if (m->call)
+        replica_plan_redirect(m->call, m->view->members[m->all->nodes[replica]].number);
 }
 
 static uint16_t first_of(uint32_t replicas)

@@ -20,9 +20,9 @@ struct mend {
     uint16_t target;
     uint32_t sources;
     struct mono_us deadline;
-    /* NULL, or where a replica is noted that the repair waits for, or that has made it fail: a
-     * source, or the target. It must live as long as the write. */
-    uint8_t *asked;
+    /* NULL, or the call that is to name the member that the repair waits for, or that has made it
+     * fail: a source, or the target. It must live as long as the write. */
+    struct plan_call *call;
 };
 
 /* Writes w->mutation to the target. The caller has set that, and the sender and part of w->head; w

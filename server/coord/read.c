@@ -769,3 +769,11 @@ void coord_read_limit_ahead(struct message_read *m)
     buf_free(&m->result);
     m->result = kept;
 }
+
+void coord_read_check_invariants(const struct coord_read *r)
+{
+    if (r->replicated)
+        replicated_check_invariants(r->replicated);
+    if (r->listing)
+        listing_check_invariants(r->listing);
+}

@@ -2,6 +2,21 @@
  * that are slow or have failed. It sends nothing. */
 #include "server/coord/read_unit_priv.h"
 
+static enum doubt doubt_about(const struct unit *u, uint16_t replica)
+{
+    return replica_plan_doubt(&u->r->plan, number_of(u, replica));
+}
+
+static bool can_do_without(const struct unit *u, uint32_t replicas)
+{
+    return level_has(u, replicas_up(&u->all) & ~replicas);
+}
+
+static err_t choose(const struct unit *u, uint32_t without, struct contacts *out, struct fail *fail)
+{
+    return read_contacts(u->r->o.cl, u->r->o.env, &u->all, &u->r->plan, without, out, fail);
+}
+
 /* --- Replicas that are overloaded ------------------------------------------------------------- */
 
 bool unit_is_overloaded_at(const struct unit *u, uint16_t replica)
@@ -11,15 +26,15 @@ bool unit_is_overloaded_at(const struct unit *u, uint16_t replica)
 
 /* Replicas whose windows have no room are passed over where the level can do without them. Else a
  * request that has not begun is refused (false), and one that has asks them all the same. */
-static bool avoid_crowded(struct unit *u)
+static bool avoid_crowded(struct unit *u, uint32_t *without)
 {
     struct replicated *r = u->r;
-    uint32_t up = replicas_up(&u->all) & ~u->avoided, crowded = 0;
+    uint32_t up = replicas_up(&u->all) & ~*without, crowded = 0;
     for (uint16_t i = 0; i < u->all.count; i++)
         if ((up & bit(i)) && !window_admits(r->o.env, window_of(u, i), u->command.table))
             crowded |= bit(i);
     if (level_check(r->o.cl, &u->all, up & ~crowded, false, NULL) == OK) {
-        u->avoided |= crowded;
+        *without |= crowded;
         return true;
     }
     if (!r->o.may_be_refused || r->out || level_check(r->o.cl, &u->all, up, false, NULL) != OK)
@@ -49,71 +64,111 @@ bool unit_may_ask_more(const struct unit *u, uint16_t replica)
 
 /* --- Further replicas ------------------------------------------------------------------------- */
 
-uint16_t unit_another_without(const struct unit *u, uint32_t without)
+/* A replica that cannot be repaired now is no substitute for a slow one: its response would end the
+ * wait for the slow replica, and the read would then wait for the repair instead. */
+uint16_t unit_another(const struct unit *u, uint32_t without)
 {
     const struct replicated *r = u->r;
-    uint32_t have = u->acked | outstanding(u);
-    bool any = level_has(u, have);
-    without |= u->failed | u->uncounted;
-    for (struct contacts c; read_contacts(r->o.cl, r->o.env, &u->all, without, &c, NULL) == OK;) {
-        if (c.spare != UINT16_MAX)
-            c.replicas[c.count++] = (uint8_t)c.spare;
-        for (uint8_t i = 0; i < c.count; i++)
-            if (!(u->asked & bit(c.replicas[i])) && is_of_use(u, c.replicas[i]) &&
-                (any || level_lacks(r->o.cl, &u->all, have, c.replicas[i])))
-                return c.replicas[i];
-        if (c.spare == UINT16_MAX)
-            break;
-        without |= bit(c.spare); /* the next best becomes the spare */
+    bool is_needed = !level_has(u, u->acked | outstanding(u));
+    uint32_t have = is_needed ? u->acked | outstanding(u) : u->acked;
+    struct contacts ranked;
+    if (!can_do_without(u, u->failed))
+        return UINT16_MAX;
+    read_ranking(r->o.cl, r->o.env, &u->all, &r->plan, unasked(u) & ~without, &ranked);
+    for (uint8_t i = 0; i < ranked.count; i++) {
+        uint16_t replica = ranked.replicas[i];
+        /* If the level is reached, only digests have come, and any replica can send the data. */
+        bool helps = level_has(u, have) || level_lacks(r->o.cl, &u->all, have, replica);
+        if (helps && is_of_use(u, replica) &&
+            (is_needed || doubt_about(u, replica) < DOUBT_REPAIR_OVERDUE))
+            return replica;
     }
     return UINT16_MAX;
 }
 
-uint16_t unit_another(const struct unit *u)
+/* Returns the replicas that the newest view has as down. The view of u may be older. */
+static uint32_t down_by_now(const struct unit *u)
 {
-    uint16_t next = unit_another_without(u, u->unmended);
-    return next == UINT16_MAX && u->unmended ? unit_another_without(u, 0) : next;
+    uint32_t down = 0;
+    for (uint16_t i = 0; i < u->all.count; i++) {
+        const struct member *m = view_member(u->r->o.env->view, number_of(u, i));
+        down |= m && m->up ? 0 : bit(i);
+    }
+    return down;
 }
 
-bool unit_can_do_without(const struct unit *u, uint32_t replicas)
+/* True if the repair has taken twice as long as the member's last slow one. Waiting for that keeps
+ * a read from alternating between replicas that are merely slow. */
+static bool has_outlasted(const struct unit *u, const struct plan_call *repair,
+                          member_number member)
 {
-    struct contacts c;
-    return read_contacts(u->r->o.cl, u->r->o.env, &u->all, replicas, &c, NULL) == OK;
+    return u->r->o.env->now.mono.us - repair->sent.us >=
+           2 * replica_plan_repair_us(&u->r->plan, member);
+}
+
+/* An overdue repair may still succeed, so its substitute must owe no response. */
+static bool is_better_than(const struct unit *u, uint16_t replica, const struct plan_call *repair)
+{
+    if (!repair->is_overdue)
+        return doubt_about(u, replica) < DOUBT_REPAIR_FAILED;
+    return doubt_about(u, replica) < DOUBT_READ_OVERDUE &&
+           has_outlasted(u, repair, repair->member) &&
+           has_outlasted(u, repair, number_of(u, replica));
+}
+
+bool unit_should_abandon(const struct unit *u, const struct plan_call *repair)
+{
+    struct contacts next;
+    uint32_t better = 0;
+    if (choose(u, u->failed | u->uncounted | down_by_now(u), &next, NULL) != OK)
+        return false;
+    for (uint8_t i = 0; i < next.count; i++)
+        better |= is_better_than(u, next.replicas[i], repair) ? bit(next.replicas[i]) : 0;
+    return level_has(u, better);
 }
 
 /* --- The first replicas of a chunk ------------------------------------------------------------ */
 
+/* Rules out the unresponsive replicas that the level does not need, so that the preferences that
+ * follow cannot lead back to them. */
+static void avoid_unresponsive(const struct unit *u, uint32_t *without)
+{
+    struct contacts ranked;
+    read_ranking(u->r->o.cl, u->r->o.env, &u->all, &u->r->plan, replicas_up(&u->all), &ranked);
+    for (uint8_t i = ranked.count;
+         i-- > 0 && doubt_about(u, ranked.replicas[i]) >= DOUBT_READ_OVERDUE;)
+        if (can_do_without(u, *without | bit(ranked.replicas[i])))
+            *without |= bit(ranked.replicas[i]);
+}
+
 /* If distant replicas form a quorum, they can decide updates faster than the near ones learn of
  * them, and the two groups never agree. A read that must leave its datacenter anyway therefore does
  * without as many near replicas as it can. */
-static void prefer_distant_quorum(struct unit *u)
+static void prefer_distant_quorum(const struct unit *u, uint32_t *without)
 {
     struct contacts nearest;
     bool is_local = true;
-    if (read_contacts(u->r->o.cl, u->r->o.env, &u->all, u->avoided, &nearest, NULL) != OK)
+    if (choose(u, *without, &nearest, NULL) != OK)
         return;
     for (uint8_t i = 0; i < nearest.count; i++)
         is_local &= u->view->members[u->all.nodes[nearest.replicas[i]]].is_local_dc;
     for (uint8_t i = 0; !is_local && i < nearest.count; i++)
-        if (unit_can_do_without(u, u->avoided | bit(nearest.replicas[i])))
-            u->avoided |= bit(nearest.replicas[i]);
+        if (can_do_without(u, *without | bit(nearest.replicas[i])))
+            *without |= bit(nearest.replicas[i]);
 }
 
-bool unit_choose_replicas(struct unit *u, struct contacts *out)
+bool unit_choose_replicas(struct unit *u, uint32_t *without, struct contacts *out)
 {
     struct replicated *r = u->r;
     bool is_sloppy = u->command.table->options.sloppy_quorum && sloppy_reads(u);
-    if (u->unmended && unit_can_do_without(u, u->avoided | u->unmended))
-        u->avoided |= u->unmended;
-    if (u->overtaken && unit_can_do_without(u, u->avoided | u->overtaken))
-        u->avoided |= u->overtaken;
+    if (!replica_plan_is_empty(&r->plan))
+        avoid_unresponsive(u, without);
     if (__builtin_expect(u->is_outrun, 0))
-        prefer_distant_quorum(u);
-    if (windows_any(r->o.env) && !is_sloppy && !avoid_crowded(u))
+        prefer_distant_quorum(u, without);
+    if (windows_any(r->o.env) && !is_sloppy && !avoid_crowded(u, without))
         return false;
-    err_t err = __builtin_expect(is_sloppy, 0)
-                    ? sloppy_contacts(u, out)
-                    : read_contacts(r->o.cl, r->o.env, &u->all, u->avoided, out, &r->fail);
+    err_t err = __builtin_expect(is_sloppy, 0) ? sloppy_contacts(u, out)
+                                               : choose(u, *without, out, &r->fail);
     if (err != OK)
         replicated_stop(r, err);
     return err == OK;

@@ -57,9 +57,8 @@ struct contact {
     struct unit *unit;
     uint32_t round;  /* of the unit. What comes of an older one is no longer wanted */
     uint8_t replica; /* index into unit->all */
-    member_number member;
     bool out, digest;
-    struct mono_us asked;
+    struct plan_call call;
     struct latency_question question;
     /* The unit's when it was asked: a search goes on with another one while this may be out. */
     struct read_command command;
@@ -71,8 +70,6 @@ struct repair_batch {
     struct arena arena;
     struct repair_write *writes;
     uint32_t out;
-    /* For each replica, the writes that it held up and that have not succeeded since. */
-    uint32_t held[REPLICAS_MAX];
 };
 struct repair_write {
     struct unit *unit;
@@ -80,13 +77,8 @@ struct repair_write {
     uint32_t round;
     struct repair_write *next; /* of its batch */
     uint8_t replica;
-    /* Whom it waits for, or has failed at: rows of a log are read from others first. */
-    uint8_t asked;
     bool is_back;
-    /* Who held it up when the read went on without it: as a replica, and as a member. The member is
-     * MEMBER_NONE until then. */
-    uint8_t holder;
-    member_number holder_member;
+    struct plan_call call;
     struct message_write message;
 };
 
@@ -97,9 +89,17 @@ struct repair_write {
  *   or as FIND, which says what of it is read in FULL: find.c)
  *
  * A unit that is READY is consumed, and then READ again or gone. One that a replica refuses, as its
- * view is too old, is replaced by new ones for what it has not given yet. REST stands for what is
- * to be planned later. */
-enum unit_phase { UNIT_FIND, UNIT_READ, UNIT_FULL, UNIT_REPAIR, UNIT_READY, UNIT_REST };
+ * view is too old, waits in AWAIT_VIEW for a newer one, and is then replaced by new ones for what
+ * it has not given yet. REST stands for what is to be planned later. */
+enum unit_phase {
+    UNIT_FIND,
+    UNIT_READ,
+    UNIT_FULL,
+    UNIT_REPAIR,
+    UNIT_AWAIT_VIEW,
+    UNIT_READY,
+    UNIT_REST
+};
 
 /* One key, or one piece of the ring whose replicas are the same everywhere; read chunk by chunk.
  * Sets are bits over all.nodes. */
@@ -113,23 +113,16 @@ struct unit {
     struct token token; /* of the key, or of the range's end */
     struct replicas all;
     enum unit_phase phase;
-    bool lone;           /* the level asks for one replica: its live rows are the answer */
-    bool keyed;          /* it is a key: there are digests, and speculation */
-    bool is_refused;     /* a search in its key costs more than reading it */
-    bool is_merged;      /* of answers that may be of different moments, which matters */
-    bool is_timely;      /* the caller knows of nothing in its chunk that has expired */
-    uint16_t spare;      /* index into all.nodes of the one for speculation, or UINT16_MAX */
-    uint32_t round, out; /* messages, of all rounds */
-    uint32_t asked, acked, failed;
-    uint32_t avoided;           /* not to be asked for the next chunk: see lose() */
+    bool lone;                  /* the level asks for one replica: its live rows are the answer */
+    bool keyed;                 /* it is a key: there are digests, and speculation */
+    bool is_refused;            /* a search in its key costs more than reading it */
+    bool is_merged;             /* of answers that may be of different moments, which matters */
+    bool is_timely;             /* the caller knows of nothing in its chunk that has expired */
+    uint32_t round, out;        /* messages, of all rounds */
+    uint32_t asked, acked;      /* in this round */
+    uint32_t failed;            /* in any round of this chunk, with errs */
     struct repair_batch *batch; /* while repairs of this round are out */
     int64_t trip_us;            /* that the last answer has taken */
-    uint32_t unmended; /* have held up a repair: not to be asked any more, while others will do */
-    /* Were so slow that another one was asked: likewise, but they are the lesser evil. */
-    uint32_t overtaken;
-    uint32_t unanswered; /* of `overtaken`: have not answered the request since */
-    uint32_t recovered;  /* of `unmended`: the repair that they held up has succeeded since */
-    uint32_t unmendable; /* a repair has failed there, and was not only slow */
     /* Of a SERIAL read: a merged answer was discarded, as updates may have come in between. */
     bool is_outrun;
     /* Of a sloppy read (sloppy.c): those that must all answer; 0: the level says who. And those
@@ -159,6 +152,7 @@ struct replicated {
     struct coord_read *read;
     struct coord_read_options o;
     const struct keyspace *ks;
+    struct replica_plan plan;
     struct unit *units, **units_end; /* in the order of the answer */
     struct unit *free_units;
     struct contact *free_contacts;
@@ -180,7 +174,7 @@ struct replicated {
     struct token next_token; /* of a range: nothing behind it is planned yet */
     bool planned_all;
     bool started; /* the caller's position was given to a unit */
-    bool stopped, decided, told_end;
+    bool stopped, told_end;
     bool running, waiting; /* of a range: as counted in o.env */
     bool is_sloppy;        /* see coord_read_is_sloppy() */
     bool is_refused;       /* see coord_read_is_refused() */
@@ -242,6 +236,10 @@ bool read_may_speculate(const struct coord_read_options *o);
  * of a scan, or a repair. trip_us: what an answer is expected to take at least. */
 struct mono_us read_long_wait(const struct coord_read_options *o, int64_t trip_us);
 
+/* Counts a speculative retry for the shard and for the table. That of a view counts for its base
+ * table. */
+void read_count_speculation(const struct coord_read_options *o);
+
 /* --- listing.c: the entries of a view, from all that have some --- */
 
 struct listing;
@@ -257,6 +255,7 @@ enum coord_progress listing_progress(const struct listing *l);
 size_t listing_bytes(const struct listing *l);
 err_t listing_err(const struct listing *l);
 void listing_stop(struct listing *l, err_t err);
+void listing_check_invariants(const struct listing *l);
 void listing_end(struct listing *l);
 
 /* --- read_replicated.c: the calls of coord_read.h for a cluster's read ------------------------ */
@@ -279,6 +278,9 @@ void replicated_stop(struct replicated *r, err_t err);
 /* Replaces u, whose view is too old, by units of the newest view that read what u has not given
  * yet. */
 void replicated_plan_anew(struct replicated *r, struct unit *u, struct message_queue *out);
+
+/* read_invariants.c: as coord_read_check_invariants(). */
+void replicated_check_invariants(const struct replicated *r);
 
 /* --- read_unit.c ------------------------------------------------------------------------------ */
 

@@ -56,7 +56,7 @@ void replicated_stop(struct replicated *r, err_t err)
     if (r->unpaged)
         end_unpaged(r, err);
     r->err = err;
-    r->stopped = r->decided = true;
+    r->stopped = true;
 }
 
 /* --- Planning --------------------------------------------------------------------------------- */
@@ -224,18 +224,6 @@ static struct unit *rest_unit(struct replicated *r, const struct unit *u, struct
     return rest;
 }
 
-/* Other pieces of the ring, and other views, may have the same replicas in another order. */
-static uint32_t same_replicas(const struct replicas *of, uint32_t set, const struct replicas *in)
-{
-    uint32_t same = 0;
-    for (; set; set &= set - 1)
-        for (uint16_t i = 0; i < in->count; i++)
-            same |= (uint32_t)(in->view->members[in->nodes[i]].number ==
-                               of->view->members[of->nodes[__builtin_ctz(set)]].number)
-                    << i;
-    return same;
-}
-
 void replicated_plan_anew(struct replicated *r, struct unit *u, struct message_queue *out)
 {
     struct unit **at = &r->units, *first;
@@ -252,12 +240,6 @@ void replicated_plan_anew(struct replicated *r, struct unit *u, struct message_q
             after.value = before;
         first = range_unit(r, after, u->command.end);
     }
-    first->avoided = first->view == u->view ? u->avoided : 0;
-    first->unmended = same_replicas(&u->all, u->unmended, &first->all);
-    first->overtaken = same_replicas(&u->all, u->overtaken, &first->all);
-    first->unanswered = same_replicas(&u->all, u->unanswered, &first->all);
-    first->recovered = same_replicas(&u->all, u->recovered, &first->all);
-    first->unmendable = same_replicas(&u->all, u->unmendable, &first->all);
     first->position = u->position;
     if (u->position.set) {
         buf_put_bytes(&first->pk, u->position.pk);
@@ -524,6 +506,7 @@ void replicated_start(struct coord_read *read, const struct coord_read_options *
     struct replicated *r = arena_new(o->arena, struct replicated);
     *r = (struct replicated){.read = read, .o = *o, .ks = o->command->table->ks};
     r->units_end = &r->units;
+    r->plan = replica_plan_in(o->arena);
     r->fail.arena = o->arena;
     coord_read_set_replicated(read, r);
     if (o->command->is_range)
@@ -560,7 +543,7 @@ static void take_turn(struct replicated *r, struct message_queue *out)
 
 enum coord_progress replicated_progress(const struct replicated *r)
 {
-    if (!r->decided)
+    if (!r->stopped)
         return COORD_WAIT;
     return r->out ? COORD_DECIDED : COORD_ENDED;
 }
@@ -575,7 +558,7 @@ static enum coord_progress progress_since(const struct replicated *r, bool decid
 enum coord_progress replicated_reply(struct replicated *r, struct message *m,
                                      struct message_queue *out)
 {
-    bool decided_before = r->decided;
+    bool decided_before = r->stopped;
     r->out--;
     r->heard = r->o.env->now.mono;
     if (m->verb == VERB_WRITE) {
@@ -592,7 +575,7 @@ enum coord_progress replicated_reply(struct replicated *r, struct message *m,
 
 enum coord_progress replicated_tick(struct replicated *r, struct message_queue *out)
 {
-    bool decided_before = r->decided;
+    bool decided_before = r->stopped;
     take_turn(r, out);
     for (struct unit *u = r->units, *next; u && !r->stopped; u = next) {
         next = u->next; /* u may be planned anew, and so be released */
@@ -616,7 +599,7 @@ int64_t replicated_expiry(const struct replicated *r, int64_t after_s)
 enum coord_progress replicated_told(struct replicated *r, const struct coord_decision *d,
                                     struct message_queue *out)
 {
-    bool decided_before = r->decided;
+    bool decided_before = r->stopped;
     const struct coord_decision was = r->o.whole.decided;
     if (replicated_asks(r)) {
         struct unit *u = next_ready(r);

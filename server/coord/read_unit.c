@@ -72,6 +72,12 @@ static struct read_position position_in(struct arena *a, const struct read_posit
     return copy;
 }
 
+static struct plan_call call_to(const struct unit *u, uint16_t replica)
+{
+    return (struct plan_call){&u->r->plan, u->r->o.env->now.mono, CALL_READ, number_of(u, replica),
+                              false};
+}
+
 /* A probe is of no round: its answer says how fast the replica is, and nothing else. */
 static struct contact *send_read(struct unit *u, uint16_t replica, bool digest, bool is_probe,
                                  struct message_queue *out)
@@ -83,10 +89,9 @@ static struct contact *send_read(struct unit *u, uint16_t replica, bool digest, 
     c->unit = u;
     c->round = u->round - is_probe;
     c->replica = (uint8_t)replica;
-    c->member = number_of(u, replica);
     c->digest = digest;
     c->out = true;
-    c->asked = r->o.env->now.mono;
+    c->call = call_to(u, replica);
     if (r->o.env->latency)
         latency_asked(r->o.env->latency, &c->question, u->view->members[node].number, is_probe,
                       r->o.env->now.mono);
@@ -259,15 +264,15 @@ void unit_begin_round(struct unit *u, enum unit_phase phase)
 {
     u->round++;
     u->phase = phase;
-    u->asked = u->acked = u->failed = 0;
+    u->asked = u->acked = 0;
     u->speculate_at = MONO_NEVER;
-    memset(u->errs, 0, sizeof u->errs);
 }
 
-void read_count_speculation(const struct replicated *r)
+void read_count_speculation(const struct coord_read_options *o)
 {
-    r->o.env->metrics.speculative_retries++;
-    table_metrics_of(&r->o.env->tables, r->o.command->table->slot)->speculative_retries++;
+    const struct table *t = o->command->table->base ? o->command->table->base : o->command->table;
+    o->env->metrics.speculative_retries++;
+    table_metrics_of(&o->env->tables, t->slot)->speculative_retries++;
 }
 
 enum {
@@ -313,28 +318,29 @@ static void plan_policy_delay(struct unit *u, const struct retry_policy *p)
         u->speculate_at.us = r->o.env->now.mono.us + delay_us;
 }
 
-/* Decides when to ask another replica. If the table's policy gives no delay for this read, the long
- * wait applies, so that a replica that hangs is still replaced. Source:
- * AbstractReadExecutor.getReadExecutor(). */
-static void plan_speculation(struct unit *u, struct message_queue *out)
+/* Decides when to ask another replica. If the table's policy gives no delay for this read, or only
+ * replicas are left that were passed over, the long wait applies, so that a replica that hangs is
+ * still replaced. Source: AbstractReadExecutor.getReadExecutor(). */
+static void plan_speculation(struct unit *u, uint32_t passed_over, struct message_queue *out)
 {
     struct replicated *r = u->r;
     const struct retry_policy *p = &r->o.command->table->options.speculative;
     if (!read_may_speculate(&r->o))
         return;
     bool is_slow_by_nature = r->o.command->is_range || r->o.cl == CL_EACH_QUORUM;
-    if (u->spare != UINT16_MAX && !is_slow_by_nature) {
+    if (!is_slow_by_nature && (unasked(u) & ~passed_over)) {
         if (p->kind != RETRY_ALWAYS) {
             plan_policy_delay(u, p);
             return;
         }
         bool is_after_digests = u->keyed && u->phase == UNIT_FULL;
-        if (!is_after_digests && !unit_is_overloaded_at(u, u->spare)) {
-            read_count_speculation(r);
-            ask_replica(u, u->spare, false, out);
+        uint16_t spare = is_after_digests ? UINT16_MAX : unit_another(u, passed_over);
+        if (spare != UINT16_MAX && !unit_is_overloaded_at(u, spare)) {
+            read_count_speculation(&r->o);
+            ask_replica(u, spare, false, out);
         }
     }
-    if (replicas_up(&u->all) & level_voters(r->o.cl, &u->all) & ~u->asked)
+    if (unasked(u))
         unit_plan_long_wait(u);
 }
 
@@ -346,7 +352,7 @@ static bool may_share_pick(const struct unit *u)
            unit_features(u) >= FEATURE_PICKS;
 }
 
-void unit_read(struct unit *u, struct message_queue *out)
+static void read_without(struct unit *u, uint32_t without, struct message_queue *out)
 {
     struct replicated *r = u->r;
     struct contacts contacts;
@@ -358,9 +364,10 @@ void unit_read(struct unit *u, struct message_queue *out)
         u->command.projection.rejects = NULL;
     }
     unit_begin_round(u, u->keyed ? UNIT_READ : UNIT_FULL);
-    if (!unit_choose_replicas(u, &contacts))
+    u->failed = 0;
+    memset(u->errs, 0, sizeof u->errs);
+    if (!unit_choose_replicas(u, &without, &contacts))
         return;
-    u->spare = contacts.spare;
     u->lone = contacts.count == 1;
     if (u->command.find)
         unit_fit_find(u);
@@ -376,9 +383,13 @@ void unit_read(struct unit *u, struct message_queue *out)
     set_budget(u);
     for (uint8_t i = 0; i < contacts.count; i++)
         ask_replica(u, contacts.replicas[i], u->keyed && i > 0, out);
-    plan_speculation(u, out);
-    u->avoided = 0;
+    plan_speculation(u, without, out);
     probe(u, out);
+}
+
+void unit_read(struct unit *u, struct message_queue *out)
+{
+    read_without(u, 0, out);
 }
 
 void unit_read_again(struct unit *u, struct message_queue *out)
@@ -420,12 +431,17 @@ static void chunk_done(struct unit *u, bool more, const struct read_position *en
     }
 }
 
-void unit_ready(struct unit *u)
+static void end_round(struct unit *u, enum unit_phase next)
 {
-    u->phase = UNIT_READY;
+    u->phase = next;
     u->speculate_at = MONO_NEVER;
     unit_drop_contacts(u);
     u->round++;
+}
+
+void unit_ready(struct unit *u)
+{
+    end_round(u, UNIT_READY);
 }
 
 /* The only answer that is needed is as the sink wants it. */
@@ -445,9 +461,11 @@ static void take_lone(struct unit *u)
 
 /* --- A view that is too old ------------------------------------------------------------------- */
 
+/* The sets of replicas stay as they are, for the error in case no view comes. */
 static void await_view(struct unit *u, struct message_queue *out)
 {
     struct replicated *r = u->r;
+    end_round(u, UNIT_AWAIT_VIEW);
     struct contact *c = contact_take(r);
     c->unit = u;
     c->round = u->round;
@@ -462,8 +480,7 @@ static void await_view(struct unit *u, struct message_queue *out)
 
 void unit_view_refused(struct unit *u, struct message_queue *out)
 {
-    unit_drop_contacts(u);
-    unit_begin_round(u, u->phase);
+    u->acked = u->failed = 0;
     if (u->r->o.env->view->epoch > u->view->epoch)
         replicated_plan_anew(u->r, u, out);
     else
@@ -474,21 +491,12 @@ void unit_view_refused(struct unit *u, struct message_queue *out)
  * view says whether the others will do. What has come so far is only counted, should none come. */
 void unit_fall_short(struct unit *u, struct message_queue *out)
 {
-    uint32_t asked = u->asked, acked = u->acked, failed = u->failed;
-    err_t errs[REPLICAS_MAX];
-    memcpy(errs, u->errs, sizeof errs);
-    if (u->r->o.deadline.us == 0 || !level_awaits_view(u->r->o.cl, &u->all, failed, errs)) {
+    if (u->r->o.deadline.us == 0 || !level_awaits_view(u->r->o.cl, &u->all, u->failed, u->errs)) {
         unit_fail(u);
         return;
     }
     if (u->phase == UNIT_REPAIR)
         u->position = u->start;
-    unit_drop_contacts(u);
-    unit_begin_round(u, u->phase);
-    u->asked = asked;
-    u->acked = acked;
-    u->failed = failed;
-    memcpy(u->errs, errs, sizeof errs);
     await_view(u, out);
 }
 
@@ -622,15 +630,10 @@ static void resolve(struct unit *u, const struct replica_answer *answers, const 
 static void begin_full(struct unit *u, struct message_queue *out)
 {
     struct contact *all = u->contacts;
-    uint32_t acked = u->acked, failed = u->failed;
-    err_t errs[REPLICAS_MAX];
-    memcpy(errs, u->errs, sizeof errs);
+    uint32_t acked = u->acked;
     uint16_t ask_again[REPLICAS_MAX], count = 0;
     u->command.shares_pick = false;
     unit_begin_round(u, UNIT_FULL);
-    u->failed = failed;
-    u->asked = failed;
-    memcpy(u->errs, errs, sizeof errs);
     u->contacts = NULL;
     struct contact **end = &u->contacts;
     for (struct contact *c = all, *next; c; c = next) {
@@ -657,8 +660,7 @@ static void begin_full(struct unit *u, struct message_queue *out)
     for (uint16_t i = 0; i < count; i++)
         if (!(u->asked & bit(ask_again[i])))
             ask_replica(u, ask_again[i], false, out);
-    u->spare = unit_another(u);
-    plan_speculation(u, out);
+    plan_speculation(u, 0, out);
     judge(u, out);
 }
 
@@ -744,23 +746,25 @@ static bool reads_several_without(struct unit *u, uint32_t replicas, struct mess
 {
     struct contacts c;
     if (!u->lone || u->all.before == u->all.after ||
-        read_contacts(u->r->o.cl, u->r->o.env, &u->all, replicas, &c, NULL) != OK || c.count == 1)
+        read_contacts(u->r->o.cl, u->r->o.env, &u->all, &u->r->plan, replicas, &c, NULL) != OK ||
+        c.count == 1)
         return false;
-    u->avoided = replicas;
-    replicated_plan_anew(u->r, u, out);
+    read_without(u, replicas, out);
     return true;
 }
 
 /* A replica is of no use for this round: others are asked in its place, while there are some. */
 static void lose(struct unit *u, uint16_t replica, err_t err, struct message_queue *out)
 {
+    struct plan_call call = call_to(u, replica);
+    replica_plan_record(&call, PLAN_FAILED, call.sent);
     u->failed |= bit(replica);
     u->acked &= ~bit(replica);
     u->errs[replica] = err;
     if (reads_several_without(u, u->failed, out))
         return;
     while (!level_has(u, u->acked | outstanding(u)) || !data_is_coming(u)) {
-        uint16_t next = unit_another(u);
+        uint16_t next = unit_another(u, 0);
         if (next == UINT16_MAX || (err == ERR_BUSY && !unit_may_ask_more(u, next)))
             break;
         u->r->o.env->metrics.replacements++;
@@ -811,15 +815,6 @@ static void take_load(struct replicated *r, struct contact *c)
     window_answered(r->o.env, to, m);
 }
 
-/* An answer of an earlier round shows that its replica does not hang. Its unit may have been
- * replaced by others. */
-static void note_late_answer(struct replicated *r, const struct contact *c)
-{
-    for (struct unit *u = r->units; u; u = u->next)
-        if (u->unanswered)
-            u->unanswered &= ~bit_of_member(u, c->member);
-}
-
 void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
 {
     struct replicated *r = u->r;
@@ -832,16 +827,15 @@ void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
         latency_answered(r->o.env->latency, &c->question, err, r->o.env->now.mono);
     if (window_is_concerned(&c->message))
         take_load(r, c);
+    if (!is_view)
+        replica_plan_record(&c->call, c->round == u->round ? PLAN_ANSWERED : PLAN_ANSWERED_LATE,
+                            r->o.env->now.mono);
     if (c->round != u->round) {
-        if (!is_view && !r->stopped)
-            note_late_answer(r, c);
         contact_free(r, c);
         return;
     }
     if (r->stopped)
         return;
-    if (!is_view)
-        u->unanswered &= ~bit(c->replica);
     if (is_view) {
         view_has_come(u, err, out);
     } else if (err == ERR_STALE_EPOCH) {
@@ -859,42 +853,31 @@ void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
         lose(u, c->replica, ERR_READ_SIZE, out);
     } else {
         learn_horizon(u, c);
-        u->trip_us = r->o.env->now.mono.us - c->asked.us;
+        u->trip_us = r->o.env->now.mono.us - c->call.sent.us;
         r->o.may_be_refused = false;
         u->acked |= bit(c->replica);
-        u->overtaken &= ~bit(c->replica);
         judge(u, out);
     }
 }
 
 static void speculate(struct unit *u, struct message_queue *out)
 {
-    uint32_t without = 0;
-    for (uint16_t i = 0; u->r->o.cl == CL_EACH_QUORUM && i < u->all.count; i++)
-        if (!(u->asked & bit(i)) && !level_lacks(CL_EACH_QUORUM, &u->all, u->acked, i))
-            without |= bit(i); /* its datacenter has answered */
-    /* The answers of unmended replicas may need a repair again, so they come last. */
-    uint16_t next = unit_another_without(u, without | u->unmended);
-    if (next == UINT16_MAX && u->recovered)
-        next = unit_another_without(u, without | (u->unmended & ~u->recovered));
-    if (next == UINT16_MAX) {
-        bool may_recover = u->unmended & ~u->recovered & ~u->asked;
-        if (!reads_several_without(u, u->failed | outstanding(u), out) && may_recover)
-            unit_plan_long_wait(u);
+    struct mono_us now = u->r->o.env->now.mono;
+    uint16_t next = unit_another(u, 0);
+    if (next != UINT16_MAX && !unit_may_ask_more(u, next)) {
+        u->speculate_at.us = (now.us / SPECULATE_AGAIN_US + 1) * SPECULATE_AGAIN_US;
         return;
     }
-    if (!unit_may_ask_more(u, next)) {
-        u->speculate_at.us =
-            (u->r->o.env->now.mono.us / SPECULATE_AGAIN_US + 1) * SPECULATE_AGAIN_US;
+    for (struct contact *c = u->contacts; c; c = c->next)
+        if (c->out)
+            replica_plan_record(&c->call, PLAN_OVERDUE, now);
+    if (next != UINT16_MAX) {
+        read_count_speculation(&u->r->o);
+        ask_another(u, next, true, out);
+    } else if (reads_several_without(u, u->failed | outstanding(u), out)) {
         return;
     }
-    read_count_speculation(u->r);
-    u->overtaken |= outstanding(u);
-    u->unanswered |= outstanding(u);
-    u->unmended &= ~bit(next); /* if it holds up another repair, the read may leave it again */
-    u->recovered &= ~bit(next);
-    ask_another(u, next, true, out);
-    if (unit_another(u) != UINT16_MAX || u->all.before != u->all.after) /* it may be silent, too */
+    if (unasked(u)) /* the new replica may be silent too, and others may become usable */
         unit_plan_long_wait(u);
 }
 
@@ -905,6 +888,6 @@ void unit_tick(struct unit *u, struct message_queue *out)
     u->speculate_at = MONO_NEVER;
     if (u->phase == UNIT_REPAIR)
         unit_speculate_on_repair(u, out);
-    else if (u->phase == UNIT_READ || u->phase == UNIT_FULL || u->phase == UNIT_FIND)
+    else
         speculate(u, out);
 }

@@ -19,6 +19,13 @@ static inline uint32_t outstanding(const struct unit *u)
     return u->asked & ~u->acked & ~u->failed;
 }
 
+/* The live replicas that count for the level, have not failed, and were not asked in this round. */
+static inline uint32_t unasked(const struct unit *u)
+{
+    return replicas_up(&u->all) & level_voters(u->r->o.cl, &u->all) &
+           ~(u->asked | u->failed | u->uncounted);
+}
+
 static inline member_number number_of(const struct unit *u, uint16_t replica)
 {
     return u->view->members[u->all.nodes[replica]].number;
@@ -59,20 +66,18 @@ void unit_view_refused(struct unit *u, struct message_queue *out);
 void unit_fall_short(struct unit *u, struct message_queue *out);
 /* Schedules a speculative retry after read_long_wait(). */
 void unit_plan_long_wait(struct unit *u);
-void read_count_speculation(const struct replicated *r);
 
 /* --- read_choice.c ---------------------------------------------------------------------------- */
 
-/* Chooses the replicas for the next chunk, and adds those that it passes over to u->avoided.
- * Returns false if it has failed the read instead. */
-bool unit_choose_replicas(struct unit *u, struct contacts *out);
-/* True if the consistency level can be reached without these replicas. */
-bool unit_can_do_without(const struct unit *u, uint32_t replicas);
-/* Returns a live replica that has not been asked and is not in `without`, or UINT16_MAX. While the
- * consistency level lacks responses, it is one that counts for the level. */
-uint16_t unit_another_without(const struct unit *u, uint32_t without);
-/* The same among all replicas. Those that have held up a repair come last. */
-uint16_t unit_another(const struct unit *u);
+/* Chooses the replicas for the next chunk, and none of *without, to which it adds those that it
+ * passes over. Returns false if it has failed the read instead. */
+bool unit_choose_replicas(struct unit *u, uint32_t *without, struct contacts *out);
+/* Returns the best replica to ask next that is not in `without`, or UINT16_MAX. It replaces one
+ * that has failed or, if enough replicas have been asked, one that is slow. */
+uint16_t unit_another(const struct unit *u, uint32_t without);
+/* True if the chunk should be read again from other replicas, as this repair is overdue or has
+ * failed. The plan must have recorded that. */
+bool unit_should_abandon(const struct unit *u, const struct plan_call *repair);
 /* True if the replica's shard has recently marked its responses as overloaded. */
 bool unit_is_overloaded_at(const struct unit *u, uint16_t replica);
 /* True if the replica may be sent an additional read now. */

@@ -160,9 +160,7 @@ static void prefer_fast(const struct coord_env *e, const struct replicas *all, s
         }
 }
 
-/* What speaks against asking a replica, the least first. It changes the order, never the count. */
-enum doubt { DOUBT_NONE, DOUBT_SLOW, DOUBT_SILENT, DOUBT_BEHIND, DOUBT_STUCK };
-
+/* Returns what gossip and the dynamic snitch have against a member. */
 static enum doubt doubt_of(const struct coord_env *e, const struct view *v, const struct member *m)
 {
     if (member_has(m, TROUBLE_STUCK))
@@ -177,46 +175,53 @@ static enum doubt doubt_of(const struct coord_env *e, const struct view *v, cons
 
 /* The order is the same otherwise. */
 static void put_doubted_last(const struct coord_env *e, const struct replicas *all,
-                             struct candidate *c, uint16_t count)
+                             const struct replica_plan *plan, struct candidate *c, uint16_t count)
 {
     bool any = false;
     for (uint16_t i = 0; i < count; i++) {
-        c[i].score = doubt_of(e, all->view, &all->view->members[all->nodes[c[i].replica]]);
+        const struct member *m = &all->view->members[all->nodes[c[i].replica]];
+        enum doubt general = doubt_of(e, all->view, m);
+        enum doubt own =
+            replica_plan_is_empty(plan) ? DOUBT_NONE : replica_plan_doubt(plan, m->number);
+        c[i].score = own > general ? own : general;
         any |= c[i].score > DOUBT_NONE;
     }
     if (__builtin_expect(any, 0))
         sort_candidates(c, count, true);
 }
 
-/* The replicas of `up` that a level may ask, best first. Their scores are their doubts. */
-static uint16_t order_candidates(uint16_t cl, const struct coord_env *e, const struct replicas *all,
-                                 uint32_t up, struct candidate *out)
+/* A replica of both sets counts twice, and so comes first, unless it may not answer. The scores are
+ * the doubts. */
+static void put_staying_first(const struct replicas *all, struct candidate *c, uint16_t count)
+{
+    for (uint16_t i = 0; i < count; i++)
+        c[i].score = c[i].score >= DOUBT_SILENT || !(all->before & all->after & bit(c[i].replica));
+    sort_candidates(c, count, true);
+}
+
+void read_ranking(uint16_t cl, const struct coord_env *e, const struct replicas *all,
+                  const struct replica_plan *plan, uint32_t replicas, struct contacts *out)
 {
     const struct view *v = all->view;
+    struct candidate c[REPLICAS_MAX];
     bool local_only = level_is_local(cl);
     uint16_t count = 0, near = 0;
     for (uint16_t i = 0; i < all->count; i++) {
         const struct member *m = &v->members[all->nodes[i]];
-        if (!(up >> i & 1) || (local_only && !m->is_local_dc))
+        if (!(replicas >> i & 1) || (local_only && !m->is_local_dc))
             continue;
         near += m->is_local_dc;
-        out[count++] =
+        c[count++] =
             (struct candidate){.replica = (uint8_t)i, .distance = distance(v, all->nodes[i])};
     }
-    sort_candidates(out, count, false);
+    sort_candidates(c, count, false);
     if (coord_goes_by_latency(e) && near > 1)
-        prefer_fast(e, all, out, near);
-    put_doubted_last(e, all, out, count);
-    return count;
-}
-
-void contacts_all(uint16_t cl, const struct coord_env *e, const struct replicas *all,
-                  uint32_t replicas, struct contacts *out)
-{
-    struct candidate c[REPLICAS_MAX];
-    out->count = (uint8_t)order_candidates(cl, e, all, replicas, c);
-    out->spare = UINT16_MAX;
-    for (uint8_t i = 0; i < out->count; i++)
+        prefer_fast(e, all, c, near);
+    put_doubted_last(e, all, plan, c, count);
+    if (all->before != all->after)
+        put_staying_first(all, c, count);
+    out->count = (uint8_t)count;
+    for (uint8_t i = 0; i < count; i++)
         out->replicas[i] = c[i].replica;
 }
 
@@ -247,30 +252,18 @@ static void drop_needless(uint16_t cl, const struct replicas *all, struct contac
 }
 
 err_t read_contacts(uint16_t cl, const struct coord_env *e, const struct replicas *all,
-                    uint32_t without, struct contacts *out, struct fail *fail)
+                    const struct replica_plan *plan, uint32_t without, struct contacts *out,
+                    struct fail *fail)
 {
-    uint32_t up = replicas_up(all) & ~without, staying = all->before & all->after, asked = 0;
+    uint32_t up = replicas_up(all) & ~without, asked = 0;
+    struct contacts ranked;
     out->count = 0;
-    out->spare = UINT16_MAX;
     TRY(level_check(cl, all, up, false, fail));
-    struct candidate c[REPLICAS_MAX];
-    uint16_t count = order_candidates(cl, e, all, up, c);
-    bool moves = staying != replicas_all(all);
-    /* A replica of both sets counts twice, and so comes first, unless it may not answer. */
-    for (uint16_t i = 0; moves && i < count; i++)
-        if (c[i].score >= DOUBT_SILENT)
-            staying &= ~(UINT32_C(1) << c[i].replica);
-    for (int round = 0; round < (moves ? 2 : 1); round++)
-        for (uint16_t i = 0; i < count; i++) {
-            uint8_t replica = c[i].replica;
-            if ((staying >> replica & 1) == (round == 1))
-                continue;
-            if (level_lacks(cl, all, asked, replica)) {
-                asked |= bit(replica);
-                out->replicas[out->count++] = replica;
-            } else if (out->spare == UINT16_MAX) {
-                out->spare = replica;
-            }
+    read_ranking(cl, e, all, plan, up, &ranked);
+    for (uint8_t i = 0; i < ranked.count; i++)
+        if (level_lacks(cl, all, asked, ranked.replicas[i])) {
+            asked |= bit(ranked.replicas[i]);
+            out->replicas[out->count++] = ranked.replicas[i];
         }
     if (__builtin_expect(cl == CL_QUORUM && all->replication->votes.count, 0))
         drop_needless(cl, all, out);

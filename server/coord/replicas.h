@@ -10,6 +10,7 @@
 #include "cql/data/consistency.h"
 #include "server/cluster/view.h"
 #include "server/coord/range_limit.h"
+#include "server/coord/replica_plan.h"
 #include "server/coord/table_metrics.h"
 
 /* How a node divides its tokens among its shards, and its datacenter. */
@@ -237,19 +238,18 @@ struct contacts {
     uint8_t count;
     /* Indexes into the nodes of the token's replicas, the best one first. */
     uint8_t replicas[REPLICAS_MAX];
-    /* The one to be asked besides, when these are slow. UINT16_MAX: there is none. */
-    uint16_t spare;
 };
-/* Chooses the first live replicas that satisfy the level but for those of `without`, in the order
- * of their distance: this node, its rack, its datacenter by latency, the others; then who is slow,
- * who is silent, who may lack writes (member_is_behind()), and who is stuck. While the range
- * changes its replicas those that stay are asked first, as they count twice. Errors are those of
- * level_check(). */
+/* Orders those of `replicas` that the level may ask, the best first. They are ordered by enum
+ * doubt, and then by distance: this node, its rack, its datacenter by latency, the others. While
+ * the range changes its replicas, those that stay come first, as they count twice. plan may be
+ * NULL. */
+void read_ranking(uint16_t cl, const struct coord_env *e, const struct replicas *all,
+                  const struct replica_plan *plan, uint32_t replicas, struct contacts *out);
+/* Chooses the first live replicas in that order that satisfy the level, and none of `without`.
+ * Errors are those of level_check(). */
 err_t read_contacts(uint16_t cl, const struct coord_env *e, const struct replicas *all,
-                    uint32_t without, struct contacts *out, struct fail *fail) MUST_USE;
-/* Takes all of these replicas, in that order, but for those that the level may not ask. */
-void contacts_all(uint16_t cl, const struct coord_env *e, const struct replicas *all,
-                  uint32_t replicas, struct contacts *out);
+                    const struct replica_plan *plan, uint32_t without, struct contacts *out,
+                    struct fail *fail) MUST_USE;
 
 /* How far a request has come, for its session. */
 enum coord_progress {

@@ -118,7 +118,7 @@ err_t sloppy_contacts(struct unit *u, struct contacts *out)
     struct replicated *r = u->r;
     const struct coord_env *e = r->o.env;
     uint32_t voters = level_voters(r->o.cl, &u->all), behind = 0;
-    uint32_t up = replicas_up(&u->all) & voters & ~u->avoided;
+    uint32_t up = replicas_up(&u->all) & voters;
     for (uint16_t i = 0; i < u->all.count; i++) {
         const struct member *m = &u->view->members[u->all.nodes[i]];
         if (member_is_behind(m, e->now.mono) || m->lacks_lost_hints)
@@ -128,8 +128,8 @@ err_t sloppy_contacts(struct unit *u, struct contacts *out)
     u->uncounted = is_enough ? behind : 0;
     u->wanted = is_enough ? 0 : up;
     if (is_enough || up == 0)
-        return read_contacts(r->o.cl, e, &u->all, u->avoided | u->uncounted, out, &r->fail);
+        return read_contacts(r->o.cl, e, &u->all, &r->plan, u->uncounted, out, &r->fail);
     r->is_sloppy |= up != voters;
-    contacts_all(r->o.cl, e, &u->all, up, out);
+    read_ranking(r->o.cl, e, &u->all, &r->plan, up, out);
     return OK;
 }

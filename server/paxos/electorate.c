@@ -64,8 +64,9 @@ uint32_t electorate_nearest(const struct electorate *e, uint32_t voters)
     const struct proposer *p = e->asker->proposer;
     struct contacts nearest;
     uint32_t first = 0;
-    if (p->trip_us > PATIENCE_US_WITH_ALL || read_contacts(e->asker->serial, &p->shard->host.coord,
-                                                           &e->all, ~voters, &nearest, NULL) != OK)
+    if (p->trip_us > PATIENCE_US_WITH_ALL ||
+        read_contacts(e->asker->serial, &p->shard->host.coord, &e->all, NULL, ~voters, &nearest,
+                      NULL) != OK)
         return 0;
     for (uint8_t i = 0; i < nearest.count; i++)
         first |= UINT32_C(1) << nearest.replicas[i];

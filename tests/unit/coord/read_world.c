@@ -269,6 +269,24 @@ void world_write(struct world *w, uint16_t cl, uint32_t count, bool only_writes)
     }
 }
 
+void world_write_cell(struct world *w, uint32_t node, uint32_t key, uint32_t ck, int64_t timestamp,
+                      struct bytes value)
+{
+    struct buf m = {0}, b = {0};
+    struct row_builder row;
+    struct cell c = {.column_id = 1,
+                     .timestamp = timestamp,
+                     .local_deletion_s = LOCAL_DELETION_NEVER,
+                     .value = value};
+    row_begin(&row, &b, timestamp, LIVENESS_NONE, DELETION_NONE);
+    row_put_cell(&row, &c);
+    mutation_begin(&m, &w->table, (struct wall_us){1}, w->pks[key]);
+    op_put_row(&m, ck_of(ck), buf_bytes(&b));
+    apply(w, memtable_of(w, node, token_of_key(w->pks[key])), buf_bytes(&m));
+    buf_free(&m);
+    buf_free(&b);
+}
+
 /* --- The replicas ----------------------------------------------------------------------------- */
 
 static err_t serve_read(struct memtable *memtable, struct message_read *m)
@@ -306,23 +324,22 @@ static err_t serve_scan(struct world *w, struct node *n, struct message_read *m)
     return m->head.err;
 }
 
-static uint32_t node_of(const struct world *w, const struct message *m)
+uint32_t world_node_of(const struct message *m)
 {
-    (void)w;
     return m->node ? m->node - 1u : 0;
 }
 
 bool world_holds_back(const struct world *w, const struct message *m)
 {
-    return ((m->verb == VERB_WRITE ? w->silent : w->mute) >> node_of(w, m)) & 1;
+    return ((m->verb == VERB_WRITE ? w->silent : w->mute) >> world_node_of(m)) & 1;
 }
 
 err_t world_serve(struct world *w, struct message *m)
 {
-    struct node *n = &w->nodes[node_of(w, m)];
+    struct node *n = &w->nodes[world_node_of(m)];
     if (m->verb == VERB_AWAIT)
         return m->epoch <= w->env.view->epoch ? OK : ERR_TIMED_OUT;
-    assert_true(w->members[node_of(w, m)].up);
+    assert_true(w->members[world_node_of(m)].up);
     if (m->node) {
         assert_int_equal(m->to, ENDPOINT_TOKEN);
         assert_true(m->deadline.us > 0);
@@ -335,12 +352,12 @@ err_t world_serve(struct world *w, struct message *m)
         struct message_write *x = container_of(m, struct message_write, head);
         assert_int_equal(x->kind, WRITE_REPAIR);
         w->repairs++;
-        if (w->full >> node_of(w, m) & 1)
+        if (w->full >> world_node_of(m) & 1)
             return w->seed % 3 ? ERR_DISK_FULL : ERR_LOST;
         if (world_holds_back(w, m))
             return ERR_TIMED_OUT;
         if (!fails || below(w, 2))
-            apply(w, memtable_of(w, node_of(w, m), x->token), x->mutation);
+            apply(w, memtable_of(w, world_node_of(m), x->token), x->mutation);
         return fails ? failure : OK;
     }
     struct message_read *x = container_of(m, struct message_read, head);

@@ -81,6 +81,11 @@ void world_free(struct world *w);
 void world_set_view(struct world *w, uint64_t epoch);
 /* Mutations, each applied by replicas that satisfy the level, and by `everything`. */
 void world_write(struct world *w, uint16_t cl, uint32_t count, bool only_writes);
+/* Writes one cell of the partition pks[key] to one node only. */
+void world_write_cell(struct world *w, uint32_t node, uint32_t key, uint32_t ck, int64_t timestamp,
+                      struct bytes value);
+/* Returns the index of the node that m is for. */
+uint32_t world_node_of(const struct message *m);
 /* True if m is a write to a silent node, or a read of a mute one. */
 bool world_holds_back(const struct world *w, const struct message *m);
 /* What the node that m is for answers; or an error, as the world's faults go. */

@@ -74,7 +74,7 @@ static uint8_t first_of(struct cluster *c, int64_t now_us, uint32_t without)
     struct contacts contacts;
     c->env.now.mono.us = now_us;
     replicas_of(&c->env, c->table->ks, (struct token){500}, &all);
-    assert_int_equal(read_contacts(CL_ONE, &c->env, &all, without, &contacts, NULL), OK);
+    assert_int_equal(read_contacts(CL_ONE, &c->env, &all, NULL, without, &contacts, NULL), OK);
     return (uint8_t)c->env.view->members[all.nodes[contacts.replicas[0]]].number;
 }
 

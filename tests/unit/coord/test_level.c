@@ -350,14 +350,15 @@ static void check_contacts(struct cluster *c, uint16_t cl, const char *nodes, in
     struct replicas all;
     struct contacts contacts;
     replicas_of(&c->env, c->table->ks, (struct token){2500}, &all);
-    assert_int_equal(read_contacts(cl, &c->env, &all, 0, &contacts, NULL), OK);
+    assert_int_equal(read_contacts(cl, &c->env, &all, NULL, 0, &contacts, NULL), OK);
     assert_int_equal(contacts.count, strlen(nodes));
     for (uint8_t i = 0; i < contacts.count; i++)
         assert_int_equal(all.nodes[contacts.replicas[i]], nodes[i] - '0');
-    if (spare < 0)
-        assert_int_equal(contacts.spare, UINT16_MAX);
-    else
-        assert_int_equal(all.nodes[contacts.spare], spare);
+    uint32_t left = replicas_up(&all);
+    for (uint8_t i = 0; i < contacts.count; i++)
+        left &= ~bit(contacts.replicas[i]);
+    read_ranking(cl, &c->env, &all, NULL, left, &contacts);
+    assert_int_equal(contacts.count ? all.nodes[contacts.replicas[0]] : -1, spare);
 }
 
 static void test_contacts(void **state)
@@ -460,10 +461,10 @@ static void test_two_sets(void **state)
     }
     /* Those that stay are asked first. */
     struct contacts contacts;
-    assert_int_equal(read_contacts(QUORUM, &c.env, &all, 0, &contacts, NULL), OK);
+    assert_int_equal(read_contacts(QUORUM, &c.env, &all, NULL, 0, &contacts, NULL), OK);
     assert_int_equal(contacts.count, 2);
     assert_int_equal(contacts.replicas[0] + contacts.replicas[1], 1);
-    assert_int_equal(read_contacts(QUORUM, &c.env, &all, 2, &contacts, NULL), OK);
+    assert_int_equal(read_contacts(QUORUM, &c.env, &all, NULL, 2, &contacts, NULL), OK);
     assert_int_equal(contacts.count, 3);
     /* Who may be absent is no quorum of either set. */
     assert_true(replicas_may_lack(&all, 014));

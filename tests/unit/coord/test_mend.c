@@ -15,7 +15,8 @@ static struct sender caller;
 static struct message_write repair;
 static struct message_queue out;
 static struct message *reads[2];
-static uint8_t awaited;
+static struct plan_call awaited;
+static member_number members[2];
 static const struct table *table;
 static const uint8_t key[] = {0, 0, 0, 1};
 
@@ -42,15 +43,13 @@ static int begin(void **state)
     world_show_neighbour(&w, true);
     struct coord_env *env = &w.shards[0].host.coord;
     table = schema_table(env->view->schema, bytes_str("k"), bytes_str("t"));
-    struct mend m = {.env = env,
-                     .view = env->view,
-                     .all = &all,
-                     .table = table,
-                     .sources = 3,
-                     .asked = &awaited};
+    struct mend m = {
+        .env = env, .view = env->view, .all = &all, .table = table, .sources = 3, .call = &awaited};
     repair =
         (struct message_write){.head.sender = &caller, .mutation = deletion_in(m.table, &m.token)};
     replicas_of(env, m.table->ks, m.token, &all);
+    for (uint16_t i = 0; i < 2; i++)
+        members[i] = all.view->members[all.nodes[i]].number;
     mend_send(&m, &repair, &out);
     for (int i = 0; i < 2; i++) {
         reads[i] = message_pop(&out);
@@ -81,7 +80,7 @@ static void the_write_waits_for_the_last_chunk_of_each_source(void **state)
 {
     (void)state;
     assert_null(answer(reads[1], OK));
-    assert_int_equal(awaited, 0);
+    assert_int_equal(awaited.member, members[0]);
     container_of(reads[0], struct message_read, head)->more = true;
     assert_ptr_equal(answer(reads[0], OK), reads[0]);
     struct message *write = answer(reads[0], OK);
@@ -95,10 +94,10 @@ static void a_failure_names_its_source_when_all_reads_are_back(void **state)
 {
     (void)state;
     assert_null(answer(reads[1], ERR_LOST));
-    assert_int_equal(awaited, 0);
+    assert_int_equal(awaited.member, members[0]);
     assert_ptr_equal(answer(reads[0], OK), &repair.head);
     assert_int_equal(repair.head.err, ERR_LOST);
-    assert_int_equal(awaited, 1);
+    assert_int_equal(awaited.member, members[1]);
 }
 
 /* Answers a read with one log row about the repaired partition, written at that time. */

@@ -209,6 +209,7 @@ static err_t run(struct world *w, struct coord_read *r, struct fail *fail)
             p = coord_read_reply(r, message_pop(&reply), &w->out);
             fly(w);
         }
+        coord_read_check_invariants(r);
         if (p == COORD_DECIDED)
             assert_false(decided);
         decided |= p != COORD_WAIT;
@@ -660,31 +661,10 @@ static enum coord_progress answer(struct world *w, struct coord_read *r, err_t e
     return answer_with(w, r, err, 0);
 }
 
-static void write_value(struct world *w, uint32_t node, uint32_t ck, int64_t timestamp,
-                        struct bytes value)
-{
-    struct buf m = {0}, b = {0};
-    struct row_builder row;
-    struct mutation x;
-    struct cell c = {.column_id = 1,
-                     .timestamp = timestamp,
-                     .local_deletion_s = LOCAL_DELETION_NEVER,
-                     .value = value};
-    row_begin(&row, &b, timestamp, LIVENESS_NONE, DELETION_NONE);
-    row_put_cell(&row, &c);
-    mutation_begin(&m, &w->table, (struct wall_us){1}, w->pks[0]);
-    op_put_row(&m, ck_of(ck), buf_bytes(&b));
-    assert_int_equal(mutation_decode(buf_bytes(&m), &x), OK);
-    uint16_t shard = topology_shard(&w->topology, token_of_key(w->pks[0]));
-    assert_int_equal(memtable_apply(w->nodes[node].memtables[shard], &w->table, &x, 1), OK);
-    buf_free(&m);
-    buf_free(&b);
-}
-
 /* A decision that a node has written. */
 static void decide(struct world *w, uint32_t node, uint32_t ck, int64_t timestamp)
 {
-    write_value(w, node, ck, timestamp, bytes_str("new"));
+    world_write_cell(w, node, 0, ck, timestamp, bytes_str("new"));
 }
 
 static void three_free(struct world *w, uint32_t nodes)
@@ -1501,7 +1481,7 @@ static void fewer_ranges_are_read_at_once_after_a_large_row(void **state)
         struct world w;
         many_ranges(&w);
         for (uint32_t i = 0; i < w.nodes_count; i++)
-            write_value(&w, i, 0, 1, bytes_of(large, is_large ? sizeof large : 1));
+            world_write_cell(&w, i, 0, 0, 1, bytes_of(large, is_large ? sizeof large : 1));
         struct read_command c = read_command_of_table(&w.table, NOW_S);
         c.start.value = token_of_key(w.pks[0]).value - 1;
         trips[is_large] = round_trips(&w, CL_QUORUM, &c, 1000);

@@ -331,7 +331,7 @@ static void check_contacts(const char *nodes, uint32_t expected)
     give_votes(&c);
     replicas_of(&c.env, c.table->ks, (struct token){500}, &all);
     level_note(CL_QUORUM, &all);
-    assert_int_equal(read_contacts(CL_QUORUM, &c.env, &all, 0, &contacts, NULL), OK);
+    assert_int_equal(read_contacts(CL_QUORUM, &c.env, &all, NULL, 0, &contacts, NULL), OK);
     for (uint8_t i = 0; i < contacts.count; i++)
         set |= 1u << all.nodes[contacts.replicas[i]];
     assert_int_equal(set, expected);
