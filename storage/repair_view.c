@@ -75,7 +75,7 @@ static err_t tree_view_begin(struct store *s, const struct table *t, struct tree
 static void tree_view_end(struct store *s, err_t err)
 {
     /* As after a read: a job that writes must not wait for this snapshot's pages. */
-    if (s->writers > 0 || err != OK)
+    if (s->has_writer || err != OK)
         store_reader_reset(s);
 }
 

@@ -136,7 +136,7 @@ err_t store_count_partitions(struct store *s, const struct table *t,
     TRY(store_level_view(s, t, &view, &has_level));
     view.map.passes_holes = true;
     err_t err = has_level ? count_partitions(&view, owner, after, to, out) : OK;
-    if (s->writers > 0 || err != OK)
+    if (s->has_writer || err != OK)
         store_reader_reset(s);
     *out += count_in_memory(s->active, t, owner, after, to) +
             count_in_memory(s->frozen, t, owner, after, to);
@@ -220,7 +220,7 @@ uint64_t store_table_bytes(struct store *s, const struct table *t)
     if (store_level_view(s, t, &view, &has_level) != OK || !has_level)
         return 0;
     uint64_t bytes = kv_slot_bytes(view.map.txn, view.table->kv_slot);
-    if (s->writers > 0)
+    if (s->has_writer)
         store_reader_reset(s);
     return bytes + store_run_stats(s, t).bytes;
 }
@@ -250,7 +250,7 @@ err_t store_sample(struct store *s, const struct table *t, const struct sample_o
     TRY(store_level_view(s, t, &view, &has_level));
     view.map.passes_holes = true;
     err_t err = has_level ? sample_level(&x, &view) : OK;
-    if (s->writers > 0 || err != OK)
+    if (s->has_writer || err != OK)
         store_reader_reset(s);
     TRY(err);
     add_runs(s, t, out);

@@ -146,11 +146,30 @@ err_t store_open(const struct store_options *o, struct store **out, struct fail 
     return OK;
 }
 
+bool store_is_busy(const struct store *s)
+{
+    return s->has_writer;
+}
+
+void store_take_turn(struct store *s)
+{
+    ensure(!s->has_writer);
+    s->has_writer = true;
+    store_reader_reset(s);
+}
+
+void store_give_turn(struct store *s)
+{
+    ensure(s->has_writer);
+    s->has_writer = false;
+    store_reader_reset(s);
+}
+
 void store_close(struct store *s)
 {
     if (!s)
         return;
-    ensure(!s->job);
+    ensure(!s->has_writer || s->borrows);
     store_runs_close(s);
     store_reader_close(s);
     if (!s->borrows)
@@ -284,7 +303,7 @@ err_t store_open_table(struct kv_env *e, uint32_t shard, uint64_t hash_seed,
                         .has_blocks = record->blocks.packing.way != PACK_NONE,
                         .active = memtable_new(),
                         .merged_s = INT64_MIN,
-                        .writers = 1 /* those of e: the reader is renewed for each read */};
+                        .has_writer = true /* that of e: the reader is renewed for each read */};
     err_t err = kv_reader_new(e, &k->reader);
     if (err != OK) {
         store_close(k);

@@ -263,9 +263,11 @@ bool flush_job_is_urgent(const struct flush_job *j);
 /* Freezes the memtable and returns the job that writes it into the level; NULL when there is
  * nothing to do, or another job has its turn. */
 struct flush_job *store_flush_begin(struct store *s, struct now now);
-/* Does the same for what store_write_copied() has taken alone, as soon as there is much of it, or
- * after store_release_more(). The log may forget nothing after that. */
+/* Does the same for what store_write_copied() has taken alone, if that is due. The log may forget
+ * nothing after that. */
 struct flush_job *store_flush_copied(struct store *s, struct now now);
+/* True if store_write_copied() has taken much, or after store_release_more(). */
+bool store_copied_is_due(const struct store *s);
 /* Returns the sequence number of the freeze: only when the log is synced up to it may the job be
  * stepped. */
 uint64_t flush_job_freeze_seq(const struct flush_job *j);

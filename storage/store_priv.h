@@ -133,24 +133,20 @@ struct store {
     /* What searches for the nearest vectors know. */
     struct vectors vectors;
 
-    /* The running flush. */
-    struct flush_job *job;
     /* The purge that runs, or waits to go on. */
     struct purge_job *purge;
     /* Partitions that jobs found too large, and what that means. */
     struct large_list large;
     /* True if the purge waits for a flush, as it can drop little before. */
     bool purge_waits;
-    /* True while a check, the emptying of ranges or a run job has its turn. */
-    bool checking;
     /* True while the file is copied, which goes on beside other jobs. */
     bool is_copied;
     /* NULL, or the file that the last copy has left without a name: store_shed_step(). */
     struct kv_env *shed;
     /* Atomic: raised by each store_heal() in its transaction. */
     uint64_t heals;
-    /* How many jobs write the level now: readers then renew for each read. */
-    uint32_t writers;
+    /* True while a job has its turn to write the level. Each read then renews the reader. */
+    bool has_writer;
 
     /* Mutations of store_write_copied(), each behind its length (be32), and memory for the next
      * ones; and those that the running flush writes, which it owns. */
@@ -232,6 +228,9 @@ err_t store_lost_load(struct store *s) MUST_USE;
 /* Says whether there is room for more writes: OK, ERR_OVERLOADED or ERR_DISK_FULL. */
 err_t store_admit(struct store *s) MUST_USE;
 
+/* A job takes and gives back its turn to write the level: see store_is_busy(). */
+void store_take_turn(struct store *s);
+void store_give_turn(struct store *s);
 /* Begins to write the store's level. The caller commits or aborts *out. */
 err_t store_write_begin(const struct store *s, struct kv_txn **out) MUST_USE;
 /* Lets the next read see the newest commit. */

@@ -182,7 +182,7 @@ err_t store_read(struct store *s, const struct read_command *cmd, struct read_po
     }
     /* While nobody writes, the snapshot stays the newest and holds no page back. A parked read
      * keeps it too, because renewing it touches LMDB's meta page, which may have been evicted. */
-    if (s->writers > 0 || (err != OK && err != ERR_WOULD_BLOCK))
+    if (s->has_writer || (err != OK && err != ERR_WOULD_BLOCK))
         store_reader_reset(s);
     if (__builtin_expect(err == ERR_WOULD_BLOCK, 0)) {
         if (s->reader_open)

@@ -13,7 +13,7 @@ static void count_pages(struct store *s)
     store_reader_reset(s);
     if (kv_reader_renew(s->reader) != OK)
         return;
-    s->room.commit = s->job ? 0 : commit; /* the catalogue follows at the job's end */
+    s->room.commit = s->has_writer ? 0 : commit; /* the catalogue follows at the job's end */
     s->room.used_bytes = kv_slots_bytes(s->reader);
     s->room.kept_bytes = 0;
     for (uint32_t i = 0; i < s->tables.kept_count; i++)

@@ -178,7 +178,7 @@ void boot_shards(struct machines *m, struct store **stores, struct view *view,
     const struct node *n = m->node;
     uint32_t shards = n->topology.shards;
     m->node->hints_pace = &m->hints_pace;
-    m->job_pace = (struct job_pace){.share = JOB_SHARE_HALF};
+    job_pace_init(&m->job_pace, m->node->merge_threads);
     m->node->job_pace = &m->job_pace;
     m->node->gates = m->gates = xcalloc(m->loops_count, sizeof *m->gates);
     m->node->gates_count = m->loops_count;

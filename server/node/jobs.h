@@ -1,16 +1,11 @@
-/* The background jobs' endpoint (ENDPOINT_JOBS): flushes, purges, checks, copies, one step at a
- * time, in turn. On a thread of its own.
- *
- * Further ones (from ENDPOINT_MERGES on) run the compactions and sweeps of runs, so that flushes do
- * not queue behind their reads.
+/* A job thread. It runs the jobs that shards send it (server/shard/file_job.h), one step at a time.
+ * The node has one at ENDPOINT_JOBS, and its merge threads from ENDPOINT_MERGES on.
  *
  * The first one also syncs the commit log where nobody waits for that (SYNC_PERIODIC), so that the
  * log's thread can go on writing.
  *
- * Flushes go one after the other, as each frees memory when it is done
- * (storage/memory/memtable_pool.h); what else there is takes turns, a step each, between theirs. A
- * job whose step fails ends, also on a full disk: its shard begins another one, with the schema of
- * then.
+ * Jobs with priority get every second step, and the others take turns in between. A job whose step
+ * fails ends, also on a full disk: its shard begins another one, with the schema of then.
  *
  * A step is one LMDB transaction. While no job is urgent the thread rests after each as long as
  * it took, so that the loops on the same processors, and the log on the same disk, have half of the
@@ -23,11 +18,10 @@
 #include "server/shard/node.h"
 
 struct jobs {
-    struct message_queue out, flushes, others;
+    struct message_queue out, priority, others;
     /* Syncs of the log, which go before all else. */
     struct message_queue syncs;
-    /* The last step was a flush's. */
-    bool flushed;
+    bool last_had_priority;
     /* When the last step began; MONO_NEVER once its rest was taken. */
     struct mono_us began;
     /* The share of the time that is for such steps: see job_pace.h. */
@@ -43,7 +37,7 @@ struct jobs {
 
 void jobs_init(struct jobs *j);
 void jobs_free(struct jobs *j);
-/* Takes a VERB_FLUSH, PURGE, CHECK, COPY, MERGE or LOG_SYNC. */
+/* Takes a VERB_JOB or a VERB_LOG_SYNC. */
 void jobs_message(struct jobs *j, struct message *m);
 /* Runs one step of the next job, if one is due. True if it did something. */
 bool jobs_step(struct jobs *j, struct now now);

@@ -193,10 +193,10 @@ static void press(struct log_writer *w)
     int shard = commitlog_pressure(w->log, w->flushed_seq);
     if (shard < 0)
         return;
-    struct message_flush *f = xcalloc(1, sizeof *f);
-    f->head = (struct message){.from = ENDPOINT_LOG, .to = (uint16_t)shard, .verb = VERB_FLUSH};
+    struct message *f = xcalloc(1, sizeof *f);
+    *f = (struct message){.from = ENDPOINT_LOG, .to = (uint16_t)shard, .verb = VERB_FLUSH};
     w->pressed = shard;
-    message_push(&w->out, &f->head);
+    message_push(&w->out, f);
 }
 
 /* --- What nodetool compact and continuous backups ask for ------------------------------------- */

@@ -113,16 +113,14 @@ static void learn_lasting(struct counters *c, struct secret *s)
     if (get_secret(c, lasting_key, s))
         return;
     draw_secret(c, s);
-    /* If that fails, or a copy of the file takes its place, the next start draws others. */
+    /* If that fails, the next start draws others. */
     (void)put_secret(c, lasting_key, bytes_of(s->bytes, SECRET_BYTES));
 }
 
-/* What the last process has left may be used by this one alone, so it is taken away first. While
- * the file is copied that may not last. */
+/* What the last process has left may be used by this one alone, so it is taken away first. */
 static void learn_passing(struct counters *c, struct secret *s)
 {
-    bool taken = c->shard->file_jobs == 0 && get_secret(c, passing_key, s) &&
-                 put_secret(c, passing_key, BYTES_NULL);
+    bool taken = get_secret(c, passing_key, s) && put_secret(c, passing_key, BYTES_NULL);
     if (!taken)
         draw_secret(c, s);
 }

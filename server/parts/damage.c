@@ -23,8 +23,6 @@ static err_t note_promises(struct shard *s, const struct table *t)
 static err_t close_holes(struct shard *s, const struct table *t, uint64_t *dropped)
 {
     uint64_t lost = store_holes(s->store, t).lost;
-    if (store_is_busy(s->store))
-        return OK;
     TRY(note_promises(s, t));
     TRY(counters_close_holes(s, t));
     *dropped += lost;
@@ -80,6 +78,7 @@ struct damage {
         bool is_walked;
         struct tree_position at;
     } tables[OWN_TABLES];
+    struct file_job job;
     uint64_t dropped;
     struct mono_us due;
     bool is_drained;
@@ -122,19 +121,26 @@ static void step(struct damage *d, struct own_table *x, const struct table *t)
     x->at = (struct tree_position){0};
 }
 
-static void tick(struct part *p)
+/* The work is small, and is done at once on the shard's thread. */
+static bool step_all(struct file_job *j)
 {
-    struct damage *d = of_part(p);
+    struct damage *d = container_of(j, struct damage, job);
     struct shard *s = d->shard;
-    d->due = MONO_NEVER;
-    if (d->is_drained || s->file_jobs || store_is_busy(s->store) || !store_has_met_damage(s->store))
-        return;
     for (size_t i = 0; i < OWN_TABLES; i++) {
         const struct table *t =
             schema_table(s->host.schema, bytes_str("system"), bytes_str(own_tables[i]));
         if (t)
             step(d, &d->tables[i], t);
     }
+    return false;
+}
+
+static void tick(struct part *p)
+{
+    struct damage *d = of_part(p);
+    d->due = MONO_NEVER;
+    if (!d->is_drained && store_has_met_damage(d->shard->store))
+        file_job_ask(&d->job, false);
 }
 
 static struct mono_us deadline(const struct part *p)
@@ -145,6 +151,7 @@ static struct mono_us deadline(const struct part *p)
 static void drain(struct part *p)
 {
     of_part(p)->is_drained = true;
+    file_job_withdraw(&of_part(p)->job);
 }
 
 static void metrics(const struct part *p, struct shard_metrics *out)
@@ -168,7 +175,9 @@ void damage_new(struct shard *s)
                                             .drain = drain,
                                             .metrics = metrics,
                                             .free = free_part};
+    static const struct file_job_calls job = {.class = JOB_CLASS_MAINTENANCE, .begin = step_all};
     struct damage *d = xcalloc(1, sizeof *d);
     *d = (struct damage){.part.calls = &calls, .shard = s, .due = MONO_NEVER};
+    file_job_init(&d->job, &s->file, &job);
     shard_add_part(s, &d->part);
 }

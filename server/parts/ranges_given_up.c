@@ -14,10 +14,7 @@
 
 #include <stdlib.h>
 
-enum {
-    BUSY_US = 5 * 1000,      /* between looks whether the file is free */
-    FAILED_US = 1000 * 1000, /* before something that failed is tried again */
-};
+enum { FAILED_US = 1000 * 1000 }; /* before something that failed is tried again */
 static const char state_key[] = "given";
 
 /* Ranges that leave this node with the step BOTH of a change. */
@@ -44,11 +41,10 @@ struct ranges_given_up {
     bool is_back, is_stale; /* stale: the ranges have changed since it began */
     bool flushed;           /* since the last walk */
     bool emptied;           /* a whole walk has gone over `back` */
-    struct message_purge step;
+    struct file_job job;
+    bool walk_is_done; /* by the last step of the job */
     struct message flush;
-    bool step_out, flush_out, drained;
-    /* True if the next step could not begin, as another job had the store's turn. */
-    bool waits_for_turn;
+    bool flush_out, drained;
     /* Cleanups that wait for the next walk, and for this one. */
     struct message_queue asks, asked;
     struct mono_us due;
@@ -431,51 +427,46 @@ static void begin_walk(struct ranges_given_up *g)
     g->asks = (struct message_queue){0};
 }
 
-/* It has the store's turn for one step at a time, as a purge has: flushes come in between. */
-static void begin_step(struct ranges_given_up *g, const struct token_map *tokens)
+static bool walk_is_outdated(const struct ranges_given_up *g)
 {
-    struct shard *s = g->shard;
-    g->waits_for_turn = shard_has_job(s) || !emptying_begin(g->walk, tokens);
-    if (g->waits_for_turn) {
-        if (s->flush_out && is_awaited(g))
-            __atomic_store_n(&s->flush.urgent, true, __ATOMIC_RELAXED);
-        g->due = after_us(g, BUSY_US);
-        return;
-    }
-    uint32_t share = shard_job_share(s);
-    g->step = (struct message_purge){.head = {.sender = &g->sender,
-                                              .from = s->id,
-                                              .to = ENDPOINT_JOBS,
-                                              .verb = VERB_PURGE,
-                                              .needs_reply = true},
-                                     .emptying = g->walk,
-                                     .urgent = g->is_back || share == JOB_SHARE_ALL,
-                                     .share = share};
-    g->step_out = true;
-    s->file_jobs++;
-    message_push(&s->out, &g->step.head);
+    return g->is_stale || g->is_back != (g->back.count != 0);
 }
 
-static void step_ended(struct ranges_given_up *g, err_t err)
+/* A walk has the data file for one step at a time. The ranges may have changed while it waited. */
+static bool begin_step(struct file_job *j)
 {
-    g->step_out = false;
-    g->shard->file_jobs--;
+    struct ranges_given_up *g = container_of(j, struct ranges_given_up, job);
+    g->due = after_us(g, 0);
+    if (g->walk == NULL || walk_is_outdated(g) || g->unsaved ||
+        !emptying_begin(g->walk, g->is_back ? &g->back : &g->given))
+        return false;
+    uint32_t share = shard_job_share(g->shard);
+    file_job_set_urgent(j, g->is_back || share == JOB_SHARE_ALL);
+    g->walk_is_done = false;
+    file_job_send(j, share);
+    return true;
+}
+
+static err_t take_step(struct file_job *j, int64_t budget_us, bool *done, struct fail *fail)
+{
+    struct ranges_given_up *g = container_of(j, struct ranges_given_up, job);
+    *done = true;
+    return emptying_step(g->walk, budget_us, &g->walk_is_done, fail);
+}
+
+static void step_ended(struct file_job *j, err_t err)
+{
+    struct ranges_given_up *g = container_of(j, struct ranges_given_up, job);
     err_t end_err = emptying_end(g->walk);
     if (err != OK || end_err != OK) /* jobs has logged why */
         g->due = after_us(g, FAILED_US);
-    else if (g->step.done && !g->is_stale)
+    else if (g->walk_is_done && !g->is_stale)
         end_walk(g);
-    else /* in a later turn of the loop, so that a flush can come first */
-        g->due = after_us(g, 1);
 }
 
 static void reply(struct sender *sender, struct message *m)
 {
     struct ranges_given_up *g = container_of(sender, struct ranges_given_up, sender);
-    if (m == &g->step.head) {
-        step_ended(g, m->err);
-        return;
-    }
     g->flush_out = false;
     g->flushed = m->err == OK;
     g->due = after_us(g, g->flushed ? 0 : FAILED_US);
@@ -485,7 +476,7 @@ static void reply(struct sender *sender, struct message *m)
 
 static bool has_work(const struct ranges_given_up *g)
 {
-    return !g->drained && !g->step_out && !g->flush_out &&
+    return !g->drained && !file_job_is_out(&g->job) && !g->flush_out &&
            (g->unsaved || g->given.count || g->walk || g->asks.head);
 }
 
@@ -500,24 +491,15 @@ static void tick(struct part *p)
         shard_open_again(g->shard);
     if (!has_work(g))
         return;
-    if (g->walk && (g->is_stale || g->is_back != (g->back.count != 0)))
+    if (g->walk && walk_is_outdated(g))
         give_up_walk(g);
     const struct token_map *tokens = g->back.count ? &g->back : &g->given;
     if (g->walk == NULL && waits_for_flush(g, tokens))
         return;
     if (g->walk == NULL)
         begin_walk(g);
-    begin_step(g, tokens);
-}
-
-/* A sweep takes the store's turn again and again, so it is not enough to look now and then. */
-static void job_ended(struct part *p)
-{
-    struct ranges_given_up *g = ranges_given_up_of(p);
-    if (g->walk && g->waits_for_turn && !store_is_filling(g->shard->store)) {
-        g->due = g->shard->host.now.mono;
-        tick(p);
-    }
+    file_job_ask(&g->job, is_awaited(g));
+    g->due = MONO_NEVER;
 }
 
 static struct mono_us deadline(const struct part *p)
@@ -534,13 +516,14 @@ static void drain(struct part *p)
 {
     struct ranges_given_up *g = ranges_given_up_of(p);
     g->drained = true;
+    file_job_withdraw(&g->job);
     answer(g, &g->asks, ERR_CANCELLED, 0);
     answer(g, &g->asked, ERR_CANCELLED, 0);
 }
 
 static bool is_idle(const struct part *p)
 {
-    return !ranges_given_up_of(p)->step_out && !ranges_given_up_of(p)->flush_out;
+    return !ranges_given_up_of(p)->flush_out;
 }
 
 static void free_part(struct part *p)
@@ -606,7 +589,7 @@ static const struct part_calls calls = {.admin = admin,
                                         .fence = fence,
                                         .view_changed = view_changed,
                                         .tick = tick,
-                                        .flushed = job_ended,
+
                                         .deadline = deadline,
                                         .drain = drain,
                                         .is_idle = is_idle,
@@ -614,10 +597,13 @@ static const struct part_calls calls = {.admin = admin,
 
 void ranges_given_up_new(struct shard *s)
 {
+    static const struct file_job_calls job = {JOB_CLASS_MAINTENANCE, begin_step, take_step,
+                                              step_ended, NULL};
     struct ranges_given_up *g = xcalloc(1, sizeof *g);
     g->part.calls = &calls;
     g->sender.reply = reply;
     g->shard = s;
+    file_job_init(&g->job, &s->file, &job);
     load(g);
     look_at_view(g);
     shard_add_part(s, &g->part);

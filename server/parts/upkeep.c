@@ -17,6 +17,8 @@ void upkeep_new(struct shard *s)
     u->sender.reply = reply;
     u->shard = s;
     u->copy_due = u->release_due = MONO_NEVER;
+    upkeep_copy_init(u);
+    file_job_init(&u->dropper, &s->file, &upkeep_dropper_calls);
     arena_init(&u->arena, 0);
     shard_add_part(s, &u->part);
 }
@@ -48,13 +50,14 @@ void upkeep_answer(struct upkeep *u, err_t err, uint64_t seq)
         schema_unref(u->restore_schema);
     u->restore_schema = NULL;
     if (!is_copying(u)) {
-        upkeep_give_up_file(u);
+        file_job_withdraw(&u->copier);
         u->dumps = NULL;
         u->dumps_count = 0;
     }
     tree_position_free(&u->drop_at);
     u->drop_at = (struct tree_position){0};
     u->dropping = false;
+    file_job_withdraw(&u->dropper);
     u->next = 0;
     if (err == ERR_CORRUPT && store_is_damaged(u->shard->store))
         fail_set(&container_of(m, struct message_admin, head)->fail, err,
@@ -94,8 +97,7 @@ static void upkeep_end_turn(struct part *p)
     if (u->asks.head == NULL || is_copying(u) || u->check_out)
         return;
     if (u->dropping) {
-        if (!shard_has_job(u->shard))
-            upkeep_drop_some(u);
+        file_job_ask(&u->dropper, false);
         return;
     }
     enum admin_call_kind call = ask_of(u)->call;
@@ -106,7 +108,7 @@ static void upkeep_end_turn(struct part *p)
     else if (call == ADMIN_COMPACT)
         upkeep_begin_compact(u);
     else if (call == ADMIN_COPY)
-        upkeep_begin_table_copy(u);
+        file_job_ask(&u->copier, false);
 }
 
 static struct mono_us upkeep_deadline(const struct part *p)
@@ -114,7 +116,7 @@ static struct mono_us upkeep_deadline(const struct part *p)
     const struct upkeep *u = upkeep_of(p);
     if (is_copying(u))
         return u->copy_due.us < u->release_due.us ? u->copy_due : u->release_due;
-    bool has_work = (u->dropping && !shard_has_job(u->shard)) ||
+    bool has_work = (u->dropping && u->shard->file.writer == NULL) ||
                     (is_restoring(u) && may_restore(u) && !u->restore_full);
     return has_work ? u->shard->host.now.mono : u->release_due;
 }
@@ -138,11 +140,7 @@ static void upkeep_tick(struct part *p)
 
 static void reply(struct sender *sender, struct message *m)
 {
-    struct upkeep *u = container_of(sender, struct upkeep, sender);
-    if (m == &u->copy.head)
-        upkeep_copy_returned(u, m->err);
-    else
-        upkeep_check_ended(u, m->err);
+    upkeep_check_ended(container_of(sender, struct upkeep, sender), m->err);
 }
 
 static void upkeep_drain(struct part *p)
@@ -151,7 +149,7 @@ static void upkeep_drain(struct part *p)
     bool is_running = (is_copying(u) && !u->is_unasked) || u->check_out;
     struct message *running = is_running ? message_pop(&u->asks) : NULL;
     u->drained = true;
-    __atomic_store_n(&u->copy.given_up, true, __ATOMIC_RELAXED);
+    __atomic_store_n(&u->copy_is_given_up, true, __ATOMIC_RELAXED);
     while (u->asks.head)
         upkeep_answer(u, ERR_CANCELLED, 0);
     if (running)
@@ -170,7 +168,7 @@ static void upkeep_drain(struct part *p)
 static void queue_ask(struct upkeep *u, struct message_admin *m)
 {
     if (u->is_unasked)
-        __atomic_store_n(&u->copy.given_up, true, __ATOMIC_RELAXED);
+        __atomic_store_n(&u->copy_is_given_up, true, __ATOMIC_RELAXED);
     if (u->drained)
         message_reply(&u->shard->out, &m->head, ERR_CANCELLED);
     else
@@ -205,8 +203,8 @@ static json_t *progress_of_own(const struct upkeep *u, struct arena *a)
     const json_t *args = is_asked ? ask_of(u)->args : NULL;
     const char *table = is_asked ? upkeep_snapshot_table(u) : NULL;
     size_t bytes, total;
-    if (u->copy.job) {
-        copy_job_progress(u->copy.job, &bytes, &total);
+    if (u->copy) {
+        copy_job_progress(u->copy, &bytes, &total);
         return progress(table ? "Snapshot" : "Compaction", table, bytes, total, "bytes");
     }
     if (u->check_out) {

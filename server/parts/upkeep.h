@@ -2,12 +2,12 @@
  * scrub), copy tables out of it (snapshot) and take them back (restoresnapshot). It does one after
  * another, in the order in which it was asked.
  *
- *   VERB_ADMIN ──▶ asks ──▶ a copy: a job (VERB_COPY)            ──▶ the ask's reply
+ *   VERB_ADMIN ──▶ asks ──▶ a copy: a job (file_job.h)           ──▶ the ask's reply
  *                      ├──▶ a check: as a repair asks for it (VERB_REPAIR_ASK)
  *                      └──▶ rows taken back: a chunk a turn, each when the log has the one before
  *
- * Flushes go on beside a copy. When that has all, no further job begins; it follows the one that is
- * under way to its end, and ends before the next.
+ * Flushes go on beside a copy. When that has all, it asks for the file. It follows what
+ * other jobs write until its turn comes, and ends in that turn.
  *
  * Two things it does unasked. It has the rest of a large dropped table emptied, a piece at a time,
  * with a pause in which other jobs may begin. And it rewrites a file that has been mostly free for

@@ -49,14 +49,19 @@ static void answer_check(struct upkeep *u, err_t err)
     upkeep_answer(u, err == ERR_NOT_FOUND && !checked_table(u) ? OK : err, 0);
 }
 
-void upkeep_drop_some(struct upkeep *u)
+static bool drop_some(struct file_job *j)
 {
+    struct upkeep *u = container_of(j, struct upkeep, dropper);
     const struct table *t = checked_table(u);
     bool more = false;
     err_t err = t ? damage_drop_some(u->shard, t, &u->drop_at, &u->dropped, &more) : ERR_NOT_FOUND;
     if (err != OK || !more)
         answer_check(u, err);
+    return false;
 }
+
+const struct file_job_calls upkeep_dropper_calls = {.class = JOB_CLASS_MAINTENANCE,
+                                                    .begin = drop_some};
 
 /* A replica that gave up votes would vote as if it had never had them: repair brings them back. */
 static bool has_shared_votes(const struct upkeep *u)

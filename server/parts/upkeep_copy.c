@@ -3,50 +3,23 @@
 
 #include "server/shard/compaction_history.h"
 
-enum { FOLLOW_US = 10 * 1000 };
+enum { FOLLOW_US = 10 * 1000, STEP_BYTES = 1 << 20 };
 
-static bool copy_has_file(const struct upkeep *u)
+/* Returns the share of the time, and notes when it is to be updated. */
+static uint32_t next_share(struct upkeep *u)
 {
-    return u->claims_file && u->shard->file_jobs == 1 && !store_is_busy(u->shard->store);
-}
-
-bool upkeep_claim_file(struct upkeep *u)
-{
-    u->shard->file_jobs += !u->claims_file;
-    u->claims_file = true;
-    return copy_has_file(u);
-}
-
-void upkeep_give_up_file(struct upkeep *u)
-{
-    u->shard->file_jobs -= u->claims_file;
-    u->claims_file = false;
-}
-
-static void update_share(struct upkeep *u)
-{
-    __atomic_store_n(&u->copy.share, shard_pass_share(u->shard), __ATOMIC_RELAXED);
+    uint32_t share = shard_pass_share(u->shard);
     u->copy_due = u->shard->pace.due;
-}
-
-static void send_copy(struct upkeep *u)
-{
-    u->copy.head = (struct message){.sender = &u->sender,
-                                    .from = u->shard->id,
-                                    .to = ENDPOINT_JOBS,
-                                    .verb = VERB_COPY,
-                                    .needs_reply = true};
-    u->copy_out = true;
-    update_share(u);
-    u->copy_is_alone = copy_has_file(u);
-    message_push(&u->shard->out, &u->copy.head);
+    return share;
 }
 
 void upkeep_begin_copy(struct upkeep *u, struct copy_job *job, struct fail *fail)
 {
-    upkeep_give_up_file(u);
-    u->copy = (struct message_copy){.job = job, .store = u->shard->store, .fail = fail};
-    send_copy(u);
+    u->copy = job;
+    u->copy_fail = fail;
+    u->copy_is_given_up = false;
+    file_job_set_urgent(&u->copier, false);
+    file_job_send(&u->copier, next_share(u));
 }
 
 /* What was dropped is not worth copying. */
@@ -118,15 +91,25 @@ void upkeep_compact_unasked(struct upkeep *u)
 static void end_copy(struct upkeep *u, err_t err)
 {
     err_t end_err =
-        store_copy_end(u->shard->store, u->copy.job, err == OK, &u->copy_result, u->copy.fail);
+        store_copy_end(u->shard->store, u->copy, err == OK, &u->copy_result, u->copy_fail);
     u->copy_err = err == OK ? end_err : err;
-    u->copy.job = NULL;
-    upkeep_give_up_file(u);
-    send_copy(u);
+    u->copy = NULL;
+    file_job_withdraw(&u->copier);
+    file_job_send(&u->shedder, next_share(u));
 }
 
-static void copy_ended(struct upkeep *u)
+static err_t shed_some(struct file_job *j, int64_t budget_us, bool *done, struct fail *fail)
 {
+    (void)budget_us;
+    (void)fail;
+    *done = store_shed_step(container_of(j, struct upkeep, shedder)->shard->store);
+    return OK;
+}
+
+static void copy_ended(struct file_job *j, err_t shed_err)
+{
+    struct upkeep *u = container_of(j, struct upkeep, shedder);
+    (void)shed_err;
     struct copy_result result = u->copy_result;
     err_t err = u->copy_err;
     if (err == OK && (u->is_unasked || ask_of(u)->call == ADMIN_COMPACT))
@@ -150,27 +133,61 @@ static void copy_ended(struct upkeep *u)
     }
 }
 
-void upkeep_copy_returned(struct upkeep *u, err_t err)
+/* The copy of a table needs the file for a moment to begin. Every copy needs it for its last
+ * step. */
+static bool take_file(struct file_job *j)
 {
-    u->copy_out = false;
-    if (u->copy.job == NULL) {
-        copy_ended(u);
-        return;
+    struct upkeep *u = container_of(j, struct upkeep, copier);
+    if (u->copy == NULL) {
+        upkeep_begin_table_copy(u);
+        return false;
     }
-    if (err == OK && u->copy.given_up)
+    file_job_send(j, next_share(u));
+    return true;
+}
+
+/* A failure is reported to whoever asked for the copy. */
+static err_t copy_some(struct file_job *j, int64_t budget_us, bool *done, struct fail *fail)
+{
+    struct upkeep *u = container_of(j, struct upkeep, copier);
+    (void)budget_us;
+    (void)fail;
+    if (__atomic_load_n(&u->copy_is_given_up, __ATOMIC_RELAXED))
+        return ERR_CANCELLED;
+    return copy_job_step(u->copy, STEP_BYTES, done, u->copy_fail);
+}
+
+/* Unless it has failed, the copy has all that is in the file now. */
+static void copy_returned(struct file_job *j, err_t err)
+{
+    struct upkeep *u = container_of(j, struct upkeep, copier);
+    if (err == OK && u->copy_is_given_up)
         err = ERR_CANCELLED;
-    if (err != OK || (u->copy_is_alone && copy_has_file(u))) {
+    if (err != OK || file_job_is_writer(j)) {
         end_copy(u, err);
         return;
     }
-    (void)upkeep_claim_file(u);
+    file_job_ask(j, false);
     u->copy_due.us = u->shard->host.now.mono.us + FOLLOW_US;
 }
 
 void upkeep_follow_copy(struct upkeep *u)
 {
-    if (u->copy_out)
-        update_share(u);
-    else if (u->copy.job && (u->copy_due.us <= u->shard->host.now.mono.us || copy_has_file(u)))
-        send_copy(u);
+    if (!is_copying(u))
+        return;
+    struct file_job *j = u->copy ? &u->copier : &u->shedder;
+    if (file_job_is_out(j))
+        file_job_set_share(j, next_share(u));
+    else if (u->copy_due.us <= u->shard->host.now.mono.us)
+        file_job_send(j, next_share(u));
+}
+
+void upkeep_copy_init(struct upkeep *u)
+{
+    static const struct file_job_calls copier = {JOB_CLASS_COPY, take_file, copy_some,
+                                                 copy_returned, NULL};
+    static const struct file_job_calls shedder = {JOB_CLASS_COPY, NULL, shed_some, copy_ended,
+                                                  NULL};
+    file_job_init(&u->copier, &u->shard->file, &copier);
+    file_job_init(&u->shedder, &u->shard->file, &shedder);
 }

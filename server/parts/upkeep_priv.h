@@ -15,12 +15,12 @@ struct upkeep {
     struct shard *shard;
     struct message_queue asks; /* the first one is under way */
     bool drained;
-    size_t next;              /* of the ask's tables: the one under way, or to begin with */
-    struct message_copy copy; /* … */
-    bool copy_out;
-    /* The copy counts in file_jobs, because it is about to begin or has had all once; no other job
-     * ran when its last step was sent. */
-    bool claims_file, copy_is_alone;
+    size_t next; /* of the ask's tables: the one under way, or to begin with */
+    /* These copy, free the file that a copy has left, and drop damaged entries. */
+    struct file_job copier, shedder, dropper;
+    struct copy_job *copy; /* NULL: none is under way */
+    struct fail *copy_fail;
+    bool copy_is_given_up; /* atomic */
     /* When the copy is sent again, or while it is out, when its share is updated. */
     struct mono_us copy_due;
     /* How it has ended, while the file that it leaves is shed. */
@@ -51,7 +51,7 @@ struct upkeep {
 
 static inline bool is_copying(const struct upkeep *u)
 {
-    return u->copy.job || u->copy_out;
+    return u->copy || file_job_is_out(&u->shedder);
 }
 
 static inline struct message_admin *ask_of(const struct upkeep *u)
@@ -64,26 +64,23 @@ void upkeep_answer(struct upkeep *u, err_t err, uint64_t seq);
 const struct table *upkeep_find_table(const struct schema *s, const char *name, struct fail *fail);
 
 /* upkeep_copy.c */
-/* Keeps further jobs from the shard's file, until a copy begins or the claim is given up. True if
- * none is at it any more. */
-bool upkeep_claim_file(struct upkeep *u);
-void upkeep_give_up_file(struct upkeep *u);
+void upkeep_copy_init(struct upkeep *u);
 void upkeep_begin_copy(struct upkeep *u, struct copy_job *job, struct fail *fail);
 void upkeep_begin_compact(struct upkeep *u);
 /* Begins a compaction if the file has been mostly free for long, or the disk needs its space. */
 void upkeep_compact_unasked(struct upkeep *u);
 /* Sends the copy's next step if that is due. */
 void upkeep_follow_copy(struct upkeep *u);
-void upkeep_copy_returned(struct upkeep *u, err_t err);
 
 /* upkeep_check.c */
 void upkeep_begin_check(struct upkeep *u);
 void upkeep_check_ended(struct upkeep *u, err_t err);
-void upkeep_drop_some(struct upkeep *u);
+extern const struct file_job_calls upkeep_dropper_calls;
 
 /* server/backup/rows/snapshot_rows.c */
 /* Returns the table that the current ask copies or restores, or NULL if it does neither. */
 const char *upkeep_snapshot_table(const struct upkeep *u);
+/* The copier must be the writer of the data file. */
 void upkeep_begin_table_copy(struct upkeep *u);
 /* Notes the dumps, or the copy of a table, that have ended well. */
 void upkeep_note_copy(struct upkeep *u, size_t bytes);

@@ -550,7 +550,8 @@ static void latency_reply(struct sender *sender, struct message *m)
         return;
     int64_t rate = schedule_rate(a->schedule),
             p99_us = (int64_t)histogram_quantile_us(&lately, 0.99);
-    if (repairer_note_latency(a->repairer, p99_us, lately.count, !is_moving(a)))
+    repairer_note_latency(a->repairer, p99_us, lately.count, !is_moving(a));
+    if (job_pace_note_latency(a->shard->node->job_pace, p99_us, lately.count, !is_moving(a)))
         a->latency_due.us = now_of(a).mono.us + LATENCY_US;
     if (!members_change(a))
         schedule_latency(a->schedule, p99_us, lately.count);

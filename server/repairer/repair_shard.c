@@ -26,14 +26,14 @@ enum {
 
 struct repair_shard {
     struct part part;
-    struct sender checks_sender;
     struct shard *shard;
     struct message_queue work;  /* SUMS, TABLES, ENTRIES, ROWS, LEAVES: in turn */
     struct message_queue takes; /* TAKE: in turn, as there is room for their rows */
     struct mono_us takes_due;
     struct message_queue checks; /* CHECK: the first one is under way */
-    struct message_check check;
-    bool check_out, drained;
+    struct file_job job;
+    struct check_job *check; /* while the job is out */
+    bool drained;
     uint8_t lacks; /* what control was told last */
     struct mono_us check_began;
     struct token check_to; /* of the part that is out */
@@ -45,13 +45,13 @@ static struct message_repair *repair_of(struct message *m)
 }
 
 static const struct part_calls calls;
-static void check_reply(struct sender *sender, struct message *m);
+static const struct file_job_calls check_calls;
 
 void repair_shard_new(struct shard *s)
 {
     struct repair_shard *r = xcalloc(1, sizeof *r);
     r->part.calls = &calls;
-    r->checks_sender.reply = check_reply;
+    file_job_init(&r->job, &s->file, &check_calls);
     r->shard = s;
     shard_add_part(s, &r->part);
 }
@@ -61,16 +61,10 @@ static struct repair_shard *of_part(const struct part *p)
     return container_of(p, struct repair_shard, part);
 }
 
-static bool is_idle(const struct part *p)
-{
-    return !of_part(p)->check_out;
-}
-
 static void free_part(struct part *p)
 {
     struct repair_shard *r = of_part(p);
-    ensure(r->work.head == NULL && r->takes.head == NULL && r->checks.head == NULL &&
-           !r->check_out);
+    ensure(r->work.head == NULL && r->takes.head == NULL && r->checks.head == NULL);
     free(r);
 }
 
@@ -423,10 +417,11 @@ static struct token part_end(const struct message_repair *m, struct token to)
     return end.value < to.value ? end : to;
 }
 
-static void maybe_begin_check(struct repair_shard *r)
+static bool begin_check(struct file_job *j)
 {
+    struct repair_shard *r = container_of(j, struct repair_shard, job);
     struct shard *s = r->shard;
-    while (r->checks.head && !r->check_out && !shard_has_job(s) && !r->drained) {
+    while (r->checks.head) {
         struct message_repair *m = repair_of(r->checks.head);
         const struct repair_ask *a = m->ask;
         const struct table *t = table_of(r, a);
@@ -435,33 +430,30 @@ static void maybe_begin_check(struct repair_shard *r)
             continue;
         }
         r->check_to = part_end(m, a->ranges[m->range].to);
-        r->check.job = store_check_begin(s->store, t, m->after, r->check_to, s->host.now);
-        /* Somebody else writes: at the end of another turn */
-        if (r->check.job == NULL)
-            return;
+        r->check = store_check_begin(s->store, t, m->after, r->check_to, s->host.now);
+        ensure(r->check != NULL);
         if (m->only_look)
-            check_job_only_look(r->check.job);
-        r->check_out = true;
-        s->file_jobs++;
+            check_job_only_look(r->check);
         r->check_began = s->host.now.mono;
-        r->check.head = (struct message){.sender = &r->checks_sender,
-                                         .from = s->id,
-                                         .to = ENDPOINT_JOBS,
-                                         .verb = VERB_CHECK,
-                                         .needs_reply = true};
-        message_push(&s->out, &r->check.head);
+        file_job_send(j, JOB_SHARE_HALF);
+        return true;
     }
+    return false;
 }
 
-static void check_ended(struct repair_shard *r, err_t job_err)
+static err_t step_check(struct file_job *j, int64_t budget_us, bool *done, struct fail *fail)
 {
+    return check_job_step(container_of(j, struct repair_shard, job)->check, budget_us, done, fail);
+}
+
+static void check_ended(struct file_job *j, err_t job_err)
+{
+    struct repair_shard *r = container_of(j, struct repair_shard, job);
     struct shard *s = r->shard;
     struct message_repair *m = repair_of(r->checks.head);
     struct check_result part = {0};
-    err_t err = store_check_end(s->store, r->check.job, &part);
-    r->check.job = NULL;
-    r->check_out = false;
-    s->file_jobs--;
+    err_t err = store_check_end(s->store, r->check, &part);
+    r->check = NULL;
     if (job_err != OK || err != OK || r->drained) {
         end_check(r, job_err != OK ? job_err : err != OK ? err : ERR_CANCELLED);
         return;
@@ -480,6 +472,9 @@ static void check_ended(struct repair_shard *r, err_t job_err)
     if (r->check_to.value == m->ask->ranges[m->range].to.value && ++m->range < m->ask->ranges_count)
         m->after = m->ask->ranges[m->range].after;
 }
+
+static const struct file_job_calls check_calls = {JOB_CLASS_MAINTENANCE, begin_check, step_check,
+                                                  check_ended, NULL};
 
 static void ask_check(struct repair_shard *r, struct message_repair *m)
 {
@@ -537,11 +532,6 @@ static void repaired(struct repair_shard *r, struct message_repair *m)
         answer(r, m, err);
 }
 
-static void check_reply(struct sender *sender, struct message *m)
-{
-    check_ended(container_of(sender, struct repair_shard, checks_sender), m->err);
-}
-
 static err_t heal(struct repair_shard *r, const struct repair_ask *a)
 {
     const struct table *t = table_of(r, a);
@@ -558,7 +548,7 @@ static bool is_flushed(const struct repair_shard *r, const struct repair_ask *a)
     bool in_memory = true, in_level;
     if (t)
         store_holds(s->store, t, &in_memory, &in_level);
-    return !a->with_others && !in_memory && !shard_has_job(s) && !store_has_runs(s->store, t);
+    return !a->with_others && !in_memory && s->file.writer == NULL && !store_has_runs(s->store, t);
 }
 
 static void flush_ranges(struct repair_shard *r, struct message_repair *m)
@@ -632,9 +622,11 @@ static void tick(struct part *p)
 
 static void end_turn(struct part *p)
 {
-    take_copied_rows(of_part(p));
-    work(of_part(p));
-    maybe_begin_check(of_part(p));
+    struct repair_shard *r = of_part(p);
+    take_copied_rows(r);
+    work(r);
+    if (r->checks.head && r->check == NULL)
+        file_job_ask(&r->job, false);
 }
 
 static void drain(struct part *p)
@@ -643,7 +635,7 @@ static void drain(struct part *p)
     r->drained = true;
     for (struct message *m; (m = message_pop(&r->work)) || (m = message_pop(&r->takes));)
         answer(r, repair_of(m), ERR_CANCELLED);
-    struct message *out = r->check_out ? message_pop(&r->checks) : NULL;
+    struct message *out = r->check ? message_pop(&r->checks) : NULL;
     for (struct message *m; (m = message_pop(&r->checks));)
         answer(r, repair_of(m), ERR_CANCELLED);
     if (out)
@@ -655,5 +647,5 @@ static const struct part_calls calls = {.message = message,
                                         .deadline = deadline,
                                         .end_turn = end_turn,
                                         .drain = drain,
-                                        .is_idle = is_idle,
+
                                         .free = free_part};

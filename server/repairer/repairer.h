@@ -136,9 +136,8 @@ void repairer_set_rate(struct repairer *r, uint32_t number, int64_t bytes_per_s)
 /* True while a command runs. */
 bool repairer_is_active(const struct repairer *r);
 /* Notes what clients' requests took lately; quiet: while nothing was moved. Copies for a change of
- * members, from this node and to it, go by that, and so does the node's job_pace. True if jobs
- * have worked since the last call. */
-bool repairer_note_latency(struct repairer *r, int64_t p99_us, uint64_t requests, bool quiet);
+ * members, from this node and to it, go by that. */
+void repairer_note_latency(struct repairer *r, int64_t p99_us, uint64_t requests, bool quiet);
 
 /* --- This node's part in the sessions of all nodes -------------------------------------------- */
 

@@ -3,9 +3,7 @@
  * it moves itself is bounded by the same rate. So are an operator's repairs, unless
  * stream_throughput_outbound is set.
  *
- * The floor is what costs a core a few hundredths of its time: to go slower would spare nobody.
- *
- * The same latency sets the share of the time for compactions, sweeps and cleanups. */
+ * The floor is what costs a core a few hundredths of its time: to go slower would spare nobody. */
 #include "cql/base/rate.h"
 #include "server/cluster/metadata/change.h"
 #include "server/repairer/repairer_priv.h"
@@ -21,10 +19,6 @@ enum {
 void repairer_pace_init(struct repairer *r)
 {
     r->pace = (struct pace){.least = RATE_LEAST, .factor = 1.5};
-    r->job_pace = (struct pace){.most = JOB_SHARE_ALL,
-                                .least = JOB_SHARE_LEAST,
-                                .factor = r->pace.factor,
-                                .rate = JOB_SHARE_HALF};
 }
 
 void repairer_pace_view_changed(struct repairer *r)
@@ -42,17 +36,11 @@ bool repairer_is_active(const struct repairer *r)
     return r->active_count > 0;
 }
 
-bool repairer_note_latency(struct repairer *r, int64_t p99_us, uint64_t requests, bool quiet)
+void repairer_note_latency(struct repairer *r, int64_t p99_us, uint64_t requests, bool quiet)
 {
-    struct job_pace *jobs = r->shard->node->job_pace;
-    bool have_worked = __atomic_exchange_n(&jobs->has_worked, false, __ATOMIC_RELAXED);
     pace_note(&r->pace, p99_us, requests, quiet);
     if (requests == 0)
         r->pace.rate = 0; /* there is nobody to spare */
-    pace_note(&r->job_pace, p99_us, requests, quiet && !have_worked);
-    uint32_t share = r->job_pace.quiet_p99_us > 0 ? (uint32_t)r->job_pace.rate : JOB_SHARE_HALF;
-    __atomic_store_n(&jobs->share, share, __ATOMIC_RELAXED);
-    return have_worked;
 }
 
 static bool may_go(const struct repairer *r, const struct message *m)

@@ -36,8 +36,6 @@ struct repairer {
     /* See repairer_pace.c. Answers are made, of which none is begun before `rest`; `resting` wait
      * for that. */
     struct pace pace;
-    /* Of the node's own jobs. Its rate is their share of the time: see job_pace.h. */
-    struct pace job_pace;
     bool members_change;
     uint32_t answering;
     struct mono_us rest;

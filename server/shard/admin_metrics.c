@@ -47,8 +47,8 @@ void shard_metrics_take(struct shard *s, struct shard_metrics *x)
         .scans_active = s->scans.count,
         .scans_held = s->scans.waiting_count,
         .scans_waited = s->scans.waited,
-        .flushes_active = s->flush_out,
-        .purges_active = s->purge_out,
+        .flushes_active = file_job_is_writer(&s->flush),
+        .purges_active = file_job_is_writer(&s->purge),
     };
     for (uint32_t i = 0; i < s->writes_count; i++)
         x->writes_waiting += s->writes[(s->writes_first + i) % SHARD_WRITES].count;

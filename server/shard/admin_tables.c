@@ -26,7 +26,7 @@ static err_t take_figures(struct shard *s, const struct table *t, bool histogram
     struct store_stats store;
     store_stats(s->store, &store);
     out->flushes = store.flushes;
-    out->flushes_active = s->flush_out;
+    out->flushes_active = file_job_is_writer(&s->flush);
     store_table_stats(s->store, t, &out->store);
     if (m) {
         const struct histogram *read = m->latencies[TABLE_READ], *write = m->latencies[TABLE_WRITE];

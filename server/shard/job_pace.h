@@ -1,17 +1,21 @@
 /* How much of their time a node's compactions, sweeps, cleanups, copies and flushes of streamed
  * rows may work. They rest for the remainder, so that clients have the processors and the disk. The
- * repairer of shard 0 sets the share by the clients' latency (server/repairer/repairer_pace.c).
+ * share follows the clients' latency.
  *
- * All shards share one of these. Its fields are atomic. */
+ * All shards share one of these. */
 #ifndef SERVER_SHARD_JOB_PACE_H
 #define SERVER_SHARD_JOB_PACE_H
 
+#include "repair/pace.h"
 #include "server/message/message.h"
 
 /* Shares of time, in thousandths. */
 enum { JOB_SHARE_LEAST = 250, JOB_SHARE_HALF = 500, JOB_SHARE_ALL = 1000 };
 
 struct job_pace {
+    struct pace controller; /* only for the thread of shard 0 */
+    uint32_t merge_threads;
+    /* All that follows is atomic. */
     uint32_t share;
     /* True if a job has worked since the clients' latency was last looked at. */
     bool has_worked;
@@ -20,6 +24,15 @@ struct job_pace {
     /* For each merge thread, how many jobs it has been sent and has not answered. */
     uint32_t merge_jobs[ENDPOINTS_MERGES_MAX];
 };
+
+void job_pace_init(struct job_pace *p, uint32_t merge_threads);
+/* Adjusts the share to the clients' latency, as pace_note() takes it. Returns true if jobs have
+ * worked since the last call. Only shard 0 calls it. */
+bool job_pace_note_latency(struct job_pace *p, int64_t p99_us, uint64_t requests, bool quiet);
+/* Returns the index of the merge thread with the fewest jobs, and counts one more for it until
+ * job_pace_leave_thread(). */
+uint32_t job_pace_take_thread(struct job_pace *p);
+void job_pace_leave_thread(struct job_pace *p, uint32_t index);
 
 /* Notes that a job of a shard has worked, and returns its share. requests: store_requests() now.
  * *seen is what that was the last time: a shard without requests has nobody to spare. */

@@ -116,58 +116,8 @@ struct message_trim {
     uint64_t flushed_seq;
 };
 
-/* VERB_FLUSH, shard → jobs with a job; or log → shard without one, one way: the shard is to flush
- * now, as the log is too long. */
-struct message_flush {
-    struct message head;
-    struct flush_job *job;
-    /* The flush is not to spare the clients. The shard may set this while the message is lent
-     * (atomic). */
-    bool urgent;
-    /* Else its share of the time: see job_pace.h. */
-    uint32_t share;
-};
-
-/* VERB_PURGE, shard → jobs: one step of a purge walk, or of one that empties ranges. */
-struct emptying;
-struct message_purge {
-    struct message head;
-    struct purge_job *job;
-    /* NULL: it is a purge. */
-    struct emptying *emptying;
-    /* It is not to spare the clients: requests wait for the walk's end, or they do not suffer. */
-    bool urgent;
-    /* Else its share of the time: see job_pace.h. */
-    uint32_t share;
-    /* Reply: the walk is at its end. Else it goes on when the shard has begun it again. */
-    bool done;
-};
-
-/* VERB_MERGE, shard → merges: a slice of a compaction or a sweep. */
-struct run_job;
-struct message_merge {
-    struct message head;
-    struct run_job *job;
-    /* Reply: when its first step began. The shard sets it to MONO_NEVER. */
-    struct mono_us began;
-};
-
-/* VERB_COPY, shard → jobs: a copy of the shard's file or tables, answered when it has all that
- * is in the file. */
-struct copy_job;
-struct message_copy {
-    struct message head;
-    /* NULL: it has ended, and the store is to shed what it has left. */
-    struct copy_job *job;
-    struct store *store;
-    /* The shard may set this while the message is lent (atomic): nobody wants the copy any more,
-     * and it is answered ERR_CANCELLED. */
-    bool given_up;
-    /* Its share of the time (job_pace.h), which the shard updates meanwhile (atomic). */
-    uint32_t share;
-    /* Says why it failed. Lent with the message. */
-    struct fail *fail;
-};
+/* VERB_FLUSH, log → shard, one way, has no more than a head: the shard is to flush now, as the log
+ * is too long. */
 
 /* VERB_REPAIR_ASK, to a shard: what a session of a repair, or an operator's check of a table, wants
  * of it. */
@@ -196,12 +146,6 @@ struct message_repair {
     size_t range;
     struct token after;
     uint32_t leaves;
-};
-
-/* VERB_CHECK, shard → jobs: a check of a part of the level, answered when it is done. */
-struct message_check {
-    struct message head;
-    struct check_job *job;
 };
 
 /* VERB_PULSE, control → the lane of a loop, the log or the jobs: the thread's turn answers it. */

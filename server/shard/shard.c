@@ -33,8 +33,6 @@ void shard_init(struct shard *s, const struct node *node, uint16_t id, struct st
                 struct view *view, uint64_t seed)
 {
     s->log_sender.reply = shard_log_reply;
-    s->flush_sender.reply = shard_flush_reply;
-    s->purge_sender.reply = shard_purge_reply;
     s->node = node;
     s->id = id;
     s->store = store;
@@ -64,13 +62,14 @@ void shard_init(struct shard *s, const struct node *node, uint16_t id, struct st
     s->inter_dc_bytes_per_s = node->inter_dc_bytes_per_s;
     s->hints_bytes_per_s = node->hints_bytes_per_s;
     s->compaction_bytes_per_s = node->compaction_bytes_per_s;
+    shard_jobs_init(s);
     shard_runs_init(s);
     arena_init(&s->shown, 0);
 }
 
 void shard_free(struct shard *s)
 {
-    ensure(!s->log_out && !s->flush_out && shard_runs_are_idle(s));
+    ensure(!s->log_out && file_scheduler_is_idle(&s->file) && shard_runs_are_idle(s));
     shard_free_parts(s);
     cold_reads_free(&s->cold);
     scans_free(&s->scans);
@@ -195,19 +194,14 @@ void shard_message(struct shard *s, struct message *m)
 
 void shard_end_turn(struct shard *s)
 {
-    shard_begin_flush(s);
     shard_unpark(s);
     if (__builtin_expect(s->cold.total, 0))
         cold_reads_poll(s);
+    parts_each(p, s->turn_parts) p->calls->end_turn(p);
+    shard_schedule_jobs(s);
+    shard_end_drain(s);
     if (!waits_for_sync(s))
         shard_ask_sync(s);
-    shard_send_flush(s);
-    parts_each(p, s->turn_parts) p->calls->end_turn(p);
-    if (__builtin_expect(s->host.now.mono.us >= s->runs.due.us, 0) ||
-        (s->runs.waits_for_turn && !shard_has_job(s)))
-        shard_runs_go_on(s);
-    shard_begin_purge(s);
-    shard_end_drain(s);
 }
 
 void shard_tick(struct shard *s)

@@ -24,7 +24,7 @@ struct sampler;
 enum { SHARD_WRITES = 32, SHARD_PARTS_MAX = 24 };
 
 struct shard {
-    struct sender log_sender, flush_sender, purge_sender;
+    struct sender log_sender;
     const struct node *node;
     uint16_t id;
     struct store *store;
@@ -68,19 +68,20 @@ struct shard {
     } overload;
     /* Reads that wait for the disk. */
     struct cold_reads cold;
-    struct message_flush flush;
-    /* A flush has begun (flush_out), and waits for the log to be synced up to its freeze
-     * (flush_held). */
-    bool flush_out, flush_held;
-    bool flush_of_copied; /* it writes what was copied, and nothing that others wait for */
+    /* Decides which job writes the data file. */
+    struct file_scheduler file;
+    struct file_job flush;
+    struct flush_job *flush_work; /* while the flush is the writer */
+    bool flush_of_copied;         /* it writes what was copied, and nothing that others wait for */
     /* Somebody waits for the next flush, which does not spare clients then. */
     bool flush_now;
     /* No flush begins before this time, as the last one failed. */
     struct mono_us flush_retry;
     /* See shard_cannot_go_on(). */
     bool flush_met_damage, damage_is_said;
-    struct message_purge purge;
-    bool purge_out;
+    struct file_job purge;
+    struct purge_job *purge_work; /* while the purge is the writer */
+    bool purge_done;              /* its last step has ended the walk */
     struct mono_us purge_due;
     /* A purge walk has begun and is not over. */
     bool purge_walking;
@@ -110,10 +111,6 @@ struct shard {
      * two. The lists end with a NULL. */
     struct part *parts[SHARD_PARTS_MAX + 1];
     struct part *turn_parts[SHARD_PARTS_MAX + 1], *timed_parts[SHARD_PARTS_MAX + 1];
-    /* The number of jobs of its parts that have the shard's file for themselves, or are about to:
-     * checks, steps that empty ranges, the end of a copy. Sweeps count, too. No other job begins
-     * meanwhile. */
-    uint32_t file_jobs;
     /* The node's, until they are changed: see settings.def. */
     int64_t stream_bytes_per_s, inter_dc_bytes_per_s, hints_bytes_per_s;
     int64_t compaction_bytes_per_s;
@@ -214,11 +211,6 @@ static inline struct token_owner shard_owner(const struct shard *s)
 struct repair_fact;
 err_t shard_record_repaired(struct shard *s, const struct repair_fact *facts, size_t count,
                             uint64_t *seq) MUST_USE;
-/* True while a flush, a step of a purge or a job of a part has the shard's file. */
-static inline bool shard_has_job(const struct shard *s)
-{
-    return s->flush_out || s->purge_out || s->file_jobs;
-}
 /* True if what is written to that table outlives the machine's power once it is acknowledged. */
 bool shard_syncs(const struct shard *s, const struct table *t);
 /* Counts a read or write that a part has made of its store, as a replica, among those of the table.

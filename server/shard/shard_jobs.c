@@ -1,5 +1,5 @@
-/* Schedules the jobs that take turns writing a shard's data file: memtable flushes and background
- * purges. A drain ends with a flush. */
+/* The shard's own jobs on its data file (file_job.h): memtable flushes and background purges. A
+ * drain ends with a flush. */
 #include "server/shard/shard_priv.h"
 
 #include <stdlib.h>
@@ -22,46 +22,54 @@ void shard_flush(struct shard *s, struct message *m)
     message_push(&s->flushing, m);
 }
 
-void shard_begin_flush(struct shard *s)
+static bool memtable_is_due(struct shard *s)
 {
-    struct now now = s->host.now;
-    if (shard_has_job(s) || now.mono.us < s->flush_retry.us)
-        return;
     bool asked = s->flushing.tail && s->flushing.tail->seq > s->flushes_begun;
-    if (!s->flush_now && !asked && !store_flush_wanted(s->store, now)) {
-        s->flush.job = store_flush_copied(s->store, now);
-        s->flush.urgent = false;
-        s->flush_out = s->flush_held = s->flush_of_copied = s->flush.job != NULL;
-        return;
+    return s->flush_now || asked || store_flush_wanted(s->store, s->host.now);
+}
+
+static void ask_for_flush(struct shard *s)
+{
+    if (s->flush_work == NULL && s->host.now.mono.us >= s->flush_retry.us &&
+        (memtable_is_due(s) || store_copied_is_due(s->store)))
+        file_job_ask(&s->flush, s->flush_now);
+}
+
+static bool begin_flush(struct file_job *j)
+{
+    struct shard *s = container_of(j, struct shard, flush);
+    s->flush_of_copied = !memtable_is_due(s);
+    if (s->flush_of_copied) {
+        s->flush_work = store_flush_copied(s->store, s->host.now);
+        return s->flush_work != NULL;
     }
     /* Who waits needs what was written since, too: that is for the flush after this one. */
     bool repeats = store_flush_is_unfinished(s->store);
-    s->flush.job = store_flush_begin(s->store, now);
-    s->flush_of_copied = false;
-    s->flush.urgent = s->flush_now;
+    s->flush_work = store_flush_begin(s->store, s->host.now);
     s->flush_now &= repeats;
     s->flushes_begun += !repeats;
-    if (s->flush.job)
-        s->flush_out = s->flush_held = true;
-    /* There is nothing to flush */
-    else
+    if (s->flush_work == NULL) /* there is nothing to flush */
         answer_flushes(s, OK);
+    return s->flush_work != NULL;
 }
 
-void shard_send_flush(struct shard *s)
+/* Sends the flush that has begun, as soon as the log has all that it has frozen. */
+static void follow_flush(struct shard *s)
 {
-    if (s->flush_out && !s->flush.urgent && (s->draining || s->flush_now)) /* somebody waits */
-        __atomic_store_n(&s->flush.urgent, true, __ATOMIC_RELAXED);
-    if (!s->flush_held || store_synced_seq(s->store) < flush_job_freeze_seq(s->flush.job))
-        return;
-    s->flush_held = false;
-    s->flush.share = s->flush_of_copied ? shard_job_share(s) : JOB_SHARE_HALF;
-    s->flush.head = (struct message){.sender = &s->flush_sender,
-                                     .from = s->id,
-                                     .to = ENDPOINT_JOBS,
-                                     .verb = VERB_FLUSH,
-                                     .needs_reply = true};
-    message_push(&s->out, &s->flush.head);
+    if (s->draining || s->flush_now) /* somebody waits */
+        file_job_set_urgent(&s->flush, true);
+    if (flush_awaits_log(s) && store_synced_seq(s->store) >= flush_job_freeze_seq(s->flush_work))
+        file_job_send(&s->flush, s->flush_of_copied ? shard_job_share(s) : JOB_SHARE_HALF);
+}
+
+static err_t step_flush(struct file_job *j, int64_t budget_us, bool *done, struct fail *fail)
+{
+    return flush_job_step(container_of(j, struct shard, flush)->flush_work, budget_us, done, fail);
+}
+
+static bool flush_delays_writes(const struct file_job *j)
+{
+    return flush_job_is_urgent(container_of(j, const struct shard, flush)->flush_work);
 }
 
 void shard_trim_log(struct shard *s)
@@ -73,21 +81,19 @@ void shard_trim_log(struct shard *s)
     message_push(&s->out, &t->head);
 }
 
-void shard_flush_reply(struct sender *sender, struct message *m)
+static void end_flush(struct file_job *j, err_t err)
 {
-    struct shard *s = container_of(sender, struct shard, flush_sender);
-    store_flush_end(s->store, s->flush.job, m->err);
-    s->flush.job = NULL;
-    s->flush_out = false;
-    s->flush_met_damage = m->err == ERR_CORRUPT;
-    /* It may have written a run. */
-    s->runs.waits_for_turn = !s->runs.is_drained && !s->runs.waits_to_retry;
+    struct shard *s = container_of(j, struct shard, flush);
+    store_flush_end(s->store, s->flush_work, err);
+    s->flush_work = NULL;
+    s->flush_met_damage = err == ERR_CORRUPT;
+    shard_runs_look(s); /* it may have written a run */
     shard_each_part(p, s, flushed) p->calls->flushed(p);
-    if (!s->flush_of_copied || m->err != OK)
-        answer_flushes(s, m->err);
-    if (m->err != OK)
+    if (!s->flush_of_copied || err != OK)
+        answer_flushes(s, err);
+    if (err != OK)
         s->flush_retry.us = s->host.now.mono.us + FLUSH_RETRY_US;
-    if (m->err == OK && !s->flush_of_copied)
+    if (err == OK && !s->flush_of_copied)
         shard_trim_log(s);
 }
 
@@ -113,38 +119,49 @@ static bool walk_hurries(struct shard *s)
     return s->purge_asked.head || s->purge_asks.head || store_wants_walk(s->store, s->host.now);
 }
 
-/* Walks take turns with flushes: both write to the level. */
-void shard_begin_purge(struct shard *s)
+static void ask_for_purge(struct shard *s)
 {
     struct now now = s->host.now;
     if (s->purge_due.us == 0)
         s->purge_due.us = now.mono.us + s->node->purge_period_us;
     if (!s->purge_walking && store_wants_walk(s->store, now))
         s->purge_due = now.mono;
-    if (shard_has_job(s) || s->draining || now.mono.us < s->purge_due.us)
-        return;
+    if (now.mono.us >= s->purge_due.us && s->purge_work == NULL && !s->draining)
+        file_job_ask(&s->purge, false);
+}
+
+static bool begin_purge(struct file_job *j)
+{
+    struct shard *s = container_of(j, struct shard, purge);
+    struct now now = s->host.now;
     /* A command needs a whole walk of its own, which makes the rest of a background walk needless.
      * One that began in the middle of a table would also repack that table twice. */
     if (s->purge_asks.head && !s->purge_asked.head) {
         store_purge_rewind(s->store);
         s->purge_walking = false;
     }
-    s->purge.share = walk_hurries(s) ? shard_pass_share(s) : JOB_SHARE_HALF;
-    s->purge.job = store_purge_begin(s->store, now, s->node->purge_lag_s);
-    if (s->purge.job == NULL)
-        return;
+    uint32_t share = walk_hurries(s) ? shard_pass_share(s) : JOB_SHARE_HALF;
+    s->purge_work = store_purge_begin(s->store, now, s->node->purge_lag_s);
+    if (s->purge_work == NULL)
+        return false;
     s->purge_due.us = now.mono.us + s->node->purge_period_us;
     if (!s->purge_walking) {
         s->purge_asked = s->purge_asks;
         s->purge_asks = (struct message_queue){0};
     }
-    s->purge_walking = s->purge_out = true;
-    s->purge.head = (struct message){.sender = &s->purge_sender,
-                                     .from = s->id,
-                                     .to = ENDPOINT_JOBS,
-                                     .verb = VERB_PURGE,
-                                     .needs_reply = true};
-    message_push(&s->out, &s->purge.head);
+    s->purge_walking = true;
+    s->purge_done = false;
+    file_job_send(j, share);
+    return true;
+}
+
+/* A walk keeps flushes waiting, so its turn ends as soon as it can go on from there later. */
+static err_t step_purge(struct file_job *j, int64_t budget_us, bool *done, struct fail *fail)
+{
+    struct shard *s = container_of(j, struct shard, purge);
+    TRY(purge_job_step(s->purge_work, budget_us, &s->purge_done, fail));
+    *done = s->purge_done || !purge_job_keeps_turn(s->purge_work);
+    return OK;
 }
 
 void shard_purge(struct shard *s, struct message *m)
@@ -204,16 +221,14 @@ static void say_rewritten(struct shard *s)
     shard_say(s, true, &b);
 }
 
-void shard_purge_reply(struct sender *sender, struct message *m)
+static void end_purge(struct file_job *j, err_t job_err)
 {
-    struct shard *s = container_of(sender, struct shard, purge_sender);
-    err_t job_err = m->err;
+    struct shard *s = container_of(j, struct shard, purge);
     bool hurry = walk_hurries(s);
-    s->purge_out = false;
     s->purge_err = job_err;
-    if (job_err == OK && !s->purge.done)
+    if (job_err == OK && !s->purge_done)
         s->purge_due.us = s->host.now.mono.us + (hurry ? 0 : PURGE_STEP_US);
-    if (job_err != OK || s->purge.done) {
+    if (job_err != OK || s->purge_done) {
         s->purge_walking = job_err != OK;
         answer_purges(s, &s->purge_asked, job_err);
         /* Those who wait for the next walk would wait for ever, if this one keeps failing. */
@@ -223,17 +238,40 @@ void shard_purge_reply(struct sender *sender, struct message *m)
             s->purge_due = s->host.now.mono;
     }
     /* What failed is tried again by the next walk; jobs has logged why. */
-    err_t err = store_purge_end(s->store, s->purge.job);
+    err_t err = store_purge_end(s->store, s->purge_work);
     (void)err;
-    s->purge.job = NULL;
+    s->purge_work = NULL;
     say_rewritten(s);
     shard_each_part(p, s, flushed) p->calls->flushed(p);
 }
 
+void shard_jobs_init(struct shard *s)
+{
+    static const struct file_job_calls flush = {JOB_CLASS_FLUSH, begin_flush, step_flush, end_flush,
+                                                flush_delays_writes};
+    static const struct file_job_calls purge = {JOB_CLASS_MAINTENANCE, begin_purge, step_purge,
+                                                end_purge, NULL};
+    file_scheduler_init(&s->file, s->id, &s->out, s->node->job_pace);
+    file_job_init(&s->flush, &s->file, &flush);
+    file_job_init(&s->purge, &s->file, &purge);
+}
+
+void shard_schedule_jobs(struct shard *s)
+{
+    ask_for_flush(s);
+    if (__builtin_expect(s->host.now.mono.us >= s->runs.due.us, 0))
+        shard_runs_go_on(s);
+    ask_for_purge(s);
+    if (__builtin_expect(!list_empty(&s->file.queue), 0))
+        file_scheduler_dispatch(&s->file);
+    if (s->flush_work)
+        follow_flush(s);
+}
+
 void shard_end_drain(struct shard *s)
 {
-    if (s->draining == NULL || s->flush_out || s->log_out || shard_wants_log(s) || s->purge_out ||
-        !shard_runs_are_idle(s) || !shard_parts_are_idle(s))
+    if (s->draining == NULL || !file_scheduler_is_idle(&s->file) || s->log_out ||
+        shard_wants_log(s) || !shard_runs_are_idle(s) || !shard_parts_are_idle(s))
         return;
     struct store_stats stats;
     store_stats(s->store, &stats);
@@ -241,8 +279,8 @@ void shard_end_drain(struct shard *s)
         s->flush_retry.us <= s->host.now.mono.us) {
         /* One more flush: what was written after the last freeze. An empty one ends it. */
         s->flush_now = true;
-        shard_begin_flush(s);
-        if (s->flush_out)
+        shard_schedule_jobs(s);
+        if (s->flush_work)
             return;
     }
     /* What a flush could not store is left to the log. */
@@ -260,6 +298,7 @@ void shard_drain(struct shard *s, struct message *m)
     s->flush_retry = s->host.now.mono;
     answer_purges(s, &s->purge_asks, ERR_CANCELLED);
     answer_purges(s, &s->purge_asked, ERR_CANCELLED);
+    file_job_withdraw(&s->purge);
     cold_reads_drain(s);
     shard_runs_drain(s);
     shard_drain_parts(s);

@@ -144,7 +144,7 @@ void shard_log_send(struct shard *s)
 /* Up to where somebody waits for a sync whatever the mode. */
 static uint64_t wanted_seq(const struct shard *s)
 {
-    uint64_t freeze = s->flush_held ? flush_job_freeze_seq(s->flush.job) : 0;
+    uint64_t freeze = flush_awaits_log(s) ? flush_job_freeze_seq(s->flush_work) : 0;
     return freeze > s->sync_seq ? freeze : s->sync_seq;
 }
 
@@ -163,7 +163,7 @@ bool shard_wants_log(const struct shard *s)
     if (s->log_out & LOG_BATCH || s->log_failed)
         return false;
     return !store_log_is_empty(s->store) ||
-           (s->flush_held && waits_for_sync(s) && wanted_seq(s) > store_synced_seq(s->store));
+           (flush_awaits_log(s) && waits_for_sync(s) && wanted_seq(s) > store_synced_seq(s->store));
 }
 
 /* Once the feature is in force, the shard tells the log with each batch. It begins to compress when

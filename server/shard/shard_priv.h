@@ -54,15 +54,19 @@ void shard_log_send(struct shard *s);
 void shard_ask_sync(struct shard *s);
 void shard_log_reply(struct sender *sender, struct message *m);
 
-/* shard_jobs.c. The first four do nothing unless it is due. */
-void shard_begin_flush(struct shard *s);
-void shard_send_flush(struct shard *s);
-void shard_begin_purge(struct shard *s);
+/* True if a flush has frozen the memtable, and waits for the log to be synced up to there. */
+static inline bool flush_awaits_log(const struct shard *s)
+{
+    return s->flush_work && !file_job_is_out(&s->flush);
+}
+
+/* shard_jobs.c */
+void shard_jobs_init(struct shard *s);
+/* Lets the shard's own jobs ask for the data file if they are due, and begins the next job. */
+void shard_schedule_jobs(struct shard *s);
 void shard_end_drain(struct shard *s);
 /* Takes a VERB_DRAIN. */
 void shard_drain(struct shard *s, struct message *m);
-void shard_flush_reply(struct sender *sender, struct message *m);
-void shard_purge_reply(struct sender *sender, struct message *m);
 
 /* shard_horizons.c */
 void shard_horizons_init(struct shard *s, const struct view *view);

@@ -10,6 +10,7 @@ enum {
     /* Runs also become due by their age, and when another shard ends its sweep. */
     LOOK_US = 100 * 1000,
     IDLE_US = 1000 * 1000, /* while there are no runs */
+    COPY_US = 10 * 1000,   /* while a sweep waits for a copy of the file to catch up */
     RETRY_US = 1000 * 1000,
     REST_US_MAX = 60 * 1000 * 1000,
 };
@@ -140,7 +141,7 @@ void shard_sweep(struct shard *s, struct message *m, const struct sweep_ask *ask
  * compaction_throughput may charge more. */
 static void rest_after(struct shard *s, const struct run_job *j)
 {
-    int64_t began_us = s->runs.step.began.us, took_us = s->host.now.mono.us - began_us;
+    int64_t began_us = s->runs.job.began.us, took_us = s->host.now.mono.us - began_us;
     uint32_t share = shard_job_share(s);
     int64_t rest_us = run_job_is_urgent(j) ? 0 : job_rest_us(took_us, share);
     int64_t charge_us = rest_us > 0 ? (took_us + rest_us) / s->node->merge_threads : 0;
@@ -159,38 +160,38 @@ static void rest_after(struct shard *s, const struct run_job *j)
         ;
 }
 
-/* Returns the merge thread with the fewest jobs, and counts one more for it. */
-static uint32_t take_thread(const struct node *n)
+static err_t step(struct file_job *job, int64_t budget_us, bool *done, struct fail *fail)
 {
-    uint32_t *jobs = n->job_pace->merge_jobs, best = 0;
-    for (uint32_t i = 1; i < n->merge_threads; i++)
-        if (__atomic_load_n(&jobs[i], __ATOMIC_RELAXED) <
-            __atomic_load_n(&jobs[best], __ATOMIC_RELAXED))
-            best = i;
-    __atomic_fetch_add(&jobs[best], 1, __ATOMIC_RELAXED);
-    return best;
+    return run_job_step(container_of(job, struct shard_runs, job)->slice, budget_us, done, fail);
 }
 
-static void step_reply(struct sender *sender, struct message *m)
+static bool delays_writes(const struct file_job *job)
 {
-    struct shard *s = container_of(sender, struct shard, runs.sender);
-    struct run_job *j = s->runs.step.job;
-    bool had_turn = run_job_writes_level(j);
-    __atomic_fetch_sub(&s->node->job_pace->merge_jobs[s->runs.thread], 1, __ATOMIC_RELAXED);
-    if (m->err == OK)
+    return run_job_holds_up_flush(container_of(job, const struct shard_runs, job)->slice);
+}
+
+void shard_runs_look(struct shard *s)
+{
+    if (!s->runs.is_drained && !s->runs.waits_to_retry)
+        s->runs.due = s->host.now.mono;
+}
+
+static void end(struct file_job *job, err_t err)
+{
+    struct shard *s = container_of(job, struct shard, runs.job);
+    struct run_job *j = s->runs.slice;
+    if (err == OK)
         rest_after(s, j);
-    s->runs.step.job = NULL;
-    s->file_jobs -= had_turn;
-    struct run_result result = store_run_job_end(s->store, j, m->err, s->host.now);
+    s->runs.slice = NULL;
+    struct run_result result = store_run_job_end(s->store, j, err, s->host.now);
     if (result.table)
         compaction_history_add(s, result.is_sweep ? "Sweep" : "Compaction", result.table,
                                result.input_bytes, result.written_bytes);
-    end_waits(s, m->err);
-    s->runs.waits_to_retry = m->err != OK;
-    /* Other jobs get the turn first: the next one begins in a later turn of the loop. */
+    end_waits(s, err);
+    s->runs.waits_to_retry = err != OK;
     if (!s->runs.is_drained)
-        s->runs.due.us = s->host.now.mono.us + (m->err == OK ? had_turn : RETRY_US);
-    if (had_turn)
+        s->runs.due.us = s->host.now.mono.us + (err == OK ? 0 : RETRY_US);
+    if (file_job_is_writer(job))
         shard_each_part(p, s, flushed) p->calls->flushed(p);
 }
 
@@ -203,37 +204,51 @@ static void tell_horizon(struct shard *s, struct run_job *j)
         run_job_set_others_horizon(j, horizon_s);
 }
 
+/* Sends the next slice. Returns true if there is none, because the next one must write the level
+ * and cannot now. */
+static bool send_slice(struct shard *s)
+{
+    struct shard_runs *r = &s->runs;
+    bool waits;
+    r->slice = store_run_job_begin(s->store, s->host.now, file_job_is_writer(&r->job), &waits);
+    /* A sweep that cannot begin although the level is free has a run that cannot be opened. */
+    end_waits(s, r->slice || waits ? OK : ERR_IO);
+    if (r->slice == NULL)
+        return waits;
+    tell_horizon(s, r->slice);
+    file_job_set_urgent(&r->job, true); /* it rests between slices instead, without the file */
+    file_job_send(&r->job, JOB_SHARE_HALF);
+    return false;
+}
+
+static bool begin(struct file_job *job)
+{
+    struct shard *s = container_of(job, struct shard, runs.job);
+    if (send_slice(s))
+        s->runs.due.us = s->host.now.mono.us + COPY_US;
+    return s->runs.slice && run_job_writes_level(s->runs.slice);
+}
+
 void shard_runs_go_on(struct shard *s)
 {
     struct shard_runs *r = &s->runs;
     struct now now = s->host.now;
-    bool is_awaited = any_waits_for_sweep(s), waits;
+    bool is_awaited = any_waits_for_sweep(s);
     bool has_work = is_awaited || store_has_run_work(s->store);
     r->due.us = now.mono.us + (has_work ? LOOK_US : IDLE_US);
-    r->waits_for_turn = r->waits_to_retry = false;
-    if (r->step.job || !has_work)
+    r->waits_to_retry = false;
+    if (r->slice || !has_work)
         return;
     int64_t until_us = __atomic_load_n(&s->node->job_pace->merges_rest_until_us, __ATOMIC_RELAXED);
     if (!is_awaited && now.mono.us < until_us) {
         r->due.us = until_us < r->due.us ? until_us : r->due.us;
         return;
     }
-    r->step.job = store_run_job_begin(s->store, now, !shard_has_job(s), &waits);
-    r->waits_for_turn = r->step.job == NULL && waits;
-    /* A sweep that cannot begin although the level is free has a run that cannot be opened. */
-    end_waits(s, r->step.job || waits ? OK : ERR_IO);
-    if (r->step.job == NULL)
-        return;
-    tell_horizon(s, r->step.job);
-    s->file_jobs += run_job_writes_level(r->step.job);
-    r->step.began = MONO_NEVER;
-    r->thread = take_thread(s->node);
-    r->step.head = (struct message){.sender = &r->sender,
-                                    .from = s->id,
-                                    .to = (uint16_t)(ENDPOINT_MERGES + r->thread),
-                                    .verb = VERB_MERGE,
-                                    .needs_reply = true};
-    message_push(&s->out, &r->step.head);
+    /* While another job has the file, a compaction of runs can go on without it. */
+    if (s->file.writer == NULL || send_slice(s))
+        file_job_ask(&r->job, false);
+    else
+        file_job_withdraw(&r->job);
 }
 
 void shard_runs_limit_changed(struct shard *s)
@@ -243,7 +258,8 @@ void shard_runs_limit_changed(struct shard *s)
 
 void shard_runs_init(struct shard *s)
 {
-    s->runs.sender.reply = step_reply;
+    static const struct file_job_calls calls = {JOB_CLASS_MERGE, begin, step, end, delays_writes};
+    file_job_init(&s->runs.job, &s->file, &calls);
     list_init(&s->runs.waits);
 }
 
@@ -251,11 +267,11 @@ void shard_runs_drain(struct shard *s)
 {
     s->runs.is_drained = true;
     s->runs.due = MONO_NEVER;
-    s->runs.waits_for_turn = false;
+    file_job_withdraw(&s->runs.job);
     end_waits(s, ERR_CANCELLED);
 }
 
 bool shard_runs_are_idle(const struct shard *s)
 {
-    return s->runs.step.job == NULL && list_empty(&s->runs.waits);
+    return s->runs.slice == NULL && list_empty(&s->runs.waits);
 }

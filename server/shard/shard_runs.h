@@ -3,20 +3,17 @@
 #ifndef SERVER_SHARD_SHARD_RUNS_H
 #define SERVER_SHARD_SHARD_RUNS_H
 
+#include "server/shard/file_job.h"
 #include "server/shard/node.h"
 #include "storage/runs/runs.h"
 
 struct shard;
 
 struct shard_runs {
-    struct sender sender;
-    struct message_merge step;
-    /* The merge thread that has the job. */
-    uint32_t thread;
+    struct file_job job;
+    struct run_job *slice; /* while the job is out */
     /* When to look for the next job. */
     struct mono_us due;
-    /* True if the next job is due as soon as no other one writes the level. */
-    bool waits_for_turn;
     /* True from a failed job until `due`. */
     bool waits_to_retry;
     bool is_drained;
@@ -41,7 +38,10 @@ void shard_sweep(struct shard *s, struct message *m, const struct sweep_ask *ask
 /* --- For the shard --- */
 
 void shard_runs_init(struct shard *s);
-/* Begins the next job, if there is one. To be called once runs.due has come. */
+/* Makes runs.due come now, unless the last job has failed. */
+void shard_runs_look(struct shard *s);
+/* Begins the next job or asks for the data file, if there is work. To be called once runs.due has
+ * come. */
 void shard_runs_go_on(struct shard *s);
 /* Ends the rest that the former compaction_throughput has asked for. */
 void shard_runs_limit_changed(struct shard *s);

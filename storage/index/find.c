@@ -642,7 +642,7 @@ err_t store_find(struct store *s, const struct read_command *cmd, struct read_po
     err_t err = search(x, more);
     store_leave_cold(s, false);
     *seq_used = x->seq_used;
-    if (s->writers > 0 || err != OK)
+    if (s->has_writer || err != OK)
         store_reader_reset(s);
     if (err == OK) {
         store_count_read(s, cmd->table, &x->rows);

@@ -266,7 +266,7 @@ uint32_t store_count_found(struct store *s, const struct table *t, const struct 
     err_t err = find_sources(s, cmd.table, &view, &sources);
     if (err == OK)
         err = read_sources(&sources, &cmd, &pos, &budget, &a, &page, &more, &seq);
-    if (s->writers > 0 || err != OK)
+    if (s->has_writer || err != OK)
         store_reader_reset(s);
     buf_free(&page);
     arena_free(&a);

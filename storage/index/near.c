@@ -489,7 +489,7 @@ bool store_near(struct store *s, const struct read_command *cmd, const struct ne
         x.list->used_s = cmd->now_s;
     err_t err = search(&x, more);
     *seq_used = x.seq_used;
-    if (s->writers > 0 || err != OK)
+    if (s->has_writer || err != OK)
         store_reader_reset(s);
     if (err == OK) {
         x.sources.scanned = x.work;

@@ -15,19 +15,10 @@ struct check_job {
     bool only_looks, has_begun;
 };
 
-static void take_turn(struct store *s)
-{
-    s->checking = true;
-    s->writers++;
-    store_reader_reset(s);
-}
-
 /* If the check has written, how many leaves a tree has may have changed. */
 static err_t give_turn(struct store *s, bool has_written)
 {
-    s->checking = false;
-    s->writers--;
-    store_reader_reset(s);
+    store_give_turn(s);
     return has_written ? store_tables_load(s) : OK;
 }
 
@@ -46,7 +37,7 @@ struct check_job *store_check_begin(struct store *s, const struct table *t, stru
         j->walk.leaf = tree_leaf((struct token){after.value + 1});
         j->walk.to = tree_leaf(to) + 1;
     }
-    take_turn(s);
+    store_take_turn(s);
     kv_forget_checks(s->env);
     return j;
 }

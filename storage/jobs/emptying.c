@@ -56,12 +56,11 @@ bool emptying_begin(struct emptying *e, const struct token_map *tokens)
     struct store *s = e->store;
     if (!s->schema || store_is_busy(s))
         return false;
-    e->has_turn = s->checking = true;
+    e->has_turn = true;
     e->schema = schema_ref(s->schema);
     e->tokens = token_map_copy(tokens);
     catalogue_copy(&e->tables, &s->tables);
-    s->writers++;
-    store_reader_reset(s);
+    store_take_turn(s);
     return true;
 }
 
@@ -69,8 +68,8 @@ err_t emptying_end(struct emptying *e)
 {
     struct store *s = e->store;
     ensure(e->has_turn);
-    e->has_turn = s->checking = false;
-    s->writers--;
+    e->has_turn = false;
+    store_give_turn(s);
     schema_unref(e->schema);
     token_map_free(&e->tokens);
     catalogue_free(&e->tables);

@@ -536,16 +536,13 @@ static struct flush_job *job_begin(struct store *s, int64_t now_s)
     struct progress first = {.phase = store_tables_to_empty(s) ? FLUSH_TABLES : FLUSH_COPIED,
                              .tables = s->tables};
     progress_copy(&j->progress, &first);
-    s->job = j;
-    s->writers++;
-    store_reader_reset(s);
+    store_take_turn(s);
     return j;
 }
 
 struct flush_job *store_flush_copied(struct store *s, struct now now)
 {
-    if ((s->copied.n < s->options.copied_bytes && !s->releases_more) || !s->schema ||
-        store_is_busy(s))
+    if (!store_copied_is_due(s) || !s->schema || store_is_busy(s))
         return NULL;
     return job_begin(s, wall_s(now.wall));
 }
@@ -621,10 +618,7 @@ static void copied_end(struct store *s, struct flush_job *j)
 
 void store_flush_end(struct store *s, struct flush_job *j, err_t err)
 {
-    ensure(s->job == j);
-    s->job = NULL;
-    s->writers--;
-    store_reader_reset(s);
+    store_give_turn(s);
     s->corrupt_values += j->corrupt_values;
     flush_counters_take(s, &j->counters);
     large_move(&s->large, &j->large);

@@ -49,6 +49,11 @@ bool store_flush_wanted(struct store *s, struct now now)
     return now.mono.us - s->active_since.us >= period * 1000;
 }
 
+bool store_copied_is_due(const struct store *s)
+{
+    return s->copied.n >= s->options.copied_bytes || s->releases_more;
+}
+
 bool store_flush_is_unfinished(const struct store *s)
 {
     return s->frozen != NULL;

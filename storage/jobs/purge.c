@@ -33,7 +33,7 @@ struct purge_job {
     struct schema *schema;     /* while running */
     struct horizons *horizons; /* likewise */
     struct table_counters counters;
-    bool running, finished;
+    bool finished;
     int64_t now_s;
     struct catalogue tables; /* copies */
     /* Where it began: it goes to the last table, and from the first one on to there. */
@@ -163,7 +163,6 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
     s->anew_out = j->asks.slots.n > 0;
     if (!s->needs_upkeep)
         j->asks.looked_at = UINT32_MAX;
-    j->running = true;
     j->now = now.mono;
     j->large.bounds = s->large.bounds;
     j->schema = schema_ref(s->schema);
@@ -175,8 +174,7 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
     if (!all_is_merged(s) && !j->has_begun && s->merged_s <= wall_s(now.wall) - lag_s)
         s->purge_waits = true; /* one flush a walk, between its steps */
     catalogue_copy(&j->tables, &s->tables);
-    s->writers++;
-    store_reader_reset(s);
+    store_take_turn(s);
     return j;
 }
 
@@ -185,11 +183,6 @@ uint64_t store_take_rewritten(struct store *s)
     uint64_t pages = s->pages_rewritten;
     s->pages_rewritten = 0;
     return pages;
-}
-
-bool store_is_busy(const struct store *s)
-{
-    return s->job || s->checking || (s->purge && s->purge->running);
 }
 
 bool purge_job_keeps_turn(const struct purge_job *j)
@@ -201,10 +194,6 @@ void purge_job_free(struct purge_job *j)
 {
     if (!j)
         return;
-    if (j->running) {
-        schema_unref(j->schema);
-        horizons_free(j->horizons);
-    }
     table_counters_free(&j->counters);
     large_cut(&j->large, 0);
     catalogue_free(&j->tables);
@@ -218,14 +207,12 @@ void purge_job_free(struct purge_job *j)
 
 err_t store_purge_end(struct store *s, struct purge_job *j)
 {
-    ensure(s->purge == j && j->running);
+    ensure(s->purge == j);
     bool rebuilt = j->rebuild_done;
     uint32_t lacking = j->lacking ? j->lacking : j->scrub.damaged_index;
     s->pages_rewritten += j->scrub.rewritten;
     j->scrub.rewritten = j->scrub.damaged_index = 0;
-    j->running = false;
-    s->writers--;
-    store_reader_reset(s);
+    store_give_turn(s);
     flush_counters_take(s, &j->counters);
     large_move(&s->large, &j->large);
     schema_unref(j->schema);
@@ -253,7 +240,7 @@ err_t store_purge_end(struct store *s, struct purge_job *j)
 void store_purge_rewind(struct store *s)
 {
     struct purge_job *j = s->purge;
-    ensure(j == NULL || !j->running);
+    ensure(!store_is_busy(s));
     uint32_t walk = j ? j->walk : first_place(s).walk;
     if (j && j->scrub.part != SCRUB_DONE)
         s->scrub_due.us = 0; /* the next walk takes over the daily scrub */

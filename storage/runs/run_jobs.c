@@ -250,9 +250,7 @@ static void take_table(struct run_job *j, const struct table *t, uint64_t first,
         return;
     }
     catalogue_copy(&j->tables, &s->tables);
-    s->checking = true;
-    s->writers++;
-    store_reader_reset(s);
+    store_take_turn(s);
 }
 
 static bool is_scattered(const struct store *s, const struct table *t, const struct run_list *l)
@@ -429,8 +427,7 @@ struct run_result store_run_job_end(struct store *s, struct run_job *j, err_t er
     ensure(s->runs.job == j);
     s->runs.job = NULL;
     if (run_job_writes_level(j)) {
-        s->checking = false;
-        s->writers--;
+        store_give_turn(s);
         err_t load_err = store_tables_load(s);
         err = err == OK ? load_err : err;
         store_indexes_look(s);

@@ -51,7 +51,7 @@ static void drop_early(struct shard *s)
     const struct view *v = s->host.coord.view;
     const struct view_keyspace *k = view_keyspace(v, bytes_str("ks"));
     if (v->changes.step != CHANGE_BOTH || k == NULL || k->placement == NULL ||
-        k->placement->sets == NULL || s->flush_out || s->purge_out || s->file_jobs)
+        k->placement->sets == NULL || s->file.writer)
         return;
     struct token_map tokens = {0};
     token_map_set(&tokens, k->name, leaving_tokens(v, k->placement));

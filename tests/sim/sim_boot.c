@@ -435,7 +435,7 @@ static void ghost_jobs(struct sim_thread *t)
 {
     struct message_queue out = {0};
     struct jobs *j = turn_jobs(&t->turn);
-    for (struct message *m; (m = message_pop(&j->flushes)) || (m = message_pop(&j->others));)
+    for (struct message *m; (m = message_pop(&j->priority)) || (m = message_pop(&j->others));)
         message_push(&t->inbox, m);
     for (struct message *m; (m = message_pop(&t->inbox));)
         message_reply(&out, m, ERR_OVERLOADED);
@@ -479,8 +479,8 @@ static bool is_quiet(const struct sim_node *n)
             return false;
     for (uint16_t i = 0; i < n->node.topology.shards; i++) {
         const struct shard *s = &n->machines.shards[i];
-        if (s->host.requests_count || s->log_out || s->flush_out || s->purge_out || s->out.head ||
-            !shard_runs_are_idle(s) || !shard_parts_are_idle(s))
+        if (s->host.requests_count || s->log_out || !file_scheduler_is_idle(&s->file) ||
+            s->out.head || !shard_runs_are_idle(s) || !shard_parts_are_idle(s))
             return false;
     }
     return n->sim->options.oracle || (list_empty(&n->machines.control.changes) &&
@@ -502,8 +502,8 @@ static void describe_lent(const struct sim_node *n)
     for (uint16_t i = 0; i < n->node.topology.shards; i++) {
         const struct shard *s = &n->machines.shards[i];
         printf("    shard %u: %u requests,%s%s%s%s%s%s\n", i, s->host.requests_count,
-               s->log_out ? " log out" : "", s->flush_out ? " flush out" : "",
-               s->purge_out ? " purge out" : "", s->out.head ? " messages" : "",
+               s->log_out ? " log out" : "", s->flush_work ? " flush out" : "",
+               file_scheduler_is_idle(&s->file) ? "" : " jobs", s->out.head ? " messages" : "",
                shard_runs_are_idle(s) ? "" : " runs", shard_parts_are_idle(s) ? "" : " parts");
     }
     if (!n->sim->options.oracle)
@@ -590,7 +590,7 @@ bool sim_node_repairs(const struct sim_node *n)
 static void note_kill(const struct sim_node *n)
 {
     for (uint16_t i = 0; i < n->node.topology.shards; i++)
-        if (n->machines.shards[i].flush_out)
+        if (n->machines.shards[i].flush_work)
             coverage_reach(SITUATION_KILL_DURING_FLUSH);
     if (sim_node_repairs(n))
         coverage_reach(SITUATION_KILL_DURING_REPAIR);

@@ -118,8 +118,6 @@ void upkeep_begin_table_copy(struct upkeep *u)
             0);
         return;
     }
-    if (!upkeep_claim_file(u))
-        return;
     bool dumps = copy_of(u)->may_dump && !u->dumps && name_at(u, 0);
     struct copy_job *j = dumps ? begin_dumps(u) : begin_next_copy(u);
     if (j)

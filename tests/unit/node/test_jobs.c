@@ -15,39 +15,38 @@
 
 enum { ROWS = 17000 }; /* three steps */
 
+/* A job thread, and a job for it that takes some steps. */
 struct bench {
-    struct world w;
-    struct client c;
     struct jobs jobs;
-    struct message_flush flush;
+    struct file_job job;
+    int steps_left;
     struct now now;
 };
 
-/* A shard with rows in its memtable, and a flush of them that is ours to step. */
-static void begin(struct bench *b)
+static err_t count_down(struct file_job *j, int64_t budget_us, bool *done, struct fail *fail)
 {
-    char text[100];
-    world_start(&b->w);
-    client_open(&b->c, &b->w, 0, 4);
-    client_query(&b->c, "CREATE KEYSPACE k WITH replication = "
-                        "{'class': 'SimpleStrategy', 'replication_factor': 1}");
-    client_query(&b->c, "CREATE TABLE k.t (a int, b int, PRIMARY KEY (a, b))");
-    for (int i = 0; i < ROWS; i++) {
-        snprintf(text, sizeof text, "INSERT INTO k.t (a, b) VALUES (1, %d)", i);
-        client_query(&b->c, text);
-    }
-    struct store_stats stats;
-    int shard = 0;
-    while (store_stats(b->w.shards[shard].store, &stats), stats.memtable_bytes < ROWS)
-        shard++;
-    assert_true(shard < WORLD_SHARDS);
+    (void)budget_us;
+    (void)fail;
+    *done = --container_of(j, struct bench, job)->steps_left == 0;
+    return OK;
+}
+
+static const struct file_job_calls flush_calls = {.class = JOB_CLASS_FLUSH, .step = count_down},
+                                   cleanup_calls = {.class = JOB_CLASS_MAINTENANCE,
+                                                    .step = count_down};
+
+static void send(struct bench *b, const struct file_job_calls *calls, int steps)
+{
+    b->job = (struct file_job){.head.verb = VERB_JOB, .calls = calls, .share = JOB_SHARE_HALF};
+    b->steps_left = steps;
+    jobs_message(&b->jobs, &b->job.head);
+}
+
+static void begin(struct bench *b, const struct file_job_calls *calls)
+{
+    b->now = (struct now){.mono = {1000000}};
     jobs_init(&b->jobs);
-    b->now = b->w.now;
-    b->flush = (struct message_flush){.head = {.from = (uint16_t)shard, .verb = VERB_FLUSH},
-                                      .job = store_flush_begin(b->w.shards[shard].store, b->w.now),
-                                      .share = JOB_SHARE_HALF};
-    assert_non_null(b->flush.job);
-    jobs_message(&b->jobs, &b->flush.head);
+    send(b, calls, 3);
 }
 
 static bool step_after(struct bench *b, int64_t us)
@@ -60,19 +59,14 @@ static bool step_after(struct bench *b, int64_t us)
 static int finish(struct bench *b)
 {
     int steps = 0;
-    for (; b->jobs.flushes.head; steps++) {
+    for (; b->steps_left; steps++) {
         struct mono_us due = jobs_deadline(&b->jobs);
         step_after(b, due.us > b->now.mono.us ? due.us - b->now.mono.us : 0);
     }
     struct message *reply = message_pop(&b->jobs.out);
-    assert_ptr_equal(reply, &b->flush.head);
+    assert_ptr_equal(reply, &b->job.head);
     assert_int_equal(reply->err, OK);
-    store_flush_end(b->w.shards[reply->to].store, b->flush.job, OK);
     jobs_free(&b->jobs);
-    struct answer a = client_query(&b->c, "SELECT a FROM k.t");
-    assert_int_equal(answer_rows(&a), ROWS);
-    client_close(&b->c);
-    world_stop(&b->w);
     return steps;
 }
 
@@ -80,7 +74,7 @@ static void rests_as_long_as_it_worked(void **state)
 {
     (void)state;
     struct bench b;
-    begin(&b);
+    begin(&b, &flush_calls);
     assert_true(step_after(&b, 0));
     assert_true(jobs_deadline(&b.jobs).us <= b.now.mono.us);
     assert_false(step_after(&b, 3000)); /* the step took 3 ms */
@@ -102,11 +96,11 @@ static uint32_t share_of_streamed(struct world *w, struct shard *s, struct bytes
     while (store_write_copied(s->store, mutation) == OK)
         ;
     world_pump(w);
-    assert_true(s->flush_out && s->flush_of_copied);
+    assert_true(s->flush_work && s->flush_of_copied);
     uint32_t share = s->flush.share;
     w->jobs_stuck = false;
     world_pump(w);
-    assert_false(s->flush_out);
+    assert_false(s->flush_work);
     return share;
 }
 
@@ -138,44 +132,27 @@ static void does_not_rest_when_urgent(void **state)
 {
     (void)state;
     struct bench b;
-    begin(&b);
-    assert_true(step_after(&b, 0));
-    assert_false(step_after(&b, 3000));
-    assert_true(jobs_deadline(&b.jobs).us > b.now.mono.us);
-    b.flush.urgent = true;
-    assert_true(jobs_deadline(&b.jobs).us <= b.now.mono.us);
-    assert_true(step_after(&b, 0));
-    assert_int_equal(finish(&b), 1);
-}
-
-/* Requests wait while ranges are emptied that the node has again. */
-static void does_not_rest_before_urgent_emptying(void **state)
-{
-    (void)state;
-    struct jobs jobs;
-    struct message_purge step = {.head = {.verb = VERB_PURGE}};
-    jobs_init(&jobs);
-    jobs.rest.us = 1000;
-    jobs_message(&jobs, &step.head);
-    assert_int_equal(jobs_deadline(&jobs).us, 1000);
-    step.urgent = true;
-    assert_int_equal(jobs_deadline(&jobs).us, 0);
-    jobs_free(&jobs);
+    for (int i = 0; i < 2; i++) {
+        begin(&b, i ? &cleanup_calls : &flush_calls);
+        assert_true(step_after(&b, 0));
+        assert_false(step_after(&b, 3000));
+        assert_true(jobs_deadline(&b.jobs).us > b.now.mono.us);
+        b.job.is_urgent = true;
+        assert_true(jobs_deadline(&b.jobs).us <= b.now.mono.us);
+        assert_true(step_after(&b, 0));
+        assert_int_equal(finish(&b), 1);
+    }
 }
 
 static void idle_time_earns_no_rest(void **state)
 {
     (void)state;
     struct bench b;
-    begin(&b);
-    struct message *flush = message_pop(&b.jobs.flushes);
-    struct message_copy quick = {
-        .head.verb = VERB_COPY, .store = b.w.shards[0].store, .share = JOB_SHARE_HALF};
-    jobs_message(&b.jobs, &quick.head);
+    begin(&b, &flush_calls);
     while (jobs_deadline(&b.jobs).us != MONO_NEVER.us)
         step_after(&b, 1000);
-    assert_ptr_equal(message_pop(&b.jobs.out), &quick.head);
-    jobs_message(&b.jobs, flush);
+    assert_ptr_equal(message_pop(&b.jobs.out), &b.job.head);
+    send(&b, &flush_calls, 3);
     assert_true(step_after(&b, 1000000));
     finish(&b);
 }
@@ -231,14 +208,14 @@ static void the_sweep_that_holds_up_a_flush_goes_first(void **state)
         assert_true(store_sweep_ask(w.shards[i].store, NULL, NULL));
         world_advance(&w, 1000000);
     }
-    for (int row = 0; !run_job_holds_up_flush(w.shards[LAST].runs.step.job); row++) {
+    for (int row = 0; !run_job_holds_up_flush(w.shards[LAST].runs.slice); row++) {
         assert_true(row < 1000);
         insert(&c, LAST, row, 100000);
     }
     struct turn *merges = &w.turns[WORLD_THREADS - 1];
     turn_deliver(merges);
     assert_true(jobs_step(turn_jobs(merges), w.now));
-    assert_ptr_equal(turn_jobs(merges)->out.head, &w.shards[LAST].runs.step.head);
+    assert_ptr_equal(turn_jobs(merges)->out.head, &w.shards[LAST].runs.job.head);
     w.merges_stuck = false;
     client_close(&c);
     world_stop(&w);
@@ -258,10 +235,10 @@ static void a_flush_does_not_hasten_the_retry_of_a_sweep(void **state)
     insert(&c, 0, 0, 10);
     s->flush_now = true;
     world_advance(&w, 500000);
-    assert_false(s->flush_now || s->flush_out);
-    assert_null(s->runs.step.job);
+    assert_false(s->flush_now || s->flush_work);
+    assert_null(s->runs.slice);
     world_advance(&w, 500000);
-    assert_non_null(s->runs.step.job);
+    assert_non_null(s->runs.slice);
     w.merges_stuck = false;
     client_close(&c);
     world_stop(&w);
@@ -293,7 +270,7 @@ static void start_with_stored_rows(struct world *w, struct client *c)
         insert(c, 0, row, 500);
     w->shards[0].flush_now = true;
     world_advance(w, 1000000);
-    assert_false(w->shards[0].flush_out);
+    assert_false(w->shards[0].flush_work);
 }
 
 static struct message_admin asked;
@@ -399,7 +376,7 @@ static size_t bytes_at_flush(struct client *c)
     struct shard *s = &c->w->shards[0];
     struct store_stats stats;
     c->w->jobs_stuck = true;
-    for (int row = 0; !s->flush_out; row++)
+    for (int row = 0; !s->flush_work; row++)
         insert(c, 0, row, 8);
     store_stats(s->store, &stats);
     c->w->jobs_stuck = false;
@@ -430,7 +407,6 @@ int main(void)
         cmocka_unit_test(a_command_does_not_wait_for_the_background_walk),
         cmocka_unit_test(index_entries_fill_a_memtable_sooner),
         cmocka_unit_test(does_not_rest_when_urgent),
-        cmocka_unit_test(does_not_rest_before_urgent_emptying),
         cmocka_unit_test(idle_time_earns_no_rest),
         cmocka_unit_test(the_sweep_that_holds_up_a_flush_goes_first),
         cmocka_unit_test(a_flush_does_not_hasten_the_retry_of_a_sweep),

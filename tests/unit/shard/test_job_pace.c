@@ -1,5 +1,5 @@
 /* The share of the time for compactions and cleanups follows the clients' latency. */
-#include "tests/unit/repairer/repair_world.h"
+#include "server/shard/job_pace.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,35 +9,32 @@
 
 enum { USUAL_US = 2000, REQUESTS = 1000 };
 
-static struct repair_world w;
+static struct job_pace pace;
 static uint64_t requests, seen;
 
 /* Returns the share after so many seconds in which jobs worked beside clients. */
 static uint32_t share_after(int seconds, int64_t p99_us)
 {
-    struct shard *s = &w.nodes[0].shards[0];
     for (int i = 0; i < seconds; i++) {
-        (void)job_pace_share(s->node->job_pace, ++requests, &seen);
-        assert_true(repairer_note_latency(repairer_of(s), p99_us, REQUESTS, true));
+        (void)job_pace_share(&pace, ++requests, &seen);
+        assert_true(job_pace_note_latency(&pace, p99_us, REQUESTS, true));
     }
-    return job_pace_share(s->node->job_pace, ++requests, &seen);
+    return job_pace_share(&pace, ++requests, &seen);
 }
 
 static void test_share(void **state)
 {
     (void)state;
-    repair_world_start(&w, 3);
-    struct shard *s = &w.nodes[0].shards[0];
+    job_pace_init(&pace, 1);
     assert_int_equal(share_after(10, USUAL_US), JOB_SHARE_HALF);
-    assert_true(repairer_note_latency(repairer_of(s), USUAL_US, REQUESTS, true));
-    assert_false(repairer_note_latency(repairer_of(s), USUAL_US, REQUESTS, true));
+    assert_true(job_pace_note_latency(&pace, USUAL_US, REQUESTS, true));
+    assert_false(job_pace_note_latency(&pace, USUAL_US, REQUESTS, true));
     assert_int_equal(share_after(5, USUAL_US), JOB_SHARE_ALL);
     assert_int_equal(share_after(1, 3 * USUAL_US), JOB_SHARE_HALF);
     assert_int_equal(share_after(100, 3 * USUAL_US), JOB_SHARE_LEAST);
     assert_int_equal(job_rest_us(1000, JOB_SHARE_LEAST), 3000);
-    assert_int_equal(job_pace_share(s->node->job_pace, requests, &seen), JOB_SHARE_ALL);
+    assert_int_equal(job_pace_share(&pace, requests, &seen), JOB_SHARE_ALL);
     assert_int_equal(share_after(10, USUAL_US), JOB_SHARE_ALL);
-    repair_world_stop(&w);
 }
 
 int main(void)

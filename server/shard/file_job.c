@@ -1,0 +1,120 @@
+/* See file_job.h. */
+#include "server/shard/file_job.h"
+
+const struct job_rules job_rules[JOB_CLASSES] = {
+    /* Each flush frees memory only when it is done. */
+    [JOB_CLASS_FLUSH] = {.has_priority = true, .runs_to_end = true},
+    /* Flushes must not queue behind their reads, and a sweep keeps the file for its whole slice. */
+    [JOB_CLASS_MERGE] = {.runs_to_end = true, .uses_merge_threads = true},
+    [JOB_CLASS_COPY] = {.writes_other_file = true},
+    [JOB_CLASS_MAINTENANCE] = {0},
+};
+
+static bool has_priority(const struct file_job *j)
+{
+    return job_rules[j->calls->class].has_priority;
+}
+
+static void job_returned(struct sender *sender, struct message *m)
+{
+    struct file_scheduler *f = container_of(sender, struct file_scheduler, sender);
+    struct file_job *j = container_of(m, struct file_job, head);
+    if (j->thread >= ENDPOINT_MERGES)
+        job_pace_leave_thread(f->pace, j->thread - ENDPOINT_MERGES);
+    j->thread = 0;
+    f->out_count--;
+    j->calls->end(j, m->err);
+    if (f->writer == j)
+        f->writer = NULL;
+}
+
+void file_scheduler_init(struct file_scheduler *f, uint16_t shard, struct message_queue *out,
+                         struct job_pace *pace)
+{
+    *f = (struct file_scheduler){
+        .sender.reply = job_returned, .shard = shard, .out = out, .pace = pace};
+    list_init(&f->queue);
+}
+
+/* Jobs with and without priority alternate. Returns NULL if none waits. */
+static struct file_job *next_writer(const struct file_scheduler *f)
+{
+    struct file_job *oldest = NULL;
+    list_for_each(at, &f->queue)
+    {
+        struct file_job *j = container_of(at, struct file_job, item);
+        if (has_priority(j) != f->last_had_priority)
+            return j;
+        oldest = oldest ? oldest : j;
+    }
+    return oldest;
+}
+
+void file_scheduler_dispatch(struct file_scheduler *f)
+{
+    for (struct file_job *j; f->writer == NULL && (j = next_writer(f)) && !file_job_is_out(j);) {
+        list_remove(&j->item);
+        f->writer = j;
+        if (j->calls->begin(j))
+            f->last_had_priority = has_priority(j);
+        else
+            f->writer = NULL;
+    }
+    list_for_each(at, &f->queue)
+    {
+        if (f->writer && container_of(at, struct file_job, item)->is_urgent)
+            file_job_set_urgent(f->writer, true);
+    }
+}
+
+bool file_scheduler_is_idle(const struct file_scheduler *f)
+{
+    return f->writer == NULL && list_empty(&f->queue) && f->out_count == 0;
+}
+
+void file_scheduler_check_invariants(const struct file_scheduler *f)
+{
+    const struct file_job *next = next_writer(f);
+    ensure(f->writer || next == NULL || file_job_is_out(next));
+    if (f->writer == NULL)
+        return;
+    ensure(list_empty(&f->writer->item));
+    /* Only a flush holds the file before it is sent, while it waits for the commit log. */
+    ensure(file_job_is_out(f->writer) ? f->out_count > 0 : has_priority(f->writer));
+}
+
+void file_job_init(struct file_job *j, struct file_scheduler *f, const struct file_job_calls *calls)
+{
+    *j = (struct file_job){.calls = calls, .scheduler = f};
+    list_init(&j->item);
+}
+
+void file_job_ask(struct file_job *j, bool is_urgent)
+{
+    file_job_set_urgent(j, is_urgent);
+    if (list_empty(&j->item))
+        list_push_back(&j->scheduler->queue, &j->item);
+}
+
+void file_job_withdraw(struct file_job *j)
+{
+    list_remove(&j->item);
+}
+
+void file_job_send(struct file_job *j, uint32_t share)
+{
+    struct file_scheduler *f = j->scheduler;
+    ensure(!file_job_is_out(j));
+    j->thread = job_rules[j->calls->class].uses_merge_threads
+                    ? (uint16_t)(ENDPOINT_MERGES + job_pace_take_thread(f->pace))
+                    : ENDPOINT_JOBS;
+    j->share = share;
+    j->began = MONO_NEVER;
+    j->head = (struct message){.sender = &f->sender,
+                               .from = f->shard,
+                               .to = j->thread,
+                               .verb = VERB_JOB,
+                               .needs_reply = true};
+    f->out_count++;
+    message_push(f->out, &j->head);
+}
