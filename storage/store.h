@@ -18,6 +18,7 @@
 #include "cql/base/list.h"
 #include "cql/data/conflict.h"
 #include "cql/data/read.h"
+#include "storage/admission.h"
 #include "storage/room.h"
 
 struct store;
@@ -146,27 +147,26 @@ void store_set_horizons(struct store *s, const struct horizons *h);
 
 /* --- Writing --- */
 
+struct write_options {
+    enum write_class class;
+    bool log;
+};
 /* Applies a mutation, which must be valid: built here, or checked by mutation_validate(). *seq is
  * its log sequence number in this shard (1, 2, …). With log false (keyspaces without
  * durable_writes) it is only put in the memtable, and *seq is 0: there is nothing to wait for.
- * Errors, all of which leave things as they were:
- *   ERR_OVERLOADED  the memtables are full, or room lacks, until a flush has gone on; or runs are
- *                   made faster than they are merged. Partition and range deletions in the node's
- *                   own tables (such as hints) are still taken then, up to 1 MiB for each memtable
- *   ERR_DISK_FULL   room lacks all the same, or a flush or the log found no space
- *   ERR_NOT_FOUND   there is no such table, or only a newer incarnation of it
- *   ERR_INVALID     it is bigger than mutation_bytes_max */
-err_t store_write(struct store *s, struct bytes mutation, bool log, uint64_t *seq) MUST_USE;
-/* Does the same with rows that are stored already, at another replica or in a snapshot: many writes
- * may have made one bigger than mutation_bytes_max. */
-err_t store_write_again(struct store *s, struct bytes mutation, bool log, uint64_t *seq) MUST_USE;
-/* Does what store_write_again() does, through the log. While the store is full it still takes 1 MiB
- * of such mutations, unless the log has no space either: they are for what reads need written. */
-err_t store_write_reserved(struct store *s, struct bytes mutation, uint64_t *seq) MUST_USE;
-/* While this is set, no write gets ERR_OVERLOADED. It is for the rest of several mutations that
- * belong together: if the first one fills the memtables, or takes the last room on the disk, each
- * attempt would end behind it. */
-void store_set_continued(struct store *s, bool is_continued);
+ * Unless loss is NULL, it looks for version conflicts (see store_table_stats), and sets *loss if
+ * the write has lost to something newer. Errors, all of which leave things as they were:
+ * ERR_OVERLOADED  it has to wait for a flush: see admission.h   ERR_DISK_FULL   it is refused for
+ * lack of space   ERR_NOT_FOUND   there is no such table, or only a newer incarnation of it
+ * ERR_INVALID     it is a new write, and bigger than mutation_bytes_max */
+err_t store_write_as(struct store *s, struct bytes mutation, struct write_options how,
+                     uint64_t *seq, struct row_loss *loss) MUST_USE;
+/* The same for a new write whose conflicts do not count. */
+MUST_USE static inline err_t store_write(struct store *s, struct bytes mutation, bool log,
+                                         uint64_t *seq)
+{
+    return store_write_as(s, mutation, (struct write_options){WRITE_CLASS_NEW, log}, seq, NULL);
+}
 /* True if writes are refused with ERR_DISK_FULL. */
 bool store_is_full(const struct store *s);
 /* True if writes may soon get ERR_OVERLOADED. Flushes or compaction are making room meanwhile. */
@@ -175,11 +175,6 @@ bool store_is_short_of_room(const struct store *s);
  * memtable, and are not read before the next flush. A crash before that forgets them, so nobody may
  * rely on them earlier. Errors are those of store_write(). */
 err_t store_write_copied(struct store *s, struct bytes mutation) MUST_USE;
-/* Does the same for a write of a client (not a hint or a repair), and besides looks for version
- * conflicts; see store_table_stats. *loss is set if the write lost to something newer, and left as
- * it is if not. */
-err_t store_write_of_client(struct store *s, struct bytes mutation, bool log, uint64_t *seq,
-                            struct row_loss *loss) MUST_USE;
 /* Returns what has won over the last write that lost, as a body: see row_conflicts(). It is empty
  * unless the table logs its lost writes. */
 struct bytes store_won(const struct store *s);

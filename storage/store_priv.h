@@ -106,8 +106,6 @@ struct store {
     /* Where the walk was when its last turn ended. */
     struct purge_place purge_at;
     bool purge_place_known;
-    bool is_continued;      /* see store_set_continued() */
-    size_t overdrawn_bytes; /* that the active memtable has taken in spite of overload */
     /* From when on a walk ends with a scrub; see store_take_rewritten(). */
     struct mono_us scrub_due;
     uint64_t pages_rewritten;
@@ -168,20 +166,17 @@ struct store {
     struct map_memory *memory;
 
     struct read_scratch scratch;
-    /* True if a flush found no room, and none has come to its end since. */
-    bool disk_full;
-    bool log_disk_full;
+    /* For admission.h: a bit for each enum disk_pressure that holds, and the overdraft. */
+    uint32_t disk_pressures;
+    size_t overdrawn_bytes;
     /* See store_room.c. */
     struct {
-        /* So much may be written before store_admit() is asked. */
+        /* So much may be written before store_judge_room() is called. */
         int64_t bytes_left;
         struct room_verdict verdict;
         struct mono_us lacks_since;
-        bool wants_flush, refuses;
+        bool wants_flush;
         uint64_t refused;
-        /* What store_write_reserved() has taken since the store is full; and that it is at work. */
-        size_t reserved_bytes;
-        bool takes_reserved;
         /* Of the level, as of that commit. */
         size_t file_bytes, used_bytes, kept_bytes;
         uint64_t commit;
@@ -225,8 +220,18 @@ err_t store_format_put(struct kv_txn *txn, uint32_t shard, uint64_t hash_seed) M
 /* Reads which tables are lost (store_rebuilt()). */
 err_t store_lost_load(struct store *s) MUST_USE;
 
-/* Says whether there is room for more writes: OK, ERR_OVERLOADED or ERR_DISK_FULL. */
-err_t store_admit(struct store *s) MUST_USE;
+/* Finds out whether the disk has become short, when room.bytes_left has run out. */
+void store_judge_room(struct store *s);
+
+static inline bool store_has_pressure(const struct store *s, enum disk_pressure p)
+{
+    return s->disk_pressures >> p & 1;
+}
+
+static inline void store_set_pressure(struct store *s, enum disk_pressure p, bool holds)
+{
+    s->disk_pressures = (s->disk_pressures & ~(1u << p)) | (uint32_t)holds << p;
+}
 
 /* A job takes and gives back its turn to write the level: see store_is_busy(). */
 void store_take_turn(struct store *s);

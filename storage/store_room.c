@@ -68,24 +68,22 @@ static void judge(struct store *s)
                            .used_bytes = s->room.used_bytes,
                            .file_bytes = s->room.file_bytes,
                            .map_bytes = kv_map_bytes(s->env),
-                           .refuses = s->room.refuses};
+                           .refuses = store_has_pressure(s, DISK_IS_FULL)};
     struct room_verdict v = s->room.verdict = room_judge(s->options.room, s->options.shard, &use);
+    store_set_pressure(s, DISK_IS_SHORT, v.lack != ROOM_ENOUGH);
     s->room.wants_flush = v.lack || v.is_scarce;
-    s->room.bytes_left = v.lack ? -1 : v.look_bytes;
+    s->room.bytes_left = v.look_bytes;
 }
 
-err_t store_admit(struct store *s)
+void store_judge_room(struct store *s)
 {
     if (s->options.room == NULL) {
         s->room.bytes_left = INT64_MAX;
-        return OK;
+        return;
     }
-    if (!s->room.verdict.lack) {
-        if (s->room.file_bytes == 0) /* there was no look yet */
-            count_pages(s);
-        judge(s);
-    }
-    return !s->room.verdict.lack ? OK : s->room.refuses ? ERR_DISK_FULL : ERR_OVERLOADED;
+    if (s->room.file_bytes == 0) /* there was no look yet */
+        count_pages(s);
+    judge(s);
 }
 
 void store_look_at_room(struct store *s, struct mono_us now)
@@ -98,7 +96,8 @@ void store_look_at_room(struct store *s, struct mono_us now)
         s->room.lacks_since.us = 0;
     else if (s->room.lacks_since.us == 0)
         s->room.lacks_since = now;
-    s->room.refuses = s->room.verdict.lack && now.us - s->room.lacks_since.us >= WAIT_US;
+    store_set_pressure(s, DISK_IS_FULL,
+                       s->room.verdict.lack && now.us - s->room.lacks_since.us >= WAIT_US);
 }
 
 struct store_room store_room(const struct store *s)

@@ -6,14 +6,14 @@
 
 enum { LOG_SPARE_BYTES_MAX = 64 << 10 };
 
-static bool disk_is_full(const struct store *s)
+static enum disk_pressure worst_pressure(const struct store *s)
 {
-    return s->log_disk_full || s->disk_full;
+    return (enum disk_pressure)(31 - __builtin_clz(s->disk_pressures | 1u << DISK_HAS_ROOM));
 }
 
 void store_set_log_disk_full(struct store *s, bool full)
 {
-    s->log_disk_full = full;
+    store_set_pressure(s, DISK_FAILED_LOG, full);
 }
 
 /* Writes to one table mostly follow each other. */
@@ -92,7 +92,7 @@ static __attribute__((noinline)) bool is_too_large(struct store *s, struct bytes
 }
 
 /* True of a partition or range deletion in one of the node's own stored tables: system.hints,
- * system.batches and system.repaired_ranges. Such a deletion is taken also where room lacks. */
+ * system.batches and system.repaired_ranges. */
 static bool frees_room(struct store *s, struct bytes mutation)
 {
     struct mutation m;
@@ -101,65 +101,49 @@ static bool frees_room(struct store *s, struct bytes mutation)
     return t && table_is_local(t) && mutation_deletes_at_large(&m);
 }
 
-enum { RESERVED_BYTES_MAX = 1024 * 1024, OVERDRAWN_BYTES_MAX = 1024 * 1024 };
-
-static __attribute__((noinline)) err_t ask_for_room(struct store *s, struct bytes mutation)
+static __attribute__((noinline)) err_t admit_under_pressure(struct store *s, struct bytes mutation,
+                                                            enum write_class class,
+                                                            bool is_backlogged)
 {
-    err_t err = disk_is_full(s) ? ERR_DISK_FULL : store_admit(s);
-    if (err == OK)
-        s->room.reserved_bytes = 0;
-    if (err == ERR_OVERLOADED && s->is_continued)
-        return OK;
-    if (err != OK && !disk_is_full(s) && frees_room(s, mutation))
-        return OK;
-    if (err != OK && s->room.takes_reserved && !s->log_disk_full &&
-        s->room.reserved_bytes + mutation.n <= RESERVED_BYTES_MAX) {
-        s->room.reserved_bytes += mutation.n;
-        return OK;
+    struct write_pressure p = {worst_pressure(s), is_backlogged, s->overdrawn_bytes};
+    if (class == WRITE_CLASS_NEW && frees_room(s, mutation))
+        class = WRITE_CLASS_FREES_SPACE;
+    switch (write_admission(class, mutation.n, p)) {
+    case ADMIT_ACCEPT: break;
+    case ADMIT_OVERDRAW: s->overdrawn_bytes += mutation.n; break;
+    case ADMIT_WAIT: return ERR_OVERLOADED;
+    case ADMIT_REFUSE: s->room.refused++; return ERR_DISK_FULL;
     }
-    s->room.refused += err == ERR_DISK_FULL;
-    return err;
+    return OK;
 }
 
-static inline err_t take_room(struct store *s, struct bytes mutation)
+static inline err_t admit(struct store *s, struct bytes mutation, enum write_class class,
+                          bool is_backlogged)
 {
     s->room.bytes_left -= (int64_t)mutation.n;
-    return __builtin_expect(s->room.bytes_left < 0 || disk_is_full(s), 0)
-               ? ask_for_room(s, mutation)
-               : OK;
+    if (__builtin_expect(s->room.bytes_left < 0, 0) && s->disk_pressures == 0)
+        store_judge_room(s);
+    if (__builtin_expect(s->disk_pressures || is_backlogged, 0))
+        return admit_under_pressure(s, mutation, class, is_backlogged);
+    if (class != WRITE_CLASS_STREAMED) /* which says nothing about the memtables */
+        s->overdrawn_bytes = 0;
+    return OK;
 }
 
-/* While runs are made faster than they are merged: see run_backlog.c. */
-static __attribute__((noinline)) bool take_credit(struct store *s, struct bytes mutation)
+err_t store_write_as(struct store *s, struct bytes mutation, struct write_options how,
+                     uint64_t *seq, struct row_loss *loss)
 {
-    struct run_throttle *t = &s->runs.throttle;
-    if (t->credit_bytes <= 0 && !s->is_continued)
-        return false;
-    t->credit_bytes -= (int64_t)mutation.n;
-    return true;
-}
-
-/* An overloaded store still takes what frees room, up to a limit for each memtable. Otherwise
- * delivered hints and batches would be delivered again, and keep the replicas overloaded. */
-static __attribute__((noinline)) bool may_overdraw(struct store *s, struct bytes mutation)
-{
-    if (s->overdrawn_bytes + mutation.n > OVERDRAWN_BYTES_MAX || !frees_room(s, mutation))
-        return false;
-    s->overdrawn_bytes += mutation.n;
-    return true;
-}
-
-static err_t write_one(struct store *s, struct bytes mutation, bool log, uint64_t *seq,
-                       struct row_loss *loss)
-{
+    struct run_throttle *throttle = &s->runs.throttle; /* see run_backlog.c */
+    bool log = how.log;
     *seq = 0;
-    TRY(take_room(s, mutation));
-    if (mutation.n > s->options.mutation_bytes_max && is_too_large(s, mutation))
+    if (mutation.n > s->options.mutation_bytes_max && how.class == WRITE_CLASS_NEW &&
+        is_too_large(s, mutation))
         return ERR_INVALID;
-    bool is_overloaded = (memtable_pool_is_full(s->pool, s->member) && !s->is_continued) ||
-                         (__builtin_expect(s->runs.throttle.is_on, 0) && !take_credit(s, mutation));
-    if (is_overloaded && !may_overdraw(s, mutation))
-        return ERR_OVERLOADED;
+    TRY(admit(s, mutation, how.class,
+              memtable_pool_is_full(s->pool, s->member) ||
+                  (throttle->is_on && throttle->credit_bytes <= 0)));
+    if (__builtin_expect(throttle->is_on, 0))
+        throttle->credit_bytes -= (int64_t)mutation.n;
     TRY(apply_mutation(s, mutation, log ? s->seq + 1 : 0, loss));
     if (attached_any(mutation))
         apply_attached(s, mutation, log ? s->seq + 1 : 0);
@@ -171,36 +155,9 @@ static err_t write_one(struct store *s, struct bytes mutation, bool log, uint64_
     return OK;
 }
 
-err_t store_write(struct store *s, struct bytes mutation, bool log, uint64_t *seq)
-{
-    return write_one(s, mutation, log, seq, NULL);
-}
-
-err_t store_write_again(struct store *s, struct bytes mutation, bool log, uint64_t *seq)
-{
-    size_t max = s->options.mutation_bytes_max;
-    s->options.mutation_bytes_max = SIZE_MAX;
-    err_t err = store_write(s, mutation, log, seq);
-    s->options.mutation_bytes_max = max;
-    return err;
-}
-
-void store_set_continued(struct store *s, bool is_continued)
-{
-    s->is_continued = is_continued;
-}
-
-err_t store_write_reserved(struct store *s, struct bytes mutation, uint64_t *seq)
-{
-    s->room.takes_reserved = true;
-    err_t err = store_write_again(s, mutation, true, seq);
-    s->room.takes_reserved = false;
-    return err;
-}
-
 bool store_is_full(const struct store *s)
 {
-    return s->room.refuses || disk_is_full(s);
+    return worst_pressure(s) >= DISK_IS_FULL;
 }
 
 bool store_is_short_of_room(const struct store *s)
@@ -221,22 +178,17 @@ err_t store_write_copied(struct store *s, struct bytes mutation)
     if (!t || t->incarnation != m.incarnation)
         return ERR_NOT_FOUND;
     if (t->lists_count || mutation_deletes_at_large(&m))
-        return store_write_again(s, mutation, t->ks->durable_writes, &seq);
-    TRY(take_room(s, mutation));
-    if (s->copied.n + s->copying.n >= 2 * s->options.copied_bytes)
-        return ERR_OVERLOADED;
+        return store_write_as(s, mutation,
+                              (struct write_options){WRITE_CLASS_REPEATED, t->ks->durable_writes},
+                              &seq, NULL);
+    TRY(admit(s, mutation, WRITE_CLASS_STREAMED,
+              s->copied.n + s->copying.n >= 2 * s->options.copied_bytes));
     table_counters_of(&s->counters, t->slot)->writes++;
     s->writes++;
     s->copied_writes++;
     buf_be32(&s->copied, (uint32_t)mutation.n);
     buf_put_bytes(&s->copied, mutation);
     return OK;
-}
-
-err_t store_write_of_client(struct store *s, struct bytes mutation, bool log, uint64_t *seq,
-                            struct row_loss *loss)
-{
-    return write_one(s, mutation, log, seq, loss);
 }
 
 struct bytes store_won(const struct store *s)

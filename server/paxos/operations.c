@@ -123,8 +123,10 @@ static bool try_here(struct operations *o, struct message_cas *c)
     const struct built_mutation *built = &c->verdict.mutation;
     if (err == OK && c->verdict.applied && built->bytes.n) {
         struct row_loss loss; /* there is none: it is newer than all that was read */
-        err = store_write_of_client(s->store, shard_mutation(s, built->bytes),
-                                    built->table->ks->durable_writes, &written, &loss);
+        err = store_write_as(
+            s->store, shard_mutation(s, built->bytes),
+            (struct write_options){WRITE_CLASS_NEW, built->table->ks->durable_writes}, &written,
+            &loss);
         if (err == ERR_OVERLOADED) {
             arena_reset(&c->answer);
             return false;

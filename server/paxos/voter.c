@@ -124,11 +124,11 @@ static err_t read_rows(struct vote *x, struct read_command command, size_t bytes
  * may write a decision and then its state: only the first has to wait for a flush. */
 static err_t write_mutation(struct vote *x, struct bytes mutation, uint64_t *seq)
 {
-    struct store *s = x->voter->shard->store;
-    store_set_continued(s, x->has_written);
-    err_t err = x->ask.is_for_read ? store_write_reserved(s, mutation, seq)
-                                   : store_write_again(s, mutation, true, seq);
-    store_set_continued(s, false);
+    enum write_class first = x->ask.is_for_read ? WRITE_CLASS_FOR_READ : WRITE_CLASS_REPEATED;
+    enum write_class further =
+        x->ask.is_for_read ? WRITE_CLASS_FOR_READ_CONTINUED : WRITE_CLASS_CONTINUED;
+    struct write_options how = {x->has_written ? further : first, true};
+    err_t err = store_write_as(x->voter->shard->store, mutation, how, seq, NULL);
     x->has_written |= err == OK;
     return err;
 }

@@ -206,7 +206,7 @@ void shard_end_turn(struct shard *s)
 
 void shard_tick(struct shard *s)
 {
-    if (s->log_failed && !(s->log_out & LOG_BATCH) && s->log_retry.us <= s->host.now.mono.us)
+    if (log_has_failed(s) && !(s->log_out & LOG_BATCH) && s->log_retry.us <= s->host.now.mono.us)
         shard_log_send(s);
     expire_early(s);
     overload_tick(s);
@@ -227,7 +227,7 @@ void shard_tell_troubles(const struct shard *s, struct troubles *out)
 struct mono_us shard_deadline(const struct shard *s)
 {
     struct mono_us d = MONO_NEVER;
-    if (s->log_failed && !(s->log_out & LOG_BATCH))
+    if (log_has_failed(s) && !(s->log_out & LOG_BATCH))
         d = s->log_retry;
     if (s->host.requests_count || s->host.callers_count || s->draining) {
         int64_t tick = s->host.now.mono.us + TICK_US;

@@ -32,7 +32,7 @@ struct shard {
     struct sessions sessions;
     struct message_queue out;
     /* One batch is with the log at a time; what comes meanwhile is the next group. If there was no
-     * space for it (log_failed) it is kept, and tried again at log_retry. */
+     * space for it it is kept, and tried again at log_retry, which is 0 otherwise. */
     struct message_log log;
     struct log_compressor log_compressor;
     /* Asks that what is written be synced (periodic mode), while batches go on. */
@@ -41,7 +41,6 @@ struct shard {
     uint8_t log_out;
     /* In turn.log_line or turn.log_out, or alone. */
     struct list log_item;
-    bool log_failed;
     struct mono_us log_retry;
     /* The log is to be synced up to sync_seq, whatever the mode; written_seq was given to the
      * system. */

@@ -275,7 +275,7 @@ void shard_end_drain(struct shard *s)
         return;
     struct store_stats stats;
     store_stats(s->store, &stats);
-    if (stats.memtable_bytes + stats.frozen_bytes > 0 && !s->log_failed &&
+    if (stats.memtable_bytes + stats.frozen_bytes > 0 && !log_has_failed(s) &&
         s->flush_retry.us <= s->host.now.mono.us) {
         /* One more flush: what was written after the last freeze. An empty one ends it. */
         s->flush_now = true;

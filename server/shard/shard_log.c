@@ -103,7 +103,6 @@ void shard_log_reply(struct sender *sender, struct message *m)
     if (m->err == ERR_DISK_FULL) {
         /* What waits was not written: its clients hear so now. The batch itself stays first in
          * line: its records are in the memtable, and sequence numbers have no gaps. */
-        s->log_failed = true;
         store_set_log_disk_full(s->store, true);
         s->log_retry.us = s->host.now.mono.us + LOG_RETRY_US;
         release(s, safe_seq(s), ERR_DISK_FULL);
@@ -112,9 +111,9 @@ void shard_log_reply(struct sender *sender, struct message *m)
     histogram_record(&s->host.coord.metrics.latency[LATENCY_LOG],
                      s->host.now.mono.us - s->log_since.us, 1);
     ensure(m->err == OK); /* any other failure has stopped the node */
-    if (s->log_failed)
+    if (log_has_failed(s))
         store_set_log_disk_full(s->store, false);
-    s->log_failed = false;
+    s->log_retry.us = 0;
     s->written_seq = s->log.last_seq;
     if (s->log.synced)
         store_log_synced(s->store, s->log.last_seq);
@@ -160,7 +159,7 @@ void shard_ask_sync(struct shard *s)
 
 bool shard_wants_log(const struct shard *s)
 {
-    if (s->log_out & LOG_BATCH || s->log_failed)
+    if (s->log_out & LOG_BATCH || log_has_failed(s))
         return false;
     return !store_log_is_empty(s->store) ||
            (flush_awaits_log(s) && waits_for_sync(s) && wanted_seq(s) > store_synced_seq(s->store));

@@ -7,6 +7,11 @@
 /* Bits of shard.log_out. */
 enum { LOG_BATCH = 1, LOG_SYNC = 2 };
 
+static inline bool log_has_failed(const struct shard *s)
+{
+    return s->log_retry.us != 0;
+}
+
 static inline bool waits_for_sync(const struct shard *s)
 {
     return s->node->sync_mode != SYNC_PERIODIC;

@@ -36,11 +36,13 @@ static err_t write_of(struct shard *s, struct message_write *w, uint64_t *seq)
         return write_for_others(s, w, seq);
     struct bytes mutation = shard_mutation(s, w->mutation);
     if (w->kind == WRITE_REPAIR)
-        return store_write_again(s->store, mutation, w->log, seq);
+        return store_write_as(s->store, mutation,
+                              (struct write_options){WRITE_CLASS_REPEATED, w->log}, seq, NULL);
     if (w->kind != WRITE_CLIENT && w->kind != WRITE_BATCH)
         return store_write(s->store, mutation, w->log, seq);
     loss.reason = LOSS_NONE;
-    err_t err = store_write_of_client(s->store, mutation, w->log, seq, &loss);
+    err_t err = store_write_as(s->store, mutation, (struct write_options){WRITE_CLASS_NEW, w->log},
+                               seq, &loss);
     if (__builtin_expect(loss.reason != LOSS_NONE, 0))
         w->loss = write_loss_new(&loss, store_won(s->store));
     return err;

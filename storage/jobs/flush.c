@@ -564,7 +564,6 @@ struct flush_job *store_flush_begin(struct store *s, struct now now)
         s->covered_read = 0;
         s->active = memtable_new();
         memtable_take_huge(s->active, s->options.take_huge);
-        s->overdrawn_bytes = 0;
         s->active_seen = false;
         s->period_ms = 0;
         store_indexes_frozen(s);
@@ -637,7 +636,7 @@ void store_flush_end(struct store *s, struct flush_job *j, err_t err)
     mortal_add_all(&s->mortal, &j->mortal);
     bool done = err == OK && j->progress.phase == FLUSH_DONE;
     if (done || err == ERR_DISK_FULL)
-        s->disk_full = !done;
+        store_set_pressure(s, DISK_FAILED_FLUSH, !done);
     copied_end(s, j);
     if (j->memtable)
         memtable_pool_flushed(s->pool, s->member, done);

@@ -26,8 +26,9 @@ bool store_flush_wanted(struct store *s, struct now now)
 {
     if (!s->schema || store_is_busy(s))
         return false;
-    if (s->frozen || s->disk_full || (s->to_empty && !s->is_releasing) || s->late_count ||
-        store_has_dead_entries(s) || memtable_pool_wants(s->pool, s->member))
+    if (s->frozen || store_has_pressure(s, DISK_FAILED_FLUSH) ||
+        (s->to_empty && !s->is_releasing) || s->late_count || store_has_dead_entries(s) ||
+        memtable_pool_wants(s->pool, s->member))
         return true;
     /* Walks of all shards may begin together. */
     if (s->purge_waits && !memtable_pool_is_flushing(s->pool))

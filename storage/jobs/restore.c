@@ -34,7 +34,8 @@ static err_t write_chunk(struct restore *r, const struct table *t, struct now no
         r->mutation.n = 0;
         TRY(restore_map_put(&r->map, t, now.wall, pk, &ops, &r->mutation, &rows));
         result_leave(&it, &ops);
-        TRY(store_write_again(r->to, buf_bytes(&r->mutation), true, seq));
+        TRY(store_write_as(r->to, buf_bytes(&r->mutation),
+                           (struct write_options){WRITE_CLASS_REPEATED, true}, seq, NULL));
         r->written = (size_t)(it.cur.p - r->cursor.chunk.p);
         r->rows += rows;
     }

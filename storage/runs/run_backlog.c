@@ -90,7 +90,7 @@ enum sweep_need runs_sweep_need(const struct store *s, const struct table *t,
     if (is_damaged || !table_may_have_runs(s, t))
         return SWEEP_AT_ONCE;
     uint64_t backlog = backlog_of(s, t, l);
-    if (s->runs.lacks_room || s->room.verdict.lack || backlog >= BACKLOG_THROTTLED)
+    if (s->runs.lacks_room || store_has_pressure(s, DISK_IS_SHORT) || backlog >= BACKLOG_THROTTLED)
         return SWEEP_OVERDUE;
     if (!is_old(s, l, now_s) && !is_ragged && !rows_are_dense(s, t, bytes, partitions))
         return SWEEP_NOT_DUE;

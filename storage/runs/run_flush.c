@@ -48,7 +48,7 @@ static bool wants_run(const struct store *s, const struct table *t, uint64_t byt
 static bool has_room(struct store *s)
 {
     uint64_t needed = ROOM_TIMES * memtable_bytes(s->frozen) + store_run_stats(s, NULL).bytes;
-    return !s->disk_full && !s->room.verdict.lack &&
+    return !store_has_pressure(s, DISK_FAILED_FLUSH) && !store_has_pressure(s, DISK_IS_SHORT) &&
            (s->options.room == NULL || room_spare_bytes(s->options.room) > needed);
 }
 

@@ -130,31 +130,13 @@ static struct bytes renewed(struct bytes mutation, struct buf *b)
     return buf_bytes(b);
 }
 
-WRAPS(store_write);
-err_t __wrap_store_write(struct store *s, struct bytes mutation, bool log, uint64_t *seq)
+WRAPS(store_write_as);
+err_t __wrap_store_write_as(struct store *s, struct bytes mutation, struct write_options how,
+                            uint64_t *seq, struct row_loss *loss)
 {
     struct buf b = {0};
-    err_t err = __real_store_write(s, renewed(mutation, &b), log, seq);
-    buf_free(&b);
-    return err;
-}
-
-WRAPS(store_write_again);
-err_t __wrap_store_write_again(struct store *s, struct bytes mutation, bool log, uint64_t *seq)
-{
-    struct buf b = {0};
-    err_t err = __real_store_write_again(s, renewed(mutation, &b), log, seq);
-    buf_free(&b);
-    return err;
-}
-
-WRAPS(store_write_of_client);
-err_t __wrap_store_write_of_client(struct store *s, struct bytes mutation, bool log, uint64_t *seq,
-                                   struct row_loss *loss)
-{
-    struct buf b = {0};
-    err_t err = __real_store_write_of_client(s, renewed(mutation, &b), log, seq, loss);
-    if (err == OK && sim_level_writer())
+    err_t err = __real_store_write_as(s, renewed(mutation, &b), how, seq, loss);
+    if (err == OK && loss && sim_level_writer())
         sim_thread_works(sim_level_writer()->sim->options.write_entries);
     buf_free(&b);
     return err;

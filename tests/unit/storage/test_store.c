@@ -515,7 +515,9 @@ static void test_what_has_won(void **state)
         op_simple_row(&ops, t, number(1), i % 2 ? 10 : 20, bytes_str(i % 2 ? "old" : "new"));
         mutation_begin(&b, t, n.now.wall, bytes_str("p"));
         buf_put_bytes(&b, buf_bytes(&ops));
-        check_ok(store_write_of_client(n.store, buf_bytes(&b), true, &seq, &loss), NULL, "write");
+        check_ok(store_write_as(n.store, buf_bytes(&b),
+                                (struct write_options){WRITE_CLASS_NEW, true}, &seq, &loss),
+                 NULL, "write");
         assert_int_equal(loss.reason != LOSS_NONE, i % 2);
         assert_int_equal(store_won(n.store).n > 0, i == 1 || i == 2);
     }
@@ -549,7 +551,9 @@ static void test_table_stats(void **state)
         buf_put_bytes(&b, buf_bytes(&ops));
         struct row_loss loss = {.reason = LOSS_NONE};
         uint64_t before = i ? writes[i - 1].conflicts : 0;
-        check_ok(store_write_of_client(n.store, buf_bytes(&b), true, &seq, &loss), NULL, "write");
+        check_ok(store_write_as(n.store, buf_bytes(&b),
+                                (struct write_options){WRITE_CLASS_NEW, true}, &seq, &loss),
+                 NULL, "write");
         assert_int_equal(loss.reason != LOSS_NONE, writes[i].conflicts != before);
         store_table_stats(n.store, t, &stats);
         assert_int_equal(stats.conflicts, writes[i].conflicts);
@@ -1424,8 +1428,15 @@ static void test_a_continued_write_does_not_wait_for_room(void **state)
     store_look_at_room(n.store, n.now.mono);
     op_simple_row(&ops, t, bytes_str(""), 1, bytes_str("v"));
     assert_int_equal(node_write(&n, t, bytes_str("second"), &ops), ERR_OVERLOADED);
-    store_set_continued(n.store, true);
-    assert_int_equal(node_write(&n, t, bytes_str("second"), &ops), OK);
+    struct buf m = {0};
+    uint64_t seq;
+    mutation_begin(&m, t, n.now.wall, bytes_str("second"));
+    buf_put_bytes(&m, buf_bytes(&ops));
+    assert_int_equal(store_write_as(n.store, buf_bytes(&m),
+                                    (struct write_options){WRITE_CLASS_CONTINUED, true}, &seq,
+                                    NULL),
+                     OK);
+    buf_free(&m);
     buf_free(&ops);
     node_free(&n);
     room_close(room);
