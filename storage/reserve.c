@@ -6,6 +6,19 @@
 
 enum { PATH_BYTES = 1024 + 64, BLOCK_BYTES = 4096 };
 
+/* How many quarters of the share each purpose may use up. */
+static const uint8_t quarters[] = {
+    /* These may never return the space. */
+    [RESERVE_FOR_JOB] = 2,
+    [RESERVE_FOR_SNAPSHOT] = 2,
+    /* Flushes wait for the commit log, and a compaction returns what it borrows. */
+    [RESERVE_FOR_LOG] = 3,
+    [RESERVE_FOR_COMPACTION] = 3,
+    /* An operator needs these to free space. */
+    [RESERVE_FOR_DROP] = 4,
+    [RESERVE_FOR_STATE] = 4,
+};
+
 struct reserve {
     struct disk *disk;
     struct disk_file *file; /* NULL: it could not be made yet */
@@ -109,13 +122,13 @@ void reserve_enlarge(struct reserve *r, uint64_t bytes)
     reserve_fill(r);
 }
 
-void reserve_lend(struct reserve *r, enum reserve_part part)
+void reserve_lend(struct reserve *r, enum reserve_purpose purpose)
 {
     if (r)
-        reserve_lend_bytes(r, part, r->bytes_max ? full_bytes(r) / 2 : r->portion_bytes);
+        reserve_lend_bytes(r, purpose, r->bytes_max ? full_bytes(r) / 2 : r->portion_bytes);
 }
 
-void reserve_lend_bytes(struct reserve *r, enum reserve_part part, uint64_t bytes)
+void reserve_lend_bytes(struct reserve *r, enum reserve_purpose purpose, uint64_t bytes)
 {
     uint64_t free_bytes;
     if (r == NULL)
@@ -123,7 +136,7 @@ void reserve_lend_bytes(struct reserve *r, enum reserve_part part, uint64_t byte
     __atomic_add_fetch(&r->borrowers, 1, __ATOMIC_SEQ_CST);
     while (!try_hold(r)) /* for two system calls of another thread */
         ;
-    uint64_t has = has_bytes(r), stays = full_bytes(r) / RESERVE_ALL * (RESERVE_ALL - part);
+    uint64_t has = has_bytes(r), stays = full_bytes(r) / 4 * (4 - quarters[purpose]);
     if (has > stays && r->disk->ops->free_bytes(r->disk, r->directory, &free_bytes) == OK &&
         free_bytes < bytes)
         cut(r, (has - least(has - stays, bytes - free_bytes)) / BLOCK_BYTES * BLOCK_BYTES);

@@ -33,14 +33,19 @@ void reserve_close(struct reserve *r);
  * it. */
 void reserve_enlarge(struct reserve *r, uint64_t bytes);
 
-/* How many quarters of the share a borrower may use up. Flushes and other jobs get half, which they
- * may never return. A further quarter is for the commit log, since flushes wait for it, and for
- * compactions, which return it. The rest is for DROP and TRUNCATE. */
-enum reserve_part { RESERVE_HALF = 2, RESERVE_THREE_QUARTERS, RESERVE_ALL };
+/* The purpose decides how much of the share a borrower may use up: see reserve.c. */
+enum reserve_purpose {
+    RESERVE_FOR_JOB, /* a flush, a sweep, a purge or a cleanup */
+    RESERVE_FOR_SNAPSHOT,
+    RESERVE_FOR_LOG,
+    RESERVE_FOR_COMPACTION,
+    RESERVE_FOR_DROP, /* and for TRUNCATE */
+    RESERVE_FOR_STATE,
+};
 /* Gives the disk as much as it lacks to have a portion free. reserve_take_back() must follow. */
-void reserve_lend(struct reserve *r, enum reserve_part part);
+void reserve_lend(struct reserve *r, enum reserve_purpose purpose);
 /* Does the same for so many bytes, instead of a portion. */
-void reserve_lend_bytes(struct reserve *r, enum reserve_part part, uint64_t bytes);
+void reserve_lend_bytes(struct reserve *r, enum reserve_purpose purpose, uint64_t bytes);
 void reserve_take_back(struct reserve *r);
 /* Takes from the disk what the share lacks, unless some is lent just now. */
 void reserve_fill(struct reserve *r);

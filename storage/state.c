@@ -40,7 +40,7 @@ static err_t commit_state(struct store *s, const struct store_state *values, siz
 
 err_t store_state_put_all(struct store *s, const struct store_state *values, size_t count)
 {
-    reserve_lend(s->options.reserve, RESERVE_ALL);
+    reserve_lend(s->options.reserve, RESERVE_FOR_STATE);
     err_t err = commit_state(s, values, count);
     reserve_take_back(s->options.reserve);
     return err;

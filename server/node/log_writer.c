@@ -70,7 +70,7 @@ static err_t append_from_reserve(struct log_writer *w, const struct commitlog_ba
     size_t bytes = count ? batches[0].bytes.n : 0;
     *appended = 0;
     arena_reset(&w->arena); /* it holds the message of the last refusal */
-    reserve_lend_bytes(reserve, RESERVE_THREE_QUARTERS, bytes + SLACK_BYTES);
+    reserve_lend_bytes(reserve, RESERVE_FOR_LOG, bytes + SLACK_BYTES);
     err_t err = commitlog_add_short_segment(w->log, bytes, &w->fail);
     if (err == OK)
         err = commitlog_append_all(w->log, batches, count, appended, &w->fail);

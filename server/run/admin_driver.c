@@ -159,7 +159,7 @@ static struct reserve *share_of(void *ctx)
 static err_t snapshot_begin(void *ctx, const char *tag, const struct snapshot_tables *tables,
                             const char **out, struct fail *fail)
 {
-    reserve_lend(share_of(ctx), RESERVE_HALF);
+    reserve_lend(share_of(ctx), RESERVE_FOR_SNAPSHOT);
     err_t err = snapshots_begin(directory(ctx), tag, tables, out, fail);
     reserve_take_back(share_of(ctx));
     return err;
@@ -169,7 +169,7 @@ static err_t snapshot_end(void *ctx, const char *path, const struct snapshot_man
                           struct bytes cql, struct bytes schema, const char **out,
                           struct fail *fail)
 {
-    reserve_lend(share_of(ctx), RESERVE_HALF);
+    reserve_lend(share_of(ctx), RESERVE_FOR_SNAPSHOT);
     err_t err = snapshots_end(directory(ctx), path, manifest, cql, schema, out, fail);
     reserve_take_back(share_of(ctx));
     return err;

@@ -97,7 +97,7 @@ static void open_room(struct server *s, uint32_t shards)
         .segment_bytes = c->log.segment_bytes,
         .reserve_bytes = c->reserve_bytes < 0 ? room_reserve_bytes(shards, process.disk_bytes)
                                               : (uint64_t)c->reserve_bytes});
-    reserve_lend(room_share(s->room, SHARE_STATE), RESERVE_ALL);
+    reserve_lend(room_share(s->room, SHARE_STATE), RESERVE_FOR_STATE);
 }
 
 /* What a client may send may be written, as far as it can go to another node in one message. */
@@ -264,7 +264,7 @@ static err_t keep_features(void *ctx, uint32_t features)
     struct arena arena;
     arena_init(&arena, 512);
     struct fail fail = {.arena = &arena};
-    reserve_lend(room_share(s->room, SHARE_STATE), RESERVE_ALL);
+    reserve_lend(room_share(s->room, SHARE_STATE), RESERVE_FOR_STATE);
     err_t err = directory_keep_features(s->directory, features, &fail);
     reserve_take_back(room_share(s->room, SHARE_STATE));
     if (err != OK)

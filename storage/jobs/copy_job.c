@@ -85,7 +85,7 @@ struct copy_job *store_compact_begin(struct store *s, struct fail *fail)
     if (!fits_on_disk(s) && reserve_is_enough(s->options.reserve, compacted_bytes(s))) {
         j->lender = s->options.reserve;
         /* Twice its size, because the copy follows the flushes that go on meanwhile. */
-        reserve_lend_bytes(j->lender, RESERVE_THREE_QUARTERS, 2 * compacted_bytes(s));
+        reserve_lend_bytes(j->lender, RESERVE_FOR_COMPACTION, 2 * compacted_bytes(s));
     }
     return begin_copy(j, NULL, fail);
 }

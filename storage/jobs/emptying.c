@@ -344,7 +344,7 @@ static err_t step(struct emptying *e, uint64_t work_max, bool *done)
 err_t emptying_step(struct emptying *e, int64_t budget_us, bool *done, struct fail *fail)
 {
     uint32_t at = e->at;
-    reserve_lend(e->store->options.reserve, RESERVE_HALF);
+    reserve_lend(e->store->options.reserve, RESERVE_FOR_JOB);
     err_t err = step(e, walk_work_max(&e->tables, budget_us), done);
     reserve_take_back(e->store->options.reserve);
     if (err == OK)

@@ -405,7 +405,7 @@ static err_t empty_some(struct flush_job *j, struct progress *p)
 {
     struct kv_txn *txn;
     TRY(store_write_begin(j->store, &txn));
-    reserve_lend(j->store->options.reserve, RESERVE_ALL);
+    reserve_lend(j->store->options.reserve, RESERVE_FOR_DROP);
     err_t err = empty_tables(j, p, txn);
     if (err == OK && p->phase != FLUSH_TABLES && j->memtable)
         err = put_flushed(txn, j->store->flushed_seq);
@@ -468,7 +468,7 @@ err_t flush_job_step(struct flush_job *j, int64_t budget_us, bool *done, struct 
     do {
         uint64_t work_max = work_of_step(j, budget_us);
         progress_copy(&p, &j->progress);
-        reserve_lend(j->reserve, RESERVE_HALF);
+        reserve_lend(j->reserve, RESERVE_FOR_JOB);
         err = flush_some(j, &p, work_max);
         reserve_take_back(j->reserve);
         if (err != OK)

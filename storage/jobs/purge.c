@@ -513,7 +513,7 @@ err_t purge_job_step(struct purge_job *j, int64_t budget_us, bool *done, struct 
 {
     /* A failed step has changed nothing in the level but may have moved the position: then some is
      * purged by the next walk. */
-    reserve_lend(j->store->options.reserve, RESERVE_HALF);
+    reserve_lend(j->store->options.reserve, RESERVE_FOR_JOB);
     err_t err = purge_step(j, walk_work_max(&j->tables, budget_us), done);
     reserve_take_back(j->store->options.reserve);
     if (err != OK)

@@ -236,7 +236,7 @@ err_t run_job_step(struct run_job *j, int64_t budget_us, bool *done, struct fail
     }
     /* What writes the level here lets files go. */
     struct reserve *reserve = run_job_writes_level(j) ? s->options.reserve : NULL;
-    reserve_lend(reserve, RESERVE_HALF);
+    reserve_lend(reserve, RESERVE_FOR_JOB);
     err_t err = j->kind == RUN_COMPACT ? compact(j, work_max)
                 : j->kind == RUN_SWEEP ? sweep(j, work_max)
                                        : replace(j);

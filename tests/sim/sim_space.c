@@ -166,9 +166,9 @@ bool __wrap_reserve_is_enough(const struct reserve *r, uint64_t bytes)
 }
 
 WRAPS(reserve_lend);
-void __wrap_reserve_lend(struct reserve *r, enum reserve_part part)
+void __wrap_reserve_lend(struct reserve *r, enum reserve_purpose purpose)
 {
-    __real_reserve_lend(r, plant_is(PLANT_RESERVE_FOR_ALL) ? RESERVE_ALL : part);
+    __real_reserve_lend(r, plant_is(PLANT_RESERVE_FOR_ALL) ? RESERVE_FOR_DROP : purpose);
 }
 
 /* A copy does not hear of what is written beside it. */

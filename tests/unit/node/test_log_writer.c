@@ -337,7 +337,7 @@ static void test_the_log_can_borrow_after_the_flushes(void **state)
     struct reserve *reserve = fill_disk();
     struct disk *d = disk_sim_disk(f.disk);
     struct disk_file *level;
-    reserve_lend_bytes(reserve, RESERVE_HALF, UINT64_MAX);
+    reserve_lend_bytes(reserve, RESERVE_FOR_JOB, UINT64_MAX);
     uint64_t half = reserve_lacks(reserve), free_bytes;
     assert_int_equal(d->ops->free_bytes(d, "data", &free_bytes), OK);
     assert_int_equal(d->ops->open(d, "level", true, &level), OK);

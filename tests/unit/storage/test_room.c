@@ -60,14 +60,14 @@ static void test_what_is_lent_comes_back(void **state)
     open_room(RESERVE, LEVELS);
     struct reserve *r = room_share(room, SHARE_LEVELS);
     assert_true(free_bytes() == 0 && reserve_lacks(r) == 0);
-    reserve_lend(r, RESERVE_HALF);
+    reserve_lend(r, RESERVE_FOR_JOB);
     reserve_fill(r);
     assert_int_equal(free_bytes(), STEP);
     reserve_take_back(r);
     assert_true(free_bytes() == 0 && reserve_lacks(r) == 0);
     /* Each borrower uses up what it gets. */
     for (int i = 1; i <= 8; i++) {
-        reserve_lend(r, i <= 4 ? RESERVE_HALF : RESERVE_ALL);
+        reserve_lend(r, i <= 4 ? RESERVE_FOR_JOB : RESERVE_FOR_DROP);
         disk_sim_set_capacity(disk, RESERVE - reserve_lacks(r));
         reserve_take_back(r);
         if (i == 4)
@@ -77,7 +77,7 @@ static void test_what_is_lent_comes_back(void **state)
     assert_int_equal(reserve_lacks(room_share(room, SHARE_STATE)), 0);
     disk_sim_set_capacity(disk, RESERVE + STEP);
     reserve_fill(r);
-    reserve_lend(r, RESERVE_ALL);
+    reserve_lend(r, RESERVE_FOR_DROP);
     assert_true(free_bytes() == STEP && reserve_lacks(r) == 0);
     reserve_take_back(r);
 }
@@ -114,7 +114,7 @@ static void test_the_share_of_the_state_follows_its_largest_value(void **state)
     assert_int_equal(free_bytes(), 0);
     open_room(DISK, LEVELS); /* nobody else gets the space during a restart */
     assert_int_equal(free_bytes(), 0);
-    reserve_lend(room_share(room, SHARE_STATE), RESERVE_ALL);
+    reserve_lend(room_share(room, SHARE_STATE), RESERVE_FOR_DROP);
     assert_true(free_bytes() > 2 * STEP);
     reserve_take_back(room_share(room, SHARE_STATE));
     open_room(DISK, 0);
