@@ -52,9 +52,7 @@ void shard_metrics_take(struct shard *s, struct shard_metrics *x)
     };
     for (uint32_t i = 0; i < s->writes_count; i++)
         x->writes_waiting += s->writes[(s->writes_first + i) % SHARD_WRITES].count;
-    for (const struct message *w = s->parked.head; w; w = w->next)
-        x->writes_held++;
-    x->writes_held += s->holds_writes ? s->queued_writes : 0;
+    x->writes_held = gate_held_writes(s->gate, s->id);
     store_stats(s->store, &x->store);
     const struct table *lost;
     for (size_t i = 0; store_next_lost(s->store, &i, &lost);)

@@ -39,7 +39,7 @@ struct shard_line {
 
 struct gate_role {
     struct list link, busy_link;
-    uint32_t id, shares, count, held_lines;
+    uint32_t id, shares, count;
     /* Its work in ns, and its bytes while room was short, as if it had the default shares. */
     int64_t used, written;
     struct mono_us last_put;
@@ -74,12 +74,20 @@ void gate_free(struct gate *g)
     gate_tick(g, MONO_NEVER);
 }
 
+static bool has_writes(const struct gate *g, const struct gate_role *role)
+{
+    for (uint16_t i = 0; i < g->shards; i++)
+        if (role->short_lines[i][1].writes_count)
+            return true;
+    return false;
+}
+
 void gate_tick(struct gate *g, struct mono_us now)
 {
     list_for_each_safe(it, tmp, &g->roles)
     {
         struct gate_role *role = container_of(it, struct gate_role, link);
-        if (role->count || role->held_lines || now.us - IDLE_US < role->last_put.us)
+        if (role->count || has_writes(g, role) || now.us - IDLE_US < role->last_put.us)
             continue;
         list_remove(it);
         free(role);
@@ -209,7 +217,7 @@ static struct shard_line *line_of(const struct gate *g, struct gate_role *role, 
 void gate_put(struct gate *g, struct message *m, const struct gate_ask *ask, struct mono_us now)
 {
     struct gate_role *role = role_of(g, ask->role);
-    bool is_write = m->verb == VERB_WRITE;
+    bool is_write = m->verb == VERB_WRITE || m->verb == VERB_COUNTER;
     if (m->came.us == 0)
         m->came = now;
     role->shares = ask->shares;
@@ -219,7 +227,7 @@ void gate_put(struct gate *g, struct message *m, const struct gate_ask *ask, str
     if (ask->shares != ROLE_SHARES_DEFAULT)
         g->shares_until.us = now.us + WRITER_US;
     note_active(&g->top, ask->shares, now, ACTIVE_US);
-    if (is_write)
+    if (is_write && ask->role != ROLE_NOBODY)
         note_active(&g->top_writer, ask->shares, now, WRITER_US);
     if (ask->is_long) {
         count_in(g, role, 1);
@@ -271,7 +279,8 @@ static void take_short(struct gate *g, struct gate_role *role, struct mono_us no
 {
     struct shard_line *x = container_of(role->busy.next, struct shard_line, link);
     struct gate_line *l = p->line = &x->line;
-    if (x->writes_count) {
+    p->is_write = x->writes_count > 0;
+    if (p->is_write) {
         x->writes_count--;
         p->message = message_pop(&l->begun);
     } else {
@@ -335,7 +344,6 @@ bool gate_next(struct gate *g, struct mono_us now, bool takes_long, struct gate_
     else
         take_short(g, role, now, out);
     out->weight = weight_of(g, out->message);
-    out->is_write = out->message->verb == VERB_WRITE;
     count_out(g, role, 1);
     return true;
 }
@@ -392,7 +400,6 @@ void gate_hold_writes(struct gate *g, const struct gate_pick *p)
     }
     x->writes_count++;
     x->is_held = true;
-    p->role->held_lines++;
 }
 
 void gate_resume_writes(struct gate *g, uint16_t shard)
@@ -404,8 +411,19 @@ void gate_resume_writes(struct gate *g, uint16_t shard)
         if (!x->is_held)
             continue;
         x->is_held = false;
-        role->held_lines--;
         count_in(g, role, x->writes_count);
         list_push_back(&role->busy, &x->link);
     }
+}
+
+uint32_t gate_held_writes(const struct gate *g, uint16_t shard)
+{
+    uint32_t count = 0;
+    list_for_each(it, &g->roles)
+    {
+        const struct shard_line *x =
+            line_of(g, container_of(it, struct gate_role, link), shard, true);
+        count += x->is_held ? x->writes_count : 0;
+    }
+    return count;
 }

@@ -1,5 +1,5 @@
-/* The scheduler of a busy event loop: decides in which order it serves reads, and the writes of
- * roles with shares. The shards of a loop compete for its thread, so they share one gate.
+/* The scheduler of a busy event loop: decides in which order it serves reads, and writes that have
+ * to wait. The shards of a loop compete for its thread, so they share one gate.
  *
  * A loop that keeps up serves each read on arrival, and the gate costs it a few comparisons.
  * Otherwise reads are queued here, so that writes and replies can overtake them. The loop is busy
@@ -21,11 +21,11 @@
  * Each line decides for itself which reads it refuses (gate_line.h). An overload therefore hits the
  * roles that ask for more than their share, and long reads do not get short ones refused.
  *
- * Writes are queued only while a role with other than the default shares is active. They have a
- * line for each shard, which takes turns with those of short reads, and they are never refused.
- * When flushes cannot keep up, the limit is the room in the memtables and not the time. The last of
- * that room is therefore kept for the role with the most shares, and the others get only their
- * proportion of the bytes that it writes.
+ * Writes are queued while they have to wait for room (storage/admission.h), and while a role with
+ * other than the default shares is active. They have a line for each shard, which takes turns with
+ * those of short reads, and they are never refused. When flushes cannot keep up, the limit is the
+ * room in the memtables and not the time. The last of that room is therefore kept for the role with
+ * the most shares, and the others get only their proportion of the bytes that it writes.
  *
  * Pure. Thread: the loop's. */
 #ifndef SERVER_SHARD_GATE_H
@@ -140,5 +140,7 @@ bool gate_takes_room(struct gate *g, const struct gate_pick *p, size_t bytes, st
  * gate_resume_writes(). */
 void gate_hold_writes(struct gate *g, const struct gate_pick *p);
 void gate_resume_writes(struct gate *g, uint16_t shard);
+/* Returns how many writes of the shard are in lines that are left out. */
+uint32_t gate_held_writes(const struct gate *g, uint16_t shard);
 
 #endif

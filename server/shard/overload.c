@@ -59,10 +59,10 @@ void overload_put(struct shard *s, struct message_read *r)
     put(s, &r->head, r->role, is_long, r->may_be_refused);
 }
 
-void overload_put_write(struct shard *s, struct message_write *w)
+void overload_put_write(struct shard *s, struct message *m, uint32_t role)
 {
     s->queued_writes++;
-    put(s, &w->head, w->role, false, false);
+    put(s, m, role, false, false);
 }
 
 void overload_put_slice(struct shard *s, struct message_slice *m)
@@ -173,19 +173,21 @@ static void return_to_sender(struct shard *s, struct gate_pick *p, struct mono_u
     message_returned(m);
 }
 
-/* Writes that are parked have come first, or belong to no role. */
+/* Returns false if the write has to wait for room. One that belongs to no role has no quota. */
+static bool apply_write(struct shard *s, const struct gate_pick *p, struct mono_us now)
+{
+    if (p->message->verb == VERB_COUNTER)
+        return shard_lead_counter(s, p->message);
+    struct message_write *w = container_of(p->message, struct message_write, head);
+    return (w->role == ROLE_NOBODY || !store_is_short_of_room(s->store) ||
+            gate_takes_room(s->gate, p, w->mutation.n, now)) &&
+           shard_write(s, &w->head);
+}
+
 static bool serve_write(struct shard *s, struct gate_pick *p, struct mono_us now)
 {
-    struct message *m = p->message;
-    size_t bytes = container_of(m, struct message_write, head)->mutation.n;
-    bool is_done =
-        shard_drops_late(s, m) ||
-        (s->parked.head == NULL &&
-         (!store_is_short_of_room(s->store) || gate_takes_room(s->gate, p, bytes, now)) &&
-         shard_write(s, m));
-    if (!is_done) {
+    if (!shard_drops_late(s, p->message) && !apply_write(s, p, now)) {
         gate_hold_writes(s->gate, p);
-        s->holds_writes = true;
         return false;
     }
     s->queued_writes--;

@@ -20,7 +20,8 @@ static inline bool overload_holds(const struct shard *s, const struct message_re
     return gate_holds(s->gate, &r->head, s->host.now.mono) || overload_has_rivals(s, r->role);
 }
 void overload_put(struct shard *s, struct message_read *r);
-void overload_put_write(struct shard *s, struct message_write *w);
+/* Queues a VERB_WRITE or a VERB_COUNTER. */
+void overload_put_write(struct shard *s, struct message *m, uint32_t role);
 void overload_put_slice(struct shard *s, struct message_slice *m);
 
 /* True if processing that reply takes as long as a long read: it has many bytes, or it is a full

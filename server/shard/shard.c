@@ -194,7 +194,8 @@ void shard_message(struct shard *s, struct message *m)
 
 void shard_end_turn(struct shard *s)
 {
-    shard_unpark(s);
+    if (__builtin_expect(s->queued_writes, 0))
+        gate_resume_writes(s->gate, s->id);
     if (__builtin_expect(s->cold.total, 0))
         cold_reads_poll(s);
     parts_each(p, s->turn_parts) p->calls->end_turn(p);
@@ -238,7 +239,7 @@ struct mono_us shard_deadline(const struct shard *s)
         d = s->host.spares_due;
     if (s->sessions.look_due.us < d.us)
         d = s->sessions.look_due;
-    if ((s->parked.head || s->queued_writes) && s->host.now.mono.us + PARKED_US < d.us)
+    if (s->queued_writes && s->host.now.mono.us + PARKED_US < d.us)
         d.us = s->host.now.mono.us + PARKED_US;
     if (s->runs.due.us < d.us && store_has_run_work(s->store))
         d = s->runs.due;

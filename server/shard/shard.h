@@ -32,7 +32,7 @@ struct shard {
     struct sessions sessions;
     struct message_queue out;
     /* One batch is with the log at a time; what comes meanwhile is the next group. If there was no
-     * space for it it is kept, and tried again at log_retry, which is 0 otherwise. */
+     * space for it, it is kept and tried again at log_retry, which is 0 otherwise. */
     struct message_log log;
     struct log_compressor log_compressor;
     /* Asks that what is written be synced (periodic mode), while batches go on. */
@@ -47,11 +47,8 @@ struct shard {
     uint64_t sync_seq, written_seq;
     /* Lent messages that are answered when their seq is safe: see safe_seq(). */
     struct message_queue waiting;
-    /* Writes that found both memtables full. They are applied as a flush makes room. */
-    struct message_queue parked;
-    /* So many of its writes are at the gate, and some of them wait for room there. */
+    /* So many of its writes and counter updates wait at the gate, for their turn or for room. */
     uint32_t queued_writes;
-    bool holds_writes;
     /* The last mutation that shard_place_attached() has made. */
     struct buf placed;
     /* Messages of a later epoch than the shard's view. They wait for that. */

@@ -48,8 +48,8 @@ void shard_take_read(struct shard *s, struct message *m);
 void shard_take_scan(struct shard *s, struct message *m);
 /* True if the write was out of time, and has been answered so. */
 bool shard_drops_late(struct shard *s, struct message *m);
-/* Applies the writes that waited for room, as far as there is some. Those at the gate try again. */
-void shard_unpark(struct shard *s);
+/* As shard_write(), for a VERB_COUNTER. */
+bool shard_lead_counter(struct shard *s, struct message *m) MUST_USE;
 
 /* shard_log.c */
 void shard_answer_at(struct shard *s, struct message *m, uint64_t seq);

@@ -221,10 +221,8 @@ __attribute__((noinline)) void shard_take_write(struct shard *s, struct message 
     struct message_write *w = container_of(m, struct message_write, head);
     if (shard_drops_late(s, m))
         return;
-    if (overload_has_rivals(s, w->role))
-        overload_put_write(s, w);
-    else if (s->parked.head || !try_write(s, m))
-        message_push(&s->parked, m);
+    if (s->queued_writes || overload_has_rivals(s, w->role) || !try_write(s, m))
+        overload_put_write(s, m, w->role);
 }
 
 bool shard_write(struct shard *s, struct message *m)
@@ -232,7 +230,7 @@ bool shard_write(struct shard *s, struct message *m)
     return try_write(s, m);
 }
 
-static bool try_counter(struct shard *s, struct message *m)
+bool shard_lead_counter(struct shard *s, struct message *m)
 {
     shard_each_part(p, s, lead_counter) return p->calls->lead_counter(p, m);
     return false;
@@ -243,29 +241,8 @@ void shard_take_counter(struct shard *s, struct message *m)
 {
     if (shard_keeps_early(s, m))
         return;
-    if (s->parked.head || !try_counter(s, m))
-        message_push(&s->parked, m);
-}
-
-static bool try_parked(struct shard *s, struct message *m)
-{
-    return m->verb == VERB_COUNTER ? try_counter(s, m) : shard_drops_late(s, m) || try_write(s, m);
-}
-
-void shard_unpark(struct shard *s)
-{
-    struct message *m;
-    if (__builtin_expect(s->holds_writes, 0))
-        gate_resume_writes(s->gate, s->id);
-    s->holds_writes = false;
-    while ((m = s->parked.head)) {
-        struct message *next = m->next; /* m is somebody else's once it is answered */
-        if (!try_parked(s, m))
-            return;
-        s->parked.head = next;
-        if (next == NULL)
-            s->parked.tail = NULL;
-    }
+    if (s->queued_writes || !shard_lead_counter(s, m))
+        overload_put_write(s, m, ROLE_NOBODY);
 }
 
 /* What a replica of a replicated read says of its horizon: of the key's token, or the least of the

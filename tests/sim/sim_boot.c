@@ -444,16 +444,13 @@ static void ghost_jobs(struct sim_thread *t)
     sim_node_route(t, &out);
 }
 
-/* Writes that wait for a flush, which will not come: among them the hints for what was out when the
- * process ended. */
+/* Requests that wait for the disk or for a view, which will not come. */
 static void ghost_parked(struct sim_node *n)
 {
     for (uint16_t i = 0; i < n->node.topology.shards; i++) {
         struct message_queue out = {0};
         cold_reads_drain(&n->machines.shards[i]);
         sim_node_route(sim_thread_of(n, i), &n->machines.shards[i].out);
-        for (struct message *m; (m = message_pop(&n->machines.shards[i].parked));)
-            message_reply(&out, m, ERR_OVERLOADED);
         /* The view that one shard has from sim_oracle.c no longer comes to the others. */
         for (struct message *m; (m = message_pop(&n->machines.shards[i].early));)
             message_reply(&out, m, ERR_TIMED_OUT);
@@ -461,7 +458,7 @@ static void ghost_parked(struct sim_node *n)
     }
 }
 
-/* The writes of roles with shares wait for that flush in the gate. They leave it as late ones. */
+/* Writes wait in the gate for a flush that will not come. They leave it as late ones. */
 bool __real_shard_drops_late(struct shard *s, struct message *m);
 bool __wrap_shard_drops_late(struct shard *s, struct message *m);
 bool __wrap_shard_drops_late(struct shard *s, struct message *m)
