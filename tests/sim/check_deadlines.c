@@ -56,7 +56,10 @@ static void check_control(const struct sim_thread *t)
 static void check_log_writer(const struct sim_thread *t)
 {
     const struct log_writer *w = &t->turn.machines->log_writer;
-    expect_idle(t, w->out.head || w->arrived.head, "the log writer");
+    /* A batch that needs a new segment waits for the sync of the old one, whose end wakes the
+     * thread. */
+    bool is_syncing = w->syncs_begun != w->syncs_ended;
+    expect_idle(t, w->out.head || (w->arrived.head && !is_syncing), "the log writer");
     expect_timer(t, t->turn.due, log_writer_deadline(w), "the log writer");
 }
 
