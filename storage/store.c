@@ -92,10 +92,22 @@ static err_t read_format(struct store *s, struct fail *fail)
     return err;
 }
 
+static struct store *store_new(const struct store_options *o)
+{
+    struct store *s = xmalloc(sizeof *s);
+    *s = (struct store){.options = *o,
+                        .flush = flush_state_new(),
+                        .purge = purge_state_new(),
+                        .indexes = index_state_new(),
+                        .room = room_state_new(),
+                        .active = memtable_new(),
+                        .merged_s = INT64_MIN};
+    return s;
+}
+
 err_t store_open(const struct store_options *o, struct store **out, struct fail *fail)
 {
-    struct store *s = xcalloc(1, sizeof *s);
-    s->options = *o;
+    struct store *s = store_new(o);
     if (s->options.mutation_bytes_max == 0)
         s->options.mutation_bytes_max = MUTATION_BYTES_MAX_DEFAULT;
     if (s->options.copied_bytes == 0)
@@ -109,8 +121,6 @@ err_t store_open(const struct store_options *o, struct store **out, struct fail 
         s->pool = memtable_pool_new(8 * o->memtable_bytes_max, 1);
         s->member = 0;
     }
-    s->active = memtable_new();
-    s->merged_s = INT64_MIN;
     memtable_take_huge(s->active, s->options.take_huge);
     struct kv_options kv = {.directory = o->directory,
                             .map_bytes = o->map_bytes,
@@ -176,7 +186,10 @@ void store_close(struct store *s)
         kv_close(s->env);
     kv_close(s->shed);
     free(s->keep.tables);
-    purge_job_free(s->purge);
+    flush_state_free(s->flush);
+    purge_state_free(s->purge);
+    index_state_free(s->indexes);
+    free(s->room);
     memtable_free(s->active);
     if (s->frozen)
         memtable_free(s->frozen);
@@ -188,13 +201,9 @@ void store_close(struct store *s)
     buf_free(&s->log_spare);
     buf_free(&s->won);
     buf_free(&s->copied);
-    buf_free(&s->copied_spare);
     table_counters_free(&s->counters);
     large_cut(&s->large, 0);
     free(s->lost);
-    free(s->late);
-    free(s->rebuilds);
-    buf_free(&s->asks.slots);
     vectors_free(&s->vectors);
     if (s->schema)
         schema_unref(s->schema);
@@ -250,7 +259,7 @@ void store_keep(struct store *s, const struct kept_table *tables, size_t count)
     free(s->keep.tables);
     s->keep = kept_list_copy(&(struct kept_list){(struct kept_table *)tables, count});
     s->to_empty = store_tables_to_empty(s);
-    s->room.commit = 0; /* what is kept is counted anew */
+    store_recount_pages(s);
 }
 
 bool store_memtable_holds(const struct memtable *m, const struct table *t)
@@ -295,15 +304,12 @@ static const struct level_table *find_kept(const struct store *s, const struct t
 err_t store_open_table(struct kv_env *e, uint32_t shard, uint64_t hash_seed,
                        const struct level_table *record, struct store **out)
 {
-    struct store *k = xcalloc(1, sizeof *k);
-    *k = (struct store){.options = {.shard = shard},
-                        .env = e,
-                        .borrows = true,
-                        .hash_seed = hash_seed,
-                        .has_blocks = record->blocks.packing.way != PACK_NONE,
-                        .active = memtable_new(),
-                        .merged_s = INT64_MIN,
-                        .has_writer = true /* that of e: the reader is renewed for each read */};
+    struct store *k = store_new(&(struct store_options){.shard = shard});
+    k->env = e;
+    k->borrows = true;
+    k->hash_seed = hash_seed;
+    k->has_blocks = record->blocks.packing.way != PACK_NONE;
+    k->has_writer = true; /* that of e: the reader is renewed for each read */
     err_t err = kv_reader_new(e, &k->reader);
     if (err != OK) {
         store_close(k);

@@ -41,6 +41,11 @@ struct store {
     struct catalogue tables;
     struct kept_list keep;
     struct store_runs runs;
+    /* Only their own files see the inside of these. */
+    struct flush_state *flush;   /* jobs/flush_state.h */
+    struct purge_state *purge;   /* jobs/purge_state.h */
+    struct index_state *indexes; /* index/index_state.c */
+    struct room_state *room;     /* store_room.c */
     /* True if the environment is another store's: store_open_kept(). */
     bool borrows;
     struct schema *schema;
@@ -58,23 +63,17 @@ struct store {
     bool to_empty;
     /* Up to here the log has rows of tables that were dropped or truncated: flushes free these. */
     uint64_t lost_seq;
-    /* See store_is_releasing() and store_release_more(). */
-    bool is_releasing, releases_more;
     /* The one of the options, or the store's own. */
     struct memtable_pool *pool;
     uint32_t member;
     struct memtable *active;
-    /* NULL: none. With the log's position and the wall second of its freeze. */
+    /* NULL: none. With the wall second of its freeze. */
     struct memtable *frozen;
-    uint64_t frozen_seq;
     int64_t frozen_s;
     /* What came before this wall second is in the level; INT64_MIN: not known. */
     int64_t merged_s;
     /* The start of the second that store_tell_time() was told last. */
     struct wall_us second_began;
-    /* With active_seen: when store_flush_wanted() first saw data in it. */
-    struct mono_us active_since;
-    bool active_seen;
     /* The shortest flush period of the tables in it; 0: none. */
     int64_t period_ms;
     /* True if one of them has changed, so that all are to be looked at again. */
@@ -83,46 +82,8 @@ struct store {
     /* Rows that reads have passed since the last freeze as a deletion in memory covers them. */
     uint64_t covered_read;
 
-    /* Of the entries in memory (entries.h), and its value when the active memtable was begun. */
-    uint64_t entries_clock, entries_before_active;
-    /* Indexes of which a memtable lacks entries, as they were made after it had rows. */
-    struct late_index {
-        uint32_t slot;
-        bool in_active; /* false: only in the frozen one */
-    } * late;
-    size_t late_count;
-    /* True if the level has rows that an index does not know yet. */
-    bool unbuilt;
-    /* Entries that searches found to be untrue since the last freeze. */
-    uint32_t dead_entries;
-    /* Slots of indexes whose entries are to be dropped and made anew. */
-    uint32_t *rebuilds;
-    size_t rebuilds_count;
-    /* Where the next walk of the purge begins; not known before the first. */
-    struct purge_place {
-        uint32_t walk, slot;
-        struct token token;
-    } purge_place;
-    /* Where the walk was when its last turn ended. */
-    struct purge_place purge_at;
-    bool purge_place_known;
-    /* From when on a walk ends with a scrub; see store_take_rewritten(). */
-    struct mono_us scrub_due;
-    uint64_t pages_rewritten;
-
     /* Atomic: true if blocks are written, and so may be met; and the same for extents. */
     bool has_blocks, has_extents;
-    /* For the walk: true if a table's blocks need upkeep; what else it is to do for them; true
-     * while it has asks to pack tables anew; and what the next one is to renew. */
-    bool needs_upkeep;
-    struct chores_asks asks;
-    bool anew_out;
-    enum store_renewal renewal;
-    /* What flushes have written for later walks to purge; true while a walk is under way that began
-     * for that; and the bytes of all entries. */
-    struct mortal mortal;
-    bool walks_for_mortal;
-    uint64_t stored_bytes;
     /* A sum that changes with each new hole, and is 0 without any; and when it was seen to. */
     uint64_t holes_mark;
     bool holes_changed;
@@ -131,12 +92,8 @@ struct store {
     /* What searches for the nearest vectors know. */
     struct vectors vectors;
 
-    /* The purge that runs, or waits to go on. */
-    struct purge_job *purge;
     /* Partitions that jobs found too large, and what that means. */
     struct large_list large;
-    /* True if the purge waits for a flush, as it can drop little before. */
-    bool purge_waits;
     /* True while the file is copied, which goes on beside other jobs. */
     bool is_copied;
     /* NULL, or the file that the last copy has left without a name: store_shed_step(). */
@@ -146,9 +103,9 @@ struct store {
     /* True while a job has its turn to write the level. Each read then renews the reader. */
     bool has_writer;
 
-    /* Mutations of store_write_copied(), each behind its length (be32), and memory for the next
-     * ones; and those that the running flush writes, which it owns. */
-    struct buf copied, copied_spare;
+    /* Mutations of store_write_copied(), each behind its length (be32), and those that the running
+     * flush writes, which it owns. */
+    struct buf copied;
     struct bytes copying;
 
     /* The batch for the log, and memory for the next one. */
@@ -169,18 +126,8 @@ struct store {
     /* For admission.h: a bit for each enum disk_pressure that holds, and the overdraft. */
     uint32_t disk_pressures;
     size_t overdrawn_bytes;
-    /* See store_room.c. */
-    struct {
-        /* So much may be written before store_judge_room() is called. */
-        int64_t bytes_left;
-        struct room_verdict verdict;
-        struct mono_us lacks_since;
-        bool wants_flush;
-        uint64_t refused;
-        /* Of the level, as of that commit. */
-        size_t file_bytes, used_bytes, kept_bytes;
-        uint64_t commit;
-    } room;
+    /* So much may be written before store_judge_room() is called. */
+    int64_t unjudged_bytes;
     uint64_t writes, reads, rows_read, tombstones_read, corrupt_values, flushes;
     /* How many of those writes were store_write_copied(). */
     uint64_t copied_writes;
@@ -220,7 +167,14 @@ err_t store_format_put(struct kv_txn *txn, uint32_t shard, uint64_t hash_seed) M
 /* Reads which tables are lost (store_rebuilt()). */
 err_t store_lost_load(struct store *s) MUST_USE;
 
-/* Finds out whether the disk has become short, when room.bytes_left has run out. */
+/* store_room.c. The state is released with free(). */
+struct room_state *room_state_new(void);
+/* True if a flush should come before the disk is short, or because it is. */
+bool store_room_wants_flush(const struct store *s);
+void store_count_refusal(struct store *s);
+/* Has the next look count the pages again: the file was replaced, or other tables are kept. */
+void store_recount_pages(struct store *s);
+/* Finds out whether the disk has become short, when unjudged_bytes have run out. */
 void store_judge_room(struct store *s);
 
 static inline bool store_has_pressure(const struct store *s, enum disk_pressure p)
@@ -286,8 +240,23 @@ bool store_memtable_holds(const struct memtable *m, const struct table *t);
  * level yet. */
 bool store_copied_has(const struct store *s, const struct table *t, const struct token_set *tokens);
 
-/* --- Indexes: find.c --- */
+/* --- Indexes: index/index_state.c --- */
 
+struct index_state *index_state_new(void);
+void index_state_free(struct index_state *x);
+/* Returns how many index entries were put into the active memtable. */
+uint64_t store_active_entries(const struct store *s);
+/* True if a memtable lacks the entries of a new index, or has too many stale ones. */
+bool store_indexes_want_flush(const struct store *s);
+/* True if a walk has to build an index. */
+bool store_indexes_want_walk(const struct store *s);
+/* Returns the slot of the next index that is to be dropped and built again, or 0. It stays the next
+ * until store_end_index_rebuild(). */
+uint32_t store_next_index_rebuild(const struct store *s);
+void store_end_index_rebuild(struct store *s);
+/* Marks an entry in memory as stale, so that searches pass over it. */
+err_t store_bury_entry(struct store *s, const struct index *x, struct bytes term, struct bytes pk,
+                       struct bytes ck) MUST_USE;
 /* Puts the entries of a mutation that was applied. */
 void store_index_mutation(struct store *s, const struct table *t, const struct mutation *m);
 /* Of a table that has indexes now or had some. */
@@ -298,7 +267,15 @@ void store_indexes_flushed(struct store *s);
 /* Looks anew whether the level has rows that an index does not know. */
 void store_indexes_look(struct store *s);
 
-void purge_job_free(struct purge_job *j);
+struct flush_state *flush_state_new(void);
+void flush_state_free(struct flush_state *f);
+/* Asks for a flush, without which the purge could drop little. */
+void store_flush_for_purge(struct store *s);
+
+struct purge_state *purge_state_new(void);
+void purge_state_free(struct purge_state *p);
+/* Notes what a job has written that a later walk can purge. */
+void store_add_mortal(struct store *s, const struct mortal *m);
 
 /* What a read merges: memtables, newest first, and runs, over a level. Each may be NULL. */
 struct read_sources {

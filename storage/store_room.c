@@ -4,25 +4,56 @@
 
 enum { WAIT_US = 1000 * 1000 };
 
+struct room_state {
+    struct room_verdict verdict;
+    struct mono_us lacks_since;
+    uint64_t refused;
+    /* Of the level, as of that commit. */
+    size_t file_bytes, used_bytes, kept_bytes;
+    uint64_t commit;
+};
+
+struct room_state *room_state_new(void)
+{
+    return xcalloc(1, sizeof(struct room_state));
+}
+
+bool store_room_wants_flush(const struct store *s)
+{
+    return s->room->verdict.lack || s->room->verdict.is_scarce;
+}
+
+void store_count_refusal(struct store *s)
+{
+    s->room->refused++;
+}
+
+void store_recount_pages(struct store *s)
+{
+    s->room->commit = 0;
+    if (s->room->file_bytes) /* else there was no look yet */
+        s->room->file_bytes = kv_bytes(s->env);
+}
+
 /* What cannot be read is as it was. */
 static void count_pages(struct store *s)
 {
     uint64_t commit = kv_last_commit(s->env) + 1;
-    if (commit == s->room.commit)
+    if (commit == s->room->commit)
         return;
     store_reader_reset(s);
     if (kv_reader_renew(s->reader) != OK)
         return;
-    s->room.commit = s->has_writer ? 0 : commit; /* the catalogue follows at the job's end */
-    s->room.used_bytes = kv_slots_bytes(s->reader);
-    s->room.kept_bytes = 0;
+    s->room->commit = s->has_writer ? 0 : commit; /* the catalogue follows at the job's end */
+    s->room->used_bytes = kv_slots_bytes(s->reader);
+    s->room->kept_bytes = 0;
     for (uint32_t i = 0; i < s->tables.kept_count; i++)
         if (kept_list_has(&s->keep, &s->tables.kept[i]))
-            s->room.kept_bytes += kv_slot_bytes(s->reader, s->tables.kept[i].kv_slot);
+            s->room->kept_bytes += kv_slot_bytes(s->reader, s->tables.kept[i].kv_slot);
     for (uint32_t i = 0; s->keep.count && i < s->tables.cap; i++)
         if (s->tables.by_slot[i] && kept_list_has(&s->keep, s->tables.by_slot[i]))
-            s->room.kept_bytes += kv_slot_bytes(s->reader, s->tables.by_slot[i]->kv_slot);
-    s->room.file_bytes = kv_bytes(s->env);
+            s->room->kept_bytes += kv_slot_bytes(s->reader, s->tables.by_slot[i]->kv_slot);
+    s->room->file_bytes = kv_bytes(s->env);
     kv_reader_reset(s->reader);
 }
 
@@ -65,23 +96,22 @@ static void judge(struct store *s)
                            .memtable_entries = memtable_entries(s->active) +
                                                (s->frozen ? memtable_entries(s->frozen) : 0),
                            .run_bytes = run_bytes(s),
-                           .used_bytes = s->room.used_bytes,
-                           .file_bytes = s->room.file_bytes,
+                           .used_bytes = s->room->used_bytes,
+                           .file_bytes = s->room->file_bytes,
                            .map_bytes = kv_map_bytes(s->env),
                            .refuses = store_has_pressure(s, DISK_IS_FULL)};
-    struct room_verdict v = s->room.verdict = room_judge(s->options.room, s->options.shard, &use);
+    struct room_verdict v = s->room->verdict = room_judge(s->options.room, s->options.shard, &use);
     store_set_pressure(s, DISK_IS_SHORT, v.lack != ROOM_ENOUGH);
-    s->room.wants_flush = v.lack || v.is_scarce;
-    s->room.bytes_left = v.look_bytes;
+    s->unjudged_bytes = v.look_bytes;
 }
 
 void store_judge_room(struct store *s)
 {
     if (s->options.room == NULL) {
-        s->room.bytes_left = INT64_MAX;
+        s->unjudged_bytes = INT64_MAX;
         return;
     }
-    if (s->room.file_bytes == 0) /* there was no look yet */
+    if (s->room->file_bytes == 0) /* there was no look yet */
         count_pages(s);
     judge(s);
 }
@@ -92,19 +122,19 @@ void store_look_at_room(struct store *s, struct mono_us now)
         return;
     count_pages(s);
     judge(s);
-    if (!s->room.verdict.lack)
-        s->room.lacks_since.us = 0;
-    else if (s->room.lacks_since.us == 0)
-        s->room.lacks_since = now;
+    if (!s->room->verdict.lack)
+        s->room->lacks_since.us = 0;
+    else if (s->room->lacks_since.us == 0)
+        s->room->lacks_since = now;
     store_set_pressure(s, DISK_IS_FULL,
-                       s->room.verdict.lack && now.us - s->room.lacks_since.us >= WAIT_US);
+                       s->room->verdict.lack && now.us - s->room->lacks_since.us >= WAIT_US);
 }
 
 struct store_room store_room(const struct store *s)
 {
-    const struct room_verdict *v = &s->room.verdict;
+    const struct room_verdict *v = &s->room->verdict;
     bool refuses = store_is_full(s);
-    size_t file_bytes = s->room.file_bytes, used_bytes = s->room.used_bytes;
+    size_t file_bytes = s->room->file_bytes, used_bytes = s->room->used_bytes;
     return (struct store_room){.shard = s->options.shard,
                                .lack = !refuses  ? ROOM_ENOUGH
                                        : v->lack ? v->lack
@@ -114,6 +144,6 @@ struct store_room store_room(const struct store *s)
                                .used_bytes = used_bytes,
                                .unused_bytes =
                                    file_bytes > used_bytes ? file_bytes - used_bytes : 0,
-                               .kept_bytes = s->room.kept_bytes,
-                               .refused = s->room.refused};
+                               .kept_bytes = s->room->kept_bytes,
+                               .refused = s->room->refused};
 }

@@ -31,8 +31,7 @@ const struct table *store_table_of(struct store *s, const struct uuid *id)
 static size_t charged_bytes(const struct store *s)
 {
     enum { INDEX_ENTRY_EXTRA_BYTES = 192 };
-    return memtable_bytes(s->active) +
-           (size_t)(s->entries_clock - s->entries_before_active) * INDEX_ENTRY_EXTRA_BYTES;
+    return memtable_bytes(s->active) + (size_t)store_active_entries(s) * INDEX_ENTRY_EXTRA_BYTES;
 }
 
 /* loss: NULL unless a client writes. */
@@ -112,7 +111,7 @@ static __attribute__((noinline)) err_t admit_under_pressure(struct store *s, str
     case ADMIT_ACCEPT: break;
     case ADMIT_OVERDRAW: s->overdrawn_bytes += mutation.n; break;
     case ADMIT_WAIT: return ERR_OVERLOADED;
-    case ADMIT_REFUSE: s->room.refused++; return ERR_DISK_FULL;
+    case ADMIT_REFUSE: store_count_refusal(s); return ERR_DISK_FULL;
     }
     return OK;
 }
@@ -120,8 +119,8 @@ static __attribute__((noinline)) err_t admit_under_pressure(struct store *s, str
 static inline err_t admit(struct store *s, struct bytes mutation, enum write_class class,
                           bool is_backlogged)
 {
-    s->room.bytes_left -= (int64_t)mutation.n;
-    if (__builtin_expect(s->room.bytes_left < 0, 0) && s->disk_pressures == 0)
+    s->unjudged_bytes -= (int64_t)mutation.n;
+    if (__builtin_expect(s->unjudged_bytes < 0, 0) && s->disk_pressures == 0)
         store_judge_room(s);
     if (__builtin_expect(s->disk_pressures || is_backlogged, 0))
         return admit_under_pressure(s, mutation, class, is_backlogged);

@@ -5,14 +5,6 @@
 #include "storage/index/entries.h"
 #include "storage/index/find.h"
 
-/* So many dead ones are noted until a flush, which is asked for then. */
-enum { DEAD_MAX = 100000 };
-
-bool store_has_dead_entries(const struct store *s)
-{
-    return s->dead_entries >= DEAD_MAX;
-}
-
 static bool may_bury(const struct store *s, const struct table *t)
 {
     return (store_memtable_holds(s->active, t) || store_memtable_holds(s->frozen, t)) &&
@@ -59,8 +51,7 @@ static err_t bury(struct store *s, const struct table *t, const struct index *x,
     *buried = !stays;
     if (stays || !may_bury(s, t))
         return OK;
-    s->dead_entries++;
-    return entries_bury(s->active, x, term, pk, ck, &s->entries_clock);
+    return store_bury_entry(s, x, term, pk, ck);
 }
 
 /* --- Of an index ------------------------------------------------------------------------------ */

@@ -2,6 +2,7 @@
 #include "storage/jobs/chores.h"
 
 #include "storage/jobs/flush_priv.h"
+#include "storage/jobs/purge_state.h"
 
 /* So often at most a dictionary goes by its age. */
 enum { RENEW_S_MIN = 24 * 3600 };
@@ -109,12 +110,12 @@ bool chores_purged(struct level_table *t, const struct table *table, enum store_
 void chores_give_back(struct store *s, struct chores_asks *asks)
 {
     if (asks->has_damage) {
-        s->asks.has_damage = true;
-        s->asks.damage = asks->damage;
+        s->purge->asks.has_damage = true;
+        s->purge->asks.damage = asks->damage;
     }
-    buf_put_bytes(&s->asks.slots, buf_bytes(&asks->slots));
+    buf_put_bytes(&s->purge->asks.slots, buf_bytes(&asks->slots));
     buf_free(&asks->slots);
-    s->anew_out = false;
+    s->purge->anew_out = false;
     *asks = (struct chores_asks){0};
 }
 
@@ -129,6 +130,7 @@ void chores_take_damage(struct chores_asks *asks, struct map_memory *memory)
 
 bool chores_are_wanted(struct store *s)
 {
-    chores_take_damage(&s->asks, s->memory);
-    return s->needs_upkeep || s->asks.has_damage || s->asks.slots.n || s->anew_out;
+    chores_take_damage(&s->purge->asks, s->memory);
+    return s->purge->needs_upkeep || s->purge->asks.has_damage || s->purge->asks.slots.n ||
+           s->purge->anew_out;
 }

@@ -63,7 +63,8 @@ static struct copy_job *begin_copy(struct copy_job *j, const char *directory, st
 /* Returns the disk space that a compaction needs, with a margin. */
 static uint64_t compacted_bytes(const struct store *s)
 {
-    return s->room.used_bytes + s->room.used_bytes / 4 + FILE_OVERHEAD_BYTES;
+    uint64_t used_bytes = store_room(s).used_bytes;
+    return used_bytes + used_bytes / 4 + FILE_OVERHEAD_BYTES;
 }
 
 static bool fits_on_disk(const struct store *s)
@@ -240,8 +241,7 @@ static err_t swap(struct store *s, struct copy_job *j)
     store_reader_close(s);
     err_t err = kv_copy_swap(j->copy, &s->env);
     store_reader_open(s);
-    s->room.commit = 0; /* the new file counts its own */
-    s->room.file_bytes = kv_bytes(s->env);
+    store_recount_pages(s);
     return err;
 }
 

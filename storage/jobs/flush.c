@@ -17,6 +17,7 @@
 #include "storage/jobs/flush_priv.h"
 
 #include "cql/data/bucket.h"
+#include "storage/jobs/flush_state.h"
 #include "storage/jobs/table_merge.h"
 
 #include <stdlib.h>
@@ -529,10 +530,10 @@ static struct flush_job *job_begin(struct store *s, int64_t now_s)
     j->large.bounds = s->large.bounds;
     j->copied = s->copied;
     s->copying = buf_bytes(&j->copied);
-    s->copied = s->copied_spare;
-    s->copied_spare = (struct buf){0};
+    s->copied = s->flush->copied_spare;
+    s->flush->copied_spare = (struct buf){0};
     j->release_bytes = 1;
-    s->releases_more = false;
+    s->flush->releases_more = false;
     struct progress first = {.phase = store_tables_to_empty(s) ? FLUSH_TABLES : FLUSH_COPIED,
                              .tables = s->tables};
     progress_copy(&j->progress, &first);
@@ -558,20 +559,20 @@ struct flush_job *store_flush_begin(struct store *s, struct now now)
         }
         memtable_pool_freeze(s->pool, s->member);
         s->frozen = s->active;
-        s->frozen_seq = s->seq;
+        s->flush->frozen_seq = s->seq;
         s->frozen_s = wall_s(now.wall);
-        s->purge_waits = false;
+        s->flush->purge_waits = false;
         s->covered_read = 0;
         s->active = memtable_new();
         memtable_take_huge(s->active, s->options.take_huge);
-        s->active_seen = false;
+        s->flush->active_since = MONO_NEVER;
         s->period_ms = 0;
         store_indexes_frozen(s);
     }
     /* What came since could be older than what is purged. */
     struct flush_job *j = job_begin(s, s->frozen_s);
     j->memtable = s->frozen;
-    j->freeze_seq = s->frozen_seq;
+    j->freeze_seq = s->flush->frozen_seq;
     if (s->flushed_seq < s->lost_seq ||
         reserve_is_enough(s->options.reserve, memtable_bytes(s->frozen)))
         j->reserve = s->options.reserve;
@@ -605,14 +606,14 @@ static void copied_end(struct store *s, struct flush_job *j)
         buf_free(&s->copied);
         s->copied = all;
     }
-    if (j->memtable == NULL && s->copied_spare.cap == 0) {
-        s->copied_spare = j->copied; /* there is more to come */
-        s->copied_spare.n = 0;
+    if (j->memtable == NULL && s->flush->copied_spare.cap == 0) {
+        s->flush->copied_spare = j->copied; /* there is more to come */
+        s->flush->copied_spare.n = 0;
     } else {
         buf_free(&j->copied);
     }
     if (j->memtable)
-        buf_free(&s->copied_spare);
+        buf_free(&s->flush->copied_spare);
 }
 
 void store_flush_end(struct store *s, struct flush_job *j, err_t err)
@@ -630,10 +631,10 @@ void store_flush_end(struct store *s, struct flush_job *j, err_t err)
     run_flush_end(&j->runs, s, err);
     s->runs.totals.flush_written_bytes += kv_written_bytes(s->env) - j->written_before;
     s->to_empty = store_tables_to_empty(s);
-    s->is_releasing = s->to_empty && j->leaves_some;
+    s->flush->is_releasing = s->to_empty && j->leaves_some;
     store_indexes_look(s);
     store_upkeep_look(s);
-    mortal_add_all(&s->mortal, &j->mortal);
+    store_add_mortal(s, &j->mortal);
     bool done = err == OK && j->progress.phase == FLUSH_DONE;
     if (done || err == ERR_DISK_FULL)
         store_set_pressure(s, DISK_FAILED_FLUSH, !done);

@@ -1,6 +1,28 @@
 /* When a store wants a flush. */
 #include "storage/store_priv.h"
 
+#include "storage/jobs/flush_state.h"
+
+#include <stdlib.h>
+
+struct flush_state *flush_state_new(void)
+{
+    struct flush_state *f = xmalloc(sizeof *f);
+    *f = (struct flush_state){.active_since = MONO_NEVER};
+    return f;
+}
+
+void flush_state_free(struct flush_state *f)
+{
+    buf_free(&f->copied_spare);
+    free(f);
+}
+
+void store_flush_for_purge(struct store *s)
+{
+    s->flush->purge_waits = true;
+}
+
 static void note_all_periods(struct store *s)
 {
     struct memtable_table m;
@@ -27,15 +49,15 @@ bool store_flush_wanted(struct store *s, struct now now)
     if (!s->schema || store_is_busy(s))
         return false;
     if (s->frozen || store_has_pressure(s, DISK_FAILED_FLUSH) ||
-        (s->to_empty && !s->is_releasing) || s->late_count || store_has_dead_entries(s) ||
+        (s->to_empty && !s->flush->is_releasing) || store_indexes_want_flush(s) ||
         memtable_pool_wants(s->pool, s->member))
         return true;
     /* Walks of all shards may begin together. */
-    if (s->purge_waits && !memtable_pool_is_flushing(s->pool))
+    if (s->flush->purge_waits && !memtable_pool_is_flushing(s->pool))
         return true;
     if (memtable_is_empty(s->active))
         return false;
-    if (__builtin_expect(s->room.wants_flush || covers_much(s), 0) &&
+    if (__builtin_expect(store_room_wants_flush(s) || covers_much(s), 0) &&
         !memtable_pool_is_flushing(s->pool))
         return true;
     if (s->period_is_stale)
@@ -43,16 +65,14 @@ bool store_flush_wanted(struct store *s, struct now now)
     int64_t period = s->period_ms;
     if (period == 0)
         return false;
-    if (!s->active_seen) {
-        s->active_seen = true;
-        s->active_since = now.mono;
-    }
-    return now.mono.us - s->active_since.us >= period * 1000;
+    if (s->flush->active_since.us == MONO_NEVER.us)
+        s->flush->active_since = now.mono;
+    return now.mono.us - s->flush->active_since.us >= period * 1000;
 }
 
 bool store_copied_is_due(const struct store *s)
 {
-    return s->copied.n >= s->options.copied_bytes || s->releases_more;
+    return s->copied.n >= s->options.copied_bytes || s->flush->releases_more;
 }
 
 bool store_flush_is_unfinished(const struct store *s)
@@ -62,12 +82,12 @@ bool store_flush_is_unfinished(const struct store *s)
 
 bool store_is_releasing(const struct store *s)
 {
-    return s->is_releasing;
+    return s->flush->is_releasing;
 }
 
 void store_release_more(struct store *s)
 {
-    s->releases_more = s->is_releasing;
+    s->flush->releases_more = s->flush->is_releasing;
 }
 
 bool store_is_filling(const struct store *s)

@@ -2,6 +2,7 @@
  * "Blocks" in store.h. A walk's chores do the work (chores.h). */
 #include "cql/schema/compression.h"
 #include "storage/jobs/flush_priv.h"
+#include "storage/jobs/purge_state.h"
 #include "storage/sample.h"
 
 struct level_setup store_setup(const struct store *s, const struct table *t)
@@ -34,15 +35,15 @@ bool store_wants_upkeep(const struct store *s, const struct level_table *t,
 void store_upkeep_look(struct store *s)
 {
     uint64_t damages = 0;
-    s->needs_upkeep = false;
-    s->stored_bytes = 0;
+    s->purge->needs_upkeep = false;
+    s->purge->stored_bytes = 0;
     for (uint32_t i = 0; i < s->tables.cap; i++) {
         const struct level_table *t = s->tables.by_slot[i];
         const struct table *table = record_table(s->schema, t);
         if (table == NULL)
             continue;
-        s->needs_upkeep = s->needs_upkeep || store_wants_upkeep(s, t, table);
-        s->stored_bytes += t->blocks.entry_bytes;
+        s->purge->needs_upkeep = s->purge->needs_upkeep || store_wants_upkeep(s, t, table);
+        s->purge->stored_bytes += t->blocks.entry_bytes;
         if (t->blocks.damages > t->blocks.healed && table->base == NULL)
             damages += (uint64_t)t->blocks.damages << 32 | (t->slot + 1);
     }
@@ -53,7 +54,7 @@ void store_upkeep_look(struct store *s)
 void store_table_may_need_upkeep(struct store *s, const struct table *table)
 {
     const struct level_table *t = catalogue_record(&s->tables, table);
-    s->needs_upkeep |= t && store_wants_upkeep(s, t, table);
+    s->purge->needs_upkeep |= t && store_wants_upkeep(s, t, table);
 }
 
 void store_allow_blocks(struct store *s)
@@ -72,21 +73,21 @@ void store_allow_extents(struct store *s)
 
 void store_renew(struct store *s, enum store_renewal renewal)
 {
-    s->renewal = renewal > s->renewal ? renewal : s->renewal;
+    s->purge->renewal = renewal > s->purge->renewal ? renewal : s->purge->renewal;
 }
 
 void store_pack_anew(struct store *s, const struct table *t)
 {
-    buf_be32(&s->asks.slots, t->slot);
+    buf_be32(&s->purge->asks.slots, t->slot);
 }
 
 uint64_t store_bytes_to_pack(struct store *s, const struct table *table)
 {
     const struct level_table *t = catalogue_record(&s->tables, table);
     bool is_asked = false;
-    for (size_t at = 0; at < s->asks.slots.n; at += 4)
-        is_asked |= load_be32(s->asks.slots.p + at) == table->slot;
-    if (t == NULL || !(is_asked || s->anew_out || store_wants_upkeep(s, t, table)))
+    for (size_t at = 0; at < s->purge->asks.slots.n; at += 4)
+        is_asked |= load_be32(s->purge->asks.slots.p + at) == table->slot;
+    if (t == NULL || !(is_asked || s->purge->anew_out || store_wants_upkeep(s, t, table)))
         return 0;
     uint64_t bytes = store_table_bytes(s, table);
     return bytes - (t->blocks.repacks ? bytes / 256 * t->blocks.repacked : 0) + 1;

@@ -6,6 +6,7 @@
 #include "storage/jobs/chores.h"
 #include "storage/jobs/large.h"
 #include "storage/jobs/leaf_check.h"
+#include "storage/jobs/purge_state.h"
 #include "storage/jobs/scrub.h"
 
 #include <stdlib.h>
@@ -79,10 +80,10 @@ static struct purge_place place_load(struct store *s)
 /* Returns where the next walk begins. */
 static struct purge_place first_place(struct store *s)
 {
-    if (!s->purge_place_known)
-        s->purge_place = place_load(s);
-    s->purge_place_known = true;
-    return s->purge_place;
+    if (!s->purge->place_is_known)
+        s->purge->place = place_load(s);
+    s->purge->place_is_known = true;
+    return s->purge->place;
 }
 
 /* The token from which on the table in hand is still to be gone over. */
@@ -119,60 +120,61 @@ static int64_t purge_time_s(const struct store *s, struct now now)
  * not count its entries' bytes. */
 static bool much_has_expired(const struct store *s, int64_t now_s)
 {
-    uint64_t bytes = mortal_due_bytes(&s->mortal, now_s);
+    uint64_t bytes = mortal_due_bytes(&s->purge->mortal, now_s);
     return bytes >= MORTAL_BYTES_MIN &&
-           bytes >= (s->has_blocks ? s->stored_bytes : kv_bytes(s->env)) / 3;
+           bytes >= (s->has_blocks ? s->purge->stored_bytes : kv_bytes(s->env)) / 3;
 }
 
 bool store_wants_walk(struct store *s, struct now now)
 {
-    if (chores_are_wanted(s) || s->unbuilt || s->rebuilds_count || s->walks_for_mortal)
+    if (chores_are_wanted(s) || store_indexes_want_walk(s) || s->purge->walks_for_mortal)
         return true;
-    if (s->mortal.count == 0 || !much_has_expired(s, wall_s(now.wall)))
+    if (s->purge->mortal.count == 0 || !much_has_expired(s, wall_s(now.wall)))
         return false;
     if (much_has_expired(s, purge_time_s(s, now)))
         return true;
-    s->purge_waits |= !s->frozen; /* it has expired since the last flush */
+    if (!s->frozen) /* it has expired since the last flush */
+        store_flush_for_purge(s);
     return false;
 }
 
 struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag_s)
 {
-    struct purge_job *j = s->purge;
+    struct purge_job *j = s->purge->job;
     if (!s->schema || store_is_busy(s))
         return NULL;
     if (!j) {
-        s->purge = j = xcalloc(1, sizeof *j);
+        s->purge->job = j = xcalloc(1, sizeof *j);
         j->store = s;
         j->from = first_place(s);
         j->at = j->from.slot;
         j->walk = j->from.walk;
         j->place_kept = now.mono;
-        j->renewal = s->renewal;
-        s->renewal = RENEW_NOTHING;
-        s->purge_at = j->from;
-        s->walks_for_mortal = much_has_expired(s, purge_time_s(s, now));
-        mortal_remove_due(&s->mortal, purge_time_s(s, now));
-        if (now.mono.us < s->scrub_due.us)
+        j->renewal = s->purge->renewal;
+        s->purge->renewal = RENEW_NOTHING;
+        s->purge->at = j->from;
+        s->purge->walks_for_mortal = much_has_expired(s, purge_time_s(s, now));
+        mortal_remove_due(&s->purge->mortal, purge_time_s(s, now));
+        if (now.mono.us < s->purge->scrub_due.us)
             j->scrub.part = SCRUB_DONE;
         else
-            s->scrub_due.us = now.mono.us + (int64_t)SCRUB_PERIOD_S * 1000000;
+            s->purge->scrub_due.us = now.mono.us + (int64_t)SCRUB_PERIOD_S * 1000000;
     }
-    j->asks = s->asks;
-    s->asks = (struct chores_asks){0};
-    s->anew_out = j->asks.slots.n > 0;
-    if (!s->needs_upkeep)
+    j->asks = s->purge->asks;
+    s->purge->asks = (struct chores_asks){0};
+    s->purge->anew_out = j->asks.slots.n > 0;
+    if (!s->purge->needs_upkeep)
         j->asks.looked_at = UINT32_MAX;
     j->now = now.mono;
     j->large.bounds = s->large.bounds;
     j->schema = schema_ref(s->schema);
-    j->rebuild = s->rebuilds_count ? s->rebuilds[0] : 0;
+    j->rebuild = store_next_index_rebuild(s);
     j->rebuild_done = false;
     j->lacking = 0;
     j->horizons = flush_horizons(s);
     j->now_s = purge_time_s(s, now);
     if (!all_is_merged(s) && !j->has_begun && s->merged_s <= wall_s(now.wall) - lag_s)
-        s->purge_waits = true; /* one flush a walk, between its steps */
+        store_flush_for_purge(s); /* one flush a walk, between its steps */
     catalogue_copy(&j->tables, &s->tables);
     store_take_turn(s);
     return j;
@@ -180,8 +182,8 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
 
 uint64_t store_take_rewritten(struct store *s)
 {
-    uint64_t pages = s->pages_rewritten;
-    s->pages_rewritten = 0;
+    uint64_t pages = s->purge->pages_rewritten;
+    s->purge->pages_rewritten = 0;
     return pages;
 }
 
@@ -190,7 +192,7 @@ bool purge_job_keeps_turn(const struct purge_job *j)
     return j->build.in_leaf;
 }
 
-void purge_job_free(struct purge_job *j)
+static void purge_job_free(struct purge_job *j)
 {
     if (!j)
         return;
@@ -205,12 +207,29 @@ void purge_job_free(struct purge_job *j)
     free(j);
 }
 
+struct purge_state *purge_state_new(void)
+{
+    return xcalloc(1, sizeof(struct purge_state));
+}
+
+void purge_state_free(struct purge_state *p)
+{
+    purge_job_free(p->job);
+    buf_free(&p->asks.slots);
+    free(p);
+}
+
+void store_add_mortal(struct store *s, const struct mortal *m)
+{
+    mortal_add_all(&s->purge->mortal, m);
+}
+
 err_t store_purge_end(struct store *s, struct purge_job *j)
 {
-    ensure(s->purge == j);
+    ensure(s->purge->job == j);
     bool rebuilt = j->rebuild_done;
     uint32_t lacking = j->lacking ? j->lacking : j->scrub.damaged_index;
-    s->pages_rewritten += j->scrub.rewritten;
+    s->purge->pages_rewritten += j->scrub.rewritten;
     j->scrub.rewritten = j->scrub.damaged_index = 0;
     store_give_turn(s);
     flush_counters_take(s, &j->counters);
@@ -220,15 +239,15 @@ err_t store_purge_end(struct store *s, struct purge_job *j)
     catalogue_free(&j->tables);
     leaf_check_restart(&j->build);
     chores_give_back(s, &j->asks);
-    s->purge_at = (struct purge_place){.slot = j->at, .token = token_at(j)};
+    s->purge->at = (struct purge_place){.slot = j->at, .token = token_at(j)};
     if (j->finished) {
-        s->purge_place.walk = j->walk;
-        s->walks_for_mortal = false;
+        s->purge->place.walk = j->walk;
+        s->purge->walks_for_mortal = false;
         purge_job_free(j);
-        s->purge = NULL;
+        s->purge->job = NULL;
     }
     if (rebuilt)
-        memmove(s->rebuilds, s->rebuilds + 1, --s->rebuilds_count * sizeof *s->rebuilds);
+        store_end_index_rebuild(s);
     if (lacking)
         store_rebuild_index(s, lacking);
     /* Counts as committed, whatever the last step did. */
@@ -239,30 +258,30 @@ err_t store_purge_end(struct store *s, struct purge_job *j)
 
 void store_purge_rewind(struct store *s)
 {
-    struct purge_job *j = s->purge;
+    struct purge_job *j = s->purge->job;
     ensure(!store_is_busy(s));
     uint32_t walk = j ? j->walk : first_place(s).walk;
     if (j && j->scrub.part != SCRUB_DONE)
-        s->scrub_due.us = 0; /* the next walk takes over the daily scrub */
-    s->purge_place = (struct purge_place){.walk = walk, .token = TOKEN_MIN};
+        s->purge->scrub_due.us = 0; /* the next walk takes over the daily scrub */
+    s->purge->place = (struct purge_place){.walk = walk, .token = TOKEN_MIN};
     purge_job_free(j);
-    s->purge = NULL;
+    s->purge->job = NULL;
 }
 
 struct purge_progress store_purge_progress(const struct store *s)
 {
     struct purge_progress p = {0};
-    for (uint32_t i = 0; s->purge && i < s->tables.cap; i++) {
+    for (uint32_t i = 0; s->purge->job && i < s->tables.cap; i++) {
         const struct level_table *t = s->tables.by_slot[i];
         const struct table *table = t ? flush_live_table(s->schema, t) : NULL;
         if (table && t->blocks.repacks)
             return (struct purge_progress){table->base ? table->base : table, true,
                                            t->blocks.repacked};
-        if (table == NULL || table->base || p.table || i < s->purge_at.slot)
+        if (table == NULL || table->base || p.table || i < s->purge->at.slot)
             continue;
         p.table = table;
-        if (i == s->purge_at.slot)
-            p.parts = (uint8_t)(tree_leaf(s->purge_at.token) / (TREE_LEAVES / PURGE_PARTS));
+        if (i == s->purge->at.slot)
+            p.parts = (uint8_t)(tree_leaf(s->purge->at.token) / (TREE_LEAVES / PURGE_PARTS));
     }
     return p;
 }

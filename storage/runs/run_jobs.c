@@ -382,7 +382,7 @@ static void end_sweep(struct store *s, struct run_job *j, err_t err, struct run_
     if (j->is_scattered)
         runs_note_swept(s, j->written_bytes, j->written_stretches);
     s->corrupt_values += j->corrupt_values;
-    mortal_add_all(&s->mortal, &j->mortal);
+    store_add_mortal(s, &j->mortal);
     /* Other stores get the turn. It begins again later, behind what is void by now. */
     w->is_cancelled |= err != OK && w->ticket == 0;
     if (err != OK)

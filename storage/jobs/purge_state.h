@@ -1,0 +1,36 @@
+/* What a store keeps between the turns of its purge. It is only for purge.c, chores.c and
+ * packing.c. */
+#ifndef STORAGE_JOBS_PURGE_STATE_H
+#define STORAGE_JOBS_PURGE_STATE_H
+
+#include "storage/jobs/chores.h"
+#include "storage/jobs/merge.h"
+
+struct purge_state {
+    /* Where the next walk of the purge begins; not known before the first. */
+    struct purge_place {
+        uint32_t walk, slot;
+        struct token token;
+    } place;
+    /* Where the walk was when its last turn ended. */
+    struct purge_place at;
+    bool place_is_known;
+    /* From when on a walk ends with a scrub; see store_take_rewritten(). */
+    struct mono_us scrub_due;
+    uint64_t pages_rewritten;
+    /* For the walk: true if a table's blocks need upkeep; what else it is to do for them; true
+     * while it has asks to pack tables anew; and what the next one is to renew. */
+    bool needs_upkeep;
+    struct chores_asks asks;
+    bool anew_out;
+    enum store_renewal renewal;
+    /* What flushes have written for later walks to purge; true while a walk is under way that began
+     * for that; and the bytes of all entries. */
+    struct mortal mortal;
+    bool walks_for_mortal;
+    uint64_t stored_bytes;
+    /* The purge that runs, or waits to go on. */
+    struct purge_job *job;
+};
+
+#endif
