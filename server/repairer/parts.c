@@ -3,10 +3,10 @@
 
 #include "server/paxos/operations.h"
 #include "server/repairer/auto_repair.h"
-#include "server/repairer/mover.h"
 #include "server/repairer/rebuild.h"
 #include "server/repairer/repair_shard.h"
 #include "server/repairer/repairer_priv.h"
+#include "server/repairer/streaming/mover.h"
 
 void repairer_add_parts(struct shard *s)
 {

@@ -16,7 +16,7 @@
 #include "repair/options.h"
 #include "repair/replica.h"
 #include "server/message/message.h"
-#include "server/repairer/move_plan.h"
+#include "server/repairer/streaming/move_plan.h"
 
 struct repair_plan;
 struct shard;

@@ -1,6 +1,6 @@
 /* Planted bugs of nodes that come and go while there is data: see plant.c. */
 #include "repair/local.h"
-#include "server/repairer/move_plan.h"
+#include "server/repairer/streaming/move_plan.h"
 #include "storage/jobs/emptying.h"
 #include "tests/sim/sim.h"
 #include "tests/wrap.h"

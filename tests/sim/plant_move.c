@@ -1,8 +1,8 @@
 /* Planted bugs of ranges that change their replicas: see plant.c. */
 #include "repair/local.h"
 #include "server/cluster/metadata/change.h"
-#include "server/repairer/move_plan.h"
 #include "server/repairer/rebuild.h"
+#include "server/repairer/streaming/move_plan.h"
 #include "storage/horizon.h"
 #include "storage/jobs/emptying.h"
 #include "tests/sim/sim.h"

@@ -8,8 +8,8 @@
  *
  * The mover does all this by starting repairs (repairer.h), so after a restart it copies only what
  * is missing. */
-#ifndef SERVER_REPAIRER_MOVER_H
-#define SERVER_REPAIRER_MOVER_H
+#ifndef SERVER_REPAIRER_STREAMING_MOVER_H
+#define SERVER_REPAIRER_STREAMING_MOVER_H
 
 struct shard;
 struct repairer;

@@ -1,10 +1,10 @@
 /* See mover.h. */
-#include "server/repairer/mover.h"
+#include "server/repairer/streaming/mover.h"
 
 #include "server/cluster/metadata/change.h"
 #include "server/coord/coord.h"
 #include "server/coord/moves.h"
-#include "server/repairer/move_progress.h"
+#include "server/repairer/streaming/move_progress.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/shard.h"
 

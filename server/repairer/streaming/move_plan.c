@@ -1,5 +1,5 @@
 /* See move_plan.h. */
-#include "server/repairer/move_plan.h"
+#include "server/repairer/streaming/move_plan.h"
 
 #include "server/coord/moves.h"
 

@@ -1,5 +1,5 @@
 /* See move_progress.h. */
-#include "server/repairer/move_progress.h"
+#include "server/repairer/streaming/move_progress.h"
 
 #include "server/repairer/repair_plan.h"
 

@@ -1,8 +1,8 @@
 /* How far this node is with the ranges that it copies, or makes equal: from whom, how many tables,
  * how many bytes. In Cassandra's words a table of a group of ranges is a file. For those who look;
  * nothing is decided by it. */
-#ifndef SERVER_REPAIRER_MOVE_PROGRESS_H
-#define SERVER_REPAIRER_MOVE_PROGRESS_H
+#ifndef SERVER_REPAIRER_STREAMING_MOVE_PROGRESS_H
+#define SERVER_REPAIRER_STREAMING_MOVE_PROGRESS_H
 
 #include "server/repairer/repairer.h"
 

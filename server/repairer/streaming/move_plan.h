@@ -1,8 +1,8 @@
 /* What a change of membership (server/cluster/metadata/change.h) has a node do: which ranges of a
  * keyspace it copies, or makes equal among old and new replicas, and with whom. Pure functions of a
  * view. */
-#ifndef SERVER_REPAIRER_MOVE_PLAN_H
-#define SERVER_REPAIRER_MOVE_PLAN_H
+#ifndef SERVER_REPAIRER_STREAMING_MOVE_PLAN_H
+#define SERVER_REPAIRER_STREAMING_MOVE_PLAN_H
 
 #include "server/repairer/repair_plan.h"
 
