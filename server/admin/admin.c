@@ -29,7 +29,7 @@ void admin_init(struct admin *a, const struct admin_options *o, struct now now)
 {
     *a = (struct admin){.options = *o,
                         .control = o->control,
-                        .node = o->control->node,
+                        .node = control_options(o->control)->node,
                         .now = now,
                         .started = now.mono};
     list_init(&a->requests);

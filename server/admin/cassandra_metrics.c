@@ -138,7 +138,7 @@ static void put_node(const struct telling *t)
     PUT(t, x->writes_held, "pool", "MemtableFlushWriter");
     PUT(t, 0, "pool", "CompactionExecutor");
     prometheus_family_named(t->p, "cassandra_endpoint_active", "gauge", "1 if that node is up.");
-    const struct view *v = t->a->control->view;
+    const struct view *v = control_view(t->a->control);
     for (uint32_t i = 0; i < v->members_count; i++) {
         char address[ADDRESS_TEXT_MAX], number[8];
         address_format(v->members[i].internode, address);
@@ -213,7 +213,7 @@ static void put_request_stat(const struct telling *t, const struct operation *o,
 static void put_stats(const struct telling *t)
 {
     const struct shard_metrics *x = &t->s->shards;
-    const struct view *v = t->a->control->view;
+    const struct view *v = control_view(t->a->control);
     double tombstones = 0;
     for (uint32_t i = 0; i < t->s->tables_count; i++) {
         double met = tombstones_met(&t->s->tables[i].store);

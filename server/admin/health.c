@@ -67,7 +67,7 @@ static const char *advice(const struct judge *j, const struct member *m, int64_t
     if (silence_us >= 0 && silence_us < HEARD_US && silence_us + HEARD_AFTER_US < down_us)
         return "The node is running, because other nodes receive its gossip. Check the network "
                "between it and this node. Hints are stored for it in the meantime";
-    if (members_all_down(j->a->control->view, m->dc))
+    if (members_all_down(control_view(j->a->control), m->dc))
         return "No node of its datacenter answers: check the network between the datacenters "
                "first. Hints are stored for those nodes in the meantime. If the datacenter is "
                "permanently lost, run nodetool removedatacenter";
@@ -77,7 +77,7 @@ static const char *advice(const struct judge *j, const struct member *m, int64_t
 
 static void judge_members(struct judge *j)
 {
-    const struct view *v = j->a->control->view;
+    const struct view *v = control_view(j->a->control);
     int64_t window_us =
         json_integer_value(json_object_get(j->a->settings, "max_hint_window_ms")) * 1000;
     for (uint32_t i = 0; i < v->members_count; i++) {
@@ -86,7 +86,8 @@ static void judge_members(struct judge *j)
         if (m->up)
             continue;
         int64_t down_us = m->down_since.us ? j->a->now.mono.us - m->down_since.us : -1;
-        int64_t silence_us = gossip_silence_us(j->a->control->gossip, &m->host_id, j->a->now);
+        int64_t silence_us =
+            gossip_silence_us(control_gossip(j->a->control), &m->host_id, j->a->now);
         bool long_ago = down_us > window_us;
         address_format(m->internode, address);
         if (silence_us >= 0 || down_us >= 0)
@@ -107,8 +108,8 @@ static void judge_other_cluster(struct judge *j)
     char address[ADDRESS_TEXT_MAX];
     struct buf strangers = {0};
     control_put_strangers(c, &strangers);
-    address_format(c->elsewhere.superseded_by, address);
-    if (control_is_superseded(c))
+    address_format(control_superseded_by(c), address);
+    if (control_refuses(c, REFUSAL_SUPERSEDED))
         note(j, HEALTH_ERROR, ITEM_other_cluster,
              json_sprintf("this node has stopped serving: it is in a new cluster, while %s is a "
                           "member of an existing cluster of the same name",
@@ -127,7 +128,7 @@ static void judge_other_cluster(struct judge *j)
 
 static void judge_unreached(struct judge *j)
 {
-    const struct view *v = j->a->control->view;
+    const struct view *v = control_view(j->a->control);
     uint32_t counts[MEMBERS_MAX] = {0};
     control_count_unreached(j->a->control, counts);
     for (uint32_t i = 0; i < v->members_count; i++) {
@@ -189,7 +190,7 @@ static void judge_troubles_of(struct judge *j, const struct uuid *host_id, struc
 
 static void judge_troubles(struct judge *j)
 {
-    const struct view *v = j->a->control->view;
+    const struct view *v = control_view(j->a->control);
     judge_troubles_of(j, &j->a->node->host_id, j->a->node->internode);
     for (uint32_t i = 0; i < v->members_count; i++)
         if (i != v->self)
@@ -200,7 +201,7 @@ static void judge_troubles(struct judge *j)
 static void judge_straggler(struct judge *j)
 {
     const struct straggler *s = &j->s->shards.straggler;
-    const struct member *m = s->us ? view_member(j->a->control->view, s->member) : NULL;
+    const struct member *m = s->us ? view_member(control_view(j->a->control), s->member) : NULL;
     char address[ADDRESS_TEXT_MAX];
     if (m == NULL)
         return;
@@ -254,7 +255,7 @@ static void judge_changes(struct judge *j)
 /* Reads and writes need no voters, so that nobody notices before the next change. */
 static void judge_voters(struct judge *j)
 {
-    const struct metadata_state *s = metadata_current(j->a->control->metadata);
+    const struct metadata_state *s = metadata_current(control_metadata(j->a->control));
     uint8_t up = members_voters_up(j->a->control);
     if (s && up <= s->voters_count / 2)
         note(j, HEALTH_ERROR, ITEM_voters_lost,
@@ -267,7 +268,7 @@ static void judge_voters(struct judge *j)
 
 static void judge_versions(struct judge *j)
 {
-    const struct view *v = j->a->control->view;
+    const struct view *v = control_view(j->a->control);
     const struct member *first = NULL;
     struct bytes own = j->a->node->product_version;
     uint32_t count = 0;
@@ -289,7 +290,7 @@ static void judge_versions(struct judge *j)
 
 static void judge_schema(struct judge *j)
 {
-    const struct view *v = j->a->control->view;
+    const struct view *v = control_view(j->a->control);
     for (uint32_t i = 0; i < v->members_count; i++) {
         const struct member *m = &v->members[i];
         char address[ADDRESS_TEXT_MAX];
@@ -308,9 +309,9 @@ static void judge_trust(struct judge *j)
 {
     const struct control *c = j->a->control;
     const struct metadata_member *lacks = control_least_trusted(c, false, INTERNODE_EITHER);
-    const struct member *m = lacks ? view_member(c->view, lacks->number) : NULL;
+    const struct member *m = lacks ? view_member(control_view(c), lacks->number) : NULL;
     char address[ADDRESS_TEXT_MAX] = "a node";
-    if (c->trust == INTERNODE_CLOSED || c->view->members_count < 2)
+    if (control_trust(c) == INTERNODE_CLOSED || control_view(c)->members_count < 2)
         return;
     if (m && !address_is_none(m->internode))
         address_format(m->internode, address);
@@ -357,14 +358,14 @@ static void judge_logins(struct judge *j)
 static void judge_clocks(struct judge *j)
 {
     const struct control *c = j->a->control;
-    const struct view *v = c->view;
+    const struct view *v = control_view(c);
     for (uint32_t i = 0; i < v->members_count; i++) {
         char address[ADDRESS_TEXT_MAX];
         int64_t us;
         if (i == v->self || member_has(&v->members[i], TROUBLE_CLOCK) ||
-            !common_time_behind_us(&c->time, j->a->now.mono, v->members[i].internode, &us))
+            !common_time_behind_us(control_time(c), j->a->now.mono, v->members[i].internode, &us))
             continue;
-        us += c->time.offset_us - c->time.system_us;
+        us += control_time(c)->offset_us - control_time(c)->system_us;
         int64_t apart = us < 0 ? -us : us;
         if (apart < CLOCK_WARN_US)
             continue;
@@ -429,7 +430,7 @@ static void judge_hints_lost(struct judge *j)
 /* Of a datacenter with fewer nodes than it is to have replicas. */
 static void judge_replication(struct judge *j, const struct keyspace *ks)
 {
-    const struct view *v = j->a->control->view;
+    const struct view *v = control_view(j->a->control);
     for (size_t d = 0; d < ks->replication.dcs_count; d++) {
         const struct replication_dc *dc = &ks->replication.dcs[d];
         int32_t nodes = 0;
@@ -449,7 +450,7 @@ static void judge_replication(struct judge *j, const struct keyspace *ks)
 /* While a node is down: ranges that a quorum of replicas serves only as long as no other fails. */
 static void judge_quorum(struct judge *j, const struct keyspace *ks)
 {
-    struct view *v = j->a->control->view;
+    struct view *v = control_view(j->a->control);
     const struct coord_env env = {.view = v, .topology = &j->a->node->topology};
     uint32_t at_risk = 0, lost = 0;
     for (uint32_t i = 0; i < v->ring->tokens_count; i++) {
@@ -476,7 +477,7 @@ static void judge_quorum(struct judge *j, const struct keyspace *ks)
 
 static void judge_keyspaces(struct judge *j)
 {
-    const struct view *v = j->a->control->view;
+    const struct view *v = control_view(j->a->control);
     const struct keyspace *ks;
     bool any_down = false;
     for (uint32_t i = 0; i < v->members_count; i++)
@@ -674,11 +675,12 @@ json_t *health_judge(const struct admin *a, const struct snapshot *s, enum healt
                       .warnings = json_array(),
                       .notes = json_array(),
                       .worst = items};
-    if (!a->control->ready)
+    if (!control_is_ready(a->control))
         note(&j, HEALTH_ERROR, ITEM_not_ready, json_string("this node is not serving clients yet"),
              "Wait until the node has joined the cluster and caught up; its server log shows what "
              "it is waiting for");
-    else if (!a->control->serves && !control_is_superseded(a->control))
+    else if (control_refuses(a->control, REFUSAL_CLOSED) &&
+             !control_refuses(a->control, REFUSAL_SUPERSEDED))
         note(&j, HEALTH_WARN, ITEM_no_clients,
              json_string("this node is not accepting client connections"),
              "Run nodetool enablebinary to accept them again. A drained node must be restarted");

@@ -121,7 +121,7 @@ static void tell_vitals(struct admin *a, const struct snapshot *s, json_t *rates
                                             (json_int_t)s->process.disk_bytes));
     size_t n = json_dumpb(rates, text, sizeof text, JSON_COMPACT | JSON_REAL_PRECISION(9));
     if (n && n <= sizeof text)
-        gossip_announce(a->control->gossip, GOSSIP_VITALS, bytes_of(text, n));
+        gossip_announce(control_gossip(a->control), GOSSIP_VITALS, bytes_of(text, n));
     json_decref(rates);
 }
 

@@ -40,7 +40,8 @@ void admin_login_begin(struct admin_request *r, struct now now, struct bytes com
                        struct bytes role, struct bytes password, struct address client)
 {
     const struct execute_access *access = &r->admin->node->access;
-    const struct access_role *known = access_role_named(r->admin->control->view->access, role);
+    const struct access_role *known =
+        access_role_named(control_view(r->admin->control)->access, role);
     struct asked *asked = arena_new(&r->arena, struct asked);
     bool refused = access->refuses_default && bytes_equal_str(role, "cassandra") &&
                    bytes_equal_str(password, "cassandra");
@@ -77,7 +78,7 @@ struct admin_request *admin_login_request(const struct message *m)
 static bool check(struct admin_request *r, const struct message_password *m, struct bytes command)
 {
     const struct execute_access *rules = &r->admin->node->access;
-    const struct access *a = r->admin->control->view->access;
+    const struct access *a = control_view(r->admin->control)->access;
     const struct access_role *role = access_role_named(a, m->role);
     /* GRANT … ON MBEANS has this pattern, or ALL, which is its parent. */
     const struct bytes all_of_cassandra = bytes_str("mbean/org.apache.cassandra.*:*");

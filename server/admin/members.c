@@ -37,13 +37,13 @@ static double *ownership(struct arena *a, const struct view *v, const struct pla
 
 static bool is_own(const struct control *c, const struct uuid *host_id)
 {
-    return uuid_equal(host_id, &c->node->host_id);
+    return uuid_equal(host_id, &control_options(c)->node->host_id);
 }
 
 static void add(const struct control *c, const struct member *m, struct shown_member *out,
                 uint32_t *count)
 {
-    const struct metadata_state *s = metadata_current(c->metadata);
+    const struct metadata_state *s = metadata_current(control_metadata(c));
     const struct metadata_member *known = s ? metadata_state_member(s, m->number) : NULL;
     const struct change *x = s ? change_of_member(&s->changes, m->number) : NULL;
     struct shown_member *o = &out[(*count)++];
@@ -59,7 +59,7 @@ static void add(const struct control *c, const struct member *m, struct shown_me
                  (!m->up && change_passes_over(&s->changes.passed, m->number)));
     o->owns = o->joins ? -1 : 0;
     if (is_own(c, &m->host_id))
-        o->m.up = gossip_is_enabled(c->gossip);
+        o->m.up = gossip_is_enabled(control_gossip(c));
 }
 
 static bool has(const struct shown_member *all, uint32_t count, member_number number)
@@ -72,7 +72,7 @@ static bool has(const struct shown_member *all, uint32_t count, member_number nu
 
 static struct uuid schema_of(const struct control *c, const struct uuid *host_id)
 {
-    struct bytes v = gossip_value(c->gossip, host_id, GOSSIP_SCHEMA);
+    struct bytes v = gossip_value(control_gossip(c), host_id, GOSSIP_SCHEMA);
     struct uuid id = {0};
     if (v.n == sizeof id)
         memcpy(id.b, v.p, v.n);
@@ -82,13 +82,13 @@ static struct uuid schema_of(const struct control *c, const struct uuid *host_id
 /* Those of whom views do not know yet, as their change waits. */
 static void add_waiting(const struct control *c, struct shown_member *all, uint32_t *count)
 {
-    const struct metadata_state *s = metadata_current(c->metadata);
+    const struct metadata_state *s = metadata_current(control_metadata(c));
     for (uint8_t i = 0; s && i < s->changes.count; i++) {
         const struct metadata_member *m = metadata_state_member(s, s->changes.items[i].member);
         if (m == NULL || has(all, *count, m->number))
             continue;
         struct address native = {0};
-        struct bytes v = gossip_value(c->gossip, &m->host_id, GOSSIP_NATIVE_ADDRESS);
+        struct bytes v = gossip_value(control_gossip(c), &m->host_id, GOSSIP_NATIVE_ADDRESS);
         if (v.n && gossip_get_address(v, &native) != OK)
             native = (struct address){0};
         add(c,
@@ -96,13 +96,13 @@ static void add_waiting(const struct control *c, struct shown_member *all, uint3
                              .host_id = m->host_id,
                              .dc = m->dc,
                              .rack = m->rack,
-                             .internode = gossip_address(c->gossip, &m->host_id),
+                             .internode = gossip_address(control_gossip(c), &m->host_id),
                              .native = native,
-                             .release_version =
-                                 gossip_value(c->gossip, &m->host_id, GOSSIP_RELEASE_VERSION),
+                             .release_version = gossip_value(control_gossip(c), &m->host_id,
+                                                             GOSSIP_RELEASE_VERSION),
                              .version = control_version_of(c, &m->host_id),
                              .schema_version = schema_of(c, &m->host_id),
-                             .up = gossip_is_up(c->gossip, &m->host_id)},
+                             .up = gossip_is_up(control_gossip(c), &m->host_id)},
             all, count);
     }
 }
@@ -118,7 +118,7 @@ static int by_dc(const void *a, const void *b)
 struct shown_member *members_shown(const struct control *c, struct arena *a,
                                    const struct placement *p, uint32_t *count)
 {
-    const struct view *v = c->view, *next = v->next;
+    const struct view *v = control_view(c), *next = v->next;
     uint32_t most = v->members_count + (next ? next->members_count : 0) + CHANGES_MAX;
     struct shown_member *all = arena_array(a, struct shown_member, most);
     double *owns = ownership(a, v, p);
@@ -149,9 +149,9 @@ const char *member_state(const struct shown_member *m)
 uint64_t member_expected_bytes(const struct control *c, struct arena *a, member_number from,
                                double share)
 {
-    const struct view *v = c->view;
+    const struct view *v = control_view(c);
     const struct member *m = view_member(v, from);
-    struct bytes load = m ? gossip_value(c->gossip, &m->host_id, GOSSIP_LOAD) : BYTES_NULL;
+    struct bytes load = m ? gossip_value(control_gossip(c), &m->host_id, GOSSIP_LOAD) : BYTES_NULL;
     const struct keyspace *ks;
     double held = 0;
     uint32_t index = 0;
@@ -183,10 +183,10 @@ bool members_all_down(const struct view *v, struct bytes dc)
 
 uint8_t members_voters_up(const struct control *c)
 {
-    const struct metadata_state *s = metadata_current(c->metadata);
+    const struct metadata_state *s = metadata_current(control_metadata(c));
     uint8_t up = 0;
     for (uint8_t i = 0; s && i < s->voters_count; i++) {
-        const struct member *m = view_member(c->view, s->voters[i]);
+        const struct member *m = view_member(control_view(c), s->voters[i]);
         up += m && m->up;
     }
     return up;
@@ -195,7 +195,8 @@ uint8_t members_voters_up(const struct control *c)
 void member_ask_removal(struct control *c, struct now now, const struct metadata_member *m,
                         bool accept_loss)
 {
-    const struct change *x = change_of_member(&metadata_current(c->metadata)->changes, m->number);
+    const struct change *x =
+        change_of_member(&metadata_current(control_metadata(c))->changes, m->number);
     struct change remove = {
         .kind = CHANGE_REMOVE, .member = m->number, .loss_accepted = accept_loss};
     if (x && change_has_new(x) && x->member == m->number) /* it never got in */
@@ -212,7 +213,7 @@ void member_ask_removal(struct control *c, struct now now, const struct metadata
 static bool progress_of(const struct control *c, const struct shown_member *m,
                         struct control_progress *sum)
 {
-    const struct metadata_state *s = metadata_current(c->metadata);
+    const struct metadata_state *s = metadata_current(control_metadata(c));
     struct control_progress one;
     bool any = false;
     *sum = (struct control_progress){0};
@@ -230,7 +231,7 @@ static bool progress_of(const struct control *c, const struct shown_member *m,
 
 static void put_progress(const struct control *c, const struct shown_member *m, struct buf *out)
 {
-    bool copies = metadata_current(c->metadata)->changes.step == CHANGE_COPY;
+    bool copies = metadata_current(control_metadata(c))->changes.step == CHANGE_COPY;
     struct control_progress p;
     buf_put_str(out, copies ? "its ranges are being streamed"
                             : "old and new replicas are being synchronized");
@@ -249,8 +250,8 @@ static bool put_waits(struct control *c, const struct change *x, struct buf *out
         return false;
     address_format(m.internode, address);
     buf_printf(out, "waits for %s, %s", address, moves_why(&m, action));
-    const struct member *known = view_member(c->view, m.number);
-    if (known && members_all_down(c->view, known->dc))
+    const struct member *known = view_member(control_view(c), m.number);
+    if (known && members_all_down(control_view(c), known->dc))
         *action = "No node of its datacenter answers. Start those nodes or, if they are "
                   "permanently lost, run nodetool removedatacenter";
     return true;
@@ -258,7 +259,7 @@ static bool put_waits(struct control *c, const struct change *x, struct buf *out
 
 bool places_progress(struct control *c, struct buf *out, const char **action)
 {
-    const struct metadata_state *s = metadata_current(c->metadata);
+    const struct metadata_state *s = metadata_current(control_metadata(c));
     const struct change *x = s ? change_of_keyspaces(&s->changes) : NULL;
     *action = NULL;
     if (x == NULL || put_waits(c, x, out, action))
@@ -273,7 +274,7 @@ bool places_progress(struct control *c, struct buf *out, const char **action)
 void member_progress(struct control *c, const struct shown_member *m, struct buf *out,
                      const char **action)
 {
-    const struct changes *q = &metadata_current(c->metadata)->changes;
+    const struct changes *q = &metadata_current(control_metadata(c))->changes;
     const struct change *x = m->missed ? change_of_missed(q) : change_of_member(q, m->m.number);
     const char *ignored;
     if (action == NULL)

@@ -26,7 +26,7 @@ const struct keyspace *common_keyspace(const struct schema *s, const char **note
 
 static json_t *load_of(const struct control *c, const struct uuid *id)
 {
-    struct bytes v = gossip_value(c->gossip, id, GOSSIP_LOAD);
+    struct bytes v = gossip_value(control_gossip(c), id, GOSSIP_LOAD);
     return v.n == 8 ? json_integer((json_int_t)load_be64(v.p)) : json_null();
 }
 
@@ -78,7 +78,7 @@ static json_t *member_json(struct admin_request *r, const struct shown_member *x
  * a keyspace, "note": why it does not} */
 void route_ring(struct admin_request *r)
 {
-    const struct view *v = r->admin->control->view;
+    const struct view *v = control_view(r->admin->control);
     const char *name = admin_text(r, "keyspace"), *note = "";
     const struct keyspace *ks =
         name ? schema_keyspace(v->schema, bytes_str(name)) : common_keyspace(v->schema, &note);
@@ -172,7 +172,7 @@ void route_describecluster(struct admin_request *r)
 {
     const struct control *c = r->admin->control;
     const struct node *n = r->admin->node;
-    const struct view *v = c->view;
+    const struct view *v = control_view(c);
     json_t *versions = json_object(), *releases = json_object(), *unreachable = json_array();
     json_t *builds = json_object();
     int live = 0, joining = 0, leaving = 0;
@@ -207,7 +207,7 @@ void route_describecluster(struct admin_request *r)
 
 static struct gossip_node *gossip_nodes(struct admin_request *r, size_t *count)
 {
-    const struct gossip *g = r->admin->control->gossip;
+    const struct gossip *g = control_gossip(r->admin->control);
     *count = gossip_nodes_count(g);
     struct gossip_node *nodes = arena_array(&r->arena, struct gossip_node, *count + 1);
     for (size_t i = 0; i < *count; i++)
@@ -224,7 +224,7 @@ void route_gossipinfo(struct admin_request *r)
 /* {"nodes": [{"address": "ip:port", "up", "phi", "mean_interval_ms"}]}: of the others */
 void route_failuredetector(struct admin_request *r)
 {
-    const struct gossip *g = r->admin->control->gossip;
+    const struct gossip *g = control_gossip(r->admin->control);
     json_t *list = json_array();
     size_t count;
     const struct gossip_node *nodes = gossip_nodes(r, &count);
@@ -245,7 +245,7 @@ void route_failuredetector(struct admin_request *r)
 /* {"seeds": ["ip:port"]}: but this node */
 void route_getseeds(struct admin_request *r)
 {
-    const struct control_options *o = &r->admin->control->options;
+    const struct control_options *o = control_options(r->admin->control);
     json_t *list = json_array();
     for (size_t i = 0; i < o->seeds_count; i++)
         if (!address_equal(o->seeds[i], r->admin->node->internode))
@@ -258,7 +258,7 @@ void route_getseeds(struct admin_request *r)
 /* The placement of a keyspace that is told by its name; NULL after a refusal. */
 static const struct placement *placement_of(struct admin_request *r, const char *name)
 {
-    const struct view *v = r->admin->control->view;
+    const struct view *v = control_view(r->admin->control);
     if (name == NULL) {
         admin_refuse(r, 400, "keyspace is required");
         return NULL;
@@ -278,7 +278,7 @@ static const struct placement *placement_of(struct admin_request *r, const char 
  * "rpc_address": "ip:port", "dc", "rack"}]}]}, ascending */
 void route_describering(struct admin_request *r)
 {
-    const struct view *v = r->admin->control->view;
+    const struct view *v = control_view(r->admin->control);
     const struct placement *p = placement_of(r, admin_text(r, "keyspace"));
     if (p == NULL)
         return;
@@ -331,7 +331,7 @@ static err_t key_of_text(struct admin_request *r, const struct table *t, const c
 /* ?keyspace=&table=&key=: {"endpoints": ["ip:port"], "token": text}, the first replica first */
 void route_getendpoints(struct admin_request *r)
 {
-    const struct view *v = r->admin->control->view;
+    const struct view *v = control_view(r->admin->control);
     const char *ks = admin_text(r, "keyspace"), *name = admin_text(r, "table"),
                *key = admin_text(r, "key");
     const struct placement *p = placement_of(r, ks);

@@ -50,9 +50,10 @@ static bool check_nodes(struct removal *x)
         if (!bytes_equal(m->dc, x->dc))
             continue;
         count++;
-        if (m->number != metadata_self(x->c->metadata) && !gossip_is_up(x->c->gossip, &m->host_id))
+        if (m->number != metadata_self(control_metadata(x->c)) &&
+            !gossip_is_up(control_gossip(x->c), &m->host_id))
             continue;
-        address_format(gossip_address(x->c->gossip, &m->host_id), address);
+        address_format(gossip_address(control_gossip(x->c), &m->host_id), address);
         admin_refuse(x->r, 409,
                      "%s of datacenter %.*s is up. To remove a running datacenter, remove it from "
                      "the replication of each keyspace and decommission its nodes",
@@ -72,8 +73,8 @@ static bool is_only_there(const struct removal *x, const struct keyspace *ks)
     const struct replication *asked = keyspace_shown_replication(ks);
     if (has_replicas_in(asked, x->dc) && !is_to_be_altered(asked, x->dc))
         return true;
-    struct view *v = x->c->view;
-    const struct coord_env env = {.view = v, .topology = &x->c->node->topology};
+    struct view *v = control_view(x->c);
+    const struct coord_env env = {.view = v, .topology = &control_options(x->c)->node->topology};
     for (uint32_t i = 0; i < v->ring->tokens_count; i++) {
         struct replicas all;
         uint32_t there = 0;
@@ -89,7 +90,7 @@ static bool is_only_there(const struct removal *x, const struct keyspace *ks)
 /* False after a refusal. */
 static bool check_rows(struct removal *x)
 {
-    const struct schema *schema = x->c->view->schema;
+    const struct schema *schema = control_view(x->c)->schema;
     const struct keyspace *ks;
     for (size_t i = 0; (ks = schema_next_keyspace(schema, &i));) {
         size_t first = 0;
@@ -107,7 +108,7 @@ static bool check_rows(struct removal *x)
 /* A recovery loses the changes that only absent members know. False after a refusal. */
 static bool check_others_are_up(struct removal *x)
 {
-    const struct view *v = x->c->view;
+    const struct view *v = control_view(x->c);
     for (uint32_t i = 0; i < v->members_count; i++) {
         const struct member *m = &v->members[i];
         char address[ADDRESS_TEXT_MAX];
@@ -164,7 +165,7 @@ static void alter(struct removal *x, const struct keyspace *ks)
         buf_printf(&text, ": %d", (int)was->dcs[i].factor);
     }
     buf_put_str(&text, "}");
-    uint32_t asked = x->c->asked;
+    uint32_t asked = control_asked(x->c)->count;
     if (control_ask_statement(x->c, x->r->admin->now, buf_bytes(&text)))
         answer_step(x, "ask", json_of(buf_bytes(&text)), asked);
     else
@@ -173,7 +174,7 @@ static void alter(struct removal *x, const struct keyspace *ks)
 
 static void remove_node(struct removal *x, const struct metadata_member *m)
 {
-    const struct member *known = view_member(x->c->view, m->number);
+    const struct member *known = view_member(control_view(x->c), m->number);
     struct buf text = buf_in(&x->r->arena);
     char address[ADDRESS_TEXT_MAX];
     buf_put_str(&text, "Removing node ");
@@ -182,7 +183,7 @@ static void remove_node(struct removal *x, const struct metadata_member *m)
         address_format(known->internode, address);
         buf_printf(&text, " (%s)", address);
     }
-    uint32_t asked = x->c->asked;
+    uint32_t asked = control_asked(x->c)->count;
     member_ask_removal(x->c, x->r->admin->now, m, true);
     answer_step(x, "ask", json_of(buf_bytes(&text)), asked);
 }
@@ -199,24 +200,24 @@ void route_removedatacenter(struct admin_request *r)
         admin_refuse(r, 400, "dc (the name of the datacenter) is required");
         return;
     }
-    if (!c->ready || c->left) {
+    if (!control_is_ready(c) || control_has_left(c)) {
         admin_refuse(r, 409, "local node is not a member of the token ring yet");
         return;
     }
-    struct removal x = {r, c, metadata_current(c->metadata), bytes_str(dc)};
+    struct removal x = {r, c, metadata_current(control_metadata(c)), bytes_str(dc)};
     const struct keyspace *ks = next_keyspace(&x, true);
     const struct metadata_member *m = next_member(&x, false);
     bool force = admin_flag(r, "force");
     if (ks == NULL && m == NULL) {
         bool waits = next_keyspace(&x, false) || next_member(&x, true);
-        answer_step(&x, waits ? "wait" : "done", NULL, c->asked);
+        answer_step(&x, waits ? "wait" : "done", NULL, control_asked(c)->count);
         return;
     }
     if (!check_nodes(&x) || (!force && !check_rows(&x)))
         return;
     if (members_voters_up(c) <= x.s->voters_count / 2) {
         if (force || check_others_are_up(&x))
-            answer_step(&x, "recover", NULL, c->asked);
+            answer_step(&x, "recover", NULL, control_asked(c)->count);
     } else if (ks) {
         alter(&x, ks);
     } else {

@@ -76,7 +76,7 @@ static void hints_counted(struct admin_request *r)
         partial = partial || json_is_true(json_object_get(r->answers[i].result, "partial"));
     }
     json_object_foreach(all, id, t)
-        json_array_append_new(list, target_json(r->admin->control->view, id, t));
+        json_array_append_new(list, target_json(control_view(r->admin->control), id, t));
     json_decref(all);
     admin_answer(r, json_pack("{s:o,s:b}", "hints", list, "partial", (int)partial));
 }
@@ -116,7 +116,7 @@ void route_truncatehints(struct admin_request *r)
     size_t count = admin_list(r, "endpoints", &endpoints);
     json_t *hosts = json_array();
     for (size_t i = 0; i < count; i++) {
-        json_t *host = host_of(r->admin->control->view, endpoints[i]);
+        json_t *host = host_of(control_view(r->admin->control), endpoints[i]);
         if (host == NULL) {
             json_decref(hosts);
             admin_refuse(r, 404, "%s is not a node of this cluster", endpoints[i]);

@@ -13,8 +13,8 @@ static bool is_voter(const struct metadata_state *s, member_number n)
 static json_t *member_json(const struct control *c, const struct metadata_state *s,
                            const struct member *m)
 {
-    bool is_self = m->number == metadata_self(c->metadata);
-    uint64_t epoch = is_self ? c->served_epoch : control_peer_epoch(c, &m->host_id);
+    bool is_self = m->number == metadata_self(control_metadata(c));
+    uint64_t epoch = is_self ? control_served_epoch(c) : control_peer_epoch(c, &m->host_id);
     return json_pack("{s:o,s:o,s:o,s:b,s:b,s:I,s:I,s:b}", "address", json_of_address(m->internode),
                      "dc", json_of(m->dc), "host_id", json_of_uuid(&m->host_id), "up", (int)m->up,
                      "voter", (int)is_voter(s, m->number), "generation",
@@ -31,23 +31,25 @@ static json_t *member_json(const struct control *c, const struct metadata_state 
 void route_metadata(struct admin_request *r)
 {
     const struct control *c = r->admin->control;
-    const struct metadata_state *s = metadata_current(c->metadata);
+    const struct metadata_state *s = metadata_current(control_metadata(c));
     if (s == NULL) {
         admin_refuse(r, 503, "this node has not joined the cluster yet");
         return;
     }
     json_t *members = json_array();
-    for (uint32_t i = 0; i < c->view->members_count; i++)
-        json_array_append_new(members, member_json(c, s, &c->view->members[i]));
-    const struct member *by = view_member(c->view, epoch_begun_by(s->epoch));
+    for (uint32_t i = 0; i < control_view(c)->members_count; i++)
+        json_array_append_new(members, member_json(c, s, &control_view(c)->members[i]));
+    const struct member *by = view_member(control_view(c), epoch_begun_by(s->epoch));
     admin_answer(r, json_pack("{s:I,s:I,s:o,s:o,s:b,s:I,s:b,s:o}", "generation",
                               (json_int_t)epoch_generation(s->epoch), "entry",
                               (json_int_t)epoch_entry(s->epoch), "begun_by",
                               by ? json_of_address(by->internode) : json_null(), "members", members,
-                              "recovering", (int)metadata_is_recovering(c->metadata), "recoveries",
-                              (json_int_t)c->recoveries, "recovered", (int)(c->recovery_err == OK),
-                              "outcome",
-                              c->recoveries ? json_of(buf_bytes(&c->recovery_text)) : json_null()));
+                              "recovering", (int)metadata_is_recovering(control_metadata(c)),
+                              "recoveries", (json_int_t)control_recovered(c)->count, "recovered",
+                              (int)(control_recovered(c)->err == OK), "outcome",
+                              control_recovered(c)->count
+                                  ? json_of(buf_bytes(&control_recovered(c)->text))
+                                  : json_null()));
 }
 
 /* force=: also while a majority of the voters answers. {"recoveries": as GET metadata tells before
@@ -55,11 +57,11 @@ void route_metadata(struct admin_request *r)
 void route_metadata_recover(struct admin_request *r)
 {
     struct control *c = r->admin->control;
-    if (metadata_is_recovering(c->metadata)) {
+    if (metadata_is_recovering(control_metadata(c))) {
         admin_refuse(r, 409, "a recovery of the metadata log is in progress on this node");
         return;
     }
-    uint32_t before = c->recoveries;
+    uint32_t before = control_recovered(c)->count;
     control_recover(c, r->admin->now, admin_flag(r, "force"));
     admin_answer(r, json_pack("{s:I}", "recoveries", (json_int_t)before));
 }
@@ -70,10 +72,10 @@ static void await_release(struct admin_request *r)
 {
     const struct control *c = r->admin->control;
     const uint32_t *asked = r->state;
-    if (metadata_current(c->metadata)->features >= FEATURES_KNOWN)
+    if (metadata_current(control_metadata(c))->features >= FEATURES_KNOWN)
         admin_answer_done(r);
-    else if (c->asked != *asked && c->asked_err != OK)
-        admin_refuse_err(r, c->asked_err, buf_bytes(&c->asked_text));
+    else if (control_asked(c)->count != *asked && control_asked(c)->err != OK)
+        admin_refuse_err(r, control_asked(c)->err, buf_bytes(&control_asked(c)->text));
     else if (r->admin->is_stopping)
         admin_refuse(r, 503, "the node is stopping");
     else
@@ -85,11 +87,11 @@ void route_releaseformats(struct admin_request *r)
 {
     struct control *c = r->admin->control;
     uint32_t *asked = r->state = arena_new(&r->arena, uint32_t);
-    if (metadata_current(c->metadata) == NULL) {
+    if (metadata_current(control_metadata(c)) == NULL) {
         admin_refuse(r, 503, "this node has not joined a cluster yet");
         return;
     }
-    *asked = c->asked;
+    *asked = control_asked(c)->count;
     control_ask(c, r->admin->now, METADATA_FEATURES, &(struct change){.id = FEATURES_KNOWN});
     await_release(r);
 }

@@ -116,7 +116,7 @@ static void put_clients(struct prometheus *p, const struct shard_metrics *s)
 
 static struct bytes address_of_host(struct admin *a, struct bytes host_id, struct arena *arena)
 {
-    const struct view *v = a->control->view;
+    const struct view *v = control_view(a->control);
     for (uint32_t i = 0; i < v->members_count; i++) {
         json_t *id = json_of_uuid(&v->members[i].host_id);
         bool same = bytes_equal_str(host_id, json_string_value(id));
@@ -348,7 +348,7 @@ static void put_repair(struct prometheus *p, const struct admin *a, const json_t
 static void put_cluster(struct prometheus *p, struct admin *a)
 {
     static const char *const names[] = {"address", "dc", "rack"};
-    const struct view *v = a->control->view;
+    const struct view *v = control_view(a->control);
     uint32_t up = 0;
     bool agree = true;
     for (uint32_t i = 0; i < v->members_count; i++) {
@@ -372,20 +372,21 @@ static void put_cluster(struct prometheus *p, struct admin *a)
         char text[ADDRESS_TEXT_MAX];
         int64_t us;
         address_format(v->members[i].internode, text);
-        if (i != v->self &&
-            common_time_behind_us(&a->control->time, a->now.mono, v->members[i].internode, &us))
+        if (i != v->self && common_time_behind_us(control_time(a->control), a->now.mono,
+                                                  v->members[i].internode, &us))
             prometheus_put(p, (double)us / 1e6, "address", text, NULL);
     }
     put_one(p, METRIC_helenus_clock_offset_seconds,
-            (double)(a->control->time.offset_us - a->control->time.system_us) / 1e6);
+            (double)(control_time(a->control)->offset_us - control_time(a->control)->system_us) /
+                1e6);
     put_one(p, METRIC_helenus_schema_epoch, (double)v->epoch);
     put_one(p, METRIC_helenus_schema_agreement, agree);
-    put_one(p, METRIC_helenus_ready, a->control->ready);
+    put_one(p, METRIC_helenus_ready, control_is_ready(a->control));
 }
 
 static void put_troubles(struct prometheus *p, const struct control *c)
 {
-    const struct view *v = c->view;
+    const struct view *v = control_view(c);
     prometheus_family(p, METRIC_helenus_node_state);
     for (uint32_t i = 0; i < v->members_count; i++) {
         char text[ADDRESS_TEXT_MAX];
@@ -397,10 +398,11 @@ static void put_troubles(struct prometheus *p, const struct control *c)
                            NULL);
     }
     prometheus_family(p, METRIC_helenus_pulse_seconds);
-    for (uint32_t i = 0; i < c->pulses.count; i++) {
+    for (uint32_t i = 0; i < control_pulses(c)->count; i++) {
         char text[16];
-        uint32_t loops = c->pulses.loops_count; /* control, which follows them, gets no pulse */
-        prometheus_put(p, (double)pulses_wait_us(&c->pulses, i) / 1e6, "thread",
+        uint32_t loops =
+            control_pulses(c)->loops_count; /* control, which follows them, gets no pulse */
+        prometheus_put(p, (double)pulses_wait_us(control_pulses(c), i) / 1e6, "thread",
                        snapshot_thread(loops, i + (i >= loops), text), NULL);
     }
 }

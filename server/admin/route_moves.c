@@ -23,16 +23,16 @@ static const char *step_name(enum change_step step)
 
 static json_t *address_of(const struct control *c, member_number number)
 {
-    const struct member *m = view_member(c->view, number);
+    const struct member *m = view_member(control_view(c), number);
     return m ? json_of_address(m->internode) : json_null();
 }
 
 static json_t *change_json(const struct control *c, const struct change *x)
 {
     const struct metadata_member *m =
-        metadata_state_member(metadata_current(c->metadata), x->member);
+        metadata_state_member(metadata_current(control_metadata(c)), x->member);
     const struct metadata_member *goes =
-        metadata_state_member(metadata_current(c->metadata), change_goes(x));
+        metadata_state_member(metadata_current(control_metadata(c)), change_goes(x));
     return json_pack("{s:o,s:s,s:o,s:o,s:o,s:o,s:b,s:b}", "id",
                      json_sprintf("%llu", (unsigned long long)x->id), "kind", kind_name(x->kind),
                      "host_id", m ? json_of_uuid(&m->host_id) : json_null(), "address",
@@ -47,7 +47,7 @@ static json_t *waits_for(const struct control *c, const struct metadata_state *s
     json_t *list = json_array();
     for (uint32_t i = 0; s->changes.step != CHANGE_WAITING && i < s->members_count; i++) {
         const struct metadata_member *m = &s->members[i];
-        struct bytes said = gossip_value(c->gossip, &m->host_id, GOSSIP_MOVES);
+        struct bytes said = gossip_value(control_gossip(c), &m->host_id, GOSSIP_MOVES);
         const struct change *x = change_of_member(&s->changes, m->number);
         if ((x && change_dead(x) == m->number) ||
             change_passes_over(&s->changes.passed, m->number) ||
@@ -72,9 +72,9 @@ static json_t *being_placed(const struct schema *s)
 /* True while this node has ranges to get: it joins, has missed some, or rebuilds a shard. */
 static bool lacks_ranges(const struct control *c)
 {
-    const struct member *self = view_self(c->view);
+    const struct member *self = view_self(control_view(c));
     return self == NULL || self->is_joining || self->lacks == LACKS_ROWS ||
-           owed_has(&c->view->missed, &self->host_id);
+           owed_has(&control_view(c)->missed, &self->host_id);
 }
 
 /* {"step": "WAITING", "COPY" or "BOTH", "changes": [{"id": text, "kind", "host_id", "address",
@@ -85,7 +85,7 @@ static bool lacks_ranges(const struct control *c)
 void route_moves(struct admin_request *r)
 {
     const struct control *c = r->admin->control;
-    const struct metadata_state *s = metadata_current(c->metadata);
+    const struct metadata_state *s = metadata_current(control_metadata(c));
     if (s == NULL) {
         admin_refuse(r, 503, "this node has not joined the cluster yet");
         return;
@@ -93,14 +93,16 @@ void route_moves(struct admin_request *r)
     json_t *changes = json_array();
     for (uint8_t i = 0; i < s->changes.count; i++)
         json_array_append_new(changes, change_json(c, &s->changes.items[i]));
-    const struct change *own = change_of_member(&s->changes, metadata_self(c->metadata));
-    admin_answer(
-        r, json_pack("{s:s,s:o,s:o,s:b,s:b,s:I,s:b,s:o,s:o,s:b,s:b}", "step",
-                     step_name(s->changes.step), "changes", changes, "waits_for", waits_for(c, s),
-                     "leaves", (int)(own && own->kind == CHANGE_LEAVE), "left", (int)c->left,
-                     "asked", (json_int_t)c->asked, "done", (int)(c->asked_err == OK), "outcome",
-                     json_of(buf_bytes(&c->asked_text)), "placing", being_placed(c->view->schema),
-                     "lacks_ranges", (int)lacks_ranges(c), "has_down", (int)c->view->has_down));
+    const struct change *own = change_of_member(&s->changes, metadata_self(control_metadata(c)));
+    admin_answer(r, json_pack("{s:s,s:o,s:o,s:b,s:b,s:I,s:b,s:o,s:o,s:b,s:b}", "step",
+                              step_name(s->changes.step), "changes", changes, "waits_for",
+                              waits_for(c, s), "leaves", (int)(own && own->kind == CHANGE_LEAVE),
+                              "left", (int)control_has_left(c), "asked",
+                              (json_int_t)control_asked(c)->count, "done",
+                              (int)(control_asked(c)->err == OK), "outcome",
+                              json_of(buf_bytes(&control_asked(c)->text)), "placing",
+                              being_placed(control_view(c)->schema), "lacks_ranges",
+                              (int)lacks_ranges(c), "has_down", (int)control_view(c)->has_down));
 }
 
 /* --- What is asked for ------------------------------------------------------------------------ */
@@ -109,8 +111,8 @@ void route_moves(struct admin_request *r)
 static const struct metadata_state *state_of(struct admin_request *r)
 {
     const struct control *c = r->admin->control;
-    const struct metadata_state *s = metadata_current(c->metadata);
-    if (s && metadata_self(c->metadata) != MEMBER_NONE && !c->left)
+    const struct metadata_state *s = metadata_current(control_metadata(c));
+    if (s && metadata_self(control_metadata(c)) != MEMBER_NONE && !control_has_left(c))
         return s;
     admin_refuse(r, 409, "local node is not a member of the token ring yet");
     return NULL;
@@ -120,7 +122,7 @@ static const struct metadata_state *state_of(struct admin_request *r)
  * about}. It is called before that request, after which the state may be another. */
 static json_t *asked_json(const struct control *c, const struct metadata_member *m)
 {
-    return json_pack("{s:I,s:o}", "asked", (json_int_t)c->asked, "host_id",
+    return json_pack("{s:I,s:o}", "asked", (json_int_t)control_asked(c)->count, "host_id",
                      json_of_uuid(&m->host_id));
 }
 
@@ -171,7 +173,7 @@ static bool check_room(struct admin_request *r, const struct metadata_member *go
     struct arena a;
     arena_init(&a, 256);
     struct fail fail = {.arena = &a};
-    bool fits = metadata_check_room_without(r->admin->control->metadata, gone, &fail) == OK;
+    bool fits = metadata_check_room_without(control_metadata(r->admin->control), gone, &fail) == OK;
     if (!fits)
         admin_refuse(r, 409, "%.*s%s", BYTES_FMT(fail.message), advice);
     arena_free(&a);
@@ -185,7 +187,8 @@ void route_decommission(struct admin_request *r)
     if (s == NULL)
         return;
     const struct control *c = r->admin->control;
-    const struct metadata_member *self = metadata_state_member(s, metadata_self(c->metadata));
+    const struct metadata_member *self =
+        metadata_state_member(s, metadata_self(control_metadata(c)));
     const struct change *x = change_of_member(&s->changes, self->number);
     if (x && x->kind != CHANGE_LEAVE) {
         admin_refuse(r, 409, "Node in JOINING state; wait for status to become normal or restart");
@@ -205,7 +208,7 @@ void route_decommission(struct admin_request *r)
 
 static bool is_alive(const struct control *c, const struct metadata_member *m)
 {
-    return gossip_is_up(c->gossip, &m->host_id);
+    return gossip_is_up(control_gossip(c), &m->host_id);
 }
 
 static void remove_member(struct admin_request *r, const struct metadata_member *m,
@@ -232,11 +235,11 @@ void route_removenode(struct admin_request *r)
     const struct metadata_member *m = metadata_state_member_by_id(s, &id);
     if (m == NULL) {
         admin_refuse(r, 404, "Host ID not found.");
-    } else if (m->number == metadata_self(c->metadata)) {
+    } else if (m->number == metadata_self(control_metadata(c))) {
         admin_refuse(r, 409, "Cannot remove self");
     } else if (is_alive(c, m)) {
         char address[ADDRESS_TEXT_MAX];
-        address_format(gossip_address(c->gossip, &m->host_id), address);
+        address_format(gossip_address(control_gossip(c), &m->host_id), address);
         admin_refuse(r, 409,
                      "Node /%s is alive and owns this ID. Use decommission command to remove it "
                      "from the ring",
@@ -264,8 +267,9 @@ void route_removenode_force(struct admin_request *r)
 
 static bool has_address(const struct control *c, const struct metadata_member *m, const char *text)
 {
-    const struct member *known = view_member(c->view, m->number);
-    json_t *ip = json_of_ip(known ? known->internode : gossip_address(c->gossip, &m->host_id));
+    const struct member *known = view_member(control_view(c), m->number);
+    json_t *ip =
+        json_of_ip(known ? known->internode : gossip_address(control_gossip(c), &m->host_id));
     const char *own = json_string_value(ip);
     bool same = own && strcmp(own, text) == 0;
     json_decref(ip);
@@ -296,7 +300,7 @@ void route_assassinate(struct admin_request *r)
     const struct metadata_member *m = text ? find(c, s, text) : NULL;
     if (m == NULL)
         admin_refuse(r, 404, "%s is not a member of this cluster", text ? text : "");
-    else if (m->number == metadata_self(c->metadata))
+    else if (m->number == metadata_self(control_metadata(c)))
         admin_refuse(r, 409, "Cannot remove self");
     else if (is_alive(c, m))
         admin_refuse(r, 409, "Endpoint still alive: /%s", text);
@@ -313,7 +317,7 @@ static void cancel(struct admin_request *r, bool joining)
         return;
     const struct control *c = r->admin->control;
     const struct metadata_member *m =
-        text ? find(c, s, text) : metadata_state_member(s, metadata_self(c->metadata));
+        text ? find(c, s, text) : metadata_state_member(s, metadata_self(control_metadata(c)));
     const struct change *x = m ? change_of_member(&s->changes, m->number) : NULL;
     if (x && x->member == m->number && (joining ? change_has_new(x) : x->kind == CHANGE_LEAVE))
         ask_for_change(r, METADATA_CANCEL, x, m);

@@ -43,7 +43,7 @@ static const struct shown_member *find_self(struct admin_request *r)
     uint32_t count;
     const struct shown_member *all = members_shown(c, &r->arena, NULL, &count);
     for (uint32_t i = 0; i < count; i++)
-        if (all[i].m.number == metadata_self(c->metadata))
+        if (all[i].m.number == metadata_self(control_metadata(c)))
             return &all[i];
     return NULL;
 }
@@ -112,11 +112,11 @@ static json_t *waits(struct admin_request *r)
 
 static const char *mode(const struct admin *a, const struct shown_member *self)
 {
-    return a->drained             ? "DRAINED"
-           : !self || self->joins ? "JOINING"
-           : self->leaves         ? "LEAVING"
-           : !a->control->ready   ? "STARTING"
-                                  : "NORMAL";
+    return a->drained                      ? "DRAINED"
+           : !self || self->joins          ? "JOINING"
+           : self->leaves                  ? "LEAVING"
+           : !control_is_ready(a->control) ? "STARTING"
+                                           : "NORMAL";
 }
 
 static void netstats_answer(struct admin_request *r)

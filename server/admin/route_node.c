@@ -14,8 +14,9 @@ void route_version(struct admin_request *r)
 
 static json_t *own_tokens(const struct control *c)
 {
-    const struct metadata_state *s = metadata_current(c->metadata);
-    const struct metadata_member *m = s ? metadata_state_member_by_id(s, &c->node->host_id) : NULL;
+    const struct metadata_state *s = metadata_current(control_metadata(c));
+    const struct metadata_member *m =
+        s ? metadata_state_member_by_id(s, &control_options(c)->node->host_id) : NULL;
     json_t *list = json_array();
     for (uint32_t i = 0; m && i < m->tokens_count; i++)
         json_array_append_new(list, json_sprintf("%lld", (long long)m->tokens[i].value));
@@ -41,22 +42,24 @@ static void info_answer(struct admin_request *r)
     const struct node *n = a->node;
     const struct snapshot *s = r->state;
     const struct store_stats *x = &s->shards.store;
-    const struct metadata_state *state = metadata_current(a->control->metadata);
-    bool joins = state && metadata_self(a->control->metadata) != MEMBER_NONE &&
-                 !change_counts_before(&state->changes, metadata_self(a->control->metadata));
+    const struct metadata_state *state = metadata_current(control_metadata(a->control));
+    bool joins =
+        state && metadata_self(control_metadata(a->control)) != MEMBER_NONE &&
+        !change_counts_before(&state->changes, metadata_self(control_metadata(a->control)));
     json_t *o = json_pack(
         "{s:o,s:o,s:o,s:o,s:o,s:o,s:o,s:b,s:b,s:b,s:b}", "id", json_of_uuid(&n->host_id),
         "cluster_name", json_of(n->cluster_name), "data_center", json_of(n->data_center), "rack",
         json_of(n->rack), "address", json_of_address(n->internode), "native_address",
         json_of_address(n->native), "version", json_of(n->product_version), "gossip_active",
-        (int)gossip_is_enabled(a->control->gossip), "native_transport_active",
-        (int)(a->control->ready && !a->clients_off), "bootstrapped",
-        (int)(metadata_self(a->control->metadata) != MEMBER_NONE && !joins), "joins", (int)joins);
+        (int)gossip_is_enabled(control_gossip(a->control)), "native_transport_active",
+        (int)(control_is_ready(a->control) && !a->clients_off), "bootstrapped",
+        (int)(metadata_self(control_metadata(a->control)) != MEMBER_NONE && !joins), "joins",
+        (int)joins);
     const struct {
         const char *name;
         uint64_t value;
     } numbers[] = {
-        {"generation", (uint64_t)gossip_generation(a->control->gossip)},
+        {"generation", (uint64_t)gossip_generation(control_gossip(a->control))},
         {"uptime_s", (uint64_t)(a->now.mono.us - a->started.us) / 1000000},
         {"load_bytes", store_stats_load(x)},
         {"memtable_bytes", x->memtable_bytes + x->frozen_bytes},

@@ -29,9 +29,10 @@ void route_page_script(struct admin_request *r)
 static json_t *member_json(const struct admin *a, const struct shown_member *x)
 {
     const struct member *m = &x->m;
-    bool self = m->number == metadata_self(a->control->metadata);
+    bool self = m->number == metadata_self(control_metadata(a->control));
     int64_t us;
-    bool clock = !self && common_time_behind_us(&a->control->time, a->now.mono, m->internode, &us);
+    bool clock =
+        !self && common_time_behind_us(control_time(a->control), a->now.mono, m->internode, &us);
     bool since = !m->up && m->down_since.us;
     struct buf progress = {0};
     if (x->joins || x->leaves || x->missed)
@@ -44,7 +45,8 @@ static json_t *member_json(const struct admin *a, const struct shown_member *x)
         x->owns < 0 ? 0.0 : 100 * x->owns, "clock_behind_s",
         clock ? json_real((double)us / 1e6) : json_null(), "tokens", (int)x->tokens_count,
         "schema_agrees",
-        (int)(self || uuid_equal(&m->schema_version, view_schema_version(a->control->view))),
+        (int)(self ||
+              uuid_equal(&m->schema_version, view_schema_version(control_view(a->control)))),
         "state", member_state(x), "progress", json_of(buf_bytes(&progress)));
     buf_free(&progress);
     return o;
@@ -52,14 +54,14 @@ static json_t *member_json(const struct admin *a, const struct shown_member *x)
 
 static json_t *bytes_told(const struct control *c, const struct member *m, enum gossip_key key)
 {
-    struct bytes v = gossip_value(c->gossip, &m->host_id, key);
+    struct bytes v = gossip_value(control_gossip(c), &m->host_id, key);
     return v.n == 8 ? json_integer((json_int_t)load_be64(v.p)) : json_null();
 }
 
 /* What the member says of itself. */
 static json_t *told_json(const struct control *c, const struct member *m)
 {
-    struct bytes v = gossip_value(c->gossip, &m->host_id, GOSSIP_VITALS);
+    struct bytes v = gossip_value(control_gossip(c), &m->host_id, GOSSIP_VITALS);
     json_t *vitals = v.n ? json_loadb((const char *)v.p, v.n, 0, NULL) : NULL;
     return json_pack("{s:o,s:o,s:o,s:o?,s:o}", "version", json_of(m->version), "load_bytes",
                      bytes_told(c, m, GOSSIP_LOAD), "free_bytes", bytes_told(c, m, GOSSIP_ROOM),
@@ -71,7 +73,7 @@ static json_t *told_json(const struct control *c, const struct member *m)
 static json_t *owns_json(struct admin_request *r, const struct keyspace *ks)
 {
     const struct control *c = r->admin->control;
-    const struct view_keyspace *placed = ks ? view_keyspace(c->view, ks->name) : NULL;
+    const struct view_keyspace *placed = ks ? view_keyspace(control_view(c), ks->name) : NULL;
     if (placed == NULL || placed->placement == NULL)
         return NULL;
     uint32_t count;
@@ -95,7 +97,7 @@ static void add_ownership(struct admin_request *r, const struct keyspace *ks, js
 static json_t *ownership_json(struct admin_request *r)
 {
     enum { REPLICATIONS_SHOWN = 8 };
-    const struct schema *schema = r->admin->control->view->schema;
+    const struct schema *schema = control_view(r->admin->control)->schema;
     const struct keyspace *shown[REPLICATIONS_SHOWN], *ks;
     const char *note;
     json_t *list = json_array();
@@ -118,7 +120,8 @@ static json_t *members_json(struct admin_request *r)
 {
     const struct control *c = r->admin->control;
     const char *note;
-    json_t *list = json_array(), *owns = owns_json(r, common_keyspace(c->view->schema, &note));
+    json_t *list = json_array(),
+           *owns = owns_json(r, common_keyspace(control_view(c)->schema, &note));
     uint32_t count;
     const struct shown_member *all = members_shown(c, &r->arena, NULL, &count);
     for (uint32_t i = 0; i < count; i++) {

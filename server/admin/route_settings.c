@@ -10,9 +10,9 @@ void route_settings(struct admin_request *r)
     const struct admin *a = r->admin;
     const struct admin_driver *d = a->options.driver;
     json_t *o = json_deep_copy(a->settings);
-    bool binary = a->control->ready && !a->clients_off;
+    bool binary = control_is_ready(a->control) && !a->clients_off;
     json_object_set_new(o, "binary", json_boolean(binary));
-    json_object_set_new(o, "gossip", json_boolean(gossip_is_enabled(a->control->gossip)));
+    json_object_set_new(o, "gossip", json_boolean(gossip_is_enabled(control_gossip(a->control))));
     json_object_set_new(o, "drained", json_boolean(a->drained));
     if (d && d->log_levels)
         json_object_set_new(o, "logging", d->log_levels(a->options.ctx));
@@ -54,7 +54,7 @@ void route_compactionoptions(struct admin_request *r)
     json_array_foreach(names, i, v)
     {
         const char *name = json_string_value(v);
-        const struct table *t = admin_find_table(r->admin->control->view->schema, name);
+        const struct table *t = admin_find_table(control_view(r->admin->control)->schema, name);
         json_t *o = json_object();
         for (size_t k = 0; t && k < t->options.compaction.count; k++) {
             const struct option_pair *x = &t->options.compaction.items[k];
@@ -75,7 +75,7 @@ static void tell_shards(struct admin_request *r, json_t *change)
     const json_t *truncate = json_object_get(change, "truncate_ms");
     json_object_update(r->admin->settings, change);
     if (truncate)
-        c->truncate_timeout_us = json_integer_value(truncate) * 1000;
+        control_set_truncate_timeout(c, json_integer_value(truncate) * 1000);
     /* No backup waits any longer for what it wrote under the old limit. */
     if (json_object_get(change, "backup_bytes_per_s")) {
         r->admin->backup_busy_until.us = 0;
@@ -226,7 +226,7 @@ static void serve_clients(struct admin *a, bool on, bool force)
 
 void admin_see_to_clients(struct admin *a, struct now now)
 {
-    bool go = a->control->lets_go || control_is_superseded(a->control);
+    bool go = control_refuses(a->control, REFUSAL_LEAVING | REFUSAL_SUPERSEDED);
     if (go == a->let_go || (go && a->clients_off))
         return;
     a->now = now;
@@ -237,7 +237,7 @@ void admin_see_to_clients(struct admin *a, struct now now)
 static void binary_told(struct admin_request *r)
 {
     struct admin *a = r->admin;
-    if (a->control->ready && !a->clients_off)
+    if (control_is_ready(a->control) && !a->clients_off)
         control_serve(a->control, a->now, true);
     admin_answer_done(r);
 }
@@ -256,7 +256,7 @@ void route_enablebinary(struct admin_request *r)
         admin_refuse(r, 409, "this node is drained: restart it to accept clients again");
         return;
     }
-    if (control_is_superseded(r->admin->control)) {
+    if (control_refuses(r->admin->control, REFUSAL_SUPERSEDED)) {
         admin_refuse(r, 409, "this node is in the wrong cluster: see nodetool health");
         return;
     }
@@ -276,7 +276,7 @@ void route_disablebinary(struct admin_request *r)
 static void enable_gossip(struct admin_request *r, bool on)
 {
     struct control *c = r->admin->control;
-    gossip_enable(c->gossip, r->admin->now, on);
+    gossip_enable(control_gossip(c), r->admin->now, on);
     control_tick(c, r->admin->now); /* says it */
 }
 

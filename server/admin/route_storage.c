@@ -4,7 +4,7 @@
 
 bool request_check_tables(struct admin_request *r)
 {
-    const struct schema *s = r->admin->control->view->schema;
+    const struct schema *s = control_view(r->admin->control)->schema;
     const char *ks = admin_text(r, "keyspace");
     const char *const *tables;
     size_t count = admin_list(r, "tables", &tables);
@@ -22,7 +22,7 @@ bool request_check_tables(struct admin_request *r)
 
 json_t *request_tables(struct admin_request *r)
 {
-    const struct schema *s = r->admin->control->view->schema;
+    const struct schema *s = control_view(r->admin->control)->schema;
     const char *ks = admin_text(r, "keyspace"), *const * tables;
     size_t count = admin_list(r, "tables", &tables);
     json_t *list = json_array();

@@ -20,7 +20,7 @@ static bool is_named(const struct table *t, const char *const *names, size_t cou
 /* Refuses names that mean nothing: false then. */
 static bool check_names(struct admin_request *r, const char *const *names, size_t count)
 {
-    const struct schema *s = r->admin->control->view->schema;
+    const struct schema *s = control_view(r->admin->control)->schema;
     for (size_t i = 0; i < count; i++) {
         const char *dot = strchr(names[i], '.');
         struct bytes ks = dot ? bytes_of(names[i], (size_t)(dot - names[i])) : bytes_str(names[i]);
@@ -40,7 +40,7 @@ static bool check_names(struct admin_request *r, const char *const *names, size_
  * refusal. */
 static json_t *tables_asked(struct admin_request *r)
 {
-    const struct schema *s = r->admin->control->view->schema;
+    const struct schema *s = control_view(r->admin->control)->schema;
     const char *const *names;
     size_t count = admin_list(r, "name", &names);
     bool others = admin_flag(r, "not");
@@ -190,7 +190,7 @@ static json_t *table_json(const struct admin_request *r, size_t table, const str
 /* Table i of those that were asked for; NULL: it was dropped meanwhile. */
 static const struct table *table_asked(const struct admin_request *r, const json_t *names, size_t i)
 {
-    return admin_find_table(r->admin->control->view->schema,
+    return admin_find_table(control_view(r->admin->control)->schema,
                             json_string_value(json_array_get(names, i)));
 }
 

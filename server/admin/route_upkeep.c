@@ -99,22 +99,22 @@ static void packing_told(struct admin_request *r)
 void route_upgradesstables(struct admin_request *r)
 {
     struct control *c = r->admin->control;
-    const struct metadata_state *s = metadata_current(c->metadata);
+    const struct metadata_state *s = metadata_current(control_metadata(c));
     int64_t asked;
     if (!request_check_tables(r) || !admin_number(r, "asked", -1, 0, UINT32_MAX, &asked))
         return;
-    if (s == NULL || metadata_self(c->metadata) == MEMBER_NONE || c->left) {
+    if (s == NULL || metadata_self(control_metadata(c)) == MEMBER_NONE || control_has_left(c)) {
         admin_refuse(r, 409, "local node is not a member of the token ring yet");
     } else if (s->features >= FEATURE_BLOCKS) {
         admin_ask_shards(
             r, ADMIN_PACK,
             json_pack("{s:o,s:b}", "tables", request_tables(r), "anew", (int)admin_flag(r, "anew")),
             packing_told);
-    } else if (asked >= 0 && c->asked != asked && c->asked_err != OK) {
-        admin_refuse_err(r, c->asked_err, buf_bytes(&c->asked_text));
+    } else if (asked >= 0 && control_asked(c)->count != asked && control_asked(c)->err != OK) {
+        admin_refuse_err(r, control_asked(c)->err, buf_bytes(&control_asked(c)->text));
     } else {
-        if (asked != c->asked) {
-            asked = c->asked;
+        if (asked != control_asked(c)->count) {
+            asked = control_asked(c)->count;
             control_ask(c, r->admin->now, METADATA_FEATURES,
                         &(struct change){.id = FEATURE_BLOCKS});
         }
@@ -135,7 +135,7 @@ void route_rebuild_index(struct admin_request *r)
         admin_refuse(r, 400, "a keyspace, a table and the names of indexes are required");
         return;
     }
-    const struct schema *schema = r->admin->control->view->schema;
+    const struct schema *schema = control_view(r->admin->control)->schema;
     const struct table *t = schema_table(schema, bytes_str(keyspace), bytes_str(table));
     json_t *slots = json_array();
     for (size_t i = 0; i < count; i++) {

@@ -45,7 +45,7 @@ static json_t *keep(struct admin_request *r, json_t *result)
 static void take_tables(struct admin_request *r)
 {
     struct snapshot *s = r->state;
-    const struct schema *schema = r->admin->control->view->schema;
+    const struct schema *schema = control_view(r->admin->control)->schema;
     if (admin_refuse_failed(r))
         return;
     const struct table_counts *first = (const void *)r->answers[0].data.p;
@@ -145,7 +145,7 @@ void snapshot_take(struct admin_request *r, unsigned what, admin_route *then)
 {
     const struct admin_options *o = &r->admin->options;
     struct taking *t = arena_new(&r->arena, struct taking);
-    uint32_t threads = o->lanes + 2u + r->admin->control->node->merge_threads;
+    uint32_t threads = o->lanes + 2u + r->admin->node->merge_threads;
     uint16_t *endpoints = arena_array(&r->arena, uint16_t, threads);
     t->what = what;
     t->then = then;
@@ -167,7 +167,9 @@ void snapshot_take(struct admin_request *r, unsigned what, admin_route *then)
 void snapshot_take_if_able(struct admin_request *r, unsigned what, admin_route *then)
 {
     const struct admin_options *o = &r->admin->options;
-    if (!troubles_have(&r->admin->control->troubles, TROUBLE_STUCK)) {
+    struct troubles own;
+    control_troubles_of(r->admin->control, &r->admin->node->host_id, &own);
+    if (!troubles_have(&own, TROUBLE_STUCK)) {
         snapshot_take(r, what, then);
         return;
     }

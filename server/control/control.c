@@ -60,8 +60,10 @@ static void announce_address(struct control *c, enum gossip_key key, struct addr
 
 void control_announce_status(struct control *c)
 {
-    gossip_announce(c->gossip, GOSSIP_STATUS, bytes_str(c->ready ? "NORMAL" : "JOINING"));
-    gossip_announce(c->gossip, GOSSIP_RPC_READY, bytes_str(c->serves && !c->repels ? "1" : "0"));
+    gossip_announce(c->gossip, GOSSIP_STATUS,
+                    bytes_str(control_is_ready(c) ? "NORMAL" : "JOINING"));
+    gossip_announce(c->gossip, GOSSIP_RPC_READY,
+                    bytes_str(control_refuses(c, REFUSAL_CLOSED | REFUSAL_STUCK) ? "0" : "1"));
 }
 
 static void announce_features(struct control *c)
@@ -170,12 +172,18 @@ static err_t enter_cluster(struct control *c, bool has_schema, struct fail *fail
 
 static void handle_machines(struct control *c);
 
+struct control *control_new(void)
+{
+    return xcalloc(1, sizeof(struct control));
+}
+
 err_t control_init(struct control *c, const struct control_options *o, struct schema *schema,
                    struct now now, struct fail *fail)
 {
     *c = (struct control){.node = o->node, .options = *o, .started = now.mono, .now = now};
     c->truncate_timeout_us = o->node->limits.truncate_timeout_us;
     c->trust = o->trust;
+    c->refusals = REFUSAL_CLOSED;
     common_time_init(&c->time, now);
     list_init(&c->changes);
     list_init(&c->answers);
@@ -192,6 +200,9 @@ err_t control_init(struct control *c, const struct control_options *o, struct sc
         pulses_init(&c->pulses, o->lanes - 1u, o->node->merge_threads, now.mono);
     TRY(enter_cluster(c, schema != NULL, fail));
     handle_machines(c);
+    if (o->check_access)
+        TRY(o->check_access(o->access_ctx, metadata_current(c->metadata), &c->options.superuser,
+                            fail));
     control_make_view(c);
     c->served_epoch = c->view->epoch; /* shards and lanes begin with it */
     control_settle(c);
@@ -206,10 +217,12 @@ void control_go_online(struct control *c, struct now now)
 
 void control_free(struct control *c)
 {
+    if (c == NULL)
+        return;
     change_free_own(c, &c->superuser); /* these two are the changes that no client waits for */
     change_free_own(c, &c->statement);
     room_free(c);
-    ensure(list_empty(&c->changes) && c->pending == 0);
+    ensure(control_is_idle(c));
     list_for_each_safe(it, tmp, &c->answers) free(container_of(it, struct later, link));
     metadata_free(c->metadata);
     gossip_free(c->gossip);
@@ -221,8 +234,8 @@ void control_free(struct control *c)
     buf_free(&c->notes);
     buf_free(&c->remarks);
     pulses_free(&c->pulses);
-    buf_free(&c->recovery_text);
-    buf_free(&c->asked_text);
+    buf_free(&c->recovered.text);
+    buf_free(&c->asked.text);
     free(c->events);
     free(c->keeps);
     free(c->lacks);
@@ -230,6 +243,7 @@ void control_free(struct control *c)
     free(c->peers);
     free(c->new_seeds);
     free(c->messages);
+    free(c);
 }
 
 /* --- Publishing ------------------------------------------------------------------------------- */
@@ -249,16 +263,18 @@ static void send_view(struct control *c, uint32_t i, uint16_t to)
 static bool is_held(struct control *c)
 {
     const struct metadata_state *s = metadata_current(c->metadata);
-    if (c->before_schema && s && s->epoch > c->before_epoch && !c->held) {
+    if (c->listener.before_schema && s && s->epoch > c->before_epoch && !c->held) {
         c->before_epoch = s->epoch;
         c->held = c->view->schema != s->schema &&
-                  c->before_schema(c->before_ctx, c->now, c->view->schema, s->schema);
+                  c->listener.before_schema(c->listener.ctx, c->now, c->view->schema, s->schema);
     }
     return c->held;
 }
 
 void control_go_on(struct control *c, struct now now)
 {
+    if (!c->held)
+        return;
     c->now = now;
     c->held = false;
     control_settle(c);
@@ -327,7 +343,7 @@ static bool is_joining(const struct control *c)
 
 static void maybe_ready(struct control *c)
 {
-    if (c->ready || metadata_current(c->metadata) == NULL ||
+    if (c->stage != STAGE_STARTING || metadata_current(c->metadata) == NULL ||
         metadata_self(c->metadata) == MEMBER_NONE || view_self(c->view) == NULL || c->pending ||
         c->view_is_old || is_joining(c) || superuser_is_awaited(c) || !identity_is_settled(c))
         return;
@@ -341,7 +357,7 @@ static void maybe_ready(struct control *c)
         return;
     if (moves_is_removed(c))
         return; /* it stops as soon as the others confirm it */
-    c->ready = true;
+    control_enter(c, STAGE_READY);
     c->view_is_old |= c->view->changes.time_is_unsure;
     identity_keep(c);
     control_announce_status(c);
@@ -537,13 +553,12 @@ static void answer_later(struct control *c, const struct metadata_event *e)
     }
 }
 
-static void recovered(struct control *c, const struct metadata_event *e)
+void control_note_outcome(struct control_outcome *o, const struct metadata_event *e)
 {
-    c->recoveries++;
-    c->recovery_err = e->err;
-    c->recovery_text.n = 0;
-    buf_put_bytes(&c->recovery_text, e->message);
-    buf_printf(&c->notes, "%.*s\n", BYTES_FMT(e->message));
+    o->count++;
+    o->err = e->err;
+    o->text.n = 0;
+    buf_put_bytes(&o->text, e->message);
 }
 
 static bool handle_metadata_events(struct control *c)
@@ -559,7 +574,7 @@ static bool handle_metadata_events(struct control *c)
             if (e.tag)
                 change_outcome(c, &e);
             else
-                moves_asked(c, &e);
+                control_note_outcome(&c->asked, &e);
             break;
         case METADATA_ANSWER: answer_later(c, &e); break;
         case METADATA_LEFT: moves_left(c); break;
@@ -568,7 +583,7 @@ static bool handle_metadata_events(struct control *c)
             c->rolled_back_mark = e.mark;
             buf_put_bytes(&c->failed, e.message);
             break;
-        case METADATA_RECOVERED: recovered(c, &e); break;
+        case METADATA_RECOVERED: control_note_outcome(&c->recovered, &e); break;
         case METADATA_TOLD: buf_printf(&c->notes, "%.*s\n", BYTES_FMT(e.message)); break;
         }
     }
@@ -630,7 +645,7 @@ static void handle_metadata_request(struct control *c, struct message *m)
     struct message_bytes *b = container_of(m, struct message_bytes, head);
     uint64_t later = 0;
     err_t err = ERR_BOOTSTRAPPING;
-    if (!c->identity.is_checking && !control_is_superseded(c))
+    if (!c->identity.is_checking && !control_refuses(c, REFUSAL_SUPERSEDED))
         err = metadata_request(c->metadata, c->now, buf_bytes(&b->request), &b->reply, &later);
     if (err != OK || later == 0) {
         message_reply(&c->out, m, err);
@@ -644,13 +659,14 @@ static void handle_metadata_request(struct control *c, struct message *m)
 
 bool control_time_is_unsure(const struct control *c)
 {
-    return (!c->ready || c->time.is_contested) && metadata_current(c->metadata)->members_count > 1;
+    return (!control_is_ready(c) || c->time.is_contested) &&
+           metadata_current(c->metadata)->members_count > 1;
 }
 
 void control_see_clocks(struct control *c, struct now system)
 {
     common_time_see(&c->time, system);
-    bool starts = !c->ready_told;
+    bool starts = c->stage < STAGE_RUNNING;
     if (c->view == NULL || (!starts && system.mono.us < c->time_due.us))
         return;
     c->time_due.us = system.mono.us + TIME_US;
@@ -658,7 +674,8 @@ void control_see_clocks(struct control *c, struct now system)
                       (struct common_time_role){.members_count = c->view->members_count,
                                                 .starts = starts,
                                                 .is_new = starts && c->is_new});
-    c->view_is_old |= c->ready && c->view->changes.time_is_unsure != control_time_is_unsure(c);
+    c->view_is_old |=
+        control_is_ready(c) && c->view->changes.time_is_unsure != control_time_is_unsure(c);
 }
 
 static void hear_peer(struct control *c, struct address peer, uint64_t departure_us)
@@ -813,7 +830,8 @@ struct mono_us control_deadline(const struct control *c)
         d = c->view_due;
     if (c->founds_by.us && c->founds_by.us < d.us)
         d = c->founds_by;
-    if (!c->ready && c->started.us + ALONE_US > c->now.mono.us && c->started.us + ALONE_US < d.us)
+    if (!control_is_ready(c) && c->started.us + ALONE_US > c->now.mono.us &&
+        c->started.us + ALONE_US < d.us)
         d.us = c->started.us + ALONE_US;
     return d;
 }
@@ -828,7 +846,7 @@ void control_recover(struct control *c, struct now now, bool force)
 void control_serve(struct control *c, struct now now, bool open)
 {
     c->now = now;
-    c->serves = open && !control_is_superseded(c);
+    control_set_refusal(c, REFUSAL_CLOSED, !open || control_refuses(c, REFUSAL_SUPERSEDED));
     c->view_is_old = true;
     control_announce_status(c);
     control_settle(c);

@@ -11,7 +11,7 @@
  * so too (within a limit), so that whoever is asked next, anywhere, knows the table.
  *
  * Start: a directory that knows no cluster founds one when this node is the first of its seeds,
- * else joins. Clients are taken (control.ready) once this node is a member and has seen what its
+ * else joins. Clients are taken once this node is a member and has seen what its
  * living peers serve. */
 #ifndef SERVER_CONTROL_CONTROL_H
 #define SERVER_CONTROL_CONTROL_H
@@ -33,6 +33,11 @@ enum internode_trust {
 #define CONTROL_TRUST_KEY "internode/closed"
 /* The node's state has the cluster's name under this key if the directory is of a clone. */
 #define CONTROL_CLONE_KEY "control/clone"
+
+/* The role that is made if the cluster has none, with its password in clear or hashed. */
+struct first_superuser {
+    struct bytes name, password, hash;
+};
 
 struct control_options {
     const struct node *node;
@@ -89,9 +94,13 @@ struct control_options {
     bool trust_settles;
     /* Nodes that show the same key have the same; 0: there is none. */
     uint32_t key_mark;
-    /* Clients must log in: the superuser to be made if there is no role, with its password in clear
-     * or hashed. A null name: none is made. */
-    struct bytes superuser_name, superuser_password, superuser_hash;
+    /* For a node whose clients must log in. A null name: none is made. */
+    struct first_superuser superuser;
+    /* Unless it is NULL, it is called once at the start with what the directory knows of the
+     * cluster, which may be NULL. It may set the superuser, or refuse the start. */
+    err_t (*check_access)(void *ctx, const struct metadata_state *state,
+                          struct first_superuser *out, struct fail *fail);
+    void *access_ctx;
 
     /* boot.c sets these. */
     /* Gossip's: above that of the node's last start. */
@@ -115,176 +124,17 @@ static inline bool control_may_found(const struct control_options *o)
     return !o->never_founds && !replaced_is_any(&o->replaces);
 }
 
-struct control_change;
-enum { CONTROL_HEARD_MAX = 16, CONTROL_STRANGERS_MAX = 4 };
+struct control;
 
-/* A node of another cluster of the same name, and when it was last met. */
-struct control_stranger {
-    struct address address;
-    struct mono_us met;
-};
-
-/* Where a member was last. */
-struct control_peer {
-    struct uuid host_id;
-    struct address internode, native;
-    member_number number; /* as it was looked up last */
-};
-
-struct control {
-    const struct node *node;
-    struct control_options options;
-    struct gossip *gossip;
-    struct metadata *metadata;
-    /* A reference to the view that shards and lanes have, or are being given. */
-    struct view *view;
-    struct message_queue out;
-    /* Clients may be taken; the driver notes in ready_told that it has heard so. */
-    bool ready, ready_told;
-    /* Clients are taken: see control_serve(). */
-    bool serves;
-    /* Something has changed since the view was made. */
-    bool view_is_old;
-    /* The nodes of which gossip has had news since. If they are more, all count as such. */
-    struct uuid heard[CONTROL_HEARD_MAX];
-    uint32_t heard_count;
-    /* Not 0: it will be old then: see control_view_by(). */
-    struct mono_us view_due;
-    /* So many receivers of the view have not taken it over. */
-    uint32_t pending;
-    struct message_view *messages;
-    struct view_event *events;
-    uint32_t events_count, events_cap;
-    /* A reference to the view before, as events name things of it. */
-    struct view *told;
-    /* All shards and lanes have this epoch. */
-    uint64_t served_epoch;
-    struct uuid announced_schema;
-    /* The version of the schema that older programs compute, and the epoch that it was computed
-     * at. */
-    struct uuid text_version;
-    uint64_t text_epoch;
-    /* When control_moves.c looks again, and when it last saw all up that a sync needs. */
-    struct mono_us moves_due, moves_could_sync;
-    /* When it looks again whether others are ahead; the highest epoch that any has told, and what
-     * that was at the last look. */
-    struct mono_us behind_due;
-    uint64_t heard_epoch, behind_epoch;
-    /* When it looks again for changes that can go on without the others. */
-    struct mono_us moves_apart;
-    /* The look for them that is under way, which takes turns in a large cluster: the queue with
-     * those planned that were found, their plan, and how many were looked at; 0: none is. */
-    struct {
-        struct changes queue;
-        struct change_plan plan;
-        uint8_t done;
-    } apart;
-    /* The epoch of the step in which it said for whom it waits. */
-    uint64_t moves_waited;
-    struct change_passed moves_passed; /* of whom the log was told that they are passed over */
-    /* The last step of which shard 0 has done this node's part, and what that has moved. */
-    struct {
-        uint64_t step_epoch, bytes;
-    } moved;
-    /* So many shards have handed over, in that step, what a node that leaves keeps for others. */
-    uint64_t handed_epoch;
-    uint32_t handed_shards;
-    /* This node is about to leave: the driver lets its clients go. Back to false: it takes them
-     * again. */
-    bool lets_go;
-    /* Not 0: it is no member any more, and waits until then at most for the others to know. */
-    struct mono_us farewell_by;
-    /* It has left, and takes part in nothing any more. */
-    bool left;
-    /* How often a control_ask() was over, and the last outcome. */
-    uint32_t asked;
-    err_t asked_err;
-    struct buf asked_text;
-    struct own_change *statement; /* of control_ask_statement(), while it is under way */
-    /* What each shard has said with VERB_KEEPS; NULL until one has. */
-    struct message_keeps *keeps;
-    /* … and with VERB_LACKS. */
-    uint8_t *lacks;
-    struct list changes;
-    /* Requests about the metadata log that are answered later. */
-    struct list answers;
-    /* Where members were last, and where the next look begins. */
-    struct control_peer *peers;
-    uint32_t peers_count, peers_next;
-    enum disk_usage disk; /* of this node, as it was told last */
-    /* True if they are not on disk yet; and when they may be written next. */
-    bool peers_changed;
-    struct mono_us peers_due;
-    /* The driver gives all machines the monotonic clock plus time.offset_us as their wall clock. */
-    struct common_time time;
-    struct mono_us time_due; /* when it is judged next */
-    struct mono_us started;
-    /* True if it was a member before, and may lack what was written since it stopped. */
-    bool is_back;
-    /* control_identity.c */
-    struct {
-        struct address stored; /* where the directory says that the node last served; or none */
-        bool is_checking;      /* it does not know yet who is at that address, and says nothing */
-        bool told_rival;       /* the log has said that it waits for another process to go */
-    } identity;
-    /* True if it has asked to be let in since this start. */
-    bool is_new;
-    /* It founds a cluster at that time, unless a seed tells of one; 0: it does not. And which seeds
-     * do not run. */
-    struct mono_us founds_by;
-    uint64_t seeds_refused;
-    struct address *new_seeds;   /* the memory of options.seeds after control_set_seeds() */
-    struct mono_us silence_told; /* when it last said that no seed answers */
-    struct now now;
-    struct prng random;
-    struct timeuuid_gen timeuuid;
-    /* The node's, until nodetool settimeout changes it. */
-    int64_t truncate_timeout_us;
-    /* Says why the node cannot be a member, in which case the driver stops it. */
-    struct buf failed;
-    /* That of METADATA_ROLLED_BACK if this is why it failed, else 0. */
-    uint64_t rolled_back_mark;
-    /* Lines for the log: warnings, and others. The driver empties them. */
-    struct buf notes, remarks;
-    struct pulses pulses;
-    /* This node's troubles as they were told last, when that was, and when each began. */
-    struct troubles troubles;
-    struct mono_us troubles_told, troubles_began[TROUBLES_COUNT];
-    /* It serves clients, but says that it does not: see pulses_repel(). */
-    bool repels;
-    /* Unless it is NULL, it is told of a new schema before the shards are. If it returns true, they
-     * get the schema when control_go_on() is called. */
-    bool (*before_schema)(void *ctx, struct now now, struct schema *was, struct schema *is);
-    void *before_ctx;
-    /* NULL, or it returns the reply to ADMIN_SNAPSHOTS (server/shard/admin_snapshots.h). */
-    struct bytes (*snapshots)(void *ctx, struct arena *a);
-    /* The epoch of the last schema that it was told of, and whether that is held. */
-    uint64_t before_epoch;
-    bool held;
-    /* The driver goes by it from its next turn on. */
-    enum internode_trust trust;
-    struct list room_questions; /* control_room.c */
-    /* control_elsewhere.c */
-    struct {
-        struct control_stranger strangers[CONTROL_STRANGERS_MAX];
-        struct mono_us seed_since;    /* a seed is of another cluster; 0: none was */
-        struct address superseded_by; /* the member that showed it; or none */
-    } elsewhere;
-    /* The first superuser while it is being made: control_superuser.c. */
-    struct own_change *superuser;
-    /* How often a control_recover() was over, and the last outcome. */
-    uint32_t recoveries;
-    err_t recovery_err;
-    struct buf recovery_text;
-};
-
+/* Returns the memory for control_init(). */
+struct control *control_new(void);
 /* Opens what the directory knows of the cluster, and founds one at once if this node is to. Shards
- * and lanes start with c->view. schema is that of a directory made before there was a metadata log,
- * else NULL; a reference is taken. */
+ * and lanes start with control_view(). schema is that of a directory made before there was a
+ * metadata log, else NULL; a reference is taken. */
 err_t control_init(struct control *c, const struct control_options *o, struct schema *schema,
                    struct now now, struct fail *fail) MUST_USE;
-/* Frees what control has, also after control_init() has failed. Nothing may be lent out any
- * more. */
+/* Frees control, which may be NULL, also after control_init() has failed. Nothing may be lent out
+ * any more. */
 void control_free(struct control *c);
 /* Is told that the node can talk to others from now on. Its wait for their answers counts from
  * here, however long the replay of the commit log took. */
@@ -305,17 +155,12 @@ void control_count_unreached(const struct control *c, uint32_t *counts);
 void control_elsewhere(struct control *c, struct now now, const struct elsewhere *e);
 /* Appends the addresses of some such nodes that were met lately, with commas between them. */
 void control_put_strangers(const struct control *c, struct buf *out);
-/* True if this node's cluster was founded beside an existing one. The driver then lets the clients
- * go, until the process ends. */
-bool control_is_superseded(const struct control *c);
+/* With REFUSAL_SUPERSEDED: returns the member of the existing cluster that has shown it. */
+struct address control_superseded_by(const struct control *c);
 /* Is told what the names of the seeds stand for now; see control_options. The list is copied. An
  * empty one leaves the seeds as they are. */
 void control_set_seeds(struct control *c, struct now now, const struct address *seeds, size_t count,
                        bool lacks_some);
-static inline bool control_takes_clients(const struct control *c)
-{
-    return c->ready && c->serves && !c->repels;
-}
 /* Counts the other members that are up, and those that are down. */
 struct control_peers_count {
     uint32_t up, down;
@@ -328,8 +173,8 @@ struct bytes control_version_of(const struct control *c, const struct uuid *host
 void control_tick(struct control *c, struct now now);
 /* Returns when control_tick() must be called at the latest. */
 struct mono_us control_deadline(const struct control *c);
-/* Looks at the system's clocks, and decides time.offset_us. It is called at the end of each turn,
- * before the driver lets clients in. */
+/* Looks at the system's clocks, and decides the offset of control_time(). It is called at the end
+ * of each turn, before the driver lets clients in. */
 void control_see_clocks(struct control *c, struct now system);
 /* Finds what a node, which may be this one, says of its troubles; none if it is down. A node with a
  * loop that is stuck gets no new views, but knows this. */
@@ -354,9 +199,9 @@ bool control_progress(const struct control *c, const struct uuid *host_id,
 /* True if that change, be it the only one, would wait for a member, which is written to *out
  * without its strings. */
 bool control_waits_for(struct control *c, const struct change *x, struct member *out);
-/* Begins metadata_recover(). The outcome is in c->recovery_* once c->recoveries has moved. */
+/* Begins metadata_recover(). The outcome is in control_recovered() once its count has moved. */
 void control_recover(struct control *c, struct now now, bool force);
-/* Begins metadata_propose_asked(). The outcome is in c->asked_* once c->asked has moved. */
+/* Begins metadata_propose_asked(). The outcome is in control_asked() once its count has moved. */
 void control_ask(struct control *c, struct now now, enum metadata_kind kind,
                  const struct change *x);
 /* Likewise begins metadata_propose_backup(). */
@@ -364,7 +209,7 @@ void control_ask_backup(struct control *c, struct now now, struct bytes setting)
 /* Begins a change of the schema, with the owner's rights. The outcome is told as that of
  * control_ask(). False: nothing was begun, as another one is under way. */
 bool control_ask_statement(struct control *c, struct now now, struct bytes text);
-/* Publishes the schema that before_schema() held. */
+/* Publishes the schema that before_schema() held, if there is one. */
 void control_go_on(struct control *c, struct now now);
 /* Tells them and this node's clients how full its disk is. */
 void control_tell_disk(struct control *c, enum disk_usage usage);
@@ -375,5 +220,91 @@ void control_tell_room(struct control *c, uint64_t stored_bytes, uint64_t free_b
 void control_serve(struct control *c, struct now now, bool open);
 /* Tells the peers that this node goes. */
 void control_shut_down(struct control *c, struct now now);
+
+/* --- The life cycle: control_stage.c has the transitions -------------------------------------- */
+
+enum control_stage {
+    STAGE_STARTING,     /* it joins its cluster, or catches up with it */
+    STAGE_LEFT_EARLIER, /* it has found at its start that it was decommissioned, and must stop */
+    STAGE_READY,        /* it may take clients */
+    STAGE_RUNNING,      /* the driver has been told so */
+    STAGE_DEPARTING,    /* it is no member any more, and waits for the others to know that */
+    STAGE_LEFT,         /* it takes part in nothing any more */
+    CONTROL_STAGES
+};
+enum control_stage control_stage(const struct control *c);
+/* True from STAGE_READY on. */
+bool control_is_ready(const struct control *c);
+bool control_has_left(const struct control *c);
+/* Returns true once, when the node has become ready. The driver then opens its port for clients,
+ * and calls control_serve(). */
+bool control_begin_running(struct control *c) MUST_USE;
+
+/* The reasons for not taking clients, as bits. For the last two, the driver closes the port and
+ * lets its clients go. */
+enum client_refusal {
+    REFUSAL_CLOSED = 1,     /* its port for clients is closed: control_serve() */
+    REFUSAL_STUCK = 2,      /* it serves clients, but says that it does not: pulses_repel() */
+    REFUSAL_LEAVING = 4,    /* it is about to leave; this ends if the change is given up */
+    REFUSAL_SUPERSEDED = 8, /* its cluster was founded beside an existing one; this never ends */
+};
+/* True if any of these reasons holds. */
+bool control_refuses(const struct control *c, uint32_t reasons);
+bool control_takes_clients(const struct control *c);
+/* Aborts if an invariant of control or of its metadata voter is violated. For tests, between two
+ * events. */
+void control_check_invariants(const struct control *c);
+
+/* --- What other folders may see, and set ------------------------------------------------------ */
+
+/* How many requests of one kind have ended, and how the last one did. */
+struct control_outcome {
+    uint32_t count;
+    err_t err;
+    struct buf text;
+};
+
+/* A borrowed reference to the view that shards and lanes have, or are being given. */
+struct view *control_view(const struct control *c);
+/* All shards and lanes have this epoch. */
+uint64_t control_served_epoch(const struct control *c);
+const struct control_options *control_options(const struct control *c);
+struct gossip *control_gossip(const struct control *c);
+struct metadata *control_metadata(const struct control *c);
+const struct pulses *control_pulses(const struct control *c);
+/* The driver gives all machines the monotonic clock plus its offset_us as their wall clock. */
+const struct common_time *control_time(const struct control *c);
+/* The driver goes by it from its next turn on. */
+enum internode_trust control_trust(const struct control *c);
+/* Why the node cannot be a member, or nothing. The driver then stops the node. */
+struct bytes control_failure(const struct control *c) PURE;
+/* The mark of METADATA_ROLLED_BACK if that is the failure, else 0. */
+uint64_t control_rolled_back_mark(const struct control *c);
+/* The outcomes of control_ask() and the like, and of control_recover(). */
+const struct control_outcome *control_asked(const struct control *c);
+const struct control_outcome *control_recovered(const struct control *c);
+/* The messages that the driver has to carry. */
+struct message_queue *control_out(struct control *c);
+/* Lines for the log: warnings, and others. The driver empties them. */
+struct buf *control_notes(struct control *c);
+struct buf *control_remarks(struct control *c);
+/* Random numbers for all that runs on control's thread. */
+struct prng *control_random(struct control *c);
+/* True if no view and no schema change is under way. */
+bool control_is_idle(const struct control *c);
+/* True if the change of membership goes on without some members, by the decision of this node. */
+bool control_passes_members_over(const struct control *c);
+
+/* Both functions may be NULL. */
+struct control_listener {
+    /* Is told of a new schema before the shards are. If it returns true, they get the schema when
+     * control_go_on() is called. */
+    bool (*before_schema)(void *ctx, struct now now, struct schema *was, struct schema *is);
+    /* Returns the reply to ADMIN_SNAPSHOTS (server/shard/admin_snapshots.h). */
+    struct bytes (*snapshots)(void *ctx, struct arena *a);
+    void *ctx;
+};
+void control_set_listener(struct control *c, struct control_listener listener);
+void control_set_truncate_timeout(struct control *c, int64_t us);
 
 #endif

@@ -119,7 +119,8 @@ void control_admin(struct control *c, struct message *m)
 {
     struct message_admin *a = container_of(m, struct message_admin, head);
     if (a->call == ADMIN_SNAPSHOTS)
-        a->data = c->snapshots ? c->snapshots(c->before_ctx, &a->arena) : BYTES_NULL;
+        a->data =
+            c->listener.snapshots ? c->listener.snapshots(c->listener.ctx, &a->arena) : BYTES_NULL;
     else
         a->result = control_gossip_json(c, c->now);
     message_reply(&c->out, m, OK);

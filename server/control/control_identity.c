@@ -166,7 +166,7 @@ static void give_way(struct control *c, struct address rival)
                "another process uses this node's host id, at %s: one of the two data directories "
                "is a copy. %s",
                text, copy_advice);
-    if (c->ready || !has_moved(c))
+    if (control_is_ready(c) || !has_moved(c))
         return;
     err_t err = put(c, COPY_KEY, bytes_str("1"));
     (void)err; /* the next start finds it out again */
@@ -191,6 +191,6 @@ void identity_conflict(struct control *c, const struct gossip_event *e)
 void control_twin(struct control *c, struct now now, struct address peer)
 {
     c->now = now;
-    if (!c->ready && !address_equal(c->identity.stored, c->node->internode))
+    if (!control_is_ready(c) && !address_equal(c->identity.stored, c->node->internode))
         give_way(c, peer);
 }

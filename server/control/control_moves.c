@@ -484,16 +484,24 @@ static void go_on(struct control *c)
         propose(c, plan_under_way(c, CHANGE_COPY));
 }
 
+static void review_leaving(struct control *c)
+{
+    control_set_refusal(
+        c, REFUSAL_LEAVING,
+        c->stage >= STAGE_DEPARTING ||
+            (is_handing_over(c) && (control_refuses(c, REFUSAL_LEAVING) || are_done(c, true))));
+}
+
 void moves_tick(struct control *c)
 {
     if (!is_any(c)) {
-        c->lets_go = false;
+        review_leaving(c);
         return;
     }
     if (c->now.mono.us < c->moves_due.us)
         return;
     c->moves_due.us = c->now.mono.us + LOOK_US;
-    c->lets_go = is_handing_over(c) && (c->lets_go || are_done(c, true));
+    review_leaving(c);
     if (!metadata_is_first_voter(c->metadata) ||
         c->view->epoch != metadata_current(c->metadata)->epoch) {
         c->moves_could_sync = c->now.mono; /* who takes over looks for itself */
@@ -529,15 +537,6 @@ void control_ask_backup(struct control *c, struct now now, struct bytes setting)
     control_settle(c);
 }
 
-void moves_asked(struct control *c, const struct metadata_event *e)
-{
-    c->asked++;
-    c->asked_err = e->err;
-    c->asked_text.n = 0;
-    buf_put_bytes(&c->asked_text, e->message);
-    moves_look_soon(c);
-}
-
 bool control_ask_statement(struct control *c, struct now now, struct bytes text)
 {
     if (c->statement)
@@ -553,8 +552,9 @@ bool moves_statement_reply(struct control *c, const struct message *m)
 {
     if (c->statement == NULL || m != &c->statement->change.head)
         return false;
-    moves_asked(
-        c, &(struct metadata_event){.err = m->err, .message = c->statement->change.fail.message});
+    control_note_outcome(
+        &c->asked,
+        &(struct metadata_event){.err = m->err, .message = c->statement->change.fail.message});
     change_free_own(c, &c->statement);
     return true;
 }
@@ -570,23 +570,24 @@ void moves_left(struct control *c)
 {
     err_t err = c->options.persist(c->options.ctx, bytes_str(KEY), bytes_str("1"));
     (void)err; /* the next start learns it again from the others */
-    if (!c->ready) {
-        c->left = true;
+    if (c->stage == STAGE_STARTING) {
+        control_enter(c, STAGE_LEFT_EARLIER);
         buf_put_str(&c->failed, left_text);
-        return;
+    } else if (c->stage == STAGE_READY || c->stage == STAGE_RUNNING) {
+        control_enter(c, STAGE_DEPARTING);
+        review_leaving(c);
+        c->farewell_by.us = c->now.mono.us + FAREWELL_US;
     }
-    c->lets_go = true;
-    c->farewell_by.us = c->now.mono.us + FAREWELL_US;
 }
 
 /* A member that took it for down, and did not know yet that it has left, would lack a replica. */
 void moves_settle(struct control *c)
 {
-    if (c->farewell_by.us == 0 || c->left ||
+    if (c->stage != STAGE_DEPARTING ||
         (c->now.mono.us < c->farewell_by.us &&
          changes_missing(c, metadata_current(c->metadata)->epoch + 1, false, 1) > 0))
         return;
-    c->left = true;
+    control_enter(c, STAGE_LEFT);
     buf_put_str(&c->notes, "this node has left the cluster: it can be stopped\n");
     gossip_shut_down(c->gossip, c->now);
 }
@@ -597,9 +598,10 @@ err_t moves_check_left(struct control *c, struct fail *fail)
     struct bytes value = BYTES_NULL;
     arena_init(&a, 0);
     err_t err = c->options.load(c->options.ctx, bytes_str(KEY), &a, &value);
-    c->left = err == OK && value.n;
+    if (err == OK && value.n)
+        control_enter(c, STAGE_LEFT_EARLIER);
     arena_free(&a);
-    return c->left ? fail_set(fail, ERR_CONFIG, "%s", left_text) : err;
+    return control_has_left(c) ? fail_set(fail, ERR_CONFIG, "%s", left_text) : err;
 }
 
 bool moves_is_removed(const struct control *c)

@@ -5,6 +5,149 @@
 #include "cql/base/list.h"
 #include "server/control/control.h"
 
+struct control_change;
+enum { CONTROL_HEARD_MAX = 16, CONTROL_STRANGERS_MAX = 4 };
+
+/* A node of another cluster of the same name, and when it was last met. */
+struct control_stranger {
+    struct address address;
+    struct mono_us met;
+};
+
+/* Where a member was last. */
+struct control_peer {
+    struct uuid host_id;
+    struct address internode, native;
+    member_number number; /* as it was looked up last */
+};
+
+/* control.h describes the fields that have a function there. */
+struct control {
+    const struct node *node;
+    struct control_options options;
+    struct gossip *gossip;
+    struct metadata *metadata;
+    /* A reference to the view that shards and lanes have, or are being given. */
+    struct view *view;
+    struct message_queue out;
+    enum control_stage stage;
+    uint32_t refusals; /* of enum client_refusal */
+    /* Something has changed since the view was made. */
+    bool view_is_old;
+    /* The nodes of which gossip has had news since. If they are more, all count as such. */
+    struct uuid heard[CONTROL_HEARD_MAX];
+    uint32_t heard_count;
+    /* Not 0: it will be old then: see control_view_by(). */
+    struct mono_us view_due;
+    /* So many receivers of the view have not taken it over. */
+    uint32_t pending;
+    struct message_view *messages;
+    struct view_event *events;
+    uint32_t events_count, events_cap;
+    /* A reference to the view before, as events name things of it. */
+    struct view *told;
+    uint64_t served_epoch;
+    struct uuid announced_schema;
+    /* The version of the schema that older programs compute, and the epoch that it was computed
+     * at. */
+    struct uuid text_version;
+    uint64_t text_epoch;
+    /* When control_moves.c looks again, and when it last saw all up that a sync needs. */
+    struct mono_us moves_due, moves_could_sync;
+    /* When it looks again whether others are ahead; the highest epoch that any has told, and what
+     * that was at the last look. */
+    struct mono_us behind_due;
+    uint64_t heard_epoch, behind_epoch;
+    /* When it looks again for changes that can go on without the others. */
+    struct mono_us moves_apart;
+    /* The look for them that is under way, which takes turns in a large cluster: the queue with
+     * those planned that were found, their plan, and how many were looked at; 0: none is. */
+    struct {
+        struct changes queue;
+        struct change_plan plan;
+        uint8_t done;
+    } apart;
+    /* The epoch of the step in which it said for whom it waits. */
+    uint64_t moves_waited;
+    struct change_passed moves_passed; /* of whom the log was told that they are passed over */
+    /* The last step of which shard 0 has done this node's part, and what that has moved. */
+    struct {
+        uint64_t step_epoch, bytes;
+    } moved;
+    /* So many shards have handed over, in that step, what a node that leaves keeps for others. */
+    uint64_t handed_epoch;
+    uint32_t handed_shards;
+    /* STAGE_DEPARTING ends then at the latest. */
+    struct mono_us farewell_by;
+    struct control_outcome asked, recovered;
+    struct own_change *statement; /* of control_ask_statement(), while it is under way */
+    /* What each shard has said with VERB_KEEPS; NULL until one has. */
+    struct message_keeps *keeps;
+    /* … and with VERB_LACKS. */
+    uint8_t *lacks;
+    struct list changes;
+    /* Requests about the metadata log that are answered later. */
+    struct list answers;
+    /* Where members were last, and where the next look begins. */
+    struct control_peer *peers;
+    uint32_t peers_count, peers_next;
+    enum disk_usage disk; /* of this node, as it was told last */
+    /* True if they are not on disk yet; and when they may be written next. */
+    bool peers_changed;
+    struct mono_us peers_due;
+    struct common_time time;
+    struct mono_us time_due; /* when it is judged next */
+    struct mono_us started;
+    /* True if it was a member before, and may lack what was written since it stopped. */
+    bool is_back;
+    /* control_identity.c */
+    struct {
+        struct address stored; /* where the directory says that the node last served; or none */
+        bool is_checking;      /* it does not know yet who is at that address, and says nothing */
+        bool told_rival;       /* the log has said that it waits for another process to go */
+    } identity;
+    /* True if it has asked to be let in since this start. */
+    bool is_new;
+    /* It founds a cluster at that time, unless a seed tells of one; 0: it does not. And which seeds
+     * do not run. */
+    struct mono_us founds_by;
+    uint64_t seeds_refused;
+    struct address *new_seeds;   /* the memory of options.seeds after control_set_seeds() */
+    struct mono_us silence_told; /* when it last said that no seed answers */
+    struct now now;
+    struct prng random;
+    struct timeuuid_gen timeuuid;
+    /* The node's, until nodetool settimeout changes it. */
+    int64_t truncate_timeout_us;
+    struct buf failed;
+    uint64_t rolled_back_mark;
+    struct buf notes, remarks;
+    struct pulses pulses;
+    /* This node's troubles as they were told last, when that was, and when each began. */
+    struct troubles troubles;
+    struct mono_us troubles_told, troubles_began[TROUBLES_COUNT];
+    struct control_listener listener;
+    /* The epoch of the last schema that it was told of, and whether that is held. */
+    uint64_t before_epoch;
+    bool held;
+    enum internode_trust trust;
+    struct list room_questions; /* control_room.c */
+    /* control_elsewhere.c */
+    struct {
+        struct control_stranger strangers[CONTROL_STRANGERS_MAX];
+        struct mono_us seed_since;    /* a seed is of another cluster; 0: none was */
+        struct address superseded_by; /* the member that showed it; or none */
+    } elsewhere;
+    /* The first superuser while it is being made: control_superuser.c. */
+    struct own_change *superuser;
+};
+
+/* The only function that changes the stage. It aborts on a transition that does not exist. */
+void control_enter(struct control *c, enum control_stage next);
+void control_set_refusal(struct control *c, enum client_refusal reason, bool holds);
+/* Notes that a request has ended with that event. */
+void control_note_outcome(struct control_outcome *o, const struct metadata_event *e);
+
 /* --- control_change.c: clients' changes to the schema ----------------------------------------- */
 
 void change_begin(struct control *c, struct message_change *m);
@@ -92,8 +235,6 @@ void moves_look_soon(struct control *c);
 void moves_note(struct control *c, const struct view *was, const struct view *is);
 /* Takes note that a shard has done its part of a step, and announces when the node has. */
 void moves_take(struct control *c, const struct message_moved *m);
-/* Takes the outcome of control_ask(). */
-void moves_asked(struct control *c, const struct metadata_event *e);
 /* Takes the outcome of control_ask_statement(). False: m is the reply to something else. */
 bool moves_statement_reply(struct control *c, const struct message *m);
 /* The log has this node as a member no more, as it was to leave. */

@@ -12,20 +12,20 @@ enum { TRUST_US = 10 * 1000 * 1000 };
  * shards only with the next view. */
 bool superuser_is_awaited(const struct control *c)
 {
-    return c->options.superuser_name.n && c->view->access == NULL;
+    return c->options.superuser.name.n && c->view->access == NULL;
 }
 
 static bool is_to_be_made(const struct control *c)
 {
     const struct metadata_state *s = metadata_current(c->metadata);
-    return c->options.superuser_name.n && s && s->access == NULL;
+    return c->options.superuser.name.n && s && s->access == NULL;
 }
 
 static void propose(struct control *c, struct own_change *f, struct bytes hash)
 {
     struct buf text = buf_in(&f->arena);
     buf_put_str(&text, "CREATE ROLE ");
-    buf_put_quoted(&text, '\'', c->options.superuser_name);
+    buf_put_quoted(&text, '\'', c->options.superuser.name);
     buf_printf(&text, " WITH HASHED PASSWORD = '%.*s' AND LOGIN = true AND SUPERUSER = true",
                BYTES_FMT(hash));
     change_begin_own(c, f, buf_bytes(&text), true);
@@ -41,8 +41,8 @@ void superuser_tick(struct control *c)
         control_least_trusted(c, true, INTERNODE_CLOSED))
         return;
     struct own_change *f = c->superuser = change_new_own();
-    if (c->options.superuser_hash.n) {
-        propose(c, f, c->options.superuser_hash);
+    if (c->options.superuser.hash.n) {
+        propose(c, f, c->options.superuser.hash);
         return;
     }
     f->password = (struct message_password){.head = {.from = ENDPOINT_CONTROL,
@@ -50,8 +50,8 @@ void superuser_tick(struct control *c)
                                                      .verb = VERB_PASSWORD,
                                                      .needs_reply = true},
                                             .makes = true,
-                                            .role = c->options.superuser_name,
-                                            .password = c->options.superuser_password};
+                                            .role = c->options.superuser.name,
+                                            .password = c->options.superuser.password};
     message_push(&c->out, &f->password.head);
 }
 

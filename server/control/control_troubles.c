@@ -49,8 +49,9 @@ void troubles_review(struct control *c)
     struct troubles is = {0};
     pulses_tell(&c->pulses, c->now.mono, &is);
     tell_clock(&c->time, &is);
-    if (c->repels != pulses_repel(&c->pulses, c->now.mono)) {
-        c->repels = !c->repels;
+    bool repels = pulses_repel(&c->pulses, c->now.mono);
+    if (repels != control_refuses(c, REFUSAL_STUCK)) {
+        control_set_refusal(c, REFUSAL_STUCK, repels);
         control_announce_status(c);
     }
     if (is.set == c->troubles.set &&

@@ -105,7 +105,7 @@ static struct member make_member(struct control *c, const struct metadata_member
         out.release_version = c->node->release_version;
         out.schema_version = *shown;
         out.up = out.told = true;
-        out.takes_clients = c->serves;
+        out.takes_clients = !control_refuses(c, REFUSAL_CLOSED);
         out.disk = c->disk;
         out.shards = c->node->topology.shards;
         out.ignore_msb = c->node->topology.ignore_msb;

@@ -105,7 +105,8 @@ static err_t make_control(struct machines *m, const struct control_options *o, s
     all.load = load;
     all.keep_features = keep_features;
     all.ctx = m;
-    err_t err = control_init(&m->control, &all, schema, now, fail);
+    m->control = control_new();
+    err_t err = control_init(m->control, &all, schema, now, fail);
     if (schema)
         schema_unref(schema);
     return err;
@@ -133,7 +134,7 @@ err_t boot_log(struct machines *m, struct store **stores, struct schema *schema,
     all.replay_threads = m->loops_count;
     all.schema = schema;
     const struct metadata_state *state =
-        m->control.metadata ? metadata_current(m->control.metadata) : NULL;
+        m->control ? metadata_current(control_metadata(m->control)) : NULL;
     all.keeps_unsent = state && state->backup.n;
     TRY(commitlog_open(disk, &all, &m->log, fail));
     return replay_log(m->log, stores, shards, m->loops_count, threads, out, fail);
@@ -208,8 +209,8 @@ void boot_shards(struct machines *m, struct store **stores, struct view *view,
 
 void machines_free(struct machines *m)
 {
-    if (m->control.node)
-        control_free(&m->control);
+    control_free(m->control);
+    m->control = NULL;
     for (uint32_t i = 0; i < m->node->topology.shards; i++)
         shard_free(&m->shards[i]);
     free(m->shards);

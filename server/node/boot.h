@@ -42,7 +42,7 @@ struct machines {
     struct sender *admin;
 
     /* The boot makes these. */
-    struct control control;
+    struct control *control; /* NULL before boot_control() */
     struct commitlog *log;
     struct shard *shards;
     struct gate *gates; /* one for each loop */

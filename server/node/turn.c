@@ -174,7 +174,7 @@ static void deliver_to_lane(struct turn *t, struct message *m)
 
 static void deliver_to_control(struct turn *t, struct message *m)
 {
-    struct control *c = &t->machines->control;
+    struct control *c = t->machines->control;
     if (m->is_reply && m->sender) { /* somebody else on this thread has asked */
         message_returned(m);
         return;
@@ -184,8 +184,8 @@ static void deliver_to_control(struct turn *t, struct message *m)
     else if (t->machines->admin)
         t->machines->admin->reply(t->machines->admin, m);
     else
-        message_reply(&c->out, m, ERR_BOOTSTRAPPING);
-    turn_route(t, &c->out);
+        message_reply(control_out(c), m, ERR_BOOTSTRAPPING);
+    turn_route(t, control_out(c));
 }
 
 static void deliver_to_service(struct turn *t, struct message *m)
@@ -344,7 +344,7 @@ static void work_loop(struct turn *t)
 
 static bool work_control(struct turn *t)
 {
-    struct control *c = &t->machines->control;
+    struct control *c = t->machines->control;
     struct elsewhere elsewhere;
     turn_deliver(t);
     for (struct lane_dialled d; t->lane && lane_next_dialled(t->lane, &d);) {
@@ -359,9 +359,9 @@ static bool work_control(struct turn *t)
         control_elsewhere(c, t->now, &elsewhere);
     if (control_deadline(c).us <= t->now.mono.us)
         control_tick(c, t->now);
-    turn_route(t, &c->out);
+    turn_route(t, control_out(c));
     turn_deliver(t);
-    return c->failed.n == 0;
+    return control_failure(c).n == 0;
 }
 
 static bool work_log(struct turn *t)
@@ -440,8 +440,8 @@ bool turn_has_cold_reads_left(const struct turn *t)
  * driver ends the lane's turn. */
 static bool end_control(struct turn *t)
 {
-    const struct control *c = &t->machines->control;
-    if (c->view == NULL) /* a test runs the thread without control */
+    const struct control *c = t->machines->control;
+    if (c == NULL) /* a test runs the thread without control */
         return true;
     turn_wake_at(t, control_deadline(c));
     return t->lane == NULL || !lane_has_news(t->lane);

@@ -149,8 +149,8 @@ static inline struct message_queue *turn_local(const struct turn *t)
  * begins with it. */
 void turn_deliver(struct turn *t);
 /* False if the thread's machine has failed for good: the driver stops the process at once, and
- * gives no message of this turn to other threads. control.failed, log_writer.fail or jobs.fail says
- * why. */
+ * gives no message of this turn to other threads. control_failure(), log_writer.fail or jobs.fail
+ * says why. */
 bool turn_work(struct turn *t) MUST_USE;
 /* Makes another turn due at that time at the latest. */
 static inline void turn_wake_at(struct turn *t, struct mono_us at)

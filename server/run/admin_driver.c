@@ -23,7 +23,7 @@ static void serve_clients(void *ctx, bool on, bool force)
     struct turn *turn = &server_thread_of(s, ENDPOINT_CONTROL)->turn;
     struct message_queue q = {0};
     /* Clients are told before they are let go. */
-    turn_route(turn, &s->machines.control.out);
+    turn_route(turn, control_out(s->machines.control));
     log_info("admin", on ? "accepting client connections again"
                          : "closing client connections and accepting no new ones");
     for (uint32_t i = 0; i < s->machines.loops_count; i++) {

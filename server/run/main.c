@@ -78,7 +78,8 @@ int main(int argc, char **argv)
     if (server_start(&server, &config, &fail) != OK) {
         fprintf(stderr, "helenusd: %.*s\n", BYTES_FMT(fail.message));
         /* The system closes what was opened so far. */
-        _exit(server.machines.control.left ? EXIT_DECOMMISSIONED : EXIT_CANNOT_GO_ON);
+        const struct control *c = server.machines.control;
+        _exit(c && control_has_left(c) ? EXIT_DECOMMISSIONED : EXIT_CANNOT_GO_ON);
     }
     int sig = wait_for_signal(&set);
     log_info("stop", "%s: draining", sig == SIGTERM ? "SIGTERM" : "SIGINT");

@@ -31,12 +31,12 @@ static void resolve(void *arg)
 static void resolved(struct sender *sender, struct message *m)
 {
     struct seed_watch *w = container_of(sender, struct seed_watch, sender);
-    struct control *c = &w->server->machines.control;
+    struct control *c = w->server->machines.control;
     (void)m;
     if (ev_is_active(&w->timer)) {
         control_set_seeds(c, w->thread->turn.now, w->seeds.all, w->seeds.count,
                           w->seeds.is_incomplete);
-        turn_route(&w->thread->turn, &c->out);
+        turn_route(&w->thread->turn, control_out(c));
     }
     arena_free(&w->arena);
     w->is_resolving = false;
@@ -45,10 +45,10 @@ static void resolved(struct sender *sender, struct message *m)
 static void look(struct ev_loop *ev, ev_timer *timer, int events)
 {
     struct seed_watch *w = container_of(timer, struct seed_watch, timer);
-    const struct control *c = &w->server->machines.control;
+    const struct control *c = w->server->machines.control;
     struct control_peers_count peers = control_count_peers(c);
     (void)ev, (void)events;
-    bool is_member = metadata_current(c->metadata) != NULL;
+    bool is_member = metadata_current(control_metadata(c)) != NULL;
     if (w->is_resolving || (is_member && peers.down == 0) ||
         (is_member && peers.up && ++w->looks < LOOKS_WITH_PEERS))
         return;

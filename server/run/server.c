@@ -203,7 +203,7 @@ static const char *begin_keys(struct server *s)
  * was lost, and none of them would accept the new one. */
 static err_t check_new_key(struct server *s, const char *path, struct fail *fail)
 {
-    if (s->machines.control.view->members_count < 2 ||
+    if (control_view(s->machines.control)->members_count < 2 ||
         internode_keys_trust(s->keys) != INTERNODE_CLOSED)
         return OK;
     (void)unlink(path);
@@ -229,11 +229,11 @@ static err_t open_keys(struct server *s, struct fail *fail)
 }
 
 /* Once control knows what the directory does of the cluster. */
-static err_t check_access(struct server *s, struct fail *fail)
+static err_t check_access(void *ctx, const struct metadata_state *state,
+                          struct first_superuser *out, struct fail *fail)
 {
+    struct server *s = ctx;
     const struct config *c = s->config;
-    struct control *control = &s->machines.control;
-    const struct metadata_state *state = metadata_current(control->metadata);
     if (state && state->access && c->internode_optional)
         return fail_set(fail, ERR_CONFIG,
                         "server_encryption_options.optional must be false in a cluster that has "
@@ -246,14 +246,11 @@ static err_t check_access(struct server *s, struct fail *fail)
     bool joins = state == NULL && !is_first_seed(c) && !c->control.lacks_seeds;
     if (!c->access.authenticates || (joins && is_drawn) || (state && state->access))
         return OK;
-    struct control_options *o = &control->options;
-    o->superuser_name = bytes_str(c->superuser_name);
+    out->name = bytes_str(c->superuser_name);
     if (c->superuser_hash && *c->superuser_hash)
-        o->superuser_hash = bytes_str(c->superuser_hash);
+        out->hash = bytes_str(c->superuser_hash);
     else
-        TRY(superuser_file_password(c, s->directory, &s->arena, &o->superuser_password, fail));
-    control->ready = false; /* it takes nobody before there is somebody to log in */
-    control_tick(control, thread_clocks());
+        TRY(superuser_file_password(c, s->directory, &s->arena, &out->password, fail));
     return OK;
 }
 
@@ -331,7 +328,7 @@ static err_t open_log(struct server *s, const struct directory *d, struct store 
     o.directory_id = s->directory_id;
     struct lost_log lost = {.directory = d,
                             .stores = stores,
-                            .view = s->machines.control.view,
+                            .view = control_view(s->machines.control),
                             .recover = s->config->recover_lost_files,
                             .now = thread_clocks()};
     struct replay_result replayed;
@@ -533,7 +530,7 @@ static void make_lane(struct server *s, struct thread *t)
     t->internode = internode_new(&o);
     t->turn.lane = internode_lane(t->internode);
     struct message_queue out = {0};
-    lane_set_view(t->turn.lane, t->turn.now, s->machines.control.view, &out);
+    lane_set_view(t->turn.lane, t->turn.now, control_view(s->machines.control), &out);
     turn_route(&t->turn, &out);
 }
 
@@ -586,7 +583,7 @@ static struct bytes snapshots_of(void *ctx, struct arena *a)
 static err_t open_admin(struct server *s, struct fail *fail)
 {
     struct thread *t = server_thread_of(s, ENDPOINT_CONTROL);
-    struct control *control = &s->machines.control;
+    struct control *control = s->machines.control;
     s->admin_sender.reply = admin_answered;
     struct admin_options o = {
         .control = control,
@@ -606,9 +603,7 @@ static err_t open_admin(struct server *s, struct fail *fail)
     };
     admin_init(&s->admin, &o, thread_clocks());
     s->machines.admin = &s->admin_sender;
-    control->before_schema = before_schema;
-    control->before_ctx = s;
-    control->snapshots = snapshots_of;
+    control_set_listener(control, (struct control_listener){before_schema, snapshots_of, s});
     TRY(admin_http_open(s->config, &s->admin, &t->turn.now, send_questions, s, &s->arena,
                         &s->admin_http, fail));
     if (s->admin_http)
@@ -622,7 +617,8 @@ static err_t check_alive(struct server *s, struct fail *fail)
     const char *path = s->config->directory;
     int64_t alive_s, now_s = wall_s(thread_clocks().wall);
     alive_read(path, &alive_s);
-    const struct table *t = alive_stale_table(s->machines.control.view->schema, alive_s, now_s);
+    const struct table *t =
+        alive_stale_table(control_view(s->machines.control)->schema, alive_s, now_s);
     if (t && !s->config->allow_stale_start)
         return fail_set(fail, ERR_CONFIG,
                         "the node was last alive %lld s ago, too long for gc_grace_seconds (%d) of "
@@ -695,6 +691,8 @@ static err_t open_all(struct server *s, struct directory *d, struct store **stor
     struct admin_process process;
     admin_http_process(s->config->directory, &process);
     control.free_bytes = process.disk_free_bytes;
+    control.check_access = check_access;
+    control.access_ctx = s;
     control.sends_pulses = true;
     if (has_private_address(s))
         control.private_address = listen_address(s);
@@ -708,7 +706,6 @@ static err_t open_all(struct server *s, struct directory *d, struct store **stor
     TRY(boot_control(&s->machines, &control, thread_clocks(), fail));
     if (new_key)
         TRY(check_new_key(s, new_key, fail));
-    TRY(check_access(s, fail));
     TRY(check_alive(s, fail));
     TRY(open_log(s, d, stores, fail));
     TRY(complete_directory(d, fail));
@@ -716,7 +713,7 @@ static err_t open_all(struct server *s, struct directory *d, struct store **stor
         TRY(rolled_back_settle(d->path, s->config->rolled_back_start, stores, d->shards,
                                thread_clocks(), fail));
     s->node.rolled_back = rolled_back && s->config->rolled_back_start == ROLLED_BACK_ALLOW;
-    boot_shards(m, stores, m->control.view, repairer_add_parts);
+    boot_shards(m, stores, control_view(m->control), repairer_add_parts);
     s->shard_connections = xcalloc(d->shards, sizeof *s->shard_connections);
     return OK;
 }
@@ -785,10 +782,9 @@ err_t server_start(struct server *s, const struct config *c, struct fail *fail)
     s->seed_watch = seed_watch_start(s);
     TRY(open_admin(s, fail));
     reserve_take_back(room_share(s->room, SHARE_STATE));
-    struct control *control = &s->machines.control;
+    struct control *control = s->machines.control;
     control_go_online(control, thread_clocks());
-    if (control->ready) {
-        control->ready_told = true;
+    if (control_begin_running(control)) {
         server_open(s);
         control_serve(control, thread_clocks(), true);
     }

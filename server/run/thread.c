@@ -98,13 +98,13 @@ static void stop_loop(struct thread *t, struct message *m)
 
 static void stop_control(struct thread *t)
 {
-    struct control *c = &t->server->machines.control;
+    struct control *c = t->server->machines.control;
     admin_http_stop(t->server->admin_http);
     seed_watch_stop(t->server->seed_watch);
     admin_keep_archiving(&t->server->admin);
     admin_stop(&t->server->admin);
     control_shut_down(c, t->turn.now);
-    turn_route(&t->turn, &c->out);
+    turn_route(&t->turn, control_out(c));
 }
 
 static void stop(struct thread *t, struct message *m)
@@ -138,7 +138,7 @@ static void take_socket(struct thread *t, struct message *m)
 /* Loop 0 listens and answers; then control tells the cluster that clients are served here. */
 static void open_node(struct thread *t, struct message *m)
 {
-    struct control *c = &t->server->machines.control;
+    struct control *c = t->server->machines.control;
     struct message_queue out = {0};
     if (!m->is_reply) {
         at_rest_give_back(); /* joining has taken more than serving will */
@@ -150,13 +150,13 @@ static void open_node(struct thread *t, struct message *m)
     message_free(m);
     if (!t->server->admin.clients_off)
         control_serve(c, t->turn.now, true);
-    turn_route(&t->turn, &c->out);
+    turn_route(&t->turn, control_out(c));
 }
 
 /* Control tells the cluster that clients are taken again when they can connect, not before. */
 static void serve(struct thread *t, struct message *m)
 {
-    struct control *c = &t->server->machines.control;
+    struct control *c = t->server->machines.control;
     struct message_queue out = {0};
     const struct message_serve *x = container_of(m, struct message_serve, head);
     if (!m->is_reply)
@@ -168,7 +168,7 @@ static void serve(struct thread *t, struct message *m)
     }
     if (m->is_reply && m->err == OK && !t->server->admin.clients_off) {
         control_serve(c, t->turn.now, true);
-        turn_route(&t->turn, &c->out);
+        turn_route(&t->turn, control_out(c));
     }
     message_free(m);
 }
@@ -256,10 +256,9 @@ static void end_turn_loop(struct thread *t)
 /* This node is a member now and has caught up: loop 0 lets the clients in, and answers then. */
 static void maybe_open(struct thread *t)
 {
-    struct control *c = &t->server->machines.control;
-    if (!c->ready || c->ready_told)
+    struct control *c = t->server->machines.control;
+    if (!control_begin_running(c))
         return;
-    c->ready_told = true;
     struct message *m = xcalloc(1, sizeof *m);
     *m =
         (struct message){.from = ENDPOINT_CONTROL, .to = 0, .verb = VERB_OPEN, .needs_reply = true};
@@ -273,9 +272,10 @@ static void tell_start(struct thread *t)
 {
     enum { PERIOD_US = 5 * 1000 * 1000 };
     struct server *s = t->server;
-    const struct control *c = &s->machines.control;
-    const struct member *self = c->ready ? NULL : view_member(c->view, view_own_number(c->view));
-    if (c->ready || s->start_told.us == MONO_NEVER.us)
+    const struct control *c = s->machines.control;
+    const struct member *self =
+        control_is_ready(c) ? NULL : view_member(control_view(c), view_own_number(control_view(c)));
+    if (control_is_ready(c) || s->start_told.us == MONO_NEVER.us)
         return;
     if (self && self->is_joining) {
         s->start_told = MONO_NEVER;
@@ -316,21 +316,21 @@ static void log_notes(struct buf *notes, bool warns)
 static void set_time(struct control *c)
 {
     control_see_clocks(c, system_clocks(READINGS));
-    if (time_offset_us != c->time.offset_us)
-        time_offset_us = c->time.offset_us;
+    if (time_offset_us != control_time(c)->offset_us)
+        time_offset_us = control_time(c)->offset_us;
 }
 
 static void end_turn_control(struct thread *t)
 {
     struct admin *a = &t->server->admin;
-    log_notes(&t->server->machines.control.remarks, false);
-    log_notes(&t->server->machines.control.notes, true);
+    log_notes(control_remarks(t->server->machines.control), false);
+    log_notes(control_notes(t->server->machines.control), true);
     for (uint32_t i = 0; i < t->server->machines.loops_count; i++)
         connections_give_up(&t->server->threads[i],
-                            pulses_give_up(&t->server->machines.control.pulses, i));
-    if (internode_keys_trust(t->server->keys) != t->server->machines.control.trust)
-        internode_keys_set_trust(t->server->keys, t->server->machines.control.trust);
-    set_time(&t->server->machines.control);
+                            pulses_give_up(control_pulses(t->server->machines.control), i));
+    if (internode_keys_trust(t->server->keys) != control_trust(t->server->machines.control))
+        internode_keys_set_trust(t->server->keys, control_trust(t->server->machines.control));
+    set_time(t->server->machines.control);
     maybe_open(t);
     tell_start(t);
     admin_see_to_clients(a, t->turn.now);
@@ -358,12 +358,13 @@ static void end_turn_jobs(struct thread *t)
 
 _Noreturn static void control_failed(struct server *s)
 {
-    const struct control *c = &s->machines.control;
-    log_error("cluster", "%.*s", BYTES_FMT(buf_bytes(&c->failed)));
-    if (c->rolled_back_mark && rolled_back_note(s->config->directory, c->rolled_back_mark))
+    const struct control *c = s->machines.control;
+    log_error("cluster", "%.*s", BYTES_FMT(control_failure(c)));
+    if (control_rolled_back_mark(c) &&
+        rolled_back_note(s->config->directory, control_rolled_back_mark(c)))
         server_die("cluster", "the node is stopping; before its next start, set rolled_back_start "
                               "to rebuild or allow");
-    server_exit(c->left ? EXIT_DECOMMISSIONED : EXIT_CANNOT_GO_ON, "cluster",
+    server_exit(control_has_left(c) ? EXIT_DECOMMISSIONED : EXIT_CANNOT_GO_ON, "cluster",
                 "this node cannot be a member of the cluster and is stopping");
 }
 

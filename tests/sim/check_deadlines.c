@@ -46,8 +46,8 @@ static void check_loop(const struct sim_thread *t)
 
 static void check_control(const struct sim_thread *t)
 {
-    const struct control *c = &t->turn.machines->control;
-    expect_idle(t, c->out.head, "the output of control");
+    struct control *c = t->turn.machines->control;
+    expect_idle(t, control_out(c)->head, "the output of control");
     expect_idle(t, t->turn.lane && lane_has_news(t->turn.lane), "the lane's reports to control");
     expect_timer(t, t->turn.due, control_deadline(c), "control");
     expect_timer(t, t->turn.due, sim_admin_deadline(t->node), "the admin interface");

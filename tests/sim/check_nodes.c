@@ -69,7 +69,8 @@ void check_schema_agreement(struct sim *s)
 void check_members(struct sim *s)
 {
     for (uint32_t i = 0; i < s->options.nodes_count && !s->options.oracle; i++) {
-        const struct metadata_state *m = metadata_current(s->nodes[i].machines.control.metadata);
+        const struct metadata_state *m =
+            metadata_current(control_metadata(s->nodes[i].machines.control));
         if (m == NULL || m->members_count != s->options.nodes_count || m->changes.count)
             sim_fail(s, "node %u: %u members, %u changes of membership wait, step %u", i,
                      m ? m->members_count : 0, m ? m->changes.count : 0u,
@@ -109,7 +110,7 @@ bool sim_cluster_is_whole(const struct sim *s)
     uint32_t count = s->options.nodes_count - (s->phase == SIM_SETUP ? s->options.late_nodes : 0);
     for (uint32_t i = 0; i < count; i++) {
         const struct sim_node *n = &s->nodes[i];
-        if (!n->up || (!s->options.oracle && !n->machines.control.ready))
+        if (!n->up || (!s->options.oracle && !control_is_ready(n->machines.control)))
             return false;
         for (uint16_t k = 0; k < n->node.topology.shards; k++) {
             const struct view *v = n->machines.shards[k].host.coord.view;

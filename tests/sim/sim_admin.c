@@ -81,7 +81,7 @@ void sim_admin_start(struct sim_node *n)
     a->sender.reply = take_message;
     n->machines.admin = &a->sender;
     admin_init(&a->admin,
-               &(struct admin_options){.control = &n->machines.control,
+               &(struct admin_options){.control = n->machines.control,
                                        .lanes = (uint16_t)(n->machines.loops_count + 1),
                                        .sender = &a->sender,
                                        .driver = &driver,
@@ -156,7 +156,7 @@ static void answered(void *ctx, struct admin_request *r)
 
 bool sim_admin_takes_commands(const struct sim_node *n)
 {
-    return n->up && !n->is_gone && !n->lets_go && n->machines.control.ready &&
+    return n->up && !n->is_gone && !n->lets_go && control_is_ready(n->machines.control) &&
            n->paused_until <= n->sim->now_us;
 }
 

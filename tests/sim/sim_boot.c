@@ -250,8 +250,8 @@ static void resolve_seeds(struct sim *s, void *ctx, uint64_t life)
     struct sim_node *n = ctx;
     if (!n->up || n->life != life)
         return;
-    control_set_seeds(&n->machines.control, sim_node_now(n), s->seeds, seeds_count(s), false);
-    sim_node_route(sim_thread_of(n, ENDPOINT_CONTROL), &n->machines.control.out);
+    control_set_seeds(n->machines.control, sim_node_now(n), s->seeds, seeds_count(s), false);
+    sim_node_route(sim_thread_of(n, ENDPOINT_CONTROL), control_out(n->machines.control));
     coverage_reach(SITUATION_SEEDS_RESOLVE_LATE);
 }
 
@@ -284,8 +284,8 @@ static void start_control(struct sim_node *n, struct fail *fail)
         o.replaces.address = n->node.internode;
     if (sim_has(s, MIX(ACCESS)) || sim_has(s, MIX(SHARES))) {
         o.trust = INTERNODE_CLOSED;
-        o.superuser_name = bytes_str("admin");
-        o.superuser_hash = bytes_str(access_admin_hash());
+        o.superuser.name = bytes_str("admin");
+        o.superuser.hash = bytes_str(access_admin_hash());
     }
     must(n, "starting control", boot_control(&n->machines, &o, sim_node_now(n), fail), fail);
 }
@@ -384,7 +384,7 @@ void sim_node_boot(struct sim_node *n)
         view = sim_oracle_view(n, s->schema);
     } else {
         start_control(n, &fail);
-        view = n->machines.control.view;
+        view = control_view(n->machines.control);
     }
     check_absence(n, view->schema);
     replay(n, stores, view, &fail);
@@ -480,8 +480,8 @@ static bool is_quiet(const struct sim_node *n)
             s->out.head || !shard_runs_are_idle(s) || !shard_parts_are_idle(s))
             return false;
     }
-    return n->sim->options.oracle || (list_empty(&n->machines.control.changes) &&
-                                      n->machines.control.pending == 0 && sim_admin_is_quiet(n));
+    return n->sim->options.oracle ||
+           (control_is_idle(n->machines.control) && sim_admin_is_quiet(n));
 }
 
 /* What is_quiet() waits for, for whoever looks for the cause. */
@@ -504,9 +504,7 @@ static void describe_lent(const struct sim_node *n)
                shard_runs_are_idle(s) ? "" : " runs", shard_parts_are_idle(s) ? "" : " parts");
     }
     if (!n->sim->options.oracle)
-        printf("    control:%s, view out to %u\n",
-               list_empty(&n->machines.control.changes) ? "" : " changes",
-               n->machines.control.pending);
+        printf("    control: %s\n", control_is_idle(n->machines.control) ? "idle" : "busy");
 }
 
 static void ghost_step(struct sim_node *n)
@@ -641,7 +639,7 @@ void sim_node_kill(struct sim_node *n, bool power)
     n->life++; /* turns that are set are void */
     n->kills++;
     n->killed_us = s->now_us;
-    n->has_left = n->machines.control.farewell_by.us != 0;
+    n->has_left = n->machines.control && control_stage(n->machines.control) >= STAGE_DEPARTING;
     s->counts.kills++;
     close_sessions(n);
     lay_ghost(n, power);

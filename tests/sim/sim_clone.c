@@ -44,11 +44,11 @@ static void look_at_clone(struct sim *s, void *ctx, uint64_t ignored)
 /* A copy of a node that does not answer takes its place, as a node does that has moved. */
 static bool answers(const struct sim *s, const struct sim_node *n)
 {
-    return n->up && n->machines.control.ready && n->paused_until <= s->now_us && !n->wrecked &&
-           n->threads[n->machines.loops_count].stuck_until <= s->now_us &&
+    return n->up && control_is_ready(n->machines.control) && n->paused_until <= s->now_us &&
+           !n->wrecked && n->threads[n->machines.loops_count].stuck_until <= s->now_us &&
            n->features == FEATURES_KNOWN && !sim_is_changing(s) &&
            n->index < s->options.nodes_count - s->options.going &&
-           n->machines.control.view->members_count > 1;
+           control_view(n->machines.control)->members_count > 1;
 }
 
 int64_t strike_clone(struct sim *s)
@@ -83,7 +83,7 @@ int64_t strike_clone(struct sim *s)
 void sim_clone_has_turned(struct sim_node *n, bool stops)
 {
     struct sim *s = n->sim;
-    if (n->machines.control.ready)
+    if (control_is_ready(n->machines.control))
         sim_fail(s, "node %u runs on a copy of a member's disks, and serves", n->index);
     if (!stops)
         return;

@@ -15,12 +15,12 @@ enum {
 
 static struct control *control_of(struct sim_node *n)
 {
-    return &n->machines.control;
+    return n->machines.control;
 }
 
 static bool takes_part(const struct sim *s, const struct sim_node *n)
 {
-    return n->up && n->paused_until <= s->now_us && n->machines.control.ready;
+    return n->up && n->paused_until <= s->now_us && control_is_ready(n->machines.control);
 }
 
 /* Another node that can be asked, or NULL. */
@@ -40,9 +40,9 @@ bool sim_is_forgotten(const struct sim *s, const struct sim_node *n)
         return true;
     for (uint32_t i = 0; i < s->options.nodes_count; i++) {
         const struct sim_node *o = &s->nodes[i];
-        if (o == n || !o->up || !o->machines.control.ready)
+        if (o == n || !o->up || s->options.oracle || !control_is_ready(o->machines.control))
             continue;
-        const struct metadata_state *m = metadata_current(o->machines.control.metadata);
+        const struct metadata_state *m = metadata_current(control_metadata(o->machines.control));
         if (m && metadata_state_member_by_id(m, &n->node.host_id) == NULL)
             return true;
     }
@@ -51,14 +51,14 @@ bool sim_is_forgotten(const struct sim *s, const struct sim_node *n)
 
 static const struct metadata_state *state_of(const struct sim_node *n)
 {
-    return metadata_current(n->machines.control.metadata);
+    return metadata_current(control_metadata(n->machines.control));
 }
 
 static void propose(struct sim_node *asked, enum metadata_kind kind, const struct change *x)
 {
     struct control *c = control_of(asked);
     control_ask(c, sim_node_now(asked), kind, x);
-    sim_node_route(sim_thread_of(asked, ENDPOINT_CONTROL), &c->out);
+    sim_node_route(sim_thread_of(asked, ENDPOINT_CONTROL), control_out(c));
 }
 
 /* Where a datacenter has one replica, what only that acknowledged would be lost: nobody relied on
@@ -125,7 +125,7 @@ static void forgotten(struct sim *s, struct sim_node *n)
         sim_node_boot(n);
     }
     /* It hears it itself, if it can. */
-    if (!n->up || control_of(n)->left || s->now_us - n->forgotten_us > NOTICED_US_MAX)
+    if (!n->up || control_has_left(control_of(n)) || s->now_us - n->forgotten_us > NOTICED_US_MAX)
         take_out(s, n);
     else if (n->forgotten_us == 0)
         n->forgotten_us = s->now_us;
@@ -178,7 +178,7 @@ static bool all_think_it_down(const struct sim *s, const struct sim_node *n)
 {
     for (uint32_t i = 0; i < s->options.nodes_count; i++) {
         const struct sim_node *o = &s->nodes[i];
-        if (o != n && o->up && gossip_is_up(o->machines.control.gossip, &n->node.host_id))
+        if (o != n && o->up && gossip_is_up(control_gossip(o->machines.control), &n->node.host_id))
             return false;
     }
     return true;
@@ -203,7 +203,7 @@ static void replace(struct sim *s, struct sim_node *n, struct sim_node *asked)
     const struct change *x = now ? change_of_member(&m->changes, now->number) : NULL;
     if (x && was_only(n) && !x->loss_accepted)
         propose(asked, METADATA_ACCEPT_LOSS, x);
-    if (now && x == NULL && n->up && control_of(n)->ready) {
+    if (now && x == NULL && n->up && control_is_ready(control_of(n))) {
         sim_trace(s, "node %u has taken its own place", n->index);
         n->replaces = false;
         sim_trouble(n, 0);
@@ -302,7 +302,7 @@ bool sim_member_failed(struct sim_node *n)
     bool joins = n->replaces || (is_late && s->counts.cancels);
     if (!joins && !sim_is_forgotten(s, n))
         return false;
-    struct bytes why = buf_bytes(&control_of(n)->failed);
+    struct bytes why = control_failure(control_of(n));
     sim_trace(s, "node %u: %.*s", n->index, BYTES_FMT(why));
     sim_node_kill(n, false);
     n->dead = true;
@@ -342,11 +342,11 @@ void sim_see_to_clients(struct sim_thread *t)
 {
     struct sim_node *n = t->node;
     struct control *c = control_of(n);
-    if (c->lets_go == n->lets_go || !c->ready)
+    if (control_refuses(c, REFUSAL_LEAVING) == n->lets_go || !control_is_ready(c))
         return;
-    n->lets_go = c->lets_go;
+    n->lets_go = control_refuses(c, REFUSAL_LEAVING);
     control_serve(c, t->turn.now, !n->lets_go);
-    turn_route(&t->turn, &c->out);
+    turn_route(&t->turn, control_out(c));
 }
 
 void sim_let_go(struct sim_thread *t)

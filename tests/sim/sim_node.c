@@ -193,7 +193,7 @@ static int64_t disk_us(struct sim_node *n)
 static void check_bundles(struct sim_node *n, const struct log_writer *w)
 {
     /* With the oracle there is no control. */
-    const struct view *view = n->machines.control.view ? n->machines.control.view : n->view;
+    const struct view *view = n->machines.control ? control_view(n->machines.control) : n->view;
     if (commitlog_takes_bundles(w->log) && view->features < FEATURE_LOG_BUNDLES)
         sim_fail(n->sim, "node %u: its log takes bundles before that feature is in force",
                  n->index);
@@ -242,7 +242,7 @@ static void failed(struct sim_thread *t)
         return;
     if (t->turn.kind == TURN_CONTROL)
         sim_fail(n->sim, "node %u cannot be a member: %.*s", n->index,
-                 BYTES_FMT(buf_bytes(&m->control.failed)));
+                 BYTES_FMT(control_failure(m->control)));
     const struct jobs *j = turn_jobs(&t->turn);
     sim_trace(n->sim, "node %u: its disk failed: %.*s", n->index,
               BYTES_FMT(j ? j->fail.message : m->log_writer.fail.message));
@@ -261,32 +261,31 @@ static bool work(struct sim_thread *t)
 /* Clients are let in at once when the node is ready, and its peers are told. */
 static void see_to_control(struct sim_thread *t)
 {
-    struct control *c = &t->node->machines.control;
-    if (c->notes.n)
-        sim_trace(t->node->sim, "node %u says: %.*s", t->node->index, (int)c->notes.n - 1,
-                  (const char *)c->notes.p);
-    if (c->remarks.n)
-        sim_trace(t->node->sim, "node %u says: %.*s", t->node->index, (int)c->remarks.n - 1,
-                  (const char *)c->remarks.p);
-    c->notes.n = c->remarks.n = 0;
+    struct control *c = t->node->machines.control;
+    if (control_notes(c)->n)
+        sim_trace(t->node->sim, "node %u says: %.*s", t->node->index, (int)control_notes(c)->n - 1,
+                  (const char *)control_notes(c)->p);
+    if (control_remarks(c)->n)
+        sim_trace(t->node->sim, "node %u says: %.*s", t->node->index,
+                  (int)control_remarks(c)->n - 1, (const char *)control_remarks(c)->p);
+    control_notes(c)->n = control_remarks(c)->n = 0;
     if (t->node->sim->options.common_time && !t->node->ghost) {
         control_see_clocks(c, sim_system_now(t->node));
-        t->node->time_offset_us = c->time.offset_us;
+        t->node->time_offset_us = control_time(c)->offset_us;
     }
     if (sim_has(t->node->sim, MIX(CLOCK_LEAPS)) && !t->node->ghost)
         check_time(t->node->sim, t->node);
     if (t->node->is_clone && !t->node->ghost)
         sim_clone_has_turned(t->node, false);
-    if (c->view && c->view->features > t->node->sim->options.old_features &&
+    if (control_view(c)->features > t->node->sim->options.old_features &&
         t->node->sim->phase == SIM_RUN)
         coverage_reach(SITUATION_FEATURE_IN_FORCE);
     /* What it alone has of the ranges that it gives up is lost. */
-    if (c->moves_passed.count && c->view->features >= FEATURE_GIVERS)
+    if (control_passes_members_over(c) && control_view(c)->features >= FEATURE_GIVERS)
         sim_note_loss(t->node->sim, NULL, false);
-    if (c->ready && !c->ready_told) {
-        c->ready_told = true;
+    if (control_begin_running(c)) {
         control_serve(c, t->turn.now, true);
-        turn_route(&t->turn, &c->out);
+        turn_route(&t->turn, control_out(c));
     }
     sim_admin_turn(t->node);
     sim_see_to_clients(t); /* one that starts while it leaves may have to let them go at once */
@@ -339,7 +338,7 @@ void sim_thread_turn(struct sim_thread *t)
         failed(t);
         return;
     }
-    if (t->turn.kind == TURN_CONTROL)
+    if (t->turn.kind == TURN_CONTROL && n->machines.control)
         see_to_control(t);
     write_clients(t);
     if (t->turn.kind == TURN_LOOP)
@@ -376,7 +375,7 @@ static void client_gone(struct sim *s, void *ctx)
 struct sim_conn *sim_node_connect(struct sim_node *n, struct sim_end client)
 {
     if (!n->up || n->paused_until > n->sim->now_us ||
-        (!n->sim->options.oracle && !n->machines.control.ready) || n->lets_go)
+        (!n->sim->options.oracle && !control_is_ready(n->machines.control)) || n->lets_go)
         return NULL;
     struct sim *s = n->sim;
     struct sim_session *x = calloc(1, sizeof *x);

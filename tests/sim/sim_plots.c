@@ -71,7 +71,7 @@ static void strand(struct sim *s, void *ctx, uint64_t ignored)
         return;
     for (uint32_t i = o->nodes_count - o->late_nodes; i < o->nodes_count; i++) {
         struct sim_node *n = &s->nodes[i];
-        if (!n->up || n->machines.control.view->changes.step != CHANGE_COPY ||
+        if (!n->up || control_view(n->machines.control)->changes.step != CHANGE_COPY ||
             !sim_chance(&s->faults, 10))
             continue;
         int64_t grace_us = (o->gc_grace_s + o->propagation_delay_s) * 1000000ll;

@@ -105,11 +105,11 @@ static void describe_nodes(const struct sim *s)
                s->options.node_dc[i] + 1u, n->node.topology.shards, n->kills,
                (unsigned long long)v->epoch);
         if (!s->options.oracle)
-            printf(", served %llu, %s", (unsigned long long)n->machines.control.served_epoch,
-                   n->machines.control.ready ? "ready" : "not ready");
+            printf(", served %llu, %s",
+                   (unsigned long long)control_served_epoch(n->machines.control),
+                   control_is_ready(n->machines.control) ? "ready" : "not ready");
         if (!s->options.oracle && v->changes.step)
-            printf(", in step %llu has done %llu", (unsigned long long)v->changes.step_epoch,
-                   (unsigned long long)n->machines.control.moved.step_epoch);
+            printf(", in step %llu", (unsigned long long)v->changes.step_epoch);
         printf(", %u members, down:", v->members_count);
         for (uint32_t k = 0; k < v->members_count; k++)
             if (!v->members[k].up)

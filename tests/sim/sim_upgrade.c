@@ -15,7 +15,7 @@ bool sim_is_outdated(const struct sim_node *n)
 
 static uint32_t features_in_force(const struct sim_node *n)
 {
-    const struct view *v = n->up ? n->machines.control.view : NULL;
+    const struct view *v = n->up && n->machines.control ? control_view(n->machines.control) : NULL;
     return v ? v->features : FEATURE_NONE;
 }
 

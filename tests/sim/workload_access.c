@@ -328,7 +328,7 @@ static bool next(struct sim *s, struct sim_op *op)
 /* Since the change was asked for, too few voters could both hear its node and be heard. */
 static bool lacks_majority(struct sim *s, const struct seat *x, const struct sim_node *n)
 {
-    const struct metadata_state *m = metadata_current(n->machines.control.metadata);
+    const struct metadata_state *m = metadata_current(control_metadata(n->machines.control));
     uint32_t heard = 0;
     if (x->partitions != s->partitions || memcmp(x->cut, s->cut, sizeof x->cut) != 0)
         return false;
@@ -368,7 +368,7 @@ static void changed(struct sim *s, struct sim_op *op, const struct sim_answer *a
                  op->node);
     now->from = epoch_of(n, false);
     for (uint32_t i = 0; i < s->options.nodes_count && sim_is_calm(s, op); i++)
-        if (s->nodes[i].up && s->nodes[i].machines.control.ready &&
+        if (s->nodes[i].up && control_is_ready(s->nodes[i].machines.control) &&
             !sim_is_forgotten(s, &s->nodes[i]) && epoch_of(&s->nodes[i], false) <= now->after)
             sim_fail(s, "%s was answered, and node %u does not know of it", op->text, i);
     if (now->from <= now->after)

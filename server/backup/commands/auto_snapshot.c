@@ -17,7 +17,7 @@ enum { KEPT_MAX = 256, WAIT_US = 10 * 1000 * 1000 };
 
 static void note(struct admin *a, const char *what, struct bytes why)
 {
-    buf_printf(&a->control->notes, "auto_snapshot: %s: %.*s\n", what, BYTES_FMT(why));
+    buf_printf(control_notes(a->control), "auto_snapshot: %s: %.*s\n", what, BYTES_FMT(why));
 }
 
 /* --- What is kept ----------------------------------------------------------------------------- */
@@ -115,8 +115,7 @@ static void keeping_done(void *ctx, struct admin_request *r)
     a->keeping = NULL;
     admin_request_free(r);
     schema_unref(was);
-    if (a->control->held)
-        control_go_on(a->control, a->now);
+    control_go_on(a->control, a->now);
 }
 
 void admin_keep_no_longer(struct admin *a)
@@ -124,8 +123,7 @@ void admin_keep_no_longer(struct admin *a)
     a->keeping_until = MONO_NEVER;
     note(a, "the automatic snapshot of the dropped data failed",
          bytes_str("the flush did not finish in time"));
-    if (a->control->held)
-        control_go_on(a->control, a->now);
+    control_go_on(a->control, a->now);
 }
 
 /* Shards may have the new schema already, and have emptied the tables. */

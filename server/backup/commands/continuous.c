@@ -9,7 +9,7 @@
 /* A clone of a cluster has its setting, and must not write into its archive. */
 const struct backup_setting *continuous_setting(const struct admin *a, struct arena *arena)
 {
-    const struct metadata_state *s = metadata_current(a->control->metadata);
+    const struct metadata_state *s = metadata_current(control_metadata(a->control));
     if (s == NULL || s->backup.n == 0)
         return NULL;
     struct backup_setting *setting = arena_new(arena, struct backup_setting);
@@ -76,7 +76,7 @@ void continuous_set_problem(struct continuous *c, struct continuous_loop *loop, 
 static void take_setting(struct continuous *c)
 {
     c->encoded_setting =
-        arena_dup(&c->arena, metadata_current(c->admin->control->metadata)->backup);
+        arena_dup(&c->arena, metadata_current(control_metadata(c->admin->control))->backup);
     c->setting = continuous_setting(c->admin, &c->arena);
 }
 
@@ -102,8 +102,8 @@ static void end(struct continuous *c)
 
 void admin_see_to_backup(struct admin *a, struct now now)
 {
-    const struct metadata_state *s = metadata_current(a->control->metadata);
-    if (s == NULL || a->continuous_epoch == a->control->view->epoch ||
+    const struct metadata_state *s = metadata_current(control_metadata(a->control));
+    if (s == NULL || a->continuous_epoch == control_view(a->control)->epoch ||
         a->options.log_directory == NULL)
         return;
     a->now = now;
@@ -114,7 +114,7 @@ void admin_see_to_backup(struct admin *a, struct now now)
     /* Segments may be left from before this start. */
     bool may_have_kept =
         c || (a->continuous_epoch == 0 && s->features >= FEATURE_CONTINUOUS_BACKUP);
-    a->continuous_epoch = a->control->view->epoch;
+    a->continuous_epoch = control_view(a->control)->epoch;
     if (c && (setting == NULL || strcmp(setting->id, c->setting->id) != 0)) {
         end(c);
     } else if (c && !bytes_equal(s->backup, c->encoded_setting)) {

@@ -80,7 +80,7 @@ static void run_command(struct continuous *c, const char *command, const char *k
 
 bool continuous_is_unavailable(const struct admin *a, struct bytes keyspace, enum consistency cl)
 {
-    struct view *v = a->control->view;
+    struct view *v = control_view(a->control);
     const struct coord_env env = {.view = v, .topology = &a->node->topology};
     const struct keyspace *ks = schema_keyspace(v->schema, keyspace);
     if (ks == NULL || ks->is_system || ks->is_virtual ||
@@ -100,8 +100,8 @@ bool continuous_is_unavailable(const struct admin *a, struct bytes keyspace, enu
 static bool can_complete_base(const struct continuous *c)
 {
     const struct keyspace *ks;
-    for (size_t i = 0;
-         c->left_out.count && (ks = schema_next_keyspace(c->admin->control->view->schema, &i));)
+    for (size_t i = 0; c->left_out.count &&
+                       (ks = schema_next_keyspace(control_view(c->admin->control)->schema, &i));)
         if (continuous_is_unavailable(c->admin, ks->name, c->setting->cl))
             return false;
     return c->left_out.count > 0;
@@ -202,11 +202,11 @@ static void wait_for_turn(struct admin_request *r)
         return;
     if (c->bases_due.us > a->now.mono.us + RETRY_US && can_complete_base(c))
         c->bases_due = a->now.mono;
-    if (!a->control->ready || c->log.problem || c->is_lost ||
+    if (!control_is_ready(a->control) || c->log.problem || c->is_lost ||
         a->now.wall.us / 1000 < c->progress.gap_ms || !list_empty(&c->states))
         c->bases_due.us =
             c->bases_due.us > a->now.mono.us ? c->bases_due.us : a->now.mono.us + TURN_US;
-    if (a->now.mono.us < c->bases_due.us + rank(a->control->view) * STAGGER_US)
+    if (a->now.mono.us < c->bases_due.us + rank(control_view(a->control)) * STAGGER_US)
         admin_sleep(r, (struct mono_us){a->now.mono.us + TURN_US}, wait_for_turn);
     else
         continuous_do(c, &c->bases, IO_CATALOG, listed);

@@ -53,7 +53,7 @@ void continuous_announce(struct continuous *c)
         report.problem =
             (const char *)arena_printf(&a, "%.*s", PROBLEM_BYTES_MAX, report.problem).p;
     codec_write(archive_report_members, &report, &text);
-    gossip_announce(c->admin->control->gossip, GOSSIP_BACKUP, buf_bytes(&text));
+    gossip_announce(control_gossip(c->admin->control), GOSSIP_BACKUP, buf_bytes(&text));
     arena_free(&a);
 }
 
@@ -63,7 +63,7 @@ void continuous_announce(struct continuous *c)
 static struct archive_report report_of(const struct continuous *c, const struct member *m,
                                        struct arena *a)
 {
-    struct bytes text = gossip_value(c->admin->control->gossip, &m->host_id, GOSSIP_BACKUP);
+    struct bytes text = gossip_value(control_gossip(c->admin->control), &m->host_id, GOSSIP_BACKUP);
     struct archive_report report = {0};
     if (text.n && codec_read(archive_report_members, text, a, &report) &&
         strcmp(report.setting_id, c->setting->id) == 0)
@@ -146,7 +146,7 @@ static bool has_keyspace_become_durable(struct continuous *c, const struct view 
 
 bool continuous_is_broken_by_epoch(struct continuous *c)
 {
-    const struct view *v = c->admin->control->view;
+    const struct view *v = control_view(c->admin->control);
     struct arena a;
     arena_init(&a, 0);
     bool has_left = has_awaited_node_left(c, v, &a);
@@ -165,7 +165,7 @@ static const char *problem_of_age(const struct continuous *c, const struct keysp
                                           (long long)(now_ms - sent_ms) / 1000)
             .p;
     if (last && now_ms - restorable_ms >
-                    BEHIND_MS + GOSSIP_MS_PER_NODE * admin->control->view->members_count)
+                    BEHIND_MS + GOSSIP_MS_PER_NODE * control_view(admin->control)->members_count)
         return (const char *)arena_printf(
                    a,
                    "the last %lld s of the keyspace %.*s cannot be restored, because too few of "
@@ -178,7 +178,7 @@ static const char *problem_of_age(const struct continuous *c, const struct keysp
 bool continuous_health(const struct admin *a, struct arena *arena, struct continuous_health *out)
 {
     const struct continuous *c = a->continuous;
-    const struct view *v = a->control->view;
+    const struct view *v = control_view(a->control);
     if (c == NULL)
         return false;
     struct archive_report own = own_report(c, arena);

@@ -122,7 +122,7 @@ static struct cluster_state describe_state(const struct view *v, struct arena *a
 
 void continuous_log_note_state(struct continuous *c)
 {
-    const struct view *v = c->admin->control->view;
+    const struct view *v = control_view(c->admin->control);
     /* The first one may be on its way. */
     while (c->states_bytes > STATES_BYTES_MAX && c->states.next != c->states.prev) {
         free_state(c, container_of(c->states.prev, struct noted_state, item));
@@ -248,7 +248,7 @@ static void send_chunk(struct continuous *c)
     struct backup_io *io = &c->log.io;
     const struct table *t;
     io->bytes.n = 0;
-    for (size_t i = 0; (t = schema_next_table(a->control->view->schema, NULL, &i));)
+    for (size_t i = 0; (t = schema_next_table(control_view(a->control)->schema, NULL, &i));)
         if (!backup_takes_table(t))
             buf_put(&io->bytes, t->id.b, sizeof t->id.b);
     io->send = (struct io_send){.cluster_id = c->setting->cluster_id,

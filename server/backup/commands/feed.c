@@ -15,7 +15,7 @@ struct feed_source feed_source_of_archive(const struct survey *s)
 /* Small backups get small tasks, so that all nodes have some. */
 static size_t task_pieces(const struct job *j)
 {
-    double each = j->total / (2.0 * j->admin->control->view->members_count + 1);
+    double each = j->total / (2.0 * control_view(j->admin->control)->members_count + 1);
     return each < 1 ? 1 : each < TASK_PIECES ? (size_t)each : TASK_PIECES;
 }
 

@@ -122,13 +122,13 @@ void job_pause(struct job *j, int64_t us, job_function *then)
 
 const char *job_new_id(struct job *j)
 {
-    unsigned long long id = prng_u64(&j->admin->control->random);
+    unsigned long long id = prng_u64(control_random(j->admin->control));
     return (const char *)arena_printf(j->arena, "%016llx", id).p;
 }
 
 const char *job_cluster_id(struct job *j)
 {
-    return uuid_text(j->admin->control->view->cluster_id.b, j->arena);
+    return uuid_text(control_view(j->admin->control)->cluster_id.b, j->arena);
 }
 
 void job_prepare_io(const struct admin *a, struct backup_io *io, enum backup_task task)
@@ -181,7 +181,7 @@ static void client_woken(struct admin_request *r)
 bool job_state_load(struct admin *a, const char *key, codec_members *members, struct arena *arena,
                     void *out)
 {
-    const struct control_options *o = &a->control->options;
+    const struct control_options *o = control_options(a->control);
     struct bytes text;
     return o->load(o->ctx, bytes_str(key), arena, &text) == OK &&
            codec_read(members, text, arena, out);
@@ -189,7 +189,7 @@ bool job_state_load(struct admin *a, const char *key, codec_members *members, st
 
 void job_state_save(struct admin *a, const char *key, codec_members *members, const void *value)
 {
-    const struct control_options *o = &a->control->options;
+    const struct control_options *o = control_options(a->control);
     struct buf text = {0};
     if (value)
         codec_write(members, value, &text);

@@ -65,7 +65,7 @@ void job_add_task(struct job *j, struct step_work work, uint64_t index)
 
 bool job_wants_tasks(const struct job *j)
 {
-    return j->tasks_count < TASKS_PER_NODE * (j->admin->control->view->members_count + 1);
+    return j->tasks_count < TASKS_PER_NODE * (control_view(j->admin->control)->members_count + 1);
 }
 
 static void free_task(struct job_task *t)
@@ -157,7 +157,7 @@ static void send_step(struct job *j, struct job_task *t, member_number node)
                                        .node = node,
                                        .verb = VERB_BACKUP,
                                        .needs_reply = true,
-                                       .epoch = a->control->view->epoch,
+                                       .epoch = control_view(a->control)->epoch,
                                        .deadline = {a->now.mono.us + STEP_TIMEOUT_US}};
     t->node = node;
     t->sent = a->now.mono;
@@ -170,7 +170,7 @@ static void send_step(struct job *j, struct job_task *t, member_number node)
 /* Returns when the next task or node has waited for long enough. */
 static int64_t send_steps(struct job *j)
 {
-    const struct view *v = j->admin->control->view;
+    const struct view *v = control_view(j->admin->control);
     int64_t now_us = j->admin->now.mono.us, due_us = now_us + TURN_US;
     if (j->limit != backup_pace_limit(j->admin))
         for (uint32_t i = 0; i < j->workers_count; i++)
@@ -211,7 +211,7 @@ void job_step_returned(struct message_bytes *m)
 /* That other nodes do not see a directory is the usual case, and no cause for a warning. */
 static void exclude(struct job *j, member_number node, const char *why, bool is_unseen)
 {
-    const struct member *m = view_member(j->admin->control->view, node);
+    const struct member *m = view_member(control_view(j->admin->control), node);
     char address[ADDRESS_TEXT_MAX] = "a node";
     if (m)
         address_format(m->internode, address);

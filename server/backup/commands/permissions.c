@@ -16,7 +16,7 @@ static const struct table *original_of(const struct schema *is, const struct tab
 
 static const struct schema *schema_of(const struct admin_request *r)
 {
-    return r->admin->control->view->schema;
+    return control_view(r->admin->control)->schema;
 }
 
 /* why: NULL, or a clause that explains a need that is not obvious. */
@@ -26,7 +26,7 @@ static err_t need(struct admin_request *r, enum permission p, struct bytes resou
     const struct admin *a = r->admin;
     struct buf text = buf_in(&r->arena);
     if (!a->node->access.authorizes || r->caller.role == ROLE_NOBODY ||
-        access_permits(a->control->view->access, r->caller.role, p, resource))
+        access_permits(control_view(a->control)->access, r->caller.role, p, resource))
         return OK;
     buf_printf(&text, "%sUser %.*s has no %s permission on ",
                a->node->access.only_counts ? "authorizer (MONITOR) would refuse: " : "",
@@ -148,7 +148,7 @@ err_t permissions_check_statements(struct admin_request *r, const struct stateme
 struct bytes permissions_replaceable_role(const struct admin *a, const struct access *saved)
 {
     enum { FIRST_ROLE = 1 };
-    const struct access_role *now = access_role(a->control->view->access, FIRST_ROLE),
+    const struct access_role *now = access_role(control_view(a->control)->access, FIRST_ROLE),
                              *then = now ? access_role_named(saved, now->name) : NULL;
     bool is_initial = now && now->changed_s == 0 && now->login && now->superuser;
     return is_initial && then && then->hash.n && !bytes_equal(then->hash, now->hash) ? then->name

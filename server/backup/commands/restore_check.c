@@ -18,7 +18,7 @@ static bool was_dropped(const struct table *t, struct bytes column)
 err_t restore_check_table(struct admin_request *r, const struct table *saved, const char *into,
                           json_t *warnings, uint32_t *shortfalls, struct fail *fail)
 {
-    const struct schema *is = r->admin->control->view->schema;
+    const struct schema *is = control_view(r->admin->control)->schema;
     const struct table *t = admin_find_table(is, into);
     struct restore_map map;
     TRY(permissions_check_restore(r, saved, into, fail));

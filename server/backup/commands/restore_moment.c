@@ -8,7 +8,7 @@ enum { ONE_MISTAKE_MS = 60 * 1000 };
 /* A copy of a keyspace or table that still exists is that of the newest moment. */
 bool restore_moment_undoes(const struct restore_source *s, struct job *j)
 {
-    const struct schema *is = j->admin->control->view->schema;
+    const struct schema *is = control_view(j->admin->control)->schema;
     const char *source = names_next(&j->asked, NULL);
     bool is_copy = admin_text(j->request, "into") &&
                    (admin_find_table(is, source) || schema_keyspace(is, bytes_str(source)));

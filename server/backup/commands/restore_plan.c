@@ -102,7 +102,7 @@ static const char *parse_replication(struct job *j, const char *text)
 /* True if the cluster has all datacenters of the replication, and enough nodes for the level. */
 static bool fits_cluster(const struct job *j, const struct replication *r)
 {
-    const struct ring *ring = j->admin->control->view->ring;
+    const struct ring *ring = control_view(j->admin->control)->ring;
     struct bytes local = j->admin->node->data_center;
     int32_t nodes = (int32_t)ring->nodes_count, votes = r->factor < nodes ? r->factor : nodes;
     if (r->class == REPLICATION_NETWORK_TOPOLOGY)
@@ -122,7 +122,7 @@ static bool fits_cluster(const struct job *j, const struct replication *r)
 
 static void fail_replication(struct job *j, const struct keyspace *ks)
 {
-    const struct ring *ring = j->admin->control->view->ring;
+    const struct ring *ring = control_view(j->admin->control)->ring;
     struct buf was = buf_in(j->arena), example = buf_in(j->arena);
     describe_map(&keyspace_shown_replication(ks)->options, &was);
     for (uint32_t i = 0; i < ring->dcs_count; i++)
@@ -205,8 +205,8 @@ static void add_access(struct restore_plan *p, struct job *j)
     bool with_roles = admin_flag(j->request, "roles");
     if (with_roles)
         p->statements.replaced_role = permissions_replaceable_role(j->admin, p->roles);
-    size_t absent_count = statements_add_access(&p->statements, p->roles,
-                                                j->admin->control->view->access, with_roles);
+    size_t absent_count = statements_add_access(
+        &p->statements, p->roles, control_view(j->admin->control)->access, with_roles);
     if (with_roles && p->roles == NULL)
         job_fail(j, ERR_NOT_FOUND, "%s/%s contains no roles", j->io.place.location, j->io.tag);
     if (absent_count)
@@ -234,7 +234,7 @@ void restore_plan_make(struct restore_plan *p, struct job *j, json_t *created)
     p->statements =
         (struct statements){.arena = j->arena,
                             .was = p->was,
-                            .is = j->admin->control->view->schema,
+                            .is = control_view(j->admin->control)->schema,
                             .replication = replication ? parse_replication(j, replication) : NULL,
                             .created = created};
     names_for_each (name, wanted)
@@ -251,7 +251,7 @@ void restore_plan_make(struct restore_plan *p, struct job *j, json_t *created)
  * another cluster it means that the role has not been restored. */
 static void report_roles(struct restore_plan *p, struct job *j)
 {
-    const struct view *v = j->admin->control->view;
+    const struct view *v = control_view(j->admin->control);
     const char *cluster_id = p->manifest->head.cluster.id;
     bool is_own = cluster_id && strcmp(cluster_id, job_cluster_id(j)) == 0;
     struct statements s = p->statements;
@@ -278,7 +278,8 @@ void restore_plan_map(struct restore_plan *p, struct job *j)
         report_roles(p, j);
     for (size_t i = 0; i < p->count; i++) {
         struct restore_target *target = &p->targets[i];
-        const struct table *t = find_table(j->admin->control->view->schema, target->table.name);
+        const struct table *t =
+            find_table(control_view(j->admin->control)->schema, target->table.name);
         struct fail fail = {.arena = j->arena};
         if (t == NULL)
             job_fail(j, ERR_INVALID, "%s is not a table that can be restored", target->table.name);

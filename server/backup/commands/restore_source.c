@@ -55,7 +55,8 @@ static void search_next(struct job *j)
     while (x->next < s->manifest.tables_count) {
         x->target = restore_target_name(j, s->manifest.tables[x->next++].table.name);
         x->targets_count += x->target != NULL;
-        const struct table *t = admin_find_table(j->admin->control->view->schema, x->target);
+        const struct table *t =
+            admin_find_table(control_view(j->admin->control)->schema, x->target);
         if (t == NULL || !backup_takes_table(t))
             continue;
         x->read = (struct backup_read){.table = t->id,

@@ -50,7 +50,8 @@ static bool takes_keyspace(const struct manifest *record, struct bytes keyspace)
 static const struct table *find_table(const struct job *j, const struct manifest_table *entry)
 {
     const struct backing *x = j->state;
-    const struct table *t = backup_find_table(j->admin->control->view->schema, &entry->table);
+    const struct table *t =
+        backup_find_table(control_view(j->admin->control)->schema, &entry->table);
     return t && takes_keyspace(&x->record, t->keyspace) ? t : NULL;
 }
 
@@ -58,7 +59,7 @@ static const struct table *find_table(const struct job *j, const struct manifest
 static void leave_out_unavailable(struct job *j)
 {
     struct manifest *m = &((struct backing *)j->state)->record;
-    const struct schema *s = j->admin->control->view->schema;
+    const struct schema *s = control_view(j->admin->control)->schema;
     struct names left_out = names_copy(&m->head.left_out, j->arena);
     const struct keyspace *ks;
     bool has_tables = false;
@@ -107,7 +108,7 @@ static void add_range(struct buf *ranges, struct backup_range range)
 static const struct division *divide_keyspace(struct job *j, struct bytes keyspace)
 {
     struct division *d = &((struct backing *)j->state)->division;
-    const struct view *v = j->admin->control->view;
+    const struct view *v = control_view(j->admin->control);
     const struct placement *p = view_keyspace(v, keyspace)->placement;
     struct backup_range range;
     if (d->ranges && d->epoch == v->epoch && bytes_equal(d->keyspace, keyspace))
@@ -370,7 +371,7 @@ static void remove_stale_tables(struct job *j, bool also_truncated)
 static void end_work(struct job *j)
 {
     struct backing *x = j->state;
-    const struct view *v = j->admin->control->view;
+    const struct view *v = control_view(j->admin->control);
     /* Another node may have read columns of which this one has not heard yet. */
     if (v->epoch < j->epoch && ++x->epoch_waits > EPOCH_WAITS_MAX)
         job_fail(j, ERR_UNAVAILABLE, "this node has not caught up with the schema of the others");
@@ -412,7 +413,8 @@ static void add_new_tables(struct job *j)
     buf_put(&tables, m->tables, m->tables_count * sizeof *m->tables);
     for (size_t i = 0; i < m->tables_count; i++)
         map_put(&known, bytes_of(m->tables[i].table.id.b, sizeof(struct uuid)), m);
-    for (size_t i = 0; (t = schema_next_table(j->admin->control->view->schema, NULL, &i));) {
+    for (size_t i = 0;
+         (t = schema_next_table(control_view(j->admin->control)->schema, NULL, &i));) {
         if (!backup_takes_table(t) || !takes_keyspace(m, t->keyspace) ||
             map_get(&known, bytes_of(t->id.b, sizeof t->id.b)))
             continue;
@@ -487,7 +489,7 @@ static bool check_keyspaces(struct admin_request *r, const char *const *names, s
 {
     for (size_t i = 0; i < count && !r->answered; i++) {
         const struct keyspace *ks =
-            schema_keyspace(r->admin->control->view->schema, bytes_str(names[i]));
+            schema_keyspace(control_view(r->admin->control)->schema, bytes_str(names[i]));
         if (ks == NULL)
             admin_refuse(r, 404, "Keyspace %s does not exist", names[i]);
         else if (ks->is_system || ks->is_virtual)

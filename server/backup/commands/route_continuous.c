@@ -24,7 +24,7 @@ struct proposing {
 
 static void propose(struct admin *a, struct proposing *p, struct bytes setting)
 {
-    *p = (struct proposing){setting, a->control->asked, a->now.mono};
+    *p = (struct proposing){setting, control_asked(a->control)->count, a->now.mono};
     control_ask_backup(a->control, a->now, setting);
 }
 
@@ -33,11 +33,11 @@ static err_t outcome_of(const struct admin *a, const struct proposing *p, struct
 {
     const struct control *c = a->control;
     *why = bytes_str("the metadata log has not decided on the setting: see nodetool backupstatus");
-    if (bytes_equal(metadata_current(c->metadata)->backup, p->setting))
+    if (bytes_equal(metadata_current(control_metadata(c))->backup, p->setting))
         return OK;
-    if (c->asked != p->asked && c->asked_err != OK) {
-        *why = buf_bytes(&c->asked_text);
-        return c->asked_err == ERR_INVALID ? ERR_INVALID : ERR_UNAVAILABLE;
+    if (control_asked(c)->count != p->asked && control_asked(c)->err != OK) {
+        *why = buf_bytes(&control_asked(c)->text);
+        return control_asked(c)->err == ERR_INVALID ? ERR_INVALID : ERR_UNAVAILABLE;
     }
     return a->is_stopping || a->now.mono.us > p->began.us + DECISION_US ? ERR_UNAVAILABLE
                                                                         : ERR_BUSY;
@@ -45,7 +45,7 @@ static err_t outcome_of(const struct admin *a, const struct proposing *p, struct
 
 static bool is_member(struct admin_request *r)
 {
-    if (!r->admin->control->ready)
+    if (!control_is_ready(r->admin->control))
         admin_refuse(r, 409, "this node is not a member of the cluster yet");
     return !r->answered;
 }
@@ -88,7 +88,7 @@ struct turning_on {
 static void warn_of_keyspaces(struct job *j)
 {
     const struct keyspace *ks;
-    for (size_t i = 0; (ks = schema_next_keyspace(j->admin->control->view->schema, &i));)
+    for (size_t i = 0; (ks = schema_next_keyspace(control_view(j->admin->control)->schema, &i));)
         if (!ks->is_system && !ks->is_virtual && !ks->durable_writes)
             job_warn(j, "%.*s has durable_writes = false, so it gets only base backups",
                      BYTES_FMT(ks->name));
@@ -106,7 +106,7 @@ static void await_setting(struct job *j)
         return;
     if (err != OK || !continuous_is_sending(a, j->io.run))
         x->decided = a->now.mono;
-    bool has_others = a->control->view->members_count > 1;
+    bool has_others = control_view(a->control)->members_count > 1;
     if (a->now.mono.us <= x->decided.us + (x->is_new && has_others ? SPREAD_US : 0)) {
         job_pause(j, POLL_US, await_setting);
         return;

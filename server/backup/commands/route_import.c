@@ -19,7 +19,7 @@ static const struct table *take_table(struct admin_request *r)
 {
     const struct admin_driver *d = r->admin->options.driver;
     const char *keyspace = admin_text(r, "keyspace"), *name = admin_text(r, "table");
-    const struct table *t = keyspace && name ? schema_table(r->admin->control->view->schema,
+    const struct table *t = keyspace && name ? schema_table(control_view(r->admin->control)->schema,
                                                             bytes_str(keyspace), bytes_str(name))
                                              : NULL;
     if (keyspace == NULL || name == NULL)

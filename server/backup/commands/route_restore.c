@@ -100,13 +100,14 @@ static const char *digest_of_targets(struct job *j, uint32_t *generation)
     struct buf text = {0};
     for (size_t i = 0; i < x->plan.count; i++) {
         const struct restore_target *target = &x->plan.targets[i];
-        const struct table *t = backup_find_table(c->view->schema, &target->table);
-        bool is_synced = t->ks->durable_writes && c->node->sync_mode != SYNC_PERIODIC;
+        const struct table *t = backup_find_table(control_view(c)->schema, &target->table);
+        bool is_synced =
+            t->ks->durable_writes && control_options(c)->node->sync_mode != SYNC_PERIODIC;
         codec_write(backup_table_members, &target->table, &text);
         codec_write(restore_map_members, &target->map, &text);
         buf_be64(&text, t->incarnation);
         if (!is_synced)
-            *generation = c->options.generation;
+            *generation = control_options(c)->generation;
     }
     return digest_of(j, &text);
 }
@@ -132,7 +133,7 @@ static bool take_reply(struct job *j, struct job_task *t, const struct step_repl
 static void warn_if_purged(struct job *j, const char *name)
 {
     const struct restoring *x = j->state;
-    const struct table *t = admin_find_table(j->admin->control->view->schema, name);
+    const struct table *t = admin_find_table(control_view(j->admin->control)->schema, name);
     int64_t began_ms = x->progress.began_ms, now_ms = j->admin->now.wall.us / 1000;
     if (t && began_ms < now_ms - TABLE_LOADED_DELETIONS_KEPT_S * 1000ll &&
         began_ms < now_ms - table_grace_us(t) / 1000)

@@ -33,8 +33,9 @@ void snapshot_warn_of_age(const struct admin *a, const char *what, int64_t creat
                           const char *table, json_t *warnings)
 {
     const char *dot = strchr(table, '.');
-    const struct table *t = schema_table(
-        a->control->view->schema, bytes_of(table, (size_t)(dot - table)), bytes_str(dot + 1));
+    const struct table *t =
+        schema_table(control_view(a->control)->schema, bytes_of(table, (size_t)(dot - table)),
+                     bytes_str(dot + 1));
     if (t == NULL || t->options.tombstone_gc.mode == TOMBSTONE_GC_DISABLED)
         return;
     long long grace_s = t->options.gc_grace_seconds;
@@ -193,7 +194,7 @@ static err_t check_found(struct admin_request *r, const char *argument, struct f
     size_t count = admin_list(r, argument, &names);
     for (size_t i = 0; i < count; i++)
         if (!names_have(&x->found, bytes_str(names[i])) &&
-            !has_nothing_to_take(r->admin->control->view->schema, names[i]))
+            !has_nothing_to_take(control_view(r->admin->control)->schema, names[i]))
             return fail_set(fail, ERR_NOT_FOUND,
                             "%s is not among the selected %s of the snapshot %s on this node, so "
                             "nothing was restored",
@@ -257,7 +258,7 @@ void route_restoresnapshot(struct admin_request *r)
     }
     struct restoring *x = arena_new(&r->arena, struct restoring);
     *x = (struct restoring){.statements = {.arena = &r->arena,
-                                           .is = r->admin->control->view->schema,
+                                           .is = control_view(r->admin->control)->schema,
                                            .are_views_optional = true,
                                            .created = json_object()},
                             .found = names_in(&r->arena),

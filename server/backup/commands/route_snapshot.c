@@ -107,7 +107,7 @@ static bool duration(struct admin_request *r, const char *value, int64_t *out)
 /* Keyspaces and tables that are named must be there. */
 static bool check_names(struct admin_request *r)
 {
-    const struct schema *s = r->admin->control->view->schema;
+    const struct schema *s = control_view(r->admin->control)->schema;
     const char *const *names;
     size_t count = admin_list(r, "keyspaces", &names);
     for (size_t i = 0; i < count; i++)
@@ -161,7 +161,7 @@ struct snapshot_table snapshot_table_new(struct admin_request *r, const struct t
  * of changes say nothing later. */
 static struct snapshot_tables tables_to_take(struct admin_request *r)
 {
-    const struct schema *s = r->admin->control->view->schema;
+    const struct schema *s = control_view(r->admin->control)->schema;
     struct buf all = buf_in(&r->arena);
     const struct table *t;
     for (size_t i = 0; (t = schema_next_table(s, NULL, &i));) {
@@ -328,7 +328,7 @@ static void copies_synced(struct admin_request *r)
     struct taking *t = r->state;
     if (sync_failed(r))
         return;
-    drop_empty(&t->manifest.tables, r->admin->control->view->schema);
+    drop_empty(&t->manifest.tables, control_view(r->admin->control)->schema);
     if (t->copy.may_dump)
         t->manifest.version = SNAPSHOT_WITH_DUMPS;
     err_t err = files(r)->end(ctx_of(r), t->copy.directory, &t->manifest, t->cql, t->schema,
@@ -368,7 +368,8 @@ static void copied(struct admin_request *r)
     struct taking *t = r->state;
     if (taking_failed(r))
         return;
-    const char *lost = find_lost_table(&t->manifest.tables, r->admin->control->view->schema);
+    const char *lost =
+        find_lost_table(&t->manifest.tables, control_view(r->admin->control)->schema);
     if (lost) {
         remove_taken(r);
         admin_refuse(r, 409, "%s was dropped or truncated while the snapshot was being taken",
@@ -447,13 +448,13 @@ void route_snapshot(struct admin_request *r)
     }
     struct taking *t = arena_new(&r->arena, struct taking);
     struct buf schema = buf_in(&r->arena);
-    schema_encode(r->admin->control->view->schema, &schema);
+    schema_encode(control_view(r->admin->control)->schema, &schema);
     *t = (struct taking){
         .manifest = snapshot_manifest_new(r, tables, tag, ttl_ms),
-        .cql = snapshot_describe(r->admin->control->view->schema, &tables, &r->arena),
+        .cql = snapshot_describe(control_view(r->admin->control)->schema, &tables, &r->arena),
         .schema = buf_bytes(&schema),
         .copy = {.tables = tables,
-                 .may_dump = r->admin->control->view->features >= FEATURE_DUMPS,
+                 .may_dump = control_view(r->admin->control)->features >= FEATURE_DUMPS,
                  .parts = arena_array(&r->arena, struct snapshot_part, tables.count)},
         .options = &r->admin->options,
         .fail = {.arena = &r->arena}};

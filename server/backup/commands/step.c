@@ -47,7 +47,7 @@ static void free_step(struct admin_request *r)
 static void reply(struct admin_request *r)
 {
     struct step *x = r->state;
-    x->reply.epoch = r->admin->control->view->epoch;
+    x->reply.epoch = control_view(r->admin->control)->epoch;
     codec_write(step_reply_members, &x->reply, &x->message->reply);
     message_reply(&r->admin->out, &x->message->head, OK);
     admin_request_free(r);
@@ -265,7 +265,7 @@ static void replay_some(struct admin_request *r)
     uint32_t count = 0;
     while (count < BATCH_PIECES_READ && x->replayed < io->get.log.pieces_count) {
         const struct replay_piece *p = &io->get.log.pieces[x->replayed++];
-        if (backup_find_table(r->admin->control->view->schema, &p->target->table) == NULL) {
+        if (backup_find_table(control_view(r->admin->control)->schema, &p->target->table) == NULL) {
             fail_step(r, ERR_NOT_FOUND, bytes_str("a table has been dropped"), true);
             return;
         }
@@ -388,7 +388,7 @@ void backup_step_begin(struct admin *a, struct message_bytes *m)
         message_reply(&a->out, &m->head, ERR_CORRUPT);
         admin_request_free(r);
     } else if (x->request.work.table.name &&
-               !backup_find_table(a->control->view->schema, &x->request.work.table)) {
+               !backup_find_table(control_view(a->control)->schema, &x->request.work.table)) {
         fail_step(r, ERR_NOT_FOUND, bytes_str("the table has been dropped"), true);
     } else {
         probe(r, x);

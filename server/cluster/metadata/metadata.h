@@ -393,4 +393,7 @@ void tokens_allocate(const struct metadata_member *members, size_t members_count
 uint8_t voters_choose(const struct metadata_member *members, size_t members_count,
                       const member_number *avoid, size_t avoid_count, member_number *out);
 
+/* Aborts if an invariant of this node as a voter is violated. For tests, between two events. */
+void metadata_acceptor_check_invariants(const struct metadata *m);
+
 #endif

@@ -138,3 +138,13 @@ void metadata_acceptor_answer(struct metadata *m, const struct metadata_request 
         answer_later(out, "it is another node's turn");
     }
 }
+
+void metadata_acceptor_check_invariants(const struct metadata *m)
+{
+    const struct acceptor *a = &m->acceptor;
+    ensure(ballot_compare(a->accepted, a->promised) <= 0);
+    ensure((a->accepted.round != 0) == (a->value.n != 0));
+    /* Its votes are about the next epoch only. */
+    ensure(a->promised.round == 0 || (m->state && a->epoch == m->state->epoch + 1));
+    ensure(a->outcome == NULL || (a->accepted.round && a->outcome->epoch == a->epoch));
+}

@@ -20,7 +20,7 @@ enum { PRETENDED_SHARDS = 4 };
 struct pretended {
     struct message_queue aside; /* work that is done, to be replied to */
     struct node node;
-    struct control control;
+    struct control *control;
     struct admin admin;
     struct http_server server;
     struct now now;
@@ -212,14 +212,16 @@ UNUSED static void pretended_begin(struct pretended *p)
                                  .generation = 1700000000,
                                  .gossip_interval_us = 500000,
                                  .phi_threshold = 8,
+                                 .trust = INTERNODE_CLOSED,
                                  .lanes = 2,
                                  .seed = 5,
                                  .persist = pretended_persist,
                                  .load = pretended_load};
     struct fail fail = {.arena = &p->arena};
-    err_t err = control_init(&p->control, &co, NULL, p->now, &fail);
-    ensure(err == OK && p->control.ready);
-    p->control.serves = true;
+    p->control = control_new();
+    err_t err = control_init(p->control, &co, NULL, p->now, &fail);
+    ensure(err == OK && control_is_ready(p->control));
+    control_serve(p->control, p->now, true);
     p->driver = (struct admin_driver){.aside = pretended_aside,
                                       .serve_clients = pretended_serve,
                                       .stop = pretended_stop,
@@ -231,7 +233,7 @@ UNUSED static void pretended_begin(struct pretended *p)
                                       .tls_end_s = pretended_tls_end,
                                       .snapshots = &snapshots,
                                       .backups = pretended_backups};
-    struct admin_options ao = {.control = &p->control,
+    struct admin_options ao = {.control = p->control,
                                .lanes = 2,
                                .process = pretended_process,
                                .driver = &p->driver,
@@ -283,14 +285,14 @@ UNUSED static void pretended_pump(struct pretended *p)
             admin_message(&p->admin, p->now, m);
     }
     /* Views for shards and lanes that are not there. */
-    for (struct message *m; (m = message_pop(&p->control.out));) {
+    for (struct message *m; (m = message_pop(control_out(p->control)));) {
         if (!m->needs_reply) {
             message_free(m);
             continue;
         }
         struct message_queue back = {0};
         message_reply(&back, m, OK);
-        control_message(&p->control, p->now, message_pop(&back));
+        control_message(p->control, p->now, message_pop(&back));
     }
 }
 
@@ -299,7 +301,7 @@ UNUSED static void pretended_end(struct pretended *p)
     p->holds = false;
     pretended_pump(p);
     admin_free(&p->admin);
-    control_free(&p->control);
+    control_free(p->control);
     arena_free(&p->arena);
 }
 

@@ -1,6 +1,7 @@
 /* What /health finds, each cause alone, with something to do about it; and metrics as Prometheus
  * reads them. */
 #include "tests/unit/admin/pretended.h"
+#include "tests/wrap.h"
 
 #include "server/cluster/view.h"
 
@@ -12,6 +13,28 @@
 #include <cmocka.h>
 
 static struct pretended p;
+/* The admin interface sees these instead of what control has. */
+static struct view *shown;
+static bool is_starting;
+
+WRAPS(control_view);
+struct view *__wrap_control_view(const struct control *c)
+{
+    return shown ? shown : __real_control_view(c);
+}
+
+WRAPS(control_is_ready);
+bool __wrap_control_is_ready(const struct control *c)
+{
+    return !is_starting && __real_control_is_ready(c);
+}
+
+static void show(struct view *v)
+{
+    if (shown)
+        view_unref(shown);
+    shown = v;
+}
 static struct buf body;
 static uint32_t status;
 
@@ -49,7 +72,9 @@ static void check(const char *name, const char *severity, const char *about)
     const json_t *items = json_object_get(v, "items"), *item = json_array_get(items, 0);
     assert_int_equal(json_array_size(items), name ? 1 : 0);
     assert_string_equal(json_string_value(json_object_get(v, "status")), name ? severity : "ok");
-    assert_int_equal(status, p.control.ready && p.control.serves ? 200 : 503);
+    assert_int_equal(
+        status,
+        control_is_ready(p.control) && !control_refuses(p.control, REFUSAL_CLOSED) ? 200 : 503);
     if (name) {
         assert_string_equal(json_string_value(json_object_get(item, "name")), name);
         assert_string_equal(json_string_value(json_object_get(item, "status")), severity);
@@ -64,7 +89,7 @@ static void check(const char *name, const char *severity, const char *about)
 static void show_neighbour(bool up, int64_t down_s, bool same_schema)
 {
     static const struct token theirs[] = {{0}};
-    struct view *now = p.control.view, *v;
+    struct view *now = control_view(p.control), *v;
     struct member members[2] = {now->members[0],
                                 {.number = 2,
                                  .host_id = {{9, 9}},
@@ -86,15 +111,13 @@ static void show_neighbour(bool up, int64_t down_s, bool same_schema)
                             .tokens_count = counts,
                             .members_count = 2};
     assert_int_equal(view_new(&in, &v, NULL), OK);
-    view_unref(now);
-    p.control.view = v;
+    show(v);
 }
 
 static void begin(void)
 {
     pretended_begin(&p);
-    p.control.trust = INTERNODE_CLOSED;
-    p.control.serves = true;
+    show(NULL);
     p.now.mono.us += 86400ll * 1000000;
     p.process.disk_bytes = 1000ull << 30;
     p.process.disk_free_bytes = 500ull << 30;
@@ -106,12 +129,12 @@ static void test_each_cause(void **state)
     (void)state;
     begin();
     check(NULL, NULL, NULL);
-    p.control.ready = false;
+    is_starting = true;
+    control_serve(p.control, p.now, false);
     check("not_ready", "error", "not serving clients");
-    p.control.ready = true;
-    p.control.serves = false;
+    is_starting = false;
     check("no_clients", "warn", "is not accepting client connections");
-    p.control.serves = true;
+    control_serve(p.control, p.now, true);
 
     p.process.audit_failed = 3;
     p.process.audit_left = 2;
@@ -178,7 +201,7 @@ static void test_a_lost_datacenter(void **state)
     (void)state;
     static const struct token theirs[] = {{1}, {2}};
     begin();
-    struct view *now = p.control.view, *v;
+    struct view *now = control_view(p.control), *v;
     struct member members[3] = {now->members[0]};
     const struct token *tokens[] = {p.node.own_tokens, &theirs[0], &theirs[1]};
     uint32_t counts[] = {p.node.own_tokens_count, 1, 1};
@@ -197,8 +220,7 @@ static void test_a_lost_datacenter(void **state)
                             .tokens_count = counts,
                             .members_count = 3};
     assert_int_equal(view_new(&in, &v, NULL), OK);
-    view_unref(now);
-    p.control.view = v;
+    show(v);
     const char *text = get("health");
     assert_non_null(strstr(text, "a node (far, r) has not answered for 60 s"));
     assert_non_null(strstr(text, "No node of its datacenter answers"));
@@ -243,13 +265,14 @@ static void test_clocks(void **state)
     (void)state;
     begin();
     show_neighbour(true, 0, true);
-    struct address peer = p.control.view->members[1].internode;
-    uint64_t now_us = (uint64_t)(p.now.mono.us + p.control.time.system_us);
-    common_time_hear(&p.control.time, p.now.mono, peer, true, now_us - 2000000);
+    struct address peer = control_view(p.control)->members[1].internode;
+    struct common_time *time = (struct common_time *)control_time(p.control);
+    uint64_t now_us = (uint64_t)(p.now.mono.us + control_time(p.control)->system_us);
+    common_time_hear(time, p.now.mono, peer, true, now_us - 2000000);
     check("clock_skew", "warn", "127.0.0.2:7000 is 2.0 s behind");
-    common_time_hear(&p.control.time, p.now.mono, peer, true, now_us - 100000);
+    common_time_hear(time, p.now.mono, peer, true, now_us - 100000);
     check(NULL, NULL, NULL);
-    common_time_hear(&p.control.time, p.now.mono, peer, true, now_us + 20000000);
+    common_time_hear(time, p.now.mono, peer, true, now_us + 20000000);
     check("clock_skew", "error", "20.0 s ahead");
     pretended_end(&p);
 }

@@ -2,7 +2,7 @@
  * messages between nodes arrive after a millisecond of virtual time, or not at all. Founding,
  * joining, schema changes from several nodes at once, deaths and returns; and two datacenters that
  * are far apart. */
-#include "server/control/control.h"
+#include "server/control/control_priv.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -20,7 +20,7 @@ struct kept {
 struct member_node {
     uint64_t unreached; /* a bit for each node that has refused it since it was last reached */
     struct node node;
-    struct control control;
+    struct control *control;
     bool running, silent; /* silent: hangs; nothing reaches or leaves it */
     bool full;            /* its disk is */
     struct kept kept[KEYS_MAX];
@@ -139,14 +139,14 @@ static void hear(struct member_node *n, const struct message_view *v)
 static void carry(struct cluster *c, size_t from)
 {
     struct member_node *n = &c->nodes[from];
-    for (struct message *m; (m = message_pop(&n->control.out));) {
+    for (struct message *m; (m = message_pop(&n->control->out));) {
         if (m->verb == VERB_VIEW) {
             n->views++;
             if (m->to == 0)
                 hear(n, container_of(m, struct message_view, head));
             struct message_queue back = {0};
             message_reply(&back, m, OK);
-            control_message(&n->control, c->now, m);
+            control_message(n->control, c->now, m);
             continue;
         }
         if (m->verb == VERB_MOVED)
@@ -154,7 +154,7 @@ static void carry(struct cluster *c, size_t from)
         /* Answered: the test looks at it, or control has asked itself */
         if (m->verb == VERB_CHANGE) {
             if (m->to == ENDPOINT_CONTROL)
-                control_message(&n->control, c->now, m);
+                control_message(n->control, c->now, m);
             continue;
         }
         struct message_bytes *b = container_of(m, struct message_bytes, head);
@@ -190,7 +190,7 @@ static void give_up(struct cluster *c, struct flight *f, size_t asker, err_t err
     if (b) {
         struct message_queue back = {0};
         message_reply(&back, &b->head, err);
-        control_message(&n->control, c->now, &b->head);
+        control_message(n->control, c->now, &b->head);
     }
     carry(c, asker);
 }
@@ -201,7 +201,7 @@ static void arrive(struct cluster *c, struct flight *f)
     bool is_reply = f->copy.head.is_reply;
     size_t asker = is_reply ? f->to : f->from;
     if (!to->running) { /* asked, and nobody is there */
-        control_unreached(&c->nodes[asker].control, c->now, to->node.internode, true);
+        control_unreached(c->nodes[asker].control, c->now, to->node.internode, true);
         c->nodes[asker].unreached |= 1ull << f->to;
         give_up(c, f, asker, ERR_LOST);
         return;
@@ -218,16 +218,16 @@ static void arrive(struct cluster *c, struct flight *f)
     struct member_node *from = &c->nodes[asker];
     if (from->running && from->unreached >> f->to & 1) {
         from->unreached &= ~(1ull << f->to);
-        control_reached(&from->control, c->now, to->node.internode, &to->node.host_id);
+        control_reached(from->control, c->now, to->node.internode, &to->node.host_id);
         carry(c, asker);
     }
     if (f->copy.head.verb == VERB_GOSSIP) {
         struct message_bytes *b = calloc(1, sizeof *b); /* the receiver frees it */
         *b = f->copy;
         free(f);
-        control_message(&to->control, c->now, &b->head);
+        control_message(to->control, c->now, &b->head);
     } else {
-        control_message(&to->control, c->now, &f->copy.head);
+        control_message(to->control, c->now, &f->copy.head);
     }
     carry(c, (size_t)(to - c->nodes));
 }
@@ -245,9 +245,9 @@ static void step(struct cluster *c, int64_t us)
         }
         for (size_t i = 0; i < c->count; i++) {
             struct member_node *n = &c->nodes[i];
-            if (!n->running || n->silent || control_deadline(&n->control).us > c->now.mono.us)
+            if (!n->running || n->silent || control_deadline(n->control).us > c->now.mono.us)
                 continue;
-            control_tick(&n->control, c->now);
+            control_tick(n->control, c->now);
             carry(c, i);
         }
     }
@@ -304,8 +304,8 @@ static void start(struct cluster *c, size_t i)
         .trust = n->trust,
         .key_mark = n->key_mark,
         .trust_settles = true,
-        .superuser_name = n->superuser ? bytes_str("root") : BYTES_NULL,
-        .superuser_hash = n->superuser ? bytes_str(n->superuser) : BYTES_NULL,
+        .superuser.name = n->superuser ? bytes_str("root") : BYTES_NULL,
+        .superuser.hash = n->superuser ? bytes_str(n->superuser) : BYTES_NULL,
         .seed = 77 * c->generation + i,
         .persist = persist,
         .load = load,
@@ -313,9 +313,10 @@ static void start(struct cluster *c, size_t i)
     };
     struct fail fail = {.arena = &c->arena};
     n->silent = false;
-    assert_int_equal(control_init(&n->control, &o, NULL, c->now, &fail), OK);
-    if (n->superuser && n->control.ready) /* its shards would begin with this view */
-        assert_non_null(n->control.view->access);
+    n->control = control_new();
+    assert_int_equal(control_init(n->control, &o, NULL, c->now, &fail), OK);
+    if (n->superuser && control_is_ready(n->control)) /* its shards would begin with this view */
+        assert_non_null(n->control->view->access);
     n->running = true;
     if (i >= c->count)
         c->count = i + 1;
@@ -346,7 +347,7 @@ static void kill_node(struct cluster *c, size_t i)
     while ((f = flight_of(c, i)))
         give_up(c, f, f->copy.head.is_reply ? f->to : f->from, ERR_LOST);
     n->running = false;
-    control_free(&n->control);
+    control_free(n->control);
 }
 
 static void lose_disk(struct member_node *n)
@@ -361,7 +362,7 @@ static void lose_disk(struct member_node *n)
 static bool all_ready(const struct cluster *c)
 {
     for (size_t i = 0; i < c->count; i++)
-        if (c->nodes[i].running && !c->nodes[i].control.ready)
+        if (c->nodes[i].running && !control_is_ready(c->nodes[i].control))
             return false;
     return true;
 }
@@ -369,7 +370,7 @@ static bool all_ready(const struct cluster *c)
 static bool all_up(const struct cluster *c)
 {
     for (size_t i = 0; i < c->count; i++) {
-        const struct view *v = c->nodes[i].control.view;
+        const struct view *v = c->nodes[i].control->view;
         for (uint32_t k = 0; k < v->members_count; k++)
             if (!v->members[k].up)
                 return false;
@@ -385,9 +386,9 @@ static bool all_agree(const struct cluster *c)
         if (!n->running || n->silent)
             continue;
         if (first == NULL)
-            first = n->control.view;
-        if (n->control.view->epoch != first->epoch ||
-            memcmp(&n->control.view->schema->version, &first->schema->version, 16) != 0)
+            first = n->control->view;
+        if (n->control->view->epoch != first->epoch ||
+            memcmp(&n->control->view->schema->version, &first->schema->version, 16) != 0)
             return false;
     }
     return true;
@@ -410,7 +411,7 @@ static void begin_apart(struct cluster *c, size_t count, int64_t far_us)
         start(c, i);
     UNTIL(c, all_ready(c) && all_agree(c) && all_up(c), far_us ? 20 : 2);
     for (size_t i = 0; i < count; i++)
-        assert_int_equal(c->nodes[i].control.view->members_count, count);
+        assert_int_equal(c->nodes[i].control->view->members_count, count);
 }
 
 static void begin(struct cluster *c, size_t count)
@@ -446,7 +447,7 @@ static void change_send(struct cluster *c, size_t node, struct asked_change *x, 
         .fail = {.arena = &x->arena},
     };
     x->m.warnings = buf_in(&x->arena);
-    control_message(&c->nodes[node].control, c->now, &x->m.head);
+    control_message(c->nodes[node].control, c->now, &x->m.head);
     carry(c, node);
 }
 
@@ -487,12 +488,12 @@ static void end(struct cluster *c)
 /* What one node's view says of another. */
 static const struct member *seen(const struct cluster *c, size_t by, size_t node)
 {
-    return view_member_by_id(c->nodes[by].control.view, &c->nodes[node].node.host_id);
+    return view_member_by_id(c->nodes[by].control->view, &c->nodes[node].node.host_id);
 }
 
 static bool has_table(const struct cluster *c, size_t node, const char *name)
 {
-    return schema_table(c->nodes[node].control.view->schema, bytes_str("k"), bytes_str(name));
+    return schema_table(c->nodes[node].control->view->schema, bytes_str("k"), bytes_str(name));
 }
 
 static struct cluster cluster;
@@ -502,7 +503,7 @@ static void test_six_nodes_at_once(void **state)
     (void)state;
     struct cluster *c = &cluster;
     begin(c, 6);
-    const struct view *v = c->nodes[3].control.view;
+    const struct view *v = c->nodes[3].control->view;
     for (size_t i = 0; i < 6; i++) {
         assert_true(v->members[i].up);
         assert_int_equal(v->members[i].native.port, 9042);
@@ -575,8 +576,8 @@ static void test_who_was_away_catches_up_before_it_serves(void **state)
     assert_int_equal(change(c, 1, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
     assert_int_equal(change(c, 0, "TRUNCATE k.t"), ERR_UNAVAILABLE);
     start(c, 2);
-    assert_false(c->nodes[2].control.ready);
-    UNTIL(c, c->nodes[2].control.ready, 5);
+    assert_false(control_is_ready(c->nodes[2].control));
+    UNTIL(c, control_is_ready(c->nodes[2].control), 5);
     assert_true(has_table(c, 2, "t"));
     UNTIL(c, all_agree(c), 5);
     assert_int_equal(change(c, 0, "TRUNCATE k.t"), OK);
@@ -621,14 +622,14 @@ static void test_a_node_joins_where_there_is_data(void **state)
     assert_int_equal(change(c, 0, KEYSPACE), OK);
     assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
     start(c, 2);
-    UNTIL(c, c->nodes[0].control.view->changes.step == CHANGE_COPY, 10);
+    UNTIL(c, c->nodes[0].control->view->changes.step == CHANGE_COPY, 10);
     step(c, 5000000);
-    const struct view *v = c->nodes[0].control.view;
+    const struct view *v = c->nodes[0].control->view;
     assert_int_equal(v->changes.step, CHANGE_COPY);
     assert_int_equal(v->members_count, 2);
     assert_non_null(view_member(v, 3));
-    assert_false(c->nodes[2].control.ready);
-    assert_int_equal(c->nodes[2].control.failed.n, 0);
+    assert_false(control_is_ready(c->nodes[2].control));
+    assert_int_equal(c->nodes[2].control->failed.n, 0);
     end(c);
 }
 
@@ -638,7 +639,7 @@ static void say_moved(struct cluster *c, size_t node, uint64_t step_epoch, bool 
         .head = {.to = ENDPOINT_CONTROL, .verb = VERB_MOVED, .needs_reply = true},
         .step_epoch = step_epoch,
         .is_handed_over = is_handed_over};
-    control_message(&c->nodes[node].control, c->now, &m.head);
+    control_message(c->nodes[node].control, c->now, &m.head);
     carry(c, node);
 }
 
@@ -647,13 +648,13 @@ static void say_moved(struct cluster *c, size_t node, uint64_t step_epoch, bool 
 static void do_parts(struct cluster *c)
 {
     for (size_t i = 0; i < c->count; i++) {
-        const struct control *x = &c->nodes[i].control;
+        const struct control *x = c->nodes[i].control;
         uint64_t step = x->view->changes.step_epoch;
-        if (step == 0 || x->left)
+        if (step == 0 || control_has_left(x))
             continue;
         if (x->moved.step_epoch != step)
             say_moved(c, i, step, false);
-        bool hands_over = x->lets_go && x->handed_epoch != step;
+        bool hands_over = control_refuses(x, REFUSAL_LEAVING) && x->handed_epoch != step;
         for (int k = 0; hands_over && k < SHARDS; k++)
             say_moved(c, i, step, true);
     }
@@ -667,15 +668,17 @@ static void test_two_leave_at_once(void **state)
     assert_int_equal(change(c, 0, KEYSPACE), OK);
     assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
     for (size_t i = 3; i < 5; i++)
-        control_ask(&c->nodes[0].control, c->now, METADATA_CHANGE,
+        control_ask(c->nodes[0].control, c->now, METADATA_CHANGE,
                     &(struct change){.kind = CHANGE_LEAVE, .member = seen(c, 0, i)->number});
     carry(c, 0);
-    for (int ms = 0; ms < 20000 && !(c->nodes[3].control.left && c->nodes[4].control.left); ms++) {
+    for (int ms = 0; ms < 20000 && !(control_has_left(c->nodes[3].control) &&
+                                     control_has_left(c->nodes[4].control));
+         ms++) {
         do_parts(c);
         step(c, 1000);
     }
-    assert_true(c->nodes[3].control.left && c->nodes[4].control.left);
-    assert_int_equal(c->nodes[0].control.view->members_count, 3);
+    assert_true(control_has_left(c->nodes[3].control) && control_has_left(c->nodes[4].control));
+    assert_int_equal(c->nodes[0].control->view->members_count, 3);
     end(c);
 }
 
@@ -688,17 +691,17 @@ static void test_who_leaves_stays_up_until_all_know(void **state)
     assert_int_equal(change(c, 0, KEYSPACE), OK);
     assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
     c->far_us = 100 * 1000;
-    control_ask(&c->nodes[0].control, c->now, METADATA_CHANGE,
+    control_ask(c->nodes[0].control, c->now, METADATA_CHANGE,
                 &(struct change){.kind = CHANGE_LEAVE, .member = seen(c, 0, 4)->number});
     carry(c, 0);
-    for (int ms = 0; ms < 20000 && !c->nodes[4].control.left; ms++) {
+    for (int ms = 0; ms < 20000 && !control_has_left(c->nodes[4].control); ms++) {
         do_parts(c);
         step(c, 1000);
     }
-    assert_true(c->nodes[4].control.left);
-    assert_true(c->now.mono.us < c->nodes[4].control.farewell_by.us); /* they have told it */
+    assert_true(control_has_left(c->nodes[4].control));
+    assert_true(c->now.mono.us < c->nodes[4].control->farewell_by.us); /* they have told it */
     for (size_t i = 0; i < 4; i++)
-        assert_int_equal(c->nodes[i].control.view->members_count, 4);
+        assert_int_equal(c->nodes[i].control->view->members_count, 4);
     end(c);
 }
 
@@ -717,13 +720,13 @@ static void test_changes_go_on_apart(void **state)
     assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
     c->nodes[5].silent = true;
     UNTIL(c, !seen(c, 0, 5)->up, 20);
-    control_ask(&c->nodes[0].control, c->now, METADATA_CHANGE,
+    control_ask(c->nodes[0].control, c->now, METADATA_CHANGE,
                 &(struct change){.kind = CHANGE_LEAVE, .member = seen(c, 0, 3)->number});
     carry(c, 0);
-    const struct metadata *m = c->nodes[0].control.metadata;
+    const struct metadata *m = c->nodes[0].control->metadata;
     UNTIL(c, metadata_current(m)->changes.step == CHANGE_COPY, 10);
     assert_true(
-        control_waits_for(&c->nodes[0].control, &metadata_current(m)->changes.items[0], &absent));
+        control_waits_for(c->nodes[0].control, &metadata_current(m)->changes.items[0], &absent));
     assert_int_equal(absent.number, seen(c, 0, 5)->number);
     assert_int_equal(change(c, 0,
                             "ALTER KEYSPACE k WITH replication = {'class': "
@@ -755,10 +758,10 @@ static void test_a_member_is_passed_over(void **state)
                  factor);
         assert_int_equal(change(c, 0, text), OK);
         assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
-        const struct metadata *m = c->nodes[0].control.metadata;
+        const struct metadata *m = c->nodes[0].control->metadata;
         c->nodes[4].silent = true;
         UNTIL(c, !seen(c, 0, 4)->up, 20);
-        control_ask(&c->nodes[0].control, c->now, METADATA_CHANGE,
+        control_ask(c->nodes[0].control, c->now, METADATA_CHANGE,
                     &(struct change){.kind = CHANGE_LEAVE, .member = seen(c, 0, 3)->number});
         carry(c, 0);
         for (int ms = 0; ms < 20000; ms++) {
@@ -766,7 +769,7 @@ static void test_a_member_is_passed_over(void **state)
             step(c, 1000);
         }
         assert_int_equal(metadata_current(m)->members_count, 5);
-        assert_true(control_waits_for(&c->nodes[0].control, &metadata_current(m)->changes.items[0],
+        assert_true(control_waits_for(c->nodes[0].control, &metadata_current(m)->changes.items[0],
                                       &absent));
         assert_int_equal(absent.number, seen(c, 0, 4)->number);
         for (int ms = 0; ms < 40000 && metadata_current(m)->members_count == 5; ms++) {
@@ -797,7 +800,7 @@ static void test_who_gives_up_ranges_is_passed_over(void **state)
         char text[200];
         begin_apart(c, 4, 20000);
         /* One knows no later feature: else the first table would bring this one into force. */
-        gossip_announce(c->nodes[1].control.gossip, GOSSIP_FEATURES,
+        gossip_announce(c->nodes[1].control->gossip, GOSSIP_FEATURES,
                         bytes_of((const uint8_t[]){0, FEATURE_GIVERS}, 2));
         UNTIL(c, seen(c, 0, 1)->features == FEATURE_GIVERS, 20);
         snprintf(text, sizeof text, "CREATE KEYSPACE k WITH replication = {'class': %s}",
@@ -805,9 +808,9 @@ static void test_who_gives_up_ranges_is_passed_over(void **state)
                              : "'SimpleStrategy', 'replication_factor': 3");
         assert_int_equal(change(c, 0, text), OK);
         assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
-        const struct metadata *m = c->nodes[0].control.metadata;
+        const struct metadata *m = c->nodes[0].control->metadata;
         for (size_t i = 0; i < 4; i++)
-            c->nodes[i].control.options.pass_over_us = 2000000;
+            c->nodes[i].control->options.pass_over_us = 2000000;
         c->nodes[3].silent = true;
         UNTIL(c, !seen(c, 0, 3)->up, 20);
         assert_int_equal(change(c, 0,
@@ -829,14 +832,14 @@ static void test_who_gives_up_ranges_is_passed_over(void **state)
 
 static void leave(struct cluster *c, size_t node)
 {
-    control_ask(&c->nodes[0].control, c->now, METADATA_CHANGE,
+    control_ask(c->nodes[0].control, c->now, METADATA_CHANGE,
                 &(struct change){.kind = CHANGE_LEAVE, .member = seen(c, 0, node)->number});
     carry(c, 0);
 }
 
 static uint8_t step_of(const struct cluster *c)
 {
-    return metadata_current(c->nodes[0].control.metadata)->changes.step;
+    return metadata_current(c->nodes[0].control->metadata)->changes.step;
 }
 
 /* Those who were asked for first can do without one that is down, those who are asked for now
@@ -848,7 +851,7 @@ static void test_who_is_passed_over_is_needed_after_all(void **state)
     begin_apart(c, 6, 20000);
     assert_int_equal(change(c, 0, KEYSPACE), OK);
     assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
-    const struct metadata *m = c->nodes[0].control.metadata;
+    const struct metadata *m = c->nodes[0].control->metadata;
     c->nodes[5].silent = true;
     UNTIL(c, !seen(c, 0, 5)->up, 20);
     assert_int_equal(change(c, 0,
@@ -870,7 +873,7 @@ static void test_who_is_passed_over_is_needed_after_all(void **state)
                          back ? 1 : 3);
         struct member absent;
         if (!back) {
-            assert_true(control_waits_for(&c->nodes[0].control,
+            assert_true(control_waits_for(c->nodes[0].control,
                                           &metadata_current(m)->changes.items[0], &absent));
             assert_int_equal(absent.number, seen(c, 0, 5)->number);
         }
@@ -902,11 +905,11 @@ static void test_one_set_counts_again(void **state)
     step(c, 10000000);
     assert_int_equal(step_of(c), CHANGE_COPY);
     c->nodes[3].silent = false;
-    for (int ms = 0; ms < 20000 && !c->nodes[3].control.left; ms++) {
+    for (int ms = 0; ms < 20000 && !control_has_left(c->nodes[3].control); ms++) {
         do_parts(c);
         step(c, 1000);
     }
-    assert_true(c->nodes[3].control.left);
+    assert_true(control_has_left(c->nodes[3].control));
     end(c);
 }
 
@@ -922,7 +925,7 @@ static void test_who_stays_away_joins_no_more(void **state)
     UNTIL(c, step_of(c) == CHANGE_COPY, 10);
     kill_node(c, 2);
     step(c, 500000000);
-    const struct metadata *m = c->nodes[0].control.metadata;
+    const struct metadata *m = c->nodes[0].control->metadata;
     assert_int_equal(metadata_current(m)->changes.count, 1);
     step(c, 150000000);
     assert_true(metadata_current(m)->changes.count == 0 && metadata_current(m)->members_count == 2);
@@ -949,7 +952,7 @@ static void test_fewer_replicas_in_force(void **state)
     }
     for (int done = 0; done < 2; done++) {
         const struct keyspace *ks =
-            schema_keyspace(c->nodes[1].control.view->schema, bytes_str("k"));
+            schema_keyspace(c->nodes[1].control->view->schema, bytes_str("k"));
         assert_int_equal(replication_factor_total(&ks->replication), done ? 1 : 3);
         assert_int_equal(replication_factor_total(keyspace_shown_replication(ks)), 1);
         for (int ms = 0; ms < 20000 && step_of(c) != CHANGE_WAITING; ms++) {
@@ -968,7 +971,7 @@ static void test_the_first_seed_has_lost_its_disk(void **state)
     static struct cluster c;
     begin_with_two_seeds(&c);
     start(&c, 0);
-    UNTIL(&c, c.nodes[0].control.ready, 3); /* it need not wait for who does not run */
+    UNTIL(&c, control_is_ready(c.nodes[0].control), 3); /* it need not wait for who does not run */
     for (size_t i = 1; i < 4; i++)
         start(&c, i);
     UNTIL(&c, all_ready(&c) && all_agree(&c) && all_up(&c), 3);
@@ -976,9 +979,9 @@ static void test_the_first_seed_has_lost_its_disk(void **state)
     lose_disk(&c.nodes[0]);
     start(&c, 0);
     UNTIL(&c, all_ready(&c) && all_agree(&c), 20);
-    assert_memory_equal(&c.nodes[0].control.view->cluster_id, &c.nodes[1].control.view->cluster_id,
-                        16);
-    assert_int_equal(c.nodes[0].control.view->members_count, 5); /* its former self is one */
+    assert_memory_equal(&c.nodes[0].control->view->cluster_id,
+                        &c.nodes[1].control->view->cluster_id, 16);
+    assert_int_equal(c.nodes[0].control->view->members_count, 5); /* its former self is one */
     end(&c);
 }
 
@@ -990,7 +993,7 @@ static void test_a_founder_says_so_at_once(void **state)
     static struct cluster c;
     begin_with_two_seeds(&c);
     start(&c, 0);
-    struct control *x = &c.nodes[0].control;
+    struct control *x = c.nodes[0].control;
     assert_null(metadata_current(x->metadata));
     control_unreached(x, c.now, address_of(1), true);
     assert_non_null(metadata_current(x->metadata));
@@ -1007,7 +1010,7 @@ static void test_no_seed_answers(void **state)
     begin_with_two_seeds(&c);
     c.seeds_count = 1;
     start(&c, 1);
-    struct buf *notes = &c.nodes[1].control.notes;
+    struct buf *notes = &c.nodes[1].control->notes;
     UNTIL(&c, notes->n > 0, 7);
     buf_u8(notes, 0);
     assert_non_null(strstr((const char *)notes->p, "none of its seeds answers (127.0.0.1:"));
@@ -1029,7 +1032,7 @@ static void test_seeds_start_together(void **state)
         step(&c, 20000);
     }
     UNTIL(&c, all_ready(&c) && all_agree(&c) && all_up(&c), 3);
-    assert_int_equal(c.nodes[3].control.view->members_count, 4);
+    assert_int_equal(c.nodes[3].control->view->members_count, 4);
     end(&c);
 }
 
@@ -1047,8 +1050,8 @@ static void test_two_are_their_own_first_seeds(void **state)
         start(&c, 1 - i % 2);
         start(&c, 2);
         UNTIL(&c, all_ready(&c) && all_agree(&c) && all_up(&c), 5);
-        assert_int_equal(c.nodes[2].control.view->members_count, 3);
-        assert_int_equal(c.nodes[0].control.failed.n + c.nodes[1].control.failed.n, 0);
+        assert_int_equal(c.nodes[2].control->view->members_count, 3);
+        assert_int_equal(c.nodes[0].control->failed.n + c.nodes[1].control->failed.n, 0);
         end(&c);
     }
 }
@@ -1067,12 +1070,12 @@ static void test_a_founder_goes_by_an_old_refusal(void **state)
         step(&c, 2 * LATENCY_US);
         start(&c, 1);
         step(&c, us);
-        control_unreached(&c.nodes[1].control, c.now, address_of(0), true);
+        control_unreached(c.nodes[1].control, c.now, address_of(0), true);
         c.nodes[1].unreached |= 1;
         carry(&c, 1);
         UNTIL(&c, all_ready(&c) && all_agree(&c) && all_up(&c), 5);
-        assert_int_equal(c.nodes[0].control.view->members_count, 2);
-        assert_int_equal(c.nodes[0].control.failed.n + c.nodes[1].control.failed.n, 0);
+        assert_int_equal(c.nodes[0].control->view->members_count, 2);
+        assert_int_equal(c.nodes[0].control->failed.n + c.nodes[1].control->failed.n, 0);
         end(&c);
     }
 }
@@ -1089,14 +1092,14 @@ static void test_one_of_two_founders_gives_way(void **state)
     c.nodes[0].silent = c.nodes[1].silent = true;
     for (size_t i = 0; i < 2; i++) { /* each hears nobody until its time is over */
         c.now.mono.us += 10100000;
-        control_tick(&c.nodes[i].control, c.now);
+        control_tick(c.nodes[i].control, c.now);
         carry(&c, i);
-        assert_int_equal(c.nodes[i].control.view->members_count, 1);
+        assert_int_equal(c.nodes[i].control->view->members_count, 1);
     }
-    control_elsewhere(&c.nodes[0].control, c.now, &(struct elsewhere){.address = address_of(1)});
-    control_elsewhere(&c.nodes[1].control, c.now, &(struct elsewhere){.address = address_of(0)});
-    assert_int_equal(c.nodes[0].control.failed.n, 0);
-    assert_true(c.nodes[1].control.failed.n > 0);
+    control_elsewhere(c.nodes[0].control, c.now, &(struct elsewhere){.address = address_of(1)});
+    control_elsewhere(c.nodes[1].control, c.now, &(struct elsewhere){.address = address_of(0)});
+    assert_int_equal(c.nodes[0].control->failed.n, 0);
+    assert_true(c.nodes[1].control->failed.n > 0);
     end(&c);
 }
 
@@ -1109,18 +1112,18 @@ static void test_a_founder_gives_way(void **state)
     c.nodes[1].silent = true;
     start(&c, 0);
     step(&c, 9900000);
-    assert_null(metadata_current(c.nodes[0].control.metadata));
+    assert_null(metadata_current(c.nodes[0].control->metadata));
     step(&c, 200000);
-    assert_int_equal(c.nodes[0].control.view->members_count, 1);
-    control_elsewhere(&c.nodes[0].control, c.now,
+    assert_int_equal(c.nodes[0].control->view->members_count, 1);
+    control_elsewhere(c.nodes[0].control, c.now,
                       &(struct elsewhere){.address = address_of(2)}); /* no seed */
-    assert_int_equal(c.nodes[0].control.failed.n, 0);
-    control_elsewhere(&c.nodes[0].control, c.now,
+    assert_int_equal(c.nodes[0].control->failed.n, 0);
+    control_elsewhere(c.nodes[0].control, c.now,
                       &(struct elsewhere){.address = address_of(1)}); /* as new, perhaps */
-    assert_int_equal(c.nodes[0].control.failed.n, 0);
+    assert_int_equal(c.nodes[0].control->failed.n, 0);
     step(&c, 10000000);
-    control_elsewhere(&c.nodes[0].control, c.now, &(struct elsewhere){.address = address_of(1)});
-    assert_non_null(memmem(c.nodes[0].control.failed.p, c.nodes[0].control.failed.n,
+    control_elsewhere(c.nodes[0].control, c.now, &(struct elsewhere){.address = address_of(1)});
+    assert_non_null(memmem(c.nodes[0].control->failed.p, c.nodes[0].control->failed.n,
                            "127.0.0.2:7000 belongs to another cluster", 36));
     end(&c);
 }
@@ -1147,13 +1150,13 @@ static void test_a_founder_is_superseded(void **state)
             assert_int_equal(change(c, 0, KEYSPACE), OK);
             assert_int_equal(change(c, 0, "CREATE TABLE k.t (k int PRIMARY KEY)"), OK);
         }
-        struct control *x = &c->nodes[0].control;
+        struct control *x = c->nodes[0].control;
         control_elsewhere(x, c->now,
                           &(struct elsewhere){.address = address_of(5),
                                               .has_dialled = true,
                                               .misses_member = cases[i].misses_member,
                                               .number = cases[i].number});
-        assert_int_equal(control_is_superseded(x), cases[i].is_superseded);
+        assert_int_equal(control_refuses(x, REFUSAL_SUPERSEDED), cases[i].is_superseded);
         assert_int_equal(x->failed.n, 0);
         struct buf strangers = {0};
         control_put_strangers(x, &strangers);
@@ -1178,7 +1181,7 @@ static void start_copy(struct cluster *c, size_t i, size_t of)
 
 static struct address known_address(const struct cluster *c, size_t by, size_t of)
 {
-    return view_member_by_id(c->nodes[by].control.view, &c->nodes[of].node.host_id)->internode;
+    return view_member_by_id(c->nodes[by].control->view, &c->nodes[of].node.host_id)->internode;
 }
 
 static void test_a_node_moves(void **state)
@@ -1189,7 +1192,7 @@ static void test_a_node_moves(void **state)
     kill_node(c, 2);
     start_copy(c, 3, 2);
     UNTIL(c, all_ready(c) && address_equal(known_address(c, 0, 2), address_of(3)), 4);
-    assert_int_equal(c->nodes[3].control.failed.n, 0);
+    assert_int_equal(c->nodes[3].control->failed.n, 0);
     end(c);
 }
 
@@ -1200,16 +1203,16 @@ static void test_a_copy_stops_before_it_serves(void **state)
     struct cluster *c = &cluster;
     begin(c, 3);
     start_copy(c, 3, 2);
-    struct control *copy = &c->nodes[3].control;
+    struct control *copy = c->nodes[3].control;
     step(c, 5000000);
     assert_int_equal(gossip_nodes_count(copy->gossip),
                      1); /* it waits for the outcome of its dial */
-    assert_false(copy->ready);
+    assert_false(control_is_ready(copy));
     control_unreached(copy, c->now, address_of(2), false);
     UNTIL(c, copy->failed.n > 0, 5);
-    assert_false(copy->ready);
+    assert_false(control_is_ready(copy));
     for (size_t i = 0; i < 3; i++) {
-        assert_int_equal(c->nodes[i].control.failed.n, 0);
+        assert_int_equal(c->nodes[i].control->failed.n, 0);
         assert_true(address_equal(known_address(c, i, 2), address_of(2)));
     }
     end(c);
@@ -1235,9 +1238,10 @@ static void test_a_member_stays_where_it_joined(void **state)
                                 .ctx = n};
     struct fail fail = {.arena = &c->arena};
     n->node.rack = bytes_str("rack2");
-    assert_int_equal(control_init(&n->control, &o, NULL, c->now, &fail), ERR_CONFIG);
+    n->control = control_new();
+    assert_int_equal(control_init(n->control, &o, NULL, c->now, &fail), ERR_CONFIG);
     assert_non_null(memmem(fail.message.p, fail.message.n, "\"rack1\"", 7));
-    control_free(&n->control);
+    control_free(n->control);
     end(c);
 }
 
@@ -1252,7 +1256,7 @@ static const char *told(struct cluster *c, size_t node)
 
 static void serve(struct cluster *c, size_t node, bool open)
 {
-    control_serve(&c->nodes[node].control, c->now, open);
+    control_serve(c->nodes[node].control, c->now, open);
     carry(c, node);
 }
 
@@ -1302,7 +1306,7 @@ static void test_a_change_costs_one_round_trip(void **state)
     struct cluster *c = &cluster;
     begin_apart(c, 6, FAR_US);
     step(c, 5000000);
-    assert_int_equal(metadata_current(c->nodes[0].control.metadata)->voters_count, 5);
+    assert_int_equal(metadata_current(c->nodes[0].control->metadata)->voters_count, 5);
     assert_int_equal(change(c, 0, KEYSPACE), OK);
     for (size_t i = 0; i < 6; i++) {
         char text[64];
@@ -1374,11 +1378,11 @@ static void test_two_keys_shut_nobody_out(void **state)
     restart(c, 0, 1);
     restart(c, 1, 2);
     step(c, 20000000);
-    assert_int_equal(c->nodes[0].control.trust, INTERNODE_EITHER);
-    assert_int_equal(c->nodes[1].control.trust, INTERNODE_EITHER);
+    assert_int_equal(c->nodes[0].control->trust, INTERNODE_EITHER);
+    assert_int_equal(c->nodes[1].control->trust, INTERNODE_EITHER);
     restart(c, 1, 1);
-    UNTIL(c, c->nodes[0].control.trust == INTERNODE_CLOSED, 10);
-    UNTIL(c, c->nodes[1].control.trust == INTERNODE_CLOSED, 10);
+    UNTIL(c, c->nodes[0].control->trust == INTERNODE_CLOSED, 10);
+    UNTIL(c, c->nodes[1].control->trust == INTERNODE_CLOSED, 10);
     end(c);
 }
 
@@ -1393,8 +1397,8 @@ static void test_a_superuser_waits_for_the_keys(void **state)
     restart(c, 0, 1);
     restart(c, 1, 1);
     for (size_t i = 0; i < 2; i++) {
-        assert_int_equal(c->nodes[i].control.trust, INTERNODE_CLOSED);
-        assert_non_null(access_role_named(c->nodes[i].control.view->access, bytes_str("root")));
+        assert_int_equal(c->nodes[i].control->trust, INTERNODE_CLOSED);
+        assert_non_null(access_role_named(c->nodes[i].control->view->access, bytes_str("root")));
     }
     end(c);
 }
@@ -1409,8 +1413,8 @@ static void test_the_first_client_finds_the_superuser(void **state)
     c->nodes[0].trust = INTERNODE_CLOSED;
     c->nodes[0].superuser = "$2a$10$N9qo8uLOickgx2ZMRZoMyeIjZAgcfl7p92ldGxad68LJZdL17lhWy";
     start(c, 0);
-    UNTIL(c, c->nodes[0].control.ready, 1);
-    assert_non_null(access_role_named(c->nodes[0].control.view->access, bytes_str("root")));
+    UNTIL(c, control_is_ready(c->nodes[0].control), 1);
+    assert_non_null(access_role_named(c->nodes[0].control->view->access, bytes_str("root")));
     end(c);
 }
 
@@ -1429,12 +1433,12 @@ static void test_no_false_alarm_at_the_first_start(void **state)
     bool was_up[6][6] = {{false}};
     for (int64_t begun = c->now.mono.us; c->now.mono.us < begun + 40000000; step(c, 10000))
         for (size_t i = 0; i < 6; i++) {
-            const struct view *v = c->nodes[i].control.view;
+            const struct view *v = c->nodes[i].control->view;
             for (size_t k = 0; k < 6; k++) {
                 const struct member *m = seen(c, i, k);
                 if (m == NULL)
                     continue;
-                if (was_up[i][k] || c->nodes[i].control.ready)
+                if (was_up[i][k] || control_is_ready(c->nodes[i].control))
                     assert_true(m->up);
                 was_up[i][k] |= m->up;
             }

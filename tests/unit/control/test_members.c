@@ -5,7 +5,7 @@
  * It prints CPU times and asserts none. MEMBERS and TOKENS say how large the cluster is;
  * tests/counts/members.py counts the instructions of take_step() up to each report(). */
 #include "server/cluster/gossip/gossip_codec.h"
-#include "server/control/control.h"
+#include "server/control/control_priv.h"
 #include "server/coord/moves.h"
 
 #include <setjmp.h>
@@ -29,7 +29,7 @@ static struct {
     struct arena arena;
     uint32_t members_count, tokens_count;
     struct node node;
-    struct control control;
+    struct control *control;
     struct gossip *speaker;
     struct metadata *voter;
     struct other others[MEMBERS_MAX];
@@ -83,9 +83,9 @@ __attribute__((noinline)) static void take_step(struct message *m)
 {
     double began = cpu_ms();
     if (m)
-        control_message(&w.control, w.now, m);
+        control_message(w.control, w.now, m);
     else
-        control_tick(&w.control, w.now);
+        control_tick(w.control, w.now);
     double ms = cpu_ms() - began;
     w.cost.all_ms += ms;
     w.cost.step_ms_max = ms > w.cost.step_ms_max ? ms : w.cost.step_ms_max;
@@ -157,9 +157,9 @@ static void say_hello(uint32_t i)
 static void all_serve_the_epoch(void)
 {
     uint8_t epoch[8];
-    store_be64(epoch, w.control.view->epoch);
+    store_be64(epoch, w.control->view->epoch);
     const struct said all[] = {{GOSSIP_EPOCH, bytes_of(epoch, 8)},
-                               {GOSSIP_SCHEMA, bytes_of(w.control.view->schema->version.b, 16)}};
+                               {GOSSIP_SCHEMA, bytes_of(w.control->view->schema->version.b, 16)}};
     for (uint32_t i = 0; i < w.members_count; i++)
         say(i, all, 2);
 }
@@ -210,7 +210,7 @@ static bool take_from_speaker(void)
 
 static void carry(void)
 {
-    for (struct message *m; (m = message_pop(&w.control.out)) || take_from_speaker();)
+    for (struct message *m; (m = message_pop(&w.control->out)) || take_from_speaker();)
         if (m)
             take_from_control(m);
 }
@@ -226,7 +226,7 @@ static void run(int64_t us)
         if (gossip_deadline(w.speaker).us <= w.now.mono.us)
             gossip_tick(w.speaker, w.now);
         carry();
-        for (int turn = 0; turn < 100 && control_deadline(&w.control).us <= w.now.mono.us; turn++) {
+        for (int turn = 0; turn < 100 && control_deadline(w.control).us <= w.now.mono.us; turn++) {
             take_step(NULL);
             carry();
         }
@@ -322,7 +322,8 @@ static void start(uint32_t generation)
                                 .persist = persist,
                                 .load = load};
     struct fail fail = {.arena = &w.arena};
-    assert_int_equal(control_init(&w.control, &o, NULL, w.now, &fail), OK);
+    w.control = control_new();
+    assert_int_equal(control_init(w.control, &o, NULL, w.now, &fail), OK);
     struct metadata_options voter = {.host_id = id_of(SPEAKER),
                                      .cluster_name = w.node.cluster_name,
                                      .attempt_us = ROUND_US,
@@ -335,7 +336,7 @@ static void start(uint32_t generation)
 
 static void stop_node(void)
 {
-    control_free(&w.control);
+    control_free(w.control);
     metadata_free(w.voter);
 }
 
@@ -386,7 +387,7 @@ static void test_at_rest(void **state)
     (void)state;
     all_serve_the_epoch();
     run(24 * ROUND_US);
-    assert_true(w.control.ready && !w.control.view->has_down);
+    assert_true(control_is_ready(w.control) && !w.control->view->has_down);
     report("it starts, and hears of all");
     run(20 * ROUND_US);
     assert_int_equal(w.cost.views, 0);
@@ -407,24 +408,24 @@ static void test_schema(void **state)
 static void test_one_goes_down(void **state)
 {
     (void)state;
-    struct view *before = view_ref(w.control.view);
+    struct view *before = view_ref(w.control->view);
     w.others[7].is_silent = true;
-    gossip_unreached(w.control.gossip, w.now, address_of(7));
+    gossip_unreached(w.control->gossip, w.now, address_of(7));
     take_step(NULL);
     carry();
     assert_int_equal(w.cost.views, 1);
     report("a member goes down");
     for (uint32_t i = 0; i < w.members_count; i++)
-        assert_int_equal(w.control.view->members[i].up, i != 7);
+        assert_int_equal(w.control->view->members[i].up, i != 7);
     assert_ptr_equal(view_keyspace(before, bytes_str("k"))->placement,
-                     view_keyspace(w.control.view, bytes_str("k"))->placement);
+                     view_keyspace(w.control->view, bytes_str("k"))->placement);
     view_unref(before);
 }
 
 static void test_many_join(void **state)
 {
     (void)state;
-    struct schema *schema = schema_ref(w.control.view->schema);
+    struct schema *schema = schema_ref(w.control->view->schema);
     stop_node();
     make_state(schema, JOINERS);
     start(GENERATION + 1);
@@ -433,18 +434,18 @@ static void test_many_join(void **state)
     for (uint32_t i = 0; i < JOINERS; i++)
         say_hello(w.members_count + i);
     run(4 * ROUND_US);
-    const struct changes *q = &metadata_current(w.control.metadata)->changes;
+    const struct changes *q = &metadata_current(w.control->metadata)->changes;
     assert_int_equal(q->step, CHANGE_COPY);
-    assert_int_equal(w.control.view->next->members_count, w.members_count + JOINERS);
+    assert_int_equal(w.control->view->next->members_count, w.members_count + JOINERS);
     report("twenty begin to join");
     /* One that gives up ranges to some of them goes down. */
     uint32_t giver = 2 * DCS;
-    while (!moves_gives_up(w.control.view->next, (member_number)(giver + 1)))
+    while (!moves_gives_up(w.control->view->next, (member_number)(giver + 1)))
         giver++;
     w.others[giver].is_silent = true;
-    gossip_unreached(w.control.gossip, w.now, address_of(giver));
+    gossip_unreached(w.control->gossip, w.now, address_of(giver));
     run(16 * ROUND_US);
-    q = &metadata_current(w.control.metadata)->changes;
+    q = &metadata_current(w.control->metadata)->changes;
     uint32_t planned = 0;
     for (uint8_t i = 0; i < q->count; i++)
         planned += q->items[i].is_planned;

@@ -60,10 +60,10 @@ static void boot(struct world *w)
     open_stores(w, stores);
     w->machines = (struct machines){
         .node = &w->node, .state = stores[0], .loops_count = 1, .random = draw, .ctx = w};
-    struct control_options co = {.phi_threshold = 8};
+    struct control_options co = {.phi_threshold = 8, .functions_enabled = true};
     assert_int_equal(boot_control(&w->machines, &co, w->now, &fail), OK);
-    struct view *view = w->machines.control.view;
-    assert_true(w->machines.control.ready);
+    struct view *view = control_view(w->machines.control);
+    assert_true(control_is_ready(w->machines.control));
     struct commitlog_options o = {.directory = "log",
                                   .segment_bytes = 256 << 10,
                                   .total_bytes_max = 4 << 20,
@@ -230,7 +230,7 @@ void world_advance(struct world *w, int64_t us)
 void world_show_owner(struct world *w, bool ours, uint64_t epoch)
 {
     static const struct token low[] = {{0}}, high[] = {{1}};
-    const struct view *now = w->machines.control.view;
+    const struct view *now = control_view(w->machines.control);
     struct member members[] = {now->members[0],
                                {.number = 2,
                                 .host_id = {{9, 9}},
@@ -255,7 +255,7 @@ void world_show_owner(struct world *w, bool ours, uint64_t epoch)
 struct view *world_neighbour(struct world *w, bool up, struct schema *schema, uint64_t epoch)
 {
     static const struct token theirs[] = {{0}};
-    const struct view *now = w->machines.control.view;
+    const struct view *now = control_view(w->machines.control);
     struct member members[2] = {now->members[0],
                                 {.number = 2,
                                  .host_id = {{9, 9}},
@@ -281,7 +281,7 @@ struct view *world_neighbour(struct world *w, bool up, struct schema *schema, ui
 
 void world_show_neighbour(struct world *w, bool up)
 {
-    const struct view *now = w->machines.control.view;
+    const struct view *now = control_view(w->machines.control);
     world_show(w, world_neighbour(w, up, now->schema, now->epoch + 1));
 }
 

@@ -267,7 +267,7 @@ static void placed_anew_means_new_ids(void **state)
     begin(&w);
     count(&w, 1);
     world_show_neighbour(&w, true);
-    const struct view *alone = w.machines.control.view;
+    const struct view *alone = control_view(w.machines.control);
     struct view *v = w.shards[0].host.coord.view;
     assert_true(view_keyspace(v, bytes_str("k"))->placed_epoch >
                 view_keyspace(alone, bytes_str("k"))->placed_epoch);

@@ -46,7 +46,7 @@ static void answer(struct world *w, struct message *m)
     struct message_write *x = container_of(m, struct message_write, head);
     err_t err = n->fail_next ? ERR_LOST : n->answer;
     n->fail_next -= n->fail_next > 0;
-    if (n->ahead_us && hint_is_useless(w->machines.control.view->schema, x->mutation,
+    if (n->ahead_us && hint_is_useless(control_view(w->machines.control)->schema, x->mutation,
                                        (struct wall_us){w->now.wall.us + n->ahead_us}))
         err = ERR_STALE;
     if (err == OK) {
@@ -290,7 +290,7 @@ static void test_receiver_refuses(void **state)
     struct neighbour n;
     begin(&w, &c, &n);
     const struct table *t =
-        schema_table(w.machines.control.view->schema, bytes_str("k"), bytes_str("short"));
+        schema_table(control_view(w.machines.control)->schema, bytes_str("k"), bytes_str("short"));
     for (int late = 0; late < 2; late++)
         for (uint8_t kind = WRITE_CLIENT; kind <= WRITE_LOCAL; kind++) {
             struct buf b = {0};
@@ -322,7 +322,7 @@ static void forget_answer(struct world *w, struct message *m)
 static void keep_writes(struct world *w, struct message_write kept[WORLD_SHARDS])
 {
     const struct table *t =
-        schema_table(w->machines.control.view->schema, bytes_str("k"), bytes_str("t"));
+        schema_table(control_view(w->machines.control)->schema, bytes_str("k"), bytes_str("t"));
     w->answered = forget_answer;
     for (uint8_t i = 0; i < WORLD_SHARDS; i++) {
         struct buf b = buf_in(&w->arena);
@@ -474,7 +474,7 @@ static void test_own_clock_was_ahead(void **state)
 /* Puts hints for a node into the first shard, which is to look for them. */
 static void put_hints(struct world *w, struct uuid target, int count)
 {
-    const struct schema *s = w->machines.control.view->schema;
+    const struct schema *s = control_view(w->machines.control)->schema;
     const struct table *hints = local_hints_table(s),
                        *t = schema_table(s, bytes_str("k"), bytes_str("t"));
     struct coord_env *e = &w->shards[0].host.coord;
@@ -525,7 +525,7 @@ static void begin_id(const struct world *w, int i, uint8_t *id)
  * row has that value, unless it is null. */
 static void leave_batch_with(struct world *w, const char *table, struct bytes value)
 {
-    const struct schema *s = w->machines.control.view->schema;
+    const struct schema *s = control_view(w->machines.control)->schema;
     const struct table *t = schema_table(s, bytes_str("k"), bytes_str(table));
     struct bytes mutations[2];
     for (uint8_t i = 0; i < 2; i++) {
@@ -619,7 +619,7 @@ static void test_replay(void **state)
 /* Shows the neighbour in a view that shares no table with those before it. */
 static void show_anew(struct world *w, uint64_t epochs_later)
 {
-    const struct view *v = w->machines.control.view;
+    const struct view *v = control_view(w->machines.control);
     struct buf b = buf_in(&w->arena);
     struct schema *s;
     schema_encode(v->schema, &b);
@@ -747,7 +747,7 @@ static void test_replays_are_concurrent_and_bounded(void **state)
  * that it has taken. */
 static size_t write_until_overloaded(struct world *w, bool removes)
 {
-    const struct table *t = local_batches_table(w->machines.control.view->schema);
+    const struct table *t = local_batches_table(control_view(w->machines.control)->schema);
     struct buf b = {0};
     size_t taken = 0;
     err_t err = OK;
@@ -804,7 +804,8 @@ static int looks_among(int ended)
         if (token_of_key(bytes_of(id, 16)).value >= of_batch.value)
             continue;
         ended--;
-        batch_put_removal(&b, local_batches_table(w.machines.control.view->schema), id, w.now.wall);
+        batch_put_removal(&b, local_batches_table(control_view(w.machines.control)->schema), id,
+                          w.now.wall);
         for (int k = 0; k < WORLD_SHARDS; k++)
             assert_int_equal(store_write(w.shards[k].store, buf_bytes(&b), true, &seq), OK);
         buf_free(&b);
@@ -839,7 +840,7 @@ static void test_batches_are_handed_over(void **state)
     begin(&w, &c, &n);
     leave_batch(&w, "t");
     client_close(&c);
-    const struct view *now = w.machines.control.view;
+    const struct view *now = control_view(w.machines.control);
     struct view *v = world_neighbour(&w, true, now->schema, now->epoch + 1);
     v->members[v->self].is_leaving = true;
     v->members[v->self].takes_clients = false;

@@ -29,7 +29,7 @@ static void remote(struct world *w, struct message *m)
 static struct view *view_of(struct world *w, enum shown what, uint64_t epoch)
 {
     static const struct token theirs[] = {{THEIRS}};
-    const struct view *now = w->machines.control.view;
+    const struct view *now = control_view(w->machines.control);
     struct member members[] = {now->members[0],
                                {.number = 2,
                                 .host_id = {{9, 9}},

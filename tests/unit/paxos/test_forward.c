@@ -46,7 +46,7 @@ static void answered(struct world *w, struct message *m)
 static void show(struct world *w, uint32_t members_count)
 {
     static const struct token theirs[] = {{INT64_MAX / 2}};
-    const struct view *now = w->machines.control.view;
+    const struct view *now = control_view(w->machines.control);
     struct member members[2] = {now->members[0],
                                 {.number = 2,
                                  .host_id = {{9, 9}},

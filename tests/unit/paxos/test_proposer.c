@@ -32,7 +32,8 @@ static bool can_read(struct world *w, const struct neighbour *n, const struct as
     if (n->rows_max == 0 || a->what != ROUND_PREPARE)
         return true;
     assert_int_equal(
-        read_command_decode(a->command, w->machines.control.view->schema, &w->arena, &c), OK);
+        read_command_decode(a->command, control_view(w->machines.control)->schema, &w->arena, &c),
+        OK);
     return c.slices_count <= n->rows_max;
 }
 
@@ -131,7 +132,7 @@ static void a_truncated_table_takes_nothing_along(void **state)
     client_open(&last, &w, owner, 4);
     client_open(&behind, &w, (uint16_t)((owner + 1) % WORLD_SHARDS), 4);
     create_schema(&first, 2, "CREATE TABLE k.t (a int PRIMARY KEY, v int, w int)");
-    struct view *before = w.machines.control.view;
+    struct view *before = control_view(w.machines.control);
     struct schema *after = truncated(before->schema);
     struct view *v = world_neighbour(&w, true, after, before->epoch + 2);
     world_show_neighbour(&w, true);
@@ -330,7 +331,7 @@ static void a_read_from_before_the_votes(void **state)
 static void show_two_neighbours(struct world *w, bool second_leaves)
 {
     static const struct token second[] = {{INT64_MAX / 2}}, third[] = {{INT64_MAX / 2 + 1}};
-    const struct view *now = w->machines.control.view;
+    const struct view *now = control_view(w->machines.control);
     struct member members[3] = {now->members[0], now->members[0], now->members[0]};
     for (uint8_t i = 1; i < 3; i++) {
         members[i].number = i + 1u;

@@ -47,7 +47,7 @@ static void send_ask(struct ask a, int part)
                                      .verb = VERB_PAXOS,
                                      .needs_reply = true,
                                      .deadline = MONO_NEVER,
-                                     .epoch = w.machines.control.view->epoch};
+                                     .epoch = control_view(w.machines.control)->epoch};
     ask_put(&question.request, &a);
     is_answered = false;
     message_push(&w.queue, &question.head);
@@ -123,7 +123,7 @@ static int begin(void **state)
     client_query(&c, "INSERT INTO k.t (a, v) VALUES (1, 1)");
     client_query(&c, "INSERT INTO j.t (a, v) VALUES (2, 1)");
     world_advance(&w, STEP_US);
-    const struct view *v = w.machines.control.view;
+    const struct view *v = control_view(w.machines.control);
     struct buf parts = buf_in(&w.arena);
     intent_begin_parts(&parts, v->epoch, 2);
     for (int i = P; i <= Q; i++) {

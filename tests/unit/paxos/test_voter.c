@@ -27,7 +27,7 @@ static void answered(struct world *w, struct message *m)
 // Sends the question in m. Its table and token are filled in here.
 static bool is_answered_in(struct world *w, struct message_bytes *m, struct ask a)
 {
-    const struct view *v = w->machines.control.view;
+    const struct view *v = control_view(w->machines.control);
     const struct table *t = schema_table(v->schema, bytes_str("k"), bytes_str("t"));
     a.token = token_of_key(a.key);
     a.table_id = t->id;
@@ -120,7 +120,7 @@ static void promises_outlast_power(void **state)
     (void)state;
     struct world w;
     begin(&w);
-    assert_true(w.machines.control.view->features >= FEATURE_REFUSALS);
+    assert_true(control_view(w.machines.control)->features >= FEATURE_REFUSALS);
     struct ballot older = in(&w, 500), promised = in(&w, 1000);
     struct bytes k = bytes_of(key, 4), other = bytes_of(other_key, 4);
     assert_false(ask(&w, ROUND_PREPARE, k, promised).refused);
@@ -195,7 +195,7 @@ static void refusals_outlast_power(void **state)
 // Repair brings what others know to be decided, and no questions with it.
 static void repair(struct world *w, struct bytes k, struct ballot decided)
 {
-    const struct schema *s = w->machines.control.view->schema;
+    const struct schema *s = control_view(w->machines.control)->schema;
     const struct table *t = rounds_of(s, bytes_str("k"));
     const struct table *of = schema_table(s, bytes_str("k"), bytes_str("t"));
     const struct column *table_id = table_ck(t, 0);
@@ -243,7 +243,7 @@ static void promises_for_older_programs(void **state)
     struct world w;
     struct bytes k = bytes_of(key, 4);
     begin(&w);
-    struct view *v = w.machines.control.view;
+    struct view *v = control_view(w.machines.control);
     v->features = FEATURE_PROMISES - 1;
     assert_false(ask(&w, ROUND_PREPARE, k, in(&w, 500)).refused);
     w.log_stuck = true;
@@ -399,7 +399,7 @@ static void promises_outlast_a_full_disk(void **state)
 static void fill_memtables(struct world *w, struct bytes k)
 {
     const struct table *t =
-        schema_table(w->machines.control.view->schema, bytes_str("k"), bytes_str("t"));
+        schema_table(control_view(w->machines.control)->schema, bytes_str("k"), bytes_str("t"));
     struct store *s = w->shards[topology_shard(&w->node.topology, token_of_key(k))].store;
     struct buf b = {0};
     err_t err = OK;

@@ -239,7 +239,7 @@ static void give_view(struct world *w, struct view *v)
 
 void repair_world_views(struct repair_world *r, bool moved)
 {
-    struct schema *schema = r->nodes[0].machines.control.view->schema;
+    struct schema *schema = control_view(r->nodes[0].machines.control)->schema;
     r->epoch++;
     for (int n = 0; n < REPAIR_NODES; n++) {
         struct member members[REPAIR_NODES];
@@ -303,7 +303,7 @@ void repair_world_start(struct repair_world *r, int rf)
     client_query(&r->clients[0], text);
     client_query(&r->clients[0], "CREATE TABLE k.t (a int, b int, v text, PRIMARY KEY (a, b))");
     client_query(&r->clients[0], "CREATE TABLE k.u (a int, b int, v text, PRIMARY KEY (a, b))");
-    r->epoch = r->nodes[0].machines.control.view->epoch;
+    r->epoch = control_view(r->nodes[0].machines.control)->epoch;
     repair_world_views(r, false);
     for (int i = 1; i < REPAIR_NODES; i++)
         client_open(&r->clients[i], &r->nodes[i], 1, 4);

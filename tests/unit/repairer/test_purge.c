@@ -164,8 +164,8 @@ static void test_records_last(void **state)
     const char *names[] = {"t", "u"};
     struct uuid ids[2];
     for (int i = 0; i < 2; i++) {
-        const struct table *t =
-            schema_table(w.machines.control.view->schema, bytes_str("k"), bytes_str(names[i]));
+        const struct table *t = schema_table(control_view(w.machines.control)->schema,
+                                             bytes_str("k"), bytes_str(names[i]));
         ids[i] = t->id;
         struct repair_fact f = {.table_id = t->id,
                                 .incarnation = t->incarnation,
@@ -186,7 +186,8 @@ static void test_records_last(void **state)
     client_open(&c, &w, 1, 4);
     for (int k = 0; k < WORLD_SHARDS; k++) {
         assert_int_equal(facts_of(&w.shards[k]), 2);
-        const struct table *t = schema_table_by_id(w.machines.control.view->schema, &ids[0]);
+        const struct table *t =
+            schema_table_by_id(control_view(w.machines.control)->schema, &ids[0]);
         assert_true(horizon_at(w.shards[k].horizons, t, (struct token){3}, 0) ==
                     5000000 - 864000 - 3600);
     }

@@ -28,7 +28,7 @@ static void remote(struct world *world, struct message *m)
 static void show(const struct token *const *tokens, const struct token *const *next_tokens,
                  struct streams *streams)
 {
-    const struct view *now = w.shards[0].host.coord.view, *first = w.machines.control.view;
+    const struct view *now = w.shards[0].host.coord.view, *first = control_view(w.machines.control);
     struct member members[] = {first->members[0],
                                {.number = 2,
                                 .host_id = {{9, 9}},
@@ -66,7 +66,7 @@ static int begin(void **state)
                      "'replication_factor': 1}");
     client_query(&c, "CREATE TABLE k.t (a int PRIMARY KEY, b int) WITH cdc = {'enabled': true}");
     world_advance(&w, 1000 * 1000);
-    show((const struct token *[]){few, most}, NULL, w.machines.control.view->streams);
+    show((const struct token *[]){few, most}, NULL, control_view(w.machines.control)->streams);
     client_query(&c, "INSERT INTO k.t (a, b) VALUES (1, 1)");
     struct cur list = cur_of(attached_list(buf_bytes(&insert)));
     assert_int_equal(mutation_decode(buf_bytes(&insert), &change), OK);
@@ -105,7 +105,7 @@ static void assert_placed(int in_their_stream, int in_another_stream, int batche
 static void a_replica_of_the_stream_stores_the_rows(void **state)
 {
     (void)state;
-    show((const struct token *[]){most, few}, NULL, w.machines.control.view->streams);
+    show((const struct token *[]){most, few}, NULL, control_view(w.machines.control)->streams);
     assert_placed(1, 0, 0);
 }
 
@@ -114,7 +114,7 @@ static void another_node_keeps_them_as_a_batch(void **state)
     (void)state;
     const struct token ours[] = {{rows.token.value - 2}, {rows.token.value - 1}},
                        theirs[] = {rows.token, {rows.token.value + 1}};
-    show((const struct token *[]){ours, theirs}, NULL, w.machines.control.view->streams);
+    show((const struct token *[]){ours, theirs}, NULL, control_view(w.machines.control)->streams);
     assert_placed(0, 0, 1);
 }
 
@@ -125,7 +125,7 @@ static void a_replica_also_stores_rows_that_a_joining_node_needs(void **state)
     const struct token ours[] = {{rows.token.value - 2}, {rows.token.value - 1}},
                        theirs[] = {rows.token, {rows.token.value + 1}};
     show((const struct token *[]){ours, NULL}, (const struct token *[]){ours, theirs},
-         w.machines.control.view->streams);
+         control_view(w.machines.control)->streams);
     assert_placed(1, 0, 1);
 }
 
@@ -134,7 +134,7 @@ static void a_leaving_replica_keeps_the_write_as_a_batch_too(void **state)
 {
     (void)state;
     show((const struct token *[]){most, few}, (const struct token *[]){few, most},
-         w.machines.control.view->streams);
+         control_view(w.machines.control)->streams);
     assert_placed(1, 0, 1);
     struct shard *s = &w.shards[topology_shard(&w.node.topology, change.token)];
     struct bytes list = attached_list(buf_bytes(&s->placed));
@@ -166,7 +166,7 @@ static void the_batch_does_not_count_for_the_size_limit(void **state)
 {
     (void)state;
     show((const struct token *[]){most, few}, (const struct token *[]){few, most},
-         w.machines.control.view->streams);
+         control_view(w.machines.control)->streams);
     assert_int_equal(store_large(16), ERR_INVALID);
     assert_int_equal(store_large(9), OK);
 }
@@ -175,7 +175,7 @@ static void the_batch_does_not_count_for_the_size_limit(void **state)
 static void rows_for_an_ended_generation_reach_all_replicas_of_the_new_one(void **state)
 {
     (void)state;
-    const struct streams *before = w.machines.control.view->streams;
+    const struct streams *before = control_view(w.machines.control)->streams;
     struct stream_generation g = before->generations[0];
     g.begins_ms = w.now.wall.us / 1000 - 500;
     g.ends = (const struct token[]){{INT64_MIN + 1}, {change.token.value - (INT64_C(1) << 54)}};
@@ -232,18 +232,18 @@ static void a_restarted_write_leaves_out_rows_that_were_written_separately(void 
     struct client other;
     client_open(&other, &w, 1, 4);
     client_query(&other, "CREATE TABLE k.u (a int PRIMARY KEY)");
-    show(tokens, NULL, w.machines.control.view->streams);
+    show(tokens, NULL, control_view(w.machines.control)->streams);
     w.remote = hold;
     client_query_send(&c, "BEGIN UNLOGGED BATCH INSERT INTO k.t (a) VALUES (1); "
                           "INSERT INTO k.u (a) VALUES (1); APPLY BATCH");
     answer_write("t", ERR_STALE_EPOCH);
     answer_write("u", ERR_STALE_EPOCH);
-    show(tokens, NULL, w.machines.control.view->streams);
+    show(tokens, NULL, control_view(w.machines.control)->streams);
     answer_write("t", OK);
     answer_write("t_scylla_cdc_log", OK);
     client_query(&other, "ALTER TABLE k.u WITH cdc = {'enabled': true}");
     for (int i = 0; i < 2; i++) /* control has not counted the epochs of the two views above */
-        show(tokens, NULL, w.machines.control.view->streams);
+        show(tokens, NULL, control_view(w.machines.control)->streams);
     answer_write("u", ERR_STALE_EPOCH);
     answer_write("t", OK);
     answer_write("u", OK);

@@ -31,7 +31,7 @@ static void show(bool has_fourth)
 {
     static const struct token ring[] = {
         {INT64_MAX - 1}, {INT64_MAX - 2}, {INT64_MAX - 3}, {INT64_MAX}};
-    const struct view *first = w.machines.control.view;
+    const struct view *first = control_view(w.machines.control);
     struct member members[4];
     for (uint8_t i = 0; i < 4; i++) {
         members[i] = first->members[0];

@@ -27,7 +27,6 @@ static int begin(void **state)
     char text[100];
     world_start(&w);
     w.node.limits.functions = (struct function_limits){INT32_MAX, INT32_MAX};
-    w.machines.control.options.functions_enabled = true;
     client_open(&c, &w, 0, 4);
     client_open(&other, &w, 1, 4);
     client_query(&c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
