@@ -205,6 +205,19 @@ void shard_end_turn(struct shard *s)
         shard_ask_sync(s);
 }
 
+void shard_check_invariants(const struct shard *s)
+{
+    const struct file_job *writer = s->file.writer;
+    file_scheduler_check_invariants(&s->file);
+    /* The last step of a copy only keeps others from writing. */
+    ensure(store_is_busy(s->store) == (writer && writer->calls->class != JOB_CLASS_COPY));
+    ensure((s->flush_work != NULL) == (writer == &s->flush));
+    ensure((s->purge_work != NULL) == (writer == &s->purge));
+    /* Each write that waits gets another try in this turn. */
+    ensure(gate_held_writes(s->gate, s->id) == 0 && s->queued_writes <= s->gate->count);
+    ensure(store_is_full(s->store) || !log_has_failed(s));
+}
+
 void shard_tick(struct shard *s)
 {
     if (log_has_failed(s) && !(s->log_out & LOG_BATCH) && s->log_retry.us <= s->host.now.mono.us)

@@ -182,6 +182,8 @@ void shard_begin_turn(struct shard *s, struct now now);
 /* Takes a request to this shard, or the reply to one of its own. */
 void shard_message(struct shard *s, struct message *m);
 void shard_end_turn(struct shard *s);
+/* Aborts if an invariant of its jobs or writes is violated. For tests, after shard_end_turn(). */
+void shard_check_invariants(const struct shard *s);
 /* True if there is something for the log, which has nothing of the shard's now. */
 bool shard_wants_log(const struct shard *s);
 /* Hands it over, once shard_wants_log() says so. */

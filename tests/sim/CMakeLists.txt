@@ -23,6 +23,9 @@ set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq
     upkeep_check_ended store_check_end overload_serve turn_end)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})
+# For check_invariants.c.
+list(APPEND wraps coord_read_reply coord_read_tick shard_end_turn control_message control_tick
+    voter_serve ask_put_reply)
 target_link_libraries(helenus-sim PRIVATE run connection helenus_quick_link)
 foreach(name ${wraps})
     target_link_options(helenus-sim PRIVATE -Wl,--wrap=${name})

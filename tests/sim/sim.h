@@ -737,6 +737,8 @@ void check_bounds(struct sim *s);
 /* Fails if the thread has work that its timer does not cover. Call it when turn_end() has returned
  * true. */
 void check_deadlines(const struct sim_thread *t);
+/* Forgets the votes of the previous run. */
+void check_invariants_begin(void);
 /* All nodes are members, and nobody joins any more. */
 void check_members(struct sim *s);
 /* All others have that node as up, and as stuck. */

@@ -287,6 +287,7 @@ uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s)
     sim_workloads_draw(s);
     sim_level_begin(s);
     coverage_begin();
+    check_invariants_begin();
     if (s->trace)
         describe_options(s);
     s->events_max *= 1 + sim_large / 32;

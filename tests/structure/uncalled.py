@@ -18,9 +18,11 @@ TOP = ["cql", "storage", "repair", "server", "client", "tools"]
 # functions → why only tests call it
 FOR_TESTS = {
     r"disk_sim_\w+": "the simulated disk",
+    r"(coord_read|shard|control)_check_invariants": "the simulator calls them after each event",
     "cql_parse_(term|type)|type_from_json": "a way for fuzzers straight into a parser",
     "directory_close|edit_history_set_max": "what a process does by ending, or never changes",
     "auto_repair_of|repairer_of|connection_outstanding|internode_listener_port|kv_ahead_page"
+    "|control_passes_members_over"
     "|permits_lent|repair_records_next|store_tree_wanted": "a look at a state that is private",
     "cluster_command_name|nodetool_help_synopsis|decimal_precision": "what others are checked by",
 }
