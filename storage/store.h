@@ -471,7 +471,9 @@ struct store_spread {
 };
 /* Returns the least number that counts in the bucket. */
 uint64_t store_spread_value(uint32_t bucket);
-/* Returns that value of the bucket that has the quantile q, or 0 if nothing was counted. */
+/* Returns the bucket of any histogram that has the quantile q, or 0 if nothing was counted. */
+uint32_t bucket_of_quantile(const uint64_t *counts, uint32_t buckets, double q);
+/* Returns the store_spread_value() of that bucket. */
 uint64_t store_spread_quantile(const struct store_spread *x, double q);
 
 /* What was done with one table in this shard since the start, but for what the level has. */

@@ -54,17 +54,22 @@ uint64_t store_spread_value(uint32_t bucket)
     return bucket < 2 ? bucket : (2 + (bucket & 1)) * (1ull << (bucket / 2 - 1));
 }
 
-uint64_t store_spread_quantile(const struct store_spread *x, double q)
+uint32_t bucket_of_quantile(const uint64_t *counts, uint32_t buckets, double q)
 {
     uint64_t all = 0, below = 0;
-    for (uint32_t i = 0; i < SPREAD_BUCKETS; i++)
-        all += x->counts[i];
-    for (uint32_t i = 0; i < SPREAD_BUCKETS; i++) {
-        below += x->counts[i];
+    for (uint32_t i = 0; i < buckets; i++)
+        all += counts[i];
+    for (uint32_t i = 0; i < buckets; i++) {
+        below += counts[i];
         if (below && (double)below >= q * (double)all)
-            return store_spread_value(i);
+            return i;
     }
     return 0;
+}
+
+uint64_t store_spread_quantile(const struct store_spread *x, double q)
+{
+    return store_spread_value(bucket_of_quantile(x->counts, SPREAD_BUCKETS, q));
 }
 
 void store_count_read(struct store *s, const struct table *t, const struct read_sources *from)
@@ -87,7 +92,8 @@ void store_count_read(struct store *s, const struct table *t, const struct read_
         c->now.tombstones_max = from->tombstones_read;
     spread_count(&c->rows, from->rows_read);
     spread_count(&c->tombstones, from->tombstones_read);
-    spread_count(&c->runs_searched, from->runs_searched);
+    if (from->runs_searched) /* store_table_stats() derives the reads that searched none */
+        spread_count(&c->runs_searched, from->runs_searched);
 }
 
 void store_stats(const struct store *s, struct store_stats *out)
@@ -153,6 +159,9 @@ void store_table_stats(const struct store *s, const struct table *t, struct stor
             .rows = c->rows,
             .tombstones = c->tombstones,
             .runs_searched = c->runs_searched};
+        out->runs_searched.counts[0] = out->reads;
+        for (uint32_t i = 1; i < SPREAD_BUCKETS; i++)
+            out->runs_searched.counts[0] -= out->runs_searched.counts[i];
     }
     const struct level_table *l = catalogue_record(&s->tables, t);
     if (l) {

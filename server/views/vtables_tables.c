@@ -157,13 +157,7 @@ static double value_of(int what, uint32_t bucket)
 
 static double quantile(const struct numbers *n, int what, uint64_t count, double q)
 {
-    uint64_t before = 0, wanted = (uint64_t)ceil(q * (double)count);
-    for (uint32_t i = 0; i < HISTOGRAM_BUCKETS; i++) {
-        before += n->counts[i];
-        if (before && before >= wanted)
-            return value_of(what, i);
-    }
-    return 0;
+    return count ? value_of(what, bucket_of_quantile(n->counts, HISTOGRAM_BUCKETS, q)) : 0;
 }
 
 /* Three digits behind the point, as Cassandra shows these. */
