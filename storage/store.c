@@ -309,7 +309,6 @@ err_t store_open_table(struct kv_env *e, uint32_t shard, uint64_t hash_seed,
     k->borrows = true;
     k->hash_seed = hash_seed;
     k->has_blocks = record->blocks.packing.way != PACK_NONE;
-    k->has_writer = true; /* that of e: the reader is renewed for each read */
     err_t err = kv_reader_new(e, &k->reader);
     if (err != OK) {
         store_close(k);
@@ -331,6 +330,7 @@ err_t store_open_kept(struct store *s, const struct table *t, struct store **out
     if (err != OK)
         return fail_set(fail, err, "shard %u: %s", s->options.shard, kv_error_text(s->env));
     k->has_blocks = s->has_blocks;
+    k->has_writer = true; /* that of s: the reader is renewed for each read */
     const struct run_list *runs = run_lists_find(&s->tables.runs, record->kv_slot);
     if (runs) {
         /* It maps the files anew, so that it does not depend on when s removes them. */
