@@ -126,7 +126,7 @@ static void ask_for_purge(struct shard *s)
         s->purge_due.us = now.mono.us + s->node->purge_period_us;
     if (!s->purge_walking && store_wants_walk(s->store, now))
         s->purge_due = now.mono;
-    if (now.mono.us >= s->purge_due.us && s->purge_work == NULL && !s->draining)
+    if (now.mono.us >= s->purge_due.us && s->purge_work == NULL && !s->is_drained)
         file_job_ask(&s->purge, false);
 }
 
@@ -166,7 +166,7 @@ static err_t step_purge(struct file_job *j, int64_t budget_us, bool *done, struc
 
 void shard_purge(struct shard *s, struct message *m)
 {
-    if (s->draining) {
+    if (s->is_drained) {
         message_reply(&s->out, m, ERR_CANCELLED);
         return;
     }
@@ -294,6 +294,7 @@ void shard_end_drain(struct shard *s)
 void shard_drain(struct shard *s, struct message *m)
 {
     s->draining = m;
+    s->is_drained = true;
     s->flush_now = true;
     s->flush_retry = s->host.now.mono;
     answer_purges(s, &s->purge_asks, ERR_CANCELLED);

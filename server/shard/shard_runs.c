@@ -88,7 +88,7 @@ static void begin_sweeps(struct sweep_wait *w)
     }
     if (!is_pending(w))
         end_wait(w, OK);
-    else if (s->runs.is_drained)
+    else if (s->is_drained)
         end_wait(w, ERR_CANCELLED);
     else
         s->runs.due = s->host.now.mono;
@@ -105,7 +105,7 @@ static void flush_reply(struct sender *sender, struct message *m)
 
 void shard_sweep(struct shard *s, struct message *m, const struct sweep_ask *ask)
 {
-    if (s->runs.is_drained) {
+    if (s->is_drained) {
         message_reply(&s->out, m, ERR_CANCELLED);
         return;
     }
@@ -172,7 +172,7 @@ static bool delays_writes(const struct file_job *job)
 
 void shard_runs_look(struct shard *s)
 {
-    if (!s->runs.is_drained && !s->runs.waits_to_retry)
+    if (!s->is_drained && !s->runs.waits_to_retry)
         s->runs.due = s->host.now.mono;
 }
 
@@ -189,7 +189,7 @@ static void end(struct file_job *job, err_t err)
                                result.input_bytes, result.written_bytes);
     end_waits(s, err);
     s->runs.waits_to_retry = err != OK;
-    if (!s->runs.is_drained)
+    if (!s->is_drained)
         s->runs.due.us = s->host.now.mono.us + (err == OK ? 0 : RETRY_US);
     if (file_job_is_writer(job))
         shard_each_part(p, s, flushed) p->calls->flushed(p);
@@ -265,7 +265,6 @@ void shard_runs_init(struct shard *s)
 
 void shard_runs_drain(struct shard *s)
 {
-    s->runs.is_drained = true;
     s->runs.due = MONO_NEVER;
     file_job_withdraw(&s->runs.job);
     end_waits(s, ERR_CANCELLED);

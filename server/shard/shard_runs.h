@@ -16,7 +16,6 @@ struct shard_runs {
     struct mono_us due;
     /* True from a failed job until `due`. */
     bool waits_to_retry;
-    bool is_drained;
     /* Of struct sweep_wait. */
     struct list waits;
 };
