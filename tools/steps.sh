@@ -4,8 +4,8 @@
 # tools/soak.
 #
 # A step tells its result through files, so it may run in the background. steps_begin sets `logs`
-# and `scratch`; the caller sets `python` and `filter`, and `skips_fail=true` if a skipped test is
-# a failure.
+# and `scratch`; the caller sets `python` and `filter`, and `strict=true` if a skipped or unsteady
+# test is a failure.
 
 unsteady_max=5 # end-to-end tests that fail: more of them are no accident
 
@@ -86,7 +86,10 @@ logged()
     local step=$1 limit_s=$2 status=0
     shift 2
     : >"$scratch/running/$step"
-    timeout -k 10 "$limit_s" "$@" >"$logs/$step.log" 2>&1 </dev/null &
+    (
+        TIMEFORMAT='%0U + %0S'
+        time timeout -k 10 "$limit_s" "$@" >"$logs/$step.log" 2>&1 </dev/null
+    ) 2>"$scratch/$step.cpu" &
     # Only `wait` hears ctrl-C at once.
     wait $! || status=$?
     rm -f "$scratch/running/$step"
@@ -100,9 +103,11 @@ logged()
 # when anything in it failed. START is what SECONDS was when it began.
 report()
 {
+    local cpu
+    cpu=$(grep -sxE '[0-9]+ \+ [0-9]+' "$scratch/$1.cpu" || echo 0)
     echo "$1 $2 $3" >>"$scratch/results"
-    say "$(printf '%s  %-22s %5d passed %5d failed %6d s' "$(clock)" "$1" "$2" "$3" \
-        $((SECONDS - $4)))"
+    say "$(printf '%s  %-22s %5d passed %5d failed %6d s %6d s CPU' "$(clock)" "$1" "$2" "$3" \
+        $((SECONDS - $4)) $((cpu)))"
     if [ "$3" -gt 0 ]; then
         echo "---- the end of $logs/$1.log"
         grep -avE '\.\.\. +Passed |^ +Start +[0-9]+: |\] PASSED ' "$logs/$1.log" | tail -n 60
@@ -228,7 +233,12 @@ verdict()
         echo "skipped $n: $reason"
         skipped=$((skipped + n))
     done <"$scratch/skipped"
-    if ${skips_fail:-false} && [ $skipped -gt 0 ]; then
+    if ${strict:-false} && [ -n "$unsteady" ]; then
+        failures+=("unsteady tests")
+        passed=$((passed - unsteady))
+        failed=$((failed + unsteady))
+    fi
+    if ${strict:-false} && [ $skipped -gt 0 ]; then
         failures+=("skipped tests")
         failed=$((failed + skipped))
     fi

@@ -75,6 +75,12 @@ def test_the_second_try_is_named(run):
                           '2 passed, 0 failed, 0 skipped, 1 unsteady']
 
 
+def test_a_strict_run_fails_on_a_second_try(run):
+    status, lines = run('strict=true; run_pytest some 60 test_some.py', 'not bad')
+    assert status == 1
+    assert lines[-2:] == ['failed: unsteady tests', '1 passed, 1 failed, 0 skipped, 1 unsteady']
+
+
 def test_what_fails_twice_has_failed(run):
     status, lines = run('run_pytest some 60 test_some.py')
     assert status == 1
@@ -89,10 +95,10 @@ def test_a_step_in_the_background_counts(run, step):
     assert status == 1 and lines[-2:] == ['failed: it', '1 passed, 1 failed, 0 skipped']
 
 
-@pytest.mark.parametrize('skips_fail, failed', [('false', 0), ('true', 2)])
-def test_skipped_tests_are_counted_and_named(run, tmp_path, skips_fail, failed):
+@pytest.mark.parametrize('strict, failed', [('false', 0), ('true', 2)])
+def test_skipped_tests_are_counted_and_named(run, tmp_path, strict, failed):
     (tmp_path / 'test_skipping.py').write_text(SKIPPING)
-    status, lines = run(f'skips_fail={skips_fail}; run_one good 60 true; '
+    status, lines = run(f'strict={strict}; run_one good 60 true; '
                         'run_pytest some 60 test_skipping.py')
     assert 'skipped 2: test_skipping.py:6: no moon' in lines
     assert (status, lines[-1]) == (bool(failed), f'1 passed, {failed} failed, 2 skipped')
