@@ -48,6 +48,10 @@ bool plant_set(const char *name, bool harmless, struct mix_wish *wish)
         ensure(mix_wish_add(wish, bytes_of(at, n)));
         at += n;
     }
+    struct mix_wish small = *wish;
+    small.forced |= MIX(SMALL);
+    if (mix_is_possible(&small))
+        *wish = small;
     return true;
 }
 

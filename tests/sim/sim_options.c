@@ -7,6 +7,10 @@ enum {
     RANGES_MAX = 16, /* see make_smaller() */
     SHARDS_MAX = 3,
     CHANGING_MAX = 3, /* nodes that join, or go */
+    /* The small profile. It gets one more node whenever so many clusters have not fitted the mix. */
+    SMALL_NODES = 3,
+    SMALL_TRIES = 200,
+    SMALL_TOKENS_MAX = 3,
     SECOND = 1000000,
 };
 
@@ -34,17 +38,18 @@ static void draw_fates(struct sim_options *o, struct prng *r)
     }
 }
 
-/* Of each datacenter as many nodes are there throughout as it has replicas. */
-static void draw_members(struct sim *s, struct prng *r)
+/* Of each datacenter as many nodes are there throughout as it has replicas. In the small profile, small_nodes are there throughout. */
+static void draw_members(struct sim *s, uint32_t small_nodes, struct prng *r)
 {
     struct sim_options *o = &s->options;
-    uint32_t changing = (uint32_t)sim_between(r, 1, CHANGING_MAX);
+    uint32_t changing = sim_has(s, MIX(SMALL)) ? 1 : (uint32_t)sim_between(r, 1, CHANGING_MAX);
     o->late_nodes = sim_has(s, MIX(JOINS)) ? changing : 0;
     o->going = sim_has(s, MIX(LEAVES) | MIX(REMOVALS) | MIX(REPLACEMENTS)) ? changing : 0;
     o->dcs_count = sim_has(s, MIX(DATACENTERS)) ? (uint32_t)sim_between(r, 2, SIM_DCS_FEW) : 1;
     uint32_t least = o->dcs_count + o->late_nodes + o->going;
-    o->nodes_count = sim_has(s, MIX(ONE_NODE))
-                         ? 1
+    o->nodes_count = sim_has(s, MIX(ONE_NODE)) ? 1
+                     : sim_has(s, MIX(SMALL))
+                         ? small_nodes + o->late_nodes + o->going
                          : (uint32_t)sim_between(r, least < 2 ? 2 : least, SIM_NODES_FEW);
     uint32_t staying = o->nodes_count - o->late_nodes - o->going;
     for (uint32_t d = 0; d < SIM_DCS_MAX; d++) {
@@ -161,16 +166,17 @@ static void make_smaller(struct sim *s, struct prng *r)
 static void draw_cluster(struct sim *s, struct prng *r)
 {
     struct sim_options *o = &s->options;
-    for (int tries = 0; tries == 0 || !fits(s); tries++) {
+    for (uint32_t tries = 0; tries == 0 || !fits(s); tries++) {
         if (tries == 100000)
             sim_fail(s, "no cluster fits its mix");
-        draw_members(s, r);
+        draw_members(s, SMALL_NODES + tries / SMALL_TRIES % (SIM_NODES_FEW - SMALL_NODES), r);
         draw_levels(o, r);
     }
-    o->num_tokens = (uint32_t)sim_between(r, 1, 16);
+    bool is_small = sim_has(s, MIX(SMALL));
+    o->num_tokens = (uint32_t)sim_between(r, 1, is_small ? SMALL_TOKENS_MAX : 16);
     for (uint32_t i = 0; i < o->nodes_count; i++) {
         o->node_rack[i] = (uint8_t)prng_below(r, 3);
-        o->node_shards[i] = draw_shards(r);
+        o->node_shards[i] = is_small ? (uint16_t)sim_between(r, 1, 2) : draw_shards(r);
     }
     make_smaller(s, r);
     for (uint32_t i = 0; i < o->nodes_count; i++) {
