@@ -23,7 +23,6 @@ enum { PROGRESS_S = 60 };
 
 struct options {
     uint64_t seed, seeds;
-    uint64_t begin; /* which of them is the first to run: where a planted bug was found before */
     uint64_t jobs, seconds; /* no seed is begun after so many; 0: no limit */
     bool trace, harmless, reports;
     const char *plant, *coverage_path;
@@ -106,16 +105,11 @@ static void run_seed(const struct options *o, uint64_t seed, struct progress *p)
     p->course += hash;
 }
 
-static uint64_t seed_at(const struct options *o, uint64_t turn)
-{
-    return o->seed + (o->begin + turn) % o->seeds;
-}
-
 static void run_job(const struct options *o, struct shared *all, struct progress *p)
 {
     while ((o->seconds == 0 || seconds() - o->began_s < (double)o->seconds) &&
            (p->at = all->next++) < o->seeds)
-        run_seed(o, seed_at(o, p->at), p);
+        run_seed(o, o->seed + p->at, p);
 }
 
 static pid_t start_job(const struct options *o, struct shared *all, int job)
@@ -230,7 +224,7 @@ static void end_jobs(struct pool *x)
 
 static void say_failure(const struct options *o, const struct progress *p, int status)
 {
-    unsigned long long seed = seed_at(o, p->at);
+    unsigned long long seed = o->seed + p->at;
     struct buf flags = {0};
     if (WIFSIGNALED(status))
         printf("seed %llu failed: signal %d%s\n", seed, WTERMSIG(status),
@@ -375,9 +369,6 @@ int main(int argc, char **argv)
         return 2;
     if (o.reports)
         return coverage_print(o.coverage, true) > 0;
-    uint64_t known = o.plant ? plant_seed() : 0;
-    if (known >= o.seed && known - o.seed < o.seeds)
-        o.begin = known - o.seed;
     if (o.seeds > 1)
         return run_all(&o);
     static struct progress p; /* in this very process, for a debugger */

@@ -11,10 +11,9 @@
 
 static const struct {
     const char *name;
-    uint64_t seed;
     const char *mix;
 } plants[] = {
-#define X(name, text, seed, mix) {text, seed, mix},
+#define X(name, text, mix) {text, mix},
 #include "tests/sim/plants.def"
 #undef X
 };
@@ -53,11 +52,6 @@ bool plant_set(const char *name, bool harmless, struct mix_wish *wish)
     if (mix_is_possible(&small))
         *wish = small;
     return true;
-}
-
-uint64_t plant_seed(void)
-{
-    return plants[sought].seed;
 }
 
 const char *plant_name(uint32_t i)

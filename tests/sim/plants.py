@@ -1,69 +1,82 @@
 #!/usr/bin/env python3
-"""Proves the simulator's checks: each bug that it can plant is found.
+"""Proves the simulator's checks: each bug that it can plant must be found.
 
-    plants.py HELENUS_SIM [--seeds N] [--jobs N] [--update] [BUG ...]
-
-Seeds 1 to N are tried, first the one that plants.def names, which finds its bug at once as long
-as the simulator takes the same course. It must pass without the bug: else it proves nothing.
---update writes there which seed found it this time.
+Without names, all bugs are tried. The seed that finds a bug must pass with --harmless, or it
+proves nothing. The CPU time that is printed is that of the search, without this control run.
 """
 import argparse
-import pathlib
+import os
 import re
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from typing import NamedTuple
 
-DEFINITIONS = pathlib.Path(__file__).with_name("plants.def")
+# A bug that needs more seeds than this should get options or faults that aim at it.
+SEEDS_GOAL = 20
 
 
-def bugs(program):
+class Search(NamedTuple):
+    bug: str
+    seeds: int
+    cpu_s: float
+    proves: bool
+    message: str
+
+
+def all_bugs(program):
     usage = subprocess.run([program, "--help"], capture_output=True, text=True).stderr
     return usage.split("planted:")[1].split()
 
 
-def update(bug, seed):
-    text = DEFINITIONS.read_text()
-    DEFINITIONS.write_text(re.sub(rf'("{bug}", )\d+', rf"\g<1>{seed}", text))
+def simulate(program, *flags):
+    """Returns the exit status, the output and the CPU seconds of the simulator."""
+    with subprocess.Popen([program, *map(str, flags)], stdout=subprocess.PIPE,
+                          stderr=subprocess.DEVNULL, text=True, errors="replace") as process:
+        output = process.stdout.read()
+        _, status, usage = os.wait4(process.pid, 0)
+    return status, output, usage.ru_utime + usage.ru_stime
+
+
+def search(o, bug):
+    status, output, cpu_s = simulate(o.program, "--plant", bug, "--seed", o.seed,
+                                     "--seeds", o.seeds)
+    failure = re.search(r"^seed (\d+) failed.*", output, re.M)
+    if not failure:
+        return Search(bug, o.seeds, cpu_s, False, "THE SIMULATOR FAILS" if status else "NOT FOUND")
+    seed, flaw = int(failure[1]), ""
+    if re.search(r"failed: signal (11|27)", failure[0]):
+        flaw = "CRASH OR HANG: "
+    elif simulate(o.program, "--plant", bug, "--seed", seed, "--harmless")[0]:
+        flaw = "FAILS WITHOUT THE BUG: "
+    return Search(bug, seed - o.seed + 1, cpu_s, not flaw, flaw + failure[0][:120])
 
 
 def main():
-    p = argparse.ArgumentParser()
-    p.add_argument("program")
-    p.add_argument("--seeds", default="500")
-    p.add_argument("--jobs", type=int, default=2)
-    p.add_argument("--update", action="store_true")
+    p = argparse.ArgumentParser(description=__doc__)
+    p.add_argument("program", help="the path of helenus-sim")
+    p.add_argument("--seed", type=int, default=1, metavar="START", help="the first seed")
+    p.add_argument("--seeds", type=int, default=500, help="the most seeds to try for each bug")
+    p.add_argument("--jobs", type=int, default=2, help="how many bugs to search for at once")
     p.add_argument("bug", nargs="*")
     o = p.parse_intermixed_args()
-    missed, failing = [], []
+    known = all_bugs(o.program)
+    if unknown := [bug for bug in o.bug if bug not in known]:
+        p.error(f"no such bug: {' '.join(unknown)}")
 
-    def look_for(bug):
-        run = subprocess.run([o.program, "--seed", "1", "--seeds", o.seeds, "--plant", bug],
-                             capture_output=True, text=True)
-        found = run.returncode and re.search(r"^seed (\d+) failed.*", run.stdout, re.M)
-        if not found:
-            return bug, None, False
-        if re.search(r"failed: signal (11|27)", found.group(0)):  # a crash or a hang
-            return bug, found, False
-        harmless = subprocess.run([o.program, "--seed", found.group(1), "--plant", bug,
-                                   "--harmless"], stdout=subprocess.DEVNULL)
-        return bug, found, harmless.returncode == 0
-
+    searches = []
     with ThreadPoolExecutor(o.jobs) as pool:
-        for bug, found, proves in pool.map(look_for, o.bug or bugs(o.program)):
-            print(f"{bug}: {found.group(0)[:120] if found else 'not found'}", flush=True)
-            if not found:
-                missed.append(bug)
-            elif not proves:
-                failing.append(bug)
-            elif o.update:
-                update(bug, found.group(1))
-    if missed:
-        print(f"not found within {o.seeds} seeds: {' '.join(missed)}")
-    if failing:
-        print(f"found by a crash, a hang, or seeds that fail without them: {' '.join(failing)}")
-    if missed or failing:
-        sys.exit(1)
+        for s in pool.map(lambda bug: search(o, bug), o.bug or known):
+            print(f"{s.bug:31} {s.seeds:3} seeds {s.cpu_s:5.1f} s  {s.message}", flush=True)
+            searches.append(s)
+    found = [s for s in searches if s.proves]
+    cpu_s = sum(s.cpu_s for s in searches)
+    print(f"{len(found)} of {len(searches)} bugs found with {sum(s.seeds for s in searches)} seeds "
+          f"in {cpu_s:.0f} s of CPU: {60 * len(found) / cpu_s:.1f} per CPU minute")
+    if slow := [f"{s.bug} ({s.seeds})" for s in found if s.seeds > SEEDS_GOAL]:
+        print(f"needed more than {SEEDS_GOAL} seeds: {', '.join(slow)}")
+    if failed := [s.bug for s in searches if not s.proves]:
+        sys.exit(f"not proved: {' '.join(failed)}")
 
 
 main()

@@ -762,7 +762,7 @@ void check_trees(struct sim *s);
 /* --- Planted bugs ----------------------------------------------------------------------------- */
 
 enum plant {
-#define X(name, text, seed, mix) PLANT_##name,
+#define X(name, text, mix) PLANT_##name,
 #include "tests/sim/plants.def"
 #undef X
     PLANT_COUNT
@@ -787,6 +787,5 @@ void plant_time(int64_t wall_s);
  * runs are as for the bug, but without it. The wish gets the features that show it. */
 bool plant_set(const char *name, bool harmless, struct mix_wish *wish);
 const char *plant_name(uint32_t i); /* NULL behind the last */
-uint64_t plant_seed(void);          /* of the bug that is set: one that finds it soon */
 
 #endif
