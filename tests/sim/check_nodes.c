@@ -1,4 +1,6 @@
 /* What must hold of the nodes themselves, whatever clients see. */
+#include "repair/local.h"
+#include "storage/cursor.h"
 #include "tests/sim/sim.h"
 
 enum { INBOX_MAX = 20000, LOG_TIMES = 4, LANE_BYTES_MAX = 32 << 20 };
@@ -120,6 +122,39 @@ bool sim_cluster_is_whole(const struct sim *s)
                 if (!v->members[m].up)
                     return false;
         }
+    }
+    return true;
+}
+
+static bool is_empty(const struct shard *shard, const struct table *t)
+{
+    struct read_budget budget = {.rows_max = 1, .bytes_max = 1 << 20, .scanned_max = UINT32_MAX};
+    struct cursor c = {0};
+    cursor_aim(&c, shard->store, read_command_of_table(t, wall_s(shard->host.now.wall)), budget,
+               CURSOR_ALL);
+    bool has_row = cursor_next(&c);
+    return cursor_close(&c) == OK && !has_row;
+}
+
+static bool shard_has_settled(struct sim_node *n, const struct shard *shard)
+{
+    const struct schema *schema = shard->host.schema;
+    return shard->host.requests_count == 0 && shard_parts_are_idle(shard) &&
+           is_empty(shard, local_hints_table(schema)) &&
+           is_empty(shard, local_batches_table(schema)) && !sim_transaction_leftover(n, shard);
+}
+
+bool sim_cluster_has_settled(struct sim *s)
+{
+    if (!sim_cluster_is_whole(s) || sim_is_changing(s) || s->move_step)
+        return false;
+    for (uint32_t i = 0; i < s->options.nodes_count; i++) {
+        struct sim_node *n = &s->nodes[i];
+        if (!sim_is_calm_since(n, s->now_us))
+            return false;
+        for (uint16_t k = 0; k < n->node.topology.shards; k++)
+            if (!shard_has_settled(n, &n->machines.shards[k]))
+                return false;
     }
     return true;
 }

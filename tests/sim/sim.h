@@ -700,6 +700,9 @@ static inline void sim_in(struct sim *s, int64_t us, sim_action *run, void *ctx,
 /* workload_backups.c: true until its operator has restored the last backup. */
 bool sim_backups_are_busy(struct sim *s);
 
+/* workload_transactions.c: describes something that a transaction has left unfinished on the shard, or returns NULL. */
+const char *sim_transaction_leftover(struct sim_node *n, const struct shard *shard);
+
 /* workload_repair.c */
 void sim_repairs_start(struct sim *s);
 /* Repairs everything from every node, until nothing differs; then goes on. */
@@ -711,6 +714,8 @@ void sim_repairs_free(struct sim *s);
 bool sim_was_warned(const struct sim *s);
 /* All nodes are members, know of each other and think each other alive. */
 bool sim_cluster_is_whole(const struct sim *s);
+/* True if all nodes are well, and none has hints, logged batches, unfinished transactions or background work that could still change a replica. */
+bool sim_cluster_has_settled(struct sim *s);
 
 /* --- Liveness: check_liveness.c --- */
 

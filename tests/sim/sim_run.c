@@ -11,8 +11,10 @@ enum {
     EVENTS_PER_CHECK = 512,
     RUN_US_MAX = 90000000, /* where nearly everything times out the rest tells nothing new */
     CALM_OPERATIONS = 40,
+    /* The full quiet period of one node and of a cluster: see quiet_is_over(). */
     QUIET_US = 25000000,
     QUIET_CLUSTER_US = 40000000,
+    FULL_QUIET_EVERY = 10,
     /* A slow load can use up the quiet period. Its last operation still needs this long, as work
      * goes on after the client is answered: a transaction deletes its witnesses, for example. */
     LAST_OPERATION_US = 5000000,
@@ -152,6 +154,17 @@ static void verify(struct sim *s, void *ctx, uint64_t n)
     s->script_workload = s->script_at = 0;
 }
 
+/* The quiet period ends early once the cluster has settled. Some runs keep all of it, because their checks look at what timers do later: tombstones are purged, ranges that have moved are deleted, or nodes change their opinion of each other. One seed in ten keeps it for all other timers. */
+static bool quiet_is_over(struct sim *s, bool has_changed)
+{
+    if (s->now_us - s->healed_us >= (s->nodes_made > 1 ? QUIET_CLUSTER_US : QUIET_US))
+        return true;
+    bool is_full = has_changed || s->options.gc_grace_s ||
+                   sim_has(s, mix_of_kind(KIND_SCENE) | MIX(DAMAGE)) ||
+                   s->seed % FULL_QUIET_EVERY == 0;
+    return !is_full && sim_cluster_has_settled(s);
+}
+
 static void begin_verify(struct sim *s, void *ctx, uint64_t n)
 {
     (void)ctx;
@@ -163,7 +176,8 @@ static void begin_verify(struct sim *s, void *ctx, uint64_t n)
     const struct sim_command *command = sim_nodetool_running(s);
     bool is_busy = command || s->operations_left || !sim_clients_are_idle(s) ||
                    sim_backups_are_busy(s) || s->now_us - s->last_operation_us < LAST_OPERATION_US;
-    if ((is_busy || (changed && (!sim_cluster_is_whole(s) || sim_is_changing(s) || settles))) &&
+    if ((is_busy || !quiet_is_over(s, changed) ||
+         (changed && (!sim_cluster_is_whole(s) || sim_is_changing(s) || settles))) &&
         s->now_us - s->healed_us < JOINED_US_MAX) {
         sim_in(s, 1000000, begin_verify, NULL, 0);
         return;
@@ -197,6 +211,7 @@ static void resume_load(struct sim *s, void *ctx, uint64_t n)
     (void)ctx;
     (void)n;
     s->operations_left = CALM_OPERATIONS;
+    sim_in(s, LAST_OPERATION_US, begin_verify, NULL, 0);
 }
 
 static void start_late_nodes(struct sim *s)
@@ -233,7 +248,6 @@ static void look_at_phase(struct sim *s)
         s->healed_us = s->now_us;
         sim_faults_heal(s);
         sim_in(s, SIM_CALM_US + 1000000, resume_load, NULL, 0);
-        sim_in(s, s->options.nodes_count > 1 ? QUIET_CLUSTER_US : QUIET_US, begin_verify, NULL, 0);
         return;
     case SIM_VERIFY:
         if (sim_workload_at(s, s->script_workload) || !sim_clients_are_idle(s))

@@ -222,6 +222,7 @@ struct searching {
     struct sim_node *node;
     const struct table *rounds;
     struct arena arena;
+    const char *found;
 };
 
 static err_t check_row(struct searching *x, struct bytes key, struct bytes ck, struct bytes body)
@@ -234,17 +235,17 @@ static err_t check_row(struct searching *x, struct bytes key, struct bytes ck, s
     TRY(cells_get_state(x->rounds, body, &state));
     const struct proposal *open = round_state_open(&state);
     if (open && proposal_is_intent(open))
-        sim_fail(x->node->sim, "node %u has an open intent after quiet", x->node->index);
+        x->found = "an open intent";
     if (bytes_equal(ck, cells_witness_ck(x->rounds, state.committed.ballot, &x->arena)))
-        sim_fail(x->node->sim, "node %u has a witness after quiet", x->node->index);
+        x->found = "a witness";
     return OK;
 }
 
-static void check_nothing_is_left(struct sim_node *n, const struct shard *shard)
+const char *sim_transaction_leftover(struct sim_node *n, const struct shard *shard)
 {
     struct searching x = {.node = n, .rounds = rounds_of(shard->host.schema, bytes_str("ks"))};
     if (x.rounds == NULL) /* no transaction has come so far as to need it */
-        return;
+        return NULL;
     struct read_command all = read_command_of_table(x.rounds, 0);
     struct read_budget budget = {
         .rows_max = UINT32_MAX, .bytes_max = 64 << 20, .scanned_max = UINT32_MAX};
@@ -253,15 +254,20 @@ static void check_nothing_is_left(struct sim_node *n, const struct shard *shard)
     for (cursor_aim(&c, shard->store, all, budget, CURSOR_ALL); c.err == OK && cursor_next(&c);)
         c.err = check_row(&x, c.row.pk, c.row.op.ck, c.row.op.body);
     if (cursor_close(&c) != OK)
-        sim_fail(n->sim, "node %u: its votes cannot be read", n->index);
+        x.found = "votes that cannot be read";
     arena_free(&x.arena);
+    return x.found;
 }
 
 static void check_quiet(struct sim *s)
 {
     for (uint32_t k = 0; k < s->options.nodes_count; k++)
-        for (uint16_t shard = 0; shard < s->nodes[k].node.topology.shards; shard++)
-            check_nothing_is_left(&s->nodes[k], &s->nodes[k].machines.shards[shard]);
+        for (uint16_t shard = 0; shard < s->nodes[k].node.topology.shards; shard++) {
+            const char *left =
+                sim_transaction_leftover(&s->nodes[k], &s->nodes[k].machines.shards[shard]);
+            if (left)
+                sim_fail(s, "node %u has %s after quiet", k, left);
+        }
 }
 
 /* Scans come first: they finish nothing. */
