@@ -88,11 +88,8 @@ static bool takes_rounds(const struct sim *s, const struct sim_op *op)
  * sloppy read, also that of an image for the log, may ask all replicas that seem to be up. */
 static bool depends_on_one(const struct sim *s, const struct sim_op *op)
 {
-    bool reads_sloppily =
-        strstr(op->text, "FROM ks.orders") ||
-        (strstr(op->text, "ks.orders") && (sim_table_named(s, "orders")->ever & MIX(IMAGES)));
-    return takes_rounds(s, op) || op->workload == &workload_counters || strstr(op->text, "BATCH") ||
-           reads_sloppily;
+    return takes_rounds(s, op) || op->is_counter_update || op->is_logged_batch ||
+           (op->is_sloppy && (!op->is_write || (sim_table_named(s, "orders")->ever & MIX(IMAGES))));
 }
 
 /* As in Cassandra, a logged batch is kept by another node of the datacenter, if that has any. */
@@ -100,7 +97,7 @@ static bool lacks_batchlog(const struct sim *s, const struct sim_op *op)
 {
     const struct sim_options *o = &s->options;
     bool has_others = false;
-    for (uint32_t i = 0; i < o->nodes_count && strstr(op->text, "BEGIN BATCH"); i++) {
+    for (uint32_t i = 0; i < o->nodes_count && op->is_logged_batch; i++) {
         if (i == op->node || o->node_dc[i] != o->node_dc[op->node])
             continue;
         /* Who comes or goes keeps nothing for others. */
@@ -170,8 +167,7 @@ static bool reads_far(const struct sim *s, const struct sim_op *op)
     struct sim_table *t;
     int64_t trips = 1;
     if (s->options.dcs_count == 1 || level_is_local(op->level) || !s->options.read_repair ||
-        strncmp(op->text, "SELECT", 6) == 0 ||
-        sim_mismatches(&s->nodes[op->node]) == op->mismatches)
+        !op->is_write || sim_mismatches(&s->nodes[op->node]) == op->mismatches)
         return false;
     for (uint32_t i = 0; (t = sim_table_of(s, op, &i));)
         trips = t->ever & MIX(IMAGES) ? 1 + READ_TRIPS : trips;
@@ -191,7 +187,7 @@ static bool meets_alter(const struct sim *s, const struct sim_op *op)
 /* A table with a log refuses a timestamp that has been on its way for seconds, or seems so. */
 static bool is_late_for_log(const struct sim *s, const struct sim_op *op, const char *error)
 {
-    return strstr(error, "cdc: ") && strstr(op->text, "USING") &&
+    return strstr(error, "cdc: ") && op->has_timestamp &&
            (!sim_is_calm(s, op) || s->options.skew_us_max > 2000000);
 }
 

@@ -375,7 +375,7 @@ void sim_moves_start(struct sim *s);
 
 /* --- Clients and workloads -------------------------------------------------------------------- */
 
-enum { SIM_VALUES_MAX = 8, SIM_TEXT_MAX = 1024 };
+enum { SIM_VALUES_MAX = 8, SIM_TEXT_MAX = 1024, SIM_PARTITIONS = 64 };
 /* Of errors, as the protocol numbers them. From CODE_SYNTAX on the statement is at fault. */
 enum {
     CODE_UNAVAILABLE = 0x1000,
@@ -406,11 +406,17 @@ struct sim_op {
     bool strong;       /* level is one of the overlapping pair */
     bool is_final;     /* of the verification */
     uint32_t tries;
-    bool elsewhere;         /* it goes on through another node */
-    bool is_weak_batch;     /* it is to be a logged batch, at a level that promises less */
-    bool may_contend;       /* it goes through rounds of votes, whatever its table's mode */
-    bool is_change;         /* of the schema or of roles: its workload judges all its errors */
-    bool may_be_refused;    /* its workload judges the errors that blame the statement */
+    bool elsewhere;      /* it goes on through another node */
+    bool is_weak_batch;  /* it is to be a logged batch, at a level that promises less */
+    bool may_contend;    /* it goes through rounds of votes, whatever its table's mode */
+    bool is_change;      /* of the schema or of roles: its workload judges all its errors */
+    bool may_be_refused; /* its workload judges the errors that blame the statement */
+    bool is_write;       /* it is not a SELECT */
+    bool is_logged_batch;
+    bool is_counter_update;
+    bool is_sloppy;         /* its table has sloppy_quorum */
+    bool has_timestamp;     /* the client has chosen it, directly or by a request id */
+    uint64_t partitions;    /* see sim_op_partition() */
     uint32_t call_loops;    /* the iterations of its calls of ks.plus() */
     int64_t start_us;       /* of the page */
     int64_t first_start_us; /* of its first page */
@@ -487,7 +493,9 @@ int64_t sim_timestamp_us(struct sim *s);
 void sim_op_int(struct sim_op *op, int32_t v);
 void sim_op_bigint(struct sim_op *op, int64_t v);
 void sim_op_text(struct sim_op *op, const char *v);
-/* Draws the level: strong or (sometimes) not. */
+/* Declares that the operation reads or writes this partition. Each workload numbers its own partitions, and numbers that are equal modulo SIM_PARTITIONS count as one. Only operations that can run Paxos rounds need this. Without it, contention never excuses a timeout. */
+void sim_op_partition(struct sim_op *op, int64_t number);
+/* Sets is_write, and draws the level: strong or (sometimes) not. */
 void sim_op_levels(struct sim *s, struct sim_op *op, bool write);
 
 struct sim_client {

@@ -101,9 +101,15 @@ int64_t sim_timestamp_us(struct sim *s)
     return s->timestamp_us = now_us > s->timestamp_us ? now_us : s->timestamp_us + 1;
 }
 
+void sim_op_partition(struct sim_op *op, int64_t number)
+{
+    op->partitions |= UINT64_C(1) << number % SIM_PARTITIONS;
+}
+
 void sim_op_levels(struct sim *s, struct sim_op *op, bool write)
 {
     const struct sim_options *o = &s->options;
+    op->is_write = write;
     op->strong = !sim_chance(&s->work, o->weak_percent) && !op->is_weak_batch;
     if (op->strong) {
         op->level = write ? o->write_level : o->read_level;

@@ -319,7 +319,10 @@ static bool next(struct sim *s, struct sim_op *op)
              op->kind == READ ? "SELECT v FROM ks.guarded%u WHERE k = ?"
                               : "INSERT INTO ks.guarded%u (k, v) VALUES (?, 1)",
              table);
-    sim_op_int(op, (int32_t)prng_below(&s->work, 10));
+    int32_t key = (int32_t)prng_below(&s->work, 10);
+    sim_op_int(op, key);
+    sim_op_partition(op, 2 * key + op->b);
+    op->is_write = op->kind == WRITE;
     return true;
 }
 

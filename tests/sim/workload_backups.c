@@ -276,6 +276,8 @@ static bool next(struct sim *s, struct sim_op *op)
         return false;
     }
     op->a = i->c;
+    op->has_timestamp = true;
+    sim_op_partition(op, i->p);
     sim_op_bigint(op, sim_timestamp_us(s));
     sim_op_int(op, i->p);
     sim_op_int(op, i->c);

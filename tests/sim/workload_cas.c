@@ -65,6 +65,7 @@ static const struct sim_table_kind tables[] = {
 static void read_of(struct sim_op *op, int key)
 {
     op->kind = READ;
+    sim_op_partition(op, key);
     op->a = key;
     op->level = CL_SERIAL;
     op->may_contend = true;
@@ -86,6 +87,7 @@ static bool next(struct sim *s, struct sim_op *op)
     m->attempts[m->count] =
         (struct attempt){.key = key, .length = k->length + 1, .end_us = SIM_NEVER};
     op->kind = APPEND;
+    sim_op_partition(op, key);
     op->may_contend = true;
     op->a = key;
     op->b = ++m->count; /* its number: from 1 */

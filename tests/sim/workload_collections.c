@@ -49,6 +49,8 @@ static void next_add(struct sim *s, struct sim_op *op)
     struct item *i = items_add(s, &m->items, p, m->next[p]++, op->strong, op->level);
     char set[64];
     op->kind = ADD;
+    op->has_timestamp = true;
+    sim_op_partition(op, p / KINDS);
     op->a = i - m->all;
     switch (p % KINDS) {
     case 0: snprintf(set, sizeof set, "s = s + {%d}", i->c); break;
@@ -68,6 +70,8 @@ static bool next_remove(struct sim *s, struct sim_op *op)
     if (i->p % KINDS == 2)
         return false;
     op->kind = REMOVE;
+    op->has_timestamp = true;
+    sim_op_partition(op, i->p / KINDS);
     op->a = i - m->all;
     items_remove_begins(s, i);
     snprintf(op->text, sizeof op->text,
@@ -80,6 +84,7 @@ static bool next_remove(struct sim *s, struct sim_op *op)
 static void read_of(struct sim_op *op, int key)
 {
     op->kind = READ;
+    sim_op_partition(op, key);
     op->a = key;
     snprintf(op->text, sizeof op->text, "SELECT s, m, l FROM ks.collections WHERE k = ?");
     sim_op_int(op, key);

@@ -95,6 +95,7 @@ static void next_write(struct sim *s, struct sim_op *op)
         op->level = CL_ONE;
     int key = draw_counter(s);
     op->kind = WRITE;
+    op->is_counter_update = true;
     op->a = key;
     op->b = model(s)->counters[key].count;
     sim_op_bigint(op, add_attempt(s, key, op->strong));

@@ -55,6 +55,7 @@ static const struct sim_table_kind tables[] = {
 static void insert_into(struct sim *s, struct sim_op *op, struct table_model *t)
 {
     op->kind = INSERT;
+    op->is_write = true;
     op->level = s->options.write_level;
     op->strong = true;
     snprintf(op->text, sizeof op->text, "INSERT INTO ks.t%d (k, a) VALUES (%d, %d)", t->number,

@@ -16,6 +16,8 @@
 #include <stdlib.h>
 
 enum { ROWS_MAX = 1024 };
+/* The numbers of partitions. Leases and inserted rows reuse theirs in turn. */
+enum { LEASE_NUMBERS = 15, FRONTS_NUMBER = 15, FIRST_INSERT = 16, INSERT_NUMBERS = 48 };
 enum { LEASE, PROBE, RELEASE, PREPEND, FRONTS, ALTER, INSERT, LOOK, READ_LOG };
 
 /* Times are SIM_NEVER until it has happened. */
@@ -103,12 +105,14 @@ static void ask_lease(struct sim *s, struct sim_op *op)
     if (w->count == 0 ||
         (w->count < ROWS_MAX && s->now_us > w->all[w->count - 1].start_us + 700000)) {
         int k = begin_write(s, op, LEASE, w);
+        sim_op_partition(op, k % LEASE_NUMBERS);
         sim_op_say(op, "INSERT INTO ks.leases (k, v) VALUES (%d, 1) USING TTL %d", k, 1 + k % 2);
         return;
     }
     int k = draw_recent(s, op, PROBE, w), how = (int)prng_below(&s->work, 5);
     const char *release = "";
     char text[120];
+    sim_op_partition(op, k % LEASE_NUMBERS);
     if (how == 4 && w->all[k].acked_us != SIM_NEVER) {
         snprintf(text, sizeof text,
                  "IF a IS NULL THEN UPDATE ks.released SET v = 1 WHERE k = %d; END IF", k);
@@ -116,6 +120,7 @@ static void ask_lease(struct sim *s, struct sim_op *op)
     }
     if (how == 0) {
         op->level = CL_SERIAL;
+        op->is_write = false;
         sim_op_say(op, "SELECT v FROM ks.leases WHERE k = %d", k);
     } else if (how == 1) {
         sim_op_say(op, "UPDATE ks.leases SET v = 3 WHERE k = %d IF v = 2", k);
@@ -136,6 +141,7 @@ static void ask_fronts(struct sim *s, struct sim_op *op)
 {
     struct writes *w = &model(s)->fronts;
     op->kind = FRONTS;
+    sim_op_partition(op, FRONTS_NUMBER);
     if (op->is_final || w->count == ROWS_MAX || sim_chance(&s->work, 20))
         sim_op_say(op, "BEGIN TRANSACTION SELECT l FROM ks.fronts WHERE k = 0; COMMIT TRANSACTION");
     else
@@ -184,9 +190,12 @@ static void ask_altered(struct sim *s, struct sim_op *op)
         for (int i = 1; i < 8; i++)
             sim_op_say(op, ", %d", (int)op->a / 8 * 8 + i);
         sim_op_say(op, "); COMMIT TRANSACTION");
+        for (int i = 0; i < 8; i++)
+            sim_op_partition(op, FIRST_INSERT + (op->a / 8 * 8 + i) % INSERT_NUMBERS);
     } else {
         sim_op_say(op, "INSERT INTO ks.altered (k, v) VALUES (%d, 1)",
                    begin_write(s, op, INSERT, w));
+        sim_op_partition(op, FIRST_INSERT + op->a % INSERT_NUMBERS);
     }
 }
 

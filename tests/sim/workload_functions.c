@@ -91,6 +91,7 @@ static void next_write(struct sim *s, struct sim_op *op)
     items_add(s, &m->items, k, c, op->strong, op->level);
     m->writes[c] = (struct write){.answered_us = SIM_NEVER};
     op->kind = WRITE;
+    sim_op_partition(op, k);
     op->a = c;
     op->may_be_refused = true;
     op->call_loops = (uint32_t)n;
@@ -153,13 +154,16 @@ static void read_of(struct sim *s, struct sim_op *op, int32_t key)
     op->a = key;
     op->b = 1 << prng_below(&s->work, 11);
     sim_op_say(op, "SELECT k, c, ks.plus(v, %d) FROM ks.calls", (int)op->b);
-    if (key >= 0)
+    if (key >= 0) {
         sim_op_say(op, " WHERE k = %d", key);
+        sim_op_partition(op, key);
+    }
 }
 
 static void collect_of(struct sim_op *op, int32_t key)
 {
     op->kind = COLLECT;
+    sim_op_partition(op, key);
     op->a = key;
     sim_op_say(op, "SELECT ks.collect(c) FROM ks.calls WHERE k = %d", key);
 }

@@ -70,6 +70,8 @@ static void next_write(struct sim *s, struct sim_op *op)
     op->kind = REMOVE;
     op->a = c;
     op->b = m->had[c];
+    op->has_timestamp = true;
+    sim_op_partition(op, c % PARTITIONS);
     each_before(s, op, NULL);
     long long at = sim_timestamp_us(s);
     if (m->had[c] & 1 << v || m->items.count == ITEMS_MAX) {

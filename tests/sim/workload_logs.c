@@ -88,6 +88,7 @@ static void add_row(struct sim *s, struct sim_op *op, bool is_conditional)
     sim_op_int(op, key);
     sim_op_int(op, m->count++);
     op->b = m->count;
+    sim_op_partition(op, key);
 }
 
 /* Then a change and its rows in the log always have the same replicas and generation. */
@@ -120,6 +121,7 @@ static bool next(struct sim *s, struct sim_op *op)
     add_row(s, op, is_conditional);
     if (!is_conditional && has_fixed_ring(s) && sim_chance(&s->work, 20)) {
         op->kind = WRITE_TWICE;
+        op->has_timestamp = true;
         sim_op_bigint(op, sim_timestamp_us(s));
         snprintf(op->text, sizeof op->text, "%s USING TIMESTAMP ? AND TTL 86400", insert);
         return true;
@@ -129,6 +131,7 @@ static bool next(struct sim *s, struct sim_op *op)
         return true;
     }
     add_row(s, op, false);
+    op->is_logged_batch = true;
     snprintf(op->text, sizeof op->text, "BEGIN BATCH %s; %s; APPLY BATCH", insert, insert);
     return true;
 }

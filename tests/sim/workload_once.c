@@ -78,6 +78,8 @@ static void next_write(struct sim *s, struct sim_op *op)
     op->kind = (int)prng_below(&s->work, 3);
     op->a = m->items.count;
     op->b = 0;
+    op->has_timestamp = true;
+    op->is_logged_batch = op->kind == BATCH;
     if (op->kind != INSERT)
         items_add(s, &m->items, key * KINDS + ELEMENT, c, op->strong, op->level);
     if (op->kind != APPEND)

@@ -106,6 +106,8 @@ static void next_write(struct sim *s, struct sim_op *op)
     t->strong = op->strong;
     t->level = op->level;
     op->kind = WRITE;
+    op->has_timestamp = true;
+    sim_op_partition(op, key);
     op->a = key;
     op->b = (int64_t)k->count++;
     if (t->class == TOMBSTONE) {
@@ -130,6 +132,7 @@ static void next_write(struct sim *s, struct sim_op *op)
 static void read_of(struct sim_op *op, int key)
 {
     op->kind = READ;
+    sim_op_partition(op, key);
     op->a = key;
     snprintf(op->text, sizeof op->text,
              "SELECT v, WRITETIME(v), TTL(v) FROM ks.registers WHERE k = ?");

@@ -77,7 +77,7 @@ static struct bytes pad_of(const struct sim *s, int32_t p, int32_t c)
     return bytes_of(bytes + p, 2000 + (size_t)c * (PAD_BYTES_MAX - 2000 - PARTITIONS) / PLACES);
 }
 
-static struct item *fresh_item(struct sim *s, const struct sim_op *op, int32_t p)
+static struct item *fresh_item(struct sim *s, struct sim_op *op, int32_t p)
 {
     struct model *m = model(s);
     int32_t c;
@@ -85,6 +85,7 @@ static struct item *fresh_item(struct sim *s, const struct sim_op *op, int32_t p
         c = (int32_t)prng_below(&s->work, PLACES);
     while (m->taken[p][c]);
     m->taken[p][c] = true;
+    sim_op_partition(op, p);
     return items_add(s, &m->items, p, c, op->strong, op->level);
 }
 
@@ -121,6 +122,7 @@ static void next_batch(struct sim *s, struct sim_op *op)
 {
     struct model *m = model(s);
     op->kind = BATCH;
+    op->is_logged_batch = true;
     op->a = m->items.count;
     op->b = sim_between(&s->work, 2, 5);
     int32_t batch = ++m->batches;
@@ -143,6 +145,7 @@ static void next_remove(struct sim *s, struct sim_op *op)
     struct model *m = model(s);
     struct item *i = &m->all[prng_below(&s->work, m->items.count)];
     op->kind = REMOVE;
+    sim_op_partition(op, i->p);
     op->a = i - m->all;
     items_remove_begins(s, i);
     snprintf(op->text, sizeof op->text,
@@ -163,6 +166,7 @@ static void next_remove_range(struct sim *s, struct sim_op *op)
     r->from = (int32_t)prng_below(&s->work, PLACES);
     r->to = r->from + (int32_t)sim_between(&s->work, 1, PLACES / 10);
     op->kind = REMOVE_RANGE;
+    sim_op_partition(op, r->p);
     op->ctx = r;
     op->a = m->items.count;
     for (uint32_t i = 0; i < m->items.count; i++)
@@ -199,6 +203,7 @@ static void read_of(struct sim *s, struct sim_op *op, int kind, int32_t p, bool 
     }
     bool turned = sim_chance(&s->work, 30);
     r->descending ^= turned;
+    sim_op_partition(op, p);
     snprintf(op->text, sizeof op->text,
              "SELECT p, c, v, pad FROM ks.rows WHERE p = ? AND c >= ? AND c < ?%s",
              !turned         ? ""
@@ -276,6 +281,8 @@ static void next_of_queue(struct sim *s, struct sim_op *op)
     bool is_empty = m->jobs_begin == m->jobs_end;
     bool is_full = m->jobs_end >= JOBS_MAX || m->items.count + 2 * JOBS_AT_ONCE > ITEMS_MAX;
     bool writes = sim_chance(&s->work, 70) && !(is_empty && is_full);
+    op->has_timestamp = writes;
+    sim_op_partition(op, QUEUE);
     sim_op_levels(s, op, writes);
     if (!writes)
         next_first_job(s, op);
@@ -307,6 +314,7 @@ static bool next(struct sim *s, struct sim_op *op)
     }
     uint64_t draw = op->is_weak_batch ? 42 : prng_below(&s->work, 100);
     bool writes = draw < 62;
+    op->has_timestamp = writes;
     if (writes && draw < 52 && !has_room(m))
         return false;
     if (writes && draw >= 52 && m->items.count == 0)

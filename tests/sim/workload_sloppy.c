@@ -68,6 +68,7 @@ static void next_votes(struct sim *s, struct sim_op *op)
 static void read_of(struct sim_op *op, int32_t key)
 {
     op->kind = READ;
+    op->is_sloppy = true;
     op->a = key;
     snprintf(op->text, sizeof op->text, "SELECT i FROM ks.orders WHERE k = ?");
     sim_op_int(op, key);
@@ -92,6 +93,7 @@ static bool next(struct sim *s, struct sim_op *op)
     m->orders[m->count] = (struct order){
         .key = key, .start_us = s->now_us, .acked_us = SIM_NEVER, .is_strong = op->strong};
     op->kind = ADD;
+    op->is_sloppy = true;
     op->a = m->count++;
     snprintf(op->text, sizeof op->text, "INSERT INTO ks.orders (k, i) VALUES (?, ?)");
     sim_op_int(op, key);

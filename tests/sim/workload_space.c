@@ -104,6 +104,7 @@ static void insert(struct sim *s, struct sim_op *op, const char *table, int32_t 
     sim_op_text(op, value);
     op->level = s->options.write_level;
     op->a = k;
+    op->is_write = true;
 }
 
 static bool next(struct sim *s, struct sim_op *op)

@@ -16,6 +16,13 @@
 #include <stdlib.h>
 
 enum { ACCOUNTS = 10, BALANCE = 100, WARDS = 2 };
+/* The numbers of the first partition of each table. */
+enum {
+    FIRST_EVEN = 0,
+    FIRST_ODD = ACCOUNTS,
+    FIRST_LIST = 2 * ACCOUNTS,
+    FIRST_DUTY = FIRST_LIST + LISTS
+};
 enum { OPEN_BANK, MOVE, SUM, SCAN, APPEND, LOOK, LEAVE, COME_BACK };
 
 /* Who leads a transaction for another node may still do so, for so long, when that one has died. */
@@ -85,6 +92,7 @@ static void say_where(struct sim_op *op, int account)
 {
     sim_op_say(op, account % 2 ? " WHERE k = %d AND p = %d" : " WHERE k = %d", account,
                account / 4);
+    sim_op_partition(op, account % 2 ? FIRST_ODD + account / 4 : FIRST_EVEN + account);
 }
 
 static void say_let(struct sim *s, struct sim_op *op, int account)
@@ -132,6 +140,7 @@ static void ask_bank(struct sim *s, struct sim_op *op, int kind)
 
 static void say_appends(struct sim_op *op, uint32_t writes)
 {
+    op->partitions |= (uint64_t)writes << FIRST_LIST;
     for (int i = 0; i < LISTS; i++)
         if (writes >> i & 1)
             sim_op_say(op, " UPDATE ks.lists SET l = l + [%lld] WHERE k = %d;", (long long)op->b,
@@ -140,6 +149,7 @@ static void say_appends(struct sim_op *op, uint32_t writes)
 
 static void ask_lists_jointly(struct sim *s, struct sim_op *op, uint32_t reads, uint32_t writes)
 {
+    op->partitions |= (uint64_t)reads << FIRST_LIST;
     op->kind = APPEND;
     op->b = lists_begin(&model(s)->lists, reads, writes);
     sim_op_say(op, "BEGIN TRANSACTION");
@@ -168,17 +178,21 @@ static void ask_lists(struct sim *s, struct sim_op *op)
     } else if (dice < 70) {
         op->b = lists_begin(l, 0, some);
         sim_op_say(op, "BEGIN BATCH");
+        op->is_logged_batch = true;
         say_appends(op, some);
         sim_op_say(op, " APPLY BATCH");
     } else if (dice < 85) {
         op->b = lists_begin(l, 0, one);
         sim_op_say(op, "UPDATE ks.lists SET l = l + [%lld] WHERE k = %d%s", (long long)op->b, key,
                    dice % 2 ? " IF n = null" : "");
+        sim_op_partition(op, FIRST_LIST + key);
     } else {
         op->kind = dice < 95 ? APPEND : LOOK;
         op->level = dice < 95 ? CL_SERIAL : CL_QUORUM;
         op->b = op->kind == APPEND ? lists_begin(l, one, 0) : 0;
         sim_op_say(op, "SELECT l FROM ks.lists WHERE k = %d", key);
+        sim_op_partition(op, FIRST_LIST + key);
+        op->is_write = false;
     }
 }
 
@@ -186,6 +200,9 @@ static void ask_duty(struct sim *s, struct sim_op *op, bool leaves)
 {
     int doctor = (int)prng_below(&s->work, 2 * WARDS);
     op->kind = leaves ? LEAVE : COME_BACK;
+    sim_op_partition(op, FIRST_DUTY + doctor);
+    if (leaves)
+        sim_op_partition(op, FIRST_DUTY + (doctor ^ 1));
     if (leaves)
         sim_op_say(
             op,
