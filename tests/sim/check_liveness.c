@@ -4,12 +4,20 @@
  * request began until it ended. A request must succeed if its coordinator is well, and the replicas
  * that are well reach its level in every range, wherever the others' tokens are.
  *
- * Each exception below is one that the manual lists (troubleshooting.md). */
+ * exemptions.def lists the exceptions. */
 #include "tests/sim/tables.h"
 
 enum {
     /* So many iterations of ks.plus() fit into a round, and are not rehearsed. */
     SHORT_CALL_LOOPS = 512,
+    /* The round trips that an LWT may need without contention and with it, and the further ones if its replicas change. */
+    UNCONTENDED_TRIPS = 3,
+    CONTENDED_TRIPS = 12,
+    CHANGE_TRIPS = 3,
+    /* After its answer an operation still commits on distant replicas. */
+    COMMIT_TRIPS = 1,
+    /* Replicas begin to finish what a failed operation has left within this time (leftovers.h). */
+    LEFTOVER_US = 3000 * 1000,
     CAS_TIMEOUT_US = 1800 * 1000,  /* cas_contention_timeout */
     WRITE_TIMEOUT_US = 2000 * 1000 /* write_request_timeout */
 };
@@ -74,83 +82,6 @@ bool sim_level_is_met(const struct sim_options *o, uint16_t level, uint32_t loca
     }
 }
 
-/* True if it goes through rounds of votes, or may. */
-static bool takes_rounds(const struct sim *s, const struct sim_op *op)
-{
-    struct sim_table *t;
-    for (uint32_t i = 0; (t = sim_table_of(s, op, &i));)
-        if (t->ever & MIX(TRANSACTIONAL))
-            return true;
-    return op->may_contend;
-}
-
-/* Others lead conditional updates, transactions and updates of counters, and keep the batchlog. A
- * sloppy read, also that of an image for the log, may ask all replicas that seem to be up. */
-static bool depends_on_one(const struct sim *s, const struct sim_op *op)
-{
-    return takes_rounds(s, op) || op->is_counter_update || op->is_logged_batch ||
-           (op->is_sloppy && (!op->is_write || (sim_table_named(s, "orders")->ever & MIX(IMAGES))));
-}
-
-/* As in Cassandra, a logged batch is kept by another node of the datacenter, if that has any. */
-static bool lacks_batchlog(const struct sim *s, const struct sim_op *op)
-{
-    const struct sim_options *o = &s->options;
-    bool has_others = false;
-    for (uint32_t i = 0; i < o->nodes_count && op->is_logged_batch; i++) {
-        if (i == op->node || o->node_dc[i] != o->node_dc[op->node])
-            continue;
-        /* Who comes or goes keeps nothing for others. */
-        if (is_well(&s->nodes[i], op) && i < o->nodes_count - o->late_nodes - o->going)
-            return false;
-        has_others = true;
-    }
-    return has_others;
-}
-
-bool sim_must_succeed(const struct sim *s, const struct sim_op *op)
-{
-    const struct sim_options *o = &s->options;
-    uint32_t lacking[SIM_DCS_MAX] = {0}, local_dc = o->node_dc[op->node];
-    if (sim_is_calm(s, op))
-        return true;
-    /* The options no longer say what a quorum is. */
-    if (!is_well(&s->nodes[op->node], op) || s->replication_is_altered || lacks_batchlog(s, op))
-        return false;
-    for (uint32_t i = 0; i < s->nodes_made; i++) {
-        const struct sim_node *n = &s->nodes[i];
-        bool is_known_down = is_down(n) && n->killed_us + SIM_CALM_US <= op->start_us;
-        if (!is_well(n, op) && !is_known_down && depends_on_one(s, op))
-            return false;
-        /* A node that a change has left out counts only when it has streamed its new ranges. */
-        lacking[o->node_dc[i]] +=
-            !is_well(n, op) || (n == s->left_out && sim_has_missed_ranges(s, n));
-    }
-    return sim_level_is_met(o, op->level, local_dc, lacking) &&
-           (!takes_rounds(s, op) || sim_level_is_met(o, CL_SERIAL, local_dc, lacking));
-}
-
-/* True if distance alone explains that time was up: who updates a partition that others want may
- * need a dozen trips to its replicas and back, and three more when these change meanwhile. With
- * sim_move.c they do so every third trip: far away that can use up the time of a read, too. */
-static bool is_far(const struct sim *s, const struct sim_op *op, uint16_t code)
-{
-    const struct sim_options *o = &s->options;
-    bool change = o->late_nodes || o->going || s->counts.gone || s->replication_is_altered;
-    bool moves = sim_has(s, MIX(MOVES));
-    int64_t us = o->dcs_count > 1 ? (change ? 30 : 24) * o->dc_latency_us : 0;
-    if (!takes_rounds(s, op))
-        return false;
-    if (op->call_loops > SHORT_CALL_LOOPS) /* long calls make it wait for its turn twice */
-        us *= 2;
-    /* Transactions that want the same partitions through different queues take turns. */
-    if (op->workload != &workload_cas)
-        return moves || 3 * us > CAS_TIMEOUT_US;
-    if (code == CODE_READ_TIMEOUT) /* replicas that stay different are read again and again */
-        return (moves || !o->read_repair) && us > CAS_TIMEOUT_US;
-    return moves || us > CAS_TIMEOUT_US;
-}
-
 uint64_t sim_mismatches(const struct sim_node *n)
 {
     uint64_t count = 0;
@@ -159,71 +90,301 @@ uint64_t sim_mismatches(const struct sim_node *n)
     return count;
 }
 
+/* --- The rule --------------------------------------------------------------------------------- */
+
+/* True if a table of the operation has had the feature at some time. */
+static bool may_have(const struct sim *s, const struct sim_op *op, mix_set feature)
+{
+    struct sim_table *t;
+    for (uint32_t i = 0; (t = sim_table_of(s, op, &i));)
+        if (t->ever & feature)
+            return true;
+    return false;
+}
+
+/* True if it goes through rounds of votes, or may. */
+static bool takes_rounds(const struct sim *s, const struct sim_op *op)
+{
+    return op->may_contend || may_have(s, op, MIX(TRANSACTIONAL));
+}
+
+/* True if the coordinator and enough replicas are well. `without` is NULL, or a node that does not count as a replica. */
+static bool has_enough_nodes(const struct sim *s, const struct sim_op *op,
+                             const struct sim_node *without)
+{
+    const struct sim_options *o = &s->options;
+    uint32_t lacking[SIM_DCS_MAX] = {0}, local_dc = o->node_dc[op->node];
+    if (sim_is_calm(s, op))
+        return true;
+    for (uint32_t i = 0; i < s->nodes_made; i++)
+        lacking[o->node_dc[i]] += !is_well(&s->nodes[i], op) || &s->nodes[i] == without;
+    return is_well(&s->nodes[op->node], op) && sim_level_is_met(o, op->level, local_dc, lacking) &&
+           (!takes_rounds(s, op) || sim_level_is_met(o, CL_SERIAL, local_dc, lacking));
+}
+
+/* --- Exemptions while a node is in trouble ---------------------------------------------------- */
+
+/* A request that has just ended. */
+struct outcome {
+    const struct sim *sim;
+    const struct sim_op *op;
+    const struct sim_answer *answer;
+};
+
+static bool has_undetected_failure(const struct outcome *x)
+{
+    for (uint32_t i = 0; i < x->sim->nodes_made; i++) {
+        const struct sim_node *n = &x->sim->nodes[i];
+        bool is_known_down = is_down(n) && n->killed_us + SIM_CALM_US <= x->op->start_us;
+        if (!is_well(n, x->op) && !is_known_down)
+            return true;
+    }
+    return false;
+}
+
+/* Other nodes lead LWTs, transactions and counter updates, and store the batchlog. */
+static bool may_lack_leader(const struct outcome *x)
+{
+    return (takes_rounds(x->sim, x->op) || x->op->is_counter_update || x->op->is_logged_batch) &&
+           has_undetected_failure(x);
+}
+
+/* A sloppy read, also that of an image for the log, may ask all replicas that seem to be up. */
+static bool may_ask_failed_replica(const struct outcome *x)
+{
+    return x->op->is_sloppy && (!x->op->is_write || may_have(x->sim, x->op, MIX(IMAGES))) &&
+           has_undetected_failure(x);
+}
+
+/* As in Cassandra, a logged batch is kept by another node of the datacenter, if that has any. */
+static bool lacks_batchlog(const struct outcome *x)
+{
+    const struct sim_options *o = &x->sim->options;
+    const struct sim_op *op = x->op;
+    bool has_others = false;
+    for (uint32_t i = 0; i < o->nodes_count && op->is_logged_batch; i++) {
+        if (i == op->node || o->node_dc[i] != o->node_dc[op->node])
+            continue;
+        /* Who comes or goes keeps nothing for others. */
+        if (is_well(&x->sim->nodes[i], op) && i < o->nodes_count - o->late_nodes - o->going)
+            return false;
+        has_others = true;
+    }
+    return has_others && !sim_is_calm(x->sim, op);
+}
+
+/* A node that a change has left out counts only when it has streamed its new ranges. */
+static bool needs_missed_ranges(const struct outcome *x)
+{
+    const struct sim_node *n = x->sim->left_out;
+    return n && sim_has_missed_ranges(x->sim, n) && !has_enough_nodes(x->sim, x->op, n);
+}
+
+/* The options no longer say what a quorum is. */
+static bool has_unknown_quorum(const struct outcome *x)
+{
+    return x->sim->replication_is_altered && !sim_is_calm(x->sim, x->op);
+}
+
+/* --- Exemptions for timeouts ------------------------------------------------------------------ */
+
+static int64_t round_trip_us(const struct sim *s)
+{
+    return s->options.dcs_count > 1 ? 2 * s->options.dc_latency_us : 0;
+}
+
+static uint32_t workload_index(const struct sim *s, const struct sim_op *op)
+{
+    uint32_t i = 0;
+    while (s->workloads[i] != op->workload)
+        i++;
+    return i;
+}
+
+/* Notes until when the nodes may work on the partitions of an operation that has just ended. */
+static void note_partitions(struct sim *s, const struct sim_op *op, const struct sim_answer *a)
+{
+    int64_t *busy_until = s->partition_busy_until[workload_index(s, op)];
+    int64_t until =
+        s->now_us + (sim_answer_is_ok(a) ? COMMIT_TRIPS * round_trip_us(s)
+                                         : LEFTOVER_US + UNCONTENDED_TRIPS * round_trip_us(s));
+    for (int i = 0; i < SIM_PARTITIONS; i++)
+        if ((op->partitions >> i & 1) && busy_until[i] < until)
+            busy_until[i] = until;
+}
+
+/* True if another operation on one of its partitions has overlapped it. */
+static bool is_contended(const struct sim *s, const struct sim_op *op)
+{
+    const int64_t *busy_until = s->partition_busy_until[workload_index(s, op)];
+    for (int i = 0; i < SIM_PARTITIONS; i++)
+        if ((op->partitions >> i & 1) && busy_until[i] > op->start_us)
+            return true;
+    for (uint32_t i = 0; i < s->options.clients_count; i++) {
+        const struct sim_op *other = &s->clients[i].op;
+        if (s->clients[i].busy && other != op && other->workload == op->workload &&
+            (other->partitions & op->partitions))
+            return true;
+    }
+    return false;
+}
+
+/* Returns how long so many round trips of Paxos take. */
+static int64_t rounds_us(const struct sim *s, int64_t trips)
+{
+    bool changes =
+        s->options.late_nodes || s->options.going || s->counts.gone || s->replication_is_altered;
+    return (trips + (changes ? CHANGE_TRIPS : 0)) * round_trip_us(s);
+}
+
+/* Returns how long an LWT may take on a partition that others want. Long function calls make it wait for its turn twice. */
+static int64_t contended_us(const struct outcome *x)
+{
+    return rounds_us(x->sim, CONTENDED_TRIPS) * (x->op->call_loops > SHORT_CALL_LOOPS ? 2 : 1);
+}
+
+/* True for a SERIAL read that meets only LWTs, and no transactions. */
+static bool is_read_among_lwts(const struct outcome *x)
+{
+    return x->op->workload == &workload_cas && x->answer->code == CODE_READ_TIMEOUT;
+}
+
+static bool contends_far(const struct outcome *x)
+{
+    /* Transactions that want the same partitions through different queues take turns. */
+    int64_t turns = x->op->workload == &workload_cas ? 1 : 3;
+    /* Such a read is repeated only while its replicas stay different. */
+    if (is_read_among_lwts(x) && x->sim->options.read_repair)
+        return false;
+    return takes_rounds(x->sim, x->op) && is_contended(x->sim, x->op) &&
+           turns * contended_us(x) > CAS_TIMEOUT_US;
+}
+
+/* sim_move.c changes the replicas every third round trip, and each change restarts the rounds. */
+static bool meets_move(const struct outcome *x)
+{
+    const struct sim *s = x->sim;
+    return takes_rounds(s, x->op) && (s->move_step || s->moved_us > x->op->start_us) &&
+           (!is_read_among_lwts(x) || contended_us(x) > CAS_TIMEOUT_US);
+}
+
+static bool is_too_far(const struct outcome *x)
+{
+    return takes_rounds(x->sim, x->op) && x->answer->code != CODE_READ_TIMEOUT &&
+           rounds_us(x->sim, UNCONTENDED_TRIPS) > CAS_TIMEOUT_US;
+}
+
 /* True if distance alone explains that a write with images has timed out. The reads of its
  * partitions may have to repair replicas along with their change logs. */
-static bool reads_far(const struct sim *s, const struct sim_op *op)
+static bool reads_far(const struct outcome *x)
 {
     enum { READ_TRIPS = 8 };
-    struct sim_table *t;
-    int64_t trips = 1;
-    if (s->options.dcs_count == 1 || level_is_local(op->level) || !s->options.read_repair ||
-        !op->is_write || sim_mismatches(&s->nodes[op->node]) == op->mismatches)
-        return false;
-    for (uint32_t i = 0; (t = sim_table_of(s, op, &i));)
-        trips = t->ever & MIX(IMAGES) ? 1 + READ_TRIPS : trips;
-    return trips * 2 * s->options.dc_latency_us > WRITE_TIMEOUT_US;
+    const struct sim *s = x->sim;
+    const struct sim_op *op = x->op;
+    return op->is_write && may_have(s, op, MIX(IMAGES)) && !level_is_local(op->level) &&
+           s->options.read_repair && sim_mismatches(&s->nodes[op->node]) != op->mismatches &&
+           (1 + READ_TRIPS) * round_trip_us(s) > WRITE_TIMEOUT_US;
 }
 
 /* A write that is under way when its table gets or loses its mode or its log may time out. */
-static bool meets_alter(const struct sim *s, const struct sim_op *op)
+static bool meets_alter(const struct outcome *x)
 {
     struct sim_table *t;
-    for (uint32_t i = 0; (t = sim_table_of(s, op, &i));)
-        if (sim_table_is_in_doubt(s, t, MIX(TRANSACTIONAL) | TABLE_LOG, op))
+    for (uint32_t i = 0; (t = sim_table_of(x->sim, x->op, &i));)
+        if (sim_table_is_in_doubt(x->sim, t, MIX(TRANSACTIONAL) | TABLE_LOG, x->op))
             return true;
     return false;
+}
+
+/* --- Exemptions for other errors -------------------------------------------------------------- */
+
+/* A statement is prepared on all shards of its node, of which one may be stuck. */
+static bool prepares_on_stuck_shard(const struct outcome *x)
+{
+    return sim_has(x->sim, MIX(STUCK)) && !is_well(&x->sim->nodes[x->op->node], x->op) &&
+           strcmp(x->answer->error, "Operation timed out") == 0;
 }
 
 /* A table with a log refuses a timestamp that has been on its way for seconds, or seems so. */
-static bool is_late_for_log(const struct sim *s, const struct sim_op *op, const char *error)
+static bool is_late_for_log(const struct outcome *x)
 {
-    return strstr(error, "cdc: ") && op->has_timestamp &&
-           (!sim_is_calm(s, op) || s->options.skew_us_max > 2000000);
+    return x->answer->code == CODE_INVALID && strstr(x->answer->error, "cdc: ") &&
+           x->op->has_timestamp &&
+           (!sim_is_calm(x->sim, x->op) || x->sim->options.skew_us_max > 2000000);
 }
 
 /* The paging states of a view hold its masked key, and are encrypted while it has the mask. */
-static bool has_lost_its_page(const struct sim *s, const struct sim_op *op, const char *error)
+static bool has_lost_its_page(const struct outcome *x)
 {
     struct sim_table *t;
-    for (uint32_t i = 0; (t = sim_table_of(s, op, &i));)
-        if ((t->altered & MIX(MASKED)) && strstr(error, "has got or lost its mask"))
+    for (uint32_t i = 0; (t = sim_table_of(x->sim, x->op, &i));)
+        if ((t->altered & MIX(MASKED)) && strstr(x->answer->error, "has got or lost its mask"))
             return true;
     return false;
+}
+
+/* --- The check -------------------------------------------------------------------------------- */
+
+/* Classes of errors, as bits. Faults cause only the first two. */
+enum errors { TIMEOUT = 1, FAILURE = 2, OTHER = 4, ANY_FAULT = TIMEOUT | FAILURE };
+
+static enum errors class_of(uint16_t code)
+{
+    switch (code) {
+    case CODE_WRITE_TIMEOUT:
+    case CODE_READ_TIMEOUT:
+    case CODE_CAS_UNKNOWN: return TIMEOUT;
+    case CODE_UNAVAILABLE:
+    case CODE_OVERLOADED:
+    case CODE_TRUNCATE:
+    case CODE_READ_FAILURE:
+    case CODE_WRITE_FAILURE: return FAILURE;
+    default: return OTHER;
+    }
+}
+
+/* Returns the first exemption that excuses such an error, or EXEMPTION_COUNT. */
+static enum exemption find_exemption(const struct outcome *x, enum errors error)
+{
+    static const struct {
+        bool (*applies)(const struct outcome *x);
+        enum errors errors;
+    } all[EXEMPTION_COUNT] = {
+#define X(name, function, errors, ceiling, text) {function, errors},
+#include "tests/sim/exemptions.def"
+#undef X
+    };
+    enum exemption e = 0;
+    while (e < EXEMPTION_COUNT && !((all[e].errors & error) && all[e].applies(x)))
+        e++;
+    return e;
+}
+
+static void check_error(struct sim *s, const struct sim_op *op, const struct sim_answer *a)
+{
+    enum errors error = class_of(a->code);
+    if (error == OTHER ? a->code >= CODE_SYNTAX && op->may_be_refused
+                       : !has_enough_nodes(s, op, NULL))
+        return;
+    enum exemption e = find_exemption(&(struct outcome){s, op, a}, error);
+    if (e < EXEMPTION_COUNT)
+        coverage_excuse(e);
+    else if (error == OTHER)
+        sim_fail(s, "an error that nothing explains: %04x %s for: %s", a->code, a->error, op->text);
+    else
+        sim_fail(s, "%s at %s through node %u fails though %s well: %04x %s", op->text,
+                 consistency_name(op->level), op->node,
+                 sim_is_calm(s, op) ? "all nodes are" : "enough replicas are", a->code, a->error);
 }
 
 void check_liveness(struct sim *s, const struct sim_op *op, const struct sim_answer *a)
 {
-    bool is_late = a->code == CODE_WRITE_TIMEOUT || a->code == CODE_READ_TIMEOUT ||
-                   a->code == CODE_CAS_UNKNOWN;
-    bool is_of_fault = is_late || a->code == CODE_UNAVAILABLE || a->code == CODE_OVERLOADED ||
-                       a->code == CODE_TRUNCATE || a->code == CODE_READ_FAILURE ||
-                       a->code == CODE_WRITE_FAILURE;
-    if (!a->failed) {
-        if (!a->lost && !op->is_change && !sim_is_calm(s, op) && sim_must_succeed(s, op))
-            coverage_reach(SITUATION_SERVED_BY_QUORUM);
+    if (op->is_change)
         return;
-    }
-    /* A statement is prepared on all shards of its node, of which one may be stuck. */
-    is_of_fault |= sim_has(s, MIX(STUCK)) && !is_well(&s->nodes[op->node], op) &&
-                   strcmp(a->error, "Operation timed out") == 0;
-    if (op->is_change || (a->code == CODE_INVALID && is_late_for_log(s, op, a->error)) ||
-        (a->code >= CODE_SYNTAX && op->may_be_refused) || has_lost_its_page(s, op, a->error))
-        return;
-    if (!is_of_fault)
-        sim_fail(s, "an error that nothing explains: %04x %s for: %s", a->code, a->error, op->text);
-    if (sim_must_succeed(s, op) &&
-        !(is_late && (is_far(s, op, a->code) || reads_far(s, op) || meets_alter(s, op))))
-        sim_fail(s, "%s at %s through node %u fails though %s well: %04x %s", op->text,
-                 consistency_name(op->level), op->node,
-                 sim_is_calm(s, op) ? "all nodes are" : "enough replicas are", a->code, a->error);
+    if (a->failed)
+        check_error(s, op, a);
+    else if (!a->lost && !sim_is_calm(s, op) && has_enough_nodes(s, op, NULL) &&
+             find_exemption(&(struct outcome){s, op, a}, FAILURE) == EXEMPTION_COUNT)
+        coverage_reach(SITUATION_SERVED_BY_QUORUM);
+    note_partitions(s, op, a);
 }

@@ -13,10 +13,20 @@ static const char *const situation_texts[SITUATION_COUNT] = {
 #undef X
 };
 
+static const struct {
+    uint64_t ceiling;
+    const char *text;
+} exemptions[EXEMPTION_COUNT] = {
+#define X(name, function, errors, ceiling, text) {ceiling, text},
+#include "tests/sim/exemptions.def"
+#undef X
+};
+
 /* --- One run ---------------------------------------------------------------------------------- */
 
 static struct {
     bool reached[SITUATION_COUNT];
+    uint64_t excused[EXEMPTION_COUNT];
     mix_set happened;
     mix_set on_table[MIX_COUNT]; /* what each has met on one */
 } run;
@@ -29,6 +39,11 @@ void coverage_begin(void)
 void coverage_reach(enum situation what)
 {
     run.reached[what] = true;
+}
+
+void coverage_excuse(enum exemption e)
+{
+    run.excused[e]++;
 }
 
 void coverage_happen(mix_set features)
@@ -45,10 +60,11 @@ void coverage_meet_on_table(mix_set features)
 
 /* --- Many runs -------------------------------------------------------------------------------- */
 
-/* Each number is of seeds. */
+/* Each number is of seeds, except for excused_requests. */
 struct coverage {
     _Atomic uint64_t seeds, situations[SITUATION_COUNT];
     _Atomic uint64_t pairs[MIX_COUNT][MIX_COUNT]; /* [a][b], a < b */
+    _Atomic uint64_t excused_seeds[EXEMPTION_COUNT], excused_requests[EXEMPTION_COUNT];
 };
 
 static bool can_meet(int a, int b)
@@ -86,6 +102,10 @@ void coverage_add(struct coverage *c)
     c->seeds++;
     for (int i = 0; i < SITUATION_COUNT; i++)
         c->situations[i] += run.reached[i];
+    for (int i = 0; i < EXEMPTION_COUNT; i++) {
+        c->excused_seeds[i] += run.excused[i] > 0;
+        c->excused_requests[i] += run.excused[i];
+    }
     for (int a = 0; a < MIX_COUNT; a++)
         for (int b = a + 1; b < MIX_COUNT; b++) {
             mix_set both = MIX_BIT(a) | MIX_BIT(b);
@@ -121,6 +141,22 @@ static void print_pairs(const struct coverage *c, int a)
     buf_free(&text);
 }
 
+/* Returns how many are above their ceilings. Fewer than 1,000 seeds get the ceilings of 1,000, so that chance does not fail a short run. */
+static uint32_t print_exemptions(const struct coverage *c)
+{
+    uint32_t above = 0;
+    printf("   seeds  ceiling requests  exemption from the liveness check\n");
+    for (int i = 0; i < EXEMPTION_COUNT; i++) {
+        uint64_t ceiling = exemptions[i].ceiling * (c->seeds > 1000 ? c->seeds : 1000) / 1000;
+        bool is_above = c->excused_seeds[i] > ceiling;
+        printf("%8llu %8llu %8llu  %s%s\n", (unsigned long long)c->excused_seeds[i],
+               (unsigned long long)ceiling, (unsigned long long)c->excused_requests[i],
+               is_above ? "ABOVE ITS CEILING: " : "", exemptions[i].text);
+        above += is_above;
+    }
+    return above;
+}
+
 uint32_t coverage_print(const struct coverage *c, bool all)
 {
     uint32_t reached = 0, pairs = 0, met = 0;
@@ -139,8 +175,9 @@ uint32_t coverage_print(const struct coverage *c, bool all)
         if (all)
             print_pairs(c, a);
     }
+    uint32_t above = all ? print_exemptions(c) : 0;
     printf(
         "%llu seeds have reached %u of %d rare situations; %u of %u pairs of features have met\n",
         (unsigned long long)c->seeds, reached, SITUATION_COUNT, met, pairs);
-    return SITUATION_COUNT - reached + pairs - met;
+    return SITUATION_COUNT - reached + pairs - met + above;
 }

@@ -12,6 +12,13 @@ enum situation {
     SITUATION_COUNT
 };
 
+enum exemption {
+#define X(name, ...) EXEMPTION_##name,
+#include "tests/sim/exemptions.def"
+#undef X
+    EXEMPTION_COUNT
+};
+
 /* --- Of the run that is under way --- */
 
 void coverage_begin(void);
@@ -23,6 +30,8 @@ static inline bool coverage_reach_if(enum situation what, bool condition)
         coverage_reach(what);
     return condition;
 }
+/* Counts a failed request that the exemption has excused. */
+void coverage_excuse(enum exemption e);
 /* These features have happened. They meet all others of the run, but for table features. */
 void coverage_happen(mix_set features);
 /* An operation of a workload has succeeded on a table with features: all of them meet. */
@@ -38,7 +47,7 @@ struct coverage *coverage_open(const char *path);
 void coverage_add(struct coverage *c);
 /* Forces, in every other seed, two features that can meet and have not, if the wish allows any. */
 void coverage_aim(const struct coverage *c, uint64_t seed, struct mix_wish *w);
-/* Prints a line, or with `all` each count and what is missing. Returns how much is missing. */
+/* Prints a line, or with `all` each count and what is missing. Returns how much is missing; with `all` that includes the exemptions that are above their ceilings. */
 uint32_t coverage_print(const struct coverage *c, bool all);
 
 #endif

@@ -146,6 +146,14 @@ static void contend(struct sim_options *o)
     o->every_us[MIX_RESETS] = 50000;
 }
 
+/* The datacenters are so far apart that contention would excuse a timeout, but there is little. */
+static void work_alone_and_far(struct sim_options *o)
+{
+    o->dc_latency_us = 40000;
+    o->clients_count = 1;
+    o->think_us = 300000;
+}
+
 static void fill_the_log(struct sim_options *o)
 {
     o->segment_bytes = 1 << 14;
@@ -223,6 +231,7 @@ void plant_options(struct sim_options *o)
         [PLANT_AGAIN_AT_ONCE] = contend,
         [PLANT_LOOKS_ONCE] = contend,
         [PLANT_LEFTOVERS_STAY] = contend,
+        [PLANT_FOURTH_PARTITION_UNHEARD] = work_alone_and_far,
         [PLANT_OLD_DECISION_SKIPPED] = drift_apart,
         [PLANT_NOT_WRITTEN_BACK] = drift_apart,
         [PLANT_OUTDATED_TAKEN] = hear_late,

@@ -24,6 +24,9 @@ void __wrap_joint_answer(struct joint *j, uint32_t attempt, uint32_t part, uint3
 {
     struct round_reply r = a ? *a : (struct round_reply){0};
     bool finishes = !ballot_is_none(j->id);
+    /* Large transactions time out, and nothing else goes wrong. */
+    if (plant_is(PLANT_FOURTH_PARTITION_UNHEARD) && part == 3)
+        return;
     if (plant_is(PLANT_INTENT_OVERTAKEN) && !finishes && proposal_is_intent(&r.accepted))
         r.accepted = (struct proposal){0};
     if (plant_is(PLANT_NO_WITNESS) && finishes)

@@ -567,6 +567,8 @@ struct sim {
     const struct sim_workload *workloads[SIM_WORKLOADS_MAX];
     uint32_t shares[SIM_WORKLOADS_MAX], workloads_count;
     int64_t timestamp_us; /* the last of sim_timestamp_us() */
+    /* By workload and partition: until when nodes may work on operations that have ended. */
+    int64_t partition_busy_until[SIM_WORKLOADS_MAX][SIM_PARTITIONS];
     /* Somebody has asked for other replication, or other votes. */
     bool replication_is_altered;
     struct sim_node *clone;  /* while one runs; other faults wait for it */
@@ -606,6 +608,7 @@ struct sim {
     int64_t stage_at;
     uint64_t move_lives;
     int64_t move_at;
+    int64_t moved_us; /* when the last move ended */
     struct uuid cluster_id;
     struct address seeds[2];
     bool holds_formats; /* nodes that start with the new program get hold_new_formats */
@@ -734,7 +737,6 @@ void sim_trouble_all(struct sim *s, int64_t us);
 bool sim_is_calm_since(const struct sim_node *n, int64_t since_us);
 /* True if all nodes are well for the operation, which has just ended. */
 bool sim_is_calm(const struct sim *s, const struct sim_op *op);
-bool sim_must_succeed(const struct sim *s, const struct sim_op *op);
 /* Returns how many reads that n has coordinated since its start found replicas out of sync. */
 uint64_t sim_mismatches(const struct sim_node *n);
 /* True if a level is reached while so many replicas of each datacenter are lacking. */

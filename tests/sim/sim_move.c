@@ -267,6 +267,7 @@ static void go_on(struct sim *s)
         if (!all_have_heard(s))
             return;
         s->counts.moves++;
+        s->moved_us = s->now_us;
         s->move_at =
             s->now_us + pause_us(s) + sim_between(&s->faults, 0, s->options.every_us[MIX_MOVES]);
         s->move_step = MOVE_NONE;
