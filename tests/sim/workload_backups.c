@@ -8,7 +8,7 @@
  * returned. */
 #include "cql/types/calendar.h"
 #include "server/backup/commands/backup_io.h"
-#include "tests/sim/items.h"
+#include "tests/sim/saved_rows.h"
 #include "tests/sim/tables.h"
 #include "tests/unit/storage/remove_directory.h"
 
@@ -17,9 +17,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { KEYS = 60, BACKUPS_MAX = 4, FAILURES_WHEN_WELL_MAX = 12, KEEP_S = 40 };
+enum { BACKUPS_MAX = 4, FAILURES_WHEN_WELL_MAX = 12, KEEP_S = 40 };
 enum { MODEL = MODEL_BACKUPS };
-enum { ADD, REMOVE, READ };
+enum { READ = SAVED_KINDS };
 enum stage { TO_BACK_UP, TO_RESUME, TO_RESTORE };
 
 struct backup {
@@ -30,8 +30,7 @@ struct backup {
     bool is_partial; /* no promise covers all acknowledged writes */
 };
 struct model {
-    struct items items; /* an item's c is its index */
-    struct item all[ITEMS_MAX];
+    struct saved_rows rows;
     struct backup backups[BACKUPS_MAX];
     uint32_t count; /* of those that are restored; the next one is under way */
     uint32_t tags, failures_when_well, restores_when_well;
@@ -51,7 +50,7 @@ static struct model *model(struct sim *s)
 static void begin(struct sim *s)
 {
     struct model *m = s->models[MODEL] = xcalloc(1, sizeof *m);
-    m->items.all = m->all;
+    saved_rows_init(&m->rows, "saved");
     snprintf(m->location, sizeof m->location, "%s/backups", s->directory);
     remove_directory(m->location);
     mix_set odd_times = MIX(ABSENCES) | MIX(WRONG_CLOCK) | MIX(CLOCK_LEAPS) | MIX(AGES);
@@ -260,28 +259,7 @@ static bool next(struct sim *s, struct sim_op *op)
     if (!m->is_operating)
         sim_in(s, sim_between(&s->work, 0, 3000000), operate, NULL, 0);
     m->is_operating = true;
-    sim_op_levels(s, op, true);
-    struct item *i = m->items.count ? &m->all[prng_below(&s->work, m->items.count)] : NULL;
-    if (i && i->add_end_us != SIM_NEVER &&
-        (sim_chance(&s->work, 20) || m->items.count == ITEMS_MAX)) {
-        items_remove_begins(s, i);
-        op->kind = REMOVE;
-        sim_op_say(op, "DELETE FROM ks.saved USING TIMESTAMP ? WHERE k = ? AND c = ?");
-    } else if (m->items.count < ITEMS_MAX) {
-        i = items_add(s, &m->items, (int32_t)prng_below(&s->work, KEYS), (int32_t)m->items.count,
-                      op->strong, op->level);
-        op->kind = ADD;
-        sim_op_say(op, "UPDATE ks.saved USING TIMESTAMP ? SET v = 1 WHERE k = ? AND c = ?");
-    } else {
-        return false;
-    }
-    op->a = i->c;
-    op->has_timestamp = true;
-    sim_op_partition(op, i->p);
-    sim_op_bigint(op, sim_timestamp_us(s));
-    sim_op_int(op, i->p);
-    sim_op_int(op, i->c);
-    return true;
+    return saved_rows_next(s, &m->rows, op);
 }
 
 static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
@@ -299,41 +277,16 @@ static void check_restored(struct sim *s, const struct sim_op *op, struct respon
 {
     struct model *m = model(s);
     const struct backup *b = &m->backups[op->a];
-    struct items_read *r = xcalloc(1, sizeof *r);
-    struct sim_op scan = *op;
-    scan.start_us = scan.first_start_us = b->start_us;
-    scan.is_final = false;
-    scan.strong &= !b->is_partial;
-    r->p = -1;
-    r->to = INT32_MAX;
-    for (uint32_t i = 0; i < answer->rows_count; i++) {
-        struct bytes v[2];
-        if (!row_next(&answer->rows, 2, v) || v[0].n != 4 || v[1].n != 4)
-            sim_fail(s, "%s returned half a row", op->text);
-        int32_t c = (int32_t)load_be32(v[1].p);
-        items_see(s, &m->items, r, &scan, (int32_t)load_be32(v[0].p), c);
-        if (m->all[c].add_start_us > b->end_us)
-            sim_fail(s, "%s returned row %d, which was added after its backup", op->text, c);
-    }
-    /* A row that was deleted after the backup is still in it. */
-    struct items then = {xmalloc(sizeof m->all), m->items.count};
-    memcpy(then.all, m->all, sizeof m->all);
-    for (uint32_t i = 0; i < then.count; i++)
-        if (then.all[i].remove_start_us > b->end_us)
-            then.all[i].remove_start_us = SIM_NEVER;
-    items_check_missing(s, &then, r, &scan);
-    coverage_reach(b->at_ms && scan.strong ? SITUATION_TIME_CHECKED : SITUATION_BACKUP_CHECKED);
-    free(then.all);
-    free(r);
+    saved_rows_check(s, &m->rows, (struct saved_span){b->start_us, b->end_us, b->is_partial}, op,
+                     answer);
+    coverage_reach(b->at_ms && !b->is_partial ? SITUATION_TIME_CHECKED : SITUATION_BACKUP_CHECKED);
 }
 
 static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 {
     struct model *m = model(s);
-    if (op->kind == ADD)
-        items_added(s, &m->all[op->a], a);
-    else if (op->kind == REMOVE)
-        items_removed(s, &m->all[op->a], op, a);
+    if (op->kind != READ)
+        saved_rows_done(s, &m->rows, op, a);
     else if (sim_answer_is_ok(a))
         check_restored(s, op, a->response);
     return false;
