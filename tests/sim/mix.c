@@ -84,12 +84,15 @@ static mix_set excludes(enum mix_feature f)
         return MIX(DATACENTERS) | MIX(ORACLE) | MIX(SLOPPY) | REPAIRING | MIX(PARTITIONS) |
                MIX(CLOGS) | MIX(MINORITY) | LOSSES | MIX(CLONES) | scenes | members;
     case MIX_ORACLE: /* these take gossip or the metadata log */
-        return MIX(DDL) | MIX(ALTERS) | MIX(FUNCTIONS) | MIX(BACKUPS) | MIX(ACCESS) | MIX(SLOPPY) |
-               MIX(LOGGED) | MIX(AUTO_REPAIR) | LOSSES | MIX(CLONES) | MIX(UPGRADE) |
-               MIX(NODETOOL) | (scenes & ~(MIX(ABSENCES) | MIX(AGES))) | (members & ~MIX(MOVES));
+        return MIX(DDL) | MIX(ALTERS) | MIX(FUNCTIONS) | MIX(BACKUPS) | MIX(SNAPSHOTS) |
+               MIX(ACCESS) | MIX(SLOPPY) | MIX(LOGGED) | MIX(AUTO_REPAIR) | LOSSES | MIX(CLONES) |
+               MIX(UPGRADE) | MIX(NODETOOL) | (scenes & ~(MIX(ABSENCES) | MIX(AGES))) |
+               (members & ~MIX(MOVES));
     case MIX_FUNCTIONS: /* no release has rate limits */ return MIX(UPGRADE);
+    case MIX_SNAPSHOTS: /* each node restores its own, so it must keep its ranges */ return members;
     case MIX_SPACE: /* it leads one node through stages, and gives it a disk of its own size */
-        return MIX(DATACENTERS) | MIX(ORACLE) | MIX(SLOPPY) | MIX(NODETOOL) | quiet;
+        return MIX(DATACENTERS) | MIX(ORACLE) | MIX(SLOPPY) | MIX(NODETOOL) | MIX(SNAPSHOTS) |
+               quiet;
     case MIX_PRESSURE:
     case MIX_SHARES: /* these are measurements */ return ~(mix_set)0;
     case MIX_OVERLOAD: /* it reaches all replicas */ return MIX(MINORITY);

@@ -1,4 +1,4 @@
-/* The planted bugs of backups. */
+/* The planted bugs of backups and snapshots. */
 #include "server/backup/commands/job.h"
 #include "server/backup/files/backups.h"
 #include "server/backup/files/seal.h"
@@ -44,4 +44,13 @@ void __wrap_backups_work(void *arg)
         io->get.log.work = &late;
     }
     __real_backups_work(io);
+}
+
+/* A snapshot leaves out the rows that are only in memtables. */
+WRAPS(shard_sweep);
+void __wrap_shard_sweep(struct shard *s, struct message *m, const struct sweep_ask *ask)
+{
+    struct sweep_ask bent = *ask;
+    bent.skips_flush |= plant_is(PLANT_SNAPSHOT_UNFLUSHED);
+    __real_shard_sweep(s, m, &bent);
 }

@@ -30,7 +30,7 @@ enum {
     SIM_THREADS_MAX = SIM_LOOPS_MAX + TURN_SERVICES + SIM_MERGES_MAX + 1, /* one for passwords */
     SIM_CLIENTS_MAX = 8,
     SIM_NODETOOLS = 4,
-    SIM_WORKLOADS_MAX = 22,
+    SIM_WORKLOADS_MAX = 23,
     /* A node counts as well again so long after its last trouble: see check_liveness.c. */
     SIM_CALM_US = 10 * 1000 * 1000,
     SIM_CLIENT_NODE =
@@ -465,7 +465,8 @@ extern const struct sim_workload workload_schema, workload_registers, workload_r
     workload_collections, workload_ddl, workload_siblings, workload_once, workload_counters,
     workload_cas, workload_indexes, workload_sloppy, workload_access, workload_transactions,
     workload_edges, workload_logs, workload_alters, workload_space, workload_pressure,
-    workload_shares, workload_functions, workload_backups, workload_flood, workload_contents;
+    workload_shares, workload_functions, workload_backups, workload_snapshots, workload_flood,
+    workload_contents;
 /* All of them, in the order of set-up and verification, and NULL. */
 extern const struct sim_workload *const sim_workloads[];
 /* Chooses those of the run's mix, and the share of the operations that each gets. */
@@ -552,6 +553,7 @@ enum {
     MODEL_LOGS,
     MODEL_FUNCTIONS,
     MODEL_BACKUPS,
+    MODEL_SNAPSHOTS,
     MODELS_COUNT,
 };
 
@@ -584,6 +586,7 @@ struct sim {
     bool cut[SIM_NODES_MAX][SIM_NODES_MAX];
     enum sim_phase phase;
     uint32_t script_workload, script_at; /* set-up and verification: which statement is next */
+    bool verification_waits;             /* for a command of an operator */
     uint32_t operations_left;
     int64_t last_operation_us; /* when the latest operation of the load began */
     int64_t aged_us;           /* by which all wall clocks have leapt: see sim_fault_clock.c */
@@ -710,6 +713,8 @@ static inline void sim_in(struct sim *s, int64_t us, sim_action *run, void *ctx,
 
 /* workload_backups.c: true until its operator has restored the last backup. */
 bool sim_backups_are_busy(struct sim *s);
+/* workload_snapshots.c: true while its operator is taking a snapshot. */
+bool sim_snapshots_are_busy(struct sim *s);
 
 /* workload_transactions.c: describes something that a transaction has left unfinished on the shard, or returns NULL. */
 const char *sim_transaction_leftover(struct sim_node *n, const struct shard *shard);

@@ -1,9 +1,10 @@
-/* The admin interface of a node, as server/run drives it. The files of backups are real ones in the
- * run's directory. Work on them takes a random time, and sometimes fails as an object store does
+/* The admin interface of a node, as server/run drives it. The files of backups and snapshots are real ones in the
+ * run's directory. Work on them takes a random time. For backups it sometimes fails as an object store does
  * that cannot be reached. */
 #include "server/admin/admin.h"
 #include "server/backup/commands/backup_io.h"
 #include "server/backup/files/backups.h"
+#include "server/backup/files/snapshots.h"
 #include "tests/sim/sim.h"
 
 #include <stdlib.h>
@@ -30,14 +31,22 @@ static void carry(struct sim_admin *a)
 
 /* --- Work aside ------------------------------------------------------------------------------- */
 
+struct aside_work {
+    void (*run)(void *arg);
+    void *arg;
+};
+
 static void finish_work(struct sim_admin *a, bool is_reached)
 {
     struct message *m = message_pop(&a->aside);
-    struct backup_io *io = m->part;
-    if (is_reached)
-        backups_work(io);
-    else
+    struct aside_work *work = m->part;
+    if (is_reached || work->run != backups_work) {
+        work->run(work->arg);
+    } else {
+        struct backup_io *io = work->arg;
         io->err = fail_set(&io->fail, ERR_TIMED_OUT, "cannot reach the store");
+    }
+    free(work);
     message_reply(&a->admin.out, m, OK);
     carry(a);
 }
@@ -53,12 +62,91 @@ static void aside(void *ctx, void (*work)(void *arg), void *arg, struct message 
 {
     struct sim_admin *a = ctx;
     struct sim *s = a->node->sim;
-    ensure(work == backups_work && !a->node->ghost);
-    m->part = arg;
+    if (a->node->ghost) { /* a snapshot goes on without its client */
+        ensure(work != backups_work);
+        message_reply(&a->admin.out, m, OK);
+        return;
+    }
+    struct aside_work *w = m->part = xmalloc(sizeof *w);
+    *w = (struct aside_work){work, arg};
     message_push(&a->aside, m);
     sim_in(s, sim_between(&s->schedule, 100, sim_chance(&s->schedule, 15) ? 2500000 : 50000),
            work_is_due, a->node, a->node->life);
 }
+
+/* --- The files of snapshots ------------------------------------------------------------------- */
+
+static const char *directory_of(const struct sim_admin *a)
+{
+    return a->node->directory;
+}
+
+/* A killed process neither completes nor removes a snapshot. Its next start finds the remains. */
+static err_t check_alive(const struct sim_admin *a, struct fail *fail)
+{
+    return a->node->ghost ? fail_set(fail, ERR_CANCELLED, "the node was killed") : OK;
+}
+
+static err_t files_begin(void *ctx, const char *tag, const struct snapshot_tables *tables,
+                         const char **out, struct fail *fail)
+{
+    TRY(check_alive(ctx, fail));
+    return snapshots_begin(directory_of(ctx), tag, tables, out, fail);
+}
+
+static err_t files_end(void *ctx, const char *path, const struct snapshot_manifest *manifest,
+                       struct bytes cql, struct bytes schema, const char **out, struct fail *fail)
+{
+    TRY(check_alive(ctx, fail));
+    return snapshots_end(directory_of(ctx), path, manifest, cql, schema, out, fail);
+}
+
+static err_t files_sync_dumps(void *ctx, const char *path, struct fail *fail)
+{
+    (void)ctx;
+    return snapshots_sync_dumps(path, fail);
+}
+
+static err_t files_sync_places(void *ctx, const struct snapshot_manifest *manifest,
+                               struct fail *fail)
+{
+    return snapshots_sync_places(directory_of(ctx), manifest, fail);
+}
+
+static err_t files_remove(void *ctx, const char *path, struct fail *fail)
+{
+    TRY(check_alive(ctx, fail));
+    return snapshots_remove(directory_of(ctx), path, fail);
+}
+
+static struct snapshot_list files_list(void *ctx, struct arena *a)
+{
+    return snapshots_list(directory_of(ctx), a);
+}
+
+static err_t files_check_listed(void *ctx, const char *tag, struct fail *fail)
+{
+    return snapshots_check_listed(directory_of(ctx), tag, fail);
+}
+
+static err_t files_schema(void *ctx, const char *path, struct arena *a, struct bytes *out,
+                          struct fail *fail)
+{
+    (void)ctx;
+    TRY(snapshots_ready(path, fail));
+    return snapshots_schema(path, a, out, fail);
+}
+
+static const struct admin_snapshots snapshot_files = {
+    .begin = files_begin,
+    .end = files_end,
+    .sync_dumps = files_sync_dumps,
+    .sync_places = files_sync_places,
+    .remove = files_remove,
+    .list = files_list,
+    .check_listed = files_check_listed,
+    .schema = files_schema,
+};
 
 /* --- The life of a node ----------------------------------------------------------------------- */
 
@@ -74,7 +162,9 @@ static void take_message(struct sender *sender, struct message *m)
 
 void sim_admin_start(struct sim_node *n)
 {
-    static const struct admin_driver driver = {.aside = aside, .backups = backups_work};
+    static const struct admin_driver driver = {
+        .aside = aside, .snapshots = &snapshot_files, .backups = backups_work};
+    snapshots_sweep(n->directory);
     struct sim_admin *a = n->admin = xcalloc(1, sizeof *a);
     a->node = n;
     list_init(&a->commands);
@@ -90,7 +180,7 @@ void sim_admin_start(struct sim_node *n)
                                        .log_disk = disk_sim_disk(n->disk),
                                        .log_interval_us = 1000000},
                sim_node_now(n));
-    /* Samples, the load and snapshots are no part of the simulation. */
+    /* Samples, the load and the expiry of snapshots are no part of the simulation. */
     a->admin.hour_due = a->admin.load_due = a->admin.snapshot_due = MONO_NEVER;
 }
 
