@@ -239,8 +239,9 @@ static void look_at_phase(struct sim *s)
         sim_repairs_start(s);
         return;
     case SIM_RUN:
-        /* A disk takes long to fill beside other workloads. */
-        if (s->now_us - s->run_began_us > (sim_has(s, MIX(SPACE)) ? 5 : 1) * (int64_t)RUN_US_MAX)
+        /* A disk takes long to fill beside other workloads. Measurements end by themselves. */
+        if (s->now_us - s->run_began_us >
+            (sim_has(s, MIX(SPACE) | MIX(PRESSURE) | MIX(SHARES)) ? 5 : 1) * (int64_t)RUN_US_MAX)
             s->operations_left = 0;
         if (s->operations_left || !sim_clients_are_idle(s) || s->clone)
             return;
