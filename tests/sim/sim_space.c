@@ -109,9 +109,10 @@ err_t __wrap_store_copy_end(struct store *s, struct copy_job *j, bool wanted,
     store_stats(s, &before);
     copy_job_progress(j, &copied, &total);
     err_t err = __real_store_copy_end(s, j, wanted, out, fail);
-    coverage_reach(SITUATION_FILE_COMPACTED);
-    sim_trace(n->sim, "node %u: a file of %zu bytes is compacted to %zu", n->index,
-              before.level_bytes, out->bytes_after);
+    if (!sim_has(n->sim, MIX(SNAPSHOTS))) /* their copies end here too */
+        coverage_reach(SITUATION_FILE_COMPACTED);
+    sim_trace(n->sim, "node %u: a file of %zu bytes is copied to %zu", n->index, before.level_bytes,
+              out->bytes_after);
     if (n->disk_bytes && before.level_bytes + copied > out->bytes_after)
         sim_space_limit(n, free_bytes(n) + before.level_bytes + copied - out->bytes_after);
     return err;

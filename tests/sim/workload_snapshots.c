@@ -1,13 +1,13 @@
 /* An operator takes snapshots on one node after another, under load and faults. A command that fails is repeated with the same tag, and must succeed on a healthy node.
  *
- * The verification truncates the table and restores one of the snapshots on every node. The table must then be what a scan could have returned while that snapshot was being taken. */
+ * For each snapshot, the verification truncates the table and restores it on every node. The table must then be what a scan could have returned while that snapshot was being taken. */
 #include "tests/sim/saved_rows.h"
 #include "tests/sim/tables.h"
 
 #include <jansson.h>
 #include <stdlib.h>
 
-enum { SNAPSHOTS_MAX = 4, RETRY_US = 500000, PAUSE_US_MAX = 3000000 };
+enum { SNAPSHOTS_MAX = 4, RETRY_US = 500000 };
 enum { TRUNCATE = SAVED_KINDS, READ };
 
 struct model {
@@ -98,11 +98,12 @@ static void take(struct sim *s, void *ctx, uint64_t n)
 static bool next(struct sim *s, struct sim_op *op)
 {
     struct model *m = model(s);
-    if (!m->is_taking && m->count < SNAPSHOTS_MAX) {
+    if (!m->is_taking && m->count < SNAPSHOTS_MAX && s->phase == SIM_RUN) {
+        int64_t load_us = s->options.think_us * s->options.operations / s->options.clients_count;
         m->is_taking = true;
         m->current = m->count;
         m->node = 0;
-        m->snapshots[m->current].start_us = s->now_us + sim_between(&s->work, 0, PAUSE_US_MAX);
+        m->snapshots[m->current].start_us = s->now_us + sim_between(&s->work, 0, load_us / 3);
         sim_at(s, m->snapshots[m->current].start_us, take, NULL, 0);
     }
     return saved_rows_next(s, &m->rows, op);
@@ -144,10 +145,11 @@ static void restore(struct sim *s, void *ctx, uint64_t n)
 
 static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
 {
-    if (i > 1 || model(s)->count == 0)
+    if (i >= 2 * model(s)->count)
         return false;
-    op->kind = i == 0 ? TRUNCATE : READ;
-    sim_op_say(op, "%s ks.snapped", i == 0 ? "TRUNCATE" : "SELECT k, c FROM");
+    op->a = i / 2;
+    op->kind = i % 2 == 0 ? TRUNCATE : READ;
+    sim_op_say(op, "%s ks.snapped", op->kind == TRUNCATE ? "TRUNCATE" : "SELECT k, c FROM");
     return true;
 }
 
@@ -155,7 +157,7 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 {
     struct model *m = model(s);
     if (op->kind == TRUNCATE) {
-        m->current = (uint32_t)prng_below(&s->work, m->count);
+        m->current = (uint32_t)op->a;
         m->node = 0;
         s->verification_waits = true;
         sim_in(s, 0, restore, NULL, 0);
