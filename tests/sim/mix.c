@@ -82,7 +82,8 @@ static mix_set excludes(enum mix_feature f)
     switch (f) {
     case MIX_ONE_NODE: /* these take several nodes */
         return MIX(DATACENTERS) | MIX(ORACLE) | MIX(SLOPPY) | REPAIRING | MIX(PARTITIONS) |
-               MIX(CLOGS) | MIX(MINORITY) | LOSSES | MIX(CLONES) | scenes | members;
+               MIX(CLOGS) | MIX(LATE_MESSAGES) | MIX(OUTAGES) | MIX(MINORITY) | LOSSES |
+               MIX(CLONES) | scenes | members;
     case MIX_ORACLE: /* these take gossip or the metadata log */
         return MIX(DDL) | MIX(ALTERS) | MIX(FUNCTIONS) | MIX(BACKUPS) | MIX(SNAPSHOTS) |
                MIX(ACCESS) | MIX(SLOPPY) | MIX(LOGGED) | MIX(AUTO_REPAIR) | LOSSES | MIX(CLONES) |
@@ -95,7 +96,9 @@ static mix_set excludes(enum mix_feature f)
                quiet;
     case MIX_PRESSURE:
     case MIX_SHARES: /* these are measurements */ return ~(mix_set)0;
-    case MIX_OVERLOAD: /* it reaches all replicas */ return MIX(MINORITY);
+    case MIX_OUTAGES:
+    case MIX_LATE_MESSAGES:
+    case MIX_OVERLOAD: /* these reach several replicas */ return MIX(MINORITY);
     case MIX_ABSENCES: /* nothing but hints is to bring the node what it has missed */
         return quiet | MIX(AUTO_REPAIR) | MIX(SHORT_GRACE);
     case MIX_WRONG_CLOCK: /* that node would lead these, and stamp them with its time */

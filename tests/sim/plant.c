@@ -6,7 +6,7 @@
 #include "repair/hints.h"
 #include "repair/local.h"
 #include "server/run/alive.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/faults.h"
 #include "tests/wrap.h"
 
 static const struct {
@@ -224,6 +224,8 @@ WRAPS(lane_send);
 void __wrap_lane_send(struct lane *l, struct now now, struct message *m, struct message_queue *out)
 {
     sim_trace_message(m);
+    if (m->verb == VERB_WRITE && !m->is_reply)
+        sim_delay_messages(sim_level_writer(), MOMENT_WRITE);
     if (planted == PLANT_LANE_EPOCH)
         m->epoch = 0;
     __real_lane_send(l, now, m, out);

@@ -79,6 +79,8 @@ void __wrap_ask_put(struct buf *out, const struct ask *a)
     bool is_intent = a->what == ROUND_ACCEPT && proposal_is_intent(&a->proposal);
     if (a->what == ROUND_COMMIT && sim_level_writer())
         sim_commit_is_sent(sim_level_writer());
+    if (a->what == ROUND_LOOK || a->what == ROUND_ACCEPT || a->what == ROUND_COMMIT)
+        sim_delay_messages(sim_level_writer(), MOMENT_PAXOS);
     if (plant_is(PLANT_READS_UNLOCKED) && is_intent && a->proposal.mutation.n == 0)
         bent.what = ROUND_LOOK;
     if (plant_is(PLANT_WRITTEN_AT_ONCE) && is_intent) { /* as a decision just before it */

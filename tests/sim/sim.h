@@ -30,6 +30,7 @@ enum {
     SIM_THREADS_MAX = SIM_LOOPS_MAX + TURN_SERVICES + SIM_MERGES_MAX + 1, /* one for passwords */
     SIM_CLIENTS_MAX = 8,
     SIM_NODETOOLS = 4,
+    SIM_ROWS_PARTITIONS = 6, /* of ks.rows, whose keys count from 0 */
     SIM_WORKLOADS_MAX = 23,
     /* A node counts as well again so long after its last trouble: see check_liveness.c. */
     SIM_CALM_US = 10 * 1000 * 1000,
@@ -62,9 +63,9 @@ struct sim_options {
     bool returns; /* who was removed for dead starts again, with what it had */
     /* Changes of membership go on without a node that has been away for so long. */
     int64_t pass_over_us;
-    bool plots;   /* sim_conspire() looks for the replicas that leave the fewest copies */
+    bool plots;   /* lost and damaged files are chosen to leave the fewest copies */
     bool strands; /* who joins is away while it copies, for longer than deletions are remembered */
-    int64_t late_us; /* nodes that join begin so late; 0: soon */
+    int64_t late_us; /* nodes begin to join or go so late; 0: soon */
     uint32_t victim; /* with MIX_MINORITY all faults strike this node */
     /* What the program knows that nodes run before they are upgraded: see sim_upgrade.c. */
     uint32_t old_features;

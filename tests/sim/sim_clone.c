@@ -74,6 +74,9 @@ int64_t strike_clone(struct sim *s)
     ensure(nftw(from->directory, copy_one, 16, FTW_PHYS) == 0);
     sim_struck(s, MIX(CLONES));
     sim_trace(s, "node %u is a copy of node %u", n->index, from->index);
+    /* The other nodes then take the original for down, and only its own answer stops the copy. */
+    if (sim_has(s, MIX(PARTITIONS)) && sim_chance(&s->faults, 30))
+        sim_cut_off(from, STOPS_US);
     s->clone = n;
     sim_node_boot(n);
     sim_in(s, STOPS_US, look_at_clone, n, 0);

@@ -119,6 +119,11 @@ static void damage_shard(struct sim_node *n)
     snprintf(path, sizeof path, "%s/data.mdb", directory);
     int fd = open(path, O_RDWR | O_CLOEXEC);
     ensure(fd >= 0 && fstat(fd, &st) == 0);
+    /* Damage to both meta pages costs the whole file, which random damage to a large one seldom does. */
+    if (sim_chance(&s->faults, s->options.plots ? 100 : 10)) {
+        static const uint8_t zeros[2 * PAGE_BYTES];
+        ensure(pwrite(fd, zeros, sizeof zeros, 0) == sizeof zeros);
+    }
     /* Many of a small file's pages are free. */
     for (int i = 0; i < SECTORS_MAX && (i == 0 || !is_damaged(directory)); i++) {
         off_t at = (off_t)prng_below(&s->faults, (uint64_t)st.st_size / PAGE_BYTES) * PAGE_BYTES;

@@ -86,6 +86,24 @@ static int64_t strike_kill(struct sim *s)
     return 0;
 }
 
+/* Two nodes go down together and return together, as with a rack. Writes meanwhile reach few replicas, and afterwards a quorum can consist of replicas that have all missed them. */
+static int64_t strike_outage(struct sim *s)
+{
+    struct sim_node *first = sim_draw_node(s);
+    if (s->options.nodes_count < 2)
+        return 0;
+    struct sim_node *both[] = {first, sim_draw_other(first)};
+    int64_t us = sim_between(&s->faults, 2000000, 15000000);
+    if (!both[0]->up || !both[1]->up)
+        return 0;
+    sim_struck(s, MIX(OUTAGES));
+    for (int i = 0; i < 2; i++) {
+        sim_node_kill(both[i], false);
+        sim_boot_in(both[i], us);
+    }
+    return us + 3000000;
+}
+
 /* The last node, which no client talks to, is away for less than a third of the time that deletions
  * are remembered, or for all of it. */
 static int64_t strike_absence(struct sim *s)
@@ -188,6 +206,7 @@ static sim_strike *const strikes[MIX_COUNT] = {
     [MIX_RESETS] = strike_reset,
     [MIX_PARTITIONS] = strike_partition,
     [MIX_CLOGS] = strike_clogs,
+    [MIX_OUTAGES] = strike_outage,
     [MIX_OVERLOAD] = strike_overload,
     [MIX_DAMAGE] = strike_damage,
     [MIX_CLONES] = strike_clone,

@@ -63,6 +63,31 @@ int64_t strike_clogs(struct sim *s)
     return 0;
 }
 
+void sim_delay_messages(struct sim_node *n, enum sim_moment moment)
+{
+    /* Each delay is long enough for the event that is to overtake the messages. */
+    static const struct {
+        uint32_t percent;
+        int64_t us_max;
+    } delays[] = {
+        [MOMENT_NEW_RING] = {40, 700000},
+        [MOMENT_PAXOS] = {5, 80000},
+        [MOMENT_WRITE] = {2, 1500000},
+    };
+    struct sim *s = n && !n->ghost ? n->sim : NULL;
+    if (!s || !sim_has(s, MIX(LATE_MESSAGES)) || s->phase != SIM_RUN || s->clone ||
+        !sim_chance(&s->faults, delays[moment].percent))
+        return;
+    int64_t us = sim_between(&s->faults, 1000, delays[moment].us_max);
+    for (struct sim_conn *c = s->conns; c; c = c->next)
+        if (c->node[0] == (int)n->index && may_be_struck(s, c) &&
+            c->pipe[0].clogged_until < s->now_us && sim_chance(&s->faults, 60))
+            c->pipe[0].clogged_until = s->now_us + us;
+    sim_struck(s, MIX(LATE_MESSAGES));
+    sim_trouble(n, us);
+    sim_trace(s, "node %u: some of its messages are %lld ms late", n->index, (long long)us / 1000);
+}
+
 /* --- Cuts, one at a time ---------------------------------------------------------------------- */
 
 static void mend(struct sim *s, void *ctx, uint64_t n)
@@ -91,13 +116,13 @@ void sim_cut_off(struct sim_node *n, int64_t us)
     sim_trace(s, "cut: node %u is alone", n->index);
 }
 
-void sim_cut_from_some(struct sim_node *n, uint32_t count, int64_t us)
+void sim_cut_from(struct sim_node *n, struct sim_node *const *others, uint32_t count, int64_t us)
 {
     struct sim *s = n->sim;
     begin_cut(s, us);
     sim_trouble(n, us);
     for (uint32_t i = 0; i < count; i++) {
-        uint32_t other = sim_draw_other(n)->index;
+        uint32_t other = others[i]->index;
         s->cut[other][n->index] = s->cut[n->index][other] = true;
         sim_trace(s, "cut: node %u from node %u", n->index, other);
     }
@@ -115,7 +140,8 @@ int64_t strike_partition(struct sim *s)
     uint32_t count = 0;
     coverage_happen(MIX(PARTITIONS) | (o->mix & MIX(MINORITY)));
     if (kind == 0 && o->nodes_count > 2 && sim_chance(&s->faults, 25)) {
-        sim_cut_from_some(one, 1, us);
+        struct sim_node *other = sim_draw_other(one);
+        sim_cut_from(one, &other, 1, us);
         return 0;
     }
     for (uint32_t i = 0; i < o->nodes_count; i++)

@@ -151,7 +151,6 @@ static void die_now(struct sim *s, void *ctx, uint64_t ignored)
 static void die(struct sim_node *n)
 {
     struct sim *s = n->sim;
-    const struct sim_options *o = &s->options;
     bool waits = sim_has(s, MIX(ORPHANS)) && s->phase == SIM_RUN;
     if (n->dead || !n->up || sim_is_wrecked(s))
         return;
@@ -159,7 +158,7 @@ static void die(struct sim_node *n)
         s->doomed = n;
         s->doomed_us = s->now_us;
         if (waits)
-            sim_cut_from_some(n, o->factor[o->node_dc[n->index]] - 1, DOOMED_US_MAX);
+            sim_cut_from_partners(n, DOOMED_US_MAX);
     }
     if (!waits || s->now_us - s->doomed_us >= DOOMED_US_MAX)
         die_now(s, n, 0);
@@ -281,7 +280,7 @@ static void look(struct sim *s, void *ctx, uint64_t ignored)
 void sim_members_start(struct sim *s)
 {
     if (s->options.going || sim_has(s, MIX(CANCELS)))
-        sim_in(s, sim_between(&s->schedule, 0, 3000000), look, NULL, 0);
+        sim_in(s, s->options.late_us + sim_between(&s->schedule, 0, 3000000), look, NULL, 0);
 }
 
 static void begin_anew(struct sim *s, void *ctx, uint64_t life)

@@ -9,7 +9,7 @@
 #include "cql/base/map.h"
 #include "cql/data/resolve.h"
 #include "server/parts/hinter.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/faults.h"
 
 enum { LOOK_US = 50000, HASTE_US = 500, HEAR_US_MAX = 100000, COPIES_MAX = 2 * 5 * SIM_DCS_FEW };
 
@@ -46,6 +46,7 @@ static void hear(struct sim *s)
             continue;
         n->ring = s->ring;
         sim_oracle_publish(n);
+        sim_delay_messages(n, MOMENT_NEW_RING);
     }
 }
 

@@ -291,7 +291,7 @@ static void draw_load(struct sim *s, struct prng *r)
         int64_t least_s, most_s;
     } lengths[] = {
         {MIX(ALTERS) | MIX(DDL) | MIX(CLONES) | MIX(OVERLOAD) | MIX(DAMAGE), 3, 10},
-        {MIX(UPGRADE), 12, 20},
+        {MIX(UPGRADE) | MIX(OUTAGES), 12, 20},
         {MIX(EDGES) | MIX(CANCELS) | MIX(REPLICATION) | MIX(LOST_FILES), 5, 15},
         {MIX(SHORT_GRACE) | MIX(ABSENCES), 15, 60},
         {MIX(WRONG_CLOCK) | MIX(CLOCK_LEAPS) | MIX(STUCK), 25, 25},
@@ -330,7 +330,7 @@ static void draw_rates(struct sim *s, struct prng *r)
         [MIX_OVERLOAD] = 4000,   [MIX_CLONES] = 2000,      [MIX_UPGRADE] = 700,
         [MIX_ABSENCES] = 5000,   [MIX_WRONG_CLOCK] = 3000, [MIX_CLOCK_LEAPS] = 2500,
         [MIX_STUCK] = 5000,      [MIX_AGES] = 500,         [MIX_REPAIRS] = 3000,
-        [MIX_MOVES] = 150,       [MIX_NODETOOL] = 500,
+        [MIX_MOVES] = 150,       [MIX_NODETOOL] = 500,     [MIX_OUTAGES] = 2000,
     };
     struct sim_options *o = &s->options;
     /* In some long runs faults are so rare that all nodes are well between two. */

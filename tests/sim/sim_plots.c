@@ -61,6 +61,31 @@ bool sim_conspire(struct sim *s, struct sim_node *leaves)
     return false;
 }
 
+void sim_cut_from_partners(struct sim_node *n, int64_t us)
+{
+    const struct view *v = n->machines.shards[0].host.coord.view;
+    const struct view_keyspace *k = view_keyspace(v, bytes_str("ks"));
+    for (uint32_t p = 0; k && p < SIM_ROWS_PARTITIONS; p++) {
+        struct sim_node *partners[SIM_NODES_FEW];
+        uint16_t count, partners_count = 0;
+        uint8_t key[4];
+        bool is_replica = false;
+        store_be32(key, p);
+        const uint16_t *nodes =
+            placement_replicas(k->placement, token_of_key(bytes_of(key, sizeof key)), &count);
+        for (uint16_t i = 0; i < count; i++) {
+            struct sim_node *replica = node_of(n->sim, &v->members[nodes[i]]);
+            is_replica |= replica == n;
+            if (replica && replica != n)
+                partners[partners_count++] = replica;
+        }
+        if (is_replica) {
+            sim_cut_from(n, partners, partners_count, us);
+            return;
+        }
+    }
+}
+
 /* Who joins dies when it has copied something, and is away until what was deleted is forgotten. */
 static void strand(struct sim *s, void *ctx, uint64_t ignored)
 {

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 enum {
-    PARTITIONS = 6,
+    PARTITIONS = SIM_ROWS_PARTITIONS,
     MODEL = MODEL_ROWS,
     PLACES = 4000,
     BATCHES_MAX = 1000,

@@ -116,7 +116,8 @@ static bool only_nodes_die(const struct sim *s)
 {
     mix_set troubles = mix_of_kind(KIND_FAULT) | mix_of_kind(KIND_MISHAP) |
                        mix_of_kind(KIND_SCENE) | mix_of_kind(KIND_MEMBERS);
-    return !sim_has(s, troubles & ~(MIX(KILLS) | MIX(MINORITY) | MIX(CLOCK_JUMPS) | MIX(CLONES)));
+    return !sim_has(s, troubles & ~(MIX(KILLS) | MIX(OUTAGES) | MIX(MINORITY) | MIX(CLOCK_JUMPS) |
+                                    MIX(CLONES)));
 }
 
 /* One of those that took it has lived since; and what the others keep is known to be there: they
