@@ -46,7 +46,7 @@ void __wrap_backups_work(void *arg)
     __real_backups_work(io);
 }
 
-/* A snapshot leaves out the rows that are only in memtables. */
+/* A snapshot does not wait for the flush that it has asked for. */
 WRAPS(shard_sweep);
 void __wrap_shard_sweep(struct shard *s, struct message *m, const struct sweep_ask *ask)
 {

@@ -17,6 +17,23 @@ static void make_small(struct sim_options *o, uint32_t nodes)
     o->clients_in_one_dc = false;
 }
 
+/* So many clients spread so many operations over about that time. */
+static void set_load(struct sim_options *o, uint32_t clients, uint32_t operations, int64_t seconds)
+{
+    o->clients_count = clients;
+    o->operations = operations;
+    o->think_us = seconds * 1000000 * clients / operations;
+}
+
+/* Any replica that lacks an acknowledged write makes some read wrong. */
+static void trust_each_replica(struct sim_options *o)
+{
+    o->write_level = CL_ALL;
+    o->read_level = CL_ONE;
+    o->clients_in_one_dc = o->read_repair = false;
+    o->weak_percent = 0;
+}
+
 /* Three replicas, which are often cut off from each other, and nothing but requests mends them. */
 static void drift_apart(struct sim_options *o)
 {
@@ -27,13 +44,16 @@ static void drift_apart(struct sim_options *o)
     o->every_us[MIX_PARTITIONS] = o->every_us[MIX_PAUSES] = o->every_us[MIX_RESETS] = 1000000;
 }
 
-/* One write in two is on one replica only, until it is read: one that leaves perhaps. */
+/* Many writes are on one replica only, which may be the node that leaves. */
 static void leave_with_few_copies(struct sim_options *o)
 {
-    o->hints = o->clients_in_one_dc = false;
+    make_small(o, 4);
+    set_load(o, 4, 400, 15);
+    o->hints = o->read_repair = false;
     o->write_level = CL_ONE;
     o->read_level = CL_ALL;
-    o->every_us[MIX_PARTITIONS] = 500000;
+    o->every_us[MIX_OUTAGES] = 500000;
+    o->late_us = 10000000;
 }
 
 /* Nodes join, and miss writes meanwhile that nothing but hints brings them. */
@@ -46,14 +66,14 @@ static void miss_writes(struct sim_options *o)
     o->think_us = 3000;
 }
 
-/* Nodes die, often and for long; nothing but hints brings them what they missed, and those are held
+/* Nodes die together, and for long; nothing but hints brings them what they missed, and those are held
  * back. */
 static void come_back_behind(struct sim_options *o)
 {
     make_small(o, o->nodes_count);
     o->read_repair = false;
     o->weak_percent = 0;
-    o->every_us[MIX_KILLS] = 5000000;
+    set_load(o, 4, 1000, 60);
     o->holds_hints = true;
 }
 
@@ -118,14 +138,14 @@ static void forget_soon(struct sim_options *o)
 /* Writes are still on their way to a replica when their table is emptied. */
 static void empty_tables(struct sim_options *o)
 {
-    keep_quiet(o, 3, 600, 50000);
-    o->every_us[MIX_CLOGS] = 200000;
+    keep_quiet(o, 3, 15000, 10000);
+    o->every_us[MIX_CLOGS] = 400000;
 }
 
 /* A node dies with a batch of which it is one of two replicas, the other being out of reach. */
 static void orphan_batches(struct sim_options *o)
 {
-    keep_quiet(o, 5, 1000, 100000);
+    keep_quiet(o, 4, 300, 300000);
     o->factor[0] = 2;
     o->clients_count = SIM_CLIENTS_MAX;
 }
@@ -161,16 +181,14 @@ static void fill_the_log(struct sim_options *o)
     o->operations = 3000;
 }
 
-/* Each replica is believed. */
+/* Each replica is believed, and one loses a data file whose rows have left the commit log. */
 static void read_at_one(struct sim_options *o)
 {
-    o->write_level = CL_ALL;
-    o->read_level = CL_ONE;
-    o->clients_in_one_dc = false;
-    o->clients_count = SIM_CLIENTS_MAX;
-    o->operations = 2000;
-    o->think_us = 20000;
-    o->every_us[MIX_DAMAGE] = 3000000;
+    make_small(o, 3);
+    trust_each_replica(o);
+    set_load(o, 8, 800, 10);
+    o->plots = true;
+    o->every_us[MIX_DAMAGE] = 5000000;
     o->memtable_bytes_max = 1 << 13;
     o->segment_bytes = 1 << 14;
     o->log_bytes_max = 2 * o->segment_bytes;
@@ -182,24 +200,212 @@ static void hear_late(struct sim_options *o)
     make_small(o, 3);
     o->every_us[MIX_PAUSES] = 0;
     o->weak_percent = 0;
-    sim_options_last(o, 60000000);
+    set_load(o, 8, 600, 60);
 }
 
+/* Most ranges get another replica with each move. */
 static void move_often(struct sim_options *o)
 {
+    make_small(o, 4);
+    o->factor[0] = 1;
+    set_load(o, 8, 1000, 4);
+    trust_each_replica(o);
+    o->dc_latency_us = 0;
     o->every_us[MIX_MOVES] = 50000;
-    o->operations = 1000;
-}
-
-static void mend_by_hints(struct sim_options *o)
-{
-    o->hints = true;
 }
 
 static void mend_by_reads(struct sim_options *o)
 {
     o->hints = false;
     o->read_repair = true;
+}
+
+/* A node often loses power while writes wait for a slow sync, and between flushes. */
+static void crash_while_writing(struct sim_options *o)
+{
+    set_load(o, 8, 1000, 2);
+    o->sync_mode = SYNC_GROUP;
+    o->sync_us_max = 5000;
+    o->segment_bytes = 1 << 14;
+    o->log_bytes_max = 4 * o->segment_bytes;
+    o->every_us[MIX_KILLS] = 300000;
+}
+
+/* Replicas miss writes while they are down, and only the final repair brings them. */
+static void miss_writes_for_good(struct sim_options *o)
+{
+    make_small(o, 3);
+    set_load(o, 4, 300, 8);
+    o->hints = o->read_repair = false;
+    o->every_us[MIX_KILLS] = 1000000;
+    o->every_us[MIX_REPAIRS] = 0;
+}
+
+/* Connections often break with requests in flight, and only reads repair the replicas. */
+static void reset_often(struct sim_options *o)
+{
+    make_small(o, 4);
+    set_load(o, 8, 1000, 3);
+    mend_by_reads(o);
+    o->latency_us_max = 3000;
+    o->every_us[MIX_RESETS] = 10000;
+}
+
+/* A read that needs a round trip for every few tombstones runs out of time. */
+static void read_tombstones_far(struct sim_options *o)
+{
+    o->has_queue = true;
+    o->dc_latency_us = 100000;
+    o->write_level = CL_ONE;
+    o->read_level = CL_ALL;
+    o->clients_in_one_dc = false;
+}
+
+/* Flushes are frequent, and background jobs are slow enough to overlap them. */
+static void flush_during_jobs(struct sim_options *o)
+{
+    set_load(o, 8, 800, 1);
+    o->memtable_bytes_max = 1 << 13;
+    o->sync_us_max = 5000;
+    o->runs.slice_rows = 2;
+    if (o->mix & MIX(NODETOOL))
+        o->every_us[MIX_NODETOOL] = 20000;
+}
+
+/* A node joins under load, and becomes the only replica of its ranges. */
+static void join_single_replicas(struct sim_options *o)
+{
+    make_small(o, 2);
+    o->factor[0] = 1;
+    set_load(o, 4, 500, 8);
+}
+
+/* Clients write throughout a join, in which changes and their log rows have different replicas. */
+static void join_under_load(struct sim_options *o)
+{
+    make_small(o, 4);
+    o->factor[0] = 2;
+    set_load(o, 8, 800, 10);
+    trust_each_replica(o);
+}
+
+/* Between two changes of the replication there is time for deletions to be forgotten. */
+static void lose_and_regain_ranges(struct sim_options *o)
+{
+    forget_soon(o);
+    o->num_tokens = 1;
+    o->every_us[MIX_REPLICATION] = 14000000;
+    o->every_us[MIX_REPAIRS] = 1000000;
+}
+
+/* Transactions have different leaders and voters, so that one can pass between the steps of another. */
+static void overtake_transactions(struct sim_options *o)
+{
+    make_small(o, 6);
+    set_load(o, 4, 500, 4);
+    o->protocol_version = 5;
+}
+
+/* Nodes are out of reach until requests have timed out. */
+static void fail_for_long(struct sim_options *o)
+{
+    make_small(o, 3);
+    set_load(o, 8, 600, 60);
+    o->always_speculates = false;
+    o->every_us[MIX_PARTITIONS] *= 2;
+}
+
+/* Sweeps are frequent, and take so many slow steps that new runs are written meanwhile. */
+static void flush_during_sweeps(struct sim_options *o)
+{
+    flush_during_jobs(o);
+    set_load(o, 8, 600, 12);
+    o->node_shards[0] = o->node_loops[0] = 1;
+    o->runs.dense_permille = 64000;
+    o->runs.dense_block_bytes = 1 << 20;
+    o->runs.age_max_s = 1;
+    o->sync_us_max = 50000;
+}
+
+/* Writes reach only some of their replicas during a join. */
+static void join_with_lost_writes(struct sim_options *o)
+{
+    join_single_replicas(o);
+    set_load(o, 8, 1000, 10);
+    o->hints = false;
+    o->latency_us_max = 3000;
+    o->every_us[MIX_RESETS] = 20000;
+}
+
+/* Leaders lose messages and are held up, so that other nodes finish their transactions. */
+static void leave_to_finishers(struct sim_options *o)
+{
+    overtake_transactions(o);
+    set_load(o, 8, 1000, 10);
+    o->factor[0] = 2;
+    o->latency_us_max = o->latency_us_min + 200;
+    o->every_us[MIX_RESETS] = 10000;
+}
+
+/* The clocks of the leaders are as far apart as nodes tolerate. */
+static void skew_clocks(struct sim_options *o)
+{
+    make_small(o, SIM_NODES_FEW);
+    set_load(o, 8, 100, 20);
+    o->skew_us_max = 4500000;
+}
+
+/* Nodes lose power with unsynced updates of counters that are still in use when they return. */
+static void lose_counts(struct sim_options *o)
+{
+    make_small(o, 3);
+    set_load(o, 8, 3000, 15);
+    o->every_us[MIX_KILLS] = 1000000;
+}
+
+/* The load lasts for long enough that deletions are purged during an absence. */
+static void stay_away(struct sim_options *o)
+{
+    make_small(o, 3);
+    set_load(o, 2, 500, 85);
+}
+
+/* Replicas miss writes, which only hints bring them. */
+static void mend_by_hints(struct sim_options *o)
+{
+    reset_often(o);
+    set_load(o, 8, 300, 1);
+    o->hints = true;
+    o->read_repair = false;
+}
+
+/* Connections break while other nodes work on steps of a backup. */
+static void reset_during_backups(struct sim_options *o)
+{
+    make_small(o, 3);
+    set_load(o, 4, 400, 30);
+    o->every_us[MIX_RESETS] = 30000;
+}
+
+static void clone_often(struct sim_options *o)
+{
+    make_small(o, 3);
+    set_load(o, 2, 100, 20);
+    o->every_us[MIX_CLONES] = 500000;
+}
+
+/* Rows are flushed, and expire before the run ends. */
+static void expire_under_load(struct sim_options *o)
+{
+    set_load(o, 2, 300, 40);
+    o->memtable_bytes_max = 1 << 13;
+}
+
+/* Many decisions are made, so that some are cut short: see sim_commit_is_sent(). */
+static void age_decisions(struct sim_options *o)
+{
+    drift_apart(o);
+    set_load(o, 8, 800, 10);
 }
 
 void plant_options(struct sim_options *o)
@@ -209,7 +415,7 @@ void plant_options(struct sim_options *o)
         [PLANT_DAMAGE_NOT_REBUILT] = read_at_one,
         [PLANT_HINT_DROPPED] = mend_by_hints,
         [PLANT_NO_ANSWER_NO_HINT] = mend_by_hints,
-        [PLANT_DIGEST_WITHOUT_TOMBSTONES] = mend_by_reads,
+        [PLANT_DIGEST_WITHOUT_TOMBSTONES] = reset_often,
         [PLANT_EMPTIED_AT_LEVEL] = orphan_batches,
         [PLANT_NO_FENCE] = move_often,
         [PLANT_LANE_EPOCH] = move_often,
@@ -219,24 +425,56 @@ void plant_options(struct sim_options *o)
         [PLANT_LACKING_PRESENT] = leave_with_the_newest,
         [PLANT_DROPPED_EARLY] = leave_with_the_newest,
         [PLANT_HORIZON_MOVES] = forget_soon,
-        [PLANT_NOT_EMPTIED] = forget_soon,
+        [PLANT_NOT_EMPTIED] = lose_and_regain_ranges,
         [PLANT_INCARNATION_UNCHECKED] = empty_tables,
         [PLANT_BEHIND_IGNORED] = come_back_behind,
         [PLANT_OLD_VOTES_DROPPED] = vote_apart,
         [PLANT_INTENT_OVERTAKEN] = contend,
-        [PLANT_INTENT_CARRIED] = contend,
-        [PLANT_READS_UNLOCKED] = contend,
+        [PLANT_INTENT_CARRIED] = overtake_transactions,
+        [PLANT_READS_UNLOCKED] = leave_to_finishers,
         [PLANT_WRITTEN_AT_ONCE] = contend,
         [PLANT_NO_WITNESS] = contend,
         [PLANT_AGAIN_AT_ONCE] = contend,
-        [PLANT_LOOKS_ONCE] = contend,
+        [PLANT_LOOKS_ONCE] = overtake_transactions,
         [PLANT_LEFTOVERS_STAY] = contend,
         [PLANT_FOURTH_PARTITION_UNHEARD] = work_alone_and_far,
-        [PLANT_OLD_DECISION_SKIPPED] = drift_apart,
+        [PLANT_OLD_DECISION_SKIPPED] = age_decisions,
         [PLANT_NOT_WRITTEN_BACK] = drift_apart,
         [PLANT_OUTDATED_TAKEN] = hear_late,
-        [PLANT_MENDED_WITHOUT_LOG] = drift_apart,
+        [PLANT_MENDED_WITHOUT_LOG] = reset_often,
         [PLANT_MISSED_COUNTS] = leave_one_out,
+        [PLANT_LOG_NOT_SYNCED] = crash_while_writing,
+        [PLANT_ACK_BEFORE_SYNC] = crash_while_writing,
+        [PLANT_LOG_TRIMMED_EARLY] = crash_while_writing,
+        [PLANT_REPLAY_DROPS] = crash_while_writing,
+        [PLANT_RANGE_OFF_BY_ONE] = miss_writes_for_good,
+        [PLANT_TOMBSTONE_NOT_SENT] = miss_writes_for_good,
+        [PLANT_TIE_REVERSED] = reset_often,
+        [PLANT_REPAIR_NEWER] = reset_often,
+        [PLANT_ACK_ONE_SHORT] = reset_often,
+        [PLANT_COUNTER_SENT_AGAIN] = reset_often,
+        [PLANT_DEAD_ROWS_COUNT] = read_tombstones_far,
+        [PLANT_BATCH_NOT_REPLAYED] = orphan_batches,
+        [PLANT_COPY_FALLS_BEHIND] = flush_during_jobs,
+        [PLANT_SWEEP_VOIDS_NEWER] = flush_during_sweeps,
+        [PLANT_COPIED_IN_PART] = join_single_replicas,
+        [PLANT_JOIN_UNSYNCED] = join_single_replicas,
+        [PLANT_LOG_ROWS_STRANDED] = join_with_lost_writes,
+        [PLANT_LOG_NOT_AWAITED] = join_under_load,
+        [PLANT_STALE_CALL_REPLAYED] = contend,
+        [PLANT_NO_MAJORITY] = fail_for_long,
+        [PLANT_NO_SPECULATION] = fail_for_long,
+        [PLANT_NODES_TIME_REFUSED] = skew_clocks,
+        [PLANT_COUNTER_ID_KEPT] = lose_counts,
+        [PLANT_BACK_LATE_UNTOLD] = stay_away,
+        [PLANT_GIVES_UP_ALL] = join_under_load,
+        [PLANT_REPAIR_DROPPED] = reset_often,
+        [PLANT_FIRST_ANSWER] = reset_often,
+        [PLANT_FOUND_BY_FIRST] = reset_often,
+        [PLANT_LOST_STEP_SKIPPED] = reset_during_backups,
+        [PLANT_TWIN_IGNORED] = clone_often,
+        [PLANT_TTL_HASHED_BY_TIME] = expire_under_load,
+        [PLANT_SNAPSHOT_UNFLUSHED] = flush_during_sweeps,
     };
     for (int bug = 0; bug < PLANT_COUNT; bug++)
         if (plant_is_sought(bug) && changes[bug])

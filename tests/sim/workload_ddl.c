@@ -17,6 +17,7 @@ struct table_model {
     bool rows_known;
 };
 struct model {
+    int64_t next_place_us; /* the replication is not altered before */
     struct table_model tables[NAMES];
     int next_number;
     bool busy;
@@ -113,6 +114,9 @@ static void place(struct sim *s, struct sim_op *op)
         for (uint32_t i = 0; i < o->nodes_count - o->late_nodes - o->going; i++)
             nodes += o->node_dc[i] == d;
         int64_t most = nodes < 5 ? nodes : 5, least = o->factor[d] < 2 ? 1 : 2;
+        /* Changes that are far apart go between the extremes, so that lost ranges come back. */
+        if (o->every_us[MIX_REPLICATION])
+            least = most = s->counts.placed % 2 ? most : least;
         n += snprintf(op->text + n, sizeof op->text - (size_t)n, ", 'dc%u': %u", d + 1,
                       (unsigned)sim_between(&s->work, least, most));
     }
@@ -126,7 +130,9 @@ static bool next(struct sim *s, struct sim_op *op)
     struct model *m = model(s);
     if (m->busy)
         return false;
-    if (sim_has(s, MIX(REPLICATION)) && s->phase == SIM_RUN && sim_chance(&s->work, 20)) {
+    if (sim_has(s, MIX(REPLICATION)) && s->phase == SIM_RUN && s->now_us >= m->next_place_us &&
+        sim_chance(&s->work, 20)) {
+        m->next_place_us = s->now_us + s->options.every_us[MIX_REPLICATION];
         place(s, op);
         m->busy = true;
         return true;

@@ -154,14 +154,15 @@ static void ask_alter(struct sim *s, struct sim_op *op)
     struct model *m = model(s);
     struct sim_table *t = sim_table_named(s, "altered");
     op->kind = ALTER;
-    op->a = sim_chance(&s->work, 50);
+    /* That bug needs a node that has not heard of a new log when the ALTER stops waiting for it. */
+    bool is_aimed = plant_is_sought(PLANT_OUTDATED_TAKEN);
+    op->a = is_aimed || sim_chance(&s->work, 50);
     op->is_change = m->is_altering = true;
     t->ever |= MIX(TRANSACTIONAL);
     t->altered |= MIX(TRANSACTIONAL) | MIX(LOGGED);
     t->altered_us = SIM_NEVER;
-    if (sim_has(s, MIX(PAUSES)) &&
-        sim_chance(&s->work, plant_is_sought(PLANT_OUTDATED_TAKEN) ? 100 : 30))
-        sim_stop_control(s, sim_between(&s->work, 1000000, 14000000));
+    if (sim_has(s, MIX(PAUSES)) && (is_aimed ? !m->is_logged : sim_chance(&s->work, 30)))
+        sim_stop_control(s, sim_between(&s->work, is_aimed ? 12000000 : 1000000, 14000000));
     if (op->a) {
         m->logged_since_us = SIM_NEVER;
         sim_op_say(op, "ALTER TABLE ks.altered WITH cdc = {'enabled': %s}",

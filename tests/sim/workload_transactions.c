@@ -219,9 +219,11 @@ static void ask_duty(struct sim *s, struct sim_op *op, bool leaves)
 static bool next(struct sim *s, struct sim_op *op)
 {
     uint64_t which = sim_chance(&s->work, 60) ? s->seed % 3 : prng_below(&s->work, 3);
-    if (plant_is_sought(PLANT_INTENT_CARRIED) || plant_is_sought(PLANT_NO_WITNESS))
+    if (plant_is_sought(PLANT_INTENT_CARRIED) || plant_is_sought(PLANT_NO_WITNESS) ||
+        plant_is_sought(PLANT_READS_UNLOCKED))
         which = 1;
-    if (sim_has(s, MIX(AGES)))
+    if (sim_has(s, MIX(AGES)) || plant_is_sought(PLANT_LOOKS_ONCE) ||
+        plant_is_sought(PLANT_STALE_CALL_REPLAYED))
         which = 0;
     sim_op_levels(s, op, true);
     if (which == 0)
