@@ -33,9 +33,9 @@ endforeach()
 set_target_properties(helenus-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 # A seed takes ten times as long in the sanitized build. The long tier runs both at length (tools/test).
-set(seeds 100)
+set(seeds 30)
 if(HELENUS_SANITIZE)
-    set(seeds 20)
+    set(seeds 5)
 endif()
 # Shorter stacks of allocations than other tests keep (a failing seed is repeated with whole ones), and none kept after their function: the
 # same code runs in the unit tests with these.
@@ -43,8 +43,8 @@ list(TRANSFORM HELENUS_TEST_ENVIRONMENT REPLACE "^ASAN_OPTIONS=detect_stack_use_
     "ASAN_OPTIONS=malloc_context_size=5:quarantine_size_mb=64")
 
 function(simulate name)
-    helenus_test(${name} sim COMMAND helenus-sim --seed 1 --jobs 2 ${ARGN} NEEDS helenus-sim)
-    set_tests_properties(${name} PROPERTIES TIMEOUT 900 PROCESSORS 2)
+    helenus_test(${name} sim COMMAND helenus-sim --seed 1 ${ARGN} NEEDS helenus-sim)
+    set_tests_properties(${name} PROPERTIES TIMEOUT 900)
 endfunction()
 simulate(sim --seeds ${seeds})
 # Mixes that chance would seldom give so few seeds.
@@ -58,7 +58,11 @@ simulate(sim_nodetool --only --no-faults --nodetool --ddl --runs --seeds 6)
 simulate(sim_held_formats --only --upgrade --ddl --access --seeds 3)
 if(NOT HELENUS_SANITIZE)
     simulate(sim_large --large 20 --seeds 2)
+    # Cheap bugs of different checks. Most seeds find them, and each may take 500.
     helenus_test(sim_plants sim NEEDS helenus-sim COMMAND ${Python3_EXECUTABLE}
-        ${CMAKE_CURRENT_SOURCE_DIR}/plants.py $<TARGET_FILE:helenus-sim> --seeds 500 --jobs 2)
-    set_tests_properties(sim_plants PROPERTIES TIMEOUT 900 PROCESSORS 2)
+        ${CMAKE_CURRENT_SOURCE_DIR}/plants.py $<TARGET_FILE:helenus-sim> --jobs 1
+        ack-before-sync acknowledged-one-short hint-dropped no-fence promise-forgotten
+        counter-sent-again entries-kept no-speculation parked-read-without-timer
+        snapshot-before-flush)
+    set_tests_properties(sim_plants PROPERTIES TIMEOUT 900)
 endif()
