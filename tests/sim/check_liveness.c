@@ -10,10 +10,13 @@
 enum {
     /* So many iterations of ks.plus() fit into a round, and are not rehearsed. */
     SHORT_CALL_LOOPS = 512,
-    /* The round trips that an LWT may need without contention and with it, and the further ones if its replicas change. */
-    UNCONTENDED_TRIPS = 3,
+    /* Round trips: prepare, accept and commit. */
+    PAXOS_TRIPS = 3,
+    /* A ballot can be refused without contention: another node's clock is ahead, or a read has made the voters refuse older ballots for all partitions. The operation then needs a second attempt, and before that two trips of waiting and two to reach a leader. */
+    UNCONTENDED_TRIPS = 2 * PAXOS_TRIPS + 4,
     CONTENDED_TRIPS = 12,
-    CHANGE_TRIPS = 3,
+    /* The rounds start again if the replicas change. */
+    CHANGE_TRIPS = PAXOS_TRIPS,
     /* After its answer an operation still commits on distant replicas. */
     COMMIT_TRIPS = 1,
     /* Replicas begin to finish what a failed operation has left within this time (leftovers.h). */
@@ -207,7 +210,7 @@ static void note_partitions(struct sim *s, const struct sim_op *op, const struct
     int64_t *busy_until = s->partition_busy_until[workload_index(s, op)];
     int64_t until =
         s->now_us + (sim_answer_is_ok(a) ? COMMIT_TRIPS * round_trip_us(s)
-                                         : LEFTOVER_US + UNCONTENDED_TRIPS * round_trip_us(s));
+                                         : LEFTOVER_US + PAXOS_TRIPS * round_trip_us(s));
     for (int i = 0; i < SIM_PARTITIONS; i++)
         if ((op->partitions >> i & 1) && busy_until[i] < until)
             busy_until[i] = until;
@@ -270,7 +273,7 @@ static bool meets_move(const struct outcome *x)
 
 static bool is_too_far(const struct outcome *x)
 {
-    return takes_rounds(x->sim, x->op) && x->answer->code != CODE_READ_TIMEOUT &&
+    return takes_rounds(x->sim, x->op) && !is_read_among_lwts(x) &&
            rounds_us(x->sim, UNCONTENDED_TRIPS) > CAS_TIMEOUT_US;
 }
 
