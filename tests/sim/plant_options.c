@@ -408,6 +408,17 @@ static void age_decisions(struct sim_options *o)
     set_load(o, 8, 800, 10);
 }
 
+/* A scan gets the replies for later ranges while it works on the rows of earlier ones. */
+static void scan_many_ranges(struct sim_options *o)
+{
+    make_small(o, 5);
+    o->factor[0] = 1;
+    o->num_tokens = 16;
+    o->latency_us_min = 20;
+    o->latency_us_max = 30;
+    set_load(o, 8, 600, 20);
+}
+
 void plant_options(struct sim_options *o)
 {
     static void (*const changes[PLANT_COUNT])(struct sim_options * o) = {
@@ -475,6 +486,7 @@ void plant_options(struct sim_options *o)
         [PLANT_TWIN_IGNORED] = clone_often,
         [PLANT_TTL_HASHED_BY_TIME] = expire_under_load,
         [PLANT_SNAPSHOT_UNFLUSHED] = flush_during_sweeps,
+        [PLANT_PAUSE_LOSES_ROWS] = scan_many_ranges,
     };
     for (int bug = 0; bug < PLANT_COUNT; bug++)
         if (plant_is_sought(bug) && changes[bug])
