@@ -169,6 +169,8 @@ void shard_open_again(struct shard *s);
 void shard_add_part(struct shard *s, struct part *p);
 /* Returns the part that has these calls, or NULL. */
 struct part *shard_part(const struct shard *s, const struct part_calls *calls);
+/* Cancels purges, compactions and sweeps for good, as VERB_DRAIN does. */
+void shard_drain_jobs(struct shard *s);
 /* Drains all parts, as VERB_DRAIN does. */
 void shard_drain_parts(struct shard *s);
 bool shard_parts_are_idle(const struct shard *s);

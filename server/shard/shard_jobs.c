@@ -291,16 +291,21 @@ void shard_end_drain(struct shard *s)
     message_reply(&s->out, m, OK);
 }
 
-void shard_drain(struct shard *s, struct message *m)
+void shard_drain_jobs(struct shard *s)
 {
-    s->draining = m;
     s->is_drained = true;
-    s->flush_now = true;
-    s->flush_retry = s->host.now.mono;
     answer_purges(s, &s->purge_asks, ERR_CANCELLED);
     answer_purges(s, &s->purge_asked, ERR_CANCELLED);
     file_job_withdraw(&s->purge);
-    cold_reads_drain(s);
     shard_runs_drain(s);
+}
+
+void shard_drain(struct shard *s, struct message *m)
+{
+    s->draining = m;
+    s->flush_now = true;
+    s->flush_retry = s->host.now.mono;
+    cold_reads_drain(s);
+    shard_drain_jobs(s);
     shard_drain_parts(s);
 }

@@ -44,7 +44,7 @@ void shard_runs_look(struct shard *s);
 void shard_runs_go_on(struct shard *s);
 /* Ends the rest that the former compaction_throughput has asked for. */
 void shard_runs_limit_changed(struct shard *s);
-/* Cancels the requests that wait. No job begins afterwards. */
+/* Cancels the requests that wait. shard.is_drained must be set. */
 void shard_runs_drain(struct shard *s);
 /* True if nothing is lent out, and no request waits. */
 bool shard_runs_are_idle(const struct shard *s);

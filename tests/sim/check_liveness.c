@@ -12,7 +12,9 @@ enum {
     SHORT_CALL_LOOPS = 512,
     /* Round trips: prepare, accept and commit. */
     PAXOS_TRIPS = 3,
-    /* A ballot can be refused without contention: another node's clock is ahead, or a read has made the voters refuse older ballots for all partitions. The operation then needs a second attempt, and before that two trips of waiting and two to reach a leader. */
+    /* A ballot can be refused without contention: another node's clock is ahead, or a read has made
+     * the voters refuse older ballots for all partitions. The operation then needs a second
+     * attempt, and before that two trips of waiting and two to reach a leader. */
     UNCONTENDED_TRIPS = 2 * PAXOS_TRIPS + 4,
     CONTENDED_TRIPS = 12,
     /* The rounds start again if the replicas change. */
@@ -111,7 +113,8 @@ static bool takes_rounds(const struct sim *s, const struct sim_op *op)
     return op->may_contend || may_have(s, op, MIX(TRANSACTIONAL));
 }
 
-/* True if the coordinator and enough replicas are well. `without` is NULL, or a node that does not count as a replica. */
+/* True if the coordinator and enough replicas are well. `without` is NULL, or a node that does not
+ * count as a replica. */
 static bool has_enough_nodes(const struct sim *s, const struct sim_op *op,
                              const struct sim_node *without)
 {
@@ -240,7 +243,8 @@ static int64_t rounds_us(const struct sim *s, int64_t trips)
     return (trips + (changes ? CHANGE_TRIPS : 0)) * round_trip_us(s);
 }
 
-/* Returns how long an LWT may take on a partition that others want. Long function calls make it wait for its turn twice. */
+/* Returns how long an LWT may take on a partition that others want. Long function calls make it
+ * wait for its turn twice. */
 static int64_t contended_us(const struct outcome *x)
 {
     return rounds_us(x->sim, CONTENDED_TRIPS) * (x->op->call_loops > SHORT_CALL_LOOPS ? 2 : 1);

@@ -141,7 +141,8 @@ static void print_pairs(const struct coverage *c, int a)
     buf_free(&text);
 }
 
-/* Returns how many are above their ceilings. Fewer than 1,000 seeds get the ceilings of 1,000, so that chance does not fail a short run. */
+/* Returns how many are above their ceilings. Fewer than 1,000 seeds get the ceilings of 1,000, so
+ * that chance does not fail a short run. */
 static uint32_t print_exemptions(const struct coverage *c)
 {
     uint32_t above = 0;

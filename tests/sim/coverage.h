@@ -47,7 +47,8 @@ struct coverage *coverage_open(const char *path);
 void coverage_add(struct coverage *c);
 /* Forces, in every other seed, two features that can meet and have not, if the wish allows any. */
 void coverage_aim(const struct coverage *c, uint64_t seed, struct mix_wish *w);
-/* Prints a line, or with `all` each count and what is missing. Returns how much is missing; with `all` that includes the exemptions that are above their ceilings. */
+/* Prints a line, or with `all` each count and what is missing. Returns how much is missing; with
+ * `all` that includes the exemptions that are above their ceilings. */
 uint32_t coverage_print(const struct coverage *c, bool all);
 
 #endif

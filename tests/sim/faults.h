@@ -33,7 +33,8 @@ enum sim_moment {
     MOMENT_PAXOS,    /* it asks voters for their state, or to accept or commit a proposal */
     MOMENT_WRITE,    /* it sends a write to a replica */
 };
-/* With MIX_LATE_MESSAGES this may hold up what the node is sending on some of its connections, so that the messages of others overtake it. n may be NULL. */
+/* With MIX_LATE_MESSAGES this may hold up what the node is sending on some of its connections, so
+ * that the messages of others overtake it. n may be NULL. */
 void sim_delay_messages(struct sim_node *n, enum sim_moment moment);
 /* Cuts a node off from all others, or from the given ones. Any earlier cut ends. */
 void sim_cut_off(struct sim_node *n, int64_t us);
@@ -53,7 +54,8 @@ void sim_commit_is_sent(struct sim_node *n);
 /* Whoever leaves has just lost a file, and of what was in it the newest is on one other node only,
  * which is away. A step of it, until there is none: true. */
 bool sim_conspire(struct sim *s, struct sim_node *leaves);
-/* Cuts a node off from the other replicas of a partition of ks.rows, so that a write to that partition through this node reaches no other. */
+/* Cuts a node off from the other replicas of a partition of ks.rows, so that a write to that
+ * partition through this node reaches no other. */
 void sim_cut_from_partners(struct sim_node *n, int64_t us);
 /* With options.strands. */
 void sim_strands_start(struct sim *s);

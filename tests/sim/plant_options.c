@@ -66,8 +66,8 @@ static void miss_writes(struct sim_options *o)
     o->think_us = 3000;
 }
 
-/* Nodes die together, and for long; nothing but hints brings them what they missed, and those are held
- * back. */
+/* Nodes die together, and for long; nothing but hints brings them what they missed, and those are
+ * held back. */
 static void come_back_behind(struct sim_options *o)
 {
     make_small(o, o->nodes_count);
@@ -298,7 +298,8 @@ static void lose_and_regain_ranges(struct sim_options *o)
     o->every_us[MIX_REPAIRS] = 1000000;
 }
 
-/* Transactions have different leaders and voters, so that one can pass between the steps of another. */
+/* Transactions have different leaders and voters, so that one can pass between the steps of
+ * another. */
 static void overtake_transactions(struct sim_options *o)
 {
     make_small(o, 6);

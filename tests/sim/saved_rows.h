@@ -1,4 +1,5 @@
-/* The load and the model of a table that an operator saves and restores, by a backup or a snapshot. The table has the int columns k, c and v. Each row is added once, and may later be deleted. */
+/* The load and the model of a table that an operator saves and restores, by a backup or a snapshot.
+ * The table has the int columns k, c and v. Each row is added once, and may later be deleted. */
 #ifndef TESTS_SIM_SAVED_ROWS_H
 #define TESTS_SIM_SAVED_ROWS_H
 
@@ -25,7 +26,8 @@ bool saved_rows_next(struct sim *s, struct saved_rows *m, struct sim_op *op);
 /* Takes the answer to such a write. */
 void saved_rows_done(struct sim *s, struct saved_rows *m, const struct sim_op *op,
                      const struct sim_answer *a);
-/* Checks the answer to "SELECT k, c" from a restored copy. Its rows must be what a scan during the span could have returned. */
+/* Checks the answer to "SELECT k, c" from a restored copy. Its rows must be what a scan during the
+ * span could have returned. */
 void saved_rows_check(struct sim *s, struct saved_rows *m, struct saved_span span,
                       const struct sim_op *op, struct response *answer);
 

@@ -495,7 +495,9 @@ int64_t sim_timestamp_us(struct sim *s);
 void sim_op_int(struct sim_op *op, int32_t v);
 void sim_op_bigint(struct sim_op *op, int64_t v);
 void sim_op_text(struct sim_op *op, const char *v);
-/* Declares that the operation reads or writes this partition. Each workload numbers its own partitions, and numbers that are equal modulo SIM_PARTITIONS count as one. Only operations that can run Paxos rounds need this. Without it, contention never excuses a timeout. */
+/* Declares that the operation reads or writes this partition. Each workload numbers its own
+ * partitions, and numbers that are equal modulo SIM_PARTITIONS count as one. Only operations that
+ * can run Paxos rounds need this. Without it, contention never excuses a timeout. */
 void sim_op_partition(struct sim_op *op, int64_t number);
 /* Sets is_write, and draws the level: strong or (sometimes) not. */
 void sim_op_levels(struct sim *s, struct sim_op *op, bool write);
@@ -717,7 +719,8 @@ bool sim_backups_are_busy(struct sim *s);
 /* workload_snapshots.c: true while its operator is taking a snapshot. */
 bool sim_snapshots_are_busy(struct sim *s);
 
-/* workload_transactions.c: describes something that a transaction has left unfinished on the shard, or returns NULL. */
+/* workload_transactions.c: describes something that a transaction has left unfinished on the shard,
+ * or returns NULL. */
 const char *sim_transaction_leftover(struct sim_node *n, const struct shard *shard);
 
 /* workload_repair.c */
@@ -731,7 +734,8 @@ void sim_repairs_free(struct sim *s);
 bool sim_was_warned(const struct sim *s);
 /* All nodes are members, know of each other and think each other alive. */
 bool sim_cluster_is_whole(const struct sim *s);
-/* True if all nodes are well, and none has hints, logged batches, unfinished transactions or background work that could still change a replica. */
+/* True if all nodes are well, and none has hints, logged batches, unfinished transactions or
+ * background work that could still change a replica. */
 bool sim_cluster_has_settled(struct sim *s);
 
 /* --- Liveness: check_liveness.c --- */

@@ -1,6 +1,6 @@
-/* The admin interface of a node, as server/run drives it. The files of backups and snapshots are real ones in the
- * run's directory. Work on them takes a random time. For backups it sometimes fails as an object store does
- * that cannot be reached. */
+/* The admin interface of a node, as server/run drives it. The files of backups and snapshots are
+ * real ones in the run's directory. Work on them takes a random time. For backups it sometimes
+ * fails as an object store does that cannot be reached. */
 #include "server/admin/admin.h"
 #include "server/backup/commands/backup_io.h"
 #include "server/backup/files/backups.h"

@@ -529,7 +529,7 @@ static void lay_ghost(struct sim_node *n, bool power)
     for (uint32_t i = 0; i < n->threads_count; i++)
         sim_lane_kill(&n->threads[i], power);
     for (uint16_t i = 0; i < n->node.topology.shards; i++) {
-        shard_runs_drain(&n->machines.shards[i]);
+        shard_drain_jobs(&n->machines.shards[i]);
         shard_drain_parts(&n->machines.shards[i]);
     }
     for (int i = 0; !is_quiet(n); i++) {

@@ -119,7 +119,8 @@ static void damage_shard(struct sim_node *n)
     snprintf(path, sizeof path, "%s/data.mdb", directory);
     int fd = open(path, O_RDWR | O_CLOEXEC);
     ensure(fd >= 0 && fstat(fd, &st) == 0);
-    /* Damage to both meta pages costs the whole file, which random damage to a large one seldom does. */
+    /* Damage to both meta pages costs the whole file, which random damage to a large one seldom
+     * does. */
     if (sim_chance(&s->faults, s->options.plots ? 100 : 10)) {
         static const uint8_t zeros[2 * PAGE_BYTES];
         ensure(pwrite(fd, zeros, sizeof zeros, 0) == sizeof zeros);

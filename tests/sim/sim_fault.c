@@ -86,7 +86,8 @@ static int64_t strike_kill(struct sim *s)
     return 0;
 }
 
-/* Two nodes go down together and return together, as with a rack. Writes meanwhile reach few replicas, and afterwards a quorum can consist of replicas that have all missed them. */
+/* Two nodes go down together and return together, as with a rack. Writes meanwhile reach few
+ * replicas, and afterwards a quorum can consist of replicas that have all missed them. */
 static int64_t strike_outage(struct sim *s)
 {
     struct sim_node *first = sim_draw_node(s);

@@ -7,7 +7,8 @@ enum {
     RANGES_MAX = 16, /* see make_smaller() */
     SHARDS_MAX = 3,
     CHANGING_MAX = 3, /* nodes that join, or go */
-    /* The small profile. It gets one more node whenever so many clusters have not fitted the mix. */
+    /* The small profile. It gets one more node whenever so many clusters have not fitted the
+     * mix. */
     SMALL_NODES = 3,
     SMALL_TRIES = 200,
     SMALL_TOKENS_MAX = 3,
@@ -38,7 +39,8 @@ static void draw_fates(struct sim_options *o, struct prng *r)
     }
 }
 
-/* Of each datacenter as many nodes are there throughout as it has replicas. In the small profile, small_nodes are there throughout. */
+/* Of each datacenter as many nodes are there throughout as it has replicas. In the small profile,
+ * small_nodes are there throughout. */
 static void draw_members(struct sim *s, uint32_t small_nodes, struct prng *r)
 {
     struct sim_options *o = &s->options;

@@ -154,7 +154,9 @@ static void verify(struct sim *s, void *ctx, uint64_t n)
     s->script_workload = s->script_at = 0;
 }
 
-/* The quiet period ends early once the cluster has settled. Some runs keep all of it, because their checks look at what timers do later: tombstones are purged, ranges that have moved are deleted, or nodes change their opinion of each other. One seed in ten keeps it for all other timers. */
+/* The quiet period ends early once the cluster has settled. Some runs keep all of it, because their
+ * checks look at what timers do later: tombstones are purged, ranges that have moved are deleted,
+ * or nodes change their opinion of each other. One seed in ten keeps it for all other timers. */
 static bool quiet_is_over(struct sim *s, bool has_changed)
 {
     if (s->now_us - s->healed_us >= (s->nodes_made > 1 ? QUIET_CLUSTER_US : QUIET_US))

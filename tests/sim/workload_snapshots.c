@@ -1,6 +1,8 @@
-/* An operator takes snapshots on one node after another, under load and faults. A command that fails is repeated with the same tag, and must succeed on a healthy node.
+/* An operator takes snapshots on one node after another, under load and faults. A command that
+ * fails is repeated with the same tag, and must succeed on a healthy node.
  *
- * For each snapshot, the verification truncates the table and restores it on every node. The table must then be what a scan could have returned while that snapshot was being taken. */
+ * For each snapshot, the verification truncates the table and restores it on every node. The table
+ * must then be what a scan could have returned while that snapshot was being taken. */
 #include "tests/sim/saved_rows.h"
 #include "tests/sim/tables.h"
 
