@@ -1,5 +1,7 @@
 #include "storage/source.h"
 
+#include "storage/index/entries.h"
+
 #define NOTHING bytes_of("", 0)
 
 static void source_begin(struct source *s, const struct read_command *cmd)
@@ -80,7 +82,9 @@ err_t source_find(struct source *s, struct token token, struct bytes pk)
         return OK;
     }
     if (__builtin_expect(s->run != NULL, 0)) {
-        TRY(run_reader_may_have(s->run, token, &s->in));
+        struct token key;
+        bool has_term = s->cmd->table->base && entries_filter_key_of_read(s->cmd, &key);
+        TRY(run_reader_may_have(s->run, has_term ? key : token, &s->in));
         if (!s->in)
             return OK;
         s->was_searched = true;

@@ -23,6 +23,7 @@ err_t store_tables_load(struct store *s)
         kv_set_damaged(s->env);
     store_runs_look(s);
     store_upkeep_look(s);
+    store_indexes_look(s);
     store_grow_map(s);
     return err;
 }
@@ -67,9 +68,9 @@ static err_t read_format(struct store *s, struct fail *fail)
     uint32_t version = err == OK && v.n >= 4 ? load_be32(v.p) : LEVEL_FORMAT_VALUES;
     s->has_blocks = version >= LEVEL_FORMAT_BLOCKS;
     s->has_extents = version >= LEVEL_FORMAT_EXTENTS;
-    if (version < LEVEL_FORMAT_VALUES || version > LEVEL_FORMAT_EXTENTS)
+    if (version < LEVEL_FORMAT_VALUES || version > LEVEL_FORMAT_NEWEST)
         err = fail_set(fail, ERR_CONFIG, "%s has format version %u, this program reads %d to %d",
-                       s->options.directory, version, LEVEL_FORMAT_VALUES, LEVEL_FORMAT_EXTENTS);
+                       s->options.directory, version, LEVEL_FORMAT_VALUES, LEVEL_FORMAT_NEWEST);
     else if (err == OK && v.n == 16 && load_be32(v.p + 4) != s->options.shard)
         err = fail_set(fail, ERR_CONFIG, "%s holds shard %u, not shard %u", s->options.directory,
                        load_be32(v.p + 4), s->options.shard);
@@ -142,6 +143,8 @@ err_t store_open(const struct store_options *o, struct store **out, struct fail 
             err = store_state_check(s);
         if (err == OK)
             err = store_lost_load(s);
+        if (err == OK)
+            err = store_indexes_load(s);
         if (err != OK)
             fail_set(fail, err, "%s: a record of its meta slot is damaged", o->directory);
     }
@@ -242,6 +245,7 @@ void store_set_schema(struct store *s, struct schema *schema)
     s->last_table = NULL;
     if (old == NULL) {
         s->to_empty = store_tables_to_empty(s);
+        store_indexes_open(s);
         store_indexes_look(s);
         store_upkeep_look(s);
         return;

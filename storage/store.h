@@ -212,7 +212,7 @@ uint64_t store_flushed_seq(const struct store *s);
  * fails its checksum (never "no row"), or ERR_IO.
  *
  * With budget->leaves_cold it returns ERR_WOULD_BLOCK if it needs a page that is not in memory.
- * out, *pos and the marks are then as they were. Searches of vectors always wait. */
+ * out, *pos and the marks are then as they were. */
 err_t store_read(struct store *s, const struct read_command *cmd, struct read_position *pos,
                  const struct read_budget *budget, struct arena *a, struct buf *out, bool *more,
                  uint64_t *seq_used) MUST_USE;
@@ -320,6 +320,9 @@ err_t purge_job_step(struct purge_job *j, int64_t budget_us, bool *done,
 /* True if the next step is to follow before the end: a leaf of a hash tree is summed in part, and
  * would be begun anew, as a flush may change it. */
 bool purge_job_keeps_turn(const struct purge_job *j);
+/* True if the walk has nothing to do until a flush or a sweep has ended, which the build of an index
+ * has asked for. store_wants_walk() tells when it can go on. */
+bool purge_job_is_waiting(const struct purge_job *j);
 /* The store keeps the job while the walk is not at its end. */
 err_t store_purge_end(struct store *s, struct purge_job *j) MUST_USE;
 /* Abandons the walk in progress, if any, and has the next one begin at the first table. Call it
@@ -329,15 +332,14 @@ void store_purge_rewind(struct store *s);
 struct purge_progress {
     /* Of the store's schema; NULL: the walk is at no table. */
     const struct table *table;
-    /* True if it packs the table anew, false if it purges it. */
-    bool repacks;
+    enum walk_activity { WALK_PURGES, WALK_REPACKS, WALK_BUILDS_INDEX } activity;
     /* How many of the PURGE_PARTS parts of the token range are done. */
     uint8_t parts;
 };
 enum { PURGE_PARTS = 256 };
 struct purge_progress store_purge_progress(const struct store *s);
-/* True if an index lacks rows that the level or a run stores. The walk and sweeps take these first,
- * and searches in the index read all rows until then. */
+/* True if some rows lack their entries in an index. The walk builds these first, and searches in
+ * the index read all rows until then. */
 bool store_builds_indexes(const struct store *s);
 /* Has the walk's next steps drop what the level has of an index, or of a view's entries, and make
  * it anew. Searches read all rows until then. */
@@ -364,7 +366,8 @@ void store_allow_extents(struct store *s);
 bool store_wants_walk(struct store *s, struct now now);
 /* What may still hold bits of purged rows. Each includes the one before. */
 enum store_renewal { RENEW_NOTHING, RENEW_DICTIONARIES, RENEW_BLOCKS };
-/* Has the next walk that begins make these anew for each table, once it has purged it. After
+/* Has the next walk that begins make these anew for each table, once it has purged it. It also
+ * removes all stale entries of indexes. After
  * RENEW_BLOCKS purged rows have left traces only in the file's unused space, and in the bounds of
  * holes. */
 void store_renew(struct store *s, enum store_renewal renewal);

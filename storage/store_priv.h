@@ -4,6 +4,7 @@
 
 #include "storage/catalogue.h"
 #include "storage/horizon.h"
+#include "storage/index/indexes.h"
 #include "storage/index/vectors.h"
 #include "storage/jobs/chores.h"
 #include "storage/jobs/large.h"
@@ -44,7 +45,7 @@ struct store {
     /* Only their own files see the inside of these. */
     struct flush_state *flush;   /* jobs/flush_state.h */
     struct purge_state *purge;   /* jobs/purge_state.h */
-    struct index_state *indexes; /* index/index_state.c */
+    struct index_state *indexes; /* index/index_priv.h */
     struct room_state *room;     /* store_room.c */
     /* True if the environment is another store's: store_open_kept(). */
     bool borrows;
@@ -187,6 +188,15 @@ static inline void store_set_pressure(struct store *s, enum disk_pressure p, boo
     s->disk_pressures = (s->disk_pressures & ~(1u << p)) | (uint32_t)holds << p;
 }
 
+/* True if writes wait for a flush, or for sweeps and compactions (runs/run_backlog.c). */
+static inline bool store_is_backlogged(const struct store *s)
+{
+    return memtable_pool_is_full(s->pool, s->member) ||
+           (s->runs.throttle.is_on && s->runs.throttle.credit_bytes <= 0);
+}
+/* Tells the pool how large the active memtable is now. */
+void store_charge_memtable(struct store *s);
+
 /* A job takes and gives back its turn to write the level: see store_is_busy(). */
 void store_take_turn(struct store *s);
 void store_give_turn(struct store *s);
@@ -240,33 +250,6 @@ bool store_memtable_holds(const struct memtable *m, const struct table *t);
  * level yet. */
 bool store_copied_has(const struct store *s, const struct table *t, const struct token_set *tokens);
 
-/* --- Indexes: index/index_state.c --- */
-
-struct index_state *index_state_new(void);
-void index_state_free(struct index_state *x);
-/* Returns how many index entries were put into the active memtable. */
-uint64_t store_active_entries(const struct store *s);
-/* True if a memtable lacks the entries of a new index, or has too many stale ones. */
-bool store_indexes_want_flush(const struct store *s);
-/* True if a walk has to build an index. */
-bool store_indexes_want_walk(const struct store *s);
-/* Returns the slot of the next index that is to be dropped and built again, or 0. It stays the next
- * until store_end_index_rebuild(). */
-uint32_t store_next_index_rebuild(const struct store *s);
-void store_end_index_rebuild(struct store *s);
-/* Marks an entry in memory as stale, so that searches pass over it. */
-err_t store_bury_entry(struct store *s, const struct index *x, struct bytes term, struct bytes pk,
-                       struct bytes ck) MUST_USE;
-/* Puts the entries of a mutation that was applied. */
-void store_index_mutation(struct store *s, const struct table *t, const struct mutation *m);
-/* Of a table that has indexes now or had some. */
-void store_indexes_changed(struct store *s, const struct table *was, const struct table *is);
-/* To be called when the active memtable was frozen, and when the frozen one was flushed. */
-void store_indexes_frozen(struct store *s);
-void store_indexes_flushed(struct store *s);
-/* Looks anew whether the level has rows that an index does not know. */
-void store_indexes_look(struct store *s);
-
 struct flush_state *flush_state_new(void);
 void flush_state_free(struct flush_state *f);
 /* Asks for a flush, without which the purge could drop little. */
@@ -274,6 +257,9 @@ void store_flush_for_purge(struct store *s);
 
 struct purge_state *purge_state_new(void);
 void purge_state_free(struct purge_state *p);
+/* True if a walk has passed all tables. It ends when no index is being built, so that a command can
+ * wait for that. No refresh begins by itself meanwhile. */
+bool store_walk_awaits_indexes(const struct store *s);
 /* Notes what a job has written that a later walk can purge. */
 void store_add_mortal(struct store *s, const struct mortal *m);
 
@@ -294,16 +280,21 @@ struct read_sources {
 err_t read_sources(struct read_sources *sources, const struct read_command *cmd,
                    struct read_position *pos, const struct read_budget *budget, struct arena *a,
                    struct buf *out, bool *more, uint64_t *seq_used) MUST_USE;
+/* Does the same of the store's memtables, runs and level, which it sets in *sources. */
+err_t store_read_sources(struct store *s, struct read_sources *sources,
+                         const struct read_command *cmd, struct read_position *pos,
+                         const struct read_budget *budget, struct arena *a, struct buf *out,
+                         bool *more, uint64_t *seq_used) MUST_USE;
 
 /* Counts what a read met. */
 void store_count_read(struct store *s, const struct table *t, const struct read_sources *from);
-/* True if a read of entries themselves, of a view, gives all that there are. */
-bool store_has_entries(struct store *s, const struct read_command *cmd);
-/* Leaves out of such an answer, which begins there in out, what is not true any more. */
-err_t store_keep_true(struct store *s, const struct read_command *cmd, struct buf *out,
-                      size_t begin) MUST_USE;
-/* True if a flush is to do away with entries that are not true any more. */
-bool store_has_dead_entries(const struct store *s);
+/* For a read of the entries of a view. Returns ERR_UNINDEXED if it would not give all of the view's
+ * rows. May return ERR_WOULD_BLOCK. */
+err_t store_check_view(struct store *s, const struct read_command *cmd, bool leaves_cold) MUST_USE;
+/* Removes stale entries from such an answer, which begins there in out. With leaves_cold it keeps
+ * the entries whose rows are not in memory. */
+err_t store_keep_true(struct store *s, const struct read_command *cmd, bool leaves_cold,
+                      struct buf *out, size_t begin) MUST_USE;
 /* Does what store_read() does, for the rows that cmd->find names. Returns ERR_UNINDEXED, with
  * nothing done, where an index cannot tell which these are: then all are to be read. */
 err_t store_find(struct store *s, const struct read_command *cmd, struct read_position *pos,
@@ -312,11 +303,11 @@ err_t store_find(struct store *s, const struct read_command *cmd, struct read_po
 
 /* --- Vectors: near.c --- */
 
-/* Does what store_read() does, for the rows that are near. False, with nothing done, where that
- * cannot be told: then all are to be read. */
-bool store_near(struct store *s, const struct read_command *cmd, const struct near *near,
-                struct read_position *pos, const struct read_budget *budget, struct arena *a,
-                struct buf *out, bool *more, uint64_t *seq_used) MUST_USE;
+/* Does what store_read() does, for the rows that are near. Returns ERR_UNINDEXED as
+ * store_find() does. */
+err_t store_near(struct store *s, const struct read_command *cmd, const struct near *near,
+                 struct read_position *pos, const struct read_budget *budget, struct arena *a,
+                 struct buf *out, bool *more, uint64_t *seq_used) MUST_USE;
 /* Notes the vectors of a mutation that was applied, for later searches. */
 void store_vectors_write(struct store *s, const struct table *t, const struct mutation *m);
 

@@ -102,6 +102,7 @@ read_with_runs(struct store *s, const struct run_list *l, struct read_sources *s
 {
     const struct run_reader *runs[RUNS_MAX];
     struct bytes from = pos->set ? pos->pk : BYTES_NULL;
+    uint64_t covered = sources->covered_read, tombstones = sources->tombstones_read;
     err_t err =
         store_runs_for_read(s, l, cmd, pos, budget->leaves_cold, runs, &sources->runs_count);
     sources->runs = runs;
@@ -112,14 +113,17 @@ read_with_runs(struct store *s, const struct run_list *l, struct read_sources *s
     if (err == ERR_WOULD_BLOCK)
         store_runs_note_miss(s, runs, sources->runs_count);
     sources->runs = NULL;
-    if (err != OK || sources->covered_read == 0)
+    sources->runs_count = 0;
+    if (cmd->table->base && sources->tombstones_read > tombstones)
+        store_note_dead_entries(s, cmd->table, sources->tombstones_read - tombstones);
+    if (err != OK || sources->covered_read == covered)
         return err;
     /* A flush would only put the deletion into another run. */
     struct token last = *more           ? token_of_key(pos->pk)
                         : cmd->is_range ? cmd->end
                                         : token_of_key(cmd->keys[cmd->keys_count - 1]);
     struct token first = !cmd->is_range ? last : from.p ? token_of_key(from) : cmd->start;
-    store_runs_note_covered(s, cmd->table, first, last, sources->covered_read);
+    store_runs_note_covered(s, cmd->table, first, last, sources->covered_read - covered);
     return OK;
 }
 
@@ -141,45 +145,70 @@ bool store_has_fetched(struct store *s, uint64_t fetch)
     return s->reader == NULL || kv_reader_has_fetched(s->reader, fetch);
 }
 
+static inline __attribute__((always_inline)) err_t
+read_merged(struct store *s, struct read_sources *sources, struct level_view *view,
+            const struct read_command *cmd, struct read_position *pos,
+            const struct read_budget *budget, struct arena *a, struct buf *out, bool *more,
+            uint64_t *seq_used)
+{
+    const struct run_list *runs = NULL;
+    bool has_level;
+    TRY(store_level_view(s, cmd->table, view, &has_level));
+    sources->memtables[0] = s->active;
+    sources->memtables[1] = s->frozen;
+    sources->level = has_level ? view : NULL;
+    sources->scratch = &s->scratch;
+    if (__builtin_expect(s->tables.runs.count, 0) && has_level) {
+        runs = run_lists_find(&s->tables.runs, view->table->kv_slot);
+        s->runs.missed = NULL;
+    }
+    return runs ? read_with_runs(s, runs, sources, cmd, pos, budget, a, out, more, seq_used)
+           : has_level && budget->leaves_cold
+               ? read_unless_cold(s, sources, cmd, pos, budget, a, out, more, seq_used)
+               : read_sources(sources, cmd, pos, budget, a, out, more, seq_used);
+}
+
+err_t store_read_sources(struct store *s, struct read_sources *sources,
+                         const struct read_command *cmd, struct read_position *pos,
+                         const struct read_budget *budget, struct arena *a, struct buf *out,
+                         bool *more, uint64_t *seq_used)
+{
+    struct level_view view;
+    err_t err = read_merged(s, sources, &view, cmd, pos, budget, a, out, more, seq_used);
+    sources->level = NULL;
+    if (err == ERR_WOULD_BLOCK)
+        map_memory_forget(s->memory);
+    if (err == ERR_CORRUPT && cmd->table->base)
+        store_rebuild_index(s, cmd->table->slot);
+    return err;
+}
+
 err_t store_read(struct store *s, const struct read_command *cmd, struct read_position *pos,
                  const struct read_budget *budget, struct arena *a, struct buf *out, bool *more,
                  uint64_t *seq_used)
 {
     struct level_view view;
-    bool has_level;
     if (__builtin_expect(s->rebuilding || s->lost_count, 0) && store_lacks(s, cmd->table))
         return ERR_CORRUPT;
-    struct read_sources sources = {.memtables = {s->active, s->frozen}, .scratch = &s->scratch};
+    struct read_sources sources = {0};
     size_t begin = out->n;
-    s->reads++;
     if (__builtin_expect(cmd->find != NULL, 0) && cmd->table->base) {
-        if (!store_has_entries(s, cmd))
-            return ERR_UNINDEXED;
+        TRY(store_check_view(s, cmd, budget->leaves_cold));
     } else if (__builtin_expect(cmd->find != NULL, 0)) {
         const struct find *f = cmd->find;
         err_t err =
             find_near(f) ? ERR_UNINDEXED : store_find(s, cmd, pos, budget, a, out, more, seq_used);
-        s->reads -= err == ERR_WOULD_BLOCK;
-        if (err != ERR_UNINDEXED)
+        if (err == ERR_UNINDEXED && f->near)
+            err = store_near(s, cmd, f->near, pos, budget, a, out, more, seq_used);
+        if (err != ERR_UNINDEXED || f->or_fail) {
+            s->reads += err != ERR_WOULD_BLOCK;
             return err;
-        if (f->near && store_near(s, cmd, f->near, pos, budget, a, out, more, seq_used))
-            return OK;
-        if (f->or_fail)
-            return ERR_UNINDEXED;
-    }
-    err_t err = store_level_view(s, cmd->table, &view, &has_level);
-    if (err == OK) {
-        sources.level = has_level ? &view : NULL;
-        const struct run_list *runs = NULL;
-        if (__builtin_expect(s->tables.runs.count, 0) && has_level) {
-            runs = run_lists_find(&s->tables.runs, view.table->kv_slot);
-            s->runs.missed = NULL;
         }
-        err = runs ? read_with_runs(s, runs, &sources, cmd, pos, budget, a, out, more, seq_used)
-              : has_level && budget->leaves_cold
-                  ? read_unless_cold(s, &sources, cmd, pos, budget, a, out, more, seq_used)
-                  : read_sources(&sources, cmd, pos, budget, a, out, more, seq_used);
     }
+    s->reads++;
+    err_t err = read_merged(s, &sources, &view, cmd, pos, budget, a, out, more, seq_used);
+    if (__builtin_expect(cmd->table->base != NULL, 0) && cmd->find && err == OK)
+        err = store_keep_true(s, cmd, budget->leaves_cold, out, begin);
     /* While nobody writes, the snapshot stays the newest and holds no page back. A parked read
      * keeps it too, because renewing it touches LMDB's meta page, which may have been evicted. */
     if (s->has_writer || (err != OK && err != ERR_WOULD_BLOCK))
@@ -193,8 +222,6 @@ err_t store_read(struct store *s, const struct read_command *cmd, struct read_po
     if (__builtin_expect(out->n - begin > LARGE_ANSWER_BYTES, 0) && s->reader_open)
         map_memory_forget(s->memory); /* or each shard keeps a copy of its largest row */
     store_count_read(s, cmd->table, &sources);
-    if (__builtin_expect(cmd->table->base != NULL, 0) && cmd->find && err == OK)
-        err = store_keep_true(s, cmd, out, begin);
     if (__builtin_expect(err == ERR_CORRUPT, 0)) {
         s->corrupt_values++;
         table_counters_of(&s->counters, cmd->table->slot)->damaged_reads++;

@@ -28,10 +28,11 @@ const struct table *store_table_of(struct store *s, const struct uuid *id)
 /* An index entry counts for more than its size, because it takes longer to replay than a row of
  * that size. Its flush is slow too, so under a heavy load it is the pool that limits the time of a
  * replay, and not the commit log. */
-static size_t charged_bytes(const struct store *s)
+void store_charge_memtable(struct store *s)
 {
     enum { INDEX_ENTRY_EXTRA_BYTES = 192 };
-    return memtable_bytes(s->active) + (size_t)store_active_entries(s) * INDEX_ENTRY_EXTRA_BYTES;
+    size_t extra_bytes = (size_t)store_active_entries(s) * INDEX_ENTRY_EXTRA_BYTES;
+    memtable_pool_set(s->pool, s->member, memtable_bytes(s->active) + extra_bytes);
 }
 
 /* loss: NULL unless a client writes. */
@@ -55,7 +56,7 @@ static err_t apply_mutation(struct store *s, struct bytes bytes, uint64_t seq,
                      : memtable_apply(s->active, t, &m, seq);
     if (__builtin_expect(t->lists_count != 0, 0) && err == OK)
         store_index_mutation(s, t, &m);
-    memtable_pool_set(s->pool, s->member, charged_bytes(s));
+    store_charge_memtable(s);
     c->rows_written += counts.rows;
     c->conflicts += counts.conflicts.count;
     if (__builtin_expect(counts.conflicts.count != 0, 0)) {
@@ -138,9 +139,7 @@ err_t store_write_as(struct store *s, struct bytes mutation, struct write_option
     if (mutation.n > s->options.mutation_bytes_max && how.class == WRITE_CLASS_NEW &&
         is_too_large(s, mutation))
         return ERR_INVALID;
-    TRY(admit(s, mutation, how.class,
-              memtable_pool_is_full(s->pool, s->member) ||
-                  (throttle->is_on && throttle->credit_bytes <= 0)));
+    TRY(admit(s, mutation, how.class, store_is_backlogged(s)));
     if (__builtin_expect(throttle->is_on, 0))
         throttle->credit_bytes -= (int64_t)mutation.n;
     TRY(apply_mutation(s, mutation, log ? s->seq + 1 : 0, loss));

@@ -29,6 +29,10 @@ target_link_libraries(test_coord_mend PRIVATE test_world)
 target_link_libraries(test_shard_cold_reads PRIVATE paxos)
 helenus_tests(tests/unit/nodetool test_nodetool unit nodetool_lib)
 helenus_tests(tests/model test_model model storage plan coord)
+foreach(function entries_merge entries_put entries_filter_key index_build_advance index_flush_begin
+        index_scan_some run_flush_list store_holds store_indexes_load store_runs_for_read)
+    target_link_options(test_model_model_index_jobs PRIVATE -Wl,--wrap=${function})
+endforeach()
 helenus_tests(tests/fault test_fault fault storage plan)
 add_subdirectory(sim)
 # The Java interpreter against answers recorded from the JDK.

@@ -377,11 +377,17 @@ struct slice terms_of_prefix(const struct table *t, const struct index *x, struc
 
 size_t term_bytes(const struct table *t, const struct index *x, struct bytes entry)
 {
-    struct cur c = cur_of(entry);
-    if (type_key_skip(index_type(t, x), false, &c) != OK ||
-        (size_t)(c.p - entry.p) > TERM_BYTES_MAX)
-        return entry.n < TERM_BYTES_MAX ? entry.n : TERM_BYTES_MAX;
-    return (size_t)(c.p - entry.p);
+    enum { VIEW_TOKEN_END = 9 };
+    struct cur c = cur_of(cut(entry));
+    if (bytes_starts_with(entry, TERM_ANY))
+        return TERM_ANY.n;
+    if (x->engine == INDEX_VIEW)
+        return entry.n < VIEW_TOKEN_END ? 0 : VIEW_TOKEN_END;
+    const struct type *type = index_type(t, x);
+    bool is_whole = x->target == INDEX_ENTRIES ? type_key_skip(type->params[0], false, &c) == OK &&
+                                                     type_key_skip(type->params[1], false, &c) == OK
+                                               : type_key_skip(type, false, &c) == OK;
+    return is_whole ? (size_t)(c.p - entry.p) : entry.n < TERM_BYTES_MAX ? 0 : TERM_BYTES_MAX;
 }
 
 /* --- Entries ---------------------------------------------------------------------------------- */

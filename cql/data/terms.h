@@ -52,7 +52,8 @@ struct slice terms_alike(struct bytes term, struct arena *a);
 /* Gives those of the texts that begin like this one. */
 struct slice terms_of_prefix(const struct table *t, const struct index *x, struct bytes prefix,
                              struct arena *a);
-/* Returns how much of an entry is its term, in an index of whole values. */
+/* Returns how much of an entry is its term; for a view, how much is up to the end of its token.
+ * Returns 0 if the bytes end before that. The result does not depend on the bytes that follow. */
 size_t term_bytes(const struct table *t, const struct index *x, struct bytes entry);
 
 /* Appends what the entries of a view's partition begin with. */

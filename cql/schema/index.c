@@ -228,6 +228,14 @@ bool index_read(const struct table *t, struct index *x)
 
 /* --- What it answers -------------------------------------------------------------------------- */
 
+const struct index *table_index_at(const struct table *t, uint32_t slot)
+{
+    for (size_t i = 0; i < t->lists_count; i++)
+        if (t->indexes[i].slot == slot)
+            return &t->indexes[i];
+    return NULL;
+}
+
 const struct type *index_type(const struct table *t, const struct index *x)
 {
     const struct type *type = table_column_by_id(t, x->column_id)->type;

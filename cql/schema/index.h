@@ -84,6 +84,13 @@ const struct index *schema_index(const struct schema *s, struct bytes keyspace, 
                                  const struct table **table);
 /* Returns the table's index of that name, or NULL. */
 const struct index *table_index_named(const struct table *t, struct bytes name);
+/* Returns the table's index, or the entries of its view, with that slot; or NULL. */
+const struct index *table_index_at(const struct table *t, uint32_t slot);
+/* Returns the index whose entries are in this table. */
+static inline const struct index *index_of_entries(const struct table *entries)
+{
+    return table_index_at(entries->base, entries->slot);
+}
 /* Appends the names of the indexes of a column, set apart by ", ". False if it has none. */
 bool table_index_names(const struct table *t, const struct column *c, struct buf *out);
 

@@ -192,8 +192,10 @@ static json_t *progress_of_walk(const struct shard *s, struct arena *a)
         return NULL;
     struct bytes name =
         arena_printf(a, "%.*s.%.*s", BYTES_FMT(p.table->keyspace), BYTES_FMT(p.table->name));
-    return progress(p.repacks ? "Repack" : "Purge", arena_cstr(a, name), p.parts, PURGE_PARTS,
-                    "ranges");
+    static const char *const kinds[] = {[WALK_PURGES] = "Purge",
+                                        [WALK_REPACKS] = "Repack",
+                                        [WALK_BUILDS_INDEX] = "Secondary index build"};
+    return progress(kinds[p.activity], arena_cstr(a, name), p.parts, PURGE_PARTS, "ranges");
 }
 
 /* Returns NULL if nothing is under way. */
@@ -218,7 +220,7 @@ static json_t *progress_of_own(const struct upkeep *u, struct arena *a)
 }
 
 /* What is under way: [{"kind": "Purge", "Repack", "Compaction", "Sweep", "Snapshot", "Verify",
- * "Scrub" or "Restore", "table": "keyspace.table" or "", "completed", "total": 0 when unknown,
+ * "Scrub", "Restore" or "Secondary index build", "table": "keyspace.table" or "", "completed", "total": 0 when unknown,
  * "unit", "of_runs": true if it merges runs}] */
 static void admin_upkeep(const struct upkeep *u, struct message_admin *m)
 {

@@ -124,7 +124,7 @@ static void ask_for_purge(struct shard *s)
     struct now now = s->host.now;
     if (s->purge_due.us == 0)
         s->purge_due.us = now.mono.us + s->node->purge_period_us;
-    if (!s->purge_walking && store_wants_walk(s->store, now))
+    if (s->purge_err == OK && s->purge_work == NULL && store_wants_walk(s->store, now))
         s->purge_due = now.mono;
     if (now.mono.us >= s->purge_due.us && s->purge_work == NULL && !s->is_drained)
         file_job_ask(&s->purge, false);
@@ -224,7 +224,7 @@ static void say_rewritten(struct shard *s)
 static void end_purge(struct file_job *j, err_t job_err)
 {
     struct shard *s = container_of(j, struct shard, purge);
-    bool hurry = walk_hurries(s);
+    bool hurry = walk_hurries(s) && !purge_job_is_waiting(s->purge_work);
     s->purge_err = job_err;
     if (job_err == OK && !s->purge_done)
         s->purge_due.us = s->host.now.mono.us + (hurry ? 0 : PURGE_STEP_US);

@@ -1,107 +1,48 @@
 /* How a shard stores its secondary indexes (including SAI and SASI) and materialized views: as
  * entries (cql/data/terms.h), which are the rows of one hidden table for each index.
  *
- * In the level the entries are exactly what the stored rows have: whoever changes a row there
- * changes its entries in the same transaction. A memtable has an entry for each value that was
- * written into it, also where that lost against another one or was overwritten since: a search
- * looks at the row, and notes what it found to be untrue as a *dead* entry, a row deletion that
- * hides older ones. A flush writes no entries of the memtable: it makes those of the rows.
+ * A write puts the entries of its values into the memtable without reading the row, and they are
+ * flushed like the rows of any table. An entry becomes *stale* when its row loses the value. A
+ * search that finds this out writes a *dead* entry, a row deletion that hides the stale one.
  *
- * Each entry in memory has the time of a counter, so that of a dead one and a later living one the
- * later counts; those in the level have the time 0. */
+ * The timestamp of an entry is its *stamp*, a value of the store's counter. The higher stamp wins,
+ * and a dead entry wins a tie. README.md lists the rules. */
 #ifndef STORAGE_INDEX_ENTRIES_H
 #define STORAGE_INDEX_ENTRIES_H
 
 #include "cql/data/terms.h"
-#include "storage/level/level.h"
-#include "storage/memory/memtable.h"
+#include "storage/jobs/merge.h"
 
-struct catalogue;
-struct store;
-
-/* --- In memory --- */
-
-/* Puts the entries of all that a mutation writes into the memtable. *clock counts. The mutation was
- * applied before. */
-err_t entries_of_mutation(struct memtable *m, const struct table *t, const struct mutation *write,
-                          uint64_t *clock) MUST_USE;
-
-/* Notes that a row lacks a term now. */
-err_t entries_bury(struct memtable *m, const struct index *x, struct bytes term, struct bytes pk,
-                   struct bytes ck, uint64_t *clock) MUST_USE;
-
-/* --- In the level --- */
-
-struct entries_of_index {
-    const struct index *index;
-    struct level_writer writer;
-    struct level_prefix prefix;
+enum entry_kind {
+    ENTRY_LIVE,
+    ENTRY_DEAD,
+    /* Dead, but a flush discards it instead of writing it. */
+    ENTRY_DEAD_IN_MEMORY
 };
-/* Keeps the entries of one table current in a transaction. */
-struct entries_writer {
-    const struct table *table;
-    struct entries_of_index *indexes;
-    size_t count;
-    struct arena arena;
-    /* Of the partition in hand. */
-    struct token token;
-    struct bytes pk;
-    /* What is to be written once nothing points into the transaction any more. */
-    struct entry_change {
-        struct entries_of_index *of;
-        struct bytes entry;
-        bool is_new;
-    } * changes;
-    size_t changes_count, changes_cap;
-    /* Entries written or deleted, each in a page of its own, as a rule. */
-    uint64_t puts;
-    /* The slot of an index in which a row that was checked has no entry; 0: none was met. */
-    uint32_t lacking;
-};
-/* Begins to write the entries of t's indexes. Records that are missing are made in the catalogue if
- * is_fresh says what they are: of a table that has stored nothing before, or of one whose rows
- * entries_build() must still go over. is_fresh NULL: what has no record has no entries. */
-err_t entries_open(struct entries_writer *e, struct kv_txn *txn, struct catalogue *tables,
-                   const struct table *t, const struct level_setup *setup,
-                   const bool *is_fresh) MUST_USE;
-/* Says of which partition the following rows are. pk must stay until the next call. */
-static inline void entries_partition(struct entries_writer *e, struct token token, struct bytes pk)
-{
-    e->token = token;
-    e->pk = pk;
-}
-/* Notes the difference between a row as it is stored and as it will be; either may be BYTES_NULL.
- * Neither is looked at later. */
-err_t entries_note(struct entries_writer *e, enum level_kind kind, struct bytes ck,
-                   struct bytes stored, struct bytes body) MUST_USE;
-/* Looks whether a stored row has its entries. */
-err_t entries_check(struct entries_writer *e, enum level_kind kind, struct bytes ck,
-                    struct bytes body) MUST_USE;
-/* Writes what was noted. */
-err_t entries_write(struct entries_writer *e) MUST_USE;
-/* Stores the records, unless err is an error, which is returned then, and frees what the writer
- * holds. */
-err_t entries_close(struct entries_writer *e, err_t err) MUST_USE;
 
-/* How far the building of a table's indexes has come within a leaf. Zeroed at first. */
-struct entries_build {
-    struct uuid table_id;
-    uint32_t leaf;
-    bool in_leaf;
-    enum level_kind kind;
-    struct token token;
-    struct buf pk, ck;
-};
-void entries_build_free(struct entries_build *b);
-/* Returns a table of the schema of which some index lacks entries of stored rows, or NULL. */
-const struct table *entries_find_unbuilt(const struct catalogue *tables,
-                                         const struct schema *schema);
-/* Goes on with that table, in a transaction, until about work_max rows were looked at. */
-err_t entries_build(struct entries_build *b, struct kv_txn *txn, struct catalogue *tables,
-                    const struct table *t, const struct level_setup *setup,
-                    uint64_t work_max) MUST_USE;
+/* Appends an entry as a row operation (cql/data/row.h). */
+void entries_put(struct buf *ops, struct bytes entry, enum entry_kind kind, int64_t stamp);
+/* Appends the live entries that an index has for a row or static row, and returns their number. A
+ * row that cannot be decoded has none, as no condition matches it either. Resets `scratch`. */
+size_t entries_put_row(struct buf *ops, const struct index *x, struct token token, struct bytes pk,
+                       const struct op *row, int64_t stamp, struct arena *scratch);
+/* Applies these operations to the table of an index. */
+void entries_apply(struct memtable *m, const struct table *entries, struct bytes ops);
 
-/* True if all that the level stores of the table has its entries. */
-bool entries_are_built(const struct catalogue *tables, const struct index *x);
+/* Does what merge_partition() does, for the one partition of an index. A run keeps dead entries. In
+ * the level a dead entry removes the entry that it hides, and is not stored. */
+err_t entries_merge(struct level_writer *w, bool is_run, const struct memtable_partition *p,
+                    struct merge_position *pos, uint64_t work_max, uint64_t *work,
+                    bool *done) MUST_USE;
+/* Removes the entries whose stamps are lower than `stamp` from the level, while the transaction has
+ * room. It begins at the key in *from, which is empty at first, and advances that. ERR_CORRUPT: an
+ * entry is damaged. */
+err_t entries_purge(struct level_writer *w, int64_t stamp, struct buf *from, uint64_t work_max,
+                    uint64_t *work, bool *done) MUST_USE;
+
+/* Returns the key of an entry in a Bloom filter: a hash of its term, or of a view's partition. */
+struct token entries_filter_key(const struct index *x, struct bytes entry);
+/* True if all entries that a command can read have the same such key, which *out is set to. */
+bool entries_filter_key_of_read(const struct read_command *cmd, struct token *out);
 
 #endif

@@ -2,11 +2,9 @@
  *
  * A search goes over two lists of entries, those with the term and those with TERM_ANY, in the
  * order of the rows; where there are many terms find_terms.c makes one list of theirs. It reads
- * each row that they name, from memtables and level, as any read does: an entry may be untrue, but
+ * each row that they name, from all sources, as any read does: an entry may be stale, but
  * no row lacks one. */
 #include "storage/index/find.h"
-
-#include "storage/index/entries.h"
 
 #include <stdlib.h>
 
@@ -49,8 +47,7 @@ struct search {
     uint64_t seq_used;
     struct read_sources rows;
     uint64_t hits;
-    bool is_damaged; /* an entry is */
-    bool by_term;    /* all entries of the partition in hand are of the term */
+    bool by_term; /* all entries of the partition in hand are of the term */
     /* The key of the last partition that is done, if there is one. */
     bool has_done;
     struct buf done_pk;
@@ -60,18 +57,6 @@ struct search {
     struct slice slices[HITS_MAX];
     struct arena partition;
 };
-
-err_t find_sources(struct store *s, const struct table *t, struct level_view *view,
-                   struct read_sources *out)
-{
-    bool has_level;
-    TRY(store_level_view(s, t, view, &has_level));
-    out->memtables[0] = s->active;
-    out->memtables[1] = s->frozen;
-    out->level = has_level ? view : NULL;
-    out->scratch = &s->scratch;
-    return OK;
-}
 
 static void begin_page(struct entries_list *l)
 {
@@ -98,7 +83,8 @@ static err_t read_many(struct search *x, struct entries_list *l)
                              .find = cmd->find,
                              .now_s = cmd->now_s,
                              .from = buf_bytes(&l->from),
-                             .to = bytes_of(end, last < INT64_MAX ? 8 : sizeof end)};
+                             .to = bytes_of(end, last < INT64_MAX ? 8 : sizeof end),
+                             .leaves_cold = x->budget->leaves_cold};
     TRY(find_terms(&s, l->wanted, &l->page, &more));
     l->wanted *= l->wanted < MANY_MAX ? MANY_GROWTH : 1;
     l->at_end = !more;
@@ -111,7 +97,6 @@ static err_t read_page(struct search *x, struct entries_list *l)
 {
     if (l->of_many)
         return read_many(x, l);
-    struct level_view view;
     struct read_sources sources = {0};
     struct buf lower = buf_in(&l->arena), upper = buf_in(&l->arena);
     uint64_t seq;
@@ -131,11 +116,13 @@ static err_t read_page(struct search *x, struct entries_list *l)
                                .slices = &slice,
                                .slices_count = 1,
                                .bodies_unneeded = true};
-    struct read_budget budget = {
-        .rows_max = l->wanted, .bytes_max = SIZE_MAX, .scanned_max = UINT32_MAX};
+    struct read_budget budget = {.rows_max = l->wanted,
+                                 .bytes_max = SIZE_MAX,
+                                 .scanned_max = UINT32_MAX,
+                                 .leaves_cold = x->budget->leaves_cold};
     struct read_position pos = {0};
-    TRY(find_sources(x->store, cmd.table, &view, &sources));
-    TRY(read_sources(&sources, &cmd, &pos, &budget, &l->arena, &l->page, &more, &seq));
+    TRY(store_read_sources(x->store, &sources, &cmd, &pos, &budget, &l->arena, &l->page, &more,
+                           &seq));
     l->wanted = l->wanted < HITS_MAX ? 4 * l->wanted : HITS_MAX;
     l->at_end = !more;
     begin_page(l);
@@ -143,7 +130,7 @@ static err_t read_page(struct search *x, struct entries_list *l)
 }
 
 /* Leads a list to its next entry. */
-static err_t go_on(struct search *x, struct entries_list *l)
+static err_t list_next(struct search *x, struct entries_list *l)
 {
     struct op op = {.kind = OP_END};
     l->has_hit = false;
@@ -158,20 +145,16 @@ static err_t go_on(struct search *x, struct entries_list *l)
         op.kind = OP_END;
     }
     struct bytes rest = bytes_skip(op.ck, l->term.n);
-    TRY(entry_read(rest, &l->hit.token, &l->hit.pk, &l->hit.ck));
+    if (entry_read(rest, &l->hit.token, &l->hit.pk, &l->hit.ck) != OK) {
+        store_rebuild_index(x->store, x->index->slot);
+        return ERR_CORRUPT;
+    }
     l->from.n = 0;
     buf_put_bytes(&l->from, rest);
     *buf_extend(&l->from, 1) = 0;
     l->has_hit = true;
     x->hits++;
     return OK;
-}
-
-static err_t list_next(struct search *x, struct entries_list *l)
-{
-    err_t err = go_on(x, l);
-    x->is_damaged |= err == ERR_CORRUPT;
-    return err;
 }
 
 /* Leads the lists to the first entry at or behind a clustering key of a partition, or, where pk is
@@ -294,7 +277,6 @@ static bool used_up(const struct search *x)
 static err_t read_found(struct search *x, struct token token, struct bytes pk, bool whole,
                         size_t count, struct read_position *pos, bool *more)
 {
-    struct level_view view;
     struct read_command cmd = *x->cmd;
     size_t begin = x->out->n, used = begin - x->out_start;
     uint64_t seq = 0;
@@ -310,9 +292,12 @@ static err_t read_found(struct search *x, struct token token, struct bytes pk, b
     struct read_budget budget = {.rows_max = left(x->budget->rows_max, x->rows.rows_read),
                                  .bytes_max =
                                      used < x->budget->bytes_max ? x->budget->bytes_max - used : 1,
-                                 .scanned_max = left(x->budget->scanned_max, scanned(x))};
-    TRY(find_sources(x->store, cmd.table, &view, &x->rows));
-    TRY(read_sources(&x->rows, &cmd, pos, &budget, x->arena, x->out, more, &seq));
+                                 .scanned_max = left(x->budget->scanned_max, scanned(x)),
+                                 .leaves_cold = x->budget->leaves_cold};
+    TRY(store_read_sources(x->store, &x->rows, &cmd, pos, &budget, x->arena, x->out, more, &seq));
+    /* The tombstone that has made an entry stale must not count against the query's limit. */
+    uint64_t met = x->rows.tombstones_read - tombstones, hits = whole ? 1 : count;
+    x->rows.tombstones_read -= met < hits ? met : hits;
     if (seq > x->seq_used)
         x->seq_used = seq;
     if (x->out->n > begin && x->budget->marks) {
@@ -333,7 +318,7 @@ static err_t bury_untrue(struct search *x, struct bytes pk, bool whole, size_t c
         return OK;
     return find_bury(x->store, t, x->index, x->cmd->find->term, whole ? &none : x->cks,
                      whole ? 1 : count, pk, bytes_of(x->out->p + begin, x->out->n - begin),
-                     &x->partition);
+                     x->budget->leaves_cold, &x->partition);
 }
 
 static bool past_end(const struct read_command *cmd, struct token token)
@@ -415,8 +400,8 @@ static err_t look_whether_dense(struct search *x, const struct read_position *fr
     enum { ROWS = HITS_FIRST * ROWS_OF_HIT };
     struct read_budget budget = {.rows_max = ROWS,
                                  .bytes_max = SIZE_MAX,
-                                 .scanned_max = ROWS}; /* deleted ones cost as much */
-    struct level_view view;
+                                 .scanned_max = ROWS, /* deleted ones cost as much */
+                                 .leaves_cold = x->budget->leaves_cold};
     struct cur ops = l->ops;
     struct op op, last = {0};
     struct token token;
@@ -439,9 +424,8 @@ static err_t look_whether_dense(struct search *x, const struct read_position *fr
                                .slices = &slice,
                                .slices_count = 1,
                                .bodies_unneeded = true};
-    err_t err = find_sources(x->store, cmd.table, &view, &sources);
-    if (err == OK)
-        err = read_sources(&sources, &cmd, &pos, &budget, &x->partition, &rows, &more, &seq);
+    err_t err = store_read_sources(x->store, &sources, &cmd, &pos, &budget, &x->partition, &rows,
+                                   &more, &seq);
     buf_free(&rows);
     return err != OK || more ? err : ERR_UNINDEXED;
 }
@@ -529,17 +513,13 @@ err_t store_find(struct store *s, const struct read_command *cmd, struct read_po
     }
     if (x->lists[0].of_many)
         x->lists[0].wanted = many_first(budget->rows_max);
-    store_leave_cold(s, budget->leaves_cold);
     err_t err = search(x, more);
-    store_leave_cold(s, false);
     *seq_used = x->seq_used;
     if (s->has_writer || err != OK)
         store_reader_reset(s);
     if (err == OK) {
         store_count_read(s, cmd->table, &x->rows);
     } else { /* a page is cold, too many match, or a read of all rows will find the damage */
-        if (x->is_damaged)
-            store_rebuild_index(s, index->slot);
         out->n = x->out_start;
         *pos = from;
         if (budget->marks)

@@ -7,9 +7,6 @@
 
 /* Returns the table's index of that slot; NULL if there is none, or rows may lack their entries. */
 const struct index *find_index(const struct store *s, const struct table *t, uint32_t slot);
-/* Gives what a read of a table merges. view must outlive it. */
-err_t find_sources(struct store *s, const struct table *t, struct level_view *view,
-                   struct read_sources *out) MUST_USE;
 
 /* A search for find's ranges of terms. from, to: what may stand behind the term of an entry. */
 struct terms_search {
@@ -19,6 +16,7 @@ struct terms_search {
     const struct find *find;
     int64_t now_s;
     struct bytes from, to;
+    bool leaves_cold;
 };
 /* Gives the first `wanted` entries in the order of rows, without their terms and each once, as an
  * answer of one partition. *more: there are others behind them. ERR_UNINDEXED if so many match that
@@ -31,6 +29,6 @@ err_t find_terms(const struct terms_search *x, size_t wanted, struct buf *out, b
  * what a read gave for them. */
 err_t find_bury(struct store *s, const struct table *t, const struct index *x, struct bytes term,
                 const struct bytes *cks, size_t count, struct bytes pk, struct bytes answer,
-                struct arena *a) MUST_USE;
+                bool leaves_cold, struct arena *a) MUST_USE;
 
 #endif

@@ -103,12 +103,8 @@ static uint64_t root(uint64_t n)
 
 uint64_t store_count_rows(const struct store *s, const struct table *t)
 {
-    const struct level_table *stored = catalogue_find(&s->tables, t->slot);
-    const struct run_list *l = catalogue_runs(&s->tables, t);
-    uint64_t rows = stored ? stored->rows : 0;
-    for (size_t i = 0; l && i < l->count; i++)
-        rows += run_live_part(&l->runs[i], l->runs[i].content.rows);
-    return rows + memtable_entries(s->active) + (s->frozen ? memtable_entries(s->frozen) : 0);
+    return catalogue_rows(&s->tables, t) + memtable_entries(s->active) +
+           (s->frozen ? memtable_entries(s->frozen) : 0);
 }
 
 /* How many may match, for a search to cost less than a scan. */
@@ -135,21 +131,21 @@ static bool is_looked_at(const struct find *f, const struct terms *terms)
 static err_t sample(const struct terms_search *x, struct arena *a, struct buf *page,
                     uint64_t *found, uint64_t *of)
 {
-    struct level_view view;
     struct read_sources sources = {0};
     struct read_command cmd = read_command_of_table(x->table, x->now_s);
     cmd.start = token_load(x->from.p);
     cmd.want_static = true;
     cmd.partition_limit = SAMPLE_OF_PARTITION;
-    struct read_budget budget = {
-        .rows_max = SAMPLE_ROWS, .bytes_max = SAMPLE_BYTES, .scanned_max = 4 * SAMPLE_ROWS};
+    struct read_budget budget = {.rows_max = SAMPLE_ROWS,
+                                 .bytes_max = SAMPLE_BYTES,
+                                 .scanned_max = 4 * SAMPLE_ROWS,
+                                 .leaves_cold = x->leaves_cold};
     struct read_position pos = {0};
     uint64_t seq;
     bool more;
     page->n = 0;
     *found = *of = 0;
-    TRY(find_sources(x->store, x->table, &view, &sources));
-    TRY(read_sources(&sources, &cmd, &pos, &budget, a, page, &more, &seq));
+    TRY(store_read_sources(x->store, &sources, &cmd, &pos, &budget, a, page, &more, &seq));
     struct result_ops it = result_ops(buf_bytes(page));
     while (result_next_op(&it)) {
         struct terms terms;
@@ -183,7 +179,6 @@ static err_t take_entries(const struct terms_search *x, const struct buf *page, 
 static err_t look_up_entries(const struct terms_search *x, struct arena *a, struct buf *page,
                              struct kept *k)
 {
-    struct level_view view;
     struct read_sources sources = {0};
     struct bytes key = bytes_str("");
     struct read_command cmd = {.table = x->index->entries,
@@ -193,22 +188,22 @@ static err_t look_up_entries(const struct terms_search *x, struct arena *a, stru
                                .slices = x->find->ranges,
                                .slices_count = x->find->ranges_count,
                                .bodies_unneeded = true};
-    struct read_budget budget = {
-        .rows_max = ROWS_AT_ONCE, .bytes_max = SIZE_MAX, .scanned_max = UINT32_MAX};
+    struct read_budget budget = {.rows_max = ROWS_AT_ONCE,
+                                 .bytes_max = SIZE_MAX,
+                                 .scanned_max = 2 * ROWS_AT_ONCE,
+                                 .leaves_cold = x->leaves_cold};
     struct read_position pos = {0};
     uint64_t seq, rows = store_count_rows(x->store, x->table), most = looks_max(rows, k->most),
                   found, of;
     bool more = true;
     if (rows > 2 * most) {
-        if (sample(x, a, page, &found, &of) != OK) /* a row is damaged, not the index */
-            return ERR_UNINDEXED;
+        TRY(sample(x, a, page, &found, &of));
         if (of >= SAMPLE_ROWS_MIN && found >= SAMPLE_FOUND_MIN && found * rows > 2 * most * of)
             return ERR_UNINDEXED;
     }
-    TRY(find_sources(x->store, cmd.table, &view, &sources));
     while (more) {
         page->n = 0;
-        TRY(read_sources(&sources, &cmd, &pos, &budget, a, page, &more, &seq));
+        TRY(store_read_sources(x->store, &sources, &cmd, &pos, &budget, a, page, &more, &seq));
         TRY(take_entries(x, page, k));
         if (more && sources.rows_read + sources.tombstones_read > most)
             return ERR_UNINDEXED;
@@ -238,22 +233,22 @@ err_t find_terms(const struct terms_search *x, size_t wanted, struct buf *out, b
     return err;
 }
 
-uint32_t store_count_found(struct store *s, const struct table *t, const struct find *f,
-                           uint32_t most)
+/* Sets *count to the number of entries for a search, if that is lower. */
+static err_t count_entries(struct store *s, const struct index *index, const struct find *f,
+                           bool leaves_cold, uint32_t *count)
 {
-    const struct index *index = find_index(s, t, f->slot);
     struct arena a;
     struct buf page = {0};
-    struct level_view view;
     struct read_sources sources = {0};
     struct bytes key = bytes_str("");
     struct slice one = {0};
-    struct read_budget budget = {.rows_max = most, .bytes_max = SIZE_MAX, .scanned_max = 2 * most};
+    struct read_budget budget = {.rows_max = *count,
+                                 .bytes_max = SIZE_MAX,
+                                 .scanned_max = 2 * *count,
+                                 .leaves_cold = leaves_cold};
     struct read_position pos = {0};
     uint64_t seq;
     bool more;
-    if (index == NULL || most == 0)
-        return most;
     arena_init(&a, 0);
     if (f->ranges_count == 0)
         one = terms_alike(f->term, &a);
@@ -263,21 +258,32 @@ uint32_t store_count_found(struct store *s, const struct table *t, const struct 
                                .slices = f->ranges_count ? f->ranges : &one,
                                .slices_count = f->ranges_count ? f->ranges_count : 1,
                                .bodies_unneeded = true};
-    err_t err = find_sources(s, cmd.table, &view, &sources);
-    if (err == OK)
-        err = read_sources(&sources, &cmd, &pos, &budget, &a, &page, &more, &seq);
+    err_t err = store_read_sources(s, &sources, &cmd, &pos, &budget, &a, &page, &more, &seq);
     if (s->has_writer || err != OK)
         store_reader_reset(s);
     buf_free(&page);
     arena_free(&a);
-    return err != OK || more || sources.rows_read > most ? most : (uint32_t)sources.rows_read;
+    if (err == OK && !more && sources.rows_read < *count)
+        *count = (uint32_t)sources.rows_read;
+    return err;
 }
 
-bool store_has_entries(struct store *s, const struct read_command *cmd)
+uint32_t store_count_found(struct store *s, const struct table *t, const struct find *f,
+                           uint32_t most)
+{
+    const struct index *index = find_index(s, t, f->slot);
+    uint32_t count = most;
+    return index && most && count_entries(s, index, f, false, &count) == OK ? count : most;
+}
+
+err_t store_check_view(struct store *s, const struct read_command *cmd, bool leaves_cold)
 {
     const struct table *base = cmd->table->base;
     const struct index *x = find_index(s, base, cmd->find->slot);
     struct find any = {.slot = cmd->find->slot, .term = TERM_ANY};
-    return x && x->engine == INDEX_VIEW && x->slot == cmd->table->slot && !store_lacks(s, base) &&
-           store_count_found(s, base, &any, 1) == 0;
+    uint32_t count = 1;
+    if (x == NULL || x->engine != INDEX_VIEW || x->slot != cmd->table->slot || store_lacks(s, base))
+        return ERR_UNINDEXED;
+    err_t err = count_entries(s, x, &any, leaves_cold, &count);
+    return err == ERR_WOULD_BLOCK ? err : count ? ERR_UNINDEXED : OK;
 }

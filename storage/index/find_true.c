@@ -1,26 +1,20 @@
-/* Entries that are not true any more, as their rows have changed in memory. A search that meets one
- * notes it as dead, so that the next ones pass over it; a flush makes all of them true. Without
- * that whoever polls for what is to be done would look at all that was done since the last
- * flush. */
-#include "storage/index/entries.h"
+/* Stale entries, whose rows have lost the term. A search that meets one writes a dead entry, so that
+ * later searches skip it. Otherwise a client that polls for pending jobs would read all finished
+ * jobs each time. This is optional work: the coordinator checks each row in any case. */
 #include "storage/index/find.h"
-
-static bool may_bury(const struct store *s, const struct table *t)
-{
-    return (store_memtable_holds(s->active, t) || store_memtable_holds(s->frozen, t)) &&
-           !store_has_dead_entries(s) && !store_is_filling(s);
-}
 
 /* Whether the row has the term as long as nothing of it is purged, whatever has expired. */
 static err_t is_true(struct store *s, const struct table *t, const struct index *x,
-                     struct bytes term, struct bytes pk, struct bytes ck, struct arena *a,
-                     bool *out)
+                     struct bytes term, struct bytes pk, struct bytes ck, bool leaves_cold,
+                     struct arena *a, bool *out)
 {
-    struct level_view view;
     struct read_sources sources = {0};
     struct buf result = buf_in(a), behind = buf_in(a);
     struct read_position pos = {0};
-    struct read_budget budget = {.rows_max = 1, .bytes_max = SIZE_MAX, .scanned_max = UINT32_MAX};
+    struct read_budget budget = {.rows_max = UINT32_MAX,
+                                 .bytes_max = SIZE_MAX,
+                                 .scanned_max = UINT32_MAX,
+                                 .leaves_cold = leaves_cold};
     uint64_t seq;
     bool more;
     buf_put_bytes(&behind, ck);
@@ -32,9 +26,8 @@ static err_t is_true(struct store *s, const struct table *t, const struct index 
                                .slices = &slice,
                                .slices_count = 1,
                                .with_tombstones = true};
-    *out = false;
-    TRY(find_sources(s, t, &view, &sources));
-    TRY(read_sources(&sources, &cmd, &pos, &budget, a, &result, &more, &seq));
+    TRY(store_read_sources(s, &sources, &cmd, &pos, &budget, a, &result, &more, &seq));
+    *out = more;
     struct result_ops it = result_ops(buf_bytes(&result));
     for (struct terms terms; result_next_row(&it);) {
         TRY(terms_of_row(t, x, pk, false, it.op.ck, it.op.body, a, &terms));
@@ -43,15 +36,16 @@ static err_t is_true(struct store *s, const struct table *t, const struct index 
     return it.err;
 }
 
-static err_t bury(struct store *s, const struct table *t, const struct index *x, struct bytes term,
-                  struct bytes pk, struct bytes ck, struct arena *a, bool *buried)
+/* Returns true if the entry is stale. That of a cold or damaged row counts as true. */
+static bool bury(struct store *s, const struct table *t, const struct index *x, struct bytes term,
+                 struct bytes pk, struct bytes ck, bool leaves_cold, struct arena *a)
 {
     bool stays;
-    TRY(is_true(s, t, x, term, pk, ck, a, &stays));
-    *buried = !stays;
-    if (stays || !may_bury(s, t))
-        return OK;
-    return store_bury_entry(s, x, term, pk, ck);
+    if (is_true(s, t, x, term, pk, ck, leaves_cold, a, &stays) != OK || stays)
+        return false;
+    if (store_may_bury(s))
+        store_bury_entry(s, x, term, pk, ck);
+    return true;
 }
 
 /* --- Of an index ------------------------------------------------------------------------------ */
@@ -78,20 +72,20 @@ static err_t take_row(const struct table *t, const struct index *x, struct bytes
 
 err_t find_bury(struct store *s, const struct table *t, const struct index *x, struct bytes term,
                 const struct bytes *cks, size_t count, struct bytes pk, struct bytes answer,
-                struct arena *a)
+                bool leaves_cold, struct arena *a)
 {
     struct result_iter it = result_iter(answer);
     struct bytes key;
     struct cur ops = {0};
-    bool has_term, buried, any = may_bury(s, t) && result_next(&it, &key, &ops);
-    if (!may_bury(s, t))
+    bool has_term, any = result_next(&it, &key, &ops);
+    if (!store_may_bury(s))
         return OK;
     for (size_t i = 0; i < count; i++) {
         has_term = false;
         if (any)
             TRY(take_row(t, x, term, pk, cks[i], &ops, a, &has_term));
         if (!has_term)
-            TRY(bury(s, t, x, term, pk, cks[i], a, &buried));
+            (void)bury(s, t, x, term, pk, cks[i], leaves_cold, a);
     }
     return OK;
 }
@@ -100,16 +94,15 @@ err_t find_bury(struct store *s, const struct table *t, const struct index *x, s
 
 /* Leaves the entries of an answer that are true. */
 static err_t keep_true(struct store *s, const struct table *t, const struct index *x,
-                       struct bytes answer, struct arena *a, struct buf *out)
+                       struct bytes answer, bool leaves_cold, struct arena *a, struct buf *out)
 {
     struct result_ops it = result_ops(answer);
     size_t begin = out->n;
     while (result_next_row(&it)) {
         struct bytes pk, ck;
-        bool buried;
+        arena_reset(a);
         TRY(view_entry_row(t, x, it.op.ck, a, &pk, &ck));
-        TRY(bury(s, t, x, it.op.ck, pk, ck, a, &buried));
-        if (buried)
+        if (bury(s, t, x, it.op.ck, pk, ck, leaves_cold, a))
             continue;
         if (out->n == begin)
             result_begin_partition(out, it.pk);
@@ -120,17 +113,18 @@ static err_t keep_true(struct store *s, const struct table *t, const struct inde
     return it.err;
 }
 
-err_t store_keep_true(struct store *s, const struct read_command *cmd, struct buf *out,
-                      size_t begin)
+err_t store_keep_true(struct store *s, const struct read_command *cmd, bool leaves_cold,
+                      struct buf *out, size_t begin)
 {
     const struct table *t = cmd->table->base;
     const struct index *x = find_index(s, t, cmd->find->slot);
     struct arena a;
     struct buf kept = {0};
-    if (x == NULL || out->n == begin || !may_bury(s, t))
+    if (x == NULL || out->n == begin || !store_may_bury(s))
         return OK;
     arena_init(&a, 0);
-    err_t err = keep_true(s, t, x, bytes_of(out->p + begin, out->n - begin), &a, &kept);
+    err_t err =
+        keep_true(s, t, x, bytes_of(out->p + begin, out->n - begin), leaves_cold, &a, &kept);
     if (err == OK) {
         out->n = begin;
         buf_put_bytes(out, buf_bytes(&kept));

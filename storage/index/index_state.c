@@ -1,186 +1,270 @@
-/* What a store knows of its indexes: which are ready for searches, and which need a flush or a
- * walk. */
-#include "storage/index/entries.h"
+/* Which indexes a store has, which of them are ready for searches, and the phases of their builds
+ * (index_priv.h). */
+#include "cql/types/words.h"
 #include "storage/index/find.h"
+#include "storage/index/index_priv.h"
 
 #include <stdlib.h>
 
-struct index_state {
-    /* Of the entries in memory (entries.h), and its value when the active memtable was begun. */
-    uint64_t entries_clock, entries_before_active;
-    /* Indexes of which a memtable lacks entries, as they were made after it had rows. */
-    struct late_index {
-        uint32_t slot;
-        bool in_active; /* false: only in the frozen one */
-    } * late;
-    size_t late_count;
-    /* True if the level has rows that an index does not know yet. */
-    bool unbuilt;
-    /* Entries that searches found to be untrue since the last freeze. */
-    uint32_t dead_entries;
-    /* Slots of indexes whose entries are to be dropped and made anew. */
-    uint32_t *rebuilds;
-    size_t rebuilds_count;
-};
+/* Fewer stale entries are not worth a refresh: in all, and for the rows that it has to scan. */
+enum { STALE_ENTRIES_MIN = 10000, ROWS_PER_STALE_ENTRY_MAX = 16 };
 
 struct index_state *index_state_new(void)
 {
-    return xcalloc(1, sizeof(struct index_state));
+    struct index_state *state = xcalloc(1, sizeof *state);
+    arena_init(&state->scratch, 0);
+    return state;
 }
 
-void index_state_free(struct index_state *x)
+void index_build_free(struct index_build *b)
 {
-    free(x->late);
-    free(x->rebuilds);
-    free(x);
+    buf_free(&b->pk);
+    buf_free(&b->ck);
 }
 
-/* So many stale entries are noted until a flush, which is asked for then. */
-enum { DEAD_MAX = 100000 };
-
-bool store_has_dead_entries(const struct store *s)
+static void remove_status(struct index_state *state, uint32_t slot)
 {
-    return s->indexes->dead_entries >= DEAD_MAX;
+    if (state->by_slot[slot])
+        index_build_free(&state->by_slot[slot]->build);
+    free(state->by_slot[slot]);
+    state->by_slot[slot] = NULL;
 }
 
-err_t store_bury_entry(struct store *s, const struct index *x, struct bytes term, struct bytes pk,
-                       struct bytes ck)
+void index_state_free(struct index_state *state)
 {
-    s->indexes->dead_entries++;
-    return entries_bury(s->active, x, term, pk, ck, &s->indexes->entries_clock);
+    for (uint32_t slot = 0; slot < state->cap; slot++)
+        remove_status(state, slot);
+    free(state->by_slot);
+    buf_free(&state->ops);
+    arena_free(&state->scratch);
+    free(state);
 }
 
-uint64_t store_active_entries(const struct store *s)
+struct index_status *index_status_next(const struct store *s, uint32_t *slot)
 {
-    return s->indexes->entries_clock - s->indexes->entries_before_active;
+    struct index_status *x = NULL;
+    while (x == NULL && *slot < s->indexes->cap)
+        x = s->indexes->by_slot[(*slot)++];
+    return x;
 }
 
-bool store_indexes_want_flush(const struct store *s)
+const struct table *index_status_table(const struct store *s, const struct index_status *x)
 {
-    return s->indexes->late_count || store_has_dead_entries(s);
+    return schema_table_by_id(s->schema, &x->entries_id);
 }
 
-bool store_indexes_want_walk(const struct store *s)
+void store_allow_index_runs(struct store *s)
 {
-    return s->indexes->unbuilt || s->indexes->rebuilds_count;
+    s->indexes->may_have_runs = true;
 }
 
-static void is_late(struct store *s, const struct table *t, const struct index *x)
+bool store_indexes_may_have_runs(const struct store *s)
 {
-    bool in_active = store_memtable_holds(s->active, t);
-    if (!in_active && !store_memtable_holds(s->frozen, t))
+    return s->indexes->may_have_runs;
+}
+
+/* --- The schema ------------------------------------------------------------------------------- */
+
+/* Until a scan has counted them, the stored entries are taken as true, as far as they can be. */
+static double guess_entries_per_row(const struct store *s, const struct index *x)
+{
+    uint64_t rows = catalogue_rows(&s->tables, x->entries->base);
+    double ratio = rows ? (double)catalogue_rows(&s->tables, x->entries) / (double)rows : 1;
+    bool has_one = x->engine == INDEX_VIEW || x->target == INDEX_FULL ||
+                   (x->target == INDEX_VALUE && x->split == SPLIT_NONE);
+    return has_one && ratio > 1 ? 1 : ratio;
+}
+
+static void add_status(struct store *s, const struct index *x, uint32_t leaves)
+{
+    struct index_state *state = s->indexes;
+    if (index_is_of_vectors(x->entries->base, x))
         return;
-    s->indexes->late =
-        xrealloc(s->indexes->late, (s->indexes->late_count + 1) * sizeof *s->indexes->late);
-    s->indexes->late[s->indexes->late_count++] = (struct late_index){x->slot, in_active};
+    if (x->slot >= state->cap) {
+        state->by_slot = xrealloc(state->by_slot, (x->slot + 1) * sizeof *state->by_slot);
+        while (state->cap <= x->slot)
+            state->by_slot[state->cap++] = NULL;
+    }
+    remove_status(state, x->slot);
+    struct index_status *status = state->by_slot[x->slot] = xmalloc(sizeof *status);
+    *status = (struct index_status){.entries_id = x->entries->id,
+                                    .leaves = leaves,
+                                    .entries_per_row = guess_entries_per_row(s, x)};
 }
 
-void store_index_mutation(struct store *s, const struct table *t, const struct mutation *m)
+void store_indexes_open(struct store *s)
 {
-    if (s->vectors.count)
-        store_vectors_write(s, t, m);
-    if (entries_of_mutation(s->active, t, m, &s->indexes->entries_clock) == OK)
+    const struct table *t;
+    if (!(s->schema->marks & SCHEMA_HAS_INDEXES))
         return;
-    for (size_t i = 0; i < t->lists_count; i++)
-        is_late(s, t, &t->indexes[i]);
-}
-
-static const struct index *index_of_slot(const struct table *t, uint32_t slot)
-{
-    for (size_t i = 0; t && i < t->lists_count; i++)
-        if (t->indexes[i].slot == slot)
-            return &t->indexes[i];
-    return NULL;
+    for (size_t i = 0; (t = schema_next_table(s->schema, NULL, &i));) {
+        bool lacks_entries = !s->indexes->runs_had_entries && store_has_runs(s, t);
+        for (size_t k = 0; k < t->lists_count; k++)
+            add_status(s, &t->indexes[k],
+                       lacks_entries ? 0 : index_stored_leaves(&s->tables, t->indexes[k].entries));
+    }
 }
 
 void store_indexes_changed(struct store *s, const struct table *was, const struct table *is)
 {
+    bool is_same = was && !table_is_lost(was, is), in_memory, in_level;
     for (size_t i = 0; was && i < was->lists_count; i++) {
-        uint32_t slot = was->indexes[i].slot;
-        if (table_is_lost(was, is) || index_of_slot(is, slot) == NULL) {
-            memtable_drop_table(s->active, slot);
-            vectors_forget(&s->vectors, slot);
-        }
-        s->to_empty |= store_slot_needs_emptying(s, slot);
+        const struct index *x = &was->indexes[i];
+        const struct index_status *status = index_status_at(s, x->slot);
+        s->to_empty |= store_slot_needs_emptying(s, x->slot);
+        if (is_same && table_index_at(is, x->slot))
+            continue;
+        memtable_drop_table(s->active, x->slot);
+        vectors_forget(&s->vectors, x->slot);
+        if (status && uuid_equal(&status->entries_id, &x->entries->id))
+            remove_status(s->indexes, x->slot);
     }
-    for (size_t i = 0; is && i < is->lists_count; i++)
-        if (index_of_slot(was, is->indexes[i].slot) == NULL)
-            is_late(s, is, &is->indexes[i]);
+    for (size_t i = 0; is && i < is->lists_count; i++) {
+        if (is_same && table_index_at(was, is->indexes[i].slot))
+            continue;
+        store_holds(s, is, &in_memory, &in_level);
+        add_status(s, &is->indexes[i], in_memory || in_level ? 0 : TREE_LEAVES);
+    }
 }
 
-void store_indexes_frozen(struct store *s)
+/* --- The phases of a build -------------------------------------------------------------------- */
+
+static void begin_build(struct store *s, struct index_status *x, enum build_phase phase)
 {
-    s->indexes->dead_entries = 0;
-    s->indexes->entries_before_active = s->indexes->entries_clock;
-    for (size_t i = 0; i < s->indexes->late_count; i++)
-        s->indexes->late[i].in_active = false;
+    /* The renewal of an abandoned refresh is still owed. */
+    if (x->build.phase != BUILD_NONE && x->build.renewal > x->renewal) {
+        x->renewal = x->build.renewal;
+        x->wants_refresh = true;
+    }
+    index_build_free(&x->build);
+    x->build = (struct index_build){.phase = phase,
+                                    .stamp = ++s->indexes->stamp,
+                                    .is_refresh = x->leaves == TREE_LEAVES,
+                                    .token = tree_leaf_after(x->leaves % TREE_LEAVES)};
+    x->deletions = 0;
+    if (x->build.is_refresh) {
+        x->build.renewal = x->renewal;
+        x->renewal = RENEW_NOTHING;
+        x->wants_refresh = false;
+    }
 }
 
-void store_indexes_flushed(struct store *s)
+static void begin_scan(struct store *s, struct index_status *x)
 {
-    size_t kept = 0;
-    for (size_t i = 0; i < s->indexes->late_count; i++)
-        if (s->indexes->late[i].in_active)
-            s->indexes->late[kept++] = s->indexes->late[i];
-    s->indexes->late_count = kept;
+    bool in_memory, in_level;
+    store_holds(s, index_status_table(s, x)->base, &in_memory, &in_level);
+    begin_build(s, x, in_memory ? BUILD_FLUSH_ROWS : BUILD_SCAN);
+}
+
+static void begin_drop(struct store *s, struct index_status *x)
+{
+    x->leaves = x->frozen_leaves = 0;
+    if (x->build.phase != BUILD_DROP)
+        begin_build(s, x, BUILD_DROP);
+}
+
+void index_build_advance(struct store *s, struct index_status *x)
+{
+    struct index_build *b = &x->build;
+    b->is_frozen = false;
+    switch (b->phase) {
+    case BUILD_NONE:
+    case BUILD_DROP: begin_scan(s, x); break;
+    case BUILD_FLUSH_ROWS: b->phase = BUILD_SCAN; break;
+    case BUILD_SCAN:
+        x->leaves = TREE_LEAVES;
+        x->entries_per_row = b->rows ? (double)b->entries / (double)b->rows : 1;
+        index_build_free(b);
+        b->phase = BUILD_FLUSH_ENTRIES;
+        break;
+    case BUILD_FLUSH_ENTRIES:
+        /* Rows that could not be read need their old entries. */
+        b->phase = b->is_refresh && !b->met_damage ? BUILD_PURGE : BUILD_NONE;
+        if (b->phase == BUILD_PURGE)
+            b->sweep = store_sweep_ask(s, index_status_table(s, x), NULL);
+        break;
+    case BUILD_PURGE: b->phase = BUILD_NONE; break;
+    }
+}
+
+/* True if about half of the entries are stale. Each write then pays for a constant part of a
+ * refresh, and a table that only grows never needs one. */
+static bool has_many_stale(const struct store *s, const struct index_status *x,
+                           const struct table *entries)
+{
+    double rows = (double)catalogue_rows(&s->tables, entries->base);
+    double all = (double)catalogue_rows(&s->tables, entries);
+    double live_rows = rows > (double)x->deletions ? rows - (double)x->deletions : 0;
+    double stale = all - live_rows * x->entries_per_row;
+    return 2 * stale >= all && stale >= STALE_ENTRIES_MIN &&
+           stale * ROWS_PER_STALE_ENTRY_MAX >= rows;
+}
+
+static bool needs_build(const struct store *s, const struct index_status *x,
+                        const struct table *entries)
+{
+    if (x->leaves < TREE_LEAVES || x->renewal != RENEW_NOTHING)
+        return true;
+    return !store_walk_awaits_indexes(s) && s->disk_pressures == 0 &&
+           (x->wants_refresh || (!x->build.met_damage && has_many_stale(s, x, entries)));
 }
 
 void store_indexes_look(struct store *s)
 {
-    s->indexes->unbuilt = s->schema && s->schema->marks & SCHEMA_HAS_INDEXES &&
-                          entries_find_unbuilt(&s->tables, s->schema) != NULL;
-}
-
-bool store_builds_indexes(const struct store *s)
-{
-    for (size_t i = 0; i < s->tables.runs.count; i++) {
-        const struct table *t = store_table_of_runs(s, &s->tables.runs.items[i]);
-        if (t && t->lists_count && store_has_runs(s, t))
-            return true;
+    struct index_status *x;
+    s->indexes->phases = 0;
+    for (uint32_t slot = 0; (x = index_status_next(s, &slot));) {
+        const struct table *entries = index_status_table(s, x);
+        const struct level_table *record = catalogue_record(&s->tables, entries);
+        if (record && record->blocks.damages > record->blocks.healed)
+            begin_drop(s, x);
+        if (x->build.phase == BUILD_NONE && needs_build(s, x, entries))
+            index_build_advance(s, x);
+        if (x->build.phase != BUILD_NONE)
+            s->indexes->phases |= 1u << x->build.phase;
     }
-    return store_indexes_want_walk(s);
 }
 
-static bool is_rebuilt(const struct store *s, uint32_t slot)
+void store_refresh_indexes(struct store *s, const struct table *t, enum store_renewal renewal)
 {
-    for (size_t i = 0; i < s->indexes->rebuilds_count; i++)
-        if (s->indexes->rebuilds[i] == slot)
-            return true;
-    return false;
+    struct index_status *x;
+    for (uint32_t slot = 0; (x = index_status_next(s, &slot));) {
+        if (t && !uuid_equal(&index_status_table(s, x)->base->id, &t->id))
+            continue;
+        x->wants_refresh = true;
+        x->renewal = renewal > x->renewal ? renewal : x->renewal;
+        if (renewal != RENEW_NOTHING && x->leaves == TREE_LEAVES)
+            begin_scan(s, x);
+    }
+    store_indexes_look(s);
 }
 
 void store_rebuild_index(struct store *s, uint32_t slot)
 {
-    if (is_rebuilt(s, slot))
+    struct index_status *x = index_status_at(s, slot);
+    if (x == NULL)
         return;
-    s->indexes->rebuilds = xrealloc(s->indexes->rebuilds, (s->indexes->rebuilds_count + 1) *
-                                                              sizeof *s->indexes->rebuilds);
-    s->indexes->rebuilds[s->indexes->rebuilds_count++] = slot;
+    begin_drop(s, x);
+    store_indexes_look(s);
 }
 
-uint32_t store_next_index_rebuild(const struct store *s)
+/* --- Readiness -------------------------------------------------------------------------------- */
+
+bool store_builds_indexes(const struct store *s)
 {
-    return s->indexes->rebuilds_count ? s->indexes->rebuilds[0] : 0;
+    const struct index_status *x;
+    for (uint32_t slot = 0; (x = index_status_next(s, &slot));)
+        if (x->leaves < TREE_LEAVES)
+            return true;
+    return false;
 }
 
-void store_end_index_rebuild(struct store *s)
-{
-    memmove(s->indexes->rebuilds, s->indexes->rebuilds + 1,
-            --s->indexes->rebuilds_count * sizeof *s->indexes->rebuilds);
-}
-
-/* True if every row has its entries. A snapshot of the schema may be newer than the store's. */
-static bool is_ready(const struct store *s, const struct index *x)
-{
-    for (size_t i = 0; i < s->indexes->late_count; i++)
-        if (s->indexes->late[i].slot == x->slot)
-            return false;
-    return !is_rebuilt(s, x->slot) && s->schema && schema_table_by_id(s->schema, &x->entries->id) &&
-           entries_are_built(&s->tables, x);
-}
-
+/* The table may be of a newer schema than the store's. */
 const struct index *find_index(const struct store *s, const struct table *t, uint32_t slot)
 {
-    const struct index *x = index_of_slot(t, slot);
-    return x && is_ready(s, x) && !store_has_runs(s, t) ? x : NULL;
+    const struct index *x = table_index_at(t, slot);
+    const struct index_status *status = index_status_at(s, slot);
+    if (x == NULL || s->schema == NULL || schema_table_by_id(s->schema, &x->entries->id) == NULL)
+        return NULL;
+    return status == NULL || status->leaves == TREE_LEAVES ? x : NULL;
 }

@@ -4,9 +4,9 @@
  * only rows that are as like as the asker wants (struct near). He raises that with what he gets, so
  * each chunk gives fewer: of N rows some k * log(N / k) in all. What is known of a stretch of rows
  * (vectors.h) says which of them to look at. The others are read one after another, and are known
- * then. Either way each row is looked at as memtables and level have it now. */
+ * then. Either way each row is looked at as the store has it now. */
 #include "cql/base/order.h"
-#include "storage/index/entries.h"
+#include "cql/data/terms.h"
 #include "storage/store_priv.h"
 
 #include <math.h>
@@ -129,22 +129,17 @@ static err_t note_place(struct search *x, struct bytes key)
 static err_t read_rows(struct search *x, const struct read_command *cmd,
                        struct read_position *position, uint32_t rows_max, bool *more)
 {
-    struct level_view view;
-    bool has_level;
     uint64_t seq;
     /* What is not learnt from is read again if the answer has no room for it. */
     size_t bytes_max = rows_max > ROWS_AT_ONCE ? STRETCH_BYTES : AT_ONCE_BYTES;
     struct read_budget budget = {.rows_max = rows_max,
                                  .bytes_max = cmd->is_range ? bytes_max : SIZE_MAX,
-                                 .scanned_max = cmd->is_range ? 3 * VECTORS_ROWS : UINT32_MAX};
+                                 .scanned_max = cmd->is_range ? 3 * VECTORS_ROWS : UINT32_MAX,
+                                 .leaves_cold = x->budget->leaves_cold};
     x->read.n = 0;
     arena_reset(&x->scratch);
-    TRY(store_level_view(x->store, cmd->table, &view, &has_level));
-    x->sources.memtables[0] = x->store->active;
-    x->sources.memtables[1] = x->store->frozen;
-    x->sources.level = has_level ? &view : NULL;
-    x->sources.scratch = &x->store->scratch;
-    TRY(read_sources(&x->sources, cmd, position, &budget, &x->scratch, &x->read, more, &seq));
+    TRY(store_read_sources(x->store, &x->sources, cmd, position, &budget, &x->scratch, &x->read,
+                           more, &seq));
     x->seq_used = seq > x->seq_used ? seq : x->seq_used;
     return OK;
 }
@@ -423,14 +418,18 @@ static void begin(struct search *x)
     put_bound(&x->end, cmd->end, !cmd->end_exclusive);
 }
 
+static bool has_moved(const struct search *x, const struct read_position *first)
+{
+    return x->pos->set && (!first->set || x->pos->pk.p != first->pk.p);
+}
+
 static err_t search(struct search *x, bool *more)
 {
     struct read_position first = *x->pos;
     begin(x);
     *more = false;
     while (bytes_compare(buf_bytes(&x->at), buf_bytes(&x->end)) < 0) {
-        bool moved = x->pos->set && (!first.set || x->pos->pk.p != first.pk.p);
-        if (moved && is_full(x)) {
+        if (has_moved(x, &first) && is_full(x)) {
             *more = true;
             break;
         }
@@ -440,7 +439,11 @@ static err_t search(struct search *x, bool *more)
         struct bytes upper = buf_bytes(&x->end);
         if (next && bytes_compare(buf_bytes(&next->from), upper) < 0)
             upper = buf_bytes(&next->from);
-        TRY(part ? search_part(x, part) : read_stretch(x, upper, true));
+        err_t err = part ? search_part(x, part) : read_stretch(x, upper, true);
+        /* Each row may be on another cold page, so the chunk ends with what it has. */
+        if ((*more = err == ERR_WOULD_BLOCK && has_moved(x, &first)))
+            break;
+        TRY(err);
     }
     close_partition(x);
     return OK;
@@ -452,8 +455,8 @@ static const struct index *index_of(const struct store *s, const struct read_com
     const struct table *t = s->schema ? schema_table_by_id(s->schema, &cmd->table->id) : NULL;
     const struct probe *p = &near->probe;
     /* What cannot be computed with is compared with each row. */
-    if (t == NULL || t->incarnation != cmd->table->incarnation || store_has_runs(s, t) ||
-        !(p->squares < 1e30f) || (p->similarity == SIMILARITY_COSINE && p->squares < 1e-30f))
+    if (t == NULL || t->incarnation != cmd->table->incarnation || !(p->squares < 1e30f) ||
+        (p->similarity == SIMILARITY_COSINE && p->squares < 1e-30f))
         return NULL;
     for (size_t i = 0; i < t->indexes_count; i++) {
         const struct index *x = &t->indexes[i];
@@ -465,14 +468,14 @@ static const struct index *index_of(const struct store *s, const struct read_com
     return NULL;
 }
 
-bool store_near(struct store *s, const struct read_command *cmd, const struct near *near,
-                struct read_position *pos, const struct read_budget *budget, struct arena *a,
-                struct buf *out, bool *more, uint64_t *seq_used)
+err_t store_near(struct store *s, const struct read_command *cmd, const struct near *near,
+                 struct read_position *pos, const struct read_budget *budget, struct arena *a,
+                 struct buf *out, bool *more, uint64_t *seq_used)
 {
     const struct index *index = index_of(s, cmd, near);
     if (index == NULL || !cmd->is_range || cmd->reversed || cmd->with_tombstones ||
         cmd->want_static || cmd->static_only || cmd->partition_limit || cmd->table->statics_in_rows)
-        return false;
+        return ERR_UNINDEXED;
     struct search x = {.store = s,
                        .cmd = cmd,
                        .near = near,
@@ -494,7 +497,7 @@ bool store_near(struct store *s, const struct read_command *cmd, const struct ne
     if (err == OK) {
         x.sources.scanned = x.work;
         store_count_read(s, cmd->table, &x.sources);
-    } else { /* something is damaged: whoever reads all rows sees what */
+    } else { /* a page is cold, or a read of all rows will find the damage */
         out->n = x.out_start;
         *pos = from;
         if (budget->marks)
@@ -506,7 +509,7 @@ bool store_near(struct store *s, const struct read_command *cmd, const struct ne
     buf_free(&x.open);
     buf_free(&x.read);
     free(x.found);
-    return err == OK;
+    return err == OK || err == ERR_WOULD_BLOCK ? err : ERR_UNINDEXED;
 }
 
 void store_vectors_write(struct store *s, const struct table *t, const struct mutation *m)

@@ -2,7 +2,7 @@
  * look at its rows, and its record is deleted. While it is half gone it is untrusted.
  *
  * Everything else goes row by row, by the merge that purges (merge.h): the leaves at the ends of a
- * range, and tables with indexes, long partition keys or damage. */
+ * range, and tables with long partition keys or damage. */
 #include "storage/jobs/emptying.h"
 
 #include "storage/jobs/flush_priv.h"
@@ -16,7 +16,6 @@ struct emptying {
     struct schema *schema;
     struct catalogue tables;
     struct token_map tokens;
-    bool has_turn;
     /* The table in hand: its slot and id. */
     uint32_t at;
     struct uuid table_id;
@@ -45,7 +44,7 @@ void emptying_free(struct emptying *e)
 {
     if (e == NULL)
         return;
-    ensure(!e->has_turn);
+    ensure(e->schema == NULL);
     buf_free(&e->pk);
     buf_free(&e->position.ck);
     free(e);
@@ -56,7 +55,6 @@ bool emptying_begin(struct emptying *e, const struct token_map *tokens)
     struct store *s = e->store;
     if (!s->schema || store_is_busy(s))
         return false;
-    e->has_turn = true;
     e->schema = schema_ref(s->schema);
     e->tokens = token_map_copy(tokens);
     catalogue_copy(&e->tables, &s->tables);
@@ -67,10 +65,9 @@ bool emptying_begin(struct emptying *e, const struct token_map *tokens)
 err_t emptying_end(struct emptying *e)
 {
     struct store *s = e->store;
-    ensure(e->has_turn);
-    e->has_turn = false;
     store_give_turn(s);
     schema_unref(e->schema);
+    e->schema = NULL;
     token_map_free(&e->tokens);
     catalogue_free(&e->tables);
     return store_tables_load(s); /* its counts have changed */
@@ -229,13 +226,13 @@ static err_t take_partition(struct emptying *e, const struct level_view *v,
 }
 
 static bool may_cut(const struct emptying *e, const struct level_writer *w,
-                    const struct merge_rules *rules, const struct token_set *tokens)
+                    const struct token_set *tokens)
 {
     const struct map_state *blocks = &w->table->blocks;
     uint32_t leaf = tree_leaf(e->token);
     struct token after = tree_leaf_after(leaf);
     struct token_span span;
-    return rules->entries == NULL && w->table->long_pks == 0 && blocks->damages == blocks->healed &&
+    return w->table->long_pks == 0 && blocks->damages == blocks->healed &&
            leaf + 1 != e->damaged_leaf && token_set_next(tokens, after, &span) &&
            span.after.value == after.value && span.to.value >= tree_leaf_last(leaf).value;
 }
@@ -274,7 +271,7 @@ static err_t empty_some(struct emptying *e, struct level_writer *w, const struct
         struct level_partition p = {.token = e->token, .pk = buf_bytes(&e->pk)};
         bool done;
         *changed = true;
-        if (may_cut(e, w, rules, tokens)) {
+        if (may_cut(e, w, tokens)) {
             TRY(cut_leaf(e, w, work_max, work));
             continue;
         }
@@ -300,7 +297,7 @@ static err_t empty_in(struct emptying *e, struct kv_txn *txn, struct level_table
         *changed = true;
         TRY(run_lists_store(&e->tables.runs, txn, runs));
     }
-    err_t err = table_merge_begin(&m, e->store, txn, &e->tables, t, NULL);
+    err_t err = table_merge_begin(&m, e->store, txn, t);
     if (err == OK)
         err = empty_some(e, &m.w, &m.rules, tokens, work_max, work, table_done, changed);
     err = table_merge_end(&m, txn, err);

@@ -1,10 +1,12 @@
 /* Flushes: jobs that write into the level, one LMDB transaction a step (store.h has the contract,
  * merge.h the merge itself). A flush of a frozen memtable:
  *
- *   TABLES ──▶ (runs) ──▶ COPIED ──▶ MERGE (each table, each partition, in order) ──▶ DONE
- *   drops and truncations                  the last step records the freeze position and the runs
+ *   TABLES ──▶ (runs) ──▶ INDEXES ──▶ ENTRIES ──▶ COPIED ──▶ ROWS ──▶ DONE
+ *   drops and truncations                   the last step records the freeze position
  *
- * The tables that get a run (runs/run_flush.c) are left out of MERGE.
+ * ENTRIES and ROWS merge each table of the memtable, except those that get a run
+ * (runs/run_flush.c). The entries of indexes are durable before any row, as the log may not have
+ * the rows: their runs are listed in INDEXES, and those of rows in the last step.
  *
  * What was copied from other replicas goes into the level as it came. It is first, as tombstones of
  * the memtable, which may be purged at once, must find it there. When there is much of it a job
@@ -32,7 +34,14 @@ enum { TABLE_BYTES = 16 << 10 };
 /* An entry costs so much less in a run than in the level. */
 enum { RUN_WORK_TIMES = 2 };
 
-enum flush_phase { FLUSH_TABLES, FLUSH_COPIED, FLUSH_MERGE, FLUSH_DONE };
+enum flush_phase {
+    FLUSH_TABLES,
+    FLUSH_INDEXES,
+    FLUSH_ENTRIES,
+    FLUSH_COPIED,
+    FLUSH_ROWS,
+    FLUSH_DONE
+};
 
 struct progress {
     enum flush_phase phase;
@@ -57,6 +66,7 @@ struct flush_job {
     int64_t now_s;
     struct progress progress;
     struct run_flush runs;
+    struct index_flush *indexes;
     uint64_t written_before; /* kv_written_bytes() */
     struct large_list large;
     struct mortal mortal;
@@ -221,26 +231,7 @@ static err_t empty_tables(struct flush_job *j, struct progress *p, struct kv_txn
     }
     TRY(release_kept(j, p, txn, &freed));
     if (freed == 0)
-        p->phase = FLUSH_COPIED;
-    return OK;
-}
-
-static err_t table_for_write(struct progress *p, const struct table *table,
-                             struct level_table **out)
-{
-    struct level_table *t = catalogue_find(&p->tables, table->slot);
-    if (!t) {
-        struct level_table fresh = {.slot = table->slot,
-                                    .id = table->id,
-                                    .incarnation = table->incarnation,
-                                    .tree_shift = flush_tree_shift(table),
-                                    .tree_leaves = TREE_LEAVES};
-        if (!catalogue_find_room(&p->tables, &fresh.kv_slot))
-            return ERR_FULL;
-        catalogue_set(&p->tables, &fresh);
-        t = catalogue_find(&p->tables, table->slot);
-    }
-    *out = t;
+        p->phase = FLUSH_INDEXES;
     return OK;
 }
 
@@ -325,13 +316,13 @@ static err_t merge_table(struct flush_job *j, struct progress *p, struct kv_txn 
                          const struct table *table, uint64_t work_max, uint64_t *work)
 {
     struct level_table *stored;
-    bool is_fresh = catalogue_find(&p->tables, table->slot) == NULL, has_runs;
-    TRY(table_for_write(p, table, &stored));
+    bool has_runs;
+    TRY(table_merge_record(&p->tables, table, &stored));
     ensure(stored->incarnation == table->incarnation); /* others were emptied first */
     TRY(runs_are_overtaken(&p->tables, txn, table, &has_runs));
     struct table_merge m = {.rules = flush_rules(table, j->now_s, &j->counters)};
     m.rules.mortal = &j->mortal;
-    err_t err = table_merge_begin(&m, j->store, txn, &p->tables, stored, &is_fresh);
+    err_t err = table_merge_begin(&m, j->store, txn, stored);
     if (err == OK)
         err = p->phase == FLUSH_COPIED ? merge_mutations(j, p, &m.w, &m.rules, work_max, work)
                                        : merge_memtable(j, p, &m, !has_runs, work_max, work);
@@ -345,16 +336,17 @@ static err_t merge_some(struct flush_job *j, struct progress *p, struct kv_txn *
     while (work < work_max) {
         if (!p->in_table) {
             if (!memtable_table_next(j->memtable, &p->tables_at, &p->table)) {
-                p->phase = FLUSH_DONE;
+                p->phase++;
+                p->tables_at = 0;
                 return OK;
             }
             p->in_table = true;
             memtable_walk_begin(&p->walk, j->memtable, p->table.slot);
         }
-        const struct table *table = schema_live_base_table(j->schema, &p->table.table_id,
-                                                           p->table.incarnation, p->table.slot);
-        if (!table || run_flush_has(&j->runs, table->slot)) {
-            /* Dropped or truncated since; or entries, which follow from rows; or in a run. */
+        const struct table *table =
+            schema_live_table(j->schema, &p->table.table_id, p->table.incarnation);
+        if (!table || table->slot != p->table.slot || run_flush_has(&j->runs, table->slot) ||
+            p->phase != (table->base ? FLUSH_ENTRIES : FLUSH_ROWS)) {
             p->in_table = false;
             continue;
         }
@@ -389,7 +381,7 @@ static err_t copied_some(struct flush_job *j, struct progress *p, struct kv_txn 
         if (p->copied_at == before || work >= work_max)
             return OK;
     }
-    p->phase = j->memtable ? FLUSH_MERGE : FLUSH_DONE;
+    p->phase = j->memtable ? FLUSH_ROWS : FLUSH_DONE;
     return OK;
 }
 
@@ -418,6 +410,20 @@ static err_t empty_some(struct flush_job *j, struct progress *p)
     return err;
 }
 
+static err_t begin_indexes(struct flush_job *j, struct progress *p, struct kv_txn *txn)
+{
+    p->phase = j->memtable ? FLUSH_ENTRIES : FLUSH_COPIED;
+    TRY(index_flush_begin(j->indexes, txn, &p->tables));
+    return run_flush_list(&j->runs, true, txn, &p->tables);
+}
+
+static err_t record_flush(struct flush_job *j, struct progress *p, struct kv_txn *txn)
+{
+    TRY(put_flushed(txn, j->freeze_seq));
+    TRY(index_flush_end(j->indexes, txn, &p->tables));
+    return run_flush_list(&j->runs, false, txn, &p->tables);
+}
+
 static err_t flush_some(struct flush_job *j, struct progress *p, uint64_t work_max)
 {
     if (p->phase == FLUSH_TABLES)
@@ -425,14 +431,16 @@ static err_t flush_some(struct flush_job *j, struct progress *p, uint64_t work_m
     struct kv_txn *txn;
     TRY(store_write_begin(j->store, &txn));
     err_t err = OK;
-    if (p->phase == FLUSH_COPIED)
+    if (p->phase == FLUSH_INDEXES)
+        err = begin_indexes(j, p, txn);
+    if (err == OK && p->phase == FLUSH_ENTRIES)
+        err = merge_some(j, p, txn, work_max);
+    if (err == OK && p->phase == FLUSH_COPIED)
         err = copied_some(j, p, txn, work_max);
-    if (err == OK && p->phase == FLUSH_MERGE)
+    if (err == OK && p->phase == FLUSH_ROWS)
         err = merge_some(j, p, txn, work_max);
     if (err == OK && p->phase == FLUSH_DONE && j->memtable)
-        err = put_flushed(txn, j->freeze_seq);
-    if (err == OK && p->phase == FLUSH_DONE)
-        err = run_flush_list(&j->runs, txn, &p->tables);
+        err = record_flush(j, p, txn);
     if (err != OK) {
         kv_write_abort(txn);
         return err;
@@ -512,15 +520,18 @@ uint64_t flush_job_freeze_seq(const struct flush_job *j)
 
 static bool unlogged_or_newer(const struct store *s)
 {
-    return !memtable_is_empty(s->active) || s->seq > s->flushed_seq || s->to_empty || s->copied.n;
+    return !memtable_is_empty(s->active) || s->seq > s->flushed_seq || s->to_empty || s->copied.n ||
+           store_indexes_want_flush(s);
 }
 
 /* Takes what was copied, and the turn. now_s: what has expired by then has. */
-static struct flush_job *job_begin(struct store *s, int64_t now_s)
+static struct flush_job *job_begin(struct store *s, const struct memtable *m, int64_t now_s)
 {
     struct flush_job *j = xcalloc(1, sizeof *j);
     j->store = s;
     j->env = s->env;
+    j->memtable = m;
+    j->indexes = index_flush_new(s, m);
     j->schema = schema_ref(s->schema);
     j->horizons = flush_horizons(s);
     j->keep = kept_list_copy(&s->keep);
@@ -534,7 +545,7 @@ static struct flush_job *job_begin(struct store *s, int64_t now_s)
     s->flush->copied_spare = (struct buf){0};
     j->release_bytes = 1;
     s->flush->releases_more = false;
-    struct progress first = {.phase = store_tables_to_empty(s) ? FLUSH_TABLES : FLUSH_COPIED,
+    struct progress first = {.phase = store_tables_to_empty(s) ? FLUSH_TABLES : FLUSH_INDEXES,
                              .tables = s->tables};
     progress_copy(&j->progress, &first);
     store_take_turn(s);
@@ -545,7 +556,7 @@ struct flush_job *store_flush_copied(struct store *s, struct now now)
 {
     if (!store_copied_is_due(s) || !s->schema || store_is_busy(s))
         return NULL;
-    return job_begin(s, wall_s(now.wall));
+    return job_begin(s, NULL, wall_s(now.wall));
 }
 
 struct flush_job *store_flush_begin(struct store *s, struct now now)
@@ -570,8 +581,7 @@ struct flush_job *store_flush_begin(struct store *s, struct now now)
         store_indexes_frozen(s);
     }
     /* What came since could be older than what is purged. */
-    struct flush_job *j = job_begin(s, s->frozen_s);
-    j->memtable = s->frozen;
+    struct flush_job *j = job_begin(s, s->frozen, s->frozen_s);
     j->freeze_seq = s->flush->frozen_seq;
     if (s->flushed_seq < s->lost_seq ||
         reserve_is_enough(s->options.reserve, memtable_bytes(s->frozen)))
@@ -632,7 +642,6 @@ void store_flush_end(struct store *s, struct flush_job *j, err_t err)
     s->runs.totals.flush_written_bytes += kv_written_bytes(s->env) - j->written_before;
     s->to_empty = store_tables_to_empty(s);
     s->flush->is_releasing = s->to_empty && j->leaves_some;
-    store_indexes_look(s);
     store_upkeep_look(s);
     store_add_mortal(s, &j->mortal);
     bool done = err == OK && j->progress.phase == FLUSH_DONE;
@@ -652,6 +661,8 @@ void store_flush_end(struct store *s, struct flush_job *j, err_t err)
         s->flushes++;
         store_indexes_flushed(s);
     }
+    store_indexes_look(s);
+    free(j->indexes);
     schema_unref(j->schema);
     horizons_free(j->horizons);
     free(j->keep.tables);

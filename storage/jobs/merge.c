@@ -188,17 +188,6 @@ static struct row_filter filter_of(const struct merge_rules *r)
                                .ctx = r->table};
 }
 
-static err_t note_entries(struct merge *m, enum level_kind kind, struct bytes ck,
-                          struct bytes stored, struct bytes body)
-{
-    struct entries_writer *e = m->rules->entries;
-    if (e == NULL)
-        return OK;
-    return m->rules->checks_entries && bytes_equal(stored, body)
-               ? entries_check(e, kind, ck, body)
-               : entries_note(e, kind, ck, stored, body);
-}
-
 /* Counts an entry that can be purged once the horizon has reached gone_s. The horizon is assumed to
  * stay as far behind the clock as it is now. */
 static void note_mortal(const struct merge *m, int64_t gone_s, size_t bytes)
@@ -241,7 +230,6 @@ static err_t put_body(struct merge *m, enum level_kind kind, struct bytes ck, st
     struct bytes body;
     if (is_new && !damaged && deletion_is_none(covering) && m->rules->table->dropped_count == 0 &&
         row_is_plain(added, LOCAL_DELETION_NEVER)) { /* the usual one: it is stored as it is */
-        TRY(note_entries(m, kind, ck, BYTES_NULL, added));
         hash_tree_body(m->w->tree, kind, ck, added, false);
         measure_body(m, ck, added);
         return level_put(m->w, &m->prefix, kind, ck, added, true, false);
@@ -259,7 +247,6 @@ static err_t put_body(struct merge *m, enum level_kind kind, struct bytes ck, st
     }
     /* stored points into the transaction: it is hashed before anything is put. */
     body = buf_bytes(&m->cleaned);
-    TRY(note_entries(m, kind, ck, stored, empty ? BYTES_NULL : body));
     if (!empty)
         measure_body(m, ck, body);
     if (!damaged && (empty || is_new || !bytes_equal(body, stored))) {
@@ -278,18 +265,6 @@ static err_t put_body(struct merge *m, enum level_kind kind, struct bytes ck, st
     note_mortal_row(m, ck, body);
     m->w->table->blocks.has_deleted |= *m->rules->purged != purged;
     return level_put(m->w, &m->prefix, kind, ck, body, is_new, false);
-}
-
-/* Does that, and the same for the entries of indexes. */
-static err_t write_body(struct merge *m, enum level_kind kind, struct bytes ck, struct bytes stored,
-                        struct bytes added, bool is_new, bool damaged, struct deletion covering)
-{
-    struct entries_writer *e = m->rules->entries;
-    TRY(put_body(m, kind, ck, stored, added, is_new, damaged, covering));
-    if (e == NULL)
-        return OK;
-    m->work += e->changes_count;
-    return entries_write(e);
 }
 
 /* The stored body of kind at ck. */
@@ -333,7 +308,7 @@ static err_t merge_static(struct merge *m)
         return OK;
     m->work++;
     note_covered(m, m->header.deletion, added);
-    return write_body(m, LEVEL_STATIC, BYTES_NULL, stored, added, is_new, damaged, m->deletion);
+    return put_body(m, LEVEL_STATIC, BYTES_NULL, stored, added, is_new, damaged, m->deletion);
 }
 
 /* --- Rows ----------------------------------------------------------------------------------- */
@@ -457,7 +432,7 @@ static err_t merge_row(struct merge *m, struct bytes ck, struct bytes stored, st
     TRY(covering_of(m, ck, added, &covering));
     if (bytes_is_null(stored) && !is_new)
         TRY(stored_body(m, LEVEL_ROW, ck, &stored, &is_new, &damaged));
-    return write_body(m, LEVEL_ROW, ck, stored, added, is_new, damaged, covering);
+    return put_body(m, LEVEL_ROW, ck, stored, added, is_new, damaged, covering);
 }
 
 static err_t merge_rows(struct merge *m, struct merge_position *pos, uint64_t work_max, bool *done)
@@ -757,8 +732,6 @@ static err_t merge_header(struct merge *m, struct bytes pk)
 static err_t enter(struct merge *m, struct token token, struct bytes pk)
 {
     TRY(hash_tree_partition(m->w->tree, token, pk));
-    if (m->rules->entries)
-        entries_partition(m->rules->entries, token, pk);
     return merge_init(m, token, pk);
 }
 
@@ -841,7 +814,7 @@ static err_t merge_copied_row(struct merge *m, const struct op *op)
     if (kind == LEVEL_ROW)
         TRY(covering_of(m, ck, op->body, &covering));
     TRY(stored_body(m, kind, ck, &stored, &is_new, &damaged));
-    return write_body(m, kind, ck, stored, op->body, is_new, damaged, covering);
+    return put_body(m, kind, ck, stored, op->body, is_new, damaged, covering);
 }
 
 err_t merge_copied(struct level_writer *w, const struct merge_rules *rules,

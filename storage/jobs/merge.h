@@ -12,7 +12,6 @@
 #ifndef STORAGE_JOBS_MERGE_H
 #define STORAGE_JOBS_MERGE_H
 
-#include "storage/index/entries.h"
 #include "storage/jobs/mortal.h"
 #include "storage/level/level.h"
 #include "storage/memory/memtable.h"
@@ -21,8 +20,6 @@
 /* What a merge does besides merging. */
 struct merge_rules {
     const struct table *table;
-    /* NULL, or what keeps the entries of the table's indexes current. */
-    struct entries_writer *entries;
     int64_t now_s;
     /* Of the partition's token; INT64_MIN: nothing is purged. */
     int64_t horizon_s;
@@ -36,8 +33,6 @@ struct merge_rules {
     /* True for purge_partition() alone: all of the partition goes, whatever it is, but for what is
      * damaged. horizon_s is INT64_MAX then. */
     bool drops_all;
-    /* True for purge_partition() alone: rows that stay as they are must have their entries. */
-    bool checks_entries;
 };
 
 enum merge_phase { MERGE_BEGIN, MERGE_ROWS, MERGE_STORED_RANGES, MERGE_NEW_RANGES, MERGE_END };

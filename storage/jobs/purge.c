@@ -8,6 +8,7 @@
 #include "storage/jobs/leaf_check.h"
 #include "storage/jobs/purge_state.h"
 #include "storage/jobs/scrub.h"
+#include "storage/jobs/table_merge.h"
 
 #include <stdlib.h>
 
@@ -15,9 +16,9 @@
 enum { BUILD_SCALE = 4 };
 enum { SCRUB_STEP_BYTES = 4 << 20 };
 
-/* Nothing tells that an index lacks an entry, as of a page that the disk has lost. So each walk
- * looks whether some of the rows have theirs, and after so many all have been looked at. */
-enum { WALKS_OF_CHECK = 64 };
+/* Nothing tells that an index lacks an entry, and a few stale entries start no refresh. So indexes
+ * are refreshed after so many walks. A walk over a large shard takes days. */
+enum { WALKS_OF_REFRESH = 64, LARGE_WALKS_OF_REFRESH = 4, LARGE_GIB = 4 };
 
 /* A walk over much data takes hours, longer than some processes live. So its place outlives them,
  * as of at most so long ago, and the next process begins there. What a short walk does is done
@@ -34,7 +35,7 @@ struct purge_job {
     struct schema *schema;     /* while running */
     struct horizons *horizons; /* likewise */
     struct table_counters counters;
-    bool finished;
+    bool has_passed_tables, finished;
     int64_t now_s;
     struct catalogue tables; /* copies */
     /* Where it began: it goes to the last table, and from the first one on to there. */
@@ -51,11 +52,10 @@ struct purge_job {
     struct leaf_check build; /* of a tree that is not there */
     uint64_t heals;          /* of the store, when its leaf in hand was begun */
     struct large_list large;
-    struct entries_build entries;
-    uint32_t rebuild; /* slot of an index that is to be made anew; 0: none */
-    bool rebuild_done;
-    uint32_t walk;    /* how often a walk was at the last table */
-    uint32_t lacking; /* slot of an index that lacks entries; 0: none was met */
+    /* As of the turn's begin. `indexes` is NULL unless builds have the turn. */
+    enum index_work index_work;
+    struct index_turn *indexes;
+    uint32_t walk; /* how often a walk was at the last table */
     struct mono_us now, place_kept;
     struct chores_asks asks;
     enum store_renewal renewal; /* of each table, when it is purged */
@@ -129,6 +129,8 @@ bool store_wants_walk(struct store *s, struct now now)
 {
     if (chores_are_wanted(s) || store_indexes_want_walk(s) || s->purge->walks_for_mortal)
         return true;
+    if (s->purge->awaits_indexes)
+        return store_index_work(s) != INDEX_WORK_WAITING;
     if (s->purge->mortal.count == 0 || !much_has_expired(s, wall_s(now.wall)))
         return false;
     if (much_has_expired(s, purge_time_s(s, now)))
@@ -168,9 +170,10 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
     j->now = now.mono;
     j->large.bounds = s->large.bounds;
     j->schema = schema_ref(s->schema);
-    j->rebuild = store_next_index_rebuild(s);
-    j->rebuild_done = false;
-    j->lacking = 0;
+    /* Queries wait for a new index. A refresh waits for the upkeep of blocks, as a purge does. */
+    j->index_work = store_index_work(s);
+    if (j->index_work >= (s->purge->needs_upkeep ? INDEX_WORK_BUILD : INDEX_WORK_REFRESH))
+        j->indexes = index_turn_begin(s, j->index_work);
     j->horizons = flush_horizons(s);
     j->now_s = purge_time_s(s, now);
     if (!all_is_merged(s) && !j->has_begun && s->merged_s <= wall_s(now.wall) - lag_s)
@@ -192,6 +195,11 @@ bool purge_job_keeps_turn(const struct purge_job *j)
     return j->build.in_leaf;
 }
 
+bool purge_job_is_waiting(const struct purge_job *j)
+{
+    return j->store->purge->awaits_indexes && j->index_work == INDEX_WORK_WAITING;
+}
+
 static void purge_job_free(struct purge_job *j)
 {
     if (!j)
@@ -203,7 +211,6 @@ static void purge_job_free(struct purge_job *j)
     buf_free(&j->pk);
     buf_free(&j->position.ck);
     buf_free(&j->asks.slots);
-    entries_build_free(&j->entries);
     free(j);
 }
 
@@ -224,11 +231,33 @@ void store_add_mortal(struct store *s, const struct mortal *m)
     mortal_add_all(&s->purge->mortal, m);
 }
 
+bool store_walk_awaits_indexes(const struct store *s)
+{
+    return s->purge->awaits_indexes;
+}
+
+static void await_indexes(struct store *s, struct purge_job *j)
+{
+    uint32_t walks =
+        s->purge->stored_bytes >> 30 < LARGE_GIB ? WALKS_OF_REFRESH : LARGE_WALKS_OF_REFRESH;
+    if (j->renewal != RENEW_NOTHING || j->walk % walks == 0)
+        store_refresh_indexes(s, NULL, j->renewal);
+    s->purge->awaits_indexes = true;
+    s->purge->walks_for_mortal = false;
+}
+
+static void end_walk(struct store *s)
+{
+    s->purge->awaits_indexes = false;
+    purge_job_free(s->purge->job);
+    s->purge->job = NULL;
+}
+
 err_t store_purge_end(struct store *s, struct purge_job *j)
 {
     ensure(s->purge->job == j);
-    bool rebuilt = j->rebuild_done;
-    uint32_t lacking = j->lacking ? j->lacking : j->scrub.damaged_index;
+    if (j->scrub.damaged_index)
+        store_rebuild_index(s, j->scrub.damaged_index);
     s->purge->pages_rewritten += j->scrub.rewritten;
     j->scrub.rewritten = j->scrub.damaged_index = 0;
     store_give_turn(s);
@@ -240,18 +269,16 @@ err_t store_purge_end(struct store *s, struct purge_job *j)
     leaf_check_restart(&j->build);
     chores_give_back(s, &j->asks);
     s->purge->at = (struct purge_place){.slot = j->at, .token = token_at(j)};
-    if (j->finished) {
-        s->purge->place.walk = j->walk;
-        s->purge->walks_for_mortal = false;
-        purge_job_free(j);
-        s->purge->job = NULL;
-    }
-    if (rebuilt)
-        store_end_index_rebuild(s);
-    if (lacking)
-        store_rebuild_index(s, lacking);
     /* Counts as committed, whatever the last step did. */
     err_t err = store_tables_load(s);
+    index_turn_end(j->indexes);
+    j->indexes = NULL;
+    if (j->has_passed_tables && !s->purge->awaits_indexes)
+        await_indexes(s, j);
+    if (j->finished) {
+        s->purge->place.walk = j->walk;
+        end_walk(s);
+    }
     store_indexes_look(s);
     return err;
 }
@@ -264,18 +291,17 @@ void store_purge_rewind(struct store *s)
     if (j && j->scrub.part != SCRUB_DONE)
         s->purge->scrub_due.us = 0; /* the next walk takes over the daily scrub */
     s->purge->place = (struct purge_place){.walk = walk, .token = TOKEN_MIN};
-    purge_job_free(j);
-    s->purge->job = NULL;
+    end_walk(s);
 }
 
 struct purge_progress store_purge_progress(const struct store *s)
 {
-    struct purge_progress p = {0};
+    struct purge_progress p = store_index_progress(s);
     for (uint32_t i = 0; s->purge->job && i < s->tables.cap; i++) {
         const struct level_table *t = s->tables.by_slot[i];
         const struct table *table = t ? flush_live_table(s->schema, t) : NULL;
         if (table && t->blocks.repacks)
-            return (struct purge_progress){table->base ? table->base : table, true,
+            return (struct purge_progress){table->base ? table->base : table, WALK_REPACKS,
                                            t->blocks.repacked};
         if (table == NULL || table->base || p.table || i < s->purge->at.slot)
             continue;
@@ -310,14 +336,12 @@ static bool is_round(const struct purge_job *j, struct token next)
 }
 
 static err_t purge_table(struct purge_job *j, struct level_writer *w, const struct table *table,
-                         struct entries_writer *entries, uint64_t work_max, uint64_t *work,
-                         bool *table_done)
+                         uint64_t work_max, uint64_t *work, bool *table_done)
 {
     /* Runs count as memtables do: see purge_time_s(). */
     int64_t since_s = run_list_since_s(catalogue_runs(&j->tables, table));
     struct merge_rules rules =
         flush_rules(table, since_s < j->now_s ? since_s : j->now_s, &j->counters);
-    rules.entries = entries;
     rules.measures = large_is_watched(&j->large);
     kv_cursor_walks(w->view.map.kv);
     while (merge_has_room(w, *work, work_max)) {
@@ -339,7 +363,6 @@ static err_t purge_table(struct purge_job *j, struct level_writer *w, const stru
         bool done;
         if (since_s != RUN_BARS_PURGE)
             rules.horizon_s = horizon_for_purge(j->horizons, table, p.token, rules.now_s);
-        rules.checks_entries = tree_leaf(p.token) % WALKS_OF_CHECK == j->walk % WALKS_OF_CHECK;
         TRY(purge_partition(w, &rules, &p, &j->position, work_max, work, &done));
         if (done) {
             j->in_partition = false;
@@ -378,75 +401,20 @@ static err_t purge_in(struct purge_job *j, struct kv_txn *txn, struct level_tabl
                       const struct table *table, uint64_t work_max, uint64_t *work,
                       bool *table_done)
 {
-    struct level_writer w = {0};
-    struct hash_tree_writer tree;
-    struct entries_writer entries, *changes = NULL;
-    struct level_setup setup = store_setup(j->store, table);
+    struct table_merge m = {.rules = {.table = table, .bucket_shift = flush_tree_shift(table)}};
     bool builds = !has_tree(t, table);
-    TRY(kv_slot_create(txn, t->kv_slot));
-    if (table->lists_count) {
-        TRY(entries_open(&entries, txn, &j->tables, table, &setup, NULL));
-        changes = &entries;
-    }
-    err_t err = hash_tree_begin(&tree, txn, t, flush_tree_shift(table));
-    if (err == OK)
-        err = level_writer_begin(&w, txn, t, &setup);
-    w.tree = &tree;
+    err_t err = table_merge_begin(&m, j->store, txn, t);
     if (err == OK && builds)
-        err = build_tree(j, &w, table, work_max);
+        err = build_tree(j, &m.w, table, work_max);
     else if (err == OK)
-        err = purge_table(j, &w, table, changes, work_max, work, table_done);
-    chores_take_damage(&j->asks, w.view.map.memory);
-    err = level_writer_end(&w, hash_tree_end(&tree, err));
-    for (size_t i = 0; *table_done && i <= (changes ? entries.count : 0); i++)
-        j->changed +=
-            chores_purged(i ? entries.indexes[i - 1].writer.table : t, table, j->renewal, j->now_s);
-    if (changes && entries.lacking)
-        j->lacking = entries.lacking;
-    if (changes)
-        err = entries_close(changes, err);
-    TRY(err);
-    j->changed += w.puts + tree.puts;
-    return level_table_put(txn, t);
-}
-
-/* Rows that an index does not know yet come first: queries wait for them. */
-static err_t build_entries(struct purge_job *j, const struct table *t, uint64_t work_max)
-{
-    struct kv_txn *txn;
-    struct level_setup setup = store_setup(j->store, t);
-    TRY(store_write_begin(j->store, &txn));
-    err_t err = entries_build(&j->entries, txn, &j->tables, t, &setup, work_max);
-    if (err == OK)
-        err = kv_write_commit(txn);
-    else
-        kv_write_abort(txn);
-    if (err != OK)
-        j->entries.in_leaf = false;
-    return err;
-}
-
-/* Drops what is stored of an index, whose building begins anew then. */
-static err_t drop_entries(struct purge_job *j)
-{
-    struct level_table *t = catalogue_find(&j->tables, j->rebuild);
-    const struct table *entries = t ? flush_live_table(j->schema, t) : NULL;
-    struct kv_txn *txn;
-    j->rebuild_done = entries == NULL || entries->base == NULL;
-    if (j->rebuild_done)
+        err = purge_table(j, &m.w, table, work_max, work, table_done);
+    chores_take_damage(&j->asks, m.w.view.map.memory);
+    TRY(table_merge_end(&m, txn, err));
+    j->changed += m.w.puts + m.tree.puts;
+    if (!*table_done || !chores_purged(t, table, j->renewal, j->now_s))
         return OK;
-    TRY(store_write_begin(j->store, &txn));
-    err_t err = store_table_empty(txn, t, entries);
-    t->tree_leaves = 0;
-    if (err == OK)
-        err = level_table_put(txn, t);
-    if (err == OK)
-        err = kv_write_commit(txn);
-    else
-        kv_write_abort(txn);
-    j->entries.in_leaf = false;
-    j->rebuild_done = err == OK;
-    return err;
+    j->changed++;
+    return level_table_put(txn, t);
 }
 
 /* The table to go on with, from the one in hand on; NULL: there is none in this part of the
@@ -481,16 +449,27 @@ static err_t purge_tables(struct purge_job *j, struct kv_txn *txn, uint64_t work
     return OK;
 }
 
+/* A blocked build fails the walk but does not keep it from ending, since the next one may free the
+ * space that the build needs. */
+static err_t finish_walk(struct purge_job *j, bool *done)
+{
+    if (j->scrub.part != SCRUB_DONE)
+        TRY(scrub_step(&j->scrub, j->store->env, j->schema, &j->tables, SCRUB_STEP_BYTES));
+    if (j->scrub.part != SCRUB_DONE)
+        return OK;
+    bool has_asked = j->store->purge->awaits_indexes || !(j->schema->marks & SCHEMA_HAS_INDEXES);
+    j->has_passed_tables = true;
+    *done = j->finished = has_asked && j->index_work <= INDEX_WORK_BLOCKED;
+    return *done && j->index_work == INDEX_WORK_BLOCKED ? ERR_DISK_FULL : OK;
+}
+
 static err_t purge_step(struct purge_job *j, uint64_t work_max, bool *done)
 {
     struct level_table *t = NULL;
     const struct table *table = NULL;
     *done = false;
-    if (j->rebuild && !j->rebuild_done)
-        return drop_entries(j);
-    if (j->schema->marks & SCHEMA_HAS_INDEXES &&
-        (table = entries_find_unbuilt(&j->tables, j->schema)) != NULL)
-        return build_entries(j, table, BUILD_SCALE * work_max);
+    if (j->indexes)
+        return index_turn_step(j->indexes, &j->tables, j->now_s, BUILD_SCALE * work_max);
     bool kept_up = false;
     if (!purge_job_keeps_turn(j))
         TRY(chores_step(j->store, j->schema, &j->tables, &j->asks, j->now_s,
@@ -504,12 +483,8 @@ static err_t purge_step(struct purge_job *j, uint64_t work_max, bool *done)
         j->walk++;
         table = next_table(j, &t);
     }
-    if (table == NULL) {
-        if (j->scrub.part != SCRUB_DONE)
-            TRY(scrub_step(&j->scrub, j->store->env, j->schema, &j->tables, SCRUB_STEP_BYTES));
-        *done = j->finished = j->scrub.part == SCRUB_DONE;
-        return OK;
-    }
+    if (table == NULL)
+        return finish_walk(j, done);
     j->has_begun = true;
     struct kv_txn *txn;
     TRY(kv_write_begin(j->store->env, &txn));

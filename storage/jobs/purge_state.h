@@ -29,6 +29,8 @@ struct purge_state {
     struct mortal mortal;
     bool walks_for_mortal;
     uint64_t stored_bytes;
+    /* See store_walk_awaits_indexes(). It changes only between turns. */
+    bool awaits_indexes;
     /* The purge that runs, or waits to go on. */
     struct purge_job *job;
 };

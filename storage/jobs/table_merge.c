@@ -1,30 +1,43 @@
 /* See table_merge.h. */
 #include "storage/jobs/table_merge.h"
 
-#include "storage/store_priv.h"
+#include "storage/index/entries.h"
+#include "storage/jobs/flush_priv.h"
+
+err_t table_merge_record(struct catalogue *tables, const struct table *t, struct level_table **out)
+{
+    if (catalogue_find(tables, t->slot) == NULL) {
+        struct level_table fresh = {.slot = t->slot,
+                                    .id = t->id,
+                                    .incarnation = t->incarnation,
+                                    .tree_shift = flush_tree_shift(t),
+                                    .tree_leaves = TREE_LEAVES};
+        if (!catalogue_find_room(tables, &fresh.kv_slot))
+            return ERR_FULL;
+        catalogue_set(tables, &fresh);
+    }
+    *out = catalogue_find(tables, t->slot);
+    return OK;
+}
 
 err_t table_merge_begin(struct table_merge *m, const struct store *s, struct kv_txn *txn,
-                        struct catalogue *tables, struct level_table *stored, const bool *is_fresh)
+                        struct level_table *stored)
 {
     const struct table *table = m->rules.table;
     struct level_setup setup = store_setup(s, table);
     m->w = (struct level_writer){0};
     m->tree = (struct hash_tree_writer){0};
     TRY(kv_slot_create(txn, stored->kv_slot));
-    if (table->lists_count) {
-        TRY(entries_open(&m->entries, txn, tables, table, &setup, is_fresh));
-        m->rules.entries = &m->entries;
+    if (table->base == NULL) { /* an index has no hash tree */
+        TRY(hash_tree_begin(&m->tree, txn, stored, m->rules.bucket_shift));
+        m->w.tree = &m->tree;
     }
-    TRY(hash_tree_begin(&m->tree, txn, stored, m->rules.bucket_shift));
-    m->w.tree = &m->tree;
     return level_writer_begin(&m->w, txn, stored, &setup);
 }
 
 err_t table_merge_end(struct table_merge *m, struct kv_txn *txn, err_t err)
 {
     err = level_writer_end(&m->w, hash_tree_end(&m->tree, err));
-    if (m->rules.entries)
-        err = entries_close(&m->entries, err);
     return err == OK ? level_table_put(txn, m->w.table) : err;
 }
 
@@ -83,8 +96,10 @@ err_t merge_partitions(struct level_writer *w, struct merge_rules *rules,
         if (watch->horizons)
             rules->horizon_s =
                 horizon_for_purge(watch->horizons, rules->table, p->token, rules->now_s);
-        err = merge_partition(w, rules, p, &walk->position, work_max, work, watch->corrupt,
-                              &is_merged);
+        err = rules->table->base
+                  ? entries_merge(w, watch->is_run, p, &walk->position, work_max, work, &is_merged)
+                  : merge_partition(w, rules, p, &walk->position, work_max, work, watch->corrupt,
+                                    &is_merged);
         walk->in_partition = err != OK || !is_merged;
         if (!walk->in_partition && watch->large)
             large_note(watch->large, rules->table, p->pk, &walk->position.extent);

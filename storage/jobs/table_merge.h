@@ -1,8 +1,9 @@
-/* What the jobs that merge rows into a table share: the writers of its level, hash tree and
- * indexes in one transaction, and the loop over the partitions of a memtable. */
+/* What the jobs that merge rows into a table share: the writers of its level and hash tree
+ * in one transaction, and the loop over the partitions of a memtable. */
 #ifndef STORAGE_JOBS_TABLE_MERGE_H
 #define STORAGE_JOBS_TABLE_MERGE_H
 
+#include "storage/catalogue.h"
 #include "storage/horizon.h"
 #include "storage/jobs/large.h"
 #include "storage/jobs/merge.h"
@@ -11,15 +12,16 @@
 struct table_merge {
     struct level_writer w;
     struct hash_tree_writer tree;
-    struct entries_writer entries;
-    /* Set by the caller, but for `entries`. */
+    /* Set by the caller. */
     struct merge_rules rules;
 };
-/* Begins to change the table whose record is `stored`, one of `tables`. is_fresh: as for
- * entries_open(). table_merge_end() follows in any case. */
+/* Returns the record in the table's slot, which is added if there is none. ERR_FULL: the file has
+ * no database left. */
+err_t table_merge_record(struct catalogue *tables, const struct table *t,
+                         struct level_table **out) MUST_USE;
+/* Begins to change the table whose record is `stored`. table_merge_end() follows in any case. */
 err_t table_merge_begin(struct table_merge *m, const struct store *s, struct kv_txn *txn,
-                        struct catalogue *tables, struct level_table *stored,
-                        const bool *is_fresh) MUST_USE;
+                        struct level_table *stored) MUST_USE;
 /* Stores the changes and the record if err is OK, and returns the first error. */
 err_t table_merge_end(struct table_merge *m, struct kv_txn *txn, err_t err) MUST_USE;
 
@@ -41,6 +43,8 @@ struct merge_watch {
     uint64_t *corrupt;
     /* True if the level's pages are to be asked for ahead, partition by partition. */
     bool asks_ahead;
+    /* True if a run is written, and not the level. */
+    bool is_run;
     /* NULL, or called before each partition. */
     void (*begins)(void *ctx, const struct memtable_partition *p);
     void *ctx;

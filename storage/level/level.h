@@ -304,7 +304,14 @@ err_t level_meta_get(struct kv_txn *t, struct bytes key, struct bytes *payload) 
 /* The key of the file's format, and its versions. Each may have what those before it have. Programs
  * refuse a file whose version they do not know. */
 #define LEVEL_KEY_FORMAT "format"
-enum { LEVEL_FORMAT_VALUES = 1, LEVEL_FORMAT_BLOCKS, LEVEL_FORMAT_RUNS, LEVEL_FORMAT_EXTENTS };
+enum {
+    LEVEL_FORMAT_VALUES = 1,
+    LEVEL_FORMAT_BLOCKS,
+    LEVEL_FORMAT_RUNS,
+    LEVEL_FORMAT_EXTENTS,
+    LEVEL_FORMAT_INDEX_RUNS,
+    LEVEL_FORMAT_NEWEST = LEVEL_FORMAT_INDEX_RUNS
+};
 /* Sets the version to `to`, if it is between least and most. */
 err_t level_format_change(struct kv_txn *t, uint32_t least, uint32_t most, uint32_t to) MUST_USE;
 MUST_USE static inline err_t level_format_raise(struct kv_txn *t, uint32_t to)

@@ -263,7 +263,7 @@ static size_t find_paused(const struct store *s, const struct table *t)
 
 bool store_runs_are_paused(const struct store *s, const struct table *t)
 {
-    return s->runs.all_paused != (find_paused(s, t) < s->runs.paused_ids.n);
+    return s->runs.all_paused != (find_paused(s, t->base ? t->base : t) < s->runs.paused_ids.n);
 }
 
 void store_runs_pause(struct store *s, const struct table *t, bool is_paused)

@@ -15,8 +15,7 @@ bool table_may_have_runs(const struct store *s, const struct table *t)
     const struct run_policy *p = s->options.runs;
     const struct level_table *record = catalogue_record(&s->tables, t);
     return p && record && record->blocks.block_bytes > p->table_bytes_min && !table_is_local(t) &&
-           !table_is_rounds(t) && t->lists_count == 0 && t->base == NULL &&
-           kv_bytes(s->env) > p->shard_bytes_min;
+           !table_is_rounds(t) && kv_bytes(s->env) > p->shard_bytes_min;
 }
 
 /* Each partition changes a block at least. If the last merge has changed more, so will this one. */
@@ -39,6 +38,8 @@ static bool wants_run(const struct store *s, const struct table *t, uint64_t byt
     const struct run_list *l = catalogue_runs(&s->tables, t);
     if (partitions == 0 || !table_may_have_runs(s, t))
         return false;
+    if ((t->lists_count || t->base) && !store_indexes_may_have_runs(s))
+        return false;
     if (l && l->count)
         return l->count < RUNS_MAX;
     return s->runs.listed.count + planned < RUNS_OF_SHARD_MAX &&
@@ -52,6 +53,16 @@ static bool has_room(struct store *s)
            (s->options.room == NULL || room_spare_bytes(s->options.room) > needed);
 }
 
+/* The entries of an index are in one partition, but are spread like the partitions of a table. */
+static uint64_t count_keys(const struct memtable *m, const struct table *t,
+                           const struct memtable_table *content)
+{
+    struct memtable_partition p;
+    return t->base && memtable_find(m, t->slot, TOKEN_MIN, bytes_str(""), &p)
+               ? p.rows_count
+               : content->partitions_count;
+}
+
 void run_flush_plan(struct run_flush *f, struct store *s, struct now now)
 {
     struct memtable_table m;
@@ -61,8 +72,10 @@ void run_flush_plan(struct run_flush *f, struct store *s, struct now now)
         const struct table *t = schema_table_by_id(s->schema, &m.table_id);
         uint64_t bytes = memtable_bytes(s->frozen);
         bytes = m.applied_bytes < bytes ? m.applied_bytes : bytes;
-        if (t == NULL || t->slot != m.slot || t->incarnation != m.incarnation ||
-            !wants_run(s, t, bytes, m.partitions_count, f->count))
+        if (t == NULL || t->slot != m.slot || t->incarnation != m.incarnation)
+            continue;
+        uint64_t keys = count_keys(s->frozen, t, &m);
+        if (!wants_run(s, t, bytes, keys, f->count))
             continue;
         if (f->count == 0 && (s->runs.lacks_room = !has_room(s)))
             return;
@@ -70,7 +83,9 @@ void run_flush_plan(struct run_flush *f, struct store *s, struct now now)
         f->runs = xrealloc(f->runs, (f->count + 1) * sizeof *f->runs);
         f->runs[f->count++] =
             (struct planned_run){.slot = m.slot,
+                                 .is_of_index = t->base != NULL,
                                  .bytes = memtable_bytes(s->frozen),
+                                 .keys = keys,
                                  .run = {.first = number,
                                          .last = number,
                                          .since_s = s->merged_s > 0 ? s->merged_s : 0,
@@ -89,7 +104,7 @@ static err_t write_some(struct run_flush *f, const struct store *s, const struct
     if (w->draft == NULL) {
         *w = (struct run_writer){.run = p->run};
         memtable_walk_begin(&f->walk, m, p->slot);
-        TRY(run_writer_open(w, s, p->bytes, content.partitions_count));
+        TRY(run_writer_open(w, s, p->bytes, p->keys));
     }
     err_t err = run_writer_begin(w, s, schema_table_by_id(schema, &content.table_id));
     if (err == OK)
@@ -120,10 +135,11 @@ bool run_flush_has(const struct run_flush *f, uint32_t slot)
     return false;
 }
 
-err_t run_flush_list(struct run_flush *f, struct kv_txn *txn, struct catalogue *tables)
+err_t run_flush_list(struct run_flush *f, bool of_indexes, struct kv_txn *txn,
+                     struct catalogue *tables)
 {
     for (const struct planned_run *p = f->runs; p < f->runs + f->count; p++) {
-        if (!p->is_written)
+        if (!p->is_written || p->is_of_index != of_indexes)
             continue;
         struct run_list *l = run_lists_get(&tables->runs, catalogue_find(tables, p->slot)->kv_slot);
         f->was_listed = true;

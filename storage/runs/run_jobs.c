@@ -72,7 +72,7 @@ uint64_t store_sweep_ask(struct store *s, const struct table *t, const struct to
     bool any = false;
     for (size_t i = 0; i < s->tables.runs.count; i++) {
         const struct table *own = store_table_of_runs(s, &s->tables.runs.items[i]);
-        if (own && (t == NULL || uuid_equal(&own->id, &t->id)))
+        if (own && (t ? uuid_equal(&own->id, &t->id) : own->base == NULL))
             any |= add_sweep(s, own, tokens, ticket);
     }
     return any ? ticket : 0;
@@ -288,7 +288,7 @@ static struct run_job *begin_sweep(struct store *s, struct sweep *w, bool may_wr
     take_table(j, t, 0, w->last);
     j->sweep = w;
     j->others_horizon_s = INT64_MIN;
-    j->is_urgent |= w->ticket != 0 || t->lists_count;
+    j->is_urgent |= w->ticket != 0;
     j->is_scattered = is_scattered(s, t, l);
     run_place_copy(&j->place, &w->place);
     return j;
@@ -430,7 +430,6 @@ struct run_result store_run_job_end(struct store *s, struct run_job *j, err_t er
         store_give_turn(s);
         err_t load_err = store_tables_load(s);
         err = err == OK ? load_err : err;
-        store_indexes_look(s);
     }
     if (j->kind == RUN_SWEEP)
         end_sweep(s, j, err, &result);

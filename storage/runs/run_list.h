@@ -34,6 +34,7 @@ struct run {
     /* Wall seconds: none of its writes arrived before since_s, and its first flush was at
      * made_s. */
     int64_t since_s, made_s;
+    /* For an index, its entries count too. */
     uint64_t partitions;
     /* Only the counts and the sizes of its blocks are used. */
     struct level_table content;

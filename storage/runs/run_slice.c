@@ -82,7 +82,7 @@ static err_t read_chunk(struct run_slices *s, const struct run *only, const stru
     uint64_t seq;
     cmd.start = from->done;
     cmd.end = to;
-    cmd.start_inclusive = false;
+    cmd.start_inclusive = from->done.value == INT64_MIN; /* the token of an index's entries */
     cmd.want_static = cmd.with_tombstones = true;
     *pos = (struct read_position){0};
     if (from->in_token)
@@ -123,7 +123,8 @@ static err_t apply_chunk(struct run_slices *s)
 
 static void move_place(struct run_place *place, const struct read_position *pos)
 {
-    place->done.value = token_of_key(pos->pk).value - 1;
+    place->done = token_of_key(pos->pk);
+    place->done.value -= place->done.value > INT64_MIN;
     place->in_token = true;
     place->partition_done = pos->partition_done;
     place->rows_begun = pos->rows_begun;

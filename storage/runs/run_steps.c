@@ -198,7 +198,6 @@ static err_t sweep(struct run_job *j, uint64_t work_max)
     struct token swept = TOKEN_MIN;
     uint64_t purged = 0, written = kv_written_bytes(j->store->env);
     uint64_t stretches = kv_written_stretches(j->store->env);
-    const bool is_fresh = false;
     struct table_merge m = {.rules = {.table = j->table,
                                       .horizon_s = INT64_MIN,
                                       .bucket_shift = flush_tree_shift(j->table),
@@ -210,8 +209,7 @@ static err_t sweep(struct run_job *j, uint64_t work_max)
         return OK;
     }
     TRY(store_write_begin(j->store, &txn));
-    err_t err = table_merge_begin(&m, j->store, txn, &j->tables,
-                                  catalogue_record(&j->tables, j->table), &is_fresh);
+    err_t err = table_merge_begin(&m, j->store, txn, catalogue_record(&j->tables, j->table));
     if (err == OK)
         err = sweep_slices(j, &m, work_max, &swept);
     if (err == OK)

@@ -1,4 +1,5 @@
 /* Keeps a store's open runs in step with its catalogue, and gives them to reads. */
+#include "storage/index/entries.h"
 #include "storage/store_priv.h"
 
 #include <inttypes.h>
@@ -158,6 +159,16 @@ struct run_list *catalogue_runs(const struct catalogue *c, const struct table *t
     return record ? run_lists_find(&c->runs, record->kv_slot) : NULL;
 }
 
+uint64_t catalogue_rows(const struct catalogue *c, const struct table *t)
+{
+    const struct level_table *record = catalogue_record(c, t);
+    const struct run_list *l = catalogue_runs(c, t);
+    uint64_t rows = record ? record->rows + record->statics : 0;
+    for (size_t i = 0; l && i < l->count; i++)
+        rows += run_live_part(&l->runs[i], l->runs[i].content.rows + l->runs[i].content.statics);
+    return rows;
+}
+
 const struct table *store_table_of_runs(const struct store *s, const struct run_list *l)
 {
     return record_table(s->schema, catalogue_find(&s->tables, l->slot));
@@ -177,6 +188,8 @@ err_t store_runs_for_read(struct store *s, const struct run_list *l, const struc
 {
     bool has_one_key = !cmd->is_range && cmd->keys_count == 1;
     struct token token = has_one_key ? token_of_key(cmd->keys[0]) : TOKEN_MIN;
+    if (cmd->table->base)
+        has_one_key = entries_filter_key_of_read(cmd, &token);
     *count = 0;
     if (l->lost.count && read_meets_tokens(cmd, pos, &l->lost))
         return ERR_CORRUPT;

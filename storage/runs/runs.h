@@ -36,11 +36,14 @@ struct run_policy run_policy_default(size_t shard_bytes_min);
 
 /* Lets flushes write runs from now on. Older programs refuse a shard while it has any. */
 void store_allow_runs(struct store *s);
+/* Likewise for indexes and views, and the tables that have some. Older programs refuse the shard for
+ * good once it has flushed while it had an index. */
+void store_allow_index_runs(struct store *s);
 
 /* --- Sweeps that somebody waits for --- */
 
-/* Asks that the rows which are in runs now be merged into the level. t NULL: of all tables. tokens
- * NULL: of all tokens. Returns a ticket, or 0 if there are no such rows. */
+/* Asks that the rows which are in runs now be merged into the level. t NULL: of all tables, without
+ * their indexes. tokens NULL: of all tokens, as it must be for an index. Returns a ticket, or 0 if there are no such rows. */
 uint64_t store_sweep_ask(struct store *s, const struct table *t, const struct token_set *tokens);
 /* True while the sweeps of that ticket have not ended, or files that they have freed are left. */
 bool store_sweep_is_pending(const struct store *s, uint64_t ticket);

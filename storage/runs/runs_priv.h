@@ -116,6 +116,8 @@ void store_runs_retire(struct store *s, struct run_file *f);
 void store_runs_tell_time(struct store *s, struct now now);
 /* Returns the list of the table, or NULL. */
 struct run_list *catalogue_runs(const struct catalogue *c, const struct table *t);
+/* Returns about how many rows and static rows the level and the runs have of the table. */
+uint64_t catalogue_rows(const struct catalogue *c, const struct table *t);
 /* Returns the table of the store's schema that has this list of the store's catalogue, or NULL. */
 const struct table *store_table_of_runs(const struct store *s, const struct run_list *l);
 /* Sets *count readers, of the runs that a read needs. Returns ERR_CORRUPT or ERR_IO. */
@@ -134,7 +136,8 @@ bool store_runs_have_fetched(struct store *s, uint64_t fetch);
 struct run_flush {
     struct planned_run {
         uint32_t slot;
-        uint64_t bytes;
+        bool is_of_index;
+        uint64_t bytes, keys;
         struct run run;
         /* False after a failure: the table's rows then go directly into the level. */
         bool is_written;
@@ -158,8 +161,9 @@ void run_flush_step(struct run_flush *f, const struct store *s, const struct sch
                     const struct memtable *m, struct large_list *large, uint64_t work_max);
 /* True if the rows of that slot are in a run. */
 bool run_flush_has(const struct run_flush *f, uint32_t slot);
-/* Lists the runs, in the transaction that records the flush. */
-err_t run_flush_list(struct run_flush *f, struct kv_txn *txn, struct catalogue *tables) MUST_USE;
+/* Lists the runs of indexes, or the others. */
+err_t run_flush_list(struct run_flush *f, bool of_indexes, struct kv_txn *txn,
+                     struct catalogue *tables) MUST_USE;
 /* Frees it, when the store has taken the flush's catalogue. */
 void run_flush_end(struct run_flush *f, struct store *s, err_t err);
 /* For a transaction that writes rows of the table directly into the level, past its runs.

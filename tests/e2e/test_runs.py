@@ -351,8 +351,8 @@ def test_a_new_index_finds_the_rows_of_runs(make_node):
         for k in keys:
             n = int.from_bytes(table.rows[k][-4:], signed=True)
             assert wire.query(f'SELECT k FROM ks.t WHERE n = {n}').rows[0][0] == k.to_bytes(4)
-        nodetool(node, 'enableautocompaction')
-        eventually(lambda: not run_files(node))
+        nodetool(node, 'rebuild_index', 'ks', 't', 't_n_idx')
+        assert run_files(node)
 
 
 def test_compact_erases_what_runs_had(make_node):

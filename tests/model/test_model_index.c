@@ -1,9 +1,9 @@
 /* Searches in indexes against scans: whatever was written, flushed, purged or lost in a crash, and
- * whenever the index was made, a search gives every row of a scan that has the term. When nothing
- * is in memory it gives no other. */
+ * whenever the index was made, a search gives every row of a scan that has the term. After a
+ * major compaction it gives no other. */
 #include "tests/model/random_rows.h"
 
-#include "cql/data/terms.h"
+#include "tests/unit/storage/index_fixture.h"
 
 #include <time.h>
 
@@ -28,31 +28,14 @@ enum { INDEXES = sizeof indexes / sizeof *indexes };
 
 static void make_index(struct world *w, size_t i)
 {
-    struct fail f = {.arena = &w->node.arena};
-    struct schema_env env = {.nodes_count = 1};
-    struct schema_index_target target = {bytes_str(indexes[i].column), indexes[i].target};
-    struct schema_index_def def = {.keyspace = bytes_str("ks"),
-                                   .table = bytes_str("t"),
-                                   .name = bytes_str(indexes[i].name),
-                                   .targets = &target,
-                                   .targets_count = 1};
-    struct schema_change change = {0};
-    if (table_index_named(node_find(&w->node, "t"), def.name))
-        return;
-    check_ok(schema_create_index(w->node.schema, &def, &env, &change, &f), &f, "index");
-    node_use_schema(&w->node, change.schema);
+    if (!table_index_named(node_find(&w->node, "t"), bytes_str(indexes[i].name)))
+        node_index(&w->node, indexes[i].name, indexes[i].column, indexes[i].target);
 }
 
 static void drop_index(struct world *w, size_t i)
 {
-    struct fail f = {.arena = &w->node.arena};
-    struct schema_change change = {0};
-    if (table_index_named(node_find(&w->node, "t"), bytes_str(indexes[i].name)) == NULL)
-        return;
-    check_ok(schema_drop_index(w->node.schema, bytes_str("ks"), bytes_str(indexes[i].name), false,
-                               &change, &f),
-             &f, "drop");
-    node_use_schema(&w->node, change.schema);
+    if (table_index_named(node_find(&w->node, "t"), bytes_str(indexes[i].name)))
+        node_drop_index(&w->node, indexes[i].name);
 }
 
 static void write_one(struct world *w)
@@ -103,15 +86,19 @@ static void purge_some(struct world *w, bool to_end)
 {
     struct fail f = {.arena = &w->node.arena};
     bool done = false;
+    if (to_end) {
+        node_purge(&w->node);
+        return;
+    }
     do {
         struct purge_job *j = store_purge_begin(w->node.store, w->node.now, 0);
         if (j == NULL)
             return;
         check_ok(purge_job_step(j, 100, &done, &f), &f, "purge");
         check_ok(store_purge_end(w->node.store, j), NULL, "purge end");
-        if (!to_end && prng_below(&w->random, 8) == 0)
+        if (prng_below(&w->random, 8) == 0)
             store_purge_rewind(w->node.store);
-    } while (!done && (to_end || prng_below(&w->random, 4)));
+    } while (!done && prng_below(&w->random, 4));
 }
 
 /* --- What is found ---------------------------------------------------------------------------- */
@@ -268,6 +255,11 @@ static void run(uint64_t seed)
     prng_init(&w.random, seed);
     node_init_as(&w.node, seed % 3 == 0 ? 64 << 10 : 8 << 20, form_of_seed(seed));
     node_table(&w.node, "t", "gc_grace_seconds", "20");
+    if (prng_below(&w.random, 2)) {
+        struct run_policy policy = RUNS_ALWAYS;
+        policy.fan_in = 4;
+        node_allow_runs(&w.node, policy);
+    }
     for (int i = 0; i < OPS; i++) {
         uint64_t what = prng_below(&w.random, 100);
         if (what < 60)
@@ -282,14 +274,16 @@ static void run(uint64_t seed)
             make_index(&w, prng_below(&w.random, INDEXES));
         else if (what < 79)
             drop_index(&w, prng_below(&w.random, INDEXES));
+        else if (what < 83)
+            while (prng_below(&w.random, 20) && node_run_job(&w.node))
+                ;
         else
             check_searches(&w, false);
     }
     for (size_t i = 0; i < INDEXES; i++)
         make_index(&w, i);
     flush_some(&w, true);
-    flush_some(&w, true);
-    purge_some(&w, true);
+    node_compact_indexes(&w.node);
     assert_false(store_builds_indexes(w.node.store));
     for (int i = 0; i < 10; i++)
         check_searches(&w, true);
@@ -462,7 +456,7 @@ static void test_search_behind_deleted_rows(void **state)
 /* Whoever meets a damaged entry reads all rows, and the index is made anew. */
 static void test_damaged_entries(void **state)
 {
-    enum { DAMAGED = 20, SLOT = 2 };
+    enum { DAMAGED = 20, SLOT = 1 };
     struct world w = {0};
     (void)state;
     make_keys();
@@ -472,8 +466,7 @@ static void test_damaged_entries(void **state)
     make_index(&w, 1);
     for (int i = 0; i < 100; i++)
         write_one(&w);
-    flush_some(&w, true);
-    purge_some(&w, true);
+    node_compact_indexes(&w.node);
     check_searches(&w, true);
     for (size_t i = 0; i < DAMAGED; i++)
         node_flip(&w.node, SLOT, i);
@@ -498,10 +491,10 @@ static uint32_t count_entries(struct world *w)
     return store_count_found(w->node.store, t, &all, 10000);
 }
 
-/* Nobody can meet an entry that is gone, but the walks of the purge look for it. */
+/* Nobody can meet an entry that is gone, but every so many walks refresh the index. */
 static void test_lost_entries(void **state)
 {
-    enum { SLOT = 2, WALKS = 64 };
+    enum { SLOT = 1, WALKS = 64 };
     struct world w = {0};
     (void)state;
     make_keys();
@@ -511,8 +504,7 @@ static void test_lost_entries(void **state)
     make_index(&w, 1);
     for (int i = 0; i < 100; i++)
         write_one(&w);
-    flush_some(&w, true);
-    purge_some(&w, true);
+    node_compact_indexes(&w.node);
     uint32_t count = count_entries(&w);
     assert_in_range(count, 10, 100);
     assert_true(node_spoil(&w.node, SLOT, 3, TAKE_AWAY));
@@ -527,28 +519,6 @@ static void test_lost_entries(void **state)
     arena_free(&keys_arena);
 }
 
-static void make_view(struct world *w)
-{
-    const struct table *t = node_find(&w->node, "t");
-    struct fail f = {.arena = &w->node.arena};
-    struct schema_env env = {.views_enabled = true, .views_have_entries = true, .nodes_count = 1};
-    struct schema_properties with = {0};
-    struct schema_change change = {0};
-    struct mview_column columns[] = {
-        {column_id(t, "v1"), false}, {column_id(t, "p"), false}, {column_id(t, "c"), false}};
-    struct mview view = {.keyspace = bytes_str("ks"),
-                         .name = bytes_str("view"),
-                         .base = bytes_str("t"),
-                         .base_id = t->id,
-                         .columns = columns,
-                         .pk_count = 1,
-                         .ck_count = 2,
-                         .columns_count = 3};
-    env.new_table_id = (struct uuid){{0xAB, ++w->node.next_table}};
-    check_ok(schema_create_view(w->node.schema, &view, &with, &env, &change, &f), &f, "view");
-    node_use_schema(&w->node, change.schema);
-}
-
 /* Another node may ask for anything: one list by the number of another, or rows by a list that does
  * not find them. */
 static void test_lists_taken_for_others(void **state)
@@ -559,7 +529,7 @@ static void test_lists_taken_for_others(void **state)
     node_init(&w.node, 8 << 20);
     node_table(&w.node, "t", NULL, NULL);
     make_index(&w, 1);
-    make_view(&w);
+    node_view(&w.node);
     const struct table *t = node_find(&w.node, "t");
     const struct index *index = &t->indexes[0], *view = &t->indexes[1];
     assert_int_equal(view->engine, INDEX_VIEW);

@@ -5,7 +5,7 @@ set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq
     result_digest result_diff_behind result_resolve store_read
     horizon_for_purge merge_partition purge_partition repair_session_new store_tree_rows atom_sum_body
     move_plan_make move_plan_counts rebuild_tell horizons_stand store_write_as
-    store_set_schema emptying_begin hint_put unit_found entries_note shard_drops_late
+    store_set_schema emptying_begin hint_put unit_found entries_merge shard_drops_late
     context_eval_selector modify_cells_push request_id_follow schema_patch_apply shard_syncs alive_stale_table batch_of_row kv_write_commit
     replicas_have view_new schema_ask_replication
     link_clock_moment gate_judge gate_put store_read_whole shard_message window_answered latency_score_us latency_is_silent

@@ -15,13 +15,13 @@ err_t __wrap_unit_found(struct unit *u, const struct replica_answer *answers, si
     return __real_unit_found(u, answers, plant_is(PLANT_FOUND_BY_FIRST) ? 1 : count);
 }
 
-/* --- A changed row keeps the entries that it had ---------------------------------------------- */
+/* --- An index keeps the entries of its first flush -------------------------------------------- */
 
-WRAPS(entries_note);
-err_t __wrap_entries_note(struct entries_writer *e, enum level_kind kind, struct bytes ck,
-                          struct bytes stored, struct bytes body)
+WRAPS(entries_merge);
+err_t __wrap_entries_merge(struct level_writer *w, bool is_run, const struct memtable_partition *p,
+                           struct merge_position *pos, uint64_t work_max, uint64_t *work,
+                           bool *done)
 {
-    bool keeps =
-        (plant_is(PLANT_ENTRIES_KEPT) || plant_is(PLANT_SEARCHES_MISS)) && !bytes_is_null(stored);
-    return keeps ? OK : __real_entries_note(e, kind, ck, stored, body);
+    *done = (plant_is(PLANT_ENTRIES_KEPT) || plant_is(PLANT_SEARCHES_MISS)) && w->table->rows > 0;
+    return *done ? OK : __real_entries_merge(w, is_run, p, pos, work_max, work, done);
 }

@@ -54,6 +54,8 @@ UNUSED static struct form form_of_seed(uint64_t seed)
 struct node {
     struct form form;
     unsigned opened;
+    /* True while the features after number 49 are not in force. */
+    bool is_upgrading;
     char directory[512];
     struct arena arena;
     struct schema *schema;
@@ -121,6 +123,8 @@ UNUSED static void node_open(struct node *n)
         store_allow_blocks(n->store);
     store_allow_runs(n->store);
     store_allow_extents(n->store);
+    if (!n->is_upgrading)
+        store_allow_index_runs(n->store);
     for (size_t i = 0; i < n->log_count; i++)
         check_ok(store_replay(n->store, n->log[i].seq, buf_bytes(&n->log[i].mutation)), NULL,
                  "replay");
@@ -339,7 +343,14 @@ UNUSED static size_t node_purge(struct node *n)
             check_ok(purge_job_step(j, 300, &done, &f), &f, "purge");
             steps++;
         } while (purge_job_keeps_turn(j));
+        bool is_waiting = purge_job_is_waiting(j);
         check_ok(store_purge_end(n->store, j), NULL, "purge end");
+        if (!is_waiting)
+            continue;
+        n->now.mono.us += 100 * 1000; /* for the throttle */
+        store_tell_time(n->store, n->now);
+        if (!node_run_job(n) && store_flush_wanted(n->store, n->now))
+            node_flush(n);
     }
     return steps;
 }

@@ -116,32 +116,6 @@ static void test_format_follows_runs(void **state)
     bench_free(b);
 }
 
-static void test_a_new_index_waits_for_the_sweep(void **state)
-{
-    (void)state;
-    struct bench *b = bench_new(RUNS_ALWAYS);
-    struct fail f = {.arena = &b->node.arena};
-    struct schema_index_target target = {.column = bytes_str("v1")};
-    struct schema_index_def def = {.keyspace = bytes_str("ks"),
-                                   .table = bytes_str("t"),
-                                   .targets = &target,
-                                   .targets_count = 1};
-    struct schema_change change = {0};
-    put_run(b, 0, 3, 2);
-    check_ok(schema_create_index(b->node.schema, &def, &(struct schema_env){.nodes_count = 1},
-                                 &change, &f),
-             &f, "index");
-    node_use_schema(&b->node, change.schema);
-    put_run(b, 3, 6, 2);
-    node_purge(&b->node);
-    assert_int_equal(runs_of(b).count, 1);
-    assert_true(store_builds_indexes(b->node.store));
-    run_all_jobs(b);
-    assert_int_equal(runs_of(b).count, 0);
-    assert_false(store_builds_indexes(b->node.store));
-    bench_free(b);
-}
-
 /* --- Crashes ---------------------------------------------------------------------------------- */
 
 /* After each step of a flush, a compaction and a sweep the process dies. */
@@ -550,7 +524,6 @@ int main(void)
         cmocka_unit_test(test_dense_rows_go_into_the_level),
         cmocka_unit_test(test_old_runs_are_swept),
         cmocka_unit_test(test_format_follows_runs),
-        cmocka_unit_test(test_a_new_index_waits_for_the_sweep),
         cmocka_unit_test(test_crash_after_each_step),
         cmocka_unit_test(test_a_flush_during_a_sweep_stays),
         cmocka_unit_test(test_reads_between_the_steps_of_a_sweep),

@@ -379,7 +379,7 @@ static void renew_blocks(struct node *n, const struct table *t, uint8_t parts[2]
         check_ok(store_purge_end(n->store, j), NULL, "end");
         struct purge_progress p = store_purge_progress(n->store);
         assert_true(p.table == NULL || (p.table == t && !done));
-        parts[p.repacks] = p.parts > parts[p.repacks] ? p.parts : parts[p.repacks];
+        parts[p.activity] = p.parts > parts[p.activity] ? p.parts : parts[p.activity];
     }
 }
 

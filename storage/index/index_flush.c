@@ -1,0 +1,126 @@
+/* What a flush records about indexes: the stamp, and how far each index is built. The entries
+ * themselves are flushed like rows. */
+#include "storage/index/index_priv.h"
+#include "storage/jobs/table_merge.h"
+
+/* The stamp, and whether the rows in runs have their entries. */
+#define STATE_KEY "indexes"
+enum { STATE_BYTES = 9 };
+
+struct index_flush {
+    const struct store *store;
+    const struct memtable *memtable;
+    int64_t stamp;
+    bool may_have_runs;
+    size_t count;
+    struct flushed_index {
+        const struct table *entries;
+        /* Of struct index_status. */
+        uint32_t leaves, frozen_leaves;
+    } indexes[];
+};
+
+err_t store_indexes_load(struct store *s)
+{
+    struct index_state *state = s->indexes;
+    struct bytes value;
+    err_t err = store_state_get(s, bytes_str(STATE_KEY), &state->scratch, &value);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    if (value.n != STATE_BYTES)
+        return ERR_CORRUPT;
+    state->stamp = (int64_t)load_be64(value.p);
+    state->may_have_runs = state->runs_had_entries = value.p[8];
+    return OK;
+}
+
+uint32_t index_stored_leaves(const struct catalogue *tables, const struct table *entries)
+{
+    const struct level_table *record = catalogue_record(tables, entries);
+    return record ? record->tree_leaves : catalogue_record(tables, entries->base) ? 0 : TREE_LEAVES;
+}
+
+/* --- On the shard's thread -------------------------------------------------------------------- */
+
+/* The builds of many small indexes share the flush that follows the last scan. */
+bool store_indexes_want_flush(const struct store *s)
+{
+    uint32_t phases = s->indexes->phases;
+    return s->indexes->dead_entries >= DEAD_ENTRIES_MAX || phases >> BUILD_FLUSH_ROWS & 1 ||
+           (phases >> BUILD_FLUSH_ENTRIES & 1 && store_index_work(s) < INDEX_WORK_REFRESH);
+}
+
+void store_indexes_frozen(struct store *s)
+{
+    struct index_status *x;
+    s->indexes->entries = s->indexes->dead_entries = 0;
+    for (uint32_t slot = 0; (x = index_status_next(s, &slot));) {
+        x->frozen_leaves = x->leaves;
+        x->build.is_frozen =
+            x->build.phase == BUILD_FLUSH_ROWS || x->build.phase == BUILD_FLUSH_ENTRIES;
+    }
+}
+
+void store_indexes_flushed(struct store *s)
+{
+    struct index_status *x;
+    for (uint32_t slot = 0; (x = index_status_next(s, &slot));)
+        if (x->build.is_frozen)
+            index_build_advance(s, x);
+}
+
+struct index_flush *index_flush_new(const struct store *s, const struct memtable *m)
+{
+    const struct index_status *x;
+    struct index_flush *f = xmalloc(sizeof *f + s->indexes->cap * sizeof *f->indexes);
+    *f = (struct index_flush){.store = s,
+                              .memtable = m,
+                              .stamp = s->indexes->stamp,
+                              .may_have_runs = s->indexes->may_have_runs && s->has_blocks};
+    for (uint32_t slot = 0; (x = index_status_next(s, &slot));)
+        f->indexes[f->count++] =
+            (struct flushed_index){index_status_table(s, x), x->leaves, x->frozen_leaves};
+    return f;
+}
+
+/* --- On the flush's thread -------------------------------------------------------------------- */
+
+static err_t put_leaves(const struct index_flush *f, struct kv_txn *txn, struct catalogue *tables,
+                        const struct table *entries, uint32_t leaves)
+{
+    struct level_table *record = catalogue_record(tables, entries);
+    struct table_merge m = {.rules.table = entries};
+    if (record && record->tree_leaves == leaves)
+        return OK;
+    TRY(table_merge_record(tables, entries, &record));
+    record->tree_leaves = leaves;
+    return table_merge_end(&m, txn, table_merge_begin(&m, f->store, txn, record));
+}
+
+/* The flush may write rows that lack entries, so no record may claim more than the store does. An
+ * index gets its record before its table does: see index_stored_leaves(). */
+err_t index_flush_begin(const struct index_flush *f, struct kv_txn *txn, struct catalogue *tables)
+{
+    uint8_t value[STATE_BYTES] = {[8] = f->may_have_runs};
+    if (f->count == 0)
+        return OK;
+    for (const struct flushed_index *x = f->indexes; x < f->indexes + f->count; x++) {
+        const struct table *t = x->entries;
+        uint32_t stored = index_stored_leaves(tables, t);
+        if (catalogue_record(tables, t) || catalogue_record(tables, t->base) ||
+            store_memtable_holds(f->memtable, t) || store_memtable_holds(f->memtable, t->base))
+            TRY(put_leaves(f, txn, tables, t, x->leaves < stored ? x->leaves : stored));
+    }
+    if (f->may_have_runs)
+        TRY(level_format_raise(txn, LEVEL_FORMAT_INDEX_RUNS));
+    store_be64(value, (uint64_t)f->stamp);
+    return store_state_put_in(txn, bytes_str(STATE_KEY), bytes_of(value, sizeof value));
+}
+
+err_t index_flush_end(const struct index_flush *f, struct kv_txn *txn, struct catalogue *tables)
+{
+    for (const struct flushed_index *x = f->indexes; x < f->indexes + f->count; x++)
+        if (index_stored_leaves(tables, x->entries) < x->frozen_leaves)
+            TRY(put_leaves(f, txn, tables, x->entries, x->frozen_leaves));
+    return OK;
+}

@@ -1,0 +1,114 @@
+/* What a store knows about each of its indexes. It is only for the files of this folder.
+ *
+ * A *build* scans the table's rows, and puts their entries into the memtable with a new stamp. A
+ * *refresh* is a build of an index that is ready. It then purges the entries with older stamps.
+ *
+ *   (DROP) ──▶ FLUSH_ROWS ──▶ SCAN ──▶ FLUSH_ENTRIES ──▶ (PURGE) ──▶ NONE
+ *   if damaged                    the index is ready     for a refresh */
+#ifndef STORAGE_INDEX_INDEX_PRIV_H
+#define STORAGE_INDEX_INDEX_PRIV_H
+
+#include "storage/index/entries.h"
+#include "storage/level/leaves.h"
+#include "storage/store_priv.h"
+
+enum build_phase {
+    BUILD_NONE,
+    BUILD_DROP,
+    /* The scan reads no memtables, so the rows from before the build must leave them first. */
+    BUILD_FLUSH_ROWS,
+    BUILD_SCAN,
+    /* The new entries must be durable before the old ones go. */
+    BUILD_FLUSH_ENTRIES,
+    BUILD_PURGE
+};
+
+struct index_build {
+    enum build_phase phase;
+    /* Higher than the stamps of all earlier entries. No two builds of a store have the same. */
+    int64_t stamp;
+    bool is_refresh;
+    /* Of a refresh that a command has asked for; else RENEW_NOTHING. */
+    enum store_renewal renewal;
+    /* True if the frozen memtable has all that the phase waits for. */
+    bool is_frozen;
+    /* 0, or the ticket of a sweep that must end before the next step. */
+    uint64_t sweep;
+    /* The scan has passed the level's entry with this key. If kind is 0, it has passed all of the
+     * token. The purge uses only ck. */
+    struct token token;
+    enum level_kind kind;
+    struct buf pk, ck;
+    /* What the scan has found. */
+    uint64_t rows, entries;
+    bool met_damage;
+};
+
+struct index_status {
+    /* Of the store's schema. */
+    struct uuid entries_id;
+    /* The rows in so many leaves, from the first one on, have their entries; and so many had them
+     * when the memtable was last frozen. The index is *ready* at TREE_LEAVES. */
+    uint32_t leaves, frozen_leaves;
+    struct index_build build;
+    /* A refresh is to follow the build that is under way. */
+    bool wants_refresh;
+    enum store_renewal renewal;
+    /* For the estimate of stale entries: the true entries that a row has on average, and the
+     * deletions within partitions since the last build began. */
+    double entries_per_row;
+    uint64_t deletions;
+    /* See store_note_dead_entries(). */
+    uint64_t dead_read;
+};
+
+struct index_state {
+    /* NULL where the slot has no index, or an index of vectors. */
+    struct index_status **by_slot;
+    uint32_t cap;
+    /* Of the next entry. It grows with each dead entry and each build. */
+    int64_t stamp;
+    bool may_have_runs;
+    /* As of the start. Releases without FEATURE_INDEX_RUNS made no entries for rows in runs. */
+    bool runs_had_entries;
+    /* A bit for each enum build_phase that a build is in, as of store_indexes_look(). */
+    uint32_t phases;
+    /* In the active memtable. */
+    uint64_t entries, dead_entries;
+    /* Memory for the entries of one write. */
+    struct buf ops;
+    struct arena scratch;
+};
+
+/* A memtable takes so many dead entries, and is then flushed. */
+enum { DEAD_ENTRIES_MAX = 100000 };
+
+static inline struct index_status *index_status_at(const struct store *s, uint32_t slot)
+{
+    return slot < s->indexes->cap ? s->indexes->by_slot[slot] : NULL;
+}
+/* Returns one status a call, and NULL at the end; *slot is 0 at first. */
+struct index_status *index_status_next(const struct store *s, uint32_t *slot);
+/* Returns the table of the index's entries. */
+const struct table *index_status_table(const struct store *s, const struct index_status *x);
+/* Returns how many leaves have their entries on disk. */
+uint32_t index_stored_leaves(const struct catalogue *tables, const struct table *entries);
+/* Moves a build to the phase after the one that it has completed. */
+void index_build_advance(struct store *s, struct index_status *x);
+void index_build_free(struct index_build *b);
+
+/* --- index_scan.c --- */
+
+struct index_scan {
+    const struct index *index;
+    struct index_build *build;
+    /* Results: entries for entries_apply(); whether the table has ended; and whether a run cannot
+     * be read, so that the table needs a sweep first. */
+    struct buf ops;
+    bool is_done, needs_sweep;
+};
+/* Goes on with a scan of the table's level and runs, which may be NULL, on the job's thread. */
+err_t index_scan_some(struct index_scan *x, const struct level_view *level,
+                      const struct run_list *runs, uint64_t work_max, uint64_t *work) MUST_USE;
+
+#endif
