@@ -1,5 +1,4 @@
 /* The part of a flush that writes runs: which tables get one, the files, and their listing. */
-#include "cql/schema/rounds.h"
 #include "storage/store_priv.h"
 
 #include <stdlib.h>
@@ -15,7 +14,7 @@ bool table_may_have_runs(const struct store *s, const struct table *t)
     const struct run_policy *p = s->options.runs;
     const struct level_table *record = catalogue_record(&s->tables, t);
     return p && record && record->blocks.block_bytes > p->table_bytes_min && !table_is_local(t) &&
-           !table_is_rounds(t) && kv_bytes(s->env) > p->shard_bytes_min;
+           kv_bytes(s->env) > p->shard_bytes_min;
 }
 
 /* Each partition changes a block at least. If the last merge has changed more, so will this one. */
