@@ -7,6 +7,9 @@
 /* Passing so many covered rows costs about as much as a small sweep. */
 enum { COVERED_ROWS_MIN = 100000 };
 
+/* A sweep that changes one in so many blocks rewrites nearly all: see entry_map_keep_together(). */
+enum { REWRITING_GAP_MAX = 4 };
+
 static const struct table *find_table(const struct store *s, const struct uuid *id,
                                       uint64_t incarnation, struct run_list **list)
 {
@@ -253,7 +256,7 @@ static void take_table(struct run_job *j, const struct table *t, uint64_t first,
     store_take_turn(s);
 }
 
-static bool is_scattered(const struct store *s, const struct table *t, const struct run_list *l)
+static uint64_t block_gap(const struct store *s, const struct table *t, const struct run_list *l)
 {
     uint64_t blocks = catalogue_record(&s->tables, t)->blocks.block_bytes / BLOCK_BYTES;
     uint64_t rows = 0, spread = store_changed_blocks(s, t);
@@ -261,7 +264,7 @@ static bool is_scattered(const struct store *s, const struct table *t, const str
         rows += r->content.rows;
         spread = r->partitions > spread ? r->partitions : spread;
     }
-    return (rows < spread ? rows : spread) >= blocks / 4;
+    return blocks / ((rows < spread ? rows : spread) + 1);
 }
 
 /* False if a file could not be opened, and perhaps can later. */
@@ -289,7 +292,7 @@ static struct run_job *begin_sweep(struct store *s, struct sweep *w, bool may_wr
     j->sweep = w;
     j->others_horizon_s = INT64_MIN;
     j->is_urgent |= w->ticket != 0;
-    j->is_scattered = is_scattered(s, t, l);
+    j->block_gap = block_gap(s, t, l);
     run_place_copy(&j->place, &w->place);
     return j;
 }
@@ -379,7 +382,7 @@ static void end_sweep(struct store *s, struct run_job *j, err_t err, struct run_
     struct sweep *w = j->sweep;
     const struct run_list *l = catalogue_runs(&s->tables, j->table);
     s->runs.totals.sweep_written_bytes += j->written_bytes;
-    if (j->is_scattered)
+    if (j->block_gap < REWRITING_GAP_MAX)
         runs_note_swept(s, j->written_bytes, j->written_stretches);
     s->corrupt_values += j->corrupt_values;
     store_add_mortal(s, &j->mortal);

@@ -5,6 +5,9 @@
 /* A transaction takes no further slice unless it can expect to finish it, and may then do so much
  * more work than its budget. */
 enum { WORK_TIMES = 4 };
+/* A sweep reads the level sequentially if it changes one in so many blocks. One I/O costs as much as
+ * ten more pages, and a change on its own reads about four pages. */
+enum { SEQUENTIAL_GAP_MAX = 40 };
 
 static bool has_room_for_slice(const struct level_writer *w, uint64_t work, uint64_t work_max,
                                uint64_t pages_before)
@@ -158,11 +161,12 @@ static err_t read_slice(struct run_job *j, struct table_merge *m, uint64_t work,
 static err_t sweep_slices(struct run_job *j, struct table_merge *m, uint64_t work_max,
                           struct token *swept)
 {
-    struct merge_watch watch = {.corrupt = &j->corrupt_values, .asks_ahead = !j->is_scattered};
+    bool is_sequential = j->block_gap < SEQUENTIAL_GAP_MAX;
+    struct merge_watch watch = {.corrupt = &j->corrupt_values, .asks_ahead = !is_sequential};
     bool goes_on = j->slices.memtable == NULL, is_written;
     uint64_t work = 0, pages;
     entry_map_keep_together(&m->w.view.map);
-    if (j->is_scattered)
+    if (is_sequential)
         kv_cursor_walks(m->w.view.map.kv);
     do {
         pages = kv_write_pages(m->w.view.map.txn);

@@ -221,8 +221,8 @@ struct run_job {
     /* SWEEP. It changes a copy of the sweep's place. */
     struct sweep *sweep;
     struct run_place place;
-    /* True if the rows are spread over nearly all blocks of the level. */
-    bool is_scattered;
+    /* About so many blocks of the level lie between two that get rows. */
+    uint64_t block_gap;
     /* See run_job_set_others_horizon(). */
     int64_t others_horizon_s;
     struct mortal mortal;
