@@ -145,3 +145,11 @@ uint64_t machine_disk_bytes(const char *directory)
     }
     return v.f_blocks ? (uint64_t)v.f_blocks * v.f_frsize : UINT64_MAX;
 }
+
+uint32_t machine_maps_max(void)
+{
+    enum { LINUX_DEFAULT = 65530 };
+    unsigned long long numbers[2];
+    return read_numbers("/proc/sys/vm", "max_map_count", numbers) ? (uint32_t)numbers[0]
+                                                                  : LINUX_DEFAULT;
+}

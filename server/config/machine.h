@@ -13,6 +13,8 @@ struct machine {
 
 /* Returns what this process may use now. */
 struct machine machine_of_process(void);
+/* Returns how many memory maps a process may have: vm.max_map_count. */
+uint32_t machine_maps_max(void);
 /* Returns the size of the file system in which a directory is, or will be made; UINT64_MAX if that
  * cannot be told. */
 uint64_t machine_disk_bytes(const char *directory);

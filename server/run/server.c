@@ -125,6 +125,7 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
     kv_ahead_share_memory(cache_bytes, count);
     s->run_policy = run_policy_default(
         s->config->runs_from_bytes < 0 ? cache_bytes / count : (size_t)s->config->runs_from_bytes);
+    s->run_policy.maps_max = machine_maps_max();
     s->run_policy.sweeps_max = s->config->merge_threads;
     s->memtables = memtable_pool_new(s->config->memtable_bytes, count);
     for (uint32_t i = 0; i < count; i++) {

@@ -4,6 +4,7 @@
 #include "storage/level/kv_ahead.h"
 #include "storage/level/kv_priv.h"
 
+#include <stdlib.h>
 #include <sys/mman.h>
 
 enum {
@@ -11,13 +12,16 @@ enum {
     VALUE_BYTES_MAX = 256 << 10,
     /* Other processes evict pages, too. */
     REMEMBERED_S_MAX = 300,
+    /* A smaller bitmap gets no memory map of its own, as a node may have very many runs. This is a
+     * multiple of any page size, for madvise(). */
+    MAPPED_BYTES = 64 << 10,
 };
 
 static size_t bitmap_bytes(uint64_t pages)
 {
-    enum { UNIT = 64 << 10 }; /* a multiple of any page size, for madvise() */
     uint64_t sum_pages = pages * sizeof(uint32_t) / KV_MAP_PAGE_BYTES + 1;
-    return ((pages + sum_pages) / 8 / UNIT + 1) * UNIT;
+    size_t bytes = ((pages + sum_pages) / 64 + 1) * sizeof(uint64_t);
+    return bytes < MAPPED_BYTES ? bytes : (bytes / MAPPED_BYTES + 1) * MAPPED_BYTES;
 }
 
 /* Returns a number that grows whenever the bitmap is due to be cleared. */
@@ -30,11 +34,13 @@ static uint64_t current_period(const struct kv_cold *c)
 bool kv_cold_begin(struct kv_cold *c, struct kv_env *e)
 {
     size_t bytes = bitmap_bytes(e->pages_max);
-    void *bits = mmap(NULL, bytes, PROT_READ | PROT_WRITE,
-                      MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    void *bits = bytes < MAPPED_BYTES ? xcalloc(1, bytes)
+                                      : mmap(NULL, bytes, PROT_READ | PROT_WRITE,
+                                             MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     if (bits == MAP_FAILED)
         return false;
-    (void)madvise(bits, bytes, MADV_NOHUGEPAGE);
+    if (bytes >= MAPPED_BYTES)
+        (void)madvise(bits, bytes, MADV_NOHUGEPAGE);
     *c = (struct kv_cold){
         .env = e, .phase = kv_cache_next_phase(), .pages = e->pages_max, .recent = bits};
     c->period = current_period(c);
@@ -43,7 +49,9 @@ bool kv_cold_begin(struct kv_cold *c, struct kv_env *e)
 
 void kv_cold_end(struct kv_cold *c)
 {
-    if (c->pages)
+    if (bitmap_bytes(c->pages) < MAPPED_BYTES)
+        free(c->recent);
+    else
         munmap(c->recent, bitmap_bytes(c->pages));
 }
 
@@ -60,7 +68,10 @@ void kv_reader_age(struct kv_txn *t)
     uint64_t period = current_period(c);
     if (period == c->period)
         return;
-    (void)madvise(c->recent, bitmap_bytes(c->pages), MADV_DONTNEED);
+    if (bitmap_bytes(c->pages) < MAPPED_BYTES)
+        memset(c->recent, 0, bitmap_bytes(c->pages));
+    else
+        (void)madvise(c->recent, bitmap_bytes(c->pages), MADV_DONTNEED);
     c->period = period;
     /* LMDB reads these without asking, at least once a second. */
     for (uint64_t i = 0; t->txn && i < KV_META_PAGES; i++)

@@ -3,9 +3,6 @@
 
 #include <stdlib.h>
 
-/* Each run takes a memory map or two, of which a process may have some 65,000. Beyond this number a
- * table that has no runs gets none. */
-enum { RUNS_OF_SHARD_MAX = 256 };
 /* A run needs room for itself, and later for its rows in the level. */
 enum { ROOM_TIMES = 4 };
 
@@ -29,6 +26,13 @@ bool rows_are_dense(const struct store *s, const struct table *t, uint64_t bytes
            bytes >= blocks * p->dense_block_bytes;
 }
 
+/* True if the node's runs, with the planned ones, take less than so many quarters of its maps. */
+static bool has_maps(const struct run_policy *p, size_t planned, uint32_t quarters)
+{
+    return p->maps_max == 0 ||
+           __atomic_load_n(&p->runs_count, __ATOMIC_RELAXED) + planned < p->maps_max / 4 * quarters;
+}
+
 /* A table that has runs goes on with them, since rows that overtake a run keep it from being
  * purged. */
 static bool wants_run(const struct store *s, const struct table *t, uint64_t bytes,
@@ -40,9 +44,8 @@ static bool wants_run(const struct store *s, const struct table *t, uint64_t byt
     if ((t->lists_count || t->base) && !store_indexes_may_have_runs(s))
         return false;
     if (l && l->count)
-        return l->count < RUNS_MAX;
-    return s->runs.listed.count + planned < RUNS_OF_SHARD_MAX &&
-           !rows_are_dense(s, t, bytes, partitions);
+        return l->count < RUNS_MAX && has_maps(s->options.runs, planned, 3);
+    return has_maps(s->options.runs, planned, 2) && !rows_are_dense(s, t, bytes, partitions);
 }
 
 static bool has_room(struct store *s)

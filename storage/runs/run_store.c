@@ -38,14 +38,43 @@ static void files_close(struct run_files *all)
     free(all->items);
 }
 
+/* The listed files are in the order of their numbers. Returns the place of the file with these, or
+ * where it belongs. */
+static size_t listed_place(const struct store *s, uint64_t first, uint64_t last)
+{
+    size_t low = 0, high = s->runs.listed.count;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        const struct run_file *f = s->runs.listed.items[middle];
+        if (f->first != first ? f->first < first : f->last < last)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 static struct run_file *find_listed(const struct store *s, uint64_t first, uint64_t last)
 {
-    for (size_t i = 0; i < s->runs.listed.count; i++) {
-        struct run_file *f = s->runs.listed.items[i];
-        if (f->first == first && f->last == last)
-            return f;
-    }
-    return NULL;
+    size_t at = listed_place(s, first, last);
+    struct run_file *f = at < s->runs.listed.count ? s->runs.listed.items[at] : NULL;
+    return f && f->first == first && f->last == last ? f : NULL;
+}
+
+static void add_listed(struct store *s, struct run_file *f)
+{
+    struct run_files *all = &s->runs.listed;
+    size_t at = listed_place(s, f->first, f->last);
+    files_add(all, f);
+    memmove(all->items + at + 1, all->items + at, (all->count - 1 - at) * sizeof f);
+    all->items[at] = f;
+}
+
+static void count_for_node(struct store *s, size_t before, size_t after)
+{
+    if (s->options.runs)
+        __atomic_fetch_add(&s->options.runs->runs_count, (uint32_t)(after - before),
+                           __ATOMIC_RELAXED);
 }
 
 void store_runs_open(struct store *s, const char *directory)
@@ -61,6 +90,7 @@ void store_runs_open(struct store *s, const char *directory)
 void store_runs_close(struct store *s)
 {
     store_run_jobs_close(s);
+    count_for_node(s, s->runs.listed.count, 0);
     files_close(&s->runs.listed);
     files_close(&s->runs.retired);
     buf_free(&s->runs.paused_ids);
@@ -79,7 +109,7 @@ static void take_run(struct store *s, struct run *r)
 {
     struct run_file *f = find_listed(s, r->first, r->last);
     if (f == NULL)
-        files_add(&s->runs.listed, f = run_file_new(r->first, r->last));
+        add_listed(s, f = run_file_new(r->first, r->last));
     if (f->err == ERR_IO) /* it is new, or the last attempt may not be final */
         f->err = kv_immutable_open(s->runs.directory, f->name, r->identity, &f->env, &f->filter);
     f->is_listed = true;
@@ -92,6 +122,7 @@ void store_runs_look(struct store *s)
 {
     struct run_files *listed = &s->runs.listed;
     struct run_lists *lists = &s->tables.runs;
+    size_t before = listed->count, kept = 0;
     for (size_t i = 0; i < listed->count; i++)
         listed->items[i]->is_listed = false;
     for (size_t i = 0; i < lists->count; i++) {
@@ -105,13 +136,15 @@ void store_runs_look(struct store *s)
         if (l)
             l->slot = slot;
     }
-    for (size_t i = listed->count; i-- > 0;) {
+    for (size_t i = 0; i < listed->count; i++) {
         struct run_file *f = listed->items[i];
         if (f->is_listed)
-            continue;
-        listed->items[i] = listed->items[--listed->count];
-        files_add(&s->runs.retired, f);
+            listed->items[kept++] = f;
+        else
+            files_add(&s->runs.retired, f);
     }
+    listed->count = kept;
+    count_for_node(s, before, kept);
     s->runs.missed = NULL;
     s->runs.throttle.is_on &= listed->count > 0;
 }

@@ -27,11 +27,15 @@ struct run_policy {
     int64_t age_max_s;
     /* So many stores may sweep on their own account at once: at least one. */
     uint32_t sweeps_max;
-    /* They take turns for that: see run_backlog.c. Both are atomic. */
+    /* How many memory maps the process may have; 0: any number. Each run takes one. */
+    uint32_t maps_max;
+    /* The runs of all stores. Atomic. */
+    uint32_t runs_count;
+    /* The stores take turns to sweep: see run_backlog.c. Both are atomic. */
     uint32_t sweeping;
     uint64_t bid;
 };
-/* Returns the thresholds of a server whose shards each have so much memory. */
+/* Returns the thresholds of a server. */
 struct run_policy run_policy_default(size_t shard_bytes_min);
 
 /* Lets flushes write runs from now on. Older programs refuse a shard while it has any. */

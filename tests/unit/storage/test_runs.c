@@ -116,6 +116,29 @@ static void test_format_follows_runs(void **state)
     bench_free(b);
 }
 
+static void test_the_stores_of_a_node_share_its_maps(void **state)
+{
+    (void)state;
+    struct run_policy p = RUNS_ALWAYS;
+    struct bench *a = bench_new(p), *b = bench_new(p);
+    p.maps_max = 8;
+    a->node.shared_runs = b->node.shared_runs = &p;
+    restart(a);
+    restart(b);
+    for (int ts = 2; ts < 10; ts++)
+        put_run(a, 0, 3, ts);
+    restart(a);
+    put_run(b, 0, 3, 2);
+    assert_int_equal(runs_of(a).count, 6);
+    assert_int_equal(runs_of(b).count, 0);
+    node_sweep(&a->node);
+    put_run(b, 0, 3, 3);
+    assert_int_equal(runs_of(b).count, 1);
+    assert_int_equal(p.runs_count, 1);
+    bench_free(a);
+    bench_free(b);
+}
+
 /* --- Crashes ---------------------------------------------------------------------------------- */
 
 /* After each step of a flush, a compaction and a sweep the process dies. */
@@ -524,6 +547,7 @@ int main(void)
         cmocka_unit_test(test_dense_rows_go_into_the_level),
         cmocka_unit_test(test_old_runs_are_swept),
         cmocka_unit_test(test_format_follows_runs),
+        cmocka_unit_test(test_the_stores_of_a_node_share_its_maps),
         cmocka_unit_test(test_crash_after_each_step),
         cmocka_unit_test(test_a_flush_during_a_sweep_stays),
         cmocka_unit_test(test_reads_between_the_steps_of_a_sweep),
