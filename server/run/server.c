@@ -123,8 +123,11 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
     /* Memtables and requests take about a quarter. */
     size_t cache_bytes = (size_t)(machine_of_process().memory_bytes / 4 * 3);
     kv_ahead_share_memory(cache_bytes, count);
+    /* A flush into a larger file rewrites its pages at random, even if they are all cached. */
+    size_t sparse_bytes = 4 * s->config->memtable_bytes;
+    size_t runs_from = (sparse_bytes < cache_bytes ? sparse_bytes : cache_bytes) / count;
     s->run_policy = run_policy_default(
-        s->config->runs_from_bytes < 0 ? cache_bytes / count : (size_t)s->config->runs_from_bytes);
+        s->config->runs_from_bytes < 0 ? runs_from : (size_t)s->config->runs_from_bytes);
     s->run_policy.maps_max = machine_maps_max();
     s->run_policy.sweeps_max = s->config->merge_threads;
     s->memtables = memtable_pool_new(s->config->memtable_bytes, count);
