@@ -751,6 +751,13 @@ static err_t read_range(struct reader *r, bool *more)
     return OK;
 }
 
+static void set_scans(const struct reader *r, bool scans)
+{
+    for (size_t i = 0; i < r->sources_count; i++)
+        if (r->sources[i].level)
+            kv_cursor_set_scans(r->sources[i].level->map.kv, scans);
+}
+
 err_t read_sources(struct read_sources *sources, const struct read_command *cmd,
                    struct read_position *pos, const struct read_budget *budget, struct arena *a,
                    struct buf *out, bool *more, uint64_t *seq_used)
@@ -791,8 +798,13 @@ err_t read_sources(struct read_sources *sources, const struct read_command *cmd,
         r.sources[i].scratch = &sources->scratch->of_sources[i];
     *more = false;
     err_t err = OK;
+    bool scans = cmd->is_range || pos->set; /* a read that has filled a chunk may go far, too */
+    if (scans)
+        set_scans(&r, true);
     if (r.sources_count > 0 && cmd->slices_count > 0)
         err = cmd->is_range ? read_range(&r, more) : read_keys(&r, more);
+    if (scans)
+        set_scans(&r, false);
     for (size_t i = 0; i < r.sources_count; i++)
         source_end(&r.sources[i]);
     for (size_t i = 0; i < sources->runs_count; i++)

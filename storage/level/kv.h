@@ -241,6 +241,9 @@ struct bytes kv_cursor_checked(struct kv_cursor *c, struct bytes key, struct byt
 void kv_cursor_walks(struct kv_cursor *c);
 /* Ends that for a reader's cursor, which other reads use next. A writer's goes on. */
 void kv_cursor_end_walk(struct kv_cursor *c);
+/* Says whether a reader's cursor that takes a few steps will probably take many. Its readahead then
+ * begins with the full window. Otherwise it begins with two pages after each seek, and doubles. */
+void kv_cursor_set_scans(struct kv_cursor *c, bool scans);
 /* Moves to the first entry >= key. */
 err_t kv_seek(struct kv_cursor *c, struct bytes key, struct bytes *key_out,
               struct bytes *value_out) MUST_USE;

@@ -13,8 +13,6 @@
 /* Waits in a transaction that make asking worth its price, and how many transactions ask then
  * before one is tried without. */
 enum { WAITS_MIN = 8, ASKING_TXNS = 32 };
-/* So many pages a scan asks for at once. */
-enum { SCAN_PAGES = 64 };
 /* The largest request for pages. Cloud disks count this much as one operation. */
 enum { REQUEST_BYTES_MAX = 256 << 10 };
 /* The most that is fetched around a missing page. */
@@ -282,17 +280,17 @@ static bool is_in_memory(const struct kv_ahead *a, uint64_t number)
     return page_at(a, number) && kv_page_is_in_memory(a->file, number);
 }
 
-uint32_t kv_ahead_scan(struct kv_txn *t, uint32_t slot, struct bytes key)
+uint32_t kv_ahead_scan(struct kv_txn *t, uint32_t slot, struct bytes key, uint32_t window)
 {
     struct kv_ahead a;
     struct kv_place parent;
     if (!__atomic_load_n(&t->env->is_large, __ATOMIC_RELAXED))
-        return SCAN_PAGES;
+        return KV_SCAN_PAGES;
     kv_ahead_open(t, slot, &a);
     if (!find_parent(&a, key, &parent))
-        return SCAN_PAGES;
+        return KV_SCAN_PAGES;
     size_t next = parent.at + 1, end = parent.count;
-    end = end < next + SCAN_PAGES ? end : next + SCAN_PAGES;
+    end = end < next + window ? end : next + window;
     if (next >= end)
         return 0;
     /* Two tell for all. */
@@ -332,37 +330,41 @@ void kv_ahead_whole_value(struct kv_txn *t, struct bytes value)
 
 /* A merge that works in short slices would otherwise ask for a few new pages in each. */
 static bool next_values_are_in_memory(const struct kv_ahead *a, struct kv_cursor *c,
-                                      struct bytes key)
+                                      struct bytes key, uint32_t count)
 {
     struct bytes value;
     err_t err = kv_seek(c, key, &key, &value);
-    for (size_t i = 1; err == OK && i <= 2 * PROBE_VALUES; i++) {
+    for (size_t i = 1; err == OK && i <= count; i++) {
         err = kv_next_quietly(c, &key, &value);
         uint64_t number = err == OK ? page_of_value(a, value) : 0;
-        if (i % PROBE_VALUES == 0 && !is_in_memory(a, number))
+        if ((i % PROBE_VALUES == 0 || i == count) && !is_in_memory(a, number))
             return false;
     }
     return err == OK;
 }
 
-uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key)
+uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key, uint32_t window)
 {
     const struct kv_ahead a = {.file = &t->env->file};
     struct kv_cursor *c;
     struct bytes value;
     if (!__atomic_load_n(&t->env->is_large, __ATOMIC_RELAXED) || kv_cursor_new(t, slot, &c) != OK)
-        return SCAN_PAGES;
-    if (next_values_are_in_memory(&a, c, key)) {
+        return KV_SCAN_PAGES;
+    bool is_short = window < 2 * PROBE_VALUES;
+    if (next_values_are_in_memory(&a, c, key, is_short ? window : 2 * PROBE_VALUES)) {
         kv_cursor_free(c);
-        return PROBE_VALUES;
+        return is_short ? window * 3 / 4 : PROBE_VALUES;
     }
     struct stretch s = {.file = a.file};
     err_t err = kv_seek(c, key, &key, &value);
+    /* The first request of a growing window fetches the block at hand in the same I/O. */
+    if (err == OK && is_short && kv_value_pages(a.file, value.n) == 1)
+        stretch_add(&s, page_of_value(&a, value), 1);
     uint32_t values = 0;
-    for (uint64_t pages = 0;
-         err == OK && pages < SCAN_PAGES && kv_next_quietly(c, &key, &value) == OK; values++) {
+    for (uint64_t pages = 0; err == OK && pages < window && kv_next_quietly(c, &key, &value) == OK;
+         values++) {
         uint64_t count = kv_value_pages(a.file, value.n);
-        stretch_add(&s, page_of_value(&a, value), count < SCAN_PAGES ? count : SCAN_PAGES);
+        stretch_add(&s, page_of_value(&a, value), count < KV_SCAN_PAGES ? count : KV_SCAN_PAGES);
         pages += count;
     }
     stretch_end(&s);

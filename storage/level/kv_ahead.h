@@ -60,12 +60,14 @@ void kv_ahead_end(struct kv_txn *t);
  * pages that lead there, which are few. */
 void kv_ahead_ask(struct kv_ahead *a, struct bytes key);
 
+/* The largest window: how many pages a scan asks for at once. */
+enum { KV_SCAN_PAGES = 64 };
 /* Of a cursor that has come to the page of the key, and goes on from there: has the system read the
- * pages that follow. Returns how many are in memory now, or being read. */
-uint32_t kv_ahead_scan(struct kv_txn *t, uint32_t slot, struct bytes key);
+ * `window` pages that follow. Returns how many are in memory now, or being read. */
+uint32_t kv_ahead_scan(struct kv_txn *t, uint32_t slot, struct bytes key, uint32_t window);
 /* Does the same for values that have pages of their own, and returns after how many entries it
  * should be called again. */
-uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key);
+uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key, uint32_t window);
 /* Has the system read such a value, which a cursor has returned. */
 void kv_ahead_value(struct kv_ahead *a, struct bytes value);
 

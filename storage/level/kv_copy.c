@@ -170,6 +170,7 @@ static err_t open_slot(struct kv_copy *c, struct kv_txn *to, uint32_t slot, stru
 {
     static const uint8_t least[1];
     TRY(kv_cursor_new(c->reader, slot, cursor));
+    kv_cursor_set_scans(*cursor, true);
     TRY(kv_slot_create(to, slot));
     TRY(kv_seek(*cursor, after.n ? after : bytes_of(least, sizeof least), key, value));
     return bytes_equal(*key, after) ? kv_next(*cursor, key, value) : OK;

@@ -10,6 +10,9 @@ struct kv_cursor {
     /* Of one that goes forward: how many pages of entries to come are in memory, or were asked for;
      * and how many values that have pages of their own. */
     uint32_t ahead, values_ahead;
+    /* How many pages it has stepped over since its last seek; and see kv_cursor_set_scans(). */
+    uint64_t passed;
+    bool scans;
     /* See kv_cursor_walks(); and the page in memory of the last entry, by number. */
     bool walks;
     uintptr_t page;
@@ -77,18 +80,34 @@ void kv_cursor_end_walk(struct kv_cursor *c)
     c->walks &= c->txn->is_writer;
 }
 
+void kv_cursor_set_scans(struct kv_cursor *c, bool scans)
+{
+    c->scans = scans;
+}
+
+/* A cursor asks for as many pages as it has passed, so a short slice fetches at most about twice
+ * what it needs. */
+static uint32_t window_of(const struct kv_cursor *c)
+{
+    return c->walks || c->scans || c->passed > KV_SCAN_PAGES ? KV_SCAN_PAGES : (uint32_t)c->passed;
+}
+
 /* A walk has come to this entry. Pages that the transaction has written lie elsewhere, each in one
  * or two of memory: there it may ask too early. */
 static void ask_ahead(struct kv_cursor *c, struct bytes key, struct bytes value)
 {
     uintptr_t page = (uintptr_t)key.p / KV_MAP_PAGE_BYTES;
-    if (value.n > KV_MAP_PAGE_BYTES / 2 && c->values_ahead-- == 0)
-        c->values_ahead = kv_ahead_values(c->txn, c->slot, key);
+    if (value.n > KV_MAP_PAGE_BYTES / 2) {
+        c->passed += value.n / KV_MAP_PAGE_BYTES + 1;
+        if (c->values_ahead-- == 0)
+            c->values_ahead = kv_ahead_values(c->txn, c->slot, key, window_of(c));
+    }
     if (page == c->page)
         return;
     c->page = page;
+    c->passed++;
     if (c->ahead-- == 0)
-        c->ahead = kv_ahead_scan(c->txn, c->slot, key);
+        c->ahead = kv_ahead_scan(c->txn, c->slot, key, window_of(c));
 }
 
 /* The pages around the entry that it comes to are checked at once, for the next step. */
@@ -134,6 +153,7 @@ err_t kv_seek(struct kv_cursor *c, struct bytes key, struct bytes *key_out, stru
         ask_ahead(c, *key_out, *value_out);
     } else { /* most read no more than this page, and perhaps the next */
         c->ahead = c->values_ahead = 1;
+        c->passed = 0;
         c->page = (uintptr_t)key_out->p / KV_MAP_PAGE_BYTES;
     }
     return OK;

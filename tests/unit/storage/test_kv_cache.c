@@ -304,6 +304,51 @@ static void a_walk_reads_values_of_several_pages_ahead(void **state)
     walk(page_bytes * 5);
 }
 
+static size_t fetched_pages(void)
+{
+    size_t fetched = 0;
+    for (size_t i = 0; i < data.count; i++)
+        fetched += !data.is_evicted[i];
+    return fetched;
+}
+
+/* Steps over `count` blocks behind the first one. Returns how many pages that has fetched. */
+static size_t read_slice(uint32_t first, uint32_t count)
+{
+    struct bytes key, value;
+    read_value(first, &value);
+    size_t before = fetched_pages();
+    requests = 0;
+    for (uint32_t i = 1; i <= count; i++) {
+        assert_int_equal(kv_next(cursor, &key, &value), OK);
+        if (i > 2)
+            assert_in_memory(value);
+    }
+    return fetched_pages() - before;
+}
+
+static void readahead_grows_with_the_slice(void **state)
+{
+    (void)state;
+    open_evicted(160, page_bytes * 3 / 4);
+    assert_int_equal(read_slice(0, 1), 0);
+    assert_int_equal(read_slice(0, 3), 3);
+    assert_int_equal(requests, 1);
+    assert_in_range(read_slice(40, 60), 60, 120);
+    assert_in_range(requests, 4, 7);
+    assert_int_equal(read_slice(10, 3), 3); /* each seek begins anew */
+}
+
+static void a_scan_begins_with_the_full_window(void **state)
+{
+    (void)state;
+    open_evicted(160, page_bytes * 3 / 4);
+    kv_cursor_set_scans(cursor, true);
+    assert_int_equal(read_slice(0, 3), KV_SCAN_PAGES);
+    kv_cursor_set_scans(cursor, false);
+    assert_int_equal(read_slice(100, 3), 3);
+}
+
 static void a_huge_value_is_requested_whole(void **state)
 {
     (void)state;
@@ -350,16 +395,13 @@ static void a_small_file_is_fetched_no_further_than_a_page_fault_would(void **st
 {
     (void)state;
     struct bytes value;
-    size_t fetched = 0;
     around_bytes = page_bytes; /* read_ahead_kb is 0 */
     assert_true(kv_ahead_probe(directory));
     kv_ahead_share_memory(SIZE_MAX, 1);
     open_evicted(600, page_bytes * 3 / 4);
     assert_int_equal(mprotect(sums.first, sums.count * page_bytes, PROT_READ), 0);
     uint32_t waits = read_value(300, &value);
-    for (size_t i = 0; i < data.count; i++)
-        fetched += !data.is_evicted[i];
-    assert_int_equal(fetched, waits);
+    assert_int_equal(fetched_pages(), waits);
 }
 
 static void the_probe_notices_ignored_requests_and_leaves_no_file(void **state)
@@ -416,6 +458,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(idle_readers_forget_at_different_times, begin, end),
         cmocka_unit_test_setup_teardown(a_walk_reads_blocks_ahead, begin, end),
         cmocka_unit_test_setup_teardown(a_walk_reads_values_of_several_pages_ahead, begin, end),
+        cmocka_unit_test_setup_teardown(readahead_grows_with_the_slice, begin, end),
+        cmocka_unit_test_setup_teardown(a_scan_begins_with_the_full_window, begin, end),
         cmocka_unit_test_setup_teardown(a_huge_value_is_requested_whole, begin, end),
         cmocka_unit_test_setup_teardown(a_value_arrives_whole_from_a_device_with_small_requests,
                                         begin, end),
