@@ -336,6 +336,12 @@ struct purge_progress {
 };
 enum { PURGE_PARTS = 256 };
 struct purge_progress store_purge_progress(const struct store *s);
+/* What a whole walk goes over: the level's rows and tombstones, and the file that it scrubs. */
+struct walk_size {
+    uint64_t entries, file_bytes;
+};
+/* The cost is O(tables). */
+struct walk_size store_walk_size(const struct store *s);
 /* True if an index lacks rows that the level or a run stores. The walk and sweeps take these first,
  * and searches in the index read all rows until then. */
 bool store_builds_indexes(const struct store *s);

@@ -116,6 +116,18 @@ void store_stats(const struct store *s, struct store_stats *out)
     };
 }
 
+struct walk_size store_walk_size(const struct store *s)
+{
+    struct walk_size size = {.file_bytes = kv_bytes(s->env)};
+    for (uint32_t i = 0; i < s->tables.cap; i++) {
+        const struct level_table *l = s->tables.by_slot[i];
+        const struct table *t = record_table(s->schema, l);
+        if (t && t->base == NULL)
+            size.entries += l->rows + l->statics + l->deletions + l->ranges;
+    }
+    return size;
+}
+
 uint64_t store_tombstones_read(const struct store *s)
 {
     return s->tombstones_read;

@@ -79,6 +79,12 @@ struct shard {
     struct purge_job *purge_work; /* while the purge is the writer */
     bool purge_done;              /* its last step has ended the walk */
     struct mono_us purge_due;
+    /* The pace of a background walk. */
+    struct {
+        int64_t whole_us;      /* the time that a whole walk may take */
+        struct mono_us latest; /* when the next step is due in order to keep to that */
+        uint32_t scale;        /* the factor on the budget of the step under way */
+    } walk;
     /* A purge walk has begun and is not over. */
     bool purge_walking;
     /* Of its last step. */

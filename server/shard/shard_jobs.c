@@ -5,6 +5,16 @@
 #include <stdlib.h>
 
 enum { FLUSH_RETRY_US = 1000 * 1000, PURGE_STEP_US = 1000 * 1000 };
+/* A walk is to end within a week. The rest is a margin for steps that rewrite rows, and so cover
+ * fewer. */
+enum { WALK_S = 5 * 24 * 3600 };
+/* It may be late by this fraction of that time, an hour, before it makes up for it. */
+enum { WALK_SLACK = 120 };
+/* The usual budget of a step, and what a walk covers with it (storage/jobs/purge.c). The scrub
+ * reads 4 MiB in a step, whatever its budget, and may read a page twice. */
+enum { STEP_BUDGET_US = 4000, STEP_ENTRIES = 250, STEP_FILE_BYTES = 2 << 20 };
+/* This makes a step as long as one of a flush. */
+enum { STEP_SCALE_MAX = 8 };
 /* A single step is too short to tell whether a shard has clients. */
 enum { SHARE_PERIOD_US = 100 * 1000 };
 
@@ -113,10 +123,29 @@ uint32_t shard_pass_share(struct shard *s)
     return share > JOB_SHARE_HALF ? share : JOB_SHARE_HALF;
 }
 
-/* Otherwise a walk takes one step a second. */
+/* Otherwise pace_walk() decides. */
 static bool walk_hurries(struct shard *s)
 {
     return s->purge_asked.head || s->purge_asks.head || store_wants_walk(s->store, s->host.now);
+}
+
+/* Plans the step that begins. A walk takes one step a second if that ends it in time. A larger one
+ * first takes longer steps, because each waits for its turn at the file, and then more of them. */
+static void pace_walk(struct shard *s)
+{
+    struct walk_size size = store_walk_size(s->store);
+    uint64_t steps = size.entries / STEP_ENTRIES;
+    uint64_t scale = 1 + steps * PURGE_STEP_US / (uint64_t)s->walk.whole_us;
+    s->walk.scale = scale < STEP_SCALE_MAX ? (uint32_t)scale : STEP_SCALE_MAX;
+    steps = 1 + steps / s->walk.scale + size.file_bytes / STEP_FILE_BYTES;
+    s->walk.latest.us += s->walk.whole_us / (int64_t)steps;
+}
+
+/* A walk that other jobs have delayed does not pause until it has caught up. */
+static struct mono_us next_step_due(const struct shard *s)
+{
+    struct mono_us usual = {s->host.now.mono.us + PURGE_STEP_US};
+    return s->walk.latest.us < usual.us ? s->walk.latest : usual;
 }
 
 static void ask_for_purge(struct shard *s)
@@ -140,7 +169,8 @@ static bool begin_purge(struct file_job *j)
         store_purge_rewind(s->store);
         s->purge_walking = false;
     }
-    uint32_t share = walk_hurries(s) ? shard_pass_share(s) : JOB_SHARE_HALF;
+    bool hurry = walk_hurries(s);
+    uint32_t share = hurry ? shard_pass_share(s) : JOB_SHARE_HALF;
     s->purge_work = store_purge_begin(s->store, now, s->node->purge_lag_s);
     if (s->purge_work == NULL)
         return false;
@@ -148,7 +178,11 @@ static bool begin_purge(struct file_job *j)
     if (!s->purge_walking) {
         s->purge_asked = s->purge_asks;
         s->purge_asks = (struct message_queue){0};
+        s->walk.latest.us = now.mono.us + s->walk.whole_us / WALK_SLACK;
     }
+    s->walk.scale = 1;
+    if (!hurry)
+        pace_walk(s);
     s->purge_walking = true;
     s->purge_done = false;
     file_job_send(j, share);
@@ -159,7 +193,9 @@ static bool begin_purge(struct file_job *j)
 static err_t step_purge(struct file_job *j, int64_t budget_us, bool *done, struct fail *fail)
 {
     struct shard *s = container_of(j, struct shard, purge);
-    TRY(purge_job_step(s->purge_work, budget_us, &s->purge_done, fail));
+    int64_t paced_us = s->walk.scale * STEP_BUDGET_US;
+    TRY(purge_job_step(s->purge_work, paced_us > budget_us ? paced_us : budget_us, &s->purge_done,
+                       fail));
     *done = s->purge_done || !purge_job_keeps_turn(s->purge_work);
     return OK;
 }
@@ -227,7 +263,7 @@ static void end_purge(struct file_job *j, err_t job_err)
     bool hurry = walk_hurries(s);
     s->purge_err = job_err;
     if (job_err == OK && !s->purge_done)
-        s->purge_due.us = s->host.now.mono.us + (hurry ? 0 : PURGE_STEP_US);
+        s->purge_due = hurry ? s->host.now.mono : next_step_due(s);
     if (job_err != OK || s->purge_done) {
         s->purge_walking = job_err != OK;
         answer_purges(s, &s->purge_asked, job_err);
@@ -254,6 +290,7 @@ void shard_jobs_init(struct shard *s)
     file_scheduler_init(&s->file, s->id, &s->out, s->node->job_pace);
     file_job_init(&s->flush, &s->file, &flush);
     file_job_init(&s->purge, &s->file, &purge);
+    s->walk.whole_us = WALK_S * 1000000ll;
 }
 
 void shard_schedule_jobs(struct shard *s)

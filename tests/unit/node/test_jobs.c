@@ -370,6 +370,51 @@ static void a_command_does_not_wait_for_the_background_walk(void **state)
     world_stop(&w);
 }
 
+/* Returns how long the next background walk of shard 0 takes, with its scrub. Its jobs stand still
+ * for stuck_ms after the first step. */
+static int64_t walk_ms(struct world *w, int64_t stuck_ms)
+{
+    for (int i = 1; i < WORLD_SHARDS; i++)
+        w->shards[i].purge_due = MONO_NEVER;
+    world_advance(w, SCRUB_PERIOD_S * 1000000ll);
+    int64_t ms = 0;
+    for (; w->shards[0].purge_walking; ms += 100) {
+        w->jobs_stuck = ms < stuck_ms;
+        world_advance(w, 100000);
+    }
+    return ms;
+}
+
+/* A shorter limit stands for more data. Partitions of one row need the most steps. */
+static void a_walk_is_paced_by_its_size(void **state)
+{
+    (void)state;
+    static struct world w;
+    struct client c;
+    char text[80];
+    world_start(&w);
+    client_open(&c, &w, 0, 4);
+    client_query(&c, "CREATE KEYSPACE k WITH replication = "
+                     "{'class': 'SimpleStrategy', 'replication_factor': 1}");
+    client_query(&c, "CREATE TABLE k.t (a int PRIMARY KEY)");
+    for (int row = 0; row < WORLD_SHARDS * 15000; row++) {
+        snprintf(text, sizeof text, "INSERT INTO k.t (a) VALUES (%d)", row);
+        client_query(&c, text);
+    }
+    w.shards[0].flush_now = true;
+    world_advance(&w, 1000000);
+    steps_of_purge(&w);
+    int64_t steps = steps_of_purge(&w);
+    assert_in_range(walk_ms(&w, 0), (steps - 1) * 1000, (steps + 2) * 1000);
+    for (int64_t limit_ms = 40000; limit_ms > 2000; limit_ms /= 2) {
+        w.shards[0].walk.whole_us = limit_ms * 1000;
+        assert_in_range(walk_ms(&w, 0), limit_ms / 2, limit_ms * 6 / 5);
+        assert_in_range(walk_ms(&w, limit_ms / 2), limit_ms / 2, limit_ms * 6 / 5);
+    }
+    client_close(&c);
+    world_stop(&w);
+}
+
 /* Returns the size at which the memtable of shard 0 is flushed. */
 static size_t bytes_at_flush(struct client *c)
 {
@@ -405,6 +450,7 @@ int main(void)
         cmocka_unit_test(streaming_rests_only_for_clients),
         cmocka_unit_test(compaction_rests_only_for_clients),
         cmocka_unit_test(a_command_does_not_wait_for_the_background_walk),
+        cmocka_unit_test(a_walk_is_paced_by_its_size),
         cmocka_unit_test(index_entries_fill_a_memtable_sooner),
         cmocka_unit_test(does_not_rest_when_urgent),
         cmocka_unit_test(idle_time_earns_no_rest),
