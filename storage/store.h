@@ -345,6 +345,8 @@ struct walk_size store_walk_size(const struct store *s);
 /* True if an index lacks rows that the level or a run stores. The walk and sweeps take these first,
  * and searches in the index read all rows until then. */
 bool store_builds_indexes(const struct store *s);
+/* True if the table has an index of that slot, and every row has its entries. */
+bool store_index_is_built(const struct store *s, const struct table *t, uint32_t slot);
 /* Has the walk's next steps drop what the level has of an index, or of a view's entries, and make
  * it anew. Searches read all rows until then. */
 void store_rebuild_index(struct store *s, uint32_t slot);

@@ -1,6 +1,8 @@
 /* What a store counts, of itself and of each table. */
 #include "storage/store_priv.h"
 
+#include "storage/index/find.h"
+
 #include <stdlib.h>
 
 struct table_counter *table_counter_new(struct table_counters *c, uint32_t slot)
@@ -126,6 +128,11 @@ struct walk_size store_walk_size(const struct store *s)
             size.entries += l->rows + l->statics + l->deletions + l->ranges;
     }
     return size;
+}
+
+bool store_index_is_built(const struct store *s, const struct table *t, uint32_t slot)
+{
+    return find_index(s, t, slot) != NULL;
 }
 
 uint64_t store_tombstones_read(const struct store *s)

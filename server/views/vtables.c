@@ -317,20 +317,6 @@ static void make_settings(const struct vtables *v, const struct table *t, struct
     }
 }
 
-/* Of each index that serves queries; what Cassandra calls table_name is the keyspace. */
-static void make_index_info(const struct schema *s, const struct table *t, struct maker *mk)
-{
-    const struct table *base;
-    for (size_t i = 0; (base = schema_next_table(s, NULL, &i));)
-        for (size_t k = 0; k < base->indexes_count; k++) {
-            struct made_row r = row_new(t, &mk->arena);
-            set(&r, "table_name", base->keyspace);
-            set(&r, "index_name", base->indexes[k].name);
-            set(&r, "value", bytes_str(""));
-            vtables_put_row(mk, t, r.values);
-        }
-}
-
 /* Where this node has nothing of the kind, a table has no rows. */
 static void make(const struct vtables *all, const struct view *v, const struct table *t,
                  struct maker *mk)
@@ -343,8 +329,6 @@ static void make(const struct vtables *all, const struct view *v, const struct t
     else if (bytes_equal_str(t->keyspace, "system_views") &&
              bytes_equal_str(t->name, "node_versions"))
         make_versions(v, t, mk);
-    else if (bytes_equal_str(t->keyspace, "system") && bytes_equal_str(t->name, "IndexInfo"))
-        make_index_info(v->schema, t, mk);
     else if (bytes_equal_str(t->keyspace, "system") && bytes_equal_str(t->name, "local"))
         make_local(n, v, t, mk);
     else if (bytes_equal_str(t->keyspace, "system") &&
@@ -827,6 +811,7 @@ static bool admin(struct part *p, struct message_admin *m)
     switch (m->call) {
     case ADMIN_TABLE_NUMBERS: admin_table_numbers(s, m); return true;
     case ADMIN_ESTIMATES: admin_estimates(s, m); return true;
+    case ADMIN_BUILT_INDEXES: admin_built_indexes(s, m); return true;
     case ADMIN_CLIENT_ROWS: admin_client_rows(s, m); return true;
     case ADMIN_QUERIES: admin_queries(s, m); return true;
     case ADMIN_LOST_WRITES: admin_lost_writes(s, m); return true;

@@ -93,6 +93,7 @@ void vtables_add(struct shard *s, const struct asked_table *tables, size_t count
 void vtables_add_tables(struct shard *s);
 void vtables_add_node(struct shard *s);
 /* What a shard answers to those who make them. */
-admin_function admin_table_numbers, admin_estimates, admin_queries, admin_lost_writes;
+admin_function admin_table_numbers, admin_estimates, admin_built_indexes, admin_queries,
+    admin_lost_writes;
 
 #endif

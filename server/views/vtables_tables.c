@@ -8,6 +8,7 @@
 #include "storage/sample.h"
 
 #include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* The argument "what" of ADMIN_TABLE_NUMBERS: an enum table_latency, or one of these. */
@@ -450,6 +451,54 @@ static void make_estimates(struct maker *mk, const struct table *t, const struct
     arena_free(&arena);
 }
 
+/* --- system."IndexInfo" ----------------------------------------------------------------------- */
+
+/* A name may be used again by another index, but a slot is not. */
+static const char *key_of_index(const struct index *x, char key[16])
+{
+    snprintf(key, 16, "%u", x->slot);
+    return key;
+}
+
+/* → {slot: true}, for each index that is built in this shard */
+void admin_built_indexes(struct shard *s, struct message_admin *m)
+{
+    const struct table *t;
+    char key[16];
+    m->result = json_object();
+    for (size_t i = 0; (t = schema_next_table(s->host.schema, NULL, &i));)
+        for (size_t k = 0; k < t->indexes_count; k++)
+            if (store_index_is_built(s->store, t, t->indexes[k].slot))
+                json_object_set_new(m->result, key_of_index(&t->indexes[k], key), json_true());
+    message_reply(&s->out, &m->head, OK);
+}
+
+static bool is_built_in_all(const struct index *x, const json_t *answers)
+{
+    char key[16];
+    for (size_t i = 0; i < json_array_size(answers); i++)
+        if (json_object_get(json_array_get(answers, i), key_of_index(x, key)) == NULL)
+            return false;
+    return true;
+}
+
+/* What Cassandra calls table_name is the keyspace. */
+static void make_index_info(struct maker *mk, const struct table *t, const struct view *v,
+                            const json_t *answers)
+{
+    const struct table *base;
+    for (size_t i = 0; (base = schema_next_table(v->schema, NULL, &i));)
+        for (size_t k = 0; k < base->indexes_count; k++) {
+            if (!is_built_in_all(&base->indexes[k], answers))
+                continue;
+            struct made_row r = row_new(t, &mk->arena);
+            set(&r, "table_name", base->keyspace);
+            set(&r, "index_name", base->indexes[k].name);
+            set(&r, "value", bytes_str(""));
+            vtables_put_row(mk, t, r.values);
+        }
+}
+
 #define NUMBERS(table, number)                                                      \
     {                                                                               \
         .name = table, .call = ADMIN_TABLE_NUMBERS, .all = true, .of_tables = true, \
@@ -462,6 +511,7 @@ static void make_estimates(struct maker *mk, const struct table *t, const struct
     }
 
 static const struct asked_table tables[] = {
+    {"IndexInfo", ADMIN_BUILT_INDEXES, .all = true, .keyspace = "system", .make = make_index_info},
     ESTIMATES("size_estimates"),
     ESTIMATES("table_estimates"),
     NUMBERS("local_read_latency", TABLE_READ),

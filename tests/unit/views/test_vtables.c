@@ -212,6 +212,38 @@ static void test_members_change(void **state)
     assert_int_equal(table.rows_count, 0);
 }
 
+static uint32_t built_indexes(void)
+{
+    ask("SELECT * FROM system.\"IndexInfo\" WHERE table_name = 'k'");
+    return table.rows_count;
+}
+
+// One shard has the only row, which is in its memtable at first and in its data file later.
+static void test_an_index_is_listed_once_all_shards_have_built_it(void **state)
+{
+    (void)state;
+    static const char *const creates[] = {"CREATE INDEX i ON k.t (c)",
+                                          "CREATE INDEX i ON k.t (c) USING 'sai'",
+                                          "CREATE INDEX i ON k.t (v) USING 'sai'"};
+    ask("CREATE KEYSPACE k WITH replication = "
+        "{'class': 'SimpleStrategy', 'replication_factor': 1}");
+    ask("CREATE TABLE k.t (a int PRIMARY KEY, b int, c int, v vector<float, 2>)");
+    ask("CREATE INDEX early ON k.t (b)");
+    assert_int_equal(built_indexes(), 1);
+    ask("INSERT INTO k.t (a, b, c, v) VALUES (1, 2, 3, [4, 5])");
+    for (size_t i = 0; i < sizeof creates / sizeof *creates; i++) {
+        w.jobs_stuck = true;
+        ask(creates[i]);
+        assert_int_equal(built_indexes(), 1);
+        assert_non_null(find("index_name", bytes_str("early")));
+        w.jobs_stuck = false;
+        for (int second = 0; second < 10; second++)
+            world_advance(&w, 1000000);
+        assert_int_equal(built_indexes(), 2);
+        ask("DROP INDEX k.i");
+    }
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -222,6 +254,7 @@ int main(void)
         T(test_peers_v2),
         T(test_members_not_heard_of_are_left_out),
         T(test_members_change),
+        T(test_an_index_is_listed_once_all_shards_have_built_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
