@@ -445,9 +445,10 @@ class Runner:
 
 def comparable(text):
     """Without the lines that are only for the reader, the warning that a function will not run,
-    and Cassandra 6's against preparing a transaction."""
+    that of a short TTL, and Cassandra 6's against preparing a transaction."""
+    left_out = 'but calls of it fail', 'Expired values keep their whole size', 'should be avoided'
     return '\n'.join(x for x in text.split('\n') if not x.startswith('# ') and not (
-        x.startswith('warning: ') and ('but calls of it fail' in x or 'should be avoided' in x)))
+        x.startswith('warning: ') and any(part in x for part in left_out)))
 
 
 def read_out(path):

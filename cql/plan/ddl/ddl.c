@@ -298,6 +298,42 @@ static void warn_of_boolean_cdc(struct ddl *d, const struct ast_properties *with
                                 "a log of the table's changes"));
 }
 
+static bool sets_expiry(const struct ast_properties *with)
+{
+    for (size_t i = 0; i < with->items_count; i++) {
+        struct bytes name = with->items[i].name.text;
+        if (bytes_equal_str(name, "default_time_to_live") ||
+            bytes_equal_str(name, "gc_grace_seconds") || bytes_equal_str(name, "tombstone_gc"))
+            return true;
+    }
+    return false;
+}
+
+/* Cassandra's compaction reduces expired values to tombstones. Here they stay whole until they are
+ * purged, because the Merkle trees hash them. */
+static void warn_of_short_ttl(struct ddl *d, const struct ast_properties *with)
+{
+    enum { GRACE_IN_TTLS_MIN = 3 };
+    const struct schema_event *e = &d->change->event;
+    const struct table *t = schema_table(d->change->schema, e->keyspace, e->name);
+    if (d->env->warnings == NULL || t == NULL || !sets_expiry(with))
+        return;
+    long long ttl_s = t->options.default_time_to_live, grace_s = t->options.gc_grace_seconds;
+    enum tombstone_gc_mode mode = t->options.tombstone_gc.mode;
+    if (ttl_s == 0 || grace_s < GRACE_IN_TTLS_MIN * ttl_s ||
+        (mode != TOMBSTONE_GC_REPAIR && mode != TOMBSTONE_GC_TIMEOUT))
+        return;
+    value_put(d->env->warnings,
+              arena_printf(d->arena,
+                           "Expired values keep their whole size for gc_grace_seconds (%lld). With "
+                           "default_time_to_live = %lld and steady inserts, %.*s.%.*s will need at "
+                           "least %lld times the disk space of its live data. Lower "
+                           "gc_grace_seconds, or set tombstone_gc = {'mode': 'immediate'} if its "
+                           "data only expires and is never deleted",
+                           grace_s, ttl_s, BYTES_FMT(t->keyspace), BYTES_FMT(t->name),
+                           1 + grace_s / ttl_s));
+}
+
 err_t plan_ddl(const struct ast_statement *st, const struct schema *schema, struct bytes keyspace,
                const struct schema_env *env, struct arena *arena, struct schema_change *change,
                struct fail *fail)
@@ -308,9 +344,12 @@ err_t plan_ddl(const struct ast_statement *st, const struct schema *schema, stru
     TRY(run_statement(d, st));
     if (change->schema == NULL || change->event.target != SCHEMA_TARGET_TABLE)
         return OK;
-    if (st->kind == AST_CREATE_TABLE || st->kind == AST_ALTER_TABLE)
-        warn_of_boolean_cdc(&d, st->kind == AST_CREATE_TABLE ? &st->create_table.with
-                                                             : &st->alter_table.with);
+    if (st->kind == AST_CREATE_TABLE || st->kind == AST_ALTER_TABLE) {
+        const struct ast_properties *with =
+            st->kind == AST_CREATE_TABLE ? &st->create_table.with : &st->alter_table.with;
+        warn_of_boolean_cdc(&d, with);
+        warn_of_short_ttl(&d, with);
+    }
     if (!(change->schema->marks & SCHEMA_HAS_CHANGES) && !(schema->marks & SCHEMA_HAS_CHANGES))
         return OK;
     err_t err = cdc_follow_tables(schema, change->schema, &logs, fail);

@@ -158,6 +158,13 @@ static unsigned check_described(struct fixture *f, const char *keyspace, const c
     return !found;
 }
 
+/* Cassandra has no such warning. */
+#define OUR_TTL_WARNING(table, ttl, grace, times)                                              \
+    "\nWARN Expired values keep their whole size for gc_grace_seconds (" #grace "). With "     \
+    "default_time_to_live = " #ttl " and steady inserts, " table " will need at least " #times \
+    " times the disk space of its live data. Lower gc_grace_seconds, or set tombstone_gc = "   \
+    "{'mode': 'immediate'} if its data only expires and is never deleted"
+
 static void test_as_cassandra_answers(void **state)
 {
     struct fixture *f = *state;
@@ -186,6 +193,17 @@ static void test_our_own_answers(void **state)
          "CHANGE CREATED TABLE o t"},
         {"CREATE TABLE o.u (k int PRIMARY KEY) WITH id = 6ab09bec-e68e-48d9-a5f8-97e6fb4c9b47",
          "ERR 2300 Invalid table id: it is that of o.t"},
+        {"CREATE TABLE o.e (k int PRIMARY KEY) WITH default_time_to_live = 86400",
+         "CHANGE CREATED TABLE o e" OUR_TTL_WARNING("o.e", 86400, 864000, 11)},
+        {"ALTER TABLE o.e ADD v int", "CHANGE UPDATED TABLE o e"},
+        {"ALTER TABLE o.e WITH comment = 'x'", "CHANGE UPDATED TABLE o e"},
+        {"ALTER TABLE o.e WITH gc_grace_seconds = 259199", "CHANGE UPDATED TABLE o e"},
+        {"ALTER TABLE o.e WITH gc_grace_seconds = 259200",
+         "CHANGE UPDATED TABLE o e" OUR_TTL_WARNING("o.e", 86400, 259200, 4)},
+        {"ALTER TABLE o.e WITH tombstone_gc = {'mode': 'immediate'}", "CHANGE UPDATED TABLE o e"},
+        {"ALTER TABLE o.e WITH tombstone_gc = {'mode': 'timeout'}",
+         "CHANGE UPDATED TABLE o e" OUR_TTL_WARNING("o.e", 86400, 259200, 4)},
+        {"ALTER TABLE o.e WITH default_time_to_live = 0", "CHANGE UPDATED TABLE o e"},
         {"ALTER TABLE o.t WITH read_repair = 'x'",
          "ERR 2300 Invalid value x for option 'read_repair': only 'BLOCKING' and 'NONE' are "
          "allowed"},
