@@ -12,7 +12,7 @@ enum { WALK_S = 5 * 24 * 3600 };
 enum { WALK_SLACK = 120 };
 /* The usual budget of a step, and what a walk covers with it (storage/jobs/purge.c). The scrub
  * reads 4 MiB in a step, whatever its budget, and may read a page twice. */
-enum { STEP_BUDGET_US = 4000, STEP_ENTRIES = 250, STEP_FILE_BYTES = 2 << 20 };
+enum { STEP_BUDGET_US = 4000, STEP_ENTRIES = 200, STEP_FILE_BYTES = 2 << 20 };
 /* This makes a step as long as one of a flush. */
 enum { STEP_SCALE_MAX = 8 };
 /* A single step is too short to tell whether a shard has clients. */

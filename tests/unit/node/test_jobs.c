@@ -397,7 +397,7 @@ static void a_walk_is_paced_by_its_size(void **state)
     client_query(&c, "CREATE KEYSPACE k WITH replication = "
                      "{'class': 'SimpleStrategy', 'replication_factor': 1}");
     client_query(&c, "CREATE TABLE k.t (a int PRIMARY KEY)");
-    for (int row = 0; row < WORLD_SHARDS * 15000; row++) {
+    for (int row = 0; row < WORLD_SHARDS * 10000; row++) {
         snprintf(text, sizeof text, "INSERT INTO k.t (a) VALUES (%d)", row);
         client_query(&c, text);
     }
