@@ -222,9 +222,9 @@ static uint32_t built_indexes(void)
 static void test_an_index_is_listed_once_all_shards_have_built_it(void **state)
 {
     (void)state;
-    static const char *const creates[] = {"CREATE INDEX i ON k.t (c)",
+    static const char *const creates[] = {"CREATE INDEX i ON k.t (v) USING 'sai'",
                                           "CREATE INDEX i ON k.t (c) USING 'sai'",
-                                          "CREATE INDEX i ON k.t (v) USING 'sai'"};
+                                          "CREATE INDEX i ON k.t (c)"};
     ask("CREATE KEYSPACE k WITH replication = "
         "{'class': 'SimpleStrategy', 'replication_factor': 1}");
     ask("CREATE TABLE k.t (a int PRIMARY KEY, b int, c int, v vector<float, 2>)");
