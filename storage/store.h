@@ -338,9 +338,17 @@ struct purge_progress {
 };
 enum { PURGE_PARTS = 256 };
 struct purge_progress store_purge_progress(const struct store *s);
+/* What a whole walk goes over: the level's rows and tombstones, and the file that it scrubs. */
+struct walk_size {
+    uint64_t entries, file_bytes;
+};
+/* The cost is O(tables). */
+struct walk_size store_walk_size(const struct store *s);
 /* True if some rows lack their entries in an index. The walk builds these first, and searches in
  * the index read all rows until then. */
 bool store_builds_indexes(const struct store *s);
+/* True if the table has an index of that slot, and every row has its entries. */
+bool store_index_is_built(const struct store *s, const struct table *t, uint32_t slot);
 /* Has the walk's next steps drop what the level has of an index, or of a view's entries, and make
  * it anew. Searches read all rows until then. */
 void store_rebuild_index(struct store *s, uint32_t slot);

@@ -1,6 +1,8 @@
 /* What a store counts, of itself and of each table. */
 #include "storage/store_priv.h"
 
+#include "storage/index/find.h"
+
 #include <stdlib.h>
 
 struct table_counter *table_counter_new(struct table_counters *c, uint32_t slot)
@@ -114,6 +116,23 @@ void store_stats(const struct store *s, struct store_stats *out)
         .room = store_room(s),
         .runs = store_run_stats(s, NULL),
     };
+}
+
+struct walk_size store_walk_size(const struct store *s)
+{
+    struct walk_size size = {.file_bytes = kv_bytes(s->env)};
+    for (uint32_t i = 0; i < s->tables.cap; i++) {
+        const struct level_table *l = s->tables.by_slot[i];
+        const struct table *t = record_table(s->schema, l);
+        if (t && t->base == NULL)
+            size.entries += l->rows + l->statics + l->deletions + l->ranges;
+    }
+    return size;
+}
+
+bool store_index_is_built(const struct store *s, const struct table *t, uint32_t slot)
+{
+    return find_index(s, t, slot) != NULL;
 }
 
 uint64_t store_tombstones_read(const struct store *s)
