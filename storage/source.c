@@ -1,6 +1,7 @@
 #include "storage/source.h"
 
 #include "storage/index/entries.h"
+#include "storage/level/level_filter.h"
 
 #define NOTHING bytes_of("", 0)
 
@@ -75,16 +76,29 @@ static err_t arrived(struct source *s, err_t err)
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
+/* Sets s->in to false if the Bloom filter of the run or the level excludes what the command reads of
+ * a partition. An index has only one partition, so its filters go by terms. */
+static err_t ask_filter(struct source *s, struct token token)
+{
+    uint8_t stored[sizeof token];
+    struct bytes key = bytes_of(stored, sizeof stored);
+    token_store(token, stored);
+    if (s->cmd->table->base)
+        token = token_of_key(key = entries_term_of_read(s->cmd));
+    if (s->run)
+        return run_reader_may_have(s->run, token, &s->in);
+    s->in = key.n == 0 || level_filter_may_have(s->level, key, token);
+    return OK;
+}
+
 err_t source_find(struct source *s, struct token token, struct bytes pk)
 {
     if (s->memtable) {
         s->in = memtable_find(s->memtable, s->cmd->table->slot, token, pk, &s->mem);
         return OK;
     }
-    if (__builtin_expect(s->run != NULL, 0)) {
-        struct token key;
-        bool has_term = s->cmd->table->base && entries_filter_key_of_read(s->cmd, &key);
-        TRY(run_reader_may_have(s->run, has_term ? key : token, &s->in));
+    if (__builtin_expect(s->run || s->level->uses_filter, 0)) {
+        TRY(ask_filter(s, token));
         if (!s->in)
             return OK;
         s->was_searched = true;

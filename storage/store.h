@@ -332,7 +332,12 @@ void store_purge_rewind(struct store *s);
 struct purge_progress {
     /* Of the store's schema; NULL: the walk is at no table. */
     const struct table *table;
-    enum walk_activity { WALK_PURGES, WALK_REPACKS, WALK_BUILDS_INDEX } activity;
+    enum walk_activity {
+        WALK_PURGES,
+        WALK_REPACKS,
+        WALK_BUILDS_INDEX,
+        WALK_BUILDS_FILTER
+    } activity;
     /* How many of the PURGE_PARTS parts of the token range are done. */
     uint8_t parts;
 };
@@ -368,6 +373,8 @@ uint64_t store_count_rows(const struct store *s, const struct table *t);
 void store_allow_blocks(struct store *s);
 /* Likewise lets it store the large values of cells apart from their rows. */
 void store_allow_extents(struct store *s);
+/* Likewise lets it give large tables a Bloom filter (level/level_filter.h). */
+void store_allow_filters(struct store *s);
 /* True if a walk is to begin now, and not to pause: an index is to be built, rows are to be packed
  * in another way, damage was met, or a third of what is stored can be purged. Where only the
  * memtable keeps that from being purged, it makes store_flush_wanted() true instead. */

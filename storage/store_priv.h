@@ -83,8 +83,10 @@ struct store {
     /* Rows that reads have passed since the last freeze as a deletion in memory covers them. */
     uint64_t covered_read;
 
-    /* Atomic: true if blocks are written, and so may be met; and the same for extents. */
-    bool has_blocks, has_extents;
+    /* Atomic: true if blocks are written, and so may be met; and the same for extents and for new filters. */
+    bool has_blocks, has_extents, has_filters;
+    /* True if the file is larger than its share of the page cache. Only then do filters pay. */
+    bool exceeds_cache;
     /* A sum that changes with each new hole, and is 0 without any; and when it was seen to. */
     uint64_t holes_mark;
     bool holes_changed;

@@ -62,14 +62,16 @@ err_t store_level_view(struct store *s, const struct table *t, struct level_view
     struct kv_cursor **cursor = cursor_of(s, stored->kv_slot);
     if (*cursor == NULL)
         TRY(kv_cursor_new(s->reader, stored->kv_slot, cursor));
-    *out = (struct level_view){.table = stored,
-                               .map = {.txn = s->reader,
-                                       .slot = stored->kv_slot,
-                                       .kv = *cursor,
-                                       .state = &stored->blocks,
-                                       .memory = s->memory,
-                                       .has_blocks = s->has_blocks},
-                               .hash_seed = s->hash_seed};
+    *out =
+        (struct level_view){.table = stored,
+                            .map = {.txn = s->reader,
+                                    .slot = stored->kv_slot,
+                                    .kv = *cursor,
+                                    .state = &stored->blocks,
+                                    .memory = s->memory,
+                                    .has_blocks = s->has_blocks},
+                            .hash_seed = s->hash_seed,
+                            .uses_filter = s->exceeds_cache && stored->filter.state != FILTER_NONE};
     return OK;
 }
 

@@ -30,7 +30,8 @@ target_link_libraries(test_shard_cold_reads PRIVATE paxos)
 helenus_tests(tests/unit/nodetool test_nodetool unit nodetool_lib)
 helenus_tests(tests/model test_model model storage plan coord)
 foreach(function entries_merge entries_put entries_filter_key index_build_advance index_flush_begin
-        index_scan_some run_flush_list store_holds store_indexes_load store_runs_for_read)
+        index_scan_some level_filter_finish run_flush_list store_holds store_indexes_load
+        store_runs_for_read)
     target_link_options(test_model_model_index_jobs PRIVATE -Wl,--wrap=${function})
 endforeach()
 helenus_tests(tests/fault test_fault fault storage plan)

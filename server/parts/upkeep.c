@@ -194,7 +194,8 @@ static json_t *progress_of_walk(const struct shard *s, struct arena *a)
         arena_printf(a, "%.*s.%.*s", BYTES_FMT(p.table->keyspace), BYTES_FMT(p.table->name));
     static const char *const kinds[] = {[WALK_PURGES] = "Purge",
                                         [WALK_REPACKS] = "Repack",
-                                        [WALK_BUILDS_INDEX] = "Secondary index build"};
+                                        [WALK_BUILDS_INDEX] = "Secondary index build",
+                                        [WALK_BUILDS_FILTER] = "Bloom filter build"};
     return progress(kinds[p.activity], arena_cstr(a, name), p.parts, PURGE_PARTS, "ranges");
 }
 
@@ -220,7 +221,7 @@ static json_t *progress_of_own(const struct upkeep *u, struct arena *a)
 }
 
 /* What is under way: [{"kind": "Purge", "Repack", "Compaction", "Sweep", "Snapshot", "Verify",
- * "Scrub", "Restore" or "Secondary index build", "table": "keyspace.table" or "", "completed", "total": 0 when unknown,
+ * "Scrub", "Restore", "Bloom filter build" or "Secondary index build", "table": "keyspace.table" or "", "completed", "total": 0 when unknown,
  * "unit", "of_runs": true if it merges runs}] */
 static void admin_upkeep(const struct upkeep *u, struct message_admin *m)
 {

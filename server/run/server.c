@@ -128,6 +128,7 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
     size_t runs_from = (sparse_bytes < cache_bytes ? sparse_bytes : cache_bytes) / count;
     s->run_policy = run_policy_default(
         s->config->runs_from_bytes < 0 ? runs_from : (size_t)s->config->runs_from_bytes);
+    s->run_policy.cached_bytes_max = cache_bytes / count;
     s->run_policy.maps_max = machine_maps_max();
     s->run_policy.sweeps_max = s->config->merge_threads;
     s->memtables = memtable_pool_new(s->config->memtable_bytes, count);

@@ -175,13 +175,11 @@ struct token entries_filter_key(const struct index *x, struct bytes entry)
     return token_of_key(bytes_of(entry.p, term_bytes(x->entries->base, x, entry)));
 }
 
-bool entries_filter_key_of_read(const struct read_command *cmd, struct token *out)
+struct bytes entries_term_of_read(const struct read_command *cmd)
 {
-    const struct index *x = index_of_entries(cmd->table);
     if (cmd->slices_count == 0)
-        return false;
+        return BYTES_NULL;
     struct bytes term = cmd->slices[0].lower;
-    term.n = term_bytes(cmd->table->base, x, term);
-    *out = token_of_key(term);
-    return term.n && bytes_starts_with(cmd->slices[cmd->slices_count - 1].upper, term);
+    term.n = term_bytes(cmd->table->base, index_of_entries(cmd->table), term);
+    return bytes_starts_with(cmd->slices[cmd->slices_count - 1].upper, term) ? term : BYTES_NULL;
 }

@@ -42,7 +42,7 @@ err_t entries_purge(struct level_writer *w, int64_t stamp, struct buf *from, uin
 
 /* Returns the key of an entry in a Bloom filter: a hash of its term, or of a view's partition. */
 struct token entries_filter_key(const struct index *x, struct bytes entry);
-/* True if all entries that a command can read have the same such key, which *out is set to. */
-bool entries_filter_key_of_read(const struct read_command *cmd, struct token *out);
+/* Returns the term of all entries that a command can read. It is empty if they may have several. */
+struct bytes entries_term_of_read(const struct read_command *cmd);
 
 #endif

@@ -3,9 +3,12 @@
 
 #include "storage/jobs/flush_priv.h"
 #include "storage/jobs/purge_state.h"
+#include "storage/level/level_filter.h"
 
 /* So often at most a dictionary goes by its age. */
 enum { RENEW_S_MIN = 24 * 3600 };
+/* The build of a filter only reads, so its step covers so many times more. */
+enum { FILTER_SCALE = 4 };
 
 /* --- The job's side --------------------------------------------------------------------------- */
 
@@ -56,10 +59,12 @@ static err_t do_table(const struct store *s, const struct table *table, struct k
 {
     struct level_writer w = {0};
     struct level_setup setup = store_setup(s, table);
+    bool is_for_filter = chore == KEEP_UP && !map_state_wants_upkeep(&t->blocks, setup.packing);
     TRY(kv_slot_create(txn, t->kv_slot));
     err_t err = level_writer_begin(&w, txn, t, &setup);
     if (err == OK)
-        err = do_chore(&w.view.map, chore, damage, now_s, bytes_max);
+        err = is_for_filter ? level_filter_build(&w, FILTER_SCALE * bytes_max)
+                            : do_chore(&w.view.map, chore, damage, now_s, bytes_max);
     TRY(level_writer_end(&w, err));
     return level_table_put(txn, t);
 }
@@ -102,7 +107,10 @@ bool chores_purged(struct level_table *t, const struct table *table, enum store_
     s->renews |= renews;
     s->repacks |= repacks;
     s->repacked = repacks ? 0 : s->repacked;
-    return renews || repacks;
+    /* The bounds of a filter's pieces are keys, which may have been purged. */
+    bool refilters = renewal == RENEW_BLOCKS && t->filter.state != FILTER_NONE;
+    t->filter.state = refilters ? FILTER_OUTDATED : t->filter.state;
+    return renews || repacks || refilters;
 }
 
 /* --- The shard's side ------------------------------------------------------------------------- */

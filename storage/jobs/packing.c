@@ -3,6 +3,7 @@
 #include "cql/schema/compression.h"
 #include "storage/jobs/flush_priv.h"
 #include "storage/jobs/purge_state.h"
+#include "storage/level/level_filter.h"
 #include "storage/sample.h"
 
 struct level_setup store_setup(const struct store *s, const struct table *t)
@@ -12,7 +13,8 @@ struct level_setup store_setup(const struct store *s, const struct table *t)
     struct level_setup setup = {.hash_seed = s->hash_seed,
                                 .has_blocks = __atomic_load_n(&s->has_blocks, __ATOMIC_RELAXED),
                                 .has_extents = __atomic_load_n(&s->has_extents, __ATOMIC_RELAXED),
-                                .piece_bytes = s->options.piece_bytes};
+                                .piece_bytes = s->options.piece_bytes,
+                                .index = t->base ? index_of_entries(t) : NULL};
     struct table_compression c = compression_of(t);
     if (setup.has_blocks)
         setup.packing =
@@ -26,10 +28,20 @@ const struct table *record_table(const struct schema *schema, const struct level
     return table && table->incarnation == t->incarnation ? table : NULL;
 }
 
+static bool wants_filter(const struct store *s, const struct level_table *t,
+                         const struct table *table)
+{
+    if (t->filter.state != FILTER_NONE)
+        return level_filter_is_due(&t->filter);
+    return __atomic_load_n(&s->has_filters, __ATOMIC_RELAXED) && !table_is_local(table) &&
+           t->blocks.block_bytes > s->options.runs->filter_bytes_min;
+}
+
 bool store_wants_upkeep(const struct store *s, const struct level_table *t,
                         const struct table *table)
 {
-    return table && map_state_wants_upkeep(&t->blocks, store_setup(s, table).packing);
+    return table && (map_state_wants_upkeep(&t->blocks, store_setup(s, table).packing) ||
+                     wants_filter(s, t, table));
 }
 
 void store_upkeep_look(struct store *s)
@@ -37,6 +49,7 @@ void store_upkeep_look(struct store *s)
     uint64_t damages = 0;
     s->purge->needs_upkeep = false;
     s->purge->stored_bytes = 0;
+    s->exceeds_cache = s->options.runs && kv_bytes(s->env) > s->options.runs->cached_bytes_max;
     for (uint32_t i = 0; i < s->tables.cap; i++) {
         const struct level_table *t = s->tables.by_slot[i];
         const struct table *table = record_table(s->schema, t);
@@ -69,6 +82,14 @@ void store_allow_blocks(struct store *s)
 void store_allow_extents(struct store *s)
 {
     __atomic_store_n(&s->has_extents, true, __ATOMIC_RELAXED);
+}
+
+void store_allow_filters(struct store *s)
+{
+    if (s->has_filters || s->options.runs == NULL)
+        return;
+    __atomic_store_n(&s->has_filters, true, __ATOMIC_RELAXED);
+    store_upkeep_look(s);
 }
 
 void store_renew(struct store *s, enum store_renewal renewal)

@@ -9,6 +9,9 @@
  * letter and what else tells it apart. */
 #define MAP_FIRST_KEY bytes_of("\0\0\0\0\0\0\0\0\0\0\1", 11)
 enum { OWN_KEY_AT = 11, OWN_KEY_BYTES = OWN_KEY_AT + 6 };
+err_t map_own_get(const struct entry_map *m, struct bytes key, struct bytes *payload) MUST_USE;
+/* A null payload deletes. What the writer had in hand may have moved. */
+err_t map_own_put(const struct entry_map *m, struct bytes key, struct bytes payload) MUST_USE;
 
 /* The entries between two bounds, unpacked. */
 struct piece {

@@ -28,15 +28,14 @@ static struct bytes own_key(uint8_t key[OWN_KEY_BYTES], char letter, uint32_t id
     return bytes_of(key, OWN_KEY_BYTES);
 }
 
-static err_t own_get(const struct entry_map *m, struct bytes key, struct bytes *payload)
+err_t map_own_get(const struct entry_map *m, struct bytes key, struct bytes *payload)
 {
     struct bytes value;
     TRY(kv_get(m->txn, m->slot, key, &value));
     return value_decode(key, value, payload);
 }
 
-/* A null payload deletes. What the writer had in hand may have moved. */
-static err_t own_put(const struct entry_map *m, struct bytes key, struct bytes payload)
+err_t map_own_put(const struct entry_map *m, struct bytes key, struct bytes payload)
 {
     struct buf value = {0};
     ensure(m->memory->open.count == 0 || m->memory->is_finished);
@@ -54,7 +53,7 @@ static err_t dictionary_put(const struct entry_map *m, uint32_t id, struct bytes
 {
     uint8_t key[OWN_KEY_BYTES];
     for (uint8_t copy = 0; copy < COPIES; copy++)
-        TRY(own_put(m, own_key(key, 'd', id, copy), content));
+        TRY(map_own_put(m, own_key(key, 'd', id, copy), content));
     return OK;
 }
 
@@ -62,7 +61,7 @@ static err_t dictionary_get(const struct entry_map *m, uint32_t id, struct bytes
 {
     uint8_t key[OWN_KEY_BYTES];
     for (uint8_t copy = 0; copy < COPIES; copy++) {
-        err_t err = own_get(m, own_key(key, 'd', id, copy), content);
+        err_t err = map_own_get(m, own_key(key, 'd', id, copy), content);
         if (err != ERR_CORRUPT && err != ERR_NOT_FOUND)
             return err;
     }
@@ -212,7 +211,7 @@ static bool wants_training(const struct map_state *s)
 static err_t place_put(const struct entry_map *m, struct bytes place)
 {
     uint8_t key[OWN_KEY_BYTES];
-    return own_put(m, own_key(key, 'p', 0, 0), place);
+    return map_own_put(m, own_key(key, 'p', 0, 0), place);
 }
 
 err_t entry_map_repack(const struct entry_map *m)
@@ -292,7 +291,7 @@ static err_t repack_some(const struct entry_map *m, size_t bytes_max)
     struct map_state *s = m->memory->state;
     uint8_t key[OWN_KEY_BYTES];
     struct bytes place;
-    err_t err = own_get(m, own_key(key, 'p', 0, 0), &place);
+    err_t err = map_own_get(m, own_key(key, 'p', 0, 0), &place);
     if (err == ERR_NOT_FOUND || err == ERR_CORRUPT || (err == OK && place.n > KV_KEY_MAX))
         place = bytes_str("");
     else

@@ -64,6 +64,16 @@ static inline bool level_ck_is_long(const struct level_prefix *p, struct bytes c
     return ck.n > level_ck_inline_max(p);
 }
 
+/* The state of a table's Bloom filter (level_filter.h). */
+struct level_filter {
+    /* An outdated filter is valid, but is to be built again. */
+    enum filter_state { FILTER_NONE, FILTER_BUILT, FILTER_BUILDING, FILTER_OUTDATED } state;
+    /* Of a build: the first byte of its last key. */
+    uint32_t progress;
+    /* How many keys the last build has found, and how many were added since it began. */
+    uint64_t keys, added_keys;
+};
+
 /* What the level knows of one table: its record in the meta slot. The counts let a read skip what
  * cannot be there. */
 struct level_table {
@@ -79,6 +89,7 @@ struct level_table {
     /* How many leaves the tree has, from the first one on; the others are not counted yet. */
     uint32_t tree_leaves;
     struct map_state blocks;
+    struct level_filter filter;
 };
 
 /* Where entries are read. */
@@ -86,6 +97,8 @@ struct level_view {
     const struct level_table *table;
     struct entry_map map;
     uint64_t hash_seed;
+    /* True if reads of single keys ask the table's filter first. */
+    bool uses_filter;
 };
 
 /* --- One partition --- */
@@ -223,6 +236,10 @@ struct level_writer {
     uint64_t puts, put_bytes;
     /* Told of every change by who makes it (merge.c); NULL: none. */
     struct hash_tree_writer *tree;
+    /* For the filter: see level_setup.index; and the keys that it is to get, each behind its length. */
+    const struct index *index;
+    struct buf filter_keys;
+    size_t last_key_n;
 };
 /* How a shard writes a table. */
 struct level_setup {
@@ -232,6 +249,8 @@ struct level_setup {
     /* PACK_NONE: as the table was written so far. */
     struct packing packing;
     size_t piece_bytes;
+    /* NULL, or the index whose entries the table has. */
+    const struct index *index;
 };
 /* *w is zeroed. level_writer_end() follows in any case. */
 err_t level_writer_begin(struct level_writer *w, struct kv_txn *txn, struct level_table *t,
@@ -310,7 +329,8 @@ enum {
     LEVEL_FORMAT_RUNS,
     LEVEL_FORMAT_EXTENTS,
     LEVEL_FORMAT_INDEX_RUNS,
-    LEVEL_FORMAT_NEWEST = LEVEL_FORMAT_INDEX_RUNS
+    LEVEL_FORMAT_FILTERS,
+    LEVEL_FORMAT_NEWEST = LEVEL_FORMAT_FILTERS
 };
 /* Sets the version to `to`, if it is between least and most. */
 err_t level_format_change(struct kv_txn *t, uint32_t least, uint32_t most, uint32_t to) MUST_USE;

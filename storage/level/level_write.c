@@ -1,18 +1,20 @@
 /* Writing the level: entries one by one, whole spans of tokens, and the records of the meta
  * slot. */
 #include "storage/level/leaves.h"
+#include "storage/level/level_filter.h"
 #include "storage/level/level_priv.h"
 
 #include <stdlib.h>
 
 /* Versions of a table's record: each has more behind what the one before has. */
-enum { RECORD_FIRST = 1, RECORD_WITH_TREE, RECORD_WITH_BLOCKS };
+enum { RECORD_FIRST = 1, RECORD_WITH_TREE, RECORD_WITH_BLOCKS, RECORD_WITH_FILTER };
 enum { BLOCKS_REPACK = 1, BLOCKS_DELETED = 2, BLOCKS_RENEW = 4, BLOCKS_EXTENTS = 8 };
 
 err_t level_writer_begin(struct level_writer *w, struct kv_txn *txn, struct level_table *t,
                          const struct level_setup *setup)
 {
     w->table = t;
+    w->index = setup->index;
     w->packing = t->blocks.packing;
     w->view = (struct level_view){.table = t,
                                   .map = {.txn = txn,
@@ -28,6 +30,8 @@ err_t level_writer_end(struct level_writer *w, err_t err)
     uint64_t from;
     if (err == OK)
         err = entry_map_finish(&w->view.map);
+    if (err == OK)
+        err = level_filter_finish(w);
     /* What was lost cannot be taken out of the leaves' sums: they are made anew. */
     if (err == OK && entry_map_made_holes(&w->view.map, &from)) {
         if (tree_leaf(level_token(from)) < w->table->tree_leaves)
@@ -38,6 +42,7 @@ err_t level_writer_end(struct level_writer *w, err_t err)
         w->puts += memcmp(&w->packing, &w->table->blocks.packing, sizeof(struct packing)) != 0;
     entry_map_end(&w->view.map);
     buf_free(&w->chunk);
+    buf_free(&w->filter_keys);
     return err;
 }
 
@@ -56,6 +61,8 @@ err_t level_put(struct level_writer *w, const struct level_prefix *p, enum level
 {
     if (is_new)
         count(w->table, kind, 1);
+    if (w->table->filter.state != FILTER_NONE && (is_new || kind != LEVEL_ROW))
+        level_filter_note(w, p, ck);
     if (level_ck_is_long(p, ck))
         return level_chunk_put(w, p, kind, ck, payload);
     struct level_key key;
@@ -262,6 +269,23 @@ static void take_blocks(struct cur *c, struct map_state *s)
     c->bad |= s->packing.way == PACK_NONE || s->packing.way > PACK_ZSTD;
 }
 
+static void put_filter(const struct level_filter *f, struct buf *b)
+{
+    buf_u8(b, (uint8_t)f->state);
+    buf_u8(b, (uint8_t)f->progress);
+    buf_varint(b, f->keys);
+    buf_varint(b, f->added_keys);
+}
+
+static void take_filter(struct cur *c, struct level_filter *f)
+{
+    f->state = cur_u8(c);
+    f->progress = cur_u8(c);
+    f->keys = cur_varint(c);
+    f->added_keys = cur_varint(c);
+    c->bad |= f->state == FILTER_NONE || f->state > FILTER_OUTDATED;
+}
+
 err_t level_format_change(struct kv_txn *t, uint32_t least, uint32_t most, uint32_t to)
 {
     struct bytes found;
@@ -280,10 +304,14 @@ static err_t put_record(struct kv_txn *t, struct bytes key, const struct level_t
 {
     struct buf b = {0};
     bool has_blocks = table->blocks.packing.way != PACK_NONE;
+    bool has_filter = table->filter.state != FILTER_NONE; /* it has blocks then */
     if (has_blocks)
-        TRY(level_format_raise(t, table->blocks.has_extents ? LEVEL_FORMAT_EXTENTS
-                                                            : LEVEL_FORMAT_BLOCKS));
-    buf_u8(&b, has_blocks ? RECORD_WITH_BLOCKS : RECORD_WITH_TREE);
+        TRY(level_format_raise(t, has_filter                  ? LEVEL_FORMAT_FILTERS
+                                  : table->blocks.has_extents ? LEVEL_FORMAT_EXTENTS
+                                                              : LEVEL_FORMAT_BLOCKS));
+    buf_u8(&b, has_filter   ? RECORD_WITH_FILTER
+               : has_blocks ? RECORD_WITH_BLOCKS
+                            : RECORD_WITH_TREE);
     buf_be32(&b, table->kv_slot);
     buf_put(&b, table->id.b, 16);
     buf_be64(&b, table->incarnation);
@@ -296,6 +324,8 @@ static err_t put_record(struct kv_txn *t, struct bytes key, const struct level_t
     buf_be32(&b, table->tree_leaves);
     if (has_blocks)
         put_blocks(&table->blocks, &b);
+    if (has_filter)
+        put_filter(&table->filter, &b);
     err_t err = level_meta_put(t, key, buf_bytes(&b));
     buf_free(&b);
     return err;
@@ -350,8 +380,10 @@ err_t level_table_decode(struct bytes key, struct bytes value, struct level_tabl
     }
     if (version >= RECORD_WITH_BLOCKS)
         take_blocks(&c, &out->blocks);
+    if (version >= RECORD_WITH_FILTER)
+        take_filter(&c, &out->filter);
     return cur_ok(&c) && cur_at_end(&c) && version >= RECORD_FIRST &&
-                   version <= RECORD_WITH_BLOCKS && level_is_slot_of_table(out->kv_slot) &&
+                   version <= RECORD_WITH_FILTER && level_is_slot_of_table(out->kv_slot) &&
                    out->tree_leaves <= TREE_LEAVES
                ? OK
                : ERR_CORRUPT;

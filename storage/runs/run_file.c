@@ -1,7 +1,7 @@
 /* See run_file.h. */
 #include "storage/runs/run_file.h"
 
-#include "storage/runs/run_filter.h"
+#include "storage/level/bloom.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -86,8 +86,8 @@ err_t run_reader_may_have(const struct run_reader *r, struct token token, bool *
     *out = false;
     if (r->run->void_tokens.count && token_set_has(&r->run->void_tokens, token))
         return OK;
-    TRY(kv_reader_may_touch(r->view.map.txn, run_filter_line(r->filter, token)));
-    *out = run_filter_may_have(r->filter, r->run->first, token);
+    TRY(kv_reader_may_touch(r->view.map.txn, bloom_line(r->filter, token)));
+    *out = bloom_may_have(r->filter, r->run->first, token);
     return OK;
 }
 
@@ -97,9 +97,8 @@ bool run_excludes(const struct run *r, struct token token, bool leaves_cold)
 {
     const struct run_file *f = r->file;
     const struct kv_txn *txn = f->reader.view.map.txn;
-    return txn &&
-           (!leaves_cold || kv_reader_knows_warm(txn, run_filter_line(f->filter, token).p)) &&
-           !run_filter_may_have(f->filter, r->first, token);
+    return txn && (!leaves_cold || kv_reader_knows_warm(txn, bloom_line(f->filter, token).p)) &&
+           !bloom_may_have(f->filter, r->first, token);
 }
 
 /* Returns the tokens that a range read has left. They may be none. */

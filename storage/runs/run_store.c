@@ -10,6 +10,7 @@ struct run_policy run_policy_default(size_t shard_bytes_min)
 {
     return (struct run_policy){.shard_bytes_min = shard_bytes_min,
                                .table_bytes_min = 1 << 20,
+                               .filter_bytes_min = 8 << 20,
                                .dense_permille = 125,
                                .dense_block_bytes = 16 << 10,
                                .fan_in = 8,
@@ -222,7 +223,7 @@ err_t store_runs_for_read(struct store *s, const struct run_list *l, const struc
     bool has_one_key = !cmd->is_range && cmd->keys_count == 1;
     struct token token = has_one_key ? token_of_key(cmd->keys[0]) : TOKEN_MIN;
     if (cmd->table->base)
-        has_one_key = entries_filter_key_of_read(cmd, &token);
+        token = token_of_key(entries_term_of_read(cmd));
     *count = 0;
     if (l->lost.count && read_meets_tokens(cmd, pos, &l->lost))
         return ERR_CORRUPT;

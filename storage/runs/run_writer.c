@@ -2,7 +2,7 @@
 #include "storage/runs/run_writer.h"
 
 #include "storage/index/entries.h"
-#include "storage/runs/run_filter.h"
+#include "storage/level/bloom.h"
 #include "storage/store_priv.h"
 
 /* The map costs address space only. Long keys and half-empty blocks can take several times the
@@ -14,7 +14,7 @@ err_t run_writer_open(struct run_writer *w, const struct store *s, uint64_t byte
 {
     w->draft = run_file_new(w->run.first, w->run.last);
     w->run.content = (struct level_table){.kv_slot = RUN_KV_SLOT};
-    run_filter_begin(&w->filter, partitions);
+    bloom_begin(&w->filter, partitions);
     return kv_draft_open(s->runs.directory, w->draft->name, MAP_TIMES * bytes + MAP_BYTES_MIN,
                          RUN_KV_SLOT + 1, &w->draft->env);
 }
@@ -63,7 +63,7 @@ static void note_entries(struct run_writer *w, const struct memtable_partition *
     struct memtable_row row;
     memtable_rows_begin(p, slice_all.lower, slice_all.upper, false, &rows);
     for (; memtable_rows_next(&rows, &row); w->run.partitions++)
-        run_filter_add(&w->filter, entries_filter_key(x, row.ck));
+        bloom_add(&w->filter, entries_filter_key(x, row.ck));
 }
 
 static void note_partition(void *writer, const struct memtable_partition *p)
@@ -71,7 +71,7 @@ static void note_partition(void *writer, const struct memtable_partition *p)
     struct run_writer *w = writer;
     w->run.partitions += w->run.partitions == 0 || p->token.value != w->last_token.value;
     w->last_token = p->token;
-    run_filter_add(&w->filter, p->token);
+    bloom_add(&w->filter, p->token);
     if (w->rules.table->base)
         note_entries(w, p);
     if (w->rules.table->ck_count) {
@@ -105,7 +105,7 @@ err_t run_writer_commit(struct run_writer *w, err_t err)
 
 err_t run_writer_finish(struct run_writer *w)
 {
-    run_filter_finish(&w->filter, w->run.first);
+    bloom_finish(&w->filter, w->run.first);
     TRY(kv_draft_finish(w->draft->env, buf_bytes(&w->filter), &w->run.identity));
     run_file_free(run_writer_abandon(w), NULL);
     return OK;

@@ -16,6 +16,9 @@
 struct run_policy {
     /* A table uses runs only if its shard's file, and its own part of that, are larger. */
     size_t shard_bytes_min, table_bytes_min;
+    /* A table's level gets a Bloom filter if it is larger than the first. Reads use it if the shard's
+     * file is larger than the second. */
+    size_t filter_bytes_min, cached_bytes_max;
     /* New rows are *dense* when they are so many thousandths of the table's level, or so many bytes
      * for each block of the level that they would change. */
     uint32_t dense_permille, dense_block_bytes;

@@ -4,6 +4,7 @@
 #include "tests/unit/storage/index_fixture.h"
 
 #include "storage/index/index_priv.h"
+#include "storage/level/level_filter.h"
 #include "tests/wrap.h"
 
 enum { KEYS = 200, VALUES = 3, OPS = 400, PLANT_SEEDS = 200 };
@@ -21,6 +22,7 @@ static enum plant {
     PURGE_BEFORE_FLUSH,
     PURGE_SKIPS_RUNS,
     FILTER_OF_WHOLE_ENTRY,
+    FILTER_LACKS_NEW_KEYS,
     PLANTS
 } plant;
 
@@ -106,6 +108,12 @@ struct token __wrap_entries_filter_key(const struct index *x, struct bytes entry
 {
     return plant == FILTER_OF_WHOLE_ENTRY ? token_of_key(entry)
                                           : __real_entries_filter_key(x, entry);
+}
+
+WRAPS(level_filter_finish);
+err_t __wrap_level_filter_finish(struct level_writer *w)
+{
+    return plant == FILTER_LACKS_NEW_KEYS ? OK : __real_level_filter_finish(w);
 }
 
 /* --- The history ------------------------------------------------------------------------------ */

@@ -123,8 +123,10 @@ UNUSED static void node_open(struct node *n)
         store_allow_blocks(n->store);
     store_allow_runs(n->store);
     store_allow_extents(n->store);
-    if (!n->is_upgrading)
+    if (!n->is_upgrading) {
         store_allow_index_runs(n->store);
+        store_allow_filters(n->store);
+    }
     for (size_t i = 0; i < n->log_count; i++)
         check_ok(store_replay(n->store, n->log[i].seq, buf_bytes(&n->log[i].mutation)), NULL,
                  "replay");

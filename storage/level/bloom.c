@@ -1,10 +1,10 @@
-/* See run_filter.h. */
-#include "storage/runs/run_filter.h"
+/* See bloom.h. */
+#include "storage/level/bloom.h"
 
 #include "cql/base/hash.h"
 
 enum {
-    LINE_BYTES = 64,
+    LINE_BYTES = BLOOM_LINE_BYTES,
     BITS_BYTES = LINE_BYTES - 4,
     PARTITIONS_OF_LINE = 44, /* 11 bits each */
     PROBES = 6,
@@ -33,36 +33,39 @@ static uint32_t line_sum(const uint8_t *line, size_t at, uint64_t seed)
     return crc32c((uint32_t)(seed * 0x9E3779B1u + at / LINE_BYTES), line, BITS_BYTES);
 }
 
-void run_filter_begin(struct buf *filter, uint64_t partitions)
+void bloom_begin(struct buf *filter, uint64_t partitions)
 {
     size_t bytes = (partitions / PARTITIONS_OF_LINE + 1) * LINE_BYTES;
     memset(buf_extend(filter, bytes), 0, bytes);
 }
 
-void run_filter_add(struct buf *filter, struct token token)
+bool bloom_add(struct buf *filter, struct token token)
 {
     uint8_t *line = filter->p + line_at(filter->n, token);
     uint64_t state = mixed(token);
+    bool is_new = false;
     for (int i = 0; i < PROBES; i++) {
         uint32_t bit = next_bit(&state);
+        is_new |= !(line[bit / 8] >> bit % 8 & 1);
         line[bit / 8] |= (uint8_t)(1u << bit % 8);
     }
+    return is_new;
 }
 
-void run_filter_finish(struct buf *filter, uint64_t seed)
+void bloom_finish(struct buf *filter, uint64_t seed)
 {
     for (size_t at = 0; at < filter->n; at += LINE_BYTES)
         store_be32(filter->p + at + BITS_BYTES, line_sum(filter->p + at, at, seed));
 }
 
-struct bytes run_filter_line(struct bytes filter, struct token token)
+struct bytes bloom_line(struct bytes filter, struct token token)
 {
     return bytes_of(filter.p + line_at(filter.n, token), filter.n < LINE_BYTES ? 0 : LINE_BYTES);
 }
 
-bool run_filter_may_have(struct bytes filter, uint64_t seed, struct token token)
+bool bloom_may_have(struct bytes filter, uint64_t seed, struct token token)
 {
-    struct bytes line = run_filter_line(filter, token);
+    struct bytes line = bloom_line(filter, token);
     uint64_t state = mixed(token);
     for (int i = 0; i < PROBES && line.n; i++) {
         uint32_t bit = next_bit(&state);
