@@ -149,7 +149,7 @@ static void carry(struct cluster *c, size_t from)
             control_message(n->control, c->now, m);
             continue;
         }
-        if (m->verb == VERB_MOVED)
+        if (m->verb == VERB_MOVED || m->verb == VERB_PULSE)
             continue;
         /* Answered: the test looks at it, or control has asked itself */
         if (m->verb == VERB_CHANGE) {
@@ -1447,6 +1447,23 @@ static void test_no_false_alarm_at_the_first_start(void **state)
     end(c);
 }
 
+/* Otherwise the admin interface would wait for the thread that is stuck. */
+static void test_own_troubles_are_known_without_gossip(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    struct troubles own;
+    begin(c, 2);
+    struct control *x = c->nodes[0].control;
+    gossip_enable(x->gossip, c->now, false);
+    step(c, 20000000);
+    pulses_init(&x->pulses, 1, 1, c->now.mono);
+    step(c, 3000000);
+    control_troubles_of(x, &x->node->host_id, &own);
+    assert_true(troubles_have(&own, TROUBLE_STUCK));
+    end(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1486,6 +1503,7 @@ int main(void)
         cmocka_unit_test(test_a_superuser_waits_for_the_keys),
         cmocka_unit_test(test_the_first_client_finds_the_superuser),
         cmocka_unit_test(test_no_false_alarm_at_the_first_start),
+        cmocka_unit_test(test_own_troubles_are_known_without_gossip),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
