@@ -6,7 +6,8 @@
  * What comes of several is merged up to the least of their ends. Whoever reads the rows that the
  * entries name sees which of them are true. So there is no repair here, and no second try: when
  * somebody answers with an error, the view is read without entries. If responses are overdue, the
- * listing begins again as soon as the replica plan has enough nodes that owe none. */
+ * listing begins again as soon as the replica plan has enough nodes that owe none and have not
+ * failed. */
 #include "server/coord/read_priv.h"
 
 #include "cql/base/order.h"
@@ -55,6 +56,17 @@ static void add(struct listing *l, uint16_t node)
     l->asked[l->count++].node = node;
 }
 
+/* Returns the replicas that are no substitute for a slow one. */
+static uint32_t unusable(const struct listing *l, const struct replicas *all)
+{
+    uint32_t set = 0;
+    for (uint16_t i = 0; !replica_plan_is_empty(&l->plan) && i < all->count; i++) {
+        enum doubt d = replica_plan_doubt(&l->plan, l->view->members[all->nodes[i]].number);
+        set |= d == DOUBT_READ_FAILED || d == DOUBT_READ_OVERDUE ? bit(i) : 0;
+    }
+    return set;
+}
+
 /* Chooses nodes that satisfy the level everywhere on the ring. What a sloppy quorum took may lie
  * with one replica alone: then all rows are read, as sloppy.c has it. */
 static err_t choose(struct listing *l)
@@ -69,7 +81,7 @@ static err_t choose(struct listing *l)
         after = replicated_piece_end(e, t->ks, after, &all);
         if (t->options.sloppy_quorum && l->o.may_be_sloppy && level_may_be_sloppy(l->o.cl, &all))
             return ERR_UNINDEXED;
-        TRY(read_contacts(l->o.cl, e, &all, &l->plan, 0, &c, NULL));
+        TRY(read_contacts(l->o.cl, e, &all, &l->plan, unusable(l, &all), &c, NULL));
         for (uint8_t i = 0; i < c.count; i++)
             add(l, all.nodes[c.replicas[i]]);
     } while (after.value < INT64_MAX);
@@ -153,15 +165,6 @@ struct mono_us listing_deadline(const struct listing *l)
     return l->stopped ? MONO_NEVER : l->speculate_at;
 }
 
-static bool has_chosen_overdue(const struct listing *l)
-{
-    for (uint32_t i = 0; i < l->count; i++)
-        if (replica_plan_doubt(&l->plan, l->view->members[l->asked[i].node].number) >=
-            DOUBT_READ_OVERDUE)
-            return true;
-    return false;
-}
-
 void listing_tick(struct listing *l, struct message_queue *out)
 {
     if (listing_deadline(l).us > l->o.env->now.mono.us)
@@ -173,7 +176,7 @@ void listing_tick(struct listing *l, struct message_queue *out)
     struct listing anew = *l;
     anew.view = l->o.env->view;
     anew.count = 0;
-    if (choose(&anew) != OK || has_chosen_overdue(&anew))
+    if (choose(&anew) != OK)
         return;
     for (uint32_t i = 0; i < l->count; i++) {
         l->asked[i].is_dropped = true;
@@ -193,10 +196,14 @@ void listing_tick(struct listing *l, struct message_queue *out)
  * with the time that this one took. */
 static void note_answer(struct listing *l, struct asked *a)
 {
+    if (a->message.head.err != OK) {
+        replica_plan_record(&a->call, PLAN_FAILED, l->o.env->now.mono);
+        return;
+    }
     bool was_overdue = a->call.is_overdue;
     replica_plan_record(&a->call, a->is_dropped ? PLAN_ANSWERED_LATE : PLAN_ANSWERED,
                         l->o.env->now.mono);
-    if (!was_overdue || a->message.head.err != OK)
+    if (!was_overdue)
         return;
     int64_t trip_us = l->o.env->now.mono.us - a->call.sent.us;
     if (trip_us > l->trip_us)

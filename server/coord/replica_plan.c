@@ -14,7 +14,7 @@ static const enum doubt doubt_after[CALL_KINDS][PLAN_FAILED + 1] = {
     [CALL_READ] = {[PLAN_OVERDUE] = DOUBT_READ_OVERDUE,
                    [PLAN_ANSWERED] = DOUBT_NONE,
                    [PLAN_ANSWERED_LATE] = DOUBT_READ_LATE,
-                   [PLAN_FAILED] = DOUBT_READ_LATE},
+                   [PLAN_FAILED] = DOUBT_READ_FAILED},
     [CALL_REPAIR] = {[PLAN_OVERDUE] = DOUBT_REPAIR_OVERDUE,
                      [PLAN_ANSWERED] = DOUBT_NONE,
                      [PLAN_ANSWERED_LATE] = DOUBT_REPAIR_LATE,

@@ -17,7 +17,8 @@
 enum doubt {
     DOUBT_NONE,
     DOUBT_SLOW,           /* gossip reports it as slow */
-    DOUBT_READ_LATE,      /* its last read in this request came too late, or failed */
+    DOUBT_READ_LATE,      /* its last read in this request came too late */
+    DOUBT_READ_FAILED,    /* that read failed */
     DOUBT_REPAIR_LATE,    /* its last repair succeeded after the request had stopped waiting */
     DOUBT_SILENT,         /* the dynamic snitch has not heard from it */
     DOUBT_BEHIND,         /* it may lack writes: member_is_behind() */

@@ -1026,22 +1026,48 @@ static struct message *hold_listing_at_peer(struct world *w, struct coord_read *
     return hold_oldest(w);
 }
 
+/* Starts a listing at QUORUM that prefers member 2 to member 3 in all ranges. */
+static struct coord_read *start_listing(struct world *w)
+{
+    static const struct read_position from;
+    static struct read_command c;
+    static struct table view;
+    three_speculating(w, &c, false);
+    w->members[1].features = w->members[2].features = FEATURE_SEARCHES;
+    world_set_view(w, 7);
+    latency_sample(w->env.latency, 2, 100);
+    latency_sample(w->env.latency, 3, 1000);
+    view = w->table;
+    view.base = &w->table;
+    c.table = &view;
+    return start(w, CL_QUORUM, &c, &from);
+}
+
+static void a_view_does_not_return_to_a_node_that_has_failed(void **state)
+{
+    (void)state;
+    struct world w;
+    struct message_queue reply = {0};
+    struct coord_read *r = start_listing(&w);
+    struct message *failing = hold_listing_at_peer(&w, r);
+    tick(&w, r);
+    struct message *slow = hold_listing_at_peer(&w, r);
+    message_reply(&reply, failing, ERR_IO);
+    assert_int_equal(coord_read_reply(r, message_pop(&reply), &w.out), COORD_WAIT);
+    tick(&w, r);
+    assert_int_equal(w.flying_count, 0);
+    assert_int_equal(answer_no_entries(&w, r, slow), COORD_ENDED);
+    assert_int_equal(coord_read_err(r, NULL), OK);
+    coord_read_end(r);
+    three_free(&w, nodes_made(&w));
+}
+
 static void a_view_returns_to_a_slow_node_when_another_hangs(void **state)
 {
     (void)state;
-    static const struct read_position from;
     struct world w;
-    struct read_command c;
-    three_speculating(&w, &c, false);
-    w.members[1].features = w.members[2].features = FEATURE_SEARCHES;
-    world_set_view(&w, 7);
-    latency_sample(w.env.latency, 2, 100); /* member 2 is preferred in all ranges */
-    latency_sample(w.env.latency, 3, 1000);
-    struct table view = w.table;
-    view.base = &w.table;
-    c.table = &view;
+    struct coord_read *r = start_listing(&w);
     int64_t began_us = w.env.now.mono.us;
-    struct coord_read *r = start(&w, CL_QUORUM, &c, &from);
     struct message *slow = hold_listing_at_peer(&w, r);
     tick(&w, r);
     struct message *hanging = hold_listing_at_peer(&w, r);
@@ -1592,6 +1618,7 @@ int main(void)
         cmocka_unit_test(tells_how_it_failed),
         cmocka_unit_test(says_that_only_the_data_is_missing),
         cmocka_unit_test(probes_who_is_silent),
+        cmocka_unit_test(a_view_does_not_return_to_a_node_that_has_failed),
         cmocka_unit_test(a_view_returns_to_a_slow_node_when_another_hangs),
         cmocka_unit_test(returns_to_a_slow_replica_when_a_repair_hangs),
         cmocka_unit_test(does_not_return_to_a_replica_that_has_not_answered),
