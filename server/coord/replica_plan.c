@@ -6,8 +6,8 @@ struct entry {
     struct record {
         uint32_t overdue; /* calls that are overdue and have not ended */
         enum doubt last;  /* that the last call to end has left */
-        int64_t took_us;  /* of the last overdue call that has ended */
     } of[CALL_KINDS];
+    int64_t repair_us; /* how long the last overdue repair took */
 };
 
 static const enum doubt doubt_after[CALL_KINDS][PLAN_FAILED + 1] = {
@@ -31,20 +31,25 @@ static struct entry *find_entry(const struct replica_plan *p, member_number memb
 }
 
 /* Adds an entry for the call's member if it has none. */
-static struct record *record_of(const struct plan_call *c)
+static struct entry *entry_of(const struct plan_call *c)
 {
-    if (find_entry(c->plan, c->member) == NULL)
-        buf_put(&c->plan->entries, &(struct entry){.member = c->member}, sizeof(struct entry));
-    return &find_entry(c->plan, c->member)->of[c->kind];
+    struct buf *all = &c->plan->entries;
+    struct entry *e = find_entry(c->plan, c->member);
+    if (e)
+        return e;
+    buf_put(all, &(struct entry){.member = c->member}, sizeof *e);
+    return (void *)(all->p + all->n - sizeof *e);
 }
 
 void replica_plan_record(struct plan_call *c, enum plan_event event, struct mono_us now)
 {
     /* A response that was neither needed nor overdue, such as that to a probe, says nothing. */
-    if ((event == PLAN_ANSWERED_LATE && !c->is_overdue) ||
-        (event == PLAN_ANSWERED && find_entry(c->plan, c->member) == NULL))
+    if (event == PLAN_ANSWERED_LATE && !c->is_overdue)
         return;
-    struct record *r = record_of(c);
+    struct entry *e = event == PLAN_ANSWERED ? find_entry(c->plan, c->member) : entry_of(c);
+    if (e == NULL)
+        return;
+    struct record *r = &e->of[c->kind];
     if (event == PLAN_OVERDUE) {
         r->overdue += !c->is_overdue;
         c->is_overdue = true;
@@ -52,7 +57,8 @@ void replica_plan_record(struct plan_call *c, enum plan_event event, struct mono
     }
     if (c->is_overdue) {
         r->overdue--;
-        r->took_us = now.us - c->sent.us;
+        if (c->kind == CALL_REPAIR)
+            e->repair_us = now.us - c->sent.us;
         c->is_overdue = false;
     }
     if (r->last != DOUBT_REPAIR_FAILED)
@@ -62,10 +68,10 @@ void replica_plan_record(struct plan_call *c, enum plan_event event, struct mono
 void replica_plan_redirect(struct plan_call *c, member_number member)
 {
     if (c->is_overdue)
-        record_of(c)->overdue--;
+        entry_of(c)->of[c->kind].overdue--;
     c->member = member;
     if (c->is_overdue)
-        record_of(c)->overdue++;
+        entry_of(c)->of[c->kind].overdue++;
 }
 
 enum doubt replica_plan_doubt(const struct replica_plan *p, member_number member)
@@ -84,7 +90,7 @@ enum doubt replica_plan_doubt(const struct replica_plan *p, member_number member
 int64_t replica_plan_repair_us(const struct replica_plan *p, member_number member)
 {
     const struct entry *e = find_entry(p, member);
-    return e ? e->of[CALL_REPAIR].took_us : 0;
+    return e ? e->repair_us : 0;
 }
 
 uint32_t replica_plan_overdue(const struct replica_plan *p)
