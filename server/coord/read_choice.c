@@ -157,19 +157,23 @@ static void prefer_distant_quorum(const struct unit *u, uint32_t *without)
             *without |= bit(nearest.replicas[i]);
 }
 
+static bool stop_unless_ok(struct replicated *r, err_t err)
+{
+    if (err != OK)
+        replicated_stop(r, err);
+    return err == OK;
+}
+
 bool unit_choose_replicas(struct unit *u, uint32_t *without, struct contacts *out)
 {
     struct replicated *r = u->r;
-    bool is_sloppy = u->command.table->options.sloppy_quorum && sloppy_reads(u);
+    if (__builtin_expect(u->command.table->options.sloppy_quorum, 0) && sloppy_reads(u))
+        return stop_unless_ok(r, sloppy_contacts(u, out));
     if (!replica_plan_is_empty(&r->plan))
         avoid_unresponsive(u, without);
     if (__builtin_expect(u->is_outrun, 0))
         prefer_distant_quorum(u, without);
-    if (windows_any(r->o.env) && !is_sloppy && !avoid_crowded(u, without))
+    if (windows_any(r->o.env) && !avoid_crowded(u, without))
         return false;
-    err_t err = __builtin_expect(is_sloppy, 0) ? sloppy_contacts(u, out)
-                                               : choose(u, *without, out, &r->fail);
-    if (err != OK)
-        replicated_stop(r, err);
-    return err == OK;
+    return stop_unless_ok(r, choose(u, *without, out, &r->fail));
 }
