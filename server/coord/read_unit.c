@@ -182,6 +182,15 @@ static void ask_another(struct unit *u, uint16_t replica, bool is_slow, struct m
 
 /* --- Sources ---------------------------------------------------------------------------------- */
 
+/* Returns the member's bit in the sets of u; 0 if it is no replica. */
+static uint32_t bit_of_member(const struct unit *u, member_number member)
+{
+    for (uint16_t i = 0; i < u->all.count; i++)
+        if (number_of(u, i) == member)
+            return bit(i);
+    return 0;
+}
+
 /* A chunk is made of what these replicas have. Who is missing in one is no source of the answer. */
 static void note_sources(struct unit *u, uint32_t set)
 {

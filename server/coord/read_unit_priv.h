@@ -31,15 +31,6 @@ static inline member_number number_of(const struct unit *u, uint16_t replica)
     return u->view->members[u->all.nodes[replica]].number;
 }
 
-/* Returns the member's bit in the sets of u; 0 if it is no replica. */
-static inline uint32_t bit_of_member(const struct unit *u, member_number member)
-{
-    for (uint16_t i = 0; i < u->all.count; i++)
-        if (number_of(u, i) == member)
-            return bit(i);
-    return 0;
-}
-
 /* Answers without tombstones cannot be merged. While the range moves, a replica of only one set is
  * therefore of no use to a read that was planned for one answer. */
 static inline bool is_of_use(const struct unit *u, uint16_t replica)
