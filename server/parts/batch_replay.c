@@ -21,7 +21,7 @@ struct batch_replay {
     struct part part;
     struct shard *shard;
     struct mono_us due;
-    bool replayed_once, walking, drained;
+    bool replayed_once, walking;
     struct cursor cursor;
     size_t mutations_in_flight, bytes_in_flight; /* the sums over its replays */
     uint64_t replayed;
@@ -85,7 +85,7 @@ static void reply(struct sender *sender, struct message *m)
     bool is_settled = coord_write_is_settled(&x->write);
     end_replay(x, is_settled);
     /* Batches may be left as fast as clients write, so the walk does not wait for the next tick. */
-    if (is_settled && b->walking && !b->drained)
+    if (is_settled && b->walking && !b->shard->is_drained)
         walk_on(b);
 }
 
@@ -195,18 +195,13 @@ static void tick(struct part *p)
 {
     struct batch_replay *b = of_part(p);
     const struct coord_env *e = &b->shard->host.coord;
-    if (view_self(e->view) == NULL || b->drained || e->now.mono.us < b->due.us)
+    if (view_self(e->view) == NULL || b->shard->is_drained || e->now.mono.us < b->due.us)
         return;
     /* A new walk would find the batches that are still in flight. */
     if (!b->walking && b->mutations_in_flight)
         return;
     b->due.us = e->now.mono.us + STEP_US;
     walk_on(b);
-}
-
-static void drain(struct part *p)
-{
-    of_part(p)->drained = true;
 }
 
 /* Some writes of a batch may wait for a later view. */
@@ -232,7 +227,6 @@ void batch_replay_new(struct shard *s)
 {
     static const struct part_calls calls = {.view_changed = tick,
                                             .tick = tick,
-                                            .drain = drain,
                                             .is_idle = is_idle,
                                             .metrics = metrics,
                                             .free = free_part};

@@ -63,7 +63,6 @@ struct counters {
     struct cursor cursor;            /* of read_existing() */
     struct look *looks, **looks_end; /* the next one goes on first */
     size_t looked_at;                /* rows, in this turn, about */
-    bool is_drained;
     struct secret lasting, passing;
     /* Since when each keyspace is placed as it is, as the last process knew it: see placed_at(). */
     struct arena known;
@@ -464,7 +463,7 @@ static err_t check_update(struct counters *c, const struct message *m, const str
 {
     const struct coord_env *e = &c->shard->host.coord;
     struct replicas all;
-    if (c->is_drained)
+    if (c->shard->is_drained)
         return ERR_OVERLOADED;
     /* Who has waited for too long was given up, and must not be counted any more. */
     if (m->deadline.us && m->deadline.us <= e->now.mono.us)
@@ -664,7 +663,6 @@ static bool lead_counter(struct part *p, struct message *m)
 static void drain(struct part *p)
 {
     struct counters *c = of_part(p);
-    c->is_drained = true;
     for (struct look *l; (l = c->looks); look_end(l)) {
         c->looks = l->next;
         message_reply(&c->shard->out, &l->ask->head, ERR_OVERLOADED);
@@ -688,7 +686,8 @@ static void leave_passing(struct counters *c)
 {
     struct store_stats stats;
     store_stats(c->shard->store, &stats);
-    if (c->passing.is_known && c->is_drained && stats.memtable_bytes + stats.frozen_bytes == 0)
+    if (c->passing.is_known && c->shard->is_drained &&
+        stats.memtable_bytes + stats.frozen_bytes == 0)
         (void)put_secret(c, passing_key, bytes_of(c->passing.bytes, SECRET_BYTES));
 }
 

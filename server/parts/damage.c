@@ -81,7 +81,6 @@ struct damage {
     struct file_job job;
     uint64_t dropped;
     struct mono_us due;
-    bool is_drained;
 };
 
 static struct damage *of_part(const struct part *p)
@@ -139,7 +138,7 @@ static void tick(struct part *p)
 {
     struct damage *d = of_part(p);
     d->due = MONO_NEVER;
-    if (!d->is_drained && store_has_met_damage(d->shard->store))
+    if (!d->shard->is_drained && store_has_met_damage(d->shard->store))
         file_job_ask(&d->job, false);
 }
 
@@ -150,7 +149,6 @@ static struct mono_us deadline(const struct part *p)
 
 static void drain(struct part *p)
 {
-    of_part(p)->is_drained = true;
     file_job_withdraw(&of_part(p)->job);
 }
 

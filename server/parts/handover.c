@@ -31,7 +31,7 @@ struct handover {
     struct buf removals;
     struct message_write message;
     struct message_moved told;
-    bool is_out, is_telling, has_told, drained;
+    bool is_out, is_telling, has_told;
 };
 
 static struct handover *of_part(const struct part *p)
@@ -285,7 +285,7 @@ static void look_at_leaving(struct handover *h)
 
 static bool has_work(const struct handover *h)
 {
-    return h->step_epoch && !h->drained && !h->is_out && !h->is_telling && !h->has_told;
+    return h->step_epoch && !h->shard->is_drained && !h->is_out && !h->is_telling && !h->has_told;
 }
 
 static void tick(struct part *p)
@@ -309,11 +309,6 @@ static void view_changed(struct part *p)
     look_at_leaving(of_part(p));
 }
 
-static void drain(struct part *p)
-{
-    of_part(p)->drained = true;
-}
-
 static bool is_idle(const struct part *p)
 {
     return !of_part(p)->is_out && !of_part(p)->is_telling;
@@ -332,7 +327,6 @@ static void free_part(struct part *p)
 static const struct part_calls calls = {.view_changed = view_changed,
                                         .tick = tick,
                                         .deadline = deadline,
-                                        .drain = drain,
                                         .is_idle = is_idle,
                                         .free = free_part};
 

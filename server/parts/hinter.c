@@ -67,7 +67,7 @@ struct hinter {
     struct part part;
     struct sender sender;
     struct shard *shard;
-    bool paused, drained;
+    bool paused;
     struct hints_pace *pace; /* the node's */
     struct target *targets;
     uint32_t targets_count;
@@ -596,7 +596,7 @@ static void look_for_hints(struct hinter *h)
     bool busy = h->targets || h->scanning;
     h->next_look.us = now.us + (busy ? LOOK_US : IDLE_LOOK_US);
     /* Knows nobody's replicas yet; begins nothing any more */
-    if (view_self(e->view) == NULL || h->drained)
+    if (view_self(e->view) == NULL || h->shard->is_drained)
         return;
     /* What had expired by a clock that was ahead is there again. */
     h->scanned &= e->now.wall.us >= h->looked.us;
@@ -616,25 +616,20 @@ static void hinter_tick(struct part *p)
     struct mono_us now = env_of(h)->now.mono;
     if (now.us >= h->next_look.us)
         look_for_hints(h);
-    else if (now.us >= h->next_batch.us && !h->drained)
+    else if (now.us >= h->next_batch.us && !h->shard->is_drained)
         tend_all(h);
 }
 
 static struct mono_us hinter_deadline(const struct part *p)
 {
     const struct hinter *h = container_of(p, const struct hinter, part);
-    return h->drained ? MONO_NEVER : h->next_batch;
+    return h->shard->is_drained ? MONO_NEVER : h->next_batch;
 }
 
 /* Members came, went, woke. */
 static void hinter_view_changed(struct part *p)
 {
     look_for_hints(container_of(p, struct hinter, part));
-}
-
-static void hinter_drain(struct part *p)
-{
-    container_of(p, struct hinter, part)->drained = true;
 }
 
 /* Hints that are on their way to others are not waited for. */
@@ -653,7 +648,7 @@ static void reply(struct sender *sender, struct message *m)
     if (!hints_all_answered(&b->hints))
         return;
     end_batch(h, b);
-    if (!h->drained)
+    if (!h->shard->is_drained)
         tend_all(h);
 }
 
@@ -708,7 +703,6 @@ static const struct part_calls hinter_calls = {.admin = hinter_admin,
                                                .view_changed = hinter_view_changed,
                                                .settings_changed = hinter_settings_changed,
                                                .metrics = hinter_metrics,
-                                               .drain = hinter_drain,
                                                .is_idle = hinter_is_idle,
                                                .tick = hinter_tick,
                                                .deadline = hinter_deadline,

@@ -17,7 +17,7 @@ struct partition_denylist {
     struct sender sender;
     struct shard *shard;
     struct denylist_options o;
-    bool is_drained, was_read;
+    bool was_read;
     struct mono_us due, say_again;
     struct message_queue asked;   /* who wants it read now: not by the read under way */
     struct message_queue waiting; /* for the one under way */
@@ -133,7 +133,7 @@ static void read_failed(struct partition_denylist *d, err_t err, struct fail *fa
     struct bytes why = fail->message.p ? fail->message : bytes_str(err_name(err));
     answer(d, err, why);
     d->due.us = now.mono.us + (d->was_read ? d->o.refresh_us : d->o.retry_us);
-    if (d->is_drained || now.mono.us < d->say_again.us)
+    if (d->shard->is_drained || now.mono.us < d->say_again.us)
         return;
     struct buf text = {0};
     d->say_again.us = now.mono.us + SAY_AGAIN_US;
@@ -237,11 +237,11 @@ static bool admin(struct part *p, struct message_admin *m)
     struct partition_denylist *d = of_part(p);
     if (m->call != ADMIN_DENYLIST_LOAD)
         return false;
-    if (d->o.enabled && !d->is_drained) {
+    if (d->o.enabled && !d->shard->is_drained) {
         message_push(&d->asked, &m->head);
         return true;
     }
-    err_t err = d->is_drained ? ERR_CANCELLED : ERR_INVALID;
+    err_t err = d->shard->is_drained ? ERR_CANCELLED : ERR_INVALID;
     fail_set(&m->fail, err, "partition_denylist_enabled is false");
     message_reply(&d->shard->out, &m->head, err);
     return true;
@@ -253,7 +253,7 @@ static void tick(struct part *p)
     struct mono_us now = d->shard->host.now.mono;
     if (d->read && coord_read_deadline(d->read).us <= now.us)
         moved(d, coord_read_tick(d->read, &d->shard->out));
-    if (d->o.enabled && !d->is_drained && d->view == NULL && d->shared.missing == 0 &&
+    if (d->o.enabled && !d->shard->is_drained && d->view == NULL && d->shared.missing == 0 &&
         (d->due.us <= now.us || d->asked.head))
         begin_read(d);
 }
@@ -261,7 +261,6 @@ static void tick(struct part *p)
 static void drain(struct part *p)
 {
     struct partition_denylist *d = of_part(p);
-    d->is_drained = true;
     answer(d, ERR_CANCELLED, bytes_str("the node is stopping"));
     d->waiting = d->asked;
     d->asked = (struct message_queue){0};

@@ -44,7 +44,7 @@ struct ranges_given_up {
     struct file_job job;
     bool walk_is_done; /* by the last step of the job */
     struct message flush;
-    bool flush_out, drained;
+    bool flush_out;
     /* Cleanups that wait for the next walk, and for this one. */
     struct message_queue asks, asked;
     struct mono_us due;
@@ -476,7 +476,7 @@ static void reply(struct sender *sender, struct message *m)
 
 static bool has_work(const struct ranges_given_up *g)
 {
-    return !g->drained && !file_job_is_out(&g->job) && !g->flush_out &&
+    return !g->shard->is_drained && !file_job_is_out(&g->job) && !g->flush_out &&
            (g->unsaved || g->given.count || g->walk || g->asks.head);
 }
 
@@ -515,7 +515,6 @@ static void view_changed(struct part *p)
 static void drain(struct part *p)
 {
     struct ranges_given_up *g = ranges_given_up_of(p);
-    g->drained = true;
     file_job_withdraw(&g->job);
     answer(g, &g->asks, ERR_CANCELLED, 0);
     answer(g, &g->asked, ERR_CANCELLED, 0);
@@ -550,7 +549,7 @@ static void admin_cleanup(struct ranges_given_up *g, struct message_admin *m)
     const struct view *v = s->host.coord.view;
     const char *only = json_string_value(json_object_get(m->args, "keyspace"));
     const struct keyspace *ks;
-    if (g->drained || view_self(v) == NULL) {
+    if (g->shard->is_drained || view_self(v) == NULL) {
         message_reply(
             &s->out, &m->head,
             fail_set(&m->fail, ERR_UNAVAILABLE, "This node is not a member of the cluster"));
@@ -589,7 +588,6 @@ static const struct part_calls calls = {.admin = admin,
                                         .fence = fence,
                                         .view_changed = view_changed,
                                         .tick = tick,
-
                                         .deadline = deadline,
                                         .drain = drain,
                                         .is_idle = is_idle,

@@ -124,7 +124,7 @@ static struct mono_us upkeep_deadline(const struct part *p)
 static void upkeep_flushed(struct part *p)
 {
     struct upkeep *u = upkeep_of(p);
-    if (store_is_releasing(u->shard->store) && !u->drained)
+    if (store_is_releasing(u->shard->store) && !u->shard->is_drained)
         u->release_due.us = u->shard->host.now.mono.us + RELEASE_PAUSE_US;
 }
 
@@ -148,7 +148,6 @@ static void upkeep_drain(struct part *p)
     struct upkeep *u = upkeep_of(p);
     bool is_running = (is_copying(u) && !u->is_unasked) || u->check_out;
     struct message *running = is_running ? message_pop(&u->asks) : NULL;
-    u->drained = true;
     __atomic_store_n(&u->copy_is_given_up, true, __ATOMIC_RELAXED);
     while (u->asks.head)
         upkeep_answer(u, ERR_CANCELLED, 0);
@@ -169,7 +168,7 @@ static void queue_ask(struct upkeep *u, struct message_admin *m)
 {
     if (u->is_unasked)
         __atomic_store_n(&u->copy_is_given_up, true, __ATOMIC_RELAXED);
-    if (u->drained)
+    if (u->shard->is_drained)
         message_reply(&u->shard->out, &m->head, ERR_CANCELLED);
     else
         message_push(&u->asks, &m->head);

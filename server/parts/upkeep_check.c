@@ -75,7 +75,8 @@ void upkeep_check_ended(struct upkeep *u, err_t err)
 {
     u->check_out = false;
     u->dropped = 0;
-    u->dropping = err == OK && u->check.result.damaged && !u->drained && !has_shared_votes(u) &&
+    u->dropping = err == OK && u->check.result.damaged && !u->shard->is_drained &&
+                  !has_shared_votes(u) &&
                   json_is_true(json_object_get(ask_of(u)->args, "drop_damaged"));
     if (!u->dropping)
         answer_check(u, err);

@@ -74,7 +74,7 @@ void upkeep_compact_unasked(struct upkeep *u)
     bool is_urgent = r.unused_bytes > r.free_bytes / 2 && !u->unasked_has_failed;
     bool is_sparse = u->sparse_since.us &&
                      (is_urgent || s->host.now.mono.us - u->sparse_since.us >= n->auto_compact_us);
-    if (!(is_sparse || store_is_fragmented(s->store)) || u->asks.head || u->drained ||
+    if (!(is_sparse || store_is_fragmented(s->store)) || u->asks.head || u->shard->is_drained ||
         store_is_releasing(s->store) || !store_has_room_to_compact(s->store) ||
         !room_begin_compaction(n->room))
         return;
@@ -120,10 +120,10 @@ static void copy_ended(struct file_job *j, err_t shed_err)
         return;
     }
     struct message_admin *m = ask_of(u);
-    if (err == ERR_BUSY && !u->drained) {
+    if (err == ERR_BUSY && !u->shard->is_drained) {
         m->fail = (struct fail){.arena = &m->arena}; /* once more, of the table as it is now */
-    } else if (err != OK || u->drained) {
-        upkeep_answer(u, u->drained ? ERR_CANCELLED : err, 0);
+    } else if (err != OK || u->shard->is_drained) {
+        upkeep_answer(u, u->shard->is_drained ? ERR_CANCELLED : err, 0);
     } else if (m->call == ADMIN_COMPACT) {
         store_forget_fragmentation(u->shard->store);
         m->result = json_pack("{s:I}", "bytes_after", (json_int_t)result.bytes_after);

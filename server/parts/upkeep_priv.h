@@ -14,8 +14,7 @@ struct upkeep {
     struct sender sender;
     struct shard *shard;
     struct message_queue asks; /* the first one is under way */
-    bool drained;
-    size_t next; /* of the ask's tables: the one under way, or to begin with */
+    size_t next;               /* of the ask's tables: the one under way, or to begin with */
     /* These copy, free the file that a copy has left, and drop damaged entries. */
     struct file_job copier, shedder, dropper;
     struct copy_job *copy; /* NULL: none is under way */

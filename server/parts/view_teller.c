@@ -28,7 +28,6 @@ struct view_teller {
     struct shard *shard;
     struct schema *schema; /* a reference: what the rows are of */
     struct list rows;
-    bool is_drained;
     struct mono_us due;  /* of the next tick that has something to do */
     struct gather asked; /* the shards, whether they have the entries */
     bool is_built;
@@ -224,7 +223,8 @@ static void find_work(struct view_teller *t, struct status_row **untold, bool *a
 {
     *untold = NULL;
     *asks = false;
-    if (t->is_drained || list_empty(&t->rows) || view_self(t->shard->host.coord.view) == NULL)
+    if (t->shard->is_drained || list_empty(&t->rows) ||
+        view_self(t->shard->host.coord.view) == NULL)
         return;
     list_for_each(it, &t->rows)
     {
@@ -277,7 +277,6 @@ static void reply(struct sender *sender, struct message *m)
 
 static void drain(struct part *p)
 {
-    of_part(p)->is_drained = true;
     of_part(p)->due = MONO_NEVER;
 }
 

@@ -51,7 +51,7 @@ struct auto_repair {
     struct repairer *repairer;
     struct auto_repair_settings settings;
     struct buf changed; /* "name=value\n" of what the operator changed; kept in the node's state */
-    bool paused, drained, moving;
+    bool paused, moving;
     int64_t since_s;           /* automatic repair was first on here */
     struct schedule *schedule; /* NULL: this node is no member yet */
     uint64_t epoch;            /* of the view that the units are of */
@@ -164,7 +164,7 @@ static struct schedule_options options_of(const struct auto_repair *a)
 {
     const struct auto_repair_settings *s = &a->settings;
     struct schedule_options o = {
-        .enabled = s->enabled != 0 && !a->drained,
+        .enabled = s->enabled != 0 && !a->shard->is_drained,
         .sessions_max = (uint32_t)s->threads,
         .permits_count = (uint32_t)s->parallel_count,
         .permits_percent = (uint32_t)s->parallel_percent,
@@ -348,7 +348,7 @@ static void view_changed(struct part *p)
     struct auto_repair *a = of_part(p);
     const struct view *v = env_of(a)->view;
     const struct member *self = view_self(v);
-    if (self == NULL || a->drained)
+    if (self == NULL || a->shard->is_drained)
         return;
     if (a->schedule == NULL) {
         become_member(a, self);
@@ -578,7 +578,7 @@ static void tick(struct part *p)
     /* the view that the shard began with */
     if (a->schedule == NULL)
         view_changed(p);
-    if (a->schedule == NULL || a->drained)
+    if (a->schedule == NULL || a->shard->is_drained)
         return;
     if (a->epoch != env_of(a)->view->epoch && now.us >= a->plan_due.us)
         make_plan(a);
@@ -593,7 +593,7 @@ static void tick(struct part *p)
 static struct mono_us deadline(const struct part *p)
 {
     const struct auto_repair *a = of_part(p);
-    if (a->schedule == NULL || a->drained)
+    if (a->schedule == NULL || a->shard->is_drained)
         return MONO_NEVER;
     struct mono_us d = schedule_deadline(a->schedule);
     if (a->epoch != env_of(a)->view->epoch && a->plan_due.us < d.us)
@@ -607,11 +607,6 @@ static struct mono_us deadline(const struct part *p)
 }
 
 /* --- Start and end ---------------------------------------------------------------------------- */
-
-static void drain(struct part *p)
-{
-    of_part(p)->drained = true;
-}
 
 static bool is_idle(const struct part *p)
 {
@@ -647,7 +642,6 @@ static const struct part_calls auto_repair_calls = {.message = message,
                                                     .view_changed = view_changed,
                                                     .tick = tick,
                                                     .deadline = deadline,
-                                                    .drain = drain,
                                                     .is_idle = is_idle,
                                                     .metrics = metrics,
                                                     .free = free_part};

@@ -193,7 +193,6 @@ struct rebuilder {
     uint32_t rebuilding_count;
     struct mono_us due; /* of the next round */
     int64_t again_us;
-    bool drained;
     /* The round. */
     struct arena arena;
     struct view *view; /* NULL: none is under way */
@@ -423,7 +422,7 @@ static void go_on(struct rebuilder *r)
 static void tick(struct part *p)
 {
     struct rebuilder *r = of_part(p);
-    if (r->drained || r->asked.missing || r->running)
+    if (r->shard->is_drained || r->asked.missing || r->running)
         return;
     if (r->view)
         go_on(r);
@@ -435,7 +434,7 @@ static void tick(struct part *p)
 static struct mono_us deadline(const struct part *p)
 {
     const struct rebuilder *r = of_part(p);
-    if (r->drained || r->asked.missing || r->running ||
+    if (r->shard->is_drained || r->asked.missing || r->running ||
         (r->view == NULL && r->rebuilding_count == 0 && !r->was_told))
         return MONO_NEVER;
     if (r->view)
@@ -452,11 +451,6 @@ static void view_changed(struct part *p)
         r->due.us = now_of(r).mono.us + AGAIN_US;
 }
 
-static void drain(struct part *p)
-{
-    of_part(p)->drained = true;
-}
-
 static void metrics(const struct part *p, struct shard_metrics *out)
 {
     const struct rebuilder *r = of_part(p);
@@ -469,7 +463,6 @@ static void metrics(const struct part *p, struct shard_metrics *out)
 static const struct part_calls calls = {.view_changed = view_changed,
                                         .tick = tick,
                                         .deadline = deadline,
-                                        .drain = drain,
                                         .is_idle = is_idle,
                                         .metrics = metrics,
                                         .free = free_part};

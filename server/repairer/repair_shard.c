@@ -33,8 +33,7 @@ struct repair_shard {
     struct message_queue checks; /* CHECK: the first one is under way */
     struct file_job job;
     struct check_job *check; /* while the job is out */
-    bool drained;
-    uint8_t lacks; /* what control was told last */
+    uint8_t lacks;           /* what control was told last */
     struct mono_us check_began;
     struct token check_to; /* of the part that is out */
 };
@@ -454,7 +453,7 @@ static void check_ended(struct file_job *j, err_t job_err)
     struct check_result part = {0};
     err_t err = store_check_end(s->store, r->check, &part);
     r->check = NULL;
-    if (job_err != OK || err != OK || r->drained) {
+    if (job_err != OK || err != OK || r->shard->is_drained) {
         end_check(r, job_err != OK ? job_err : err != OK ? err : ERR_CANCELLED);
         return;
     }
@@ -566,7 +565,7 @@ static void take_ask(struct repair_shard *r, struct message *m)
 {
     struct message_repair *x = repair_of(m);
     const struct repair_ask *a = x->ask;
-    if (r->drained && a->kind != ASK_RELEASE) {
+    if (r->shard->is_drained && a->kind != ASK_RELEASE) {
         answer(r, x, ERR_CANCELLED);
         return;
     }
@@ -598,11 +597,11 @@ static void take_ask(struct repair_shard *r, struct message *m)
 static bool message(struct part *p, struct message *m)
 {
     struct repair_shard *r = of_part(p);
-    if (m->verb == VERB_REPAIR_ASK && !r->drained && r->shard->cold.tries) {
+    if (m->verb == VERB_REPAIR_ASK && !r->shard->is_drained && r->shard->cold.tries) {
         work_on(r, repair_of(m)); /* it was parked in the middle of its work */
         return true;
     }
-    if (m->verb == VERB_REPAIR_ASK && !r->drained && shard_keeps_early(r->shard, m))
+    if (m->verb == VERB_REPAIR_ASK && !r->shard->is_drained && shard_keeps_early(r->shard, m))
         return true;
     if (m->verb == VERB_REPAIR_ASK)
         take_ask(r, m);
@@ -616,7 +615,7 @@ static bool message(struct part *p, struct message *m)
 static void tick(struct part *p)
 {
     struct repair_shard *r = of_part(p);
-    if (!r->drained)
+    if (!r->shard->is_drained)
         rebuild_tell(r->shard, &r->lacks);
 }
 
@@ -632,7 +631,6 @@ static void end_turn(struct part *p)
 static void drain(struct part *p)
 {
     struct repair_shard *r = of_part(p);
-    r->drained = true;
     for (struct message *m; (m = message_pop(&r->work)) || (m = message_pop(&r->takes));)
         answer(r, repair_of(m), ERR_CANCELLED);
     struct message *out = r->check ? message_pop(&r->checks) : NULL;
@@ -647,5 +645,4 @@ static const struct part_calls calls = {.message = message,
                                         .deadline = deadline,
                                         .end_turn = end_turn,
                                         .drain = drain,
-
                                         .free = free_part};

@@ -97,7 +97,7 @@ static void serve(struct repairer *r, struct message_bytes *m)
     struct repair_ask ask = {0};
     struct buf reply = {0};
     err_t err = OK;
-    if (r->drained) {
+    if (r->shard->is_drained) {
         repairer_answer(r, m, ERR_LOST, &reply);
         return;
     }
@@ -419,7 +419,7 @@ static void ask_next(struct repair_run *x)
  * more: what is out comes back, leases elsewhere end by themselves. */
 static void go_on(struct repair_run *x)
 {
-    bool drained = x->repairer->drained;
+    bool drained = x->repairer->shard->is_drained;
     x->due = false;
     if (drained)
         drop_held(x);
@@ -453,7 +453,7 @@ static void end_turn(struct part *p)
 static void tick(struct part *p)
 {
     struct repairer *r = of_part(p);
-    if (r->drained)
+    if (r->shard->is_drained)
         return;
     list_for_each(it, &r->sessions)
     {
@@ -470,7 +470,7 @@ static void tick(struct part *p)
 static struct mono_us deadline(const struct part *p)
 {
     const struct repairer *r = of_part(p);
-    if (r->drained) /* it lets nothing go: its leases end with it */
+    if (r->shard->is_drained) /* it lets nothing go: its leases end with it */
         return MONO_NEVER;
     struct mono_us d = repair_replica_deadline(r->replica), w = waiting_due(r);
     struct mono_us rested = repairer_pace_deadline(r), again = commands_deadline(r);
@@ -523,7 +523,6 @@ static void view_changed(struct part *p)
 static void drain(struct part *p)
 {
     struct repairer *r = of_part(p);
-    r->drained = true;
     repairer_serve_waiting(r);
     serve_rested(r);
     commands_drain(r);

@@ -483,7 +483,7 @@ static void advance(struct command *c)
 {
     if (c->state != REPAIR_COMMAND_RUNNING)
         return;
-    bool stops = c->cancelled || c->repairer->drained;
+    bool stops = c->cancelled || c->repairer->shard->is_drained;
     while (c->running < sessions_max(c) && has_next(c) && !stops)
         begin_unit(c, c->next++, TOKEN_MIN, true);
     while (c->running < sessions_max(c) && c->late.n && c->again.us <= now_of(c).mono.us && !stops)
@@ -580,9 +580,9 @@ void command_session_over(struct command *c, struct repair_run *x,
     const char *why = x->why ? x->why : text;
     if (err == OK && outcome->text[0]) /* what could not be healed */
         say_text(c, REPAIR_LINE_NOTIFICATION, outcome->text);
-    if (err == OK && (r->drained || x->why))
+    if (err == OK && (r->shard->is_drained || x->why))
         err = ERR_CANCELLED;
-    if (!c->cancelled && !r->drained && is_needless(c, x->table))
+    if (!c->cancelled && !r->shard->is_drained && is_needless(c, x->table))
         err = OK;
     if (err == OK && c->move == MOVE_SYNC &&
         !move_plan_counts(c->view, c->plan.ks, &c->plan.groups[x->group], outcome->lacking,
@@ -761,7 +761,7 @@ err_t repairer_start(struct repairer *r, const struct repairer_command *q, uint3
 {
     *number = 0;
     *skipped = BYTES_NULL;
-    if (r->drained)
+    if (r->shard->is_drained)
         return fail_set(fail, ERR_UNAVAILABLE, "The node is shutting down");
     if (r->active_count >= REPAIR_COMMANDS_ACTIVE_MAX)
         return fail_set(fail, ERR_OVERLOADED, "%u repair commands are already running",

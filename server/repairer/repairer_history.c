@@ -52,7 +52,7 @@ static void written(struct repair_history *h)
 {
     coord_write_end(&h->write);
     h->writing = false;
-    if (!h->repairer->drained)
+    if (!h->repairer->shard->is_drained)
         write_waiting(h);
 }
 

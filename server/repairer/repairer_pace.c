@@ -46,7 +46,7 @@ void repairer_note_latency(struct repairer *r, int64_t p99_us, uint64_t requests
 static bool may_go(const struct repairer *r, const struct message *m)
 {
     int64_t now_us = repairer_env(r)->now.mono.us;
-    return r->pace.rate == 0 || !r->members_change || r->drained ||
+    return r->pace.rate == 0 || !r->members_change || r->shard->is_drained ||
            (r->answering < AT_ONCE && r->rest.us <= now_us) ||
            (m->seq && (int64_t)m->seq <= now_us);
 }

@@ -27,7 +27,6 @@ struct repairer {
     struct list commands; /* struct command, newest first */
     uint32_t commands_count, active_count, sessions_count, last_number;
     uint32_t late_count; /* sessions that wait for another repair to end */
-    bool drained;
     /* VERB_REPAIR for which this node was not ready, until it is or head.seq has come: whoever is
      * far away need not ask again and again. */
     struct message_queue waiting;

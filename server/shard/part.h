@@ -43,7 +43,7 @@ struct part_calls {
     struct mono_us (*deadline)(const struct part *p);
     /* Is called once a turn, when all that came in it was taken. */
     void (*end_turn)(struct part *p);
-    /* The node stops: the part gives back what waits and begins nothing new. */
+    /* The node stops: the part gives back what waits. shard.is_drained is set by then. */
     void (*drain)(struct part *p);
     /* True if the part waits for nothing and nobody waits for it. A node that stops waits until all
      * are idle. */

@@ -97,7 +97,7 @@ struct shard {
     struct json_t *compaction_history;
     /* The VERB_DRAIN, which is answered when nothing is left to flush. */
     struct message *draining;
-    bool is_drained; /* from that message on, no purge, compaction or sweep begins */
+    bool is_drained; /* from that message on, only flushes begin; parts begin nothing new */
     /* Say what may be purged; the store reads them. They come from the records, which are
      * durable. */
     struct horizons *horizons;

@@ -57,7 +57,6 @@ struct backup {
     struct part part;
     struct shard *shard;
     struct list tasks;
-    bool is_drained;
 };
 
 void backup_read_free(struct backup_read *x)
@@ -554,7 +553,7 @@ static void begin(struct backup *b, struct message_admin *m)
     arena_init(&t->arena, 0);
     arena_init(&t->batch, 0);
     list_push_back(&b->tasks, &t->item);
-    err_t err = b->is_drained ? ERR_CANCELLED : OK;
+    err_t err = b->shard->is_drained ? ERR_CANCELLED : OK;
     if (m->call == ADMIN_BACKUP_READ)
         t->piece = (void *)(uintptr_t)m->data.p;
     else if (m->call == ADMIN_BACKUP_WRITE)
@@ -603,7 +602,6 @@ static void tick(struct part *p)
 static void drain(struct part *p)
 {
     struct backup *b = of_part(p);
-    b->is_drained = true;
     list_for_each_safe(it, tmp, &b->tasks)
     {
         struct task *t = container_of(it, struct task, item);

@@ -34,7 +34,7 @@ struct mover {
     struct move_progress progress; /* without the command that runs */
     struct mono_us say_due;
     struct uuid id; /* of the step, for those who look */
-    bool drained, tells;
+    bool tells;
     struct message_moved message;
 };
 
@@ -241,7 +241,7 @@ static json_t *progress_json(const struct mover *m)
 static void tick(struct part *p)
 {
     struct mover *m = of_part(p);
-    if (m->drained)
+    if (m->shard->is_drained)
         return;
     take_step(m);
     go_on(m);
@@ -261,7 +261,7 @@ static bool admin(struct part *p, struct message_admin *m)
 static struct mono_us deadline(const struct part *p)
 {
     const struct mover *m = of_part(p);
-    if (m->drained || m->tells)
+    if (m->shard->is_drained || m->tells)
         return MONO_NEVER;
     if (m->running)
         return m->view ? m->say_due : MONO_NEVER;
@@ -275,11 +275,6 @@ static struct mono_us deadline(const struct part *p)
 static void view_changed(struct part *p)
 {
     tick(p);
-}
-
-static void drain(struct part *p)
-{
-    of_part(p)->drained = true;
 }
 
 static bool is_idle(const struct part *p)
@@ -300,7 +295,6 @@ static const struct part_calls calls = {.admin = admin,
                                         .view_changed = view_changed,
                                         .tick = tick,
                                         .deadline = deadline,
-                                        .drain = drain,
                                         .is_idle = is_idle,
                                         .free = free_part};
 

@@ -32,8 +32,7 @@ static struct part **rebuilder(struct repair_world *r)
     return at;
 }
 
-/* Shard 0 asks anew, as after a start. */
-static void restart_rebuilder(struct repair_world *r)
+static void remove_rebuilder(struct repair_world *r)
 {
     struct part **at = rebuilder(r);
     for (struct part **timed = shard_of(r, 0)->timed_parts; *timed; timed++)
@@ -41,6 +40,10 @@ static void restart_rebuilder(struct repair_world *r)
             *timed = NULL;
     (*at)->calls->free(*at);
     *at = NULL;
+}
+
+static void add_rebuilder(struct repair_world *r)
+{
     rebuilder_new(shard_of(r, 0), repairer_of(shard_of(r, 0)));
 }
 
@@ -76,7 +79,8 @@ static void restart_shard(struct repair_world *r, bool damaged)
     boot_add_parts(s);
     repairer_add_parts(s);
     view_unref(v);
-    restart_rebuilder(r);
+    remove_rebuilder(r); /* shard 0 asks anew, as after a start */
+    add_rebuilder(r);
 }
 
 static void flush_all(struct repair_world *r)
@@ -184,12 +188,13 @@ static void test_restart_in_the_middle(void **state)
     fill(&r);
     int32_t a = key_of_shard(&r);
     restart_shard(&r, true);
-    (*rebuilder(&r))->calls->drain(*rebuilder(&r));
+    remove_rebuilder(&r);
     repair_world_advance(&r, 2 * second_us);
     struct repair_end e = repair_world_repair(&r, 2, "incremental=false columnFamilies=t");
     assert_int_equal(e.info.state, REPAIR_COMMAND_COMPLETED);
     assert_int_equal(read_key(&r, a, &found), ERR_CORRUPT);
     flush_all(&r);
+    add_rebuilder(&r);
     restart_shard(&r, false);
     uint64_t number = 0;
     struct repair_command_info info;
