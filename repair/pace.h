@@ -7,6 +7,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* The factor of streaming and of background jobs. */
+#define PACE_FACTOR 1.5
+
 struct pace {
     /* Bytes a second, at most; 0: not throttled while clients do not suffer. */
     int64_t most;

@@ -179,7 +179,7 @@ void boot_shards(struct machines *m, struct store **stores, struct view *view,
     const struct node *n = m->node;
     uint32_t shards = n->topology.shards;
     m->node->hints_pace = &m->hints_pace;
-    job_pace_init(&m->job_pace, m->node->merge_threads);
+    job_pace_init(&m->job_pace);
     m->node->job_pace = &m->job_pace;
     m->node->gates = m->gates = xcalloc(m->loops_count, sizeof *m->gates);
     m->node->gates_count = m->loops_count;

@@ -18,7 +18,7 @@ enum {
 
 void repairer_pace_init(struct repairer *r)
 {
-    r->pace = (struct pace){.least = RATE_LEAST, .factor = 1.5};
+    r->pace = (struct pace){.least = RATE_LEAST, .factor = PACE_FACTOR};
 }
 
 void repairer_pace_view_changed(struct repairer *r)

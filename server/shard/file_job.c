@@ -1,6 +1,8 @@
 /* See file_job.h. */
 #include "server/shard/file_job.h"
 
+#include "server/shard/node.h"
+
 const struct job_rules job_rules[JOB_CLASSES] = {
     /* Each flush frees memory only when it is done. */
     [JOB_CLASS_FLUSH] = {.has_priority = true, .runs_to_end = true},
@@ -20,7 +22,7 @@ static void job_returned(struct sender *sender, struct message *m)
     struct file_scheduler *f = container_of(sender, struct file_scheduler, sender);
     struct file_job *j = container_of(m, struct file_job, head);
     if (j->thread >= ENDPOINT_MERGES)
-        job_pace_leave_thread(f->pace, j->thread - ENDPOINT_MERGES);
+        job_pace_leave_thread(f->node->job_pace, j->thread - ENDPOINT_MERGES);
     j->thread = 0;
     f->out_count--;
     j->calls->end(j, m->err);
@@ -29,10 +31,10 @@ static void job_returned(struct sender *sender, struct message *m)
 }
 
 void file_scheduler_init(struct file_scheduler *f, uint16_t shard, struct message_queue *out,
-                         struct job_pace *pace)
+                         const struct node *node)
 {
     *f = (struct file_scheduler){
-        .sender.reply = job_returned, .shard = shard, .out = out, .pace = pace};
+        .sender.reply = job_returned, .shard = shard, .out = out, .node = node};
     list_init(&f->queue);
 }
 
@@ -104,10 +106,12 @@ void file_job_withdraw(struct file_job *j)
 void file_job_send(struct file_job *j, uint32_t share)
 {
     struct file_scheduler *f = j->scheduler;
+    const struct node *n = f->node;
     ensure(!file_job_is_out(j));
-    j->thread = job_rules[j->calls->class].uses_merge_threads
-                    ? (uint16_t)(ENDPOINT_MERGES + job_pace_take_thread(f->pace))
-                    : ENDPOINT_JOBS;
+    j->thread =
+        job_rules[j->calls->class].uses_merge_threads
+            ? (uint16_t)(ENDPOINT_MERGES + job_pace_take_thread(n->job_pace, n->merge_threads))
+            : ENDPOINT_JOBS;
     j->share = share;
     j->began = MONO_NEVER;
     j->head = (struct message){.sender = &f->sender,

@@ -37,6 +37,7 @@ struct job_rules {
 extern const struct job_rules job_rules[JOB_CLASSES];
 
 struct file_job;
+struct node;
 struct file_job_calls {
     enum job_class class;
     /* The job has become the writer. Returns true to remain so until its next end(), and false if
@@ -70,7 +71,7 @@ struct file_scheduler {
     struct sender sender;
     uint16_t shard;
     struct message_queue *out;
-    struct job_pace *pace;
+    const struct node *node;
     struct file_job *writer; /* NULL: the file is free */
     struct list queue;
     bool last_had_priority; /* of the last job that kept the file */
@@ -78,7 +79,7 @@ struct file_scheduler {
 };
 
 void file_scheduler_init(struct file_scheduler *f, uint16_t shard, struct message_queue *out,
-                         struct job_pace *pace);
+                         const struct node *node);
 /* Gives a free file to the next job. Call it at the end of the shard's turn, when all jobs have had
  * their chance to ask. */
 void file_scheduler_dispatch(struct file_scheduler *f);

@@ -1,13 +1,12 @@
 /* See job_pace.h. */
 #include "server/shard/job_pace.h"
 
-void job_pace_init(struct job_pace *p, uint32_t merge_threads)
+void job_pace_init(struct job_pace *p)
 {
     *p = (struct job_pace){.controller = {.most = JOB_SHARE_ALL,
                                           .least = JOB_SHARE_LEAST,
-                                          .factor = 1.5,
+                                          .factor = PACE_FACTOR,
                                           .rate = JOB_SHARE_HALF},
-                           .merge_threads = merge_threads,
                            .share = JOB_SHARE_HALF};
 }
 
@@ -20,10 +19,10 @@ bool job_pace_note_latency(struct job_pace *p, int64_t p99_us, uint64_t requests
     return have_worked;
 }
 
-uint32_t job_pace_take_thread(struct job_pace *p)
+uint32_t job_pace_take_thread(struct job_pace *p, uint32_t merge_threads)
 {
     uint32_t *jobs = p->merge_jobs, best = 0;
-    for (uint32_t i = 1; i < p->merge_threads; i++)
+    for (uint32_t i = 1; i < merge_threads; i++)
         if (__atomic_load_n(&jobs[i], __ATOMIC_RELAXED) <
             __atomic_load_n(&jobs[best], __ATOMIC_RELAXED))
             best = i;

@@ -14,7 +14,6 @@ enum { JOB_SHARE_LEAST = 250, JOB_SHARE_HALF = 500, JOB_SHARE_ALL = 1000 };
 
 struct job_pace {
     struct pace controller; /* only for the thread of shard 0 */
-    uint32_t merge_threads;
     /* All that follows is atomic. */
     uint32_t share;
     /* True if a job has worked since the clients' latency was last looked at. */
@@ -25,13 +24,13 @@ struct job_pace {
     uint32_t merge_jobs[ENDPOINTS_MERGES_MAX];
 };
 
-void job_pace_init(struct job_pace *p, uint32_t merge_threads);
+void job_pace_init(struct job_pace *p);
 /* Adjusts the share to the clients' latency, as pace_note() takes it. Returns true if jobs have
  * worked since the last call. Only shard 0 calls it. */
 bool job_pace_note_latency(struct job_pace *p, int64_t p99_us, uint64_t requests, bool quiet);
 /* Returns the index of the merge thread with the fewest jobs, and counts one more for it until
  * job_pace_leave_thread(). */
-uint32_t job_pace_take_thread(struct job_pace *p);
+uint32_t job_pace_take_thread(struct job_pace *p, uint32_t merge_threads);
 void job_pace_leave_thread(struct job_pace *p, uint32_t index);
 
 /* Notes that a job of a shard has worked, and returns its share. requests: store_requests() now.

@@ -251,7 +251,7 @@ void shard_jobs_init(struct shard *s)
                                                 flush_delays_writes};
     static const struct file_job_calls purge = {JOB_CLASS_MAINTENANCE, begin_purge, step_purge,
                                                 end_purge, NULL};
-    file_scheduler_init(&s->file, s->id, &s->out, s->node->job_pace);
+    file_scheduler_init(&s->file, s->id, &s->out, s->node);
     file_job_init(&s->flush, &s->file, &flush);
     file_job_init(&s->purge, &s->file, &purge);
 }

@@ -1,5 +1,6 @@
 /* The scheduler of a data file, with jobs that do nothing. */
 #include "server/shard/file_job.h"
+#include "server/shard/node.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,6 +13,7 @@ enum { JOBS = 3, TURNS = 4 };
 static struct file_scheduler scheduler;
 static struct message_queue out;
 static struct job_pace pace;
+static const struct node node = {.job_pace = &pace, .merge_threads = 2};
 static struct fake {
     struct file_job job;
     struct file_job_calls calls;
@@ -38,8 +40,8 @@ static void start(enum job_class a, enum job_class b, enum job_class c)
 {
     const enum job_class classes[JOBS] = {a, b, c};
     out = (struct message_queue){0};
-    job_pace_init(&pace, 2);
-    file_scheduler_init(&scheduler, 0, &out, &pace);
+    job_pace_init(&pace);
+    file_scheduler_init(&scheduler, 0, &out, &node);
     for (int i = 0; i < JOBS; i++) {
         fakes[i] = (struct fake){.calls = {.class = classes[i], .begin = begin, .end = end}};
         file_job_init(&fakes[i].job, &scheduler, &fakes[i].calls);

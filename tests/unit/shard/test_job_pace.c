@@ -25,7 +25,7 @@ static uint32_t share_after(int seconds, int64_t p99_us)
 static void test_share(void **state)
 {
     (void)state;
-    job_pace_init(&pace, 1);
+    job_pace_init(&pace);
     assert_int_equal(share_after(10, USUAL_US), JOB_SHARE_HALF);
     assert_true(job_pace_note_latency(&pace, USUAL_US, REQUESTS, true));
     assert_false(job_pace_note_latency(&pace, USUAL_US, REQUESTS, true));
