@@ -109,7 +109,7 @@ static void judge_other_cluster(struct judge *j)
     struct buf strangers = {0};
     control_put_strangers(c, &strangers);
     address_format(control_superseded_by(c), address);
-    if (control_refuses(c, REFUSAL_SUPERSEDED))
+    if (control_is_superseded(c))
         note(j, HEALTH_ERROR, ITEM_other_cluster,
              json_sprintf("this node has stopped serving: it is in a new cluster, while %s is a "
                           "member of an existing cluster of the same name",
@@ -679,8 +679,7 @@ json_t *health_judge(const struct admin *a, const struct snapshot *s, enum healt
         note(&j, HEALTH_ERROR, ITEM_not_ready, json_string("this node is not serving clients yet"),
              "Wait until the node has joined the cluster and caught up; its server log shows what "
              "it is waiting for");
-    else if (control_refuses(a->control, REFUSAL_CLOSED) &&
-             !control_refuses(a->control, REFUSAL_SUPERSEDED))
+    else if (control_refuses(a->control, REFUSAL_CLOSED) && !control_is_superseded(a->control))
         note(&j, HEALTH_WARN, ITEM_no_clients,
              json_string("this node is not accepting client connections"),
              "Run nodetool enablebinary to accept them again. A drained node must be restarted");

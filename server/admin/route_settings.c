@@ -226,7 +226,7 @@ static void serve_clients(struct admin *a, bool on, bool force)
 
 void admin_see_to_clients(struct admin *a, struct now now)
 {
-    bool go = control_refuses(a->control, REFUSAL_LEAVING | REFUSAL_SUPERSEDED);
+    bool go = control_refuses(a->control, REFUSAL_LEAVING) || control_is_superseded(a->control);
     if (go == a->let_go || (go && a->clients_off))
         return;
     a->now = now;
@@ -256,7 +256,7 @@ void route_enablebinary(struct admin_request *r)
         admin_refuse(r, 409, "this node is drained: restart it to accept clients again");
         return;
     }
-    if (control_refuses(r->admin->control, REFUSAL_SUPERSEDED)) {
+    if (control_is_superseded(r->admin->control)) {
         admin_refuse(r, 409, "this node is in the wrong cluster: see nodetool health");
         return;
     }

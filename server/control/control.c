@@ -645,7 +645,7 @@ static void handle_metadata_request(struct control *c, struct message *m)
     struct message_bytes *b = container_of(m, struct message_bytes, head);
     uint64_t later = 0;
     err_t err = ERR_BOOTSTRAPPING;
-    if (!c->identity.is_checking && !control_refuses(c, REFUSAL_SUPERSEDED))
+    if (!c->identity.is_checking && !control_is_superseded(c))
         err = metadata_request(c->metadata, c->now, buf_bytes(&b->request), &b->reply, &later);
     if (err != OK || later == 0) {
         message_reply(&c->out, m, err);
@@ -846,7 +846,7 @@ void control_recover(struct control *c, struct now now, bool force)
 void control_serve(struct control *c, struct now now, bool open)
 {
     c->now = now;
-    control_set_refusal(c, REFUSAL_CLOSED, !open || control_refuses(c, REFUSAL_SUPERSEDED));
+    control_set_refusal(c, REFUSAL_CLOSED, !open || control_is_superseded(c));
     c->view_is_old = true;
     control_announce_status(c);
     control_settle(c);

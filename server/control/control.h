@@ -155,7 +155,10 @@ void control_count_unreached(const struct control *c, uint32_t *counts);
 void control_elsewhere(struct control *c, struct now now, const struct elsewhere *e);
 /* Appends the addresses of some such nodes that were met lately, with commas between them. */
 void control_put_strangers(const struct control *c, struct buf *out);
-/* With REFUSAL_SUPERSEDED: returns the member of the existing cluster that has shown it. */
+/* True if this node's cluster was founded beside an existing one. The driver then closes the port
+ * for clients for good. */
+bool control_is_superseded(const struct control *c);
+/* Returns the member of the existing cluster that has shown it. */
 struct address control_superseded_by(const struct control *c);
 /* Is told what the names of the seeds stand for now; see control_options. The list is copied. An
  * empty one leaves the seeds as they are. */
@@ -240,13 +243,12 @@ bool control_has_left(const struct control *c);
  * and calls control_serve(). */
 bool control_begin_running(struct control *c) MUST_USE;
 
-/* The reasons for not taking clients, as bits. For the last two, the driver closes the port and
+/* The reasons for not taking clients, as bits. For the last one, the driver closes the port and
  * lets its clients go. */
 enum client_refusal {
-    REFUSAL_CLOSED = 1,     /* its port for clients is closed: control_serve() */
-    REFUSAL_STUCK = 2,      /* it serves clients, but says that it does not: pulses_repel() */
-    REFUSAL_LEAVING = 4,    /* it is about to leave; this ends if the change is given up */
-    REFUSAL_SUPERSEDED = 8, /* its cluster was founded beside an existing one; this never ends */
+    REFUSAL_CLOSED = 1,  /* its port for clients is closed: control_serve() */
+    REFUSAL_STUCK = 2,   /* it serves clients, but says that it does not: pulses_repel() */
+    REFUSAL_LEAVING = 4, /* it is about to leave; this ends if the change is given up */
 };
 /* True if any of these reasons holds. */
 bool control_refuses(const struct control *c, uint32_t reasons);

@@ -60,6 +60,11 @@ void control_put_strangers(const struct control *c, struct buf *out)
     }
 }
 
+bool control_is_superseded(const struct control *c)
+{
+    return !address_is_none(c->elsewhere.superseded_by);
+}
+
 struct address control_superseded_by(const struct control *c)
 {
     return c->elsewhere.superseded_by;
@@ -72,7 +77,6 @@ static void maybe_supersede(struct control *c, const struct metadata_state *s,
     bool is_alone = s->members_count == 1, is_empty = !metadata_state_holds_data(s);
     if (e->misses_member ? !is_alone && !is_empty : !is_alone || !is_empty || e->number <= FOUNDER)
         return;
-    control_set_refusal(c, REFUSAL_SUPERSEDED, true);
     c->elsewhere.superseded_by = e->address;
     address_format(e->address, peer);
     address_format(c->node->internode, own);
@@ -109,7 +113,7 @@ void control_elsewhere(struct control *c, struct now now, const struct elsewhere
     if (c->failed.n || s == NULL)
         return;
     note_stranger(c, e->address);
-    if (control_refuses(c, REFUSAL_SUPERSEDED))
+    if (control_is_superseded(c))
         return;
     if (e->has_dialled)
         maybe_supersede(c, s, e);

@@ -1156,7 +1156,7 @@ static void test_a_founder_is_superseded(void **state)
                                               .has_dialled = true,
                                               .misses_member = cases[i].misses_member,
                                               .number = cases[i].number});
-        assert_int_equal(control_refuses(x, REFUSAL_SUPERSEDED), cases[i].is_superseded);
+        assert_int_equal(control_is_superseded(x), cases[i].is_superseded);
         assert_int_equal(x->failed.n, 0);
         struct buf strangers = {0};
         control_put_strangers(x, &strangers);
