@@ -48,14 +48,13 @@ struct admin_snapshots {
                    const char **out, struct fail *fail);
     err_t (*end)(void *ctx, const char *directory, const struct snapshot_manifest *manifest,
                  struct bytes cql, struct bytes schema, const char **out, struct fail *fail);
-    err_t (*sync_dumps)(void *ctx, const char *directory, struct fail *fail);
+    err_t (*sync_dumps)(const char *directory, struct fail *fail);
     err_t (*sync_places)(void *ctx, const struct snapshot_manifest *manifest, struct fail *fail);
     err_t (*remove)(void *ctx, const char *directory, struct fail *fail);
     err_t (*remove_tables)(void *ctx, const struct snapshot_manifest *part, struct fail *fail);
     struct snapshot_list (*list)(void *ctx, struct arena *a);
     err_t (*check_listed)(void *ctx, const char *tag, struct fail *fail);
-    err_t (*schema)(void *ctx, const char *directory, struct arena *a, struct bytes *out,
-                    struct fail *fail);
+    err_t (*schema)(const char *directory, struct arena *a, struct bytes *out, struct fail *fail);
 };
 
 /* What only the driver can do. */

@@ -175,12 +175,6 @@ static err_t snapshot_end(void *ctx, const char *path, const struct snapshot_man
     return err;
 }
 
-static err_t snapshot_sync_dumps(void *ctx, const char *path, struct fail *fail)
-{
-    (void)ctx;
-    return snapshots_sync_dumps(path, fail);
-}
-
 static err_t snapshot_sync_places(void *ctx, const struct snapshot_manifest *manifest,
                                   struct fail *fail)
 {
@@ -208,24 +202,16 @@ static err_t snapshot_check_listed(void *ctx, const char *tag, struct fail *fail
     return snapshots_check_listed(directory(ctx), tag, fail);
 }
 
-static err_t snapshot_schema(void *ctx, const char *path, struct arena *a, struct bytes *out,
-                             struct fail *fail)
-{
-    (void)ctx;
-    TRY(snapshots_ready(path, fail)); /* only who restores it wants its schema */
-    return snapshots_schema(path, a, out, fail);
-}
-
 static const struct admin_snapshots admin_snapshots = {
     .begin = snapshot_begin,
     .end = snapshot_end,
-    .sync_dumps = snapshot_sync_dumps,
+    .sync_dumps = snapshots_sync_dumps,
     .sync_places = snapshot_sync_places,
     .remove = snapshot_remove,
     .remove_tables = snapshot_remove_tables,
     .list = snapshot_list,
     .check_listed = snapshot_check_listed,
-    .schema = snapshot_schema,
+    .schema = snapshots_schema,
 };
 
 const struct admin_driver server_admin_driver = {

@@ -101,12 +101,6 @@ static err_t files_end(void *ctx, const char *path, const struct snapshot_manife
     return snapshots_end(directory_of(ctx), path, manifest, cql, schema, out, fail);
 }
 
-static err_t files_sync_dumps(void *ctx, const char *path, struct fail *fail)
-{
-    (void)ctx;
-    return snapshots_sync_dumps(path, fail);
-}
-
 static err_t files_sync_places(void *ctx, const struct snapshot_manifest *manifest,
                                struct fail *fail)
 {
@@ -129,23 +123,15 @@ static err_t files_check_listed(void *ctx, const char *tag, struct fail *fail)
     return snapshots_check_listed(directory_of(ctx), tag, fail);
 }
 
-static err_t files_schema(void *ctx, const char *path, struct arena *a, struct bytes *out,
-                          struct fail *fail)
-{
-    (void)ctx;
-    TRY(snapshots_ready(path, fail));
-    return snapshots_schema(path, a, out, fail);
-}
-
 static const struct admin_snapshots snapshot_files = {
     .begin = files_begin,
     .end = files_end,
-    .sync_dumps = files_sync_dumps,
+    .sync_dumps = snapshots_sync_dumps,
     .sync_places = files_sync_places,
     .remove = files_remove,
     .list = files_list,
     .check_listed = files_check_listed,
-    .schema = files_schema,
+    .schema = snapshots_schema,
 };
 
 /* --- The life of a node ----------------------------------------------------------------------- */

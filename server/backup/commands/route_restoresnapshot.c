@@ -59,7 +59,7 @@ static err_t plan_table(struct admin_request *r, const struct snapshot_manifest 
     struct restoring *x = r->state;
     if (*was == NULL) {
         struct bytes bytes;
-        TRY(files(r)->schema(ctx_of(r), m->directory, &r->arena, &bytes, fail));
+        TRY(files(r)->schema(m->directory, &r->arena, &bytes, fail));
         TRY(schema_decode(bytes, was, fail));
     }
     const struct table *t = admin_find_table(*was, name);
@@ -145,8 +145,7 @@ static void restore_next(struct admin_request *r)
         return;
     }
     struct snapshot_restore *question = &x->questions[x->next];
-    err_t err =
-        files(r)->schema(ctx_of(r), question->directory, &r->arena, &question->schema, &fail);
+    err_t err = files(r)->schema(question->directory, &r->arena, &question->schema, &fail);
     if (err != OK) {
         admin_refuse_err(r, err, fail.message);
         return;

@@ -293,8 +293,7 @@ static void drop_empty(struct snapshot_tables *tables, const struct schema *s)
 static void sync_dumps(void *arg)
 {
     struct taking *t = arg;
-    t->fail.err =
-        t->options->driver->snapshots->sync_dumps(t->options->ctx, t->copy.directory, &t->fail);
+    t->fail.err = t->options->driver->snapshots->sync_dumps(t->copy.directory, &t->fail);
 }
 
 static void sync_places(void *arg)

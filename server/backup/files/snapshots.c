@@ -397,7 +397,7 @@ err_t snapshots_check_listed(const char *data_directory, const char *tag, struct
     return err;
 }
 
-err_t snapshots_ready(const char *directory, struct fail *fail)
+static err_t make_ready(const char *directory, struct fail *fail)
 {
     struct snapshot_manifest m;
     if (!read_manifest(directory, fail->arena, &m) || m.tables.count != 1)
@@ -407,6 +407,7 @@ err_t snapshots_ready(const char *directory, struct fail *fail)
 
 err_t snapshots_schema(const char *directory, struct arena *a, struct bytes *out, struct fail *fail)
 {
+    TRY(make_ready(directory, fail));
     const char *path = join(fail->arena, directory, "schema");
     struct buf b = buf_in(a);
     err_t err = whole_file_read(path, FILE_BYTES_MAX, &b);

@@ -50,9 +50,7 @@ struct snapshot_list snapshots_list(const char *data_directory, struct arena *a)
  * with any tag if it is NULL. */
 err_t snapshots_check_listed(const char *data_directory, const char *tag,
                              struct fail *fail) MUST_USE;
-/* Makes a snapshot that is listed ready to be restored. */
-err_t snapshots_ready(const char *directory, struct fail *fail) MUST_USE;
-/* Reads the file `schema` of a snapshot into a. */
+/* Makes a snapshot that is listed ready to be restored, and reads its file `schema` into a. */
 err_t snapshots_schema(const char *directory, struct arena *a, struct bytes *out,
                        struct fail *fail) MUST_USE;
 

@@ -151,6 +151,11 @@ UNUSED static err_t pretended_places_sync(void *ctx, const struct snapshot_manif
     return pretended_snapshot_remove(ctx, "", fail);
 }
 
+UNUSED static err_t pretended_dumps_sync(const char *directory, struct fail *fail)
+{
+    return pretended_snapshot_remove(NULL, directory, fail);
+}
+
 UNUSED static struct snapshot_list pretended_snapshots(void *ctx, struct arena *a)
 {
     (void)ctx;
@@ -181,7 +186,7 @@ UNUSED static void pretended_begin(struct pretended *p)
     static const struct token own_tokens[] = {{-1000}, {1000}};
     static const struct admin_snapshots snapshots = {.begin = pretended_snapshot,
                                                      .end = pretended_snapshot_end,
-                                                     .sync_dumps = pretended_snapshot_remove,
+                                                     .sync_dumps = pretended_dumps_sync,
                                                      .sync_places = pretended_places_sync,
                                                      .remove = pretended_snapshot_remove,
                                                      .check_listed = pretended_snapshot_remove,
