@@ -828,7 +828,7 @@ void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
 {
     struct replicated *r = u->r;
     err_t err = c->message.head.err;
-    bool is_view = c->message.head.verb == VERB_AWAIT;
+    bool is_view = u->phase == UNIT_AWAIT_VIEW && c->round == u->round;
     c->out = false;
     u->out--;
     c->question.stood_in_line = c->message.load.is_told;
