@@ -9,6 +9,9 @@
 #include "cql/base/time.h"
 #include "cql/types/type.h"
 
+/* The end of the message for functions that run too long. It takes the limit. */
+#define FUNC_TOO_MANY_STEPS "more than %llu steps (see user_defined_functions_fail_timeout)"
+
 /* Lets the calls of users' functions run in slices, between which their thread does other work. */
 struct func_slices {
     /* What is left of this slice. The calls count it down. */

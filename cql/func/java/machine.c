@@ -90,7 +90,7 @@ void java_exhausted(struct machine *m)
     struct func_slices *slices = m->call->slices;
     count_steps(m);
     if (m->steps_allowed < 0)
-        java_throw(m, "%s more than %llu steps (see user_defined_functions_fail_timeout)",
+        java_throw(m, "%s " FUNC_TOO_MANY_STEPS,
                    slices ? "the call takes" : "the functions of this request take",
                    (unsigned long long)m->call->steps_max);
     if (m->steps_left >= 0)

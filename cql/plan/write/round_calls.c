@@ -17,8 +17,7 @@ static err_t end_slice(struct func_slices *slices, size_t held_bytes)
     if (!c->may_block)
         return ERR_LONG_CALLS;
     return fail_set(c->fail, ERR_FUNCTION_FAILURE,
-                    "the functions of this request take more than %llu steps (see "
-                    "user_defined_functions_fail_timeout)",
+                    "the functions of this request take " FUNC_TOO_MANY_STEPS,
                     (unsigned long long)c->steps_max);
 }
 
