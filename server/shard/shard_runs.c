@@ -244,7 +244,9 @@ void shard_runs_go_on(struct shard *s)
         r->due.us = until_us < r->due.us ? until_us : r->due.us;
         return;
     }
-    /* While another job has the file, a compaction of runs can go on without it. */
+    /* While another job has the file, a compaction of runs can go on without it. It leaves the
+     * queue, so that the file is not kept free for it. That delays a sweep by one compaction at
+     * most: its last slice needs the file too, and the store then lets the sweep go first. */
     if (s->file.writer == NULL || send_slice(s))
         file_job_ask(&r->job, false);
     else
