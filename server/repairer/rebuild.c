@@ -111,16 +111,9 @@ static err_t close_holes(struct shard *s, const struct message_rebuild *m)
     return OK;
 }
 
-static void look_at_shard(struct shard *s, uint16_t shard);
-
-void rebuild_answer(struct shard *s, struct message_rebuild *m)
+/* Fills in the reply. Returns true if the shard is rebuilding and has got everything back. */
+static bool survey(const struct shard *s, struct message_rebuild *m)
 {
-    err_t err = OK;
-    if (!m->head.needs_reply) {
-        look_at_shard(s, m->head.from);
-        message_free(&m->head);
-        return;
-    }
     m->missing_count = 0;
     m->rebuilding = store_is_rebuilding(s->store) || store_has_holes(s->store, NULL);
     for (size_t i = 0; m->rebuilding && i < m->units_count; i++) {
@@ -128,13 +121,39 @@ void rebuild_answer(struct shard *s, struct message_rebuild *m)
         m->missing_count += m->missing[i];
     }
     /* A schema that has moved on may have more. */
-    if (m->rebuilding && m->missing_count == 0 && m->schema == s->host.schema) {
+    return m->rebuilding && m->missing_count == 0 && m->schema == s->host.schema;
+}
+
+/* Surveys again, because the jobs that had the file meanwhile may have found new holes. */
+static bool finish(struct file_job *j)
+{
+    struct shard *s = container_of(j->scheduler, struct shard, file);
+    struct message_rebuild *m = container_of(j, struct message_rebuild, job);
+    err_t err = OK;
+    if (survey(s, m)) {
         err = store_is_rebuilding(s->store) ? end_rebuild(s, m) : OK;
         if (err == OK)
             err = close_holes(s, m);
         m->rebuilding = err != OK;
     }
     message_reply(&s->out, &m->head, err);
+    return false;
+}
+
+static void look_at_shard(struct shard *s, uint16_t shard);
+
+void rebuild_answer(struct shard *s, struct message_rebuild *m)
+{
+    static const struct file_job_calls job = {.class = JOB_CLASS_MAINTENANCE, .begin = finish};
+    if (!m->head.needs_reply) {
+        look_at_shard(s, m->head.from);
+        message_free(&m->head);
+    } else if (survey(s, m)) {
+        file_job_init(&m->job, &s->file, &job);
+        file_job_ask(&m->job, false);
+    } else {
+        message_reply(&s->out, &m->head, OK);
+    }
 }
 
 static void say_holes(struct shard *s, const struct table *t)

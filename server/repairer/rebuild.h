@@ -21,7 +21,7 @@
 #ifndef SERVER_REPAIRER_REBUILD_H
 #define SERVER_REPAIRER_REBUILD_H
 
-#include "server/message/message.h"
+#include "server/shard/file_job.h"
 
 struct shard;
 struct repairer;
@@ -45,8 +45,10 @@ struct message_rebuild {
     size_t missing_count;
     /* Reply: true if the shard is still rebuilding. */
     bool rebuilding;
+    /* For the shard that is asked, which needs its data file to end a rebuild. */
+    struct file_job job;
 };
-/* Answers it, for the shard that is asked. */
+/* Answers it, now or later, for the shard that is asked. */
 void rebuild_answer(struct shard *s, struct message_rebuild *m);
 
 /* Tells control (VERB_LACKS) what the shard lacks of what it had, unless that is *told, and notes

@@ -254,10 +254,40 @@ static void test_log_of_long_ago(void **state)
     repair_world_stop(&r);
 }
 
+static void ignore_reply(struct sender *sender, struct message *m)
+{
+    (void)sender;
+    (void)m;
+}
+
+static void test_the_end_waits_for_the_data_file(void **state)
+{
+    (void)state;
+    struct repair_world r;
+    struct sender asker = {.reply = ignore_reply};
+    struct file_job other = {0};
+    fill(&r);
+    restart_shard(&r, true);
+    remove_rebuilder(&r);
+    struct shard *s = shard_of(&r, SHARD);
+    struct message_rebuild m = {
+        .head = {.sender = &asker, .to = SHARD, .verb = VERB_REBUILD, .needs_reply = true},
+        .schema = s->host.schema};
+    s->file.writer = &other;
+    rebuild_answer(s, &m);
+    repair_world_advance(&r, second_us);
+    assert_true(!m.head.is_reply && store_is_rebuilding(s->store));
+    s->file.writer = NULL;
+    repair_world_advance(&r, second_us);
+    assert_true(m.head.is_reply && !m.rebuilding && !store_is_rebuilding(s->store));
+    repair_world_stop(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_rebuilt),
                                        cmocka_unit_test(test_restart_in_the_middle),
-                                       cmocka_unit_test(test_log_of_long_ago)};
+                                       cmocka_unit_test(test_log_of_long_ago),
+                                       cmocka_unit_test(test_the_end_waits_for_the_data_file)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
