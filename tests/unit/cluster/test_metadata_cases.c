@@ -2,6 +2,7 @@
  * not. */
 #include "cql/schema/change.h"
 #include "cql/schema/notes.h"
+#include "tests/aborts.h"
 #include "tests/unit/cluster/metadata_world.h"
 
 #include <setjmp.h>
@@ -1350,6 +1351,23 @@ static void test_another_name_on_disk(void **state)
     cluster_free(&w);
 }
 
+static void test_broken_invariants_are_found(void **state)
+{
+    (void)state;
+    make_cluster(1, 3);
+    struct metadata *m = w.machines[0].m;
+    struct acceptor *a = &m->acceptor;
+    a->epoch = m->state->epoch + 1;
+    a->promised.round = 2;
+    assert_check_finds(metadata_acceptor_check_invariants(m), a->epoch--);
+    assert_check_finds(metadata_acceptor_check_invariants(m), a->accepted.round = 1);
+    assert_check_finds(metadata_acceptor_check_invariants(m), a->outcome = m->state);
+    a->accepted.round = 1;
+    buf_u8(&a->value, 0);
+    assert_check_finds(metadata_acceptor_check_invariants(m), a->accepted.round = 3);
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1395,6 +1413,7 @@ int main(void)
         cmocka_unit_test(test_rolled_back_after_a_wrong_clock),
         cmocka_unit_test(test_state_bytes),
         cmocka_unit_test(test_another_name_on_disk),
+        cmocka_unit_test(test_broken_invariants_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

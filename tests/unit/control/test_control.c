@@ -3,6 +3,7 @@
  * joining, schema changes from several nodes at once, deaths and returns; and two datacenters that
  * are far apart. */
 #include "server/control/control_priv.h"
+#include "tests/aborts.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -1464,6 +1465,21 @@ static void test_own_troubles_are_known_without_gossip(void **state)
     end(c);
 }
 
+static void test_broken_invariants_are_found(void **state)
+{
+    (void)state;
+    begin(&cluster, 1);
+    struct control *x = cluster.nodes[0].control;
+    control_set_refusal(x, REFUSAL_CLOSED, false);
+    assert_check_finds(control_check_invariants(x), x->stage = STAGE_STARTING);
+    assert_check_finds(control_check_invariants(x), control_enter(x, STAGE_DEPARTING));
+    assert_check_finds(control_check_invariants(x), x->served_epoch = x->view->epoch + 1);
+    assert_check_finds(control_check_invariants(x), x->pending = SHARDS + 2);
+    control_set_refusal(x, REFUSAL_CLOSED, true);
+    assert_check_finds(control_check_invariants(x), x->stage = STAGE_LEFT_EARLIER);
+    end(&cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1504,6 +1520,7 @@ int main(void)
         cmocka_unit_test(test_the_first_client_finds_the_superuser),
         cmocka_unit_test(test_no_false_alarm_at_the_first_start),
         cmocka_unit_test(test_own_troubles_are_known_without_gossip),
+        cmocka_unit_test(test_broken_invariants_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

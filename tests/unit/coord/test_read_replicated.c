@@ -5,7 +5,9 @@
  * on the way. */
 #include "server/cluster/features.h"
 #include "server/coord/latency.h"
+#include "server/coord/read_priv.h"
 #include "server/coord/window.h"
+#include "tests/aborts.h"
 #include "tests/unit/coord/read_world.h"
 
 #include "cql/data/consistency.h"
@@ -1600,6 +1602,39 @@ static void goes_on_while_replicas_answer(void **state)
     three_free(&w, made);
 }
 
+/* Leaves more overdue calls in the plan than a read at QUORUM has messages. */
+static void forget_overdue_calls(struct plan_call call)
+{
+    for (int i = 0; i < 3; i++) {
+        call.is_overdue = false;
+        replica_plan_record(&call, PLAN_OVERDUE, call.sent);
+    }
+}
+
+static void broken_invariants_are_found(void **state)
+{
+    (void)state;
+    static const struct read_position from;
+    struct world w;
+    struct read_command c;
+    three(&w, &c);
+    uint32_t made = nodes_made(&w);
+    struct coord_read *r = start(&w, CL_QUORUM, &c, &from);
+    fly(&w);
+    struct message *first = hold_oldest(&w), *second = hold_oldest(&w);
+    struct unit *u = container_of(first, struct contact, message.head)->unit;
+    assert_check_finds(coord_read_check_invariants(r), u->acked = u->asked);
+    assert_check_finds(coord_read_check_invariants(r), u->failed = u->asked);
+    assert_check_finds(coord_read_check_invariants(r), u->phase = UNIT_READY);
+    assert_check_finds(coord_read_check_invariants(r), u->out--);
+    assert_check_finds(coord_read_check_invariants(r), forget_overdue_calls(u->contacts->call));
+    coord_read_cancel(r);
+    assert_int_equal(answer_no_entries(&w, r, first), COORD_WAIT);
+    assert_int_equal(answer_no_entries(&w, r, second), COORD_ENDED);
+    coord_read_end(r);
+    three_free(&w, made);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1634,6 +1669,7 @@ int main(void)
         cmocka_unit_test(fewer_ranges_are_read_at_once_after_a_large_row),
         cmocka_unit_test(the_first_range_goes_on_in_large_chunks),
         cmocka_unit_test(speculates_at_each_quorum),
+        cmocka_unit_test(broken_invariants_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* A write passes the check of epochs when it comes, waits in its shard for memory, and meanwhile
  * its range goes to another node, which has copied it: it must not be applied here, where nobody
  * would find it, but go on to the other node. */
+#include "tests/aborts.h"
 #include "tests/unit/node/world.h"
 
 #include <setjmp.h>
@@ -111,10 +112,25 @@ static void test_one_whose_table_gets_a_log(void **state)
     world_stop(&w);
 }
 
+static void test_broken_invariants_are_found(void **state)
+{
+    (void)state;
+    struct world w;
+    world_start(&w);
+    world_pump(&w);
+    struct shard *s = &w.shards[0];
+    /* A write is lost at the gate; writes are admitted although the log has failed. */
+    assert_check_finds(shard_check_invariants(s), s->queued_writes++);
+    assert_check_finds(shard_check_invariants(s), s->log_retry.us = 1);
+    assert_check_finds(shard_check_invariants(s), s->file.writer = &s->flush);
+    world_stop(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_write_that_waits_for_memory),
                                        cmocka_unit_test(test_one_whose_table_becomes_transactional),
-                                       cmocka_unit_test(test_one_whose_table_gets_a_log)};
+                                       cmocka_unit_test(test_one_whose_table_gets_a_log),
+                                       cmocka_unit_test(test_broken_invariants_are_found)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* The scheduler of a data file, with jobs that do nothing. */
 #include "server/shard/file_job.h"
 #include "server/shard/node.h"
+#include "tests/aborts.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -137,6 +138,20 @@ static void a_merge_goes_to_the_thread_with_the_fewest_jobs(void **state)
     assert_int_equal(fakes[0].job.head.to, ENDPOINT_MERGES);
 }
 
+static void broken_invariants_are_found(void **state)
+{
+    (void)state;
+    struct file_scheduler *f = &scheduler;
+    struct file_job *j = &fakes[0].job;
+    start(JOB_CLASS_COPY, JOB_CLASS_MERGE, JOB_CLASS_FLUSH);
+    assert_check_finds(file_scheduler_check_invariants(f), file_job_ask(j, false));
+    assert_check_finds(file_scheduler_check_invariants(f), f->writer = j);
+    file_job_ask(j, false);
+    dispatch();
+    assert_check_finds(file_scheduler_check_invariants(f), file_job_ask(j, false));
+    assert_check_finds(file_scheduler_check_invariants(f), f->out_count = 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -144,6 +159,7 @@ int main(void)
         cmocka_unit_test(the_file_waits_for_a_job_that_is_out),
         cmocka_unit_test(the_writer_hurries_for_an_urgent_job),
         cmocka_unit_test(a_merge_goes_to_the_thread_with_the_fewest_jobs),
+        cmocka_unit_test(broken_invariants_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
