@@ -445,8 +445,17 @@ def test_login_at_a_server_with_passwords(shell, guarded, tmp_path):
 
 # --- a terminal ----------------------------------------------------------------------------------
 
+def modes_of_a_new_terminal():
+    master, slave = pty.openpty()
+    modes = termios.tcgetattr(master)
+    os.close(master)
+    os.close(slave)
+    return modes
+
+
 class Terminal:
     def __init__(self, server, home, *arguments, env=None, program=None):
+        self.modes = modes_of_a_new_terminal()  # the child may change its own at once
         self.pid, self.fd = pty.fork()
         if self.pid == 0:
             try:
@@ -455,7 +464,6 @@ class Terminal:
             finally:
                 os._exit(127)
         self.resize(24, 80)
-        self.modes = termios.tcgetattr(self.fd)
         self.seen = ''
 
     def resize(self, rows, columns):
