@@ -70,7 +70,9 @@ def kind_of(symbol):
 
 def undefined(archive):
     """(object stem, symbol) for each undefined symbol of each object."""
-    out = subprocess.run(["nm", "-A", "-u", archive], capture_output=True, text=True, check=True)
+    # Without a target, nm loads the linker's plugins anew for each object.
+    out = subprocess.run(["nm", "--target=elf64-little", "-A", "-u", archive],
+                         capture_output=True, text=True, check=True)
     for line in out.stdout.splitlines():
         place, _, symbol = line.rsplit(maxsplit=2)  # between them U, or w for a weak one
         yield re.sub(r"(\.c)?\.o$", "", place.split(":")[1]), symbol
