@@ -75,15 +75,15 @@ if(HELENUS_LTO AND CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_BUILD_TYPE STREQUA
 endif()
 
 # How tests and the programs that they try are linked: without optimising again, and by mold if it
-# is there, which takes a tenth of ld's time.
+# is there, which takes a tenth of ld's time. ninja keeps the processors busy without its threads.
 add_library(helenus_quick_link INTERFACE)
-target_link_options(helenus_quick_link INTERFACE -fno-lto)
+target_link_options(helenus_quick_link INTERFACE -fno-lto -Wl,--build-id=none)
 find_program(MOLD mold)
 if(MOLD AND NOT CMAKE_CROSSCOMPILING)
     check_linker_flag(C -fuse-ld=mold HAVE_MOLD)
 endif()
 if(HAVE_MOLD)
-    target_link_options(helenus_quick_link INTERFACE -fuse-ld=mold)
+    target_link_options(helenus_quick_link INTERFACE -fuse-ld=mold -Wl,--no-threads)
 endif()
 
 # Optimisation by what the programs did when tools/train ran them: 9 % fewer instructions an
