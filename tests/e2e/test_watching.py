@@ -63,21 +63,21 @@ def test_each_alert_fires(tmp_path):
     items = sorted(set(re.findall(r'\{item="(\w+)"\}', alerts.read_text())))
     tests = []
     for value, severity in ((1, 'warning'), (2, 'critical')):
+        series, checks = [], []
         for item in items:
             name = 'Helenus' + ''.join(w.capitalize() for w in item.split('_'))
             summary = re.search(rf'alert: {name}\n.*?summary: "(.*?)"\n', alerts.read_text(),
                                 re.DOTALL)[1].replace('{{ $labels.instance }}', 'a:1')
             labels = {'item': item, 'instance': 'a:1', 'severity': severity}
-            tests.append({
-                'interval': '1m',
-                'input_series': [{'series': f'helenus_health{{item="{item}",instance="a:1"}}',
-                                  'values': f'0 0 {value}x10'}],
-                'alert_rule_test': [
-                    {'eval_time': '1m', 'alertname': name, 'exp_alerts': []},
-                    {'eval_time': '9m', 'alertname': name, 'exp_alerts': [{
-                        'exp_labels': labels, 'exp_annotations': {
-                            'summary': summary, 'description':
-                            'nodetool health says there what is wrong and what to do'}}]}]})
+            series.append({'series': f'helenus_health{{item="{item}",instance="a:1"}}',
+                           'values': f'0 0 {value}x10'})
+            checks += [
+                {'eval_time': '1m', 'alertname': name, 'exp_alerts': []},
+                {'eval_time': '9m', 'alertname': name, 'exp_alerts': [{
+                    'exp_labels': labels, 'exp_annotations': {
+                        'summary': summary, 'description':
+                        'nodetool health says there what is wrong and what to do'}}]}]
+        tests.append({'interval': '1m', 'input_series': series, 'alert_rule_test': checks})
     ages = {'restorable_age': '0+60x30', 'base_age': '0+60x30', 'base_interval': '500x30'}
     tests.append({
         'interval': '1m',
