@@ -1,4 +1,5 @@
 import contextlib
+import gc
 import itertools
 import os
 import pathlib
@@ -32,6 +33,10 @@ def pytest_collection_modifyitems(config, items):
     if helenus.binary() and helenus.sanitized(helenus.binary()):
         config.hook.pytest_deselected(items=list(marks))
         items[:] = [item for item in items if item not in marks]
+
+
+def pytest_collection_finish():
+    gc.freeze()  # the modules and tests stay, so the collector need not walk them again and again
 
 
 @pytest.fixture(scope='session')
