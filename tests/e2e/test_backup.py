@@ -206,6 +206,7 @@ def test_a_schema_that_changes_meanwhile(make_cluster, tmp_path):
     assert session.execute('SELECT count(*) FROM ks.a').one()[0] == 60
 
 
+@pytest.mark.slow
 def test_throughput_is_limited(make_cluster, tmp_path):
     cluster = make_cluster({'dc1': 1}, 'backup_throughput=1B/s')
     node, directory = cluster.nodes[0], str(tmp_path / 'backups')

@@ -189,6 +189,7 @@ def test_a_store_without_extensions_at_a_virtual_host(make, mock):
 
 @pytest.mark.parametrize(('kind', 'key'), [
     ('AES256', None), ('aws:kms', f'arn:aws:kms:{REGION}:111122223333:key/1234abcd-12ab')])
+@pytest.mark.slow
 def test_object_lock_and_a_policy_that_demands_encryption(make, mock, kind, key):
     mock.has_object_lock = True
     mock.encryption = {'x-amz-server-side-encryption': kind}
@@ -205,6 +206,7 @@ def test_object_lock_and_a_policy_that_demands_encryption(make, mock, kind, key)
     nodetool(node, 'backup', '--continuous', LOCATION)  # it writes empty objects too
 
 
+@pytest.mark.slow
 def test_tls(make, mock):
     with contextlib.closing(Proxy(mock, CERTIFICATES / 'server.pem')) as proxy:
         _, node, _ = make(proxy.url)

@@ -32,6 +32,7 @@ def plain(answer):
     return re.sub(r'(?<=[ _])[0-9a-f]{12,}', lambda digits: 'X' * len(digits[0]), answer)
 
 
+@pytest.mark.slow
 def test_the_recorded_answers(tmp_path):
     ours = dict(answers('differences.out'))
     wrong, differing = [], set()

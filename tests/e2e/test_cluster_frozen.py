@@ -44,6 +44,7 @@ def measure(c, there, here):
 
 
 @pytest.mark.parametrize('version', [4, 5])
+@pytest.mark.slow
 def test_streams_are_independent(make_cluster, version):
     cluster = make_cluster({'dc': 2}, 'read_request_timeout=60s')
     first, silent = cluster.nodes

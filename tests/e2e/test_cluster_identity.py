@@ -117,6 +117,7 @@ def test_copies_of_a_running_cluster_stop(make_cluster, copy_of):
     has_rows(cluster, copies[2].address, ROWS, 'ONE')
 
 
+@pytest.mark.slow
 def test_a_member_that_was_moved_does_not_take_its_place_back(make_cluster, copy_of):
     """The old machine boots again. Its address has not changed, so only its peers can tell it."""
     cluster = make_cluster({'dc1': 2})

@@ -115,6 +115,7 @@ def test_removenode(make_cluster):
     clusters.eventually(lambda: not cluster.alive(dead), 10)
 
 
+@pytest.mark.slow
 def test_decommission_waits(make_cluster):
     """It says for whom, and goes on when that node is back."""
     cluster = make_cluster({'dc1': 4}, 'num_tokens=8')

@@ -46,6 +46,7 @@ def outcomes(futures):
                                         ('SELECT k FROM t WHERE v = 0 ALLOW FILTERING', 10),
                                         (f'SELECT k FROM t WHERE k IN '
                                          f'({", ".join(map(str, range(60)))})', 30)])
+@pytest.mark.slow
 def test_many_at_once(shared, factor, what, rows):
     s = shared[1]
     text = what.replace('FROM t', f'FROM r{factor}.t')

@@ -2,6 +2,8 @@
 
 import subprocess
 
+import pytest
+
 import admin
 import clusters
 from test_cluster_identity import ROWS, fill, has_rows, health, insert, peers, query
@@ -51,6 +53,7 @@ def test_the_datacenter_with_most_voters_is_removed(make_cluster):
     clusters.eventually(lambda: insert(cluster, node, ROWS), 60, 'a write at ALL')
 
 
+@pytest.mark.slow
 def test_rows_are_given_up_only_by_force(make_cluster):
     cluster = make_cluster({'west': 2, 'east': 1}, 'num_tokens=4')
     fill(cluster)

@@ -28,6 +28,7 @@ def prepare(m, factors):
     return sessions
 
 
+@pytest.mark.slow
 def test_minority_is_cut_off(make_machines):
     """Two of three go on, the third is refused quorums, and gets what it missed after the cut is
     healed."""

@@ -151,6 +151,7 @@ def test_what_is_written_is_what_cqlsh_writes(shell, all_types, options):
     "DECIMALSEP=',' AND THOUSANDSSEP='.' AND BOOLSTYLE='ja,nein'", 'TEXTESCAPES=true',
     "DELIMITER='\\t'", "NULL='abc'",
     "DATETIMEFORMAT='%d.%m.%Y %H:%M:%S.%f %z'"])
+@pytest.mark.slow
 def test_every_type_comes_back(shell, cql, keyspace, all_types, options):
     with_ = f'WITH {options}' if options else ''
     assert shell(f"COPY {all_types} TO 'x.csv' {with_}").status == 0
@@ -192,6 +193,7 @@ def test_formulas_can_be_escaped(shell, cql, keyspace, tmp_path):
 @pytest.mark.parametrize('options', ['', "WITH ESCAPE='\"'", "WITH NULL='NULL'",
                                      'WITH TEXTESCAPES=true', 'WITH ESCAPEFORMULAS=true',
                                      'WITH HEADER=true AND MAXOUTPUTSIZE=3'])
+@pytest.mark.slow
 def test_texts_come_back(shell, cql, keyspace, table, tmp_path, options):
     """Empty ones, too, and as keys; a formula stays the text that it is."""
     cql.execute('CREATE TABLE x (b text, c text, a int, PRIMARY KEY (a, b))')
@@ -579,6 +581,7 @@ def test_input_and_output_of_the_shell(shell, cql, table):
 @pytest.mark.parametrize('options', ['', 'WITH MAXBATCHSIZE=1',
                                      'WITH CHUNKSIZE=30 AND NUMPROCESSES=8',
                                      'WITH INGESTRATE=20000'])
+@pytest.mark.slow
 def test_of_lines_with_one_key_the_last_counts(shell, cql, keyspace, tmp_path, options):
     cql.execute('CREATE TABLE v (a int, b int, c text, PRIMARY KEY (a, b))')
     lines = [(i % 3, i * i % 7, f'{i * 7919 % 10007:05d}') for i in range(10000)]
@@ -590,6 +593,7 @@ def test_of_lines_with_one_key_the_last_counts(shell, cql, keyspace, tmp_path, o
 
 
 @pytest.mark.parametrize('options', ['', 'WITH MAXBATCHSIZE=1', 'WITH PREPAREDSTATEMENTS=false'])
+@pytest.mark.slow
 def test_partitions_without_rows_come_back(shell, cql, keyspace, options):
     cql.execute('CREATE TABLE s (a int, b int, c text, d text static, e set<int> static, PRIMARY '
                 'KEY (a, b))')
@@ -661,6 +665,7 @@ def test_wrong_statements(shell, table, statement, message):
     assert done.status == 2 and message in done.err.decode(), done
 
 
+@pytest.mark.slow
 def test_an_open_quote_does_not_fill_memory(shell, table, tmp_path):
     with open(tmp_path / 'open.csv', 'w') as f:
         f.write('1,a,b\n2,"')

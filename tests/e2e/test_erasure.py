@@ -178,6 +178,7 @@ def test_hints_batches_and_votes(make_cluster):
 
 @pytest.mark.parametrize('sync', ['group', 'periodic'])
 @pytest.mark.parametrize('rounds', [4, pytest.param(60, marks=pytest.mark.long)])
+@pytest.mark.slow
 def test_kills_during_compactions_lose_nothing(make_node, sync, rounds):
     node = make_node('--shards', '2', '--commitlog-segment-size', '1MiB', '--disk-reserve', '0MiB',
                      '--commitlog-sync', sync)
@@ -217,6 +218,7 @@ def test_kills_during_compactions_lose_nothing(make_node, sync, rounds):
 
 @pytest.mark.parametrize('where', [
     'p = ?', pytest.param("p = ? AND c > 'c'", marks=pytest.mark.slow)])
+@pytest.mark.slow
 def test_expired_tombstones_go_by_themselves(make_node, where):
     """Of 5 MB, all go but those that expire after the first 4 MiB have started the purge."""
     rng = random.Random(3)

@@ -127,6 +127,7 @@ def test_start_on_a_full_disk(make_node, small_disk):
 
 
 @pytest.mark.parametrize('way', ['TRUNCATE ks.big', 'DROP TABLE ks.big', 'clearsnapshot'])
+@pytest.mark.slow
 def test_full_level(make_node, way):
     """What frees pages brings writes back, and nothing that was acknowledged is lost."""
     node = make_node('--shards', '1', '--memtable-heap-space', '256MiB',

@@ -166,6 +166,7 @@ def test_unsupported_java_is_kept_and_named(make_node):
     assert not define(c, 'return "" + k;').warnings
 
 
+@pytest.mark.slow
 def test_a_body_ends_within_its_limits(make_node):
     too_long = 'the call takes more than 50000000 steps (see user_defined_functions_fail_timeout)'
     too_large = 'the function needs more than 32 MiB of memory'
@@ -230,6 +231,7 @@ IN_ROUNDS = [
 
 
 @pytest.mark.parametrize('replicas', [1, 2])
+@pytest.mark.slow
 def test_long_calls_stay_out_of_rounds(make_cluster, replicas):
     """With one replica, some of the keys are judged by the other node."""
     cluster = make_cluster({'dc1': 2}, 'user_defined_functions_enabled=true', 'num_tokens=8',

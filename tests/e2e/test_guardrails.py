@@ -340,6 +340,7 @@ def test_changes_while_it_runs(make_node):
     s.cluster.shutdown()
 
 
+@pytest.mark.slow
 def test_lists_while_guardrails_change(make_node):
     """An element is found in the list before the update is built: by then nothing may be guarded."""
     node = make_node().start()

@@ -52,6 +52,7 @@ def own(make_node):
     return node, c
 
 
+@pytest.mark.slow
 def test_the_newest_shows(own):
     _, c = own
 

@@ -182,6 +182,7 @@ def test_add(launcher):
     launcher.run('remove')
 
 
+@pytest.mark.slow
 def test_a_decommission_that_was_interrupted(launcher, tmp_path):
     """The next one waits for its end, and deletes nothing before."""
     launcher.create('--dc', 'dc1:4', '--set', 'num_tokens=4')
@@ -228,6 +229,7 @@ def test_what_was_not_replaced_is_kept(launcher):
 
 
 @pytest.mark.parametrize('tls', [False, True])
+@pytest.mark.slow
 def test_a_closed_cluster(launcher, tls):
     """Clients must log in, or speak TLS too: the launcher sees it as its owner, and so does who
     runs cqlsh with it."""

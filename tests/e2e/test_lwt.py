@@ -147,6 +147,7 @@ def test_all_compete_and_each_value_has_one_successor(cql):
 
 
 @pytest.mark.parametrize('sync', ['group', 'periodic'])
+@pytest.mark.slow
 def test_kill_9_loses_and_doubles_nothing(make_node, sync):
     """Each client appends its own elements to one list. After each kill what was acknowledged is
     there once, in the order of the acknowledgements, and what was refused is not."""

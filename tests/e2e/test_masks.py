@@ -112,6 +112,7 @@ def test_an_unmasked_column_shows_at_once(sessions):
 
 
 @pytest.mark.parametrize('mask', ['DEFAULT', 'stars(1)', 'stars(99999)'])  # the last one pauses
+@pytest.mark.slow
 def test_another_node_judges(make_cluster, mask):
     """A conditional update goes to a replica of the row, which answers with what the asker may
     see."""

@@ -123,6 +123,7 @@ def test_every_type_there_and_back(pair, sessions, ks):
     pair.run('--verify', ks)
 
 
+@pytest.mark.slow
 def test_later_runs_bring_changes(pair, sessions, ks):
     source, target = sessions
     keyspace(source, ks)
@@ -292,6 +293,7 @@ def test_interrupted(pair, sessions, ks):
     assert not copied & {row.k for row in target.execute(f'SELECT DISTINCT k FROM {ks}.t')}
 
 
+@pytest.mark.slow
 def test_state_file_of_version_1(pair, sessions, ks):
     """The sample is from a copy that release 0.2 had begun."""
     source, target = sessions
@@ -351,6 +353,7 @@ def test_nothing_is_passed_over_or_mixed_up(pair):
     assert done.returncode == 1 and 'column v has different fields at TO' in done.stderr
 
 
+@pytest.mark.slow
 def test_masks_are_not_copied_for_values(make_node, tmp_path):
     """Who does not see what is behind them is told; at either end."""
     nodes = [make_node('--authenticator', 'PasswordAuthenticator', '--dynamic-data-masking-enabled',

@@ -134,6 +134,7 @@ def moving(make_node, tmp_path, monkeypatch):
     return source, new.connect(), copy
 
 
+@pytest.mark.slow
 def test_every_pair_of_writes(moving):
     check_every_pair_of_writes(*moving)
 

@@ -281,6 +281,7 @@ def test_repair_and_counters(three):
     assert re.search(r'^MUTATION_REQ +0 ', nodetool(first, 'tpstats'), re.M)
 
 
+@pytest.mark.slow
 def test_every_command_answers_soon(three):
     first = three.nodes[0]
     factor = 20 if helenus.sanitized(helenus.binary()) else 5

@@ -72,6 +72,7 @@ def test_every_row_is_there(make_node, recorded):
             node.kill()
 
 
+@pytest.mark.slow
 def test_every_row_is_there_in_blocks(make_node, recorded):
     answers = json.loads((recorded / 'answers.json').read_text())
     node = make_node('--cluster-name', 'recorded', directory_of_node=recorded / 'data').start()
@@ -91,6 +92,7 @@ def test_every_row_is_there_in_blocks(make_node, recorded):
         transactions_go_on(node.connect(), 'ONE')
 
 
+@pytest.mark.slow
 def test_the_first_walk_gives_every_page_a_checksum(make_node, recorded):
     node = make_node('--cluster-name', 'recorded', directory_of_node=recorded / 'data').start()
     nodetool(node, 'garbagecollect')
@@ -238,6 +240,7 @@ def own_rows(cluster, node, query):
 
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize('archive', THREES, ids=lambda p: p.name.split('.')[0])
+@pytest.mark.slow
 def test_three_nodes_come_back(make_cluster, tmp_path, archive):
     """At other addresses. The two that were last alive serve everything; what they kept for the
     third reaches it."""

@@ -187,6 +187,7 @@ def test_a_scan_over_large_rows_counts_each_tombstone_once(make_node):
     assert ' 60 tombstone cells' in warning
 
 
+@pytest.mark.slow
 def test_large_rows_do_not_pile_up_while_a_replica_is_silent(make_cluster):
     """Each read holds its row until the other replica has sent a digest."""
     cluster = make_cluster({'dc1': 2}, 'native_transport_max_request_data_in_flight=16MiB',

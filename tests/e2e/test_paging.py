@@ -47,6 +47,7 @@ QUERIES = ('SELECT * FROM {}.t', 'SELECT p, c FROM {}.t WHERE p = 1',
 
 
 @pytest.mark.parametrize('version', [3, 4, 5])
+@pytest.mark.slow
 def test_every_page_size_gives_the_same_rows(server, keyspace, version):
     c = server.connect(version)
     fill(c, keyspace)

@@ -96,6 +96,7 @@ def test_one_trip(queues, queue):
                    for level in ('ONE', 'LOCAL_QUORUM', 'QUORUM')))
 
 
+@pytest.mark.slow
 def test_pages_and_scans(queues):
     for size in (1, 5000):
         rows = run(queues.west, 'SELECT queue, id FROM ks.jobs', 'QUORUM', fetch_size=size)

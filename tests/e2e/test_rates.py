@@ -102,6 +102,7 @@ def test_shares(make_node):
     bob.cluster.shutdown()
 
 
+@pytest.mark.slow
 def test_a_hot_partition(make_node):
     node = make_node().start()
     s = access_cells.connect(node.host, node.port, None, None)

@@ -92,6 +92,7 @@ def test_a_node_whose_data_fits_in_memory_has_no_runs(make_node):
     assert not list(node.directory.glob('shards/*/runs'))
 
 
+@pytest.mark.slow
 def test_operators_see_and_control_compaction(make_node):
     node, wire, table = filled(make_node, 'autocompaction_on_startup_enabled=false')
     assert nodetool(node, 'statusautocompaction') == 'not running\n'
@@ -240,6 +241,7 @@ def test_a_run_outlives_a_start_with_an_older_data_file(make_node):
     table.check(node.start().connect())
 
 
+@pytest.mark.slow
 def test_kills_during_compactions_and_sweeps(make_node):
     node, wire, table = filled(make_node, 'concurrent_compactors=2')
     for flushes in range(3, 9):
@@ -252,6 +254,7 @@ def test_kills_during_compactions_and_sweeps(make_node):
 
 
 @pytest.mark.parametrize('how', ['snapshot', 'skip-flush', 'truncate', 'drop', 'backup'])
+@pytest.mark.slow
 def test_copies_have_the_rows_of_runs(make_node, tmp_path, how):
     node, wire, table = filled(make_node)
     add_runs(node, wire, table, 2)
@@ -355,6 +358,7 @@ def test_a_new_index_finds_the_rows_of_runs(make_node):
         eventually(lambda: not run_files(node))
 
 
+@pytest.mark.slow
 def test_compact_erases_what_runs_had(make_node):
     node, wire, table = filled(make_node, options="WITH compression = {'enabled': false} AND "
                                                   "gc_grace_seconds = 0")
@@ -417,6 +421,7 @@ def check_alone(cluster, table, node):
     eventually(lambda: table.check(cluster.wire(node)) is None)
 
 
+@pytest.mark.slow
 def test_repair_and_bootstrap_send_the_rows_of_runs(make_cluster):
     cluster, table, a, b = two_nodes(make_cluster)
     cluster.stop(b)
@@ -441,6 +446,7 @@ def test_repair_and_bootstrap_send_the_rows_of_runs(make_cluster):
     check_alone(cluster, table, cluster.nodes[-1])
 
 
+@pytest.mark.slow
 def test_a_lost_run_brings_no_deleted_row_back(make_cluster):
     """The other replica has purged the tombstones that only the lost run had here."""
     cluster, table, a, b = two_nodes(

@@ -22,6 +22,7 @@ def run(host, port, keyspace, *more, **environment):
 
 
 @pytest.mark.skipif(not PYTHON.exists(), reason='no .venv-scylla: run tools/setup')
+@pytest.mark.slow
 def test_scylla_driver(server, keyspace):
     run(server.host, server.port, keyspace, *['sharded'] * server.controlled)
 

@@ -46,6 +46,7 @@ def snapshot(files, version, table):
     return found
 
 
+@pytest.mark.slow
 def test_snapshots_of_three_nodes(node, files):
     assert 'do not record its replication' in migrate(node, files, status=1)
     migrate(node, files, '--schema-only', '--replication', ONE)
@@ -168,6 +169,7 @@ def medusa_backup(files, version, root, name, differential):
     return data
 
 
+@pytest.mark.slow
 def test_backups_of_medusa(node, files, tmp_path):
     root = tmp_path / 'bucket'
     data = medusa_backup(files, 'nb', root, 'monday', differential=True)

@@ -55,6 +55,7 @@ def skewed(make_cluster, tmp_path):
 
 
 @pytest.mark.parametrize('factor', [1, 3])
+@pytest.mark.slow
 def test_what_was_seen_expired_stays_expired(skewed, factor):
     cluster, _ = skewed
     behind, _, ahead = cluster.nodes
@@ -73,6 +74,7 @@ def test_what_was_seen_expired_stays_expired(skewed, factor):
         assert [k for k in expired for is_alive in ways if is_alive(node, k)] == []
 
 
+@pytest.mark.slow
 def test_a_clock_that_is_ahead_changes_no_order(skewed):
     cluster, _ = skewed
     behind, _, ahead = cluster.nodes
@@ -85,6 +87,7 @@ def test_a_clock_that_is_ahead_changes_no_order(skewed):
     assert [tuple(r) for r in found] == [([3, 2, 1, 0], [0, 1, 2, 3])] * len(KEYS)
 
 
+@pytest.mark.slow
 def test_a_clock_that_is_set_back_refuses_no_logged_write(skewed):
     cluster, faults = skewed
     create(cluster, f't (k int PRIMARY KEY) WITH {ON}')
@@ -103,6 +106,7 @@ def test_a_clock_that_is_set_back_refuses_no_logged_write(skewed):
 # --- Replicas that differ ---
 
 
+@pytest.mark.slow
 def test_a_replica_learns_a_decision_that_is_too_old_to_write_again(make_cluster, tmp_path):
     cluster, faults = make_cluster({'dc1': 3}, *UNMENDED), Faults(tmp_path)
     first, second, late = cluster.nodes
@@ -150,6 +154,7 @@ def test_what_a_transaction_has_read_stays_read(differing):
 
 
 @pytest.mark.parametrize('rows', ['WHERE k = 1', ''])
+@pytest.mark.slow
 def test_a_read_repair_brings_the_rows_of_the_log(differing, rows):
     first, second, _ = differing.nodes
     assert ask(differing, second, f'SELECT v FROM ks.t {rows}', cl='ALL') == [(50,)]
@@ -190,6 +195,7 @@ WRITES = [PLAIN, f'{PLAIN} IF NOT EXISTS',
 
 
 @pytest.mark.parametrize('mode', ['off', 'mixed_reads'])
+@pytest.mark.slow
 def test_no_write_after_alter_misses_the_log(make_cluster, mode):
     cluster = make_cluster({'dc1': 3})
     create(cluster, *(f"{name} (k int PRIMARY KEY) WITH transactional_mode = '{mode}'"
@@ -200,6 +206,7 @@ def test_no_write_after_alter_misses_the_log(make_cluster, mode):
                                           'SELECT k FROM ks.t_scylla_cdc_log', cl='ALL'))
 
 
+@pytest.mark.slow
 def test_no_write_is_acknowledged_into_a_dropped_table(make_cluster):
     cluster = make_cluster({'dc1': 3})
     create(cluster, 't (k int PRIMARY KEY)', 'other (k int PRIMARY KEY)')
@@ -209,6 +216,7 @@ def test_no_write_is_acknowledged_into_a_dropped_table(make_cluster):
                                           cl='ALL'))
 
 
+@pytest.mark.slow
 def test_one_datacenter_decides_nothing_after_the_mode_is_set(make_cluster):
     cluster = make_cluster({'dc1': 1, 'dc2': 3})
     first, away, informed, late = cluster.nodes
@@ -246,6 +254,7 @@ def test_a_change_warns_of_a_quorum_that_may_not_know(make_cluster):
 @pytest.mark.parametrize('write', [
     'UPDATE ks.t SET v = 0 WHERE k = {0}',
     txn('UPDATE ks.t SET v = 0 WHERE k = {0}; UPDATE ks.t SET v = 0 WHERE k = {1};')])
+@pytest.mark.slow
 def test_reads_go_on_and_writes_name_the_disk(small_disk, make_cluster, write):  # noqa: F811
     cluster = make_cluster({'dc1': 3}, under=small_disk)
     first = cluster.nodes[0]

@@ -96,6 +96,7 @@ def name_of(cql_type):
 
 
 @pytest.mark.parametrize('version', [3, 4, 5])
+@pytest.mark.slow
 def test_bound_values(driver, keyspace, version):
     session = driver(protocol_version=version)
     session.set_keyspace(keyspace)
@@ -113,6 +114,7 @@ def test_bound_values(driver, keyspace, version):
 
 
 @pytest.mark.parametrize('t', ORDERED)
+@pytest.mark.slow
 def test_values_as_keys(cql, t):
     """As partition key and as clustering key, in both orders. A decimal key is kept by value: 1.50
     comes back as 1.5."""

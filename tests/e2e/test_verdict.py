@@ -68,6 +68,7 @@ def run(tmp_path):
     return run_
 
 
+@pytest.mark.slow
 def test_the_second_try_is_named(run):
     status, lines = run('run_pytest some 60 test_some.py', 'not bad')
     assert status == 0
@@ -75,12 +76,14 @@ def test_the_second_try_is_named(run):
                           '2 passed, 0 failed, 0 skipped, 1 unsteady']
 
 
+@pytest.mark.slow
 def test_a_strict_run_fails_on_a_second_try(run):
     status, lines = run('strict=true; run_pytest some 60 test_some.py', 'not bad')
     assert status == 1
     assert lines[-2:] == ['failed: unsteady tests', '1 passed, 1 failed, 0 skipped, 1 unsteady']
 
 
+@pytest.mark.slow
 def test_what_fails_twice_has_failed(run):
     status, lines = run('run_pytest some 60 test_some.py')
     assert status == 1
@@ -96,6 +99,7 @@ def test_a_step_in_the_background_counts(run, step):
 
 
 @pytest.mark.parametrize('strict, failed', [('false', 0), ('true', 2)])
+@pytest.mark.slow
 def test_skipped_tests_are_counted_and_named(run, tmp_path, strict, failed):
     (tmp_path / 'test_skipping.py').write_text(SKIPPING)
     status, lines = run(f'strict={strict}; run_one good 60 true; '
@@ -146,6 +150,7 @@ def test_soak_adds_up_its_logs(tmp_path):
         'Porcupine: 30 transactions and 158 other operations passed', 'damages: 100 passed', '']
 
 
+@pytest.mark.slow
 def test_no_test_is_a_failure(run):
     status, lines = run('run_pytest some 60 test_some.py', 'nosuch')
     assert status == 1 and lines[-1] == '0 passed, 1 failed, 0 skipped'
