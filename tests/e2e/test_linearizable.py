@@ -217,7 +217,7 @@ def judge(make_machines, directory, seconds, clients, members_change, *flags):
     return said.splitlines()[-1]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_one_order_fits_all_answers(make_machines, tmp_path):
     assert judge(make_machines, tmp_path, 6, "24", members_change=False) == "ok"
 

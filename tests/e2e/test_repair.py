@@ -370,8 +370,9 @@ class Reader(threading.Thread):
         return self.right
 
 
-@pytest.mark.parametrize('damage, shards', [(spoil_pages, '0*[1-9]'), (cut_file, '0*[1-9]'),
-                                            (spoil_pages, '000')])
+@pytest.mark.parametrize('damage, shards', [
+    pytest.param(spoil_pages, '0*[1-9]', marks=pytest.mark.long), (cut_file, '0*[1-9]'),
+    (spoil_pages, '000')])
 @pytest.mark.slow
 def test_a_damaged_file_is_rebuilt_by_itself(make_cluster, damage, shards):
     # Nothing here but the rebuilding repairs: not even the scheduler.

@@ -93,7 +93,7 @@ def test_a_damaged_dump_is_named(make_node):
     assert content(c) == before
 
 
-@pytest.fixture(params=['xfs', 'btrfs'])
+@pytest.fixture(params=['xfs', pytest.param('btrfs', marks=pytest.mark.long)])
 def with_reflinks(request):
     """A new file system in an image file."""
     if os.environ.get('HELENUS_E2E_HOST') or os.geteuid() != 0:
