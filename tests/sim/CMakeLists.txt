@@ -33,7 +33,7 @@ endforeach()
 set_target_properties(helenus-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 # A seed takes ten times as long in the sanitized build. The long tier runs both at length (tools/test).
-set(seeds 30)
+set(seeds 8)
 if(HELENUS_SANITIZE)
     set(seeds 5)
 endif()
@@ -57,6 +57,7 @@ simulate(sim_wrong_clock --only --wrong-clock --registers --logged --seeds 6)
 simulate(sim_nodetool --only --no-faults --nodetool --ddl --runs --seeds 6)
 simulate(sim_held_formats --only --upgrade --ddl --access --seeds 3)
 if(NOT HELENUS_SANITIZE)
+    simulate(sim_more --seed 9 --seeds 22)
     simulate(sim_large --large 20 --seeds 2)
     # Cheap bugs of different checks. Most seeds find them, and each may take 500.
     helenus_test(sim_plants sim NEEDS helenus-sim COMMAND ${Python3_EXECUTABLE}
