@@ -111,16 +111,9 @@ static err_t close_holes(struct shard *s, const struct message_rebuild *m)
     return OK;
 }
 
-static void look_at_shard(struct shard *s, uint16_t shard);
-
-void rebuild_answer(struct shard *s, struct message_rebuild *m)
+/* Fills in the reply. Returns true if the shard is rebuilding and has got everything back. */
+static bool survey(const struct shard *s, struct message_rebuild *m)
 {
-    err_t err = OK;
-    if (!m->head.needs_reply) {
-        look_at_shard(s, m->head.from);
-        message_free(&m->head);
-        return;
-    }
     m->missing_count = 0;
     m->rebuilding = store_is_rebuilding(s->store) || store_has_holes(s->store, NULL);
     for (size_t i = 0; m->rebuilding && i < m->units_count; i++) {
@@ -128,13 +121,39 @@ void rebuild_answer(struct shard *s, struct message_rebuild *m)
         m->missing_count += m->missing[i];
     }
     /* A schema that has moved on may have more. */
-    if (m->rebuilding && m->missing_count == 0 && m->schema == s->host.schema) {
+    return m->rebuilding && m->missing_count == 0 && m->schema == s->host.schema;
+}
+
+/* Surveys again, because the jobs that had the file meanwhile may have found new holes. */
+static bool finish(struct file_job *j)
+{
+    struct shard *s = container_of(j->scheduler, struct shard, file);
+    struct message_rebuild *m = container_of(j, struct message_rebuild, job);
+    err_t err = OK;
+    if (survey(s, m)) {
         err = store_is_rebuilding(s->store) ? end_rebuild(s, m) : OK;
         if (err == OK)
             err = close_holes(s, m);
         m->rebuilding = err != OK;
     }
     message_reply(&s->out, &m->head, err);
+    return false;
+}
+
+static void look_at_shard(struct shard *s, uint16_t shard);
+
+void rebuild_answer(struct shard *s, struct message_rebuild *m)
+{
+    static const struct file_job_calls job = {.class = JOB_CLASS_MAINTENANCE, .begin = finish};
+    if (!m->head.needs_reply) {
+        look_at_shard(s, m->head.from);
+        message_free(&m->head);
+    } else if (survey(s, m)) {
+        file_job_init(&m->job, &s->file, &job);
+        file_job_ask(&m->job, false);
+    } else {
+        message_reply(&s->out, &m->head, OK);
+    }
 }
 
 static void say_holes(struct shard *s, const struct table *t)
@@ -193,7 +212,6 @@ struct rebuilder {
     uint32_t rebuilding_count;
     struct mono_us due; /* of the next round */
     int64_t again_us;
-    bool drained;
     /* The round. */
     struct arena arena;
     struct view *view; /* NULL: none is under way */
@@ -423,7 +441,7 @@ static void go_on(struct rebuilder *r)
 static void tick(struct part *p)
 {
     struct rebuilder *r = of_part(p);
-    if (r->drained || r->asked.missing || r->running)
+    if (r->shard->is_drained || r->asked.missing || r->running)
         return;
     if (r->view)
         go_on(r);
@@ -435,7 +453,7 @@ static void tick(struct part *p)
 static struct mono_us deadline(const struct part *p)
 {
     const struct rebuilder *r = of_part(p);
-    if (r->drained || r->asked.missing || r->running ||
+    if (r->shard->is_drained || r->asked.missing || r->running ||
         (r->view == NULL && r->rebuilding_count == 0 && !r->was_told))
         return MONO_NEVER;
     if (r->view)
@@ -452,11 +470,6 @@ static void view_changed(struct part *p)
         r->due.us = now_of(r).mono.us + AGAIN_US;
 }
 
-static void drain(struct part *p)
-{
-    of_part(p)->drained = true;
-}
-
 static void metrics(const struct part *p, struct shard_metrics *out)
 {
     const struct rebuilder *r = of_part(p);
@@ -469,7 +482,6 @@ static void metrics(const struct part *p, struct shard_metrics *out)
 static const struct part_calls calls = {.view_changed = view_changed,
                                         .tick = tick,
                                         .deadline = deadline,
-                                        .drain = drain,
                                         .is_idle = is_idle,
                                         .metrics = metrics,
                                         .free = free_part};

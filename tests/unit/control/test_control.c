@@ -3,6 +3,7 @@
  * joining, schema changes from several nodes at once, deaths and returns; and two datacenters that
  * are far apart. */
 #include "server/control/control_priv.h"
+#include "tests/aborts.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -149,7 +150,7 @@ static void carry(struct cluster *c, size_t from)
             control_message(n->control, c->now, m);
             continue;
         }
-        if (m->verb == VERB_MOVED)
+        if (m->verb == VERB_MOVED || m->verb == VERB_PULSE)
             continue;
         /* Answered: the test looks at it, or control has asked itself */
         if (m->verb == VERB_CHANGE) {
@@ -1156,7 +1157,7 @@ static void test_a_founder_is_superseded(void **state)
                                               .has_dialled = true,
                                               .misses_member = cases[i].misses_member,
                                               .number = cases[i].number});
-        assert_int_equal(control_refuses(x, REFUSAL_SUPERSEDED), cases[i].is_superseded);
+        assert_int_equal(control_is_superseded(x), cases[i].is_superseded);
         assert_int_equal(x->failed.n, 0);
         struct buf strangers = {0};
         control_put_strangers(x, &strangers);
@@ -1447,6 +1448,38 @@ static void test_no_false_alarm_at_the_first_start(void **state)
     end(c);
 }
 
+/* Otherwise the admin interface would wait for the thread that is stuck. */
+static void test_own_troubles_are_known_without_gossip(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    struct troubles own;
+    begin(c, 2);
+    struct control *x = c->nodes[0].control;
+    gossip_enable(x->gossip, c->now, false);
+    step(c, 20000000);
+    pulses_init(&x->pulses, 1, 1, c->now.mono);
+    step(c, 3000000);
+    control_troubles_of(x, &x->node->host_id, &own);
+    assert_true(troubles_have(&own, TROUBLE_STUCK));
+    end(c);
+}
+
+static void test_broken_invariants_are_found(void **state)
+{
+    (void)state;
+    begin(&cluster, 1);
+    struct control *x = cluster.nodes[0].control;
+    control_set_refusal(x, REFUSAL_CLOSED, false);
+    assert_check_finds(control_check_invariants(x), x->stage = STAGE_STARTING);
+    assert_check_finds(control_check_invariants(x), control_enter(x, STAGE_DEPARTING));
+    assert_check_finds(control_check_invariants(x), x->served_epoch = x->view->epoch + 1);
+    assert_check_finds(control_check_invariants(x), x->pending = SHARDS + 2);
+    control_set_refusal(x, REFUSAL_CLOSED, true);
+    assert_check_finds(control_check_invariants(x), x->stage = STAGE_LEFT_EARLIER);
+    end(&cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1486,6 +1519,8 @@ int main(void)
         cmocka_unit_test(test_a_superuser_waits_for_the_keys),
         cmocka_unit_test(test_the_first_client_finds_the_superuser),
         cmocka_unit_test(test_no_false_alarm_at_the_first_start),
+        cmocka_unit_test(test_own_troubles_are_known_without_gossip),
+        cmocka_unit_test(test_broken_invariants_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

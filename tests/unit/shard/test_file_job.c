@@ -1,5 +1,7 @@
 /* The scheduler of a data file, with jobs that do nothing. */
 #include "server/shard/file_job.h"
+#include "server/shard/node.h"
+#include "tests/aborts.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,6 +14,7 @@ enum { JOBS = 3, TURNS = 4 };
 static struct file_scheduler scheduler;
 static struct message_queue out;
 static struct job_pace pace;
+static const struct node node = {.job_pace = &pace, .merge_threads = 2};
 static struct fake {
     struct file_job job;
     struct file_job_calls calls;
@@ -38,8 +41,8 @@ static void start(enum job_class a, enum job_class b, enum job_class c)
 {
     const enum job_class classes[JOBS] = {a, b, c};
     out = (struct message_queue){0};
-    job_pace_init(&pace, 2);
-    file_scheduler_init(&scheduler, 0, &out, &pace);
+    job_pace_init(&pace);
+    file_scheduler_init(&scheduler, 0, &out, &node);
     for (int i = 0; i < JOBS; i++) {
         fakes[i] = (struct fake){.calls = {.class = classes[i], .begin = begin, .end = end}};
         file_job_init(&fakes[i].job, &scheduler, &fakes[i].calls);
@@ -135,6 +138,20 @@ static void a_merge_goes_to_the_thread_with_the_fewest_jobs(void **state)
     assert_int_equal(fakes[0].job.head.to, ENDPOINT_MERGES);
 }
 
+static void broken_invariants_are_found(void **state)
+{
+    (void)state;
+    struct file_scheduler *f = &scheduler;
+    struct file_job *j = &fakes[0].job;
+    start(JOB_CLASS_COPY, JOB_CLASS_MERGE, JOB_CLASS_FLUSH);
+    assert_check_finds(file_scheduler_check_invariants(f), file_job_ask(j, false));
+    assert_check_finds(file_scheduler_check_invariants(f), f->writer = j);
+    file_job_ask(j, false);
+    dispatch();
+    assert_check_finds(file_scheduler_check_invariants(f), file_job_ask(j, false));
+    assert_check_finds(file_scheduler_check_invariants(f), f->out_count = 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -142,6 +159,7 @@ int main(void)
         cmocka_unit_test(the_file_waits_for_a_job_that_is_out),
         cmocka_unit_test(the_writer_hurries_for_an_urgent_job),
         cmocka_unit_test(a_merge_goes_to_the_thread_with_the_fewest_jobs),
+        cmocka_unit_test(broken_invariants_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
