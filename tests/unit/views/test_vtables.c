@@ -222,8 +222,7 @@ static uint32_t built_indexes(void)
 static void test_an_index_is_listed_once_all_shards_have_built_it(void **state)
 {
     (void)state;
-    static const char *const creates[] = {"CREATE INDEX i ON k.t (v) USING 'sai'",
-                                          "CREATE INDEX i ON k.t (c) USING 'sai'",
+    static const char *const creates[] = {"CREATE INDEX i ON k.t (c) USING 'sai'",
                                           "CREATE INDEX i ON k.t (c)"};
     ask("CREATE KEYSPACE k WITH replication = "
         "{'class': 'SimpleStrategy', 'replication_factor': 1}");
@@ -242,6 +241,8 @@ static void test_an_index_is_listed_once_all_shards_have_built_it(void **state)
         assert_int_equal(built_indexes(), 2);
         ask("DROP INDEX k.i");
     }
+    ask("CREATE INDEX i ON k.t (v) USING 'sai'"); /* it stores nothing */
+    assert_int_equal(built_indexes(), 2);
 }
 
 int main(void)
