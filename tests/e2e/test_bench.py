@@ -80,15 +80,19 @@ def test_large_in_small(tmp_path):
 @pytest.mark.long
 def test_scaled_down_in_small(tmp_path):
     done = subprocess.run(command(tmp_path, '--large', '--scaled-down', '--rows', '50000',
-                                  '--seconds', '1', only='helenus-periodic'),
+                                  '--seconds', '1', '--minutes', '0.05', only='helenus-periodic'),
                           capture_output=True, text=True, timeout=280)
     if '--scaled-down needs root' in done.stderr:
         pytest.skip(done.stderr)
     assert done.returncode == 0, done.stdout + done.stderr
     results = json.loads((tmp_path / 'result.json').read_text())['results']
-    assert [r['workload'] for r in results] == ['reads', 'overwrites', 'inserts', 'series']
-    assert [r['rows'] for r in results[1:]] == [150_000, 50_000, 50_000]
-    assert all(r['written_bytes_per_row'] > 50 and r['errors'] == 0 for r in results[1:])
+    assert [r['workload'] for r in results] == [
+        'reads', 'missing', 'overwrites', 'inserts', 'lwt', 'lwt-upd', 'series', 'index',
+        'index-upd', 'view', 'view-upd', 'ttl']
+    whole = [r for r in results if r['workload'] in ('overwrites', 'inserts', 'series')]
+    assert [r['rows'] for r in whole] == [150_000, 50_000, 50_000]
+    assert all(r['written_bytes_per_row'] > 50 for r in whole)
+    assert all(r['per_s'] > 0 and r['errors'] == 0 for r in results[1:])
 
 
 @pytest.mark.long

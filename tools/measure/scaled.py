@@ -3,23 +3,36 @@ times its memtables and six times its memory, on a disk of 3,000 IOPS and 125 MB
 
 from __future__ import annotations
 
+import pathlib
 import re
+import sys
 import time
 from typing import TYPE_CHECKING, Any
 
 from measure import disk, large, memory
 from measure.said import Failure, number, say
-from measure.servers import Cassandra, Server
+from measure.servers import KEYSPACE, Cassandra, Server
 
 if TYPE_CHECKING:
     from measure.run import Bench
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests/golden"))
+import cqlwire  # type: ignore[import-not-found]  # noqa: E402
 
 IOPS, BYTES_PER_S, PAGE_BYTES = 3000, 125_000_000, 4096
 MEMORY_OF_ROW, ROWS_OF_MEMTABLE_MIB = 24, 1_750_000
 MEMORY_MIN = 128 << 20
 JVM_BYTES = 512 << 20  # beside the heap
 PARTITIONS_OF_SERIES = 40_000
-WORKLOADS = ("reads", "overwrites", "inserts", "series")
+OF_PLAIN_TABLE = ("reads", "missing", "overwrites", "inserts", "lwt")
+WORKLOADS = (*OF_PLAIN_TABLE, "series", "index", "view", "ttl")
+SCHEMAS = {
+    "index": f"CREATE INDEX ON {KEYSPACE}.data (v0) USING 'sai'",
+    "view": f"CREATE MATERIALIZED VIEW {KEYSPACE}.by_value AS SELECT * FROM {KEYSPACE}.data "
+    "WHERE v0 IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v0, k)",
+}
+# Helenus does all the work of these, however long that takes. The others end after --minutes.
+COMPLETED = ("overwrites", "inserts", "series")
 STRATEGIES = {"STCS": "SizeTieredCompactionStrategy", "LCS": "LeveledCompactionStrategy"}
 PATIENT = ("--timeout", "120s", "--max-errors", 0)
 HOT = ("--table", "hot", "--keys", 2000, *PATIENT)
@@ -61,12 +74,18 @@ class ScaledDown:
                 f"--scaled-down needs root, and control groups that limit memory and I/O: {e}"
             ) from e
 
-    def prepare(self, server: Server, title: str, *load: object) -> disk.Group:
-        """Loads the rows without any limit, and starts the server again with them."""
+    def prepare(self, server: Server, title: str, *load: object, schema: str = "") -> disk.Group:
+        """Loads the rows without any limit, and starts the server again with them. The
+        statement `schema` is run after the first row."""
         say(f"{title}: loading {self.rows:,} rows.")
         self.end(server)
         self.limit(server).remove()  # to fail now, and not after the load
         server.restart(None, 2048 if server.kind == "helenus" else 256)
+        if schema:
+            self.bench.stress(server, "write", 1, "--operations", 1, *PATIENT, *load)
+            connection = cqlwire.Connection("127.0.0.1", server.port, version=4)
+            connection.query(schema)
+            connection.close()
         self.bench.stress(server, "write", 128, "--operations", self.rows, *PATIENT, *load)
         self.bench.stress(server, "write", 32, *HOT)
         server.settle()
@@ -85,14 +104,20 @@ class ScaledDown:
         server.group = None
 
     def write(
-        self, server: Server, group: disk.Group, title: str, workload: str, *arguments: object
+        self,
+        server: Server,
+        group: disk.Group,
+        title: str,
+        workload: str,
+        *arguments: object,
+        command: str = "write",
     ) -> None:
         say(f"{title}: {workload}.")
-        if isinstance(server, Cassandra):
+        if isinstance(server, Cassandra) or workload not in COMPLETED:
             arguments = (*arguments, "--duration", f"{self.bench.options.minutes * 60:.0f}s")
         before, begun = group.counts(), time.monotonic()
         found = self.bench.stress(
-            server, "write", 128, *PATIENT, *arguments, interval_s=large.INTERVAL_S
+            server, command, 128, *PATIENT, *arguments, interval_s=large.INTERVAL_S
         )
         wait_for_compactions(server)
         used, rows = group.counts() - before, found["operations"]
@@ -141,19 +166,76 @@ class ScaledDown:
         )
         self.use_cpus(server, self.bench.all_cpus, self.bench.all_cpus)
 
+    def read_missing(self, server: Server, group: disk.Group, title: str) -> None:
+        """The first run is not counted: it brings filters and inner pages into memory."""
+        say(f"{title}: missing.")
+        absent = ("--keys", f"{1 << 40}..{1 << 41}", *PATIENT)
+        length = ("--duration", f"{4 * self.bench.options.seconds:.1f}s")
+        self.bench.warm_up(server, "missing", "read", *absent)
+        self.bench.stress(server, "read", 64, *absent, *length)
+        before = group.counts()
+        found = self.bench.stress(server, "read", 64, *absent, *length, "--seed", 2)
+        self.record(
+            {
+                "server": title,
+                "workload": "missing",
+                "errors": found["errors"],
+                "per_s": found["operations_per_s"],
+                "p99_us": found["latency_us"]["p99"],
+                "requests_per_read": (group.counts() - before).requests / found["operations"],
+            }
+        )
+
+    def old_rows(self) -> tuple[object, ...]:
+        return "--keys", self.rows, "--distribution", "uniform", "--operations", self.rows
+
+    def new_rows(self, first: int) -> tuple[object, ...]:
+        return "--keys", f"{first}..{first + self.rows - 1}", "--operations", self.rows
+
+    def write_indexed(self, server: Server, title: str, kind: str, *table: object) -> None:
+        text = ("--value-type", "text")  # SAI does not index blobs
+        load = ("--keys", self.rows, *text, *table)
+        group = self.prepare(server, title, *load, schema=SCHEMAS[kind])
+        self.write(server, group, title, kind, *text, *self.new_rows(self.rows))
+        old = (*text, *self.old_rows())
+        self.write(server, group, title, f"{kind}-upd", *old, command="overwrite")
+
+    def write_expiring(self, server: Server, title: str) -> None:
+        """The first lifetime is not counted, so that points expire as fast as they arrive."""
+        ttl_s = max(1, round(self.bench.options.minutes * 60 / 6))
+        partitions = min(PARTITIONS_OF_SERIES, self.rows // 2)
+        options = (
+            f"default_time_to_live = {ttl_s} AND gc_grace_seconds = 0 AND compaction = "
+            "{'class': 'TimeWindowCompactionStrategy', 'compaction_window_unit': 'MINUTES', "
+            "'compaction_window_size': 1, 'expired_sstable_check_frequency_seconds': 60}"
+        )
+        points = 10_000_000  # more than a phase can add to a series
+        shape = ("--keys", partitions, "--rows", points, "--distribution")
+        group = self.prepare(server, title, *shape, "series", "--with", options)
+        first = (f"series:{points}", "--duration", f"{ttl_s}s")
+        self.bench.stress(server, "write", 128, *PATIENT, *shape, *first)
+        wait_for_compactions(server)
+        self.write(server, group, title, "ttl", *shape, f"series:{2 * points}")
+        self.end(server)
+
     def measure(self, server: Server, title: str, *table: object) -> None:
         """A sweep takes in an eighth of the data, so doubling it takes six."""
         rows, wanted = self.rows, set(self.wanted)
-        if wanted - {"series"}:
+        if wanted & set(OF_PLAIN_TABLE):
             group = self.prepare(server, title, "--keys", rows, *table)
         if "reads" in wanted:
             self.read(server, group, title)
+        if "missing" in wanted:
+            self.read_missing(server, group, title)
         if "overwrites" in wanted:
             keys = ("--keys", rows, "--distribution", "uniform")
             self.write(server, group, title, "overwrites", *keys, "--operations", 3 * rows)
         if "inserts" in wanted:
-            new = ("--keys", f"{rows}..{2 * rows - 1}", "--operations", rows)
-            self.write(server, group, title, "inserts", *new)
+            self.write(server, group, title, "inserts", *self.new_rows(rows))
+        if "lwt" in wanted:
+            self.bench.warm_up(server, "lwt", "lwt", *HOT)
+            self.write(server, group, title, "lwt", "--conditional", *self.new_rows(2 * rows))
+            self.write(server, group, title, "lwt-upd", *self.old_rows(), command="lwt")
         if "series" in wanted:
             partitions = min(PARTITIONS_OF_SERIES, rows // 2)
             points = -(-rows // partitions)
@@ -161,6 +243,9 @@ class ScaledDown:
             group = self.prepare(server, title, *shape, "series", *table)
             more = (f"series:{points}", "--operations", partitions * points)
             self.write(server, group, title, "series", *shape, *more)
+        for kind in SCHEMAS:
+            if kind in wanted:
+                self.write_indexed(server, title, kind, *table)
         self.end(server)
 
     def run(self) -> str:
@@ -171,6 +256,9 @@ class ScaledDown:
             for name, strategy in STRATEGIES.items():
                 options = f"compaction = {{'class': '{strategy}'}}"
                 self.measure(server, f"Cassandra, {name}", "--with", options)
+        for server in self.bench.servers if "ttl" in self.wanted else ():
+            is_cassandra = isinstance(server, Cassandra)
+            self.write_expiring(server, "Cassandra, TWCS" if is_cassandra else server.title)
         return "\n".join(line for r in self.bench.results for line in lines_of(r))
 
 
@@ -181,6 +269,11 @@ def lines_of(r: dict[str, Any]) -> list[str]:
             f"{head} cold reads and {number(r['requests_per_s'])} I/Os a second; p99 of cached "
             f"reads {r['alone_p99_us'] / 1000:.1f} ms alone, {r['beside_p99_us'] / 1000:.1f} ms "
             "beside them"
+        ]
+    if r["workload"] == "missing":
+        return [
+            f"{head} reads a second, p99 {r['p99_us'] / 1000:,.1f} ms, {r['errors']:,} errors; "
+            f"{r['requests_per_read']:.3f} I/Os a read"
         ]
     return [
         f"{head} rows a second, p99 {r['p99_us'] / 1000:,.1f} ms, {r['errors']:,} errors; "

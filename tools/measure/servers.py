@@ -190,6 +190,7 @@ class Helenus(Server):
 
     def restart(self, group: memory.Group | None, memtable_mib: int) -> None:
         self.group, self.settings = group, ["--memtable-heap-space", f"{memtable_mib}MiB"]
+        self.settings += ["--materialized-views-enabled", "true"]
         self.launch()
 
     def stop(self, delete: bool = False) -> None:
