@@ -330,12 +330,13 @@ void kv_ahead_whole_value(struct kv_txn *t, struct bytes value)
 
 /* A merge that works in short slices would otherwise ask for a few new pages in each. */
 static bool next_values_are_in_memory(const struct kv_ahead *a, struct kv_cursor *c,
-                                      struct bytes key, uint32_t count)
+                                      struct bytes key, uint32_t count, struct bytes *middle)
 {
     struct bytes value;
     err_t err = kv_seek(c, key, &key, &value);
     for (size_t i = 1; err == OK && i <= count; i++) {
         err = kv_next_quietly(c, &key, &value);
+        *middle = err == OK && i <= count / 2 ? key : *middle;
         uint64_t number = err == OK ? page_of_value(a, value) : 0;
         if ((i % PROBE_VALUES == 0 || i == count) && !is_in_memory(a, number))
             return false;
@@ -343,7 +344,8 @@ static bool next_values_are_in_memory(const struct kv_ahead *a, struct kv_cursor
     return err == OK;
 }
 
-uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key, uint32_t window)
+uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key, uint32_t window,
+                         struct buf *until)
 {
     const struct kv_ahead a = {.file = &t->env->file};
     struct kv_cursor *c;
@@ -351,14 +353,17 @@ uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key, uint
     if (!__atomic_load_n(&t->env->is_large, __ATOMIC_RELAXED) || kv_cursor_new(t, slot, &c) != OK)
         return KV_SCAN_PAGES;
     bool is_short = window < 2 * PROBE_VALUES;
-    if (next_values_are_in_memory(&a, c, key, is_short ? window : 2 * PROBE_VALUES)) {
+    struct bytes next = key;
+    until->n = 0;
+    if (next_values_are_in_memory(&a, c, key, is_short ? window : 2 * PROBE_VALUES, &next)) {
+        buf_put_bytes(until, next);
         kv_cursor_free(c);
         return is_short ? window * 3 / 4 : PROBE_VALUES;
     }
     struct stretch s = {.file = a.file};
     err_t err = kv_seek(c, key, &key, &value);
-    /* The first request of a growing window fetches the block at hand in the same I/O. */
-    if (err == OK && is_short && kv_value_pages(a.file, value.n) == 1)
+    /* After a seek the block at hand is missing too, and comes in the same I/O. */
+    if (err == OK && kv_value_pages(a.file, value.n) == 1)
         stretch_add(&s, page_of_value(&a, value), 1);
     uint32_t values = 0;
     for (uint64_t pages = 0; err == OK && pages < window && kv_next_quietly(c, &key, &value) == OK;
@@ -366,7 +371,9 @@ uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key, uint
         uint64_t count = kv_value_pages(a.file, value.n);
         stretch_add(&s, page_of_value(&a, value), count < KV_SCAN_PAGES ? count : KV_SCAN_PAGES);
         pages += count;
+        next = pages <= window * 3 / 4 ? key : next;
     }
+    buf_put_bytes(until, next);
     stretch_end(&s);
     kv_cursor_free(c);
     return values * 3 / 4;

@@ -66,8 +66,9 @@ enum { KV_SCAN_PAGES = 64 };
  * `window` pages that follow. Returns how many are in memory now, or being read. */
 uint32_t kv_ahead_scan(struct kv_txn *t, uint32_t slot, struct bytes key, uint32_t window);
 /* Does the same for values that have pages of their own, and returns after how many entries it
- * should be called again. */
-uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key, uint32_t window);
+ * should be called again. *until gets the key of about that entry, if the file is large. */
+uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key, uint32_t window,
+                         struct buf *until);
 /* Has the system read such a value, which a cursor has returned. */
 void kv_ahead_value(struct kv_ahead *a, struct bytes value);
 

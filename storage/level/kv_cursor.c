@@ -13,6 +13,9 @@ struct kv_cursor {
     /* How many pages it has stepped over since its last seek; and see kv_cursor_set_scans(). */
     uint64_t passed;
     bool scans;
+    /* Of a walk in a large file: the key at which values_ahead runs out. A seek may get there in one
+     * move. */
+    struct buf ahead_key;
     /* See kv_cursor_walks(); and the page in memory of the last entry, by number. */
     bool walks;
     uintptr_t page;
@@ -49,6 +52,8 @@ void kv_cursor_free(struct kv_cursor *c)
 {
     if (c && c->cursor)
         mdb_cursor_close(c->cursor);
+    if (c)
+        buf_free(&c->ahead_key);
     free(c);
 }
 
@@ -100,14 +105,16 @@ static void ask_ahead(struct kv_cursor *c, struct bytes key, struct bytes value)
     if (value.n > KV_MAP_PAGE_BYTES / 2) {
         c->passed += value.n / KV_MAP_PAGE_BYTES + 1;
         if (c->values_ahead-- == 0)
-            c->values_ahead = kv_ahead_values(c->txn, c->slot, key, window_of(c));
+            c->values_ahead = kv_ahead_values(c->txn, c->slot, key, window_of(c), &c->ahead_key);
     }
     if (page == c->page)
         return;
     c->page = page;
     c->passed++;
+    /* A leaf that leads to values of a page each lasts longer than a whole window of these. */
     if (c->ahead-- == 0)
-        c->ahead = kv_ahead_scan(c->txn, c->slot, key, window_of(c));
+        c->ahead =
+            kv_ahead_scan(c->txn, c->slot, key, value.n > KV_MAP_PAGE_BYTES / 2 ? 1 : window_of(c));
 }
 
 /* The pages around the entry that it comes to are checked at once, for the next step. */
@@ -150,6 +157,8 @@ err_t kv_seek(struct kv_cursor *c, struct bytes key, struct bytes *key_out, stru
 {
     TRY(move(c, MDB_SET_RANGE, key, key_out, value_out));
     if (c->walks) {
+        if (c->ahead_key.n && bytes_compare(*key_out, buf_bytes(&c->ahead_key)) > 0)
+            c->values_ahead = 0;
         ask_ahead(c, *key_out, *value_out);
     } else { /* most read no more than this page, and perhaps the next */
         c->ahead = c->values_ahead = 1;

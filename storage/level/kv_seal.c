@@ -53,6 +53,8 @@ struct gathering {
     struct buf out;
     /* True if the pages may have no checksums yet. */
     bool is_new;
+    /* See kv_env.is_large. */
+    bool is_large;
     /* The pages and values that were summed (struct span). */
     struct buf spans;
 };
@@ -168,10 +170,24 @@ static const uint8_t *sum_page(struct kv_walk *w, uint64_t number, enum kv_page_
     return page;
 }
 
+/* When memory is scarce, the system evicts pages as soon as they are written. They come back in
+ * stretches then, and not one by one. */
+static void fetch_written(const struct kv_walk *w, uint64_t first)
+{
+    uint64_t end = first + 1;
+    if (!((const struct gathering *)w)->is_large || kv_page_is_in_memory(w->file, first))
+        return;
+    while (end < first + KV_SCAN_PAGES && end < kv_file_pages(w->file) &&
+           w->wanted[end / 64] >> end % 64 & 1)
+        end++;
+    kv_pages_ask(w->file, first, end - first);
+}
+
 static bool sum_value(struct kv_walk *w, uint64_t number, struct bytes value,
                       enum kv_tree_kind kind)
 {
     struct span span = {number, kv_value_pages(w->file, value.n)};
+    fetch_written(w, number);
     buf_put(&((struct gathering *)w)->spans, &span, sizeof span);
     kv_page_forget(w->file, number);
     kv_sums_add(&((struct gathering *)w)->out, number, kv_value_sum(value, kind));
@@ -216,7 +232,8 @@ static err_t sum_commit(struct kv_env *e, const struct kv_metas *metas, uint64_t
                                   .is_new = false};
     struct gathering new_lists = {{.file = f, .page = gather_nodes}, .is_new = true};
     struct kv_walk replaced = {.file = f, .wanted = e->changed, .enters_slots = true};
-    struct gathering sums = {.walk = replaced};
+    struct gathering sums = {.walk = replaced,
+                             .is_large = __atomic_load_n(&e->is_large, __ATOMIC_RELAXED)};
     sums.walk.page = sum_page;
     sums.walk.value = sum_value;
     err_t err = kv_walk(&old_lists.walk, kv_meta_tree(old, KV_TREE_FREE));

@@ -349,6 +349,17 @@ static void a_scan_begins_with_the_full_window(void **state)
     assert_int_equal(read_slice(100, 3), 3);
 }
 
+static void a_walk_that_skips_blocks_reads_ahead(void **state)
+{
+    (void)state;
+    struct bytes value;
+    open_evicted(160, page_bytes * 3 / 4);
+    kv_cursor_walks(cursor);
+    read_value(0, &value);
+    for (uint32_t i = 14; i < 160; i += 14)
+        assert_int_equal(read_value(i, &value), 0);
+}
+
 static void a_huge_value_is_requested_whole(void **state)
 {
     (void)state;
@@ -460,6 +471,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_walk_reads_values_of_several_pages_ahead, begin, end),
         cmocka_unit_test_setup_teardown(readahead_grows_with_the_slice, begin, end),
         cmocka_unit_test_setup_teardown(a_scan_begins_with_the_full_window, begin, end),
+        cmocka_unit_test_setup_teardown(a_walk_that_skips_blocks_reads_ahead, begin, end),
         cmocka_unit_test_setup_teardown(a_huge_value_is_requested_whole, begin, end),
         cmocka_unit_test_setup_teardown(a_value_arrives_whole_from_a_device_with_small_requests,
                                         begin, end),
