@@ -264,6 +264,10 @@ void purge_state_free(struct purge_state *p);
 bool store_walk_awaits_indexes(const struct store *s);
 /* Notes what a job has written that a later walk can purge. */
 void store_add_mortal(struct store *s, const struct mortal *m);
+/* Notes that a sweep has purged so many of these bytes. */
+void store_remove_mortal(struct store *s, uint64_t bytes);
+/* Returns the wall second as of which the table's level may be purged now, or RUN_BARS_PURGE. */
+int64_t store_purge_time_s(const struct store *s, const struct table *t, int64_t now_s);
 
 /* What a read merges: memtables, newest first, and runs, over a level. Each may be NULL. */
 struct read_sources {

@@ -61,3 +61,13 @@ void mortal_remove_due(struct mortal *m, int64_t now_s)
         count++;
     remove_groups(m, 0, count);
 }
+
+void mortal_remove(struct mortal *m, uint64_t bytes)
+{
+    size_t count = 0;
+    while (count < m->count && m->groups[count].bytes <= bytes)
+        bytes -= m->groups[count++].bytes;
+    remove_groups(m, 0, count);
+    if (m->count)
+        m->groups[0].bytes -= bytes;
+}

@@ -116,6 +116,18 @@ static int64_t purge_time_s(const struct store *s, struct now now)
     return all_is_merged(s) ? wall_s(now.wall) : s->merged_s;
 }
 
+/* Runs count as memtables do. Returns RUN_BARS_PURGE if nothing may be purged. */
+static int64_t time_with_runs(const struct catalogue *tables, const struct table *t, int64_t time_s)
+{
+    int64_t since_s = run_list_since_s(catalogue_runs(tables, t));
+    return since_s < time_s ? since_s : time_s;
+}
+
+int64_t store_purge_time_s(const struct store *s, const struct table *t, int64_t now_s)
+{
+    return time_with_runs(&s->tables, t, all_is_merged(s) ? now_s : s->merged_s);
+}
+
 /* True if so much can be purged at that time that a walk is worth it. A file without blocks does
  * not count its entries' bytes. */
 static bool much_has_expired(const struct store *s, int64_t now_s)
@@ -231,6 +243,11 @@ void store_add_mortal(struct store *s, const struct mortal *m)
     mortal_add_all(&s->purge->mortal, m);
 }
 
+void store_remove_mortal(struct store *s, uint64_t bytes)
+{
+    mortal_remove(&s->purge->mortal, bytes);
+}
+
 bool store_walk_awaits_indexes(const struct store *s)
 {
     return s->purge->awaits_indexes;
@@ -341,10 +358,8 @@ static bool is_round(const struct purge_job *j, struct token next)
 static err_t purge_table(struct purge_job *j, struct level_writer *w, const struct table *table,
                          uint64_t work_max, uint64_t *work, bool *table_done)
 {
-    /* Runs count as memtables do: see purge_time_s(). */
-    int64_t since_s = run_list_since_s(catalogue_runs(&j->tables, table));
     struct merge_rules rules =
-        flush_rules(table, since_s < j->now_s ? since_s : j->now_s, &j->counters);
+        flush_rules(table, time_with_runs(&j->tables, table, j->now_s), &j->counters);
     rules.measures = large_is_watched(&j->large);
     kv_cursor_walks(w->view.map.kv);
     while (merge_has_room(w, *work, work_max)) {
@@ -364,7 +379,7 @@ static err_t purge_table(struct purge_job *j, struct level_writer *w, const stru
         }
         p.pk = buf_bytes(&j->pk);
         bool done;
-        if (since_s != RUN_BARS_PURGE)
+        if (rules.now_s != RUN_BARS_PURGE)
             rules.horizon_s = horizon_for_purge(j->horizons, table, p.token, rules.now_s);
         TRY(purge_partition(w, &rules, &p, &j->position, work_max, work, &done));
         if (done) {

@@ -619,7 +619,7 @@ void map_open(const struct entry_map *m, struct cursor *c)
     uintptr_t distance = (uintptr_t)p->block_key.p - (uintptr_t)y->last_block + BLOCK_BYTES;
     bool is_value = c->block.pieces[0].kind >= PIECE_VALUE;
     if (is_value ? distance > 2 * BLOCK_BYTES : p->block_key.p != y->last_block) {
-        kv_write_expect(m->txn, 1);
+        kv_write_expect(m->txn, 1 + y->gap);
         y->changed_blocks++;
     }
     y->last_block = p->block_key.p;
@@ -710,7 +710,8 @@ uint64_t entry_map_changed_blocks(const struct entry_map *m)
     return m->memory->changed_blocks;
 }
 
-void entry_map_keep_together(const struct entry_map *m)
+void entry_map_keep_together(const struct entry_map *m, uint32_t gap, uint32_t gap_max)
 {
-    m->memory->keeps_together = true;
+    m->memory->gap = gap;
+    m->memory->gap_max = gap_max;
 }

@@ -148,9 +148,10 @@ void entry_map_count_loss(const struct entry_map *m, struct bytes key);
 bool entry_map_made_holes(const struct entry_map *m, uint64_t *from);
 /* Returns how many stored blocks this writer has changed so far. */
 uint64_t entry_map_changed_blocks(const struct entry_map *m);
-/* Has a writer also rewrite the few unchanged blocks between changed ones. LMDB then frees whole
- * stretches of pages, and writes whole stretches when it uses them again. */
-void entry_map_keep_together(const struct entry_map *m);
+/* Has a writer also rewrite up to gap_max unchanged blocks between changed ones. LMDB then frees
+ * whole stretches of pages, and writes whole stretches when it uses them again. `gap` such blocks
+ * count against the transaction's size for each changed one. */
+void entry_map_keep_together(const struct entry_map *m, uint32_t gap, uint32_t gap_max);
 /* Stores the changes. The map is not read or changed after that. */
 err_t entry_map_finish(const struct entry_map *m) MUST_USE;
 void entry_map_end(struct entry_map *m);

@@ -84,7 +84,7 @@ struct map_memory {
     /* The key of the block in which a piece was opened last. */
     const uint8_t *last_block;
     uint64_t changed_blocks;
-    bool keeps_together; /* see entry_map_keep_together() */
+    uint32_t gap, gap_max; /* see entry_map_keep_together() */
     /* True if the pieces that are packed are to keep no old bound: see repack_some(). */
     bool renews_bounds;
     bool is_finished, made_holes;

@@ -9,13 +9,12 @@
  *
  * All is laid out before the first put, as it points into LMDB's pages. */
 #include "storage/level/entry_map_priv.h"
+#include "storage/level/kv_priv.h"
 
 #include <stdlib.h>
 
 enum {
     NEIGHBOURS_MAX = 3,
-    /* See entry_map_keep_together(). */
-    GAP_BLOCKS_MAX = 4,
     /* A run of so many blocks can afford one that is not full. */
     LONG_RUN = 12,
     /* Less room than this is not worth a piece of its own, or cutting one that did not change. */
@@ -332,19 +331,20 @@ static bool wants(struct writing *w, struct bytes value, size_t neighbours, size
                                neighbours < NEIGHBOURS_MAX && left > BLOCK_BYTES / 8);
 }
 
-/* Finds out whether the next changed block follows closely. The cursor stands on `key`, and does so
- * again afterwards. */
-static err_t is_in_gap(struct writing *w, struct bytes key, struct bytes value, bool *out)
+/* Sets *out to the number of blocks up to the next changed one if that follows closely, and to 0
+ * otherwise. The cursor stands on `key`, and does so again afterwards. */
+static err_t measure_gap(struct writing *w, struct bytes key, struct bytes value, uint32_t *out)
 {
     const struct piece *open = next_open(w);
+    uint32_t gap_max = w->map->memory->gap_max;
     struct bytes next;
     err_t err = OK;
-    *out = false;
-    if (!w->map->memory->keeps_together || open == NULL || open->address == NULL)
+    *out = 0;
+    if (gap_max == 0 || open == NULL || open->address == NULL)
         return OK;
-    for (size_t i = 0; err == OK && !*out && i < GAP_BLOCKS_MAX && value.n <= BLOCK_BYTES; i++) {
-        err = kv_next(w->map->kv, &next, &value);
-        *out = err == OK && next.p == open->block_key.p;
+    for (uint32_t i = 1; err == OK && !*out && i <= gap_max && value.n <= BLOCK_BYTES; i++) {
+        err = kv_next_quietly(w->map->kv, &next, &value);
+        *out = err == OK && next.p == open->block_key.p ? i : 0;
     }
     return err == OK || err == ERR_NOT_FOUND ? kv_seek(w->map->kv, key, &next, &value) : err;
 }
@@ -355,13 +355,14 @@ static err_t take_run(struct writing *w, err_t err, struct bytes key, struct byt
 {
     struct block b;
     size_t neighbours = 0, values_bytes = 0;
+    uint32_t gap = 0;
     for (; err == OK; err = kv_next(w->map->kv, &key, &value)) {
         const struct piece *open = next_open(w);
         bool is_changed = open && open->block_key.p == key.p;
-        bool in_gap = false;
-        if (!is_changed && w->taken.n)
-            TRY(is_in_gap(w, key, value, &in_gap));
-        if (!is_changed && w->taken.n && !in_gap && !wants(w, value, neighbours, &values_bytes))
+        gap -= gap > 0;
+        if (!is_changed && w->taken.n && gap == 0)
+            TRY(measure_gap(w, key, value, &gap));
+        if (!is_changed && w->taken.n && gap == 0 && !wants(w, value, neighbours, &values_bytes))
             return OK;
         map_parse(w->map, key, value, &b);
         /* A damaged head stays for who reads it. Behind it there is no run but the tail. */

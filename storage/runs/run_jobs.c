@@ -1,14 +1,11 @@
 /* The shard's side of compactions and sweeps: which of them exist, whose turn it is, and what
  * follows from a job that has ended. run_steps.c has the steps. */
-#include "storage/store_priv.h"
+#include "storage/jobs/flush_priv.h"
 
 #include <stdlib.h>
 
 /* Passing so many covered rows costs about as much as a small sweep. */
 enum { COVERED_ROWS_MIN = 100000 };
-
-/* A sweep that changes one in so many blocks rewrites nearly all: see entry_map_keep_together(). */
-enum { REWRITING_GAP_MAX = 4 };
 
 static const struct table *find_table(const struct store *s, const struct uuid *id,
                                       uint64_t incarnation, struct run_list **list)
@@ -264,7 +261,8 @@ static uint64_t block_gap(const struct store *s, const struct table *t, const st
         rows += r->content.rows;
         spread = r->partitions > spread ? r->partitions : spread;
     }
-    return blocks / ((rows < spread ? rows : spread) + 1);
+    bool is_each_apart = t->ck_count == 0 || t->base; /* else a partition's rows lie together */
+    return blocks / ((is_each_apart || rows < spread ? rows : spread) + 1);
 }
 
 /* False if a file could not be opened, and perhaps can later. */
@@ -274,6 +272,16 @@ static bool files_are_known(const struct run_list *l)
         if (l->runs[i].file->err == ERR_IO)
             return false;
     return true;
+}
+
+/* A sweep that rewrites the level anyway saves the walk from doing so again. It must look at all
+ * rows for that, and stops if they yield too little. Its first tokens tell, as tokens are hashes. */
+static bool purges_too(const struct run_job *j)
+{
+    enum { TRIAL_WORK = 4096, WORK_PER_ROW_MAX = 128 };
+    const struct sweep *w = j->sweep;
+    return counts_as_sweeping(w) && j->table->base == NULL && j->block_gap < REWRITING_GAP_MAX &&
+           w->purge_work < TRIAL_WORK + WORK_PER_ROW_MAX * w->purged_rows;
 }
 
 static struct run_job *begin_sweep(struct store *s, struct sweep *w, bool may_write, bool *waits)
@@ -293,7 +301,15 @@ static struct run_job *begin_sweep(struct store *s, struct sweep *w, bool may_wr
     j->others_horizon_s = INT64_MIN;
     j->is_urgent |= w->ticket != 0;
     j->block_gap = block_gap(s, t, l);
+    /* The blocks that a slice rewrites should fit into one transaction. */
+    if (j->block_gap < REWRITING_GAP_MAX)
+        j->slices.rows_max = 1 + (j->slices.rows_max - 1) / (1 + (uint32_t)j->block_gap / 2);
     run_place_copy(&j->place, &w->place);
+    if (purges_too(j)) {
+        j->horizons = flush_horizons(s);
+        j->purge_time_s = store_purge_time_s(s, t, s->runs.wall_s);
+        j->purged_to = w->place.done;
+    }
     return j;
 }
 
@@ -391,6 +407,10 @@ static void end_sweep(struct store *s, struct run_job *j, err_t err, struct run_
     if (err != OK)
         return;
     run_place_copy(&w->place, &j->place);
+    w->purge_work += j->purge_work;
+    w->purged_rows += j->purged_rows;
+    table_counters_of(&s->counters, j->table->slot)->atoms_purged += j->purged_atoms;
+    store_remove_mortal(s, j->purged_bytes);
     w->changed_blocks += j->changed_blocks;
     w->written_bytes += j->written_bytes;
     if (l && run_list_is_live_in(l, w->last, &w->tokens))
@@ -450,6 +470,8 @@ struct run_result store_run_job_end(struct store *s, struct run_job *j, err_t er
     run_list_free(&j->list);
     catalogue_free(&j->tables);
     run_place_free(&j->place);
+    if (j->horizons)
+        horizons_free(j->horizons);
     if (j->schema)
         schema_unref(j->schema);
     free(j);

@@ -8,6 +8,8 @@ enum { WORK_TIMES = 4 };
 /* A sweep reads the level sequentially if it changes one in so many blocks. One I/O costs as much as
  * ten more pages, and a change on its own reads about four pages. */
 enum { SEQUENTIAL_GAP_MAX = 40 };
+/* Few gaps between changed blocks are longer than so many times the average. */
+enum { GAP_TIMES = 4 };
 
 static bool has_room_for_slice(const struct level_writer *w, uint64_t work, uint64_t work_max,
                                uint64_t pages_before)
@@ -78,28 +80,28 @@ static err_t replace(struct run_job *j)
 
 /* --- Sweep ------------------------------------------------------------------------------------ */
 
-/* Removes the level's rows in a span, as far as the work allows. span->to is set to the last token
- * up to which all are gone. */
-static err_t empty_span(struct table_merge *m, uint64_t work_max, struct token_span *span)
+/* Purges the level in a span, as far as the work allows. span->to is set to the last token that is
+ * done. horizons NULL: rules.horizon_s holds for all tokens. */
+static err_t purge_span(struct table_merge *m, struct merge_rules rules,
+                        const struct horizons *horizons, uint64_t work_max, uint64_t *work,
+                        struct token_span *span)
 {
-    struct merge_rules rules = m->rules;
     struct merge_position position = {0};
     struct level_partition p;
     struct buf pk = {0};
-    uint64_t work = 0;
-    bool is_gone = true;
-    rules.horizon_s = INT64_MAX;
-    rules.drops_all = true;
+    bool is_done = true;
     err_t err = level_partition_seek(&m->w.view, (struct token){span->after.value + 1}, &p);
     while (err == OK && p.token.value <= span->to.value) {
         pk.n = 0;
         buf_put_bytes(&pk, p.pk);
         p = (struct level_partition){.token = p.token, .pk = buf_bytes(&pk)};
         position.phase = MERGE_BEGIN;
-        is_gone = merge_has_room(&m->w, work, work_max);
-        if (is_gone)
-            err = purge_partition(&m->w, &rules, &p, &position, work_max, &work, &is_gone);
-        if (!is_gone)
+        if (horizons)
+            rules.horizon_s = horizon_for_purge(horizons, rules.table, p.token, rules.now_s);
+        is_done = merge_has_room(&m->w, *work, work_max);
+        if (is_done)
+            err = purge_partition(&m->w, &rules, &p, &position, work_max, work, &is_done);
+        if (!is_done)
             span->to.value = p.token.value - 1;
         else if (err == OK)
             err = level_partition_after(&m->w.view, p.token, buf_bytes(&pk), &p);
@@ -107,6 +109,43 @@ static err_t empty_span(struct table_merge *m, uint64_t work_max, struct token_s
     buf_free(&pk);
     buf_free(&position.ck);
     return err == ERR_NOT_FOUND ? OK : err;
+}
+
+static err_t empty_span(struct table_merge *m, uint64_t work_max, struct token_span *span)
+{
+    struct merge_rules rules = m->rules;
+    uint64_t work = 0;
+    rules.horizon_s = INT64_MAX;
+    rules.drops_all = true;
+    return purge_span(m, rules, NULL, work_max, &work, span);
+}
+
+static uint64_t rows_of(const struct level_table *t)
+{
+    return t->rows + t->statics + t->deletions + t->ranges;
+}
+
+/* Purges the tokens of the slice that was just merged. What does not fit into the transaction is
+ * left to the walk. */
+static err_t purge_swept(struct run_job *j, struct table_merge *m, uint64_t work_max,
+                         uint64_t *work)
+{
+    const struct level_table *t = m->w.table;
+    struct token_span span = {j->purged_to, j->place.done};
+    struct merge_rules rules = m->rules;
+    uint64_t rows = rows_of(t), before = *work;
+    if (j->horizons == NULL || j->purge_time_s == RUN_BARS_PURGE ||
+        span.after.value >= span.to.value)
+        return OK;
+    j->purged_to = span.to;
+    rules.now_s = j->purge_time_s;
+    rules.mortal = NULL;
+    rules.purged = &j->purged_atoms;
+    TRY(purge_span(m, rules, j->horizons, work_max, work, &span));
+    j->purge_work += *work - before;
+    j->purged_rows += rows - rows_of(t);
+    j->purged_bytes += (rows - rows_of(t)) * (t->blocks.entry_bytes / (rows + 1));
+    return OK;
 }
 
 /* The lost tokens become a hole of the table, which repair closes. If they may have had tombstones
@@ -165,7 +204,7 @@ static err_t sweep_slices(struct run_job *j, struct table_merge *m, uint64_t wor
     struct merge_watch watch = {.corrupt = &j->corrupt_values, .asks_ahead = !is_sequential};
     bool goes_on = j->slices.memtable == NULL, is_written;
     uint64_t work = 0, pages;
-    entry_map_keep_together(&m->w.view.map);
+    uint32_t gap = j->block_gap < REWRITING_GAP_MAX ? (uint32_t)j->block_gap : 0;
     if (is_sequential)
         kv_cursor_walks(m->w.view.map.kv);
     do {
@@ -174,12 +213,16 @@ static err_t sweep_slices(struct run_job *j, struct table_merge *m, uint64_t wor
             TRY(read_slice(j, m, work, work_max));
         if (j->slices.memtable == NULL)
             return OK;
+        entry_map_keep_together(&m->w.view.map, gap, GAP_TIMES * (gap + 1));
         TRY(merge_partitions(&m->w, &m->rules, &j->slices.walk, &watch, WORK_TIMES * work_max,
                              &work, &is_written));
         if (!is_written)
             return OK;
         run_slices_drop(&j->slices);
         *swept = j->place.done;
+        /* The blocks that the purge changes lie in gaps that have been counted. */
+        entry_map_keep_together(&m->w.view.map, 0, GAP_TIMES * (gap + 1));
+        TRY(purge_swept(j, m, WORK_TIMES * work_max, &work));
         work++;
     } while (goes_on && has_room_for_slice(&m->w, work, work_max, pages));
     return OK;
@@ -194,8 +237,7 @@ static err_t void_swept(struct run_job *j, struct kv_txn *txn, struct token swep
     return run_lists_store(&j->tables.runs, txn, j->slices.list);
 }
 
-/* A sweep purges nothing: the runs still have the rows that a tombstone covers until they are void,
- * and newer runs may have more. It tells the walk what there is to purge. */
+/* The merge itself purges nothing. It tells the walk what there is to purge. */
 static err_t sweep(struct run_job *j, uint64_t work_max)
 {
     struct kv_txn *txn;

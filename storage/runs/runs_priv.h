@@ -21,7 +21,7 @@ struct sweep {
     /* Of its runs, when it began. */
     uint64_t file_bytes;
     /* Of the level, so far. */
-    uint64_t changed_blocks, written_bytes;
+    uint64_t changed_blocks, written_bytes, purge_work, purged_rows;
 };
 
 /* Merges the runs of a table from flush `first` to flush `last` into one. While a job compacts,
@@ -202,6 +202,10 @@ void runs_give_credit(struct store *s, struct mono_us now);
 
 /* --- run_jobs.c, run_steps.c --- */
 
+/* A sweep that changes one in so many blocks rewrites nearly all of them. That costs less than a
+ * write for each, and keeps the level sequential. */
+enum { REWRITING_GAP_MAX = 12 };
+
 enum run_job_kind { RUN_REMOVE, RUN_COMPACT, RUN_REPLACE, RUN_SWEEP };
 struct run_job {
     struct store *store;
@@ -223,6 +227,11 @@ struct run_job {
     struct run_place place;
     /* About so many blocks of the level lie between two that get rows. */
     uint64_t block_gap;
+    /* NULL unless it purges too. It then has purged up to that token, as of that wall second. */
+    struct horizons *horizons;
+    struct token purged_to;
+    int64_t purge_time_s;
+    uint64_t purge_work, purged_rows, purged_atoms, purged_bytes;
     /* See run_job_set_others_horizon(). */
     int64_t others_horizon_s;
     struct mortal mortal;

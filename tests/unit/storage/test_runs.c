@@ -357,6 +357,33 @@ static void test_a_tombstone_outlasts_an_older_write_in_a_run(void **state)
     bench_free(b);
 }
 
+/* Makes a run with these rows, which the store then sweeps on its own account. */
+static void sweep_by_age(struct bench *b, size_t from, size_t to, int64_t ts)
+{
+    b->node.runs.age_max_s = GRACE_S;
+    put_run(b, from, to, ts);
+    pass_s(b, 3 * GRACE_S);
+    run_all_jobs(b);
+    assert_int_equal(runs_of(b).count, 0);
+}
+
+static void test_a_sweep_purges_by_the_rule_of_the_walk(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(RUNS_ALWAYS);
+    delete_rows(b, 0, 10, 5);
+    node_flush(&b->node);
+    node_sweep(&b->node);
+    sweep_by_age(b, 5, KEYS, 4); /* these rows have arrived within the grace period */
+    assert_int_equal(level_deletions(b), 10);
+    node_flush(&b->node);
+    sweep_by_age(b, 10, KEYS, 6);
+    assert_int_equal(level_deletions(b), 0);
+    assert_rows(b, 0, 10, NO_ROW);
+    assert_int_equal(node_check(&b->node, table_of(b)).leaves_wrong, 0);
+    bench_free(b);
+}
+
 /* Imported tombstones may have any age. This flush goes directly into the level. */
 static void test_an_old_tombstone_overtakes_a_run(void **state)
 {
@@ -557,6 +584,7 @@ int main(void)
         cmocka_unit_test(test_runs_keep_expired_tombstones),
         cmocka_unit_test(test_a_tombstone_outlasts_an_older_write_in_a_run),
         cmocka_unit_test(test_an_old_tombstone_overtakes_a_run),
+        cmocka_unit_test(test_a_sweep_purges_by_the_rule_of_the_walk),
         cmocka_unit_test(test_no_compaction_crosses_a_sweep),
         cmocka_unit_test(test_emptied_ranges_leave_the_runs),
         cmocka_unit_test(test_truncate_and_drop),
