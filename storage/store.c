@@ -153,6 +153,7 @@ err_t store_open(const struct store_options *o, struct store **out, struct fail 
         return err;
     }
     store_runs_find_strays(s);
+    store_mortal_load(s);
     s->options.directory = NULL; /* the caller's memory */
     s->seq = s->taken_seq = s->synced_seq = s->flushed_seq;
     *out = s;

@@ -264,6 +264,10 @@ void purge_state_free(struct purge_state *p);
 bool store_walk_awaits_indexes(const struct store *s);
 /* Notes what a job has written that a later walk can purge. */
 void store_add_mortal(struct store *s, const struct mortal *m);
+/* Stores the estimate with what a flush adds to it, in the flush's turn; and reads it at the start. */
+err_t store_mortal_put(const struct store *s, const struct mortal *more,
+                       struct kv_txn *txn) MUST_USE;
+void store_mortal_load(struct store *s);
 /* Notes that a sweep has purged so many of these bytes. */
 void store_remove_mortal(struct store *s, uint64_t bytes);
 /* Returns the wall second as of which the table's level may be purged now, or RUN_BARS_PURGE. */

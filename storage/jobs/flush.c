@@ -420,6 +420,7 @@ static err_t begin_indexes(struct flush_job *j, struct progress *p, struct kv_tx
 static err_t record_flush(struct flush_job *j, struct progress *p, struct kv_txn *txn)
 {
     TRY(put_flushed(txn, j->freeze_seq));
+    TRY(store_mortal_put(j->store, &j->mortal, txn));
     TRY(index_flush_end(j->indexes, txn, &p->tables));
     return run_flush_list(&j->runs, false, txn, &p->tables);
 }

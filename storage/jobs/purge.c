@@ -27,6 +27,8 @@ enum { WALKS_OF_REFRESH = 64, LARGE_WALKS_OF_REFRESH = 4, LARGE_GIB = 4 };
 enum { PLACE_KEPT_US = 300 * 1000000, PLACE_BYTES = 16 };
 #define PLACE_KEY "purge/place"
 
+#define MORTAL_KEY "purge/mortal"
+
 /* Less that may have expired is not worth a walk before its time. */
 enum { MORTAL_BYTES_MIN = 4 << 20 };
 
@@ -241,6 +243,31 @@ void purge_state_free(struct purge_state *p)
 void store_add_mortal(struct store *s, const struct mortal *m)
 {
     mortal_add_all(&s->purge->mortal, m);
+}
+
+err_t store_mortal_put(const struct store *s, const struct mortal *more, struct kv_txn *txn)
+{
+    struct mortal all = s->purge->mortal;
+    struct buf b = {0};
+    mortal_add_all(&all, more);
+    for (size_t i = 0; i < all.count; i++) {
+        buf_be64(&b, (uint64_t)all.groups[i].due_s);
+        buf_be64(&b, all.groups[i].bytes);
+    }
+    err_t err = store_state_put_in(txn, bytes_str(MORTAL_KEY), b.n ? buf_bytes(&b) : bytes_str(""));
+    buf_free(&b);
+    return err;
+}
+
+void store_mortal_load(struct store *s)
+{
+    struct arena a;
+    struct bytes value;
+    arena_init(&a, 0);
+    if (store_state_get(s, bytes_str(MORTAL_KEY), &a, &value) == OK)
+        for (; value.n >= 16; value = bytes_skip(value, 16))
+            mortal_add(&s->purge->mortal, (int64_t)load_be64(value.p), load_be64(value.p + 8));
+    arena_free(&a);
 }
 
 void store_remove_mortal(struct store *s, uint64_t bytes)

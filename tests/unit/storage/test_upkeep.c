@@ -249,6 +249,8 @@ static void test_what_expires_brings_a_walk_about(void **state)
     const struct table *t = node_table(&n, "t", "gc_grace_seconds", "0");
     put_expiring(&n, t, 0, 1000);
     assert_int_equal(walk(&n, 1), 0);
+    node_close(&n); /* the estimate outlives the process */
+    node_open(&n);
     uint64_t live = store_table_bytes(n.store, t);
     for (uint32_t round = 1; round < 5; round++) {
         n.now.wall.us += 2000ll * 1000000;
