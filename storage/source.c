@@ -76,8 +76,8 @@ static err_t arrived(struct source *s, err_t err)
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-/* Sets s->in to false if the Bloom filter of the run or the level excludes what the command reads of
- * a partition. An index has only one partition, so its filters go by terms. */
+/* Sets s->in to false if the Bloom filter of the run or the level excludes what the command reads
+ * of a partition. An index has only one partition, so its filters go by terms. */
 static err_t ask_filter(struct source *s, struct token token)
 {
     uint8_t stored[sizeof token];

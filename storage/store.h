@@ -320,8 +320,8 @@ err_t purge_job_step(struct purge_job *j, int64_t budget_us, bool *done,
 /* True if the next step is to follow before the end: a leaf of a hash tree is summed in part, and
  * would be begun anew, as a flush may change it. */
 bool purge_job_keeps_turn(const struct purge_job *j);
-/* True if the walk has nothing to do until a flush or a sweep has ended, which the build of an index
- * has asked for. store_wants_walk() tells when it can go on. */
+/* True if the walk has nothing to do until a flush or a sweep has ended, which the build of an
+ * index has asked for. store_wants_walk() tells when it can go on. */
 bool purge_job_is_waiting(const struct purge_job *j);
 /* The store keeps the job while the walk is not at its end. */
 err_t store_purge_end(struct store *s, struct purge_job *j) MUST_USE;

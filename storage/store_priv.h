@@ -83,7 +83,8 @@ struct store {
     /* Rows that reads have passed since the last freeze as a deletion in memory covers them. */
     uint64_t covered_read;
 
-    /* Atomic: true if blocks are written, and so may be met; and the same for extents and for new filters. */
+    /* Atomic: true if blocks are written, and so may be met; and the same for extents and for new
+     * filters. */
     bool has_blocks, has_extents, has_filters;
     /* True if the file is larger than its share of the page cache. Only then do filters pay. */
     bool exceeds_cache;
@@ -264,7 +265,8 @@ void purge_state_free(struct purge_state *p);
 bool store_walk_awaits_indexes(const struct store *s);
 /* Notes what a job has written that a later walk can purge. */
 void store_add_mortal(struct store *s, const struct mortal *m);
-/* Stores the estimate with what a flush adds to it, in the flush's turn; and reads it at the start. */
+/* Stores the estimate with what a flush adds to it, in the flush's turn; and reads it at the
+ * start. */
 err_t store_mortal_put(const struct store *s, const struct mortal *more,
                        struct kv_txn *txn) MUST_USE;
 void store_mortal_load(struct store *s);

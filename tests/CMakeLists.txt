@@ -32,7 +32,7 @@ helenus_tests(tests/model test_model model storage plan coord)
 foreach(function entries_merge entries_put entries_filter_key index_build_advance index_flush_begin
         index_scan_some level_filter_finish run_flush_list store_holds store_indexes_load
         store_runs_for_read)
-    target_link_options(test_model_model_index_jobs PRIVATE -Wl,--wrap=${function})
+    target_link_options(test_storage_index_rules PRIVATE -Wl,--wrap=${function})
 endforeach()
 helenus_tests(tests/fault test_fault fault storage plan)
 add_subdirectory(sim)

@@ -220,8 +220,8 @@ static json_t *progress_of_own(const struct upkeep *u, struct arena *a)
 }
 
 /* What is under way: [{"kind": "Purge", "Repack", "Compaction", "Sweep", "Snapshot", "Verify",
- * "Scrub", "Restore", "Bloom filter build" or "Secondary index build", "table": "keyspace.table" or "", "completed", "total": 0 when unknown,
- * "unit", "of_runs": true if it merges runs}] */
+ * "Scrub", "Restore", "Bloom filter build" or "Secondary index build", "table": "keyspace.table" or
+ * "", "completed", "total": 0 when unknown, "unit", "of_runs": true if it merges runs}] */
 static void admin_upkeep(const struct upkeep *u, struct message_admin *m)
 {
     json_t *one = progress_of_own(u, &m->arena);

@@ -1,6 +1,6 @@
-/* Stale entries, whose rows have lost the term. A search that meets one writes a dead entry, so that
- * later searches skip it. Otherwise a client that polls for pending jobs would read all finished
- * jobs each time. This is optional work: the coordinator checks each row in any case. */
+/* Stale entries, whose rows have lost the term. A search that meets one writes a dead entry, so
+ * that later searches skip it. Otherwise a client that polls for pending jobs would read all
+ * finished jobs each time. This is optional work: the coordinator checks each row in any case. */
 #include "storage/index/find.h"
 
 /* Whether the row has the term as long as nothing of it is purged, whatever has expired. */

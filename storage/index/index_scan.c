@@ -1,7 +1,7 @@
-/* The scan of a build (index_priv.h). It reads the table's level and runs side by side in key order,
- * so a sweep or a compaction between two steps moves no row past it. It does not merge the versions
- * of a row. An overwritten version therefore gets a stale entry, but damage in one source hides no
- * row of another. */
+/* The scan of a build (index_priv.h). It reads the table's level and runs side by side in key
+ * order, so a sweep or a compaction between two steps moves no row past it. It does not merge the
+ * versions of a row. An overwritten version therefore gets a stale entry, but damage in one source
+ * hides no row of another. */
 #include "storage/index/index_priv.h"
 #include "storage/level/entry_scan.h"
 

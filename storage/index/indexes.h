@@ -17,7 +17,8 @@ void store_indexes_changed(struct store *s, const struct table *was, const struc
 /* To be called when the schema has changed or a job has ended. */
 void store_indexes_look(struct store *s);
 /* Asks for a refresh of the table's indexes, which removes stale entries and restores lost ones.
- * t NULL: of all tables. With a renewal (store_renew()), a refresh that is under way starts again. */
+ * t NULL: of all tables. With a renewal (store_renew()), a refresh that is under way starts
+ * again. */
 void store_refresh_indexes(struct store *s, const struct table *t, enum store_renewal renewal);
 /* True once FEATURE_INDEX_RUNS is in force: see store_allow_index_runs(). */
 bool store_indexes_may_have_runs(const struct store *s);

@@ -58,7 +58,8 @@ err_t store_close_holes(struct store *s, const struct table *table)
     TRY(kv_write_commit(txn));
     err = store_tables_load(s);
     s->holes_changed = changed; /* those of other tables are as old as they were */
-    /* Where a row's newest version is lost for good, an older one shows, whose entry may be dead. */
+    /* Where a row's newest version is lost for good, an older one shows, whose entry may be
+     * dead. */
     store_refresh_indexes(s, table, RENEW_NOTHING);
     return err;
 }

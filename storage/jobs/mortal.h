@@ -1,6 +1,6 @@
 /* An estimate of how many stored bytes can be purged from which time on: tombstones of every kind,
- * and rows that expire. Flushes add to it, and it tells when a purge is worth starting early. It has
- * a fixed number of groups. Pure. */
+ * and rows that expire. Flushes add to it, and it tells when a purge is worth starting early. It
+ * has a fixed number of groups. Pure. */
 #ifndef STORAGE_JOBS_MORTAL_H
 #define STORAGE_JOBS_MORTAL_H
 

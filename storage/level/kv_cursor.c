@@ -13,8 +13,8 @@ struct kv_cursor {
     /* How many pages it has stepped over since its last seek; and see kv_cursor_set_scans(). */
     uint64_t passed;
     bool scans;
-    /* Of a walk in a large file: the key at which values_ahead runs out. A seek may get there in one
-     * move. */
+    /* Of a walk in a large file: the key at which values_ahead runs out. A seek may get there in
+     * one move. */
     struct buf ahead_key;
     /* See kv_cursor_walks(); and the page in memory of the last entry, by number. */
     bool walks;

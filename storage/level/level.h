@@ -236,7 +236,8 @@ struct level_writer {
     uint64_t puts, put_bytes;
     /* Told of every change by who makes it (merge.c); NULL: none. */
     struct hash_tree_writer *tree;
-    /* For the filter: see level_setup.index; and the keys that it is to get, each behind its length. */
+    /* For the filter: see level_setup.index; and the keys that it is to get, each behind its
+     * length. */
     const struct index *index;
     struct buf filter_keys;
     size_t last_key_n;

@@ -64,8 +64,8 @@ bool level_filter_may_have(const struct level_view *v, struct bytes key, struct 
 
 /* --- Adding keys ------------------------------------------------------------------------------ */
 
-/* Returns the key of an entry, from the beginning of its key in the map and from its clustering key.
- * It is empty for a malformed term, which no search asks the filter for. */
+/* Returns the key of an entry, from the beginning of its key in the map and from its clustering
+ * key. It is empty for a malformed term, which no search asks the filter for. */
 static struct bytes key_of(const struct level_writer *w, const uint8_t *start, struct bytes ck)
 {
     return w->index ? bytes_of(ck.p, term_bytes(w->index->entries->base, w->index, ck))

@@ -2,9 +2,10 @@
  * *keys* are tokens as they are stored, or the terms of an index.
  *
  * The filter consists of pieces of one page at most, which are values of the table's own database.
- * A piece covers the keys after the previous piece's bound, up to its own. A sweep therefore changes
- * the pieces in order, and they are copied and dropped with the table. A key gets its bits in the
- * transaction that adds it. Where a piece is missing, empty or damaged, the answer is "perhaps".
+ * A piece covers the keys after the previous piece's bound, up to its own. A sweep therefore
+ * changes the pieces in order, and they are copied and dropped with the table. A key gets its bits
+ * in the transaction that adds it. Where a piece is missing, empty or damaged, the answer is
+ * "perhaps".
  *
  * A walk builds the pieces, and builds them again when the keys have doubled. */
 #ifndef STORAGE_LEVEL_LEVEL_FILTER_H

@@ -5,8 +5,8 @@
 /* A transaction takes no further slice unless it can expect to finish it, and may then do so much
  * more work than its budget. */
 enum { WORK_TIMES = 4 };
-/* A sweep reads the level sequentially if it changes one in so many blocks. One I/O costs as much as
- * ten more pages, and a change on its own reads about four pages. */
+/* A sweep reads the level sequentially if it changes one in so many blocks. One I/O costs as much
+ * as ten more pages, and a change on its own reads about four pages. */
 enum { SEQUENTIAL_GAP_MAX = 40 };
 /* Few gaps between changed blocks are longer than so many times the average. */
 enum { GAP_TIMES = 4 };

@@ -16,8 +16,8 @@
 struct run_policy {
     /* A table uses runs only if its shard's file, and its own part of that, are larger. */
     size_t shard_bytes_min, table_bytes_min;
-    /* A table's level gets a Bloom filter if it is larger than the first. Reads use it if the shard's
-     * file is larger than the second. */
+    /* A table's level gets a Bloom filter if it is larger than the first. Reads use it if the
+     * shard's file is larger than the second. */
     size_t filter_bytes_min, cached_bytes_max;
     /* New rows are *dense* when they are so many thousandths of the table's level, or so many bytes
      * for each block of the level that they would change. */
@@ -43,14 +43,15 @@ struct run_policy run_policy_default(size_t shard_bytes_min);
 
 /* Lets flushes write runs from now on. Older programs refuse a shard while it has any. */
 void store_allow_runs(struct store *s);
-/* Likewise for indexes and views, and the tables that have some. Older programs refuse the shard for
- * good once it has flushed while it had an index. */
+/* Likewise for indexes and views, and the tables that have some. Older programs refuse the shard
+ * for good once it has flushed while it had an index. */
 void store_allow_index_runs(struct store *s);
 
 /* --- Sweeps that somebody waits for --- */
 
 /* Asks that the rows which are in runs now be merged into the level. t NULL: of all tables, without
- * their indexes. tokens NULL: of all tokens, as it must be for an index. Returns a ticket, or 0 if there are no such rows. */
+ * their indexes. tokens NULL: of all tokens, as it must be for an index. Returns a ticket, or 0 if
+ * there are no such rows. */
 uint64_t store_sweep_ask(struct store *s, const struct table *t, const struct token_set *tokens);
 /* True while the sweeps of that ticket have not ended, or files that they have freed are left. */
 bool store_sweep_is_pending(const struct store *s, uint64_t ticket);

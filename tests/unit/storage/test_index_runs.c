@@ -1,5 +1,5 @@
 /* Indexes with runs: what their upkeep costs, damage, and files of earlier releases.
- * tests/model/test_model_index_jobs.c has the random histories. */
+ * test_index_rules.c has the random histories. */
 #include "tests/unit/storage/index_fixture.h"
 #include "tests/unit/storage/runs_fixture.h"
 

@@ -1,6 +1,7 @@
-/* An index and a view against scans, while flushes, sweeps, compactions and builds take single steps
- * between writes, searches and crashes. Few values and many rows make entries go stale and come
- * back all the time. Each rule of storage/index/README.md has a planted bug that this must find. */
+/* An index and a view against scans, while flushes, sweeps, compactions and builds take single
+ * steps between writes, searches and crashes. Few values and many rows make entries go stale and
+ * come back all the time. Each rule of storage/index/README.md has a planted bug that this must
+ * find. */
 #include "tests/unit/storage/index_fixture.h"
 
 #include "storage/index/index_priv.h"
