@@ -489,8 +489,8 @@ err_t store_find(struct store *s, const struct read_command *cmd, struct read_po
                  uint64_t *seq_used)
 {
     const struct index *index = find_index(s, cmd->table, cmd->find->slot);
-    if (index == NULL || index->engine == INDEX_VIEW || !cmd->is_range || cmd->reversed ||
-        cmd->with_tombstones || cmd->partition_limit > 1)
+    if (index == NULL || index->engine == INDEX_VIEW || index_is_of_vectors(cmd->table, index) ||
+        !cmd->is_range || cmd->reversed || cmd->with_tombstones || cmd->partition_limit > 1)
         return ERR_UNINDEXED;
     struct search *x = xcalloc(1, sizeof *x);
     *x = (struct search){.store = s,

@@ -78,7 +78,7 @@ err_t find_bury(struct store *s, const struct table *t, const struct index *x, s
     struct bytes key;
     struct cur ops = {0};
     bool has_term, any = result_next(&it, &key, &ops);
-    if (!store_may_bury(s))
+    if (!store_seeks_stale(s, x))
         return OK;
     for (size_t i = 0; i < count; i++) {
         has_term = false;
@@ -120,7 +120,7 @@ err_t store_keep_true(struct store *s, const struct read_command *cmd, bool leav
     const struct index *x = find_index(s, t, cmd->find->slot);
     struct arena a;
     struct buf kept = {0};
-    if (x == NULL || out->n == begin || !store_may_bury(s))
+    if (x == NULL || out->n == begin || !store_seeks_stale(s, x))
         return OK;
     arena_init(&a, 0);
     err_t err =

@@ -60,6 +60,8 @@ struct index_status {
     uint64_t deletions;
     /* See store_note_dead_entries(). */
     uint64_t dead_read;
+    /* The calls of store_seeks_stale() since the last dead entry. */
+    uint64_t clean_searches;
 };
 
 struct index_state {

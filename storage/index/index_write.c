@@ -76,6 +76,16 @@ bool store_may_bury(const struct store *s)
            !store_is_filling(s);
 }
 
+/* The search of a view reads each row once more for that. While no stale entries turn up, only some
+ * searches look. They are picked by a hash, so that no pattern of queries is always passed over. */
+bool store_seeks_stale(struct store *s, const struct index *x)
+{
+    enum { CLEAN_SEARCHES_MIN = 32, SAMPLE_BITS = 3 };
+    uint64_t clean = index_status_at(s, x->slot)->clean_searches++;
+    return (clean < CLEAN_SEARCHES_MIN || clean * 0x9E3779B97F4A7C15u >> (64 - SAMPLE_BITS) == 0) &&
+           store_may_bury(s);
+}
+
 /* A flush writes entries before rows. If the write that has made the entry stale is in the same
  * memtable, a crash could lose that write and keep the dead entry. And a dead entry contains the
  * value, which a refresh with a renewal is about to erase. */
@@ -83,12 +93,14 @@ void store_bury_entry(struct store *s, const struct index *x, struct bytes term,
                       struct bytes ck)
 {
     struct index_state *state = s->indexes;
-    const struct index_build *b = &index_status_at(s, x->slot)->build;
+    struct index_status *status = index_status_at(s, x->slot);
+    const struct index_build *b = &status->build;
     struct memtable_partition p;
     bool stays_in_memory =
         memtable_find(s->active, x->entries->base->slot, token_of_key(pk), pk, &p) ||
         (b->phase != BUILD_NONE && b->renewal != RENEW_NOTHING);
     put_one(state, x, term, pk, ck, stays_in_memory ? ENTRY_DEAD_IN_MEMORY : ENTRY_DEAD);
+    status->clean_searches = 0;
     state->stamp++;
     state->dead_entries++;
     apply(s, x);

@@ -25,3 +25,13 @@ err_t __wrap_entries_merge(struct level_writer *w, bool is_run, const struct mem
     *done = (plant_is(PLANT_ENTRIES_KEPT) || plant_is(PLANT_SEARCHES_MISS)) && w->table->rows > 0;
     return *done ? OK : __real_entries_merge(w, is_run, p, pos, work_max, work, done);
 }
+
+/* --- No bug: a situation ---------------------------------------------------------------------- */
+
+WRAPS(entries_purge);
+err_t __wrap_entries_purge(struct level_writer *w, int64_t stamp, struct buf *from,
+                           uint64_t work_max, uint64_t *work, bool *done)
+{
+    coverage_reach(SITUATION_INDEX_REFRESHED);
+    return __real_entries_purge(w, stamp, from, work_max, work, done);
+}

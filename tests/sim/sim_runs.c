@@ -1,6 +1,7 @@
 /* With `runs`: notes which situations a seed has reached. The bugs that are planted in runs are
  * here too. */
 #include "server/repairer/repair_plan.h"
+#include "storage/level/level_filter.h"
 #include "storage/runs/run_list.h"
 #include "storage/runs/runs.h"
 #include "tests/sim/sim.h"
@@ -12,7 +13,18 @@ struct run_result __wrap_store_run_job_end(struct store *s, struct run_job *j, e
 {
     if (err == OK && run_job_writes_level(j))
         coverage_reach(run_job_swept_table(j) ? SITUATION_RUNS_SWEPT : SITUATION_RUNS_COMPACTED);
+    if (err == OK && run_job_swept_table(j) && run_job_swept_table(j)->base)
+        coverage_reach(SITUATION_INDEX_SWEPT);
     return __real_store_run_job_end(s, j, err, now);
+}
+
+WRAPS(level_filter_may_have);
+bool __wrap_level_filter_may_have(const struct level_view *v, struct bytes key, struct token hash)
+{
+    bool may_have = __real_level_filter_may_have(v, key, hash);
+    if (!may_have)
+        coverage_reach(SITUATION_FILTER_EXCLUDES);
+    return may_have;
 }
 
 WRAPS(repair_put_prepared);
