@@ -366,8 +366,8 @@ uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key, uint
     if (err == OK && kv_value_pages(a.file, value.n) == 1)
         stretch_add(&s, page_of_value(&a, value), 1);
     uint32_t values = 0;
-    for (uint64_t pages = 0; err == OK && pages < window && kv_next_quietly(c, &key, &value) == OK;
-         values++) {
+    for (uint64_t pages = is_short ? 0 : s.count;
+         err == OK && pages < window && kv_next_quietly(c, &key, &value) == OK; values++) {
         uint64_t count = kv_value_pages(a.file, value.n);
         stretch_add(&s, page_of_value(&a, value), count < KV_SCAN_PAGES ? count : KV_SCAN_PAGES);
         pages += count;
