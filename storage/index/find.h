@@ -30,5 +30,8 @@ err_t find_terms(const struct terms_search *x, size_t wanted, struct buf *out, b
 err_t find_bury(struct store *s, const struct table *t, const struct index *x, struct bytes term,
                 const struct bytes *cks, size_t count, struct bytes pk, struct bytes answer,
                 bool leaves_cold, struct arena *a) MUST_USE;
+/* Does the same for one entry of a search for many terms, whose row it reads. */
+void find_bury_entry(const struct terms_search *x, struct bytes term, struct bytes rest,
+                     struct arena *a);
 
 #endif

@@ -12,14 +12,19 @@
 
 /* Bounds of what is looked at and kept at a time. A row that is scanned costs about 1.5 looks. */
 enum { LOOKS_MIN = 1024, LOOKS_MAX = 32768, ROWS_AT_ONCE = 1024, KEPT_BYTES_MAX = 4 << 20 };
+/* The most entries that one search checks for being stale. */
+enum { VALIDATED_MAX = 4096 };
 /* Rows that tell how many looks there are, and how many of them one partition may have. */
 enum { SAMPLE_ROWS = 128, SAMPLE_BYTES = 256 << 10, SAMPLE_OF_PARTITION = 4 };
+/* Dead entries are no sign that a scan would find rows soon. They count only to bound the time. */
+enum { DEAD_PER_LOOK = 16 };
 /* Fewer tell nothing. */
 enum { SAMPLE_ROWS_MIN = 64, SAMPLE_FOUND_MIN = 4 };
 
 struct place {
     size_t at;
-    uint32_t n;
+    /* The entry's term follows these n bytes. */
+    uint32_t n, term_n;
 };
 
 /* What stands behind the terms of the entries that are kept. */
@@ -59,15 +64,16 @@ static void shrink(struct kept *k)
             k->most = count;
             break;
         }
-        k->places[count++] = (struct place){k->other.n, (uint32_t)b.n};
-        buf_put_bytes(&k->other, b);
+        uint32_t term_n = k->places[i].term_n;
+        k->places[count++] = (struct place){k->other.n, (uint32_t)b.n, term_n};
+        buf_put(&k->other, b.p, b.n + term_n);
     }
     k->count = count;
     k->bytes = k->other;
     k->other = swap;
 }
 
-static void keep(struct kept *k, struct bytes rest)
+static void keep(struct kept *k, struct bytes term, struct bytes rest)
 {
     if (k->cut && bytes_compare(rest, bytes_at(&k->bytes, &k->places[k->most - 1])) >= 0)
         return;
@@ -75,8 +81,9 @@ static void keep(struct kept *k, struct bytes rest)
         k->cap = k->cap ? 2 * k->cap : 64;
         k->places = xrealloc(k->places, k->cap * sizeof *k->places);
     }
-    k->places[k->count++] = (struct place){k->bytes.n, (uint32_t)rest.n};
+    k->places[k->count++] = (struct place){k->bytes.n, (uint32_t)rest.n, (uint32_t)term.n};
     buf_put_bytes(&k->bytes, rest);
+    buf_put_bytes(&k->bytes, term);
     if (k->count >= 2 * k->most || k->bytes.n > 2 * KEPT_BYTES_MAX)
         shrink(k);
 }
@@ -171,7 +178,7 @@ static err_t take_entries(const struct terms_search *x, const struct buf *page, 
         struct bytes rest = bytes_skip(it.op.ck, n);
         if (bytes_compare(rest, x->from) >= 0 && bytes_compare(rest, x->to) < 0 &&
             has_part(bytes_of(it.op.ck.p, n), x->find->part))
-            keep(k, rest);
+            keep(k, bytes_of(it.op.ck.p, n), rest);
     }
     return it.err;
 }
@@ -205,7 +212,7 @@ static err_t look_up_entries(const struct terms_search *x, struct arena *a, stru
         page->n = 0;
         TRY(store_read_sources(x->store, &sources, &cmd, &pos, &budget, a, page, &more, &seq));
         TRY(take_entries(x, page, k));
-        if (more && sources.rows_read + sources.tombstones_read > most)
+        if (more && sources.rows_read + sources.tombstones_read / DEAD_PER_LOOK > most)
             return ERR_UNINDEXED;
     }
     return OK;
@@ -218,8 +225,16 @@ err_t find_terms(const struct terms_search *x, size_t wanted, struct buf *out, b
     arena_init(&a, 0);
     err_t err = look_up_entries(x, &a, out, &k);
     out->n = 0;
+    shrink(&k);
+    /* Also if there are too many, since they may all be stale. A row stays in the list in any case:
+     * it may have another of the terms. */
+    for (size_t i = 0; i < k.count && i < VALIDATED_MAX && (err == OK || err == ERR_UNINDEXED);
+         i++) {
+        struct bytes rest = bytes_at(&k.bytes, &k.places[i]);
+        arena_reset(&a);
+        find_bury_entry(x, bytes_of(rest.p + rest.n, k.places[i].term_n), rest, &a);
+    }
     if (err == OK) {
-        shrink(&k);
         result_begin_partition(out, bytes_str(""));
         for (size_t i = 0; i < k.count; i++)
             op_put_row(out, bytes_at(&k.bytes, &k.places[i]), bytes_str(""));

@@ -36,12 +36,14 @@ static err_t is_true(struct store *s, const struct table *t, const struct index 
     return it.err;
 }
 
-/* Returns true if the entry is stale. That of a cold or damaged row counts as true. */
+/* Returns true if the entry is stale. That of a cold or damaged row counts as true, and so does
+ * one that stands for a static row or a whole partition. */
 static bool bury(struct store *s, const struct table *t, const struct index *x, struct bytes term,
                  struct bytes pk, struct bytes ck, bool leaves_cold, struct arena *a)
 {
     bool stays;
-    if (is_true(s, t, x, term, pk, ck, leaves_cold, a, &stays) != OK || stays)
+    if ((ck.n == 0 && t->ck_count) ||
+        is_true(s, t, x, term, pk, ck, leaves_cold, a, &stays) != OK || stays)
         return false;
     if (store_may_bury(s))
         store_bury_entry(s, x, term, pk, ck);
@@ -88,6 +90,15 @@ err_t find_bury(struct store *s, const struct table *t, const struct index *x, s
             (void)bury(s, t, x, term, pk, cks[i], leaves_cold, a);
     }
     return OK;
+}
+
+void find_bury_entry(const struct terms_search *x, struct bytes term, struct bytes rest,
+                     struct arena *a)
+{
+    struct token token;
+    struct bytes pk, ck;
+    if (store_seeks_stale(x->store, x->index) && entry_read(rest, &token, &pk, &ck) == OK)
+        (void)bury(x->store, x->table, x->index, term, pk, ck, x->leaves_cold, a);
 }
 
 /* --- Of a view -------------------------------------------------------------------------------- */

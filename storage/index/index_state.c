@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 /* Fewer stale entries are not worth a refresh: in all, and for the rows that it has to scan. */
-enum { STALE_ENTRIES_MIN = 10000, ROWS_PER_STALE_ENTRY_MAX = 16 };
+enum { STALE_ENTRIES_MIN = 1000, ROWS_PER_STALE_ENTRY_MAX = 16 };
 
 struct index_state *index_state_new(void)
 {

@@ -93,6 +93,29 @@ static void test_dead_entries_outlive_flushes(void **state)
     bench_free(b);
 }
 
+/* As a scheduler asks for the rows that are due, and then moves them into the future. */
+static void test_searches_for_a_range_hide_stale_entries(void **state)
+{
+    (void)state;
+    struct bench *b = indexed_bench();
+    struct arena *a = &b->node.arena;
+    struct slice due = terms_between(table_of(b), index_of(b), bytes_str("time 0"), true,
+                                     bytes_str("time 5"), true, a);
+    struct find find = {
+        .slot = index_of(b)->slot, .term = bytes_str(""), .ranges = &due, .ranges_count = 1};
+    struct read_command cmd = read_command_of_table(table_of(b), 0);
+    struct buf rows = buf_in(a);
+    cmd.find = &find;
+    flush_values(b, 0, 3000, 2, "time 1");
+    flush_values(b, 1, 3000, 3, "time 9");
+    for (int polls = 0; polls < 3; polls++) {
+        rows.n = 0;
+        assert_int_equal(node_read(&b->node, &cmd, 5000, &rows), OK);
+    }
+    assert_int_equal(count_rows(buf_bytes(&rows)), 1);
+    bench_free(b);
+}
+
 static void test_a_lookup_skips_the_runs_of_other_terms(void **state)
 {
     (void)state;
@@ -127,7 +150,7 @@ static void test_a_lookup_skips_the_runs_of_other_terms(void **state)
 static void test_only_stale_entries_start_a_refresh(void **state)
 {
     (void)state;
-    enum { ROWS = 12000 };
+    enum { ROWS = 3000 };
     struct bench *b = indexed_bench();
     flush_values(b, 0, ROWS, 2, "a");
     flush_values(b, 0, ROWS / 2, 3, "b");
@@ -224,6 +247,7 @@ int main(void)
         cmocka_unit_test(test_a_new_index_needs_no_sweep),
         cmocka_unit_test(test_no_runs_during_an_upgrade),
         cmocka_unit_test(test_dead_entries_outlive_flushes),
+        cmocka_unit_test(test_searches_for_a_range_hide_stale_entries),
         cmocka_unit_test(test_a_lookup_skips_the_runs_of_other_terms),
         cmocka_unit_test(test_only_stale_entries_start_a_refresh),
         cmocka_unit_test(test_deleted_rows_are_no_tombstones_of_a_search),
