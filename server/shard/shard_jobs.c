@@ -153,7 +153,8 @@ static void ask_for_purge(struct shard *s)
     struct now now = s->host.now;
     if (s->purge_due.us == 0)
         s->purge_due.us = now.mono.us + s->node->purge_period_us;
-    if (s->purge_err == OK && s->purge_work == NULL && store_wants_walk(s->store, now))
+    bool awaits_retry = s->purge_walking && s->purge_err != OK;
+    if (!awaits_retry && s->purge_work == NULL && store_wants_walk(s->store, now))
         s->purge_due = now.mono;
     if (now.mono.us >= s->purge_due.us && s->purge_work == NULL && !s->is_drained)
         file_job_ask(&s->purge, false);
@@ -265,7 +266,7 @@ static void end_purge(struct file_job *j, err_t job_err)
     if (job_err == OK && !s->purge_done)
         s->purge_due = hurry ? s->host.now.mono : next_step_due(s);
     if (job_err != OK || s->purge_done) {
-        s->purge_walking = job_err != OK;
+        s->purge_walking = !s->purge_done;
         answer_purges(s, &s->purge_asked, job_err);
         /* Those who wait for the next walk would wait for ever, if this one keeps failing. */
         if (job_err != OK)

@@ -131,6 +131,30 @@ def test_a_disk_that_the_node_has_filled(mount, make_node):
     assert keys_of(node.start().connect(), 'small') == set(range(100))
 
 
+@pytest.mark.slow
+def test_indexes_on_a_full_disk(mount, make_node):
+    """A purge refreshes an index without free space. A new index waits until there is some."""
+    node = make_node(*SMALL, '--auto-snapshot', 'false')
+    mount(node.directory, 96)
+    c = start(node)
+    c.query('CREATE INDEX ON ks.small (v)')
+    write_all(c, 'big', range(100))
+    for size in 200, 201:
+        write_all(c, 'small', range(1500), size)
+    nodetool(node, 'flush')
+    clusters.eventually(lambda: fill_up(node.directory) or item(node, 'disk_full'), 60, 'full')
+    nodetool(node, 'garbagecollect')
+    c.query('CREATE INDEX ON ks.big (v)')
+    (value,), = c.query('SELECT v FROM ks.big WHERE k = 7').rows
+    assert len(c.query(f'SELECT k FROM ks.big WHERE v = 0x{value.hex()}').rows) == 1
+    fill_up(node.directory)
+    with contextlib.suppress(AssertionError):  # it fails unless the last one has freed enough
+        nodetool(node, 'garbagecollect')
+    (node.directory / 'filler').unlink()
+    clusters.eventually(lambda: len(c.query('SELECT * FROM system."IndexInfo"').rows) == 2, 60,
+                        'the build')
+
+
 def test_a_disk_that_another_program_has_filled(mount, make_node):
     """No flush fits. The node stops, starts and serves; TRUNCATE makes room for its memtables."""
     node = make_node(*SMALL, '--auto-snapshot', 'false')
