@@ -163,11 +163,10 @@ def test_all_nodes_go_back_while_new_formats_are_held(make_cluster, earlier):
         return done.stdout + done.stderr
     hold = 'hold_new_formats: true\n'
     restart(cluster.nodes[:2], helenus.binary(), hold)
-    lacks_features = earlier.parent.name != WITH_BACKUPS
-    if lacks_features:
-        assert f'{cluster.nodes[2]}:7000 runs 0.1.0' in ask('health')
-        assert f'0.1.0: [{cluster.nodes[2]}:7000]' in ask('describecluster')
-        assert 'upgrade it first' in ask('releaseformats')
+    version = '0.2.0' if earlier.parent.name == WITH_BACKUPS else '0.1.0'
+    assert f'{cluster.nodes[2]}:7000 runs {version}' in ask('health')
+    assert f'{version}: [{cluster.nodes[2]}:7000]' in ask('describecluster')
+    assert 'upgrade it first' in ask('releaseformats')
     restart(cluster.nodes[2:], helenus.binary(), hold)
     assert '0.1.0' not in ask('health') + ask('describecluster')
 
@@ -180,12 +179,33 @@ def test_all_nodes_go_back_while_new_formats_are_held(make_cluster, earlier):
 
     restart(cluster.nodes, helenus.binary(), hold)
     assert ask('releaseformats') == ''
-    if not lacks_features:
-        restart([first], earlier)
-        return
     with pytest.raises(RuntimeError, match='format'):
         restart([first], earlier)
     cluster.expected_dead.add(first)
+
+
+@pytest.mark.parametrize('earlier', [WITH_BACKUPS], ids=[WITH_BACKUPS[:8]], indirect=True)
+def test_an_index_goes_back_and_forth(make_cluster, earlier):
+    """The earlier release keeps entries exact, and knows no stamps."""
+    cluster = make_cluster({'dc1': 1}, 'hold_new_formats=true', program=earlier)
+    node, = cluster.nodes
+    session = cluster.session(node)
+    cluster.keyspace(session, 'ks', dc1=1)
+    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY, v int)')
+    session.execute('CREATE INDEX ON ks.t (v)')
+    values = {}
+    for turn, program in enumerate([helenus.binary(), earlier] * 3):
+        cluster.use(program)
+        cluster.stop(node)
+        cluster.start(node)
+        query = cluster.wire(node).query
+        for k in range(0, 60, 1 + turn % 3):
+            values[k] = (k + turn) % 2
+            query(f'INSERT INTO ks.t (k, v) VALUES ({k}, {values[k]})')
+        ask_earlier(cluster, node, 'compact' if turn == 2 else 'flush')
+        for v in 0, 1:
+            rows = query(f'SELECT k FROM ks.t WHERE v = {v}').rows
+            assert {int.from_bytes(k) for k, in rows} == {k for k in values if values[k] == v}
 
 
 @pytest.mark.parametrize('earlier', [WITH_BACKUPS], ids=[WITH_BACKUPS[:8]], indirect=True)

@@ -63,6 +63,12 @@ def metric(node, name, **labels):
     return total(metrics(node.host, node.admin_port), name, **labels)
 
 
+def evict(node):
+    for path in node.directory.glob('shards/**/*.mdb'):
+        with path.open('rb') as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
 def filled(make_node, *more, options='', env=None):
     words = [w for s in (*SETTINGS, *more) for w in ('--' + s.replace('_', '-')).split('=')]
     node = make_node(*words).start(env=env)
@@ -318,12 +324,30 @@ def test_reads_of_pages_that_are_not_in_memory_are_parked(make_node):
     nodetool(node, 'flush')
     add_runs(node, wire, table, 3)
     node.terminate()
-    for path in node.directory.glob('shards/**/*.mdb'):
-        with path.open('rb') as file:
-            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    evict(node)
     table.check(node.start().connect())
     assert metric(node, 'helenus_runs') > 0
     assert metric(node, 'helenus_parked_reads_total') > 0
+
+
+@pytest.mark.long
+def test_searches_use_runs_and_are_parked(make_node):
+    node, wire, table = filled(make_node, 'materialized_views_enabled=true')
+    table.put(wire, range(KEYS, 10 * KEYS))
+    wire.query('ALTER TABLE ks.t ADD e vector<float, 2>')
+    wire.query("CREATE INDEX ON ks.t (e) USING 'sai'")
+    wire.query('CREATE MATERIALIZED VIEW ks.v AS SELECT k, n FROM ks.t '
+               'WHERE k IS NOT NULL AND n IS NOT NULL PRIMARY KEY (n, k)')
+    nodetool(node, 'garbagecollect')  # waits for the build
+    for k in range(FEW):
+        wire.query(f'UPDATE ks.t SET n = {k}, e = [1, {k}] WHERE k = {k}')
+    for question in ('SELECT k FROM ks.v WHERE n = 3',
+                     'SELECT k FROM ks.t ORDER BY e ANN OF [1, 3] LIMIT 1'):
+        node.terminate()
+        evict(node)
+        assert node.start().connect().query(question).rows == [[(3).to_bytes(4)]]
+        assert metric(node, 'helenus_runs') > 0
+        assert metric(node, 'helenus_parked_reads_total') > 0
 
 
 def test_no_read_is_parked_if_the_file_system_ignores_readahead(make_node, tmp_path):
@@ -332,9 +356,7 @@ def test_no_read_is_parked_if_the_file_system_ignores_readahead(make_node, tmp_p
         pytest.skip('pages of tmpfs do not leave memory')
     add_runs(node, wire, table, 1)
     node.terminate()
-    for path in node.directory.glob('shards/**/*.mdb'):
-        with path.open('rb') as file:
-            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    evict(node)
     message = 'a read from disk blocks its event loop'
     faults = Faults(tmp_path)
     faults.set(readahead_is_ignored=1)
