@@ -142,9 +142,13 @@ static void pace_walk(struct shard *s)
 }
 
 /* A walk that other jobs have delayed does not pause until it has caught up. */
-static struct mono_us next_step_due(const struct shard *s)
+static struct mono_us next_step_due(struct shard *s)
 {
     struct mono_us usual = {s->host.now.mono.us + PURGE_STEP_US};
+    if (purge_job_is_waiting(s->purge_work))
+        return usual;
+    if (walk_hurries(s))
+        return s->host.now.mono;
     return s->walk.latest.us < usual.us ? s->walk.latest : usual;
 }
 
@@ -261,10 +265,9 @@ static void say_rewritten(struct shard *s)
 static void end_purge(struct file_job *j, err_t job_err)
 {
     struct shard *s = container_of(j, struct shard, purge);
-    bool hurry = walk_hurries(s) && !purge_job_is_waiting(s->purge_work);
     s->purge_err = job_err;
     if (job_err == OK && !s->purge_done)
-        s->purge_due = hurry ? s->host.now.mono : next_step_due(s);
+        s->purge_due = next_step_due(s);
     if (job_err != OK || s->purge_done) {
         s->purge_walking = !s->purge_done;
         answer_purges(s, &s->purge_asked, job_err);
