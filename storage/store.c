@@ -294,7 +294,7 @@ void store_holds(const struct store *s, const struct table *t, bool *memory, boo
     const struct level_table *x = catalogue_record(&s->tables, t);
     *memory = store_memtable_holds(s->active, t) || store_memtable_holds(s->frozen, t) ||
               store_copied_has(s, t, NULL);
-    *level = x && x->rows + x->statics + x->deletions + x->ranges + store_has_runs(s, t) > 0;
+    *level = x && level_table_entries(x) + store_has_runs(s, t) > 0;
 }
 
 /* Its record: among those that are kept, or still in its place when no flush came since. */

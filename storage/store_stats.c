@@ -125,7 +125,7 @@ struct walk_size store_walk_size(const struct store *s)
         const struct level_table *l = s->tables.by_slot[i];
         const struct table *t = record_table(s->schema, l);
         if (t && t->base == NULL)
-            size.entries += l->rows + l->statics + l->deletions + l->ranges;
+            size.entries += level_table_entries(l);
     }
     return size;
 }

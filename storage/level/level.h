@@ -92,6 +92,11 @@ struct level_table {
     struct level_filter filter;
 };
 
+static inline uint64_t level_table_entries(const struct level_table *t)
+{
+    return t->rows + t->statics + t->deletions + t->ranges;
+}
+
 /* Where entries are read. */
 struct level_view {
     const struct level_table *table;

@@ -163,7 +163,7 @@ static err_t scan_keys(struct level_writer *w, struct bytes after, size_t bytes_
                        uint64_t *count)
 {
     const struct level_table *t = w->table;
-    uint64_t each = t->blocks.entry_bytes / (t->rows + t->statics + t->deletions + t->ranges + 1);
+    uint64_t each = t->blocks.entry_bytes / (level_table_entries(t) + 1);
     int64_t left = (int64_t)(bytes_max / (each < ENTRY_BYTES_MAX ? each + 1 : ENTRY_BYTES_MAX));
     struct bytes entry;
     kv_cursor_walks(w->view.map.kv);

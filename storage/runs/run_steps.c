@@ -120,11 +120,6 @@ static err_t empty_span(struct table_merge *m, uint64_t work_max, struct token_s
     return purge_span(m, rules, NULL, work_max, &work, span);
 }
 
-static uint64_t rows_of(const struct level_table *t)
-{
-    return t->rows + t->statics + t->deletions + t->ranges;
-}
-
 /* Purges the tokens of the slice that was just merged. What does not fit into the transaction is
  * left to the walk. */
 static err_t purge_swept(struct run_job *j, struct table_merge *m, uint64_t work_max,
@@ -133,7 +128,7 @@ static err_t purge_swept(struct run_job *j, struct table_merge *m, uint64_t work
     const struct level_table *t = m->w.table;
     struct token_span span = {j->purged_to, j->place.done};
     struct merge_rules rules = m->rules;
-    uint64_t rows = rows_of(t), before = *work;
+    uint64_t rows = level_table_entries(t), before = *work;
     if (j->horizons == NULL || j->purge_time_s == RUN_BARS_PURGE ||
         span.after.value >= span.to.value)
         return OK;
@@ -143,8 +138,8 @@ static err_t purge_swept(struct run_job *j, struct table_merge *m, uint64_t work
     rules.purged = &j->purged_atoms;
     TRY(purge_span(m, rules, j->horizons, work_max, work, &span));
     j->purge_work += *work - before;
-    j->purged_rows += rows - rows_of(t);
-    j->purged_bytes += (rows - rows_of(t)) * (t->blocks.entry_bytes / (rows + 1));
+    j->purged_rows += rows - level_table_entries(t);
+    j->purged_bytes += (rows - level_table_entries(t)) * (t->blocks.entry_bytes / (rows + 1));
     return OK;
 }
 
