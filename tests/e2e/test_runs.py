@@ -335,19 +335,20 @@ def test_searches_use_runs_and_are_parked(make_node):
     node, wire, table = filled(make_node, 'materialized_views_enabled=true')
     table.put(wire, range(KEYS, 10 * KEYS))
     wire.query('ALTER TABLE ks.t ADD e vector<float, 2>')
-    wire.query("CREATE INDEX ON ks.t (e) USING 'sai'")
     wire.query('CREATE MATERIALIZED VIEW ks.v AS SELECT k, n FROM ks.t '
                'WHERE k IS NOT NULL AND n IS NOT NULL PRIMARY KEY (n, k)')
     nodetool(node, 'garbagecollect')  # waits for the build
     for k in range(FEW):
         wire.query(f'UPDATE ks.t SET n = {k}, e = [1, {k}] WHERE k = {k}')
-    for question in ('SELECT k FROM ks.v WHERE n = 3',
-                     'SELECT k FROM ks.t ORDER BY e ANN OF [1, 3] LIMIT 1'):
-        node.terminate()
-        evict(node)
-        assert node.start().connect().query(question).rows == [[(3).to_bytes(4)]]
-        assert metric(node, 'helenus_runs') > 0
-        assert metric(node, 'helenus_parked_reads_total') > 0
+    node.terminate()
+    evict(node)
+    query, wanted = node.start().connect().query, [[(3).to_bytes(4)]]
+    assert query('SELECT k FROM ks.v WHERE n = 3').rows == wanted
+    assert metric(node, 'helenus_parked_reads_total') > 0
+    # Only now, because the node reads the whole table for this index by itself.
+    query("CREATE INDEX ON ks.t (e) USING 'sai'")
+    assert query('SELECT k FROM ks.t ORDER BY e ANN OF [1, 3] LIMIT 1').rows == wanted
+    assert metric(node, 'helenus_runs') > 0
 
 
 def test_no_read_is_parked_if_the_file_system_ignores_readahead(make_node, tmp_path):
