@@ -255,7 +255,8 @@ class ScaledDown:
                 continue
             for name, strategy in STRATEGIES.items():
                 options = f"compaction = {{'class': '{strategy}'}}"
-                self.measure(server, f"Cassandra, {name}", "--with", options)
+                if self.bench.options.strategy in (None, name):
+                    self.measure(server, f"Cassandra, {name}", "--with", options)
         for server in self.bench.servers if "ttl" in self.wanted else ():
             is_cassandra = isinstance(server, Cassandra)
             self.write_expiring(server, "Cassandra, TWCS" if is_cassandra else server.title)
