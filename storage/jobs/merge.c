@@ -836,6 +836,24 @@ err_t merge_copied(struct level_writer *w, const struct merge_rules *rules,
     return err;
 }
 
+err_t purge_find_partition(const struct level_view *v, struct token token, struct bytes pk,
+                           struct level_partition *out)
+{
+    for (;; pk = BYTES_NULL) {
+        out->prefix.is_long = false;
+        err_t err = bytes_is_null(pk) ? level_partition_seek(v, token, out)
+                                      : level_partition_after(v, token, pk, out);
+        if (err != ERR_CORRUPT || !out->prefix.is_long)
+            return err;
+        struct token lost = token_load(out->prefix.b);
+        if (lost.value < token.value) /* the keys are out of order */
+            return err;
+        if (lost.value == INT64_MAX)
+            return ERR_NOT_FOUND;
+        token.value = lost.value + 1;
+    }
+}
+
 err_t purge_partition(struct level_writer *w, const struct merge_rules *rules,
                       const struct level_partition *p, struct merge_position *pos,
                       uint64_t work_max, uint64_t *work, bool *done)

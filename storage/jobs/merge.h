@@ -74,6 +74,10 @@ err_t merge_partition(struct level_writer *w, const struct merge_rules *rules,
 err_t merge_copied(struct level_writer *w, const struct merge_rules *rules,
                    const struct mutation *x, uint64_t *work, uint64_t *corrupt_count) MUST_USE;
 
+/* Finds the next partition to purge: the first one behind (token, pk), or if pk is null, the first
+ * one from the token on. It skips the token of a long partition key that was lost to damage. */
+err_t purge_find_partition(const struct level_view *v, struct token token, struct bytes pk,
+                           struct level_partition *out) MUST_USE;
 /* Purges a stored partition of what the rules let go: expired tombstones and cells, and cells of
  * dropped columns. It stops and goes on as merge_partition(). */
 err_t purge_partition(struct level_writer *w, const struct merge_rules *rules,

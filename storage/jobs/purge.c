@@ -363,16 +363,13 @@ struct purge_progress store_purge_progress(const struct store *s)
 static err_t purge_next(struct purge_job *j, const struct level_view *v,
                         struct level_partition *out)
 {
-    if (j->in_partition || j->has_position) {
-        if (j->in_partition) {
-            bool found;
-            out->token = j->token;
-            out->pk = buf_bytes(&j->pk);
-            return level_prefix_find(v, j->token, out->pk, &out->prefix, &found);
-        }
-        return level_partition_after(v, j->token, buf_bytes(&j->pk), out);
-    }
-    return level_partition_seek(v, token_at(j), out);
+    bool found;
+    if (!j->in_partition)
+        return purge_find_partition(v, token_at(j),
+                                    j->has_position ? buf_bytes(&j->pk) : BYTES_NULL, out);
+    out->token = j->token;
+    out->pk = buf_bytes(&j->pk);
+    return level_prefix_find(v, j->token, out->pk, &out->prefix, &found);
 }
 
 /* True if the walk is back where it began, with this partition of the table at hand. */

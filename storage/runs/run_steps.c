@@ -90,7 +90,8 @@ static err_t purge_span(struct table_merge *m, struct merge_rules rules,
     struct level_partition p;
     struct buf pk = {0};
     bool is_done = true;
-    err_t err = level_partition_seek(&m->w.view, (struct token){span->after.value + 1}, &p);
+    err_t err =
+        purge_find_partition(&m->w.view, (struct token){span->after.value + 1}, BYTES_NULL, &p);
     while (err == OK && p.token.value <= span->to.value) {
         pk.n = 0;
         buf_put_bytes(&pk, p.pk);
@@ -104,7 +105,7 @@ static err_t purge_span(struct table_merge *m, struct merge_rules rules,
         if (!is_done)
             span->to.value = p.token.value - 1;
         else if (err == OK)
-            err = level_partition_after(&m->w.view, p.token, buf_bytes(&pk), &p);
+            err = purge_find_partition(&m->w.view, p.token, buf_bytes(&pk), &p);
     }
     buf_free(&pk);
     buf_free(&position.ck);

@@ -6,7 +6,9 @@
 #include "storage/horizon.h"
 
 #include "storage/jobs/emptying.h"
+#include "storage/jobs/table_merge.h"
 #include "storage/repair_view.h"
+#include "storage/store_priv.h"
 
 static struct run_policy compacting(uint32_t fan_in)
 {
@@ -384,6 +386,48 @@ static void test_a_sweep_purges_by_the_rule_of_the_walk(void **state)
     bench_free(b);
 }
 
+/* Only the header has all of a long key, so a hole there leaves rows without a name. */
+static void add_nameless_partition(struct bench *b)
+{
+    struct store *s = b->node.store;
+    struct table_merge m = {.rules.table = table_of(b)};
+    struct level_prefix prefix;
+    struct kv_txn *txn;
+    uint8_t key[1000] = {1};
+    struct bytes pk = bytes_of(key, sizeof key);
+    put_simple(&b->node, table_of(b), pk, bytes_str("c"), 1, bytes_str("v"));
+    node_flush(&b->node);
+    node_sweep(&b->node);
+    store_reader_reset(s);
+    assert_int_equal(store_write_begin(s, &txn), OK);
+    assert_int_equal(table_merge_begin(&m, s, txn, catalogue_record(&s->tables, table_of(b))), OK);
+    assert_int_equal(level_prefix_find(&m.w.view, token_of_key(pk), pk, &prefix, &(bool){0}), OK);
+    assert_int_equal(level_header_del(&m.w, &prefix,
+                                      &(struct level_header){.deletion = DELETION_NONE, .pk = pk}),
+                     OK);
+    assert_int_equal(table_merge_end(&m, txn, OK), OK);
+    assert_int_equal(kv_write_commit(txn), OK);
+}
+
+static void test_purges_pass_a_partition_without_a_name(void **state)
+{
+    (void)state;
+    for (int sweeps = 0; sweeps < 2; sweeps++) {
+        struct bench *b = bench_new(RUNS_ALWAYS);
+        delete_rows(b, KEYS - 1, KEYS, 5);
+        add_nameless_partition(b);
+        pass_s(b, 10 * GRACE_S);
+        node_flush(&b->node);
+        assert_int_equal(level_deletions(b), 1);
+        if (sweeps)
+            sweep_by_age(b, 0, KEYS - 1, 6);
+        else
+            node_purge(&b->node);
+        assert_int_equal(level_deletions(b), 0);
+        bench_free(b);
+    }
+}
+
 /* Imported tombstones may have any age. This flush goes directly into the level. */
 static void test_an_old_tombstone_overtakes_a_run(void **state)
 {
@@ -583,6 +627,7 @@ int main(void)
         cmocka_unit_test(test_a_swept_range_has_the_sum_of_direct_flushes),
         cmocka_unit_test(test_runs_keep_expired_tombstones),
         cmocka_unit_test(test_a_tombstone_outlasts_an_older_write_in_a_run),
+        cmocka_unit_test(test_purges_pass_a_partition_without_a_name),
         cmocka_unit_test(test_an_old_tombstone_overtakes_a_run),
         cmocka_unit_test(test_a_sweep_purges_by_the_rule_of_the_walk),
         cmocka_unit_test(test_no_compaction_crosses_a_sweep),
