@@ -18,6 +18,8 @@ struct index_turn {
     struct task {
         struct index_build build;
         struct index_scan scan;
+        /* Of struct index_status, as of the turn's beginning. */
+        bool wants_refresh;
         bool is_done, is_damaged;
     } tasks[];
 };
@@ -84,16 +86,6 @@ static err_t drop_entries(struct kv_txn *txn, struct catalogue *tables, struct l
     return level_table_put(txn, record);
 }
 
-/* The scan reads through a writer, which makes holes of damaged pieces and can then pass them. */
-static err_t scan_rows(struct task *k, struct table_merge *m, const struct catalogue *tables,
-                       uint64_t work_max, uint64_t *work)
-{
-    TRY(index_scan_some(&k->scan, &m->w.view, catalogue_runs(tables, m->rules.table), work_max,
-                        work));
-    k->is_done = k->scan.is_done;
-    return OK;
-}
-
 static err_t purge_entries(struct task *k, struct table_merge *m, uint64_t work_max, uint64_t *work)
 {
     err_t err = entries_purge(&m->w, k->build.stamp, &k->build.ck, work_max, work, &k->is_done);
@@ -101,6 +93,7 @@ static err_t purge_entries(struct task *k, struct table_merge *m, uint64_t work_
     return k->is_damaged ? OK : err;
 }
 
+/* The scan reads through a writer, which makes holes of damaged pieces and can then pass them. */
 static err_t step_task(const struct store *s, struct task *k, struct kv_txn *txn,
                        struct catalogue *tables, int64_t now_s, uint64_t work_max, uint64_t *work,
                        bool *changed)
@@ -110,22 +103,27 @@ static err_t step_task(const struct store *s, struct task *k, struct kv_txn *txn
     const struct table *t = scans ? entries->base : entries;
     struct level_table *record = catalogue_record(tables, t);
     struct table_merge m = {.rules = {.table = t, .bucket_shift = flush_tree_shift(t)}};
-    if (record == NULL || k->build.phase == BUILD_DROP) {
-        k->is_done = true;
-        *changed |= record != NULL;
-        return record ? drop_entries(txn, tables, record, entries) : OK;
+    k->is_done = record == NULL || k->build.phase == BUILD_DROP;
+    if (record && k->is_done) {
+        *changed = true;
+        return drop_entries(txn, tables, record, entries);
     }
-    err_t err = table_merge_begin(&m, s, txn, record);
-    if (err == OK)
-        err =
-            scans ? scan_rows(k, &m, tables, work_max, work) : purge_entries(k, &m, work_max, work);
-    TRY(table_merge_end(&m, txn, err));
-    *changed |= m.w.puts > 0;
-    k->build.met_damage |= record->blocks.damages > record->blocks.healed;
-    if (scans || !k->is_done || !chores_purged(record, t, k->build.renewal, now_s))
+    if (record) {
+        err_t err = table_merge_begin(&m, s, txn, record);
+        if (err == OK)
+            err = scans ? index_scan_some(&k->scan, &m.w.view, catalogue_runs(tables, t), work_max,
+                                          work, &k->is_done)
+                        : purge_entries(k, &m, work_max, work);
+        TRY(table_merge_end(&m, txn, err));
+        *changed |= m.w.puts > 0;
+        k->build.met_damage |= record->blocks.damages > record->blocks.healed;
+    }
+    if (k->build.phase != BUILD_PURGE || !k->is_done)
         return OK;
     *changed = true;
-    return level_table_put(txn, record);
+    if (record && chores_purged(record, t, k->build.renewal, now_s))
+        TRY(level_table_put(txn, record));
+    return index_refresh_put(txn, entries, k->wants_refresh);
 }
 
 /* The tasks share the work evenly, so that the indexes of one table read the same pages. */
@@ -177,6 +175,7 @@ struct index_turn *index_turn_begin(struct store *s, enum index_work work)
         struct task *k = &t->tasks[t->count++];
         *k = (struct task){
             .build = build_copy(&x->build),
+            .wants_refresh = x->wants_refresh,
             .scan = {.index = index_of_entries(index_status_table(s, x)), .build = &k->build}};
     }
     return t;

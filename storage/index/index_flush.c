@@ -1,7 +1,9 @@
-/* What a flush records about indexes: the stamp, and how far each index is built. The entries
+/* What a flush records about indexes: the stamp, how far each index is built, and whether it needs a refresh. The entries
  * themselves are flushed like rows. */
 #include "storage/index/index_priv.h"
 #include "storage/jobs/table_merge.h"
+
+#include <stdio.h>
 
 /* The stamp, and whether the rows in runs have their entries. */
 #define STATE_KEY "indexes"
@@ -17,6 +19,7 @@ struct index_flush {
         const struct table *entries;
         /* Of struct index_status. */
         uint32_t leaves, frozen_leaves;
+        bool needs_refresh;
     } indexes[];
 };
 
@@ -38,6 +41,34 @@ uint32_t index_stored_leaves(const struct catalogue *tables, const struct table 
 {
     const struct level_table *record = catalogue_record(tables, entries);
     return record ? record->tree_leaves : catalogue_record(tables, entries->base) ? 0 : TREE_LEAVES;
+}
+
+/* --- Refreshes that a restart must not forget ------------------------------------------------- */
+
+enum { REFRESH_KEY_BYTES = 32 };
+
+static struct bytes refresh_key(const struct table *entries, char space[REFRESH_KEY_BYTES])
+{
+    snprintf(space, REFRESH_KEY_BYTES, STATE_KEY "/refresh/%u", entries->slot);
+    return bytes_str(space);
+}
+
+/* The value is the index's id, because a later index may get the same slot. */
+err_t index_refresh_put(struct kv_txn *txn, const struct table *entries, bool is_needed)
+{
+    char space[REFRESH_KEY_BYTES];
+    return store_state_put_in(txn, refresh_key(entries, space),
+                              bytes_of(entries->id.b, is_needed ? sizeof entries->id.b : 0));
+}
+
+bool index_refresh_is_stored(struct store *s, const struct table *entries)
+{
+    char space[REFRESH_KEY_BYTES];
+    struct bytes value;
+    arena_reset(&s->indexes->scratch);
+    err_t err = store_state_get(s, refresh_key(entries, space), &s->indexes->scratch, &value);
+    return err == OK ? bytes_equal(value, bytes_of(entries->id.b, sizeof entries->id.b))
+                     : err != ERR_NOT_FOUND;
 }
 
 /* --- On the shard's thread -------------------------------------------------------------------- */
@@ -78,8 +109,9 @@ struct index_flush *index_flush_new(const struct store *s, const struct memtable
                               .stamp = s->indexes->stamp,
                               .may_have_runs = s->indexes->may_have_runs && s->has_blocks};
     for (uint32_t slot = 0; (x = index_status_next(s, &slot));)
-        f->indexes[f->count++] =
-            (struct flushed_index){index_status_table(s, x), x->leaves, x->frozen_leaves};
+        f->indexes[f->count++] = (struct flushed_index){
+            index_status_table(s, x), x->leaves, x->frozen_leaves,
+            x->wants_refresh || (x->build.phase != BUILD_NONE && x->build.is_refresh)};
     return f;
 }
 
@@ -110,6 +142,8 @@ err_t index_flush_begin(const struct index_flush *f, struct kv_txn *txn, struct 
         if (catalogue_record(tables, t) || catalogue_record(tables, t->base) ||
             store_memtable_holds(f->memtable, t) || store_memtable_holds(f->memtable, t->base))
             TRY(put_leaves(f, txn, tables, t, x->leaves < stored ? x->leaves : stored));
+        if (x->needs_refresh)
+            TRY(index_refresh_put(txn, t, true));
     }
     if (f->may_have_runs)
         TRY(level_format_raise(txn, LEVEL_FORMAT_INDEX_RUNS));

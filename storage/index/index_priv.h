@@ -95,6 +95,8 @@ struct index_status *index_status_next(const struct store *s, uint32_t *slot);
 const struct table *index_status_table(const struct store *s, const struct index_status *x);
 /* Returns how many leaves have their entries on disk. */
 uint32_t index_stored_leaves(const struct catalogue *tables, const struct table *entries);
+/* Returns what index_refresh_put() has last recorded. */
+bool index_refresh_is_stored(struct store *s, const struct table *entries);
 /* Moves a build to the phase after the one that it has completed. */
 void index_build_advance(struct store *s, struct index_status *x);
 void index_build_free(struct index_build *b);
@@ -104,13 +106,14 @@ void index_build_free(struct index_build *b);
 struct index_scan {
     const struct index *index;
     struct index_build *build;
-    /* Results: entries for entries_apply(); whether the table has ended; and whether a run cannot
+    /* Results: entries for entries_apply(), and whether a run cannot
      * be read, so that the table needs a sweep first. */
     struct buf ops;
-    bool is_done, needs_sweep;
+    bool needs_sweep;
 };
 /* Goes on with a scan of the table's level and runs, which may be NULL, on the job's thread. */
 err_t index_scan_some(struct index_scan *x, const struct level_view *level,
-                      const struct run_list *runs, uint64_t work_max, uint64_t *work) MUST_USE;
+                      const struct run_list *runs, uint64_t work_max, uint64_t *work,
+                      bool *done) MUST_USE;
 
 #endif

@@ -94,7 +94,7 @@ static uint64_t take_head(struct index_scan *x, const struct scanned *s, struct 
 }
 
 err_t index_scan_some(struct index_scan *x, const struct level_view *level,
-                      const struct run_list *runs, uint64_t work_max, uint64_t *work)
+                      const struct run_list *runs, uint64_t work_max, uint64_t *work, bool *done)
 {
     size_t count = 1 + (runs ? runs->count : 0);
     struct scanned *sources = xcalloc(count, sizeof *sources);
@@ -107,7 +107,7 @@ err_t index_scan_some(struct index_scan *x, const struct level_view *level,
         err = begin(x, &sources[i], level);
     }
     while (err == OK && !x->needs_sweep && *work < work_max &&
-           !(x->is_done = !next_key(x->build, sources, count, &key)))
+           !(*done = !next_key(x->build, sources, count, &key)))
         for (struct scanned *s = sources; s < sources + count && err == OK; s++)
             if (s->has_head && compare(&s->head, &key) == 0) {
                 *work += take_head(x, s, &scratch);

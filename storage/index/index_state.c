@@ -103,6 +103,9 @@ void store_indexes_open(struct store *s)
             add_status(s, &t->indexes[k],
                        lacks_entries ? 0 : index_stored_leaves(&s->tables, t->indexes[k].entries));
     }
+    struct index_status *x;
+    for (uint32_t slot = 0; (x = index_status_next(s, &slot));)
+        x->wants_refresh = index_refresh_is_stored(s, index_status_table(s, x));
 }
 
 void store_indexes_changed(struct store *s, const struct table *was, const struct table *is)

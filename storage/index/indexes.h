@@ -43,6 +43,8 @@ uint64_t store_active_entries(const struct store *s);
 
 /* Reads the stored stamp when the store is opened. */
 err_t store_indexes_load(struct store *s) MUST_USE;
+/* Records whether the index with that table of entries is to be refreshed after a restart. */
+err_t index_refresh_put(struct kv_txn *txn, const struct table *entries, bool is_needed) MUST_USE;
 /* True if a build waits for a flush, or the memtable has many dead entries. */
 bool store_indexes_want_flush(const struct store *s);
 /* To be called when the active memtable was frozen, and when the frozen one was flushed. */

@@ -51,6 +51,8 @@ err_t store_close_holes(struct store *s, const struct table *table)
         err = run_lists_store(&runs, txn, l);
     }
     run_lists_free(&runs);
+    for (size_t i = 0; err == OK && i < table->lists_count; i++)
+        err = index_refresh_put(txn, table->indexes[i].entries, true);
     if (err != OK) {
         kv_write_abort(txn);
         return err;

@@ -81,9 +81,11 @@ void __wrap_store_holds(const struct store *s, const struct table *t, bool *memo
 
 WRAPS(index_scan_some);
 err_t __wrap_index_scan_some(struct index_scan *x, const struct level_view *level,
-                             const struct run_list *runs, uint64_t work_max, uint64_t *work)
+                             const struct run_list *runs, uint64_t work_max, uint64_t *work,
+                             bool *done)
 {
-    return __real_index_scan_some(x, level, plant == SCAN_SKIPS_RUNS ? NULL : runs, work_max, work);
+    return __real_index_scan_some(x, level, plant == SCAN_SKIPS_RUNS ? NULL : runs, work_max, work,
+                                  done);
 }
 
 WRAPS(index_flush_begin);

@@ -224,9 +224,8 @@ static void test_a_refresh_keeps_the_entries_of_lost_rows(void **state)
     bench_free(b);
 }
 
-static void test_rows_that_show_again_get_their_entries(void **state)
+static void check_rows_that_show_again(int restarts)
 {
-    (void)state;
     struct bench *b = indexed_bench();
     flush_values(b, 0, 10, 2, "old");
     node_sweep(&b->node);
@@ -236,8 +235,32 @@ static void test_rows_that_show_again_get_their_entries(void **state)
     lose_run(b, table_of(b));
     run_all_jobs(b);
     assert_int_equal(store_close_holes(b->node.store, table_of(b)), OK);
+    for (int i = 0; i < restarts; i++) {
+        restart(b);
+        flush_values(b, 20, 21, 4, "other");
+    }
     node_purge(&b->node);
     assert_int_equal(hits(b, "old"), 10);
+    restart(b);
+    assert_int_equal(store_index_work(b->node.store), INDEX_WORK_NONE);
+    bench_free(b);
+}
+
+static void test_rows_that_show_again_get_their_entries(void **state)
+{
+    (void)state;
+    for (int restarts = 0; restarts < 3; restarts++)
+        check_rows_that_show_again(restarts);
+}
+
+static void test_a_flush_records_that_a_refresh_is_due(void **state)
+{
+    (void)state;
+    struct bench *b = indexed_bench();
+    store_refresh_indexes(b->node.store, NULL, RENEW_NOTHING);
+    flush_values(b, 0, 1, 2, "a");
+    restart(b);
+    assert_int_equal(store_index_work(b->node.store), INDEX_WORK_REFRESH);
     bench_free(b);
 }
 
@@ -254,6 +277,7 @@ int main(void)
         cmocka_unit_test(test_a_lost_run_of_entries_is_rebuilt),
         cmocka_unit_test(test_a_refresh_keeps_the_entries_of_lost_rows),
         cmocka_unit_test(test_rows_that_show_again_get_their_entries),
+        cmocka_unit_test(test_a_flush_records_that_a_refresh_is_due),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
