@@ -104,8 +104,9 @@ static err_t merge_entry(struct level_writer *w, const struct level_prefix *pref
     return level_put(w, prefix, LEVEL_ROW, row->ck, version_encode(added, space), is_new, false);
 }
 
-err_t entries_merge(struct level_writer *w, bool is_run, const struct memtable_partition *p,
-                    struct merge_position *pos, uint64_t work_max, uint64_t *work, bool *done)
+err_t entries_merge(struct level_writer *w, const struct merge_watch *watch,
+                    const struct memtable_partition *p, struct merge_position *pos,
+                    uint64_t work_max, uint64_t *work, bool *done)
 {
     struct level_prefix prefix;
     struct memtable_rows rows;
@@ -115,7 +116,9 @@ err_t entries_merge(struct level_writer *w, bool is_run, const struct memtable_p
                         slice_all.upper, false, &rows);
     pos->extent = (struct partition_extent){0};
     while (!(*done = !memtable_rows_next(&rows, &row))) {
-        TRY(merge_entry(w, &prefix, is_run, &row));
+        TRY(merge_entry(w, &prefix, watch->adds_entry != NULL, &row));
+        if (watch->adds_entry)
+            watch->adds_entry(watch->ctx, row.ck);
         pos->entries++;
         *work += 1 + row.ck.n / WORK_BYTES;
         if (!merge_has_room(w, *work, work_max)) {

@@ -11,7 +11,7 @@
 #define STORAGE_INDEX_ENTRIES_H
 
 #include "cql/data/terms.h"
-#include "storage/jobs/merge.h"
+#include "storage/jobs/table_merge.h"
 
 enum entry_kind {
     ENTRY_LIVE,
@@ -31,9 +31,9 @@ void entries_apply(struct memtable *m, const struct table *entries, struct bytes
 
 /* Does what merge_partition() does, for the one partition of an index. A run keeps dead entries. In
  * the level a dead entry removes the entry that it hides, and is not stored. */
-err_t entries_merge(struct level_writer *w, bool is_run, const struct memtable_partition *p,
-                    struct merge_position *pos, uint64_t work_max, uint64_t *work,
-                    bool *done) MUST_USE;
+err_t entries_merge(struct level_writer *w, const struct merge_watch *watch,
+                    const struct memtable_partition *p, struct merge_position *pos,
+                    uint64_t work_max, uint64_t *work, bool *done) MUST_USE;
 /* Removes the entries whose stamps are lower than `stamp` from the level, while the transaction has
  * room. It begins at the key in *from, which is empty at first, and advances that. ERR_CORRUPT: an
  * entry is damaged. */

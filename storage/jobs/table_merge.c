@@ -97,7 +97,7 @@ err_t merge_partitions(struct level_writer *w, struct merge_rules *rules,
             rules->horizon_s =
                 horizon_for_purge(watch->horizons, rules->table, p->token, rules->now_s);
         err = rules->table->base
-                  ? entries_merge(w, watch->is_run, p, &walk->position, work_max, work, &is_merged)
+                  ? entries_merge(w, watch, p, &walk->position, work_max, work, &is_merged)
                   : merge_partition(w, rules, p, &walk->position, work_max, work, watch->corrupt,
                                     &is_merged);
         walk->in_partition = err != OK || !is_merged;

@@ -43,10 +43,10 @@ struct merge_watch {
     uint64_t *corrupt;
     /* True if the level's pages are to be asked for ahead, partition by partition. */
     bool asks_ahead;
-    /* True if a run is written, and not the level. */
-    bool is_run;
-    /* NULL, or called before each partition. */
+    /* Both are NULL unless a run is written. They are called before each partition, and for each
+     * entry of an index. */
     void (*begins)(void *ctx, const struct memtable_partition *p);
+    void (*adds_entry)(void *ctx, struct bytes entry);
     void *ctx;
 };
 /* Merges partitions while the transaction has room. *done: there is none left. */

@@ -56,14 +56,11 @@ static void note_row(struct run_writer *w, const struct memtable_partition *p, b
     w->has_row |= is_last;
 }
 
-static void note_entries(struct run_writer *w, const struct memtable_partition *p)
+static void note_entry(void *writer, struct bytes entry)
 {
-    const struct index *x = index_of_entries(w->rules.table);
-    struct memtable_rows rows;
-    struct memtable_row row;
-    memtable_rows_begin(p, slice_all.lower, slice_all.upper, false, &rows);
-    for (; memtable_rows_next(&rows, &row); w->run.partitions++)
-        bloom_add(&w->filter, entries_filter_key(x, row.ck));
+    struct run_writer *w = writer;
+    bloom_add(&w->filter, entries_filter_key(index_of_entries(w->rules.table), entry));
+    w->run.partitions++;
 }
 
 static void note_partition(void *writer, const struct memtable_partition *p)
@@ -72,8 +69,6 @@ static void note_partition(void *writer, const struct memtable_partition *p)
     w->run.partitions += w->run.partitions == 0 || p->token.value != w->last_token.value;
     w->last_token = p->token;
     bloom_add(&w->filter, p->token);
-    if (w->rules.table->base)
-        note_entries(w, p);
     if (w->rules.table->ck_count) {
         note_row(w, p, false);
         note_row(w, p, true);
@@ -83,8 +78,11 @@ static void note_partition(void *writer, const struct memtable_partition *p)
 err_t run_writer_add(struct run_writer *w, struct memtable_walk *walk, struct large_list *large,
                      uint64_t work_max, bool *done)
 {
-    struct merge_watch watch = {
-        .large = large, .corrupt = &w->corrupt, .is_run = true, .begins = note_partition, .ctx = w};
+    struct merge_watch watch = {.large = large,
+                                .corrupt = &w->corrupt,
+                                .begins = note_partition,
+                                .adds_entry = note_entry,
+                                .ctx = w};
     return merge_partitions(&w->level, &w->rules, walk, &watch, work_max, &w->work, done);
 }
 

@@ -18,12 +18,12 @@ err_t __wrap_unit_found(struct unit *u, const struct replica_answer *answers, si
 /* --- An index keeps the entries of its first flush -------------------------------------------- */
 
 WRAPS(entries_merge);
-err_t __wrap_entries_merge(struct level_writer *w, bool is_run, const struct memtable_partition *p,
-                           struct merge_position *pos, uint64_t work_max, uint64_t *work,
-                           bool *done)
+err_t __wrap_entries_merge(struct level_writer *w, const struct merge_watch *watch,
+                           const struct memtable_partition *p, struct merge_position *pos,
+                           uint64_t work_max, uint64_t *work, bool *done)
 {
     *done = (plant_is(PLANT_ENTRIES_KEPT) || plant_is(PLANT_SEARCHES_MISS)) && w->table->rows > 0;
-    return *done ? OK : __real_entries_merge(w, is_run, p, pos, work_max, work, done);
+    return *done ? OK : __real_entries_merge(w, watch, p, pos, work_max, work, done);
 }
 
 /* --- No bug: a situation ---------------------------------------------------------------------- */

@@ -30,11 +30,11 @@ static enum plant {
 /* --- Planted bugs ----------------------------------------------------------------------------- */
 
 WRAPS(entries_merge);
-err_t __wrap_entries_merge(struct level_writer *w, bool is_run, const struct memtable_partition *p,
-                           struct merge_position *pos, uint64_t work_max, uint64_t *work,
-                           bool *done)
+err_t __wrap_entries_merge(struct level_writer *w, const struct merge_watch *watch,
+                           const struct memtable_partition *p, struct merge_position *pos,
+                           uint64_t work_max, uint64_t *work, bool *done)
 {
-    err_t err = __real_entries_merge(w, is_run, p, pos, work_max, work, done);
+    err_t err = __real_entries_merge(w, watch, p, pos, work_max, work, done);
     *done |= plant == ENTRIES_NOT_FLUSHED;
     return err;
 }
