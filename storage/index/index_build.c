@@ -34,7 +34,7 @@ static enum index_work work_of(const struct store *s, const struct index_build *
     if (b->phase == BUILD_NONE)
         return INDEX_WORK_NONE;
     if (b->sweep && store_sweep_is_pending(s, b->sweep))
-        return s->runs.throttle.has_failed ? INDEX_WORK_BLOCKED : INDEX_WORK_WAITING;
+        return s->runs.throttle.job_err != OK ? INDEX_WORK_BLOCKED : INDEX_WORK_WAITING;
     if (b->phase == BUILD_SCAN && s->disk_pressures) {
         if (b->renewal == RENEW_NOTHING)
             return store_is_full(s) ? INDEX_WORK_BLOCKED : INDEX_WORK_WAITING;

@@ -56,6 +56,7 @@ struct purge_job {
     struct large_list large;
     /* As of the turn's begin. `indexes` is NULL unless builds have the turn. */
     enum index_work index_work;
+    err_t blocked_by; /* the reason for INDEX_WORK_BLOCKED */
     struct index_turn *indexes;
     uint32_t walk; /* how often a walk was at the last table */
     struct mono_us now, place_kept;
@@ -113,9 +114,9 @@ static bool all_is_merged(const struct store *s)
 /* Returns the wall second as of which a walk purges. A tombstone may cover what is in the memtable
  * only: those that could be purged when all older writes had been merged may go. What came since
  * and is older still was refused (DESIGN: purge horizon). */
-static int64_t purge_time_s(const struct store *s, struct now now)
+static int64_t purge_time_s(const struct store *s, int64_t now_s)
 {
-    return all_is_merged(s) ? wall_s(now.wall) : s->merged_s;
+    return all_is_merged(s) ? now_s : s->merged_s;
 }
 
 /* Runs count as memtables do. Returns RUN_BARS_PURGE if nothing may be purged. */
@@ -127,7 +128,7 @@ static int64_t time_with_runs(const struct catalogue *tables, const struct table
 
 int64_t store_purge_time_s(const struct store *s, const struct table *t, int64_t now_s)
 {
-    return time_with_runs(&s->tables, t, all_is_merged(s) ? now_s : s->merged_s);
+    return time_with_runs(&s->tables, t, purge_time_s(s, now_s));
 }
 
 /* True if so much can be purged at that time that a walk is worth it. A file without blocks does
@@ -147,7 +148,7 @@ bool store_wants_walk(struct store *s, struct now now)
         return store_index_work(s) != INDEX_WORK_WAITING;
     if (s->purge->mortal.count == 0 || !much_has_expired(s, wall_s(now.wall)))
         return false;
-    if (much_has_expired(s, purge_time_s(s, now)))
+    if (much_has_expired(s, purge_time_s(s, wall_s(now.wall))))
         return true;
     if (!s->frozen) /* it has expired since the last flush */
         store_flush_for_purge(s);
@@ -169,8 +170,8 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
         j->renewal = s->purge->renewal;
         s->purge->renewal = RENEW_NOTHING;
         s->purge->at = j->from;
-        s->purge->walks_for_mortal = much_has_expired(s, purge_time_s(s, now));
-        mortal_remove_due(&s->purge->mortal, purge_time_s(s, now));
+        s->purge->walks_for_mortal = much_has_expired(s, purge_time_s(s, wall_s(now.wall)));
+        mortal_remove_due(&s->purge->mortal, purge_time_s(s, wall_s(now.wall)));
         if (now.mono.us < s->purge->scrub_due.us)
             j->scrub.part = SCRUB_DONE;
         else
@@ -186,10 +187,11 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
     j->schema = schema_ref(s->schema);
     /* Queries wait for a new index. A refresh waits for the upkeep of blocks, as a purge does. */
     j->index_work = store_index_work(s);
+    j->blocked_by = s->disk_pressures ? ERR_DISK_FULL : s->runs.throttle.job_err;
     if (j->index_work >= (s->purge->needs_upkeep ? INDEX_WORK_BUILD : INDEX_WORK_REFRESH))
         j->indexes = index_turn_begin(s, j->index_work);
     j->horizons = flush_horizons(s);
-    j->now_s = purge_time_s(s, now);
+    j->now_s = purge_time_s(s, wall_s(now.wall));
     if (!all_is_merged(s) && !j->has_begun && s->merged_s <= wall_s(now.wall) - lag_s)
         store_flush_for_purge(s); /* one flush a walk, between its steps */
     catalogue_copy(&j->tables, &s->tables);
@@ -502,7 +504,7 @@ static err_t finish_walk(struct purge_job *j, bool *done)
     bool has_asked = j->store->purge->awaits_indexes || !(j->schema->marks & SCHEMA_HAS_INDEXES);
     j->has_passed_tables = true;
     *done = j->finished = has_asked && j->index_work <= INDEX_WORK_BLOCKED;
-    return *done && j->index_work == INDEX_WORK_BLOCKED ? ERR_DISK_FULL : OK;
+    return *done && j->index_work == INDEX_WORK_BLOCKED ? j->blocked_by : OK;
 }
 
 static err_t purge_step(struct purge_job *j, uint64_t work_max, bool *done)

@@ -118,7 +118,7 @@ bool runs_bid_for_sweep(struct store *s, const struct table *t, const struct run
     struct run_policy *p = s->options.runs;
     uint64_t own = backlog_of(s, t, l) + (is_old(s, l, wall_s(now.wall)) ? BACKLOG_THROTTLED : 0);
     /* A store whose jobs fail must not keep the others waiting. */
-    own = s->runs.throttle.has_failed ? 0 : own < UINT32_MAX ? own : UINT32_MAX;
+    own = s->runs.throttle.job_err != OK ? 0 : own < UINT32_MAX ? own : UINT32_MAX;
     if (own < highest_bid(p, now.mono))
         return false;
     bool is_free = __atomic_load_n(&p->sweeping, __ATOMIC_RELAXED) < p->sweeps_max;
@@ -229,7 +229,7 @@ void runs_judge_backlog(struct store *s, struct mono_us now)
     }
     x->must_hurry = x->backlog >= BACKLOG_HURRY ||
                     (s->options.runs && highest_bid(s->options.runs, now) >= BACKLOG_HURRY);
-    x->is_on = x->backlog >= BACKLOG_THROTTLED && has_work && !x->has_failed;
+    x->is_on = x->backlog >= BACKLOG_THROTTLED && has_work && x->job_err == OK;
     if (x->is_on && !was_on) {
         x->credit_bytes = 1;
         x->credited = now;

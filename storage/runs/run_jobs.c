@@ -463,7 +463,7 @@ struct run_result store_run_job_end(struct store *s, struct run_job *j, err_t er
         end_replacement(s, &result);
     for (size_t i = 0; i < j->files.count; i++)
         store_runs_retire(s, j->files.items[i]);
-    s->runs.throttle.has_failed = err != OK;
+    s->runs.throttle.job_err = err;
     remove_finished(s);
     runs_judge_backlog(s, now.mono);
     free(j->files.items);

@@ -76,7 +76,9 @@ struct store_runs {
     struct run_throttle {
         /* In thousandths of the backlog from which on writes are slowed down. */
         uint64_t backlog;
-        bool is_on, has_failed;
+        bool is_on;
+        /* The result of the last job. */
+        err_t job_err;
         /* True if a sweep is due, and waits for its turn among the stores. */
         bool waits_to_sweep;
         /* True if the backlog of this store, or of one that waits for its turn, has begun to
