@@ -16,6 +16,7 @@
 #include "cql/data/consistency.h"
 #include "server/admin/admin.h"
 #include "server/backup/commands/backup_io.h"
+#include "server/backup/commands/share.h"
 
 struct job;
 typedef void job_function(struct job *j);
@@ -25,6 +26,8 @@ struct job_task {
     struct job *job;
     /* What is left to do. The task owns work.files. */
     struct step_work work;
+    /* Of a backup; else NULL. The task owns it, and work.backup.share points into it. */
+    struct share *share;
     /* Its place in the work, which only the command interprets. */
     uint64_t index;
     bool is_out, is_back;
@@ -43,6 +46,8 @@ struct job_calls {
     /* The following are for job_work(). prepare() adds tasks while job_wants_tasks(). It returns
      * true if it has called job_do() instead, whose `then` calls job_work() again. */
     bool (*prepare)(struct job *j);
+    /* May be NULL. Is called before each step, and may move some of the work into a new task. */
+    void (*split)(struct job *j, struct job_task *t);
     /* Takes a reply, and changes the task's work to what is left. Returns true if nothing is. */
     bool (*take_reply)(struct job *j, struct job_task *t, const struct step_reply *reply);
     /* May be NULL. Is called instead of failing the job when a task has been retried in vain, and
@@ -77,6 +82,7 @@ struct job {
 
     struct list tasks;
     uint32_t tasks_count, out_count;
+    uint32_t more_steps;        /* the sum of those of the workers */
     struct job_worker *workers; /* by member number */
     uint32_t workers_count;
     int64_t limit; /* of backup_throughput, when it was last looked at */
@@ -135,7 +141,7 @@ void job_state_save(struct admin *a, const char *key, codec_members *members, co
 
 /* --- Tasks: job_work.c ------------------------------------------------------------------------ */
 
-void job_add_task(struct job *j, struct step_work work, uint64_t index);
+struct job_task *job_add_task(struct job *j, struct step_work work, uint64_t index);
 bool job_wants_tasks(const struct job *j);
 /* Runs the tasks, until it calls end_work(). */
 void job_work(struct job *j);

@@ -5,6 +5,7 @@
 #include "cql/base/rate.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/pace.h"
+#include "server/backup/commands/step.h"
 #include "server/backup/rows/backup.h"
 #include "server/cluster/features.h"
 #include "server/coord/replicas.h"
@@ -12,8 +13,6 @@
 #include <stdlib.h>
 
 enum {
-    /* One step of a node reads rows while the other waits for the store. */
-    STEPS_PER_NODE = 2,
     TASKS_PER_NODE = 4,
     /* A step ends long before this, unless a disk or a mount hangs. */
     STEP_TIMEOUT_US = 600 * 1000 * 1000,
@@ -27,6 +26,8 @@ static const struct backoff retry_pauses = {100 * 1000, 8 * 1000 * 1000, false};
 
 struct job_worker {
     uint32_t out_count;
+    /* How many steps beyond STEPS_MIN it has offered to run at once. */
+    uint32_t more_steps;
     bool is_excluded, has_worked;
     struct mono_us avoided_until;
     /* Under this node's backup_throughput, it gets its next step at this time. */
@@ -55,17 +56,19 @@ uint32_t job_nodes_count(const struct job *j)
 
 /* --- Tasks ------------------------------------------------------------------------------------ */
 
-void job_add_task(struct job *j, struct step_work work, uint64_t index)
+struct job_task *job_add_task(struct job *j, struct step_work work, uint64_t index)
 {
     struct job_task *t = xcalloc(1, sizeof *t);
     *t = (struct job_task){.job = j, .work = work, .index = index};
     list_push_back(&j->tasks, &t->item);
     j->tasks_count++;
+    return t;
 }
 
 bool job_wants_tasks(const struct job *j)
 {
-    return j->tasks_count < TASKS_PER_NODE * (control_view(j->admin->control)->members_count + 1);
+    return j->tasks_count <
+           TASKS_PER_NODE * (control_view(j->admin->control)->members_count + 1) + j->more_steps;
 }
 
 static void free_task(struct job_task *t)
@@ -73,6 +76,7 @@ static void free_task(struct job_task *t)
     t->job->tasks_count--;
     list_remove(&t->item);
     names_free(&t->work.files);
+    share_free(t->share);
     buf_free(&t->message.request);
     buf_free(&t->message.reply);
     free(t);
@@ -104,7 +108,9 @@ static bool can_work(struct job *j, const struct view *v, uint32_t member)
 static bool has_room(struct job *j, member_number node)
 {
     const struct job_worker *w = worker_of(j, node);
-    return w->out_count < (j->limit && node ? 1 : STEPS_PER_NODE) &&
+    return w->out_count < (j->limit == 0 ? STEPS_MIN + w->more_steps
+                           : node        ? 1
+                                         : STEPS_MIN) &&
            w->busy_until.us <= j->admin->now.mono.us;
 }
 
@@ -140,6 +146,8 @@ static member_number least_busy(struct job *j, const struct view *v)
 static void send_step(struct job *j, struct job_task *t, member_number node)
 {
     struct admin *a = j->admin;
+    if (j->calls->split)
+        j->calls->split(j, t);
     struct step_request request = {.location = j->io.place.location,
                                    .key_file = j->io.place.key_file,
                                    .key_id = j->io.key_id,
@@ -148,6 +156,8 @@ static void send_step(struct job *j, struct job_task *t, member_number node)
                                    .cl = j->cl,
                                    .bytes_max = node ? (uint64_t)j->limit : 0,
                                    .work = t->work};
+    if (t->share && !t->share->is_measured)
+        request.bytes_max = 1; /* one piece */
     t->message.request.n = t->message.reply.n = 0;
     codec_write(step_request_members, &request, &t->message.request);
     /* With the epoch, the other node first learns of all tables that this one knows. */
@@ -275,6 +285,10 @@ static void take_reply(struct job *j, struct job_task *t)
     t->is_out = t->is_back = false;
     j->out_count--;
     w->out_count--;
+    if (reply.steps >= STEPS_MIN && reply.steps <= STEPS_MAX) {
+        j->more_steps += reply.steps - STEPS_MIN - w->more_steps;
+        w->more_steps = reply.steps - STEPS_MIN;
+    }
     w->has_worked |= reply.bytes > 0;
     if (t->node)
         w->busy_until = rate_take(w->busy_until, t->sent, (uint32_t)reply.bytes, j->limit);

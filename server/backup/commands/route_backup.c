@@ -1,6 +1,6 @@
 /* nodetool backup. Each table is divided into one task for each node: the token ranges of which
  * that node is the first replica. The pieces therefore do not depend on which node was asked, or on
- * which nodes are up.
+ * which nodes are up. A task of a large table is split further (share.h).
  *
  * The job keeps a record, which becomes the manifest in the end (server/backup/FORMAT.md). Its
  * schema is that of the end. Ids of columns are never given again, so it describes all that was
@@ -35,6 +35,7 @@ struct backing {
         struct buf *ranges;
         uint32_t count;
     } division;
+    struct buf shares; /* see note_shares() */
     struct mono_us record_due;
     uint32_t epoch_waits;
     uint64_t written, written_bytes;
@@ -75,9 +76,31 @@ static void leave_out_unavailable(struct job *j)
         m->head.left_out = left_out;
 }
 
+/* Puts what the tasks have left to do into the record. At other times a table that has tasks keeps
+ * only their number, in shares_count. */
+static void note_shares(struct job *j)
+{
+    struct backing *x = j->state;
+    x->shares.n = 0;
+    struct backup_share *next = (void *)buf_extend(&x->shares, j->tasks_count * sizeof *next);
+    for (size_t i = x->unlisted; i < x->next; i++) {
+        x->record.tables[i].shares = next;
+        next += x->record.tables[i].shares_count;
+        x->record.tables[i].shares_count = 0;
+    }
+    list_for_each(it, &j->tasks)
+    {
+        const struct job_task *t = container_of(it, struct job_task, item);
+        struct manifest_table *table = &x->record.tables[t->index];
+        table->shares[table->shares_count++] = t->share->left;
+    }
+}
+
 static void do_with_record(struct job *j, enum backup_task task, const char *phase,
                            job_function *then)
 {
+    if (j->tasks_count)
+        note_shares(j);
     j->io.manifest = &((struct backing *)j->state)->record;
     job_do(j, task, phase, then);
 }
@@ -136,64 +159,52 @@ static void divide(struct job *j, struct manifest_table *table, struct bytes key
                                       .ranges_count = d->ranges[i].n / sizeof(struct backup_range)};
 }
 
-/* Returns which part of the ring a share has still to read. */
-static double part_left(const struct backup_share *s)
+static void add_task(struct job *j, size_t index, struct share *s)
 {
-    double tokens = 0;
-    for (size_t i = 0; i < s->ranges_count; i++) {
-        struct token after =
-            i == 0 && s->at.begun ? token_of_key(buf_bytes(&s->at.pk)) : s->ranges[i].after;
-        tokens += (double)s->ranges[i].to.value - (double)after.value;
-    }
-    return tokens / 0x1p64;
+    struct manifest *m = &((struct backing *)j->state)->record;
+    struct step_work work = {
+        .kind = STEP_BACKUP,
+        .table = m->tables[index].table,
+        .backup = {.share = &s->left, .keeps_tombstones = m->head.is_base, .check = m->run.check}};
+    job_add_task(j, work, index)->share = s;
+    m->tables[index].shares_count++;
 }
 
-/* Tasks point to the shares, so a finished one is removed only when it is the last. A table
- * without shares is complete. */
-static void trim_shares(struct manifest_table *t)
-{
-    while (t->shares_count && t->shares[t->shares_count - 1].ranges_count == 0)
-        t->shares_count--;
-}
-
-/* A task works on a share in the record, which is therefore always up to date. */
 static void add_tasks(struct job *j, size_t index)
 {
     struct backing *x = j->state;
     struct manifest_table *table = &x->record.tables[index];
     const struct table *t = find_table(j, table);
-    if (t == NULL)
-        table->shares_count = 0;
-    else if (!table->is_divided)
+    if (t && !table->is_divided)
         divide(j, table, t->keyspace);
+    size_t count = t ? table->shares_count : 0;
     table->is_divided = true;
-    trim_shares(table);
+    table->shares_count = 0;
     j->done++;
-    for (size_t i = 0; i < table->shares_count; i++) {
-        struct backup_share *s = &table->shares[i];
-        struct step_work work = {.kind = STEP_BACKUP,
-                                 .table = table->table,
-                                 .backup = {.share = s,
-                                            .keeps_tombstones = x->record.head.is_base,
-                                            .check = x->record.run.check}};
-        if (!s->at.begun)
-            s->at.pk = s->at.ck = buf_in(j->arena);
-        j->done -= part_left(s);
-        if (s->ranges_count)
-            job_add_task(j, work, index);
+    for (size_t i = 0; i < count; i++) {
+        if (table->shares[i].ranges_count == 0)
+            continue;
+        struct share *s = share_new(&table->shares[i]);
+        j->done -= share_part_left(s);
+        add_task(j, index, s);
     }
+}
+
+static void split(struct job *j, struct job_task *t)
+{
+    struct share *rest = share_split(t->share);
+    if (rest)
+        add_task(j, t->index, rest);
 }
 
 static bool take_reply(struct job *j, struct job_task *t, const struct step_reply *reply)
 {
     struct backing *x = j->state;
     struct manifest_table *table = &x->record.tables[t->index];
-    struct backup_share *s = t->work.backup.share;
-    j->done += part_left(s);
+    j->done += share_part_left(t->share);
     if (reply->has_progress) {
-        s->ranges += s->ranges_count - reply->left.ranges_count;
-        s->ranges_count = reply->left.ranges_count;
-        backup_position_copy(&s->at, &reply->left.at);
+        share_advance(t->share, &reply->left, reply->bytes,
+                      control_view(j->admin->control)->members_count);
         names_add_all(&table->files.pieces, &reply->pieces);
         table->files.count += reply->pieces.count;
         table->rows += reply->rows;
@@ -201,11 +212,12 @@ static bool take_reply(struct job *j, struct job_task *t, const struct step_repl
         x->written += reply->written;
         x->written_bytes += reply->written_bytes;
     }
-    if (find_table(j, table) == NULL)
-        s->ranges_count = 0;
-    j->done -= part_left(s);
-    trim_shares(table);
-    return s->ranges_count == 0;
+    if (t->share->left.ranges_count == 0 || find_table(j, table) == NULL) {
+        table->shares_count--;
+        return true;
+    }
+    j->done -= share_part_left(t->share);
+    return false;
 }
 
 static bool give_up(struct job *j, struct job_task *t)
@@ -482,6 +494,7 @@ static void free_backing(struct job *j)
 {
     struct backing *x = j->state;
     manifest_free(&x->record);
+    buf_free(&x->shares);
     arena_free(&x->catalog.arena);
 }
 
@@ -508,6 +521,7 @@ void route_backup(struct admin_request *r)
 {
     static const struct job_calls calls = {.command = "backup",
                                            .prepare = prepare,
+                                           .split = split,
                                            .take_reply = take_reply,
                                            .give_up = give_up,
                                            .end_work = end_work,

@@ -11,8 +11,10 @@
 
 enum {
     STEP_US = 2 * 1000 * 1000,
-    /* A node refuses more steps than this at a time, which bounds its memory. */
-    STEPS_MAX = 8,
+    /* A node refuses more steps than so many backups would send, which bounds its memory. */
+    BACKUPS_MAX = 4,
+    /* A loop reads a batch in about a quarter of the time that a distant store takes for it. */
+    UPLOADS_PER_LOOP = 4,
     BATCH_PIECES = 8,
     BATCH_BYTES = 8 * 1024 * 1024,
     /* The sizes of pieces that are to be read are not known, and may be 8 MB each. */
@@ -33,6 +35,17 @@ struct step {
     size_t replayed; /* how many pieces of the chunk are written */
 };
 
+static uint32_t steps_of_loops(const struct admin *a, uint32_t each)
+{
+    uint32_t steps = (a->options.lanes - 1u) * each;
+    return steps < STEPS_MIN ? STEPS_MIN : steps < STEPS_MAX ? steps : STEPS_MAX;
+}
+
+uint32_t backup_uploads_max(const struct admin *a)
+{
+    return steps_of_loops(a, UPLOADS_PER_LOOP);
+}
+
 static void free_step(struct admin_request *r)
 {
     struct step *x = r->state;
@@ -48,6 +61,8 @@ static void reply(struct admin_request *r)
 {
     struct step *x = r->state;
     x->reply.epoch = control_view(r->admin->control)->epoch;
+    x->reply.steps = x->request.work.kind == STEP_BACKUP ? backup_uploads_max(r->admin)
+                                                         : steps_of_loops(r->admin, 1);
     codec_write(step_reply_members, &x->reply, &x->message->reply);
     message_reply(&r->admin->out, &x->message->head, OK);
     admin_request_free(r);
@@ -376,7 +391,8 @@ static void probe(struct admin_request *r, struct step *x)
 void backup_step_begin(struct admin *a, struct message_bytes *m)
 {
     const struct admin_driver *d = a->options.driver;
-    if (d == NULL || d->backups == NULL || a->is_stopping || a->backup_steps_count == STEPS_MAX) {
+    if (d == NULL || d->backups == NULL || a->is_stopping ||
+        a->backup_steps_count == BACKUPS_MAX * backup_uploads_max(a)) {
         message_reply(&a->out, &m->head, ERR_OVERLOADED);
         return;
     }

@@ -11,4 +11,10 @@
 /* Begins the step that m asks for. The reply goes to a->out. */
 void backup_step_begin(struct admin *a, struct message_bytes *m);
 
+/* The range of step_reply.steps. A node that has not told its number gets the least, with which one
+ * step reads rows while the other waits for the store. */
+enum { STEPS_MIN = 2, STEPS_MAX = 64 };
+/* Returns how many batches of about 8 MiB this node uploads at once, for one backup. */
+uint32_t backup_uploads_max(const struct admin *a);
+
 #endif

@@ -120,6 +120,8 @@ void step_reply_members(struct codec *c, void *value)
 {
     struct step_reply *p = value;
     codec_count(c, "epoch", &p->epoch);
+    if (codec_has(c, "steps", p->steps > 0))
+        codec_u32(c, "steps", &p->steps);
     if (codec_has(c, "error", p->error != NULL) || codec_has(c, "may_pass", false)) {
         codec_text(c, "error", &p->error, NULL);
         codec_bool(c, "may_pass", &p->may_pass);

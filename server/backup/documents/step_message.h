@@ -71,6 +71,8 @@ struct step_problem {
 struct step_reply {
     enum step_kind kind; /* is not sent: the receiver sets it before decoding */
     uint64_t epoch;
+    /* How many such steps the node offers to run at once. Earlier releases do not say: 0. */
+    uint32_t steps;
     /* NULL: the step has not failed. */
     const char *error;
     bool may_pass;       /* a later attempt may succeed */

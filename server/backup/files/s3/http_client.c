@@ -22,7 +22,8 @@ enum {
     LOCAL_TIMEOUT_S = 5,
     /* A transfer is given up if it moves less than a kilobyte a second for this long. */
     STALL_S = 30,
-    IDLE_MAX = 16,
+    /* As many as the uploads of a backup on the largest machine. */
+    IDLE_MAX = 512,
     NAP_US = 100 * 1000,
 };
 
