@@ -60,9 +60,11 @@ enum backup_task {
     IO_ARCHIVE_BEGIN,
     /* send.state: stores the state of an epoch. */
     IO_SEND_STATE,
-    /* send.log: sends the next chunk of the log, without the mutations of the tables whose ids are
+    /* send.log: reads the next chunks of the log, without the mutations of the tables whose ids are
      * in `bytes`. */
-    IO_SEND_LOG,
+    IO_READ_LOG,
+    /* send.chunk: stores the chunk that IO_READ_LOG has put into `bytes`. */
+    IO_SEND_CHUNK,
     /* survey: answers its question. */
     IO_ARCHIVE_SURVEY,
     /* get: reads a chunk, and puts the writes that a replay wants into `bytes`, in the form of
@@ -108,12 +110,22 @@ struct io_send {
             int64_t since_ms; /* this node has known it */
         } state;
         struct io_log {
-            /* The chunk is this part of the round that sends the writes of that span. */
+            /* The first chunk is this part of the round that sends the writes of that span. */
             struct time_span round;
             uint32_t part;
-            struct commitlog_reading reading; /* the task moves its position */
-            bool is_lost;                     /* result: the log cannot be read any more */
+            struct commitlog_reading reading;
+            /* The task sets `bytes` and `send` of up to chunks_max of these, and counts them. */
+            struct backup_io *chunks;
+            uint32_t chunks_max, chunks_count;
+            bool is_lost; /* result: the log cannot be read any more */
         } log;
+        struct io_chunk {
+            /* The span is empty unless the chunk is the last of its round. */
+            struct time_span span;
+            uint32_t part;
+            int64_t oldest_ms;
+            struct commitlog_position end;
+        } chunk;
     };
 };
 

@@ -49,18 +49,22 @@ bool continuous_has_ended(struct continuous *c, struct continuous_loop *loop)
     return has_ended;
 }
 
-void continuous_do(struct continuous *c, struct continuous_loop *loop, enum backup_task task,
-                   admin_route *then)
+void continuous_prepare_io(const struct continuous *c, struct backup_io *io, enum backup_task task)
 {
-    struct admin *a = c->admin;
-    struct backup_io *io = &loop->io;
+    const struct admin *a = c->admin;
     const struct backup_setting *s = c->setting;
     job_prepare_io(a, io, task);
     io->place = (struct backup_place){s->location, s->key_file, a->options.s3};
     snprintf(io->key_id, sizeof io->key_id, "%s", s->key_id);
     io->run = s->id;
     io->host = c->host;
-    admin_do_aside(loop->request, a->options.driver->backups, io, then);
+}
+
+void continuous_do(struct continuous *c, struct continuous_loop *loop, enum backup_task task,
+                   admin_route *then)
+{
+    continuous_prepare_io(c, &loop->io, task);
+    admin_do_aside(loop->request, c->admin->options.driver->backups, &loop->io, then);
 }
 
 void continuous_set_problem(struct continuous *c, struct continuous_loop *loop, json_t *problem)

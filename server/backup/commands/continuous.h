@@ -70,6 +70,8 @@ struct continuous {
     int64_t round_ms, asked_ms; /* the second: when the commit log was last asked for its end */
     bool is_lost;               /* the log cannot be sent from where it is */
     json_int_t unsent_bytes;
+    /* For the chunks that are sent at once: backup_uploads_max() of them. */
+    struct backup_io *chunks;
     /* If the node stops, the log is sent until this time. */
     struct mono_us sends_until;
     /* When the stopping node took its last write at the latest, or zero. */
@@ -88,6 +90,8 @@ struct continuous {
 
 /* True if the loop has ended, because the setting is gone or the node stops. */
 bool continuous_has_ended(struct continuous *c, struct continuous_loop *loop);
+/* Prepares any backup_io for a task in the location of the setting. */
+void continuous_prepare_io(const struct continuous *c, struct backup_io *io, enum backup_task task);
 void continuous_do(struct continuous *c, struct continuous_loop *loop, enum backup_task task,
                    admin_route *then);
 /* Takes over the reference, which may be NULL. A new problem goes into the server log. */

@@ -8,13 +8,14 @@
 
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/job.h"
+#include "server/backup/commands/step.h"
 #include "server/backup/rows/backup.h"
 
 #include <stdlib.h>
 
 #define PROGRESS_KEY "backup/archive"
 
-enum { STATES_BYTES_MAX = 64 * 1024 * 1024 };
+enum { STATES_BYTES_MAX = 64 * 1024 * 1024, QUIET_ROUND_BYTES_MAX = 1024 * 1024 };
 
 static const uint16_t commit_log = ENDPOINT_LOG;
 
@@ -50,8 +51,16 @@ static void free_state(struct continuous *c, struct noted_state *s)
     free(s);
 }
 
+/* Frees the buffers of the chunks from that one on. */
+static void free_chunks(struct continuous *c, uint32_t first)
+{
+    for (uint32_t i = first; i < backup_uploads_max(c->admin); i++)
+        backup_io_free(&c->chunks[i]);
+}
+
 void continuous_log_free(struct continuous *c)
 {
+    free_chunks(c, 0);
     list_for_each_safe(it, tmp, &c->states)
         free_state(c, container_of(it, struct noted_state, item));
 }
@@ -182,9 +191,8 @@ static void rest(struct continuous *c)
     admin_sleep(c->log.request, next, ask_log);
 }
 
-static bool has_failed(struct continuous *c)
+static bool has_failed(struct continuous *c, const struct backup_io *io)
 {
-    const struct backup_io *io = &c->log.io;
     struct bytes text = arena_printf(&c->log.io.arena, "the commit log cannot be archived: %.*s",
                                      BYTES_FMT(io->fail.message));
     continuous_set_problem(c, &c->log, io->err == OK ? NULL : json_of(text));
@@ -196,7 +204,7 @@ static void state_sent(struct admin_request *r)
     struct continuous *c = r->state;
     if (continuous_has_ended(c, &c->log))
         return;
-    if (!has_failed(c)) {
+    if (!has_failed(c, &c->log.io)) {
         free_state(c, container_of(c->states.next, struct noted_state, item));
         c->progress.epoch = c->log.io.send.state.epoch;
         c->progress.lacks_state = c->is_lost || !list_empty(&c->states);
@@ -222,27 +230,81 @@ static void move_to(struct continuous *c, struct commitlog_position at, int64_t 
     save_progress(c);
 }
 
-static void chunk_sent(struct admin_request *r)
+static bool ends_round(const struct backup_io *io)
 {
-    struct continuous *c = r->state;
-    const struct io_log *sent = &c->log.io.send.log;
-    if (continuous_has_ended(c, &c->log))
-        return;
-    c->is_lost |= sent->is_lost;
-    if (!has_failed(c)) {
-        struct commitlog_position at = sent->reading.at;
-        bool is_last = at.segment == c->round_end.segment && at.offset == c->round_end.offset;
-        move_to(c, at, is_last ? c->round_ms : sent->round.from_ms, is_last ? 0 : sent->part + 1);
-        c->round_ms = is_last ? 0 : c->round_ms;
-    }
-    /* The next attempt reaches further. */
-    if (c->log.problem)
-        c->round_ms = 0;
+    return io->send.chunk.span.to_ms != io->send.chunk.span.from_ms;
+}
+
+/* After a failure, the next attempt reaches further. The node keeps as many buffers as it has just
+ * needed, and none if it is quiet. */
+static void end_round(struct continuous *c, uint32_t kept_chunks)
+{
+    c->round_ms = 0;
+    free_chunks(c, kept_chunks);
     rest(c);
 }
 
+/* Returns the index of the first chunk that has been read and not stored. */
+static uint32_t first_unsent(const struct continuous *c)
+{
+    return c->progress.part - c->log.io.send.log.part;
+}
+
+static admin_route chunks_sent;
+
+/* The last chunk of a round waits until the others are stored. It must not complete the round
+ * together with the parts of a failed attempt, which may have ended at other records. */
+static void send_chunks(struct continuous *c)
+{
+    struct backup_io *first = &c->chunks[first_unsent(c)];
+    uint32_t count = c->log.io.send.log.chunks_count - first_unsent(c);
+    if (count > 1 && ends_round(&first[count - 1]))
+        count--;
+    for (uint32_t i = 0; i < count; i++)
+        continuous_prepare_io(c, &first[i], IO_SEND_CHUNK);
+    admin_do_aside_each(c->log.request, c->admin->options.driver->backups, first, sizeof *first,
+                        count, chunks_sent);
+}
+
+/* The progress advances only up to the first chunk that has failed. */
+static void chunks_sent(struct admin_request *r)
+{
+    struct continuous *c = r->state;
+    if (continuous_has_ended(c, &c->log))
+        return;
+    const struct backup_io *first = &c->chunks[first_unsent(c)];
+    uint32_t stored = 0;
+    while (stored < r->answers_count && first[stored].err == OK)
+        stored++;
+    if (stored) {
+        const struct io_chunk *k = &first[stored - 1].send.chunk;
+        move_to(c, k->end, k->span.to_ms, ends_round(first) ? 0 : k->part + 1);
+    }
+    if (has_failed(c, stored < r->answers_count ? &first[stored] : first))
+        end_round(c, 0);
+    else if (ends_round(first))
+        end_round(c, first->send.chunk.part + (first->bytes.n > QUIET_ROUND_BYTES_MAX));
+    else if (first_unsent(c) < c->log.io.send.log.chunks_count)
+        send_chunks(c);
+    else
+        rest(c);
+}
+
+static void chunks_read(struct admin_request *r)
+{
+    struct continuous *c = r->state;
+    if (continuous_has_ended(c, &c->log))
+        return;
+    c->is_lost |= c->log.io.send.log.is_lost;
+    /* An earlier problem counts until a chunk has been stored. */
+    if (c->log.io.err != OK && has_failed(c, &c->log.io))
+        end_round(c, 0);
+    else
+        send_chunks(c);
+}
+
 /* Tables that have been dropped meanwhile are not left out, because a restore may want them. */
-static void send_chunk(struct continuous *c)
+static void read_chunks(struct continuous *c)
 {
     const struct admin *a = c->admin;
     struct backup_io *io = &c->log.io;
@@ -257,8 +319,10 @@ static void send_chunk(struct continuous *c)
                                         .reading = {.disk = a->options.log_disk,
                                                     .directory = a->options.log_directory,
                                                     .at = c->progress.at,
-                                                    .end = c->round_end}}};
-    continuous_do(c, &c->log, IO_SEND_LOG, chunk_sent);
+                                                    .end = c->round_end},
+                                        .chunks = c->chunks,
+                                        .chunks_max = backup_uploads_max(a)}};
+    continuous_do(c, &c->log, IO_READ_LOG, chunks_read);
 }
 
 static void log_told(struct admin_request *r)
@@ -288,7 +352,7 @@ static void log_told(struct admin_request *r)
     if (!list_empty(&c->states))
         send_state(c);
     else if (c->round_ms)
-        send_chunk(c);
+        read_chunks(c);
     else
         rest(c);
 }
@@ -308,6 +372,7 @@ static void ask_log(struct admin_request *r)
 void continuous_log_begin(struct continuous *c)
 {
     list_init(&c->states);
+    c->chunks = arena_array(&c->arena, struct backup_io, backup_uploads_max(c->admin));
     if (!job_state_load(c->admin, PROGRESS_KEY, archive_progress_members, &c->arena,
                         &c->progress) ||
         strcmp(c->progress.setting_id, c->setting->id) != 0)

@@ -82,51 +82,68 @@ static void take_mutation(void *ctx, struct bytes mutation)
     c->oldest_us = m.created.us < c->oldest_us ? m.created.us : c->oldest_us;
 }
 
-static err_t put_chunk(struct repository *r, const struct chunk *c, bool is_last)
+static bool is_at_end(const struct commitlog_reading *log)
 {
-    const struct time_span *a = &r->io->send.log.round;
-    int64_t oldest_ms = c->mutations->n == 0 ? 0 : c->oldest_us < 1000 ? 1 : c->oldest_us / 1000;
-    if (oldest_ms > a->to_ms) /* a wrong clock must not make the name longer */
-        oldest_ms = a->to_ms;
-    TRY(seal(&r->key, buf_bytes(c->mutations), SEAL_SAVES_THIRD, &r->stored, r->fail));
-    struct bytes name = arena_printf(
-        r->fail->arena, "%s/%011llx-%011llx-%08x-%011llx-%s", r->io->host,
-        (unsigned long long)a->from_ms, (unsigned long long)(is_last ? a->to_ms : a->from_ms),
-        r->io->send.log.part, (unsigned long long)oldest_ms, archive_checksum(r));
-    return r->objects->calls->put(
-        r->objects, archive_key(r, r->io->send.cluster_id, "logs", (const char *)name.p),
-        buf_bytes(&r->stored), false);
+    return log->at.segment == log->end.segment && log->at.offset == log->end.offset;
 }
 
-err_t archive_send_log(struct repository *r)
+static err_t read_chunk(struct repository *r, struct commitlog_reading *log, struct chunk *c)
+{
+    struct io_log *x = &r->io->send.log;
+    struct backup_io *out = &x->chunks[x->chunks_count];
+    c->mutations = &out->bytes;
+    c->oldest_us = INT64_MAX;
+    out->bytes.n = 0;
+    buf_reserve(&out->bytes, CHUNK_BYTES + CHUNK_BYTES / 8); /* untouched pages cost nothing */
+    TRY(commitlog_read(log, r->fail));
+    int64_t oldest_ms = out->bytes.n == 0 ? 0 : c->oldest_us < 1000 ? 1 : c->oldest_us / 1000;
+    if (oldest_ms > x->round.to_ms) /* a wrong clock must not make the name longer */
+        oldest_ms = x->round.to_ms;
+    out->send = (struct io_send){
+        .cluster_id = r->io->send.cluster_id,
+        .chunk = {.span = {x->round.from_ms, is_at_end(log) ? x->round.to_ms : x->round.from_ms},
+                  .part = x->part + x->chunks_count++,
+                  .oldest_ms = oldest_ms,
+                  .end = log->at}};
+    return OK;
+}
+
+/* An error behind the first chunk is left to the next task. */
+err_t archive_read_log(struct repository *r)
 {
     struct backup_io *io = r->io;
-    struct commitlog_reading log = io->send.log.reading;
-    struct chunk c = {.mutations = &io->plain, .oldest_us = INT64_MAX};
+    struct io_log *x = &io->send.log;
+    struct commitlog_reading log = x->reading;
+    struct chunk c = {0};
     struct disk real;
+    err_t err;
     TRY(check_setting(r));
     disk_real_init(&real);
     for (size_t at = 0; at < io->bytes.n; at += sizeof(struct uuid))
         map_put(&c.left_out, bytes_of(io->bytes.p + at, sizeof(struct uuid)), io);
-    io->plain.n = 0;
-    buf_reserve(&io->plain, CHUNK_BYTES + CHUNK_BYTES / 8); /* untouched pages cost nothing */
     log.disk = log.disk ? log.disk : &real;
     log.bytes_max = CHUNK_BYTES;
     log.take = take_mutation;
     log.ctx = &c;
-    err_t err = commitlog_read(&log, r->fail);
-    io->send.log.is_lost = err == ERR_NOT_FOUND || err == ERR_CORRUPT;
-    if (err == OK)
-        err =
-            put_chunk(r, &c, log.at.segment == log.end.segment && log.at.offset == log.end.offset);
-    if (err == OK)
-        io->send.log.reading.at = log.at;
+    do
+        err = read_chunk(r, &log, &c);
+    while (err == OK && !is_at_end(&log) && x->chunks_count < x->chunks_max);
     map_free(&c.left_out);
-    if (io->plain.n < CHUNK_BYTES / 8 &&
-        io->send.log.part == 0) { /* a quiet node needs no buffers */
-        buf_free(&io->plain);
-        buf_free(&r->stored);
-    }
     buf_free(&c.bare);
+    err = x->chunks_count ? OK : err;
+    x->is_lost = err == ERR_NOT_FOUND || err == ERR_CORRUPT;
     return err;
+}
+
+err_t archive_send_chunk(struct repository *r)
+{
+    const struct io_chunk *c = &r->io->send.chunk;
+    TRY(seal(&r->key, buf_bytes(&r->io->bytes), SEAL_SAVES_THIRD, &r->stored, r->fail));
+    struct bytes name =
+        arena_printf(r->fail->arena, "%s/%011llx-%011llx-%08x-%011llx-%s", r->io->host,
+                     (unsigned long long)c->span.from_ms, (unsigned long long)c->span.to_ms,
+                     c->part, (unsigned long long)c->oldest_ms, archive_checksum(r));
+    return r->objects->calls->put(
+        r->objects, archive_key(r, r->io->send.cluster_id, "logs", (const char *)name.p),
+        buf_bytes(&r->stored), false);
 }

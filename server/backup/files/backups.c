@@ -301,7 +301,8 @@ static err_t run(struct repository *r)
     case IO_NOTE_DAMAGE: return turns_note_damage(r, io->is_damaged);
     case IO_ARCHIVE_BEGIN: return begin_archive(r);
     case IO_SEND_STATE: return archive_send_state(r);
-    case IO_SEND_LOG: return archive_send_log(r);
+    case IO_READ_LOG: return archive_read_log(r);
+    case IO_SEND_CHUNK: return archive_send_chunk(r);
     case IO_ARCHIVE_SURVEY: return archive_survey(r);
     case IO_GET_LOG: return archive_get_log(r);
     }
@@ -315,7 +316,7 @@ void backups_work(void *arg)
         .io = io, .fail = &io->fail, .began_ms = monotonic_ms(), .stored = io->stored};
     io->err = run(&r);
     explicit_bzero(&r.key, sizeof r.key);
-    if (io->task != IO_PUT && io->task != IO_GET && io->task != IO_SEND_LOG)
+    if (io->task != IO_PUT && io->task != IO_GET && io->task != IO_SEND_CHUNK)
         buf_free(&r.stored);
     io->stored = r.stored;
 }

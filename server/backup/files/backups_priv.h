@@ -99,7 +99,8 @@ const char *archive_key(struct repository *r, const char *cluster_id, const char
 /* Returns the digits with which the name of the chunk in r->stored ends. */
 const char *archive_checksum(struct repository *r);
 err_t archive_send_state(struct repository *r) MUST_USE;
-err_t archive_send_log(struct repository *r) MUST_USE;
+err_t archive_read_log(struct repository *r) MUST_USE;
+err_t archive_send_chunk(struct repository *r) MUST_USE;
 err_t archive_survey(struct repository *r) MUST_USE;
 /* Visits the keys of all chunks and states of a cluster that are only of earlier times, and of the
  * temporary files that are left from those times. */
