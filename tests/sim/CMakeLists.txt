@@ -20,7 +20,7 @@ set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq
     entries_purge level_filter_may_have
     store_run_job_end store_sweep_ask run_list_void kv_immutable_remove crypt_rn
     slices_reply hot_partitions_check call_log_replay gate_takes_room
-    job_step_returned backups_work shard_sweep repair_put_prepared repair_plan_grid_bits
+    job_step_returned backups_work share_split shard_sweep repair_put_prepared repair_plan_grid_bits
     upkeep_check_ended store_check_end overload_serve turn_end)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})

@@ -20,6 +20,24 @@ void __wrap_job_step_returned(struct message_bytes *m)
     __real_job_step_returned(m);
 }
 
+/* No table here is large enough to be split, so most shares get a grid without being measured.
+ * Planted: what is split off gets no task. */
+WRAPS(share_split);
+struct share *__wrap_share_split(struct share *s)
+{
+    if (!s->is_measured) {
+        s->grid_bits = (uint8_t)((uint64_t)s->left.ranges->to.value % 4);
+        s->is_measured = s->grid_bits > 0;
+    }
+    struct share *rest = __real_share_split(s);
+    if (rest)
+        coverage_reach(SITUATION_BACKUP_SPLIT);
+    if (!plant_is(PLANT_SPLIT_LOSES_REST))
+        return rest;
+    share_free(rest);
+    return NULL;
+}
+
 static bool is_taken_as_intact(struct backup_io *io)
 {
     seal_name(&(struct seal_key){0}, buf_bytes(&io->bytes), io->put.name);
@@ -44,6 +62,8 @@ void __wrap_backups_work(void *arg)
         io->get.log.work = &late;
     }
     __real_backups_work(io);
+    if (io->task == IO_READ_LOG && io->send.log.chunks_count > 2)
+        coverage_reach(SITUATION_BACKUP_CHUNKS);
 }
 
 /* A snapshot does not wait for the flush that it has asked for. */

@@ -77,9 +77,9 @@ static const struct sample {
      .optional = "'position'",
      .reply_kind = STEP_BACKUP},
     {.members = step_reply_members,
-     .text = "{'epoch':1,'replayed':2,'bytes':3,'done':1,'problems':{'a/b':'damaged'},"
+     .text = "{'epoch':1,'steps':8,'replayed':2,'bytes':3,'done':1,'problems':{'a/b':'damaged'},"
              "'error':'e','may_pass':true,'is_unavailable':false,'is_unseen':true}",
-     .optional = "'a/b' 'is_unseen'",
+     .optional = "'a/b' 'is_unseen' 'steps'",
      .reply_kind = STEP_REPLAY},
     {.members = backup_setting_members,
      .text = "{'id':" RUN ",'cluster_id':" ID
