@@ -11,7 +11,7 @@ struct run_policy run_policy_default(size_t shard_bytes_min)
     return (struct run_policy){.shard_bytes_min = shard_bytes_min,
                                .table_bytes_min = 1 << 20,
                                .filter_bytes_min = 8 << 20,
-                               .dense_permille = 125,
+                               .dense_permille = 250,
                                .dense_block_bytes = 16 << 10,
                                .fan_in = 8,
                                .slice_rows = 256,

@@ -219,7 +219,7 @@ class ScaledDown:
         self.end(server)
 
     def measure(self, server: Server, title: str, *table: object) -> None:
-        """A sweep takes in an eighth of the data, so doubling it takes six."""
+        """A sweep takes in a quarter of the data, so doubling it takes three."""
         rows, wanted = self.rows, set(self.wanted)
         if wanted & set(OF_PLAIN_TABLE):
             group = self.prepare(server, title, "--keys", rows, *table)
