@@ -350,6 +350,15 @@ def test_searches_use_runs_and_are_parked(make_node):
     assert query('SELECT k FROM ks.t ORDER BY e ANN OF [1, 3] LIMIT 1').rows == wanted
     assert metric(node, 'helenus_runs') > 0
 
+    def parks_for_a_new_run():
+        query('UPDATE ks.t SET e = [1, 3] WHERE k = 3')
+        nodetool(node, 'flush')
+        evict(node)
+        before = metric(node, 'helenus_parked_reads_total')
+        assert query('SELECT k FROM ks.t ORDER BY e ANN OF [1, 3] LIMIT 1').rows == wanted
+        return metric(node, 'helenus_parked_reads_total') > before
+    eventually(parks_for_a_new_run, 60)
+
 
 def test_no_read_is_parked_if_the_file_system_ignores_readahead(make_node, tmp_path):
     node, wire, table = filled(make_node)
