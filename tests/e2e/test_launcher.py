@@ -359,6 +359,14 @@ def test_silent_node_times_out(launcher, tmp_path):
     clusters.eventually(lambda: not alive(pid), 5, 'the end of the node')
 
 
+@pytest.mark.slow
+def test_the_timeout_counts_from_the_last_progress(launcher, tmp_path):
+    """A node starts every three seconds, and the last one after the timeout."""
+    program = fake(tmp_path, 'node=${2%/*}; sleep $((3 * ${node##*.} - 3))\n'
+                             f'exec {helenus.binary()} "$@"\n')
+    launcher.run('create', '--dc', 'dc1:5', '--helenusd', program, '--timeout', 11)
+
+
 def test_interrupted_create_ends_its_nodes(launcher, tmp_path):
     program = fake(tmp_path, 'exec sleep 1000\n')
     process = launcher.start('create', '--dc', 'dc1:2', '--helenusd', program)

@@ -6,6 +6,7 @@
 #include "cql/data/consistency.h"
 
 #include <ev.h>
+#include <stdio.h>
 #include <time.h>
 
 static const double PAUSE_S = 0.005, PAUSE_MANY_S = 0.05, CONNECT_TIMEOUT_S = 2;
@@ -13,6 +14,7 @@ enum { TAG_LOCAL = 1, TAG_PEERS, TAG_ALL, TAG_GOSSIP };
 /* Questions cost the nodes what their start needs: of those that wait for peers only the first are
  * asked. */
 enum { ASKED_MAX = 16 };
+enum { REPORT_US = 5 * 1000 * 1000 };
 
 struct waiter;
 struct asked {
@@ -26,7 +28,9 @@ struct waiter {
     struct net *net;
     struct asked *asked;
     size_t count, turn; /* of the process that is looked at though its node may not be asked */
-    double until;
+    /* The most that progress_of() has returned, and when it first did. */
+    uint64_t progress;
+    int64_t progress_us, timeout_us, reported_us;
     const _Atomic bool *cancelled;
     bool some_gone;
     ev_timer timer;
@@ -163,22 +167,51 @@ static void go_on(struct waiter *w, struct asked *k)
     net_connect_start(w->net, &options, (struct connection_owner){k, on_answer}, on_ready, k);
 }
 
+/* Returns a number that grows as the nodes answer, learn of each other and become ready. */
+static uint64_t progress_of(const struct waiter *w)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < w->count; i++) {
+        const struct probe *p = w->asked[i].probe;
+        sum += (uint64_t)p->answers + p->peers + p->heard + p->ready;
+    }
+    return sum;
+}
+
+/* Returns false if there has been no progress for too long. */
+static bool note_progress(struct waiter *w, size_t ready)
+{
+    int64_t now_us = probe_clock_us();
+    uint64_t progress = progress_of(w);
+    if (progress > w->progress) {
+        w->progress = progress;
+        w->progress_us = now_us;
+    }
+    if (w->count > PROBE_FEW && w->asked->probe->peers_wanted &&
+        now_us - w->reported_us >= REPORT_US) {
+        w->reported_us = now_us;
+        fprintf(stderr, "%u of %u nodes have joined, and %zu are ready\n",
+                w->asked->probe->peers + 1, w->asked->probe->peers_wanted + 1, ready);
+    }
+    return now_us - w->progress_us <= w->timeout_us;
+}
+
 static void on_timer(struct ev_loop *loop, ev_timer *timer, int events)
 {
     (void)events;
     struct waiter *w = timer->data;
-    bool all = true;
+    size_t ready = 0;
     if (w->count > ASKED_MAX)
         look(w->asked[w->turn++ % w->count].probe);
     for (size_t i = 0, asked = 0; i < w->count; i++) {
         struct asked *k = &w->asked[i];
         if (!k->probe->ready && !k->probe->gone && (!k->probe->peers_wanted || asked++ < ASKED_MAX))
             go_on(w, k);
-        all = all && k->probe->ready;
+        ready += k->probe->ready;
         w->some_gone = w->some_gone || k->probe->gone;
     }
-    if (all || w->some_gone || (w->cancelled && *w->cancelled) ||
-        (double)probe_clock_us() / 1e6 > w->until)
+    if (ready == w->count || w->some_gone || (w->cancelled && *w->cancelled) ||
+        !note_progress(w, ready))
         ev_break(loop, EVBREAK_ALL);
 }
 
@@ -186,7 +219,9 @@ bool probe_wait(struct probe *probes, size_t count, double timeout_s, const _Ato
 {
     struct waiter w = {.net = net_new(NULL),
                        .count = count,
-                       .until = (double)probe_clock_us() / 1e6 + timeout_s,
+                       .progress_us = probe_clock_us(),
+                       .timeout_us = (int64_t)(timeout_s * 1e6),
+                       .reported_us = probe_clock_us(),
                        .cancelled = cancelled};
     w.asked = xcalloc(count ? count : 1, sizeof *w.asked);
     for (size_t i = 0; i < count; i++)

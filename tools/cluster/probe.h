@@ -29,7 +29,7 @@ struct probe {
 
 int64_t probe_clock_us(void);
 /* Returns when every probe is ready, or one's process is gone (true only for the former), or after
- * timeout_s, or when *cancelled. */
+ * timeout_s without progress, or when *cancelled. */
 bool probe_wait(struct probe *probes, size_t count, double timeout_s,
                 const _Atomic bool *cancelled);
 
