@@ -881,12 +881,22 @@ static void find_members(struct lane *l)
     }
 }
 
+/* Event loops have nothing to send while a new cluster has no tables, and it may be large by the
+ * time that it has some. */
+static bool dials_all(const struct lane *l, const struct view *v)
+{
+    return v && v->members_count <= MEMBERS_FEW &&
+           (l->o.is_control || metadata_schema_holds_data(v->schema));
+}
+
 /* Members that have come up are dialled at once: connecting takes three times as long as a request
  * that finds a connection. Of a large cluster only those are that were talked to before. */
 static void meet(struct lane *l, struct now now, const struct view *before)
 {
     const struct view *v = l->view;
-    for (uint32_t i = 0; v->members_count <= MEMBERS_FEW && i < v->members_count; i++)
+    bool to_all = dials_all(l, v);
+    before = to_all && !dials_all(l, before) ? NULL : before;
+    for (uint32_t i = 0; to_all && i < v->members_count; i++)
         if (i != v->self && v->members[i].up && !was_up(before, &v->members[i]))
             peer_at(l, v->members[i].internode);
     list_for_each(it, &l->peers)
