@@ -214,13 +214,20 @@ void link_dial(struct link *l, struct now now)
     l->due.us = now.mono.us + l->o.handshake_us;
 }
 
+void link_begin_tls(struct link *l, struct now now)
+{
+    enum { TLS_TIMES = 15 };
+    l->due.us = now.mono.us + TLS_TIMES * l->o.handshake_us;
+}
+
 void link_connected(struct link *l, struct now now)
 {
     ensure(l->state == LINK_DIAL);
     const struct link_identity *self = l->o.self;
     l->state = LINK_HELLO;
     l->why[0] = 0;
-    l->due.us = now.mono.us + l->o.handshake_us;
+    if (l->due.us < now.mono.us + l->o.handshake_us)
+        l->due.us = now.mono.us + l->o.handshake_us;
     l->compress = l->compress_wanted;
     put_head(l, (l->compress ? HELLO_LZ4 : 0) | (l->misses_member ? HELLO_MISSES_MEMBER : 0));
     buf_be16(&l->hello, l->o.lane);

@@ -128,6 +128,10 @@ void link_expect(struct link *l, struct uuid host_id);
 
 /* Moves an IDLE link to DIAL, as there is something to send. */
 void link_dial(struct link *l, struct now now);
+/* Gives the handshake more time, because the socket is connected and TLS begins. TLS takes
+ * milliseconds of CPU, so a node that many peers connect to at once is slow. If they gave up and
+ * tried again, it would never catch up. */
+void link_begin_tls(struct link *l, struct now now);
 /* Is called when the driver has dialled, and the connection is made. */
 void link_connected(struct link *l, struct now now);
 /* Is called when the connection broke or could not be made. Drops what was queued. */

@@ -311,6 +311,7 @@ static void reached(struct connection *c)
         return;
     }
     struct buf head = {0};
+    link_begin_tls(c->link, now_of(n));
     link_put_tls_head(c->link, &head);
     c->stream = stream_with_node(internode_keys_context(n->o.keys), c->fd, link_peer(c->link), true,
                                  buf_bytes(&head));
@@ -396,6 +397,7 @@ void internode_adopt(struct internode *n, int fd)
     if (link_hello_lane(said, &lane))
         link_expect_lane(link, lane);
     if (is_tls) {
+        link_begin_tls(link, now_of(n));
         (void)!recv(fd, head, sizeof head, MSG_DONTWAIT);
         c->stream =
             stream_with_node(internode_keys_context(n->o.keys), fd, peer_of(fd), false, BYTES_NULL);

@@ -632,6 +632,30 @@ static void test_broken_in_the_middle(void **state)
     pair_free(&p);
 }
 
+/* Peers that gave up on a busy node would add more handshakes to its load. */
+static void test_tls_has_more_time(void **state)
+{
+    (void)state;
+    struct link_identity self = identity("c", 1, 1);
+    struct link_options o = options(&self);
+    struct link *ends[] = {link_new(&o, identity("c", 1, 2).address),
+                           link_accept(&o, start, false)};
+    link_dial(ends[0], start);
+    for (int i = 0; i < 2; i++) {
+        struct now now = start;
+        link_begin_tls(ends[i], now);
+        if (i == 0)
+            link_connected(ends[i], now);
+        now.mono.us += 14 * o.handshake_us;
+        link_tick(ends[i], now);
+        assert_int_equal(link_state(ends[i]), LINK_HELLO);
+        now.mono.us += o.handshake_us;
+        link_tick(ends[i], now);
+        assert_int_equal(link_state(ends[i]), LINK_CLOSED);
+        link_free(ends[i]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -643,6 +667,7 @@ int main(void)
         cmocka_unit_test(test_malformed_frames),  cmocka_unit_test(test_expired_in_the_queue),
         cmocka_unit_test(test_too_long),          cmocka_unit_test(test_slow_reader),
         cmocka_unit_test(test_backoff),           cmocka_unit_test(test_broken_in_the_middle),
+        cmocka_unit_test(test_tls_has_more_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
