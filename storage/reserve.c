@@ -128,18 +128,30 @@ void reserve_lend(struct reserve *r, enum reserve_purpose purpose)
         reserve_lend_bytes(r, purpose, r->bytes_max ? full_bytes(r) / 2 : r->portion_bytes);
 }
 
-void reserve_lend_bytes(struct reserve *r, enum reserve_purpose purpose, uint64_t bytes)
+/* Returns what the disk lacks to have so many bytes free, or 0 if that is unknown. */
+static uint64_t disk_lacks(const struct reserve *r, uint64_t bytes)
 {
     uint64_t free_bytes;
+    if (r->disk->ops->free_bytes(r->disk, r->directory, &free_bytes) != OK)
+        return 0;
+    return bytes - least(bytes, free_bytes);
+}
+
+void reserve_lend_bytes(struct reserve *r, enum reserve_purpose purpose, uint64_t bytes)
+{
     if (r == NULL)
         return;
     __atomic_add_fetch(&r->borrowers, 1, __ATOMIC_SEQ_CST);
+    /* All job threads come here, and must not spin for each other while the disk has room. A
+     * reserve_fill() that sets `busy` after this load sees the borrower, and takes nothing. */
+    if (!__atomic_load_n(&r->busy, __ATOMIC_SEQ_CST) && disk_lacks(r, bytes) == 0)
+        return;
     while (!try_hold(r)) /* for two system calls of another thread */
         ;
     uint64_t has = has_bytes(r), stays = full_bytes(r) / 4 * (4 - quarters[purpose]);
-    if (has > stays && r->disk->ops->free_bytes(r->disk, r->directory, &free_bytes) == OK &&
-        free_bytes < bytes)
-        cut(r, (has - least(has - stays, bytes - free_bytes)) / BLOCK_BYTES * BLOCK_BYTES);
+    uint64_t loan = has > stays ? least(has - stays, disk_lacks(r, bytes)) : 0;
+    if (loan)
+        cut(r, (has - loan) / BLOCK_BYTES * BLOCK_BYTES);
     let_go(r);
 }
 

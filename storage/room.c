@@ -166,6 +166,11 @@ uint64_t room_spare_bytes(struct room *r)
     return beyond(look_at_disk(r), load(&r->claimed) + reserve_lacking(r));
 }
 
+bool room_is_tight(const struct room *r, uint32_t transactions)
+{
+    return load(&r->disk_bytes) < transactions * r->options.step_bytes;
+}
+
 bool room_begin_refusing(struct room *r, struct mono_us now)
 {
     if (__atomic_fetch_add(&r->refusing, 1, __ATOMIC_RELAXED))

@@ -71,6 +71,8 @@ struct room_verdict {
 struct room_verdict room_judge(struct room *r, uint32_t shard, const struct room_use *use);
 /* Looks at the disk, and returns what no memtable needs of it. */
 uint64_t room_spare_bytes(struct room *r);
+/* True if, at the last look, the disk had no room for so many transactions at the same time. */
+bool room_is_tight(const struct room *r, uint32_t transactions);
 
 /* Notes that a shard begins to refuse writes. True if it is the first. */
 bool room_begin_refusing(struct room *r, struct mono_us now);

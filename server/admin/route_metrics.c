@@ -187,8 +187,8 @@ static void put_threads(struct prometheus *p, const struct snapshot *s)
             if (rows[k].of_lane && i > s->loops_count)
                 break;
             memcpy(&value, (const char *)&s->threads[i] + rows[k].offset, sizeof value);
-            prometheus_put(p, (double)value, "thread", snapshot_thread(s->loops_count, i, text),
-                           NULL);
+            prometheus_put(p, (double)value, "thread",
+                           snapshot_thread(s->loops_count, s->jobs, i, text), NULL);
         }
     }
     prometheus_family(p, METRIC_helenus_dropped_messages_total);
@@ -403,7 +403,8 @@ static void put_troubles(struct prometheus *p, const struct control *c)
         uint32_t loops =
             control_pulses(c)->loops_count; /* control, which follows them, gets no pulse */
         prometheus_put(p, (double)pulses_wait_us(control_pulses(c), i) / 1e6, "thread",
-                       snapshot_thread(loops, i + (i >= loops), text), NULL);
+                       snapshot_thread(loops, control_pulses(c)->jobs, i + (i >= loops), text),
+                       NULL);
     }
 }
 

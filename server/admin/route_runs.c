@@ -33,7 +33,7 @@ static void compactionstats_counted(struct admin_request *r)
         const char *name;
         uint64_t value;
     } numbers[] = {
-        {"concurrent", a->node->merge_threads},
+        {"concurrent", a->node->job_threads.merge},
         {"pending", x->flushes_active + x->purges_active + runs->pending},
         {"completed", x->store.flushes + runs->compactions + runs->sweeps},
         {"aborted", runs->aborted},

@@ -145,7 +145,8 @@ void snapshot_take(struct admin_request *r, unsigned what, admin_route *then)
 {
     const struct admin_options *o = &r->admin->options;
     struct taking *t = arena_new(&r->arena, struct taking);
-    uint32_t threads = o->lanes + 2u + r->admin->node->merge_threads;
+    t->snapshot.jobs = r->admin->node->job_threads;
+    uint32_t threads = o->lanes + 1u + job_threads_count(t->snapshot.jobs);
     uint16_t *endpoints = arena_array(&r->arena, uint16_t, threads);
     t->what = what;
     t->then = then;
@@ -158,9 +159,8 @@ void snapshot_take(struct admin_request *r, unsigned what, admin_route *then)
     for (uint16_t i = 0; i < o->lanes; i++)
         endpoints[i] = (uint16_t)(ENDPOINT_LANE + i);
     endpoints[o->lanes] = ENDPOINT_LOG;
-    endpoints[o->lanes + 1] = ENDPOINT_JOBS;
-    for (uint32_t i = o->lanes + 2u; i < threads; i++)
-        endpoints[i] = (uint16_t)(ENDPOINT_MERGES + i - o->lanes - 2);
+    for (uint32_t i = o->lanes + 1u; i < threads; i++)
+        endpoints[i] = (uint16_t)(ENDPOINT_JOBS + i - o->lanes - 1);
     admin_ask(r, endpoints, t->snapshot.threads_count, ADMIN_METRICS, NULL, take_counters);
 }
 
@@ -179,14 +179,15 @@ void snapshot_take_if_able(struct admin_request *r, unsigned what, admin_route *
     then(r);
 }
 
-const char *snapshot_thread(uint32_t loops_count, uint32_t i, char text[16])
+const char *snapshot_thread(uint32_t loops_count, struct job_threads jobs, uint32_t i,
+                            char text[THREAD_NAME_BYTES])
 {
-    enum { OTHERS = 3 };
-    static const char *const others[OTHERS] = {"control", "log", "jobs"};
+    enum { OTHERS = 2 };
+    static const char *const others[OTHERS] = {"control", "log"};
     if (i >= loops_count + OTHERS)
-        return merge_thread_name(i - loops_count - OTHERS);
+        return job_thread_name(jobs, i - loops_count - OTHERS, text);
     if (i >= loops_count)
         return others[i - loops_count];
-    snprintf(text, 16, "loop%u", i);
+    snprintf(text, THREAD_NAME_BYTES, "loop%u", i);
     return text;
 }

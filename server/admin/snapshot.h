@@ -23,8 +23,9 @@ struct snapshot_table {
 
 struct snapshot {
     struct shard_metrics shards;
-    struct thread_metrics *threads; /* loops, control, log, jobs, merges */
+    struct thread_metrics *threads; /* loops, control, log, job threads */
     uint32_t threads_count, loops_count;
+    struct job_threads jobs;
     struct snapshot_table *tables; /* of users, by keyspace and name; NULL: not asked for */
     uint32_t tables_count;
     json_t *ages; /* of ADMIN_REPAIR_AGES; NULL: not asked for */
@@ -49,6 +50,7 @@ void snapshot_take(struct admin_request *r, unsigned what, admin_route *then);
  * threads_count is 0. */
 void snapshot_take_if_able(struct admin_request *r, unsigned what, admin_route *then);
 /* Returns the name of a thread: "loop0", "control", "log", "jobs". It may lie in text. */
-const char *snapshot_thread(uint32_t loops_count, uint32_t i, char text[16]);
+const char *snapshot_thread(uint32_t loops_count, struct job_threads jobs, uint32_t i,
+                            char text[THREAD_NAME_BYTES]);
 
 #endif

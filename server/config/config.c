@@ -589,19 +589,6 @@ static void set_fields(const struct config_values *v, struct config *c)
     ensure(value == v->of + OPTIONS_COUNT);
 }
 
-/* Earlier releases ignored the option, so no value keeps a node from starting. */
-static void set_merge_threads(struct config_values *v, struct config *c)
-{
-    static const char *const texts[ENDPOINTS_MERGES_MAX] = {"1", "2", "3", "4"};
-    const char *name = "concurrent_compactors";
-    int64_t given = config_text(v, name) ? config_number(v, name) : 0;
-    /* A sweep waits for the disk about half of the time, so even two cores gain from a second. */
-    int64_t usual = c->loops >= 8 ? c->loops / 4 : c->loops >= 2 ? 2 : 1;
-    int64_t wanted = given > 0 ? given : usual;
-    c->merge_threads = (uint32_t)(wanted < ENDPOINTS_MERGES_MAX ? wanted : ENDPOINTS_MERGES_MAX);
-    config_show(v, name, texts[c->merge_threads - 1]);
-}
-
 static err_t set_config(struct config_values *v, struct config *c)
 {
     TRY(refuse_promises(v));
@@ -612,7 +599,6 @@ static err_t set_config(struct config_values *v, struct config *c)
     log_set_format(c->log_format); /* what follows may warn */
     if (c->loops == 0)
         c->loops = machine.cores;
-    set_merge_threads(v, c);
     TRY(config_set_s3(v, c));
     TRY(set_names(v, c));
     TRY(config_set_access(v, c));

@@ -57,10 +57,9 @@ struct config {
     int64_t compaction_bytes_per_s;
     size_t request_memory_bytes;
 
-    /* The number of event loops. */
+    /* The numbers of threads that are asked for: see config_loops() and config_job_threads(). */
     uint32_t loops;
-    /* The number of threads for compactions and sweeps. */
-    uint32_t merge_threads;
+    int64_t flush_writers, compactors;
     bool allow_open_access, allow_stale_start, recover_lost_files;
     enum rolled_back_start rolled_back_start;
     /* Of the whole node; each shard has a part. */
@@ -93,7 +92,7 @@ struct config {
     int64_t backup_log_interval_us;
     enum log_level log_level;
     enum log_format log_format;
-    /* Every option with its value in force, for system_views.settings. */
+    /* Every option in the order of options.def, and then their other names. */
     const struct setting *settings;
     size_t settings_count;
 };
@@ -105,5 +104,13 @@ struct config {
  * options that are accepted without effect. */
 err_t config_load(int argc, char **argv, struct arena *a, struct config *out, bool *exit_now,
                   struct fail *fail) MUST_USE;
+
+/* These return the threads of a node whose data directory has so many shards. */
+uint32_t config_loops(const struct config *c, uint32_t shards);
+struct job_threads config_job_threads(const struct config *c, uint32_t shards);
+/* Returns the rows of system_views.settings, in a: a copy of c->settings, with the shards of the data
+ * directory and the threads that follow from them. */
+const struct setting *config_settings_in_force(const struct config *c, const struct topology *t,
+                                               struct arena *a);
 
 #endif

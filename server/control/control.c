@@ -197,7 +197,7 @@ err_t control_init(struct control *c, const struct control_options *o, struct sc
     start_gossip(c, now);
     c->messages = xcalloc((size_t)o->node->topology.shards + o->lanes, sizeof *c->messages);
     if (o->sends_pulses)
-        pulses_init(&c->pulses, o->lanes - 1u, o->node->merge_threads, now.mono);
+        pulses_init(&c->pulses, o->lanes - 1u, o->node->job_threads, now.mono);
     TRY(enter_cluster(c, schema != NULL, fail));
     handle_machines(c);
     if (o->check_access)

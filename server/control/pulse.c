@@ -16,10 +16,12 @@ enum {
     NAME_MAX_BYTES = 32,
 };
 
-void pulses_init(struct pulses *p, uint32_t loops_count, uint32_t merge_threads, struct mono_us now)
+void pulses_init(struct pulses *p, uint32_t loops_count, struct job_threads jobs,
+                 struct mono_us now)
 {
     *p = (struct pulses){.loops_count = loops_count,
-                         .count = loops_count + 2 + merge_threads,
+                         .count = loops_count + 1 + job_threads_count(jobs),
+                         .jobs = jobs,
                          .due = {now.us + PULSE_BEAT_US}};
     p->threads = xcalloc(p->count, sizeof *p->threads);
 }
@@ -29,28 +31,28 @@ void pulses_free(struct pulses *p)
     free(p->threads);
 }
 
-/* The loops are followed by the commit log, the jobs and the merge threads. */
+/* The loops are followed by the commit log and the job threads. */
 static uint16_t endpoint_of(const struct pulses *p, const struct pulse *x)
 {
     uint32_t at = (uint32_t)(x - p->threads), service = at - p->loops_count;
     return (uint16_t)(at < p->loops_count ? ENDPOINT_LANE + at
-                      : service < 2       ? ENDPOINT_LOG + service
-                                          : ENDPOINT_MERGES + service - 2);
+                      : service == 0      ? ENDPOINT_LOG
+                                          : ENDPOINT_JOBS + service - 1);
 }
 
 static bool is_jobs(const struct pulses *p, const struct pulse *x)
 {
-    return endpoint_of(p, x) >= ENDPOINT_JOBS;
+    return x > p->threads + p->loops_count;
 }
 
 /* As top -H shows it. */
 static const char *name_of(const struct pulses *p, const struct pulse *x, char *text)
 {
     uint16_t endpoint = endpoint_of(p, x);
-    if (endpoint >= ENDPOINT_MERGES)
-        return merge_thread_name(endpoint - ENDPOINT_MERGES);
-    if (endpoint >= ENDPOINT_LOG)
-        return endpoint == ENDPOINT_LOG ? "commitlog" : "jobs";
+    if (is_jobs(p, x))
+        return job_thread_name(p->jobs, endpoint - ENDPOINT_JOBS, text);
+    if (endpoint == ENDPOINT_LOG)
+        return "commitlog";
     snprintf(text, NAME_MAX_BYTES, "loop-%u", (unsigned)(x - p->threads));
     return text;
 }

@@ -28,15 +28,16 @@ struct pulse {
 
 /* A zeroed one watches nothing. */
 struct pulses {
-    struct pulse *threads; /* the loops, the log, the jobs, the merges */
+    struct pulse *threads; /* the loops, the log, the job threads */
     uint32_t count, loops_count;
+    struct job_threads jobs;
     struct mono_us due;
     /* The node is slow until then, for that reason; and it is no good for clients until then. */
     struct mono_us slow_until, repels_until;
     char slow_cause[TROUBLE_CAUSE_MAX];
 };
 
-void pulses_init(struct pulses *p, uint32_t loops_count, uint32_t merge_threads,
+void pulses_init(struct pulses *p, uint32_t loops_count, struct job_threads jobs,
                  struct mono_us now);
 /* No thread may touch a pulse afterwards. */
 void pulses_free(struct pulses *p);

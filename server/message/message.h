@@ -27,25 +27,16 @@ enum verb {
 enum {
     ENDPOINT_CONTROL = 0xFFF0,
     ENDPOINT_LOG = 0xFFF1,
-    ENDPOINT_JOBS = 0xFFF2,
     /* The shard that owns the request's token, whichever it is. Only other nodes are asked so. */
     ENDPOINT_TOKEN = 0xFFF3,
-    /* Those that compact and sweep runs follow from here on. */
-    ENDPOINT_MERGES = 0xFFF4,
-    ENDPOINTS_MERGES_MAX = 4,
+    /* The job threads follow from here on: see job_threads.h. */
+    ENDPOINT_JOBS = 0xFE00,
     /* Those that hash passwords follow from here on. */
     ENDPOINT_PASSWORDS = 0xFFF8,
     ENDPOINTS_PASSWORDS_MAX = 8,
     /* Lanes follow from here on: those of the loops, then control's. */
     ENDPOINT_LANE = 0xF000
 };
-/* Returns the name of the thread of ENDPOINT_MERGES + index, as top -H and the metrics show it. */
-static inline const char *merge_thread_name(uint32_t index)
-{
-    static const char *const names[ENDPOINTS_MERGES_MAX] = {"merges", "merges2", "merges3",
-                                                            "merges4"};
-    return names[index];
-}
 /* message.node of a message that itself says where it goes (message_bytes.to_address). */
 enum { NODE_BY_ADDRESS = 0xFFFF };
 

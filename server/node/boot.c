@@ -194,9 +194,9 @@ void boot_shards(struct machines *m, struct store **stores, struct view *view,
         flushed[i] = store_flushed_seq(stores[i]);
     }
     log_writer_init(&m->log_writer, n, m->log, flushed);
-    jobs_init(&m->jobs);
-    for (uint32_t i = 0; i < n->merge_threads; i++)
-        jobs_init(&m->merges[i]);
+    m->jobs = xcalloc(job_threads_count(n->job_threads), sizeof *m->jobs);
+    for (uint32_t i = 0; i < job_threads_count(n->job_threads); i++)
+        jobs_init(&m->jobs[i]);
     m->passwords = xcalloc(m->passwords_count + 1, sizeof *m->passwords);
     for (uint32_t i = 0; i < m->passwords_count; i++)
         passwords_init(&m->passwords[i], m->random(m->ctx), n->access.credentials_validity_us);
@@ -218,9 +218,9 @@ void machines_free(struct machines *m)
         gate_free(&m->gates[i]);
     free(m->gates);
     log_writer_free(&m->log_writer);
-    jobs_free(&m->jobs);
-    for (uint32_t i = 0; i < m->node->merge_threads; i++)
-        jobs_free(&m->merges[i]);
+    for (uint32_t i = 0; i < job_threads_count(m->node->job_threads); i++)
+        jobs_free(&m->jobs[i]);
+    free(m->jobs);
     for (uint32_t i = 0; m->passwords && i < m->passwords_count; i++)
         passwords_free(&m->passwords[i]);
     free(m->passwords);

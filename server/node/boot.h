@@ -47,7 +47,7 @@ struct machines {
     struct shard *shards;
     struct gate *gates; /* one for each loop */
     struct log_writer log_writer;
-    struct jobs jobs, merges[ENDPOINTS_MERGES_MAX];
+    struct jobs *jobs; /* one for each job thread */
     struct job_pace job_pace;
     struct passwords *passwords;
     struct hints_pace hints_pace;

@@ -1,8 +1,8 @@
 /* A job thread. It runs the jobs that shards send it (server/shard/file_job.h), one step at a time.
- * The node has one at ENDPOINT_JOBS, and its merge threads from ENDPOINT_MERGES on.
+ * server/message/job_threads.h says which ones a node has.
  *
- * The first one also syncs the commit log where nobody waits for that (SYNC_PERIODIC), so that the
- * log's thread can go on writing.
+ * One of them also syncs the commit log and prepares its segments, so that the log's thread can go
+ * on writing.
  *
  * Jobs with priority get every second step, and the others take turns in between. A job whose step
  * fails ends, also on a full disk: its shard begins another one, with the schema of then.

@@ -163,7 +163,8 @@ static void send_to_jobs(struct log_writer *w, struct commitlog_sync *sync,
                          struct commitlog_next *next)
 {
     struct message_sync *m = xcalloc(1, sizeof *m);
-    m->head = (struct message){.from = ENDPOINT_LOG, .to = ENDPOINT_JOBS, .verb = VERB_LOG_SYNC};
+    uint16_t to = (uint16_t)(ENDPOINT_JOBS + job_thread_of_log(w->node->job_threads));
+    m->head = (struct message){.from = ENDPOINT_LOG, .to = to, .verb = VERB_LOG_SYNC};
     m->sync = sync;
     m->next = next;
     message_push(&w->out, &m->head);

@@ -16,8 +16,8 @@ void turn_init(struct turn *t, struct machines *m, uint32_t thread, struct now n
 {
     uint32_t loops = m->loops_count, shards = m->node->topology.shards;
     enum turn_kind kind = thread < loops                     ? TURN_LOOP
-                          : thread < turn_first_merges(m)    ? TURN_CONTROL + thread - loops
-                          : thread < turn_first_passwords(m) ? TURN_MERGES
+                          : thread < turn_first_jobs(m)      ? TURN_CONTROL + thread - loops
+                          : thread < turn_first_passwords(m) ? TURN_JOBS
                                                              : TURN_PASSWORDS;
     *t = (struct turn){.machines = m,
                        .kind = kind,
@@ -191,7 +191,7 @@ static void deliver_to_control(struct turn *t, struct message *m)
 static void deliver_to_service(struct turn *t, struct message *m)
 {
     struct message_queue out = {0};
-    if (m->to < ENDPOINT_CONTROL) {
+    if (m->to < ENDPOINT_JOBS) {
         deliver_to_lane(t, m);
     } else if (m->to == ENDPOINT_CONTROL) {
         deliver_to_control(t, m);
@@ -411,8 +411,7 @@ bool turn_work(struct turn *t)
     case TURN_LOOP: work_loop(t); return true;
     case TURN_CONTROL: return work_control(t);
     case TURN_LOG: return work_log(t);
-    case TURN_JOBS:
-    case TURN_MERGES: return work_jobs(t);
+    case TURN_JOBS: return work_jobs(t);
     case TURN_PASSWORDS: work_passwords(t); return true;
     }
     return false;

@@ -1,6 +1,6 @@
 /* The turns of a node's threads. Each thread drives some of the node's machines (boot.h): a loop
- * has every so-manieth shard, control, the commit log, the jobs and the merges of runs have a
- * thread each. Loops and control have a lane to other nodes besides. Threads are numbered in this
+ * has every so-manieth shard, control and the commit log have a thread each, and the jobs have
+ * several. Loops and control have a lane to other nodes besides. Threads are numbered in this
  * order.
  *
  * The driver (server/run with threads, clocks and sockets; the simulator with events) does this
@@ -23,10 +23,10 @@
 #include "server/internode/lane.h"
 #include "server/node/boot.h"
 
-enum turn_kind { TURN_LOOP, TURN_CONTROL, TURN_LOG, TURN_JOBS, TURN_MERGES, TURN_PASSWORDS };
-/* The loops are followed by one thread for each kind up to JOBS, then by the merge threads, and
+enum turn_kind { TURN_LOOP, TURN_CONTROL, TURN_LOG, TURN_JOBS, TURN_PASSWORDS };
+/* The loops are followed by the two threads of control and the log, then by the job threads, and
  * then by machines.passwords_count more. */
-enum { TURN_SERVICES = 3 };
+enum { TURN_SERVICES = 2 };
 
 /* What a thread counts that drives a lane, the log or the jobs. The answer to ADMIN_METRICS is
  * one of these. */
@@ -78,14 +78,14 @@ struct turn {
     uint64_t received, received_most;
 };
 
-static inline uint32_t turn_first_merges(const struct machines *m)
+static inline uint32_t turn_first_jobs(const struct machines *m)
 {
     return m->loops_count + TURN_SERVICES;
 }
 
 static inline uint32_t turn_first_passwords(const struct machines *m)
 {
-    return turn_first_merges(m) + m->node->merge_threads;
+    return turn_first_jobs(m) + job_threads_count(m->node->job_threads);
 }
 
 static inline uint32_t turn_threads_count(const struct machines *m)
@@ -98,22 +98,25 @@ static inline uint32_t turn_thread_of(const struct machines *m, uint16_t endpoin
 {
     if (endpoint < ENDPOINT_LANE)
         return endpoint % m->loops_count;
-    if (endpoint < ENDPOINT_CONTROL)
+    if (endpoint < ENDPOINT_JOBS)
         return endpoint - ENDPOINT_LANE;
+    if (endpoint < ENDPOINT_CONTROL)
+        return turn_first_jobs(m) + endpoint - ENDPOINT_JOBS;
     if (endpoint >= ENDPOINT_PASSWORDS)
         return turn_first_passwords(m) + endpoint - ENDPOINT_PASSWORDS;
-    if (endpoint >= ENDPOINT_MERGES)
-        return turn_first_merges(m) + endpoint - ENDPOINT_MERGES;
     return m->loops_count + endpoint - ENDPOINT_CONTROL;
+}
+
+/* Returns the number of a job thread among the job threads. */
+static inline uint32_t turn_job_thread(const struct turn *t)
+{
+    return t->thread - turn_first_jobs(t->machines);
 }
 
 /* Returns the jobs that the thread drives, or NULL. */
 static inline struct jobs *turn_jobs(const struct turn *t)
 {
-    return t->kind == TURN_JOBS ? &t->machines->jobs
-           : t->kind == TURN_MERGES
-               ? &t->machines->merges[t->thread - turn_first_merges(t->machines)]
-               : NULL;
+    return t->kind == TURN_JOBS ? &t->machines->jobs[turn_job_thread(t)] : NULL;
 }
 
 /* Makes the turn of that thread of a node that has booted. All shards of a loop are awake in its

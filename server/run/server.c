@@ -130,7 +130,8 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
         s->config->runs_from_bytes < 0 ? runs_from : (size_t)s->config->runs_from_bytes);
     s->run_policy.cached_bytes_max = cache_bytes / count;
     s->run_policy.maps_max = machine_maps_max();
-    s->run_policy.sweeps_max = s->config->merge_threads;
+    struct job_threads jobs = config_job_threads(s->config, count);
+    s->run_policy.sweeps_max = jobs.merge;
     s->memtables = memtable_pool_new(s->config->memtable_bytes, count);
     for (uint32_t i = 0; i < count; i++) {
         struct store_options o = {
@@ -275,11 +276,6 @@ static err_t keep_features(void *ctx, uint32_t features)
     return err;
 }
 
-static uint32_t loops_wanted(const struct server *s, uint32_t shards)
-{
-    return s->config->loops < shards ? s->config->loops : shards;
-}
-
 static void *apply(void *share)
 {
     replay_apply(share);
@@ -406,7 +402,7 @@ static void fill_node(struct server *s, const struct directory *d)
         .inter_dc_bytes_per_s = c->inter_dc_bytes_per_s,
         .hints_bytes_per_s = c->hints_bytes_per_s,
         .compaction_bytes_per_s = c->compaction_bytes_per_s,
-        .merge_threads = c->merge_threads,
+        .job_threads = config_job_threads(c, d->shards),
         .cluster_name = bytes_str(c->cluster_name),
         .data_center = bytes_str(c->data_center),
         .rack = bytes_str(c->rack),
@@ -436,10 +432,10 @@ static void fill_node(struct server *s, const struct directory *d)
                      .snitch = bytes_str(c->snitch)},
         .zones = zone_files_of_machine(),
         .access = c->access,
-        .settings = c->settings,
         .settings_count = c->settings_count,
         .clock = thread_clocks,
     };
+    n->settings = config_settings_in_force(c, &n->topology, &s->arena);
     n->access.datacenter = n->data_center;
     n->access.uses = &s->uses;
     n->access.refuses_default = !address_is_loopback(c->rpc_address);
@@ -671,7 +667,7 @@ static err_t open_all(struct server *s, struct directory *d, struct store **stor
     s->directory = absolute(&s->arena, d->path);
     struct machines *m = &s->machines;
     *m = (struct machines){.node = &s->node,
-                           .loops_count = loops_wanted(s, d->shards),
+                           .loops_count = config_loops(s->config, d->shards),
                            .passwords_count = s->config->access.passwords_count,
                            .random = draw,
                            .keep_features = keep_features,

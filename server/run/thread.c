@@ -351,9 +351,9 @@ static void end_turn_control(struct thread *t)
 static void end_turn_jobs(struct thread *t)
 {
     const struct jobs *j = turn_jobs(&t->turn);
+    bool flushes = turn_job_thread(&t->turn) < t->server->node.job_threads.flush;
     if (j->fail.err != OK)
-        log_error(t->turn.kind == TURN_JOBS ? "flush" : "compaction", "%.*s",
-                  BYTES_FMT(j->fail.message));
+        log_error(flushes ? "flush" : "compaction", "%.*s", BYTES_FMT(j->fail.message));
 }
 
 _Noreturn static void control_failed(struct server *s)
@@ -382,8 +382,7 @@ _Noreturn static void failed(struct thread *t)
                     "the commit log failed: the node is stopping because it can no longer make "
                     "writes durable");
     case TURN_PASSWORDS: break;
-    case TURN_JOBS:
-    case TURN_MERGES: end_turn_jobs(t); break;
+    case TURN_JOBS: end_turn_jobs(t); break;
     }
     /* After a failed write or sync LMDB itself answers nothing but errors; nothing acknowledged is
      * lost, the log holds it. */
@@ -452,8 +451,7 @@ static void on_prepare(struct ev_loop *ev, ev_prepare *w, int events)
     case TURN_LOOP: end_turn_loop(t); break;
     case TURN_CONTROL: end_turn_control(t); break;
     case TURN_LOG: break;
-    case TURN_JOBS:
-    case TURN_MERGES: end_turn_jobs(t); break;
+    case TURN_JOBS: end_turn_jobs(t); break;
     case TURN_PASSWORDS: break;
     }
     bool done = turn_end(&t->turn);
@@ -532,14 +530,13 @@ static void name_thread(const struct thread *t)
 {
     static const char *const names[] = {[TURN_CONTROL] = "control",
                                         [TURN_LOG] = "commitlog",
-                                        [TURN_JOBS] = "jobs",
+
                                         [TURN_PASSWORDS] = "passwords"};
-    char name[16];
+    char name[THREAD_NAME_BYTES];
     if (t->turn.kind == TURN_LOOP)
         snprintf(name, sizeof name, "loop-%u", t->turn.thread);
-    else if (t->turn.kind == TURN_MERGES)
-        snprintf(name, sizeof name, "%s",
-                 merge_thread_name(t->turn.thread - turn_first_merges(t->turn.machines)));
+    else if (t->turn.kind == TURN_JOBS)
+        job_thread_name(t->server->node.job_threads, turn_job_thread(&t->turn), name);
     else
         snprintf(name, sizeof name, "%s", names[t->turn.kind]);
     pthread_setname_np(pthread_self(), name);

@@ -21,8 +21,8 @@ static void job_returned(struct sender *sender, struct message *m)
 {
     struct file_scheduler *f = container_of(sender, struct file_scheduler, sender);
     struct file_job *j = container_of(m, struct file_job, head);
-    if (j->thread >= ENDPOINT_MERGES)
-        job_pace_leave_thread(f->node->job_pace, j->thread - ENDPOINT_MERGES);
+    job_pace_leave_thread(f->node->job_pace, j->thread - ENDPOINT_JOBS);
+    f->flush_thread_jobs -= !job_rules[j->calls->class].uses_merge_threads;
     j->thread = 0;
     f->out_count--;
     j->calls->end(j, m->err);
@@ -103,15 +103,31 @@ void file_job_withdraw(struct file_job *j)
     list_remove(&j->item);
 }
 
+static uint32_t choose_thread(const struct file_scheduler *f, uint32_t first, uint32_t count)
+{
+    const struct node *n = f->node;
+    if (n->room && room_is_tight(n->room, job_threads_count(n->job_threads)))
+        return first;
+    return job_pace_choose_thread(n->job_pace, first, count, f->shard);
+}
+
+static uint32_t take_thread(struct file_scheduler *f, const struct file_job *j)
+{
+    struct job_threads all = f->node->job_threads;
+    if (job_rules[j->calls->class].uses_merge_threads)
+        return choose_thread(f, all.flush, all.merge);
+    if (f->flush_thread_jobs++ == 0)
+        f->flush_thread = choose_thread(f, 0, all.flush);
+    return f->flush_thread;
+}
+
 void file_job_send(struct file_job *j, uint32_t share)
 {
     struct file_scheduler *f = j->scheduler;
-    const struct node *n = f->node;
     ensure(!file_job_is_out(j));
-    j->thread =
-        job_rules[j->calls->class].uses_merge_threads
-            ? (uint16_t)(ENDPOINT_MERGES + job_pace_take_thread(n->job_pace, n->merge_threads))
-            : ENDPOINT_JOBS;
+    uint32_t index = take_thread(f, j);
+    job_pace_enter_thread(f->node->job_pace, index);
+    j->thread = (uint16_t)(ENDPOINT_JOBS + index);
     j->share = share;
     j->began = MONO_NEVER;
     j->head = (struct message){.sender = &f->sender,

@@ -9,8 +9,15 @@
  * Jobs get the file in the order in which they asked. A flush goes ahead of them, but not twice in
  * a row. So a flush waits for one turn of another job at most, and no job starves.
  *
- * All functions are for the shard's thread. A job is on one job thread at a time
- * (server/node/jobs.h), and assumes nothing about which thread runs other jobs. */
+ * A job goes to the flush or merge thread (server/node/jobs.h) that has the fewest jobs, with two
+ * exceptions:
+ *
+ * - A shard uses one flush thread at a time. A copy of the file repeats each change of a flush, and
+ *   keeps up only because their steps alternate.
+ * - On a nearly full disk, all shards use the first thread of each kind, because transactions that
+ *   run at the same time would compete for one loan from the reserve (storage/reserve.h).
+ *
+ * All functions are for the shard's thread. */
 #ifndef SERVER_SHARD_FILE_JOB_H
 #define SERVER_SHARD_FILE_JOB_H
 
@@ -76,6 +83,8 @@ struct file_scheduler {
     struct list queue;
     bool last_had_priority; /* of the last job that kept the file */
     uint32_t out_count;
+    /* How many of those jobs are on a flush thread, and its number if there are any. */
+    uint32_t flush_thread_jobs, flush_thread;
 };
 
 void file_scheduler_init(struct file_scheduler *f, uint16_t shard, struct message_queue *out,

@@ -19,18 +19,27 @@ bool job_pace_note_latency(struct job_pace *p, int64_t p99_us, uint64_t requests
     return have_worked;
 }
 
-uint32_t job_pace_take_thread(struct job_pace *p, uint32_t merge_threads)
+uint32_t job_pace_choose_thread(const struct job_pace *p, uint32_t first, uint32_t count,
+                                uint16_t shard)
 {
-    uint32_t *jobs = p->merge_jobs, best = 0;
-    for (uint32_t i = 1; i < merge_threads; i++)
-        if (__atomic_load_n(&jobs[i], __ATOMIC_RELAXED) <
-            __atomic_load_n(&jobs[best], __ATOMIC_RELAXED))
-            best = i;
-    __atomic_fetch_add(&jobs[best], 1, __ATOMIC_RELAXED);
+    uint32_t best = first, fewest = UINT32_MAX;
+    for (uint32_t i = 0; i < count && fewest > 0; i++) {
+        uint32_t index = first + (shard + i) % count;
+        uint32_t jobs = __atomic_load_n(&p->jobs[index], __ATOMIC_RELAXED);
+        if (jobs < fewest) {
+            best = index;
+            fewest = jobs;
+        }
+    }
     return best;
+}
+
+void job_pace_enter_thread(struct job_pace *p, uint32_t index)
+{
+    __atomic_fetch_add(&p->jobs[index], 1, __ATOMIC_RELAXED);
 }
 
 void job_pace_leave_thread(struct job_pace *p, uint32_t index)
 {
-    __atomic_fetch_sub(&p->merge_jobs[index], 1, __ATOMIC_RELAXED);
+    __atomic_fetch_sub(&p->jobs[index], 1, __ATOMIC_RELAXED);
 }

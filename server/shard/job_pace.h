@@ -7,6 +7,7 @@
 #define SERVER_SHARD_JOB_PACE_H
 
 #include "repair/pace.h"
+#include "server/message/job_threads.h"
 #include "server/message/message.h"
 
 /* Shares of time, in thousandths. */
@@ -20,17 +21,20 @@ struct job_pace {
     bool has_worked;
     /* Until then no shard begins a compaction or sweep that nobody waits for. */
     int64_t merges_rest_until_us;
-    /* For each merge thread, how many jobs it has been sent and has not answered. */
-    uint32_t merge_jobs[ENDPOINTS_MERGES_MAX];
+    /* For each flush and merge thread, how many jobs it has been sent and has not answered. */
+    uint32_t jobs[2 * JOB_THREADS_MAX];
 };
 
 void job_pace_init(struct job_pace *p);
 /* Adjusts the share to the clients' latency, as pace_note() takes it. Returns true if jobs have
  * worked since the last call. Only shard 0 calls it. */
 bool job_pace_note_latency(struct job_pace *p, int64_t p99_us, uint64_t requests, bool quiet);
-/* Returns the index of the merge thread with the fewest jobs, and counts one more for it until
- * job_pace_leave_thread(). */
-uint32_t job_pace_take_thread(struct job_pace *p, uint32_t merge_threads);
+/* Returns the thread with the fewest jobs, of the `count` threads from `first` on. Each shard begins
+ * its search at a different one, so that shards which choose at the same moment rarely collide. */
+uint32_t job_pace_choose_thread(const struct job_pace *p, uint32_t first, uint32_t count,
+                                uint16_t shard);
+/* A job counts for its thread between these two calls. */
+void job_pace_enter_thread(struct job_pace *p, uint32_t index);
 void job_pace_leave_thread(struct job_pace *p, uint32_t index);
 
 /* Notes that a job of a shard has worked, and returns its share. requests: store_requests() now.

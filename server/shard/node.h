@@ -29,8 +29,7 @@ struct node {
     int64_t stream_bytes_per_s, inter_dc_bytes_per_s, hints_bytes_per_s;
     /* How fast compactions and sweeps may read runs; 0: there is no limit. */
     int64_t compaction_bytes_per_s;
-    /* How many threads run them: at least one. */
-    uint32_t merge_threads;
+    struct job_threads job_threads;
     /* Is shared by the hints of all shards. boot_shards() sets it. */
     struct hints_pace *hints_pace;
     /* Is shared by the jobs of all shards. boot_shards() sets it. */

@@ -144,7 +144,7 @@ static void rest_after(struct shard *s, const struct run_job *j)
     int64_t began_us = s->runs.job.began.us, took_us = s->host.now.mono.us - began_us;
     uint32_t share = shard_job_share(s);
     int64_t rest_us = run_job_is_urgent(j) ? 0 : job_rest_us(took_us, share);
-    int64_t charge_us = rest_us > 0 ? (took_us + rest_us) / s->node->merge_threads : 0;
+    int64_t charge_us = rest_us > 0 ? (took_us + rest_us) / s->node->job_threads.merge : 0;
     if (s->compaction_bytes_per_s > 0) {
         double limit_us = 1e6 * (double)run_job_read_bytes(j) / (double)s->compaction_bytes_per_s;
         int64_t owed_us = limit_us < REST_US_MAX ? (int64_t)limit_us : REST_US_MAX;

@@ -90,8 +90,7 @@ void check_deadlines(const struct sim_thread *t)
             check_control(t);
         break;
     case TURN_LOG: check_log_writer(t); break;
-    case TURN_JOBS:
-    case TURN_MERGES: check_jobs(t); break;
+    case TURN_JOBS: check_jobs(t); break;
     case TURN_PASSWORDS: check_passwords(t); break;
     }
 }

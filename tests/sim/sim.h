@@ -26,8 +26,10 @@ enum {
     SIM_DCS_MAX = 5,
     SIM_SHARDS_MAX = 16,
     SIM_LOOPS_MAX = 4,
+    SIM_FLUSHES_MAX = 3,
     SIM_MERGES_MAX = 3,
-    SIM_THREADS_MAX = SIM_LOOPS_MAX + TURN_SERVICES + SIM_MERGES_MAX + 1, /* one for passwords */
+    /* The last two are for the log's syncs and for passwords. */
+    SIM_THREADS_MAX = SIM_LOOPS_MAX + TURN_SERVICES + SIM_FLUSHES_MAX + SIM_MERGES_MAX + 2,
     SIM_CLIENTS_MAX = 8,
     SIM_NODETOOLS = 4,
     SIM_ROWS_PARTITIONS = 6, /* of ks.rows, whose keys count from 0 */

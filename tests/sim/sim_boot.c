@@ -57,6 +57,16 @@ static const struct auto_repair_settings *often(const struct sim_options *o, str
     return x;
 }
 
+/* Consecutive numbers go through all combinations. */
+static struct job_threads job_threads_of(const struct sim *s, uint64_t number)
+{
+    return (struct job_threads){
+        .flush = (uint8_t)(1 + number / SIM_MERGES_MAX % SIM_FLUSHES_MAX),
+        .merge = (uint8_t)(sim_has(s, MIX(RUNS)) ? 1 + number % SIM_MERGES_MAX : 1),
+        .log = number % 2,
+    };
+}
+
 void sim_node_init(struct sim *s, uint32_t index)
 {
     struct sim_node *n = &s->nodes[index];
@@ -114,8 +124,7 @@ void sim_node_init(struct sim *s, uint32_t index)
         .native_port = 9042,
         .purge_period_us = 20000000,
         .repair_session_bytes = sim_has(s, MIX(RUNS)) ? (size_t)4096 << s->seed % 4 : 0,
-        .merge_threads =
-            sim_has(s, MIX(RUNS)) ? 1 + (uint32_t)(s->seed + index) % SIM_MERGES_MAX : 1,
+        .job_threads = job_threads_of(s, s->seed + index),
         .auto_repair = often(o, &n->arena),
         .sync_mode = o->sync_mode,
         .sync_period_us = 100000,
@@ -138,8 +147,8 @@ void sim_node_init(struct sim *s, uint32_t index)
                                                  .passwords_count = 1,
                                                  .credentials_validity_us = 2000000};
     n->node.access.masks = !plant_is(PLANT_MASKS_IGNORED);
-    n->threads_count = o->node_loops[index] + TURN_SERVICES + n->node.merge_threads +
-                       n->node.access.passwords_count;
+    n->threads_count = o->node_loops[index] + TURN_SERVICES +
+                       job_threads_count(n->node.job_threads) + n->node.access.passwords_count;
     for (uint32_t i = 0; i < n->threads_count; i++)
         n->threads[i].node = n;
 }
@@ -173,7 +182,7 @@ static void open_stores(struct sim_node *n, struct store **stores, struct fail *
     uint32_t count = n->node.topology.shards;
     n->memtables = memtable_pool_new(2 * count * n->sim->options.memtable_bytes_max, count);
     n->run_policy = n->sim->options.runs;
-    n->run_policy.sweeps_max = n->node.merge_threads;
+    n->run_policy.sweeps_max = n->node.job_threads.merge;
     for (uint32_t i = 0; i < count; i++) {
         char directory[128];
         snprintf(directory, sizeof directory, "%s/%u", n->directory, i);
@@ -514,8 +523,7 @@ static void ghost_step(struct sim_node *n)
         struct sim_thread *t = &n->threads[i];
         switch (t->turn.kind) {
         case TURN_LOG: ghost_log(n, t); break;
-        case TURN_JOBS:
-        case TURN_MERGES: ghost_jobs(t); break;
+        case TURN_JOBS: ghost_jobs(t); break;
         default: sim_thread_turn(t);
         }
     }

@@ -178,7 +178,9 @@ static void look_at_well(struct sim *s, void *ctx, uint64_t faults)
 /* A loop, the log or the jobs wait for a disk, while control gossips on. */
 static void stop_thread(struct sim *s, struct sim_node *n, int64_t us)
 {
-    uint32_t loops = n->machines.loops_count, i = (uint32_t)prng_below(&s->faults, loops + 3);
+    uint32_t loops = n->machines.loops_count;
+    uint32_t i =
+        (uint32_t)prng_below(&s->faults, loops + 1 + job_threads_count(n->node.job_threads));
     struct sim_thread *t = &n->threads[i < loops ? i : i + 1];
     int64_t known_us = turn_jobs(&t->turn) ? 12000000 : 4000000;
     t->stuck_until = s->now_us + us;

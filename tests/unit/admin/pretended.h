@@ -196,7 +196,7 @@ UNUSED static void pretended_begin(struct pretended *p)
     *p = (struct pretended){.now = {{5000000}, {1700000000000000}}};
     arena_init(&p->arena, 0);
     p->node = (struct node){
-        .merge_threads = 1,
+        .job_threads = {.flush = 1, .merge = 1},
         .topology = {.shards = PRETENDED_SHARDS,
                      .ignore_msb = 8,
                      .local_dc = bytes_str("datacenter1")},

@@ -289,20 +289,28 @@ static void test_directory_is_enough(void **state)
     wants_failure(load(""), "--directory DIR is required: where the data is kept");
 }
 
-static void test_merge_threads_follow_the_loops(void **state)
+static void test_job_threads_follow_the_loops(void **state)
 {
     (void)state;
     static const struct {
         const char *words;
-        uint32_t threads;
-    } cases[] = {{"--directory d --loops 1", 1},
-                 {"--directory d --loops 2", 2},
-                 {"--directory d --loops 12", 3},
-                 {"--directory d --loops 32 --shards 32", 4},
-                 {"--directory d --loops 12 --concurrent-compactors 1", 1}};
+        uint32_t shards;
+        struct job_threads threads;
+    } cases[] = {
+        {"--directory d --loops 1", 16, {1, 1, 0}},
+        {"--directory d --loops 2", 16, {1, 2, 0}},
+        {"--directory d --loops 3", 16, {2, 2, 1}},
+        {"--directory d --loops 64", 64, {32, 32, 1}},
+        {"--directory d --loops 64", 2, {1, 2, 0}},
+        {"--directory d --loops 12 --concurrent-compactors 1", 16, {6, 1, 1}},
+        {"--directory d --loops 12 --concurrent-compactors=-1", 16, {6, 6, 1}},
+        {"--directory d --loops 2 --memtable-flush-writers 8", 16, {4, 2, 0}},
+        {"--directory d --loops 256 --memtable-flush-writers 999", 256, {128, 128, 1}},
+    };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         assert_int_equal(load(cases[i].words), OK);
-        assert_int_equal(config.merge_threads, cases[i].threads);
+        struct job_threads threads = config_job_threads(&config, cases[i].shards);
+        assert_memory_equal(&threads, &cases[i].threads, sizeof threads);
     }
 }
 
@@ -745,7 +753,7 @@ int main(void)
         T(test_options_of_older_cassandras_are_taken),
         T(test_aliases_of_yaml_cannot_grow_without_bound),
         T(test_directory_is_enough),
-        T(test_merge_threads_follow_the_loops),
+        T(test_job_threads_follow_the_loops),
         T(test_command_line),
         T(test_wrong_command_lines),
         T(test_command_line_wins_over_the_file),

@@ -274,7 +274,7 @@ static void start(struct cluster *c, size_t i)
     struct member_node *n = &c->nodes[i];
     struct bytes dc = bytes_str(c->far_us && i % 2 ? "dc2" : "dc1");
     n->node = (struct node){
-        .merge_threads = 1,
+        .job_threads = {.flush = 1, .merge = 1},
         .topology = {.shards = SHARDS, .ignore_msb = 8, .local_dc = dc},
         .limits = {.truncate_timeout_us = 5000000},
         .cluster_name = bytes_str("test"),
@@ -1458,7 +1458,7 @@ static void test_own_troubles_are_known_without_gossip(void **state)
     struct control *x = c->nodes[0].control;
     gossip_enable(x->gossip, c->now, false);
     step(c, 20000000);
-    pulses_init(&x->pulses, 1, 1, c->now.mono);
+    pulses_init(&x->pulses, 1, (struct job_threads){.flush = 1, .merge = 1}, c->now.mono);
     step(c, 3000000);
     control_troubles_of(x, &x->node->host_id, &own);
     assert_true(troubles_have(&own, TROUBLE_STUCK));

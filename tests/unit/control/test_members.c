@@ -347,7 +347,7 @@ static int begin(void **state)
     w.members_count = setting("MEMBERS", 100);
     w.tokens_count = setting("TOKENS", 16);
     w.now = (struct now){{ROUND_US}, {1700000000000000}};
-    w.node = (struct node){.merge_threads = 1,
+    w.node = (struct node){.job_threads = {.flush = 1, .merge = 1},
                            .topology = {.shards = 1, .local_dc = dc_of(SELF)},
                            .host_id = id_of(SELF),
                            .cluster_name = bytes_str("test"),

@@ -20,7 +20,7 @@ static int begin(void **state)
     (void)state;
     now.us = 1000 * MS;
     memset(takes_us, 0, sizeof takes_us);
-    pulses_init(&p, 2, 1, now);
+    pulses_init(&p, 2, (struct job_threads){.flush = 1, .merge = 1}, now);
     return 0;
 }
 

@@ -212,7 +212,7 @@ static void the_sweep_that_holds_up_a_flush_goes_first(void **state)
         assert_true(row < 1000);
         insert(&c, LAST, row, 100000);
     }
-    struct turn *merges = &w.turns[WORLD_THREADS - 1];
+    struct turn *merges = &w.turns[WORLD_MERGES];
     turn_deliver(merges);
     assert_true(jobs_step(turn_jobs(merges), w.now));
     assert_ptr_equal(turn_jobs(merges)->out.head, &w.shards[LAST].runs.job.head);
@@ -231,7 +231,7 @@ static void a_flush_does_not_hasten_the_retry_of_a_sweep(void **state)
     w.merges_stuck = true;
     assert_true(store_sweep_ask(s->store, NULL, NULL));
     world_advance(&w, 1000000);
-    message_reply(&w.queue, message_pop(turn_local(&w.turns[WORLD_THREADS - 1])), ERR_DISK_FULL);
+    message_reply(&w.queue, message_pop(turn_local(&w.turns[WORLD_MERGES])), ERR_DISK_FULL);
     insert(&c, 0, 0, 10);
     s->flush_now = true;
     world_advance(&w, 500000);
@@ -303,9 +303,7 @@ static void ask(struct world *w, enum admin_call_kind call)
 /* Takes one step of a job, and returns true if a rest would follow it. */
 static bool step_and_rest(struct world *w)
 {
-    struct turn *t = w->turns;
-    while (turn_jobs(t) != &w->machines.jobs)
-        t++;
+    struct turn *t = &w->turns[WORLD_JOBS];
     struct jobs *jobs = turn_jobs(t);
     turn_deliver(t);
     jobs->began = MONO_NEVER;

@@ -10,8 +10,9 @@
 
 enum { MESSAGES = 1000 };
 
-static struct node node = {.topology = {.shards = 8}, .merge_threads = 1};
-static struct machines machines = {.node = &node, .loops_count = 3};
+static struct node node = {.topology = {.shards = 8},
+                           .job_threads = {.flush = 2, .merge = 2, .log = 1}};
+static struct machines machines = {.node = &node, .loops_count = 3, .passwords_count = 1};
 static struct message messages[MESSAGES];
 static uint32_t taken;
 static int64_t late_us; /* so long the turn has been going on when it looks */
@@ -43,7 +44,8 @@ static void test_whose_a_message_is(void **state)
                  {ENDPOINT_CONTROL, 3},
                  {ENDPOINT_LOG, 4},
                  {ENDPOINT_JOBS, 5},
-                 {ENDPOINT_MERGES, 6}};
+                 {ENDPOINT_JOBS + 4, 9},
+                 {ENDPOINT_PASSWORDS, 10}};
     struct turn t;
     (void)state;
     turn_init(&t, &machines, 4, (struct now){0}, read_clock, take);

@@ -608,9 +608,7 @@ static void test_who_asks_for_a_flush_waits_for_all_rows(void **state)
     w.jobs_stuck = s->flush_now = true;
     world_pump(&w);
     client_query(&c, "INSERT INTO k.t (a, b) VALUES (1, 'second')");
-    for (uint32_t i = 0; i < WORLD_THREADS; i++)
-        if (w.turns[i].kind == TURN_JOBS)
-            message_reply(&w.queue, message_pop(turn_local(&w.turns[i])), ERR_DISK_FULL);
+    message_reply(&w.queue, message_pop(turn_local(&w.turns[WORLD_JOBS])), ERR_DISK_FULL);
     w.jobs_stuck = false;
     world_pump(&w);
     assert_int_not_equal(client_query_error(&c, "INSERT INTO k.t (a) VALUES (1)", NULL, 0), 0);

@@ -88,7 +88,7 @@ void world_start(struct world *w)
     assert_non_null(mkdtemp(w->directory));
     w->disk = disk_sim_new();
     w->node = (struct node){
-        .merge_threads = 1,
+        .job_threads = {.flush = 1, .merge = 1},
         .topology = {.shards = WORLD_SHARDS, .ignore_msb = 8, .local_dc = bytes_str("datacenter1")},
         .limits = {.frame_bytes_max = 1 << 20,
                    .output_bytes_max = 1 << 20,
@@ -186,8 +186,8 @@ static bool take_turn(struct world *w, struct turn *t)
     bool worked = turn_local(t)->head != NULL;
     if (t->kind == TURN_LOG && w->log_stuck)
         move(turn_local(t), &w->log_queue);
-    if ((t->kind == TURN_LOG && w->log_stuck) || (t->kind == TURN_JOBS && w->jobs_stuck) ||
-        (t->kind == TURN_MERGES && w->merges_stuck))
+    if ((t->kind == TURN_LOG && w->log_stuck) || (t->thread == WORLD_JOBS && w->jobs_stuck) ||
+        (t->thread == WORLD_MERGES && w->merges_stuck))
         return false;
     turn_begin(t, w->now);
     for (uint32_t i = 0; t->kind == TURN_LOOP && i < WORLD_SHARDS; i++)

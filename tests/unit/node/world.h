@@ -8,7 +8,9 @@
 #include "server/node/turn.h"
 #include "storage/log/disk.h"
 
-enum { WORLD_SHARDS = 4, WORLD_THREADS = 1 + TURN_SERVICES + 1 /* merges */ };
+enum { WORLD_SHARDS = 4 };
+/* The numbers of the two job threads, which come last. */
+enum { WORLD_JOBS = 1 + TURN_SERVICES, WORLD_MERGES, WORLD_THREADS };
 
 struct world {
     char directory[64];

@@ -9,12 +9,12 @@
 
 #include <cmocka.h>
 
-enum { JOBS = 3, TURNS = 4 };
+enum { JOBS = 3, TURNS = 4, FLUSH_THREADS = 3 };
 
 static struct file_scheduler scheduler;
 static struct message_queue out;
 static struct job_pace pace;
-static const struct node node = {.job_pace = &pace, .merge_threads = 2};
+static struct node node = {.job_pace = &pace, .job_threads = {.flush = FLUSH_THREADS, .merge = 2}};
 static struct fake {
     struct file_job job;
     struct file_job_calls calls;
@@ -131,11 +131,52 @@ static void a_merge_goes_to_the_thread_with_the_fewest_jobs(void **state)
     start(JOB_CLASS_MERGE, JOB_CLASS_MERGE, JOB_CLASS_MERGE);
     for (int i = 0; i < JOBS; i++) {
         file_job_send(&fakes[i].job, JOB_SHARE_HALF);
-        assert_int_equal(fakes[i].job.head.to, ENDPOINT_MERGES + i % 2);
+        assert_int_equal(fakes[i].job.head.to, ENDPOINT_JOBS + FLUSH_THREADS + i % 2);
     }
     return_oldest();
     file_job_send(&fakes[0].job, JOB_SHARE_HALF);
-    assert_int_equal(fakes[0].job.head.to, ENDPOINT_MERGES);
+    assert_int_equal(fakes[0].job.head.to, ENDPOINT_JOBS + FLUSH_THREADS);
+}
+
+static uint32_t send_to_thread(int which)
+{
+    file_job_send(&fakes[which].job, JOB_SHARE_HALF);
+    return fakes[which].job.head.to - ENDPOINT_JOBS;
+}
+
+static void a_shard_uses_one_flush_thread_at_a_time(void **state)
+{
+    (void)state;
+    start(JOB_CLASS_COPY, JOB_CLASS_FLUSH, JOB_CLASS_MAINTENANCE);
+    job_pace_enter_thread(&pace, 0); /* for another shard */
+    assert_int_equal(send_to_thread(0), 1);
+    assert_int_equal(send_to_thread(1), 1);
+    return_oldest();
+    assert_int_equal(send_to_thread(2), 1);
+    return_oldest();
+    return_oldest();
+    job_pace_enter_thread(&pace, 1);
+    assert_int_equal(send_to_thread(1), 2);
+}
+
+static void a_nearly_full_disk_has_one_thread_of_each_kind(void **state)
+{
+    (void)state;
+    struct disk_sim *disk = disk_sim_new();
+    node.room = room_open(&(struct room_options){
+        .disk = disk_sim_disk(disk), .directory = "data", .shards = 1, .step_bytes = 4096});
+    for (uint32_t has_room = 0; has_room < 2; has_room++) {
+        disk_sim_set_capacity(disk, has_room ? 1 << 20 : 4096);
+        room_spare_bytes(node.room); /* which looks at the disk */
+        start(JOB_CLASS_FLUSH, JOB_CLASS_MERGE, JOB_CLASS_MERGE);
+        job_pace_enter_thread(&pace, 0);
+        assert_int_equal(send_to_thread(0), has_room);
+        assert_int_equal(send_to_thread(1), FLUSH_THREADS);
+        assert_int_equal(send_to_thread(2), FLUSH_THREADS + has_room);
+    }
+    room_close(node.room);
+    node.room = NULL;
+    disk_sim_free(disk);
 }
 
 static void broken_invariants_are_found(void **state)
@@ -159,6 +200,8 @@ int main(void)
         cmocka_unit_test(the_file_waits_for_a_job_that_is_out),
         cmocka_unit_test(the_writer_hurries_for_an_urgent_job),
         cmocka_unit_test(a_merge_goes_to_the_thread_with_the_fewest_jobs),
+        cmocka_unit_test(a_shard_uses_one_flush_thread_at_a_time),
+        cmocka_unit_test(a_nearly_full_disk_has_one_thread_of_each_kind),
         cmocka_unit_test(broken_invariants_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
