@@ -20,10 +20,12 @@ static void tell_room(struct log_writer *w)
 void log_writer_init(struct log_writer *w, const struct node *node, struct commitlog *log,
                      const uint64_t *flushed_seq)
 {
-    *w = (struct log_writer){.node = node, .log = log, .pressed = -1};
+    *w = (struct log_writer){.node = node, .log = log};
     size_t n = node->topology.shards;
     w->flushed_seq = xmalloc(n * sizeof *w->flushed_seq);
     memcpy(w->flushed_seq, flushed_seq, n * sizeof *w->flushed_seq);
+    w->expected_seq = xmalloc(n * sizeof *w->expected_seq);
+    memcpy(w->expected_seq, flushed_seq, n * sizeof *w->expected_seq);
     w->batches = xmalloc(n * sizeof *w->batches);
     arena_init(&w->arena, 0);
     w->fail.arena = &w->arena;
@@ -33,6 +35,7 @@ void log_writer_init(struct log_writer *w, const struct node *node, struct commi
 void log_writer_free(struct log_writer *w)
 {
     free(w->flushed_seq);
+    free(w->expected_seq);
     free(w->batches);
     arena_free(&w->arena);
 }
@@ -116,8 +119,8 @@ static void take_trim(struct log_writer *w, const struct message_trim *t)
 {
     if (t->flushed_seq > w->flushed_seq[t->shard])
         w->flushed_seq[t->shard] = t->flushed_seq;
-    if (w->pressed == t->shard)
-        w->pressed = -1;
+    w->pressed_count -= w->expected_seq[t->shard] == UINT64_MAX;
+    w->expected_seq[t->shard] = w->flushed_seq[t->shard];
     trim(w);
 }
 
@@ -170,7 +173,7 @@ static void send_to_jobs(struct log_writer *w, struct commitlog_sync *sync,
     message_push(&w->out, &m->head);
 }
 
-/* The shard that keeps the oldest segment alive is asked to flush. If none does, no flush may come
+/* The shards that keep the oldest segments alive are asked to flush, one for each flush thread. If none does, no flush may come
  * that would have the segment removed: where rows are overwritten a memtable need never fill. */
 static void press(struct log_writer *w)
 {
@@ -185,19 +188,22 @@ static void press(struct log_writer *w)
         if (err != ERR_DISK_FULL && err != ERR_BUSY)
             w->failed = err;
     }
-    if (w->pressed >= 0 || w->failed != OK)
+    if (w->failed != OK)
         return;
     if (commitlog_wants_trim(w->log, w->flushed_seq)) {
         trim(w);
         tell_room(w);
     }
-    int shard = commitlog_pressure(w->log, w->flushed_seq);
-    if (shard < 0)
-        return;
-    struct message *f = xcalloc(1, sizeof *f);
-    *f = (struct message){.from = ENDPOINT_LOG, .to = (uint16_t)shard, .verb = VERB_FLUSH};
-    w->pressed = shard;
-    message_push(&w->out, f);
+    while (w->pressed_count < w->node->job_threads.flush) {
+        int shard = commitlog_pressure(w->log, w->expected_seq);
+        if (shard < 0)
+            return;
+        struct message *f = xcalloc(1, sizeof *f);
+        *f = (struct message){.from = ENDPOINT_LOG, .to = (uint16_t)shard, .verb = VERB_FLUSH};
+        w->expected_seq[shard] = UINT64_MAX;
+        w->pressed_count++;
+        message_push(&w->out, f);
+    }
 }
 
 /* --- What nodetool compact and continuous backups ask for ------------------------------------- */

@@ -28,8 +28,10 @@ struct log_writer {
     struct mono_us sync_began;
     /* When the last sync began that has ended: what was written before then is synced. */
     struct mono_us synced_at;
-    /* The shard that was asked to flush, or -1. */
-    int pressed;
+    /* The same as flushed_seq, but UINT64_MAX for the pressed_count shards that were asked to flush
+     * and have not reported a flush since. */
+    uint64_t *expected_seq;
+    uint32_t pressed_count;
     /* Not OK if the log cannot be trusted any more: the node must stop. fail says why. */
     err_t failed;
     struct arena arena;

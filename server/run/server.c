@@ -133,6 +133,7 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
     struct job_threads jobs = config_job_threads(s->config, count);
     s->run_policy.sweeps_max = jobs.merge;
     s->memtables = memtable_pool_new(s->config->memtable_bytes, count);
+    memtable_pool_set_threads(s->memtables, jobs.flush);
     for (uint32_t i = 0; i < count; i++) {
         struct store_options o = {
             .shard = i,

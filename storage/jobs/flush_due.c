@@ -53,12 +53,12 @@ bool store_flush_wanted(struct store *s, struct now now)
         memtable_pool_wants(s->pool, s->member))
         return true;
     /* Walks of all shards may begin together. */
-    if (s->flush->purge_waits && !memtable_pool_is_flushing(s->pool))
+    if (s->flush->purge_waits && !memtable_pool_is_busy(s->pool))
         return true;
     if (memtable_is_empty(s->active))
         return false;
     if (__builtin_expect(store_room_wants_flush(s) || covers_much(s), 0) &&
-        !memtable_pool_is_flushing(s->pool))
+        !memtable_pool_is_busy(s->pool))
         return true;
     if (s->period_is_stale)
         note_all_periods(s);

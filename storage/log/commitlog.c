@@ -826,24 +826,33 @@ bool commitlog_is_one_flushed_segment(const struct commitlog *l, const uint64_t 
            segment_flushed(l, &l->segments[0], flushed_seq);
 }
 
-static bool is_too_long(const struct commitlog *l)
+static bool exceeds_limits(const struct commitlog *l, size_t bytes, int64_t replay_us)
 {
-    return l->is_cramped || commitlog_bytes(l) > l->options.total_bytes_max ||
-           (l->options.replay_us_max && commitlog_replay_us(l) > l->options.replay_us_max);
+    return bytes > l->options.total_bytes_max ||
+           (l->options.replay_us_max && replay_us > l->options.replay_us_max);
 }
 
 bool commitlog_wants_trim(const struct commitlog *l, const uint64_t *flushed_seq)
 {
-    return is_too_long(l) && can_drop_oldest(l, flushed_seq);
+    return can_drop_oldest(l, flushed_seq) &&
+           (l->is_cramped || exceeds_limits(l, commitlog_bytes(l), commitlog_replay_us(l)));
 }
 
 int commitlog_pressure(const struct commitlog *l, const uint64_t *flushed_seq)
 {
-    if (l->segments_count < 2 || !is_too_long(l))
+    if (l->segments_count < 2)
         return -1;
-    for (uint32_t i = 0; i < l->options.shards; i++)
-        if (l->segments[0].last_seq[i] > flushed_seq[i])
-            return (int)i;
+    size_t bytes = commitlog_bytes(l);
+    int64_t replay_us = commitlog_replay_us(l);
+    for (const struct segment *s = l->segments; s < l->segments + l->segments_count - 1; s++) {
+        if (!exceeds_limits(l, bytes, replay_us) && !(l->is_cramped && s == l->segments))
+            break;
+        for (uint32_t i = 0; i < l->options.shards; i++)
+            if (s->last_seq[i] > flushed_seq[i])
+                return (int)i;
+        bytes -= s->bytes;
+        replay_us -= (int64_t)(commitlog_segment_ns(l, s) / 1000);
+    }
     return -1;
 }
 

@@ -180,8 +180,8 @@ int64_t commitlog_replay_us(const struct commitlog *l);
 /* True if the log is above one of its limits, and commitlog_trim() would make it smaller: the
  * oldest segment was the newest one when its last record was flushed, and had to stay. */
 bool commitlog_wants_trim(const struct commitlog *l, const uint64_t *flushed_seq);
-/* Returns the shard that holds back the oldest segment while the log is above one of its limits,
- * and should flush; -1: none. */
+/* Returns a shard that must flush for the log to get within its limits, or -1 if there is none. The
+ * shards of older segments come first. To get the next one, set its flushed_seq to UINT64_MAX. */
 int commitlog_pressure(const struct commitlog *l, const uint64_t *flushed_seq);
 /* Returns how much the log can take in the files that it has. */
 uint64_t commitlog_room(const struct commitlog *l);

@@ -80,6 +80,8 @@ err_t commitlog_unsent_add(struct commitlog *l, const struct segment *s) MUST_US
 /* Deletes the oldest unsent segments until the rest have at most this size. */
 void commitlog_unsent_shrink(struct commitlog *l, uint64_t bytes_max);
 
+/* Returns the time to replay a segment. */
+uint64_t commitlog_segment_ns(const struct commitlog *l, const struct segment *s);
 /* Counts records of a shard that are in the segment. */
 void commitlog_time_add(struct segment *s, uint32_t shard, struct log_cost cost);
 /* Renews older_ns after a change of the segments, or of flushed_seq, which may be NULL. */

@@ -6,7 +6,7 @@
  * A shard's records count until all of those in the segment are flushed. */
 #include "storage/log/commitlog_priv.h"
 
-static uint64_t ns_of_segment(const struct commitlog *l, const struct segment *s)
+uint64_t commitlog_segment_ns(const struct commitlog *l, const struct segment *s)
 {
     uint32_t threads = l->options.replay_threads;
     uint64_t busiest_ns = 0;
@@ -35,7 +35,7 @@ void commitlog_time_sum(struct commitlog *l, const uint64_t *flushed_seq)
             if (s->last_seq[k] <= flushed_seq[k])
                 s->apply_ns[k] = 0;
         if (i + 1 < l->segments_count)
-            l->older_ns += ns_of_segment(l, s);
+            l->older_ns += commitlog_segment_ns(l, s);
     }
 }
 
@@ -43,12 +43,13 @@ bool commitlog_time_ends_segment(const struct commitlog *l)
 {
     const struct segment *s = &l->segments[l->segments_count - 1];
     return l->options.replay_us_max && s->end > LOG_HEADER_BYTES &&
-           ns_of_segment(l, s) / 1000 > (uint64_t)l->options.replay_us_max / 2;
+           commitlog_segment_ns(l, s) / 1000 > (uint64_t)l->options.replay_us_max / 2;
 }
 
 int64_t commitlog_replay_us(const struct commitlog *l)
 {
     if (l->segments_count == 0)
         return 0;
-    return (int64_t)((l->older_ns + ns_of_segment(l, &l->segments[l->segments_count - 1])) / 1000);
+    return (int64_t)((l->older_ns + commitlog_segment_ns(l, &l->segments[l->segments_count - 1])) /
+                     1000);
 }

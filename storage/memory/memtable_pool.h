@@ -12,6 +12,10 @@
  * flushed at an eighth of the memory, and held back when a quarter is not written yet: the flush of
  * a larger memtable would take too long to be waited for.
  *
+ * With several flush threads, flushes begin earlier, so that there is room for all threads to work.
+ * A memtable that is being flushed counts as gone when the next one is chosen. Flushes therefore
+ * begin at even intervals, and overlap only as much as the rate of writes requires.
+ *
  * A member is a shard. Its calls come from its own thread, but for memtable_pool_written(), which
  * is the flush's. The pool has no locks. */
 #ifndef STORAGE_MEMORY_MEMTABLE_POOL_H
@@ -23,6 +27,8 @@ struct memtable_pool;
 
 /* Returns a pool, never NULL, which must outlive its members' stores. */
 struct memtable_pool *memtable_pool_new(size_t bytes_max, uint32_t members);
+/* Says how many flushes can run at the same time, if more than one. Call it before any write. */
+void memtable_pool_set_threads(struct memtable_pool *p, uint32_t threads);
 void memtable_pool_free(struct memtable_pool *p);
 
 /* Says how large a member's active memtable is now. It is called with each write, and costs next to
@@ -44,7 +50,7 @@ bool memtable_pool_is_filling(const struct memtable_pool *p, uint32_t member);
 /* True if the member is to be flushed now. O(members) when there is little room. Any thread may
  * ask. */
 bool memtable_pool_wants(const struct memtable_pool *p, uint32_t member);
-/* True if some member is being flushed: what is not urgent waits. */
-bool memtable_pool_is_flushing(const struct memtable_pool *p);
+/* True if each thread has a flush: what is not urgent waits. */
+bool memtable_pool_is_busy(const struct memtable_pool *p);
 
 #endif

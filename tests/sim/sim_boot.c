@@ -181,6 +181,7 @@ static void open_stores(struct sim_node *n, struct store **stores, struct fail *
 {
     uint32_t count = n->node.topology.shards;
     n->memtables = memtable_pool_new(2 * count * n->sim->options.memtable_bytes_max, count);
+    memtable_pool_set_threads(n->memtables, n->node.job_threads.flush);
     n->run_policy = n->sim->options.runs;
     n->run_policy.sweeps_max = n->node.job_threads.merge;
     for (uint32_t i = 0; i < count; i++) {

@@ -50,6 +50,7 @@ static int setup(void **state)
     arena_init(&f.arena, 0);
     f.fail.arena = &f.arena;
     f.node = (struct node){.topology = {.shards = SHARDS},
+                           .job_threads = {.flush = 1, .merge = 1},
                            .sync_mode = SYNC_PERIODIC,
                            .sync_period_us = 10 * SECOND,
                            .sync_lag_us = 15 * SECOND};
@@ -418,6 +419,25 @@ static void test_a_flushed_segment_does_not_hold_back_the_others(void **state)
     assert_true(commitlog_bytes(f.log) == SEGMENT_BYTES);
 }
 
+static void test_a_long_log_asks_for_a_flush_on_each_thread(void **state)
+{
+    (void)state;
+    f.node.sync_mode = SYNC_GROUP;
+    f.node.job_threads.flush = 2;
+    for (int i = 0; i < SEGMENTS_MAX + SHARDS; i++) {
+        send_batch(i % SHARDS, SEGMENT_BYTES / 4 * 3);
+        turn();
+        assert_int_equal(f.flushes_asked, i < SEGMENTS_MAX ? 0 : i == SEGMENTS_MAX ? 1 : 1 | 2);
+    }
+    flushed(1);
+    turn();
+    assert_int_equal(f.flushes_asked, 1 | 4);
+    flushed(0);
+    flushed(2);
+    turn();
+    assert_int_equal(f.flushes_asked, 0);
+}
+
 static void ask(struct message_admin *m, enum admin_call_kind call, json_t *args)
 {
     *m = (struct message_admin){
@@ -469,6 +489,7 @@ int main(void)
         T(test_small_batches_share_a_short_segment),
         T(test_short_segments_are_limited),
         T(test_a_flushed_segment_does_not_hold_back_the_others),
+        T(test_a_long_log_asks_for_a_flush_on_each_thread),
         T(test_a_rotation_waits_for_the_sync_and_then_for_flushes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -15,7 +15,7 @@ static void test_one_member(void **state)
     assert_true(memtable_pool_wants(p, 0));
     memtable_pool_freeze(p, 0);
     memtable_pool_flush(p, 0);
-    assert_true(memtable_pool_is_flushing(p));
+    assert_true(memtable_pool_is_busy(p));
 
     /* As much again may come in at once, more as the flush goes on. */
     memtable_pool_set(p, 0, 99);
@@ -105,6 +105,72 @@ static void test_a_second_flush_stops_no_writes(void **state)
     memtable_pool_free(p);
 }
 
+enum { MEMBERS = 64, LARGE = 1 << 24, FLUSHED_PER_TICK = 16 * MEMBERS, TICKS = 6000 };
+
+struct course {
+    /* Of the second half of the ticks. */
+    size_t written, refused;
+    uint32_t flushes_most;
+};
+
+/* Offers all members equal writes, at `load` times the rate at which one thread flushes. */
+static struct course write_evenly(uint32_t threads, size_t load)
+{
+    struct memtable_pool *p = memtable_pool_new(LARGE, MEMBERS);
+    size_t active[MEMBERS] = {0}, frozen[MEMBERS] = {0}, done[MEMBERS] = {0}, used = 0;
+    size_t offer = load * FLUSHED_PER_TICK / MEMBERS;
+    uint32_t flushes = 0;
+    struct course c = {0};
+    memtable_pool_set_threads(p, threads);
+    for (uint32_t step = 0; step < TICKS * MEMBERS; step++) {
+        uint32_t i = step % MEMBERS;
+        if (step == TICKS * MEMBERS / 2)
+            c = (struct course){0};
+        size_t bytes = memtable_pool_is_full(p, i) ? 0 : offer;
+        memtable_pool_set(p, i, active[i] += bytes);
+        c.written += bytes;
+        c.refused += offer - bytes;
+        used += bytes;
+        if (done[i] < frozen[i]) {
+            memtable_pool_written(p, i, done[i] += FLUSHED_PER_TICK, frozen[i]);
+        } else if (frozen[i]) {
+            memtable_pool_flushed(p, i, true);
+            used -= frozen[i];
+            frozen[i] = done[i] = 0;
+            flushes--;
+        } else if (memtable_pool_wants(p, i)) {
+            memtable_pool_freeze(p, i);
+            memtable_pool_flush(p, i);
+            frozen[i] = active[i];
+            active[i] = 0;
+            flushes++;
+        }
+        c.flushes_most = flushes > c.flushes_most ? flushes : c.flushes_most;
+        assert_true(used <= LARGE + offer && flushes <= threads);
+    }
+    memtable_pool_free(p);
+    return c;
+}
+
+static void test_flushes_overlap_as_much_as_the_writes_require(void **state)
+{
+    (void)state;
+    for (size_t load = 3; load <= 24; load *= 2) {
+        struct course c = write_evenly(32, load);
+        assert_int_equal(c.refused, 0);
+        assert_in_range(c.flushes_most, load, 2 * load);
+    }
+}
+
+static void test_too_many_writes_keep_all_threads_busy(void **state)
+{
+    (void)state;
+    for (uint32_t threads = 2; threads <= 32; threads *= 4) {
+        size_t capacity = (size_t)threads * FLUSHED_PER_TICK * TICKS / 2;
+        assert_in_range(write_evenly(threads, 64).written, capacity / 10 * 9, capacity / 10 * 11);
+    }
+}
+
 /* However long writes come faster than they are flushed, some of them are let in all along, not
  * only when a flush ends. */
 static void test_writes_flow_during_a_flush(void **state)
@@ -159,6 +225,8 @@ int main(void)
         cmocka_unit_test(test_the_largest_goes_first),
         cmocka_unit_test(test_all_at_once),
         cmocka_unit_test(test_a_second_flush_stops_no_writes),
+        cmocka_unit_test(test_flushes_overlap_as_much_as_the_writes_require),
+        cmocka_unit_test(test_too_many_writes_keep_all_threads_busy),
         cmocka_unit_test(test_writes_flow_during_a_flush),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
