@@ -30,6 +30,7 @@ void turn_init(struct turn *t, struct machines *m, uint32_t thread, struct now n
     list_init(&t->log_line);
     list_init(&t->log_out);
     t->queues = xcalloc(turn_threads_count(m), sizeof *t->queues);
+    t->receivers = xcalloc(turn_threads_count(m), sizeof *t->receivers);
     t->awake = xcalloc(shards, sizeof *t->awake);
     for (uint32_t i = thread; t->kind == TURN_LOOP && i < shards; i += loops)
         turn_awake(t, &m->shards[i]);
@@ -38,6 +39,7 @@ void turn_init(struct turn *t, struct machines *m, uint32_t thread, struct now n
 void turn_free(struct turn *t)
 {
     free(t->queues);
+    free(t->receivers);
     free(t->awake);
 }
 
@@ -101,6 +103,15 @@ static void send_to_node(struct turn *t, struct message *m)
     turn_route(t, &back);
 }
 
+static void send_to_thread(struct turn *t, struct message *m)
+{
+    uint32_t thread = turn_thread_of(t->machines, m->to);
+    struct message_queue *q = &t->queues[thread];
+    if (q->tail == NULL && thread != t->thread)
+        t->receivers[t->receivers_count++] = thread;
+    message_push(q, m);
+}
+
 void turn_route(struct turn *t, struct message_queue *q)
 {
     for (struct message *m; (m = message_pop(q));) {
@@ -108,7 +119,7 @@ void turn_route(struct turn *t, struct message_queue *q)
         if (__builtin_expect(m->node != MEMBER_NONE, 0) && !m->is_reply)
             send_to_node(t, m);
         else
-            message_push(&t->queues[turn_thread_of(t->machines, m->to)], m);
+            send_to_thread(t, m);
     }
 }
 

@@ -14,7 +14,7 @@
  *                    each machine that something reached end its turn
  *                    what sessions and the lane have to say goes to sockets
  *   turn_end()       says whether anything is left, and completes turn_deadline()
- *                    what is in t->queues for other threads is given to them
+ *   turn_next_mail() returns the messages for other threads, which the driver gives to them
  *
  * Nothing here is shared between threads but the machines, each of which one thread touches. */
 #ifndef SERVER_NODE_TURN_H
@@ -48,6 +48,9 @@ struct turn {
     uint32_t thread;
     /* Messages by the thread that they are for. Those for this one are delivered in turn_work(). */
     struct message_queue *queues;
+    /* The other threads whose queues are not empty, so that a turn need not look at the rest. */
+    uint32_t *receivers;
+    uint32_t receivers_count;
     /* The time of the turn. */
     struct now now;
     /* Another turn, with turn_tick(), is wanted by then; perhaps it is earlier than need be. */
@@ -147,6 +150,15 @@ void turn_route(struct turn *t, struct message_queue *q);
 static inline struct message_queue *turn_local(const struct turn *t)
 {
     return &t->queues[t->thread];
+}
+/* Returns the messages for one other thread and its number, or NULL if there are no more. The caller
+ * must empty the queue. */
+static inline struct message_queue *turn_next_mail(struct turn *t, uint32_t *thread_out)
+{
+    if (t->receivers_count == 0)
+        return NULL;
+    *thread_out = t->receivers[--t->receivers_count];
+    return &t->queues[*thread_out];
 }
 /* Delivers what is there, and what that brings about, until the turn's time is used up. turn_work()
  * begins with it. */

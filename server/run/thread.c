@@ -78,11 +78,10 @@ static void take_mailbox(struct thread *t)
 
 static void fill_mailboxes(struct thread *t)
 {
-    for (uint32_t i = 0; i < t->server->threads_count; i++) {
-        if (t->turn.queues[i].head == NULL || i == t->turn.thread)
-            continue;
+    uint32_t i;
+    for (struct message_queue *q; (q = turn_next_mail(&t->turn, &i));) {
         struct thread *to = &t->server->threads[i];
-        if (mailbox_push(&to->mailbox, &t->turn.queues[i]))
+        if (mailbox_push(&to->mailbox, q))
             thread_wake(to);
     }
 }

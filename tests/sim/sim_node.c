@@ -86,11 +86,9 @@ struct sim_thread *sim_thread_of(struct sim_node *n, uint16_t endpoint)
 
 void sim_thread_carry(struct sim_thread *t)
 {
-    for (uint32_t i = 0; i < t->node->threads_count; i++) {
+    uint32_t i;
+    for (struct message_queue *q; (q = turn_next_mail(&t->turn, &i));) {
         struct sim_thread *to = &t->node->threads[i];
-        struct message_queue *q = &t->turn.queues[i];
-        if (to == t || q->head == NULL)
-            continue;
         for (struct message *m; (m = message_pop(q)); to->inbox_count++)
             message_push(&to->inbox, m);
         sim_thread_wake_soon(to);

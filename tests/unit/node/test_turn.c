@@ -51,12 +51,19 @@ static void test_whose_a_message_is(void **state)
     turn_init(&t, &machines, 4, (struct now){0}, read_clock, take);
     assert_int_equal(t.kind, TURN_LOG);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct message m = {.to = cases[i].to};
+        struct message m = {.to = cases[i].to}, second = m;
         struct message_queue q = {0};
         message_push(&q, &m);
+        message_push(&q, &second);
         turn_route(&t, &q);
         assert_null(q.head);
-        assert_ptr_equal(message_pop(&t.queues[cases[i].thread]), &m);
+        uint32_t thread = t.thread;
+        struct message_queue *mail =
+            cases[i].thread == t.thread ? turn_local(&t) : turn_next_mail(&t, &thread);
+        assert_int_equal(thread, cases[i].thread);
+        assert_ptr_equal(message_pop(mail), &m);
+        assert_ptr_equal(message_pop(mail), &second);
+        assert_null(turn_next_mail(&t, &thread));
     }
     turn_free(&t);
 }

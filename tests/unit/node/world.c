@@ -194,10 +194,9 @@ static bool take_turn(struct world *w, struct turn *t)
         turn_awake(t, &w->shards[i]);
     assert_true(turn_work(t));
     worked |= !turn_end(t);
-    for (uint32_t i = 0; i < WORLD_THREADS; i++) {
-        if (i == t->thread || t->queues[i].head == NULL)
-            continue;
-        move(&t->queues[i], turn_local(&w->turns[i]));
+    uint32_t i;
+    for (struct message_queue *q; (q = turn_next_mail(t, &i));) {
+        move(q, turn_local(&w->turns[i]));
         worked = true;
     }
     return worked;
