@@ -29,8 +29,9 @@ struct lane *lane_new(const struct lane_options *o)
 {
     struct lane *l = xcalloc(1, sizeof *l);
     l->o = *o;
-    if (l->o.received_bytes_max == 0)
-        l->o.received_bytes_max = SIZE_MAX;
+    size_t share = o->received_bytes_max ? o->received_bytes_max : SIZE_MAX;
+    l->input = (struct quota){.share_bytes = share, .reserve = o->input_reserve};
+    l->serving = (struct quota){.share_bytes = share, .reserve = o->serving_reserve};
     if (l->o.piece_bytes_max == 0)
         l->o.piece_bytes_max = LINK_REQUEST_MAX / 4;
     l->self = *o->self;
@@ -82,7 +83,7 @@ static void peer_free(struct lane *l, struct peer *p)
     list_remove(&p->all);
     list_remove(&p->dial);
     list_remove(&p->output);
-    l->input_bytes -= p->input_bytes;
+    quota_set(&l->input, l->input.bytes - p->input_bytes);
     if (p->accepted)
         l->accepted_count--;
     else if (!p->is_retired)
@@ -554,17 +555,17 @@ static void state_changed(struct lane *l, struct peer *p)
 static void note_input(struct lane *l, struct peer *p)
 {
     size_t n = link_input_bytes(p->link);
-    l->input_bytes += n - p->input_bytes;
+    quota_set(&l->input, l->input.bytes + n - p->input_bytes);
     p->input_bytes = n;
 }
 
-/* What only waits for the next message goes first. */
+/* Idle buffers are freed before the lane borrows, because other lanes could not reclaim them. */
 static bool has_room_for_input(struct lane *l, struct peer *p)
 {
     if (!p->accepted)
         return true;
     note_input(l, p);
-    if (l->input_bytes <= l->o.received_bytes_max)
+    if (l->input.bytes <= l->input.share_bytes)
         return true;
     list_for_each(it, &l->peers)
     {
@@ -574,7 +575,7 @@ static bool has_room_for_input(struct lane *l, struct peer *p)
         link_trim(other->link);
         note_input(l, other);
     }
-    if (l->input_bytes <= l->o.received_bytes_max)
+    if (quota_allows(&l->input, 0))
         return true;
     l->stats.overloaded++;
     link_close(p->link, "peers are sending too much data at once");
@@ -821,7 +822,7 @@ void lane_stats(const struct lane *l, struct lane_stats *out)
     *out = l->stats;
     out->pending = l->pending.count;
     out->serving = l->serving_count;
-    out->received_bytes = l->serving_bytes + l->input_bytes;
+    out->received_bytes = l->serving.bytes + l->input.bytes;
     out->queued_bytes = 0;
     list_for_each(it, &l->peers)
     {

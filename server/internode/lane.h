@@ -36,6 +36,7 @@
 
 #include "server/coord/replicas.h"
 #include "server/internode/link.h"
+#include "server/internode/quota.h"
 #include "server/message/message.h"
 
 enum { LANE_RECEIVED_MIN = 2 * LINK_REQUEST_MAX + 4 * LINK_FRAME_MAX };
@@ -61,9 +62,11 @@ struct lane_options {
     size_t inbound_bytes_max;
     /* All peers together may have the lane keep so much of what they ask: of messages that are not
      * whole yet (the link that brings one byte too many is closed), and of requests being served
-     * (more are answered ERR_OVERLOADED). It is at least LANE_RECEIVED_MIN, for one long message,
-     * or 0: then there is no bound. */
+     * (more are answered ERR_OVERLOADED). 0: there is no bound. */
     size_t received_bytes_max;
+    /* The lane borrows from these beyond received_bytes_max. The lanes of a node share them, and each
+     * has at least LANE_RECEIVED_MIN, for one long message. They may be NULL. */
+    struct quota_reserve *input_reserve, *serving_reserve;
     /* What repairs write is sent in pieces of so many bytes, as rows that many writes have made may
      * be larger than any message. Each piece has the time of the whole. 0: a quarter of
      * LINK_REQUEST_MAX. */

@@ -114,7 +114,7 @@ struct lane {
     uint32_t spares_count, held_count;
     size_t spares_bytes, serving_count;
     /* Of all peers, also of those that are gone. */
-    size_t serving_bytes, input_bytes;
+    struct quota serving, input;
     struct prng random;
     struct lane_stats stats;
 };

@@ -46,7 +46,7 @@ static struct inbound *inbound_get(struct lane *l, struct peer *p, size_t bytes)
     in->view = NULL;
     list_push_back(&p->serving, &in->item);
     p->serving_bytes += in->charged;
-    l->serving_bytes += in->charged;
+    quota_set(&l->serving, l->serving.bytes + in->charged);
     l->serving_count++;
     return in;
 }
@@ -76,7 +76,7 @@ static void inbound_release(struct lane *l, struct inbound *in)
     list_remove(&in->item);
     unhold(l, in);
     l->serving_count--;
-    l->serving_bytes -= in->charged;
+    quota_set(&l->serving, l->serving.bytes - in->charged);
     if (p) {
         bool wanted = serve_wants_input(l, p);
         p->serving_bytes -= in->charged;
@@ -412,8 +412,7 @@ bool serve_request(struct lane *l, struct now now, struct peer *p, uint8_t verb,
     if (timeout_ms > TIMEOUT_MS_MAX)
         timeout_ms = TIMEOUT_MS_MAX;
     struct bytes body = cur_take(c, cur_left(c));
-    bool fits = body.n + INBOUND_COST <= l->o.received_bytes_max &&
-                l->serving_bytes <= l->o.received_bytes_max - body.n - INBOUND_COST;
+    bool fits = quota_allows(&l->serving, body.n + INBOUND_COST);
     struct inbound *in = inbound_get(l, p, fits ? body.n : 0);
     in->verb = verb;
     in->epoch = epoch;

@@ -513,9 +513,9 @@ static void make_lane(struct server *s, struct thread *t)
     size_t lanes = s->machines.loops_count + 1;
     struct lane_options lane = turn_lane_options(&t->turn, s->config->lane);
     lane.reserve_together_max /= lanes;
-    lane.received_bytes_max /= lanes;
-    if (lane.received_bytes_max < LANE_RECEIVED_MIN)
-        lane.received_bytes_max = LANE_RECEIVED_MIN;
+    lane.received_bytes_max = lane.received_bytes_max / 2 / lanes + 1; /* 0 would be no limit */
+    lane.input_reserve = &s->input_reserve;
+    lane.serving_reserve = &s->serving_reserve;
     lane.held_max = HELD_MAX;
     struct internode_options o = {
         .ev = t->ev,
@@ -538,6 +538,10 @@ static void make_lane(struct server *s, struct thread *t)
 
 static void make_threads(struct server *s)
 {
+    /* Half of the limit on received requests is divided among the lanes, and half is common. */
+    size_t half = s->config->lane.received_bytes_max / 2;
+    s->input_reserve.bytes_max = s->serving_reserve.bytes_max =
+        half > LANE_RECEIVED_MIN ? half : LANE_RECEIVED_MIN;
     s->threads_count = turn_threads_count(&s->machines);
     s->threads = xcalloc(s->threads_count, sizeof *s->threads);
     for (uint32_t i = 0; i < s->threads_count; i++) {

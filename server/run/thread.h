@@ -72,6 +72,8 @@ struct server {
     struct node node;
     /* What is left of native_transport_max_request_data_in_flight: see struct request_limits. */
     _Atomic int64_t request_memory_left;
+    /* See struct lane_options. */
+    struct quota_reserve input_reserve, serving_reserve;
     struct rate_uses uses;
     /* See struct coord_limits. */
     struct range_limit ranges;

@@ -532,6 +532,41 @@ static void test_unfinished_messages_together(void **state)
     world_end(&w);
 }
 
+/* Nodes 0 and 1 stand for two lanes of one node. The reserve has room for one large request. */
+static void test_lanes_share_a_reserve(void **state)
+{
+    (void)state;
+    enum { SHARE = 20000, LARGE = 300000 };
+    struct world w;
+    struct ask first, second, small;
+    struct quota_reserve input = {.bytes_max = 4 * LARGE}, serving = {.bytes_max = LARGE};
+    struct lane_options o = {
+        .received_bytes_max = SHARE, .input_reserve = &input, .serving_reserve = &serving};
+    world_init(&w, 18, 4, &o);
+    world_set_views(&w, 5, 15, ALL);
+    w.faults.answer = 1;
+    w.faults.chunk_max = 20000;
+    ask_write(&w, &first, 0, 1, LARGE, 5 * SECOND);
+    world_send(&w, 2, &first);
+    world_run(&w, SECOND / 10);
+    ask_write(&w, &second, 1, 2, LARGE, 5 * SECOND);
+    world_send(&w, 2, &second);
+    ask_write(&w, &small, 1, 3, 100, 5 * SECOND);
+    world_send(&w, 2, &small);
+    world_run(&w, SECOND / 10);
+    w.faults.answer = 0;
+    world_run(&w, SECOND);
+    assert_int_equal(first.back + second.back + small.back, 3);
+    assert_int_equal(first.head.err, OK);
+    assert_int_equal(second.head.err, ERR_OVERLOADED);
+    assert_int_equal(small.head.err, OK);
+    assert_int_equal(input.bytes + serving.bytes, 0);
+    ask_free(&first);
+    ask_free(&second);
+    ask_free(&small);
+    world_end(&w);
+}
+
 /* --- Forwarding ------------------------------------------------------------------------------- */
 
 static void test_forward(void **state)
@@ -966,6 +1001,7 @@ int main(void)
         cmocka_unit_test(test_flood),
         cmocka_unit_test(test_peers_flood_together),
         cmocka_unit_test(test_unfinished_messages_together),
+        cmocka_unit_test(test_lanes_share_a_reserve),
         cmocka_unit_test(test_forward),
         cmocka_unit_test(test_traced),
         cmocka_unit_test(test_held),

@@ -53,6 +53,8 @@ void world_init(struct world *w, uint64_t seed, int nodes, const struct lane_opt
             if (o->held_max)
                 x.held_max = o->held_max;
             x.received_bytes_max = o->received_bytes_max;
+            x.input_reserve = o->input_reserve;
+            x.serving_reserve = o->serving_reserve;
             x.piece_bytes_max = o->piece_bytes_max;
         }
         n->lane = lane_new(&x);
