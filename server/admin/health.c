@@ -621,6 +621,13 @@ static void judge_start(struct judge *j)
              json_string("this node was down too long for the gc_grace_seconds of a table whose "
                          "tombstone_gc mode is timeout (allow_stale_start)"),
              "Check for deleted rows that have reappeared: repair copies them to all replicas");
+    if (n->loops_wanted > n->topology.shards)
+        note(j, HEALTH_WARN, ITEM_few_shards,
+             json_sprintf("this node runs %u event loops instead of %u, because its data directory "
+                          "has no more shards",
+                          n->topology.shards, n->loops_wanted),
+             "Replace the node with one that has a new data directory; see larger-machines.md in "
+             "the manual. To keep it as it is, set loops to the number of its shards");
 }
 
 /* Automatic repair comes after half of gc_grace_seconds: who is at three quarters was forgotten, or

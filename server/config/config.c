@@ -492,15 +492,18 @@ static err_t refuse_promises(struct config_values *v)
     return lines.n ? fail_set(v->fail, ERR_CONFIG, "%.*s", BYTES_FMT(buf_bytes(&lines))) : OK;
 }
 
-enum { MEMTABLES_MIB_MAX = 2048, LOG_MIB_MIN = 1024, LOG_MIB_MAX = 8192, REPLAY_MS = 7000 };
+enum { LOG_MIB_MIN = 1024, LOG_MIB_MAX = 8192, REPLAY_MS = 7000 };
+
+static void set_default(struct config_values *v, const char *name, struct bytes text)
+{
+    int index = option_index(name);
+    if (v->of[index].where == NULL)
+        ensure(option_parse(&options[index], text, v->a, &v->of[index], NULL) == OK);
+}
 
 static void set_default_mib(struct config_values *v, const char *name, uint64_t mib)
 {
-    int index = option_index(name);
-    if (v->of[index].where)
-        return;
-    struct bytes text = arena_printf(v->a, "%lluMiB", (unsigned long long)(mib ? mib : 1));
-    ensure(option_parse(&options[index], text, v->a, &v->of[index], NULL) == OK);
+    set_default(v, name, arena_printf(v->a, "%lluMiB", (unsigned long long)(mib ? mib : 1)));
 }
 
 static uint64_t mib_of(const struct config_values *v, const char *name)
@@ -508,35 +511,54 @@ static uint64_t mib_of(const struct config_values *v, const char *name)
     return (uint64_t)v->of[option_index(name)].number >> 20;
 }
 
-/* The more rows a flush brings, the fewer pages it writes for each. But they are replayed after a
- * crash, so there is an end to it. */
-static void grow_memtables(struct config_values *v, uint64_t memory_bytes)
+static void raise_default_mib(struct config_values *v, const char *name, uint64_t mib)
 {
-    uint64_t mib = memory_bytes / 8 >> 20;
-    mib = mib < MEMTABLES_MIB_MAX ? mib : MEMTABLES_MIB_MAX;
-    if (mib > mib_of(v, "memtable_heap_space"))
-        set_default_mib(v, "memtable_heap_space", mib);
+    if (mib > mib_of(v, name))
+        set_default_mib(v, name, mib);
+}
+
+uint32_t config_fit_cores(struct config_values *v, uint32_t cores)
+{
+    uint32_t given = (uint32_t)config_number(v, "loops"), loops = given ? given : cores;
+    if (loops > config_number(v, "shards"))
+        set_default(v, "shards", arena_printf(v->a, "%u", loops));
+    return loops;
+}
+
+/* The more rows a flush brings, the fewer pages it writes for each. But they are replayed after a
+ * crash, so there is an end to it. More loops replay faster, until the disk is the limit. */
+static uint64_t memtables_mib_max(uint32_t loops)
+{
+    enum { PER_LOOP = 256, LEAST = 2048, MOST = 4096 };
+    uint64_t mib = (uint64_t)loops * PER_LOOP;
+    return mib < LEAST ? LEAST : mib > MOST ? MOST : mib;
+}
+
+static void grow_with_memory(struct config_values *v, uint64_t memory_mib, uint32_t loops)
+{
+    uint64_t eighth = memory_mib / 8, most = memtables_mib_max(loops);
+    raise_default_mib(v, "memtable_heap_space", eighth < most ? eighth : most);
+    raise_default_mib(v, "vector_index_memory", memory_mib / 16);
+    raise_default_mib(v, "native_transport_max_request_data_in_flight", memory_mib / 64);
 }
 
 /* The log has room for what is in memtables: else they are flushed before they are full. */
 static void fit_log(struct config_values *v)
 {
     uint64_t mib = 2 * (mib_of(v, "memtable_heap_space") + mib_of(v, "memtable_offheap_space"));
-    mib = mib < LOG_MIB_MAX ? mib : LOG_MIB_MAX;
-    if (mib > mib_of(v, "commitlog_total_space"))
-        set_default_mib(v, "commitlog_total_space", mib);
+    raise_default_mib(v, "commitlog_total_space", mib < LOG_MIB_MAX ? mib : LOG_MIB_MAX);
 }
 
 /* A start after a crash is to take at most 10 s. The rest of that time is for the error of the
  * estimate, and for what is written while a flush is under way. An operator who has set the size of
  * the log gets that size, and one who has asked for larger memtables can fill them. */
-static int64_t replay_us_max(const struct config_values *v)
+static int64_t replay_us_max(const struct config_values *v, uint32_t loops)
 {
     uint64_t mib = mib_of(v, "memtable_heap_space") + mib_of(v, "memtable_offheap_space");
     if (config_value(v, "commitlog_total_space")->where)
         return 0;
-    mib = mib > MEMTABLES_MIB_MAX ? mib : MEMTABLES_MIB_MAX;
-    return (int64_t)(REPLAY_MS * mib / MEMTABLES_MIB_MAX) * 1000;
+    uint64_t usual = memtables_mib_max(loops);
+    return (int64_t)(REPLAY_MS * (mib > usual ? mib : usual) / usual) * 1000;
 }
 
 /* A small disk would be full of log before that is trimmed. */
@@ -551,7 +573,7 @@ void config_fit_disk(struct config_values *v, uint64_t disk_bytes)
 
 /* The other defaults are for a machine with some GiB of memory. Where the process may use less,
  * each is at most a part of that. */
-void config_fit_memory(struct config_values *v, uint64_t memory_bytes)
+void config_fit_memory(struct config_values *v, uint64_t memory_bytes, uint32_t loops)
 {
     static const struct {
         const char *name;
@@ -563,7 +585,7 @@ void config_fit_memory(struct config_values *v, uint64_t memory_bytes)
         {"internode_application_send_queue_reserve_global_capacity", 8},
         {"internode_application_receive_queue_reserve_global_capacity", 8},
     };
-    grow_memtables(v, memory_bytes);
+    grow_with_memory(v, memory_bytes >> 20, loops);
     for (size_t i = 0; i < sizeof shares / sizeof *shares; i++) {
         uint64_t most_mib = memory_bytes / shares[i].part >> 20;
         if (mib_of(v, shares[i].name) > most_mib)
@@ -593,12 +615,11 @@ static err_t set_config(struct config_values *v, struct config *c)
 {
     TRY(refuse_promises(v));
     struct machine machine = machine_of_process();
-    config_fit_memory(v, machine.memory_bytes);
-    *c = (struct config){0};
+    uint32_t loops = config_fit_cores(v, machine.cores);
+    config_fit_memory(v, machine.memory_bytes, loops);
+    *c = (struct config){.loops = loops};
     set_fields(v, c);
     log_set_format(c->log_format); /* what follows may warn */
-    if (c->loops == 0)
-        c->loops = machine.cores;
     TRY(config_set_s3(v, c));
     TRY(set_names(v, c));
     TRY(config_set_access(v, c));
@@ -617,7 +638,7 @@ static err_t set_config(struct config_values *v, struct config *c)
     TRY(set_directory(v, c));
     config_fit_disk(v, machine_disk_bytes(c->directory));
     c->log.total_bytes_max = (size_t)config_number(v, "commitlog_total_space");
-    c->log.replay_us_max = replay_us_max(v);
+    c->log.replay_us_max = replay_us_max(v, loops);
     set_settings(v, c);
     return OK;
 }

@@ -57,13 +57,14 @@ commitlog_segment_size: 32MiB
 
 # Writes stay in the memtables and the commit log until one of these limits causes a flush. Larger
 # limits reduce the disk I/O per write. By default, the memtables get 1/8 of the memory (512MiB to
-# 2GiB, but at most 1/4 of the memory), and the commit log gets twice as much (at most 1/4 of the
-# disk, but at least 1GiB).
+# 2GiB, or to 4GiB with 16 cores, but at most 1/4 of the memory), and the commit log gets twice as
+# much (at most 1/4 of the disk, but at least 1GiB).
 # memtable_heap_space: 2GiB
 # commitlog_total_space: 4GiB
 
-# These options apply only to a new data directory.
-shards: 16
+# These options apply only to a new data directory. By default it gets one shard for each core, and
+# at least 16.
+# shards: 16
 num_tokens: 16
 allocate_tokens_for_local_replication_factor: 3
 # initial_token: -9223372036854775808

@@ -403,6 +403,7 @@ static void fill_node(struct server *s, const struct directory *d)
         .inter_dc_bytes_per_s = c->inter_dc_bytes_per_s,
         .hints_bytes_per_s = c->hints_bytes_per_s,
         .compaction_bytes_per_s = c->compaction_bytes_per_s,
+        .loops_wanted = config_loops(c, c->shards),
         .job_threads = config_job_threads(c, d->shards),
         .cluster_name = bytes_str(c->cluster_name),
         .data_center = bytes_str(c->data_center),
@@ -446,6 +447,16 @@ static void fill_node(struct server *s, const struct directory *d)
     n->coord_limits.hints_in_progress_max = HINTS_IN_PROGRESS_MAX;
     n->coord_limits.ahead_bytes_max = ahead_bytes_of_a_shard(c, d->shards);
     n->coord_limits.ranges = &s->ranges;
+}
+
+static void warn_of_few_shards(const struct server *s)
+{
+    uint32_t shards = s->node.topology.shards;
+    if (s->config->loops > shards)
+        log_warn("start",
+                 "the data directory has only %u shards, so the node runs %u event loops instead "
+                 "of %u; see larger-machines.md in the manual",
+                 shards, shards, s->config->loops);
 }
 
 /* From any thread. */
@@ -689,6 +700,7 @@ static err_t open_all(struct server *s, struct directory *d, struct store **stor
                           &rolled_back, fail));
     keep_tables(s, stores, d->shards);
     fill_node(s, d);
+    warn_of_few_shards(s);
     TRY(open_keys(s, fail));
     TRY(load_identity(s, fail));
     struct control_options control = s->config->control;

@@ -74,6 +74,9 @@ struct node {
      * timeout allows, or its directory was put back from an older copy, and it was told to go on
      * regardless. */
     bool stale, rolled_back;
+    /* The event loops that the node would run with a new data directory. Health warns if its own
+     * directory has fewer shards. */
+    uint32_t loops_wanted;
     const struct setting *settings;
     size_t settings_count;
     /* Gives traces the time: see struct execute_host. If it is NULL they have the turn's. */

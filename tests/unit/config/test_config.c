@@ -281,7 +281,7 @@ static void test_directory_is_enough(void **state)
     assert_int_equal(config.native_transport_port, 9042);
     assert_int_equal(config.native_shard_aware_transport_port, 19042);
     assert_int_equal(config.commitlog_sync, SYNC_GROUP);
-    assert_in_range(config.memtable_bytes, 1 << 20, UINT64_C(2) << 30);
+    assert_in_range(config.memtable_bytes, 1 << 20, UINT64_C(4) << 30);
     assert_int_equal(config.connections_max, 0);
     assert_true(config.loops > 0);
     assert_int_equal(config.limits.read_timeout_us, 5000000);
@@ -663,13 +663,15 @@ static void test_memory_follows_the_machine(void **state)
     static const struct {
         uint64_t memory;
         const char *heap, *log, *requests;
-    } cases[] = {
-        {64ull << 30, "2048MiB", "4096MiB", "256MiB"}, {8ull << 30, "1024MiB", "2048MiB", "256MiB"},
-        {3ull << 30, "512MiB", "1024MiB", "256MiB"},   {1ull << 30, "256MiB", "1024MiB", "128MiB"},
-        {100 << 20, "25MiB", "1024MiB", "12MiB"},      {1 << 20, "1MiB", "1024MiB", "1MiB"}};
+    } cases[] = {{64ull << 30, "2048MiB", "4096MiB", "1024MiB"},
+                 {8ull << 30, "1024MiB", "2048MiB", "256MiB"},
+                 {3ull << 30, "512MiB", "1024MiB", "256MiB"},
+                 {1ull << 30, "256MiB", "1024MiB", "128MiB"},
+                 {100 << 20, "25MiB", "1024MiB", "12MiB"},
+                 {1 << 20, "1MiB", "1024MiB", "1MiB"}};
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         config_values_init(values, &arena, &fail);
-        config_fit_memory(values, cases[i].memory);
+        config_fit_memory(values, cases[i].memory, 2);
         assert_string_equal(given("memtable_heap_space")->text, cases[i].heap);
         assert_string_equal(given("commitlog_total_space")->text, cases[i].log);
         assert_string_equal(given("native_transport_max_request_data_in_flight")->text,
@@ -677,14 +679,31 @@ static void test_memory_follows_the_machine(void **state)
         assert_null(given("memtable_heap_space")->where);
     }
     assert_int_equal(yaml("memtable_heap_space: 400MiB\n"), OK);
-    config_fit_memory(values, 100 << 20);
+    config_fit_memory(values, 100 << 20, 2);
     assert_string_equal(given("memtable_heap_space")->text, "400MiB");
     assert_int_equal(yaml("memtable_heap_space: 3GiB\ncommitlog_total_space: 2GiB\n"), OK);
-    config_fit_memory(values, 64ull << 30);
+    config_fit_memory(values, 64ull << 30, 2);
     assert_string_equal(given("memtable_heap_space")->text, "3GiB");
     assert_string_equal(given("commitlog_total_space")->text, "2GiB");
     config_fit_disk(values, 1 << 20);
     assert_string_equal(given("commitlog_total_space")->text, "2GiB");
+}
+
+static void test_defaults_of_a_large_machine(void **state)
+{
+    (void)state;
+    config_values_init(values, &arena, &fail);
+    assert_int_equal(config_fit_cores(values, 2), 2);
+    assert_string_equal(given("shards")->text, "16");
+    assert_int_equal(config_fit_cores(values, 96), 96);
+    assert_string_equal(given("shards")->text, "96");
+    config_fit_memory(values, 512ull << 30, 96);
+    assert_string_equal(given("memtable_heap_space")->text, "4096MiB");
+    assert_string_equal(given("vector_index_memory")->text, "32768MiB");
+    assert_string_equal(given("native_transport_max_request_data_in_flight")->text, "8192MiB");
+    assert_int_equal(yaml("shards: 4\nloops: 32\n"), OK);
+    assert_int_equal(config_fit_cores(values, 96), 32);
+    assert_string_equal(given("shards")->text, "4");
 }
 
 /* The log of a machine with much memory must not fill a small disk. */
@@ -702,7 +721,7 @@ static void test_the_log_follows_the_disk(void **state)
         char text[64];
         snprintf(text, sizeof text, "commitlog_segment_size: %s\n", cases[i].segment);
         assert_int_equal(yaml(text), OK);
-        config_fit_memory(values, 64ull << 30);
+        config_fit_memory(values, 64ull << 30, 2);
         config_fit_disk(values, cases[i].disk);
         assert_string_equal(given("commitlog_total_space")->text, cases[i].log);
     }
@@ -717,8 +736,11 @@ static void test_the_time_to_replay_is_limited_by_default(void **state)
     assert_int_equal(load("--directory /d --memtable-heap-space 64MiB"), OK);
     assert_int_equal(config.log.replay_us_max, us);
     assert_int_equal(
-        load("--directory /d --memtable-heap-space 2GiB --memtable-offheap-space 4GiB"), OK);
+        load("--directory /d --loops 2 --memtable-heap-space 2GiB --memtable-offheap-space 4GiB"),
+        OK);
     assert_int_equal(config.log.replay_us_max, 3 * us);
+    assert_int_equal(load("--directory /d --loops 64 --memtable-heap-space 4GiB"), OK);
+    assert_int_equal(config.log.replay_us_max, us);
     assert_int_equal(load("--directory /d --commitlog-total-space 1024MiB"), OK);
     assert_int_equal(config.log.replay_us_max, 0);
 }
@@ -753,6 +775,7 @@ int main(void)
         T(test_options_of_older_cassandras_are_taken),
         T(test_aliases_of_yaml_cannot_grow_without_bound),
         T(test_directory_is_enough),
+        T(test_defaults_of_a_large_machine),
         T(test_job_threads_follow_the_loops),
         T(test_command_line),
         T(test_wrong_command_lines),
