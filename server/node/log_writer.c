@@ -290,6 +290,11 @@ static void sync_and_answer(struct log_writer *w)
  * As in Cassandra (PeriodicCommitLogService), a write waits only if the last sync that has ended
  * began longer before it than sync_lag_us. */
 
+static bool is_syncing(const struct log_writer *w)
+{
+    return w->syncs_begun != w->syncs_ended;
+}
+
 static bool is_synced(const struct log_writer *w, const struct message_log *l)
 {
     return l->syncs_begun < w->syncs_ended;
@@ -343,14 +348,30 @@ static void answer_written(struct log_writer *w, struct now now)
 
 static void go_on_writing(struct log_writer *w, struct now now)
 {
-    bool syncing = w->syncs_begun != w->syncs_ended;
+    bool syncing = is_syncing(w);
     /* Until now there was nothing to sync. */
     if (w->dirty && !w->was_dirty && !syncing)
         w->synced_at = now.mono;
     if (!syncing && wants_sync(w, now))
         begin_sync(w, now);
-    w->was_dirty = w->dirty || w->syncs_begun != w->syncs_ended;
+    w->was_dirty = w->dirty || is_syncing(w);
     answer_written(w, now);
+}
+
+/* --- Group and batch with a thread for syncs: large groups overlap ---------------------------- */
+
+/* Answers leave at the end of the turn. So a turn that has some does not wait for another sync:
+ * log_writer_deadline() asks for the next turn instead. */
+static void overlap_and_answer(struct log_writer *w, struct now now)
+{
+    bool has_answers =
+        w->appended.head && is_synced(w, container_of(w->appended.head, struct message_log, head));
+    if (!is_syncing(w) && commitlog_sync_may_overlap(w->log))
+        begin_sync(w, now);
+    if (has_answers)
+        answer_written(w, now);
+    else if (!is_syncing(w))
+        sync_and_answer(w);
 }
 
 void log_writer_end_turn(struct log_writer *w, struct now now)
@@ -360,6 +381,8 @@ void log_writer_end_turn(struct log_writer *w, struct now now)
     log_writer_append(w);
     if (w->failed == OK && w->node->sync_mode == SYNC_PERIODIC)
         go_on_writing(w, now);
+    else if (w->failed == OK && w->node->job_threads.log)
+        overlap_and_answer(w, now);
     else if (w->failed == OK)
         sync_and_answer(w);
     if (w->failed != OK)
@@ -375,7 +398,9 @@ void log_writer_end_turn(struct log_writer *w, struct now now)
 
 struct mono_us log_writer_deadline(const struct log_writer *w)
 {
-    if (!w->dirty || w->syncs_begun != w->syncs_ended)
+    if (w->node->sync_mode != SYNC_PERIODIC)
+        return w->appended.head && !is_syncing(w) ? (struct mono_us){0} : MONO_NEVER;
+    if (!w->dirty || is_syncing(w))
         return MONO_NEVER;
     return (struct mono_us){w->synced_at.us + w->node->sync_period_us};
 }

@@ -1,7 +1,8 @@
 /* The commit log's endpoint (ENDPOINT_LOG), on a thread of its own: it appends what the shards
- * send, syncs once for all of it and answers. In periodic mode the jobs' thread does the syncs, now
- * and then, and writes are answered meanwhile. In any mode that thread makes the next segment ready
- * before it is needed. */
+ * send, syncs once for all of it and answers. In periodic mode a job thread does the syncs, now and
+ * then, and writes are answered meanwhile. In any mode that thread makes the next segment ready
+ * before it is needed. If it has no other jobs (server/message/job_threads.h), it also syncs large
+ * groups in the other modes, while the next group is written. */
 #ifndef SERVER_NODE_LOG_WRITER_H
 #define SERVER_NODE_LOG_WRITER_H
 
@@ -21,9 +22,9 @@ struct log_writer {
     uint64_t *flushed_seq;
     /* Something was appended since the last sync began. */
     bool dirty;
-    /* In periodic mode: something was not synced when the last turn ended; a sync is under way if
-     * the two counts differ, and began at sync_began. */
+    /* In periodic mode: something was not synced when the last turn ended. */
     bool was_dirty;
+    /* The job thread has a sync if the two counts differ. It began at sync_began. */
     uint32_t syncs_begun, syncs_ended;
     struct mono_us sync_began;
     /* When the last sync began that has ended: what was written before then is synced. */

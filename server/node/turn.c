@@ -375,6 +375,13 @@ static bool work_control(struct turn *t)
     return control_failure(c).n == 0;
 }
 
+static void go_on_at(struct turn *t, struct mono_us next)
+{
+    t->again = next.us <= t->now.mono.us;
+    if (!t->again)
+        turn_wake_at(t, next);
+}
+
 static bool work_log(struct turn *t)
 {
     struct log_writer *w = &t->machines->log_writer;
@@ -383,7 +390,7 @@ static bool work_log(struct turn *t)
     if (w->failed != OK)
         return false;
     turn_route(t, &w->out);
-    turn_wake_at(t, log_writer_deadline(w));
+    go_on_at(t, log_writer_deadline(w));
     return true;
 }
 
@@ -395,10 +402,7 @@ static bool work_jobs(struct turn *t)
     if (j->failed != OK)
         return false;
     turn_route(t, &j->out);
-    struct mono_us next = jobs_deadline(j);
-    t->again = next.us <= t->now.mono.us;
-    if (!t->again)
-        turn_wake_at(t, next);
+    go_on_at(t, jobs_deadline(j));
     return true;
 }
 
@@ -409,10 +413,7 @@ static void work_passwords(struct turn *t)
     turn_deliver(t);
     passwords_step(p, t->now);
     turn_route(t, &p->out);
-    struct mono_us next = passwords_deadline(p);
-    t->again = next.us <= t->now.mono.us;
-    if (!t->again)
-        turn_wake_at(t, next);
+    go_on_at(t, passwords_deadline(p));
 }
 
 bool turn_work(struct turn *t)

@@ -24,6 +24,7 @@
 enum { SPARES_MAX = 4, SEGMENT_BYTES_DEFAULT = 32 << 20 };
 enum { WRITE_BYTES_MAX = 1 << 20 }; /* of several batches together */
 enum { SYNCS_OF_SEGMENT = 8 };      /* in the background, at least */
+enum { PART_TO_OVERLAP = 128 };     /* of a segment: see commitlog_sync_may_overlap() */
 enum { PART_BEFORE_NEXT = 4 };      /* of a segment that is full: the next one is made ready */
 /* Blocks that were only allocated become written ones with the first write to them, and every sync
  * of such writes would have to store that too. So a write that reaches them goes on with this many
@@ -629,10 +630,20 @@ err_t commitlog_sync_end(struct commitlog *l, struct fail *fail)
     return OK;
 }
 
+static uint64_t unsynced_bytes(const struct commitlog *l)
+{
+    return l->current ? l->segments[l->segments_count - 1].end - l->synced_end : 0;
+}
+
 bool commitlog_wants_sync(const struct commitlog *l)
 {
-    return l->current && (l->closing || l->segments[l->segments_count - 1].end - l->synced_end >
-                                            l->options.segment_bytes / SYNCS_OF_SEGMENT);
+    return l->closing || unsynced_bytes(l) > l->options.segment_bytes / SYNCS_OF_SEGMENT;
+}
+
+bool commitlog_sync_may_overlap(const struct commitlog *l)
+{
+    return !l->closing && !l->next_lent &&
+           unsynced_bytes(l) > l->options.segment_bytes / PART_TO_OVERLAP;
 }
 
 /* --- The next segment ------------------------------------------------------------------------- */

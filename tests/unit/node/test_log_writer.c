@@ -42,6 +42,18 @@ static err_t no_record(void *ctx, uint32_t shard, uint64_t seq, struct bytes mut
     return OK;
 }
 
+static struct commitlog *open_log(struct disk_sim *disk, bool is_direct)
+{
+    struct commitlog *log;
+    struct commitlog_options o = {.directory = "log",
+                                  .segment_bytes = SEGMENT_BYTES,
+                                  .total_bytes_max = SEGMENTS_MAX * SEGMENT_BYTES,
+                                  .shards = SHARDS,
+                                  .is_direct = is_direct};
+    assert_int_equal(commitlog_open(disk_sim_disk(disk), &o, &log, &f.fail), OK);
+    return log;
+}
+
 static int setup(void **state)
 {
     (void)state;
@@ -54,11 +66,7 @@ static int setup(void **state)
                            .sync_mode = SYNC_PERIODIC,
                            .sync_period_us = 10 * SECOND,
                            .sync_lag_us = 15 * SECOND};
-    struct commitlog_options o = {.directory = "log",
-                                  .segment_bytes = SEGMENT_BYTES,
-                                  .total_bytes_max = SEGMENTS_MAX * SEGMENT_BYTES,
-                                  .shards = SHARDS};
-    assert_int_equal(commitlog_open(disk_sim_disk(f.disk), &o, &f.log, &f.fail), OK);
+    f.log = open_log(f.disk, false);
     assert_int_equal(commitlog_replay(f.log, no_record, NULL, NULL, &f.fail), OK);
     log_writer_init(&f.writer, &f.node, f.log, flushed);
     return 0;
@@ -141,7 +149,7 @@ static void send_batch(int shard, size_t bytes)
     l->last_seq = ++f.seq[shard];
     log_record_put(&l->batch, (uint32_t)shard, l->last_seq,
                    bytes_of(arena_zalloc(&f.arena, bytes, 1), bytes));
-    hand_in(shard, false);
+    hand_in(shard, f.node.sync_mode != SYNC_PERIODIC);
 }
 
 static void end_sync(void)
@@ -243,6 +251,104 @@ static void test_a_failed_sync_is_final(void **state)
     end_sync();
     assert_int_equal(turn(), 0);
     assert_int_equal(f.writer.failed, ERR_IO);
+}
+
+enum { LARGE_GROUP = SEGMENT_BYTES / 64 };
+
+static void begin_overlapping_sync(void)
+{
+    f.node.sync_mode = SYNC_GROUP;
+    f.node.job_threads.log = 1;
+    send_batch(0, 100);
+    assert_int_equal(turn(), 1); /* a small group is not worth the change of threads */
+    send_batch(0, LARGE_GROUP);
+    assert_int_equal(turn(), 0);
+    assert_int_equal(f.sync->head.to, ENDPOINT_JOBS + 2);
+}
+
+static void test_a_group_is_written_while_the_last_one_is_synced(void **state)
+{
+    (void)state;
+    begin_overlapping_sync();
+    uint64_t room = commitlog_room(f.log);
+    send_batch(1, LARGE_GROUP);
+    assert_int_equal(turn(), 0);
+    assert_true(commitlog_room(f.log) < room);
+    assert_true(log_writer_deadline(&f.writer).us == MONO_NEVER.us);
+    end_sync();
+    assert_int_equal(turn(), 1); /* that sync began before the second group was written */
+    send_batch(2, 100);
+    end_sync();
+    assert_int_equal(turn(), 2);
+    assert_true(log_writer_deadline(&f.writer).us <= f.now.mono.us);
+    assert_int_equal(turn(), 4);
+    assert_true(f.messages[0].synced && f.messages[1].synced && f.messages[2].synced);
+    assert_true(log_writer_deadline(&f.writer).us == MONO_NEVER.us);
+}
+
+static void test_a_failed_overlapping_sync_answers_nothing(void **state)
+{
+    (void)state;
+    begin_overlapping_sync();
+    disk_sim_fail_at(f.disk, disk_sim_operations(f.disk), ERR_IO, false);
+    end_sync();
+    assert_int_equal(turn(), 0);
+    assert_int_equal(f.writer.failed, ERR_IO);
+}
+
+static err_t note_record(void *ctx, uint32_t shard, uint64_t seq, struct bytes mutation)
+{
+    (void)mutation;
+    ((uint64_t *)ctx)[shard] = seq;
+    return OK;
+}
+
+static void check_power_loss(struct prng *r, const uint64_t *answered)
+{
+    uint64_t replayed[SHARDS] = {0};
+    struct disk_sim *after = disk_sim_power_loss(f.disk, r);
+    struct commitlog *log = open_log(after, false);
+    assert_int_equal(commitlog_replay(log, note_record, NULL, replayed, &f.fail), OK);
+    for (int i = 0; i < SHARDS; i++)
+        assert_true(replayed[i] >= answered[i]);
+    commitlog_close(log);
+    disk_sim_free(after);
+}
+
+/* The disk syncs at once, and the writer learns of it some turns later. So a write in between is as
+ * unsafe as it can be. */
+static void test_overlapping_syncs_survive_a_power_loss_after_any_turn(void **state)
+{
+    (void)state;
+    uint64_t answered[SHARDS] = {0};
+    unsigned overlaps = 0;
+    struct prng r;
+    prng_init(&r, 1);
+    commitlog_close(f.log);
+    f.writer.log = f.log = open_log(f.disk, true);
+    assert_int_equal(commitlog_replay(f.log, no_record, NULL, NULL, &f.fail), OK);
+    f.node.sync_mode = SYNC_GROUP;
+    f.node.job_threads.log = 1;
+    f.holds_next = true;
+    while (commitlog_segments(f.log) < SEGMENTS_MAX) {
+        int shard = (int)prng_below(&r, SHARDS);
+        if (f.sync && prng_below(&r, 3) == 0)
+            give_back(&f.sync);
+        if (f.next && prng_below(&r, 3) == 0)
+            end_next();
+        bool was_syncing = f.sync != NULL;
+        if (answered[shard] == f.seq[shard]) {
+            send_batch(shard, (size_t)64 << prng_below(&r, 8));
+            overlaps += was_syncing;
+        }
+        unsigned answers = turn();
+        for (int i = 0; i < SHARDS; i++)
+            answered[i] += answers >> i & 1;
+        check_power_loss(&r, answered);
+        if (f.sync && !was_syncing)
+            commitlog_sync_run(f.sync->sync);
+    }
+    assert_true(overlaps > 20);
 }
 
 /* Where each write is synced, changing segments costs three syncs, and no file is made then. */
@@ -481,6 +587,9 @@ int main(void)
         T(test_who_asks_for_a_sync_waits_for_it),
         T(test_a_full_segment_waits_for_its_sync),
         T(test_a_failed_sync_is_final),
+        T(test_a_group_is_written_while_the_last_one_is_synced),
+        T(test_a_failed_overlapping_sync_answers_nothing),
+        T(test_overlapping_syncs_survive_a_power_loss_after_any_turn),
         T(test_the_next_segment_is_made_beside),
         T(test_no_room_for_the_next_segment),
         T(test_a_batch_without_room_borrows_from_the_reserve),
