@@ -517,9 +517,19 @@ static void raise_default_mib(struct config_values *v, const char *name, uint64_
         set_default_mib(v, name, mib);
 }
 
-uint32_t config_fit_cores(struct config_values *v, uint32_t cores)
+/* A small container without a CPU limit may see all cores of a large host. Their shards would take
+ * much of its memory. */
+static uint32_t usual_loops(struct machine m)
 {
-    uint32_t given = (uint32_t)config_number(v, "loops"), loops = given ? given : cores;
+    enum { BYTES_PER_LOOP = 128 << 20, ALWAYS_ALLOWED = 16 };
+    uint64_t most = m.memory_bytes / BYTES_PER_LOOP;
+    most = most > ALWAYS_ALLOWED ? most : ALWAYS_ALLOWED;
+    return m.cores < most ? m.cores : (uint32_t)most;
+}
+
+uint32_t config_fit_cores(struct config_values *v, struct machine m)
+{
+    uint32_t given = (uint32_t)config_number(v, "loops"), loops = given ? given : usual_loops(m);
     if (loops > config_number(v, "shards"))
         set_default(v, "shards", arena_printf(v->a, "%u", loops));
     return loops;
@@ -615,7 +625,7 @@ static err_t set_config(struct config_values *v, struct config *c)
 {
     TRY(refuse_promises(v));
     struct machine machine = machine_of_process();
-    uint32_t loops = config_fit_cores(v, machine.cores);
+    uint32_t loops = config_fit_cores(v, machine);
     config_fit_memory(v, machine.memory_bytes, loops);
     *c = (struct config){.loops = loops};
     set_fields(v, c);

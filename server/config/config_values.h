@@ -3,6 +3,7 @@
 #ifndef SERVER_CONFIG_CONFIG_VALUES_H
 #define SERVER_CONFIG_CONFIG_VALUES_H
 
+#include "server/config/machine.h"
 #include "server/config/option.h"
 
 struct config;
@@ -72,7 +73,7 @@ err_t config_set_s3(struct config_values *v, struct config *c) MUST_USE;
 err_t config_set_tls(struct config_values *v, struct config *c) MUST_USE;
 
 /* Returns the number of event loops that is asked for, and raises the default of the shards to it. */
-uint32_t config_fit_cores(struct config_values *v, uint32_t cores);
+uint32_t config_fit_cores(struct config_values *v, struct machine m);
 /* Sets the defaults that say how much memory is used by what the process may use. */
 void config_fit_memory(struct config_values *v, uint64_t memory_bytes, uint32_t loops);
 /* Lowers the default of the log's size to a part of the disk that it is on. */

@@ -90,7 +90,7 @@ dynamic_snitch_badness_threshold: 1.0
 
 # Limits for clients.
 native_transport_max_frame_size: 16MiB
-native_transport_max_request_data_in_flight: 256MiB
+# native_transport_max_request_data_in_flight: 256MiB
 native_transport_max_concurrent_connections: -1
 
 log_level: info

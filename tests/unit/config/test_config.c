@@ -692,17 +692,19 @@ static void test_memory_follows_the_machine(void **state)
 static void test_defaults_of_a_large_machine(void **state)
 {
     (void)state;
+    const struct machine large = {.cores = 96, .memory_bytes = 512ull << 30};
     config_values_init(values, &arena, &fail);
-    assert_int_equal(config_fit_cores(values, 2), 2);
+    assert_int_equal(config_fit_cores(values, (struct machine){2, large.memory_bytes}), 2);
+    assert_int_equal(config_fit_cores(values, (struct machine){96, 1 << 30}), 16);
     assert_string_equal(given("shards")->text, "16");
-    assert_int_equal(config_fit_cores(values, 96), 96);
+    assert_int_equal(config_fit_cores(values, large), 96);
     assert_string_equal(given("shards")->text, "96");
-    config_fit_memory(values, 512ull << 30, 96);
+    config_fit_memory(values, large.memory_bytes, 96);
     assert_string_equal(given("memtable_heap_space")->text, "4096MiB");
     assert_string_equal(given("vector_index_memory")->text, "32768MiB");
     assert_string_equal(given("native_transport_max_request_data_in_flight")->text, "8192MiB");
     assert_int_equal(yaml("shards: 4\nloops: 32\n"), OK);
-    assert_int_equal(config_fit_cores(values, 96), 32);
+    assert_int_equal(config_fit_cores(values, large), 32);
     assert_string_equal(given("shards")->text, "4");
 }
 
