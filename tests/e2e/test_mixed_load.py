@@ -1,7 +1,8 @@
 """All features at once while nodes flush, compact, verify, repair and are killed, and one joins.
 The long tier runs it under the thread sanitizer too.
 
-MIXED_ROUNDS says how often a node is killed, HELENUS_SEED in which order."""
+MIXED_ROUNDS says how often a node is killed, HELENUS_SEED in which order. MIXED_LOOPS is the number
+of shards and event loops of each node."""
 
 import os
 import random
@@ -14,6 +15,7 @@ from test_admin import metrics, total
 from test_nodetool import nodetool
 
 ROUNDS = int(os.environ.get('MIXED_ROUNDS', 20))
+LOOPS = int(os.environ.get('MIXED_LOOPS', 2))
 JOBS = (['compact', 'ks'], ['verify', '-f'], ['repair', 'ks'], ['snapshot'], ['garbagecollect'])
 COMPRESSORS = ('LZ4Compressor', 'ZstdCompressor')
 
@@ -22,8 +24,8 @@ COMPRESSORS = ('LZ4Compressor', 'ZstdCompressor')
 @pytest.mark.timeout(600 + 120 * ROUNDS)
 def test_mixed_load_with_kills(make_cluster):
     rng = random.Random(int(os.environ.get('HELENUS_SEED', 1)))
-    cluster = make_cluster({'dc1': 3}, 'shards=2', 'num_tokens=4', 'commitlog_segment_size=1MiB',
-                           *mixed.settings(mixed.ALL), timeout_s=180)
+    cluster = make_cluster({'dc1': 3}, f'shards={LOOPS}', f'loops={LOOPS}', 'num_tokens=4',
+                           'commitlog_segment_size=1MiB', *mixed.settings(mixed.ALL), timeout_s=180)
     session = cluster.aware('dc1')
     cluster.keyspace(session, 'ks')
     session.execute(ledger.TABLE)

@@ -219,6 +219,8 @@ static bool waits_for_sync(struct sim_thread *t)
         turn_deliver(&t->turn);
         log_writer_append(w);
         check_bundles(n, w);
+        if (n->node.sync_mode != SYNC_PERIODIC && w->dirty && w->syncs_begun != w->syncs_ended)
+            coverage_reach(SITUATION_LOG_SYNC_OVERLAPS);
         t->syncing = w->failed == OK && w->appended.head;
         if (t->syncing)
             sim_thread_wake(t, n->sim->now_us + disk_us(n));

@@ -70,7 +70,7 @@ static void *run_shard(void *worker)
         struct message_log l = {
             .head = {.from = shard, .to = ENDPOINT_LOG, .verb = VERB_LOG_APPEND},
             .last_seq = seq,
-            .sync = seq % 16 == 0};
+            .sync = f.node.sync_mode != SYNC_PERIODIC || seq % 16 == 0};
         log_record_put(&l.batch, shard, seq, record_of(shard, seq, record));
         post(&l.head);
         ensure(wait_for_mail(worker).head == &l.head && l.head.err == OK);
@@ -91,7 +91,9 @@ static void *run_log(void *worker)
     struct now now = {{1}, {0}};
     bool stops = false;
     for (unsigned lent = 0; !stops || lent; now.mono.us++) {
-        struct message_queue in = wait_for_mail(worker);
+        struct message_queue in = {0};
+        if (log_writer_deadline(&f.writer).us > now.mono.us)
+            in = wait_for_mail(worker);
         for (struct message *m; (m = message_pop(&in));) {
             lent -= m->verb == VERB_LOG_SYNC;
             if (m->verb == VERB_STOP)
@@ -181,12 +183,14 @@ static struct commitlog *open_log(void)
     return log;
 }
 
-static void write_and_replay(enum sync_mode mode)
+static void write_and_replay(enum sync_mode mode, bool has_sync_thread)
 {
     static const uint64_t flushed[SHARDS];
     // With a period of 0, one sync follows the other.
-    f.node =
-        (struct node){.topology = {.shards = SHARDS}, .sync_mode = mode, .sync_lag_us = 1 << 30};
+    f.node = (struct node){.topology = {.shards = SHARDS},
+                           .job_threads.log = has_sync_thread,
+                           .sync_mode = mode,
+                           .sync_lag_us = 1 << 30};
     struct commitlog *log = open_log();
     log_writer_init(&f.writer, &f.node, log, flushed);
     run_threads();
@@ -200,19 +204,25 @@ static void write_and_replay(enum sync_mode mode)
         assert_int_equal(f.last[i], RECORDS);
     }
     assert_true(f.next_steps > 0);
-    assert_int_equal(f.syncs > 0, mode == SYNC_PERIODIC);
+    assert_int_equal(f.syncs > 0, mode == SYNC_PERIODIC || has_sync_thread);
 }
 
 static void test_the_log_syncs(void **state)
 {
     (void)state;
-    write_and_replay(SYNC_GROUP);
+    write_and_replay(SYNC_GROUP, false);
+}
+
+static void test_syncs_overlap_with_writes(void **state)
+{
+    (void)state;
+    write_and_replay(SYNC_GROUP, true);
 }
 
 static void test_the_jobs_sync(void **state)
 {
     (void)state;
-    write_and_replay(SYNC_PERIODIC);
+    write_and_replay(SYNC_PERIODIC, false);
 }
 
 static int setup(void **state)
@@ -236,6 +246,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_the_log_syncs, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_jobs_sync, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_syncs_overlap_with_writes, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
