@@ -4,6 +4,7 @@ tables as applications have them, and of CREATE TABLE, under callgrind.
 
     HELENUSD=build/release/bin/helenusd run.py             count, compare with baseline.json
     UPDATE=1 HELENUSD=... run.py                           count, write baseline.json
+    HELENUSD=... run.py --loops                            print counts with 2, 16 and 64 loops
 
 Times differ from machine to machine and run to run; these counts hardly do. So a count that grows
 by more than TOLERANCE over baseline.json fails, and whoever makes it grow on purpose records it
@@ -70,7 +71,7 @@ class Node:
         self.process = subprocess.Popen(
             [*(valgrind if counts else []), helenusd, "--directory", str(folder / "data"),
              "--native-transport-port", str(self.port), "--storage-port", str(free_port()),
-             "--admin-port", "0", *SMALL_MAPS, *LONG_TIMEOUTS, *options,
+             "--admin-port", "0", "--loops", "2", *SMALL_MAPS, *LONG_TIMEOUTS, *options,
              *os.environ.get("HELENUSD_OPTIONS", "").split()],
             stdout=self.log, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL)
         limit = time.monotonic() + START_LIMIT_S
@@ -308,8 +309,7 @@ def measure_runs(helenusd, folder):
     return counts | {"stored_read_10_runs_instructions": measure_stored_read(helenusd, folder)}
 
 
-def measure(node):
-    connection = connect(node)
+def measure_rows(node, connection):
     connection.query("CREATE KEYSPACE counts WITH replication = "
                      "{'class': 'SimpleStrategy', 'replication_factor': 1}")
     connection.query("CREATE TABLE counts.t (k int PRIMARY KEY, v blob)")
@@ -326,6 +326,12 @@ def measure(node):
             costs = measured(node, connection, many, WARM_UP, in_flight)
             for kind, cost in zip(("instructions", "allocations"), costs):
                 counts[f"{name}_{in_flight}_in_flight_{kind}"] = cost
+    return counts
+
+
+def measure(node):
+    connection = connect(node)
+    counts = measure_rows(node, connection)
     counts.update(measure_schema(node, connection))
     counts["logged_write_32_in_flight_instructions"] = measure_logged(node, connection)
     rows = connection.query("SELECT count(*) FROM counts.t").rows
@@ -379,12 +385,27 @@ def count(helenusd):
         shutil.rmtree(folder, ignore_errors=True)
 
 
+def print_by_loops(helenusd):
+    """These counts have no baseline, because the timers of so many threads make them vary."""
+    for loops in 2, 16, 64:
+        with tempfile.TemporaryDirectory() as folder:
+            node = Node(helenusd, pathlib.Path(folder), ["--loops", str(loops)])
+            try:
+                for name, count in measure_rows(node, connect(node)).items():
+                    print(f"{loops:2} loops  {name:32} {count:10,.2f}", flush=True)
+            finally:
+                node.stop()
+
+
 def main():
     prove()
     helenusd = os.environ.get("HELENUSD") or sys.exit("HELENUSD names no server")
     if "/build/try/" in os.path.realpath(helenusd):
         sys.exit(f"{helenusd} is the quick build of tools/try: tools/build programs makes the one "
                  f"to count")
+    if sys.argv[1:] == ["--loops"]:
+        print_by_loops(helenusd)
+        return
     counts = count(helenusd)
     path = HERE / "baseline.json"
     baseline = json.loads(path.read_text()) if path.exists() else {}
