@@ -6,7 +6,9 @@
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/epoll.h>
 #include <sys/mman.h>
 #include <sys/statfs.h>
@@ -23,7 +25,8 @@ struct faults {
     _Atomic int64_t thread_has_stopped; /* set by the stuck thread, for the test to read */
     _Atomic int64_t page_bytes;         /* what the system's pages are said to have */
     _Atomic int64_t readahead_is_ignored;
-    _Atomic int64_t lmdb_version; /* major * 10000 + minor * 100 + patch */
+    _Atomic int64_t lmdb_version;       /* major * 10000 + minor * 100 + patch */
+    _Atomic int64_t data_sync_delay_us; /* is added to each fdatasync() of a shard's file */
 };
 
 static struct faults none;
@@ -56,6 +59,20 @@ int epoll_wait(int fd, struct epoll_event *events, int count, int timeout_ms)
         usleep(1000);
     }
     return result;
+}
+
+static int is_of_a_shard(int fd)
+{
+    char link[32], path[4096] = "";
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    return readlink(link, path, sizeof path - 1) > 0 && strstr(path, "/shards/");
+}
+
+int fdatasync(int fd)
+{
+    if (faults->data_sync_delay_us && is_of_a_shard(fd))
+        usleep((useconds_t)faults->data_sync_delay_us);
+    return (int)syscall(SYS_fdatasync, fd);
 }
 
 int gettimeofday(struct timeval *restrict out, void *restrict zone)

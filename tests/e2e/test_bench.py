@@ -96,6 +96,18 @@ def test_scaled_down_in_small(tmp_path):
 
 
 @pytest.mark.long
+def test_threads(tmp_path):
+    done = subprocess.run(command(tmp_path, '--threads', '--quick'), capture_output=True,
+                          text=True, timeout=280)
+    assert done.returncode == 0, done.stdout + done.stderr
+    results = json.loads((tmp_path / 'result.json').read_text())['results']
+    most = [r for r in results if r.get('loops') == 64]
+    assert len(most) == 4 and all({'loop-63', 'jobs32'} <= set(r['thread_cpu_us']) for r in most)
+    assert [r['threads'] for r in results if 'flush_s' in r] == [1, 2, 4, 8, 16]
+    assert 'computed ceiling' in done.stdout and processes_of(tmp_path) == []
+
+
+@pytest.mark.long
 def test_transactions(tmp_path):
     done = subprocess.run(command(tmp_path, '--transactions', '--quick'), capture_output=True,
                           text=True, timeout=280)

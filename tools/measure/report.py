@@ -175,7 +175,7 @@ class Report:
 
     def as_json(self) -> dict[str, Any]:
         o, bench = self.options, self.bench
-        is_special = o.repair or o.pressure or o.indexes or o.vectors or o.scaled_down
+        is_special = o.repair or o.pressure or o.indexes or o.vectors or o.scaled_down or o.threads
         return {
             "machine": {
                 "cpus": os.cpu_count(),
