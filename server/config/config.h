@@ -108,8 +108,8 @@ err_t config_load(int argc, char **argv, struct arena *a, struct config *out, bo
 /* These return the threads of a node whose data directory has so many shards. */
 uint32_t config_loops(const struct config *c, uint32_t shards);
 struct job_threads config_job_threads(const struct config *c, uint32_t shards);
-/* Returns the rows of system_views.settings, in a: a copy of c->settings, with the shards of the data
- * directory and the threads that follow from them. */
+/* Returns the rows of system_views.settings, in a: a copy of c->settings, with the shards of the
+ * data directory and the threads that follow from them. */
 const struct setting *config_settings_in_force(const struct config *c, const struct topology *t,
                                                struct arena *a);
 

@@ -72,7 +72,8 @@ err_t config_set_s3(struct config_values *v, struct config *c) MUST_USE;
 /* config_tls.c; the ports of c are set. */
 err_t config_set_tls(struct config_values *v, struct config *c) MUST_USE;
 
-/* Returns the number of event loops that is asked for, and raises the default of the shards to it. */
+/* Returns the number of event loops that is asked for, and raises the default of the shards to
+ * it. */
 uint32_t config_fit_cores(struct config_values *v, struct machine m);
 /* Sets the defaults that say how much memory is used by what the process may use. */
 void config_fit_memory(struct config_values *v, uint64_t memory_bytes, uint32_t loops);

@@ -64,8 +64,8 @@ struct lane_options {
      * whole yet (the link that brings one byte too many is closed), and of requests being served
      * (more are answered ERR_OVERLOADED). 0: there is no bound. */
     size_t received_bytes_max;
-    /* The lane borrows from these beyond received_bytes_max. The lanes of a node share them, and each
-     * has at least LANE_RECEIVED_MIN, for one long message. They may be NULL. */
+    /* The lane borrows from these beyond received_bytes_max. The lanes of a node share them, and
+     * each has at least LANE_RECEIVED_MIN, for one long message. They may be NULL. */
     struct quota_reserve *input_reserve, *serving_reserve;
     /* What repairs write is sent in pieces of so many bytes, as rows that many writes have made may
      * be larger than any message. Each piece has the time of the whole. 0: a quarter of

@@ -1,5 +1,5 @@
-/* The threads that run a node's background jobs (server/node/jobs.h). They are numbered in the order
- * of the members below, and thread i has the endpoint ENDPOINT_JOBS + i. */
+/* The threads that run a node's background jobs (server/node/jobs.h). They are numbered in the
+ * order of the members below, and thread i has the endpoint ENDPOINT_JOBS + i. */
 #ifndef SERVER_MESSAGE_JOB_THREADS_H
 #define SERVER_MESSAGE_JOB_THREADS_H
 

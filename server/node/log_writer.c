@@ -173,8 +173,9 @@ static void send_to_jobs(struct log_writer *w, struct commitlog_sync *sync,
     message_push(&w->out, &m->head);
 }
 
-/* The shards that keep the oldest segments alive are asked to flush, one for each flush thread. If none does, no flush may come
- * that would have the segment removed: where rows are overwritten a memtable need never fill. */
+/* The shards that keep the oldest segments alive are asked to flush, one for each flush thread. If
+ * none does, no flush may come that would have the segment removed: where rows are overwritten a
+ * memtable need never fill. */
 static void press(struct log_writer *w)
 {
     tell_room(w);

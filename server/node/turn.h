@@ -151,8 +151,8 @@ static inline struct message_queue *turn_local(const struct turn *t)
 {
     return &t->queues[t->thread];
 }
-/* Returns the messages for one other thread and its number, or NULL if there are no more. The caller
- * must empty the queue. */
+/* Returns the messages for one other thread and its number, or NULL if there are no more. The
+ * caller must empty the queue. */
 static inline struct message_queue *turn_next_mail(struct turn *t, uint32_t *thread_out)
 {
     if (t->receivers_count == 0)

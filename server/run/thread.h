@@ -1,6 +1,6 @@
 /* The threads of a node: L loops that drive the shards and sockets, and one each for control and
- * the log, and the job threads. Every thread has a libev loop, a mailbox and a wake-up, and takes the turns of
- * server/node/turn.h:
+ * the log, and the job threads. Every thread has a libev loop, a mailbox and a wake-up, and takes
+ * the turns of server/node/turn.h:
  *
  * poll → read the clocks once → sockets and mailbox → the turn's work → outputs to sockets →
  * messages to other threads' mailboxes → poll. */

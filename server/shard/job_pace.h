@@ -29,8 +29,9 @@ void job_pace_init(struct job_pace *p);
 /* Adjusts the share to the clients' latency, as pace_note() takes it. Returns true if jobs have
  * worked since the last call. Only shard 0 calls it. */
 bool job_pace_note_latency(struct job_pace *p, int64_t p99_us, uint64_t requests, bool quiet);
-/* Returns the thread with the fewest jobs, of the `count` threads from `first` on. Each shard begins
- * its search at a different one, so that shards which choose at the same moment rarely collide. */
+/* Returns the thread with the fewest jobs, of the `count` threads from `first` on. Each shard
+ * begins its search at a different one, so that shards which choose at the same moment rarely
+ * collide. */
 uint32_t job_pace_choose_thread(const struct job_pace *p, uint32_t first, uint32_t count,
                                 uint16_t shard);
 /* A job counts for its thread between these two calls. */

@@ -39,7 +39,8 @@ struct commitlog_options {
     /* Of the node's data directory: segments of another are refused. */
     struct uuid directory_id;
     /* Segments are written past the system's cache where it lets them (disk_direct.h). That is for
-     * a log that syncs after each append, and in the background only if commitlog_sync_may_overlap(). */
+     * a log that syncs after each append, and in the background only if
+     * commitlog_sync_may_overlap(). */
     bool is_direct;
     /* The log is synced in the background, and few wait for that: a new segment is not written with
      * zeros before its turn, which makes syncs quicker but has the disk write each byte twice. */
@@ -154,8 +155,8 @@ err_t commitlog_sync_end(struct commitlog *l, struct fail *fail) MUST_USE;
 bool commitlog_wants_sync(const struct commitlog *l);
 /* True if a sync that writes wait for should run in the background. So much has been appended that
  * writing the next batches meanwhile saves more than the change of threads costs, and the other
- * thread is free. The sync that ends a change of segments does not qualify, because it writes to the
- * file, which with is_direct only one thread may do. */
+ * thread is free. The sync that ends a change of segments does not qualify, because it writes to
+ * the file, which with is_direct only one thread may do. */
 bool commitlog_sync_may_overlap(const struct commitlog *l);
 /* The next segment is made ready in the background, a step at a time: commitlog_next_begin()
  * returns it, or NULL if there is nothing to do now. Another thread calls commitlog_next_run() with
