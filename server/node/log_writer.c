@@ -298,7 +298,7 @@ static bool is_syncing(const struct log_writer *w)
 
 static bool is_synced(const struct log_writer *w, const struct message_log *l)
 {
-    return l->syncs_begun < w->syncs_ended;
+    return (int32_t)(w->syncs_ended - l->syncs_begun) > 0; /* the counts wrap around */
 }
 
 static bool wants_sync(const struct log_writer *w, struct now now)

@@ -259,6 +259,7 @@ static void begin_overlapping_sync(void)
 {
     f.node.sync_mode = SYNC_GROUP;
     f.node.job_threads.log = 1;
+    f.writer.syncs_begun = f.writer.syncs_ended = UINT32_MAX; /* they are about to wrap around */
     send_batch(0, 100);
     assert_int_equal(turn(), 1); /* a small group is not worth the change of threads */
     send_batch(0, LARGE_GROUP);
