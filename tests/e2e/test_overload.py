@@ -60,7 +60,8 @@ def plain(node):
 @pytest.mark.slow
 def test_ten_times_what_it_can_serve(make_node, command):
     limit = 32 * MIB
-    node = make_node('--native-transport-max-request-data-in-flight', f'{limit // MIB}MiB')
+    node = make_node('--native-transport-max-request-data-in-flight', f'{limit // MIB}MiB',
+                     '--loops', '2')  # each loop has buffers of its own, beside the limit
     node.start()
     keys = ('--keys', 50_000)
     stress(node, 'write', *keys, '-f', 128)
