@@ -84,8 +84,9 @@ def test_sixteen_loops_flush_merge_and_copy_at_once(make_node, sync):
     node = make_node('--loops', '16', '--memtable-heap-space', '8MiB', '--commitlog-sync', sync,
                      '--commitlog-segment-size', '1MiB', '--commitlog-total-space', '6MiB',
                      '--sorted-runs-from-size', '0MiB', '--write-request-timeout', '120s',
-                     '--read-request-timeout', '120s').start()
-    load = '--connections', '16', '--value-size', '1000', '--timeout', '120s'
+                     '--range-request-timeout', '120s').start()
+    values = '--value-size', '1000', '--timeout', '120s'
+    load = '--connections', '16', *values
     stress(node, 'write', '--keys', '30000', *load, limit_s=600)
     with ThreadPoolExecutor() as pool:
         writes = pool.submit(stress, node, 'write', '--keys', '30000..59999', *load, limit_s=600)
@@ -94,8 +95,8 @@ def test_sixteen_loops_flush_merge_and_copy_at_once(make_node, sync):
         writes.result()
     stress(node, 'write', '--keys', '60000..64999', *load, limit_s=600)
     node.kill()
-    found = stress(node.start(), 'read', '--keys', '65000', '--operations', '65000', '--verify',
-                   '--distribution', 'sequential', *load, limit_s=600)
+    found = stress(node.start(), 'scan', '--keys', '65000', '--verify', '--in-flight', '1',
+                   '--page-size', '500', *values, limit_s=600)
     assert found['rows'] == 65000
 
 
