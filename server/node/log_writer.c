@@ -20,10 +20,12 @@ static void tell_room(struct log_writer *w)
 void log_writer_init(struct log_writer *w, const struct node *node, struct commitlog *log,
                      const uint64_t *flushed_seq)
 {
-    *w = (struct log_writer){.node = node, .log = log, .pressed = -1};
+    *w = (struct log_writer){.node = node, .log = log};
     size_t n = node->topology.shards;
     w->flushed_seq = xmalloc(n * sizeof *w->flushed_seq);
     memcpy(w->flushed_seq, flushed_seq, n * sizeof *w->flushed_seq);
+    w->expected_seq = xmalloc(n * sizeof *w->expected_seq);
+    memcpy(w->expected_seq, flushed_seq, n * sizeof *w->expected_seq);
     w->batches = xmalloc(n * sizeof *w->batches);
     arena_init(&w->arena, 0);
     w->fail.arena = &w->arena;
@@ -33,6 +35,7 @@ void log_writer_init(struct log_writer *w, const struct node *node, struct commi
 void log_writer_free(struct log_writer *w)
 {
     free(w->flushed_seq);
+    free(w->expected_seq);
     free(w->batches);
     arena_free(&w->arena);
 }
@@ -116,8 +119,8 @@ static void take_trim(struct log_writer *w, const struct message_trim *t)
 {
     if (t->flushed_seq > w->flushed_seq[t->shard])
         w->flushed_seq[t->shard] = t->flushed_seq;
-    if (w->pressed == t->shard)
-        w->pressed = -1;
+    w->pressed_count -= w->expected_seq[t->shard] == UINT64_MAX;
+    w->expected_seq[t->shard] = w->flushed_seq[t->shard];
     trim(w);
 }
 
@@ -163,14 +166,16 @@ static void send_to_jobs(struct log_writer *w, struct commitlog_sync *sync,
                          struct commitlog_next *next)
 {
     struct message_sync *m = xcalloc(1, sizeof *m);
-    m->head = (struct message){.from = ENDPOINT_LOG, .to = ENDPOINT_JOBS, .verb = VERB_LOG_SYNC};
+    uint16_t to = (uint16_t)(ENDPOINT_JOBS + job_thread_of_log(w->node->job_threads));
+    m->head = (struct message){.from = ENDPOINT_LOG, .to = to, .verb = VERB_LOG_SYNC};
     m->sync = sync;
     m->next = next;
     message_push(&w->out, &m->head);
 }
 
-/* The shard that keeps the oldest segment alive is asked to flush. If none does, no flush may come
- * that would have the segment removed: where rows are overwritten a memtable need never fill. */
+/* The shards that keep the oldest segments alive are asked to flush, one for each flush thread. If
+ * none does, no flush may come that would have the segment removed: where rows are overwritten a
+ * memtable need never fill. */
 static void press(struct log_writer *w)
 {
     tell_room(w);
@@ -184,19 +189,22 @@ static void press(struct log_writer *w)
         if (err != ERR_DISK_FULL && err != ERR_BUSY)
             w->failed = err;
     }
-    if (w->pressed >= 0 || w->failed != OK)
+    if (w->failed != OK)
         return;
     if (commitlog_wants_trim(w->log, w->flushed_seq)) {
         trim(w);
         tell_room(w);
     }
-    int shard = commitlog_pressure(w->log, w->flushed_seq);
-    if (shard < 0)
-        return;
-    struct message *f = xcalloc(1, sizeof *f);
-    *f = (struct message){.from = ENDPOINT_LOG, .to = (uint16_t)shard, .verb = VERB_FLUSH};
-    w->pressed = shard;
-    message_push(&w->out, f);
+    while (w->pressed_count < w->node->job_threads.flush) {
+        int shard = commitlog_pressure(w->log, w->expected_seq);
+        if (shard < 0)
+            return;
+        struct message *f = xcalloc(1, sizeof *f);
+        *f = (struct message){.from = ENDPOINT_LOG, .to = (uint16_t)shard, .verb = VERB_FLUSH};
+        w->expected_seq[shard] = UINT64_MAX;
+        w->pressed_count++;
+        message_push(&w->out, f);
+    }
 }
 
 /* --- What nodetool compact and continuous backups ask for ------------------------------------- */
@@ -283,9 +291,14 @@ static void sync_and_answer(struct log_writer *w)
  * As in Cassandra (PeriodicCommitLogService), a write waits only if the last sync that has ended
  * began longer before it than sync_lag_us. */
 
+static bool is_syncing(const struct log_writer *w)
+{
+    return w->syncs_begun != w->syncs_ended;
+}
+
 static bool is_synced(const struct log_writer *w, const struct message_log *l)
 {
-    return l->syncs_begun < w->syncs_ended;
+    return (int32_t)(w->syncs_ended - l->syncs_begun) > 0; /* the counts wrap around */
 }
 
 static bool wants_sync(const struct log_writer *w, struct now now)
@@ -336,14 +349,30 @@ static void answer_written(struct log_writer *w, struct now now)
 
 static void go_on_writing(struct log_writer *w, struct now now)
 {
-    bool syncing = w->syncs_begun != w->syncs_ended;
+    bool syncing = is_syncing(w);
     /* Until now there was nothing to sync. */
     if (w->dirty && !w->was_dirty && !syncing)
         w->synced_at = now.mono;
     if (!syncing && wants_sync(w, now))
         begin_sync(w, now);
-    w->was_dirty = w->dirty || w->syncs_begun != w->syncs_ended;
+    w->was_dirty = w->dirty || is_syncing(w);
     answer_written(w, now);
+}
+
+/* --- Group and batch with a thread for syncs: large groups overlap ---------------------------- */
+
+/* Answers leave at the end of the turn. So a turn that has some does not wait for another sync:
+ * log_writer_deadline() asks for the next turn instead. */
+static void overlap_and_answer(struct log_writer *w, struct now now)
+{
+    bool has_answers =
+        w->appended.head && is_synced(w, container_of(w->appended.head, struct message_log, head));
+    if (!is_syncing(w) && commitlog_sync_may_overlap(w->log))
+        begin_sync(w, now);
+    if (has_answers)
+        answer_written(w, now);
+    else if (!is_syncing(w))
+        sync_and_answer(w);
 }
 
 void log_writer_end_turn(struct log_writer *w, struct now now)
@@ -353,6 +382,8 @@ void log_writer_end_turn(struct log_writer *w, struct now now)
     log_writer_append(w);
     if (w->failed == OK && w->node->sync_mode == SYNC_PERIODIC)
         go_on_writing(w, now);
+    else if (w->failed == OK && w->node->job_threads.log)
+        overlap_and_answer(w, now);
     else if (w->failed == OK)
         sync_and_answer(w);
     if (w->failed != OK)
@@ -368,7 +399,9 @@ void log_writer_end_turn(struct log_writer *w, struct now now)
 
 struct mono_us log_writer_deadline(const struct log_writer *w)
 {
-    if (!w->dirty || w->syncs_begun != w->syncs_ended)
+    if (w->node->sync_mode != SYNC_PERIODIC)
+        return w->appended.head && !is_syncing(w) ? (struct mono_us){0} : MONO_NEVER;
+    if (!w->dirty || is_syncing(w))
         return MONO_NEVER;
     return (struct mono_us){w->synced_at.us + w->node->sync_period_us};
 }

@@ -16,8 +16,8 @@ void turn_init(struct turn *t, struct machines *m, uint32_t thread, struct now n
 {
     uint32_t loops = m->loops_count, shards = m->node->topology.shards;
     enum turn_kind kind = thread < loops                     ? TURN_LOOP
-                          : thread < turn_first_merges(m)    ? TURN_CONTROL + thread - loops
-                          : thread < turn_first_passwords(m) ? TURN_MERGES
+                          : thread < turn_first_jobs(m)      ? TURN_CONTROL + thread - loops
+                          : thread < turn_first_passwords(m) ? TURN_JOBS
                                                              : TURN_PASSWORDS;
     *t = (struct turn){.machines = m,
                        .kind = kind,
@@ -30,6 +30,7 @@ void turn_init(struct turn *t, struct machines *m, uint32_t thread, struct now n
     list_init(&t->log_line);
     list_init(&t->log_out);
     t->queues = xcalloc(turn_threads_count(m), sizeof *t->queues);
+    t->receivers = xcalloc(turn_threads_count(m), sizeof *t->receivers);
     t->awake = xcalloc(shards, sizeof *t->awake);
     for (uint32_t i = thread; t->kind == TURN_LOOP && i < shards; i += loops)
         turn_awake(t, &m->shards[i]);
@@ -38,6 +39,7 @@ void turn_init(struct turn *t, struct machines *m, uint32_t thread, struct now n
 void turn_free(struct turn *t)
 {
     free(t->queues);
+    free(t->receivers);
     free(t->awake);
 }
 
@@ -101,6 +103,15 @@ static void send_to_node(struct turn *t, struct message *m)
     turn_route(t, &back);
 }
 
+static void send_to_thread(struct turn *t, struct message *m)
+{
+    uint32_t thread = turn_thread_of(t->machines, m->to);
+    struct message_queue *q = &t->queues[thread];
+    if (q->tail == NULL && thread != t->thread)
+        t->receivers[t->receivers_count++] = thread;
+    message_push(q, m);
+}
+
 void turn_route(struct turn *t, struct message_queue *q)
 {
     for (struct message *m; (m = message_pop(q));) {
@@ -108,7 +119,7 @@ void turn_route(struct turn *t, struct message_queue *q)
         if (__builtin_expect(m->node != MEMBER_NONE, 0) && !m->is_reply)
             send_to_node(t, m);
         else
-            message_push(&t->queues[turn_thread_of(t->machines, m->to)], m);
+            send_to_thread(t, m);
     }
 }
 
@@ -191,7 +202,7 @@ static void deliver_to_control(struct turn *t, struct message *m)
 static void deliver_to_service(struct turn *t, struct message *m)
 {
     struct message_queue out = {0};
-    if (m->to < ENDPOINT_CONTROL) {
+    if (m->to < ENDPOINT_JOBS) {
         deliver_to_lane(t, m);
     } else if (m->to == ENDPOINT_CONTROL) {
         deliver_to_control(t, m);
@@ -364,6 +375,13 @@ static bool work_control(struct turn *t)
     return control_failure(c).n == 0;
 }
 
+static void go_on_at(struct turn *t, struct mono_us next)
+{
+    t->again = next.us <= t->now.mono.us;
+    if (!t->again)
+        turn_wake_at(t, next);
+}
+
 static bool work_log(struct turn *t)
 {
     struct log_writer *w = &t->machines->log_writer;
@@ -372,7 +390,7 @@ static bool work_log(struct turn *t)
     if (w->failed != OK)
         return false;
     turn_route(t, &w->out);
-    turn_wake_at(t, log_writer_deadline(w));
+    go_on_at(t, log_writer_deadline(w));
     return true;
 }
 
@@ -384,10 +402,7 @@ static bool work_jobs(struct turn *t)
     if (j->failed != OK)
         return false;
     turn_route(t, &j->out);
-    struct mono_us next = jobs_deadline(j);
-    t->again = next.us <= t->now.mono.us;
-    if (!t->again)
-        turn_wake_at(t, next);
+    go_on_at(t, jobs_deadline(j));
     return true;
 }
 
@@ -398,10 +413,7 @@ static void work_passwords(struct turn *t)
     turn_deliver(t);
     passwords_step(p, t->now);
     turn_route(t, &p->out);
-    struct mono_us next = passwords_deadline(p);
-    t->again = next.us <= t->now.mono.us;
-    if (!t->again)
-        turn_wake_at(t, next);
+    go_on_at(t, passwords_deadline(p));
 }
 
 bool turn_work(struct turn *t)
@@ -411,8 +423,7 @@ bool turn_work(struct turn *t)
     case TURN_LOOP: work_loop(t); return true;
     case TURN_CONTROL: return work_control(t);
     case TURN_LOG: return work_log(t);
-    case TURN_JOBS:
-    case TURN_MERGES: return work_jobs(t);
+    case TURN_JOBS: return work_jobs(t);
     case TURN_PASSWORDS: work_passwords(t); return true;
     }
     return false;

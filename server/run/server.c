@@ -130,8 +130,10 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
         s->config->runs_from_bytes < 0 ? runs_from : (size_t)s->config->runs_from_bytes);
     s->run_policy.cached_bytes_max = cache_bytes / count;
     s->run_policy.maps_max = machine_maps_max();
-    s->run_policy.sweeps_max = s->config->merge_threads;
+    struct job_threads jobs = config_job_threads(s->config, count);
+    s->run_policy.sweeps_max = jobs.merge;
     s->memtables = memtable_pool_new(s->config->memtable_bytes, count);
+    memtable_pool_set_threads(s->memtables, jobs.flush);
     for (uint32_t i = 0; i < count; i++) {
         struct store_options o = {
             .shard = i,
@@ -275,11 +277,6 @@ static err_t keep_features(void *ctx, uint32_t features)
     return err;
 }
 
-static uint32_t loops_wanted(const struct server *s, uint32_t shards)
-{
-    return s->config->loops < shards ? s->config->loops : shards;
-}
-
 static void *apply(void *share)
 {
     replay_apply(share);
@@ -406,7 +403,8 @@ static void fill_node(struct server *s, const struct directory *d)
         .inter_dc_bytes_per_s = c->inter_dc_bytes_per_s,
         .hints_bytes_per_s = c->hints_bytes_per_s,
         .compaction_bytes_per_s = c->compaction_bytes_per_s,
-        .merge_threads = c->merge_threads,
+        .loops_wanted = config_loops(c, c->shards),
+        .job_threads = config_job_threads(c, d->shards),
         .cluster_name = bytes_str(c->cluster_name),
         .data_center = bytes_str(c->data_center),
         .rack = bytes_str(c->rack),
@@ -436,10 +434,10 @@ static void fill_node(struct server *s, const struct directory *d)
                      .snitch = bytes_str(c->snitch)},
         .zones = zone_files_of_machine(),
         .access = c->access,
-        .settings = c->settings,
         .settings_count = c->settings_count,
         .clock = thread_clocks,
     };
+    n->settings = config_settings_in_force(c, &n->topology, &s->arena);
     n->access.datacenter = n->data_center;
     n->access.uses = &s->uses;
     n->access.refuses_default = !address_is_loopback(c->rpc_address);
@@ -449,6 +447,16 @@ static void fill_node(struct server *s, const struct directory *d)
     n->coord_limits.hints_in_progress_max = HINTS_IN_PROGRESS_MAX;
     n->coord_limits.ahead_bytes_max = ahead_bytes_of_a_shard(c, d->shards);
     n->coord_limits.ranges = &s->ranges;
+}
+
+static void warn_of_few_shards(const struct server *s)
+{
+    uint32_t shards = s->node.topology.shards;
+    if (s->config->loops > shards)
+        log_warn("start",
+                 "the data directory has only %u shards, so the node runs %u event loops instead "
+                 "of %u; see larger-machines.md in the manual",
+                 shards, shards, s->config->loops);
 }
 
 /* From any thread. */
@@ -516,9 +524,9 @@ static void make_lane(struct server *s, struct thread *t)
     size_t lanes = s->machines.loops_count + 1;
     struct lane_options lane = turn_lane_options(&t->turn, s->config->lane);
     lane.reserve_together_max /= lanes;
-    lane.received_bytes_max /= lanes;
-    if (lane.received_bytes_max < LANE_RECEIVED_MIN)
-        lane.received_bytes_max = LANE_RECEIVED_MIN;
+    lane.received_bytes_max = lane.received_bytes_max / 2 / lanes + 1; /* 0 would be no limit */
+    lane.input_reserve = &s->input_reserve;
+    lane.serving_reserve = &s->serving_reserve;
     lane.held_max = HELD_MAX;
     struct internode_options o = {
         .ev = t->ev,
@@ -541,6 +549,10 @@ static void make_lane(struct server *s, struct thread *t)
 
 static void make_threads(struct server *s)
 {
+    /* Half of the limit on received requests is divided among the lanes, and half is common. */
+    size_t half = s->config->lane.received_bytes_max / 2;
+    s->input_reserve.bytes_max = s->serving_reserve.bytes_max =
+        half > LANE_RECEIVED_MIN ? half : LANE_RECEIVED_MIN;
     s->threads_count = turn_threads_count(&s->machines);
     s->threads = xcalloc(s->threads_count, sizeof *s->threads);
     for (uint32_t i = 0; i < s->threads_count; i++) {
@@ -671,7 +683,7 @@ static err_t open_all(struct server *s, struct directory *d, struct store **stor
     s->directory = absolute(&s->arena, d->path);
     struct machines *m = &s->machines;
     *m = (struct machines){.node = &s->node,
-                           .loops_count = loops_wanted(s, d->shards),
+                           .loops_count = config_loops(s->config, d->shards),
                            .passwords_count = s->config->access.passwords_count,
                            .random = draw,
                            .keep_features = keep_features,
@@ -688,6 +700,7 @@ static err_t open_all(struct server *s, struct directory *d, struct store **stor
                           &rolled_back, fail));
     keep_tables(s, stores, d->shards);
     fill_node(s, d);
+    warn_of_few_shards(s);
     TRY(open_keys(s, fail));
     TRY(load_identity(s, fail));
     struct control_options control = s->config->control;

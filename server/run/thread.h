@@ -1,6 +1,6 @@
-/* The threads of a node: L loops that drive the shards and sockets, and one each for control, log
- * and jobs. Every thread has a libev loop, a mailbox and a wake-up, and takes the turns of
- * server/node/turn.h:
+/* The threads of a node: L loops that drive the shards and sockets, and one each for control and
+ * the log, and the job threads. Every thread has a libev loop, a mailbox and a wake-up, and takes
+ * the turns of server/node/turn.h:
  *
  * poll → read the clocks once → sockets and mailbox → the turn's work → outputs to sockets →
  * messages to other threads' mailboxes → poll. */
@@ -72,6 +72,8 @@ struct server {
     struct node node;
     /* What is left of native_transport_max_request_data_in_flight: see struct request_limits. */
     _Atomic int64_t request_memory_left;
+    /* See struct lane_options. */
+    struct quota_reserve input_reserve, serving_reserve;
     struct rate_uses uses;
     /* See struct coord_limits. */
     struct range_limit ranges;

@@ -24,6 +24,7 @@
 enum { SPARES_MAX = 4, SEGMENT_BYTES_DEFAULT = 32 << 20 };
 enum { WRITE_BYTES_MAX = 1 << 20 }; /* of several batches together */
 enum { SYNCS_OF_SEGMENT = 8 };      /* in the background, at least */
+enum { PART_TO_OVERLAP = 128 };     /* of a segment: see commitlog_sync_may_overlap() */
 enum { PART_BEFORE_NEXT = 4 };      /* of a segment that is full: the next one is made ready */
 /* Blocks that were only allocated become written ones with the first write to them, and every sync
  * of such writes would have to store that too. So a write that reaches them goes on with this many
@@ -629,10 +630,20 @@ err_t commitlog_sync_end(struct commitlog *l, struct fail *fail)
     return OK;
 }
 
+static uint64_t unsynced_bytes(const struct commitlog *l)
+{
+    return l->current ? l->segments[l->segments_count - 1].end - l->synced_end : 0;
+}
+
 bool commitlog_wants_sync(const struct commitlog *l)
 {
-    return l->current && (l->closing || l->segments[l->segments_count - 1].end - l->synced_end >
-                                            l->options.segment_bytes / SYNCS_OF_SEGMENT);
+    return l->closing || unsynced_bytes(l) > l->options.segment_bytes / SYNCS_OF_SEGMENT;
+}
+
+bool commitlog_sync_may_overlap(const struct commitlog *l)
+{
+    return !l->closing && !l->next_lent &&
+           unsynced_bytes(l) > l->options.segment_bytes / PART_TO_OVERLAP;
 }
 
 /* --- The next segment ------------------------------------------------------------------------- */
@@ -826,24 +837,33 @@ bool commitlog_is_one_flushed_segment(const struct commitlog *l, const uint64_t 
            segment_flushed(l, &l->segments[0], flushed_seq);
 }
 
-static bool is_too_long(const struct commitlog *l)
+static bool exceeds_limits(const struct commitlog *l, size_t bytes, int64_t replay_us)
 {
-    return l->is_cramped || commitlog_bytes(l) > l->options.total_bytes_max ||
-           (l->options.replay_us_max && commitlog_replay_us(l) > l->options.replay_us_max);
+    return bytes > l->options.total_bytes_max ||
+           (l->options.replay_us_max && replay_us > l->options.replay_us_max);
 }
 
 bool commitlog_wants_trim(const struct commitlog *l, const uint64_t *flushed_seq)
 {
-    return is_too_long(l) && can_drop_oldest(l, flushed_seq);
+    return can_drop_oldest(l, flushed_seq) &&
+           (l->is_cramped || exceeds_limits(l, commitlog_bytes(l), commitlog_replay_us(l)));
 }
 
 int commitlog_pressure(const struct commitlog *l, const uint64_t *flushed_seq)
 {
-    if (l->segments_count < 2 || !is_too_long(l))
+    if (l->segments_count < 2)
         return -1;
-    for (uint32_t i = 0; i < l->options.shards; i++)
-        if (l->segments[0].last_seq[i] > flushed_seq[i])
-            return (int)i;
+    size_t bytes = commitlog_bytes(l);
+    int64_t replay_us = commitlog_replay_us(l);
+    for (const struct segment *s = l->segments; s < l->segments + l->segments_count - 1; s++) {
+        if (!exceeds_limits(l, bytes, replay_us) && !(l->is_cramped && s == l->segments))
+            break;
+        for (uint32_t i = 0; i < l->options.shards; i++)
+            if (s->last_seq[i] > flushed_seq[i])
+                return (int)i;
+        bytes -= s->bytes;
+        replay_us -= (int64_t)(commitlog_segment_ns(l, s) / 1000);
+    }
     return -1;
 }
 

@@ -86,11 +86,9 @@ struct sim_thread *sim_thread_of(struct sim_node *n, uint16_t endpoint)
 
 void sim_thread_carry(struct sim_thread *t)
 {
-    for (uint32_t i = 0; i < t->node->threads_count; i++) {
+    uint32_t i;
+    for (struct message_queue *q; (q = turn_next_mail(&t->turn, &i));) {
         struct sim_thread *to = &t->node->threads[i];
-        struct message_queue *q = &t->turn.queues[i];
-        if (to == t || q->head == NULL)
-            continue;
         for (struct message *m; (m = message_pop(q)); to->inbox_count++)
             message_push(&to->inbox, m);
         sim_thread_wake_soon(to);
@@ -221,6 +219,8 @@ static bool waits_for_sync(struct sim_thread *t)
         turn_deliver(&t->turn);
         log_writer_append(w);
         check_bundles(n, w);
+        if (n->node.sync_mode != SYNC_PERIODIC && w->dirty && w->syncs_begun != w->syncs_ended)
+            coverage_reach(SITUATION_LOG_SYNC_OVERLAPS);
         t->syncing = w->failed == OK && w->appended.head;
         if (t->syncing)
             sim_thread_wake(t, n->sim->now_us + disk_us(n));

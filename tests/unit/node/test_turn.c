@@ -10,8 +10,9 @@
 
 enum { MESSAGES = 1000 };
 
-static struct node node = {.topology = {.shards = 8}, .merge_threads = 1};
-static struct machines machines = {.node = &node, .loops_count = 3};
+static struct node node = {.topology = {.shards = 8},
+                           .job_threads = {.flush = 2, .merge = 2, .log = 1}};
+static struct machines machines = {.node = &node, .loops_count = 3, .passwords_count = 1};
 static struct message messages[MESSAGES];
 static uint32_t taken;
 static int64_t late_us; /* so long the turn has been going on when it looks */
@@ -43,18 +44,26 @@ static void test_whose_a_message_is(void **state)
                  {ENDPOINT_CONTROL, 3},
                  {ENDPOINT_LOG, 4},
                  {ENDPOINT_JOBS, 5},
-                 {ENDPOINT_MERGES, 6}};
+                 {ENDPOINT_JOBS + 4, 9},
+                 {ENDPOINT_PASSWORDS, 10}};
     struct turn t;
     (void)state;
     turn_init(&t, &machines, 4, (struct now){0}, read_clock, take);
     assert_int_equal(t.kind, TURN_LOG);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct message m = {.to = cases[i].to};
+        struct message m = {.to = cases[i].to}, second = m;
         struct message_queue q = {0};
         message_push(&q, &m);
+        message_push(&q, &second);
         turn_route(&t, &q);
         assert_null(q.head);
-        assert_ptr_equal(message_pop(&t.queues[cases[i].thread]), &m);
+        uint32_t thread = t.thread;
+        struct message_queue *mail =
+            cases[i].thread == t.thread ? turn_local(&t) : turn_next_mail(&t, &thread);
+        assert_int_equal(thread, cases[i].thread);
+        assert_ptr_equal(message_pop(mail), &m);
+        assert_ptr_equal(message_pop(mail), &second);
+        assert_null(turn_next_mail(&t, &thread));
     }
     turn_free(&t);
 }
