@@ -3,6 +3,7 @@
  * All of it until it is rebuilt; afterwards the tables that nobody else had a replica of: their ids
  * and incarnations are kept in the level, so that a table which is truncated, or dropped and made
  * again, is a new one. */
+#include "storage/level/kv_patch.h"
 #include "storage/store_priv.h"
 
 #include <stdlib.h>
@@ -23,6 +24,16 @@ int64_t store_damaged_s(const struct store *s)
 bool store_is_damaged(const struct store *s)
 {
     return kv_is_damaged(s->env);
+}
+
+bool store_has_damaged_page(const struct store *s)
+{
+    return kv_wants_patch(s->env);
+}
+
+uint64_t store_take_patched(struct store *s)
+{
+    return kv_take_patches(s->env);
 }
 
 bool store_has_met_damage(const struct store *s)

@@ -95,9 +95,13 @@ err_t store_rebuilt(struct store *s, const struct table *const *lost, size_t cou
 bool store_next_lost(const struct store *s, size_t *i, const struct table **out);
 /* Lets lost tables be read again, without what the damaged file held of them. */
 err_t store_accept_loss(struct store *s) MUST_USE;
-/* True if an error was met that only a damaged file causes. The next start examines the file, and
- * sets it aside if need be. */
+/* True if damage was met with which the file cannot be kept. The next start sets it aside. */
 bool store_is_damaged(const struct store *s);
+/* True if a damaged page waits for a walk or a flush to take it out of the file (jobs/patching.h).
+ * Jobs may ask too. */
+bool store_has_damaged_page(const struct store *s);
+/* Returns how many such pages were taken out since the last call. */
+uint64_t store_take_patched(struct store *s);
 /* Returns how many pages the scrub has found damaged on the disk since the last call, and has
  * written again from the system's cache. */
 uint64_t store_take_rewritten(struct store *s);

@@ -62,6 +62,11 @@ void upkeep_answer(struct upkeep *u, err_t err, uint64_t seq)
     if (err == ERR_CORRUPT && store_is_damaged(u->shard->store))
         fail_set(&container_of(m, struct message_admin, head)->fail, err,
                  "shard %u: a page of its data file is damaged: see nodetool health", u->shard->id);
+    else if (err == ERR_CORRUPT && store_has_damaged_page(u->shard->store))
+        fail_set(&container_of(m, struct message_admin, head)->fail, err,
+                 "shard %u: a page of its data file is damaged. The node is taking it out of the "
+                 "file: run the command again",
+                 u->shard->id);
     if (err == OK)
         shard_answer_synced(u->shard, m, seq);
     else

@@ -91,12 +91,26 @@ void shard_trim_log(struct shard *s)
     message_push(&s->out, &t->head);
 }
 
+static void say_patched(struct shard *s)
+{
+    struct buf b = {0};
+    uint64_t pages = store_take_patched(s->store);
+    if (pages == 0)
+        return;
+    buf_printf(&b,
+               "shard %u: %llu damaged pages were taken out of its data file, and the rest of the "
+               "file is kept; check the disk",
+               s->id, (unsigned long long)pages);
+    shard_say(s, true, &b);
+}
+
 static void end_flush(struct file_job *j, err_t err)
 {
     struct shard *s = container_of(j, struct shard, flush);
     store_flush_end(s->store, s->flush_work, err);
     s->flush_work = NULL;
     s->flush_met_damage = err == ERR_CORRUPT;
+    say_patched(s);
     shard_runs_look(s); /* it may have written a run */
     shard_each_part(p, s, flushed) p->calls->flushed(p);
     if (!s->flush_of_copied || err != OK)
@@ -157,7 +171,8 @@ static void ask_for_purge(struct shard *s)
     struct now now = s->host.now;
     if (s->purge_due.us == 0)
         s->purge_due.us = now.mono.us + s->node->purge_period_us;
-    bool awaits_retry = s->purge_walking && s->purge_err != OK;
+    bool awaits_retry = s->purge_walking && s->purge_err != OK &&
+                        !(s->purge_err == ERR_CORRUPT && store_has_damaged_page(s->store));
     if (!awaits_retry && s->purge_work == NULL && store_wants_walk(s->store, now))
         s->purge_due = now.mono;
     if (now.mono.us >= s->purge_due.us && s->purge_work == NULL && !s->is_drained)
@@ -282,6 +297,7 @@ static void end_purge(struct file_job *j, err_t job_err)
     (void)err;
     s->purge_work = NULL;
     say_rewritten(s);
+    say_patched(s);
     shard_each_part(p, s, flushed) p->calls->flushed(p);
 }
 

@@ -140,5 +140,5 @@ bool chores_are_wanted(struct store *s)
 {
     chores_take_damage(&s->purge->asks, s->memory);
     return s->purge->needs_upkeep || s->purge->asks.has_damage || s->purge->asks.slots.n ||
-           s->purge->anew_out;
+           s->purge->anew_out || store_has_damaged_page(s);
 }

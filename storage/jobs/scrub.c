@@ -107,7 +107,7 @@ err_t scrub_step(struct scrub *s, struct kv_env *env, const struct schema *schem
     TRY(kv_write_begin(env, &txn));
     err_t err = scrub_some(s, txn, schema, tables, bytes);
     kv_write_abort(txn);
-    if (err == ERR_CORRUPT)
+    if (err == ERR_CORRUPT && s->part == SCRUB_META)
         kv_set_damaged(env);
     return err;
 }

@@ -108,6 +108,8 @@ err_t map_step(const struct entry_map *m, struct cursor *c, int step) MUST_USE;
 void map_open(const struct entry_map *m, struct cursor *c);
 /* Counts bytes that the writer holds, as pages of its transaction. */
 void map_count_bytes(const struct entry_map *m, size_t bytes);
+enum { DICTIONARY_COPIES = 2 };
+struct bytes map_dictionary_key(uint8_t key[OWN_KEY_BYTES], uint32_t id, uint8_t copy);
 /* Returns the dictionary of that id, until the next call. ERR_CORRUPT: both copies are damaged. */
 err_t map_dictionary(const struct entry_map *m, uint32_t id, struct dictionary **out) MUST_USE;
 

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 
 enum {
-    COPIES = 2,
     /* A smaller table would not earn the pages of a dictionary. */
     TRAINED_BYTES_MIN = 512 << 10,
     SAMPLES_BYTES = 1 << 20,
@@ -49,19 +48,24 @@ err_t map_own_put(const struct entry_map *m, struct bytes key, struct bytes payl
 
 /* --- Dictionaries ----------------------------------------------------------------------------- */
 
+struct bytes map_dictionary_key(uint8_t key[OWN_KEY_BYTES], uint32_t id, uint8_t copy)
+{
+    return own_key(key, 'd', id, copy);
+}
+
 static err_t dictionary_put(const struct entry_map *m, uint32_t id, struct bytes content)
 {
     uint8_t key[OWN_KEY_BYTES];
-    for (uint8_t copy = 0; copy < COPIES; copy++)
-        TRY(map_own_put(m, own_key(key, 'd', id, copy), content));
+    for (uint8_t copy = 0; copy < DICTIONARY_COPIES; copy++)
+        TRY(map_own_put(m, map_dictionary_key(key, id, copy), content));
     return OK;
 }
 
 static err_t dictionary_get(const struct entry_map *m, uint32_t id, struct bytes *content)
 {
     uint8_t key[OWN_KEY_BYTES];
-    for (uint8_t copy = 0; copy < COPIES; copy++) {
-        err_t err = map_own_get(m, own_key(key, 'd', id, copy), content);
+    for (uint8_t copy = 0; copy < DICTIONARY_COPIES; copy++) {
+        err_t err = map_own_get(m, map_dictionary_key(key, id, copy), content);
         if (err != ERR_CORRUPT && err != ERR_NOT_FOUND)
             return err;
     }
@@ -179,7 +183,7 @@ static err_t find_better(const struct entry_map *m, struct buf *out)
         /* Blocks with a dictionary that is to go are as small as they would be with the new one. */
         size_t as_now = state->dictionary && state->renews ? after : before;
         if (after + before / 20 >= before ||
-            state->block_bytes * (before - after) / as_now < COPIES * DICTIONARY_BYTES)
+            state->block_bytes * (before - after) / as_now < DICTIONARY_COPIES * DICTIONARY_BYTES)
             out->n = 0;
     }
     for (size_t i = 0; i < 2; i++) {

@@ -1,7 +1,7 @@
 /* See hash_tree.h. */
 #include "storage/level/hash_tree.h"
 
-enum { KEY_BYTES = 6, RECORD_UNTRUSTED = 1, SUM_BYTES = 16 };
+enum { KEY_BYTES = HASH_TREE_KEY_BYTES, RECORD_UNTRUSTED = 1, SUM_BYTES = 16 };
 
 static struct bytes key_make(uint8_t out[KEY_BYTES], uint32_t table_slot, uint32_t leaf)
 {
@@ -89,6 +89,15 @@ err_t hash_tree_put(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf,
 static bool of_table(struct bytes key, uint32_t table_slot)
 {
     return key.n == KEY_BYTES && load_be32(key.p) == table_slot;
+}
+
+uint32_t hash_tree_first_between(uint32_t table_slot, struct bytes from, struct bytes to)
+{
+    uint8_t k[KEY_BYTES];
+    uint32_t leaf = of_table(from, table_slot) ? load_be16(from.p + 4) : 0;
+    struct bytes key = key_make(k, table_slot, leaf);
+    bool is_between = bytes_compare(from, key) <= 0 && (to.n == 0 || bytes_compare(key, to) < 0);
+    return is_between ? leaf : TREE_LEAVES;
 }
 
 err_t hash_tree_drop(struct kv_txn *txn, uint32_t table_slot)

@@ -23,6 +23,10 @@ err_t hash_tree_get(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf, stru
  * zero are dropped from sums. */
 err_t hash_tree_put(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf,
                     struct bucket_sums *sums, bool trusted) MUST_USE;
+enum { HASH_TREE_KEY_BYTES = 6 };
+/* Returns the table's first leaf whose record would have a key in [from, to), or TREE_LEAVES. An
+ * empty `to` is no limit. */
+uint32_t hash_tree_first_between(uint32_t table_slot, struct bytes from, struct bytes to);
 /* Deletes all records of a table. */
 err_t hash_tree_drop(struct kv_txn *txn, uint32_t table_slot) MUST_USE;
 

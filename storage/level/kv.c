@@ -8,6 +8,7 @@
  * Handles of slots are only made by a writer's kv_slot_create(), and at open. They are published,
  * with release order, after the commit. */
 #include "storage/level/kv_ahead.h"
+#include "storage/level/kv_patch.h"
 #include "storage/level/kv_priv.h"
 
 #include <errno.h>
@@ -180,11 +181,22 @@ static err_t begin_sealed(struct kv_env *e, MDB_txn **txn)
     return kv_translate(e, rc);
 }
 
+static err_t begin_guarded(struct kv_env *e, MDB_txn **txn)
+{
+    TRY(begin_sealed(e, txn));
+    err_t err = kv_guard_begin(e);
+    if (err != OK)
+        mdb_txn_abort(*txn);
+    return err;
+}
+
 err_t kv_write_begin(struct kv_env *e, struct kv_txn **out)
 {
     MDB_txn *txn;
     kv_work_begin(e->directory);
-    err_t err = begin_sealed(e, &txn);
+    err_t err = begin_guarded(e, &txn);
+    if (err == ERR_BUSY)
+        err = begin_guarded(e, &txn);
     if (err != OK) {
         kv_work_end();
         return err;
@@ -192,11 +204,6 @@ err_t kv_write_begin(struct kv_env *e, struct kv_txn **out)
     FENCE(__ATOMIC_SEQ_CST); /* 2 */
     struct kv_txn *t = xcalloc(1, sizeof *t);
     *t = (struct kv_txn){.env = e, .txn = txn, .is_writer = true, .names = kv_sealed_names(e)};
-    err = kv_guard_begin(t);
-    if (err != OK) {
-        kv_write_abort(t);
-        return err;
-    }
     if (kv_bytes(e) + KV_RESERVE_BYTES > e->map_bytes) {
         size_t bytes = kv_slots_bytes(t);
         t->bytes_max = bytes > e->map_bytes ? bytes : e->map_bytes;
@@ -212,9 +219,18 @@ static void end_writer(struct kv_txn *t)
     kv_work_end();
 }
 
+bool kv_write_has_met_damage(const struct kv_txn *t)
+{
+    return t->has_met_damage;
+}
+
 err_t kv_write_commit(struct kv_txn *t)
 {
     struct kv_env *e = t->env;
+    if (t->has_met_damage) {
+        kv_write_abort(t);
+        return ERR_CORRUPT;
+    }
     if (t->bytes_max && kv_slots_bytes(t) > t->bytes_max) {
         kv_write_abort(t);
         return kv_translate(e, MDB_MAP_FULL);
@@ -282,7 +298,8 @@ err_t kv_slot_cut(struct kv_txn *t, uint32_t slot, size_t bytes)
         err = kv_del(t, slot, key);
     }
     kv_cursor_free(cursor);
-    return err == ERR_NOT_FOUND ? OK : err;
+    /* Until it is emptied, a slot still counts the pages that a patch has left behind. */
+    return err == ERR_NOT_FOUND ? kv_slot_empty(t, slot) : err;
 }
 
 size_t kv_slot_bytes(struct kv_txn *t, uint32_t slot)
@@ -317,11 +334,11 @@ static err_t get_written(struct kv_txn *t, uint32_t slot, struct bytes key, stru
     return OK;
 }
 
-static err_t get_committed(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes *value)
+err_t kv_get_committed(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes *value)
 {
     struct kv_path *p;
     TRY(kv_txn_path(t, slot, &p));
-    TRY(kv_of_tree(t->env, kv_path_seek(p, key)));
+    TRY(kv_of_path(t, slot, p, kv_path_seek(p, key)));
     if (!bytes_equal(kv_node_key(kv_path_node(p)), key))
         return ERR_NOT_FOUND;
     *value = kv_node_value(p->file, kv_path_node(p));
@@ -330,7 +347,7 @@ static err_t get_committed(struct kv_txn *t, uint32_t slot, struct bytes key, st
 
 err_t kv_get(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes *value)
 {
-    TRY(t->is_writer ? get_written(t, slot, key, value) : get_committed(t, slot, key, value));
+    TRY(t->is_writer ? get_written(t, slot, key, value) : kv_get_committed(t, slot, key, value));
     *value = kv_checked(t, slot, key, *value);
     return OK;
 }
@@ -349,7 +366,7 @@ struct bytes kv_checked(struct kv_txn *t, uint32_t slot, struct bytes key, struc
     if (kv_value_is_current(f, page, value, KV_TREE_SLOT))
         return value;
     /* A very large transaction writes some of its pages before it commits. */
-    err_t err = t->is_writer ? get_committed(t, slot, key, &committed) : ERR_CORRUPT;
+    err_t err = t->is_writer ? kv_get_committed(t, slot, key, &committed) : ERR_CORRUPT;
     bool is_own = err == ERR_NOT_FOUND || (err == OK && committed.p != value.p);
     return is_own ? value : bytes_of(value.p, 0);
 }
@@ -406,7 +423,7 @@ err_t kv_del(struct kv_txn *t, uint32_t slot, struct bytes key)
     MDB_dbi dbi;
     if (!kv_slot_dbi(t, slot, &dbi))
         return ERR_NOT_FOUND;
-    TRY(kv_guard_change(t, slot, key));
+    TRY(kv_guard_delete(t, slot, key));
     kv_note(t->env, slot, key);
     MDB_val k = kv_val_of(key);
     return kv_translate(t->env, mdb_del(t->txn, dbi, &k, NULL));

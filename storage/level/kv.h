@@ -7,7 +7,7 @@
  * an environment is opened once (the lock file holds whoever else tries).
  *
  * No page is used before it has been checked against its checksum (kv_page.h). A damaged branch or
- * leaf page gives ERR_CORRUPT, and marks the environment as damaged. Values are those of
+ * leaf page gives ERR_CORRUPT, until it is patched (kv_patch.h). Values are those of
  * storage/blocks/block.h, which have checksums of their own; see kv_checked().
  *
  * Keys have 1 … KV_KEY_MAX bytes and are compared as memcmp does. Memory that a get or a cursor
@@ -149,7 +149,9 @@ bool kv_is_rebuilding(const char *directory, int64_t *since_s);
 err_t kv_rebuilt(const struct kv_env *e) MUST_USE;
 /* Says that the file cannot be used any longer, and leaves the note. */
 void kv_set_damaged(struct kv_env *e);
-/* True after that, which a damaged branch or leaf page causes too. Any thread may ask. */
+/* Does the same for damage that a start would not notice, and makes kv_fault_is_repeated() true. */
+void kv_condemn(struct kv_env *e);
+/* True after either, which a damaged page in the list of slots causes too. Any thread may ask. */
 bool kv_is_damaged(const struct kv_env *e);
 
 /* Compares those of about `bytes` of the file, from *page on, that are in the system's cache with
@@ -194,6 +196,9 @@ err_t kv_write_begin(struct kv_env *e, struct kv_txn **out) MUST_USE;
  * be written again. */
 err_t kv_write_commit(struct kv_txn *t) MUST_USE;
 void kv_write_abort(struct kv_txn *t);
+/* True if the writer has met a damaged page. Its commit then returns ERR_CORRUPT, because callers
+ * pass over damaged values, and would so lose what they had to change in that page. */
+bool kv_write_has_met_damage(const struct kv_txn *t);
 /* Makes the slot exist, if it does not. Readers see it from their next renew on. ERR_FULL: there is
  * no such number. */
 err_t kv_slot_create(struct kv_txn *t, uint32_t slot) MUST_USE;

@@ -36,7 +36,7 @@ struct kv_copy {
     /* { slot(be32) key(lstr) }, with an empty key for a whole slot: those that writers add to, and
      * those of the step in hand. */
     struct buf notes, taken;
-    bool is_noted, done, is_inside;
+    bool is_noted, done, is_inside, is_outdated;
     char directory[KV_PATH_BYTES + 16];
 };
 
@@ -123,6 +123,11 @@ void kv_copy_note(struct kv_copy *c, uint32_t slot, struct bytes key)
     __atomic_fetch_add(&c->from->copy_backlog, 1, __ATOMIC_RELAXED);
 }
 
+void kv_copy_note_patch(struct kv_copy *c, uint32_t slot)
+{
+    c->is_outdated |= slot >= c->first && slot < c->end;
+}
+
 bool kv_copy_is_behind(const struct kv_env *e)
 {
     return __atomic_load_n(&e->copy_backlog, __ATOMIC_RELAXED) >= BACKLOG_MAX;
@@ -140,7 +145,7 @@ static err_t take_notes(struct kv_copy *c)
     c->notes = empty;
     c->from->copy = c;
     c->is_noted = true;
-    err_t err = kv_reader_renew(c->reader);
+    err_t err = c->is_outdated ? ERR_CORRUPT : kv_reader_renew(c->reader);
     kv_write_abort(alone);
     return err;
 }

@@ -144,9 +144,10 @@ static inline err_t move(struct kv_cursor *c, MDB_cursor_op op, struct bytes key
     if (c->renewals != c->txn->renewals)
         TRY(begin_path(c, c->txn->leaves_cold));
     p->cold = c->txn->leaves_cold;
-    TRY(kv_of_tree(c->txn->env, op == MDB_SET_RANGE ? kv_path_seek(p, key)
-                                : op == MDB_LAST    ? kv_path_edge(p, -1)
-                                                    : kv_path_step(p, op == MDB_NEXT ? 1 : -1)));
+    TRY(kv_of_path(c->txn, c->slot, p,
+                   op == MDB_SET_RANGE ? kv_path_seek(p, key)
+                   : op == MDB_LAST    ? kv_path_edge(p, -1)
+                                       : kv_path_step(p, op == MDB_NEXT ? 1 : -1)));
     const uint8_t *node = kv_path_node(p);
     *key_out = kv_node_key(node);
     *value_out = kv_node_value(p->file, node);

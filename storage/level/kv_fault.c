@@ -138,6 +138,13 @@ void kv_set_damaged(struct kv_env *e)
         kv_fault_note_in(e->directory, true);
 }
 
+void kv_condemn(struct kv_env *e)
+{
+    if (!kv_is_damaged(e))
+        (void)mark_put(e->directory, FAULTED_BEFORE, 0);
+    kv_set_damaged(e);
+}
+
 bool kv_is_damaged(const struct kv_env *e)
 {
     return __atomic_load_n(&e->noted, __ATOMIC_RELAXED);

@@ -2,7 +2,7 @@
  *
  * To find a key, LMDB reads pages that the transaction has written, and those that lead to the key
  * in the committed tree. From the first or last entry of a leaf it may go on to the neighbouring
- * leaf. To rebalance after a delete it may read further neighbours, which are not foreseen here:
+ * leaf. To rebalance after a delete it reads a sibling at each level. Many deletes may take it to further pages, which are not foreseen here:
  * kv_seal() checks every page that a commit has replaced. */
 #include "storage/level/kv_priv.h"
 
@@ -55,22 +55,25 @@ err_t kv_txn_path(struct kv_txn *t, uint32_t slot, struct kv_path **out)
     return OK;
 }
 
-err_t kv_guard_begin(struct kv_txn *t)
+err_t kv_guard_begin(struct kv_env *e)
 {
-    struct kv_walk w = {.file = &t->env->file, .value = kv_walk_checks_free};
-    TRY(kv_of_tree(t->env, kv_walk(&w, t->names)));
-    return kv_of_tree(t->env, kv_walk(&w, kv_sealed_free(t->env)));
+    struct kv_walk w = {.file = &e->file, .value = kv_walk_checks_free};
+    TRY(kv_of_tree(e, kv_walk(&w, kv_sealed_names(e))));
+    if (kv_walk(&w, kv_sealed_free(e)) == OK)
+        return OK;
+    TRY(kv_patch_free_tree(e));
+    return ERR_BUSY;
 }
 
 /* Moves the path to the key, and checks the next leaf too where the key is at an end of its own. */
-static err_t check_around(struct kv_path *p, struct bytes key)
+static err_t check_around(struct kv_txn *t, uint32_t slot, struct kv_path *p, struct bytes key)
 {
-    err_t err = kv_path_seek(p, key);
+    err_t err = kv_of_path(t, slot, p, kv_path_seek(p, key));
     for (int step = -1; step <= 1 && err != ERR_CORRUPT && p->stands; step += 2) {
         const struct kv_place *leaf = kv_path_leaf(p);
         if (p->tree.depth > 1 && leaf->at + (uint32_t)step >= leaf->count) {
             struct kv_path neighbour = *p;
-            err = kv_path_step(&neighbour, step);
+            err = kv_of_path(t, slot, &neighbour, kv_path_step(&neighbour, step));
         }
     }
     return err == ERR_NOT_FOUND ? OK : err;
@@ -86,7 +89,7 @@ err_t kv_guard_read(struct kv_txn *t, uint32_t slot, struct bytes key)
             bytes_compare(kv_node_key(kv_page_node(leaf->page, leaf->count - 1)), key) > 0)
             return OK;
     }
-    return kv_of_tree(t->env, check_around(p, key));
+    return check_around(t, slot, p, key);
 }
 
 /* LMDB frees as many pages as the header of a value's first page says. So a damaged value gets a
@@ -97,8 +100,10 @@ static int repair_header(struct kv_env *e, uint64_t number, struct bytes value)
     struct kv_file *f = &e->file;
     if (kv_value_is_current(f, number, value, KV_TREE_SLOT))
         return 0;
-    if (kv_sums_get(&f->sums, number) == KV_SUM_UNKNOWN)
+    if (kv_sums_get(&f->sums, number) == KV_SUM_UNKNOWN) {
+        kv_condemn(e);
         return MDB_CORRUPTED;
+    }
     struct {
         uint64_t number;
         uint16_t unused, flags;
@@ -111,40 +116,55 @@ static int repair_header(struct kv_env *e, uint64_t number, struct bytes value)
     return n == sizeof header ? 0 : n < 0 ? errno : EIO;
 }
 
+static err_t guard_value(struct kv_env *e, const uint8_t *node)
+{
+    uint64_t overflow = kv_node_overflow(node);
+    int rc = overflow ? repair_header(e, overflow, kv_node_value(&e->file, node)) : 0;
+    return rc == 0 ? OK : kv_translate(e, rc);
+}
+
 err_t kv_guard_change(struct kv_txn *t, uint32_t slot, struct bytes key)
 {
     struct kv_path *p;
     TRY(kv_txn_path(t, slot, &p));
-    TRY(kv_of_tree(t->env, check_around(p, key)));
+    TRY(check_around(t, slot, p, key));
     const uint8_t *node = p->stands ? kv_path_node(p) : NULL;
     if (!node || !kv_node_overflow(node) || !bytes_equal(kv_node_key(node), key))
         return OK;
-    int rc = repair_header(t->env, kv_node_overflow(node), kv_node_value(p->file, node));
-    return rc == 0 ? OK : kv_translate(t->env, rc);
+    return guard_value(t->env, node);
 }
 
-struct slot_walk {
-    struct kv_walk walk;
-    struct kv_env *env;
-    int rc;
-};
-
-static bool repair_in_walk(struct kv_walk *w, uint64_t number, struct bytes value,
-                           enum kv_tree_kind kind)
+static err_t check_below(struct kv_txn *t, uint32_t slot, struct kv_path p, uint32_t level,
+                         uint32_t node)
 {
-    struct slot_walk *s = (struct slot_walk *)w;
-    (void)kind;
-    s->rc = repair_header(s->env, number, value);
-    return s->rc == 0;
+    return kv_of_path(t, slot, &p, kv_path_below(&p, level, node));
+}
+
+/* LMDB rebalances a page with its left sibling, or with the right one if it is the first child, which earlier deletes may have made it. It
+ * also reads the first key below both pages. */
+err_t kv_guard_delete(struct kv_txn *t, uint32_t slot, struct bytes key)
+{
+    struct kv_path *p;
+    TRY(kv_guard_change(t, slot, key));
+    TRY(kv_txn_path(t, slot, &p));
+    if (!p->stands || kv_path_leaf(p)->page == t->guarded_leaf)
+        return OK;
+    for (uint32_t level = 0; level + 1 < p->tree.depth; level++) {
+        const struct kv_place *parent = &p->places[level];
+        for (uint32_t node = parent->at ? parent->at - 1 : 0;
+             node <= parent->at + 1 && node < parent->count; node++)
+            TRY(check_below(t, slot, *p, level, node));
+    }
+    t->guarded_leaf = kv_path_leaf(p)->page;
+    return OK;
 }
 
 err_t kv_guard_slot(struct kv_txn *t, uint32_t slot)
 {
-    struct slot_walk s = {{.file = &t->env->file, .value = repair_in_walk}, t->env, 0};
-    struct kv_tree tree;
-    err_t err = kv_txn_tree(t, slot, NULL, &tree);
-    if (err != OK)
-        return err == ERR_NOT_FOUND ? OK : err;
-    err = kv_walk(&s.walk, tree);
-    return s.rc ? kv_translate(t->env, s.rc) : kv_of_tree(t->env, err);
+    struct kv_path *p;
+    TRY(kv_txn_path(t, slot, &p));
+    err_t err = kv_path_edge(p, 1);
+    for (; err == OK; err = kv_path_step(p, 1))
+        TRY(guard_value(t->env, kv_path_node(p)));
+    return err == ERR_NOT_FOUND ? OK : kv_of_path(t, slot, p, err);
 }

@@ -37,7 +37,7 @@ err_t kv_draft_write_out(struct kv_env *e)
     return fdatasync(fd) == 0 ? OK : kv_translate(e, errno);
 }
 
-static int append(int fd, struct bytes b, uint64_t *offset)
+int kv_write_all(int fd, struct bytes b, uint64_t *offset)
 {
     while (b.n) {
         ssize_t n = pwrite(fd, b.p, b.n, (off_t)*offset);
@@ -68,11 +68,11 @@ err_t kv_draft_finish(struct kv_env *e, struct bytes appendix, struct kv_identit
     out->stamp = crc32c(0, footer, FOOTER_BYTES - 4);
     store_be32(footer + 40, out->stamp);
     out->bytes = f->pages * f->page_bytes;
-    int rc = append(fd, sums, &out->bytes);
+    int rc = kv_write_all(fd, sums, &out->bytes);
     if (rc == 0)
-        rc = append(fd, appendix, &out->bytes);
+        rc = kv_write_all(fd, appendix, &out->bytes);
     if (rc == 0)
-        rc = append(fd, bytes_of(footer, sizeof footer), &out->bytes);
+        rc = kv_write_all(fd, bytes_of(footer, sizeof footer), &out->bytes);
     if (rc == 0 && (ftruncate(fd, (off_t)out->bytes) != 0 || fdatasync(fd) != 0))
         rc = errno;
     if (rc == 0)

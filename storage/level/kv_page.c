@@ -6,7 +6,7 @@
 #include "cql/base/hash.h"
 #include "storage/blocks/block.h"
 
-enum { AT_UPPER = 14, PAGE_NUMBER_BYTES = 8 };
+enum { PAGE_NUMBER_BYTES = 8 };
 
 static bool is_in_file(const struct kv_file *f, uint64_t number, uint64_t count)
 {
@@ -41,7 +41,7 @@ const uint8_t *kv_page_well_formed(const struct kv_file *f, uint64_t number,
     if (!is_in_file(f, number, 1))
         return NULL;
     const uint8_t *page = f->map + number * f->page_bytes;
-    size_t lower = kv_u16(page + KV_AT_LOWER), upper = kv_u16(page + AT_UPPER), used = 0;
+    size_t lower = kv_u16(page + KV_AT_LOWER), upper = kv_u16(page + KV_AT_UPPER), used = 0;
     if (kv_u64(page) != number || kv_u16(page + KV_AT_FLAGS) != flags || lower <= KV_PAGE_HEAD ||
         lower % 2 || lower > upper || upper > f->page_bytes)
         return NULL;
@@ -73,7 +73,7 @@ static uint32_t shorten(uint32_t sum)
 
 uint32_t kv_page_sum(const struct kv_file *f, const uint8_t *page, enum kv_tree_kind kind)
 {
-    size_t upper = kv_u16(page + AT_UPPER), count = kv_page_count(page), i = 0;
+    size_t upper = kv_u16(page + KV_AT_UPPER), count = kv_page_count(page), i = 0;
     uint32_t sum = crc32c(0, page + KV_AT_FLAGS, kv_u16(page + KV_AT_LOWER) - KV_AT_FLAGS);
     bool may_have_values = kind == KV_TREE_SLOT && kv_u16(page + KV_AT_FLAGS) == KV_LEAF;
     while (may_have_values && i < count && kv_node_overflow(kv_page_node(page, i)))
@@ -91,11 +91,16 @@ uint32_t kv_page_sum(const struct kv_file *f, const uint8_t *page, enum kv_tree_
     return shorten(sum);
 }
 
+uint32_t kv_version_sum(uint64_t pages, uint32_t version)
+{
+    return shorten(mix(pages, version));
+}
+
 uint32_t kv_value_sum(struct bytes value, enum kv_tree_kind kind)
 {
     uint64_t pages = kv_u32(value.p - KV_PAGE_HEAD + KV_AT_OVERFLOW_PAGES);
-    return shorten(
-        mix(pages, kind == KV_TREE_SLOT ? value_version(value) : crc32c(0, value.p, value.n)));
+    return kv_version_sum(pages, kind == KV_TREE_SLOT ? value_version(value)
+                                                      : crc32c(0, value.p, value.n));
 }
 
 static bool is_in_order(const uint8_t *page, enum kv_tree_kind kind)

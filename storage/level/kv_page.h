@@ -24,6 +24,7 @@ enum {
     KV_DEPTH_MAX = 16,
     KV_AT_FLAGS = 10,
     KV_AT_LOWER = 12,
+    KV_AT_UPPER = 14,
     KV_AT_OVERFLOW_PAGES = 12,
     KV_RECORD_BYTES = 48,
     KV_RECORD_FLAGS = 4,
@@ -124,6 +125,8 @@ const uint8_t *kv_page_well_formed(const struct kv_file *f, uint64_t number,
 uint32_t kv_page_sum(const struct kv_file *f, const uint8_t *page, enum kv_tree_kind kind);
 /* Returns that of a value in overflow pages. */
 uint32_t kv_value_sum(struct bytes value, enum kv_tree_kind kind);
+/* Returns the same from the value's count of pages and its version. */
+uint32_t kv_version_sum(uint64_t pages, uint32_t version);
 
 const uint8_t *kv_page_check_now(struct kv_file *f, uint64_t number, enum kv_page_flags flags,
                                  enum kv_tree_kind kind);

@@ -20,6 +20,8 @@ static inline void kv_path_of(char out[KV_FILE_PATH_BYTES], const char *director
 
 /* Returns 0 or an errno. */
 int kv_sync_directory(const char *directory);
+/* Writes b at *offset, and advances that. Returns 0 or an errno. */
+int kv_write_all(int fd, struct bytes b, uint64_t *offset);
 
 #define KV_DBI_NONE 0 /* a handle that LMDB keeps for itself */
 
@@ -71,6 +73,16 @@ struct kv_env {
     /* Atomic: kv_set_damaged() was called. */
     bool noted;
     char directory[KV_PATH_BYTES];
+    /* A key that leads to a damaged page (kv_patch.h). The thread that has claimed the state, which
+     * is atomic, fills in the rest. Only the writer reads that. */
+    struct {
+        enum kv_damage_state { KV_DAMAGE_NONE, KV_DAMAGE_CLAIMED, KV_DAMAGE_KNOWN } state;
+        uint32_t slot;
+        size_t key_n;
+        uint8_t key[KV_KEY_MAX];
+    } damage;
+    /* See kv_take_patches(). Atomic. */
+    uint64_t patches;
 };
 
 enum { KV_PATHS = 4 };
@@ -78,7 +90,7 @@ enum { KV_PATHS = 4 };
 struct kv_txn {
     struct kv_env *env;
     MDB_txn *txn;
-    bool is_writer, is_reset;
+    bool is_writer, is_reset, has_met_damage;
     uint64_t renewals;
     /* Of a reader: &cold while it leaves cold pages alone, else NULL. */
     struct kv_cold *leaves_cold;
@@ -89,6 +101,8 @@ struct kv_txn {
     struct kv_path paths[KV_PATHS];
     uint32_t path_slots[KV_PATHS];
     size_t paths_made;
+    /* The last leaf whose siblings kv_guard_delete() has checked. */
+    const uint8_t *guarded_leaf;
     struct created {
         uint32_t slot;
         MDB_dbi dbi;
@@ -122,6 +136,17 @@ static inline err_t kv_of_tree(struct kv_env *e, err_t err)
     return __builtin_expect(err == ERR_CORRUPT, 0) ? kv_translate(e, MDB_CORRUPTED) : err;
 }
 
+void kv_note_damaged_path(struct kv_txn *t, uint32_t slot, const struct kv_path *p);
+/* Returns err, of a move of p in a slot's tree. If that is ERR_CORRUPT, a patch is asked for. */
+static inline err_t kv_of_path(struct kv_txn *t, uint32_t slot, const struct kv_path *p, err_t err)
+{
+    if (__builtin_expect(err == ERR_CORRUPT, 0))
+        kv_note_damaged_path(t, slot, p);
+    return err;
+}
+/* Empties the tree of free pages. The caller has LMDB's write transaction, and then aborts it. */
+err_t kv_patch_free_tree(struct kv_env *e) MUST_USE;
+
 /* Returns false if there is no such slot. */
 bool kv_slot_dbi(const struct kv_txn *t, uint32_t slot, MDB_dbi *out);
 /* Writes `in-use`; see kv_open.c. */
@@ -139,6 +164,8 @@ int kv_first_name(MDB_txn *txn, const uint8_t **out);
  * readers see that commit. txn began after it, has changed nothing, and keeps other writers out. */
 int kv_seal(struct kv_env *e, MDB_txn *txn, uint64_t commit);
 struct kv_tree kv_sealed_names(const struct kv_env *e);
+/* Lets readers see this tree of names. */
+void kv_publish_names(struct kv_env *e, struct kv_tree names);
 /* Returns the tree of free pages of the last commit. The caller keeps other writers out. */
 struct kv_tree kv_sealed_free(const struct kv_env *e);
 /* For kv_walk.value: checks a list of free pages. */
@@ -154,11 +181,12 @@ err_t kv_txn_tree(struct kv_txn *t, uint32_t slot, struct kv_cold *cold,
 /* Returns t's own path in that tree, valid until the next call; or ERR_NOT_FOUND. */
 err_t kv_txn_path(struct kv_txn *t, uint32_t slot, struct kv_path **out) MUST_USE;
 /* For a writer, before it calls LMDB. Each checks the committed pages that LMDB will read: at the
- * start of a transaction; to find a key, or step from it; to replace or delete it; to empty the
- * slot. */
-err_t kv_guard_begin(struct kv_txn *t) MUST_USE;
+ * start of a transaction; to find a key, or step from it; to replace it; to delete it; to empty the
+ * slot. The first returns ERR_BUSY if it has patched the file, so that LMDB must begin again. */
+err_t kv_guard_begin(struct kv_env *e) MUST_USE;
 err_t kv_guard_read(struct kv_txn *t, uint32_t slot, struct bytes key) MUST_USE;
 err_t kv_guard_change(struct kv_txn *t, uint32_t slot, struct bytes key) MUST_USE;
+err_t kv_guard_delete(struct kv_txn *t, uint32_t slot, struct bytes key) MUST_USE;
 err_t kv_guard_slot(struct kv_txn *t, uint32_t slot) MUST_USE;
 
 /* Does what kv_next() does, and asks for nothing ahead. */
@@ -166,6 +194,8 @@ err_t kv_next_quietly(struct kv_cursor *c, struct bytes *key_out, struct bytes *
 
 /* Removes the files of a copy or a clone. A finished one keeps its data and its checksums. */
 void kv_copy_remove_files(const char *directory, bool keeps_data);
+/* Makes the next step fail if the copy includes the slot. It may hold entries that are now lost. */
+void kv_copy_note_patch(struct kv_copy *c, uint32_t slot);
 void kv_copy_note(struct kv_copy *c, uint32_t slot, struct bytes key);
 /* The writer calls this before it changes an entry, or with BYTES_NULL a whole slot. */
 static inline void kv_note(const struct kv_env *e, uint32_t slot, struct bytes key)

@@ -33,6 +33,14 @@ struct kv_tree kv_sealed_names(const struct kv_env *e)
                             (uint16_t)(word >> ROOT_BITS), KV_TREE_NAMES};
 }
 
+/* Pairs with kv_sealed_names(): a reader of this commit also sees the map, the number of pages, the
+ * checksums, and which pages are to be checked again. */
+void kv_publish_names(struct kv_env *e, struct kv_tree names)
+{
+    __atomic_store_n(&e->sealed_names, names.root | (uint64_t)names.depth << ROOT_BITS,
+                     __ATOMIC_RELEASE);
+}
+
 struct kv_tree kv_sealed_free(const struct kv_env *e)
 {
     if (e->file.map == NULL)
@@ -280,10 +288,7 @@ int kv_seal(struct kv_env *e, MDB_txn *txn, uint64_t commit)
         return rc;
     if (commit != e->sealed && sum_commit(e, &metas, commit) != OK)
         return MDB_CORRUPTED;
-    /* Pairs with kv_sealed_names(): a reader of this commit also sees the map, the number of pages,
-     * the checksums, and which pages are to be checked again. */
-    __atomic_store_n(&e->sealed_names, names.root | (uint64_t)names.depth << ROOT_BITS,
-                     __ATOMIC_RELEASE);
+    kv_publish_names(e, names);
     __atomic_store_n(&e->sealed, commit, __ATOMIC_RELEASE);
     return 0;
 }

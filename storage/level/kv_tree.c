@@ -47,6 +47,12 @@ static inline uint32_t search(const struct kv_place *place, uint32_t low, struct
     return low;
 }
 
+static err_t damaged_at(struct kv_path *p, uint32_t depth)
+{
+    p->damaged_depth = (uint8_t)depth;
+    return ERR_CORRUPT;
+}
+
 /* Loads the root, or the child to which the level above leads. */
 static inline err_t enter(struct kv_path *p, uint32_t level)
 {
@@ -58,7 +64,7 @@ static inline err_t enter(struct kv_path *p, uint32_t level)
     place->page = kv_page_checked(p->file, number, level + 1 < p->tree.depth ? KV_BRANCH : KV_LEAF,
                                   p->tree.kind);
     if (place->page == NULL)
-        return ERR_CORRUPT;
+        return damaged_at(p, level + 1);
     place->count = kv_page_count(place->page);
     return OK;
 }
@@ -66,7 +72,9 @@ static inline err_t enter(struct kv_path *p, uint32_t level)
 static inline err_t leave(struct kv_path *p)
 {
     p->stands = false;
-    return p->tree.depth == 0 ? ERR_NOT_FOUND : p->tree.depth > KV_DEPTH_MAX ? ERR_CORRUPT : OK;
+    return p->tree.depth == 0             ? ERR_NOT_FOUND
+           : p->tree.depth > KV_DEPTH_MAX ? damaged_at(p, 0)
+                                          : OK;
 }
 
 static inline err_t search_branches(struct kv_path *p, struct bytes key)
@@ -124,6 +132,12 @@ err_t kv_path_edge(struct kv_path *p, int step)
     return descend(p, 0, step);
 }
 
+err_t kv_path_below(struct kv_path *p, uint32_t level, uint32_t node)
+{
+    p->places[level].at = node;
+    return descend(p, level + 1, 1);
+}
+
 /* Goes on into the neighbouring leaf. The key that parts the two leaves must lie between them, or a
  * search would not find what a scan finds. Checksums show that too, but not in pages that were
  * damaged before they had one. */
@@ -136,7 +150,7 @@ static err_t cross(struct kv_path *p, uint32_t level, int step)
     struct bytes to = kv_node_key(kv_path_node(p));
     p->stands = bytes_compare(step > 0 ? from : to, parting) < 0 &&
                 bytes_compare(parting, step > 0 ? to : from) <= 0;
-    return p->stands ? OK : ERR_CORRUPT;
+    return p->stands ? OK : damaged_at(p, 0);
 }
 
 err_t kv_path_step(struct kv_path *p, int step)

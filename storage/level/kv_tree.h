@@ -36,6 +36,9 @@ struct kv_path {
     struct kv_cold *cold;
     /* False: it stands nowhere. */
     bool stands;
+    /* After ERR_CORRUPT: the depth of the page that failed its check, where the root has 1. The
+     * places above it lead to it. 0: no single page is to blame. */
+    uint8_t damaged_depth;
     struct kv_place {
         const uint8_t *page;
         uint32_t at, count;
@@ -67,6 +70,8 @@ static inline const uint8_t *kv_path_node(const struct kv_path *p)
 err_t kv_path_seek(struct kv_path *p, struct bytes key) MUST_USE;
 err_t kv_path_edge(struct kv_path *p, int step) MUST_USE;
 err_t kv_path_step(struct kv_path *p, int step) MUST_USE;
+/* Moves to the first entry below a node of the path's branch page at that level. */
+err_t kv_path_below(struct kv_path *p, uint32_t level, uint32_t node) MUST_USE;
 /* Returns the branch page above the key's leaf and the leaf's place in it, without touching the
  * leaf. The tree has at least two levels. */
 err_t kv_path_parent(struct kv_path *p, struct bytes key, struct kv_place *out) MUST_USE;
