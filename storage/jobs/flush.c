@@ -20,6 +20,7 @@
 
 #include "cql/data/bucket.h"
 #include "storage/jobs/flush_state.h"
+#include "storage/jobs/patching.h"
 #include "storage/jobs/table_merge.h"
 
 #include <stdlib.h>
@@ -490,6 +491,8 @@ err_t flush_job_step(struct flush_job *j, int64_t budget_us, bool *done, struct 
             j->work_scale *= 2;
         else if (err == ERR_DISK_FULL && p.phase == FLUSH_TABLES && !j->in_pieces)
             j->in_pieces = true;
+        else if (err == ERR_CORRUPT && store_has_damaged_page(j->store))
+            again = (err = patch_damaged_pages(j->store, j->schema, &j->progress.tables)) == OK;
         else
             again = false;
     } while (again);

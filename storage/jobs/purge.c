@@ -6,6 +6,7 @@
 #include "storage/jobs/chores.h"
 #include "storage/jobs/large.h"
 #include "storage/jobs/leaf_check.h"
+#include "storage/jobs/patching.h"
 #include "storage/jobs/purge_state.h"
 #include "storage/jobs/scrub.h"
 #include "storage/jobs/table_merge.h"
@@ -513,6 +514,8 @@ static err_t purge_step(struct purge_job *j, uint64_t work_max, bool *done)
     struct level_table *t = NULL;
     const struct table *table = NULL;
     *done = false;
+    if (!purge_job_keeps_turn(j))
+        TRY(patch_damaged_pages(j->store, j->schema, &j->tables));
     if (j->indexes)
         return index_turn_step(j->indexes, &j->tables, j->now_s, BUILD_SCALE * work_max);
     bool kept_up = false;
