@@ -85,7 +85,6 @@ void store_runs_open(struct store *s, const char *directory)
     buf_u8(&path, 0);
     s->runs.directory = (char *)path.p;
     s->runs.next_number = 1;
-    kv_immutable_examine(s->runs.directory);
 }
 
 void store_runs_close(struct store *s)
