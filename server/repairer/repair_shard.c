@@ -451,14 +451,18 @@ static void check_ended(struct file_job *j, err_t job_err)
     struct shard *s = r->shard;
     struct message_repair *m = repair_of(r->checks.head);
     struct check_result part = {0};
+    /* Each part counts all holes that the table had when it began. They are added only once. */
+    const struct table *t = table_of(r, m->ask);
+    uint64_t counted =
+        m->result.damaged && t && store_has_holes(s->store, t) ? store_holes(s->store, t).lost : 0;
     err_t err = store_check_end(s->store, r->check, &part);
     r->check = NULL;
     if (job_err != OK || err != OK || r->shard->is_drained) {
         end_check(r, job_err != OK ? job_err : err != OK ? err : ERR_CANCELLED);
         return;
     }
-    m->result.entries += part.entries;
-    m->result.damaged += part.damaged;
+    m->result.entries += part.entries - counted;
+    m->result.damaged += part.damaged - counted;
     m->result.leaves += part.leaves;
     m->result.leaves_wrong += part.leaves_wrong;
     m->result.bytes += part.bytes;
