@@ -135,14 +135,15 @@ err_t store_accept_loss(struct store *s)
 
 /* --- A node that was rolled back drops what other nodes have ---------------------------------- */
 
-static err_t empty_level(struct store *s, struct level_table *t, const struct table *table)
+/* Under another id, the record is that of a dropped table. Flushes remove those in pieces, so the
+ * start does not wait for all their pages to be read. */
+static err_t disown_record(struct store *s, struct level_table t)
 {
     struct kv_txn *txn;
+    t.id.b[0] ^= 0xFF;
+    s->to_empty = true;
     TRY(store_write_begin(s, &txn));
-    err_t err = run_lists_drop(&s->tables.runs, txn, t->kv_slot);
-    store_runs_look(s);
-    if (err == OK)
-        err = store_table_empty(txn, t, table);
+    err_t err = level_table_put(txn, &t);
     if (err != OK) {
         kv_write_abort(txn);
         return err;
@@ -154,7 +155,7 @@ static err_t discard_table(struct store *s, const struct table *table)
 {
     struct level_table *t = catalogue_record(&s->tables, table);
     memtable_drop_table(s->active, table->slot);
-    return t ? empty_level(s, t, table) : OK;
+    return t ? disown_record(s, *t) : OK;
 }
 
 err_t store_discard(struct store *s, int64_t now_s)
@@ -167,6 +168,5 @@ err_t store_discard(struct store *s, int64_t now_s)
         /* An only replica has the only rows, old as they are. */
         if (!table_is_local(t) && replication_factor_total(&t->ks->replication) > 1)
             TRY(discard_table(s, t));
-    store_reader_reset(s);
-    return OK;
+    return store_tables_load(s);
 }
