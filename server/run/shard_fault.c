@@ -3,19 +3,17 @@
 #include "server/run/shard_fault.h"
 
 #include "server/os/log.h"
+#include "server/run/notify.h"
 #include "server/run/thread.h"
 #include "storage/level/kv.h"
 #include "storage/level/kv_sums.h"
-#include "storage/level/level.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/wait.h>
 #include <time.h>
-#include <ucontext.h>
 #include <unistd.h>
 
 enum { LINE_BYTES = 4608 };
@@ -65,12 +63,15 @@ static uintptr_t hex(const char **p)
     }
 }
 
-static bool covers(const char *line, uintptr_t address)
+/* True if the line maps the address. *offset is then its place in the file. */
+static bool covers(const char *line, uintptr_t address, uint64_t *offset)
 {
     uintptr_t from = hex(&line);
-    if (*line++ != '-')
+    if (*line++ != '-' || address < from || address >= hex(&line))
         return false;
-    return address >= from && address < hex(&line);
+    line += strlen(" r--s ");
+    *offset = hex(&line) + (address - from);
+    return true;
 }
 
 static void say(const char *text)
@@ -78,14 +79,19 @@ static void say(const char *text)
     (void)!write(STDERR_FILENO, text, strlen(text));
 }
 
-static void blame(const char *directory, const char *how)
+static void say_stopping(const char *directory, const char *how)
 {
-    kv_fault_note_in(directory, true);
     say("helenusd: the node is stopping because it ");
     say(how);
     say(" the data file in ");
     say(directory);
-    say(". The next start examines that file\n");
+    say("\n");
+}
+
+static void blame(const char *directory, const char *how)
+{
+    kv_fault_note_in(directory);
+    say_stopping(directory, how);
 }
 
 /* If the line maps a file of that name, returns its directory, which ends where the name began. */
@@ -120,57 +126,44 @@ static void give_up_sums(const char *directory)
     say(". The next start recomputes them\n");
 }
 
-/* Notes the file that the address lies in; all: every level's, as suspects. Returns whether there
- * was one; *in_lmdb: the address is of LMDB's code. */
-static bool note_faulted(uintptr_t address, bool all, bool *in_lmdb)
+/* Returns false if the line maps none of a shard's files. */
+static bool note_unreadable(char *line, uint64_t offset)
+{
+    char *directory = directory_of(line, KV_SUMS_FILE);
+    if (directory) {
+        give_up_sums(directory);
+        return true;
+    }
+    if ((directory = directory_of(line, "data.mdb")))
+        kv_fault_note_in(directory);
+    else if ((directory = directory_of_run(line)) == NULL)
+        return false;
+    kv_fault_note_unreadable(directory, directory + strlen(directory) + 1, offset);
+    say_stopping(directory, "cannot read");
+    return true;
+}
+
+/* Notes the file that the address lies in. Returns whether there was one. */
+static bool note_faulted(uintptr_t address)
 {
     struct maps m = {.fd = open("/proc/self/maps", O_RDONLY | O_CLOEXEC)};
     bool found = false;
-    while (m.fd >= 0 && next_line(&m)) {
-        bool here = covers(m.line, address);
-        *in_lmdb |= here && strstr(m.line, "/liblmdb") != NULL;
-        char *directory = here || all ? directory_of(m.line, "data.mdb") : NULL;
-        if (directory && here)
-            blame(directory, "cannot read");
-        else if (directory)
-            kv_fault_note_in(directory, false);
-        else if (here && (directory = directory_of(m.line, KV_SUMS_FILE)))
-            give_up_sums(directory);
-        else if (here && (directory = directory_of_run(m.line)))
-            blame(directory, "cannot read");
-        found |= directory != NULL;
-    }
+    uint64_t offset;
+    while (m.fd >= 0 && !found && next_line(&m))
+        found = covers(m.line, address, &offset) && note_unreadable(m.line, offset);
     if (m.fd >= 0)
         close(m.fd);
     return found;
 }
 
-static uintptr_t program_counter(const void *context)
-{
-    const ucontext_t *c = context;
-#if defined(__x86_64__)
-    return (uintptr_t)c->uc_mcontext.gregs[REG_RIP];
-#elif defined(__aarch64__)
-    return (uintptr_t)c->uc_mcontext.pc;
-#else
-    (void)c;
-    return 0;
-#endif
-}
-
 static void on_fault(int sig, siginfo_t *info, void *context)
 {
     const char *directory = kv_work_of_thread().directory;
-    bool in_lmdb = false, ignored = false, is_of_memory = sig == SIGSEGV || sig == SIGBUS;
-    if (is_of_memory && note_faulted((uintptr_t)info->si_addr, false, &ignored))
+    (void)context;
+    if ((sig == SIGSEGV || sig == SIGBUS) && note_faulted((uintptr_t)info->si_addr))
         _exit(EXIT_SHARD_DAMAGED);
-    if (directory) {
+    if (directory)
         blame(directory, "has crashed while working on");
-    } else if (is_of_memory) {
-        (void)note_faulted(program_counter(context), false, &in_lmdb);
-        if (in_lmdb && note_faulted(0, true, &ignored))
-            _exit(EXIT_SHARD_DAMAGED);
-    }
     /* It may be a bug, so the process ends as any crash does, with a core dump. */
     signal(sig, SIG_DFL);
     raise(sig);
@@ -221,24 +214,23 @@ void shard_fault_watch_thread(int64_t loop_ms)
 
 /* --- The start -------------------------------------------------------------------------------- */
 
-/* In a child, as it may fault. */
-static bool is_whole(const struct store_options *o)
+static void tell_probing(void)
 {
-    pid_t child = fork();
-    if (child == 0) {
-        struct kv_options kv = {
-            .directory = o->directory, .map_bytes = o->map_bytes, .slots_max = LEVEL_SLOTS_MAX};
-        struct arena a;
-        arena_init(&a, 0);
-        struct fail fail = {.arena = &a};
-        for (size_t i = 0; i < sizeof faults / sizeof *faults; i++)
-            signal(faults[i], SIG_DFL);
-        _exit(kv_examine(&kv, &fail) == OK ? 0 : 1);
-    }
-    int status = 1;
-    while (child > 0 && waitpid(child, &status, 0) < 0 && errno == EINTR)
-        ;
-    return child > 0 && WIFEXITED(status) && WEXITSTATUS(status) == 0;
+    static time_t told_s;
+    time_t now_s = time(NULL);
+    if (now_s != told_s)
+        notify_status("checking the pages of a data file that the disk could not read");
+    told_s = now_s;
+}
+
+static void zero_unreadable(const char *directory)
+{
+    size_t pages = kv_fault_zero_unreadable(directory, tell_probing);
+    if (pages)
+        log_error("start",
+                  "the disk cannot read %zu pages of a data file in %s. They were overwritten, and "
+                  "count as damaged; check the disk",
+                  pages, directory);
 }
 
 static err_t set_aside(const struct store_options *o, struct fail *fail)
@@ -269,19 +261,20 @@ static err_t open_watched(const struct store_options *o, struct store **out, str
 /* The node's own state cannot be rebuilt, so it is given up only if it is found damaged. */
 static bool may_stay(const struct store_options *o)
 {
-    if (!kv_fault_is_noted(o->directory))
+    if (o->shard == SHARD_OF_STATE || !kv_fault_is_repeated(o->directory))
         return true;
-    if (o->shard != SHARD_OF_STATE && kv_fault_is_repeated(o->directory)) {
-        log_error("start", "shard %u: the node has failed on its data file twice in a row",
-                  o->shard);
-        return false;
-    }
-    log_warn("start", "examining %s/data.mdb, on which the node may have failed", o->directory);
-    return is_whole(o);
+    log_error("start",
+              "shard %u: its data file has damage that cannot be isolated, or the node has failed "
+              "on it twice in a row",
+              o->shard);
+    return false;
 }
 
 err_t shard_fault_open(const struct store_options *o, struct store **out, struct fail *fail)
 {
+    struct bytes runs = arena_printf(fail->arena, "%s/" KV_RUNS_DIRECTORY, o->directory);
+    zero_unreadable(o->directory);
+    zero_unreadable(arena_cstr(fail->arena, runs));
     TRY(may_stay(o) ? kv_fault_forget(o->directory, fail) : set_aside(o, fail));
     err_t err = open_watched(o, out, fail);
     if (err != ERR_CORRUPT)

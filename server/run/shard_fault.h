@@ -1,10 +1,11 @@
-/* What a node does when it fails on a shard's data file: a page fails its check, reading the file
- * raises a signal, or a thread crashes or loops for ever while it writes to the file.
+/* What a node does when it fails on a shard's data file: it has damage that cannot be patched,
+ * reading the file raises a signal, or a thread crashes or loops for ever while it writes to the
+ * file.
  *
  * The node leaves a note in the shard's directory (storage/level/kv.h) and stops. The next start
- * has a child process read all of the file. It sets the file aside if that finds damage, if the
- * file cannot be opened, or if the node has failed on it twice in a row. The shard then starts
- * empty, and is rebuilding.
+ * overwrites the pages that the disk could not read, and never reads the whole file. It sets the
+ * file aside if it cannot be opened or is condemned, or if the node has failed on it twice in a
+ * row. The shard then starts empty, and is rebuilding.
  *
  * A rebuilding shard takes writes and fails reads until repairs have brought back what it held
  * (server/repairer/rebuild.h). What the node keeps of itself (node_state.h) no other node has: with
@@ -24,8 +25,8 @@ void shard_fault_watch(void);
  * spent waiting for the disk does not count. */
 void shard_fault_watch_thread(int64_t loop_ms);
 enum { SHARD_FAULT_LOOP_MS = 60 * 1000 };
-/* Opens a shard's store as store_open() does. Before, it has a file examined that has faulted, and
- * sets it aside if that is needed. No other threads may run yet. */
+/* Opens a shard's store as store_open() does. Before that, it acts on the notes of the last
+ * process. */
 err_t shard_fault_open(const struct store_options *o, struct store **out,
                        struct fail *fail) MUST_USE;
 

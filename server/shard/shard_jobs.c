@@ -171,8 +171,7 @@ static void ask_for_purge(struct shard *s)
     struct now now = s->host.now;
     if (s->purge_due.us == 0)
         s->purge_due.us = now.mono.us + s->node->purge_period_us;
-    bool awaits_retry = s->purge_walking && s->purge_err != OK &&
-                        !(s->purge_err == ERR_CORRUPT && store_has_damaged_page(s->store));
+    bool awaits_retry = s->purge_walking && s->purge_err != OK;
     if (!awaits_retry && s->purge_work == NULL && store_wants_walk(s->store, now))
         s->purge_due = now.mono;
     if (now.mono.us >= s->purge_due.us && s->purge_work == NULL && !s->is_drained)
@@ -289,7 +288,8 @@ static void end_purge(struct file_job *j, err_t job_err)
         /* Those who wait for the next walk would wait for ever, if this one keeps failing. */
         if (job_err != OK)
             answer_purges(s, &s->purge_asks, job_err);
-        if (s->purge_asks.head)
+        /* A damaged page is patched by the next step. */
+        if (s->purge_asks.head || (job_err == ERR_CORRUPT && store_has_damaged_page(s->store)))
             s->purge_due = s->host.now.mono;
     }
     /* What failed is tried again by the next walk; jobs has logged why. */

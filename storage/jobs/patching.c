@@ -10,9 +10,9 @@ struct patching {
     const struct store *store;
     const struct schema *schema;
     struct catalogue *tables;
-    /* NULL, or the table that was patched last, and the key at which its placeholders begin. */
+    /* NULL, or the table that was patched last, and the keys around its adjacent losses. */
     struct level_table *patched;
-    struct buf from;
+    struct buf from, to;
 };
 
 static struct level_table *owner_of(const struct catalogue *tables, uint32_t kv_slot)
@@ -60,7 +60,12 @@ static err_t patch(struct patching *p, struct kv_txn *txn, const struct kv_loss 
 {
     if (loss->slot == LEVEL_TREE_SLOT)
         return level_patch_trees(txn, loss);
-    p->patched = owner_of(p->tables, loss->slot);
+    struct level_table *owner = owner_of(p->tables, loss->slot);
+    if (owner != p->patched || !bytes_equal(loss->to, buf_bytes(&p->from))) {
+        p->to.n = 0;
+        buf_put_bytes(&p->to, loss->to);
+    }
+    p->patched = owner;
     p->from.n = 0;
     buf_put_bytes(&p->from, loss->from.n ? loss->from : bytes_of("", 1));
     return p->patched ? level_patch_table(txn, loss, p->patched) : ERR_CORRUPT;
@@ -95,8 +100,10 @@ static err_t make_holes(const struct patching *p)
     struct level_setup setup = store_setup(p->store, table);
     TRY(kv_write_begin(p->store->env, &txn));
     err_t err = level_writer_begin(&w, txn, &changed, &setup);
-    if (err == OK)
+    if (err == OK) {
+        entry_map_count_lost_extents(&w.view.map, buf_bytes(&p->from), buf_bytes(&p->to));
         err = entry_map_seek(&w.view.map, MAP_ROWS, buf_bytes(&p->from), &key);
+    }
     err = level_writer_end(&w, err == ERR_NOT_FOUND ? OK : err);
     return commit_record(txn, err, p->patched, &changed);
 }
@@ -125,5 +132,6 @@ err_t patch_damaged_pages(const struct store *s, const struct schema *schema,
     err_t err = patch_all(&p);
     reserve_take_back(s->options.reserve);
     buf_free(&p.from);
+    buf_free(&p.to);
     return err;
 }

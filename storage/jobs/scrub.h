@@ -22,7 +22,8 @@ struct scrub {
     uint32_t damaged_index;
 };
 
-/* Reads about so many bytes, or up to a damaged index. ERR_CORRUPT: a page of a tree or a value of the meta slot is damaged. */
+/* Reads about so many bytes, or up to a damaged index. ERR_CORRUPT: a page of a tree or a value of
+ * the meta slot is damaged. */
 err_t scrub_step(struct scrub *s, struct kv_env *env, const struct schema *schema,
                  const struct catalogue *tables, size_t bytes) MUST_USE;
 

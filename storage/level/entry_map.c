@@ -231,6 +231,21 @@ void entry_map_count_loss(const struct entry_map *m, struct bytes key)
     m->memory->state->damages++;
 }
 
+static uint64_t token_of_extent(struct bytes key, uint64_t otherwise)
+{
+    return bytes_starts_with(key, EXTENTS_PREFIX) ? token_bytes(bytes_skip(key, EXTENTS_PREFIX.n))
+                                                  : otherwise;
+}
+
+void entry_map_count_lost_extents(const struct entry_map *m, struct bytes from, struct bytes to)
+{
+    if (!m->state->has_extents || bytes_compare(from, MAP_FIRST_KEY) >= 0 ||
+        (to.n && bytes_compare(to, EXTENTS_PREFIX) <= 0))
+        return;
+    count_lost(m->memory, token_of_extent(from, 0), token_of_extent(to, UINT64_MAX), 1);
+    m->memory->state->damages++;
+}
+
 static err_t load(const struct entry_map *m, struct cursor *c, const struct block_piece *head)
 {
     /* All of a piece is read, for its checksum: its lines come from memory side by side. */
@@ -242,6 +257,9 @@ static err_t load(const struct entry_map *m, struct cursor *c, const struct bloc
     p->block_key = c->block.key;
     p->hole = head->hole;
     err_t err = map_unpack(m, head, bound, &p->unpacked);
+    /* Perhaps only the page with its dictionary is damaged, and a patch will bring that back. */
+    if (err == ERR_CORRUPT && kv_has_met_damage(m->txn))
+        return err;
     if (err == OK || err == ERR_CORRUPT)
         p->address = head->stored.p;
     return err == ERR_CORRUPT ? make_hole(m, c, head->count) : err;

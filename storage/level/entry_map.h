@@ -143,6 +143,9 @@ err_t entry_map_del_run(const struct entry_map *m, enum map_cursor c, size_t cou
 /* Counts a damaged entry, whose key is known, as the table's damage. The table is then repaired as
  * if it had a hole there. */
 void entry_map_count_loss(const struct entry_map *m, struct bytes key);
+/* Does the same for the entries whose extents, if any, had keys of LMDB in [from, to) and are lost.
+ * An empty `to` is no limit. */
+void entry_map_count_lost_extents(const struct entry_map *m, struct bytes from, struct bytes to);
 /* Returns the first eight bytes, as a number, of a key that is not above the holes that this writer
  * has made. False: it made none. */
 bool entry_map_made_holes(const struct entry_map *m, uint64_t *from);

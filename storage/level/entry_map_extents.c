@@ -16,8 +16,7 @@ enum {
 static struct bytes extent_prefix(uint8_t key[KV_KEY_MAX], struct bytes owner)
 {
     size_t n = owner.n < OWNER_MAX ? owner.n : OWNER_MAX;
-    memset(key, 0, OWN_KEY_AT);
-    key[OWN_KEY_AT] = 'x';
+    memcpy(key, EXTENTS_PREFIX.p, EXTENT_KEY_AT);
     memcpy(key + EXTENT_KEY_AT, owner.p, n);
     return bytes_of(key, EXTENT_KEY_AT + n);
 }

@@ -129,6 +129,9 @@ static inline void map_note_change(struct buf *changes, struct bytes key, struct
 
 /* --- entry_map_extents.c --- */
 
+/* The key of an extent is this prefix, the key of its entry, and an id. */
+#define EXTENTS_PREFIX bytes_of("\0\0\0\0\0\0\0\0\0\0\0x", OWN_KEY_AT + 1)
+
 struct extent_reader {
     const struct entry_map *map;
     /* The key of the entry. */

@@ -128,7 +128,7 @@ err_t kv_reader_renew(struct kv_txn *t)
         TRY(kv_translate(t->env, mdb_txn_renew(t->txn)));
         FENCE(__ATOMIC_SEQ_CST); /* 1 */
     }
-    t->is_reset = false;
+    t->is_reset = t->has_met_damage = false;
     t->renewals++;
     t->names = kv_sealed_names(t->env);
     t->paths_made = 0;
@@ -219,7 +219,7 @@ static void end_writer(struct kv_txn *t)
     kv_work_end();
 }
 
-bool kv_write_has_met_damage(const struct kv_txn *t)
+bool kv_has_met_damage(const struct kv_txn *t)
 {
     return t->has_met_damage;
 }

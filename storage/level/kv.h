@@ -106,13 +106,19 @@ void kv_copy_remove_rests(const char *directory);
 
 /* --- Damaged files --- */
 
-/* A page that fails its check, or a signal that the file causes (server/run has the handler),
- * leaves a note of this name in the environment's directory. The next start lets a child process
- * kv_examine() the file, and sets it aside when that fails. */
+/* Damage that cannot be patched, or a signal that the file causes (server/run has the handler),
+ * leaves a note of this name in the environment's directory. */
 #define KV_FAULT_NOTE "faulted"
-bool kv_fault_is_noted(const char *directory);
-/* Leaves the note; safe in a signal handler. is_cause: the file is not just one of the suspects. */
-void kv_fault_note_in(const char *directory, bool is_cause);
+/* Leaves the note; safe in a signal handler. */
+void kv_fault_note_in(const char *directory);
+/* Notes that a mapped file of the directory could not be read at that offset. It is safe in a
+ * signal handler, and needs no room on the disk. */
+void kv_fault_note_unreadable(const char *directory, const char *name, uint64_t offset);
+/* For a start: reads the pages around each such place again, and writes zeros over those that the
+ * disk still cannot read. Readers then find damage there instead of faulting, so the failure is
+ * forgotten. Calls progress() before each page, which may take a failing disk long. Returns the
+ * number of overwritten pages. */
+size_t kv_fault_zero_unreadable(const char *directory, void (*progress)(void));
 /* True if the last two processes have both failed on this file. */
 bool kv_fault_is_repeated(const char *directory);
 /* For each start that keeps the file: removes the note, and remembers it until the next start. */
@@ -132,9 +138,6 @@ struct kv_work kv_work_of_thread(void);
 void kv_work_begin(const char *directory);
 void kv_work_end(void);
 
-/* Opens the environment, checks every page and reads every byte. Where the file is damaged it
- * returns ERR_CORRUPT, or faults. */
-err_t kv_examine(const struct kv_options *o, struct fail *fail) MUST_USE;
 /* The subdirectory with the immutable files that belong to an environment. */
 #define KV_RUNS_DIRECTORY "runs"
 /* Moves data.mdb to data.mdb.damaged-<n>, and that subdirectory likewise, and marks the environment
@@ -196,9 +199,10 @@ err_t kv_write_begin(struct kv_env *e, struct kv_txn **out) MUST_USE;
  * be written again. */
 err_t kv_write_commit(struct kv_txn *t) MUST_USE;
 void kv_write_abort(struct kv_txn *t);
-/* True if the writer has met a damaged page. Its commit then returns ERR_CORRUPT, because callers
- * pass over damaged values, and would so lose what they had to change in that page. */
-bool kv_write_has_met_damage(const struct kv_txn *t);
+/* True if t has met a damaged page since it began or was renewed. A commit then returns
+ * ERR_CORRUPT, because callers pass over damaged values, and would so lose what they had to change
+ * in that page. */
+bool kv_has_met_damage(const struct kv_txn *t);
 /* Makes the slot exist, if it does not. Readers see it from their next renew on. ERR_FULL: there is
  * no such number. */
 err_t kv_slot_create(struct kv_txn *t, uint32_t slot) MUST_USE;

@@ -2,22 +2,28 @@
  *
  * These files in the environment's directory tell of it:
  *
- *   faulted               the last process failed on this file: examine it before it is opened. It
- *                         is empty if that process could not tell which file was the cause
- *   faulted-before        the process before the last one did, for certain
+ *   faulted               the last process failed on this file. Older releases leave it empty if
+ *                         they cannot tell which file was the cause
+ *   faulted-before        the process before the last one did too, or the file is condemned
+ *   unreadable-<x>-<name> the last process could not read that file at the hexadecimal offset x
  *   rebuilding            the file was set aside: what it held has to come from other nodes
  *   data.mdb.damaged-<n>  the file that was set aside
  *   runs.damaged-<n>      the runs that it had listed */
+#include "storage/level/kv_immutable.h"
 #include "storage/level/kv_priv.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 enum { ASIDE_MAX = 1000 };
 #define FAULTED_BEFORE "faulted-before"
+#define UNREADABLE     "unreadable-"
+/* Bad sectors come in groups, and each one that is missed costs another restart. */
+enum { PROBED_BYTES = 1 << 20 };
 
 static bool exists(const char *directory, const char *name)
 {
@@ -65,11 +71,6 @@ static err_t told(int rc, const char *directory, struct fail *fail)
     return rc == 0 ? OK : fail_set(fail, ERR_IO, "%s: %s", directory, strerror(rc));
 }
 
-bool kv_fault_is_noted(const char *directory)
-{
-    return exists(directory, KV_FAULT_NOTE);
-}
-
 static bool is_certain(const char *directory)
 {
     char path[KV_FILE_PATH_BYTES];
@@ -97,17 +98,78 @@ err_t kv_fault_forget(const char *directory, struct fail *fail)
     return OK;
 }
 
-void kv_fault_note_in(const char *directory, bool is_cause)
+static void leave_note(const char *directory, const char *name)
 {
     int folder = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int fd = openat(folder, KV_FAULT_NOTE, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    int fd = openat(folder, name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     /* A length needs no room on a full disk. */
-    if (fd >= 0 && (!is_cause || ftruncate(fd, 1) == 0) && fsync(fd) == 0)
+    if (fd >= 0 && ftruncate(fd, 1) == 0 && fsync(fd) == 0)
         (void)!fsync(folder);
     if (fd >= 0)
         close(fd);
     if (folder >= 0)
         close(folder);
+}
+
+void kv_fault_note_in(const char *directory)
+{
+    leave_note(directory, KV_FAULT_NOTE);
+}
+
+void kv_fault_note_unreadable(const char *directory, const char *name, uint64_t offset)
+{
+    char note[128] = UNREADABLE;
+    size_t n = strlen(note);
+    for (int shift = 60; shift >= 0; shift -= 4)
+        note[n++] = "0123456789abcdef"[offset >> shift & 15];
+    note[n++] = '-';
+    memcpy(note + n, name, strnlen(name, sizeof note - n - 1));
+    leave_note(directory, note);
+}
+
+/* Writes whole pages of the system, because it would first read the rest of a partial one. */
+static size_t zero_around(const char *directory, const char *name, uint64_t offset,
+                          void (*progress)(void))
+{
+    char path[KV_FILE_PATH_BYTES];
+    struct stat st;
+    kv_path_of(path, directory, name);
+    int fd = open(path, O_RDWR | O_CLOEXEC);
+    if (fd < 0)
+        return 0;
+    size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE), count = 0;
+    uint64_t first = offset - offset % PROBED_BYTES;
+    uint64_t end = fstat(fd, &st) == 0 ? (uint64_t)st.st_size : 0;
+    uint8_t *page = xmalloc(page_bytes);
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
+    for (uint64_t at = first; at < end && at - first < PROBED_BYTES; at += page_bytes) {
+        size_t n = end - at < page_bytes ? end - at : page_bytes;
+        progress();
+        if (pread(fd, page, n, (off_t)at) < 0 && errno == EIO)
+            count += pwrite(fd, memset(page, 0, n), n, (off_t)at) > 0 && fdatasync(fd) == 0;
+    }
+    free(page);
+    close(fd);
+    return count;
+}
+
+size_t kv_fault_zero_unreadable(const char *directory, void (*progress)(void))
+{
+    struct buf names = {0};
+    size_t count = 0;
+    kv_immutable_list(directory, &names);
+    for (size_t at = 0; at < names.n; at += strlen((char *)names.p + at) + 1) {
+        char *note = (char *)names.p + at, *rest;
+        if (strncmp(note, UNREADABLE, strlen(UNREADABLE)) != 0)
+            continue;
+        uint64_t offset = strtoull(note + strlen(UNREADABLE), &rest, 16);
+        count += *rest == '-' ? zero_around(directory, rest + 1, offset, progress) : 0;
+        if (count)
+            (void)take_away(directory, KV_FAULT_NOTE);
+        (void)take_away(directory, note);
+    }
+    buf_free(&names);
+    return count;
 }
 
 /* Signal handlers read it, so the compiler must neither drop nor reorder the stores. */
@@ -135,7 +197,7 @@ void kv_work_end(void)
 void kv_set_damaged(struct kv_env *e)
 {
     if (!__atomic_exchange_n(&e->noted, true, __ATOMIC_RELAXED) && !e->immutable_bytes)
-        kv_fault_note_in(e->directory, true);
+        kv_fault_note_in(e->directory);
 }
 
 void kv_condemn(struct kv_env *e)
@@ -196,46 +258,4 @@ err_t kv_set_aside(const char *directory, int64_t now_s, struct fail *fail)
     TRY(told(take_away(directory, KV_SUMS_LOG_FILE), directory, fail));
     TRY(told(take_away(directory, FAULTED_BEFORE), directory, fail));
     return told(take_away(directory, KV_FAULT_NOTE), directory, fail);
-}
-
-/* Touches each page of a value, so that what faults does so now. A slot's value that is damaged
- * does not condemn the file. */
-static bool read_value(struct kv_walk *w, uint64_t number, struct bytes value,
-                       enum kv_tree_kind kind)
-{
-    for (uint64_t i = 0; i < kv_value_pages(w->file, value.n); i++)
-        (void)*(const volatile uint8_t *)(w->file->map + (number + i) * w->file->page_bytes);
-    if (kv_value_is_current(w->file, number, value, kind))
-        return true;
-    /* Nothing vouches for the leaf that leads here: see kv_guard.c. */
-    return kind == KV_TREE_SLOT && kv_sums_get(&w->file->sums, number) != KV_SUM_UNKNOWN;
-}
-
-/* A scan checks the order of the leaves. */
-static err_t scan_slot(struct kv_env *e, uint32_t slot)
-{
-    struct kv_path p;
-    const uint8_t *record;
-    err_t err = kv_tree_find_slot(&e->file, kv_sealed_names(e), slot, NULL, &record);
-    if (err == OK) {
-        kv_path_begin(&p, &e->file, kv_tree_of_record(record, KV_TREE_SLOT));
-        err = kv_path_edge(&p, 1);
-    }
-    while (err == OK)
-        err = kv_path_step(&p, 1);
-    return err == ERR_NOT_FOUND ? OK : err;
-}
-
-err_t kv_examine(const struct kv_options *o, struct fail *fail)
-{
-    struct kv_env *e;
-    TRY(kv_open(o, &e, fail));
-    struct kv_walk w = {.file = &e->file, .value = read_value, .enters_slots = true};
-    err_t err = kv_walk(&w, kv_sealed_free(e));
-    if (err == OK)
-        err = kv_walk(&w, kv_sealed_names(e));
-    for (uint32_t slot = 0; slot < o->slots_max && err == OK; slot++)
-        err = scan_slot(e, slot);
-    kv_close(e);
-    return err == OK ? OK : fail_set(fail, err, "%s/data.mdb has a damaged page", o->directory);
 }

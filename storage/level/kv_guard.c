@@ -2,8 +2,9 @@
  *
  * To find a key, LMDB reads pages that the transaction has written, and those that lead to the key
  * in the committed tree. From the first or last entry of a leaf it may go on to the neighbouring
- * leaf. To rebalance after a delete it reads a sibling at each level. Many deletes may take it to further pages, which are not foreseen here:
- * kv_seal() checks every page that a commit has replaced. */
+ * leaf. To rebalance after a delete it reads a sibling at each level. Many deletes may take it to
+ * further pages, which are not foreseen here: kv_seal() checks every page that a commit has
+ * replaced. */
 #include "storage/level/kv_priv.h"
 
 #include <errno.h>
@@ -140,8 +141,8 @@ static err_t check_below(struct kv_txn *t, uint32_t slot, struct kv_path p, uint
     return kv_of_path(t, slot, &p, kv_path_below(&p, level, node));
 }
 
-/* LMDB rebalances a page with its left sibling, or with the right one if it is the first child, which earlier deletes may have made it. It
- * also reads the first key below both pages. */
+/* LMDB rebalances a page with its left sibling, or with the right one if it is the first child,
+ * which earlier deletes may have made it. It also reads the first key below both pages. */
 err_t kv_guard_delete(struct kv_txn *t, uint32_t slot, struct bytes key)
 {
     struct kv_path *p;

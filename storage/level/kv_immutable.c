@@ -172,34 +172,3 @@ void kv_immutable_list(const char *directory, struct buf *out)
     if (d)
         closedir(d);
 }
-
-static void zero_unreadable_pages(const char *path)
-{
-    static const uint8_t zeros[KV_MAP_PAGE_BYTES];
-    uint8_t page[KV_MAP_PAGE_BYTES];
-    struct stat st;
-    int fd = open(path, O_RDWR | O_CLOEXEC);
-    if (fd < 0)
-        return;
-    for (off_t at = 0, end = fstat(fd, &st) == 0 ? st.st_size : 0; at < end; at += sizeof page) {
-        size_t n = (size_t)(end - at) < sizeof page ? (size_t)(end - at) : sizeof page;
-        if (pread(fd, page, n, at) < 0 && errno == EIO && pwrite(fd, zeros, n, at) > 0)
-            (void)fdatasync(fd);
-    }
-    close(fd);
-}
-
-void kv_immutable_examine(const char *directory)
-{
-    struct buf names = {0};
-    if (!kv_fault_is_noted(directory))
-        return;
-    kv_immutable_list(directory, &names);
-    for (size_t at = 0; at < names.n; at += strlen((char *)names.p + at) + 1) {
-        char path[KV_FILE_PATH_BYTES];
-        kv_path_of(path, directory, (char *)names.p + at);
-        zero_unreadable_pages(path);
-    }
-    buf_free(&names);
-    kv_immutable_remove(directory, KV_FAULT_NOTE);
-}

@@ -33,8 +33,5 @@ err_t kv_immutable_open(const char *directory, const char *name, struct kv_ident
 void kv_immutable_remove(const char *directory, const char *name);
 /* Appends the names of the files in the directory, each with its terminator. */
 void kv_immutable_list(const char *directory, struct buf *out);
-/* If the last process has failed on a file of the directory (KV_FAULT_NOTE), reads all of them, and
- * writes zeros over what the disk cannot read. Readers then find damage there, and do not fault. */
-void kv_immutable_examine(const char *directory);
 
 #endif

@@ -38,14 +38,15 @@ err_t kv_loss_find(struct kv_txn *t, struct kv_loss *out) MUST_USE;
 enum { KV_PATCH_EXTRA_MAX = 4 };
 /* Replaces the lost entries by the given ones, durably. There are entries_min of them, and at most
  * KV_PATCH_EXTRA_MAX more. The caller aborts t afterwards. A copy that is under way fails. Returns
- * ERR_CORRUPT unless the keys are ascending and within the loss, ERR_BUSY if the damage is no longer what `loss` says, and the errors of a commit. */
+ * ERR_CORRUPT unless the keys are ascending and within the loss, ERR_BUSY if the damage is no
+ * longer what `loss` says, and the errors of a commit. */
 err_t kv_patch(struct kv_txn *t, const struct kv_loss *loss, const struct kv_entry *entries,
                size_t count) MUST_USE;
 /* Returns the number of patches since the last call. Any thread may call it. */
 uint64_t kv_take_patches(struct kv_env *e);
 
-/* Does what kv_get() does in the commit that t began with, without kv_checked(). It needs only the key's own leaf, while
- * the writer's kv_get() may need the neighbours too. */
+/* Does what kv_get() does in the commit that t began with, without kv_checked(). It needs only the
+ * key's own leaf, while the writer's kv_get() may need the neighbours too. */
 err_t kv_get_committed(struct kv_txn *t, uint32_t slot, struct bytes key,
                        struct bytes *value) MUST_USE;
 /* Finds a value that has pages of its own, although no tree leads to it any longer, by its key and

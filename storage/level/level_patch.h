@@ -1,9 +1,10 @@
 /* Chooses the entries that take the place of a damaged page (kv_patch.h).
  *
  * They are *placeholders*: entries with an empty value, which all code reads as a damaged one.
- * Among blocks a placeholder therefore becomes a hole. Among the pieces of a Bloom filter it matches
- * every key, and in a hash tree it is an untrusted leaf. A lost extent needs none, because its row
- * names it. Compression dictionaries are salvaged, as all blocks of the table may depend on them.
+ * Among blocks a placeholder therefore becomes a hole. Among the pieces of a Bloom filter it
+ * matches every key, and in a hash tree it is an untrusted leaf. A lost extent needs none, because
+ * its row names it. Compression dictionaries are salvaged, as all blocks of the table may depend on
+ * them.
  *
  * Both functions end with kv_patch(), and return its errors. */
 #ifndef STORAGE_LEVEL_LEVEL_PATCH_H

@@ -28,7 +28,7 @@ err_t level_writer_begin(struct level_writer *w, struct kv_txn *txn, struct leve
 err_t level_writer_end(struct level_writer *w, err_t err)
 {
     uint64_t from;
-    if (err == OK && kv_write_has_met_damage(w->view.map.txn))
+    if (err == OK && kv_has_met_damage(w->view.map.txn))
         err = ERR_CORRUPT;
     if (err == OK)
         err = entry_map_finish(&w->view.map);

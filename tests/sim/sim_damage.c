@@ -3,8 +3,10 @@
  * only where each acknowledged write is on another one, too. */
 #include "server/os/log.h"
 #include "server/run/lost_files.h"
-#include "storage/level/kv.h"
+#include "storage/level/kv_patch.h"
+#include "storage/level/level.h"
 #include "tests/sim/faults.h"
+#include "tests/tree_pages.h"
 #include "tests/wrap.h"
 
 #include <dirent.h>
@@ -17,7 +19,7 @@
 enum {
     SECTOR_BYTES = 512,
     PAGE_BYTES = 4096,
-    SECTORS_MAX = 10,
+    SECTORS_MAX = 3,
     LOOK_US = 200000,
     /* A node that has run for so long has walked and scrubbed all of its files. */
     SCRUBBED_US = 45000000,
@@ -29,7 +31,8 @@ static bool lacks_data(const struct sim_node *n)
 {
     for (uint16_t k = 0; n->up && k < n->node.topology.shards; k++) {
         const struct store *store = n->machines.shards[k].store;
-        if (store_is_rebuilding(store) || store_has_holes(store, NULL) || store_is_damaged(store))
+        if (store_is_rebuilding(store) || store_has_holes(store, NULL) || store_is_damaged(store) ||
+            store_has_damaged_page(store))
             return true;
     }
     return !n->up;
@@ -94,20 +97,6 @@ static void damage_sector(struct sim *s, uint8_t *sector)
         sector[prng_below(&s->faults, SECTOR_BYTES)] ^= (uint8_t)(1 << prng_below(&s->faults, 8));
 }
 
-/* The node is not to be told by the note that this leaves. */
-static bool is_damaged(const char *directory)
-{
-    char note[192];
-    struct kv_options o = {.directory = directory, .map_bytes = 64 << 20, .slots_max = 1024};
-    struct arena a;
-    arena_init(&a, 0);
-    err_t err = kv_examine(&o, &(struct fail){.arena = &a});
-    arena_free(&a);
-    snprintf(note, sizeof note, "%s/" KV_FAULT_NOTE, directory);
-    unlink(note);
-    return err != OK;
-}
-
 static void damage_shard(struct sim_node *n)
 {
     struct sim *s = n->sim;
@@ -125,9 +114,13 @@ static void damage_shard(struct sim_node *n)
         static const uint8_t zeros[2 * PAGE_BYTES];
         ensure(pwrite(fd, zeros, sizeof zeros, 0) == sizeof zeros);
     }
-    /* Many of a small file's pages are free. */
-    for (int i = 0; i < SECTORS_MAX && (i == 0 || !is_damaged(directory)); i++) {
-        off_t at = (off_t)prng_below(&s->faults, (uint64_t)st.st_size / PAGE_BYTES) * PAGE_BYTES;
+    /* Many of a small file's pages are free, so most damage is aimed at its trees. */
+    struct tree_pages trees = tree_pages_of(directory);
+    for (uint64_t left = 1 + prng_below(&s->faults, SECTORS_MAX); left > 0; left--) {
+        uint64_t page = trees.count && sim_chance(&s->faults, 70)
+                            ? trees.items[prng_below(&s->faults, trees.count)].number
+                            : prng_below(&s->faults, (uint64_t)st.st_size / PAGE_BYTES);
+        off_t at = (off_t)page * PAGE_BYTES;
         at += sim_chance(&s->faults, 50) ? PAGE_BYTES - SECTOR_BYTES : 0;
         ensure(pread(fd, sector, sizeof sector, at) == sizeof sector);
         damage_sector(s, sector);
@@ -135,6 +128,7 @@ static void damage_shard(struct sim_node *n)
         sim_trace(s, "node %u: %s is damaged at %lld", n->index, path + strlen(n->directory) + 1,
                   (long long)at);
     }
+    free(trees.items);
     close(fd);
 }
 
@@ -239,6 +233,18 @@ err_t __wrap_kv_set_aside(const char *directory, int64_t now_s, struct fail *fai
     sim_note_loss(n->sim, n, false);
     coverage_reach(SITUATION_FILE_SET_ASIDE);
     return __real_kv_set_aside(directory, wall_s(sim_node_now(n).wall), fail);
+}
+
+WRAPS(kv_patch);
+err_t __wrap_kv_patch(struct kv_txn *t, const struct kv_loss *loss, const struct kv_entry *entries,
+                      size_t count)
+{
+    /* Planted: the placeholder lies before the lost rows, so they seem never to have existed. */
+    struct kv_entry first = {.key = bytes_of("", 1)};
+    bool is_planted = plant_is(PLANT_PATCH_WITHOUT_HOLE) && count == 1 && loss->from.n == 0 &&
+                      loss->slot != LEVEL_TREE_SLOT;
+    coverage_reach(SITUATION_PAGE_PATCHED);
+    return __real_kv_patch(t, loss, is_planted ? &first : entries, count);
 }
 
 /* Planted: a shard serves with what is left to it. */

@@ -4,7 +4,10 @@
 
 #include "server/run/shard_fault.h"
 #include "storage/level/kv.h"
+#include "tests/tree_pages.h"
+#include "tests/wrap.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdatomic.h>
 #include <sys/resource.h>
@@ -215,7 +218,7 @@ static bool starts_rebuilding(struct node *n)
     return is_rebuilding;
 }
 
-/* The file passes its examination each time. */
+/* The file can be opened each time. */
 static void test_two_failures_in_a_row_set_a_file_aside(void **state)
 {
     (void)state;
@@ -280,11 +283,83 @@ static void test_start(void **state)
     node_free(&n);
 }
 
+/* The disk cannot read the page at this offset of a file, unless that is 0. */
+static off_t bad_offset;
+static size_t pages_read;
+
+WRAPS(pread);
+ssize_t __wrap_pread(int fd, void *p, size_t n, off_t at)
+{
+    pages_read += n / 4096;
+    if (bad_offset == 0 || at != bad_offset)
+        return __real_pread(fd, p, n, at);
+    errno = EIO;
+    return -1;
+}
+
+/* Runs a process that faults on the mapped page. */
+static void fault_at(struct node *n, off_t offset)
+{
+    int status;
+    char path[600];
+    path_of(n, "data.mdb", path);
+    pid_t child = fork();
+    if (child == 0) {
+        shard_fault_watch();
+        volatile uint8_t *map =
+            mmap(NULL, 2 * 4096, PROT_NONE, MAP_SHARED, open(path, O_RDONLY), offset - 4096);
+        _exit(map[4096]);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_true(WIFEXITED(status) && WEXITSTATUS(status) == 4);
+}
+
+/* Two of them in a row do not cost the file. */
+static void test_unreadable_pages_become_holes(void **state)
+{
+    (void)state;
+    struct node n;
+    size_t rows;
+    struct prng r;
+    uint64_t value[125];
+    node_init(&n, 64 << 20);
+    const struct table *t = node_plain_table(&n, "t");
+    prng_init(&r, 1);
+    for (uint32_t i = 0; i < ROWS; i++) {
+        for (size_t k = 0; k < sizeof value / sizeof *value; k++)
+            value[k] = prng_u64(&r);
+        put_simple(&n, t, bytes_of(&i, 4), bytes_of("", 0), 1, bytes_of(value, sizeof value));
+    }
+    node_flush(&n);
+    struct tree_pages pages = tree_pages_of(n.directory);
+    const struct tree_page *leaf = pages.items;
+    while (leaf->slot != 1 || leaf->height != 1)
+        leaf++;
+    for (size_t i = 2; i <= 3; i++) {
+        node_close(&n);
+        fault_at(&n, bad_offset = (off_t)leaf[i].number * 4096);
+        pages_read = 0;
+        open_shard(&n, 0, OK);
+        bad_offset = 0;
+        assert_in_range(pages_read, 1, 300); /* of more than 1,000 */
+        assert_false(store_is_rebuilding(n.store));
+    }
+    assert_int_equal(read_all(&n, t, &rows), ERR_CORRUPT);
+    node_purge(&n);
+    assert_int_equal(store_take_patched(n.store), 2);
+    assert_true(store_has_holes(n.store, t));
+    free(pages.items);
+    node_free(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_spoiled), cmocka_unit_test(test_cut),
-        cmocka_unit_test(test_node_state), cmocka_unit_test(test_start),
+        cmocka_unit_test(test_spoiled),
+        cmocka_unit_test(test_cut),
+        cmocka_unit_test(test_node_state),
+        cmocka_unit_test(test_start),
+        cmocka_unit_test(test_unreadable_pages_become_holes),
         cmocka_unit_test(test_two_failures_in_a_row_set_a_file_aside)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,6 +4,7 @@
 
 #include "cql/base/prng.h"
 #include "storage/level/kv_meta.h"
+#include "storage/level/kv_patch.h"
 #include "storage/level/kv_priv.h"
 
 #include <fcntl.h>
@@ -391,7 +392,7 @@ static void test_a_check_is_trusted_for_a_while_only(void **state)
     uint16_t lower = kv_u16(w->env->file.map + at) - 2;
     overwrite(w, 0, at, &lower, sizeof lower);
     kv_tell_time(w->env, 1030);
-    assert_true(check_all(w, false) > 0 && kv_is_damaged(w->env));
+    assert_true(check_all(w, false) > 0 && kv_wants_patch(w->env));
     census_free(&c);
 }
 
@@ -458,13 +459,14 @@ static void test_a_damaged_neighbour_is_not_copied(void **state)
     kv_write_abort(t);
     struct bytes key = kv_node_key(node);
     assert_true(key.n > 4);
+    /* The page has just passed its check, so only the commit can notice. */
     overwrite(w, 0, (size_t)(key.p + key.n - 1 - w->env->file.map), "j", 1);
-    kv_forget_checks(w->env);
 
     assert_int_equal(kv_write_begin(w->env, &t), OK);
     for (uint32_t i = 1; i + 1 < second.count; i++)
         assert_int_equal(
             change(w, t, 0, load_be32(kv_node_key(kv_page_node(second.page, i)).p), true), OK);
+    kv_forget_checks(w->env);
     assert_int_equal(kv_write_commit(t), ERR_CORRUPT);
     kv_close(w->env);
     assert_int_equal(open_env(w), ERR_CORRUPT);
