@@ -322,13 +322,24 @@ def test_verify_finds_a_damaged_tree(make_node, kind, has_checksums):
         path.with_name('data.sum').unlink()
     node.start()
     verified = subprocess.run([*node.tool, 'verify', '-f'], capture_output=True, text=True)
-    assert verified.returncode and 'shard 0: a page of its data file is damaged' in verified.stderr
-    eventually(lambda: 'export the readable data now' in node.log())
-    assert node.nodetool('health') != 0
-    if has_checksums:
-        assert rows.count_errors(node.connect(), 'ONE') > 0
+    assert verified.returncode
+    names_page = 'shard 0: a page of its data file is damaged' in verified.stderr
+    if kind == 'table branch' and not has_checksums:  # no single page is to blame
+        assert names_page
+        eventually(lambda: 'export the readable data now' in node.log())
+        assert node.nodetool('health') != 0
         # The second one finds a walk that has failed, and is tried again and again.
         assert node.nodetool('garbagecollect') and node.nodetool('garbagecollect')
+        node.end(True)
+        node.start()
+        assert path.with_name('data.mdb.damaged-1').exists()
+        return
+    assert names_page or 'entries cannot be read' in verified.stdout  # a job may have met it first
+    eventually(lambda: 'between the tokens' in node.log())
+    assert rows.count_errors(node.connect(), 'ONE') > 0
+    assert node.nodetool('health') != 0
+    assert node.nodetool('garbagecollect') == 0
     node.end(True)
     node.start()
-    assert path.with_name('data.mdb.damaged-1').exists()
+    assert rows.count_errors(node.connect(), 'ONE') > 0
+    assert not path.with_name('data.mdb.damaged-1').exists()
