@@ -60,7 +60,9 @@ def test_an_only_replica_loses_the_rows_that_the_log_names(make_node, count):
     with pytest.raises(cqlwire.CqlError):
         tokens(node.connect())
     named = eventually(lambda: re.search(r'ks\.t between the tokens (\S+) and (\S+)', node.log()))
+    assert node.nodetool('snapshot', 'ks') != 0  # it could not be restored
     assert node.nodetool('scrub', '-s', 'ks') == 0
+    assert node.nodetool('snapshot', 'ks') == 0
     lost = before - tokens(node.connect())
     print(f'{len(lost)} of {count} rows are lost')
     assert 0 < len(lost) * VALUE_BYTES < LEAF_BYTES_MAX

@@ -104,6 +104,21 @@ static struct copy_job *begin_next_copy(struct upkeep *u)
     return NULL;
 }
 
+/* The copy of a table with a hole could not be restored. The first job may take all tables. */
+static err_t refuse_holes(struct upkeep *u)
+{
+    const struct store *s = u->shard->store;
+    for (size_t i = u->next; store_has_holes(s, NULL) && name_at(u, i); i++) {
+        const struct table *t = admin_find_table(u->shard->host.schema, name_at(u, i));
+        if (t && store_has_holes(s, t))
+            return fail_set(&ask_of(u)->fail, ERR_UNAVAILABLE,
+                            "shard %u is missing damaged rows of %s until they are repaired, or "
+                            "dropped with 'nodetool scrub -s'",
+                            (unsigned)u->shard->id, name_at(u, i));
+    }
+    return OK;
+}
+
 /* One job dumps all small tables. Each of the others then has a job of its own. */
 void upkeep_begin_table_copy(struct upkeep *u)
 {
@@ -119,7 +134,7 @@ void upkeep_begin_table_copy(struct upkeep *u)
         return;
     }
     bool dumps = copy_of(u)->may_dump && !u->dumps && name_at(u, 0);
-    struct copy_job *j = dumps ? begin_dumps(u) : begin_next_copy(u);
+    struct copy_job *j = refuse_holes(u) != OK ? NULL : dumps ? begin_dumps(u) : begin_next_copy(u);
     if (j)
         upkeep_begin_copy(u, j, &m->fail);
     else
