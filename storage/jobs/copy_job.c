@@ -1,6 +1,7 @@
 /* See copy_job.h. kv_copy.c, kv_clone.c or dump.c does the copying. */
 #include "storage/jobs/copy_job.h"
 
+#include "storage/jobs/scrub.h"
 #include "storage/level/kv_clone.h"
 #include "storage/store_priv.h"
 
@@ -136,7 +137,7 @@ struct copy_job *store_table_copy_begin(struct store *s, const struct table *t,
         (j->clone = kv_clone_begin(s->env, directory)) != NULL)
         return j;
     if ((j = begin_copy(j, directory, fail)) != NULL)
-        kv_copy_only(j->copy, stored->kv_slot);
+        kv_copy_only(j->copy, stored->kv_slot, scrub_rows_are_sound);
     return j;
 }
 

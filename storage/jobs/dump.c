@@ -1,6 +1,7 @@
 /* See dump.h. */
 #include "storage/jobs/dump.h"
 
+#include "storage/jobs/scrub.h"
 #include "storage/level/kv_immutable.h"
 #include "storage/level/kv_sections.h"
 #include "storage/store_priv.h"
@@ -26,9 +27,11 @@ static err_t put_entries(struct kv_txn *reader, uint32_t slot, struct buf *out)
     if (err == OK)
         err = kv_seek(cursor, bytes_of(least, sizeof least), &key, &value);
     while (err == OK) {
+        value = kv_cursor_checked(cursor, key, value);
         buf_lstr(out, key);
-        buf_lstr(out, kv_cursor_checked(cursor, key, value));
-        err = out->n > KV_SECTION_BODY_BYTES_MAX ? ERR_CORRUPT : kv_next(cursor, &key, &value);
+        buf_lstr(out, value);
+        bool is_sound = out->n <= KV_SECTION_BODY_BYTES_MAX && scrub_rows_are_sound(key, value);
+        err = is_sound ? kv_next(cursor, &key, &value) : ERR_CORRUPT;
     }
     kv_cursor_free(cursor);
     return err == ERR_NOT_FOUND ? OK : err;

@@ -18,6 +18,11 @@ static bool is_sound(struct bytes key, struct bytes value)
     return true;
 }
 
+bool scrub_rows_are_sound(struct bytes key, struct bytes value)
+{
+    return bytes_compare(key, MAP_FIRST_KEY) < 0 || is_sound(key, value);
+}
+
 /* Goes on with a slot. s->key_n is 0 afterwards if the slot is done. Damaged pages of its tree give
  * ERR_CORRUPT, and damaged values set *is_damaged. */
 static err_t scrub_slot(struct scrub *s, struct kv_txn *txn, uint32_t slot, size_t *left,

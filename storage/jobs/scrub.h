@@ -27,4 +27,8 @@ struct scrub {
 err_t scrub_step(struct scrub *s, struct kv_env *env, const struct schema *schema,
                  const struct catalogue *tables, size_t bytes) MUST_USE;
 
+/* False if a value of a table's slot holds rows and fails a checksum. Snapshots check what they
+ * copy with it. */
+bool scrub_rows_are_sound(struct bytes key, struct bytes value);
+
 #endif

@@ -15,6 +15,10 @@
 #include "storage/blocks/block.h"
 #include "storage/level/kv_ahead.h"
 
+/* No entry's key is less. Before it stand the map's own values, each under ten zeros, a zero, a
+ * letter and what else tells it apart. */
+#define MAP_FIRST_KEY bytes_of("\0\0\0\0\0\0\0\0\0\0\1", 11)
+
 /* What is kept of a table's blocks, in its record. */
 struct map_state {
     /* How new pieces are packed. */

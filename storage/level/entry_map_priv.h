@@ -5,9 +5,7 @@
 #include "cql/base/map.h"
 #include "storage/level/entry_map.h"
 
-/* No entry's key is less. Before it stand the map's own values, each under ten zeros, a zero, a
- * letter and what else tells it apart. */
-#define MAP_FIRST_KEY bytes_of("\0\0\0\0\0\0\0\0\0\0\1", 11)
+/* Of the map's own values: see MAP_FIRST_KEY. */
 enum { OWN_KEY_AT = 11, OWN_KEY_BYTES = OWN_KEY_AT + 6 };
 err_t map_own_get(const struct entry_map *m, struct bytes key, struct bytes *payload) MUST_USE;
 /* A null payload deletes. What the writer had in hand may have moved. */

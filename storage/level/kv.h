@@ -79,8 +79,10 @@ struct kv_copy;
  * inside the environment's own, for kv_copy_swap(). */
 err_t kv_copy_begin(struct kv_env *e, const char *to, struct kv_copy **out,
                     struct fail *fail) MUST_USE;
-/* Limits the copy to this slot. To be called before the first step. */
-void kv_copy_only(struct kv_copy *c, uint32_t slot);
+/* Limits the copy to this slot. To be called before the first step. Unless is_sound is NULL, a step
+ * returns ERR_CORRUPT when it comes to an entry that fails this check. */
+void kv_copy_only(struct kv_copy *c, uint32_t slot,
+                  bool (*is_sound)(struct bytes key, struct bytes value));
 /* Returns the copy itself, for what is to be put into it besides, between steps. */
 struct kv_env *kv_copy_env(const struct kv_copy *c);
 /* Copies what was written since the last step, and about bytes_max more, durably. Once it is *done

@@ -31,6 +31,7 @@ struct kv_copy {
     struct kv_txn *reader; /* of `from`; reset between steps */
     /* The slots are first … end - 1; `slot` is the one in hand, or the next. */
     uint32_t first, slot, end;
+    bool (*is_sound)(struct bytes key, struct bytes value);
     uint8_t key[KV_KEY_MAX]; /* the last one copied of it */
     size_t key_bytes;        /* 0: none yet */
     /* { slot(be32) key(lstr) }, with an empty key for a whole slot: those that writers add to, and
@@ -102,11 +103,13 @@ size_t kv_copy_bytes(const struct kv_copy *c)
     return kv_bytes(c->to);
 }
 
-void kv_copy_only(struct kv_copy *c, uint32_t slot)
+void kv_copy_only(struct kv_copy *c, uint32_t slot,
+                  bool (*is_sound)(struct bytes key, struct bytes value))
 {
     ensure(c->slot == 0 && c->key_bytes == 0 && slot < c->end);
     c->first = c->slot = slot;
     c->end = slot + 1;
+    c->is_sound = is_sound;
 }
 
 struct kv_env *kv_copy_env(const struct kv_copy *c)
@@ -232,7 +235,9 @@ static err_t copy_slot(struct kv_copy *c, struct kv_txn *to, size_t bytes_max, s
     struct bytes key, value;
     err_t err = open_slot(c, to, c->slot, bytes_of(c->key, c->key_bytes), &cursor, &key, &value);
     while (err == OK && *bytes < bytes_max) {
-        err = kv_append(to, c->slot, key, kv_cursor_checked(cursor, key, value));
+        value = kv_cursor_checked(cursor, key, value);
+        err = c->is_sound && !c->is_sound(key, value) ? ERR_CORRUPT
+                                                      : kv_append(to, c->slot, key, value);
         *bytes += key.n + value.n;
         memcpy(c->key, key.p, key.n);
         c->key_bytes = key.n;

@@ -71,7 +71,7 @@ static void test_beside_writers(void **state)
             write_some(e, &r, SLOTS - 2, 200);
         assert_int_equal(kv_copy_begin(e, NULL, &copy, &fail), OK);
         if (only_one)
-            kv_copy_only(copy, 2);
+            kv_copy_only(copy, 2, NULL);
         for (int after = 0; after < 3; after += done) {
             write_some(e, &r, done ? SLOTS : SLOTS - 1, seed == 1 && after == 1 ? 20000 : 50);
             assert_int_equal(kv_copy_step(copy, 8000, &done), OK);

@@ -244,6 +244,28 @@ static void test_dump(void **state)
     remove_directory(to);
 }
 
+/* Neither a dump nor a copy of them could be restored. */
+static void test_damaged_rows_fail_a_snapshot(void **state)
+{
+    (void)state;
+    struct node n;
+    char to[600];
+    node_init(&n, 64 << 10);
+    const struct table *t = node_table(&n, "t", NULL, NULL);
+    fill(&n, t);
+    assert_true(node_flip(&n, 1, 0));
+    make_directory(to, sizeof to);
+    for (int dumps = 1; dumps >= 0; dumps--) {
+        struct fail f = {.arena = &n.arena};
+        struct dump_item item = {.slot = t->slot, .directory = to};
+        struct copy_job *j = dumps ? store_dump_begin(n.store, &item, 1, &f)
+                                   : store_table_copy_begin(n.store, t, to, &f);
+        assert_int_equal(copy_job_step(j, 1 << 20, &(bool){false}, &f), ERR_CORRUPT);
+        assert_int_equal(store_copy_end(n.store, j, false, NULL, &f), OK);
+    }
+    node_free(&n);
+}
+
 /* Tables that the schema loses and the level keeps: read as a copy is, whatever happens meanwhile,
  * until they are let go. */
 static void test_kept(void **state)
@@ -387,7 +409,8 @@ static void test_forms_are_dropped(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_restore), cmocka_unit_test(test_kept), cmocka_unit_test(test_dump),
+        cmocka_unit_test(test_restore),   cmocka_unit_test(test_kept),
+        cmocka_unit_test(test_dump),      cmocka_unit_test(test_damaged_rows_fail_a_snapshot),
         cmocka_unit_test(test_other_key), cmocka_unit_test(test_forms_are_dropped)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
