@@ -18,6 +18,11 @@ static bool is_sound(struct bytes key, struct bytes value)
     return true;
 }
 
+bool scrub_rows_are_sound(struct bytes key, struct bytes value)
+{
+    return bytes_compare(key, MAP_FIRST_KEY) < 0 || is_sound(key, value);
+}
+
 /* Goes on with a slot. s->key_n is 0 afterwards if the slot is done. Damaged pages of its tree give
  * ERR_CORRUPT, and damaged values set *is_damaged. */
 static err_t scrub_slot(struct scrub *s, struct kv_txn *txn, uint32_t slot, size_t *left,
@@ -107,7 +112,7 @@ err_t scrub_step(struct scrub *s, struct kv_env *env, const struct schema *schem
     TRY(kv_write_begin(env, &txn));
     err_t err = scrub_some(s, txn, schema, tables, bytes);
     kv_write_abort(txn);
-    if (err == ERR_CORRUPT)
+    if (err == ERR_CORRUPT && s->part == SCRUB_META)
         kv_set_damaged(env);
     return err;
 }

@@ -5,9 +5,7 @@
 #include "cql/base/map.h"
 #include "storage/level/entry_map.h"
 
-/* No entry's key is less. Before it stand the map's own values, each under ten zeros, a zero, a
- * letter and what else tells it apart. */
-#define MAP_FIRST_KEY bytes_of("\0\0\0\0\0\0\0\0\0\0\1", 11)
+/* Of the map's own values: see MAP_FIRST_KEY. */
 enum { OWN_KEY_AT = 11, OWN_KEY_BYTES = OWN_KEY_AT + 6 };
 err_t map_own_get(const struct entry_map *m, struct bytes key, struct bytes *payload) MUST_USE;
 /* A null payload deletes. What the writer had in hand may have moved. */
@@ -108,6 +106,8 @@ err_t map_step(const struct entry_map *m, struct cursor *c, int step) MUST_USE;
 void map_open(const struct entry_map *m, struct cursor *c);
 /* Counts bytes that the writer holds, as pages of its transaction. */
 void map_count_bytes(const struct entry_map *m, size_t bytes);
+enum { DICTIONARY_COPIES = 2 };
+struct bytes map_dictionary_key(uint8_t key[OWN_KEY_BYTES], uint32_t id, uint8_t copy);
 /* Returns the dictionary of that id, until the next call. ERR_CORRUPT: both copies are damaged. */
 err_t map_dictionary(const struct entry_map *m, uint32_t id, struct dictionary **out) MUST_USE;
 
@@ -126,6 +126,9 @@ static inline void map_note_change(struct buf *changes, struct bytes key, struct
 }
 
 /* --- entry_map_extents.c --- */
+
+/* The key of an extent is this prefix, the key of its entry, and an id. */
+#define EXTENTS_PREFIX bytes_of("\0\0\0\0\0\0\0\0\0\0\0x", OWN_KEY_AT + 1)
 
 struct extent_reader {
     const struct entry_map *map;

@@ -7,7 +7,7 @@
  * an environment is opened once (the lock file holds whoever else tries).
  *
  * No page is used before it has been checked against its checksum (kv_page.h). A damaged branch or
- * leaf page gives ERR_CORRUPT, and marks the environment as damaged. Values are those of
+ * leaf page gives ERR_CORRUPT, until it is patched (kv_patch.h). Values are those of
  * storage/blocks/block.h, which have checksums of their own; see kv_checked().
  *
  * Keys have 1 … KV_KEY_MAX bytes and are compared as memcmp does. Memory that a get or a cursor
@@ -79,8 +79,10 @@ struct kv_copy;
  * inside the environment's own, for kv_copy_swap(). */
 err_t kv_copy_begin(struct kv_env *e, const char *to, struct kv_copy **out,
                     struct fail *fail) MUST_USE;
-/* Limits the copy to this slot. To be called before the first step. */
-void kv_copy_only(struct kv_copy *c, uint32_t slot);
+/* Limits the copy to this slot. To be called before the first step. Unless is_sound is NULL, a step
+ * returns ERR_CORRUPT when it comes to an entry that fails this check. */
+void kv_copy_only(struct kv_copy *c, uint32_t slot,
+                  bool (*is_sound)(struct bytes key, struct bytes value));
 /* Returns the copy itself, for what is to be put into it besides, between steps. */
 struct kv_env *kv_copy_env(const struct kv_copy *c);
 /* Copies what was written since the last step, and about bytes_max more, durably. Once it is *done
@@ -106,13 +108,19 @@ void kv_copy_remove_rests(const char *directory);
 
 /* --- Damaged files --- */
 
-/* A page that fails its check, or a signal that the file causes (server/run has the handler),
- * leaves a note of this name in the environment's directory. The next start lets a child process
- * kv_examine() the file, and sets it aside when that fails. */
+/* Damage that cannot be patched, or a signal that the file causes (server/run has the handler),
+ * leaves a note of this name in the environment's directory. */
 #define KV_FAULT_NOTE "faulted"
-bool kv_fault_is_noted(const char *directory);
-/* Leaves the note; safe in a signal handler. is_cause: the file is not just one of the suspects. */
-void kv_fault_note_in(const char *directory, bool is_cause);
+/* Leaves the note; safe in a signal handler. */
+void kv_fault_note_in(const char *directory);
+/* Notes that a mapped file of the directory could not be read at that offset. It is safe in a
+ * signal handler, and needs no room on the disk. */
+void kv_fault_note_unreadable(const char *directory, const char *name, uint64_t offset);
+/* For a start: reads the pages around each such place again, and writes zeros over those that the
+ * disk still cannot read. Readers then find damage there instead of faulting, so the failure is
+ * forgotten. Calls progress() before each page, which may take a failing disk long. Returns the
+ * number of overwritten pages. */
+size_t kv_fault_zero_unreadable(const char *directory, void (*progress)(void));
 /* True if the last two processes have both failed on this file. */
 bool kv_fault_is_repeated(const char *directory);
 /* For each start that keeps the file: removes the note, and remembers it until the next start. */
@@ -132,9 +140,6 @@ struct kv_work kv_work_of_thread(void);
 void kv_work_begin(const char *directory);
 void kv_work_end(void);
 
-/* Opens the environment, checks every page and reads every byte. Where the file is damaged it
- * returns ERR_CORRUPT, or faults. */
-err_t kv_examine(const struct kv_options *o, struct fail *fail) MUST_USE;
 /* The subdirectory with the immutable files that belong to an environment. */
 #define KV_RUNS_DIRECTORY "runs"
 /* Moves data.mdb to data.mdb.damaged-<n>, and that subdirectory likewise, and marks the environment
@@ -149,7 +154,9 @@ bool kv_is_rebuilding(const char *directory, int64_t *since_s);
 err_t kv_rebuilt(const struct kv_env *e) MUST_USE;
 /* Says that the file cannot be used any longer, and leaves the note. */
 void kv_set_damaged(struct kv_env *e);
-/* True after that, which a damaged branch or leaf page causes too. Any thread may ask. */
+/* Does the same for damage that a start would not notice, and makes kv_fault_is_repeated() true. */
+void kv_condemn(struct kv_env *e);
+/* True after either, which a damaged page in the list of slots causes too. Any thread may ask. */
 bool kv_is_damaged(const struct kv_env *e);
 
 /* Compares those of about `bytes` of the file, from *page on, that are in the system's cache with
@@ -194,6 +201,10 @@ err_t kv_write_begin(struct kv_env *e, struct kv_txn **out) MUST_USE;
  * be written again. */
 err_t kv_write_commit(struct kv_txn *t) MUST_USE;
 void kv_write_abort(struct kv_txn *t);
+/* True if t has met a damaged page since it began or was renewed. A commit then returns
+ * ERR_CORRUPT, because callers pass over damaged values, and would so lose what they had to change
+ * in that page. */
+bool kv_has_met_damage(const struct kv_txn *t);
 /* Makes the slot exist, if it does not. Readers see it from their next renew on. ERR_FULL: there is
  * no such number. */
 err_t kv_slot_create(struct kv_txn *t, uint32_t slot) MUST_USE;

@@ -37,7 +37,7 @@ err_t kv_draft_write_out(struct kv_env *e)
     return fdatasync(fd) == 0 ? OK : kv_translate(e, errno);
 }
 
-static int append(int fd, struct bytes b, uint64_t *offset)
+int kv_write_all(int fd, struct bytes b, uint64_t *offset)
 {
     while (b.n) {
         ssize_t n = pwrite(fd, b.p, b.n, (off_t)*offset);
@@ -68,11 +68,11 @@ err_t kv_draft_finish(struct kv_env *e, struct bytes appendix, struct kv_identit
     out->stamp = crc32c(0, footer, FOOTER_BYTES - 4);
     store_be32(footer + 40, out->stamp);
     out->bytes = f->pages * f->page_bytes;
-    int rc = append(fd, sums, &out->bytes);
+    int rc = kv_write_all(fd, sums, &out->bytes);
     if (rc == 0)
-        rc = append(fd, appendix, &out->bytes);
+        rc = kv_write_all(fd, appendix, &out->bytes);
     if (rc == 0)
-        rc = append(fd, bytes_of(footer, sizeof footer), &out->bytes);
+        rc = kv_write_all(fd, bytes_of(footer, sizeof footer), &out->bytes);
     if (rc == 0 && (ftruncate(fd, (off_t)out->bytes) != 0 || fdatasync(fd) != 0))
         rc = errno;
     if (rc == 0)
@@ -171,35 +171,4 @@ void kv_immutable_list(const char *directory, struct buf *out)
             buf_put(out, x->d_name, strlen(x->d_name) + 1);
     if (d)
         closedir(d);
-}
-
-static void zero_unreadable_pages(const char *path)
-{
-    static const uint8_t zeros[KV_MAP_PAGE_BYTES];
-    uint8_t page[KV_MAP_PAGE_BYTES];
-    struct stat st;
-    int fd = open(path, O_RDWR | O_CLOEXEC);
-    if (fd < 0)
-        return;
-    for (off_t at = 0, end = fstat(fd, &st) == 0 ? st.st_size : 0; at < end; at += sizeof page) {
-        size_t n = (size_t)(end - at) < sizeof page ? (size_t)(end - at) : sizeof page;
-        if (pread(fd, page, n, at) < 0 && errno == EIO && pwrite(fd, zeros, n, at) > 0)
-            (void)fdatasync(fd);
-    }
-    close(fd);
-}
-
-void kv_immutable_examine(const char *directory)
-{
-    struct buf names = {0};
-    if (!kv_fault_is_noted(directory))
-        return;
-    kv_immutable_list(directory, &names);
-    for (size_t at = 0; at < names.n; at += strlen((char *)names.p + at) + 1) {
-        char path[KV_FILE_PATH_BYTES];
-        kv_path_of(path, directory, (char *)names.p + at);
-        zero_unreadable_pages(path);
-    }
-    buf_free(&names);
-    kv_immutable_remove(directory, KV_FAULT_NOTE);
 }
