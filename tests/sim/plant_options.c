@@ -425,6 +425,7 @@ void plant_options(struct sim_options *o)
     static void (*const changes[PLANT_COUNT])(struct sim_options * o) = {
         [PLANT_LOG_NOT_TRIMMED] = fill_the_log,
         [PLANT_DAMAGE_NOT_REBUILT] = read_at_one,
+        [PLANT_PATCH_WITHOUT_HOLE] = read_at_one,
         [PLANT_HINT_DROPPED] = mend_by_hints,
         [PLANT_NO_ANSWER_NO_HINT] = mend_by_hints,
         [PLANT_DIGEST_WITHOUT_TOMBSTONES] = reset_often,

@@ -110,12 +110,16 @@ static void damage_shard(struct sim_node *n)
     ensure(fd >= 0 && fstat(fd, &st) == 0);
     /* Damage to both meta pages costs the whole file, which random damage to a large one seldom
      * does. */
-    if (sim_chance(&s->faults, s->options.plots ? 100 : 10)) {
+    if (sim_chance(&s->faults, s->options.plots ? 50 : 10)) {
         static const uint8_t zeros[2 * PAGE_BYTES];
         ensure(pwrite(fd, zeros, sizeof zeros, 0) == sizeof zeros);
     }
     /* Many of a small file's pages are free, so most damage is aimed at its trees. */
     struct tree_pages trees = tree_pages_of(directory);
+    /* An aimed run damages only the tables, so that the file is kept. */
+    for (size_t i = trees.count; s->options.plots && i-- > 0;)
+        if (trees.items[i].slot <= LEVEL_META_SLOT || trees.items[i].slot == LEVEL_TREE_SLOT)
+            trees.items[i] = trees.items[--trees.count];
     for (uint64_t left = 1 + prng_below(&s->faults, SECTORS_MAX); left > 0; left--) {
         uint64_t page = trees.count && sim_chance(&s->faults, 70)
                             ? trees.items[prng_below(&s->faults, trees.count)].number
