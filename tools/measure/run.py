@@ -207,6 +207,10 @@ class Bench:
                 f"{' '.join(load.line)}\nended with status {load.process.returncode}:\n{said}"
                 + (log.read_text(errors="replace")[-2000:] if log.exists() else "")
             )
+        if server.kind == "cassandra" and not server.alive():
+            raise Failure(
+                f"{server.title} has ended; it may need more than --heap {self.options.heap}"
+            )
         found["stolen_share"] = stolen
         return found
 
