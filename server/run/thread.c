@@ -527,10 +527,8 @@ void thread_init(struct thread *t, struct server *s, uint32_t index)
 /* For top -H, perf and debuggers. */
 static void name_thread(const struct thread *t)
 {
-    static const char *const names[] = {[TURN_CONTROL] = "control",
-                                        [TURN_LOG] = "commitlog",
-
-                                        [TURN_PASSWORDS] = "passwords"};
+    static const char *const names[] = {
+        [TURN_CONTROL] = "control", [TURN_LOG] = "commitlog", [TURN_PASSWORDS] = "passwords"};
     char name[THREAD_NAME_BYTES];
     if (t->turn.kind == TURN_LOOP)
         snprintf(name, sizeof name, "loop-%u", t->turn.thread);
