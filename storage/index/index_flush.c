@@ -1,5 +1,5 @@
-/* What a flush records about indexes: the stamp, how far each index is built, and whether it needs a refresh. The entries
- * themselves are flushed like rows. */
+/* What a flush records about indexes: the stamp, how far each index is built, and whether it needs
+ * a refresh. The entries themselves are flushed like rows. */
 #include "storage/index/index_priv.h"
 #include "storage/jobs/table_merge.h"
 
