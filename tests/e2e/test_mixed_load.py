@@ -22,7 +22,9 @@ COMPRESSORS = ('LZ4Compressor', 'ZstdCompressor')
 
 @pytest.mark.long
 @pytest.mark.timeout(600 + 120 * ROUNDS)
-def test_mixed_load_with_kills(make_cluster):
+def test_mixed_load_with_kills(make_cluster, monkeypatch):
+    # A table gets sorted runs only in a shard that has more than 1 MiB of it.
+    monkeypatch.setattr(mixed.SortedRuns, 'ROWS', 200 * LOOPS)
     rng = random.Random(int(os.environ.get('HELENUS_SEED', 1)))
     cluster = make_cluster({'dc1': 3}, f'shards={LOOPS}', f'loops={LOOPS}', 'num_tokens=4',
                            'commitlog_segment_size=1MiB', *mixed.settings(mixed.ALL), timeout_s=180)
