@@ -21,7 +21,7 @@ def proxy(mock):  # noqa: F811
         yield server
 
 
-def test_a_table_is_split_by_token_range(make, proxy):  # noqa: F811
+def test_a_table_is_split_by_token_range(make, mock, proxy):  # noqa: F811
     _, node, session = make(proxy.url, 'loops=2', megabytes=100)
     puts, enough, waits = [], threading.Event(), []
 
@@ -43,10 +43,12 @@ def test_a_table_is_split_by_token_range(make, proxy):  # noqa: F811
     assert digest(session, 'ks.copy') == digest(session, 'ks.t')
     session.execute('DROP TABLE ks.copy')
 
-    # The pieces do not depend on how many steps run at once.
+    # The pieces and their list do not depend on how many steps run at once.
     nodetool(node, 'backup', LOCATION)
+    stored = {key for key in mock.objects if '/pieces/' in key}
     nodetool(node, 'setbackupthroughput', '1000')
     assert '; 0 of ' in nodetool(node, 'backup', LOCATION)
+    assert stored and stored == {key for key in mock.objects if '/pieces/' in key}
 
 
 def test_chunks_of_the_log_are_sent_at_once(make, proxy):  # noqa: F811

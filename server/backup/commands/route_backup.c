@@ -249,6 +249,8 @@ static bool store_list(struct job *j)
             x->listed = &t->files;
             j->io.bytes.n = 0;
             j->io.put = (struct io_put){0};
+            /* Replies arrive in any order, but the same pieces should give the same list. */
+            names_sort(&t->files.pieces);
             codec_write(piece_list_members, &t->files.pieces, &j->io.bytes);
             job_do(j, IO_PUT, NULL, list_stored);
             return true;

@@ -1,6 +1,8 @@
 /* See names.h. */
 #include "server/backup/documents/names.h"
 
+#include <stdlib.h>
+
 enum { SHOWN_MAX = 10 };
 
 const char *names_next(const struct names *n, const char *previous)
@@ -40,6 +42,26 @@ void names_drop(struct names *n, size_t count)
     n->packed.n -= bytes;
     if (n->count)
         memmove(n->packed.p, n->packed.p + bytes, n->packed.n);
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+void names_sort(struct names *n)
+{
+    struct names copy = {0};
+    const char **order = xcalloc(n->count + 1, sizeof *order), **next = order;
+    names_add_all(&copy, n);
+    names_for_each (name, &copy)
+        *next++ = name;
+    qsort(order, copy.count, sizeof *order, compare_names);
+    names_drop(n, n->count);
+    for (size_t i = 0; i < copy.count; i++)
+        names_add(n, bytes_str(order[i]));
+    free(order);
+    names_free(&copy);
 }
 
 bool names_have(const struct names *n, struct bytes name)

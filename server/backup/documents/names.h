@@ -25,6 +25,7 @@ void names_add_all(struct names *n, const struct names *more);
 struct names names_copy(const struct names *n, struct arena *a);
 /* Removes the first names. The list must have at least that many. */
 void names_drop(struct names *n, size_t count);
+void names_sort(struct names *n);
 /* Takes linear time. */
 bool names_have(const struct names *n, struct bytes name);
 bool names_have_all(const struct names *n, const struct names *wanted);

@@ -3,8 +3,6 @@
 
 #include "cql/base/ascii.h"
 
-#include <stdlib.h>
-
 enum { RUNNING_MS = 12 * RECORD_PERIOD_MS, EXPIRED_MS = 7 * 24 * 3600 * 1000 };
 
 /* --- The stored form -------------------------------------------------------------------------- */
@@ -152,45 +150,26 @@ err_t document_read(struct repository *r, const char *key, codec_members *member
 
 /* --- All of them ------------------------------------------------------------------------------ */
 
-struct found {
-    struct repository *repository;
-    struct buf names; /* of const char * */
-};
-
-static void add_name(struct found *f, const char *name)
-{
-    const char *copy = arena_cstr(f->repository->fail->arena, bytes_str(name));
-    buf_put(&f->names, &copy, sizeof copy);
-}
-
 static err_t note_folder(void *ctx, const char *name)
 {
     if (*name != '.' && strcmp(name, PIECES_FOLDER) != 0)
-        add_name(ctx, name);
+        names_add(ctx, bytes_str(name));
     return OK;
 }
 
 static err_t note_record(void *ctx, const char *key)
 {
     if (backup_is_run_id(key + sizeof RECORDS_FOLDER))
-        add_name(ctx, key);
+        names_add(ctx, bytes_str(key));
     return OK;
 }
 
-static int compare_names(const void *a, const void *b)
+static err_t visit_found(struct repository *r, struct names *found, bool are_records,
+                         manifest_visitor *visit, void *ctx)
 {
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
-static err_t visit_found(struct found *f, bool are_records, manifest_visitor *visit, void *ctx)
-{
-    struct repository *r = f->repository;
-    const char **names = (void *)f->names.p;
-    size_t count = f->names.n / sizeof *names;
-    if (count)
-        qsort(names, count, sizeof *names, compare_names);
-    for (size_t i = 0; i < count; i++) {
-        struct manifest_entry e = {.key = names[i], .tag = names[i], .is_record = are_records};
+    names_sort(found);
+    names_for_each (name, found) {
+        struct manifest_entry e = {.key = name, .tag = name, .is_record = are_records};
         if (!are_records)
             e.key = repository_key(r, e.tag, "manifest.json");
         struct manifest m = {0};
@@ -210,16 +189,16 @@ static err_t visit_found(struct found *f, bool are_records, manifest_visitor *vi
 
 err_t manifests_visit(struct repository *r, manifest_visitor *visit, void *ctx)
 {
-    struct found f = {r, buf_in(r->fail->arena)};
-    TRY(r->objects->calls->list_folders(r->objects, "", note_folder, &f));
-    return visit_found(&f, false, visit, ctx);
+    struct names found = names_in(r->fail->arena);
+    TRY(r->objects->calls->list_folders(r->objects, "", note_folder, &found));
+    return visit_found(r, &found, false, visit, ctx);
 }
 
 err_t records_visit(struct repository *r, manifest_visitor *visit, void *ctx)
 {
-    struct found f = {r, buf_in(r->fail->arena)};
-    TRY(r->objects->calls->list(r->objects, RECORDS_FOLDER, note_record, &f));
-    return visit_found(&f, true, visit, ctx);
+    struct names found = names_in(r->fail->arena);
+    TRY(r->objects->calls->list(r->objects, RECORDS_FOLDER, note_record, &found));
+    return visit_found(r, &found, true, visit, ctx);
 }
 
 /* A node knows which of its own backups are running. */
