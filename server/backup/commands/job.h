@@ -46,8 +46,8 @@ struct job_calls {
     /* The following are for job_work(). prepare() adds tasks while job_wants_tasks(). It returns
      * true if it has called job_do() instead, whose `then` calls job_work() again. */
     bool (*prepare)(struct job *j);
-    /* May be NULL. Is called before each step, and may move some of the work into a new task. */
-    void (*split)(struct job *j, struct job_task *t);
+    /* May be NULL. It may shorten the step, and move some of the work into a new task. */
+    void (*before_step)(struct job *j, struct job_task *t, struct step_request *request);
     /* Takes a reply, and changes the task's work to what is left. Returns true if nothing is. */
     bool (*take_reply)(struct job *j, struct job_task *t, const struct step_reply *reply);
     /* May be NULL. Is called instead of failing the job when a task has been retried in vain, and

@@ -146,8 +146,6 @@ static member_number least_busy(struct job *j, const struct view *v)
 static void send_step(struct job *j, struct job_task *t, member_number node)
 {
     struct admin *a = j->admin;
-    if (j->calls->split)
-        j->calls->split(j, t);
     struct step_request request = {.location = j->io.place.location,
                                    .key_file = j->io.place.key_file,
                                    .key_id = j->io.key_id,
@@ -156,8 +154,8 @@ static void send_step(struct job *j, struct job_task *t, member_number node)
                                    .cl = j->cl,
                                    .bytes_max = node ? (uint64_t)j->limit : 0,
                                    .work = t->work};
-    if (t->share && !t->share->is_measured)
-        request.bytes_max = 1; /* one piece */
+    if (j->calls->before_step)
+        j->calls->before_step(j, t, &request);
     t->message.request.n = t->message.reply.n = 0;
     codec_write(step_request_members, &request, &t->message.request);
     /* With the epoch, the other node first learns of all tables that this one knows. */

@@ -190,8 +190,10 @@ static void add_tasks(struct job *j, size_t index)
     }
 }
 
-static void split(struct job *j, struct job_task *t)
+static void split(struct job *j, struct job_task *t, struct step_request *request)
 {
+    if (!t->share->is_measured)
+        request->bytes_max = 1; /* one piece */
     struct share *rest = share_split(t->share);
     if (rest)
         add_task(j, t->index, rest);
@@ -523,7 +525,7 @@ void route_backup(struct admin_request *r)
 {
     static const struct job_calls calls = {.command = "backup",
                                            .prepare = prepare,
-                                           .split = split,
+                                           .before_step = split,
                                            .take_reply = take_reply,
                                            .give_up = give_up,
                                            .end_work = end_work,
