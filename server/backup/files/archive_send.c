@@ -117,7 +117,9 @@ err_t archive_read_log(struct repository *r)
     struct chunk c = {0};
     struct disk real;
     err_t err;
-    TRY(check_setting(r));
+    /* An object store cannot be unmounted, so one slow request in each round is enough. */
+    if (x->part == 0 || !location_scheme(io->place.location)->is_shared)
+        TRY(check_setting(r));
     disk_real_init(&real);
     for (size_t at = 0; at < io->bytes.n; at += sizeof(struct uuid))
         map_put(&c.left_out, bytes_of(io->bytes.p + at, sizeof(struct uuid)), io);
