@@ -108,8 +108,6 @@ static void take_sample(struct admin *a)
 struct mono_us admin_deadline(const struct admin *a)
 {
     struct mono_us d = a->hour_due.us < a->load_due.us ? a->hour_due : a->load_due;
-    if (a->keeping && a->keeping_until.us < d.us)
-        d = a->keeping_until;
     list_for_each(it, &a->requests)
     {
         struct mono_us until = container_of(it, struct admin_request, item)->sleeps_until;
@@ -124,8 +122,6 @@ void admin_tick(struct admin *a, struct now now)
     a->now = now;
     if (now.mono.us >= a->load_due.us)
         admin_tell_load(a);
-    if (a->keeping && now.mono.us >= a->keeping_until.us)
-        admin_keep_no_longer(a);
     if (now.mono.us >= a->snapshot_due.us)
         admin_expire_snapshots(a);
     if (now.mono.us >= a->hour_due.us)

@@ -142,8 +142,7 @@ struct admin {
     /* A reference to the schema of which tables are being kept, as the next one lacks them; NULL:
      * there is none. */
     struct schema *keeping;
-    struct mono_us keeping_until; /* then the shards get the next schema at the latest */
-    struct mono_us snapshot_due;  /* when the next snapshot expires, or it is to be found out */
+    struct mono_us snapshot_due; /* when the next snapshot expires, or it is to be found out */
     /* The rate limiter of server/backup/commands/pace.h. */
     struct mono_us backup_busy_until;
     /* The backup commands that run here, the steps that this node does for any node's commands,

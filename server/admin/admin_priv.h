@@ -18,10 +18,8 @@ void admin_expire_snapshots(struct admin *a);
 void snapshot_warn_of_age(const struct admin *a, const char *what, int64_t created_ms,
                           const char *table, json_t *warnings);
 /* Tells the shards what to keep, which follows from the snapshots that are there now, and goes on
- * with then(). In auto_snapshot.c, as is the next one. */
+ * with then(). In auto_snapshot.c. */
 void admin_tell_kept(struct admin_request *r, admin_route *then);
-/* Lets the shards have the new schema now. What was not kept by then is lost. */
-void admin_keep_no_longer(struct admin *a);
 /* Returns a map from "keyspace.table" to its bytes in all snapshots, as a uint64_t in the request's
  * arena. The caller frees the map. */
 struct map snapshot_sizes(struct admin_request *r);

@@ -10,6 +10,7 @@ import time
 import pytest
 
 import clusters
+from faults import Faults
 from test_nodetool import nodetool as at, program
 
 pytestmark = pytest.mark.timeout(300)
@@ -165,6 +166,33 @@ def test_what_is_dropped_is_kept(make_node):
     nodetool(node, 'compact')
     assert sum(f.stat().st_size for f in (node.directory / 'shards').glob('*/data.mdb')) < with_all
     assert 'There are no snapshots' in nodetool(node, 'listsnapshots')
+
+
+@pytest.mark.slow
+@pytest.mark.sanitized
+@pytest.mark.parametrize('is_killed', [False, True])
+def test_a_slow_flush_does_not_cost_the_automatic_snapshot(make_node, tmp_path, is_killed):
+    faults = Faults(tmp_path)
+    node = make_node('--shards', '2', '--loops', '1').start(env=faults.environment)
+    c = node.connect()
+    fill(c, rows=500)
+    nodetool(node, 'flush')
+    flushed = content(c)
+    c.query('CREATE TABLE ks.u (k int PRIMARY KEY)')
+    c.query('INSERT INTO ks.u (k) VALUES (1)')
+    c.query('INSERT INTO ks.t (k, c) VALUES (-1, 0)')
+    written = content(c)
+    with faults.stuck(node.process.pid, 'jobs'):
+        clusters.eventually(lambda: faults.get('thread_has_stopped'))
+        c.query('DROP KEYSPACE ks')
+        if is_killed:
+            node.kill()
+            node.start()
+    tag, = {key[0] for key in listed(node)}
+    assert 'may lack the newest writes' in nodetool(node, 'restoresnapshot', '-t', tag, status=2)
+    c = node.connect()
+    assert content(c) == (flushed if is_killed else written)
+    assert len(c.query('SELECT k FROM ks.u').rows) == (0 if is_killed else 1)
 
 
 @pytest.mark.slow

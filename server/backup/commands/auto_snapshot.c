@@ -4,12 +4,12 @@
  *   control has a schema that lacks tables ─▶ shards that have some in memory flush ─▶ how much is there of them? ─▶ a manifest ─▶ shards are told ─▶ control_go_on()
  *
  * Nothing is copied: the shards leave the tables in their files (store_keep()) until the snapshot
- * is cleared or expires. So DROP waits for a flush, however large the table is. What cannot be kept
- * in time is told in the log, and dropped. On every node, of its own part. */
+ * is cleared or expires. So DROP waits for a flush, however large the table is. The shards get no
+ * new view of the cluster meanwhile, so that wait is limited. After it, the snapshot has what is on
+ * disk and what the flushes under way still write. Every node does this for its own part. */
 #include "cql/schema/rounds.h"
 #include "server/admin/admin_priv.h"
 #include "server/backup/commands/route_snapshot.h"
-#include "server/shard/admin_metrics.h"
 
 /* A shard's file has room for some more tables than there may be in the schema: the oldest are let
  * go. */
@@ -66,7 +66,10 @@ void admin_tell_kept(struct admin_request *r, admin_route *then)
 /* The state of the request that takes an automatic snapshot. */
 struct lost {
     struct snapshot_tables tables;
-    struct names truncated; /* the other tables were dropped */
+    struct names truncated;      /* the other tables were dropped */
+    struct admin_request *flush; /* NULL unless it is awaited */
+    struct mono_us flush_deadline;
+    bool is_flushed;
 };
 
 static bool is_kept(const struct snapshot_list *kept, const struct table *t)
@@ -118,23 +121,6 @@ static void keeping_done(void *ctx, struct admin_request *r)
     control_go_on(a->control, a->now);
 }
 
-void admin_keep_no_longer(struct admin *a)
-{
-    a->keeping_until = MONO_NEVER;
-    note(a, "the automatic snapshot of the dropped data failed",
-         bytes_str("the flush did not finish in time"));
-    control_go_on(a->control, a->now);
-}
-
-/* Shards may have the new schema already, and have emptied the tables. */
-static bool is_late(struct admin_request *r)
-{
-    if (r->admin->keeping_until.us != MONO_NEVER.us)
-        return false;
-    admin_answer(r, json_object());
-    return true;
-}
-
 /* "dropped-<ms>-<table>", or the keyspace's name for several tables. */
 static const char *tag_of(struct admin_request *r, const struct lost *lost)
 {
@@ -147,55 +133,57 @@ static const char *tag_of(struct admin_request *r, const struct lost *lost)
                                    (long long)(r->admin->now.wall.us / 1000), BYTES_FMT(what)));
 }
 
-static err_t write_snapshot(struct admin_request *r, const struct lost *lost, struct fail *fail)
+static err_t write_snapshot(struct admin_request *r, const struct lost *lost, bool is_unflushed,
+                            struct fail *fail)
 {
-    const struct admin *a = r->admin;
+    struct admin *a = r->admin;
     const char *directory, *whole;
     struct snapshot_manifest m = snapshot_manifest_new(r, lost->tables, tag_of(r, lost),
                                                        a->options.auto_snapshot_ttl_us / 1000);
     struct buf schema = buf_in(&r->arena);
     schema_encode(a->keeping, &schema);
     m.is_kept = true;
+    m.is_unflushed = is_unflushed;
+    if (is_unflushed)
+        note(a, m.tag, bytes_str(SNAPSHOT_UNFLUSHED_TEXT));
     TRY(files(r)->begin(ctx_of(r), m.tag, &(struct snapshot_tables){0}, &directory, fail));
     return files(r)->end(ctx_of(r), directory, &m,
                          snapshot_describe(a->keeping, &m.tables, &r->arena), buf_bytes(&schema),
                          &whole, fail);
 }
 
-/* Adds what the shards store of the lost tables: of ADMIN_TABLES. */
-static void add_sizes(struct admin_request *r, struct snapshot_tables *tables)
+/* Lists the shards of each table. Returns true if any has rows that should have been flushed. */
+static bool add_shards(const struct admin_request *r, struct lost *lost)
 {
-    struct map by_id = {0};
-    snapshot_tables_for_each (t, tables)
-        map_put(&by_id, bytes_of(&t->id, sizeof t->id), t);
-    for (uint32_t i = 0; i < r->answers_count; i++) {
-        const struct table_counts *all = (const void *)r->answers[i].data.p;
-        for (size_t k = 0; k < r->answers[i].data.n / sizeof *all; k++) {
-            struct snapshot_table *t = map_get(&by_id, bytes_of(&all[k].id, sizeof all[k].id));
-            if (t == NULL || all[k].disk_bytes == 0)
-                continue;
-            t->bytes += all[k].disk_bytes;
-            if (!shard_list_has(&t->shards, i))
-                t->shards.ids[t->shards.count++] = i;
+    bool any_is_unflushed = false;
+    for (size_t i = 0; i < lost->tables.count; i++) {
+        struct snapshot_table *t = &lost->tables.items[i];
+        for (uint32_t shard = 0; shard < r->answers_count; shard++) {
+            struct snapshot_holding h = snapshot_holding_of(r, shard, i);
+            bool is_unflushed = h.is_in_memory && !lost->is_flushed;
+            any_is_unflushed |= is_unflushed;
+            t->bytes += h.disk_bytes;
+            if (h.is_on_disk || is_unflushed)
+                t->shards.ids[t->shards.count++] = shard;
         }
     }
-    map_free(&by_id);
+    return any_is_unflushed;
 }
 
 static void sized(struct admin_request *r)
 {
     struct fail fail = {.arena = &r->arena};
-    if (admin_refuse_failed(r) || is_late(r))
+    if (admin_refuse_failed(r))
         return;
     struct lost *lost = r->state;
-    add_sizes(r, &lost->tables);
+    bool is_unflushed = add_shards(r, lost);
     snapshot_tables_remove_empty(&lost->tables);
     size_t count = lost->tables.count;
     err_t err = OK;
     if (count > KEPT_MAX)
         err = fail_set(&fail, ERR_FULL, "there are %zu tables, more than %d", count, KEPT_MAX);
     else if (count)
-        err = write_snapshot(r, lost, &fail);
+        err = write_snapshot(r, lost, is_unflushed, &fail);
     if (err != OK) {
         admin_refuse_err(r, err, fail.message);
     } else if (count == 0) {
@@ -207,30 +195,54 @@ static void sized(struct admin_request *r)
     }
 }
 
-static void flushed(struct admin_request *r)
+static void flushed(struct admin_request *flush)
 {
-    if (!admin_refuse_failed(r) && !is_late(r))
-        admin_ask_shards(r, ADMIN_TABLES, NULL, sized);
+    struct admin_request *r = flush->state;
+    struct lost *lost = r->state;
+    lost->is_flushed = true;
+    for (uint32_t i = 0; i < flush->answers_count; i++)
+        lost->is_flushed &= flush->answers[i].head.err == OK;
+    lost->flush = NULL;
+    admin_request_free(flush);
+    admin_wake(r);
 }
 
-/* Only shards that have some of it in memory need to flush; an empty table needs nothing. */
+static void await_flush(struct admin_request *r)
+{
+    struct lost *lost = r->state;
+    if (lost->flush && r->admin->now.mono.us < lost->flush_deadline.us) {
+        admin_sleep(r, lost->flush_deadline, await_flush);
+        return;
+    }
+    if (lost->flush)
+        admin_request_free(lost->flush);
+    lost->flush = NULL;
+    snapshot_ask_holdings(r, &lost->tables, sized);
+}
+
+/* Only shards that have some of it in memory need to flush. */
 static void held(struct admin_request *r)
 {
+    struct lost *lost = r->state;
     uint16_t *endpoints = arena_array(&r->arena, uint16_t, r->answers_count), count = 0;
-    bool any = false;
     if (admin_refuse_failed(r))
         return;
-    for (uint32_t i = 0; i < r->answers_count; i++) {
-        any |= (r->answers[i].number & SNAPSHOT_IN_LEVEL) != 0;
-        if (r->answers[i].number & SNAPSHOT_IN_MEMORY)
-            endpoints[count++] = (uint16_t)i;
+    for (uint16_t shard = 0; shard < r->answers_count; shard++) {
+        bool is_in_memory = false;
+        for (size_t i = 0; i < lost->tables.count; i++)
+            is_in_memory |= snapshot_holding_of(r, shard, i).is_in_memory;
+        if (is_in_memory)
+            endpoints[count++] = shard;
     }
-    if (count)
-        admin_ask(r, endpoints, count, ADMIN_FLUSH, NULL, flushed);
-    else if (any)
-        admin_ask_shards(r, ADMIN_TABLES, NULL, sized);
-    else
-        admin_answer(r, json_object());
+    if (count == 0) {
+        sized(r);
+        return;
+    }
+    lost->flush = admin_request_of_own(r->admin, NULL, NULL);
+    lost->flush->state = r;
+    lost->flush_deadline.us = r->admin->now.mono.us + WAIT_US;
+    admin_ask(lost->flush, endpoints, count, ADMIN_FLUSH, NULL, flushed);
+    await_flush(r);
 }
 
 bool admin_before_schema(struct admin *a, struct now now, struct schema *was, struct schema *is)
@@ -246,11 +258,10 @@ bool admin_before_schema(struct admin *a, struct now now, struct schema *was, st
     }
     a->now = now;
     a->keeping = schema_ref(was);
-    a->keeping_until.us = now.mono.us + WAIT_US;
     r->args = json_object();
     r->state = lost;
     r->done = keeping_done;
     r->ctx = a;
-    snapshot_ask_shards(r, ADMIN_HOLDS, bytes_of(&lost->tables, sizeof lost->tables), held);
+    snapshot_ask_holdings(r, &lost->tables, held);
     return true;
 }

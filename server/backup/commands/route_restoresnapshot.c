@@ -14,6 +14,7 @@ struct restoring {
     size_t next, statement;       /* of the questions, and of the statements */
     struct statements statements; /* that make the missing tables */
     struct names found;           /* the wanted tables and their keyspaces */
+    bool is_unflushed;            /* of any question */
     /* The members of the answer. */
     json_t *tables, *made, *warnings;
     json_int_t rows;
@@ -115,9 +116,13 @@ static err_t plan_manifest(struct admin_request *r, const struct snapshot_manife
         json_array_append_new(x->tables, json_string(t->name));
         snapshot_warn_of_age(r->admin, "snapshot", m->created_ms, t->name, x->warnings);
     }
+    x->is_unflushed |= wanted.count && m->is_unflushed;
     if (wanted.count)
-        x->questions[x->questions_count++] = (struct snapshot_restore){
-            .directory = m->directory, .is_kept = m->is_kept, .tables = wanted};
+        x->questions[x->questions_count++] =
+            (struct snapshot_restore){.directory = m->directory,
+                                      .is_kept = m->is_kept,
+                                      .is_unflushed = m->is_unflushed,
+                                      .tables = wanted};
     return OK;
 }
 
@@ -177,6 +182,15 @@ static void make_next(struct admin_request *r)
     }
     admin_ask_shard(r, 0, ADMIN_BACKUP_SCHEMA, NULL, make_next);
     r->answers[0].data = bytes_of(&next->change, sizeof next->change);
+}
+
+/* The flush that the snapshot did not wait for may still be adding rows to it. */
+static void restore_unflushed(struct admin_request *r)
+{
+    struct restoring *x = r->state;
+    x->shortfalls++;
+    json_array_append_new(x->warnings, json_string(SNAPSHOT_UNFLUSHED_TEXT));
+    admin_ask_shards(r, ADMIN_FLUSH, NULL, make_next);
 }
 
 /* A keyspace without tables to take leaves no trace in a snapshot, so it may be named. */
@@ -266,6 +280,10 @@ void route_restoresnapshot(struct admin_request *r)
                             .warnings = json_array()};
     r->state = x;
     r->clean_up = restoring_free;
-    if (find_wanted(r, tag))
+    if (!find_wanted(r, tag))
+        return;
+    if (x->is_unflushed)
+        restore_unflushed(r);
+    else
         make_next(r);
 }

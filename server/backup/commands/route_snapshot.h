@@ -26,6 +26,21 @@ struct snapshot_list snapshot_list_all(const struct admin *a, struct arena *aren
 /* Asks all shards, and lends them the data, which must live as long as the request. */
 void snapshot_ask_shards(struct admin_request *r, enum admin_call_kind call, struct bytes data,
                          admin_route *then);
+/* Asks all shards what they hold of the tables. then() reads the answers with the next function. */
+static inline void snapshot_ask_holdings(struct admin_request *r,
+                                         const struct snapshot_tables *tables, admin_route *then)
+{
+    snapshot_ask_shards(r, ADMIN_HOLDS, bytes_of(tables, sizeof *tables), then);
+}
+
+static inline struct snapshot_holding snapshot_holding_of(const struct admin_request *r,
+                                                          uint32_t shard, size_t table)
+{
+    return ((const struct snapshot_holding *)(const void *)r->answers[shard].data.p)[table];
+}
+
+#define SNAPSHOT_UNFLUSHED_TEXT \
+    "the snapshot may lack the newest writes, because their flush was too slow or failed"
 
 /* --- New snapshots ---------------------------------------------------------------------------- */
 

@@ -55,6 +55,7 @@ void snapshot_manifest_members(struct codec *c, void *value)
     if (codec_has(c, "expires_ms", m->expires_ms != 0))
         codec_int(c, "expires_ms", &m->expires_ms, 1, INT64_MAX);
     codec_flag(c, "kept", &m->is_kept);
+    codec_flag(c, "unflushed", &m->is_unflushed);
 }
 
 bool snapshot_manifest_decode(json_t *json, struct arena *a, struct snapshot_manifest *out)

@@ -17,6 +17,8 @@ struct snapshot_manifest {
     uint32_t shards_count, ignore_msb;
     /* True for an automatic snapshot, whose tables the shards keep in their own files. */
     bool is_kept;
+    /* Such a snapshot may lack the rows that were in memory, because their flush did not end. */
+    bool is_unflushed;
     struct snapshot_tables tables;
 
     /* The remaining fields are not stored. They are set when a manifest is read. */

@@ -3,6 +3,7 @@
 #include "server/backup/rows/snapshot_rows.h"
 
 #include "server/parts/upkeep_priv.h"
+#include "storage/sample.h"
 
 bool shard_list_has(const struct shard_list *list, uint32_t shard)
 {
@@ -157,8 +158,13 @@ static err_t open_copy(struct upkeep *u, const struct snapshot_table *entry)
     if (!restore_of(u)->is_kept)
         source.directory = source.is_dump ? directory_of(&m->arena, directory, name)
                                           : directory_of_shard(u, directory, name);
-    return store_restore_begin(u->shard->store, source, u->restore_schema, from, t, &u->restore,
-                               &m->fail);
+    struct fail fail = {.arena = &m->arena};
+    err_t err = store_restore_begin(u->shard->store, source, u->restore_schema, from, t,
+                                    &u->restore, &fail);
+    if (err == ERR_NOT_FOUND && restore_of(u)->is_unflushed)
+        return OK;
+    m->fail = fail;
+    return err;
 }
 
 static void table_restored(struct upkeep *u)
@@ -213,15 +219,15 @@ void upkeep_admin_keep(struct shard *s, struct message_admin *m)
 void upkeep_admin_holds(struct shard *s, struct message_admin *m)
 {
     const struct snapshot_tables *tables = (const void *)m->data.p;
-    snapshot_tables_for_each (entry, tables) {
-        bool in_memory = false, in_level = false;
-        const struct table *t = admin_find_table(s->host.schema, entry->name);
-        if (t)
-            store_holds(s->store, t, &in_memory, &in_level);
-        if (in_memory)
-            m->number |= SNAPSHOT_IN_MEMORY;
-        if (in_level)
-            m->number |= SNAPSHOT_IN_LEVEL;
+    struct snapshot_holding *all = arena_array(&m->arena, struct snapshot_holding, tables->count);
+    for (size_t i = 0; i < tables->count; i++) {
+        const struct table *t = admin_find_table(s->host.schema, tables->items[i].name);
+        if (t == NULL)
+            continue;
+        store_holds(s->store, t, &all[i].is_in_memory, &all[i].is_on_disk);
+        all[i].disk_bytes = all[i].is_on_disk ? store_table_bytes(s->store, t) : 0;
+        all[i].has_holes = store_has_holes(s->store, t);
     }
+    m->data = bytes_of(all, tables->count * sizeof *all);
     message_reply(&s->out, &m->head, OK);
 }

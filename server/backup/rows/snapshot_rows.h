@@ -47,13 +47,17 @@ struct snapshot_copy {
 struct snapshot_restore {
     const char *directory;
     bool is_kept;        /* the rows are in the shard's own file, not in the directory */
+    bool is_unflushed;   /* a shard that is listed may have no rows */
     struct bytes schema; /* of the snapshot, from schema_encode() */
     struct snapshot_tables tables;
 };
 
-/* ADMIN_HOLDS: the data is a struct snapshot_tables. These bits of the reply in
- * message_admin.number tell where the shard has rows of any of the tables. */
-enum { SNAPSHOT_IN_MEMORY = 1, SNAPSHOT_IN_LEVEL = 2 };
+/* ADMIN_HOLDS: the data is a struct snapshot_tables. The reply replaces it with one of these for
+ * each table. */
+struct snapshot_holding {
+    uint64_t disk_bytes;
+    bool is_in_memory, is_on_disk, has_holes;
+};
 
 /* ADMIN_KEEP: the data is an array of struct kept_table, for store_keep(). */
 
