@@ -89,7 +89,7 @@ static err_t first_of(const struct level_view *v, const struct token_set *tokens
            token_set_next(tokens, (struct token){p->token.value - 1}, &span)) {
         if (span.after.value < p->token.value)
             return OK;
-        TRY(level_partition_seek(v, (struct token){span.after.value + 1}, p));
+        TRY(purge_find_any(v, (struct token){span.after.value + 1}, BYTES_NULL, p));
     }
     return ERR_NOT_FOUND;
 }
@@ -98,9 +98,9 @@ static err_t next_partition(const struct emptying *e, const struct level_view *v
                             const struct token_set *tokens, struct level_partition *p)
 {
     if (e->has_position)
-        TRY(level_partition_after(v, e->token, buf_bytes(&e->pk), p));
+        TRY(purge_find_any(v, e->token, buf_bytes(&e->pk), p));
     else
-        TRY(level_partition_seek(v, e->from, p));
+        TRY(purge_find_any(v, e->from, BYTES_NULL, p));
     return first_of(v, tokens, p);
 }
 
@@ -128,7 +128,7 @@ static bool memtable_has(const struct memtable *m, const struct table *t,
 static bool view_has(const struct level_view *v, const struct token_set *tokens)
 {
     struct level_partition p;
-    err_t err = level_partition_seek(v, TOKEN_MIN, &p);
+    err_t err = purge_find_any(v, TOKEN_MIN, BYTES_NULL, &p);
     return (err == OK ? first_of(v, tokens, &p) : err) != ERR_NOT_FOUND;
 }
 
@@ -212,15 +212,16 @@ static struct level_table *next_table(struct emptying *e, const struct table **t
     return NULL;
 }
 
+/* A nameless partition gives no position, so the walk goes on from its token. */
 static err_t take_partition(struct emptying *e, const struct level_view *v,
                             const struct token_set *tokens)
 {
     struct level_partition p;
     TRY(next_partition(e, v, tokens, &p));
-    e->token = p.token;
+    e->token = e->from = p.token;
     e->pk.n = 0;
     buf_put_bytes(&e->pk, p.pk);
-    e->has_position = e->in_partition = true;
+    e->has_position = e->in_partition = !bytes_is_null(p.pk);
     e->position.phase = MERGE_BEGIN;
     return OK;
 }
@@ -271,6 +272,10 @@ static err_t empty_some(struct emptying *e, struct level_writer *w, const struct
         struct level_partition p = {.token = e->token, .pk = buf_bytes(&e->pk)};
         bool done;
         *changed = true;
+        if (!e->in_partition) {
+            TRY(purge_nameless(w, e->token, work_max, work));
+            continue;
+        }
         if (may_cut(e, w, tokens)) {
             TRY(cut_leaf(e, w, work_max, work));
             continue;

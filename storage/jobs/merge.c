@@ -836,22 +836,49 @@ err_t merge_copied(struct level_writer *w, const struct merge_rules *rules,
     return err;
 }
 
+err_t purge_find_any(const struct level_view *v, struct token token, struct bytes pk,
+                     struct level_partition *out)
+{
+    out->prefix.is_long = false;
+    err_t err = bytes_is_null(pk) ? level_partition_seek(v, token, out)
+                                  : level_partition_after(v, token, pk, out);
+    if (err != ERR_CORRUPT || !out->prefix.is_long)
+        return err;
+    out->token = token_load(out->prefix.b);
+    out->pk = BYTES_NULL;
+    return out->token.value < token.value ? err : OK; /* the keys may be out of order */
+}
+
 err_t purge_find_partition(const struct level_view *v, struct token token, struct bytes pk,
                            struct level_partition *out)
 {
-    for (;; pk = BYTES_NULL) {
-        out->prefix.is_long = false;
-        err_t err = bytes_is_null(pk) ? level_partition_seek(v, token, out)
-                                      : level_partition_after(v, token, pk, out);
-        if (err != ERR_CORRUPT || !out->prefix.is_long)
-            return err;
-        struct token lost = token_load(out->prefix.b);
-        if (lost.value < token.value) /* the keys are out of order */
-            return err;
-        if (lost.value == INT64_MAX)
+    TRY(purge_find_any(v, token, pk, out));
+    while (bytes_is_null(out->pk)) {
+        if (out->token.value == INT64_MAX)
             return ERR_NOT_FOUND;
-        token.value = lost.value + 1;
+        TRY(purge_find_any(v, (struct token){out->token.value + 1}, BYTES_NULL, out));
     }
+    return OK;
+}
+
+err_t purge_nameless(struct level_writer *w, struct token token, uint64_t work_max, uint64_t *work)
+{
+    uint8_t first[8];
+    struct bytes found;
+    token_store(token, first);
+    TRY(hash_tree_partition(w->tree, token, bytes_str("")));
+    hash_tree_distrust(w->tree);
+    do {
+        ++*work;
+        err_t err = entry_map_seek(&w->view.map, MAP_ROWS, bytes_of(first, sizeof first), &found);
+        if (err != OK || found.n < sizeof first || token_load(found.p).value != token.value)
+            return err == ERR_NOT_FOUND ? OK : err;
+        uint8_t key[KV_KEY_MAX];
+        memcpy(key, found.p, found.n);
+        TRY(entry_map_del(&w->view.map, bytes_of(key, found.n)));
+        w->puts++;
+    } while (merge_has_room(w, *work, work_max));
+    return OK;
 }
 
 err_t purge_partition(struct level_writer *w, const struct merge_rules *rules,

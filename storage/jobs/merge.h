@@ -74,10 +74,17 @@ err_t merge_partition(struct level_writer *w, const struct merge_rules *rules,
 err_t merge_copied(struct level_writer *w, const struct merge_rules *rules,
                    const struct mutation *x, uint64_t *work, uint64_t *corrupt_count) MUST_USE;
 
-/* Finds the next partition to purge: the first one behind (token, pk), or if pk is null, the first
- * one from the token on. It skips the token of a long partition key that was lost to damage. */
+/* Finds the first partition behind (token, pk), or if pk is null, the first one from the token on.
+ * A partition whose long key was lost to damage is nameless: out->pk is null. */
+err_t purge_find_any(const struct level_view *v, struct token token, struct bytes pk,
+                     struct level_partition *out) MUST_USE;
+/* Does the same, but skips the tokens of nameless partitions. */
 err_t purge_find_partition(const struct level_view *v, struct token token, struct bytes pk,
                            struct level_partition *out) MUST_USE;
+/* Deletes the entries with the token of a nameless partition, as far as the work allows. The
+ * table's counts stay too high, as after other damage. */
+err_t purge_nameless(struct level_writer *w, struct token token, uint64_t work_max,
+                     uint64_t *work) MUST_USE;
 /* Purges a stored partition of what the rules let go: expired tombstones and cells, and cells of
  * dropped columns. It stops and goes on as merge_partition(). */
 err_t purge_partition(struct level_writer *w, const struct merge_rules *rules,

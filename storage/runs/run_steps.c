@@ -80,6 +80,23 @@ static err_t replace(struct run_job *j)
 
 /* --- Sweep ------------------------------------------------------------------------------------ */
 
+/* A span that is emptied loses its nameless partitions too, or repair would bring their rows back.
+ * One is returned only if it is behind the span, or if no more work is allowed. */
+static err_t find_in_span(struct level_writer *w, const struct merge_rules *rules,
+                          struct token last, uint64_t work_max, uint64_t *work,
+                          struct level_partition *p)
+{
+    if (!rules->drops_all)
+        return purge_find_partition(&w->view, p->token, p->pk, p);
+    TRY(purge_find_any(&w->view, p->token, p->pk, p));
+    while (bytes_is_null(p->pk) && p->token.value <= last.value &&
+           merge_has_room(w, *work, work_max)) {
+        TRY(purge_nameless(w, p->token, work_max, work));
+        TRY(purge_find_any(&w->view, p->token, BYTES_NULL, p));
+    }
+    return OK;
+}
+
 /* Purges the level in a span, as far as the work allows. span->to is set to the last token that is
  * done. horizons NULL: rules.horizon_s holds for all tokens. */
 static err_t purge_span(struct table_merge *m, struct merge_rules rules,
@@ -87,11 +104,10 @@ static err_t purge_span(struct table_merge *m, struct merge_rules rules,
                         struct token_span *span)
 {
     struct merge_position position = {0};
-    struct level_partition p;
+    struct level_partition p = {.token = {span->after.value + 1}, .pk = BYTES_NULL};
     struct buf pk = {0};
     bool is_done = true;
-    err_t err =
-        purge_find_partition(&m->w.view, (struct token){span->after.value + 1}, BYTES_NULL, &p);
+    err_t err = find_in_span(&m->w, &rules, span->to, work_max, work, &p);
     while (err == OK && p.token.value <= span->to.value) {
         pk.n = 0;
         buf_put_bytes(&pk, p.pk);
@@ -105,7 +121,7 @@ static err_t purge_span(struct table_merge *m, struct merge_rules rules,
         if (!is_done)
             span->to.value = p.token.value - 1;
         else if (err == OK)
-            err = purge_find_partition(&m->w.view, p.token, buf_bytes(&pk), &p);
+            err = find_in_span(&m->w, &rules, span->to, work_max, work, &p);
     }
     buf_free(&pk);
     buf_free(&position.ck);

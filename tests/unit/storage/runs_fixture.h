@@ -4,7 +4,10 @@
 
 #include "tests/unit/storage/fixture.h"
 
+#include "storage/jobs/emptying.h"
+#include "storage/jobs/table_merge.h"
 #include "storage/level/kv.h"
+#include "storage/store_priv.h"
 
 enum { KEYS = 300, GRACE_S = 100, VALUE_BYTES = 200 };
 
@@ -150,6 +153,41 @@ UNUSED static struct bench *bench_new(struct run_policy policy)
     put_run(b, 0, KEYS, 1);
     assert_int_equal(runs_of(b).count, 0);
     return b;
+}
+
+/* Only the header has all of a long key, so a hole there leaves rows without a name. */
+UNUSED static struct token add_nameless_partition(struct bench *b)
+{
+    struct store *s = b->node.store;
+    struct table_merge m = {.rules.table = table_of(b)};
+    struct level_prefix prefix;
+    struct kv_txn *txn;
+    uint8_t key[1000] = {1};
+    struct bytes pk = bytes_of(key, sizeof key);
+    for (uint8_t i = 0; i < 200; i++) /* more than one step removes */
+        put_simple(&b->node, table_of(b), pk, bytes_of(&i, 1), 1, bytes_str("v"));
+    node_flush(&b->node);
+    node_sweep(&b->node);
+    store_reader_reset(s);
+    assert_int_equal(store_write_begin(s, &txn), OK);
+    assert_int_equal(table_merge_begin(&m, s, txn, catalogue_record(&s->tables, table_of(b))), OK);
+    assert_int_equal(level_prefix_find(&m.w.view, token_of_key(pk), pk, &prefix, &(bool){0}), OK);
+    assert_int_equal(level_header_del(&m.w, &prefix,
+                                      &(struct level_header){.deletion = DELETION_NONE, .pk = pk}),
+                     OK);
+    assert_int_equal(table_merge_end(&m, txn, OK), OK);
+    assert_int_equal(kv_write_commit(txn), OK);
+    return token_of_key(pk);
+}
+
+UNUSED static bool has_token(struct bench *b, struct token t)
+{
+    struct token_map tokens = {0};
+    token_map_set(&tokens, bytes_str("ks"), token_set_of((struct token){t.value - 1}, t));
+    bool in_memory, has = store_has_tokens(b->node.store, &tokens, &in_memory);
+    assert_false(in_memory);
+    token_map_free(&tokens);
+    return has;
 }
 
 UNUSED static void bench_free(struct bench *b)

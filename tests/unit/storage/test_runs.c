@@ -6,9 +6,7 @@
 #include "storage/horizon.h"
 
 #include "storage/jobs/emptying.h"
-#include "storage/jobs/table_merge.h"
 #include "storage/repair_view.h"
-#include "storage/store_priv.h"
 
 static struct run_policy compacting(uint32_t fan_in)
 {
@@ -386,29 +384,6 @@ static void test_a_sweep_purges_by_the_rule_of_the_walk(void **state)
     bench_free(b);
 }
 
-/* Only the header has all of a long key, so a hole there leaves rows without a name. */
-static void add_nameless_partition(struct bench *b)
-{
-    struct store *s = b->node.store;
-    struct table_merge m = {.rules.table = table_of(b)};
-    struct level_prefix prefix;
-    struct kv_txn *txn;
-    uint8_t key[1000] = {1};
-    struct bytes pk = bytes_of(key, sizeof key);
-    put_simple(&b->node, table_of(b), pk, bytes_str("c"), 1, bytes_str("v"));
-    node_flush(&b->node);
-    node_sweep(&b->node);
-    store_reader_reset(s);
-    assert_int_equal(store_write_begin(s, &txn), OK);
-    assert_int_equal(table_merge_begin(&m, s, txn, catalogue_record(&s->tables, table_of(b))), OK);
-    assert_int_equal(level_prefix_find(&m.w.view, token_of_key(pk), pk, &prefix, &(bool){0}), OK);
-    assert_int_equal(level_header_del(&m.w, &prefix,
-                                      &(struct level_header){.deletion = DELETION_NONE, .pk = pk}),
-                     OK);
-    assert_int_equal(table_merge_end(&m, txn, OK), OK);
-    assert_int_equal(kv_write_commit(txn), OK);
-}
-
 static void test_purges_pass_a_partition_without_a_name(void **state)
 {
     (void)state;
@@ -471,16 +446,11 @@ static void test_no_compaction_crosses_a_sweep(void **state)
 
 /* --- Rows that are given up ------------------------------------------------------------------- */
 
-static void test_emptied_ranges_leave_the_runs(void **state)
+static void empty_range(struct bench *b, struct token after, struct token to)
 {
-    (void)state;
-    struct bench *b = bench_new(RUNS_ALWAYS);
     struct fail f = {.arena = &b->node.arena};
     struct token_map tokens = {0};
-    bool in_memory;
-    put_run(b, 0, KEYS, 2);
-    assert_true(store_sweep_ask(b->node.store, NULL, NULL) && node_run_job(&b->node));
-    token_map_set(&tokens, bytes_str("ks"), token_set_of(token_at(b, 99), token_at(b, 199)));
+    token_map_set(&tokens, bytes_str("ks"), token_set_of(after, to));
     struct emptying *e = emptying_new(b->node.store);
     for (bool done = false; !done;) {
         assert_true(emptying_begin(e, &tokens));
@@ -488,14 +458,38 @@ static void test_emptied_ranges_leave_the_runs(void **state)
         check_ok(emptying_end(e), NULL, "end");
     }
     emptying_free(e);
-    assert_false(store_has_tokens(b->node.store, &tokens, &in_memory));
+    assert_false(store_has_tokens(b->node.store, &tokens, &(bool){0}));
+    token_map_free(&tokens);
+}
+
+static void test_emptied_ranges_leave_the_runs(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(RUNS_ALWAYS);
+    put_run(b, 0, KEYS, 2);
+    assert_true(store_sweep_ask(b->node.store, NULL, NULL) && node_run_job(&b->node));
+    empty_range(b, token_at(b, 99), token_at(b, 199));
     run_all_jobs(b);
     assert_rows(b, 0, 100, 2);
     assert_rows(b, 100, 200, NO_ROW);
     assert_rows(b, 200, KEYS, 2);
     put_run(b, 150, 151, 3);
-    assert_true(store_has_tokens(b->node.store, &tokens, &in_memory) && !in_memory);
-    token_map_free(&tokens);
+    assert_true(has_token(b, token_at(b, 150)));
+    bench_free(b);
+}
+
+/* The range ends just before the partition, and then at it. */
+static void test_emptying_meets_a_partition_without_a_name(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(RUNS_ALWAYS);
+    struct token nameless = add_nameless_partition(b);
+    empty_range(b, TOKEN_MIN, (struct token){nameless.value - 1});
+    assert_true(has_token(b, nameless));
+    empty_range(b, TOKEN_MIN, nameless);
+    assert_false(has_token(b, nameless));
+    for (size_t k = 0; k < KEYS; k++)
+        assert_rows(b, k, k + 1, token_at(b, k).value < nameless.value ? NO_ROW : 1);
     bench_free(b);
 }
 
@@ -632,6 +626,7 @@ int main(void)
         cmocka_unit_test(test_a_sweep_purges_by_the_rule_of_the_walk),
         cmocka_unit_test(test_no_compaction_crosses_a_sweep),
         cmocka_unit_test(test_emptied_ranges_leave_the_runs),
+        cmocka_unit_test(test_emptying_meets_a_partition_without_a_name),
         cmocka_unit_test(test_truncate_and_drop),
         cmocka_unit_test(test_a_kept_table_keeps_its_runs),
         cmocka_unit_test(test_an_only_replica_keeps_its_runs),

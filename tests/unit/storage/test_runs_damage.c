@@ -140,8 +140,7 @@ static void test_lost_tombstones(void **state)
         for (uint8_t i = 0; i < 200; i++) /* more than one step removes */
             put_simple(&b->node, table_of(b), bytes_str(b->keys[9]),
                        bytes_of((uint8_t[]){'x', i}, 2), 1, bytes_str("v"));
-        node_flush(&b->node);
-        node_sweep(&b->node);
+        struct token nameless = add_nameless_partition(b);
         put_run(b, 0, 100, 2);
         delete_rows(b, 0, 200, 3);
         node_flush(&b->node);
@@ -159,6 +158,7 @@ static void test_lost_tombstones(void **state)
             assert_rows(b, 0, KEYS, UNREADABLE);
         }
         check_ok(store_close_holes(b->node.store, table_of(b)), NULL, "close");
+        assert_int_equal(has_token(b, nameless), !may_be_purged);
         assert_rows(b, 0, 100, may_be_purged ? NO_ROW : 2);
         assert_rows(b, 100, 250, may_be_purged ? NO_ROW : 1);
         assert_rows(b, 250, KEYS, 4);
