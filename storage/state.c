@@ -105,10 +105,7 @@ err_t store_state_copy(struct store *from, struct store *to)
         err = store_write_begin(to, &txn);
         if (err == OK) {
             err = copy_state(c, txn);
-            if (err == OK)
-                err = kv_write_commit(txn);
-            else
-                kv_write_abort(txn);
+            err = kv_write_end(txn, err);
         }
         kv_cursor_free(c);
     }

@@ -272,8 +272,5 @@ err_t store_heal(struct store *s, const struct table *t, const struct tree_entry
     store_reader_reset(s);
     if (err == OK && record.blocks.damages != damages)
         err = ERR_CORRUPT; /* a hole is for a job to make, which stores the record */
-    if (err == OK)
-        return kv_write_commit(txn);
-    kv_write_abort(txn);
-    return err;
+    return kv_write_end(txn, err);
 }

@@ -88,10 +88,7 @@ err_t chores_step(const struct store *s, const struct schema *schema, struct cat
     } while (err == OK && chore == KEEP_UP && bytes < bytes_max &&
              kv_write_pages(txn) < TXN_PAGES_MAX &&
              (t = next_chore(s, schema, tables, asks, &chore)) != NULL);
-    if (err == OK)
-        return kv_write_commit(txn);
-    kv_write_abort(txn);
-    return err;
+    return kv_write_end(txn, err);
 }
 
 bool chores_purged(struct level_table *t, const struct table *table, enum store_renewal renewal,

@@ -173,10 +173,7 @@ static err_t finish_table(struct copy_job *j, struct kv_env *e)
         err = store_format_put(txn, j->store->options.shard, j->store->hash_seed);
     if (err == OK)
         err = level_table_put(txn, &record);
-    if (err == OK)
-        return kv_write_commit(txn);
-    kv_write_abort(txn);
-    return err;
+    return kv_write_end(txn, err);
 }
 
 static err_t copy_some(struct copy_job *j, size_t bytes_max, bool *done)

@@ -88,10 +88,7 @@ static err_t fill(struct kv_env *e, struct cur entries)
     struct kv_txn *txn;
     TRY(kv_write_begin(e, &txn));
     err_t err = append_entries(txn, entries);
-    if (err == OK)
-        return kv_write_commit(txn);
-    kv_write_abort(txn);
-    return err;
+    return kv_write_end(txn, err);
 }
 
 /* Rows are read only from an environment, so the entries get one, whose file has no name. */

@@ -403,10 +403,7 @@ static err_t empty_some(struct flush_job *j, struct progress *p)
     err_t err = empty_tables(j, p, txn);
     if (err == OK && p->phase != FLUSH_TABLES && j->memtable)
         err = put_flushed(txn, j->store->flushed_seq);
-    if (err == OK)
-        err = kv_write_commit(txn);
-    else
-        kv_write_abort(txn);
+    err = kv_write_end(txn, err);
     reserve_take_back(j->store->options.reserve);
     return err;
 }

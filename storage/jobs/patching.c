@@ -30,11 +30,7 @@ static struct level_table *owner_of(const struct catalogue *tables, uint32_t kv_
 static err_t commit_record(struct kv_txn *txn, err_t err, struct level_table *t,
                            const struct level_table *changed)
 {
-    if (err != OK || (err = level_table_put(txn, changed)) != OK) {
-        kv_write_abort(txn);
-        return err;
-    }
-    TRY(kv_write_commit(txn));
+    TRY(kv_write_end(txn, err == OK ? level_table_put(txn, changed) : err));
     *t = *changed;
     return OK;
 }

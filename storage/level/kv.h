@@ -201,6 +201,14 @@ err_t kv_write_begin(struct kv_env *e, struct kv_txn **out) MUST_USE;
  * be written again. */
 err_t kv_write_commit(struct kv_txn *t) MUST_USE;
 void kv_write_abort(struct kv_txn *t);
+/* Commits if err is OK. Otherwise it aborts, and returns err. */
+MUST_USE static inline err_t kv_write_end(struct kv_txn *t, err_t err)
+{
+    if (err == OK)
+        return kv_write_commit(t);
+    kv_write_abort(t);
+    return err;
+}
 /* True if t has met a damaged page since it began or was renewed. A commit then returns
  * ERR_CORRUPT, because callers pass over damaged values, and would so lose what they had to change
  * in that page. */

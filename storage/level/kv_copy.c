@@ -263,10 +263,7 @@ static err_t copy_some(struct kv_copy *c, struct cur *notes, size_t bytes_max)
     err_t err = catch_up(c, to, notes);
     while (err == OK && cur_at_end(notes) && c->slot < c->end && bytes < bytes_max)
         err = copy_slot(c, to, bytes_max, &bytes);
-    if (err == OK)
-        return kv_write_commit(to);
-    kv_write_abort(to);
-    return err;
+    return kv_write_end(to, err);
 }
 
 err_t kv_copy_step(struct kv_copy *c, size_t bytes_max, bool *done)

@@ -18,14 +18,6 @@ static bool has_room_for_slice(const struct level_writer *w, uint64_t work, uint
     return merge_has_room(w, work, work_max) && pages + 2 * (pages - pages_before) < TXN_PAGES_MAX;
 }
 
-static err_t commit_if_ok(struct kv_txn *txn, err_t err)
-{
-    if (err == OK)
-        return kv_write_commit(txn);
-    kv_write_abort(txn);
-    return err;
-}
-
 /* --- Compaction ------------------------------------------------------------------------------- */
 
 static bool is_at_end(const struct run_place *p)
@@ -75,7 +67,7 @@ static err_t replace(struct run_job *j)
     struct run_list *l = catalogue_runs(&j->tables, j->table);
     run_list_replace(l, &j->store->runs.compaction->writer.run);
     TRY(store_write_begin(j->store, &txn));
-    return commit_if_ok(txn, run_lists_store(&j->tables.runs, txn, l));
+    return kv_write_end(txn, run_lists_store(&j->tables.runs, txn, l));
 }
 
 /* --- Sweep ------------------------------------------------------------------------------------ */
@@ -273,7 +265,7 @@ static err_t sweep(struct run_job *j, uint64_t work_max)
     if (err == OK)
         j->changed_blocks += entry_map_changed_blocks(&m.w.view.map);
     err = table_merge_end(&m, txn, err);
-    TRY(commit_if_ok(txn, err == OK ? void_swept(j, txn, swept) : err));
+    TRY(kv_write_end(txn, err == OK ? void_swept(j, txn, swept) : err));
     j->written_bytes += kv_written_bytes(j->store->env) - written;
     j->written_stretches += kv_written_stretches(j->store->env) - stretches;
     return OK;
