@@ -192,6 +192,16 @@ static err_t snapshot_remove_tables(void *ctx, const struct snapshot_manifest *p
     return snapshots_remove_tables(directory(ctx), part, fail);
 }
 
+static bool snapshot_has_trash(void *ctx, struct arena *a)
+{
+    return snapshots_have_trash(directory(ctx), a);
+}
+
+static err_t snapshot_empty_trash(void *ctx, struct fail *fail)
+{
+    return snapshots_empty_trash(directory(ctx), fail);
+}
+
 static struct snapshot_list snapshot_list(void *ctx, struct arena *a)
 {
     return snapshots_list(directory(ctx), a);
@@ -209,6 +219,8 @@ static const struct admin_snapshots admin_snapshots = {
     .sync_places = snapshot_sync_places,
     .remove = snapshot_remove,
     .remove_tables = snapshot_remove_tables,
+    .has_trash = snapshot_has_trash,
+    .empty_trash = snapshot_empty_trash,
     .list = snapshot_list,
     .check_listed = snapshot_check_listed,
     .schema = snapshots_schema,

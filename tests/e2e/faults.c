@@ -4,6 +4,7 @@
  * and the functions of the C library that it bends. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -27,6 +28,7 @@ struct faults {
     _Atomic int64_t readahead_is_ignored;
     _Atomic int64_t lmdb_version;       /* major * 10000 + minor * 100 + patch */
     _Atomic int64_t data_sync_delay_us; /* is added to each fdatasync() of a shard's file */
+    _Atomic int64_t trash_is_stuck;     /* remove() waits at the files of removed snapshots */
 };
 
 static struct faults none;
@@ -73,6 +75,15 @@ int fdatasync(int fd)
     if (faults->data_sync_delay_us && is_of_a_shard(fd))
         usleep((useconds_t)faults->data_sync_delay_us);
     return (int)syscall(SYS_fdatasync, fd);
+}
+
+int remove(const char *path)
+{
+    while (faults->trash_is_stuck && strstr(path, "/snapshots/.old-")) {
+        faults->thread_has_stopped = 1;
+        usleep(1000);
+    }
+    return unlink(path) == 0 ? 0 : errno == EISDIR ? rmdir(path) : -1;
 }
 
 int gettimeofday(struct timeval *restrict out, void *restrict zone)

@@ -16,7 +16,7 @@ import helenus
 
 # The members of struct faults, 64 bits each.
 NAMES = ['clock_ahead_s', 'stuck_thread', 'disk_has_no_size', 'thread_has_stopped', 'page_bytes',
-         'readahead_is_ignored', 'lmdb_version', 'data_sync_delay_us']
+         'readahead_is_ignored', 'lmdb_version', 'data_sync_delay_us', 'trash_is_stuck']
 
 
 class Faults:

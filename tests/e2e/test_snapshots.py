@@ -320,12 +320,30 @@ def test_a_half_made_snapshot_is_never_listed(make_node):
         taking.wait(30)
         caught = list(tops.glob('.new-*'))
         node.start()
-        assert not list(tops.glob('.*')), 'what a killed process leaves is removed'
+        clusters.eventually(lambda: not list(tops.glob('.*')), 30, 'the removal of what is left')
         if caught:
             break
     assert caught, 'the process was never killed in the middle'
     assert f'half{attempt}' not in {k[0] for k in listed(node)}
     assert len(content(node.connect())) == ROWS
+
+
+def test_a_node_answers_while_it_deletes_a_snapshot(make_node, tmp_path):
+    """The thread that answers nodetool also gossips."""
+    faults = Faults(tmp_path)
+    node = make_node().start(env=faults.environment)
+    fill(node.connect(), rows=100)
+    nodetool(node, 'snapshot', 'ks')
+    faults.set(trash_is_stuck=1)
+    clearing = subprocess.Popen([program(), '-p', str(node.admin_port), 'clearsnapshot', '--all'])
+    clusters.eventually(lambda: faults.get('thread_has_stopped'))
+    assert not listed(node) and clearing.poll() is None
+    node.kill()
+    assert clearing.wait(30) != 0
+    assert len(content(node.start(env=faults.environment).connect())) == 100
+    assert any((node.directory / 'snapshots').iterdir())
+    faults.set(trash_is_stuck=0)
+    clusters.eventually(lambda: not any((node.directory / 'snapshots').iterdir()))
 
 
 def flip(node, needle):

@@ -113,6 +113,16 @@ static err_t files_remove(void *ctx, const char *path, struct fail *fail)
     return snapshots_remove(directory_of(ctx), path, fail);
 }
 
+static bool files_have_trash(void *ctx, struct arena *a)
+{
+    return snapshots_have_trash(directory_of(ctx), a);
+}
+
+static err_t files_empty_trash(void *ctx, struct fail *fail)
+{
+    return snapshots_empty_trash(directory_of(ctx), fail);
+}
+
 static struct snapshot_list files_list(void *ctx, struct arena *a)
 {
     return snapshots_list(directory_of(ctx), a);
@@ -129,6 +139,8 @@ static const struct admin_snapshots snapshot_files = {
     .sync_dumps = snapshots_sync_dumps,
     .sync_places = files_sync_places,
     .remove = files_remove,
+    .has_trash = files_have_trash,
+    .empty_trash = files_empty_trash,
     .list = files_list,
     .check_listed = files_check_listed,
     .schema = snapshots_schema,

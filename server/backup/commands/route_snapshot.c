@@ -47,6 +47,38 @@ static int64_t now_ms(const struct admin *a)
     return a->now.wall.us / 1000;
 }
 
+static void empty_trash(void *arg)
+{
+    const struct admin_request *r = arg;
+    struct fail *fail = r->state, own = {.arena = fail->arena};
+    if (files(r)->empty_trash(ctx_of(r), &own) != OK && fail->err == OK)
+        *fail = own;
+}
+
+static void trash_emptied(struct admin_request *r)
+{
+    const struct fail *fail = r->state;
+    if (fail->err == OK)
+        admin_answer_done(r);
+    else
+        admin_refuse_err(r, fail->err, fail->message);
+}
+
+/* Ends a request that has removed snapshots, once their disk space is free. It is refused unless
+ * err is OK. The files are deleted aside, because gossip must go on meanwhile. A stopping
+ * node leaves them to its next start. */
+static void end_removal(struct admin_request *r, err_t err, struct bytes message)
+{
+    struct fail *fail = r->state = arena_new(&r->arena, struct fail);
+    fail->arena = &r->arena;
+    if (err != OK)
+        fail_set(fail, err, "%.*s", BYTES_FMT(message));
+    if (!r->admin->is_stopping && files(r)->has_trash(ctx_of(r), &r->arena))
+        admin_do_aside(r, empty_trash, r, trash_emptied);
+    else
+        trash_emptied(r);
+}
+
 /* --- What is asked for ------------------------------------------------------------------------ */
 
 static bool starts_with_keyspace(const char *table, const char *keyspace)
@@ -245,21 +277,22 @@ struct snapshot_manifest snapshot_manifest_new(struct admin_request *r,
 }
 
 /* What cannot be removed now is removed at the next start. */
-static void remove_taken(struct admin_request *r)
+static void give_up(struct admin_request *r, err_t why, struct bytes message)
 {
     const struct taking *t = r->state;
     struct fail ignored = {.arena = &r->arena};
     err_t err = t->copy.directory ? files(r)->remove(ctx_of(r), t->copy.directory, &ignored) : OK;
     (void)err;
+    end_removal(r, why, message);
 }
 
-/* True if a shard has failed. The request has then been refused. */
+/* True if a shard has failed. The snapshot has then been given up. */
 static bool taking_failed(struct admin_request *r)
 {
     for (uint32_t i = 0; i < r->answers_count; i++)
         if (r->answers[i].head.err != OK) {
-            remove_taken(r);
-            return admin_refuse_failed(r);
+            give_up(r, r->answers[i].head.err, r->answers[i].fail.message);
+            return true;
         }
     return false;
 }
@@ -303,14 +336,12 @@ static void sync_places(void *arg)
         t->options->driver->snapshots->sync_places(t->options->ctx, &t->manifest, &t->fail);
 }
 
-/* True if one of those has failed. The request has then been refused. */
+/* True if one of those has failed. The snapshot has then been given up. */
 static bool sync_failed(struct admin_request *r)
 {
     const struct taking *t = r->state;
-    if (t->fail.err != OK) {
-        remove_taken(r);
-        admin_refuse_err(r, t->fail.err, t->fail.message);
-    }
+    if (t->fail.err != OK)
+        give_up(r, t->fail.err, t->fail.message);
     return t->fail.err != OK;
 }
 
@@ -333,7 +364,7 @@ static void copies_synced(struct admin_request *r)
     err_t err = files(r)->end(ctx_of(r), t->copy.directory, &t->manifest, t->cql, t->schema,
                               &t->copy.directory, &t->fail);
     if (err != OK) {
-        admin_refuse_err(r, err, t->fail.message);
+        end_removal(r, err, t->fail.message);
         return;
     }
     if (t->manifest.expires_ms)
@@ -370,9 +401,10 @@ static void copied(struct admin_request *r)
     const char *lost =
         find_lost_table(&t->manifest.tables, control_view(r->admin->control)->schema);
     if (lost) {
-        remove_taken(r);
-        admin_refuse(r, 409, "%s was dropped or truncated while the snapshot was being taken",
-                     lost);
+        give_up(r, ERR_ALREADY_EXISTS, /* a conflict */
+                arena_printf(&r->arena,
+                             "%s was dropped or truncated while the snapshot was being taken",
+                             lost));
         return;
     }
     note_copies(r);
@@ -528,14 +560,22 @@ static err_t clear(struct admin_request *r, const struct snapshot_manifest *m, s
     return part.tables.count ? files(r)->remove_tables(ctx_of(r), &part, fail) : OK;
 }
 
+static void removal_told(struct admin_request *r)
+{
+    if (!admin_refuse_failed(r))
+        end_removal(r, OK, BYTES_NULL);
+}
+
 static void cleared(struct admin_request *r)
 {
     struct fail fail = {.arena = &r->arena};
     if (files(r)->check_listed(ctx_of(r), admin_text(r, "tag"), &fail) != OK)
-        admin_refuse(r, 409, "%.*s, so that directory was not cleared: delete it by hand",
-                     BYTES_FMT(fail.message));
+        end_removal(r, ERR_ALREADY_EXISTS, /* a conflict */
+                    arena_printf(&r->arena,
+                                 "%.*s, so that directory was not cleared: delete it by hand",
+                                 BYTES_FMT(fail.message)));
     else
-        admin_answer_done(r);
+        removal_told(r);
 }
 
 /* POST {"tag" or "all", "keyspaces": […], "older_than": "1h", "older_than_timestamp":
@@ -568,8 +608,9 @@ void route_clearsnapshot(struct admin_request *r)
     snapshot_list_for_each (m, &all)
         if (err == OK && (tag == NULL || strcmp(tag, m->tag) == 0) && m->created_ms < limit_ms)
             err = clear(r, m, &fail);
+    r->goes_on = true;
     if (err != OK)
-        admin_refuse_err(r, err, fail.message);
+        end_removal(r, err, fail.message);
     else
         admin_tell_kept(r, cleared);
 }
@@ -585,7 +626,7 @@ static void tell_expired(struct admin *a)
     struct admin_request *r = admin_request_new(a);
     r->args = json_object();
     r->done = expired_done;
-    admin_tell_kept(r, admin_answer_done);
+    admin_tell_kept(r, removal_told);
 }
 
 void admin_expire_snapshots(struct admin *a)
@@ -608,7 +649,7 @@ void admin_expire_snapshots(struct admin *a)
             next_ms = left_ms;
     }
     a->snapshot_due.us = a->now.mono.us + next_ms * 1000;
-    if (any)
+    if (any || (d && d->snapshots && d->snapshots->has_trash(a->options.ctx, &arena)))
         tell_expired(a);
     arena_free(&arena);
 }

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -159,6 +160,61 @@ static err_t make_places(const char *data_directory, const char *directory, cons
     return OK;
 }
 
+/* --- The trash -------------------------------------------------------------------------------- */
+
+/* Its name there has its inode number, which nothing else has until it is deleted. */
+static bool move_to_trash(const char *data_directory, const char *path, struct arena *a)
+{
+    struct stat st;
+    if (lstat(path, &st) != 0)
+        return false;
+    struct bytes to = arena_printf(a, "%s/snapshots/" BEING_REMOVED "%llu", data_directory,
+                                   (unsigned long long)st.st_ino);
+    return rename(path, arena_cstr(a, to)) == 0;
+}
+
+/* What cannot be moved, as on a full disk or another file system, is deleted at once. */
+static err_t discard(const char *data_directory, const char *path, struct fail *fail)
+{
+    return move_to_trash(data_directory, path, fail->arena) ? OK : whole_file_remove(path, fail);
+}
+
+/* Returns the paths of the entries of snapshots/ whose names have that prefix. */
+static struct names find_entries(const char *data_directory, const char *prefix, struct arena *a)
+{
+    struct names found = names_in(a);
+    const char *top = join(a, data_directory, "snapshots");
+    DIR *d = opendir(top);
+    for (struct dirent *e; d && (e = readdir(d));)
+        if (strncmp(e->d_name, prefix, strlen(prefix)) == 0)
+            names_add(&found, bytes_str(join(a, top, e->d_name)));
+    if (d)
+        closedir(d);
+    return found;
+}
+
+bool snapshots_have_trash(const char *data_directory, struct arena *a)
+{
+    return find_entries(data_directory, BEING_REMOVED, a).count > 0;
+}
+
+/* A thread that found a file gone would take its whole directory for deleted, hence the lock. */
+err_t snapshots_empty_trash(const char *data_directory, struct fail *fail)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    pthread_mutex_lock(&lock);
+    struct names trash = find_entries(data_directory, BEING_REMOVED, fail->arena);
+    err_t err = OK;
+    names_for_each (path, &trash) {
+        if (whole_file_remove(path, fail) == OK)
+            continue;
+        err = fail->err;
+        log_warn("snapshot", "%.*s", BYTES_FMT(fail->message));
+    }
+    pthread_mutex_unlock(&lock);
+    return err;
+}
+
 /* --- Snapshots -------------------------------------------------------------------------------- */
 
 void snapshots_sweep(const char *data_directory)
@@ -166,19 +222,13 @@ void snapshots_sweep(const char *data_directory)
     struct arena a;
     arena_init(&a, 0);
     struct fail fail = {.arena = &a};
-    const char *top = join(&a, data_directory, "snapshots");
-    DIR *d = opendir(top);
-    for (struct dirent *e; d && (e = readdir(d));) {
-        if (strncmp(e->d_name, BEING_MADE, strlen(BEING_MADE)) != 0 &&
-            strncmp(e->d_name, BEING_REMOVED, strlen(BEING_REMOVED)) != 0)
-            continue;
-        if (whole_file_remove(join(&a, top, e->d_name), &fail) == OK)
-            log_info("snapshot", "removed %s, which was incomplete", e->d_name);
+    struct names begun = find_entries(data_directory, BEING_MADE, &a);
+    names_for_each (path, &begun) {
+        if (discard(data_directory, path, &fail) == OK)
+            log_info("snapshot", "removed %s, which was incomplete", strrchr(path, '/') + 1);
         else
             log_warn("snapshot", "%.*s", BYTES_FMT(fail.message));
     }
-    if (d)
-        closedir(d);
     arena_free(&a);
 }
 
@@ -249,7 +299,7 @@ err_t snapshots_end(const char *data_directory, const char *directory,
 {
     struct fail ignored = {.arena = fail->arena};
     err_t err = complete(data_directory, directory, manifest, cql, schema, out, fail);
-    if (err != OK && whole_file_remove(directory, &ignored) != OK)
+    if (err != OK && discard(data_directory, directory, &ignored) != OK)
         log_warn("snapshot", "%.*s", BYTES_FMT(ignored.message));
     return err;
 }
@@ -279,17 +329,15 @@ err_t snapshots_remove(const char *data_directory, const char *directory, struct
 {
     struct arena *a = fail->arena;
     const char *name = strrchr(directory, '/') + 1;
-    const char *old =
-        arena_cstr(a, arena_printf(a, "%s/snapshots/" BEING_REMOVED "%s", data_directory, name));
-    if (strcmp(directory, join(a, join(a, data_directory, "snapshots"), name)) != 0)
+    if (strcmp(directory, join(a, join(a, data_directory, "snapshots"), name)) != 0) {
+        (void)move_to_trash(data_directory, directory, a);
         return remove_place(directory, fail);
+    }
     if (strncmp(name, BEING_MADE, strlen(BEING_MADE)) == 0)
-        return whole_file_remove(directory, fail);
-    TRY(whole_file_remove(old, fail)); /* an earlier one that could not be removed */
-    if (rename(directory, old) != 0)
+        return discard(data_directory, directory, fail);
+    if (!move_to_trash(data_directory, directory, a))
         return whole_file_fail(fail, "rename", directory);
-    TRY(snapshot_links_sweep(data_directory, remove_place, fail));
-    return whole_file_remove(old, fail);
+    return snapshot_links_sweep(data_directory, remove_place, fail);
 }
 
 err_t snapshots_remove_tables(const char *data_directory, const struct snapshot_manifest *part,
@@ -309,7 +357,7 @@ err_t snapshots_remove_tables(const char *data_directory, const struct snapshot_
         const char *name = t->name, *dot = strchr(name, '.');
         const char *keyspace =
             arena_cstr(a, arena_printf(a, "%s/%.*s", directory, (int)(dot - name), name));
-        TRY(whole_file_remove(join(a, keyspace, dot + 1), fail));
+        TRY(discard(data_directory, join(a, keyspace, dot + 1), fail));
         (void)rmdir(keyspace); /* when it was the last */
     }
     return OK;

@@ -8,12 +8,12 @@
  *                    <keyspace>/<table>/shards.dump                  all its small parts
  *   snapshots/.new-<name>/             one that is being made; it gets its name when all of it is
  *                                      synced
- *   snapshots/.old-<name>/             one that is being removed
+ *   snapshots/.old-<number>/           the trash: what was removed, and is not yet deleted
  *
  * The name is the tag, or tag~2, tag~3, … where several snapshots have it (of different tables). So
  * what is listed is whole, and what a killed process leaves is known by its name and removed at the
  * next start. Each table is at a second place too (snapshot_links.h), which is listed as a snapshot
- * where it is the only one. All functions but the two that sync are for control's thread. */
+ * where it is the only one. The functions are for control's thread, unless they say otherwise. */
 #ifndef SERVER_BACKUP_FILES_SNAPSHOTS_H
 #define SERVER_BACKUP_FILES_SNAPSHOTS_H
 
@@ -43,6 +43,10 @@ err_t snapshots_remove(const char *data_directory, const char *directory,
  * remove. */
 err_t snapshots_remove_tables(const char *data_directory, const struct snapshot_manifest *part,
                               struct fail *fail) MUST_USE;
+/* To remove is to move into the trash, because the time that a file takes to delete grows with its
+ * size. Any thread may empty the trash. */
+bool snapshots_have_trash(const char *data_directory, struct arena *a);
+err_t snapshots_empty_trash(const char *data_directory, struct fail *fail) MUST_USE;
 /* Returns the manifests of all whole snapshots, ordered by name, in a. A snapshot is passed over if
  * snapshot_manifest_decode() returns false for it. */
 struct snapshot_list snapshots_list(const char *data_directory, struct arena *a);

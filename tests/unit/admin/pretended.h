@@ -156,6 +156,13 @@ UNUSED static err_t pretended_dumps_sync(const char *directory, struct fail *fai
     return pretended_snapshot_remove(NULL, directory, fail);
 }
 
+UNUSED static bool pretended_has_trash(void *ctx, struct arena *a)
+{
+    (void)ctx;
+    (void)a;
+    return false;
+}
+
 UNUSED static struct snapshot_list pretended_snapshots(void *ctx, struct arena *a)
 {
     (void)ctx;
@@ -189,6 +196,7 @@ UNUSED static void pretended_begin(struct pretended *p)
                                                      .sync_dumps = pretended_dumps_sync,
                                                      .sync_places = pretended_places_sync,
                                                      .remove = pretended_snapshot_remove,
+                                                     .has_trash = pretended_has_trash,
                                                      .check_listed = pretended_snapshot_remove,
                                                      .list = pretended_snapshots};
     static const char *const hosts[] = {"127.0.0.1",    "localhost",          "[::1]",

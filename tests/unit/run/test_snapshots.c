@@ -110,6 +110,9 @@ static void test_life(void **state)
     assert_int_equal(snapshots_remove(p.directory, first, &p.fail), OK);
     assert_int_equal(snapshots_remove(p.directory, second, &p.fail), OK);
     assert_listed(&p, 0);
+    assert_true(snapshots_have_trash(p.directory, &p.arena));
+    assert_int_equal(snapshots_empty_trash(p.directory, &p.fail), OK);
+    assert_false(snapshots_have_trash(p.directory, &p.arena));
     close_place(&p);
 }
 
