@@ -61,8 +61,12 @@ def test_an_only_replica_loses_the_rows_that_the_log_names(make_node, count):
         tokens(node.connect())
     named = eventually(lambda: re.search(r'ks\.t between the tokens (\S+) and (\S+)', node.log()))
     assert node.nodetool('snapshot', 'ks') != 0  # it could not be restored
+    node.connect().query('CREATE TABLE ks.u (k int PRIMARY KEY)')
+    assert node.nodetool('snapshot', '-t', 's', 'ks') != 0
+    assert [p.name for p in node.directory.glob('snapshots/*/ks/*')] == ['u']
     assert node.nodetool('scrub', '-s', 'ks') == 0
-    assert node.nodetool('snapshot', 'ks') == 0
+    assert node.nodetool('snapshot', '-t', 's', '-kt', 'ks.t') == 0
+    assert node.nodetool('restoresnapshot', '-t', 's', '-kt', 'ks.t,ks.u') == 0
     lost = before - tokens(node.connect())
     print(f'{len(lost)} of {count} rows are lost')
     assert 0 < len(lost) * VALUE_BYTES < LEAF_BYTES_MAX

@@ -64,7 +64,22 @@ static void post(struct sim *s, struct sim_command command, bool has_all_tables)
 
 static sim_action take;
 
-/* A node that was killed may have completed the snapshot without answering. */
+static void cleared(struct sim_command *c, uint32_t status, const char *answer)
+{
+    sim_trace(c->node->sim, "operator: %u %s", status, answer);
+    sim_in(c->node->sim, RETRY_US, take, NULL, 0);
+}
+
+static void clear(struct sim *s, void *ctx, uint64_t n)
+{
+    if (sim_admin_takes_commands(&s->nodes[model(s)->node]))
+        post(s, (struct sim_command){.name = "clearsnapshot", .done = cleared}, true);
+    else
+        take(s, ctx, n);
+}
+
+/* A node that was killed may have completed the snapshot without answering. Where there is damage,
+ * an earlier attempt may have left tables out, so its snapshot is cleared. */
 static void taken(struct sim_command *c, uint32_t status, const char *answer)
 {
     struct sim *s = c->node->sim;
@@ -75,6 +90,10 @@ static void taken(struct sim_command *c, uint32_t status, const char *answer)
         coverage_reach(SITUATION_KILL_DURING_SNAPSHOT);
     else if (!is_there && sim_is_calm_since(c->node, c->began_us))
         sim_fail(s, "node %u is healthy, but a snapshot fails: %s", m->node, answer);
+    if (is_there && status != 200 && sim_has(s, MIX(DAMAGE))) {
+        sim_in(s, 0, clear, NULL, 0);
+        return;
+    }
     m->node += is_there;
     if (m->node < s->options.nodes_count) {
         sim_in(s, is_there ? 0 : RETRY_US, take, NULL, 0);

@@ -174,6 +174,7 @@ struct taking {
     struct bytes cql, schema;  /* of the beginning */
     uint16_t shard;            /* the one that copies */
     struct snapshot_copy copy; /* lent to that shard */
+    struct names damaged;      /* the tables that are left out */
     /* For sync_dumps() and sync_places(), which run aside. */
     const struct admin_options *options;
     struct fail fail;
@@ -348,7 +349,15 @@ static bool sync_failed(struct admin_request *r)
 static void places_synced(struct admin_request *r)
 {
     const struct taking *t = r->state;
-    if (!sync_failed(r))
+    if (sync_failed(r))
+        return;
+    if (t->damaged.count)
+        admin_refuse(r, 503,
+                     "the snapshot %s was taken without the tables that are missing damaged rows: "
+                     "%s. Take it for these when the rows have been repaired, or dropped with "
+                     "'nodetool scrub -s'",
+                     t->manifest.tag, names_text(&t->damaged, &r->arena));
+    else
         admin_answer(
             r, json_pack("{s:s,s:s}", "tag", t->manifest.tag, "directory", t->copy.directory));
 }
@@ -414,18 +423,48 @@ static void copied(struct admin_request *r)
         admin_do_aside(r, sync_dumps, t, copies_synced);
 }
 
+/* The copy of a table with a hole could not be restored. If all have one, the shards refuse. */
+static void leave_out_damaged(struct admin_request *r)
+{
+    struct taking *t = r->state;
+    struct snapshot_tables *tables = &t->manifest.tables;
+    struct names damaged = names_in(&r->arena);
+    size_t count = 0;
+    for (size_t i = 0; i < tables->count; i++) {
+        bool has_holes = false;
+        for (uint32_t shard = 0; shard < r->answers_count; shard++)
+            has_holes |= snapshot_holding_of(r, shard, i).has_holes;
+        if (has_holes)
+            names_add(&damaged, bytes_str(tables->items[i].name));
+        else
+            tables->items[count++] = tables->items[i];
+    }
+    if (count) {
+        tables->count = t->copy.tables.count = count;
+        t->damaged = damaged;
+    }
+}
+
 static void begin_copies(struct admin_request *r)
 {
     struct taking *t = r->state;
     struct fail fail = {.arena = &r->arena};
     if (taking_failed(r))
         return;
+    leave_out_damaged(r);
     err_t err =
         files(r)->begin(ctx_of(r), t->manifest.tag, &t->manifest.tables, &t->copy.directory, &fail);
     if (err != OK)
         admin_refuse_err(r, err, fail.message);
     else
         copy_next(r);
+}
+
+static void swept(struct admin_request *r)
+{
+    const struct taking *t = r->state;
+    if (!taking_failed(r))
+        snapshot_ask_holdings(r, &t->manifest.tables, begin_copies);
 }
 
 static void sweep(struct admin_request *r, const struct snapshot_tables *tables)
@@ -436,7 +475,7 @@ static void sweep(struct admin_request *r, const struct snapshot_tables *tables)
     admin_ask_shards(
         r, ADMIN_SWEEP,
         json_pack("{s:o,s:b}", "tables", names, "skip_flush", (int)admin_flag(r, "skip_flush")),
-        begin_copies);
+        swept);
 }
 
 /* The tag given, or the time; NULL after a refusal. */

@@ -263,6 +263,11 @@ UNUSED static void pretended_answer(struct pretended *p, struct message_admin *m
         fail_set(&m->fail, p->err, "shard %u does not want to", m->head.to);
         return;
     }
+    if (m->call == ADMIN_HOLDS) {
+        size_t count = ((const struct snapshot_tables *)(const void *)m->data.p)->count;
+        struct snapshot_holding *none = arena_array(&m->arena, struct snapshot_holding, count);
+        m->data = bytes_of(none, count * sizeof *none);
+    }
     if (m->call == ADMIN_METRICS) {
         struct thread_metrics *x = arena_new(&m->arena, struct thread_metrics);
         *x = p->thread;
