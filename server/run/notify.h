@@ -4,7 +4,7 @@
 #define SERVER_RUN_NOTIFY_H
 
 /* They do nothing if NOTIFY_SOCKET is not set. */
-/* Says what the start does, in a line for systemctl status, and that it may take ten more
+/* Says what the start or stop does, in a line for systemctl status, and that it may take ten more
  * minutes. */
 void notify_status(const char *text);
 void notify_ready(void);

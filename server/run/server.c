@@ -51,8 +51,8 @@ enum { HINTS_IN_PROGRESS_MAX = 128 };
 enum { HELD_MAX = 65536 };
 /* Of the log, at start: fewer are not worth a thread. */
 enum { REPLAY_THREAD_BYTES_MIN = 128 << 10 };
-/* The log tells so often how far a replay is. */
-enum { REPLAY_LINE_US = 2 * 1000 * 1000 };
+/* The log tells so often how far a replay or a stop is. */
+enum { PROGRESS_LINE_US = 2 * 1000 * 1000 };
 enum { STOP_WAIT_US = 5 * 1000 * 1000, DRAIN_WAIT_US = 60 * 1000 * 1000, POLL_US = 2000 };
 /* For clients that read, but slowly. */
 enum { CLIENTS_WAIT_US = 30 * 1000 * 1000 };
@@ -292,7 +292,7 @@ static void tell_progress(struct replay_progress p)
     notify_status(text);
     if (told.us == 0)
         told = now;
-    if (told.us + REPLAY_LINE_US > now.us)
+    if (told.us + PROGRESS_LINE_US > now.us)
         return;
     told = now;
     log_info("commitlog", "%s", text);
@@ -862,15 +862,29 @@ static bool stop_lanes(struct server *s, long limit_us)
     return false;
 }
 
-/* Waits until every shard has answered, at most limit_us. */
-static bool wait_for_shards(struct server *s, long limit_us)
+/* Waits until every shard has answered, or none has for limit_us. A flush of large memtables to a
+ * slow disk may take any time, and tables without durable writes have no commit log to replay. */
+static bool wait_for_shards(struct server *s, long limit_us, const char *what)
 {
-    for (long waited = 0; waited < limit_us; waited += POLL_US) {
-        if (__atomic_load_n(&s->drained, __ATOMIC_ACQUIRE) == s->node.topology.shards)
-            return true;
+    uint32_t before = 0, all = s->node.topology.shards;
+    int64_t progress_us = monotonic_us(), told_us = progress_us;
+    for (uint32_t done; (done = __atomic_load_n(&s->drained, __ATOMIC_ACQUIRE)) != all;
+         before = done) {
+        int64_t now_us = monotonic_us();
+        if (done != before)
+            progress_us = now_us;
+        if (now_us - progress_us > limit_us)
+            return false;
+        if (progress_us - told_us >= PROGRESS_LINE_US) {
+            char text[100];
+            snprintf(text, sizeof text, "%u of %u shards have %s", done, all, what);
+            notify_status(text);
+            log_info("stop", "%s", text);
+            told_us = now_us;
+        }
         pause_us(POLL_US);
     }
-    return false;
+    return true;
 }
 
 /* Waits until the clients have read what they were answered. See connections_see_off(). */
@@ -937,10 +951,10 @@ void server_stop(struct server *s)
     /* Input ends first, so that what is drained stays drained. */
     send_to(s, ENDPOINT_CONTROL, VERB_STOP);
     send_to_shards(s, VERB_STOP);
-    bool quiet = wait_for_shards(s, STOP_WAIT_US);
+    bool quiet = wait_for_shards(s, STOP_WAIT_US, "finished their requests");
     __atomic_store_n(&s->drained, 0, __ATOMIC_RELEASE);
     send_to_shards(s, VERB_DRAIN);
-    bool drained = wait_for_shards(s, DRAIN_WAIT_US);
+    bool drained = wait_for_shards(s, DRAIN_WAIT_US, "flushed");
     if (quiet)
         wait_for_clients(s);
     bool is_cut_off = stop_lanes(s, STOP_WAIT_US);

@@ -2,6 +2,7 @@
 
 import re
 import shutil
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -73,6 +74,27 @@ def test_a_stuck_flush_thread_leaves_work_to_the_others(make_node, tmp_path):
         eventually(lambda: flushed() == 3)
     eventually(lambda: flushed() == 4)
     table.check(wire)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_a_stop_waits_while_shards_flush(make_node, tmp_path):
+    """The flush takes over a minute, and its rows are in no commit log."""
+    faults = Faults(tmp_path)
+    node = make_node('--shards', '16', '--loops', '1').start(env=faults.environment)
+    wire = node.connect()
+    table = Table(wire)
+    wire.query('ALTER KEYSPACE ks WITH durable_writes = false')
+    table.put(wire, range(800))
+    faults.set(data_sync_delay_us=5_000_000)
+    node.wanted_dead = True
+    node.process.terminate()
+    with pytest.raises(subprocess.TimeoutExpired):
+        node.process.wait(70)
+    faults.set(data_sync_delay_us=0)
+    assert node.process.wait(120) == 0
+    assert '1 of 16 shards have flushed' in node.log_text()
+    table.check(node.start().connect())
 
 
 @pytest.mark.slow
