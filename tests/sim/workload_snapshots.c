@@ -90,7 +90,7 @@ static void taken(struct sim_command *c, uint32_t status, const char *answer)
         coverage_reach(SITUATION_KILL_DURING_SNAPSHOT);
     else if (!is_there && sim_is_calm_since(c->node, c->began_us))
         sim_fail(s, "node %u is healthy, but a snapshot fails: %s", m->node, answer);
-    if (is_there && status != 200 && sim_has(s, MIX(DAMAGE))) {
+    if (is_there && status != 200 && sim_has(s, MIX(DAMAGE) | MIX(LOST_FILES))) {
         sim_in(s, 0, clear, NULL, 0);
         return;
     }
