@@ -367,6 +367,16 @@ def test_the_timeout_counts_from_the_last_progress(launcher, tmp_path):
     launcher.run('create', '--dc', 'dc1:5', '--helenusd', program, '--timeout', 11)
 
 
+@pytest.mark.long
+def test_written_data_counts_as_progress(launcher, tmp_path):
+    """The shell's counters include those of the commands that it has run."""
+    writes = 'for i in $(seq 15); do head -c 20000000 /dev/zero >/dev/null; sleep 1; done'
+    program = fake(tmp_path, f'{writes}\n{helenus.binary()} "$@" &\n'
+                             f"trap 'kill $!; {writes}' TERM\nwait\n")
+    launcher.run('create', '--dc', 'dc1:1', '--helenusd', program, '--timeout', 10)
+    launcher.run('stop', '--timeout', 10)
+
+
 def test_interrupted_create_ends_its_nodes(launcher, tmp_path):
     program = fake(tmp_path, 'exec sleep 1000\n')
     process = launcher.start('create', '--dc', 'dc1:2', '--helenusd', program)

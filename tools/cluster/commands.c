@@ -39,7 +39,9 @@ static err_t wait_gone(struct commands *c, const struct home *h, const bool *cho
     int64_t until_us = probe_clock_us() + (int64_t)timeout_s * 1000000;
     for (uint32_t i = 0; i < h->plan.nodes_count; i++) {
         struct process_id id;
-        while (chosen[i] && runs(c, h, i, &id)) {
+        for (uint64_t before = 0, progress; chosen[i] && runs(c, h, i, &id); before = progress) {
+            if ((progress = process_progress(&id)) > before)
+                until_us = probe_clock_us() + (int64_t)timeout_s * 1000000;
             if (*c->cancelled)
                 return fail_set(c->fail, ERR_CANCELLED, "interrupted; %s is still shutting down",
                                 h->plan.nodes[i].address);

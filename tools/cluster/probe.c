@@ -133,6 +133,7 @@ static void look(struct probe *p)
     struct process_sample s;
     process_look(&p->process, &s);
     p->gone = s.state == PROCESS_GONE;
+    p->written = process_progress(&p->process);
 }
 
 static void go_on(struct waiter *w, struct asked *k)
@@ -167,13 +168,13 @@ static void go_on(struct waiter *w, struct asked *k)
     net_connect_start(w->net, &options, (struct connection_owner){k, on_answer}, on_ready, k);
 }
 
-/* Returns a number that grows as the nodes answer, learn of each other and become ready. */
+/* Returns a number that grows as the nodes stream, answer, learn of each other and become ready. */
 static uint64_t progress_of(const struct waiter *w)
 {
     uint64_t sum = 0;
     for (size_t i = 0; i < w->count; i++) {
         const struct probe *p = w->asked[i].probe;
-        sum += (uint64_t)p->answers + p->peers + p->heard + p->ready;
+        sum += (uint64_t)p->answers + p->peers + p->heard + p->ready + p->written;
     }
     return sum;
 }

@@ -24,6 +24,7 @@ struct probe {
     bool answers;     /* CQL at all */
     bool reaches_all; /* a read at ALL succeeds on it; of more than a few: it has all as NORMAL */
     uint32_t peers, tokens, heard;
+    uint64_t written; /* process_progress() */
     int64_t ready_us;
 };
 

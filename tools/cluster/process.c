@@ -104,6 +104,17 @@ void process_look(const struct process_id *id, struct process_sample *out)
     out->started_s = boot_s() + (int64_t)(s.start_ticks / (uint64_t)sysconf(_SC_CLK_TCK));
 }
 
+uint64_t process_progress(const struct process_id *id)
+{
+    enum { UNIT_BYTES = 16 << 20 };
+    char path[64], text[512];
+    unsigned long long written;
+    snprintf(path, sizeof path, "/proc/%d/io", (int)id->pid);
+    bool is_known =
+        slurp(path, text, sizeof text) > 0 && sscanf(text, "rchar: %*u wchar: %llu", &written) == 1;
+    return is_known ? written / UNIT_BYTES : 0;
+}
+
 bool process_is_still(const struct process_id *id)
 {
     char path[64];

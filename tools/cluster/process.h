@@ -27,6 +27,9 @@ struct process_sample {
     int64_t started_s; /* wall clock */
 };
 void process_look(const struct process_id *id, struct process_sample *out);
+/* Returns a number that grows while the process streams or flushes data, and hardly ever while it
+ * only gossips. It is 0 if the system does not tell. */
+uint64_t process_progress(const struct process_id *id);
 /* True when none of its threads runs: after SIGSTOP some do for a moment, long enough to answer. */
 bool process_is_still(const struct process_id *id);
 
