@@ -200,7 +200,7 @@ class Bench:
             if server.group and server.group.killed():
                 raise Failure(
                     f"{server.title} was killed: it needs more memory than "
-                    f"--memory {self.options.memory}"
+                    + (f"--memory {self.options.memory}" if self.options.memory else "--rows gives")
                 )
             log = server.directory.parent / f"{server.name}.log"
             raise Failure(

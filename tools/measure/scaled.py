@@ -21,7 +21,7 @@ import cqlwire  # type: ignore[import-not-found]  # noqa: E402
 
 IOPS, BYTES_PER_S, PAGE_BYTES = 3000, 125_000_000, 4096
 MEMORY_OF_ROW, ROWS_OF_MEMTABLE_MIB = 24, 1_750_000
-MEMORY_MIN = 128 << 20
+MEMORY_MIN = 192 << 20  # a node with 16 shards needs more than half of this for itself
 JVM_BYTES = 512 << 20  # beside the heap
 PARTITIONS_OF_SERIES = 40_000
 OF_PLAIN_TABLE = ("reads", "missing", "overwrites", "inserts", "lwt")
