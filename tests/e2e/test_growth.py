@@ -58,3 +58,9 @@ def test_much_data(tmp_path):
 def test_limits(tmp_path):
     small, large = (course(tmp_path, 'limits.py', 2 * n, '--part', 1000 // n) for n in (1, 10))
     assert not too_fast(small, large)
+
+
+def test_waits(tmp_path):
+    steps = course(tmp_path, 'waits.py', 64, '--rows', 200_000)
+    half = len(steps) // 2
+    assert half and not too_fast(steps[:half], steps[half:])
