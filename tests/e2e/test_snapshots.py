@@ -169,16 +169,16 @@ def test_what_is_dropped_is_kept(make_node):
 
 
 @pytest.mark.slow
-@pytest.mark.sanitized
 @pytest.mark.parametrize('is_killed', [False, True])
 def test_a_slow_flush_does_not_cost_the_automatic_snapshot(make_node, tmp_path, is_killed):
     faults = Faults(tmp_path)
     node = make_node('--shards', '2', '--loops', '1').start(env=faults.environment)
     c = node.connect()
     fill(c, rows=500)
-    nodetool(node, 'flush')
-    flushed = content(c)
     c.query('CREATE TABLE ks.u (k int PRIMARY KEY)')
+    nodetool(node, 'flush')
+    nodetool(node, 'garbagecollect')  # a walk that got stuck would keep the flush from beginning
+    flushed = content(c)
     c.query('INSERT INTO ks.u (k) VALUES (1)')
     c.query('INSERT INTO ks.t (k, c) VALUES (-1, 0)')
     written = content(c)
