@@ -2,6 +2,9 @@
  * whatever happens to the bytes; and what each verb carries. */
 #include "tests/unit/internode/world.h"
 
+#include "cql/lang/parse.h"
+#include "cql/plan/ddl/ddl.h"
+
 enum { ALL = 0xF, SECOND = 1000000 };
 
 /* --- One of each ------------------------------------------------------------------------------ */
@@ -989,6 +992,34 @@ static void test_pieces(void **state)
     world_end(&w);
 }
 
+static void test_loops_connect_when_there_is_a_table(void **state)
+{
+    (void)state;
+    static const char *const statements[] = {"CREATE KEYSPACE ks WITH replication = {'class': "
+                                             "'SimpleStrategy', 'replication_factor': 1}",
+                                             "CREATE TABLE ks.t (k int PRIMARY KEY)"};
+    struct world w;
+    struct arena a = {0};
+    struct fail fail = {.arena = &a};
+    struct schema_env env = {.new_table_id = {{1}}, .nodes_count = 2};
+    world_init(&w, 19, 2, NULL);
+    for (size_t i = 0; i < 2; i++) {
+        struct ast_statement *ast;
+        struct schema_change made = {0};
+        struct lane_stats stats;
+        assert_int_equal(cql_parse(bytes_str(statements[i]), &a, &ast, &fail), OK);
+        assert_int_equal(plan_ddl(ast, w.schema, bytes_str("ks"), &env, &a, &made, &fail), OK);
+        schema_unref(w.schema);
+        w.schema = made.schema;
+        world_set_views(&w, 5 + i, 3, ALL);
+        world_run(&w, SECOND / 10);
+        lane_stats(w.nodes[0].lane, &stats);
+        assert_int_equal(stats.links, i == 0 ? 0 : 2);
+    }
+    arena_free(&a);
+    world_end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1002,6 +1033,7 @@ int main(void)
         cmocka_unit_test(test_peers_flood_together),
         cmocka_unit_test(test_unfinished_messages_together),
         cmocka_unit_test(test_lanes_share_a_reserve),
+        cmocka_unit_test(test_loops_connect_when_there_is_a_table),
         cmocka_unit_test(test_forward),
         cmocka_unit_test(test_traced),
         cmocka_unit_test(test_held),
