@@ -11,6 +11,11 @@ static inline int order_unsigned(uint64_t a, uint64_t b)
     return a < b ? -1 : a > b;
 }
 
+static inline uint64_t min_u64(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
 static inline int order_bytes(const void *a, const void *b)
 {
     return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);

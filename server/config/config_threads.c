@@ -2,26 +2,22 @@
  * a directory keeps the shards that it was created with. */
 #include "server/config/config.h"
 
+#include "cql/base/order.h"
 #include "server/config/config_values.h"
 
 /* An operator may ask for so many threads of a kind even on a node with fewer loops. */
 enum { THREADS_ALWAYS_ALLOWED = 4 };
 
-static uint32_t least(uint32_t a, uint32_t b)
-{
-    return a < b ? a : b;
-}
-
 uint32_t config_loops(const struct config *c, uint32_t shards)
 {
-    return least(c->loops, shards);
+    return (uint32_t)min_u64(c->loops, shards);
 }
 
 /* Earlier releases ignored these options, so no value keeps a node from starting. */
 static uint8_t threads_of(int64_t given, uint32_t usual, uint32_t loops)
 {
-    uint32_t most =
-        loops < THREADS_ALWAYS_ALLOWED ? THREADS_ALWAYS_ALLOWED : least(loops, JOB_THREADS_MAX);
+    uint32_t most = loops < THREADS_ALWAYS_ALLOWED ? THREADS_ALWAYS_ALLOWED
+                                                   : (uint32_t)min_u64(loops, JOB_THREADS_MAX);
     int64_t wanted = given > 0 ? given : usual;
     return (uint8_t)(wanted < most ? wanted : most);
 }

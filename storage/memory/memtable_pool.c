@@ -2,6 +2,8 @@
  * taken, about. */
 #include "storage/memory/memtable_pool.h"
 
+#include "cql/base/order.h"
+
 #include <stdlib.h>
 
 struct memtable_pool {
@@ -96,17 +98,12 @@ void memtable_pool_flushed(struct memtable_pool *p, uint32_t member, bool freed)
     __atomic_fetch_sub(&p->flushing, 1, __ATOMIC_RELAXED);
 }
 
-static size_t least(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
-
 /* What is left of the frozen memtables counts as the need of the next flushes. That is no larger
  * than an eighth and the headroom while several shards are written: when all are frozen at once
  * there must be room from the beginning on. */
 static size_t taken(const struct memtable_pool *p)
 {
-    return load_size(&p->used) + least(load_size(&p->left), p->bytes_max / 8 + p->headroom);
+    return load_size(&p->used) + min_u64(load_size(&p->left), p->bytes_max / 8 + p->headroom);
 }
 
 /* A thread runs its flushes one after another, so it needs room for one memtable, however many are
@@ -119,7 +116,7 @@ static bool has_room_for_next_flush(const struct memtable_pool *p)
         largest = bytes > largest ? bytes : largest;
         frozen += bytes;
     }
-    size_t left = load_size(&p->left), others = frozen - least(frozen, p->threads * largest);
+    size_t left = load_size(&p->left), others = frozen - min_u64(frozen, p->threads * largest);
     return load_size(&p->used) + (left > others ? left - others : 0) < p->bytes_max;
 }
 
