@@ -149,10 +149,12 @@ static void test_a_snapshot_loses_a_table(void **state)
     assert_non_null(manifest);
     fputs("{\"tag\": \"a\", \"tables\": [{\"table\": \"ks.t\"}]}", manifest);
     fclose(manifest);
+    assert_int_equal(mkdir(inside("snapshots"), 0700), 0);
     assert_int_equal(mkdir(inside("ks"), 0700), 0);
     assert_int_equal(mkdir(inside("ks/t"), 0700), 0);
     assert_int_equal(snapshots_remove_tables(base, &part, &fail), OK);
-    assert_string_equal(steps, "frdx");
+    assert_string_equal(steps, "frdr"); // the last step moves the table into the trash
+    assert_int_not_equal(access(inside("ks/t"), F_OK), 0);
     assert_null(strstr(text_of("manifest.json"), "ks.t"));
 }
 
