@@ -6,6 +6,7 @@ acknowledged and what was tried, and every read at QUORUM must lie between them.
 import collections
 import random
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 from cassandra import CoordinationFailure, OperationTimedOut, Timeout, Unavailable
 from cassandra.cluster import NoHostAvailable
@@ -188,9 +189,10 @@ class SortedRuns(Workload):
         super().__init__(session)
         self.rng = random.Random(1)
         self.acknowledged, self.tried = [0] * self.ROWS, [0] * self.ROWS
-        for k in range(self.ROWS):
-            padding = self.rng.randbytes(self.PADDING_BYTES).hex()
-            self.ask(f'INSERT INTO ks.sparse (k, n, padding) VALUES ({k}, 0, 0x{padding})')
+        inserts = (f'INSERT INTO ks.sparse (k, n, padding) VALUES ({k}, 0, '
+                   f'0x{self.rng.randbytes(self.PADDING_BYTES).hex()})' for k in range(self.ROWS))
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(self.ask, inserts))
 
     def write(self):
         k = self.rng.randrange(self.ROWS)
@@ -199,7 +201,8 @@ class SortedRuns(Workload):
         self.acknowledged[k] = self.tried[k]
 
     def check(self):
-        found = dict(self.ask('SELECT k, n FROM ks.sparse').all())
+        scan = clusters.statement('SELECT k, n FROM ks.sparse', 'QUORUM', fetch_size=200)
+        found = dict(self.session.execute(scan).all())
         for k, (least, most) in enumerate(zip(self.acknowledged, self.tried, strict=True)):
             assert least <= found[k] <= most, f'row {k} has {found[k]}, not {least} to {most}'
 
