@@ -255,4 +255,11 @@ err_t schema_drop_function(const struct schema *s, const struct user_function *f
                            struct bytes shown, struct schema_change *change,
                            struct fail *fail) MUST_USE;
 
+/* Applies a step to the directories of a view (directory.h). Of env it uses the time and the new
+ * id. *out has one reference, or is NULL if the step changes nothing. */
+struct directory_step;
+err_t schema_step_directory(const struct schema *s, const struct directory_step *step,
+                            const struct schema_env *env, struct schema **out,
+                            struct fail *fail) MUST_USE;
+
 #endif

@@ -135,6 +135,7 @@ static const struct column *column_of(const struct table *t, uint32_t id)
 static bool read_view(const struct table *t, struct index *x)
 {
     size_t own = 0, keys = 0;
+    x->is_colocated = true;
     x->engine = INDEX_VIEW;
     x->view_key = option_map_get_str(&x->options, "key");
     x->column_id = 0;
@@ -146,6 +147,7 @@ static bool read_view(const struct table *t, struct index *x)
         if (c == NULL || c->kind == COLUMN_STATIC || type_is_multicell(c->type))
             return false;
         own += c->kind == COLUMN_REGULAR;
+        x->is_colocated &= c->kind != COLUMN_PARTITION_KEY || i < pk_count;
         if (c->kind == COLUMN_REGULAR)
             x->column_id = c->id;
         for (uint16_t k = 0; k < i; k++)
@@ -154,7 +156,8 @@ static bool read_view(const struct table *t, struct index *x)
     }
     for (size_t i = 0; i < t->columns_count; i++)
         keys += t->columns[i].kind <= COLUMN_CLUSTERING;
-    return pk_count > 0 && pk_count <= count && own <= 1 && count - own == keys;
+    return pk_count > 0 && pk_count <= count && own <= 1 && count - own == keys &&
+           directories_decode(&x->options, &x->directories);
 }
 
 const struct index *table_view_entries(const struct table *t, struct bytes name)

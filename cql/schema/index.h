@@ -4,7 +4,7 @@
 #ifndef CQL_SCHEMA_INDEX_H
 #define CQL_SCHEMA_INDEX_H
 
-#include "cql/schema/schema.h"
+#include "cql/schema/directory.h"
 #include "cql/types/similarity.h"
 
 enum index_engine { INDEX_LEGACY, INDEX_SAI, INDEX_SASI, INDEX_VIEW };
@@ -32,6 +32,10 @@ struct index {
     uint32_t column_id;
     /* Of a view, the key of its rows: pk_count be16 { column id be32, desc u8 }. */
     struct bytes view_key;
+    /* True if a view's partition key contains the table's, so that all rows of one of its
+     * partitions have the same replicas. */
+    bool is_colocated;
+    struct view_directories directories; /* of a view */
     /* FOLD_… (cql/types/fold.h): what texts are put through before they are compared. */
     uint8_t folds;
     /* SPLIT_… (cql/types/words.h): how texts are then taken apart. Each word is a term. */

@@ -632,8 +632,14 @@ void schema_derive_table(struct table *t, struct arena *a)
         if (again)
             t->columns[again->index].dropped_us = t->dropped[i].dropped_us;
     }
-    for (size_t i = 0; i < t->lists_count; i++)
+    t->has_directories = false;
+    for (size_t i = 0; i < t->lists_count; i++) {
         ensure(index_read(t, &t->indexes[i]));
+        t->has_directories |= t->indexes[i].directories.count > 0;
+    }
+    t->is_directory = t->base == NULL && !t->is_view &&
+                      memmem(t->name.p, t->name.n, DIRECTORY_INFIX, strlen(DIRECTORY_INFIX));
+    t->is_hidden |= t->is_directory;
     t->is_virtual |= t->ks->is_virtual;
     t->is_system = t->ks->is_system;
     t->is_hidden |= !t->is_system && bytes_equal_str(t->name, ROUNDS_TABLE) && has_rounds(t);
@@ -709,6 +715,14 @@ static bool has_class_order(const struct table *t)
     return found;
 }
 
+static bool needs_directories(const struct table *t)
+{
+    bool found = t->has_directories;
+    for (size_t i = t->indexes_count; i < t->lists_count; i++)
+        found |= t->indexes[i].directories.mode == DIRECTORY_ON;
+    return found;
+}
+
 void schema_seal_table(struct schema *s, const struct table *from)
 {
     struct schema_record *r = record_new();
@@ -730,6 +744,7 @@ void schema_seal_table(struct schema *s, const struct table *from)
         (t->options.changes.is_given || t->is_log ? SCHEMA_HAS_CHANGES : 0) |
         (t->is_system && t->incarnation ? SCHEMA_HAS_TRUNCATED : 0) |
         (t->options.rate_limit.reads || t->options.rate_limit.writes ? SCHEMA_HAS_RATE_LIMITS : 0) |
+        (needs_directories(t) ? SCHEMA_HAS_DIRECTORIES : 0) |
         (t->has_user_masks ? SCHEMA_HAS_USER_MASKS : 0) |
         (table_is_transactional(t) ? SCHEMA_HAS_TRANSACTIONS : 0) |
         (t->notes.count ? SCHEMA_HAS_NOTES : 0) | (has_classes(t) ? SCHEMA_HAS_CLASSES : 0) |

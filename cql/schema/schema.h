@@ -227,6 +227,8 @@ struct table {
     /* True of the log of another table's changes (cdc.h); and if that has values which are masked
      * there. */
     bool is_log, logs_masked;
+    /* True of a view's directory (directory.h), and of a table whose views have any. */
+    bool is_directory, has_directories;
     struct table_options options;
     struct keyspace *ks;
     /* Comments, labels and constraints: see notes.h. */
@@ -355,6 +357,7 @@ struct keyspace {
 #define SCHEMA_HAS_CLASS_ORDER     (1u << 26) /* a clustering column of a custom type */
 #define SCHEMA_HAS_RATE_LIMITS     (1u << 27) /* a table with per_partition_rate_limit */
 #define SCHEMA_HAS_USER_MASKS      (1u << 28) /* a mask whose function is user-defined */
+#define SCHEMA_HAS_DIRECTORIES     (1u << 29) /* a view with a directory, or with the option 'on' */
 #define SCHEMA_HAS_TRANSACTIONS    (1u << 30) /* a table whose transactional_mode is not off */
 
 struct schema {

@@ -708,6 +708,7 @@ err_t schema_truncate_table(const struct schema *s, const struct uuid *id, struc
                         BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
     struct schema *next = schema_clone(s);
     schema_edit_table(next, t)->incarnation++;
+    change_truncate_directories(s, next, t);
     schema_finish(next);
     *out = next;
     return OK;

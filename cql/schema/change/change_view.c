@@ -2,6 +2,7 @@
 #include "cql/schema/change/change_priv.h"
 #include "cql/schema/index.h"
 #include "cql/schema/options/options_priv.h"
+#include "cql/types/value.h"
 
 #define UNDELIVERED                                                                            \
     ", since this value is used to TTL undelivered updates. Setting gc_grace_seconds too low " \
@@ -40,12 +41,51 @@ static err_t check_own_options(const struct schema_properties *with, struct fail
     return OK;
 }
 
-static void add_entries(const struct schema *s, struct schema *next, const struct mview *v,
-                        const struct schema_env *env)
+/* Takes the option `directory`, which tables do not have, out of the properties. *mode stays as it
+ * is if the option is not given. */
+static err_t take_directory_option(struct arena *a, const struct schema_properties **with,
+                                   enum directory_mode *mode, struct fail *fail)
 {
-    const struct table *base = schema_table(s, v->keyspace, v->base);
-    if (env->views_have_entries && table_view_entries(base, v->name) == NULL)
-        table_add_view(next, schema_edit_table(next, base), v);
+    const struct schema_properties *all = *with;
+    struct bytes text;
+    TRY(properties_text(all, "directory", &text, fail));
+    if (text.p == NULL)
+        return OK;
+    struct schema_properties *rest = arena_new(a, struct schema_properties);
+    struct schema_property *items = arena_array(a, struct schema_property, all->count);
+    for (size_t i = 0; i < all->count; i++)
+        if (!bytes_equal_str(all->items[i].name, "directory"))
+            items[rest->count++] = all->items[i];
+    rest->items = items;
+    *with = rest;
+    for (*mode = DIRECTORY_AUTO; *mode <= DIRECTORY_OFF; ++*mode)
+        if (bytes_equal_nocase(text, bytes_str(directory_mode_name(*mode))))
+            return OK;
+    return fail_set(fail, ERR_CONFIG,
+                    "Invalid value %.*s for option 'directory': only 'auto', 'on' and 'off' are "
+                    "allowed",
+                    BYTES_FMT(text));
+}
+
+/* Gives the base table the view's entries if it lacks them, and sets their mode unless that is
+ * DIRECTORY_UNSET. */
+static void set_entries(const struct schema *s, struct schema *next, const struct mview *v,
+                        enum directory_mode mode, const struct schema_env *env)
+{
+    const struct table *was = schema_table(s, v->keyspace, v->base);
+    struct table *base = schema_edit_table(next, was);
+    if (env->views_have_entries)
+        table_add_view(next, base, v);
+    struct index *x = (struct index *)table_view_entries(base, v->name);
+    if (x && mode != DIRECTORY_UNSET) {
+        x->directories.mode = mode;
+        directories_encode(&next->arena, &x->directories, &x->options);
+    }
+    const char *obstacle = x ? directory_obstacle(was, x) : "some nodes run an older version";
+    if (mode == DIRECTORY_ON && obstacle && env->warnings)
+        value_put(env->warnings,
+                  arena_printf(&next->arena, "%.*s.%.*s gets no directory, because %s",
+                               BYTES_FMT(v->keyspace), BYTES_FMT(v->name), obstacle));
 }
 
 err_t schema_create_view(const struct schema *s, const struct mview *def,
@@ -57,7 +97,10 @@ err_t schema_create_view(const struct schema *s, const struct mview *def,
     struct schema *next = schema_clone(s);
     struct mview *v = mview_copy(&next->arena, def);
     v->options = table_options_default(&next->arena);
-    err_t err = table_options_apply(&next->arena, with, true, &v->options, fail);
+    enum directory_mode mode = DIRECTORY_AUTO;
+    err_t err = take_directory_option(&next->arena, &with, &mode, fail);
+    if (err == OK)
+        err = table_options_apply(&next->arena, with, true, &v->options, fail);
     if (err == OK)
         err = table_options_check(with, &v->options, fail);
     if (err == OK)
@@ -76,7 +119,7 @@ err_t schema_create_view(const struct schema *s, const struct mview *def,
         return err;
     }
     schema_add_view(next, v);
-    add_entries(s, next, v, env);
+    set_entries(s, next, v, mode, env);
     change_done(s, next, SCHEMA_CREATED, SCHEMA_TARGET_TABLE, def->keyspace, def->name, change);
     return OK;
 }
@@ -89,7 +132,10 @@ err_t schema_alter_view(const struct schema *s, const struct mview *was,
     struct schema *next = schema_clone(s);
     struct mview *v = mview_copy(&next->arena, was);
     struct table_options fresh = table_options_default(&next->arena);
-    err_t err = table_options_apply(&next->arena, with, true, &fresh, fail);
+    enum directory_mode mode = DIRECTORY_UNSET;
+    err_t err = take_directory_option(&next->arena, &with, &mode, fail);
+    if (err == OK)
+        err = table_options_apply(&next->arena, with, true, &fresh, fail);
     if (err == OK)
         err = table_options_check(with, &fresh, fail);
     if (err == OK)
@@ -110,7 +156,7 @@ err_t schema_alter_view(const struct schema *s, const struct mview *was,
         return err;
     }
     schema_add_view(next, v);
-    add_entries(s, next, v, env);
+    set_entries(s, next, v, mode, env);
     change_done(s, next, SCHEMA_UPDATED, SCHEMA_TARGET_TABLE, was->keyspace, was->name, change);
     return OK;
 }
@@ -119,8 +165,11 @@ void schema_drop_view(const struct schema *s, const struct mview *v, struct sche
 {
     struct schema *next = schema_clone(s);
     const struct table *base = schema_table(s, v->keyspace, v->base);
-    if (table_view_entries(base, v->name))
+    const struct index *entries = table_view_entries(base, v->name);
+    if (entries) {
+        change_drop_directories(s, next, entries);
         table_remove_view(schema_edit_table(next, base), v->name);
+    }
     schema_remove(next, v->keyspace, RECORD_VIEW, v->name);
     change_done(s, next, SCHEMA_DROPPED, SCHEMA_TARGET_TABLE, v->keyspace, v->name, change);
 }

@@ -578,6 +578,9 @@ void describe_view(const struct schema *s, const struct mview *v, struct bytes k
     buf_put_str(out, " WITH ");
     clustering_order(t, out);
     table_options(t, true, out);
+    const struct index *entries = table_view_entries(base, v->name);
+    if (entries && entries->directories.mode > DIRECTORY_AUTO)
+        put_text("directory", bytes_str(directory_mode_name(entries->directories.mode)), out);
     buf_u8(out, ';');
     arena_free(&a);
 }

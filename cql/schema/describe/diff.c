@@ -22,6 +22,8 @@ static void tell(const struct diff *d, enum schema_event_kind kind, const struct
                                                  [RECORD_VIEW] = SCHEMA_TARGET_TABLE};
     struct schema_event e = {
         .kind = kind, .target = targets[key->kind], .keyspace = key->keyspace, .name = key->name};
+    if (key->kind == RECORD_TABLE && ((const struct table *)r->item)->is_directory)
+        return;
     if (key->kind == RECORD_FUNCTION) {
         const struct user_function *f = r->item;
         e.target = f->is_aggregate ? SCHEMA_TARGET_AGGREGATE : SCHEMA_TARGET_FUNCTION;

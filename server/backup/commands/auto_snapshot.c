@@ -92,7 +92,7 @@ static struct lost *lost_tables(struct admin_request *r, const struct schema *wa
     lost->truncated = names_in(&r->arena);
     while (schema_next_change(&c, &t, &next)) {
         if (t == NULL || !table_is_lost(t, next) || t->is_system || table_is_rounds(t) ||
-            t->is_log || !t->options.allow_auto_snapshot)
+            t->is_log || t->is_directory || !t->options.allow_auto_snapshot)
             continue;
         if (kept.items == NULL)
             kept = kept_manifests(r);

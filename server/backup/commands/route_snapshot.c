@@ -198,7 +198,7 @@ static struct snapshot_tables tables_to_take(struct admin_request *r)
     struct buf all = buf_in(&r->arena);
     const struct table *t;
     for (size_t i = 0; (t = schema_next_table(s, NULL, &i));) {
-        if (table_is_local(t) || table_is_rounds(t) || t->is_log ||
+        if (table_is_local(t) || table_is_rounds(t) || t->is_log || t->is_directory ||
             !is_asked(r, backup_table_of(t, &r->arena).name))
             continue;
         struct snapshot_table entry = snapshot_table_new(r, t);
