@@ -28,4 +28,8 @@ static inline int64_t wall_s(struct wall_us t)
     return t.us % 1000000 < 0 ? s - 1 : s;
 }
 
+/* How far the clocks of two nodes can be apart, with a margin: a node takes the time of the others
+ * when it is 10 s from that of most. */
+enum { NODES_APART_S = 25 };
+
 #endif

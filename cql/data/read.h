@@ -104,6 +104,9 @@ struct find {
     struct bytes part;
     /* True: where all rows would have to be looked at, the answer is ERR_UNINDEXED. */
     bool or_fail;
+    /* For the entries of a view: empty, or the only partition of its table that can have any. It
+     * stays on this node. */
+    struct bytes base_key;
     struct near *near; /* NULL: the order is all the same */
 };
 /* Returns by what rows are to be found now; NULL: by the term. */

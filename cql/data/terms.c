@@ -203,10 +203,8 @@ static bool is_exact(const struct type *type, bool desc, struct bytes key, struc
     return type_key_decode(type, desc, &c, a, &decoded) == OK && bytes_equal(decoded, value);
 }
 
-/* A row has one entry, or none where a column of the view's key is null. TERM_ANY stands for one
- * that would be too long, or could not name the row's partition. */
-static err_t view_terms(const struct table *t, const struct index *x, struct bytes pk,
-                        struct bytes ck, struct bytes body, struct arena *a, struct terms *out)
+err_t view_entry_of_row(const struct table *t, const struct index *x, struct bytes pk,
+                        struct bytes ck, struct bytes body, struct arena *a, struct view_entry *out)
 {
     struct bytes *values = arena_array(a, struct bytes, t->columns_count), own;
     uint16_t count = view_key_count(x), pk_count = load_be16(x->view_key.p);
@@ -214,6 +212,7 @@ static err_t view_terms(const struct table *t, const struct index *x, struct byt
     struct buf key = buf_in(a), entry = buf_in(a);
     size_t pk_bytes = 0;
     bool is_row, names_row = true;
+    out->whole = BYTES_NULL;
     TRY(find_value(body, x->column_id, &is_row, &own));
     if (!is_row || (x->column_id && bytes_is_null(own)))
         return OK;
@@ -237,10 +236,42 @@ static err_t view_terms(const struct table *t, const struct index *x, struct byt
             names_row &=
                 is_exact(c->type, k.desc, bytes_skip(buf_bytes(&entry), at), values[c->index], a);
     }
+    *out = (struct view_entry){
+        buf_bytes(&entry), buf_bytes(&key),
+        bytes_skip(buf_bytes(&entry), view_entry_prefix_bytes(buf_bytes(&key))), names_row};
+    return OK;
+}
+
+/* TERM_ANY stands for an entry that would be too long, or could not name the row's partition. */
+static err_t view_terms(const struct table *t, const struct index *x, struct bytes pk,
+                        struct bytes ck, struct bytes body, struct arena *a, struct terms *out)
+{
+    struct view_entry e;
+    TRY(view_entry_of_row(t, x, pk, ck, body, a, &e));
+    if (bytes_is_null(e.whole))
+        return OK;
     out->items = arena_new(a, struct bytes);
-    out->items[0] = names_row && entry.n < MUTATION_CK_MAX ? buf_bytes(&entry) : TERM_ANY;
+    out->items[0] = e.names_row && e.whole.n < MUTATION_CK_MAX ? e.whole : TERM_ANY;
     out->count = 1;
     return OK;
+}
+
+struct bytes view_base_key(const struct table *t, const struct index *x, struct bytes view_pk,
+                           struct arena *a)
+{
+    uint16_t count = load_be16(x->view_key.p);
+    struct bytes *components = arena_array(a, struct bytes, count);
+    struct bytes *values = arena_array(a, struct bytes, t->pk_count);
+    struct buf key = buf_in(a);
+    if (!x->is_colocated || !pk_decode(view_pk, count, components))
+        return BYTES_NULL;
+    for (uint16_t i = 0; i < count; i++) {
+        const struct column *c = table_column_by_id(t, view_key_column(x, i).id);
+        if (c->kind == COLUMN_PARTITION_KEY)
+            values[c->position] = components[i];
+    }
+    pk_encode(&key, values, t->pk_count);
+    return buf_bytes(&key);
 }
 
 err_t view_entry_row(const struct table *t, const struct index *x, struct bytes entry,

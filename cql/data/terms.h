@@ -56,8 +56,28 @@ struct slice terms_of_prefix(const struct table *t, const struct index *x, struc
  * Returns 0 if the bytes end before that. The result does not depend on the bytes that follow. */
 size_t term_bytes(const struct table *t, const struct index *x, struct bytes entry);
 
+/* The place of a row in a view. */
+struct view_entry {
+    /* Null if the row is not in the view, because a column of the view's key is null. */
+    struct bytes whole;
+    struct bytes pk, ck; /* in the view */
+    /* False if view_entry_row() would give another partition key, such as 1.5 for 1.50. */
+    bool names_row;
+};
+err_t view_entry_of_row(const struct table *t, const struct index *x, struct bytes pk,
+                        struct bytes ck, struct bytes body, struct arena *a,
+                        struct view_entry *out) MUST_USE;
+/* Returns the key of the table's only partition that can have rows of this partition of the view.
+ * It is empty unless the view is colocated. */
+struct bytes view_base_key(const struct table *t, const struct index *x, struct bytes view_pk,
+                           struct arena *a);
 /* Appends what the entries of a view's partition begin with. */
 void view_entry_begin(struct buf *out, struct bytes pk);
+/* Returns the length of that. */
+static inline size_t view_entry_prefix_bytes(struct bytes pk)
+{
+    return 1 + 8 + 2 + pk.n;
+}
 /* Appends where a view's entries of a token begin, or those behind it. */
 void view_entries_from(struct buf *out, struct token token, bool behind);
 /* Gives the key of the table's row that an entry of a view names. ERR_CORRUPT when it is

@@ -47,10 +47,6 @@ enum modify_batch {
 #define MODIFY_ROWS_MAX  1000000
 #define MODIFY_BYTES_MAX ((size_t)256 << 20)
 
-/* How far the clocks of two nodes can be apart, with a margin: a node takes the time of the others
- * when it is 10 s from that of most. */
-enum { NODES_APART_S = 25 };
-
 /* Begins an execution: evaluates values, keys and clustering ranges. env and the statements must
  * outlive the run. Returns ERR_INVALID with Cassandra's texts. */
 err_t modify_begin(const struct modify_part *parts, size_t count, enum modify_batch batch,
