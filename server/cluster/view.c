@@ -212,8 +212,9 @@ static void note_outdated_tables(struct view *v, const struct schema *before)
         struct view_keyspace *k = is ? map_get(&v->keyspaces, is->keyspace) : NULL;
         /* A table that is new to this node may have been altered in an epoch that it skips. */
         bool is_new = is && (was == NULL || table_is_lost(was, is));
-        if (k && (is_new ? table_is_transactional(is) || is->options.changes.enabled
-                         : table_is_outdated(was, is)))
+        if (k &&
+            (is_new ? table_is_transactional(is) || is->options.changes.enabled || is->is_directory
+                    : table_is_outdated(was, is)))
             k->tables_epoch = v->epoch;
     }
 }
@@ -379,6 +380,13 @@ bool view_refuses_outdated(const struct view *v, uint64_t epoch, const struct uu
         return false;
     const struct view_keyspace *k = keyspace_of(v, table_id);
     return k && epoch < k->tables_epoch;
+}
+
+bool view_refuses_without_pointers(const struct view *v, uint64_t epoch,
+                                   const struct uuid *table_id)
+{
+    return view_refuses_outdated(v, epoch, table_id) &&
+           schema_table_by_id(v->schema, table_id)->has_directories;
 }
 
 void address_format(struct address a, char *out)

@@ -144,7 +144,8 @@ struct view_keyspace {
     /* The epoch since when its replicas vote on conditional updates (cql/schema/rounds.h); 0: they
      * do not. */
     uint64_t votes_epoch;
-    /* The epoch since when no change has outdated a table of it (cql/schema/outdated.h). */
+    /* The epoch since when no change has outdated a table of it (cql/schema/outdated.h), and
+     * no view has got a directory. */
     uint64_t tables_epoch;
 };
 
@@ -257,6 +258,10 @@ bool view_refuses_unvoted(const struct view *v, uint64_t epoch, const struct uui
  * outdated table (cql/schema/outdated.h). It is refused like the others, and its coordinator looks
  * at the newer table before it asks again. */
 bool view_refuses_outdated(const struct view *v, uint64_t epoch, const struct uuid *table_id);
+/* True if a mutation that was sent under that epoch may lack its pointers in a newer directory.
+ * This also applies to hints, imported rows and Paxos decisions, which cannot be outdated. */
+bool view_refuses_without_pointers(const struct view *v, uint64_t epoch,
+                                   const struct uuid *table_id);
 /* Returns how that keyspace is placed, or NULL if the view does not know it. */
 static inline const struct view_keyspace *view_keyspace(const struct view *v, struct bytes name)
 {

@@ -23,12 +23,26 @@ err_t coord_check(uint16_t cl, const struct keyspace *ks, const struct topology 
  * once; the client hears of it as soon as every mutation has reached the level, or one cannot any
  * more, while the rest is awaited behind its back. A replica that is down, or does not answer, is
  * left a hint. A logged batch of several mutations is stored in the batchlog first, and taken out
- * of it when it would outlive its coordinator without it. */
+ * of it when it would outlive its coordinator without it. If views of the table have
+ * directories, the pointers of the mutations are written before all this (write_pointers.c). */
 
 struct coord_mutation {
     const struct table *table;
     struct token token;
     struct bytes bytes;
+};
+/* How the pointers of a write are written. A zeroed struct is right for a client's write. */
+struct pointer_options {
+    /* 0, or the slot of the only directory that is written. */
+    uint32_t directory_slot;
+    /* The quorum for which pointers wait beyond the write's level, as long as it can be reached.
+     * 0 stands for LOCAL_QUORUM if the write's level is not a quorum itself. With any other value,
+     * a hint alone is not enough for a pointer. */
+    uint16_t quorum;
+    /* The mutations have been sent before, so only newer directories lack their pointers. */
+    bool is_repeated;
+    /* The mutations themselves are not written. */
+    bool are_all;
 };
 /* Whatever is pointed to must outlive the write. */
 struct coord_write_options {
@@ -45,7 +59,7 @@ struct coord_write_options {
      * is left a hint whatever the limits say. */
     bool replay;
     /* WRITE_CLIENT. WRITE_BATCH: the client may send it again for as long as gc_grace_seconds
-     * (cql/plan/write/request_id.h), and shards refuse it when it comes later. WRITE_REPAIR: the
+     * (cql/plan/write/request_id.h), and shards refuse it when it comes later. WRITE_IMPORT: the
      * rows were stored before. */
     enum write_kind kind;
     uint32_t role; /* see message_write.role */
@@ -55,6 +69,7 @@ struct coord_write_options {
     bool may_be_sloppy;
     /* This node has applied the mutations already, and they must reach the others. */
     bool is_applied_here;
+    struct pointer_options pointers;
 };
 
 struct spread;

@@ -251,6 +251,8 @@ err_t spread_err(const struct spread *s, struct fail *fail)
 {
     if (s->o.replay)
         return OK;
+    if (!s->has_begun)
+        return pointers_err(s, fail);
     if (s->batch.count && !s->batch.stored)
         return batchlog_err(s, fail);
     const struct part *p = s->short_of;

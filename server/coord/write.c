@@ -54,6 +54,12 @@ static bool is_logged_batch(const struct coord_write_options *o)
     return o->count > 1 && strcmp(o->type, "BATCH") == 0;
 }
 
+static bool has_pointers(const struct coord_write_options *o)
+{
+    return __builtin_expect(o->env->view->schema->marks & SCHEMA_HAS_DIRECTORIES, 0) &&
+           pointers_concern(o);
+}
+
 /* The mutations' keyspaces are few: mostly one, whose level is checked once. */
 static err_t check_levels(const struct coord_write_options *o, struct fail *fail)
 {
@@ -74,7 +80,8 @@ err_t coord_write_start(struct coord_write *w, const struct coord_write_options 
     *w = (struct coord_write){.err = OK};
     if (__builtin_expect(o->counts, 0))
         return counting_start(w, o, out, fail);
-    if (!view_is_alone(o->env->view) || is_logged_batch(o) || o->replay)
+    if (!view_is_alone(o->env->view) || is_logged_batch(o) || o->replay || o->pointers.are_all ||
+        has_pointers(o))
         return spread_start(w, o, out, fail);
     TRY(check_levels(o, fail));
     w->pending = (uint32_t)o->count;
@@ -178,6 +185,8 @@ void coord_write_end(struct coord_write *w)
     if (w->schema)
         schema_unref(w->schema);
     w->schema = NULL;
+    if (w->spread && w->spread->pointing)
+        pointers_free(w->spread->pointing);
     if (w->spread)
         view_unref(w->spread->view);
     w->spread = NULL;

@@ -12,6 +12,7 @@ enum spread_role { ROLE_REPLICA, ROLE_HINT, ROLE_BATCH, ROLE_UNBATCH, ROLE_VIEW,
 
 /* One message of a spread write. */
 struct spread_write {
+    struct coord_write *write;
     struct part *part; /* of ROLE_REPLICA, ROLE_HINT and ROLE_KEEP */
     uint8_t role;      /* enum spread_role */
     /* The member that is to have the mutation, now or later. A batch's: which of batch.nodes. */
@@ -22,7 +23,6 @@ struct spread_write {
 /* A hint for the host `target`: its message, and its place in the shard's line. */
 struct spread_hint {
     struct spread_hint *next;
-    struct coord_write *write;
     struct uuid target;
     struct spread_write spread;
 };
@@ -73,6 +73,11 @@ struct spread {
     /* Decided badly: the part that cannot reach the level. NULL: the batchlog could not be
      * written. */
     const struct part *short_of;
+    /* The pointers of its mutations; NULL while it has needed none. */
+    struct pointing *pointing;
+    bool has_begun; /* the mutations have gone to the batchlog or to their replicas */
+    /* Of a write of pointers: a level for which it also waits while that is possible, or 0. */
+    uint16_t preferred_cl;
     struct {
         uint8_t count; /* so many nodes must keep it. 0: the write needs no batchlog */
         /* So many of `nodes` are chosen, which may be one more than that, and were asked. */
@@ -105,6 +110,9 @@ enum coord_progress spread_reply(struct coord_write *w, struct message *m,
 void spread_send(struct coord_write *w, struct spread_write *x, member_number member,
                  struct message_queue *out);
 
+/* Lets a write of pointers end without its preferred level. */
+void spread_drop_preference(struct coord_write *w, struct message_queue *out);
+
 /* Notes how long a keeper or a forwarder took since s->asked_at, in env's keeper_us or
  * forwarder_us: that rises at once, and sinks slowly. */
 void spread_note_trip(const struct spread *s, int64_t *most_us);
@@ -115,6 +123,21 @@ bool spread_avoids(const struct spread *s, const struct member *m);
 
 /* True if hints may be kept for that replica of p. */
 bool spread_may_hint(const struct spread *s, const struct part *p, const struct member *m);
+
+/* --- write_pointers.c ------------------------------------------------------------------------- */
+
+/* True if a table of the write has directories in the newest view. */
+bool pointers_concern(const struct coord_write_options *o);
+/* Writes the pointers that the mutations lack in the directories of the newest view. These three
+ * functions return OK when all have been written, ERR_BUSY while there is no outcome to report, and
+ * otherwise the failure. The messages count in w->pending. */
+err_t pointers_write(struct coord_write *w, struct message_queue *out) MUST_USE;
+err_t pointers_reply(struct coord_write *w, struct spread_write *x,
+                     struct message_queue *out) MUST_USE;
+err_t pointers_tick(struct coord_write *w, struct message_queue *out) MUST_USE;
+/* Returns the error for the client of a write that was decided before it had begun. */
+err_t pointers_err(const struct spread *s, struct fail *fail) MUST_USE;
+void pointers_free(struct pointing *p);
 
 /* --- sloppy.c --------------------------------------------------------------------------------- */
 

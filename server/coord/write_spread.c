@@ -1,7 +1,7 @@
 /* Writes of one request over a cluster.
  *
- *   start: levels checked for all mutations ──▶ [batchlog stored] ──▶ every mutation to every
- *   replica ──▶ decided ──▶ [settled: batchlog emptied] ──▶ ended
+ *   start: levels checked for all mutations ──▶ [pointers written] ──▶ [batchlog stored] ──▶
+ *   every mutation to every replica ──▶ decided ──▶ [settled: batchlog emptied] ──▶ ended
  *
  * A replica of this node is a message to its shard; one of this datacenter a message to its node;
  * those of another datacenter get theirs through one of them, so that a mutation crosses the
@@ -21,6 +21,7 @@
 #include "cql/schema/outdated.h"
 #include "repair/hints.h"
 #include "repair/local.h"
+#include "server/cluster/features.h"
 #include "server/coord/outcome.h"
 
 enum {
@@ -51,6 +52,7 @@ static void address_to(struct coord_write *w, struct spread_write *x, member_num
     struct spread *s = w->spread;
     const struct member *self = view_self(s->view);
     struct message_write *m = &x->message;
+    x->write = w;
     m->head = (struct message){.sender = s->o.sender,
                                .from = s->o.env->self,
                                .verb = VERB_WRITE,
@@ -115,7 +117,7 @@ bool spread_may_hint(const struct spread *s, const struct part *p, const struct 
 
 static void send_hint(struct spread_hint *x, struct message_queue *out)
 {
-    struct spread *s = x->write->spread;
+    struct spread *s = x->spread.write->spread;
     struct coord_env *e = s->o.env;
     const struct coord_mutation *mutation = x->spread.part->mutation;
     uint8_t id[16];
@@ -155,7 +157,7 @@ static void store_hint(struct coord_write *w, struct part *p, uint16_t replica,
     if (local_hints_table(e->view->schema) == NULL || !spread_may_hint(s, p, to))
         return;
     struct spread_hint *x = arena_new(s->o.arena, struct spread_hint);
-    x->write = w;
+    x->spread.write = w;
     x->target = to->host_id;
     x->spread.role = ROLE_HINT;
     x->spread.part = p;
@@ -198,6 +200,10 @@ static void decide(struct spread *s, const struct part *short_of)
 /* What stand-ins keep counts, but one replica must have the write itself. */
 static bool is_reached(const struct spread *s, const struct part *p)
 {
+    if (__builtin_expect(s->preferred_cl, 0) &&
+        !level_reached(s->preferred_cl, &p->all, p->acked, false) &&
+        level_is_possible(s->preferred_cl, &p->all, p->failed))
+        return false;
     return level_reached(s->o.cl, &p->all, p->acked | p->kept, p->hinted != 0) &&
            (p->kept == 0 || (p->acked & level_voters(s->o.cl, &p->all)));
 }
@@ -216,6 +222,7 @@ static void await_view(struct coord_write *w, uint64_t epoch, struct message_que
     struct spread *s = w->spread;
     struct spread_write *x = arena_new(s->o.arena, struct spread_write);
     x->role = ROLE_VIEW;
+    x->write = w;
     message_await(out, &x->message.head, s->o.sender, NULL, s->o.env->self, epoch, s->o.deadline);
     w->pending++;
     s->awaits_view = true;
@@ -250,6 +257,13 @@ static void judge(struct coord_write *w, struct part *p, struct message_queue *o
     }
 }
 
+void spread_drop_preference(struct coord_write *w, struct message_queue *out)
+{
+    w->spread->preferred_cl = 0;
+    for (size_t i = 0; i < w->spread->parts_count; i++)
+        judge(w, &w->spread->parts[i], out);
+}
+
 /* --- The mutations ---------------------------------------------------------------------------- */
 
 static struct spread_write *write_to(const struct spread *s, struct part *p, uint16_t replica)
@@ -263,6 +277,8 @@ static struct spread_write *write_to(const struct spread *s, struct part *p, uin
                                         .log = p->mutation->table->ks->durable_writes,
                                         .kind = s->o.replay ? WRITE_BATCH : s->o.kind,
                                         .role = s->o.role};
+    if (__builtin_expect(s->o.kind == WRITE_IMPORT, 0) && s->view->features < FEATURE_DIRECTORIES)
+        x->message.kind = WRITE_REPAIR;
     return x;
 }
 
@@ -429,15 +445,19 @@ static void pass_again(struct coord_write *w, struct part *p, struct message_que
     }
 }
 
+static void follow_pointers(struct coord_write *w, err_t err, struct message_queue *out);
+
 void coord_write_tick(struct coord_write *w, struct message_queue *out)
 {
     struct spread *s = w->spread;
-    if (!s->decided && s->batch.count && !s->batch.stored)
+    if (!s->decided && s->has_begun && s->batch.count && !s->batch.stored)
         batchlog_ask_spare(w, out);
     for (size_t i = 0; !s->decided && i < s->parts_count; i++)
         if (!s->parts[i].reached)
             pass_again(w, &s->parts[i], out);
     w->due.us = 0;
+    if (s->pointing)
+        follow_pointers(w, pointers_tick(w, out), out);
 }
 
 /* --- Start ------------------------------------------------------------------------------------ */
@@ -460,6 +480,8 @@ static struct spread *spread_new(const struct coord_write_options *o)
     struct spread *s = arena_new(o->arena, struct spread);
     s->o = *o;
     s->view = o->env->view;
+    if (__builtin_expect(o->pointers.are_all, 0))
+        return s;
     s->parts = arena_array(o->arena, struct part, parts_at_most(o));
     s->parts_count = s->parts_left = o->count;
     for (size_t i = 0; i < o->count; i++)
@@ -471,7 +493,7 @@ static err_t check(struct spread *s, struct fail *fail)
 {
     if (s->o.replay || s->o.is_applied_here)
         return OK;
-    for (size_t i = 0; i < s->o.count; i++) {
+    for (size_t i = 0; i < s->parts_count; i++) {
         const struct part *p = &s->parts[i];
         uint16_t nodes[REPLICAS_MAX];
         uint32_t up = replicas_up(&p->all);
@@ -493,6 +515,18 @@ static void note_own(struct spread *s)
     }
 }
 
+static void begin(struct coord_write *w, struct message_queue *out)
+{
+    struct spread *s = w->spread;
+    s->has_begun = true;
+    if (s->batch.count)
+        batchlog_store(w, out);
+    else if (s->o.pointers.are_all)
+        decide(s, NULL);
+    else
+        send_parts(w, out);
+}
+
 err_t spread_start(struct coord_write *w, const struct coord_write_options *o,
                    struct message_queue *out, struct fail *fail)
 {
@@ -502,10 +536,10 @@ err_t spread_start(struct coord_write *w, const struct coord_write_options *o,
     w->spread = s;
     if (o->is_applied_here)
         note_own(s);
-    if (s->batch.count)
-        batchlog_store(w, out);
+    if (__builtin_expect(s->view->schema->marks & SCHEMA_HAS_DIRECTORIES, 0))
+        follow_pointers(w, pointers_write(w, out), out);
     else
-        send_parts(w, out);
+        begin(w, out);
     return OK;
 }
 
@@ -562,7 +596,7 @@ static void give_up_if_outdated(struct coord_write *w, struct part *p)
     const struct spread *s = w->spread;
     const struct table *t = schema_outdating(s->view->schema, p->mutation->table);
     bool is_plain =
-        !s->o.replay && s->o.kind != WRITE_REPAIR && !table_is_transactional(p->mutation->table);
+        !s->o.replay && s->o.kind != WRITE_IMPORT && !table_is_transactional(p->mutation->table);
     if (t == NULL || !is_plain || (!table_is_transactional(t) && s->decided && !s->short_of))
         return;
     w->is_outdated = true;
@@ -585,9 +619,38 @@ static void send_again(struct coord_write *w, struct message_queue *out)
     send_parts(w, out);
 }
 
+static void fail_replica(struct coord_write *w, struct part *p, uint16_t replica, err_t err,
+                         struct message_queue *out);
+
+/* No newer view will judge the write, so those who have refused this one are not asked again. */
+static void keep_last_view(struct coord_write *w, struct message_queue *out)
+{
+    struct spread *s = w->spread;
+    s->is_last_view = true;
+    for (size_t i = 0; i < s->parts_count; i++) {
+        struct part *p = &s->parts[i];
+        for (uint16_t k = 0; k < p->all.count; k++)
+            if (!((p->out | p->acked | p->failed) >> k & 1))
+                fail_replica(w, p, k, ERR_TIMED_OUT, out);
+        judge(w, p, out);
+    }
+}
+
+/* True if the mutations may be sent under the newest view. Otherwise its directories lack pointers,
+ * and follow_pointers() goes on when these are written. */
+static bool may_use_newest_view(struct coord_write *w, struct message_queue *out)
+{
+    err_t err = pointers_write(w, out);
+    if (err != OK && err != ERR_BUSY)
+        keep_last_view(w, out);
+    return err == OK;
+}
+
 /* The newest view judges from now on, and who has not been asked is. */
 static void renew(struct coord_write *w, struct message_queue *out)
 {
+    if (!may_use_newest_view(w, out))
+        return;
     struct spread *s = w->spread;
     struct view *old = s->view;
     s->view = view_ref(s->o.env->view);
@@ -603,6 +666,20 @@ static void renew(struct coord_write *w, struct message_queue *out)
     }
     view_unref(old);
     send_again(w, out);
+}
+
+/* Takes a result of pointers_write(), pointers_reply() or pointers_tick(). */
+static void follow_pointers(struct coord_write *w, err_t err, struct message_queue *out)
+{
+    struct spread *s = w->spread;
+    if (err == ERR_BUSY)
+        return;
+    if (s->has_begun)
+        (err == OK ? renew : keep_last_view)(w, out);
+    else if (err == OK && !s->decided)
+        begin(w, out);
+    else
+        decide(s, NULL);
 }
 
 /* A replica of p does not take what a view of that epoch judges. */
@@ -626,10 +703,11 @@ void spread_take_over(struct coord_write *w, const struct coord_write_options *o
 {
     w->spread = spread_new(o);
     view_ref(w->spread->view);
-    if (o->env->view->epoch > epoch)
-        send_again(w, out);
-    else
+    w->spread->has_begun = true;
+    if (o->env->view->epoch <= epoch)
         await_view(w, epoch + 1, out);
+    else if (may_use_newest_view(w, out))
+        send_again(w, out);
 }
 
 /* --- Replies ---------------------------------------------------------------------------------- */
@@ -730,14 +808,7 @@ static void view_reply(struct coord_write *w, err_t err, struct message_queue *o
             judge(w, &s->parts[i], out);
         return;
     }
-    s->is_last_view = true;
-    for (size_t i = 0; i < s->parts_count; i++) {
-        struct part *p = &s->parts[i];
-        for (uint16_t k = 0; k < p->all.count; k++)
-            if (!((p->out | p->acked | p->failed) >> k & 1))
-                fail_replica(w, p, k, ERR_TIMED_OUT, out);
-        judge(w, p, out);
-    }
+    keep_last_view(w, out);
 }
 
 static void hint_reply(struct coord_write *w, struct spread_write *x, err_t err,
@@ -800,13 +871,9 @@ static void batch_reply(struct coord_write *w, struct spread_write *x, err_t err
     }
 }
 
-enum coord_progress spread_reply(struct coord_write *w, struct message *m,
-                                 struct message_queue *out)
+static void own_reply(struct coord_write *w, struct spread_write *x, struct message_queue *out)
 {
-    struct spread *s = w->spread;
-    struct spread_write *x = container_of(m, struct spread_write, message.head);
-    bool was_decided = s->decided;
-    err_t err = m->err;
+    err_t err = x->message.head.err;
     w->pending--;
     switch ((enum spread_role)x->role) {
     case ROLE_REPLICA: replica_reply(w, x, err, out); break;
@@ -816,6 +883,18 @@ enum coord_progress spread_reply(struct coord_write *w, struct message *m,
     case ROLE_VIEW: view_reply(w, err, out); break;
     case ROLE_KEEP: keep_reply(w, x, err, out); break;
     }
+}
+
+enum coord_progress spread_reply(struct coord_write *w, struct message *m,
+                                 struct message_queue *out)
+{
+    struct spread *s = w->spread;
+    struct spread_write *x = container_of(m, struct spread_write, message.head);
+    bool was_decided = s->decided;
+    if (__builtin_expect(x->write == w, 1))
+        own_reply(w, x, out);
+    else
+        follow_pointers(w, pointers_reply(w, x, out), out);
     if (s->batch.stored && !s->batch.removed && s->parts_left == 0 && coord_write_is_settled(w))
         batchlog_remove(w, out);
     if (w->pending == 0)

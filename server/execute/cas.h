@@ -129,6 +129,14 @@ static inline bool cas_is_outdated(const struct message_cas *c, const struct sch
     return false;
 }
 
+/* Returns the operation's table as the schema has it, or as it was planned if it is gone. */
+static inline const struct table *cas_current_table(const struct message_cas *c,
+                                                    const struct schema *s)
+{
+    const struct table *t = schema_live_table(s, &c->table->id, c->table->incarnation);
+    return t ? t : c->table;
+}
+
 /* Returns the only replica of a range, which judges alone: nobody votes. NULL: there are others, or
  * it runs an older program. */
 static inline const struct member *cas_sole_replica(const struct replicas *all)

@@ -39,7 +39,7 @@ static err_t begin(struct request *r, const struct table *t, struct bytes piece)
     struct coord_write_options o = {.env = &h->coord,
                                     .cl = r->consistency,
                                     .type = r->write_type,
-                                    .kind = WRITE_REPAIR,
+                                    .kind = WRITE_IMPORT,
                                     .deadline = {r->deadline.us - LATER_US},
                                     .arena = &r->arena,
                                     .sender = &r->sender};

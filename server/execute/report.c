@@ -95,8 +95,9 @@ static void note(struct request *r, const struct message *m)
         p.gave = w->kind == WRITE_REPAIR ? GAVE_REPAIR : GAVE_ACK;
         struct mutation written;
         const struct table *t = table_of(r, w, &written);
-        /* Change log rows that are written separately have other replicas than the write itself. */
-        if (w->kind != WRITE_REPAIR && t && t->is_log)
+        /* Pointers, and change log rows that are written separately, have other replicas than the
+         * write itself. */
+        if (w->kind != WRITE_REPAIR && t && (t->is_log || t->is_directory))
             return;
         if (w->kind == WRITE_LOCAL) { /* a hint, or a write to the batchlog */
             if (!t || !bytes_equal_str(t->name, "hints") || written.pk.n != sizeof p.target.b)

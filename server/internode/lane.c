@@ -364,7 +364,7 @@ static err_t send_write(struct lane *l, struct now now, struct peer *p, struct m
     struct bytes whole = w->mutation;
     struct buf piece = {0};
     w->has_more = false;
-    if (w->kind != WRITE_REPAIR || whole.n <= l->o.piece_bytes_max || w->forward_count)
+    if (!write_kind_is_copy(w->kind) || whole.n <= l->o.piece_bytes_max || w->forward_count)
         return send_on(l, now, p, &w->head);
     err_t err = mutation_cut(whole, l->o.piece_bytes_max, &w->cut, &piece, &w->has_more);
     w->mutation = buf_bytes(&piece);

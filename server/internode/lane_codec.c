@@ -13,7 +13,7 @@ enum {
     READ_TOMBSTONES = 8
 };
 /* What a peer may ask of us at once: an answer may always be shorter than what was asked for. */
-enum { WRITE_KINDS = 6, READ_BYTES_MAX = 32 * 1024 * 1024 };
+enum { WRITE_KINDS = WRITE_IMPORT + 1, READ_BYTES_MAX = 32 * 1024 * 1024 };
 
 const struct wire_verb wire_verbs[VERB_COUNT] = {
 #define WIRE(name, number, body, to, shown) [VERB_##name] = {number, BODY_##body, TO_##to},

@@ -136,8 +136,8 @@ enum write_kind {
      * (ERR_STALE); whether it is given up then its sender judges. */
     WRITE_HINT,
     WRITE_BATCH,
-    /* What a replica lacks, as a read or a repair found (no hint is left for that), and rows of a
-     * backup: as large as many writes have made them. */
+    /* What a replica lacks, as a read or a repair found (no hint is left for that): as large as
+     * many writes have made it. */
     WRITE_REPAIR,
     /* A row of a local table (a hint, the batchlog). It is answered when it is synced, in every
      * mode. */
@@ -145,7 +145,20 @@ enum write_kind {
     /* A client's write that the receiver keeps as a hint for a replica that is down: it stands in
      * for it in a sloppy quorum. It is answered when it is synced, in every mode. */
     WRITE_KEEP,
+    /* Rows of a backup or an SSTable. They are stored like a repair, but no replica has had them
+     * before. Without FEATURE_DIRECTORIES they are sent as WRITE_REPAIR. */
+    WRITE_IMPORT,
 };
+/* True if the rows have been stored before, so that the mutation can have any size. */
+static inline bool write_kind_is_copy(enum write_kind kind)
+{
+    return kind == WRITE_REPAIR || kind == WRITE_IMPORT;
+}
+/* True if the write is answered when it is synced, whatever the sync mode. */
+static inline bool write_kind_needs_sync(enum write_kind kind)
+{
+    return kind == WRITE_LOCAL || kind == WRITE_KEEP;
+}
 /* What a client's write lost to on a replica. */
 struct write_loss {
     struct row_loss row;

@@ -139,6 +139,7 @@ static void begin_replay(struct batch_replay *b, struct bytes id, struct bytes b
         .arena = &x->arena,
         .sender = &x->sender,
         .replay = true,
+        .pointers = {.quorum = CL_QUORUM, .is_repeated = true},
     };
     err_t err = coord_write_start(&x->write, &o, &b->shard->out, NULL);
     ensure(err == OK);

@@ -1,6 +1,7 @@
 /* See hinter.h. */
 #include "server/parts/hinter.h"
 
+#include "cql/data/pointers.h"
 #include "cql/types/value.h"
 #include "repair/hints.h"
 #include "repair/local.h"
@@ -223,12 +224,15 @@ static void send_hint(struct hinter *h, struct batch *b, const struct member *to
 }
 
 /* True if the target still is to have what it missed: it has that token before and after any change
- * of the replicas. */
+ * of the replicas. A mutation that may lack pointers is not sent directly either, because the replay
+ * of a batch writes them first. */
 static bool is_for(const struct hinter *h, const struct target *t, const struct mutation *m)
 {
     const struct coord_env *e = &h->shard->host.coord;
     const struct table *table = schema_table_by_id(e->view->schema, &m->table_id);
     struct replicas all;
+    if (pointers_may_be_missing(table, m->created))
+        return false;
     replicas_of(e, table->ks, m->token, &all);
     for (uint16_t i = 0; i < all.count; i++)
         if (uuid_equal(&e->view->members[all.nodes[i]].host_id, &t->id))

@@ -2,6 +2,7 @@
 #include "server/paxos/electorate.h"
 
 #include "server/coord/outcome.h"
+#include "server/paxos/proposal_pointers.h"
 #include "server/paxos/proposer_priv.h"
 
 #include <stdlib.h>
@@ -152,6 +153,7 @@ void electorate_end(struct electorate *e)
 {
     leave_hints(e);
     buf_free(&e->decided);
+    proposal_pointers_release(e);
 }
 
 /* A decision is being written: what was decided before it, by somebody else, is done with. */
@@ -186,6 +188,7 @@ void electorate_ask(struct electorate *e, uint32_t voters, struct ask *ask)
     struct shard *s = a->proposer->shard;
     const struct replicas *all = &e->all;
     const struct question *first = NULL;
+    struct message_queue questions = {0};
     ask->token = e->token;
     ask->table_id = e->table_id;
     ask->key = e->key;
@@ -216,8 +219,9 @@ void electorate_ask(struct electorate *e, uint32_t voters, struct ask *ask)
             .deadline = {s->host.now.mono.us + s->host.limits->write_timeout_us},
             .epoch = all->view->epoch,
         };
-        message_push(&s->out, &q->message.head);
+        message_push(&questions, &q->message.head);
     }
+    proposal_pointers_send(e, ask, &questions);
 }
 
 /* --- The estimate of the round trip ----------------------------------------------------------- */

@@ -47,6 +47,7 @@ struct electorate {
     /* What was decided last, in which attempt, and which replicas have not written it. */
     struct buf decided;
     uint32_t decided_attempt, unwritten;
+    struct proposal_pointers *pointers; /* of the last proposal that needed any, or NULL */
 };
 
 /* A question to one voter. */

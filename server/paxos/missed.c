@@ -76,6 +76,7 @@ static void start(struct missed_one *x, uint16_t cl, struct mono_us deadline)
         .deadline = deadline,
         .arena = &x->arena,
         .sender = &x->sender,
+        .pointers = {.quorum = CL_QUORUM, .is_repeated = true},
     };
     x->missed->writes++;
     err_t err = coord_write_start(&x->write, &o, &s->out, &(struct fail){.arena = &x->arena});

@@ -105,7 +105,10 @@ static bool try_here(struct operations *o, struct message_cas *c)
     struct message *m = &c->head;
     uint64_t seq = 0, written = 0;
     err_t err = OK;
-    if (__builtin_expect(rounds_of(s->host.schema, c->table->keyspace) != NULL, 0))
+    /* Pointers are written between judging and writing, so these cannot be one turn. */
+    if (c->run && cas_current_table(c, s->host.schema)->has_directories)
+        err = ERR_BUSY;
+    else if (__builtin_expect(rounds_of(s->host.schema, c->table->keyspace) != NULL, 0))
         err = voter_close(o->voter, c, &seq);
     if (err == ERR_OVERLOADED)
         return false;

@@ -556,7 +556,7 @@ static err_t close_open(struct vote *x, struct ballot stored)
 {
     const struct round_state before = x->state;
     const struct proposal *open = round_state_open(&x->state);
-    if ((open && proposal_is_intent(open)) ||
+    if ((open && (proposal_is_intent(open) || x->table->has_directories)) ||
         claims_have(&x->voter->claims, x->partition, x->voter->shard->host.now.mono))
         return ERR_BUSY;
     if (open == NULL && ballot_compare(before.promised, before.committed.ballot) <= 0)
@@ -578,7 +578,7 @@ static err_t close_open(struct vote *x, struct ballot stored)
 
 err_t voter_close(struct voter *v, struct message_cas *c, uint64_t *seq)
 {
-    const struct table *t = c->table;
+    const struct table *t = cas_current_table(c, v->shard->host.schema);
     struct vote x = {
         .voter = v,
         .ask = {.token = c->token, .table_id = t->id, .key = c->key, .is_for_read = c->run == NULL},
@@ -614,6 +614,9 @@ static err_t find_tables(struct vote *x, const struct message *m)
         return ERR_NOT_FOUND;
     replicas_of(&h->coord, x->rounds->ks, x->ask.token, &all);
     if (replicas_refuse(&all, m->epoch, &x->rounds->id))
+        return ERR_STALE_EPOCH;
+    if (x->ask.what == ROUND_COMMIT &&
+        view_refuses_without_pointers(h->coord.view, m->epoch, &x->ask.table_id))
         return ERR_STALE_EPOCH;
     bool is_decided = x->ask.what == ROUND_COMMIT || x->ask.what == ROUND_FORGET;
     return !is_decided && view_refuses_outdated(h->coord.view, m->epoch, &x->rounds->id)

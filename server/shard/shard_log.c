@@ -49,7 +49,8 @@ void shard_answer_at(struct shard *s, struct message *m, uint64_t seq)
 static bool waits_for_its_sync(const struct message *m)
 {
     if (m->verb == VERB_WRITE)
-        return container_of((struct message *)m, struct message_write, head)->kind >= WRITE_LOCAL;
+        return write_kind_needs_sync(
+            container_of((struct message *)m, struct message_write, head)->kind);
     return m->verb != VERB_READ;
 }
 

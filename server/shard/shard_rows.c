@@ -35,7 +35,7 @@ static err_t write_of(struct shard *s, struct message_write *w, uint64_t *seq)
     if (__builtin_expect(w->kind == WRITE_KEEP, 0))
         return write_for_others(s, w, seq);
     struct bytes mutation = shard_mutation(s, w->mutation);
-    if (w->kind == WRITE_REPAIR)
+    if (write_kind_is_copy(w->kind))
         return store_write_as(s->store, mutation,
                               (struct write_options){WRITE_CLASS_REPEATED, w->log}, seq, NULL);
     if (w->kind != WRITE_CLIENT && w->kind != WRITE_BATCH)
@@ -43,7 +43,8 @@ static err_t write_of(struct shard *s, struct message_write *w, uint64_t *seq)
     loss.reason = LOSS_NONE;
     err_t err = store_write_as(s->store, mutation, (struct write_options){WRITE_CLASS_NEW, w->log},
                                seq, &loss);
-    if (__builtin_expect(loss.reason != LOSS_NONE, 0))
+    if (__builtin_expect(loss.reason != LOSS_NONE, 0) &&
+        !store_table_written(s->store)->is_directory)
         w->loss = write_loss_new(&loss, store_won(s->store));
     return err;
 }
@@ -112,6 +113,8 @@ static bool view_refuses_message(const struct view *v, struct message *m, const 
     if (m->verb != VERB_WRITE)
         return m->verb == VERB_READ && view_refuses_unvoted(v, m->epoch, id);
     enum write_kind kind = container_of(m, struct message_write, head)->kind;
+    if (kind == WRITE_HINT || kind == WRITE_IMPORT)
+        return view_refuses_without_pointers(v, m->epoch, id);
     return (kind == WRITE_CLIENT || kind == WRITE_BATCH || kind == WRITE_KEEP) &&
            view_refuses_outdated(v, m->epoch, id);
 }
@@ -197,7 +200,7 @@ static bool try_write(struct shard *s, struct message *m)
         measure(s, LATENCY_REPLICA_WRITE, also);
     if (!w->log)
         message_reply(&s->out, m, OK);
-    else if (__builtin_expect(w->kind >= WRITE_LOCAL, 0))
+    else if (__builtin_expect(write_kind_needs_sync(w->kind), 0))
         shard_answer_synced(s, m, seq);
     else
         shard_answer_at(s, m, seq);

@@ -433,7 +433,7 @@ static void write_batch(struct task *t)
     struct coord_write_options o = {.env = env_of(t),
                                     .cl = t->source->cl,
                                     .type = "UNLOGGED_BATCH",
-                                    .kind = WRITE_REPAIR,
+                                    .kind = WRITE_IMPORT,
                                     .deadline = {s->host.now.mono.us + WAIT_US},
                                     .arena = &t->batch,
                                     .sender = &t->sender};
