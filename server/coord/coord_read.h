@@ -99,6 +99,8 @@ struct coord_read_options {
     bool any_tombstones;
     /* The sink gets tombstones too. The command must have with_tombstones, and no limit. */
     bool keeps_tombstones;
+    /* Replicas are repaired whatever the table's option read_repair says. */
+    bool always_repairs;
     /* It is a client's SELECT, which is refused rather than to wait for an overloaded replica. */
     bool may_be_refused;
     /* A client's scan that reads its whole range in this request: see range_limit.h. */

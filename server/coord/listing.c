@@ -1,7 +1,7 @@
 /* The entries of a view (cql/data/terms.h) in the view's order: what its next rows are. They lie
  * with the rows of the base table, so every shard may have some of them, and each is asked for the
  * first ones. In a cluster each node does so for its shards (scan.c), and as many nodes are asked
- * as the level needs for the whole ring.
+ * as the level needs for the whole ring, or for one key if the view is colocated.
  *
  * What comes of several is merged up to the least of their ends. Whoever reads the rows that the
  * entries name sees which of them are true. So there is no repair here, and no second try: when
@@ -67,24 +67,28 @@ static uint32_t unusable(const struct listing *l, const struct replicas *all)
     return set;
 }
 
-/* Chooses nodes that satisfy the level everywhere on the ring. What a sloppy quorum took may lie
+/* Chooses nodes that satisfy the level wherever entries can be. What a sloppy quorum took may lie
  * with one replica alone: then all rows are read, as sloppy.c has it. */
 static err_t choose(struct listing *l)
 {
     const struct coord_env *e = l->o.env;
     const struct table *t = l->o.command->table;
+    struct bytes key = l->o.command->find->base_key;
     struct token after = {INT64_MIN};
     struct replicas all;
     struct contacts c;
     l->asked = arena_array(l->o.arena, struct asked, l->view->members_count);
     do {
-        after = replicated_piece_end(e, t->ks, after, &all);
+        if (key.n)
+            replicas_of(e, t->ks, token_of_key(key), &all);
+        else
+            after = replicated_piece_end(e, t->ks, after, &all);
         if (t->options.sloppy_quorum && l->o.may_be_sloppy && level_may_be_sloppy(l->o.cl, &all))
             return ERR_UNINDEXED;
         TRY(read_contacts(l->o.cl, e, &all, &l->plan, unusable(l, &all), &c, NULL));
         for (uint8_t i = 0; i < c.count; i++)
             add(l, all.nodes[c.replicas[i]]);
-    } while (after.value < INT64_MAX);
+    } while (key.n == 0 && after.value < INT64_MAX);
     for (uint32_t i = 0; i < l->count; i++)
         if (l->asked[i].node != l->view->self &&
             l->view->members[l->asked[i].node].features < FEATURE_SEARCHES)

@@ -596,7 +596,7 @@ static void resolve(struct unit *u, const struct replica_answer *answers, const 
                     size_t count, struct message_queue *out)
 {
     struct replicated *r = u->r;
-    bool mends = count > 1 && table_has_read_repair(u->command.table);
+    bool mends = count > 1 && (r->o.always_repairs || table_has_read_repair(u->command.table));
     struct repair_batch *batch = NULL;
     struct resolution found = {.live = u->chunk,
                                .reader = r->o.command,

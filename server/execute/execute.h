@@ -74,6 +74,7 @@ struct execute_host {
     /* About how many rows of a table are here. NULL: nobody knows. */
     uint64_t (*count_rows)(void *ctx, const struct table *t);
     void *count_ctx;
+    struct stale_pointer_sink *stale_pointers; /* or NULL */
     /* Puts a line into the node's log. NULL: there is none. */
     void (*say)(struct execute_host *h, struct bytes text);
     struct mono_us say_again; /* no sooner, of what may be said often */
@@ -225,6 +226,9 @@ struct message_change {
     uint32_t author;             /* whose permissions count: a role's id, or ROLE_… */
     bool checks_permissions;
     bool is_restore; /* the statement comes from a backup */
+    /* NULL, or what to do instead of a statement. head.epoch is that of the view in which it was
+     * chosen. The answer is ERR_BUSY if it is too early for the step. */
+    const struct directory_step *step;
     /* Of ALTER KEYSPACE: its name, and what control has found that it takes on this node. */
     struct bytes places;
     bool places_asked;

@@ -189,6 +189,9 @@ void execute_select_respond(struct request *r);
 void execute_charge_chunks(struct request *r);
 
 /* execute_view.c */
+/* Gives the first command of a SELECT from a view; NULL if there is nothing to read. */
+err_t execute_view_plan(struct request *r, const struct read_command **c,
+                        const struct read_position **position) MUST_USE;
 /* Reads a view, from its first command on. */
 void execute_view(struct request *r, const struct read_command *c,
                   const struct read_position *position);

@@ -140,8 +140,7 @@ static err_t select_start(struct request *r, const struct query_params *p)
         TRY(checks_read(r, s, c, p->page_size));
     if (s->base) {
         TRY(execute_set_deadline(r, h->limits->range_timeout_us));
-        uint64_t rows = h->count_rows ? h->count_rows(h->count_ctx, s->base->table) : 0;
-        TRY(select_view_begin(r->run, rows * h->topology->shards, &c, &position));
+        TRY(execute_view_plan(r, &c, &position));
     }
     if (c == NULL)
         return OK;

@@ -2,6 +2,24 @@
  * What of them is still out when the next one begins is awaited behind its back. */
 #include "server/execute/execute_priv.h"
 
+/* Extrapolates from this shard to the cluster. */
+static uint64_t estimate_rows(const struct execute_host *h, const struct table *t)
+{
+    uint64_t rows = h->count_rows ? h->count_rows(h->count_ctx, t) * h->topology->shards : 0;
+    uint32_t nodes = h->coord.view->members_count;
+    uint32_t replicas = (uint32_t)replication_factor_total(&t->ks->replication);
+    return replicas && nodes > replicas ? rows * nodes / replicas : rows;
+}
+
+err_t execute_view_plan(struct request *r, const struct read_command **c,
+                        const struct read_position **position)
+{
+    struct select_view_options o = {.base_rows = estimate_rows(r->host, r->statement->base->table),
+                                    .may_use_directory = !level_is_serial(r->consistency),
+                                    .stale = r->host->stale_pointers};
+    return select_view_begin(r->run, &o, c, position);
+}
+
 void execute_view(struct request *r, const struct read_command *c,
                   const struct read_position *position)
 {

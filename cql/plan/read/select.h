@@ -47,10 +47,20 @@ void select_pick_find(struct select_run *r,
 /* Lets the read look at all rows, whatever an index could find. */
 void select_search_nothing(struct select_run *r);
 
+struct pointer;
+/* Is told of each pointer in a directory whose row was not where it says. */
+struct stale_pointer_sink {
+    void (*take)(struct stale_pointer_sink *sink, const struct table *base,
+                 const struct index *view, const struct pointer *p);
+};
+struct select_view_options {
+    uint64_t base_rows; /* about how many rows the base table has; 0: nobody knows */
+    bool may_use_directory;
+    struct stale_pointer_sink *stale; /* or NULL */
+};
 /* Begins to read a materialized view (statement->base is set): what is to be read first is
- * *command; NULL: nothing. Its answers go to select_consume() like any. base_rows: about how many
- * its table has; 0: nobody knows. */
-err_t select_view_begin(struct select_run *r, uint64_t base_rows,
+ * *command; NULL: nothing. Its answers go to select_consume() like any. */
+err_t select_view_begin(struct select_run *r, const struct select_view_options *o,
                         const struct read_command **command,
                         const struct read_position **position) MUST_USE;
 /* Says what is to be read next, as that read has ended with err. *command is NULL when nothing is.

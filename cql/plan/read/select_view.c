@@ -17,6 +17,7 @@
 
 #include "cql/plan/statement_priv.h"
 
+#include "cql/base/order.h"
 #include "cql/data/mutation.h"
 #include "cql/schema/compact.h"
 #include "cql/types/key_form.h"
@@ -225,11 +226,11 @@ static err_t make_key(const struct select_run *r, const struct row_view *row, st
     return OK;
 }
 
-/* IS NOT NULL of columns that are not in the key. */
-static err_t has_values(const struct view_read *v, const struct row_view *row, struct arena *a,
-                        bool *out)
+/* Applies the query's filters, and the view's IS NOT NULL of columns that are not in its key. */
+static err_t passes_filters(const struct view_read *v, const struct row_view *row, struct arena *a,
+                            bool *out)
 {
-    *out = true;
+    TRY(filters_match(&v->filters, row, a, out));
     for (size_t i = 0; i < v->view->relations_count && *out; i++) {
         const struct mview_relation *r = &v->view->relations[i];
         const struct column *c = table_column_by_id(row->select->table, r->columns[0]);
@@ -254,7 +255,7 @@ static void hold(struct select_run *r, struct view_read *v, struct held *h, stru
         return;
     }
     if (v->count == v->cap) {
-        size_t cap = v->cap ? 2 * v->cap : 256;
+        size_t cap = v->cap ? 2 * v->cap : 16;
         struct held *held = arena_alloc(r->env->arena, cap * sizeof *held);
         if (v->count)
             memcpy(held, v->held, v->count * sizeof *held);
@@ -272,16 +273,17 @@ err_t select_view_take(struct select_run *r, const struct row_view *row, struct 
     struct view_read *v = r->view_read;
     struct buf pk = buf_in(a), ck = buf_in(a), forms = buf_in(a), form = buf_in(a);
     struct held h = {.at = v->rows.n};
-    bool fits;
+    bool is_wanted, fits, has_pointer = view_search_has_pointers(&v->search);
     if (!row->has_row)
         return OK;
-    TRY(filters_match(&v->filters, row, a, &fits));
-    if (fits)
-        TRY(has_values(v, row, a, &fits));
-    if (fits)
-        TRY(make_key(r, row, a, &pk, &ck, &forms, &fits));
+    TRY(passes_filters(v, row, a, &is_wanted));
+    if (!is_wanted && !has_pointer)
+        return OK;
+    TRY(make_key(r, row, a, &pk, &ck, &forms, &fits));
     struct bytes key = buf_bytes(&pk), clustering = ck.n ? buf_bytes(&ck) : bytes_str("");
-    if (!fits || !find_partition(r, key, &h) ||
+    if (fits && has_pointer)
+        view_search_confirm(r, key, clustering, a);
+    if (!fits || !is_wanted || !find_partition(r, key, &h) ||
         !read_command_slices_have(&r->command, clustering) ||
         !view_search_has(r, h.key, key, clustering, a))
         return OK;
@@ -369,11 +371,11 @@ static bool is_scan_cheaper(const struct select_run *r)
     const struct view_read *v = r->view_read;
     const struct view_search *s = &v->search;
     const struct select *q = r->select;
-    uint64_t rows = v->base_rows, wanted = most_rows(r), found = s->count - s->next, left;
-    if (s->entries == NULL ||
+    uint64_t rows = v->options.base_rows, wanted = most_rows(r), found = s->count - s->next, left;
+    if (s->source == SOURCE_NONE ||
         (r->command.is_range && (q->is_aggregate || (!r->paged && r->limit_left == UINT64_MAX))))
         return true;
-    if (rows == 0 || s->looks == 0)
+    if (rows == 0 || s->looks == 0 || s->source != SOURCE_LOCAL)
         return false;
     if (s->taken && wanted > v->most_bytes * s->taken / (s->taken_bytes + 1))
         wanted = v->most_bytes * s->taken / (s->taken_bytes + 1);
@@ -398,9 +400,7 @@ static err_t go_on(struct select_run *r, bool is_over, const struct read_command
             return OK;
         }
         if (s->reading == VIEW_ALL || is_scan_cheaper(r)) {
-            s->reading = VIEW_ALL;
-            s->until.n = 0;
-            *command = select_command(v->base);
+            *command = view_search_scan(r);
             return OK;
         }
         if (s->next == s->count) {
@@ -416,13 +416,13 @@ static err_t go_on(struct select_run *r, bool is_over, const struct read_command
     return OK;
 }
 
-err_t select_view_begin(struct select_run *r, uint64_t base_rows,
+err_t select_view_begin(struct select_run *r, const struct select_view_options *o,
                         const struct read_command **command, const struct read_position **position)
 {
     const struct table *t = r->select->table;
     struct view_read *v = arena_new(r->env->arena, struct view_read);
     v->view = schema_view(r->statement->schema, t->keyspace, t->name);
-    v->base_rows = base_rows;
+    v->options = *o;
     v->env = *r->env;
     v->env.values = NULL;
     v->env.values_count = 0;
@@ -449,8 +449,9 @@ uint32_t select_view_rows_wanted(const struct select_run *r)
     const struct view_read *v = r->view_read;
     size_t most =
         v->search.reading == VIEW_ENTRIES && r->filters.count == 0 ? most_rows(r) : SIZE_MAX;
-    /* Some entries will not be true. */
-    return most < 4000 ? (uint32_t)(most + most / 64 + 1) : 4096;
+    /* Some entries will not be true, and the more were not so far, the more are asked for. */
+    uint64_t untrue = v->search.looks - min_u64(v->search.taken, v->search.looks);
+    return most < 4000 ? (uint32_t)min_u64(most + most / 64 + 1 + 8 * untrue, 4096) : 4096;
 }
 
 bool select_view_any_order(const struct select_run *r)
@@ -488,8 +489,9 @@ err_t select_view_consume(struct select_run *r, struct bytes result, bool more, 
     struct view_read *v = r->view_read;
     bool goes_on;
     if (v->search.reading == VIEW_ENTRIES) {
-        *want_more = false;
-        return view_search_take(r, result, more);
+        TRY(view_search_take(r, result, more));
+        *want_more = more && v->search.count == 0; /* a chunk may have only removed pointers */
+        return OK;
     }
     TRY(select_consume(v->base, result, more, want_more));
     return v->count && has_no_order(r->select) ? give(r, true, &goes_on) : OK;
@@ -525,11 +527,8 @@ err_t select_view_next(struct select_run *r, err_t err, bool is_over,
     if (v->search.reading != VIEW_ENTRIES) {
         TRY(err);
         TRY(pass(r, &more));
-    } else if (err != OK) {
-        v->search.entries = NULL; /* what they are for can be had without them */
-    } else if (v->search.count == 0) {
-        v->search.until.n = 0;
-        view_search_pass(r);
+    } else {
+        TRY(view_search_end(r, err));
     }
     if (more)
         TRY(go_on(r, is_over, command));

@@ -2,8 +2,8 @@
 #ifndef CQL_PLAN_READ_VIEW_READ_H
 #define CQL_PLAN_READ_VIEW_READ_H
 
+#include "cql/data/pointers.h"
 #include "cql/plan/read/select_priv.h"
-#include "cql/schema/index.h"
 
 /* A row of the view: where it is in `rows`, and what it is sorted by. */
 struct held {
@@ -35,20 +35,47 @@ enum view_reading {
     VIEW_ALL      /* the base table from its first row on */
 };
 
+/* Where a search takes its entries from. A search that has a directory begins with POINTERS.
+ *
+ *   POINTERS ──too many are stale──▶ TRIAL ──the ring answers──▶ LOCAL
+ *                                      └──it does not──▶ POINTERS_ONLY
+ *
+ * A directory that cannot be read also leads to LOCAL, and entries that cannot to NONE. */
+enum view_source {
+    SOURCE_NONE,  /* the base table is scanned */
+    SOURCE_LOCAL, /* the entries that each replica keeps beside its rows */
+    SOURCE_TRIAL, /* the same, while it is not known whether enough nodes answer */
+    SOURCE_POINTERS,
+    SOURCE_POINTERS_ONLY
+};
+
+/* An entry in view_search.found. If it comes from a pointer, the rest of that pointer's clustering
+ * key follows it there. */
+struct found_entry {
+    size_t at;
+    uint32_t bytes, rest_bytes;
+    int64_t stamp;
+    bool is_doubted; /* its row is being read, and has not been seen in this place */
+};
+
 /* The entries of the view say which rows come next. These are read, and then the next ones. */
 struct view_search {
     const struct index *entries; /* NULL: there are none */
+    const struct table *directory;
+    enum view_source source;
     enum view_reading reading;
     size_t key; /* of a query that names partitions: the one in hand */
     /* Rows with entries behind `from`, up to `until`, are those in hand; empty: no bound. */
     struct buf from, until;
-    /* What was found, one behind the other; where each ends; those that were read. */
+    /* What was found, one behind the other. Those from `first` up to `next` are being read. */
     struct buf found;
-    size_t *ends, count, cap, next;
+    struct found_entry *items;
+    size_t count, cap, first, next;
     bool more; /* there are entries behind them */
     struct view_batch batch;
     /* Rows that were read one by one, and those of them that were of use. */
     uint64_t looks, taken, taken_bytes;
+    uint64_t stale;    /* pointers whose rows were elsewhere */
     size_t batch_rows; /* how many the next batch may have */
     struct find find;
     struct read_command command;
@@ -62,7 +89,7 @@ struct view_read {
     struct exec_env env;
     struct buf no_rows;
     struct filters filters; /* the query's, on columns of the base table */
-    uint64_t base_rows;     /* that it may have; 0: nobody knows */
+    struct select_view_options options;
     struct held *held;
     size_t count, cap;
     struct buf rows, other; /* pk, ck, body each */
@@ -74,18 +101,28 @@ struct view_read {
 
 /* --- view_search.c --- */
 
+static inline bool view_search_has_pointers(const struct view_search *s)
+{
+    return s->source >= SOURCE_POINTERS;
+}
 /* Looks whether r can be read by entries, and where it begins. */
 void view_search_init(struct select_run *r);
 /* Makes the next search. *any is false if nothing is left. */
 err_t view_search_begin(struct select_run *r, bool *any) MUST_USE;
 /* Takes the entries that were found. */
 err_t view_search_take(struct select_run *r, struct bytes result, bool more) MUST_USE;
+/* Takes the outcome of a search. Returns err if the view cannot be read in another way. */
+err_t view_search_end(struct select_run *r, err_t err) MUST_USE;
+/* Returns the command that reads all rows of the base table that the query can want, or NULL. */
+const struct read_command *view_search_scan(struct select_run *r);
 /* Makes of the next ones the command for their rows; is_over: no read before is under way. *any is
  * false if there are none. */
 err_t view_search_rows(struct select_run *r, bool is_over, bool *any) MUST_USE;
 /* True if a row with that key in the view is one of those in hand. key: which of the query's. */
 bool view_search_has(const struct select_run *r, size_t key, struct bytes pk, struct bytes ck,
                      struct arena *a);
+/* Notes that a row in hand is where its pointer says. */
+void view_search_confirm(struct select_run *r, struct bytes pk, struct bytes ck, struct arena *a);
 /* Goes behind a row of the view. */
 void view_search_go_to(struct select_run *r, size_t key, struct bytes pk, struct bytes ck);
 /* Goes behind the rows in hand. */

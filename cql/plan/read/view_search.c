@@ -1,15 +1,20 @@
 /* Which rows of the base table a page of a view is made of, by the view's entries
  * (cql/data/terms.h): see view_read.h. An entry may be untrue, but no row lacks one. So the rows
  * that were found are those of the view between the first entry and the last, once each was seen to
- * be where its entry says. */
+ * be where its entry says. The pointers of a directory (cql/data/pointers.h) are converted to
+ * entries, and used in the same way. */
 #include "cql/plan/read/view_read.h"
 
-#include "cql/data/terms.h"
+#include "cql/base/order.h"
 
 #include <stdlib.h>
 
 /* Rows that are read at a time: at first, how that grows, and at last. */
 enum { BATCH_FIRST = 64, BATCH_GROWTH = 8, BATCH_MAX = 4096 };
+/* A page may meet so many stale pointers, or as many as it finds rows. */
+enum { STALE_POINTERS_MAX = 64 };
+/* Entries beyond so many bytes are searched for again later. */
+enum { FOUND_BYTES_MAX = 4 << 20 };
 
 struct batch_row {
     struct token token;
@@ -51,12 +56,35 @@ static void start(struct select_run *r)
         view_search_go_to(r, 0, p->pk, p->ck);
 }
 
+/* True if all bounds of the query sort correctly against a pointer that was cut. */
+static bool has_short_bounds(const struct select_run *r)
+{
+    const struct read_command *c = &r->command;
+    bool are_short = r->position.ck.n < POINTER_POSITION_MAX - 1;
+    for (size_t i = 0; i < c->slices_count; i++)
+        are_short &= c->slices[i].lower.n < POINTER_POSITION_MAX &&
+                     c->slices[i].upper.n < POINTER_POSITION_MAX;
+    return are_short;
+}
+
+static const struct table *usable_directory(const struct select_run *r)
+{
+    const struct view_read *v = r->view_read;
+    const struct view_directory *d =
+        directories_find(&v->search.entries->directories, DIRECTORY_READ);
+    return d && v->options.may_use_directory && !r->command.is_range && has_short_bounds(r)
+               ? directory_table(r->statement->schema, d)
+               : NULL;
+}
+
 void view_search_init(struct select_run *r)
 {
     struct view_read *v = r->view_read;
     struct view_search *s = &v->search;
     s->from = s->until = s->found = s->batch.bytes = buf_in(r->env->arena);
     s->entries = table_view_entries(base_of(v), v->view->name);
+    s->directory = s->entries ? usable_directory(r) : NULL;
+    s->source = s->directory ? SOURCE_POINTERS : s->entries ? SOURCE_LOCAL : SOURCE_NONE;
     s->batch_rows = BATCH_FIRST;
     start(r);
 }
@@ -72,7 +100,7 @@ static bool narrow(const struct select_run *r, const struct view_search *s, stru
     if (from.n && !r->command.reversed && bytes_compare(x->lower, from) <= 0) {
         struct buf behind = buf_in(r->env->arena);
         buf_put_bytes(&behind, from);
-        buf_u8(&behind, 0);
+        buf_u8(&behind, view_search_has_pointers(s) ? 0xFF : 0); /* pointers have a suffix */
         x->lower = buf_bytes(&behind);
     }
     return bytes_compare(x->lower, x->upper) < 0;
@@ -98,12 +126,28 @@ static size_t slices_of_key(const struct select_run *r, const struct view_search
     size_t count = 0;
     for (size_t i = 0; i < c->slices_count; i++) {
         struct buf lower = buf_in(r->env->arena), upper = buf_in(r->env->arena);
-        put_entry(&lower, c->keys[s->key], c->slices[i].lower);
+        bool has_other_rows =
+            view_search_has_pointers(s) && bytes_compare(c->slices[i].lower, POINTERS_FROM) < 0;
+        put_entry(&lower, c->keys[s->key], has_other_rows ? POINTERS_FROM : c->slices[i].lower);
         put_entry(&upper, c->keys[s->key], c->slices[i].upper);
         out[count] = (struct slice){buf_bytes(&lower), buf_bytes(&upper)};
         count += narrow(r, s, &out[count]);
     }
     return count;
+}
+
+/* Turns the command for entries into one for the pointers of the same positions. */
+static void ask_directory(struct select_run *r, struct slice *slices)
+{
+    struct view_search *s = &r->view_read->search;
+    s->command.table = s->directory;
+    s->command.find = NULL;
+    s->command.keys = &r->command.keys[s->key];
+    size_t prefix_bytes = view_entry_prefix_bytes(s->command.keys[0]);
+    for (size_t i = 0; i < s->command.slices_count; i++) {
+        slices[i].lower = bytes_skip(slices[i].lower, prefix_bytes);
+        slices[i].upper = bytes_skip(slices[i].upper, prefix_bytes);
+    }
 }
 
 err_t view_search_begin(struct select_run *r, bool *any)
@@ -130,10 +174,53 @@ err_t view_search_begin(struct select_run *r, bool *any)
                                        .slices = slices,
                                        .slices_count = count,
                                        .reversed = c->reversed};
+    if (count && view_search_has_pointers(s))
+        ask_directory(r, slices);
+    else if (count && !c->is_range)
+        s->find.base_key =
+            view_base_key(base_of(r->view_read), s->entries, c->keys[s->key], r->env->arena);
     s->reading = VIEW_ENTRIES;
-    s->found.n = s->count = s->next = 0;
+    s->found.n = s->count = s->first = s->next = 0;
     s->more = false;
     *any = count > 0;
+    return OK;
+}
+
+static struct bytes found_entry(const struct view_search *s, size_t i)
+{
+    return bytes_of(s->found.p + s->items[i].at, s->items[i].bytes);
+}
+
+/* Adds an entry that begins at the end of s->found. */
+static struct found_entry *add_found(struct view_search *s, struct arena *a)
+{
+    if (s->count == s->cap) {
+        s->cap = s->cap ? 8 * s->cap : 8;
+        struct found_entry *items = arena_array(a, struct found_entry, s->cap);
+        if (s->count)
+            memcpy(items, s->items, s->count * sizeof *items);
+        s->items = items;
+    }
+    s->items[s->count] = (struct found_entry){.at = s->found.n};
+    return &s->items[s->count++];
+}
+
+/* Of the pointers with one position, only the first is kept. */
+static err_t take_pointer(struct select_run *r, const struct op *op)
+{
+    struct view_search *s = &r->view_read->search;
+    struct bytes pk = s->command.keys[0], position;
+    size_t prefix_bytes = view_entry_prefix_bytes(pk);
+    struct row row;
+    TRY(pointer_position(op->ck, &position));
+    TRY(row_decode(op->body, &row));
+    if (s->count && bytes_equal(bytes_skip(found_entry(s, s->count - 1), prefix_bytes), position))
+        return OK;
+    struct found_entry *e = add_found(s, r->env->arena);
+    e->bytes = (uint32_t)(prefix_bytes + position.n);
+    e->rest_bytes = (uint32_t)(op->ck.n - position.n);
+    e->stamp = row.marker.timestamp;
+    put_entry(&s->found, pk, op->ck);
     return OK;
 }
 
@@ -143,39 +230,79 @@ err_t view_search_take(struct select_run *r, struct bytes result, bool more)
     struct result_ops it = result_ops(result);
     s->more = more;
     while (result_next_row(&it)) {
-        if (s->count == s->cap) {
-            s->cap = s->cap ? 2 * s->cap : 64;
-            size_t *ends = arena_array(r->env->arena, size_t, s->cap);
-            if (s->count)
-                memcpy(ends, s->ends, s->count * sizeof *ends);
-            s->ends = ends;
+        if (s->found.n > FOUND_BYTES_MAX) {
+            s->more = true;
+            break;
         }
+        if (view_search_has_pointers(s)) {
+            TRY(take_pointer(r, &it.op));
+            continue;
+        }
+        add_found(s, r->env->arena)->bytes = (uint32_t)it.op.ck.n;
         buf_put_bytes(&s->found, it.op.ck);
-        s->ends[s->count++] = s->found.n;
     }
-    if (more && s->count == 0)
+    if (more && s->count == 0 && !view_search_has_pointers(s))
         return ERR_CORRUPT; /* it says not where to go on */
     return it.err;
 }
 
-/* --- The rows --------------------------------------------------------------------------------- */
-
-static struct bytes found_entry(const struct view_search *s, size_t i)
+err_t view_search_end(struct select_run *r, err_t err)
 {
-    size_t begin = i ? s->ends[i - 1] : 0;
-    return bytes_of(s->found.p + begin, s->ends[i] - begin);
+    static const enum view_source after_failure[] = {[SOURCE_LOCAL] = SOURCE_NONE,
+                                                     [SOURCE_TRIAL] = SOURCE_POINTERS_ONLY,
+                                                     [SOURCE_POINTERS] = SOURCE_LOCAL,
+                                                     [SOURCE_POINTERS_ONLY] = SOURCE_LOCAL};
+    struct view_search *s = &r->view_read->search;
+    /* The other sources need the directory's replicas too. */
+    if (err == ERR_UNAVAILABLE && view_search_has_pointers(s))
+        return err;
+    if (err != OK) {
+        s->source = after_failure[s->source];
+        s->count = 0;
+        return OK;
+    }
+    if (s->source == SOURCE_TRIAL)
+        s->source = SOURCE_LOCAL;
+    if (s->count == 0) {
+        s->until.n = 0;
+        view_search_pass(r);
+    }
+    return OK;
 }
 
-/* True if the view's own WHERE leaves that place of the base table. */
-static bool covers(const struct read_command *c, struct token token, struct bytes pk,
-                   struct bytes ck)
+/* --- The rows --------------------------------------------------------------------------------- */
+
+/* True if the view's own WHERE leaves that partition of the base table. */
+static bool covers(const struct read_command *c, struct token token, struct bytes pk)
 {
     int64_t t = token.value;
     bool has = c->is_range && (c->start_inclusive ? t >= c->start.value : t > c->start.value) &&
                (c->end_exclusive ? t < c->end.value : t <= c->end.value);
     for (size_t i = 0; i < c->keys_count && !c->is_range && !has; i++)
         has = bytes_equal(c->keys[i], pk);
-    return has && read_command_slices_have(c, ck);
+    return has;
+}
+
+const struct read_command *view_search_scan(struct select_run *r)
+{
+    struct view_read *v = r->view_read;
+    struct view_search *s = &v->search;
+    const struct read_command *all = select_command(v->base);
+    s->reading = VIEW_ALL;
+    s->until.n = 0;
+    if (all == NULL || s->entries == NULL || r->command.is_range || r->command.keys_count != 1)
+        return all;
+    struct bytes *key = arena_new(r->env->arena, struct bytes);
+    *key = view_base_key(base_of(v), s->entries, r->command.keys[0], r->env->arena);
+    if (key->n == 0)
+        return all;
+    struct read_command *one = arena_new(r->env->arena, struct read_command);
+    *one = *all;
+    one->is_range = false;
+    one->find = NULL;
+    one->keys = key;
+    one->keys_count = 1;
+    return covers(all, token_of_key(*key), *key) ? one : NULL;
 }
 
 static struct bytes row_pk(const struct view_batch *b, const struct batch_row *row)
@@ -220,11 +347,12 @@ static err_t choose(struct select_run *r)
     /* Behind the clustering key it makes the next one; without any it is behind all. */
     uint8_t top = base_of(v)->ck_count ? 0 : 0xFF;
     size_t end = s->count - s->next < s->batch_rows ? s->count : s->next + s->batch_rows;
-    for (; s->next < end; s->next++) {
+    for (s->first = s->next; s->next < end; s->next++) {
         struct bytes pk, ck;
         TRY(view_entry_row(base_of(v), s->entries, found_entry(s, s->next), &r->scratch, &pk, &ck));
         struct token token = token_of_key(pk);
-        if (c && covers(c, token, pk, ck)) {
+        if (c && covers(c, token, pk) && read_command_slices_have(c, ck)) {
+            s->items[s->next].is_doubted = true;
             b->rows[b->count++] =
                 (struct batch_row){token, b->bytes.n, (uint32_t)pk.n, (uint32_t)ck.n};
             buf_put_bytes(&b->bytes, pk);
@@ -264,7 +392,7 @@ err_t view_search_rows(struct select_run *r, bool is_over, bool *any)
     struct view_read *v = r->view_read;
     struct view_search *s = &v->search;
     struct view_batch *b = &s->batch;
-    clear(b, s->batch_rows, is_over, r->env->arena);
+    clear(b, min_u64(s->batch_rows, s->count - s->next), is_over, r->env->arena);
     err_t err = choose(r);
     select_scratch_reset(r);
     TRY(err);
@@ -300,6 +428,47 @@ bool view_search_has(const struct select_run *r, size_t key, struct bytes pk, st
            (until.n == 0 || bytes_compare(buf_bytes(&entry), until) * behind <= 0);
 }
 
+void view_search_confirm(struct select_run *r, struct bytes pk, struct bytes ck, struct arena *a)
+{
+    struct view_search *s = &r->view_read->search;
+    struct buf entry = buf_in(a);
+    put_entry(&entry, pk, ck);
+    for (size_t low = s->first, high = s->next; low < high;) {
+        size_t middle = (low + high) / 2;
+        int order = bytes_compare(found_entry(s, middle), buf_bytes(&entry));
+        if (order == 0) {
+            s->items[middle].is_doubted = false;
+            return;
+        }
+        if ((order < 0) != r->command.reversed)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+}
+
+/* Counts and reports the pointers in hand whose rows were not confirmed. */
+static void note_stale_pointers(struct select_run *r)
+{
+    struct view_read *v = r->view_read;
+    struct view_search *s = &v->search;
+    struct pointer p = {.pk = r->command.keys[s->key]};
+    for (; s->first < s->next; s->first++) {
+        const struct found_entry *e = &s->items[s->first];
+        s->stale += e->is_doubted;
+        if (!e->is_doubted || v->options.stale == NULL)
+            continue;
+        p.ck = bytes_skip(bytes_of(s->found.p + e->at, e->bytes + e->rest_bytes),
+                          view_entry_prefix_bytes(p.pk));
+        p.marker.timestamp = e->stamp;
+        v->options.stale->take(v->options.stale, base_of(v), s->entries, &p);
+    }
+    if (s->source == SOURCE_POINTERS && s->stale > STALE_POINTERS_MAX && 2 * s->stale > s->looks) {
+        s->source = SOURCE_TRIAL;
+        s->count = s->next = 0;
+    }
+}
+
 /* So many rows at a time as may be held. */
 static void set_batch_rows(struct view_read *v)
 {
@@ -318,6 +487,8 @@ void view_search_pass(struct select_run *r)
     struct view_search *s = &r->view_read->search;
     int behind = r->command.reversed ? -1 : 1;
     set_batch_rows(r->view_read);
+    if (view_search_has_pointers(s))
+        note_stale_pointers(r);
     if (r->view_read->bound) { /* the last ones are to be read again */
         while (s->next > 0 &&
                bytes_compare(found_entry(s, s->next - 1), buf_bytes(&s->from)) * behind > 0)
