@@ -50,6 +50,8 @@ static void request_end(struct admin_request *r)
     command_log_fail(r, ERR_CANCELLED, bytes_str("it was interrupted"));
     if (r->clean_up)
         r->clean_up(r);
+    if (r->holds_directories)
+        control_hold_directories(r->admin->control, false);
     admin_gather_free(&r->asked);
     list_remove(&r->item);
     json_decref(r->args);

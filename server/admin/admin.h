@@ -205,6 +205,9 @@ struct admin_request {
     json_t *kept; /* a reference that is dropped with the request */
     /* NULL, or it is called before the request is freed, to free what the state holds. */
     admin_route *clean_up;
+    /* These belong to directories.h. */
+    struct directory_steps *directory_steps;
+    bool holds_directories;
     /* The question that is being asked, or was last. There are answers_count answers when `then` is
      * called, in the order of the endpoints. */
     struct message_admin *answers;

@@ -6,6 +6,7 @@
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/continuous.h"
 #include "server/coord/replicas.h"
+#include "server/parts/directory_steps.h"
 
 enum {
     HINTS_WARN = 50000,
@@ -17,6 +18,7 @@ enum {
     LOST_MANY = 10,              /* in five minutes */
     HEARD_US = 15 * 1000 * 1000, /* a node that others have heard so lately runs */
     HEARD_AFTER_US = 1000 * 1000,
+    STALLED_US = 60 * 1000 * 1000,
 };
 
 struct judge {
@@ -673,6 +675,30 @@ static void judge_repair(struct judge *j)
     }
 }
 
+static void judge_directories(struct judge *j)
+{
+    const struct view *v = control_view(j->a->control);
+    bool is_stalled = v->has_down || j->s->shards.directory_stalled_us > STALLED_US;
+    for (struct view_walk w = {0}; schema_next_view_entries(v->schema, &w);) {
+        const struct view_directories *d = &w.view->directories;
+        if (d->mode == DIRECTORY_UNSET && directory_would_pay(v, w.base, w.view))
+            note(
+                j, HEALTH_OK, ITEM_view_without_directory,
+                json_sprintf("each lookup in the materialized view %.*s.%.*s asks nearly all nodes",
+                             BYTES_FMT(w.base->keyspace), BYTES_FMT(w.view->name)),
+                "Alter the view WITH directory = 'on' if its partitions are small, and otherwise "
+                "WITH directory = 'off'");
+        else if (is_stalled && (directories_find(d, DIRECTORY_BUILDING) ||
+                                directory_is_missing(v, w.base, w.view)))
+            note(j, HEALTH_WARN, ITEM_directory_stalled,
+                 json_sprintf(
+                     "the directory of the materialized view %.*s.%.*s is not being completed",
+                     BYTES_FMT(w.base->keyspace), BYTES_FMT(w.view->name)),
+                 v->has_down ? "Start or remove the nodes that are down: a build needs all of them"
+                             : "Run nodetool viewbuildstatus on this node to see the error");
+    }
+}
+
 json_t *health_judge(const struct admin *a, const struct snapshot *s, enum health *worst,
                      enum health *items)
 {
@@ -712,6 +738,7 @@ json_t *health_judge(const struct admin *a, const struct snapshot *s, enum healt
     judge_hints_lost(&j);
     judge_lost_writes(&j);
     judge_keyspaces(&j);
+    judge_directories(&j);
     judge_schema(&j);
     judge_versions(&j);
     judge_voters(&j);

@@ -156,6 +156,7 @@ static void put_hints(struct prometheus *p, struct admin_request *r, const struc
             2);
     put_one(p, METRIC_helenus_batches_stored_total, x->batches_stored);
     put_one(p, METRIC_helenus_batches_replayed_total, x->hints.batches_replayed);
+    put_one(p, METRIC_helenus_view_pointers_removed_total, x->pointers_removed);
 }
 
 static void put_threads(struct prometheus *p, const struct snapshot *s)

@@ -4,6 +4,7 @@
 #include "server/admin/route_tools.h"
 
 #include "cql/schema/index.h"
+#include "server/admin/directories.h"
 #include "server/cluster/features.h"
 
 /* --- verify, scrub ---------------------------------------------------------------------------- */
@@ -52,6 +53,12 @@ static void begin_checks(struct admin_request *r)
         check_next(r);
 }
 
+static void sweep(struct admin_request *r)
+{
+    admin_ask_shards(r, ADMIN_SWEEP,
+                     json_pack("{s:O}", "tables", json_object_get(r->kept, "names")), begin_checks);
+}
+
 static void check(struct admin_request *r, bool heal)
 {
     if (!request_check_tables(r))
@@ -62,7 +69,10 @@ static void check(struct admin_request *r, bool heal)
     r->state = c;
     json_t *names = request_tables(r);
     r->kept = json_pack("{s:o,s:[]}", "names", names, "tables");
-    admin_ask_shards(r, ADMIN_SWEEP, json_pack("{s:O}", "tables", names), begin_checks);
+    if (c->drop_damaged)
+        directories_hold_unreplicated(r, sweep);
+    else
+        sweep(r);
 }
 
 /* {"tables": [{"name": "keyspace.table", "entries", "damaged": of them, which cannot be read,
@@ -124,8 +134,24 @@ void route_upgradesstables(struct admin_request *r)
 
 /* --- rebuild_index ---------------------------------------------------------------------------- */
 
+/* r->kept has the slots of the named indexes and views. */
+static bool is_named(struct admin_request *r, const struct table *base, const struct index *view)
+{
+    (void)base;
+    for (size_t i = 0; i < json_array_size(r->kept); i++)
+        if (json_integer_value(json_array_get(r->kept, i)) == view->slot)
+            return true;
+    return false;
+}
+
+static void rebuild_entries(struct admin_request *r)
+{
+    admin_ask_shards(r, ADMIN_REBUILD_INDEX, json_pack("{s:O}", "slots", r->kept),
+                     admin_answer_done);
+}
+
 /* Arguments: keyspace, table, indexes: their names, or those of views → {} when this node has made
- * their entries anew. */
+ * their entries anew. New directories have begun by then: viewbuildstatus shows their progress. */
 void route_rebuild_index(struct admin_request *r)
 {
     const char *keyspace = admin_text(r, "keyspace"), *table = admin_text(r, "table");
@@ -149,7 +175,8 @@ void route_rebuild_index(struct admin_request *r)
         }
         json_array_append_new(slots, json_integer(x->slot));
     }
-    admin_ask_shards(r, ADMIN_REBUILD_INDEX, json_pack("{s:o}", "slots", slots), admin_answer_done);
+    r->kept = slots;
+    directories_rebuild(r, is_named, rebuild_entries);
 }
 
 /* --- viewbuildstatus -------------------------------------------------------------------------- */

@@ -212,6 +212,9 @@ void control_ask_backup(struct control *c, struct now now, struct bytes setting)
 /* Begins a change of the schema, with the owner's rights. The outcome is told as that of
  * control_ask(). False: nothing was begun, as another one is under way. */
 bool control_ask_statement(struct control *c, struct now now, struct bytes text);
+/* Counts the commands that change this node's rows without pointers. While any runs, the node does
+ * not release the directories that it holds (cql/schema/directory.h). */
+void control_hold_directories(struct control *c, bool begins);
 /* Publishes the schema that before_schema() held, if there is one. */
 void control_go_on(struct control *c, struct now now);
 /* Tells them and this node's clients how full its disk is. */

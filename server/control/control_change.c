@@ -10,6 +10,7 @@
 #include "cql/plan/access/access_change.h"
 #include "cql/plan/ddl/ddl.h"
 #include "cql/schema/change.h"
+#include "cql/schema/directory.h"
 #include "cql/schema/outdated.h"
 #include "server/cluster/schema_env.h"
 #include "server/control/control_priv.h"
@@ -177,7 +178,7 @@ static uint32_t find_stale_quorum(const struct schema *before, const struct sche
         return 0;
     for (struct schema_changes c = schema_changes(before, after);
          schema_next_change(&c, &was, &is);)
-        if (was && (is == NULL || table_is_outdated(was, is)))
+        if (was && !was->is_directory && (is == NULL || table_is_outdated(was, is)))
             return least_quorum(&was->ks->replication);
     return 0;
 }
@@ -192,6 +193,12 @@ static err_t make_change(void *tag, struct schema *base, struct now now, struct 
     m->warnings.n = 0;
     m->fail = (struct fail){.arena = m->fail.arena};
     *out = NULL;
+    if (m->step) {
+        struct schema_env env = {.now = now.wall, .new_table_id = new_table_id(c)};
+        if (m->step->action == DIRECTORY_BEGIN || m->step->action == DIRECTORY_RESTART)
+            TRY(check_tables_count(base, &m->fail));
+        return schema_step_directory(base, m->step, &env, out, &m->fail);
+    }
     struct statement *s;
     TRY(statement_compile(m->text, base, m->keyspace, NULL, &s, &m->fail));
     err_t err = m->truncate ? truncate_table(m, s, base, out) : change_schema(c, m, s, base, out);
@@ -370,7 +377,7 @@ struct mono_us changes_deadline(const struct control *c)
     list_for_each(it, &c->changes)
     {
         const struct control_change *x = container_of(it, struct control_change, link);
-        if (x->decided && x->until.us < d.us)
+        if (x->decided && c->served_epoch >= x->epoch && x->until.us < d.us)
             d = x->until;
     }
     return d;
@@ -401,6 +408,25 @@ static err_t check_truncate(struct control *c, struct message_change *m)
     return ERR_UNAVAILABLE;
 }
 
+/* Before readers use a directory, every node must write it. Before a directory is dropped, no node
+ * may read it. Before the first one exists, every node must know the feature. */
+static bool is_too_early(const struct control *c, const struct message_change *m)
+{
+    switch (m->step->action) {
+    case DIRECTORY_BEGIN:
+    case DIRECTORY_READY:
+    case DIRECTORY_DROP:
+        return c->served_epoch < m->head.epoch || changes_missing(c, m->head.epoch, true, 1);
+    case DIRECTORY_RELEASE: return c->directory_holds > 0;
+    default: return false;
+    }
+}
+
+void control_hold_directories(struct control *c, bool begins)
+{
+    c->directory_holds += begins ? 1 : -1;
+}
+
 void change_begin(struct control *c, struct message_change *m)
 {
     trace(c, m, STEP_CHANGE, 0);
@@ -409,7 +435,7 @@ void change_begin(struct control *c, struct message_change *m)
                       fail_set(&m->fail, ERR_SERVER, "This node is not a member of a cluster yet"));
         return;
     }
-    err_t err = check_trust(c, m);
+    err_t err = m->step && is_too_early(c, m) ? ERR_BUSY : check_trust(c, m);
     if (err == OK)
         err = check_truncate(c, m);
     if (err != OK) {
@@ -490,4 +516,6 @@ void change_outcome(struct control *c, const struct metadata_event *e)
     x->decided = true;
     x->epoch = metadata_current(c->metadata)->epoch;
     x->until.us = c->now.mono.us + (m->truncate ? c->truncate_timeout_us : AGREEMENT_US);
+    if (m->step && m->step->action != DIRECTORY_HOLD) /* the next step waits for the others */
+        x->until = c->now.mono;
 }

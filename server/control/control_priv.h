@@ -86,6 +86,7 @@ struct control {
     /* … and with VERB_LACKS. */
     uint8_t *lacks;
     struct list changes;
+    int32_t directory_holds;
     /* Requests about the metadata log that are answered later. */
     struct list answers;
     /* Where members were last, and where the next look begins. */

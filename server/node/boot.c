@@ -5,12 +5,15 @@
 #include "server/parts/batch_replay.h"
 #include "server/parts/counters.h"
 #include "server/parts/damage.h"
+#include "server/parts/directory_build.h"
+#include "server/parts/directory_steps.h"
 #include "server/parts/guards.h"
 #include "server/parts/handover.h"
 #include "server/parts/hinter.h"
 #include "server/parts/partition_denylist.h"
 #include "server/parts/ranges_given_up.h"
 #include "server/parts/space.h"
+#include "server/parts/stale_pointers.h"
 #include "server/parts/upkeep.h"
 #include "server/parts/vectors_ahead.h"
 #include "server/parts/view_teller.h"
@@ -167,8 +170,12 @@ void boot_add_parts(struct shard *s)
     damage_new(s);
     backup_new(s);
     sampler_new(s);
-    if (s->id == 0)
+    stale_pointers_new(s);
+    if (s->id == 0) {
+        directory_build_new(s);
+        directory_steps_new(s);
         view_teller_new(s);
+    }
     if (s->id == 0 && s->node->denylist)
         partition_denylist_new(s, s->node->denylist);
 }

@@ -5,6 +5,8 @@
 #include "server/shard/shard.h"
 
 #include "cql/schema/index.h"
+#include "server/parts/directory_build.h"
+#include "server/parts/directory_steps.h"
 
 #include <stdlib.h>
 
@@ -16,6 +18,7 @@ struct view_status {
     struct message_admin *asked;
     struct view *view; /* a reference */
     struct read_command command;
+    json_t *directory; /* or NULL */
     struct find find;
     struct bytes key;
     struct slice all;
@@ -43,7 +46,7 @@ static void answer(struct view_status *x)
         buf_free(&x->reads[i].result);
         arena_free(&x->reads[i].arena);
     }
-    x->asked->result = json_pack("{s:o}", "nodes", nodes);
+    x->asked->result = json_pack("{s:o,s:o*}", "nodes", nodes, "directory", x->directory);
     message_reply(&x->shard->out, &x->asked->head, OK);
     view_unref(x->view);
     free(x);
@@ -92,7 +95,49 @@ static void answer_at_once(struct shard *s, struct message_admin *m, const char 
     message_reply(&s->out, &m->head, OK);
 }
 
-/* {"keyspace", "view"} → {"nodes": [{"address", "status": SUCCESS, STARTED or UNKNOWN}]} */
+/* Appends what is still to be done about the view's directories. */
+static void put_work(struct shard *s, const struct table *base, const struct index *x,
+                     struct buf *out)
+{
+    const struct view *v = s->host.coord.view;
+    const struct view_directories *d = &x->directories;
+    const struct view_directory *building = directories_find(d, DIRECTORY_BUILDING);
+    struct directory_progress progress = {0};
+    if (d->holders.n) {
+        buf_put_str(out, "a build follows when restoresnapshot, acceptloss or scrub has ended");
+    } else if (building) {
+        progress = directory_build_progress(s, building);
+        buf_printf(out, "a new directory is being built (%u%% of the ring)", progress.percent);
+    } else if (directory_is_missing(v, base, x)) {
+        buf_put_str(out, "a directory is to be built");
+    } else if (d->count > directory_is_wanted(v, base, x)) {
+        buf_put_str(out, "an old directory is to be dropped");
+    }
+    if (out->n && v->has_down)
+        buf_put_str(out, "; this waits for the nodes that are down");
+    else if (progress.problem.n)
+        buf_printf(out, "; its last step on this node failed: %.*s", BYTES_FMT(progress.problem));
+}
+
+/* Returns NULL for a view that has no directory, and gets none. */
+static json_t *directory_status(struct shard *s, const struct table *base, const struct index *x)
+{
+    const struct view *v = s->host.coord.view;
+    struct buf work = {0};
+    if (x->directories.count == 0 && !directory_is_wanted(v, base, x))
+        return NULL;
+    put_work(s, base, x, &work);
+    json_t *status = json_pack("{s:b,s:b,s:o,s:b}", "in_use",
+                               directories_find(&x->directories, DIRECTORY_READ) != NULL, "missing",
+                               (int)directory_is_missing(v, base, x), "work",
+                               work.n ? json_of_text(buf_bytes(&work)) : json_null(),
+                               "waits_for_nodes", work.n && v->has_down);
+    buf_free(&work);
+    return status;
+}
+
+/* {"keyspace", "view"} → {"nodes": [{"address", "status": SUCCESS, STARTED or UNKNOWN}],
+ * "directory": {"in_use", "missing", "work": a text or null, "waits_for_nodes"}} */
 void admin_view_status(struct shard *s, struct message_admin *m)
 {
     struct view *v = s->host.coord.view;
@@ -111,6 +156,7 @@ void admin_view_status(struct shard *s, struct message_admin *m)
     all->shard = s;
     all->asked = m;
     all->view = view_ref(v);
+    all->directory = directory_status(s, base, x);
     all->key = bytes_str("");
     all->all = (struct slice){bytes_str(""), slice_all.upper};
     all->find = (struct find){.slot = x->slot, .term = bytes_str(""), .or_fail = true};

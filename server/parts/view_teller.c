@@ -4,7 +4,8 @@
 
 #include "cql/data/consistency.h"
 #include "cql/data/mutation.h"
-#include "server/shard/shard.h"
+#include "server/parts/directory_steps.h"
+#include "server/parts/own_request.h"
 
 #include <stdlib.h>
 
@@ -36,9 +37,7 @@ struct view_teller {
     /* The write. */
     struct status_row *writing; /* NULL: there is none */
     enum status written;
-    struct view *view; /* keeps the table */
-    struct coord_write write;
-    struct arena arena;
+    struct own_request request;
     struct mono_us write_due;
 };
 
@@ -118,6 +117,17 @@ static void ask_all_shards(struct view_teller *t)
     admin_gather(&t->asked, question, NULL, s->node->topology.shards, &s->out);
 }
 
+static bool lacks_directory(const struct view_teller *t, const struct status_row *row)
+{
+    struct bytes names[2];
+    const struct mview *v = pk_decode(buf_bytes(&row->pk), 2, names)
+                                ? schema_view(t->schema, names[0], names[1])
+                                : NULL;
+    const struct table *base = v ? schema_table_by_id(t->schema, &v->base_id) : NULL;
+    const struct index *entries = base ? table_view_entries(base, v->name) : NULL;
+    return entries && directory_is_missing(t->shard->host.coord.view, base, entries);
+}
+
 static void answered(struct view_teller *t, struct message_admin *m)
 {
     t->is_built &= m->head.err == OK;
@@ -126,7 +136,7 @@ static void answered(struct view_teller *t, struct message_admin *m)
     list_for_each(it, &t->rows)
     {
         struct status_row *row = container_of(it, struct status_row, link);
-        if (t->is_built && row->is_asked && row->is == STATUS_STARTED)
+        if (t->is_built && row->is_asked && row->is == STATUS_STARTED && !lacks_directory(t, row))
             row->is = STATUS_SUCCESS;
     }
     t->ask_due.us = t->shard->host.now.mono.us + t->ask_us;
@@ -139,7 +149,8 @@ static struct bytes mutation_of(struct view_teller *t, const struct table *table
                                 const struct status_row *row)
 {
     struct execute_host *h = &t->shard->host;
-    struct buf ck = buf_in(&t->arena), body = buf_in(&t->arena), m = buf_in(&t->arena);
+    struct buf ck = buf_in(&t->request.arena), body = buf_in(&t->request.arena),
+               m = buf_in(&t->request.arena);
     int64_t us = timestamps_next(&h->timestamps, h->now);
     struct row_builder b;
     type_key_encode(table_ck(table, 0)->type, bytes_of(t->shard->node->host_id.b, 16), false, &ck);
@@ -159,11 +170,13 @@ static struct bytes mutation_of(struct view_teller *t, const struct table *table
     return buf_bytes(&m);
 }
 
-static void write_ended(struct view_teller *t, err_t err)
+static void write_ended(struct own_request *r, err_t err)
 {
+    struct view_teller *t = container_of(r, struct view_teller, request);
     struct status_row *row = t->writing;
     t->writing = NULL;
-    view_unref(t->view);
+    t->due.us = 0;
+    own_request_reset(r);
     if (err == OK)
         row->told = t->written;
     else
@@ -172,42 +185,19 @@ static void write_ended(struct view_teller *t, err_t err)
         row_free(row);
 }
 
-static void write_moved(struct view_teller *t, enum coord_progress progress)
-{
-    if (progress != COORD_ENDED)
-        return;
-    struct fail fail = {.arena = &t->arena};
-    err_t err = coord_write_err(&t->write, &fail);
-    coord_write_end(&t->write);
-    write_ended(t, err);
-}
-
 static void write_row(struct view_teller *t, struct status_row *row)
 {
-    struct execute_host *h = &t->shard->host;
-    arena_reset(&t->arena);
-    t->view = view_ref(h->coord.view);
     t->writing = row;
     t->written = row->is;
-    struct coord_mutation *one = arena_new(&t->arena, struct coord_mutation);
-    one->table = schema_table(t->view->schema, bytes_str("system_distributed"),
+    struct coord_mutation *one = arena_new(&t->request.arena, struct coord_mutation);
+    one->table = schema_table(t->shard->host.schema, bytes_str("system_distributed"),
                               bytes_str("view_build_status"));
     ensure(one->table != NULL); /* every schema has it */
     one->token = token_of_key(buf_bytes(&row->pk));
     one->bytes = mutation_of(t, one->table, row);
-    struct coord_write_options o = {.env = &h->coord,
-                                    .cl = CL_ONE,
-                                    .type = "SIMPLE",
-                                    .mutations = one,
-                                    .count = 1,
-                                    .deadline = {h->now.mono.us + h->limits->write_timeout_us},
-                                    .arena = &t->arena,
-                                    .sender = &t->sender};
-    err_t err = coord_write_start(&t->write, &o, &t->shard->out, NULL);
-    if (err != OK)
-        write_ended(t, err);
-    else
-        write_moved(t, coord_write_progress(&t->write));
+    own_request_write(&t->request,
+                      (struct coord_write_options){.cl = CL_ONE, .mutations = one, .count = 1},
+                      write_ended);
 }
 
 /* --- A part of the shard ---------------------------------------------------------------------- */
@@ -268,10 +258,7 @@ static void view_changed(struct part *p)
 static void reply(struct sender *sender, struct message *m)
 {
     struct view_teller *t = container_of(sender, struct view_teller, sender);
-    if (m->verb == VERB_ADMIN)
-        answered(t, container_of(m, struct message_admin, head));
-    else
-        write_moved(t, coord_write_reply(&t->write, m, &t->shard->out));
+    answered(t, container_of(m, struct message_admin, head));
     tick(&t->part);
 }
 
@@ -290,7 +277,7 @@ static void free_part(struct part *p)
     struct view_teller *t = of_part(p);
     list_for_each_safe(it, tmp, &t->rows) row_free(container_of(it, struct status_row, link));
     schema_unref(t->schema);
-    arena_free(&t->arena);
+    own_request_free(&t->request);
     admin_gather_free(&t->asked);
     free(t);
 }
@@ -320,7 +307,7 @@ void view_teller_new(struct shard *s)
     t->sender.reply = reply;
     t->shard = s;
     list_init(&t->rows);
-    arena_init(&t->arena, 0);
+    own_request_init(&t->request, s);
     see_schema(t, s->host.schema);
     t->due = list_empty(&t->rows) ? MONO_NEVER : (struct mono_us){0};
     shard_add_part(s, &t->part);

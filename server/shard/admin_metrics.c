@@ -132,6 +132,8 @@ void shard_metrics_add(struct shard_metrics *into, const struct shard_metrics *f
     into->hints.batches_replayed += from->hints.batches_replayed;
     into->hints.targets += from->hints.targets;
     into->own_entries_dropped += from->own_entries_dropped;
+    into->pointers_removed += from->pointers_removed;
+    into->directory_stalled_us += from->directory_stalled_us;
     into->hints_stored += from->hints_stored;
     into->batches_stored += from->batches_stored;
     into->requests += from->requests;

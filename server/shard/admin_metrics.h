@@ -42,6 +42,9 @@ struct shard_metrics {
     uint64_t hints_stored, batches_stored;
     /* Damaged entries of its own tables that the shard has given up. */
     uint64_t own_entries_dropped;
+    /* Of the directories of views: stale pointers, and how long a build has only failed. */
+    uint64_t pointers_removed;
+    int64_t directory_stalled_us;
     /* Of clients. */
     uint64_t requests, errors, overloaded, timeouts, logins_refused;
     uint64_t sessions, requests_in_flight, prepared;

@@ -21,7 +21,7 @@ struct horizons;
 struct repair_records;
 struct sampler;
 
-enum { SHARD_WRITES = 32, SHARD_PARTS_MAX = 24 };
+enum { SHARD_WRITES = 32, SHARD_PARTS_MAX = 28 };
 
 struct shard {
     struct sender log_sender;

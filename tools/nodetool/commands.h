@@ -75,6 +75,8 @@ bool nodetool_refuse_jobs(struct nodetool *n);
 /* Waits while ALTER KEYSPACE moves the data of that keyspace, unless a node is down, for which that
  * may wait for ever. Returns the exit status. In topology.c. */
 int nodetool_await_replicas(struct nodetool *n, const char *keyspace);
+/* Shows the output so far, and sleeps. In waiting.c. */
+void nodetool_pause(struct nodetool *n, int ms);
 /* A command's wait for members or replicas to change. Zeroed at first. */
 struct nodetool_wait {
     int64_t waited_ms;

@@ -68,15 +68,20 @@ static void tell(struct nodetool *n, struct nodetool_wait *w)
     buf_free(&why);
 }
 
+void nodetool_pause(struct nodetool *n, int ms)
+{
+    if (n->flush)
+        n->flush(n);
+    if (n->pause)
+        n->pause(n, ms);
+}
+
 void nodetool_wait(struct nodetool *n, struct nodetool_wait *w)
 {
     w->waited_ms += POLL_MS;
     if (w->waited_ms % TELL_MS == 0)
         tell(n, w);
-    if (n->flush)
-        n->flush(n);
-    if (n->pause)
-        n->pause(n, POLL_MS);
+    nodetool_pause(n, POLL_MS);
 }
 
 /* Removes the first task, and those of other shards that have the same kind and table. Describes

@@ -1,6 +1,7 @@
 /* nodetool restoresnapshot: creates the tables that are missing, and has each shard write its part
  * of the snapshot back. */
 #include "server/admin/admin_priv.h"
+#include "server/admin/directories.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/permissions.h"
 #include "server/backup/commands/restore_check.h"
@@ -126,6 +127,23 @@ static err_t plan_manifest(struct admin_request *r, const struct snapshot_manife
     return OK;
 }
 
+/* The shards write the rows themselves, without pointers. */
+static bool is_restored(struct admin_request *r, const struct table *base, const struct index *view)
+{
+    const struct restoring *x = r->state;
+    (void)view;
+    return names_have(&x->found, arena_printf(&r->arena, "%.*s.%.*s", BYTES_FMT(base->keyspace),
+                                              BYTES_FMT(base->name)));
+}
+
+static void answer(struct admin_request *r)
+{
+    const struct restoring *x = r->state;
+    admin_answer(r, json_pack("{s:O,s:O,s:I,s:I,s:O}", "made", x->made, "tables", x->tables, "rows",
+                              x->rows, "shortfalls", (json_int_t)x->shortfalls, "warnings",
+                              x->warnings));
+}
+
 static void restore_next(struct admin_request *r);
 
 static void restored(struct admin_request *r)
@@ -144,9 +162,8 @@ static void restore_next(struct admin_request *r)
     const struct restoring *x = r->state;
     struct fail fail = {.arena = &r->arena};
     if (x->next == x->questions_count) {
-        admin_answer(r, json_pack("{s:O,s:O,s:I,s:I,s:O}", "made", x->made, "tables", x->tables,
-                                  "rows", x->rows, "shortfalls", (json_int_t)x->shortfalls,
-                                  "warnings", x->warnings));
+        /* A view may have got a directory in the meantime. */
+        directories_hold(r, is_restored, answer);
         return;
     }
     struct snapshot_restore *question = &x->questions[x->next];
@@ -177,7 +194,7 @@ static void make_next(struct admin_request *r)
     else if (last && admin_refuse_failed(r))
         return;
     if (next == NULL) {
-        restore_next(r);
+        directories_hold(r, is_restored, restore_next);
         return;
     }
     admin_ask_shard(r, 0, ADMIN_BACKUP_SCHEMA, NULL, make_next);
