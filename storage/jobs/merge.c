@@ -865,17 +865,21 @@ err_t purge_nameless(struct level_writer *w, struct token token, uint64_t work_m
 {
     uint8_t first[8];
     struct bytes found;
+    bool has_deleted = false;
     token_store(token, first);
     TRY(hash_tree_partition(w->tree, token, bytes_str("")));
     hash_tree_distrust(w->tree);
     do {
         ++*work;
         err_t err = entry_map_seek(&w->view.map, MAP_ROWS, bytes_of(first, sizeof first), &found);
+        if (err != OK && err != ERR_NOT_FOUND)
+            return err;
         if (err != OK || found.n < sizeof first || token_load(found.p).value != token.value)
-            return err == ERR_NOT_FOUND ? OK : err;
+            return has_deleted ? OK : ERR_CORRUPT;
         uint8_t key[KV_KEY_MAX];
         memcpy(key, found.p, found.n);
         TRY(entry_map_del(&w->view.map, bytes_of(key, found.n)));
+        has_deleted = true;
         w->puts++;
     } while (merge_has_room(w, *work, work_max));
     return OK;

@@ -82,7 +82,8 @@ err_t purge_find_any(const struct level_view *v, struct token token, struct byte
 err_t purge_find_partition(const struct level_view *v, struct token token, struct bytes pk,
                            struct level_partition *out) MUST_USE;
 /* Deletes the entries with the token of a nameless partition, as far as the work allows. The
- * table's counts stay too high, as after other damage. */
+ * table's counts stay too high, as after other damage. Returns ERR_CORRUPT if it finds no such
+ * entry, so that a caller that repeats it always makes progress. */
 err_t purge_nameless(struct level_writer *w, struct token token, uint64_t work_max,
                      uint64_t *work) MUST_USE;
 /* Purges a stored partition of what the rules let go: expired tombstones and cells, and cells of

@@ -32,10 +32,11 @@ bool level_prefix_of_key(struct bytes key, struct level_prefix *out)
     if (key.n < AT_PK)
         return false;
     size_t length = load_be16(key.p + AT_LENGTH);
-    out->is_long = length > LEVEL_PK_INLINE_MAX;
-    size_t n = AT_PK + (out->is_long ? LEVEL_PK_PREFIX + LONG_HASH + LONG_NUMBER : length);
+    bool is_long = length > LEVEL_PK_INLINE_MAX;
+    size_t n = AT_PK + (is_long ? LEVEL_PK_PREFIX + LONG_HASH + LONG_NUMBER : length);
     if (key.n <= n)
         return false;
+    out->is_long = is_long;
     memcpy(out->b, key.p, n);
     out->n = (uint16_t)n;
     return true;

@@ -493,6 +493,34 @@ static void test_emptying_meets_a_partition_without_a_name(void **state)
     bench_free(b);
 }
 
+/* The key announces a long partition key, but ends before it. If it were taken for a nameless
+ * partition, it would get the token of the partition that was found before it. */
+static void test_a_truncated_key_is_no_nameless_partition(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(RUNS_ALWAYS);
+    struct store *s = b->node.store;
+    struct table_merge m = {.rules.table = table_of(b)};
+    struct token before = token_at(b, 5);
+    struct level_partition p;
+    struct kv_txn *txn;
+    uint8_t key[16] = {[8] = 0x10};
+    token_store((struct token){before.value + 1}, key);
+    store_reader_reset(s);
+    assert_int_equal(store_write_begin(s, &txn), OK);
+    assert_int_equal(table_merge_begin(&m, s, txn, catalogue_record(&s->tables, table_of(b))), OK);
+    assert_int_equal(entry_map_put(&m.w.view.map, bytes_of(key, sizeof key), bytes_str("v"), false),
+                     OK);
+    assert_int_equal(purge_find_any(&m.w.view, before, BYTES_NULL, &p), OK);
+    assert_int_equal(purge_nameless(&m.w, before, 1000, &(uint64_t){0}), OK);
+    /* If both of these succeeded, their callers would repeat them for ever. */
+    assert_int_equal(purge_find_any(&m.w.view, before, BYTES_NULL, &p), ERR_CORRUPT);
+    assert_int_equal(purge_nameless(&m.w, before, 1000, &(uint64_t){0}), ERR_CORRUPT);
+    assert_int_equal(table_merge_end(&m, txn, ERR_CORRUPT), ERR_CORRUPT);
+    kv_write_abort(txn);
+    bench_free(b);
+}
+
 static void test_truncate_and_drop(void **state)
 {
     (void)state;
@@ -627,6 +655,7 @@ int main(void)
         cmocka_unit_test(test_no_compaction_crosses_a_sweep),
         cmocka_unit_test(test_emptied_ranges_leave_the_runs),
         cmocka_unit_test(test_emptying_meets_a_partition_without_a_name),
+        cmocka_unit_test(test_a_truncated_key_is_no_nameless_partition),
         cmocka_unit_test(test_truncate_and_drop),
         cmocka_unit_test(test_a_kept_table_keeps_its_runs),
         cmocka_unit_test(test_an_only_replica_keeps_its_runs),
