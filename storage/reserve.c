@@ -1,6 +1,8 @@
 /* See reserve.h. The file is never synced: after a crash it is filled anew. */
 #include "storage/reserve.h"
 
+#include "cql/base/order.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -38,11 +40,6 @@ static bool try_hold(struct reserve *r)
 static void let_go(struct reserve *r)
 {
     __atomic_store_n(&r->busy, false, __ATOMIC_SEQ_CST);
-}
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
 }
 
 static uint64_t has_bytes(const struct reserve *r)
@@ -91,7 +88,7 @@ static bool open_file(struct reserve *r)
         raise_to(r, size);
     if (size > full_bytes(r))
         cut(r, full_bytes(r));
-    grow(r, least(size, full_bytes(r)));
+    grow(r, min_u64(size, full_bytes(r)));
     return true;
 }
 
@@ -118,7 +115,7 @@ void reserve_close(struct reserve *r)
 
 void reserve_enlarge(struct reserve *r, uint64_t bytes)
 {
-    raise_to(r, least(bytes, r->bytes_max));
+    raise_to(r, min_u64(bytes, r->bytes_max));
     reserve_fill(r);
 }
 
@@ -134,7 +131,7 @@ static uint64_t disk_lacks(const struct reserve *r, uint64_t bytes)
     uint64_t free_bytes;
     if (r->disk->ops->free_bytes(r->disk, r->directory, &free_bytes) != OK)
         return 0;
-    return bytes - least(bytes, free_bytes);
+    return bytes - min_u64(bytes, free_bytes);
 }
 
 void reserve_lend_bytes(struct reserve *r, enum reserve_purpose purpose, uint64_t bytes)
@@ -149,7 +146,7 @@ void reserve_lend_bytes(struct reserve *r, enum reserve_purpose purpose, uint64_
     while (!try_hold(r)) /* for two system calls of another thread */
         ;
     uint64_t has = has_bytes(r), stays = full_bytes(r) / 4 * (4 - quarters[purpose]);
-    uint64_t loan = has > stays ? least(has - stays, disk_lacks(r, bytes)) : 0;
+    uint64_t loan = has > stays ? min_u64(has - stays, disk_lacks(r, bytes)) : 0;
     if (loan)
         cut(r, (has - loan) / BLOCK_BYTES * BLOCK_BYTES);
     let_go(r);
@@ -171,7 +168,7 @@ void reserve_fill(struct reserve *r)
     if (__atomic_load_n(&r->borrowers, __ATOMIC_SEQ_CST) == 0 && (r->file || open_file(r)) &&
         r->disk->ops->free_bytes(r->disk, r->directory, &free_bytes) == OK &&
         free_bytes >= BLOCK_BYTES)
-        grow(r, has_bytes(r) + least(reserve_lacks(r), free_bytes / BLOCK_BYTES * BLOCK_BYTES));
+        grow(r, has_bytes(r) + min_u64(reserve_lacks(r), free_bytes / BLOCK_BYTES * BLOCK_BYTES));
     let_go(r);
 }
 
@@ -185,5 +182,5 @@ uint64_t reserve_lacks(const struct reserve *r)
     if (r == NULL)
         return 0;
     uint64_t bytes = full_bytes(r);
-    return bytes - least(bytes, has_bytes(r));
+    return bytes - min_u64(bytes, has_bytes(r));
 }

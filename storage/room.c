@@ -2,6 +2,8 @@
  * about. */
 #include "storage/room.h"
 
+#include "cql/base/order.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -27,11 +29,6 @@ struct room {
 static uint64_t load(const uint64_t *x)
 {
     return __atomic_load_n(x, __ATOMIC_RELAXED);
-}
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
 }
 
 static uint64_t beyond(uint64_t a, uint64_t b)
@@ -85,14 +82,14 @@ void room_close(struct room *r)
 size_t room_map_bytes(uint32_t shards, uint64_t disk_bytes)
 {
     const uint64_t gib = (uint64_t)1 << 30, each_min = 64 * gib, all_max = 32768 * gib;
-    uint64_t bytes = least(disk_bytes, all_max / 4) * 4 / shards / gib * gib;
+    uint64_t bytes = min_u64(disk_bytes, all_max / 4) * 4 / shards / gib * gib;
     return bytes > each_min ? bytes : each_min;
 }
 
 uint64_t room_reserve_bytes(uint32_t shards, uint64_t disk_bytes)
 {
     uint64_t bytes =
-        least(least((uint64_t)shards * ROOM_STEP_BYTES, RESERVE_BYTES_MAX), disk_bytes / 50);
+        min_u64(min_u64((uint64_t)shards * ROOM_STEP_BYTES, RESERVE_BYTES_MAX), disk_bytes / 50);
     return bytes > ROOM_STEP_BYTES ? bytes : ROOM_STEP_BYTES;
 }
 
@@ -135,8 +132,8 @@ struct room_verdict room_judge(struct room *r, uint32_t shard, const struct room
     /* Pages are not full; and those that a transaction changes are free only after the next. */
     uint64_t rows = use->memtable_bytes + use->memtable_bytes / 2 + use->run_bytes +
                     use->run_bytes / 4,
-             flush = rows + least(least(use->used_bytes, 2 * o->step_bytes),
-                                  use->memtable_entries * ENTRY_BYTES);
+             flush = rows + min_u64(min_u64(use->used_bytes, 2 * o->step_bytes),
+                                    use->memtable_entries * ENTRY_BYTES);
     uint64_t claimed = beyond(flush, pages);
     uint64_t of_others =
         __atomic_add_fetch(&r->claimed, claimed - r->claims[shard], __ATOMIC_RELAXED) - claimed;
@@ -156,8 +153,8 @@ struct room_verdict room_judge(struct room *r, uint32_t shard, const struct room
                   (of_level.free_bytes < 2 * of_level.needed_bytes ||
                    of_disk.free_bytes < 2 * of_disk.needed_bytes + of_others + o->segment_bytes);
     v.look_bytes =
-        (int64_t)least(o->step_bytes / 16,
-                       beyond(of_disk.free_bytes, of_disk.needed_bytes) / o->shards / ENTRY_TIMES);
+        (int64_t)min_u64(o->step_bytes / 16, beyond(of_disk.free_bytes, of_disk.needed_bytes) /
+                                                 o->shards / ENTRY_TIMES);
     return v;
 }
 
