@@ -112,10 +112,16 @@ class Node:
             self.process.wait()
         self.process = None
 
-    def crash(self) -> None:
-        """kill -9, of a node that is to be started again."""
+    def stop(self, cleanly: bool = True) -> None:
+        """Ends a node that is to be started again, and keeps the count of what it has spent."""
         self.before = self.spent()
+        if cleanly and self.process:
+            self.process.terminate()
+            expect("the exit status", self.process.wait(), 0)
         self.kill()
+
+    def crash(self) -> None:
+        self.stop(cleanly=False)
 
     def connect(self) -> Any:
         return cqlwire.Connection(

@@ -31,14 +31,6 @@ def step_after_writes(c: Course, node: Node, name: str, rows: int) -> Iterator[S
         yield step
 
 
-def stop(node: Node) -> None:
-    assert node.process
-    node.before = node.spent()
-    node.process.terminate()
-    expect("the exit status", node.process.wait(), 0)
-    node.kill()
-
-
 def clear_snapshots(node: Node) -> str:
     """Returns a note on the longest silence of the thread that also gossips."""
     longest_s = 0.0
@@ -58,11 +50,11 @@ def measure(c: Course, rows: int) -> None:
     with c.step("load", rows):
         node.stress("write", "--keys", rows, *LOAD)
     with step_after_writes(c, node, "stop", rows):
-        stop(node)
+        node.stop()
     node.start()
     with step_after_writes(c, node, "drain", rows):
         node.nodetool("drain")
-    stop(node)
+    node.stop()
     node.start()
     second = c.add_node(*SETTINGS, f"seeds={node.address}")
     shutil.copy(node.directory / "internode.key", second.directory)
