@@ -10,7 +10,7 @@ enum { LOAD_FIRST_US = 1000 * 1000, LOAD_US = 30 * 1000 * 1000 };
 void admin_tell_load(struct admin *a);
 /* Begins with the guardrails of the configuration. */
 void admin_begin_guardrails(struct admin *a);
-/* Removes the snapshots that have expired, and sets a->snapshot_due. In route_snapshot.c. */
+/* Removes the snapshots that have expired, and sets a->snapshot_due. In route_clearsnapshot.c. */
 void admin_expire_snapshots(struct admin *a);
 /* Appends a text to warnings if tombstones of "keyspace.table" that are younger than a copy of it
  * may have been purged: to restore the copy brings back what they deleted. what: "snapshot" or

@@ -1,4 +1,4 @@
-/* Snapshots are taken, listed and cleared. The driver does the I/O on their directories
+/* Snapshots are taken and listed. The driver does the I/O on their directories
  * (server/backup/files/snapshots.h), and the shards copy the tables (server/parts/upkeep.h).
  *
  * To take one, all shards flush, and then copy their part of the tables, one shard after another.
@@ -16,7 +16,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-enum { TAG_BYTES_MAX = 200, TTL_MIN_S = 60, SNAPSHOT_LOOK_MS = 3600 * 1000 };
+enum { TAG_BYTES_MAX = 200, TTL_MIN_S = 60 };
 
 bool snapshot_has_files(struct admin_request *r)
 {
@@ -40,43 +40,6 @@ void snapshot_ask_shards(struct admin_request *r, enum admin_call_kind call, str
     admin_ask_shards(r, call, NULL, then);
     for (uint32_t i = 0; i < r->answers_count; i++)
         r->answers[i].data = data;
-}
-
-static int64_t now_ms(const struct admin *a)
-{
-    return a->now.wall.us / 1000;
-}
-
-static void empty_trash(void *arg)
-{
-    const struct admin_request *r = arg;
-    struct fail *fail = r->state, own = {.arena = fail->arena};
-    if (files(r)->empty_trash(ctx_of(r), &own) != OK && fail->err == OK)
-        *fail = own;
-}
-
-static void trash_emptied(struct admin_request *r)
-{
-    const struct fail *fail = r->state;
-    if (fail->err == OK)
-        admin_answer_done(r);
-    else
-        admin_refuse_err(r, fail->err, fail->message);
-}
-
-/* Ends a request that has removed snapshots, once their disk space is free. It is refused unless
- * err is OK. The files are deleted aside, because gossip must go on meanwhile. A stopping
- * node leaves them to its next start. */
-static void end_removal(struct admin_request *r, err_t err, struct bytes message)
-{
-    struct fail *fail = r->state = arena_new(&r->arena, struct fail);
-    fail->arena = &r->arena;
-    if (err != OK)
-        fail_set(fail, err, "%.*s", BYTES_FMT(message));
-    if (!r->admin->is_stopping && files(r)->has_trash(ctx_of(r), &r->arena))
-        admin_do_aside(r, empty_trash, r, trash_emptied);
-    else
-        trash_emptied(r);
 }
 
 /* --- What is asked for ------------------------------------------------------------------------ */
@@ -113,8 +76,7 @@ struct snapshot_tables snapshot_asked_tables(struct admin_request *r,
     return asked;
 }
 
-/* "1h": milliseconds; false after a refusal. */
-static bool duration(struct admin_request *r, const char *value, int64_t *out)
+bool snapshot_parse_duration(struct admin_request *r, const char *value, int64_t *out)
 {
     static const struct {
         const char *unit;
@@ -266,7 +228,7 @@ struct snapshot_manifest snapshot_manifest_new(struct admin_request *r,
                                                int64_t ttl_ms)
 {
     const struct node *n = r->admin->node;
-    int64_t ms = now_ms(r->admin);
+    int64_t ms = snapshot_now_ms(r->admin);
     return (struct snapshot_manifest){.version = SNAPSHOT_WITHOUT_DUMPS,
                                       .tag = tag,
                                       .product = arena_cstr(&r->arena, n->product_version),
@@ -284,7 +246,7 @@ static void give_up(struct admin_request *r, err_t why, struct bytes message)
     struct fail ignored = {.arena = &r->arena};
     err_t err = t->copy.directory ? files(r)->remove(ctx_of(r), t->copy.directory, &ignored) : OK;
     (void)err;
-    end_removal(r, why, message);
+    snapshot_end_removal(r, why, message);
 }
 
 /* True if a shard has failed. The snapshot has then been given up. */
@@ -373,7 +335,7 @@ static void copies_synced(struct admin_request *r)
     err_t err = files(r)->end(ctx_of(r), t->copy.directory, &t->manifest, t->cql, t->schema,
                               &t->copy.directory, &t->fail);
     if (err != OK) {
-        end_removal(r, err, t->fail.message);
+        snapshot_end_removal(r, err, t->fail.message);
         return;
     }
     if (t->manifest.expires_ms)
@@ -483,7 +445,8 @@ static const char *tag_of(struct admin_request *r)
 {
     const char *tag = admin_text(r, "tag");
     if (tag == NULL || *tag == 0)
-        return arena_cstr(&r->arena, arena_printf(&r->arena, "%lld", (long long)now_ms(r->admin)));
+        return arena_cstr(&r->arena,
+                          arena_printf(&r->arena, "%lld", (long long)snapshot_now_ms(r->admin)));
     if (strchr(tag, '/')) {
         admin_refuse(r, 400, "Snapshot name cannot contain /");
         return NULL;
@@ -502,8 +465,8 @@ void route_snapshot(struct admin_request *r)
 {
     const char *tag, *ttl = admin_text(r, "ttl");
     int64_t ttl_ms = 0;
-    if (!snapshot_has_files(r) || !check_names(r) || (ttl && !duration(r, ttl, &ttl_ms)) ||
-        (tag = tag_of(r)) == NULL)
+    if (!snapshot_has_files(r) || !check_names(r) ||
+        (ttl && !snapshot_parse_duration(r, ttl, &ttl_ms)) || (tag = tag_of(r)) == NULL)
         return;
     if (ttl && ttl_ms < TTL_MIN_S * 1000) {
         admin_refuse(r, 400, "ttl for snapshot must be at least %d seconds", TTL_MIN_S);
@@ -585,110 +548,4 @@ struct map snapshot_sizes(struct admin_request *r)
                 map_put(&sizes, bytes_str(t->name), &t->bytes);
         }
     return sizes;
-}
-
-/* --- clearsnapshot ---------------------------------------------------------------------------- */
-
-/* Of one snapshot the tables of the keyspaces asked for; all of it when none is left. */
-static err_t clear(struct admin_request *r, const struct snapshot_manifest *m, struct fail *fail)
-{
-    struct snapshot_manifest part = *m;
-    part.tables = snapshot_asked_tables(r, m);
-    if (part.tables.count == m->tables.count)
-        return files(r)->remove(ctx_of(r), m->directory, fail);
-    return part.tables.count ? files(r)->remove_tables(ctx_of(r), &part, fail) : OK;
-}
-
-static void removal_told(struct admin_request *r)
-{
-    if (!admin_refuse_failed(r))
-        end_removal(r, OK, BYTES_NULL);
-}
-
-static void cleared(struct admin_request *r)
-{
-    struct fail fail = {.arena = &r->arena};
-    if (files(r)->check_listed(ctx_of(r), admin_text(r, "tag"), &fail) != OK)
-        end_removal(r, ERR_ALREADY_EXISTS, /* a conflict */
-                    arena_printf(&r->arena,
-                                 "%.*s, so that directory was not cleared: delete it by hand",
-                                 BYTES_FMT(fail.message)));
-    else
-        removal_told(r);
-}
-
-/* POST {"tag" or "all", "keyspaces": […], "older_than": "1h", "older_than_timestamp":
- * "2022-12-03T10:15:30Z"}. What is not there is no error, as in Cassandra. */
-void route_clearsnapshot(struct admin_request *r)
-{
-    const char *tag = admin_text(r, "tag"), *older = admin_text(r, "older_than"),
-               *before = admin_text(r, "older_than_timestamp");
-    int64_t age_ms, limit_ms = INT64_MAX;
-    struct fail fail = {.arena = &r->arena};
-    if (!snapshot_has_files(r) || (older && !duration(r, older, &age_ms)))
-        return;
-    if (older)
-        limit_ms = now_ms(r->admin) - age_ms;
-    if (older && before) {
-        admin_refuse(r, 400, "Specify only one of --older-than or --older-than-timestamp");
-        return;
-    }
-    if (before && !timestamp_parse(bytes_str(before), NULL, &limit_ms)) {
-        admin_refuse(r, 400,
-                     "older_than_timestamp: a time such as 2022-12-03T10:15:30Z is expected");
-        return;
-    }
-    if (!tag && !older && !before && !admin_flag(r, "all")) {
-        admin_refuse(r, 400, "Specify snapshot name or --all");
-        return;
-    }
-    struct snapshot_list all = snapshot_list_all(r->admin, &r->arena);
-    err_t err = OK;
-    snapshot_list_for_each (m, &all)
-        if (err == OK && (tag == NULL || strcmp(tag, m->tag) == 0) && m->created_ms < limit_ms)
-            err = clear(r, m, &fail);
-    r->goes_on = true;
-    if (err != OK)
-        end_removal(r, err, fail.message);
-    else
-        admin_tell_kept(r, cleared);
-}
-
-static void expired_done(void *ctx, struct admin_request *r)
-{
-    (void)ctx;
-    admin_request_free(r);
-}
-
-static void tell_expired(struct admin *a)
-{
-    struct admin_request *r = admin_request_new(a);
-    r->args = json_object();
-    r->done = expired_done;
-    admin_tell_kept(r, removal_told);
-}
-
-void admin_expire_snapshots(struct admin *a)
-{
-    const struct admin_driver *d = a->options.driver;
-    int64_t next_ms = SNAPSHOT_LOOK_MS; /* clocks may be set */
-    struct arena arena;
-    bool any = false;
-    arena_init(&arena, 0);
-    struct snapshot_list all = snapshot_list_all(a, &arena);
-    snapshot_list_for_each (m, &all) {
-        if (m->expires_ms == 0)
-            continue;
-        struct fail fail = {.arena = &arena};
-        int64_t left_ms = m->expires_ms - now_ms(a);
-        any |= left_ms <= 0;
-        if (left_ms <= 0 && d->snapshots->remove(a->options.ctx, m->directory, &fail) != OK)
-            left_ms = TTL_MIN_S * 1000; /* to be tried again */
-        if (left_ms > 0 && left_ms < next_ms)
-            next_ms = left_ms;
-    }
-    a->snapshot_due.us = a->now.mono.us + next_ms * 1000;
-    if (any || (d && d->snapshots && d->snapshots->has_trash(a->options.ctx, &arena)))
-        tell_expired(a);
-    arena_free(&arena);
 }

@@ -15,6 +15,16 @@ static inline void *ctx_of(const struct admin_request *r)
     return r->admin->options.ctx;
 }
 
+static inline int64_t snapshot_now_ms(const struct admin *a)
+{
+    return a->now.wall.us / 1000;
+}
+
+/* Converts a duration such as "1h" to milliseconds. False if the request has been refused. */
+bool snapshot_parse_duration(struct admin_request *r, const char *value, int64_t *out);
+/* Ends a request that has removed snapshots, once their disk space is free. It is refused unless
+ * err is OK. In route_clearsnapshot.c. */
+void snapshot_end_removal(struct admin_request *r, err_t err, struct bytes message);
 /* True if the node can have snapshots. Otherwise the request has been refused. */
 bool snapshot_has_files(struct admin_request *r);
 /* Returns a copy of the tables that the request selects by name or by keyspace. A request that

@@ -1,0 +1,147 @@
+/* Removes snapshots, for clearsnapshot and when they expire. A snapshot is first moved to the
+ * trash, and its files are then deleted on another thread. */
+#include "cql/types/calendar.h"
+#include "server/admin/admin_priv.h"
+#include "server/admin/route_tools.h"
+#include "server/backup/commands/route_snapshot.h"
+
+enum { RETRY_MS = 60 * 1000, SNAPSHOT_LOOK_MS = 3600 * 1000 };
+
+static void empty_trash(void *arg)
+{
+    const struct admin_request *r = arg;
+    struct fail *fail = r->state, own = {.arena = fail->arena};
+    if (files(r)->empty_trash(ctx_of(r), &own) != OK && fail->err == OK)
+        *fail = own;
+}
+
+static void trash_emptied(struct admin_request *r)
+{
+    const struct fail *fail = r->state;
+    if (fail->err == OK)
+        admin_answer_done(r);
+    else
+        admin_refuse_err(r, fail->err, fail->message);
+}
+
+/* The files are deleted aside, because gossip must go on meanwhile. A stopping node leaves them to
+ * its next start. */
+void snapshot_end_removal(struct admin_request *r, err_t err, struct bytes message)
+{
+    struct fail *fail = r->state = arena_new(&r->arena, struct fail);
+    fail->arena = &r->arena;
+    if (err != OK)
+        fail_set(fail, err, "%.*s", BYTES_FMT(message));
+    if (!r->admin->is_stopping && files(r)->has_trash(ctx_of(r), &r->arena))
+        admin_do_aside(r, empty_trash, r, trash_emptied);
+    else
+        trash_emptied(r);
+}
+
+/* --- clearsnapshot ---------------------------------------------------------------------------- */
+
+/* Of one snapshot the tables of the keyspaces asked for; all of it when none is left. */
+static err_t clear(struct admin_request *r, const struct snapshot_manifest *m, struct fail *fail)
+{
+    struct snapshot_manifest part = *m;
+    part.tables = snapshot_asked_tables(r, m);
+    if (part.tables.count == m->tables.count)
+        return files(r)->remove(ctx_of(r), m->directory, fail);
+    return part.tables.count ? files(r)->remove_tables(ctx_of(r), &part, fail) : OK;
+}
+
+static void removal_told(struct admin_request *r)
+{
+    if (!admin_refuse_failed(r))
+        snapshot_end_removal(r, OK, BYTES_NULL);
+}
+
+static void cleared(struct admin_request *r)
+{
+    struct fail fail = {.arena = &r->arena};
+    if (files(r)->check_listed(ctx_of(r), admin_text(r, "tag"), &fail) != OK)
+        snapshot_end_removal(
+            r, ERR_ALREADY_EXISTS, /* a conflict */
+            arena_printf(&r->arena, "%.*s, so that directory was not cleared: delete it by hand",
+                         BYTES_FMT(fail.message)));
+    else
+        removal_told(r);
+}
+
+/* POST {"tag" or "all", "keyspaces": […], "older_than": "1h", "older_than_timestamp":
+ * "2022-12-03T10:15:30Z"}. What is not there is no error, as in Cassandra. */
+void route_clearsnapshot(struct admin_request *r)
+{
+    const char *tag = admin_text(r, "tag"), *older = admin_text(r, "older_than"),
+               *before = admin_text(r, "older_than_timestamp");
+    int64_t age_ms, limit_ms = INT64_MAX;
+    struct fail fail = {.arena = &r->arena};
+    if (!snapshot_has_files(r) || (older && !snapshot_parse_duration(r, older, &age_ms)))
+        return;
+    if (older)
+        limit_ms = snapshot_now_ms(r->admin) - age_ms;
+    if (older && before) {
+        admin_refuse(r, 400, "Specify only one of --older-than or --older-than-timestamp");
+        return;
+    }
+    if (before && !timestamp_parse(bytes_str(before), NULL, &limit_ms)) {
+        admin_refuse(r, 400,
+                     "older_than_timestamp: a time such as 2022-12-03T10:15:30Z is expected");
+        return;
+    }
+    if (!tag && !older && !before && !admin_flag(r, "all")) {
+        admin_refuse(r, 400, "Specify snapshot name or --all");
+        return;
+    }
+    struct snapshot_list all = snapshot_list_all(r->admin, &r->arena);
+    err_t err = OK;
+    snapshot_list_for_each (m, &all)
+        if (err == OK && (tag == NULL || strcmp(tag, m->tag) == 0) && m->created_ms < limit_ms)
+            err = clear(r, m, &fail);
+    r->goes_on = true;
+    if (err != OK)
+        snapshot_end_removal(r, err, fail.message);
+    else
+        admin_tell_kept(r, cleared);
+}
+
+/* --- Expiry ----------------------------------------------------------------------------------- */
+
+static void expired_done(void *ctx, struct admin_request *r)
+{
+    (void)ctx;
+    admin_request_free(r);
+}
+
+static void tell_expired(struct admin *a)
+{
+    struct admin_request *r = admin_request_new(a);
+    r->args = json_object();
+    r->done = expired_done;
+    admin_tell_kept(r, removal_told);
+}
+
+void admin_expire_snapshots(struct admin *a)
+{
+    const struct admin_driver *d = a->options.driver;
+    int64_t next_ms = SNAPSHOT_LOOK_MS; /* clocks may be set */
+    struct arena arena;
+    bool any = false;
+    arena_init(&arena, 0);
+    struct snapshot_list all = snapshot_list_all(a, &arena);
+    snapshot_list_for_each (m, &all) {
+        if (m->expires_ms == 0)
+            continue;
+        struct fail fail = {.arena = &arena};
+        int64_t left_ms = m->expires_ms - snapshot_now_ms(a);
+        any |= left_ms <= 0;
+        if (left_ms <= 0 && d->snapshots->remove(a->options.ctx, m->directory, &fail) != OK)
+            left_ms = RETRY_MS;
+        if (left_ms > 0 && left_ms < next_ms)
+            next_ms = left_ms;
+    }
+    a->snapshot_due.us = a->now.mono.us + next_ms * 1000;
+    if (any || (d && d->snapshots && d->snapshots->has_trash(a->options.ctx, &arena)))
+        tell_expired(a);
+    arena_free(&arena);
+}
