@@ -362,7 +362,7 @@ bool store_index_is_built(const struct store *s, const struct table *t, uint32_t
  * it anew. Searches read all rows until then. */
 void store_rebuild_index(struct store *s, uint32_t slot);
 /* Returns how many entries an index of this store has for a search, or `most` when there are no
- * fewer, or nobody can tell. */
+ * fewer, or nobody can tell. For a vector index, it estimates the number of vectors. */
 uint32_t store_count_found(struct store *s, const struct table *t, const struct find *f,
                            uint32_t most);
 

@@ -117,6 +117,15 @@ static bool has_room(struct vectors *v, const struct vector_list *for_list, size
     return v->bytes + bytes <= v->bytes_max;
 }
 
+uint64_t vectors_count(const struct vectors *v, uint32_t slot)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < v->count; i++)
+        for (size_t k = 0; v->lists[i]->slot == slot && k < v->lists[i]->parts_count; k++)
+            count += v->lists[i]->parts[k]->count;
+    return count;
+}
+
 bool vectors_are_full(const struct vectors *v, const struct vector_list *l)
 {
     return v->bytes + (size_t)VECTORS_ROWS * (l->stride + 64) > v->bytes_max;

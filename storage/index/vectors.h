@@ -73,6 +73,8 @@ struct vector_part *vectors_part(const struct vector_list *l, struct bytes key,
 /* Notes a vector that is written, unless nobody knows of the row's neighbours. */
 void vectors_write(struct vectors *v, struct vector_list *l, struct bytes key, struct bytes value);
 
+/* Returns the number of codes that are in memory for an index. */
+uint64_t vectors_count(const struct vectors *v, uint32_t slot);
 /* True if there is no room for another stretch of the list. */
 bool vectors_are_full(const struct vectors *v, const struct vector_list *l);
 

@@ -59,10 +59,14 @@ class Points:
             assert found == [r[:2] for r in rows[:limit]]
 
 
-def known_bytes(node):
+def metric(node, name):
     with urllib.request.urlopen(f'http://{node.host}:{node.admin_port}/metrics') as answer:
         text = answer.read().decode()
-    return float(re.search(r'^helenus_vector_index_bytes (.*)', text, re.M)[1])
+    return float(re.search(f'^{re.escape(name)} (.*)', text, re.M)[1])
+
+
+def known_bytes(node):
+    return metric(node, 'helenus_vector_index_bytes')
 
 
 @pytest.mark.slow
@@ -116,3 +120,31 @@ def test_replicas_that_differ(make_cluster):
         points.c = c
     points.check('ALL')
     points.check('QUORUM', 'WHERE w = 2')
+
+
+def test_rows_read_for_a_condition(make_node):
+    """A common condition is checked on the nearest rows, and a rare one uses its own index. With
+    one shard, the counts do not depend on the timing of threads."""
+    node = make_node('--shards=1').start()
+    c = node.connect()
+    c.query(KEYSPACE % 1)
+    points = Points(c, 'cosine')
+    insert = c.prepare('INSERT INTO k.t (p, c, w, v) VALUES (?, ?, ?, ?)')
+    for p in range(400):
+        w = 1 if p % 2 else 2 if p % 40 == 0 else 0
+        c.batch([(insert, [*(struct.pack('>i', n) for n in (p, row, w)), points.vector()])
+                 for row in range(100)], kind=1)
+    admin.Admin(node.host, node.directory, node.admin_port).post('flush', keyspace='k')
+    asked = points.vector()
+
+    def rows_read(condition):
+        name = 'helenus_table_rows_read_total{keyspace="k",table="t"}'
+        before = metric(node, name)
+        c.query(f'SELECT p FROM k.t {condition} ORDER BY v ANN OF ? LIMIT 10', [asked])
+        return metric(node, name) - before
+
+    rows_read('')  # loads the vector index
+    clusters.eventually(lambda: rows_read('WHERE w = 2') == 1000, 30, 'the index of w')
+    for condition in 'WHERE w = 1', 'WHERE w > 0':  # at least 20,000 rows
+        assert rows_read(condition) < 1500
+        points.check(condition=condition)

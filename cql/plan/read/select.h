@@ -37,12 +37,12 @@ struct select_shape select_shape(const struct statement *s);
 err_t select_begin(const struct statement *s, struct exec_env *env, const struct select_options *o,
                    struct buf *rows, struct select_run **run) MUST_USE;
 
-/* Lets the read search by the condition that leaves the fewest rows, as far as `count` knows: it
- * returns how many rows an index has under some terms, or `most` when there are no fewer. */
-void select_pick_find(struct select_run *r,
-                      uint32_t (*count)(void *ctx, const struct table *t, const struct find *f,
-                                        uint32_t most),
-                      void *ctx);
+/* Returns how many rows an index has under some terms, or `most` when there are no fewer. For a
+ * vector index, it returns the number of vectors. It may count in a sample, such as one shard. */
+typedef uint32_t select_count(void *ctx, const struct table *t, const struct find *f,
+                              uint32_t most);
+/* Lets the read search by the condition that leaves the fewest rows, as far as `count` knows. */
+void select_pick_find(struct select_run *r, select_count *count, void *ctx);
 
 /* Lets the read look at all rows, whatever an index could find. */
 void select_search_nothing(struct select_run *r);

@@ -298,7 +298,9 @@ uint32_t select_rows_wanted(const struct select_run *r)
     const struct select *q = r->select;
     if (r->view_read)
         return select_view_rows_wanted(r);
-    if (q->is_aggregate || q->groups || q->post_order || q->ann)
+    if (r->rank)
+        return rank_rows_wanted(r, 4096);
+    if (q->is_aggregate || q->groups || q->post_order)
         return 4096;
     uint64_t wanted = r->page_left < r->limit_left ? r->page_left : r->limit_left;
     /* Many will not match */

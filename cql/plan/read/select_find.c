@@ -233,19 +233,16 @@ void select_search_nothing(struct select_run *r)
     r->command.find = NULL;
 }
 
-void select_pick_find(struct select_run *r,
-                      uint32_t (*count)(void *ctx, const struct table *t, const struct find *f,
-                                        uint32_t most),
-                      void *ctx)
+void select_pick_find(struct select_run *r, select_count *count, void *ctx)
 {
     uint32_t least = COUNT_MAX;
-    if (r->finds_count < 2)
-        return;
-    for (size_t i = 0; i < r->finds_count && least > 0; i++) {
+    for (size_t i = 0; r->finds_count > 1 && i < r->finds_count && least > 0; i++) {
         uint32_t n = count(ctx, r->select->table, &r->finds[i], least);
         if (n >= least)
             continue;
         least = n;
         r->command.find = &r->finds[i];
     }
+    if (r->rank && r->finds_count)
+        rank_estimate_condition(r, count, ctx);
 }

@@ -327,6 +327,10 @@ err_t select_put_columns(struct select_run *r) MUST_USE;
 
 /* Checks limits and the vector that is asked for; the answer has one page. */
 err_t rank_begin(struct select_run *r, int32_t page_size) MUST_USE;
+/* Estimates whether so many rows meet the chosen condition that the vector index is cheaper. */
+void rank_estimate_condition(struct select_run *r, select_count *count, void *ctx);
+/* Returns how many rows the next chunk should have, up to `most`. */
+uint32_t rank_rows_wanted(const struct select_run *r, uint32_t most);
 /* Takes the row at hand if it is among the best so far. */
 err_t rank_take(struct select_run *r) MUST_USE;
 /* Leaves the best rows in the answer, in their order. */

@@ -4,6 +4,7 @@
  * result. The shards hear how similar the worst one is, and return nothing that is less so. */
 #include "cql/plan/read/select_priv.h"
 
+#include "cql/base/order.h"
 #include "cql/types/value.h"
 
 #include <math.h>
@@ -13,6 +14,11 @@ enum { RANK_LIMIT_MAX = 1000, SQUEEZE_BYTES = 256 << 10 };
 /* So many rows that an index finds by a condition are compared one by one. Where there are more,
  * the rest is searched for by vectors, and filtered. */
 enum { FOUND_BY_TERM_MAX = 10000 };
+/* A condition is common if one in COMMON_SHARE rows of a sample meets it. The search then changes
+ * to the vector index much sooner: after FOUND_PER_RESULT rows per row of the LIMIT, which give
+ * it a threshold that excludes most others. These rows must come from several partitions, because
+ * the sample may contain the only partition that matches. */
+enum { COMMON_SHARE = 8, FOUND_PER_RESULT = 16, COMMON_PARTITIONS = 4 };
 
 struct ranked {
     float similarity;
@@ -25,6 +31,10 @@ struct rank {
     struct probe wanted;
     struct near *near; /* NULL: all rows are read */
     uint64_t seen;
+    /* Whether the condition is common, and if so, the first partitions that met it. */
+    bool is_common;
+    struct token partitions[COMMON_PARTITIONS];
+    uint32_t partitions_count;
     size_t live_bytes;
     uint32_t count, limit;
     struct ranked *heap;
@@ -124,6 +134,48 @@ err_t rank_begin(struct select_run *r, int32_t page_size)
     return OK;
 }
 
+void rank_estimate_condition(struct select_run *r, select_count *count, void *ctx)
+{
+    struct rank *k = r->rank;
+    const struct table *t = r->select->table;
+    const struct find *condition = r->command.find;
+    if (k->near == NULL || condition->part.n) /* an index cannot count the matches of a substring */
+        return;
+    struct find vectors = {.slot = k->near->slot, .near = k->near};
+    uint32_t enough = count(ctx, t, &vectors, COMMON_SHARE * FOUND_BY_TERM_MAX) / COMMON_SHARE;
+    k->is_common = enough > 0 && count(ctx, t, condition, enough) == enough;
+}
+
+/* The index can change only between chunks, so they are short while a change is expected. */
+uint32_t rank_rows_wanted(const struct select_run *r, uint32_t most)
+{
+    const struct rank *k = r->rank;
+    if (!k->is_common || near_is_first(k->near))
+        return most;
+    /* With further conditions, the rows of many chunks may be needed. */
+    if (r->finds_count > 1)
+        return most;
+    return (uint32_t)min_u64((uint64_t)FOUND_PER_RESULT * k->limit + k->seen, most);
+}
+
+static void note_partition(struct rank *k, struct token token)
+{
+    for (uint32_t i = 0; i < k->partitions_count; i++)
+        if (k->partitions[i].value == token.value)
+            return;
+    k->partitions[k->partitions_count++] = token;
+}
+
+/* Decides after a row that the condition's index has found which index is to find the rest. */
+static void choose_index(struct rank *k, struct bytes pk)
+{
+    if (k->is_common && k->partitions_count < COMMON_PARTITIONS)
+        note_partition(k, token_of_key(pk));
+    if (k->seen >= FOUND_BY_TERM_MAX || (k->partitions_count == COMMON_PARTITIONS &&
+                                         k->seen >= (uint64_t)FOUND_PER_RESULT * k->limit))
+        near_set_first(k->near);
+}
+
 /* True if a comes before b. */
 static bool is_better(const struct ranked *a, const struct ranked *b)
 {
@@ -188,8 +240,8 @@ err_t rank_take(struct select_run *r)
     if (bytes_is_null(v) || v.n != (size_t)4 * k->wanted.dimension)
         return OK;
     struct ranked row = {similarity_to(&k->wanted, v), {0}, k->seen++, r->rows->n, 0};
-    if (k->near && k->seen == FOUND_BY_TERM_MAX)
-        near_set_first(k->near);
+    if (k->near && !near_is_first(k->near))
+        choose_index(k, r->view.pk);
     if (isnan(row.similarity) || (k->count == k->limit && row.similarity < k->heap[0].similarity))
         return OK;
     row.token = token_of_key(r->view.pk);
