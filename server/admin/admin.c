@@ -4,6 +4,7 @@
 #include "server/admin/hour.h"
 #include "server/admin/login.h"
 #include "server/admin/route_tools.h"
+#include "server/admin/view_names.h"
 #include "server/backup/commands/job.h"
 #include "server/backup/commands/step.h"
 #include "server/shard/admin_settings.h"
@@ -55,6 +56,7 @@ static void request_end(struct admin_request *r)
     json_decref(r->args);
     json_decref(r->kept);
     buf_free(&r->body);
+    buf_free(&r->note);
     arena_free(&r->arena);
     free(r);
 }
@@ -223,11 +225,16 @@ void admin_answer_status(struct admin_request *r, uint32_t status, json_t *objec
 
 void admin_answer(struct admin_request *r, json_t *object)
 {
+    if (r->note.n)
+        json_object_set_new(object, "_note", json_of(buf_bytes(&r->note)));
     admin_answer_status(r, 200, object);
 }
 
 static void refuse(struct admin_request *r, uint32_t status, struct bytes text)
 {
+    if (r->note.n)
+        text =
+            arena_printf(&r->arena, "%.*s (%.*s)", BYTES_FMT(text), BYTES_FMT(buf_bytes(&r->note)));
     json_t *s = json_stringn((const char *)text.p, text.n);
     /* What is not UTF-8 came from the asker. */
     admin_answer_status(
@@ -290,7 +297,7 @@ void admin_begin(struct admin_request *r, struct now now, struct bytes command)
                      (const char *)command.p);
     else if (known->method != r->method)
         wrong_method(r, known, command);
-    else
+    else if (view_names_resolve(r, known->command))
         known->function(r);
     r->delivering--;
     ensure(r->answered || r->asked.missing);

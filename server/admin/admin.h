@@ -197,6 +197,9 @@ struct admin_request {
     uint32_t status;
     const char *content_type;
     struct buf body;
+    /* Tells the user how the arguments were understood. If it is not empty, it is added to the
+     * answer as "_note", or to the message of a refusal. */
+    struct buf note;
     /* What belongs to the route. */
     struct arena arena;
     void *state; /* of any kind, in the arena for example */

@@ -1,6 +1,7 @@
 /* The cluster as this node sees it: its members, the ring, who holds what, what gossip tells. */
 #include "server/admin/members.h"
 #include "server/admin/route_tools.h"
+#include "server/admin/view_names.h"
 
 #include "cql/data/mutation.h"
 #include "cql/data/streams.h"
@@ -303,32 +304,57 @@ void route_describering(struct admin_request *r)
                               "ranges", ranges));
 }
 
-/* The serialised partition key of what a user types: "a", or "a:b" where the key has several
- * columns. */
-static err_t key_of_text(struct admin_request *r, const struct table *t, const char *text,
-                         struct buf *out, struct fail *fail)
+/* Parses a key as a user types it: "a", or "a:b" where it has several columns. It is the partition
+ * key of the table, or of mv if that is not NULL. Sets *parts to the values that it gives to the
+ * table's partition key, or to NULL if it lacks some of them. */
+static err_t key_of_text(const struct table *t, const struct mview *mv, const char *text,
+                         struct arena *a, struct bytes **parts, struct fail *fail)
 {
-    struct bytes *parts = arena_array(&r->arena, struct bytes, t->pk_count);
-    struct bytes rest = bytes_str(text);
-    for (uint16_t i = 0; i < t->pk_count; i++) {
-        const uint8_t *colon = i + 1 < t->pk_count ? memchr(rest.p, ':', rest.n) : NULL;
+    uint16_t count = mv ? mv->pk_count : t->pk_count, given = 0;
+    struct bytes *values = arena_array(a, struct bytes, t->pk_count);
+    struct bytes rest = bytes_str(text), value;
+    for (uint16_t i = 0; i < count; i++) {
+        const struct column *c = mv ? table_column_by_id(t, mv->columns[i].id) : table_pk(t, i);
+        const uint8_t *colon = i + 1 < count ? memchr(rest.p, ':', rest.n) : NULL;
         size_t n = colon ? (size_t)(colon - rest.p) : rest.n;
-        if (i + 1 < t->pk_count && colon == NULL)
+        if (i + 1 < count && colon == NULL)
             return fail_set(fail, ERR_INVALID, "the key must have %u parts, separated by ':'",
-                            t->pk_count);
-        TRY(type_from_text(table_pk(t, i)->type, bytes_of(rest.p, n), &r->arena, &parts[i], fail));
-        if (parts[i].n > UINT16_MAX)
+                            count);
+        TRY(type_from_text(c->type, bytes_of(rest.p, n), a, &value, fail));
+        if (value.n > UINT16_MAX)
             return fail_set(fail, ERR_INVALID, "a part of a key may have at most %d bytes",
                             UINT16_MAX);
+        if (c->kind == COLUMN_PARTITION_KEY) {
+            values[c->position] = value;
+            given++;
+        }
         rest = bytes_skip(rest, n + (colon != NULL));
     }
     if (t->is_log)
-        parts[0] = stream_key_of_id(parts[0], arena_alloc(&r->arena, STREAM_ID_BYTES));
-    pk_encode(out, parts, t->pk_count);
+        values[0] = stream_key_of_id(values[0], arena_alloc(a, STREAM_ID_BYTES));
+    *parts = given == t->pk_count ? values : NULL;
     return OK;
 }
 
-/* ?keyspace=&table=&key=: {"endpoints": ["ip:port"], "token": text}, the first replica first */
+/* Answers for a partition of a view whose rows can belong to any partition of the base table. */
+static void answer_all_replicas(struct admin_request *r, const struct placement *p,
+                                const struct mview *mv)
+{
+    const struct view *v = control_view(r->admin->control);
+    bool *is_replica = arena_zalloc(&r->arena, v->members_count, sizeof *is_replica);
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < p->ring->tokens_count; i++)
+        for (uint16_t k = 0; k < p->counts[i]; k++)
+            is_replica[p->nodes[(size_t)i * p->width + k]] = true;
+    for (size_t i = 0; i < v->members_count; i++)
+        if (is_replica[i])
+            json_array_append_new(list, json_of_address(v->members[i].internode));
+    view_names_note(r, mv, "any replica of that table can have rows with this key");
+    admin_answer(r, json_pack("{s:o}", "endpoints", list));
+}
+
+/* ?keyspace=&table=&key=: {"endpoints": ["ip:port"], "token": text}, the first replica first. The
+ * key of a materialized view has a token only if it contains the base table's partition key. */
 void route_getendpoints(struct admin_request *r)
 {
     const struct view *v = control_view(r->admin->control);
@@ -337,7 +363,9 @@ void route_getendpoints(struct admin_request *r)
     const struct placement *p = placement_of(r, ks);
     if (p == NULL)
         return;
-    const struct table *t = name ? schema_table(v->schema, bytes_str(ks), bytes_str(name)) : NULL;
+    const struct mview *mv = name ? schema_view(v->schema, bytes_str(ks), bytes_str(name)) : NULL;
+    const struct table *t =
+        name ? schema_table(v->schema, bytes_str(ks), mv ? mv->base : bytes_str(name)) : NULL;
     if (t == NULL || key == NULL) {
         admin_refuse(r, t ? 400 : 404,
                      t ? "key is required" : "Unknown table '%s' in keyspace '%s'",
@@ -346,11 +374,17 @@ void route_getendpoints(struct admin_request *r)
     }
     struct fail fail = {.arena = &r->arena};
     struct buf pk = buf_in(&r->arena);
-    err_t err = key_of_text(r, t, key, &pk, &fail);
+    struct bytes *parts = NULL;
+    err_t err = key_of_text(t, mv, key, &r->arena, &parts, &fail);
     if (err != OK) {
         admin_refuse_err(r, ERR_INVALID, fail.message);
         return;
     }
+    if (parts == NULL) {
+        answer_all_replicas(r, p, mv);
+        return;
+    }
+    pk_encode(&pk, parts, t->pk_count);
     struct token token = token_of_key(buf_bytes(&pk));
     uint16_t count;
     const uint16_t *nodes = placement_replicas(p, token, &count);

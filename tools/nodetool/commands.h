@@ -35,8 +35,9 @@ struct nodetool {
     /* Returns the name of the host with that IP address, or NULL when it has none. It may be NULL
      * itself: then no host has a name. */
     const char *(*name_of)(struct nodetool *n, const char *ip);
-    void *ctx;  /* belongs to ask */
-    int status; /* the exit status of a command that had an error: see nodetool_ask() */
+    void *ctx;           /* belongs to ask */
+    int status;          /* the exit status of a command that had an error: see nodetool_ask() */
+    bool has_shown_note; /* of the node, which repeats it to a command that polls */
 };
 
 /* Runs the command of the options and returns the exit status. */

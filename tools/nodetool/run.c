@@ -31,6 +31,18 @@ int nodetool_error(struct nodetool *n, const char *fmt, ...)
     return n->status = EXIT_FAILED;
 }
 
+/* Prints how the node has understood the arguments, and returns the answer without that note. */
+static json_t *take_note(struct nodetool *n, json_t *answer)
+{
+    const char *note = json_text(answer, "_note");
+    if (*note && !n->has_shown_note) {
+        nodetool_note(n, note);
+        n->has_shown_note = true;
+    }
+    json_object_del(answer, "_note");
+    return answer;
+}
+
 static json_t *ask(struct nodetool *n, enum nodetool_method method, const char *command,
                    json_t *args, bool may_be_unknown)
 {
@@ -38,7 +50,7 @@ static json_t *ask(struct nodetool *n, enum nodetool_method method, const char *
     json_t *out = NULL;
     err_t err = n->ask(n, method, command, args, &out, &fail);
     if (err == OK)
-        return out;
+        return take_note(n, out);
     static const char unknown[] = "unknown command";
     if (err == ERR_INVALID && fail.message.n >= sizeof unknown - 1 &&
         memcmp(fail.message.p, unknown, sizeof unknown - 1) == 0) {

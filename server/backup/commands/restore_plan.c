@@ -4,6 +4,7 @@
 #include "cql/base/ascii.h"
 #include "cql/schema/describe/describe.h"
 #include "server/admin/route_tools.h"
+#include "server/admin/view_names.h"
 #include "server/backup/commands/permissions.h"
 #include "server/backup/commands/restore_check.h"
 #include "server/coord/replicas.h"
@@ -181,6 +182,11 @@ static void choose(struct restore_plan *p, struct job *j, const char *text, cons
     struct name from = name_of(text), to = into ? name_of(into) : from;
     const struct keyspace *ks = find_keyspace(p, from.keyspace);
     const struct table *t = from.table.p ? find_table(p->was, text) : NULL;
+    const struct mview *v = ks && from.table.p ? schema_view(p->was, ks->name, from.table) : NULL;
+    if (v) {
+        job_fail(j, ERR_INVALID, "%s", view_names_refusal(v, j->arena));
+        return;
+    }
     if (ks == NULL || (from.table.p && t == NULL)) {
         job_fail(j, ERR_NOT_FOUND, "there is no %s %s in %s/%s",
                  from.table.p ? "table" : "keyspace", text, j->io.place.location, j->io.tag);
