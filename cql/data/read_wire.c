@@ -37,12 +37,19 @@ static unsigned find_flag(const struct find *f)
                                            : COMMAND_FIND;
 }
 
-static unsigned command_flags(const struct read_command *c)
+static inline unsigned command_flags(const struct read_command *c)
 {
     return (c->is_range ? COMMAND_RANGE : 0u) | (c->start_inclusive ? COMMAND_START_INCLUSIVE : 0) |
            (c->end_exclusive ? COMMAND_END_EXCLUSIVE : 0) | (c->reversed ? COMMAND_REVERSED : 0) |
            (c->static_only ? COMMAND_STATIC_ONLY : 0) | (c->want_static ? COMMAND_WANT_STATIC : 0) |
            (c->with_tombstones ? COMMAND_TOMBSTONES : 0) | (c->shares_pick ? COMMAND_PICK : 0);
+}
+
+static inline void encode_keys(const struct read_command *c, struct buf *out)
+{
+    buf_varint(out, c->keys_count);
+    for (size_t i = 0; i < c->keys_count; i++)
+        buf_lstr(out, c->keys[i]);
 }
 
 static void encode_slices(const struct slice *slices, size_t count, struct buf *out)
@@ -111,9 +118,7 @@ void read_command_encode(const struct read_command *c, struct buf *out)
         buf_be64(out, (uint64_t)c->start.value);
         buf_be64(out, (uint64_t)c->end.value);
     } else {
-        buf_varint(out, c->keys_count);
-        for (size_t i = 0; i < c->keys_count; i++)
-            buf_lstr(out, c->keys[i]);
+        encode_keys(c, out);
     }
     encode_slices(c->slices, c->slices_count, out);
     if (c->find)
@@ -131,7 +136,7 @@ static bool read_count(struct cur *c, uint64_t max, size_t item_bytes, size_t *o
     return cur_ok(c) && n <= max && n <= cur_left(c) / item_bytes;
 }
 
-static err_t decode_keys(struct cur *c, struct arena *a, struct read_command *out)
+static inline err_t decode_keys(struct cur *c, struct arena *a, struct read_command *out)
 {
     if (!read_count(c, READ_KEYS_MAX, 1, &out->keys_count))
         return ERR_CORRUPT;
@@ -280,6 +285,31 @@ err_t read_command_decode(struct bytes b, const struct schema *schema, struct ar
     if (!cur_ok(&c) || !cur_at_end(&c))
         return ERR_CORRUPT;
     return table_err;
+}
+
+static bool is_of_one_key(const struct read_command *c)
+{
+    return !c->is_range && c->keys_count == 1 && c->find == NULL;
+}
+
+bool read_commands_differ_only_in_key(const struct read_command *a, const struct read_command *b)
+{
+    return is_of_one_key(a) && is_of_one_key(b) && a->table == b->table && a->now_s == b->now_s &&
+           a->partition_limit == b->partition_limit && command_flags(a) == command_flags(b) &&
+           (!a->shares_pick || a->projection.pick == b->projection.pick);
+}
+
+void read_keys_encode(const struct read_command *c, struct buf *out)
+{
+    encode_keys(c, out);
+    encode_slices(c->slices, c->slices_count, out);
+}
+
+err_t read_keys_decode(struct cur *c, struct arena *a, struct read_command *out)
+{
+    TRY(decode_keys(c, a, out));
+    TRY(decode_slices(c, a, &out->slices, &out->slices_count));
+    return out->slices_count ? OK : ERR_CORRUPT;
 }
 
 void read_position_encode(const struct read_position *p, struct buf *out)

@@ -26,6 +26,14 @@ void read_command_encode(const struct read_command *c, struct buf *out);
 err_t read_command_decode(struct bytes b, const struct schema *schema, struct arena *a,
                           struct read_command *out) MUST_USE;
 
+/* True if both commands read one key without an index, and are encoded alike except for that key
+ * and its slices. */
+bool read_commands_differ_only_in_key(const struct read_command *a, const struct read_command *b);
+/* Appends only the keys and the slices of a command, in the form above. */
+void read_keys_encode(const struct read_command *c, struct buf *out);
+/* Replaces the keys and the slices of *out. Memory and checks are as in read_command_decode(). */
+err_t read_keys_decode(struct cur *c, struct arena *a, struct read_command *out) MUST_USE;
+
 /* Appends
  *   position = flags u8, pk lstr, ck lstr, partition_rows varint */
 void read_position_encode(const struct read_position *p, struct buf *out);

@@ -75,6 +75,10 @@ struct coord_spares {
     } spare[COORD_SPARES_MAX];
 };
 void coord_spares_free(struct coord_spares *s);
+/* Lends m the buffers and the arena of an earlier read. */
+void read_borrow(struct coord_spares *s, struct message_read *m);
+/* Takes them back, or frees them when there are enough. */
+void read_give_back(struct coord_spares *s, struct message_read *m);
 
 /* The members of whose data all of an answer was made: who gave a digest that did not agree, or
  * answered a question that was asked anew, has not. */
@@ -191,8 +195,9 @@ uint64_t coord_read_rows_bytes(const struct coord_read *r);
 err_t coord_read_digest(struct message_read *m) MUST_USE;
 /* Takes the last partition out of a chunk that is larger than m->ahead_bytes_max, unless it is
  * needed now. Its mark stays, so that the scan knows when to ask for it again. Without this, a scan
- * over large rows would hold one of them for every shard. */
-void coord_read_limit_ahead(struct message_read *m);
+ * over large rows would hold one of them for every shard. The chunk of a key is dropped
+ * instead, and ERR_READ_SIZE is returned. */
+err_t coord_read_limit_ahead(struct message_read *m) MUST_USE;
 
 /* Aborts if the read violates one of its invariants. For tests, between two events. */
 void coord_read_check_invariants(const struct coord_read *r);

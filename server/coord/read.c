@@ -749,11 +749,15 @@ err_t coord_read_digest(struct message_read *m)
 
 /* The next chunk begins at that very partition, not behind the one before: what is written between
  * them meanwhile would come out of order. */
-void coord_read_limit_ahead(struct message_read *m)
+err_t coord_read_limit_ahead(struct message_read *m)
 {
+    if (!m->command->is_range) {
+        buf_free(&m->result);
+        return ERR_READ_SIZE;
+    }
     size_t count = m->marks.n / sizeof(struct read_mark);
     if (count <= (size_t)m->needs_first)
-        return;
+        return OK;
     const struct read_mark *last = (const struct read_mark *)(const void *)m->marks.p + count - 1;
     size_t at = last->at;
     struct result_iter it = result_iter(bytes_skip(buf_bytes(&m->result), at));
@@ -768,6 +772,7 @@ void coord_read_limit_ahead(struct message_read *m)
     buf_put(&kept, m->result.p, at);
     buf_free(&m->result);
     m->result = kept;
+    return OK;
 }
 
 void coord_read_check_invariants(const struct coord_read *r)

@@ -184,7 +184,7 @@ static struct peer *peer_at(struct lane *l, struct address a)
     return p;
 }
 
-static struct peer *peer_of_member(struct lane *l, member_number number)
+struct peer *lane_peer_of_member(struct lane *l, member_number number)
 {
     if (number < l->by_number_count && l->by_number[number])
         return l->by_number[number];
@@ -247,10 +247,10 @@ static enum wire_kind kind_of(const struct peer *p, const struct message *m)
 }
 
 /* Who asks for no replicas has no epoch of its own. */
-static void put_request_head(struct lane *l, struct now now, const struct peer *p, struct buf *b,
-                             const struct message *m, struct mono_us deadline, uint64_t id)
+__attribute__((always_inline)) static inline void
+put_request_head(struct lane *l, struct now now, const struct peer *p, struct buf *b,
+                 const struct message *m, enum wire_kind kind, struct mono_us deadline, uint64_t id)
 {
-    enum wire_kind kind = kind_of(p, m);
     buf_u8(b, kind);
     buf_u8(b, wire_verbs[m->verb].number);
     buf_varint(b, m->epoch ? m->epoch : lane_epoch(l));
@@ -258,7 +258,7 @@ static void put_request_head(struct lane *l, struct now now, const struct peer *
         return;
     buf_be64(b, id);
     buf_varint(b, (uint64_t)(deadline.us - now.mono.us + 999) / 1000);
-    if (kind != WIRE_LIMITED_REQUEST)
+    if (kind != WIRE_LIMITED_REQUEST && kind != WIRE_BATCH_REQUEST)
         return;
     buf_be64(b, link_clock_moment(&p->clock, deadline, now.mono));
     bool may_be_refused = false;
@@ -274,6 +274,12 @@ static void put_request_head(struct lane *l, struct now now, const struct peer *
     buf_u8(b, (may_be_refused ? WIRE_MAY_BE_REFUSED : 0) | (has_role ? WIRE_HAS_ROLE : 0));
     if (has_role)
         buf_varint(b, role);
+}
+
+void lane_put_batch_head(struct lane *l, struct now now, const struct peer *p, struct buf *b,
+                         const struct message *m, uint64_t id)
+{
+    put_request_head(l, now, p, b, m, WIRE_BATCH_REQUEST, m->deadline, id);
 }
 
 /* The ids of those that the receiver is to forward to: each comes back on its own. */
@@ -316,6 +322,15 @@ struct buf *lane_begin_message(struct lane *l, struct peer *p, struct mono_us de
     return link_begin_message(p->link, deadline, bytes_expected);
 }
 
+void lane_request_queued(struct lane *l, struct now now, struct peer *p)
+{
+    l->stats.sent++;
+    if (link_state(p->link) == LINK_OPEN)
+        lane_touch_output(l, p);
+    else
+        dial(l, now, p);
+}
+
 static err_t send_on(struct lane *l, struct now now, struct peer *p, struct message *m)
 {
     struct mono_us deadline = deadline_of(m, now);
@@ -333,7 +348,7 @@ static err_t send_on(struct lane *l, struct now now, struct peer *p, struct mess
     if (m->needs_reply)
         id = pending_add(&l->pending, m, &p->pending, deadline, now);
     m->came = now.mono;
-    put_request_head(l, now, p, b, m, deadline, id);
+    put_request_head(l, now, p, b, m, kind_of(p, m), deadline, id);
     if (w) {
         add_forwards(l, now, p, w, deadline, forward_ids);
         wire_put_write(b, w, forward_ids);
@@ -349,11 +364,7 @@ static err_t send_on(struct lane *l, struct now now, struct peer *p, struct mess
             pending_remove(&l->pending, forward_ids[i]);
         return ERR_INVALID;
     }
-    l->stats.sent++;
-    if (link_state(p->link) == LINK_OPEN)
-        lane_touch_output(l, p);
-    else
-        dial(l, now, p);
+    lane_request_queued(l, now, p);
     return OK;
 }
 
@@ -390,7 +401,7 @@ void lane_send(struct lane *l, struct now now, struct message *m, struct message
         m->verb == VERB_WRITE ? container_of(m, struct message_write, head) : NULL;
     struct peer *p = m->node == NODE_BY_ADDRESS
                          ? peer_at(l, container_of(m, struct message_bytes, head)->to_address)
-                         : peer_of_member(l, m->node);
+                         : lane_peer_of_member(l, m->node);
     err_t err;
     if (w) {
         w->cut = (struct mutation_cut){0};
@@ -505,6 +516,7 @@ static bool take_message(struct lane *l, struct now now, struct peer *p, struct 
     case WIRE_REQUEST:
     case WIRE_TRACED_REQUEST:
     case WIRE_LIMITED_REQUEST:
+    case WIRE_BATCH_REQUEST:
         return p->accepted && serve_request(l, now, p, verb, epoch, kind, &c, out);
     case WIRE_ONE_WAY: return p->accepted && serve_one_way(l, p, verb, &c, out);
     case WIRE_REPLY:

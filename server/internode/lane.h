@@ -11,7 +11,7 @@
  * control too. Gossip and metadata pass at any epoch: they are how one catches up.
  *
  *   message = kind u8 (0 request, 1 reply, 2 one-way, 3 traced request, 4 reply to one, 5 limited
- *   request, 6 marked reply to one), verb u8, epoch varint, then
+ *   request, 6 marked reply to one, 7 batch), verb u8, epoch varint, then
  *     request  id be64, time it has left in ms varint, by verb (lane_codec.h)
  *     reply    id be64, err u8, of a traced request notes (trace_wire.h), by verb when err is 0
  *     one-way  by verb
@@ -20,6 +20,8 @@
  *              role), [id of the role varint, only to a member with FEATURE_SHARES], by verb
  *     marked   id be64, err u8, that clock be64, load u8 (0 none, 1 told, 2 told and marked),
  *              [work in µs varint, shards be16, ignore_msb u8], by verb when err is 0
+ *     batch    a limited request of the verb READ with further reads (lane_codec.h), each of which
+ *              gets a marked reply. Only to a member with FEATURE_READ_BATCHES
  *
  * Reads, writes and updates of counters are limited requests to a member that announces
  * FEATURE_PRESSURE, unless they are traced. Of other requests the time counts from their arrival,
@@ -93,6 +95,10 @@ void lane_set_view(struct lane *l, struct now now, struct view *v, struct messag
 /* Sends a message whose node is set. If it cannot be sent it is put into out at once, as its own
  * reply. A one-way message is freed. */
 void lane_send(struct lane *l, struct now now, struct message *m, struct message_queue *out);
+/* Does the same for a read that is_batchable. `rest` has the messages that were queued after it.
+ * Those that can share its request are removed from `rest` and sent too. */
+void lane_send_batch(struct lane *l, struct now now, struct message *m, struct message_queue *rest,
+                     struct message_queue *out);
 /* Takes a reply for this lane's endpoint: from an endpoint that was given a peer's request, or from
  * a node that it was forwarded to. */
 void lane_message(struct lane *l, struct now now, struct message *m, struct message_queue *out);

@@ -7,6 +7,7 @@
 enum {
     READ_DIGEST_WANTED = 1,
     READ_MARKS_WANTED = 2,
+    READ_LIMIT = 8,
     READ_MORE = 1,
     READ_DIGEST = 2,
     READ_HORIZON = 4, /* of both */
@@ -188,42 +189,91 @@ err_t wire_get_loss(struct bytes body, struct write_loss **loss)
 
 /* --- Reads ------------------------------------------------------------------------------------ */
 
-void wire_put_read(struct buf *out, const struct message_read *r)
+static inline void put_read_options(struct buf *out, const struct message_read *r)
 {
     buf_u8(out, (uint8_t)((r->digest_wanted ? READ_DIGEST_WANTED : 0) |
                           (r->budget.marks ? READ_MARKS_WANTED : 0) |
-                          (r->horizon_s != INT64_MIN ? READ_HORIZON : 0)));
+                          (r->horizon_s != INT64_MIN ? READ_HORIZON : 0) |
+                          (r->ahead_bytes_max ? READ_LIMIT : 0)));
     if (r->horizon_s != INT64_MIN)
         buf_zigzag(out, r->horizon_s);
+    if (r->ahead_bytes_max)
+        buf_varint(out, r->ahead_bytes_max);
     read_position_encode(&r->position, out);
     read_budget_encode(&r->budget, out);
+}
+
+void wire_put_read(struct buf *out, const struct message_read *r)
+{
+    put_read_options(out, r);
     read_command_encode(r->command, out);
+}
+
+void wire_put_batch(struct buf *out, struct message_read *const *reads, const uint64_t *ids,
+                    uint32_t count)
+{
+    buf_u8(out, (uint8_t)(count - 1));
+    for (uint32_t i = 1; i < count; i++)
+        buf_be64(out, ids[i]);
+    buf_be32(out, 0);
+    size_t start = out->n;
+    wire_put_read(out, reads[0]);
+    store_be32(out->p + start - 4, (uint32_t)(out->n - start));
+    for (uint32_t i = 1; i < count; i++) {
+        put_read_options(out, reads[i]);
+        read_keys_encode(reads[i]->command, out);
+    }
+}
+
+static inline err_t get_read_options(struct cur *c, bool is_scan, struct message_read *out)
+{
+    uint8_t flags = cur_u8(c);
+    if (flags > (READ_DIGEST_WANTED | READ_MARKS_WANTED | READ_HORIZON | READ_LIMIT))
+        return ERR_CORRUPT;
+    out->horizon_s = flags & READ_HORIZON ? cur_zigzag(c) : INT64_MIN;
+    out->digest_wanted = flags & READ_DIGEST_WANTED;
+    if (flags & READ_LIMIT) {
+        uint64_t limit = cur_varint(c);
+        if (is_scan || limit > UINT32_MAX)
+            return ERR_CORRUPT;
+        out->ahead_bytes_max = (uint32_t)limit;
+    }
+    TRY(read_position_decode(c, &out->position));
+    TRY(read_budget_decode(c, &out->budget));
+    if (out->budget.bytes_max > READ_BYTES_MAX)
+        out->budget.bytes_max = READ_BYTES_MAX;
+    /* Marks help whoever merges on this node; the asker makes its own. */
+    if (is_scan && (flags & READ_MARKS_WANTED))
+        out->budget.marks = &out->marks;
+    return OK;
 }
 
 err_t wire_get_read(struct bytes body, bool is_scan, const struct schema *schema, struct arena *a,
                     struct message_read *out)
 {
     struct cur c = cur_of(body);
-    uint8_t flags = cur_u8(&c);
-    if (flags > (READ_DIGEST_WANTED | READ_MARKS_WANTED | READ_HORIZON))
-        return ERR_CORRUPT;
-    out->horizon_s = flags & READ_HORIZON ? cur_zigzag(&c) : INT64_MIN;
-    out->digest_wanted = flags & READ_DIGEST_WANTED;
-    TRY(read_position_decode(&c, &out->position));
-    TRY(read_budget_decode(&c, &out->budget));
-    if (out->budget.bytes_max > READ_BYTES_MAX)
-        out->budget.bytes_max = READ_BYTES_MAX;
-    struct read_command *command = arena_new(a, struct read_command);
+    TRY(get_read_options(&c, is_scan, out));
+    struct read_command *command = arena_alloc(a, sizeof *command);
     TRY(read_command_decode(cur_take(&c, cur_left(&c)), schema, a, command));
     out->command = command;
-    if (is_scan) {
-        /* Marks help whoever merges on this node; the asker makes its own. */
-        if (flags & READ_MARKS_WANTED)
-            out->budget.marks = &out->marks;
+    if (is_scan)
         return OK;
-    }
     if (command->is_range || command->keys_count != 1)
         return ERR_CORRUPT;
+    out->token = token_of_key(command->keys[0]);
+    return OK;
+}
+
+err_t wire_get_further_read(struct cur *c, const struct read_command *first, struct arena *a,
+                            struct message_read *out)
+{
+    struct read_command *command = arena_alloc(a, sizeof *command);
+    *command = *first;
+    TRY(get_read_options(c, false, out));
+    TRY(read_keys_decode(c, a, command));
+    if (command->keys_count != 1 || command->find)
+        return ERR_CORRUPT;
+    out->command = command;
     out->token = token_of_key(command->keys[0]);
     return OK;
 }

@@ -5,8 +5,11 @@
  *             [member number be16: for whom it is kept, of WRITE_KEEP], mutation
  *             reply: empty; or, to who knows it (FEATURE_LOSSES), what the write lost to: reason
  *             u8, its timestamp zigzag, that of what won zigzag, the cells that have won as a body
- *   READ      request: flags u8 (1: digest wanted, 2: marks wanted, 4: a horizon), [horizon
- *             zigzag], position, budget, command (cql/data/read_wire.h)
+ *   READ      request: options, command (cql/data/read_wire.h)
+ *             options: flags u8 (1: digest wanted, 2: marks wanted, 4: a horizon, 8: a limit),
+ *             [horizon zigzag], [ahead_bytes_max varint], position, budget
+ *             batch: count of further reads u8, their ids be64 *, length be32, the first read's
+ *             request, and for each further read: options, keys, slices
  *             reply: flags u8 (1: more, 2: a digest, 4: a horizon, 8: tombstones), [horizon
  *             zigzag], [tombstones varint], position, digest (16 bytes) or result. Marks are made
  *             anew from the result: they are offsets, which no peer is believed
@@ -29,8 +32,11 @@ enum wire_kind {
     WIRE_TRACED_REPLY = 4,
     /* Between nodes that know FEATURE_PRESSURE: see lane.h. */
     WIRE_LIMITED_REQUEST = 5,
-    WIRE_MARKED_REPLY = 6
+    WIRE_MARKED_REPLY = 6,
+    /* Between nodes that know FEATURE_READ_BATCHES. */
+    WIRE_BATCH_REQUEST = 7
 };
+enum { WIRE_BATCH_READS_MAX = 128 };
 enum { WIRE_MAY_BE_REFUSED = 1, WIRE_HAS_ROLE = 2 };
 
 enum { FORWARDS_MAX = 64, FORWARD_BYTES = 10 };
@@ -62,6 +68,8 @@ void wire_put_loss(struct buf *out, const struct write_loss *loss);
  * cannot. */
 err_t wire_get_loss(struct bytes body, struct write_loss **loss) MUST_USE;
 void wire_put_read(struct buf *out, const struct message_read *r);
+void wire_put_batch(struct buf *out, struct message_read *const *reads, const uint64_t *ids,
+                    uint32_t count);
 void wire_put_read_reply(struct buf *out, const struct message_read *r);
 void wire_put_load(struct buf *out, const struct read_load *load);
 /* False if it cannot be decoded. */
@@ -92,6 +100,10 @@ err_t wire_get_write(struct bytes body, struct wire_write *out) MUST_USE;
  * for one key. Returns ERR_CORRUPT, or ERR_NOT_FOUND if the schema lacks the table. */
 err_t wire_get_read(struct bytes body, bool is_scan, const struct schema *schema, struct arena *a,
                     struct message_read *out) MUST_USE;
+/* Decodes a further read of a batch in the same way. It shares the rest of its command with
+ * `first`. Returns ERR_CORRUPT if it cannot. */
+err_t wire_get_further_read(struct cur *c, const struct read_command *first, struct arena *a,
+                            struct message_read *out) MUST_USE;
 /* Decodes the reply to a read: appends to r's result and marks, and sets digest, position (copied
  * to r->arena) and more. Returns ERR_CORRUPT if it cannot. */
 err_t wire_get_read_reply(struct bytes body, struct message_read *r) MUST_USE;

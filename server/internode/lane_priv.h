@@ -1,9 +1,10 @@
-/* What lane.c (links, what is sent) and lane_serve.c (what peers ask) share. */
+/* What lane.c and lane_batch.c (links, what is sent) and lane_serve.c (what peers ask) share. */
 #ifndef SERVER_INTERNODE_LANE_PRIV_H
 #define SERVER_INTERNODE_LANE_PRIV_H
 
 #include "cql/base/list.h"
 #include "cql/base/map.h"
+#include "server/coord/coord_read.h"
 #include "server/internode/lane.h"
 #include "server/internode/lane_codec.h"
 #include "server/internode/link_clock.h"
@@ -87,6 +88,9 @@ struct inbound {
     /* A reference while a read is out, as its command points into the schema. */
     struct view *view;
     struct served own;
+    /* The reads of a batch after the first, in `arena`. */
+    struct served *further;
+    uint32_t further_count;
     /* Kept from one request to the next. */
     struct buf result, marks, bytes;
     struct arena position_arena;
@@ -117,6 +121,7 @@ struct lane {
     struct quota serving, input;
     struct prng random;
     struct lane_stats stats;
+    struct coord_spares read_spares; /* buffers for the further reads of batches */
 };
 
 /* --- lane.c ----------------------------------------------------------------------------------- */
@@ -132,6 +137,13 @@ void lane_touch_output(struct lane *l, struct peer *p);
  * together. */
 struct buf *lane_begin_message(struct lane *l, struct peer *p, struct mono_us deadline,
                                size_t bytes_expected);
+/* Returns the link to a member, or NULL if there can be none. */
+struct peer *lane_peer_of_member(struct lane *l, member_number number);
+/* Appends the header of a batch whose first read is m. */
+void lane_put_batch_head(struct lane *l, struct now now, const struct peer *p, struct buf *b,
+                         const struct message *m, uint64_t id);
+/* Counts a request that was appended to the link, and has the driver send it or connect. */
+void lane_request_queued(struct lane *l, struct now now, struct peer *p);
 /* Tells control that a peer has a later epoch. */
 void lane_tell_behind(struct lane *l, struct now now, struct peer *p, uint64_t epoch,
                       struct message_queue *out);

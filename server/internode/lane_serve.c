@@ -125,6 +125,7 @@ void serve_free_all(struct lane *l)
     list_for_each_safe(it, tmp, &l->orphans)
         inbound_destroy(container_of(it, struct inbound, item));
     list_for_each_safe(it, tmp, &l->spares) inbound_destroy(container_of(it, struct inbound, item));
+    coord_spares_free(&l->read_spares);
 }
 
 /* --- Answers ---------------------------------------------------------------------------------- */
@@ -223,6 +224,8 @@ void lane_message(struct lane *l, struct now now, struct message *m, struct mess
     }
     if (s == &in->own)
         keep_memory(in);
+    else if (in->verb == VERB_READ)
+        read_give_back(&l->read_spares, &s->read);
     if (--in->out == 0)
         inbound_release(l, in);
 }
@@ -301,6 +304,28 @@ static err_t serve_write(struct lane *l, struct now now, struct inbound *in,
     return OK;
 }
 
+static err_t decode_batch(const struct lane *l, struct inbound *in)
+{
+    struct cur c = cur_of(buf_bytes(&in->body));
+    struct bytes first = cur_take(&c, cur_be32(&c));
+    if (!cur_ok(&c))
+        return ERR_CORRUPT;
+    TRY(wire_get_read(first, false, l->view->schema, &in->arena, &in->own.read));
+    for (uint32_t i = 0; i < in->further_count; i++)
+        TRY(wire_get_further_read(&c, in->own.read.command, &in->arena, &in->further[i].read));
+    return cur_at_end(&c) ? OK : ERR_CORRUPT;
+}
+
+static void lend_further(struct lane *l, struct served *s, struct message_queue *out)
+{
+    struct message_read *r = &s->read;
+    read_borrow(&l->read_spares, r);
+    r->result.n = 0;
+    r->may_be_refused = s->in->may_be_refused;
+    r->role = s->in->role;
+    lend(l, s, topology_shard(l->o.topology, r->token), out);
+}
+
 static err_t serve_read(struct lane *l, struct inbound *in, struct message_queue *out)
 {
     if (l->view == NULL)
@@ -308,7 +333,9 @@ static err_t serve_read(struct lane *l, struct inbound *in, struct message_queue
     struct message_read *r = &in->own.read;
     *r = (struct message_read){.result = in->result, .marks = in->marks};
     bool scan = in->verb == VERB_SCAN;
-    TRY(wire_get_read(buf_bytes(&in->body), scan, l->view->schema, &in->arena, r));
+    TRY(in->further_count
+            ? decode_batch(l, in)
+            : wire_get_read(buf_bytes(&in->body), scan, l->view->schema, &in->arena, r));
     const struct uuid *id = &r->command->table->id;
     if (is_stale(l, in->epoch, id) || view_refuses_unvoted(l->view, in->epoch, id))
         return ERR_STALE_EPOCH;
@@ -319,6 +346,8 @@ static err_t serve_read(struct lane *l, struct inbound *in, struct message_queue
     r->arena = in->position_arena;
     in->view = view_ref(l->view);
     lend(l, &in->own, scan ? l->o.scan_shard : topology_shard(l->o.topology, r->token), out);
+    for (uint32_t i = 0; i < in->further_count; i++)
+        lend_further(l, &in->further[i], out);
     return OK;
 }
 
@@ -366,14 +395,22 @@ static err_t serve_by_token(struct lane *l, struct inbound *in, struct message_q
     return lend_bytes(l, in, topology_shard(l->o.topology, token), MEMBER_NONE, out);
 }
 
+/* Answers a request for which nothing was lent, including every read of a batch. */
+static void fail_request(struct lane *l, struct now now, struct inbound *in, err_t err)
+{
+    put_reply(l, now, &in->own, err);
+    for (uint32_t i = 0; i < in->further_count; i++)
+        put_reply(l, now, &in->further[i], err);
+    inbound_release(l, in);
+}
+
 /* An inbound whose epoch has come. */
 static void serve(struct lane *l, struct now now, struct inbound *in, struct message_queue *out)
 {
     err_t err;
     /* A node that was removed learns so from what it asks next of the metadata log. */
     if (__builtin_expect(in->peer->is_stranger, 0) && in->verb != VERB_METADATA) {
-        put_reply(l, now, &in->own, ERR_STALE_EPOCH);
-        inbound_release(l, in);
+        fail_request(l, now, in, ERR_STALE_EPOCH);
         return;
     }
     switch (wire_verbs[in->verb].to) {
@@ -384,36 +421,55 @@ static void serve(struct lane *l, struct now now, struct inbound *in, struct mes
     case TO_COUNTER: err = serve_counter(l, in, out); break;
     default: err = lend_bytes(l, in, ENDPOINT_CONTROL, MEMBER_NONE, out); break;
     }
-    if (err == OK)
-        return;
-    put_reply(l, now, &in->own, err);
-    inbound_release(l, in);
+    if (err != OK)
+        fail_request(l, now, in, err);
 }
 
 static bool refuse(struct lane *l, struct now now, struct inbound *in, err_t err)
 {
     l->stats.overloaded += err == ERR_OVERLOADED;
     l->stats.late += err == ERR_TIMED_OUT;
-    put_reply(l, now, &in->own, err);
-    inbound_release(l, in);
+    fail_request(l, now, in, err);
     return true;
+}
+
+/* Returns the ids of a batch's further reads, be64 each. Marks c as bad if they are malformed. */
+static struct bytes take_further_ids(struct cur *c, uint8_t verb)
+{
+    uint8_t count = cur_u8(c);
+    c->bad |= verb != VERB_READ || count == 0 || count >= WIRE_BATCH_READS_MAX;
+    return cur_take(c, count * sizeof(uint64_t));
+}
+
+static void add_further(struct inbound *in, struct bytes ids)
+{
+    in->further = arena_array(&in->arena, struct served, in->further_count);
+    for (uint32_t i = 0; i < in->further_count; i++) {
+        in->further[i].in = in;
+        in->further[i].id = load_be64(ids.p + i * sizeof(uint64_t));
+    }
 }
 
 bool serve_request(struct lane *l, struct now now, struct peer *p, uint8_t verb, uint64_t epoch,
                    enum wire_kind kind, struct cur *c, struct message_queue *out)
 {
-    bool limited = kind == WIRE_LIMITED_REQUEST;
+    bool limited = kind == WIRE_LIMITED_REQUEST || kind == WIRE_BATCH_REQUEST;
     uint64_t id = cur_be64(c), timeout_ms = cur_varint(c), end_us = limited ? cur_be64(c) : 0;
     uint8_t flags = limited ? cur_u8(c) : 0;
     uint64_t role = flags & WIRE_HAS_ROLE ? cur_varint(c) : ROLE_NOBODY;
+    struct bytes ids = kind == WIRE_BATCH_REQUEST ? take_further_ids(c, verb) : BYTES_NULL;
     if (!cur_ok(c) || flags > (WIRE_MAY_BE_REFUSED | WIRE_HAS_ROLE) || role > UINT32_MAX ||
         wire_verbs[verb].body == BODY_ONE_WAY)
         return false;
     if (timeout_ms > TIMEOUT_MS_MAX)
         timeout_ms = TIMEOUT_MS_MAX;
     struct bytes body = cur_take(c, cur_left(c));
-    bool fits = quota_allows(&l->serving, body.n + INBOUND_COST);
-    struct inbound *in = inbound_get(l, p, fits ? body.n : 0);
+    size_t further = ids.n / sizeof(uint64_t), bytes = body.n + further * INBOUND_COST;
+    bool fits = quota_allows(&l->serving, bytes + INBOUND_COST);
+    struct inbound *in = inbound_get(l, p, fits ? bytes : 0);
+    in->further_count = (uint32_t)further;
+    if (further)
+        add_further(in, ids);
     in->verb = verb;
     in->epoch = epoch;
     in->came = now.mono;

@@ -59,6 +59,8 @@ struct message {
     bool is_reply, needs_reply;
     /* With an error: it was for another node, and has never left this one. */
     bool is_unsent;
+    /* It is a VERB_READ that may share a request with others: see lane_send_batch(). */
+    bool is_batchable;
     /* 0: the message is for this node. Else the member whose endpoint `to` is; of a reply the one
      * that answered. */
     member_number node;
@@ -227,9 +229,9 @@ struct message_read {
     /* Its scan holds a chunk of every other shard, and waits for this one. Not sent to other
      * nodes. */
     bool is_awaited_alone;
-    /* 0, or the chunk may be read ahead of its use, and is cut if it has more bytes: see
-     * coord_read_limit_ahead(). With needs_first its first partition is needed now. Neither is sent
-     * to other nodes. */
+    /* 0, or the chunk may be read ahead of its use, and is cut or refused if it has more bytes: see
+     * coord_read_limit_ahead(). Other nodes accept the limit only for a key, and only with
+     * FEATURE_READ_BATCHES. With needs_first the first partition of a range is needed now. */
     bool needs_first;
     uint32_t ahead_bytes_max;
     /* What has expired when it is read is left out, too. Not sent to other nodes. */

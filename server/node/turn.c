@@ -92,15 +92,19 @@ void turn_tick(struct turn *t)
 
 /* --- Messages --------------------------------------------------------------------------------- */
 
-static void send_to_node(struct turn *t, struct message *m)
+static void send_to_node(struct turn *t, struct message *m, struct message_queue *rest)
 {
     struct message_queue back = {0};
     if (t->lane == NULL) {
         t->take(t, m);
         return;
     }
-    lane_send(t->lane, t->now, m, &back);
-    turn_route(t, &back);
+    if (__builtin_expect(m->is_batchable, 0))
+        lane_send_batch(t->lane, t->now, m, rest, &back);
+    else
+        lane_send(t->lane, t->now, m, &back);
+    if (back.head)
+        turn_route(t, &back);
 }
 
 static void send_to_thread(struct turn *t, struct message *m)
@@ -117,7 +121,7 @@ void turn_route(struct turn *t, struct message_queue *q)
     for (struct message *m; (m = message_pop(q));) {
         m->came = t->now.mono;
         if (__builtin_expect(m->node != MEMBER_NONE, 0) && !m->is_reply)
-            send_to_node(t, m);
+            send_to_node(t, m, q);
         else
             send_to_thread(t, m);
     }

@@ -312,7 +312,7 @@ static inline bool read_stored(struct shard *s, struct message_read *r, uint32_t
     if (__builtin_expect(s->sampler != NULL, 0))
         sampler_note_read(s->sampler, r);
     if (read_is_far_ahead(r) && err == OK)
-        coord_read_limit_ahead(r);
+        err = coord_read_limit_ahead(r);
     if (r->digest_wanted && r->command->with_tombstones && err == OK)
         err = coord_read_digest(r);
     bool is_range = r->command->is_range;

@@ -295,7 +295,7 @@ static err_t serve_read(struct memtable *memtable, struct message_read *m)
     TRY(read_memtable(memtable, m->command, &m->position, &m->budget, &m->arena, &m->result,
                       &m->more, &seq));
     if (read_is_far_ahead(m))
-        coord_read_limit_ahead(m);
+        TRY(coord_read_limit_ahead(m));
     return m->digest_wanted ? coord_read_digest(m) : OK;
 }
 
