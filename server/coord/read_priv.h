@@ -24,6 +24,9 @@ enum {
     KEYS_WINDOW = 16,
     RANGES_WINDOW = 16,
     FAR_WINDOW = 128,
+    /* The most keys that a query reads ahead, and the most queries of a shard that do so. */
+    AHEAD_WINDOW = 128,
+    AHEAD_READS_MAX = 16,
     /* That a replica names of an index at a time: where many are asked, and of one partition. */
     FOUND_ROWS_MAX = 128,
     FOUND_ROWS_OF_KEY_MAX = 1024,
@@ -33,11 +36,6 @@ enum {
     /* Where rows of one replica were deleted on another, so many times as many may follow. */
     SURPLUS_TIMES = 16
 };
-
-/* Lends m the buffers and the arena of an earlier read. */
-void read_borrow(struct coord_spares *s, struct message_read *m);
-/* Takes them back, or frees them when there are enough. */
-void read_give_back(struct coord_spares *s, struct message_read *m);
 
 /* Returns how many of the rows wanted a shard is asked for: its share, and some standard deviations
  * more. Too little is asked for again, too much is read in vain. */
@@ -116,6 +114,7 @@ struct unit {
     bool lone;                  /* the level asks for one replica: its live rows are the answer */
     bool keyed;                 /* it is a key: there are digests, and speculation */
     bool is_refused;            /* a search in its key costs more than reading it */
+    bool is_ahead;              /* it is read ahead, so replicas refuse large chunks */
     bool is_merged;             /* of answers that may be of different moments, which matters */
     bool is_timely;             /* the caller knows of nothing in its chunk that has expired */
     uint32_t round, out;        /* messages, of all rounds */
@@ -181,6 +180,9 @@ struct replicated {
     bool whole_again;      /* all rows are read, as the first chunk fell short: see coord_whole */
     uint32_t disagreed;    /* so often replicas did, of an answer in one chunk */
     bool has_chunks;       /* a unit had more than one: the replicas answer, and have much */
+    bool has_several_keys;
+    bool reads_ahead;             /* see read_ahead.c */
+    bool has_read_ahead;          /* it counts in o.env until it ends */
     struct unpaged_scan *unpaged; /* NULL: it does not count as one */
     struct mono_us heard;         /* while it is running: when the last answer came */
     err_t err;
@@ -278,9 +280,23 @@ void replicated_stop(struct replicated *r, err_t err);
 /* Replaces u, whose view is too old, by units of the newest view that read what u has not given
  * yet. */
 void replicated_plan_anew(struct replicated *r, struct unit *u, struct message_queue *out);
+/* Starts the units for which there is room. */
+void replicated_plan(struct replicated *r, struct message_queue *out);
 
 /* read_invariants.c: as coord_read_check_invariants(). */
 void replicated_check_invariants(const struct replicated *r);
+
+/* --- read_ahead.c ----------------------------------------------------------------------------- */
+
+/* Lets a read of several keys read ahead, if that is worthwhile and the shard has room. */
+void read_ahead_begin(struct replicated *r);
+/* Updates the concurrency of such a read. Returns true if further keys should be requested now,
+ * and false if it should wait until more of them can be sent together. */
+bool read_ahead_refill(struct replicated *r);
+/* Returns ahead_bytes_max for a read of u. Ends the read-ahead if a replica is too old for that. */
+uint32_t read_ahead_limit(struct unit *u);
+/* Ends the read-ahead because of a large chunk, and suspends it for the table. */
+void read_ahead_pause(struct replicated *r);
 
 /* --- read_unit.c ------------------------------------------------------------------------------ */
 

@@ -177,6 +177,7 @@ static void plan_key(struct replicated *r, struct message_queue *out)
     const struct read_command *c = r->o.command;
     struct read_command one = read_command_of_key(c, r->next_key);
     struct unit *u = key_unit(r, &one);
+    u->is_ahead = r->reads_ahead;
     if (!r->started)
         u->position = first_position(r, c->keys[r->next_key]);
     if (__builtin_expect(c->find != NULL, 0) && !read_position_is_first(&u->position))
@@ -233,6 +234,7 @@ void replicated_plan_anew(struct replicated *r, struct unit *u, struct message_q
     }
     if (u->keyed) {
         first = key_unit(r, &u->command);
+        first->is_ahead = u->is_ahead;
     } else {
         struct token after = u->command.start;
         int64_t before = u->position.set ? token_of_key(u->position.pk).value - 1 : INT64_MIN;
@@ -274,6 +276,8 @@ static void maybe_widen(struct replicated *r)
     bool far = false;
     for (const struct contact *c = u->contacts; c; c = c->next)
         far |= !u->view->members[u->all.nodes[c->replica]].is_local_dc;
+    if (!far && r->has_several_keys)
+        read_ahead_begin(r);
     if (!far)
         return;
     uint32_t rows = wanted(r);
@@ -284,11 +288,10 @@ static void maybe_widen(struct replicated *r)
 
 /* The chunks of concurrent units are small, but each is at least a row. After a large row, fewer
  * units are therefore read at once, and one more for each unit that has had none. */
-static bool has_room_for_unit(const struct replicated *r)
+static bool has_room_beside(const struct replicated *r, uint32_t units)
 {
-    return r->units_count < r->concurrency &&
-           (r->units_count * r->excess_bytes <= CHUNK_BYTES_MAX / 2 ||
-            r->units_count < r->finished - r->finished_at_excess);
+    return units < r->concurrency && (units * r->excess_bytes <= CHUNK_BYTES_MAX / 2 ||
+                                      units < r->finished - r->finished_at_excess);
 }
 
 static void note_excess(struct replicated *r, const struct unit *u)
@@ -297,14 +300,21 @@ static void note_excess(struct replicated *r, const struct unit *u)
         return;
     r->excess_bytes = u->chunk.n - u->budget.bytes_max;
     r->finished_at_excess = r->finished;
+    if (r->has_several_keys)
+        read_ahead_pause(r);
 }
 
-static void plan(struct replicated *r, struct message_queue *out)
+void replicated_plan(struct replicated *r, struct message_queue *out)
 {
-    for (struct unit **at = &r->units; *at && !r->stopped; at = &(*at)->next)
-        if ((*at)->phase == UNIT_REST && (at == &r->units || has_room_for_unit(r)))
+    if (r->reads_ahead && !read_ahead_refill(r))
+        return;
+    /* Postponed keys may fill the list beyond the window, so only the units before one count. */
+    uint32_t before = 0;
+    for (struct unit **at = &r->units; *at && !r->stopped; at = &(*at)->next, before++)
+        if ((*at)->phase == UNIT_REST &&
+            (before == 0 || has_room_beside(r, (*at)->keyed ? before : r->units_count)))
             replicated_plan_anew(r, *at, out);
-    while (!r->stopped && !r->planned_all && has_room_for_unit(r)) {
+    while (!r->stopped && !r->planned_all && has_room_beside(r, r->units_count)) {
         bool first = !r->started;
         if (r->o.command->is_range)
             plan_range(r, out);
@@ -328,6 +338,7 @@ static void begin_keys(struct replicated *r)
     if (from->set && key < c->keys_count)
         r->next_key = key + from->partition_done;
     r->planned_all = r->next_key >= c->keys_count;
+    r->has_several_keys = c->keys_count > 1;
     r->window = KEYS_WINDOW;
     r->concurrency = rows < KEYS_WINDOW ? rows : KEYS_WINDOW;
     if (r->concurrency == 0 || r->next_key + 1 == c->keys_count) /* one has the memory of all */
@@ -475,7 +486,7 @@ static void advance(struct replicated *r, struct message_queue *out)
         }
         remove_unit(r, u);
         guess_concurrency(r);
-        plan(r, out);
+        replicated_plan(r, out);
     }
 }
 
@@ -503,7 +514,7 @@ static bool admits_range(struct replicated *r)
 void replicated_start(struct coord_read *read, const struct coord_read_options *o,
                       struct message_queue *out)
 {
-    struct replicated *r = arena_new(o->arena, struct replicated);
+    struct replicated *r = arena_alloc(o->arena, sizeof *r);
     *r = (struct replicated){.read = read, .o = *o, .ks = o->command->table->ks};
     r->units_end = &r->units;
     r->plan = replica_plan_in(o->arena);
@@ -527,7 +538,7 @@ void replicated_start(struct coord_read *read, const struct coord_read_options *
         }
         run(r);
     }
-    plan(r, out);
+    replicated_plan(r, out);
 }
 
 static void take_turn(struct replicated *r, struct message_queue *out)
@@ -535,7 +546,7 @@ static void take_turn(struct replicated *r, struct message_queue *out)
     if (r->waiting && range_limit_has_room(limit_of(r->o.env))) {
         leave(r);
         run(r);
-        plan(r, out);
+        replicated_plan(r, out);
     } else if (r->running && r->heard.us + SILENCE_US <= r->o.env->now.mono.us) {
         leave(r);
     }
@@ -667,6 +678,8 @@ void replicated_end(struct replicated *r)
 {
     ensure(r->out == 0);
     replicated_stop(r, OK);
+    r->o.env->reads_ahead -= r->has_read_ahead;
+    r->has_read_ahead = false;
     for (struct unit *u = r->units; u; u = u->next)
         free_unit(u);
     for (struct unit *u = r->free_units; u; u = u->next)

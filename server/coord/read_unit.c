@@ -120,6 +120,10 @@ static struct contact *send_read(struct unit *u, uint16_t replica, bool digest, 
     m->tombstones = 0;
     m->may_be_refused = r->o.may_be_refused;
     m->role = r->o.role;
+    if (__builtin_expect(r->has_several_keys, 0)) {
+        m->head.is_batchable = u->keyed;
+        m->ahead_bytes_max = u->keyed ? read_ahead_limit(u) : 0;
+    }
     if (windows_any(r->o.env))
         window_asked(r->o.env, window_of(u, replica), m);
     r->o.env->metrics.probes += is_probe;
@@ -824,6 +828,15 @@ static void take_load(struct replicated *r, struct contact *c)
     window_answered(r->o.env, to, m);
 }
 
+/* The chunk is too large to be read ahead. It is read again when the sliding window reaches it. */
+static void postpone(struct unit *u, struct message_queue *out)
+{
+    end_round(u, UNIT_REST);
+    u->is_ahead = false;
+    read_ahead_pause(u->r);
+    replicated_plan(u->r, out);
+}
+
 void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
 {
     struct replicated *r = u->r;
@@ -854,6 +867,8 @@ void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
     } else if (err == ERR_UNINDEXED) {
         unit_find_refused(u);
         unit_read(u, out);
+    } else if (err == ERR_READ_SIZE && c->message.ahead_bytes_max) {
+        postpone(u, out);
     } else if (err != OK) {
         lose(u, c->replica, err, out);
     } else if (count_tombstones(u, c)) {

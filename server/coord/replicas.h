@@ -91,6 +91,7 @@ struct coord_env {
     /* Reads of ranges in a cluster: see read_replicated.c. */
     struct range_limit own_ranges;
     uint32_t ranges_waiting;
+    uint32_t reads_ahead; /* queries that read keys ahead: see read_ahead.c */
     /* For shards that are overloaded: see window.h. */
     struct window *windows;
     uint32_t windows_count;

@@ -32,6 +32,8 @@ struct table_metrics {
     uint32_t work_us[2];
     /* What its reads have cost this shard since it is overloaded. */
     uint64_t over_work_us;
+    /* Its keys are not read ahead before then, as it has large rows (read_ahead.c). */
+    struct mono_us read_ahead_after;
     bool is_dropped;
 };
 

@@ -1635,6 +1635,128 @@ static void broken_invariants_are_found(void **state)
     three_free(&w, made);
 }
 
+/* --- Read-ahead ------------------------------------------------------------------------------- */
+
+enum { NAMED_MAX = 200 };
+
+/* Reads the first row of each key. The world has few partitions, so the keys repeat. */
+static struct read_command named_rows(struct world *w, uint32_t count)
+{
+    static struct bytes keys[NAMED_MAX];
+    static struct slice slices[NAMED_MAX];
+    static uint32_t key_slices[NAMED_MAX + 1];
+    for (uint32_t i = 0; i < count; i++) {
+        keys[i] = w->pks[i % PKS];
+        slices[i] = (struct slice){ck_of(0), bytes_str("c")};
+        key_slices[i + 1] = i + 1;
+    }
+    return (struct read_command){.table = &w->table,
+                                 .now_s = NOW_S,
+                                 .keys = keys,
+                                 .keys_count = count,
+                                 .slices = slices,
+                                 .slices_count = count,
+                                 .key_slices = key_slices};
+}
+
+static void announce_features(struct world *w, uint32_t features)
+{
+    for (uint32_t i = 0; i < w->nodes_count; i++)
+        w->members[i].features = features;
+    world_set_view(w, 5);
+}
+
+static void reading_ahead_gives_the_same_rows(void **state)
+{
+    (void)state;
+    uint32_t postponed = 0;
+    for (uint64_t seed = 0; seed < 300; seed++) {
+        struct world w;
+        struct fail fail;
+        struct read_position from = {0};
+        world_init(&w, seed);
+        announce_features(&w, FEATURE_READ_BATCHES);
+        const uint16_t *cl = overlapping[below(&w, OVERLAPPING)];
+        world_write(&w, cl[0], 100, false);
+        random_policy(&w);
+        w.any_order = below(&w, 2);
+        w.lost = below(&w, 3) == 0;
+        w.wanted = UINT32_MAX;
+        struct read_command c = named_rows(&w, 1 + below(&w, NAMED_MAX));
+        struct coord_read *r = start(&w, cl[1], &c, &from);
+        for (struct message *m = w.out.head; m && seed % 2; m = m->next) {
+            struct message_read *x = container_of(m, struct message_read, head);
+            if (x->ahead_bytes_max && below(&w, 3) == 0)
+                x->ahead_bytes_max = 1;
+        }
+        c.slices_count = 1; /* the model applies all slices to every key */
+        if (run(&w, r, &fail) == OK)
+            expect_text(&w, &c);
+        else
+            assert_true(w.failures > 0);
+        postponed += table_metrics_of(&w.env.tables, w.table.slot)->read_ahead_after.us != 0;
+        assert_int_equal(w.env.reads_ahead, 0);
+        world_free(&w);
+    }
+    assert_true(postponed > 50);
+}
+
+/* Runs a read at LOCAL_ONE, and returns how many keys it has requested before the first reply. */
+static uint32_t keys_at_once(struct world *w, const struct read_command *c, uint32_t wanted)
+{
+    struct fail fail;
+    struct read_position from = {0};
+    w->table.options.speculative.kind = RETRY_NEVER;
+    w->wanted = wanted;
+    w->reads = 0;
+    w->text.n = 0;
+    latency_free(w->env.latency); /* no probes */
+    w->env.latency = NULL;
+    struct coord_read *r = start(w, CL_LOCAL_ONE, c, &from);
+    fly(w);
+    uint32_t count = w->flying_count;
+    assert_int_equal(run(w, r, &fail), OK);
+    return count;
+}
+
+static void write_first_rows(struct world *w, int64_t timestamp, struct bytes value)
+{
+    for (uint32_t i = 0; i < w->nodes_count * PKS; i++)
+        world_write_cell(w, i / PKS, i % PKS, 0, timestamp, value);
+}
+
+static void read_ahead_is_bounded(void **state)
+{
+    (void)state;
+    static const uint8_t large[40000];
+    struct world w;
+    world_init(&w, 1);
+    write_first_rows(&w, 1, bytes_str("small"));
+    struct read_command c = named_rows(&w, NAMED_MAX), partitions = c;
+    partitions.key_slices = NULL;
+    partitions.slices_count = 1;
+    announce_features(&w, FEATURE_READ_BATCHES - 1);
+    assert_int_equal(keys_at_once(&w, &c, 1000), KEYS_WINDOW);
+    announce_features(&w, FEATURE_READ_BATCHES);
+    assert_int_equal(keys_at_once(&w, &c, 1000), AHEAD_WINDOW);
+    assert_int_equal(keys_at_once(&w, &partitions, 1000), KEYS_WINDOW);
+    assert_int_equal(keys_at_once(&w, &c, 50), 50);
+    assert_true(w.reads <= 50 + KEYS_WINDOW);
+    w.env.reads_ahead = AHEAD_READS_MAX;
+    assert_int_equal(keys_at_once(&w, &c, 1000), KEYS_WINDOW);
+    w.env.reads_ahead = 0;
+
+    /* All keys that are read ahead are refused once. Later queries do not try for a while. */
+    write_first_rows(&w, 2, bytes_of(large, sizeof large));
+    assert_int_equal(keys_at_once(&w, &c, 1000), AHEAD_WINDOW);
+    assert_int_equal(w.reads, NAMED_MAX + AHEAD_WINDOW - 1);
+    assert_int_equal(w.wanted, 1000 - NAMED_MAX);
+    assert_int_equal(keys_at_once(&w, &c, 1000), KEYS_WINDOW);
+    w.env.now.mono.us += 60 * 1000 * 1000;
+    assert_int_equal(keys_at_once(&w, &c, 1000), AHEAD_WINDOW);
+    world_free(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1669,6 +1791,8 @@ int main(void)
         cmocka_unit_test(fewer_ranges_are_read_at_once_after_a_large_row),
         cmocka_unit_test(the_first_range_goes_on_in_large_chunks),
         cmocka_unit_test(speculates_at_each_quorum),
+        cmocka_unit_test(reading_ahead_gives_the_same_rows),
+        cmocka_unit_test(read_ahead_is_bounded),
         cmocka_unit_test(broken_invariants_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
