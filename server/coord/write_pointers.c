@@ -287,6 +287,11 @@ err_t pointers_tick(struct coord_write *w, struct message_queue *out)
     return go_on(w, out);
 }
 
+bool pointers_are_under_way(const struct spread *s)
+{
+    return s->pointing && s->pointing->schema;
+}
+
 err_t pointers_err(const struct spread *s, struct fail *fail)
 {
     struct pointing *p = s->pointing;

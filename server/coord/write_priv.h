@@ -135,6 +135,7 @@ err_t pointers_write(struct coord_write *w, struct message_queue *out) MUST_USE;
 err_t pointers_reply(struct coord_write *w, struct spread_write *x,
                      struct message_queue *out) MUST_USE;
 err_t pointers_tick(struct coord_write *w, struct message_queue *out) MUST_USE;
+bool pointers_are_under_way(const struct spread *s);
 /* Returns the error for the client of a write that was decided before it had begun. */
 err_t pointers_err(const struct spread *s, struct fail *fail) MUST_USE;
 void pointers_free(struct pointing *p);

@@ -220,6 +220,9 @@ static bool is_possible(const struct spread *s, const struct part *p)
 static void await_view(struct coord_write *w, uint64_t epoch, struct message_queue *out)
 {
     struct spread *s = w->spread;
+    /* The newer view has come already, and is used as soon as its directories have the pointers. */
+    if (pointers_are_under_way(s))
+        return;
     struct spread_write *x = arena_new(s->o.arena, struct spread_write);
     x->role = ROLE_VIEW;
     x->write = w;
@@ -540,7 +543,11 @@ err_t spread_start(struct coord_write *w, const struct coord_write_options *o,
         follow_pointers(w, pointers_write(w, out), out);
     else
         begin(w, out);
-    return OK;
+    if (s->has_begun || w->pending || o->replay || o->pointers.are_all)
+        return OK;
+    err_t err = pointers_err(s, fail); /* nothing was sent */
+    coord_write_end(w);
+    return err;
 }
 
 /* --- A newer view ----------------------------------------------------------------------------- */
