@@ -15,7 +15,7 @@
 
 #include <stdlib.h>
 
-enum { FAR_TRIP_US = 100 * 1000 };
+enum { FAR_TRIP_US = 100 * 1000, WANTED_GROWTH = 8 };
 
 struct asked {
     struct message_read message;
@@ -35,6 +35,7 @@ struct listing {
     struct mono_us speculate_at;
     int64_t trip_us; /* FAR_TRIP_US, or the time of the slowest late answer */
     struct read_position start;
+    uint32_t wanted; /* entries */
     size_t held;
     bool stopped;
     err_t err;
@@ -101,7 +102,7 @@ static void ask_for_entries(struct listing *l, uint32_t i, struct message_queue 
     struct asked *a = &l->asked[i];
     struct message_read *m = &a->message;
     const struct coord_env *e = l->o.env;
-    uint32_t wanted = l->o.sink.rows_wanted(l->o.sink.ctx);
+    uint32_t wanted = l->wanted;
     if (l->view == NULL)
         wanted = read_share(wanted, l->count, 3);
     read_borrow(l->o.spares, m);
@@ -145,6 +146,7 @@ struct listing *listing_start(struct coord_read *read, const struct coord_read_o
     l->read = read;
     l->o = *o;
     l->start = *o->position;
+    l->wanted = o->sink.rows_wanted(o->sink.ctx);
     l->plan = replica_plan_in(o->arena);
     l->speculate_at = MONO_NEVER;
     l->trip_us = FAR_TRIP_US;
@@ -269,13 +271,14 @@ static void put(const struct listing *l, struct entries *e, struct buf *out,
         op_put_end(out);
 }
 
-/* None of the first ones was true: goes on behind them. */
+/* None of the first ones was true: goes on behind them, and asks for more at a time. */
 static void ask_again(struct listing *l, const struct read_position *end, struct message_queue *out)
 {
     l->start = (struct read_position){.set = true,
                                       .pk = arena_dup(l->o.arena, end->pk),
                                       .rows_begun = true,
                                       .ck = arena_dup(l->o.arena, end->ck)};
+    l->wanted = (uint32_t)min_u64((uint64_t)WANTED_GROWTH * l->wanted, CHUNK_ROWS_MAX);
     for (uint32_t i = 0; i < l->count; i++) {
         read_give_back(l->o.spares, &l->asked[i].message);
         ask_for_entries(l, i, out);

@@ -47,8 +47,8 @@ def test_one_request_for_each_node(nodes):
 
     # The metric also counts gossip, so a query is repeated until none comes in between.
     eventually(lambda: requests(BY_KEYS) == 2, what='one request for each other node')
-    # A view first lists its entries, and may fetch their rows in two steps.
-    eventually(lambda: requests(BY_VIEW) <= 6, what='three requests for each other node')
+    # A view first lists its entries.
+    eventually(lambda: requests(BY_VIEW) <= 4, what='two requests for each other node')
 
 
 def test_large_rows_among_small_ones(nodes):

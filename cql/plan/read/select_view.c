@@ -384,6 +384,8 @@ static bool is_scan_cheaper(const struct select_run *r)
         left = found;
     if (!r->command.is_range && left > s->looks + found) /* a partition of which no end is seen */
         left = s->looks + found;
+    if (left < min_u64(found, s->batch_rows)) /* the next batch is read as a whole */
+        left = min_u64(found, s->batch_rows);
     return left * ROWS_OF_LOOK > rows;
 }
 

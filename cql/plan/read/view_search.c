@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 /* Rows that are read at a time: at first, how that grows, and at last. */
-enum { BATCH_FIRST = 64, BATCH_GROWTH = 8, BATCH_MAX = 4096 };
+enum { BATCH_FIRST = 128, BATCH_GROWTH = 8, BATCH_MAX = 4096 };
 /* A page may meet so many stale pointers, or as many as it finds rows. */
 enum { STALE_POINTERS_MAX = 64 };
 /* Entries beyond so many bytes are searched for again later. */
