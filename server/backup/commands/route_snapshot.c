@@ -121,8 +121,10 @@ static bool check_names(struct admin_request *r)
             admin_refuse(r, 404, "Unknown keyspace/cf pair (%.*s.%s)", BYTES_FMT(ks), dot + 1);
             return false;
         }
-        if (admin_find_table(s, names[i])->is_log) {
-            admin_refuse(r, 400, "%s is a change log, which a snapshot cannot contain", names[i]);
+        const struct table *t = admin_find_table(s, names[i]);
+        if (t->is_log || t->is_directory) {
+            admin_refuse(r, 400, "%s is %s, which a snapshot cannot contain", names[i],
+                         t->is_log ? "a change log" : "the directory of a view");
             return false;
         }
     }
