@@ -21,7 +21,10 @@ set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq
     store_run_job_end store_sweep_ask run_list_void kv_immutable_remove crypt_rn
     slices_reply hot_partitions_check call_log_replay gate_takes_room
     job_step_returned backups_work share_split shard_sweep repair_put_prepared repair_plan_grid_bits
-    upkeep_check_ended store_check_end overload_serve turn_end)
+    upkeep_check_ended store_check_end overload_serve turn_end
+    view_search_has pointers_write level_is_possible proposal_pointers_send pointer_of_row
+    view_refuses_without_pointers own_request_read pointers_may_be_missing change_begin
+    directories_hold pointer_is_superseded pointer_put_removal)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})
 # For check_invariants.c.
@@ -56,6 +59,7 @@ simulate(sim_minority --only --minority --registers --collections --logged --dat
 simulate(sim_large_votes --only --no-faults --rows --large-rows --transactional --seeds 8)
 simulate(sim_wrong_clock --only --wrong-clock --registers --logged --seeds 6)
 simulate(sim_nodetool --only --no-faults --nodetool --ddl --runs --seeds 6)
+simulate(sim_lookups --only --small --lookups --seeds 2)
 simulate(sim_held_formats --only --upgrade --ddl --access --seeds 3)
 if(NOT HELENUS_SANITIZE)
     simulate(sim_more --seed 9 --seeds 22)

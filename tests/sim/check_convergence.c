@@ -237,7 +237,7 @@ static void check_table(struct sim *s, const struct view *v, const struct table 
 
 /* In the mode `full` a read at ALL asks a majority. A write that fails as its table gets a mode or
  * a log is left no hints: it was planned for a table that is no more. Hints of a table that is
- * truncated go, and take along their rows of its log. */
+ * truncated go, and take along their rows of its log. No client can scan a directory. */
 static bool must_be_equal(const struct sim *s, const struct table *t, enum sim_mending by)
 {
     char name[64];
@@ -245,7 +245,7 @@ static bool must_be_equal(const struct sim *s, const struct table *t, enum sim_m
     snprintf(name, sizeof name, "%.*s", BYTES_FMT(base));
     const struct sim_table *own = sim_table_named(s, name);
     if (by == BY_READS)
-        return t->options.transactional_mode != TRANSACTIONAL_FULL;
+        return t->options.transactional_mode != TRANSACTIONAL_FULL && !t->is_directory;
     return by == BY_REPAIR ||
            (own ? !(own->altered & (MIX(TRANSACTIONAL) | TABLE_LOG)) : !t->is_log);
 }

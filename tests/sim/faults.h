@@ -93,6 +93,8 @@ sim_strike strike_overload;
 /* --- sim_nodetool.c --- */
 
 sim_strike strike_nodetool;
+/* Has a view's entries and its directory rebuilt. */
+sim_strike strike_rebuild;
 /* Returns a command that has not ended, or NULL. */
 const struct sim_command *sim_nodetool_running(const struct sim *s);
 

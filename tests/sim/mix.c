@@ -46,6 +46,8 @@ static mix_set needs_all(enum mix_feature f)
 {
     switch (f) {
     case MIX_INDEXES: return MIX(INDEXED) | MIX(VIEWED);
+    case MIX_LOOKUPS: return MIX(DIRECTORIES);
+    case MIX_DIRECTORIES: return MIX(VIEWED);
     case MIX_TRANSACTIONS: return MIX(TRANSACTIONAL);
     case MIX_EDGES: return MIX(TRANSACTIONAL) | MIX(LOGGED);
     case MIX_LOGS:
@@ -90,6 +92,8 @@ static mix_set excludes(enum mix_feature f)
                MIX(UPGRADE) | MIX(NODETOOL) | (scenes & ~(MIX(ABSENCES) | MIX(AGES))) |
                (members & ~MIX(MOVES));
     case MIX_FUNCTIONS: /* no release has rate limits */ return MIX(UPGRADE);
+    case MIX_DIRECTORIES: /* no release has them, and their steps need the metadata log */
+        return MIX(UPGRADE) | MIX(ORACLE) | MIX(SPACE);
     case MIX_SNAPSHOTS: /* each node restores its own, so it must keep its ranges */ return members;
     case MIX_SPACE: /* it leads one node through stages, and gives it a disk of its own size */
         return MIX(DATACENTERS) | MIX(ORACLE) | MIX(SLOPPY) | MIX(NODETOOL) | MIX(SNAPSHOTS) |
@@ -102,7 +106,8 @@ static mix_set excludes(enum mix_feature f)
     case MIX_ABSENCES: /* nothing but hints is to bring the node what it has missed */
         return quiet | MIX(AUTO_REPAIR) | MIX(SHORT_GRACE);
     case MIX_WRONG_CLOCK: /* that node would lead these, and stamp them with its time */
-        return quiet | MIX(CAS) | MIX(TRANSACTIONAL) | MIX(COUNTERS) | MIX(SHORT_GRACE);
+        return quiet | MIX(CAS) | MIX(LOOKUPS) | MIX(TRANSACTIONAL) | MIX(COUNTERS) |
+               MIX(SHORT_GRACE);
     case MIX_CLOCK_LEAPS:
     case MIX_STUCK: /* their checks say what each node thinks of the others */ return quiet;
     case MIX_AGES: /* nothing but requests is to mend replicas; these models count real seconds */

@@ -420,6 +420,78 @@ static void scan_many_ranges(struct sim_options *o)
     set_load(o, 8, 600, 20);
 }
 
+/* Pointers become stale, and old enough to be removed. */
+static void keep_directories(struct sim_options *o)
+{
+    set_load(o, 4, 800, 85);
+    o->every_us[MIX_DIRECTORIES] = 0;
+}
+
+static void rebuild_often(struct sim_options *o)
+{
+    make_small(o, 4);
+    set_load(o, 6, 1000, 15);
+    o->weak_percent = 40;
+    o->every_us[MIX_DIRECTORIES] = 700000;
+}
+
+/* The stores are checked while single messages are on their way. */
+static void watch_pointers(struct sim_options *o)
+{
+    rebuild_often(o);
+    set_load(o, 6, 150, 6);
+    o->events_per_pointer_check = 8;
+}
+
+/* Replicas miss writes, and nothing but directories' own reads repairs them. */
+static void stay_apart(struct sim_options *o)
+{
+    o->hints = o->read_repair = false;
+    set_load(o, 8, 400, 80);
+    o->every_us[MIX_PARTITIONS] = 6000000;
+}
+
+/* Failed writes reach their only replica as hints, when the load has ended. */
+static void deliver_late(struct sim_options *o)
+{
+    make_small(o, 3);
+    o->factor[0] = 1;
+    o->hints = o->holds_hints = true;
+    set_load(o, 8, 250, 80);
+    o->every_us[MIX_PARTITIONS] = 4000000;
+}
+
+static void rebuild_apart(struct sim_options *o)
+{
+    rebuild_often(o);
+    stay_apart(o);
+}
+
+static void rebuild_before_hints(struct sim_options *o)
+{
+    rebuild_often(o);
+    deliver_late(o);
+}
+
+static void remove_apart(struct sim_options *o)
+{
+    make_small(o, 3);
+    keep_directories(o);
+    stay_apart(o);
+}
+
+static void remove_before_hints(struct sim_options *o)
+{
+    keep_directories(o);
+    deliver_late(o);
+}
+
+static void remove_with_skew(struct sim_options *o)
+{
+    keep_directories(o);
+    o->skew_us_max = 4000000;
+}
+
 void plant_options(struct sim_options *o)
 {
     static void (*const changes[PLANT_COUNT])(struct sim_options * o) = {
@@ -489,6 +561,18 @@ void plant_options(struct sim_options *o)
         [PLANT_TTL_HASHED_BY_TIME] = expire_under_load,
         [PLANT_SNAPSHOT_UNFLUSHED] = flush_during_sweeps,
         [PLANT_PAUSE_LOSES_ROWS] = scan_many_ranges,
+        [PLANT_POINTER_TRUSTED] = keep_directories,
+        [PLANT_POINTER_NOT_AWAITED] = watch_pointers,
+        [PLANT_POINTER_AT_ONE] = watch_pointers,
+        [PLANT_DIRECTORY_UNFENCED] = rebuild_often,
+        [PLANT_SCAN_AT_QUORUM] = rebuild_apart,
+        [PLANT_SCAN_UNREPAIRED] = rebuild_apart,
+        [PLANT_HINT_UNPOINTED] = rebuild_before_hints,
+        [PLANT_DROPPED_WHILE_READ] = watch_pointers,
+        [PLANT_STAMP_OF_CLOCK] = remove_before_hints,
+        [PLANT_REMOVED_FOR_OLDER] = remove_before_hints,
+        [PLANT_REMOVED_BY_QUORUM] = remove_apart,
+        [PLANT_REMOVED_AT_NOW] = remove_with_skew,
     };
     for (int bug = 0; bug < PLANT_COUNT; bug++)
         if (plant_is_sought(bug) && changes[bug])

@@ -153,5 +153,6 @@ bool __wrap_view_refuses_outdated(const struct view *v, uint64_t epoch, const st
 {
     return coverage_reach_if(SITUATION_OUTDATED_WRITE,
                              !plant_is(PLANT_OUTDATED_TAKEN) &&
+                                 !plant_is(PLANT_DIRECTORY_UNFENCED) &&
                                  __real_view_refuses_outdated(v, epoch, table_id));
 }

@@ -33,7 +33,7 @@ enum {
     SIM_CLIENTS_MAX = 8,
     SIM_NODETOOLS = 4,
     SIM_ROWS_PARTITIONS = 6, /* of ks.rows, whose keys count from 0 */
-    SIM_WORKLOADS_MAX = 23,
+    SIM_WORKLOADS_MAX = 24,
     /* A node counts as well again so long after its last trouble: see check_liveness.c. */
     SIM_CALM_US = 10 * 1000 * 1000,
     SIM_CLIENT_NODE =
@@ -108,6 +108,7 @@ struct sim_options {
     /* A client's write and a commit of the level take as long as so many entries. */
     uint32_t write_entries, commit_entries;
     int64_t read_timeout_us; /* 0: as usual */
+    uint32_t events_per_pointer_check;
 };
 
 /* --- Events ----------------------------------------------------------------------------------- */
@@ -466,10 +467,10 @@ struct sim_workload {
 };
 extern const struct sim_workload workload_schema, workload_registers, workload_rows,
     workload_collections, workload_ddl, workload_siblings, workload_once, workload_counters,
-    workload_cas, workload_indexes, workload_sloppy, workload_access, workload_transactions,
-    workload_edges, workload_logs, workload_alters, workload_space, workload_pressure,
-    workload_shares, workload_functions, workload_backups, workload_snapshots, workload_flood,
-    workload_contents;
+    workload_cas, workload_indexes, workload_lookups, workload_sloppy, workload_access,
+    workload_transactions, workload_edges, workload_logs, workload_alters, workload_space,
+    workload_pressure, workload_shares, workload_functions, workload_backups, workload_snapshots,
+    workload_flood, workload_contents;
 /* All of them, in the order of set-up and verification, and NULL. */
 extern const struct sim_workload *const sim_workloads[];
 /* Chooses those of the run's mix, and the share of the operations that each gets. */
@@ -548,6 +549,7 @@ enum {
     MODEL_SIBLINGS,
     MODEL_ONCE,
     MODEL_INDEXES,
+    MODEL_LOOKUPS,
     MODEL_SLOPPY,
     MODEL_ACCESS,
     MODEL_PRESSURE,
@@ -783,6 +785,10 @@ enum sim_mending { BY_HINTS, BY_READS, BY_REPAIR }; /* what has seen to that */
 void check_convergence(struct sim *s, enum sim_mending by);
 /* Likewise of one table, all of which has been read at ALL. */
 void check_convergence_of(struct sim *s, const char *table);
+/* check_directories.c: no replica may have a row of ks.lookups without its pointers. */
+void check_directories(struct sim *s);
+/* True if each view has the one directory that it is to have, or none. */
+bool sim_directories_are_ready(const struct sim *s);
 /* Each shard's hash trees are those of what it stores. */
 void check_trees(struct sim *s);
 

@@ -198,6 +198,7 @@ static int64_t strike_full_disk(struct sim *s)
 
 static sim_strike *const strikes[MIX_COUNT] = {
     [MIX_NODETOOL] = strike_nodetool,
+    [MIX_DIRECTORIES] = strike_rebuild,
     [MIX_KILLS] = strike_kill,
     [MIX_PAUSES] = strike_pause,
     [MIX_CLOCK_JUMPS] = strike_jump,

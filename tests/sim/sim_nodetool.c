@@ -2,6 +2,7 @@
  * No command counts as a fault, so clients must get the same results as without it. Every command
  * must end, and must succeed on a healthy node. A check must find no damage that was not injected.
  */
+#include "cql/schema/index.h"
 #include "server/shard/admin_call.h"
 #include "tests/sim/faults.h"
 
@@ -48,6 +49,33 @@ int64_t strike_nodetool(struct sim *s)
     sim_trace(s, "nodetool: node %u: %s", n->index, c->name);
     sim_admin_post(c, sim_chance(&s->faults, 80) ? json_pack("{s:s}", "keyspace", "ks")
                                                  : json_object());
+    return 0;
+}
+
+/* It may fail: the view may have been dropped, or the metadata voters may have no majority. */
+static void rebuild_done(struct sim_command *c, uint32_t status, const char *answer)
+{
+    sim_trace(c->node->sim, "nodetool: node %u: %s: %u %.200s", c->node->index, c->name, status,
+              answer);
+}
+
+int64_t strike_rebuild(struct sim *s)
+{
+    struct sim_command *c = &s->nodetools[prng_below(&s->faults, SIM_NODETOOLS)];
+    struct sim_node *n = sim_draw_node(s);
+    struct view_walk chosen = {0};
+    uint64_t seen = 0;
+    if (c->request || !sim_admin_takes_commands(n))
+        return 0;
+    for (struct view_walk w = {0}; schema_next_view_entries(n->machines.shards[0].host.schema, &w);)
+        if (prng_below(&s->faults, ++seen) == 0)
+            chosen = w;
+    if (seen == 0)
+        return 0;
+    *c = (struct sim_command){.node = n, .name = "rebuild_index", .done = rebuild_done};
+    sim_admin_post(c, json_pack("{s:o,s:o,s:[o]}", "keyspace", json_of_text(chosen.base->keyspace),
+                                "table", json_of_text(chosen.base->name), "indexes",
+                                json_of_text(chosen.view->name)));
     return 0;
 }
 

@@ -294,8 +294,8 @@ static void draw_load(struct sim *s, struct prng *r)
     } lengths[] = {
         {MIX(ALTERS) | MIX(DDL) | MIX(CLONES) | MIX(OVERLOAD) | MIX(DAMAGE), 3, 10},
         {MIX(UPGRADE) | MIX(OUTAGES), 12, 20},
-        {MIX(EDGES) | MIX(CANCELS) | MIX(REPLICATION) | MIX(LOST_FILES), 5, 15},
-        {MIX(SHORT_GRACE) | MIX(ABSENCES), 15, 60},
+        {MIX(DIRECTORIES) | MIX(EDGES) | MIX(CANCELS) | MIX(REPLICATION) | MIX(LOST_FILES), 5, 15},
+        {MIX(SHORT_GRACE) | MIX(ABSENCES) | MIX(LOOKUPS), 15, 60},
         {MIX(WRONG_CLOCK) | MIX(CLOCK_LEAPS) | MIX(STUCK), 25, 25},
         {MIX(LEFT_OUT) | MIX(SLOPPY), 40, 60},
     };
@@ -308,6 +308,7 @@ static void draw_load(struct sim *s, struct prng *r)
     o->weak_percent = sim_chance(r, 50) ? (uint32_t)sim_between(r, 1, 40) : 0;
     o->descending = sim_chance(r, 30);
     o->has_queue = sim_chance(r, 25);
+    o->events_per_pointer_check = 256;
     if (sim_has(s, MIX(MOVES) | MIX(LOST_WRITES)))
         o->operations += 400;
     /* Then there is time for a node to be known as down, or as well again. */
@@ -326,13 +327,14 @@ static void draw_rates(struct sim *s, struct prng *r)
 {
     /* The usual time between two, in milliseconds. */
     static const int64_t usual_ms[MIX_COUNT] = {
-        [MIX_KILLS] = 2000,      [MIX_PAUSES] = 2000,      [MIX_CLOCK_JUMPS] = 2000,
-        [MIX_SLOW_DISKS] = 3000, [MIX_DISK_ERRORS] = 4000, [MIX_FULL_DISKS] = 4000,
-        [MIX_RESETS] = 2000,     [MIX_PARTITIONS] = 3000,  [MIX_CLOGS] = 1000,
-        [MIX_OVERLOAD] = 4000,   [MIX_CLONES] = 2000,      [MIX_UPGRADE] = 700,
-        [MIX_ABSENCES] = 5000,   [MIX_WRONG_CLOCK] = 3000, [MIX_CLOCK_LEAPS] = 2500,
-        [MIX_STUCK] = 5000,      [MIX_AGES] = 500,         [MIX_REPAIRS] = 3000,
-        [MIX_MOVES] = 150,       [MIX_NODETOOL] = 500,     [MIX_OUTAGES] = 2000,
+        [MIX_KILLS] = 2000,       [MIX_PAUSES] = 2000,      [MIX_CLOCK_JUMPS] = 2000,
+        [MIX_SLOW_DISKS] = 3000,  [MIX_DISK_ERRORS] = 4000, [MIX_FULL_DISKS] = 4000,
+        [MIX_RESETS] = 2000,      [MIX_PARTITIONS] = 3000,  [MIX_CLOGS] = 1000,
+        [MIX_OVERLOAD] = 4000,    [MIX_CLONES] = 2000,      [MIX_UPGRADE] = 700,
+        [MIX_ABSENCES] = 5000,    [MIX_WRONG_CLOCK] = 3000, [MIX_CLOCK_LEAPS] = 2500,
+        [MIX_STUCK] = 5000,       [MIX_AGES] = 500,         [MIX_REPAIRS] = 3000,
+        [MIX_MOVES] = 150,        [MIX_NODETOOL] = 500,     [MIX_OUTAGES] = 2000,
+        [MIX_DIRECTORIES] = 3000,
     };
     struct sim_options *o = &s->options;
     /* In some long runs faults are so rare that all nodes are well between two. */
@@ -342,6 +344,9 @@ static void draw_rates(struct sim *s, struct prng *r)
         if (sim_has(s, MIX_BIT(f)))
             o->every_us[f] = sim_between(r, usual_ms[f] * 1000 / 3, usual_ms[f] * 2000) *
                              (MIX_BIT(f) & mix_of_kind(KIND_FAULT) ? rarer : 1);
+    /* Stale pointers are removed only from a directory that lasts. */
+    if (sim_has(s, MIX(DIRECTORIES)) && sim_chance(r, 40))
+        o->every_us[MIX_DIRECTORIES] *= 20;
     /* It strikes once in most runs, and files are to hold something by then. */
     if (sim_has(s, MIX(DAMAGE)))
         o->every_us[MIX_DAMAGE] = o->think_us * o->operations / o->clients_count / 2;

@@ -178,6 +178,7 @@ static void begin_verify(struct sim *s, void *ctx, uint64_t n)
     const struct sim_command *command = sim_nodetool_running(s);
     bool is_busy = command || s->operations_left || !sim_clients_are_idle(s) ||
                    sim_backups_are_busy(s) || sim_snapshots_are_busy(s) ||
+                   !sim_directories_are_ready(s) ||
                    s->now_us - s->last_operation_us < LAST_OPERATION_US;
     if ((is_busy || !quiet_is_over(s, changed) ||
          (changed && (!sim_cluster_is_whole(s) || sim_is_changing(s) || settles))) &&
@@ -187,6 +188,8 @@ static void begin_verify(struct sim *s, void *ctx, uint64_t n)
     }
     if (command)
         sim_fail(s, "node %u: %s does not end", command->node->index, command->name);
+    if (!sim_directories_are_ready(s))
+        sim_fail(s, "the directory of a view is never completed");
     check_members(s);
     check_schema_agreement(s);
     /* Where no coordinator died with writes under way, and each could store its hints, they have
@@ -286,6 +289,8 @@ static void step(struct sim *s)
         check_bounds(s);
         check_progress(s);
     }
+    if (sim_has(s, MIX(LOOKUPS)) && s->events_count % s->options.events_per_pointer_check == 0)
+        check_directories(s);
     look_at_phase(s);
 }
 

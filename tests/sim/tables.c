@@ -113,6 +113,7 @@ void sim_table_put_alter(const struct sim_table *t, mix_set feature, mix_set has
         buf_printf(out, "DROP INDEX IF EXISTS ks.%s_index", k->name);
     } else if (feature == MIX(VIEWED) && on) {
         put_view(k, out);
+        buf_printf(out, " WITH directory = '%s'", t->has_directory ? "on" : "off");
     } else if (feature == MIX(VIEWED)) {
         buf_printf(out, "DROP MATERIALIZED VIEW IF EXISTS ks.%s_view", k->name);
     } else if (feature == MIX(MASKED)) {
@@ -196,6 +197,7 @@ static void add_table(struct sim *s, const struct sim_table_kind *k)
     struct sim_table *t = &m->tables[m->count++];
     *t = (struct sim_table){.kind = k, .has = draw_features(s, k)};
     t->ever = t->has;
+    t->has_directory = sim_has(s, MIX(DIRECTORIES));
     t->is_full = sim_chance(&s->work, 50);
     t->is_masked_by_function = k->prefers & s->options.mix & MIX(MASKED) &&
                                sim_has(s, MIX(FUNCTIONS)) &&

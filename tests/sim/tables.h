@@ -47,6 +47,7 @@ struct sim_table {
     int64_t altered_us;         /* when the last one ended; SIM_NEVER while one is under way */
     bool is_full;               /* of the two transactional modes */
     bool is_masked_by_function; /* while it has a mask: by ks.zero(), not by the default */
+    bool has_directory;         /* while it has a view */
 };
 
 /* Returns the workloads that have a table which can have all of these features. */

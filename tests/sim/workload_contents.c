@@ -2,7 +2,6 @@
  * repair must have made the replicas equal afterwards, and compares each with what is derived from
  * it: searches in its index and in its view, and its change log. */
 #include "cql/schema/cdc.h"
-#include "cql/schema/rounds.h"
 #include "tests/sim/facts.h"
 
 #include <stdio.h>
@@ -54,7 +53,7 @@ static bool next_table(struct sim *s)
     const struct table *t;
     do
         t = schema_next_table(schema_of(s), ks, &m->tables_at);
-    while (t && (t->is_log || table_is_rounds(t)));
+    while (t && (t->is_log || t->is_hidden));
     if (t == NULL)
         return false;
     arena_reset(&m->arena);

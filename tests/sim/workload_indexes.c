@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { VALUES = 8, ROWS = ITEMS_MAX / 3, PARTITIONS = 7, MODEL = MODEL_INDEXES };
+enum { VALUES = 8, ROWS = ITEMS_MAX / 3, PARTITIONS = 37, MODEL = MODEL_INDEXES };
 enum { WRITE, REMOVE, SEARCH };
 
 struct model {
