@@ -482,6 +482,7 @@ static void offer_property_value(struct request *r, const struct bound *b)
         {"memtable", NULL, "default", NULL},
         {"lost_writes", NULL, "count log warn", NULL},
         {"sloppy_quorum", "true false", NULL, NULL},
+        {"directory", NULL, "auto off on", NULL},
         {"transactional_mode", NULL, "full mixed_reads off", NULL},
         {"per_partition_rate_limit", NULL, NULL, "{'max_"},
         {"tombstone_gc", NULL, NULL, "{'mode': '"},
