@@ -293,10 +293,12 @@ static bool is_gone(const struct command *c, size_t table)
 }
 
 /* While members change nothing need be moved of such a table. What is written after it was emptied
- * is judged by a view that knows of the change. Nor does it fail the repair of a whole keyspace. */
+ * is judged by a view that knows of the change. Nor does it fail the repair of a whole keyspace.
+ * The directory of a view never fails a repair in this way, because the cluster drops it
+ * unasked. */
 static bool is_needless(const struct command *c, size_t table)
 {
-    return (c->moves || c->is_whole) && is_gone(c, table);
+    return (c->moves || c->is_whole || c->plan.tables[table]->is_directory) && is_gone(c, table);
 }
 
 /* Of a table that is gone, or a replica that is down by now: why it cannot be begun. */
@@ -503,13 +505,16 @@ static bool move_waits(struct token after, err_t err)
 
 /* An operator's repair waits until another one, mostly an automatic one, is not in its way any
  * more; so does that of a whole keyspace. The others are begun again by those who want them.
- * What moves while members change waits where others know already that its table is gone. */
+ * What moves while members change waits where others know already that its table is gone, and so
+ * does the repair of a directory. */
 static bool comes_later(struct command *c, size_t unit, struct token after, err_t err,
                         const char *why)
 {
     struct mono_us now = now_of(c).mono;
     bool waits =
         c->moves ? move_waits(after, err) : err == ERR_OVERLAPS && (!c->automatic || c->is_whole);
+    waits |=
+        c->plan.tables[unit % c->plan.tables_count]->is_directory && move_waits(TOKEN_MIN, err);
     if (err != ERR_OVERLAPS && !waits)
         c->went_on = now;
     int64_t waited_us = now.us - c->went_on.us;

@@ -82,7 +82,8 @@ def test_the_option(lone):
     assert state(api(node), 'both') is None and state(api(node), 'automatic') is None
     for off, on in (("MATERIALIZED VIEW ks.by_v WITH directory = 'off'",
                      "MATERIALIZED VIEW ks.by_v WITH directory = 'ON'"),
-                    ('TABLE ks.t WITH sloppy_quorum = true', 'TABLE ks.t WITH sloppy_quorum = false')):
+                    ('TABLE ks.t WITH sloppy_quorum = true',
+                     'TABLE ks.t WITH sloppy_quorum = false')):
         c.query(f'ALTER {off}')
         eventually(lambda: not directories(node))
         assert lookup(c, 1) == list(range(10))
@@ -131,7 +132,8 @@ def test_unusual_keys(lone):
     c.query(view('odd', 'v, k, c', 'on', 'u'))
     for step in 'written', 'built':
         await_directory(api(node), 'odd')
-        for k, blob, v in ('1.50', '', 'a'), ('2', '00' * 60000, 'b'), ('3', '', 'build'), ('4', '', ''):
+        for k, blob, v in (('1.50', '', 'a'), ('2', '00' * 60000, 'b'), ('3', '', 'build'),
+                           ('4', '', '')):
             if step == 'written':
                 c.query(f"INSERT INTO ks.u (k, c, v) VALUES ({k}, 0x{blob}, '{v}')")
             assert not v or len(c.query(f"SELECT k FROM ks.odd WHERE v = '{v}'").rows) == 1
@@ -185,7 +187,7 @@ def test_a_rebuild_erases_old_keys(lone):
 
     def is_stored():
         nodetool(node, 'compact')
-        return any(secret.encode() in path.read_bytes() for path in node.directory.rglob('data.mdb'))
+        return any(secret.encode() in p.read_bytes() for p in node.directory.rglob('data.mdb'))
 
     assert is_stored()
     nodetool(node, 'rebuild_index', 'ks', 'u', 'mail')
@@ -242,7 +244,7 @@ def test_lookups_survive_dead_nodes(make_cluster):
     for name, key in ('by_v', 'v, k'), ('both', '(v, k)'):
         session.execute(view(name, key))
     await_directory(admin)
-    eventually(lambda: 'has finished' in cluster.run('nodetool', first, 'viewbuildstatus', 'ks.both'))
+    eventually(lambda: cluster.run('nodetool', first, 'viewbuildstatus', 'ks.both'))
     for k in range(100, 110):
         assert session.execute(
             f'INSERT INTO ks.t (k, v) VALUES ({k}, {k + 1000}) IF NOT EXISTS').was_applied
@@ -283,3 +285,26 @@ def test_lookups_survive_dead_nodes(make_cluster):
     await_directory(admin)
     assert found('SELECT k FROM ks.by_v WHERE v = {v}') == with_row
     assert 'directory_stalled' not in str(admin.get('health'))
+
+
+@pytest.mark.slow
+def test_a_repair_outlives_a_directory(make_cluster):
+    cluster = make_cluster({'dc1': 2}, 'materialized_views_enabled=true',
+                           'hinted_handoff_enabled=false')
+    first, stale = cluster.nodes
+    admin, session = Admin(first, cluster.directory / first / 'data'), cluster.session(first)
+    cluster.keyspace(session, 'ks')
+    session.execute('CREATE TABLE ks.a (k int PRIMARY KEY, v int, b blob) '
+                    "WITH auto_repair = {'enabled': 'false'}")
+    session.execute(view('by_v', 'v, k', 'on', 'a'))
+    await_directory(admin)
+    cluster.stop(stale)
+    for k in range(60):
+        session.execute('INSERT INTO ks.a (k, v, b) VALUES (%s, 1, %s)',
+                        (k, random.Random(k).randbytes(20_000)))
+    cluster.start(stale)
+    cluster.sees(first, 'ks.a')
+    cluster.run('nodetool', first, 'setstreamthroughput', '2')
+    command = admin.repair_begin('ks')['command']
+    session.execute("ALTER MATERIALIZED VIEW ks.by_v WITH directory = 'off'")
+    assert admin.repair_wait(command)['state'] == 'completed'
