@@ -50,11 +50,6 @@ struct step_proposal {
 
 /* --- Which views have directories ------------------------------------------------------------- */
 
-static bool is_possible(const struct view *v, const struct table *base, const struct index *view)
-{
-    return v->features >= FEATURE_DIRECTORIES && directory_obstacle(base, view) == NULL;
-}
-
 bool directory_would_pay(const struct view *v, const struct table *base, const struct index *view)
 {
     const struct replication *r = &base->ks->replication;
@@ -62,16 +57,18 @@ bool directory_would_pay(const struct view *v, const struct table *base, const s
     for (uint32_t i = 0; i < v->ring->dcs_count; i++)
         is_large |= v->ring->dcs[i].nodes_count > AUTO_NODES &&
                     replication_factor_of_dc(r, v->ring->dcs[i].name) > 0;
-    return is_large && is_possible(v, base, view);
+    return is_large && directory_obstacle(base, view) == NULL;
 }
 
 bool directory_is_wanted(const struct view *v, const struct table *base, const struct index *view)
 {
     const struct view_directories *d = &view->directories;
+    if (v->features < FEATURE_DIRECTORIES)
+        return false;
     /* A cluster that shrinks keeps the directories that it has. */
     if (d->mode == DIRECTORY_ON ||
         (d->mode == DIRECTORY_AUTO && directories_find(d, DIRECTORY_READ)))
-        return is_possible(v, base, view);
+        return directory_obstacle(base, view) == NULL;
     return d->mode == DIRECTORY_AUTO && directory_would_pay(v, base, view);
 }
 

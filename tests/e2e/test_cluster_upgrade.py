@@ -16,10 +16,12 @@ import clusters
 import helenus
 import ledger
 import mixed
+from admin import Admin
 from directories import record_cluster
 from test_backup import digest, load as load_table
 from test_backup_time import OFTEN, moment, turn_on
 from test_nodetool import nodetool, program as nodetool_program
+from test_view_directories import await_directory, state, view
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 
@@ -234,3 +236,38 @@ def test_both_versions_share_a_backup(make_cluster, earlier, tmp_path):
         assert all('2 nodes shared' in text and 'which failed' not in text for text in said), said
         nodetool(other, 'verifybackup', place)
         assert 'Problem' not in nodetool(node, 'backupstatus')
+
+
+@pytest.mark.parametrize('earlier', [WITH_BACKUPS], ids=[WITH_BACKUPS[:8]], indirect=True)
+def test_an_old_view_gets_a_directory_when_altered(make_cluster, earlier):
+    cluster = make_cluster({'dc1': 7}, 'materialized_views_enabled=true', program=earlier)
+    first, last = cluster.nodes[0], cluster.nodes[-1]
+    session, alter = cluster.session(last), "ALTER MATERIALIZED VIEW ks.old WITH directory = 'on'"
+    cluster.keyspace(session, 'ks', dc1=3)
+    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY, v int)')
+    session.execute(view('old', 'v, k'))
+    session.execute(clusters.statement(f'UPDATE ks.t SET v = 1 WHERE k IN {(*range(50),)}', 'ALL'))
+    cluster.use(helenus.binary())
+
+    def check(node):
+        for name in 'old', 'new':
+            assert len(cluster.wire(node).query(f'SELECT k FROM ks.{name} WHERE v = 1').rows) == 50
+
+    for node in cluster.nodes:
+        if node == last:
+            cluster.wire(first).query(view('new', 'v, k'))
+            with pytest.raises(Exception, match=last):
+                cluster.wire(first).query(alter)
+            check(first)
+            check(last)
+        cluster.stop(node)
+        cluster.start(node)
+    admin = Admin(first, cluster.directory / first / 'data')
+    assert 'view ks.old asks' in str(admin.get('health'))
+    cluster.run('nodetool', first, 'releaseformats')
+    await_directory(admin, 'new')
+    assert state(admin, 'old') is None
+    cluster.wire(first).query(alter)
+    await_directory(admin, 'old')
+    check(last)
+    assert 'view_without_directory' not in str(admin.get('health'))
