@@ -231,7 +231,7 @@ static err_t go_on(struct coord_write *w, struct message_queue *out)
         err = coord_write_err(&p->rounds->write, &p->fail);
         if (err != OK || p->mutation == w->spread->o.count)
             break;
-        err = begin_round(w, out);
+        err = w->spread->timed_out ? ERR_TIMED_OUT : begin_round(w, out);
     }
     return end_attempt(w, err);
 }

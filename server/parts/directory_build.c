@@ -14,7 +14,7 @@
 #include <stdlib.h>
 
 #define RECORDS_KEY "build"
-enum { RECORD_TAG = 1, CHUNK_ROWS = 512, CHUNK_BYTES = 256 * 1024, RECORD_US = 15 * 1000 * 1000 };
+enum { RECORD_TAG = 1, CHUNK_ROWS = 1024, CHUNK_BYTES = 1 << 20, RECORD_US = 15 * 1000 * 1000 };
 /* After a failure, and while only other nodes have ranges left. */
 static const struct backoff pauses = {250 * 1000, 15 * 1000 * 1000, false};
 
