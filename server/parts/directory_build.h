@@ -1,6 +1,6 @@
 /* The part of shard 0 that fills new directories (view-directories.md). Each node scans the ranges
- * of the base table of which it is the first replica, and writes their pointers. Finished ranges are
- * recorded in the directory itself, so a build survives restarts and changes of the ring. */
+ * of the base table of which it is the first replica, and writes their pointers. Finished ranges
+ * are recorded in the directory itself, so a build survives restarts and changes of the ring. */
 #ifndef SERVER_PARTS_DIRECTORY_BUILD_H
 #define SERVER_PARTS_DIRECTORY_BUILD_H
 

@@ -224,8 +224,8 @@ static void send_hint(struct hinter *h, struct batch *b, const struct member *to
 }
 
 /* True if the target still is to have what it missed: it has that token before and after any change
- * of the replicas. A mutation that may lack pointers is not sent directly either, because the replay
- * of a batch writes them first. */
+ * of the replicas. A mutation that may lack pointers is not sent directly either, because the
+ * replay of a batch writes them first. */
 static bool is_for(const struct hinter *h, const struct target *t, const struct mutation *m)
 {
     const struct coord_env *e = &h->shard->host.coord;

@@ -1,6 +1,6 @@
 /* Holds back an ACCEPT or COMMIT until the pointers of its mutation are in the directories of the
- * table's views. To the rounds, these are only questions that arrive late. If the pointers cannot be
- * written, the questions come back as if they had been lost.
+ * table's views. To the rounds, these are only questions that arrive late. If the pointers cannot
+ * be written, the questions come back as if they had been lost.
  *
  * The earlier decision that an ACCEPT carries needs no pointers. The voter that reported it has
  * written it, so it is a copy of stored rows. */

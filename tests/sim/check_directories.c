@@ -1,6 +1,6 @@
 /* The invariant of view directories, checked in the stores between two events: while any node
- * reads a directory, all nodes write it, and it has a live pointer for every row that is live on any
- * replica. This includes the rows of failed writes, which no client can rely on. */
+ * reads a directory, all nodes write it, and it has a live pointer for every row that is live on
+ * any replica. This includes the rows of failed writes, which no client can rely on. */
 #include "cql/data/terms.h"
 #include "server/parts/directory_steps.h"
 #include "tests/sim/sim.h"

@@ -1,7 +1,7 @@
 /* A few rows whose view keys change back and forth, by every kind of write: with TTLs, with past
  * and future timestamps, in batches and by LWTs. Lookups meet their stale pointers, and directories
- * are turned off and on. check_directories.c watches the stores meanwhile. At the end, each partition
- * of each view must equal the base table, in both orders and in small pages. */
+ * are turned off and on. check_directories.c watches the stores meanwhile. At the end, each
+ * partition of each view must equal the base table, in both orders and in small pages. */
 #include "tests/sim/tables.h"
 
 #include <stdio.h>

@@ -50,8 +50,8 @@ void change_add_dense_value(struct schema *next, struct table *t);
  * it. t may be being edited. */
 err_t change_check_compact_drop(const struct table *t, struct bytes name, struct fail *fail);
 
-/* Drops the directories of a view, or empties those of all views of a table. next is the schema that
- * is being made of s. */
+/* Drops the directories of a view, or empties those of all views of a table. next is the schema
+ * that is being made of s. */
 void change_drop_directories(const struct schema *s, struct schema *next, const struct index *view);
 void change_truncate_directories(const struct schema *s, struct schema *next,
                                  const struct table *base);
