@@ -98,6 +98,8 @@ struct coord_write {
  * (the level) mean that nothing was sent. */
 err_t coord_write_start(struct coord_write *w, const struct coord_write_options *o,
                         struct message_queue *out, struct fail *fail) MUST_USE;
+/* Returns ERR_UNAVAILABLE if too few replicas are up for a pointer of such a write. */
+err_t coord_check_pointers(const struct coord_write_options *o, struct fail *fail) MUST_USE;
 /* Returns how far the write has come. It may be over before the first reply, when all replicas are
  * down and the level asks for none. */
 enum coord_progress coord_write_progress(const struct coord_write *w);

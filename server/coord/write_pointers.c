@@ -58,26 +58,25 @@ bool pointers_concern(const struct coord_write_options *o)
 
 /* --- Deriving them ---------------------------------------------------------------------------- */
 
-static bool lacks_pointer(const struct spread *s, const struct view_directory *d,
-                          const struct mutation *m)
+static bool lacks_pointer(const struct pointer_options *o, const struct pointing *p,
+                          const struct view_directory *d, const struct mutation *m)
 {
-    const struct pointer_options *o = &s->o.pointers;
-    return d->slot >= s->pointing->done_slots &&
-           (o->directory_slot == 0 || o->directory_slot == d->slot) &&
+    return d->slot >= p->done_slots && (o->directory_slot == 0 || o->directory_slot == d->slot) &&
            (!o->is_repeated || pointer_may_be_missing(d, m->created));
 }
 
-static err_t gather_row(const struct spread *s, const struct table *base, const struct mutation *m,
-                        const struct op *row, struct gathered *g)
+static err_t gather_row(const struct coord_write_options *o, const struct pointing *p,
+                        const struct table *base, const struct mutation *m, const struct op *row,
+                        struct gathered *g)
 {
     for (size_t i = base->indexes_count; i < base->lists_count; i++) {
         const struct index *view = &base->indexes[i];
         for (uint8_t k = 0; k < view->directories.count; k++) {
             const struct view_directory *d = &view->directories.items[k];
-            struct placed x = {.directory = directory_table(s->pointing->schema, d)};
-            if (x.directory == NULL || !lacks_pointer(s, d, m))
+            struct placed x = {.directory = directory_table(p->schema, d)};
+            if (x.directory == NULL || !lacks_pointer(&o->pointers, p, d, m))
                 continue;
-            TRY(pointer_of_row(base, view, m->pk, row, s->o.env->now.wall, g->arena, &x.pointer));
+            TRY(pointer_of_row(base, view, m->pk, row, o->env->now.wall, g->arena, &x.pointer));
             if (x.pointer.pk.n == 0)
                 continue;
             buf_put(&g->items, &x, sizeof x);
@@ -88,11 +87,10 @@ static err_t gather_row(const struct spread *s, const struct table *base, const 
     return OK;
 }
 
-static err_t gather(const struct spread *s, struct gathered *g)
+static err_t gather(const struct coord_write_options *o, struct pointing *p, struct gathered *g)
 {
-    struct pointing *p = s->pointing;
-    for (; p->mutation < s->o.count; p->mutation++, p->ops_at = 0) {
-        const struct coord_mutation *of = &s->o.mutations[p->mutation];
+    for (; p->mutation < o->count; p->mutation++, p->ops_at = 0) {
+        const struct coord_mutation *of = &o->mutations[p->mutation];
         const struct table *base = base_with_directories(p->schema, of->table);
         struct mutation m;
         struct op op;
@@ -104,7 +102,7 @@ static err_t gather(const struct spread *s, struct gathered *g)
                 return OK;
             TRY(op_next(&c, &op));
             if (op.kind == OP_ROW)
-                TRY(gather_row(s, base, &m, &op, g));
+                TRY(gather_row(o, p, base, &m, &op, g));
             p->ops_at = (size_t)(c.p - m.ops.p);
         }
     }
@@ -136,6 +134,40 @@ static void put_mutations(const struct gathered *g, struct coord_write_options *
         mutations[o->count++] = (struct coord_mutation){first->directory, token, buf_bytes(&b)};
     }
     o->mutations = mutations;
+}
+
+static uint16_t required_level(const struct coord_write_options *o)
+{
+    return o->cl == CL_ANY && o->pointers.quorum ? CL_ONE : o->cl;
+}
+
+static err_t check_replicas(const struct coord_write_options *o, const struct gathered *g,
+                            struct fail *fail)
+{
+    const struct placed *all = (const void *)g->items.p;
+    for (size_t i = 0; i < g->rows; i++) {
+        struct replicas r;
+        replicas_of(o->env, all[i].directory->ks, token_of_key(all[i].pointer.pk), &r);
+        r.local_dc = o->local_dc;
+        TRY(level_check(required_level(o), &r, replicas_up(&r), true, fail));
+    }
+    return OK;
+}
+
+err_t coord_check_pointers(const struct coord_write_options *o, struct fail *fail)
+{
+    struct pointing p = {.schema = o->env->view->schema};
+    struct arena a;
+    err_t err = OK;
+    arena_init(&a, 0);
+    for (; err == OK && p.mutation < o->count; arena_reset(&a)) {
+        struct gathered g = {.arena = &a, .items = buf_in(&a)};
+        err = gather(o, &p, &g);
+        if (err == OK)
+            err = check_replicas(o, &g, fail);
+    }
+    arena_free(&a);
+    return err;
 }
 
 /* --- Rounds ----------------------------------------------------------------------------------- */
@@ -175,14 +207,13 @@ static err_t begin_round(struct coord_write *w, struct message_queue *out)
         free_ended(&p->rounds->next);
     r->next = p->rounds;
     p->rounds = r;
-    if (gather(s, &g) != OK)
+    if (gather(&s->o, p, &g) != OK)
         return fail_set(&p->fail, ERR_INVALID, "A row to be written has a malformed key");
     if (g.rows == 0)
         return OK;
     /* The type BATCH would tell the client that the batchlog will complete the write. */
     struct coord_write_options o = {.env = s->o.env,
-                                    .cl = s->o.cl == CL_ANY && s->o.pointers.quorum ? CL_ONE
-                                                                                    : s->o.cl,
+                                    .cl = required_level(&s->o),
                                     .local_dc = s->o.local_dc,
                                     .type = strcmp(s->o.type, "BATCH") ? s->o.type : "BATCH_LOG",
                                     .deadline = s->o.deadline,

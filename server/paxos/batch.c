@@ -2,6 +2,7 @@
  * judges the operations one after another. */
 #include "server/cluster/features.h"
 #include "server/paxos/combined.h"
+#include "server/paxos/proposal_pointers.h"
 #include "server/paxos/proposer_priv.h"
 
 static struct batch *of_round(const struct round *r)
@@ -107,7 +108,8 @@ static err_t judge_one(struct batch *b, struct operation *o, struct bytes rows)
                         "A conditional update of replicated data may have at most %d bytes; the "
                         "same limit applies to what a transaction writes in one partition",
                         UPDATE_BYTES_MAX);
-    return OK;
+    return c->verdict.applied ? proposal_pointers_check(&b->asker, &c->verdict.mutation, &c->fail)
+                              : OK;
 }
 
 /* Judges all of them in turn. An operation that is refused does not disturb the others. */

@@ -8,6 +8,7 @@
 #include "cql/schema/rounds.h"
 #include "server/paxos/combined.h"
 #include "server/paxos/lead_priv.h"
+#include "server/paxos/proposal_pointers.h"
 
 #include <stdlib.h>
 
@@ -74,7 +75,8 @@ static err_t reads_too_much(struct message_cas *c)
                     ASK_ROWS_BYTES_MAX);
 }
 
-static err_t check_written(struct message_cas *c, const struct built_mutation *m, size_t count)
+static err_t check_written(const struct lead *l, struct message_cas *c,
+                           const struct built_mutation *m, size_t count)
 {
     size_t bytes = 0;
     for (size_t i = 0; i < count; i++) {
@@ -82,6 +84,7 @@ static err_t check_written(struct message_cas *c, const struct built_mutation *m
             return fail_set(&c->fail, ERR_INVALID,
                             "A transaction may write at most %d bytes in a partition",
                             UPDATE_BYTES_MAX);
+        TRY(proposal_pointers_check(&l->asker, &m[i], &c->fail));
         bytes += m[i].bytes.n;
     }
     if (bytes > WRITTEN_BYTES_MAX)
@@ -109,7 +112,7 @@ static err_t judge_transaction(struct lead *l, struct operation *o, const struct
         return reads_too_much(c);
     arena_reset(&c->answer);
     TRY(transaction_judge(c->run, &m, rows, mutations, &c->verdict));
-    return check_written(c, mutations, count);
+    return check_written(l, c, mutations, count);
 }
 
 /* Adds to *bytes what it writes. One that is refused does not disturb the others. */

@@ -68,12 +68,34 @@ void proposal_pointers_release(struct electorate *e)
     e->pointers = NULL;
 }
 
+static struct coord_write_options options_of(const struct asker *a, const struct coord_mutation *m)
+{
+    return (struct coord_write_options){
+        .env = &a->proposer->shard->host.coord,
+        .cl = a->commit,
+        .local_dc = a->local_dc,
+        .type = "CAS",
+        .mutations = m,
+        .count = 1,
+        .pointers = {.quorum = a->serial == CL_LOCAL_SERIAL ? CL_LOCAL_QUORUM : CL_QUORUM,
+                     .are_all = true}};
+}
+
+err_t proposal_pointers_check(const struct asker *a, const struct built_mutation *m,
+                              struct fail *fail)
+{
+    if (!a->view->has_down || m->bytes.n == 0)
+        return OK;
+    struct coord_mutation mutation = {m->table, m->token, m->bytes};
+    struct coord_write_options o = options_of(a, &mutation);
+    return coord_check_pointers(&o, fail);
+}
+
 /* A COMMIT that did not follow this electorate's own ACCEPT is of another node's proposal. */
 static void begin(struct electorate *e, const struct ask *ask, const struct table *t)
 {
     const struct asker *a = e->asker;
     struct shard *s = a->proposer->shard;
-    bool is_repeated = ask->what == ROUND_COMMIT;
     proposal_pointers_release(e);
     struct proposal_pointers *p = e->pointers = xcalloc(1, sizeof *p);
     arena_init(&p->arena, 0);
@@ -83,19 +105,13 @@ static void begin(struct electorate *e, const struct ask *ask, const struct tabl
         (struct coord_mutation){t, e->token, arena_dup(&p->arena, ask->proposal.mutation)};
     p->slots = a->view->schema->next_slot;
     p->err = ERR_BUSY;
-    struct coord_write_options o = {
-        .env = &s->host.coord,
-        .cl = is_repeated ? CL_ANY : a->commit,
-        .local_dc = arena_dup(&p->arena, a->local_dc),
-        .type = "CAS",
-        .mutations = &p->mutation,
-        .count = 1,
-        .deadline = {s->host.now.mono.us + s->host.limits->write_timeout_us},
-        .arena = &p->arena,
-        .sender = &p->sender,
-        .pointers = {.quorum = a->serial == CL_LOCAL_SERIAL ? CL_LOCAL_QUORUM : CL_QUORUM,
-                     .is_repeated = is_repeated,
-                     .are_all = true}};
+    struct coord_write_options o = options_of(a, &p->mutation);
+    o.pointers.is_repeated = ask->what == ROUND_COMMIT;
+    o.cl = o.pointers.is_repeated ? CL_ONE : o.cl;
+    o.local_dc = arena_dup(&p->arena, a->local_dc);
+    o.deadline.us = s->host.now.mono.us + s->host.limits->write_timeout_us;
+    o.arena = &p->arena;
+    o.sender = &p->sender;
     err_t err = coord_write_start(&p->write, &o, &s->out, NULL);
     ensure(err == OK);
     coord_write_keep_schema(&p->write, a->view->schema);

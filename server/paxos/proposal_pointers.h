@@ -9,6 +9,11 @@
 
 #include "server/paxos/electorate.h"
 
+/* Returns ERR_UNAVAILABLE if the pointers of a judged operation cannot be written. It is then left
+ * out of the proposal, where it would hold up the others. */
+struct built_mutation;
+err_t proposal_pointers_check(const struct asker *a, const struct built_mutation *m,
+                              struct fail *fail) MUST_USE;
 /* Sends the questions that were made of `ask`, now or later. */
 void proposal_pointers_send(struct electorate *e, const struct ask *ask,
                             struct message_queue *questions);

@@ -270,8 +270,8 @@ def test_lookups_survive_dead_nodes(make_cluster):
     assert found('SELECT k FROM ks.both WHERE v = {v} AND k = {k}') == with_row
     assert found('SELECT k FROM ks.by_v WHERE v = {v}') == with_pointer
     k = min(with_pointer)
-    for condition, error in ('', 'Unavailable'), (' IF EXISTS', 'unknown|timed out'):
-        with pytest.raises(Exception, match=error):
+    for condition in '', ' IF EXISTS':
+        with pytest.raises(Unavailable):
             session.execute(f'UPDATE ks.t SET v = {min(with_row - with_pointer) + 1000} '
                             f'WHERE k = {k}{condition}')
     with pytest.raises(RuntimeError, match='waits for the nodes that are down'):
