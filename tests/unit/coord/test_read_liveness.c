@@ -121,6 +121,7 @@ static err_t read_once(struct scenario *s)
 {
     static struct sender asker;
     static const struct read_position from;
+    static const struct find entries;
     struct world *w = &s->w;
     struct table view = w->table;
     view.base = &w->table;
@@ -128,6 +129,7 @@ static err_t read_once(struct scenario *s)
         read_command_of_partition(s->shape == LISTING ? &view : &w->table, w->pks, NOW_S);
     c.keys_count = s->shape == SEVERAL_KEYS ? KEYS : 1;
     c.is_range = s->shape == RANGE;
+    c.find = s->shape == LISTING ? &entries : NULL;
     c.start = TOKEN_MIN;
     c.end = TOKEN_MAX;
     s->deadline_us = w->env.now.mono.us + TIMEOUT_US;

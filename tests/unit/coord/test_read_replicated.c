@@ -1034,6 +1034,7 @@ static struct coord_read *start_listing(struct world *w)
     static const struct read_position from;
     static struct read_command c;
     static struct table view;
+    static const struct find entries;
     three_speculating(w, &c, false);
     w->members[1].features = w->members[2].features = FEATURE_SEARCHES;
     world_set_view(w, 7);
@@ -1042,6 +1043,7 @@ static struct coord_read *start_listing(struct world *w)
     view = w->table;
     view.base = &w->table;
     c.table = &view;
+    c.find = &entries;
     return start(w, CL_QUORUM, &c, &from);
 }
 

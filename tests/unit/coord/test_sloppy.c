@@ -227,6 +227,8 @@ static uint32_t asked(struct cluster *c, const struct bytes *key, bool *is_slopp
     struct message_queue out = {0};
     struct read_command command = {
         .table = c->table, .keys = key, .keys_count = 1, .slices = &whole, .slices_count = 1};
+    static const struct find entries;
+    command.find = c->table->base ? &entries : NULL;
     struct coord_read_options o = {.env = &c->env,
                                    .cl = CL_QUORUM,
                                    .command = &command,
