@@ -149,7 +149,7 @@ static err_t judge(struct round *r, struct bytes *mutation)
     if (r->carries)
         TRY(combined_add(&c, NULL, r->open.mutation, true));
     r->time_s = cas_time(&b->proposer->shard->host, proposals_time(&r->base, &r->open));
-    r->must_record = cas_must_record(c.rows, r->time_s, r->base.time_s);
+    r->must_record = cas_must_record(c.rows, r->time_s, decision_recorded_s(&r->base));
     return judge_all(b, &c, mutation);
 }
 

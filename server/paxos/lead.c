@@ -157,7 +157,8 @@ err_t lead_judge(struct lead *l)
         const struct electorate *e = &part->electorate;
         TRY(combined_merge(e->rows, j->parts[i].yes, e->key, &l->asker.told, &part->rows));
         changes[i] = (struct combined){.arena = &l->asker.told, .key = e->key, .rows = part->rows};
-        j->parts[i].must_record = cas_must_record(part->rows, j->time_s, j->parts[i].base.time_s);
+        j->parts[i].must_record =
+            cas_must_record(part->rows, j->time_s, decision_recorded_s(&j->parts[i].base));
     }
     list_for_each(it, &l->operations)
     {

@@ -175,7 +175,7 @@ static bool is_open(const struct round *r)
 
 static bool lacks_time(const struct round *r)
 {
-    return r->must_record && r->base.time_s < r->time_s;
+    return r->must_record && decision_recorded_s(&r->base) < r->time_s;
 }
 
 int64_t round_recorded_s(const struct round *r)

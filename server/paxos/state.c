@@ -22,6 +22,25 @@ const struct proposal *round_state_open(const struct round_state *s)
     return ballot_compare(s->accepted.ballot, s->committed.ballot) > 0 ? &s->accepted : NULL;
 }
 
+void round_state_limit(struct round_state *s, struct round_limits limits)
+{
+    struct ballot floor = {limits.floor_us, PROPOSER_NOBODY};
+    if (limits.fence_us)
+        s->refused = ballot_max(s->refused, (struct ballot){limits.fence_us, PROPOSER_NOBODY});
+    if (limits.floor_us == 0 || s->committed.ballot.us > limits.floor_us)
+        return;
+    struct proposal *p = &s->committed;
+    p->ballot = p->chosen[0] = floor;
+    p->chosen_count = 1;
+    p->mutation = p->parts = BYTES_NULL;
+    p->time_s = limits.floor_us / 1000000;
+}
+
+const struct proposal *round_state_unsettled(const struct round_state *s, int64_t floor_us)
+{
+    return s->committed.ballot.us <= floor_us ? round_state_open(s) : NULL;
+}
+
 bool round_state_promise(struct round_state *s, struct ballot b)
 {
     if (ballot_compare(b, round_state_bound(s)) <= 0)
@@ -65,7 +84,9 @@ bool proposal_has(const struct proposal *p, struct ballot b)
 
 bool proposal_may_forget(const struct proposal *p, struct ballot b)
 {
-    return p->chosen_count == CHOSEN_MAX && ballot_compare(b, p->chosen[0]) < 0;
+    bool begins_at_floor = p->chosen_count && p->chosen[0].proposer == PROPOSER_NOBODY;
+    return (p->chosen_count == CHOSEN_MAX || begins_at_floor) &&
+           ballot_compare(b, p->chosen[0]) < 0;
 }
 
 void proposal_add(struct proposal *p, struct ballot b)

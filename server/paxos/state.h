@@ -17,6 +17,8 @@ struct ballot {
     int64_t us;
     uint64_t proposer;
 };
+/* In a ballot that is above all others of its microsecond, such as a floor. */
+#define PROPOSER_NOBODY UINT64_MAX
 static inline int ballot_compare(struct ballot a, struct ballot b)
 {
     if (a.us != b.us)
@@ -88,6 +90,22 @@ struct round_state {
     struct proposal accepted, committed;
 };
 
+/* What a replica knows about the old ballots of a range of tokens, as microseconds of ballots. Both
+ * only rise, and 0 means none. See "Purging the state" in README.md. */
+struct round_limits {
+    /* The replica refuses ballots up to the fence. */
+    int64_t fence_us;
+    /* All replicas have a fence at least as high as the floor, and have finished and written
+     * everything up to it. */
+    int64_t floor_us;
+};
+/* Adds the limits to a state. The floor takes the form of a decision that writes nothing and
+ * remembers no operation, so proposers treat older votes as they treat any superseded ones. */
+void round_state_limit(struct round_state *s, struct round_limits limits);
+/* Returns the open proposal that must be finished before the floor may rise to floor_us, or NULL.
+ * Its own ballot may be higher, because it may carry or hide an older one. */
+const struct proposal *round_state_unsettled(const struct round_state *s, int64_t floor_us);
+
 /* Returns the highest ballot that the replica knows of. */
 struct ballot round_state_bound(const struct round_state *s);
 /* Returns the proposal that somebody may still finish: accepted, and above what was committed. NULL
@@ -115,6 +133,12 @@ struct proposal proposal_behind(const struct proposal *p);
 static inline int64_t proposals_time(const struct proposal *base, const struct proposal *open)
 {
     return open->time_s > base->time_s ? open->time_s : base->time_s;
+}
+/* Returns the second that every majority knows through this decision. A floor may have reached only
+ * some replicas, so its time does not count. */
+static inline int64_t decision_recorded_s(const struct proposal *p)
+{
+    return p->ballot.proposer == PROPOSER_NOBODY ? 0 : p->time_s;
 }
 /* True if somebody has to finish `open`, which was accepted above the decision `base`. Not so if it
  * writes nothing, or if it is that decision once more: who did not hear that its proposal was

@@ -52,6 +52,8 @@ uint32_t replicas_by(const struct joint_world *w, uint32_t part, uint32_t epoch)
 bool is_majority_by(const struct joint_world *w, uint32_t part, uint32_t epoch, uint32_t voters)
 {
     uint32_t before, after;
+    if (w->is_local)
+        return voters & 1;
     sets_by(w, part, epoch, &before, &after);
     return 2 * __builtin_popcount(voters & before) > __builtin_popcount(before) &&
            2 * __builtin_popcount(voters & after) > __builtin_popcount(after);
@@ -94,6 +96,8 @@ void replica_lose_power(struct joint_world *w, struct replica *v)
     struct ballot floor = {round_state_bound(&v->state).us + draw(w, 3), UINT64_MAX};
     v->state.promised = IS_PLANTED(w, PROMISE_FORGOTTEN) ? (struct ballot){0} : floor;
     v->state.refused = (struct ballot){0};
+    if (IS_PLANTED(w, FENCE_FORGOTTEN))
+        v->limits.fence_us = 0;
 }
 
 // The rows come first. Returns false if the power has failed behind them.
@@ -114,14 +118,27 @@ static bool write_decided(struct joint_world *w, uint32_t part, struct replica *
 
 // --- Questions -----------------------------------------------------------------------------------
 
+struct round_state replica_state(const struct joint_world *w, const struct replica *v)
+{
+    struct round_state s = v->state;
+    struct round_limits limits = v->limits;
+    limits.fence_us *= !IS_PLANTED(w, NO_FENCE);
+    limits.floor_us *= !IS_PLANTED(w, FLOOR_UNTOLD);
+    round_state_limit(&s, limits);
+    if (IS_PLANTED(w, FLOOR_REMEMBERS) && s.committed.ballot.proposer == PROPOSER_NOBODY)
+        s.committed.chosen_count = 0;
+    return s;
+}
+
 static void tell_state(struct joint_world *w, const struct mail *m, struct replica *v,
                        struct round_reply *r)
 {
-    const struct proposal *open = round_state_open(&v->state);
+    struct round_state s = replica_state(w, v);
+    const struct proposal *open = round_state_open(&s);
     const struct witness *witness = witness_of(v, m->about);
-    replica_write(w, m->part, v, v->state.committed.mutation); // repair may have brought it
-    r->promised = v->state.promised;
-    r->committed = v->state.committed;
+    replica_write(w, m->part, v, s.committed.mutation); // repair may have brought it
+    r->promised = s.promised;
+    r->committed = s.committed;
     if (open)
         r->accepted = *open;
     if (m->what == ROUND_LOOK) {
@@ -129,22 +146,27 @@ static void tell_state(struct joint_world *w, const struct mail *m, struct repli
         return;
     }
     r->is_witnessed = witness && !witness->is_deleted;
-    r->refused = !round_state_promise(&v->state, m->ballot);
+    r->refused = !round_state_promise(&s, m->ballot);
+    v->state.promised = s.promised;
 }
 
 static bool take_proposal(struct joint_world *w, const struct mail *m, struct replica *v,
                           struct round_reply *r)
 {
-    struct round_state next = v->state;
+    struct round_state next = replica_state(w, v);
+    struct ballot committed = next.committed.ballot;
+    replica_write(w, m->part, v, next.committed.mutation);
     r->refused = !round_state_accept(&next, m->proposal, m->base);
     if (r->refused)
         return true;
-    if (ballot_compare(next.committed.ballot, v->state.committed.ballot) != 0 &&
-        !write_decided(w, m->part, v, m->base))
+    bool takes_base = ballot_compare(next.committed.ballot, committed) != 0;
+    if (takes_base && !write_decided(w, m->part, v, m->base))
         return false;
     if (IS_PLANTED(w, WRITTEN_AT_ONCE) && proposal_is_intent(m->proposal))
         replica_write(w, m->part, v, m->proposal->mutation);
-    v->state = next;
+    v->state.accepted = next.accepted;
+    if (takes_base)
+        v->state.committed = next.committed;
     return true;
 }
 
@@ -169,7 +191,8 @@ bool replica_serve(struct joint_world *w, const struct mail *m, struct round_rep
             return false;
         round_state_commit(&v->state, m->proposal);
     }
-    r->bound = round_state_bound(&v->state);
+    struct round_state s = replica_state(w, v);
+    r->bound = round_state_bound(&s);
     return true;
 }
 
@@ -177,17 +200,18 @@ struct replica *replica_alone(struct joint_world *w, uint32_t part)
 {
     uint32_t set = replicas_by(w, part, w->epoch), voter = (uint32_t)__builtin_ctz(set);
     struct replica *v = &w->replicas[part][voter];
-    const struct proposal *open = round_state_open(&v->state);
+    struct round_state s = replica_state(w, v);
+    const struct proposal *open = round_state_open(&s);
     if (set != 1u << voter || v->is_down || is_dropped(w, part))
         return NULL;
     v->epoch = w->epoch;
-    replica_write(w, part, v, v->state.committed.mutation);
+    replica_write(w, part, v, s.committed.mutation);
     if (open && proposal_is_intent(open))
         return IS_PLANTED(w, ALONE_OVERTAKES) ? v : NULL;
     if (open) {
         struct proposal closing = proposal_behind(open);
         replica_write(w, part, v, open->mutation);
-        closing.ballot = (struct ballot){round_state_bound(&v->state).us + 1, prng_u64(&w->random)};
+        closing.ballot = (struct ballot){round_state_bound(&s).us + 1, prng_u64(&w->random)};
         round_state_commit(&v->state, &closing);
     } else if (ballot_compare(v->state.promised, v->state.committed.ballot) > 0 &&
                !IS_PLANTED(w, ALONE_KEEPS_PROMISE)) {
@@ -206,6 +230,15 @@ void replica_repair(struct joint_world *w, uint32_t part, struct replica *to,
         rows_merge(&to->rows, &from->rows);
     if (!with_votes)
         return;
+    replica_copy_votes(to, from);
+    if (from->limits.floor_us > to->limits.floor_us && !IS_PLANTED(w, FLOOR_STAYS))
+        to->limits.floor_us = from->limits.floor_us;
+    if (from->limits.fence_us > to->limits.fence_us && !IS_PLANTED(w, FENCE_STAYS))
+        to->limits.fence_us = from->limits.fence_us;
+}
+
+void replica_copy_votes(struct replica *to, const struct replica *from)
+{
     if (ballot_compare(from->state.accepted.ballot, to->state.accepted.ballot) > 0)
         to->state.accepted = from->state.accepted;
     round_state_commit(&to->state, &from->state.committed);
@@ -239,7 +272,7 @@ void replicas_move(struct joint_world *w, bool *is_copied)
 bool replica_leftover(const struct replica *v, struct ballot *id, struct bytes *parts)
 {
     const struct proposal *open = round_state_open(&v->state);
-    if (open && proposal_is_intent(open)) {
+    if (open && proposal_is_intent(open) && open->ballot.us > v->limits.floor_us) {
         *id = intent_id(open);
         *parts = open->parts;
         return true;

@@ -36,6 +36,7 @@ struct schedule {
     struct ballot refused;
     // Of a thousand.
     uint32_t loss, late, slow[PARTS], deaths, reads, skew, sweeps, repairs, outages, ifs;
+    uint32_t floors, lost_disks;
     // Decisions reach back to one operation only, as if many others came between any two.
     bool is_forgetful;
     bool moves, is_copied, drops, is_healed, is_traced;
@@ -271,6 +272,11 @@ static void ask_in_round(struct round *r, enum round_ask what, uint32_t voters)
 static bool is_round_majority(const struct round *r, uint32_t voters)
 {
     const struct task *t = task_of_round(r);
+    if (t->ops_count == 0) { // it finishes an IF below a new floor
+        uint32_t all = replicas_by(&t->s->w, t->part_of[0], t->epoch);
+        bool is_bent = IS_PLANTED(&t->s->w, MAJORITY_FINISHES) && t->s->w.is_local;
+        return is_bent ? __builtin_popcount(voters) >= 2 : voters == all;
+    }
     return is_majority_by(&t->s->w, t->part_of[0], t->epoch, voters);
 }
 
@@ -336,6 +342,9 @@ static void see_round(struct task *t)
 {
     const struct round *r = &t->round;
     struct op *x = t->ops[0];
+    t->is_over = r->outcome != ROUND_GOES_ON;
+    if (x == NULL)
+        return;
     if (r->outcome == ROUND_APPLIED && x->ended == 0)
         *x = *t->verdicts[r->settled];
     if (r->outcome == ROUND_JUDGED && r->is_read)
@@ -344,7 +353,6 @@ static void see_round(struct task *t)
         end_op(t->s, x, OP_DONE);
     else if (r->outcome != ROUND_GOES_ON)
         end_op(t->s, x, r->outcome == ROUND_NOT_DONE ? OP_NOT_DONE : OP_UNKNOWN);
-    t->is_over = r->outcome != ROUND_GOES_ON;
 }
 
 static void tell_as_known(struct task *t, struct op *x)
@@ -380,7 +388,8 @@ static void choose_voters(struct task *t, uint32_t part, uint32_t *voters, uint3
         if (w->replicas[part][i].is_down && chance(w, 500))
             *voters &= ~(1u << i);
     *first = *voters & ~(1u << draw(w, VOTERS));
-    if (t->s->is_healed || chance(w, 300) || !is_majority_by(w, part, t->epoch, *first))
+    if (t->s->is_healed || chance(w, 300) || (t->is_round && t->ops_count == 0) ||
+        !is_majority_by(w, part, t->epoch, *first))
         *first = 0;
 }
 
@@ -723,6 +732,15 @@ static void draw_world(struct schedule *s)
         leave_orphan(s);
 }
 
+static void draw_floors(struct schedule *s)
+{
+    struct joint_world *w = &s->w;
+    s->floors = ONE_OF(w, 30, 100, 300);
+    s->lost_disks = ONE_OF(w, 0, 0, 30);
+    s->ifs = ONE_OF(w, 0, 250, 600, 900);
+    w->is_local = !s->moves && chance(w, 200);
+}
+
 static void let_faults_come(struct schedule *s)
 {
     struct joint_world *w = &s->w;
@@ -767,6 +785,37 @@ static void kill_task(struct task *t)
         end_op(t->s, t->ops[i], OP_UNKNOWN);
 }
 
+static void finish_for_floor(struct schedule *s, uint32_t part, const struct unsettled *x)
+{
+    struct task *t;
+    if (x->parts.n) {
+        begin_finishing(s, x->id, x->parts);
+    } else if ((t = new_task(s, 1u << part)) != NULL) {
+        t->is_round = t->round.is_read = true;
+        begin_attempt(t);
+    }
+}
+
+static void let_floors_rise(struct schedule *s)
+{
+    struct joint_world *w = &s->w;
+    uint32_t part = draw(w, w->parts);
+    struct unsettled x;
+    bool waits = false;
+    for (uint32_t n = ONE_OF(w, 4, 20, 150); n && !waits; n--)
+        waits = floors_step(w, part, s->clock_us, &x);
+    if (waits && chance(w, 10000 / s->floors))
+        finish_for_floor(s, part, &x);
+    // A rebuild outlasts all operations that have counted on the lost disk.
+    uint32_t voter = draw(w, VOTERS);
+    if (!chance(w, s->lost_disks) || !replica_rebuild(w, part, voter))
+        return;
+    if (s->is_traced)
+        printf("%c%u is rebuilt\n", 'p' + part, voter);
+    for (struct task *t; (t = some_task(s)) != NULL;)
+        kill_task(t);
+}
+
 static void release_held(struct schedule *s)
 {
     uint32_t i = draw(&s->w, s->held_count);
@@ -788,6 +837,8 @@ static void play(struct schedule *s)
     for (uint32_t step = 0; step < STEPS && w->broken == NULL; step++) {
         uint32_t what = draw(w, 1000);
         struct task *t;
+        if (s->floors && chance(w, s->floors))
+            let_floors_rise(s);
         if (what < 650 && s->net_count)
             deliver(s);
         else if (what >= 650 && what < 700)
@@ -874,11 +925,14 @@ const char *joint_world_play(uint64_t seed, enum joint_plant plant, struct joint
     prng_init(&s.w.random, seed);
     arena_init(&s.w.arena, 64 * 1024);
     draw_world(&s);
+    if (seed >= FLOOR_SEEDS)
+        draw_floors(&s);
     play(&s);
     if (s.w.broken == NULL)
         heal(&s);
     if (s.w.broken == NULL)
         judge_history(&s.w);
+    sums->erased += s.w.erased;
     arena_free(&s.w.arena);
     return s.w.broken;
 }

@@ -18,6 +18,7 @@ struct replica {
     bool is_down;
     uint32_t epoch;
     struct round_state state;
+    struct round_limits limits;
     struct rows rows;
     struct witness {
         struct ballot id;
@@ -47,6 +48,20 @@ struct mail {
     const struct proposal *proposal, *base;
 };
 
+// The repair session that raises the floor of a partition. Sets are bits of replicas.
+struct floor_session {
+    int64_t floor_us; // 0: none is under way
+    uint32_t epoch;
+    // Each replica does a step before any begins the next.
+    enum floor_step { STEP_FENCE, STEP_READ, STEP_WRITE, STEP_SETTLE, STEP_CONFIRM, STEP_END } step;
+    uint32_t done;
+    struct replica merged; // the votes of all
+    // The floor that an earlier session has sent to each replica. It may arrive at any time.
+    int64_t sent_us[VOTERS];
+    // Votes that a repair has read, and writes at any later time.
+    struct replica copied;
+};
+
 struct joint_world {
     struct prng random;
     struct arena arena;
@@ -58,6 +73,10 @@ struct joint_world {
     uint32_t sets[PARTS], next, epoch;
     // What has become of the last partition.
     enum { IS_THERE, TABLE_DROPPED, KEYSPACE_DROPPED } last;
+    // Clients use LOCAL_SERIAL, in a datacenter that has only the first replica.
+    bool is_local;
+    struct floor_session floors[PARTS];
+    uint32_t erased; // how often votes were
     // Of a thousand commits: in so many the power fails.
     uint32_t tears;
     // All that any replica has ever written.
@@ -101,10 +120,28 @@ void replica_write(struct joint_world *w, uint32_t part, struct replica *v, stru
 void replica_lose_power(struct joint_world *w, struct replica *v);
 void replica_repair(struct joint_world *w, uint32_t part, struct replica *to,
                     const struct replica *from, bool with_votes);
+void replica_copy_votes(struct replica *to, const struct replica *from);
+// Returns its state as it reports it, with floor and fence.
+struct round_state replica_state(const struct joint_world *w, const struct replica *v);
 // Takes the next step of the move, if that can be.
 void replicas_move(struct joint_world *w, bool *is_copied);
 // Returns false if it has neither an open intent nor a witness.
 bool replica_leftover(const struct replica *v, struct ballot *id, struct bytes *parts);
+
+// joint_floors.c
+
+// What a replica waits for before it has settled: a transaction, or else an IF.
+struct unsettled {
+    struct ballot id;
+    struct bytes parts;
+};
+void replica_erase(struct joint_world *w, struct replica *v);
+// The replica loses its disk, and gets what all others have. False if that cannot be now.
+bool replica_rebuild(struct joint_world *w, uint32_t part, uint32_t voter);
+// Asks one replica for the session's current step. Returns true if *out is to be finished first.
+bool floors_ask(struct joint_world *w, uint32_t part, uint32_t voter, struct unsettled *out);
+// Takes a random step towards the next floor, and returns likewise.
+bool floors_step(struct joint_world *w, uint32_t part, int64_t clock_us, struct unsettled *out);
 
 // joint_order.c
 

@@ -19,11 +19,10 @@ static uint64_t number_of(const char *name, uint64_t otherwise)
     return text ? strtoull(text, NULL, 10) : otherwise;
 }
 
-static void no_schedule_breaks_a_promise(void **state)
+static void play_schedules(uint64_t first)
 {
-    (void)state;
     struct joint_sums s = {0};
-    uint64_t count = number_of("SCHEDULES", 2000), first = number_of("SEED", 1);
+    uint64_t count = number_of("SCHEDULES", 2000);
     for (uint64_t seed = first; seed < first + count; seed++) {
         const char *broken = joint_world_play(seed, JOINT_PLANT_NONE, &s);
         if (broken)
@@ -31,12 +30,21 @@ static void no_schedule_breaks_a_promise(void **state)
     }
     printf("%" PRIu64 " schedules: %" PRIu64 " operations done, %" PRIu64 " not done, %" PRIu64
            " unknown; %" PRIu64 " rounds of several; others committed %" PRIu64
-           " times, and aborted %" PRIu64 " times\n",
-           count, s.done, s.not_done, s.unknown, s.together, s.finished, s.aborted);
+           " times, and aborted %" PRIu64 " times; votes were erased %" PRIu64 " times\n",
+           count, s.done, s.not_done, s.unknown, s.together, s.finished, s.aborted, s.erased);
     // A world in which nothing gets done proves nothing.
     if (count >= 1000)
         assert_true(s.done > 2 * count && s.together > count / 4 && s.finished > count / 4 &&
-                    s.aborted > count / 4);
+                    s.aborted > count / 4 && (first < FLOOR_SEEDS || s.erased > 2 * count));
+}
+
+static void no_schedule_breaks_a_promise(void **state)
+{
+    (void)state;
+    uint64_t first = number_of("SEED", 1);
+    play_schedules(first);
+    if (first < FLOOR_SEEDS)
+        play_schedules(FLOOR_SEEDS + first);
 }
 
 static void each_plant_is_found(void **state)
@@ -56,11 +64,13 @@ static void each_plant_is_found(void **state)
     for (size_t i = 0; i < sizeof plants / sizeof *plants; i++) {
         if (plants[i].seed == 0)
             continue;
-        uint64_t seed = count ? 1 : plants[i].seed, end = seed + (count ? count : 100000);
+        uint64_t first = plants[i].seed < FLOOR_SEEDS ? 1 : FLOOR_SEEDS + 1;
+        uint64_t seed = count ? first : plants[i].seed, end = seed + (count ? count : 100000);
         const char *broken = NULL;
         while (seed < end && (broken = joint_world_play(seed, plants[i].plant, &sums)) == NULL)
             seed++;
         missed += broken == NULL;
+        assert_null(joint_world_play(seed, JOINT_PLANT_NONE, &sums));
         if (seed != plants[i].seed || count)
             printf("%s, %" PRIu64 ": %s\n", plants[i].name, seed, broken ? broken : "NOT FOUND");
     }

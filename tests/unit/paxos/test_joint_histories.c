@@ -41,6 +41,7 @@ static void note_question(struct joint *j, uint32_t index, enum round_ask what, 
     struct actor *x = actor_of(j);
     x->asked[index][what] =
         (struct mail){.attempt = j->attempt,
+                      .epoch = world.epoch,
                       .part = (uint8_t)(x->first_part + index),
                       .what = (uint8_t)what,
                       .ballot = what == ROUND_LOOK ? (struct ballot){0} : j->ballot,
@@ -49,10 +50,9 @@ static void note_question(struct joint *j, uint32_t index, enum round_ask what, 
                       .base = as_sent(&j->parts[index].base)};
 }
 
-static bool are_two(const struct joint *j, uint32_t index, uint32_t voters)
+static bool are_most(const struct joint *j, uint32_t index, uint32_t voters)
 {
-    (void)j, (void)index;
-    return __builtin_popcount(voters) >= 2;
+    return is_majority_by(&world, actor_of(j)->first_part + index, world.epoch, voters);
 }
 
 static struct ballot own_ballot(struct joint *j, struct ballot above)
@@ -97,7 +97,7 @@ static bool are_as_read(struct joint *j, uint32_t index)
 
 static struct actor *new_actor(uint8_t first_part, uint32_t count, int64_t ballot_us)
 {
-    static const struct joint_calls calls = {note_question, are_two,       are_two,    own_ballot,
+    static const struct joint_calls calls = {note_question, are_most,      are_most,   own_ballot,
                                              cannot_refuse, append_number, are_as_read};
     struct actor *x = arena_new(&world.arena, struct actor);
     x->joint = (struct joint){
@@ -157,7 +157,10 @@ static void decide(struct actor *x, uint32_t voters)
 static void both_ways(bool (*holds)(void), enum joint_plant plant)
 {
     for (int is_planted = 0; is_planted <= (plant != JOINT_PLANT_NONE); is_planted++) {
-        world = (struct joint_world){.plant = is_planted ? plant : JOINT_PLANT_NONE, .parts = 2};
+        world = (struct joint_world){.plant = is_planted ? plant : JOINT_PLANT_NONE,
+                                     .parts = 2,
+                                     .sets = {ALL, ALL},
+                                     .next = ALL};
         prng_init(&world.random, 1);
         arena_init(&world.arena, 0);
         assert_int_equal(holds() && world.broken == NULL, !is_planted);
@@ -279,6 +282,157 @@ static void no_look_is_tried_that_cannot_succeed(void **state)
     both_ways(read_behind_a_promise_ends, JOINT_PLANT_NONE);
 }
 
+// --- Floors --------------------------------------------------------------------------------------
+
+enum { FLOOR_US = 20 };
+
+// These replicas of p take all steps towards the floor that they can, up to that one.
+static void take_steps(uint32_t voters, enum floor_step last)
+{
+    struct floor_session *f = &world.floors[P];
+    struct unsettled open;
+    if (f->step == STEP_FENCE)
+        f->floor_us = FLOOR_US;
+    for (uint32_t i = 0; i < 3 * STEP_END && f->step <= last; i++)
+        if (voters >> i % 3 & 1)
+            assert_false(floors_ask(&world, P, i % 3, &open));
+}
+
+// The floor reaches these replicas, if it was sent.
+static void raise_floor(uint32_t voters)
+{
+    for (; voters; voters &= voters - 1) {
+        struct replica *v = &world.replicas[P][__builtin_ctz(voters)];
+        v->limits.floor_us = world.floors[P].sent_us[__builtin_ctz(voters)];
+        replica_erase(&world, v);
+    }
+}
+
+static void move_to_all(void)
+{
+    for (bool is_copied = false; world.epoch < 2;)
+        replicas_move(&world, &is_copied);
+}
+
+// A has the floor. B and C are asked to decide something below it, which A would then hide.
+static bool slow_clock_loses_nothing(void)
+{
+    struct actor *u = leader(P, 1, FLOOR_US - 1, 1), *v = leader(P, 1, FLOOR_US + 1, 2);
+    raise_floor(A);
+    decide(u, B | C);
+    hear(v, ROUND_PREPARE, P, A | B);
+    return !u->joint.is_decided || v->joint.meets_intent;
+}
+
+static bool fence_outlasts_power(void)
+{
+    take_steps(ALL, STEP_END);
+    replica_lose_power(&world, &world.replicas[P][1]);
+    replica_lose_power(&world, &world.replicas[P][2]);
+    return slow_clock_loses_nothing();
+}
+
+static bool fence_moves(void)
+{
+    world.sets[P] = A;
+    take_steps(A, STEP_END);
+    move_to_all();
+    return slow_clock_loses_nothing();
+}
+
+static bool floor_stands_during_move(void)
+{
+    world.sets[P] = A;
+    move_to_all();
+    take_steps(A, STEP_END);
+    return slow_clock_loses_nothing();
+}
+
+static void no_majority_accepts_below_a_floor(void **state)
+{
+    (void)state;
+    both_ways(fence_outlasts_power, JOINT_PLANT_FENCE_FORGOTTEN);
+    both_ways(fence_moves, JOINT_PLANT_FENCE_STAYS);
+    both_ways(floor_stands_during_move, JOINT_PLANT_RISES_IN_MOVE);
+}
+
+static struct ballot commit_and_purge(uint32_t replicas)
+{
+    struct actor *u = leader(P, 1, 10, 1);
+    world.sets[P] = replicas;
+    decide(u, replicas);
+    hear(u, ROUND_COMMIT, P, replicas);
+    hear(u, ROUND_FORGET, P, replicas);
+    take_steps(replicas, STEP_END);
+    raise_floor(replicas);
+    return u->joint.id;
+}
+
+// The leader has heard no answer, and asks B and C after a long absence.
+static bool is_not_applied_again(struct ballot id)
+{
+    struct actor *late = new_actor(P, 1, 30);
+    late->joint.leads = true;
+    late->joint.id = id;
+    joint_attempt(&late->joint);
+    decide(late, B | C);
+    return late->joint.outcome == ROUND_UNKNOWN;
+}
+
+static bool floor_moves(void)
+{
+    struct ballot id = commit_and_purge(A);
+    move_to_all();
+    return is_not_applied_again(id);
+}
+
+static bool floor_is_rebuilt(void)
+{
+    struct ballot id = commit_and_purge(ALL);
+    assert_true(replica_rebuild(&world, P, 1) && replica_rebuild(&world, P, 2));
+    return is_not_applied_again(id);
+}
+
+static void whoever_lacks_purged_votes_has_the_floor(void **state)
+{
+    (void)state;
+    both_ways(floor_moves, JOINT_PLANT_FLOOR_STAYS);
+    both_ways(floor_is_rebuilt, JOINT_PLANT_FLOOR_LOST);
+}
+
+// B tells v of u as open. Much later A tells v of a floor above u, so A must have the rows of u.
+static bool floor_comes_with_rows(bool loses_disk)
+{
+    struct actor *u = leader(P, 1, 10, 1), *v = leader(P, 1, 30, 2);
+    decide(u, B | C);
+    hear(v, ROUND_PREPARE, P, B);
+    hear(u, ROUND_COMMIT, P, loses_disk ? A : B | C);
+    take_steps(ALL, STEP_WRITE);
+    take_steps(A, STEP_SETTLE);
+    assert_true(!loses_disk || replica_rebuild(&world, P, 0));
+    take_steps(ALL, STEP_END);
+    raise_floor(A);
+    hear(v, ROUND_PREPARE, P, A);
+    return v->read[0].at[0] == 1;
+}
+
+static bool absent_replica_gets_rows(void)
+{
+    return floor_comes_with_rows(false);
+}
+
+static bool rebuilt_replica_gets_rows(void)
+{
+    return floor_comes_with_rows(true);
+}
+
+static void whoever_has_the_floor_has_the_last_decision(void **state)
+{
+    (void)state;
+    both_ways(absent_replica_gets_rows, JOINT_PLANT_VOTES_DIFFER);
+    both_ways(rebuilt_replica_gets_rows, JOINT_PLANT_LOSS_UNSEEN);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -287,6 +441,9 @@ int main(void)
         cmocka_unit_test(who_comes_after_the_witnesses_aborts_nothing),
         cmocka_unit_test(who_is_back_late_brings_nothing_back),
         cmocka_unit_test(no_look_is_tried_that_cannot_succeed),
+        cmocka_unit_test(no_majority_accepts_below_a_floor),
+        cmocka_unit_test(whoever_lacks_purged_votes_has_the_floor),
+        cmocka_unit_test(whoever_has_the_floor_has_the_last_decision),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
