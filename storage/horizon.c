@@ -9,24 +9,18 @@
 
 #include "cql/base/arena.h"
 #include "cql/schema/rounds.h"
+#include "storage/token_times.h"
 
 #include <stdlib.h>
 
 /* CLOCKS_S: how far the clocks of nodes may be apart. */
 enum { INTERVALS_MAX = 16384, CLOCKS_S = 3600 };
 
-/* What holds for the tokens in (after, to]. */
-struct interval {
-    struct token after, to;
-    int64_t frozen_s;
-};
-
 struct facts {
     struct uuid table_id;
     bool has_incarnation;
     uint64_t incarnation; /* of the schema that knew the table first */
-    struct interval *items;
-    size_t count, cap;
+    struct token_times freezes;
 };
 
 struct hold {
@@ -56,7 +50,7 @@ struct horizons *horizons_new(void)
 
 static void facts_free(struct facts *f)
 {
-    free(f->items);
+    token_times_free(&f->freezes);
     free(f);
 }
 
@@ -86,14 +80,6 @@ static struct bytes id_bytes(const struct uuid *id)
     return bytes_of(id->b, sizeof id->b);
 }
 
-static void facts_reserve(struct facts *f, size_t count)
-{
-    if (count <= f->cap)
-        return;
-    f->cap = count < 8 ? 8 : 2 * count;
-    f->items = xrealloc(f->items, f->cap * sizeof *f->items);
-}
-
 static void tables_copy(const struct map *tables, struct map *copy)
 {
     struct map_slot *slot;
@@ -101,11 +87,8 @@ static void tables_copy(const struct map *tables, struct map *copy)
         const struct facts *from = slot->value;
         struct facts *f = xmalloc(sizeof *f);
         *f = *from;
-        f->items = NULL;
-        f->cap = 0;
-        facts_reserve(f, f->count);
-        if (f->count)
-            memcpy(f->items, from->items, f->count * sizeof *f->items);
+        f->freezes = (struct token_times){0};
+        token_times_append_range(&f->freezes, &from->freezes, TOKEN_MIN, TOKEN_MAX);
         map_put(copy, id_bytes(&f->table_id), f);
     }
 }
@@ -171,42 +154,15 @@ static int64_t less(int64_t a, int64_t b)
     return __builtin_sub_overflow(a, b, &r) ? INT64_MIN : r;
 }
 
-/* The first interval that ends behind the token. */
-static size_t search(const struct facts *f, struct token t)
-{
-    size_t low = 0, high = f->count;
-    while (low < high) {
-        size_t mid = low + (high - low) / 2;
-        if (f->items[mid].to.value <= t.value)
-            low = mid + 1;
-        else
-            high = mid;
-    }
-    return low;
-}
-
-static void facts_put(struct facts *f, struct interval x)
-{
-    if (x.after.value >= x.to.value)
-        return;
-    struct interval *last = f->count ? &f->items[f->count - 1] : NULL;
-    if (last && last->to.value == x.after.value && last->frozen_s == x.frozen_s) {
-        last->to = x.to;
-        return;
-    }
-    facts_reserve(f, f->count + 1);
-    f->items[f->count++] = x;
-}
-
 /* Joins neighbours until there are few enough. What lies between two of them that do not touch was
  * never repaired, and stays so. */
-static void bound(struct facts *f)
+static void bound(struct token_times *f)
 {
     while (f->count > INTERVALS_MAX) {
         size_t best = f->count;
         uint64_t least = UINT64_MAX;
         for (size_t i = 0; i + 1 < f->count; i++) {
-            int64_t a = f->items[i].frozen_s, b = f->items[i + 1].frozen_s;
+            int64_t a = f->items[i].time_s, b = f->items[i + 1].time_s;
             uint64_t apart = a < b ? (uint64_t)b - (uint64_t)a : (uint64_t)a - (uint64_t)b;
             if (f->items[i].to.value == f->items[i + 1].after.value && apart < least) {
                 least = apart;
@@ -217,50 +173,16 @@ static void bound(struct facts *f)
             f->count--;
             return;
         }
-        struct interval *x = &f->items[best];
-        if (x[1].frozen_s < x[0].frozen_s)
-            x[0].frozen_s = x[1].frozen_s;
+        struct token_time *x = &f->items[best];
+        if (x[1].time_s < x[0].time_s)
+            x[0].time_s = x[1].time_s;
         x[0].to = x[1].to;
         memmove(x + 1, x + 2, (f->count - best - 2) * sizeof *x);
         f->count--;
     }
 }
 
-/* Lays x over the intervals: where they are earlier, or there are none, it counts. */
-static void lay(struct facts *f, struct interval x)
-{
-    struct facts made = {0};
-    struct token at = x.after; /* up to here x is laid */
-    size_t i = 0;
-    facts_reserve(&made, f->count + 2);
-    for (; i < f->count && f->items[i].to.value <= x.after.value; i++)
-        facts_put(&made, f->items[i]);
-    for (; i < f->count && f->items[i].after.value < x.to.value; i++) {
-        const struct interval *e = &f->items[i];
-        struct token from = e->after.value > x.after.value ? e->after : x.after;
-        struct token to = e->to.value < x.to.value ? e->to : x.to;
-        facts_put(&made, (struct interval){e->after, x.after, e->frozen_s});
-        facts_put(&made, (struct interval){at, from, x.frozen_s});
-        facts_put(&made,
-                  (struct interval){from, to, e->frozen_s > x.frozen_s ? e->frozen_s : x.frozen_s});
-        at = to;
-        if (e->to.value > x.to.value) {
-            facts_put(&made, (struct interval){x.to, e->to, e->frozen_s});
-            i++;
-            break;
-        }
-    }
-    facts_put(&made, (struct interval){at, x.to, x.frozen_s});
-    for (; i < f->count; i++)
-        facts_put(&made, f->items[i]);
-    free(f->items);
-    f->items = made.items;
-    f->count = made.count;
-    f->cap = made.cap;
-    bound(f);
-}
-
-static void add_fact(struct map *tables, const struct uuid *table_id, struct interval x)
+static void add_fact(struct map *tables, const struct uuid *table_id, struct token_time x)
 {
     struct facts *f = map_get(tables, id_bytes(table_id));
     if (f == NULL) {
@@ -268,7 +190,8 @@ static void add_fact(struct map *tables, const struct uuid *table_id, struct int
         f->table_id = *table_id;
         map_put(tables, id_bytes(&f->table_id), f);
     }
-    lay(f, x);
+    token_times_raise(&f->freezes, &x, 1);
+    bound(&f->freezes);
 }
 
 void horizons_repaired(struct horizons *h, const struct uuid *table_id, struct token after,
@@ -277,7 +200,7 @@ void horizons_repaired(struct horizons *h, const struct uuid *table_id, struct t
     h->has_keyspaces |= is_keyspace_id(table_id);
     if (after.value < to.value)
         add_fact(h->since_s == INT64_MAX ? &h->tables : &h->later, table_id,
-                 (struct interval){after, to, frozen_s});
+                 (struct token_time){after, to, frozen_s});
 }
 
 /* Facts that froze at that time or later go from one to the other. */
@@ -286,13 +209,14 @@ static void move_facts(struct map *from, struct map *to, int64_t since_s)
     struct map_slot *slot;
     for (size_t i = 0; (slot = map_next(from, &i));) {
         struct facts *f = slot->value;
+        struct token_times *t = &f->freezes;
         size_t left = 0;
-        for (size_t k = 0; k < f->count; k++)
-            if (f->items[k].frozen_s >= since_s)
-                add_fact(to, &f->table_id, f->items[k]);
+        for (size_t k = 0; k < t->count; k++)
+            if (t->items[k].time_s >= since_s)
+                add_fact(to, &f->table_id, t->items[k]);
             else
-                f->items[left++] = f->items[k];
-        f->count = left;
+                t->items[left++] = t->items[k];
+        t->count = left;
     }
 }
 
@@ -423,18 +347,7 @@ static int64_t least_freeze_of(const struct map *tables, const struct uuid *id, 
                                struct token to)
 {
     const struct facts *f = map_get(tables, id_bytes(id));
-    if (f == NULL || after.value >= to.value)
-        return INT64_MIN;
-    struct token at = after;
-    int64_t least = INT64_MAX;
-    for (size_t i = search(f, after); i < f->count && at.value < to.value; i++) {
-        if (f->items[i].after.value > at.value)
-            break;
-        if (f->items[i].frozen_s < least)
-            least = f->items[i].frozen_s;
-        at = f->items[i].to;
-    }
-    return at.value < to.value ? INT64_MIN : least;
+    return f ? token_times_least(&f->freezes, after, to) : INT64_MIN;
 }
 
 /* By the repairs of the table, or by those of its keyspace if that is later. */
