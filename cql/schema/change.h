@@ -162,8 +162,8 @@ err_t schema_rename_columns(const struct schema *s, const struct table *t,
                             const struct schema_rename *renames, size_t count,
                             struct schema_change *change, struct fail *fail) MUST_USE;
 err_t schema_alter_table_options(const struct schema *s, const struct table *t,
-                                 const struct schema_properties *with, struct schema_change *change,
-                                 struct fail *fail) MUST_USE;
+                                 const struct schema_properties *with, struct wall_us now,
+                                 struct schema_change *change, struct fail *fail) MUST_USE;
 err_t schema_drop_compact_storage(const struct schema *s, const struct table *t,
                                   struct schema_change *change, struct fail *fail) MUST_USE;
 err_t schema_drop_table(const struct schema *s, const struct table *t, struct schema_change *change,

@@ -495,6 +495,9 @@ static inline int64_t table_grace_us(const struct table *t)
     default: return (int64_t)t->options.gc_grace_seconds * 1000000;
     }
 }
+/* Returns the second up to which tombstones may have been purged while the table had a shorter
+ * grace period, or 0. It is recorded only in keyspaces with Paxos state. */
+int64_t table_purged_s(const struct table *t);
 /* An import or a restore writes old tombstones, and the rows that these delete may be in a file
  * that is still to come. Returns the local deletion time to which a tombstone must be raised so
  * that it is not purged for TABLE_LOADED_DELETIONS_KEPT_S. */

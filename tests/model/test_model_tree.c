@@ -137,7 +137,8 @@ static void change_schema(struct world *w)
                                        .text = bytes_str(seconds[prng_below(&w->random, 4)])};
     struct schema_properties with = {&property, 1};
     struct schema_change change = {0};
-    check_ok(schema_alter_table_options(w->node.schema, t, &with, &change, &f), &f, "alter");
+    check_ok(schema_alter_table_options(w->node.schema, t, &with, (struct wall_us){0}, &change, &f),
+             &f, "alter");
     if (change.schema)     /* else nothing changes */
         if (change.schema) /* else nothing changes */
             node_use_schema(&w->node, change.schema);

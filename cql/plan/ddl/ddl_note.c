@@ -43,7 +43,7 @@ static err_t note_table(struct ddl *d, const struct ast_note *ast, struct bytes 
         struct schema_property comment = {.name = bytes_str("comment"),
                                           .text = n.text.p ? n.text : bytes_str("")};
         return schema_alter_table_options(d->schema, t, &(struct schema_properties){&comment, 1},
-                                          d->change, d->fail);
+                                          d->env->now, d->change, d->fail);
     }
     schema_note_table(d->schema, t, &n, 1, d->change);
     return OK;

@@ -323,7 +323,7 @@ err_t ddl_alter_table(struct ddl *d, const struct ast_alter_table *at)
         return schema_drop_compact_storage(d->schema, t, d->change, d->fail);
     case AST_ALTER_TABLE_WITH:
         TRY(ddl_properties(d, &at->with, &with));
-        return schema_alter_table_options(d->schema, t, &with, d->change, d->fail);
+        return schema_alter_table_options(d->schema, t, &with, d->env->now, d->change, d->fail);
     }
     ensure(!"a kind of ALTER TABLE");
     return ERR_SERVER;

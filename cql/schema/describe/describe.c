@@ -322,6 +322,7 @@ static void put_extensions(const struct option_map *m, struct buf *out)
             bytes_starts_with(m->items[i].key, bytes_str("cdc")) ||
             bytes_equal_str(m->items[i].key, "lost_writes") ||
             bytes_equal_str(m->items[i].key, "per_partition_rate_limit") ||
+            bytes_equal_str(m->items[i].key, "purged_until") ||
             bytes_equal_str(m->items[i].key, "siblings") ||
             bytes_equal_str(m->items[i].key, "transactional_mode") ||
             bytes_equal_str(m->items[i].key, "sloppy_quorum"))

@@ -121,7 +121,8 @@ static const struct table *alter(struct node *n, const char *compressor)
         .name = bytes_str("compression"), .is_map = true, .map = {.items = &class, .count = 1}};
     struct schema_change change = {0};
     check_ok(schema_alter_table_options(n->schema, node_find(n, "t"),
-                                        &(struct schema_properties){&compression, 1}, &change, &f),
+                                        &(struct schema_properties){&compression, 1},
+                                        (struct wall_us){0}, &change, &f),
              &f, "alter");
     node_use_schema(n, change.schema);
     assert_true(walk(n, 1000) > 0);
