@@ -3,6 +3,7 @@
 
 #include "cql/base/ascii.h"
 #include "cql/schema/cdc.h"
+#include "cql/schema/rounds.h"
 #include "cql/types/value.h"
 
 #include <errno.h>
@@ -209,6 +210,9 @@ err_t repair_options_check(const struct repair_options *o, struct bytes local_dc
                         "You need to run primary range repair on all nodes in the cluster.");
     if (o->primary_range && o->ranges_count)
         return fail_set(fail, ERR_INVALID, "Cannot combine -pr with -st and -et.");
+    if (o->paxos_only && (!o->repair_paxos || o->preview != REPAIR_PREVIEW_NONE))
+        return fail_set(fail, ERR_INVALID,
+                        "Cannot combine --paxos-only with --skip-paxos, --preview or --validate.");
     if (o->pull && o->hosts.count != 2)
         return fail_set(fail, ERR_INVALID,
                         "Pull repair can only be performed between two hosts. Please specify two "
@@ -238,16 +242,20 @@ err_t repair_options_tables(const struct repair_options *o, const struct schema 
                             struct fail *fail)
 {
     size_t n = 0, max = o->tables.count ? o->tables.count : schema_tables_count(schema, ks);
-    const struct table **list = arena_array(o->arena, const struct table *, 2 * max);
+    const struct table **list = arena_array(o->arena, const struct table *, 2 * max + 1);
     for (size_t i = 0, next = 0; i < max; i++) {
         const struct table *t = o->tables.count ? schema_table(schema, ks->name, o->tables.items[i])
                                                 : schema_next_table(schema, ks, &next);
         if (t == NULL)
             return fail_set(fail, ERR_INVALID, "Unknown keyspace/cf pair (%.*s.%.*s)",
                             BYTES_FMT(ks->name), BYTES_FMT(o->tables.items[i]));
+        if (o->paxos_only || (o->tables.count == 0 && table_is_rounds(t)))
+            continue;
         add_table(list, &n, t);
         add_table(list, &n, cdc_log_of(schema, t));
     }
+    if (o->repair_paxos)
+        add_table(list, &n, rounds_of(schema, ks->name));
     if (n)
         qsort(list, n, sizeof *list, table_compare);
     *out = list;

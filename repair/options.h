@@ -51,7 +51,8 @@ err_t repair_options_set(struct repair_options *o, struct bytes name, struct byt
 err_t repair_options_check(const struct repair_options *o, struct bytes local_dc,
                            struct fail *fail) MUST_USE;
 /* Gives the named tables of the schema's ks, or all if none is named, ascending by name, in the
- * arena. ERR_INVALID "Unknown keyspace/cf pair (ks.t)". */
+ * arena. repair_paxos adds the table of rounds, and paxos_only leaves out all others.
+ * ERR_INVALID "Unknown keyspace/cf pair (ks.t)". */
 err_t repair_options_tables(const struct repair_options *o, const struct schema *schema,
                             const struct keyspace *ks, const struct table ***out, size_t *count,
                             struct fail *fail) MUST_USE;

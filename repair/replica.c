@@ -1,6 +1,6 @@
 /* A participant of repair sessions. See replica.h.
  *
- * A session here is its lease, its ranges, two tasks (flush, check), each known by the highest
+ * A session here is its lease, its ranges, its long tasks, each known by the highest
  * round that was begun and done, and the cut-off it holds purges at. The order in which a
  * coordinator may ask is not written down twice: what must be done first is refused with ERR_BUSY
  * (begins it) or ERR_INVALID. */
@@ -26,7 +26,7 @@ struct member {
     bool holds, ended;
     int64_t cutoff_s, frozen_s;
     struct mono_us lease; /* until then; 0: it is given up */
-    struct task flush, check;
+    struct task flush, check, settle, erase;
 };
 
 struct repair_replica {
@@ -325,6 +325,23 @@ static enum repair_step end(struct now now, struct member *x, const struct table
     return REPLICA_ASK;
 }
 
+static enum repair_step for_paxos(struct member *x, const struct repair_message *m,
+                                  struct repair_ask *ask, err_t *err)
+{
+    if (x->s.preview || (m->kind != REPAIR_FLOORS && !x->holds))
+        return refuse(err, ERR_INVALID);
+    if (m->kind == REPAIR_ERASE)
+        return poll(x, &x->erase, 1, ASK_ERASE, ask, err);
+    if (m->kind == REPAIR_FLOORS) {
+        ask_begin(x, ASK_FLOORS, ask);
+        ask->floors = m->floors;
+        return REPLICA_ASK;
+    }
+    enum repair_step step = poll(x, &x->settle, 1, ASK_SETTLE, ask, err);
+    ask->floor_s = m->cutoff_s;
+    return step;
+}
+
 /* What reads and heals: only once it is agreed what counts. */
 static enum repair_step content(struct member *x, const struct repair_message *m,
                                 struct repair_ask *ask, err_t *err)
@@ -394,6 +411,9 @@ enum repair_step repair_replica_request(struct repair_replica *r, struct now now
     case REPAIR_HOLD: return hold(x, m.cutoff_s, ask, err);
     case REPAIR_CHECK: return check(x, &m, ask, err);
     case REPAIR_END: return end(now, x, t, &m, ask, err);
+    case REPAIR_FLOORS:
+    case REPAIR_SETTLE:
+    case REPAIR_ERASE: return for_paxos(x, &m, ask, err);
     default: return content(x, &m, ask, err);
     }
 }
@@ -408,6 +428,7 @@ void repair_replica_answer(const struct repair_ask *ask, const struct repair_ans
     case ASK_SUMS:
     case ASK_TABLES: repair_put_sums(reply, a->sums, repair_ask_sums(ask)); break;
     case ASK_ENTRIES: repair_put_entries(reply, a->more, a->position, a->bytes); break;
+    case ASK_FLOORS: buf_put_bytes(reply, a->bytes); break;
     case ASK_ROWS: repair_put_rows(reply, a->done, a->bytes); break;
     case ASK_LEAVES: repair_put_leaves(reply, a->more, a->position, a->done, a->bytes); break;
     default: break;
@@ -424,8 +445,12 @@ void repair_replica_finished(struct repair_replica *r, const struct uuid *sessio
         x->holds = x->holds && err == OK;
         return;
     }
-    struct task *t = kind == ASK_FLUSH ? &x->flush : &x->check;
-    if (!t->running)
+    struct task *t = kind == ASK_FLUSH    ? &x->flush
+                     : kind == ASK_CHECK  ? &x->check
+                     : kind == ASK_SETTLE ? &x->settle
+                     : kind == ASK_ERASE  ? &x->erase
+                                          : NULL;
+    if (t == NULL || !t->running)
         return;
     t->running = false;
     t->done = t->begun;

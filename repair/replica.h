@@ -35,7 +35,10 @@ enum repair_ask_kind {
     ASK_TAKE,     /* write the mutations of the shard's tokens */
     ASK_HEAL,     /* store_heal() */
     ASK_REPAIRED, /* record the fact durably, horizons_repaired() */
-    ASK_RELEASE   /* horizons_release() */
+    ASK_RELEASE,  /* horizons_release() */
+    ASK_FLOORS,   /* these three are the requests of wire.h: see server/paxos/settler.h */
+    ASK_SETTLE,
+    ASK_ERASE
 };
 struct repair_ask {
     enum repair_ask_kind kind;
@@ -59,6 +62,8 @@ struct repair_ask {
     size_t keys_count;
     /* TAKE: in the request, as long as that lives */
     struct bytes mutations;
+    struct bytes floors; /* FLOORS: likewise */
+    int64_t floor_s;     /* SETTLE */
     int64_t horizon_s, frozen_s;
     bool all_replicas;
     /* REPAIRED: the fact is one of the table's whole keyspace, which has this id. */
@@ -66,6 +71,10 @@ struct repair_ask {
     struct uuid keyspace_id;
 };
 
+static inline bool repair_ask_is_for_paxos(const struct repair_ask *a)
+{
+    return a->kind == ASK_FLOORS || a->kind == ASK_SETTLE || a->kind == ASK_ERASE;
+}
 /* Returns how many sums answer it. */
 static inline size_t repair_ask_sums(const struct repair_ask *a)
 {
@@ -76,8 +85,8 @@ static inline size_t repair_ask_sums(const struct repair_ask *a)
 enum repair_step {
     REPLICA_REPLY, /* err and reply are ready */
     REPLICA_ASK,   /* ask, then repair_replica_answer() with what the shards said */
-    /* Begin the ask (FLUSH, CHECK: they take long) and reply now; repair_replica_finished() when it
-     * is done */
+    /* Begin the ask (FLUSH, CHECK, SETTLE, ERASE: they take long) and reply now;
+     * repair_replica_finished() when it is done */
     REPLICA_START
 };
 enum repair_step repair_replica_request(struct repair_replica *r, struct now now, uint16_t from,
@@ -93,7 +102,8 @@ void repair_replica_set_horizons(struct repair_replica *r, repair_horizon_of *of
 struct repair_answer {
     err_t err;
     const struct tree_sum *sums; /* repair_ask_sums() */
-    /* ENTRIES: merged tree_entry_put() form; ROWS: operations; LEAVES: mutations. */
+    /* ENTRIES: merged tree_entry_put() form; ROWS: operations; LEAVES: mutations; FLOORS: the
+     * whole reply. */
     struct bytes bytes;
     struct bytes position; /* ENTRIES, LEAVES: where to go on; empty when !more */
     bool more;
@@ -104,7 +114,7 @@ struct repair_answer {
 };
 void repair_replica_answer(const struct repair_ask *ask, const struct repair_answer *a,
                            struct buf *reply);
-/* A FLUSH or CHECK that REPLICA_START began has ended; or the driver has refused an ask of any kind
+/* An ask that REPLICA_START began has ended; or the driver has refused an ask of any kind
  * with that err. Whoever did not hear of a refusal asks again, and must not be told then that it is
  * under way or done. */
 void repair_replica_finished(struct repair_replica *r, const struct uuid *session,

@@ -7,6 +7,7 @@
 #include "repair/session_priv.h"
 
 #include "cql/base/backoff.h"
+#include "cql/schema/rounds.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -90,7 +91,7 @@ struct repair_session *repair_session_new(const struct repair_session_options *o
     ensure(o->others_count <= REPAIR_TABLES_MAX);
     for (size_t i = 0; i < o->others_count; i++) {
         s->others[i] = (struct repair_table){o->others[i]->id, o->others[i]->incarnation};
-        s->outcome.agrees[i] = true;
+        s->outcome.agrees[i] = !table_is_rounds(o->others[i]); /* its floors need a session */
     }
     if (s->o.memory_max == 0)
         s->o.memory_max = MEMORY_DEFAULT;
@@ -129,6 +130,8 @@ void repair_session_free(struct repair_session *s)
     spans_free(&s->below);
     spans_free(&s->leaves);
     spans_free(&s->suspects);
+    token_times_free(&s->floors.times);
+    buf_free(&s->floors_sent);
     free(s->slots);
     free(s->parts);
     free(s->others);
@@ -142,6 +145,8 @@ void repair_session_free(struct repair_session *s)
 
 static const char *const phase_names[] = {
     [PHASE_PREPARE] = "preparing",
+    [PHASE_FLOORS] = "reading Paxos floors",
+    [PHASE_FENCE] = "storing Paxos floors",
     [PHASE_FLUSH] = "flushing",
     [PHASE_HOLD] = "agreeing on which tombstones are purged",
     [PHASE_TABLES] = "comparing other tables",
@@ -154,6 +159,10 @@ static const char *const phase_names[] = {
     [PHASE_FLUSH_ROWS] = "flushing repaired rows",
     [PHASE_HEAL] = "restoring damaged rows",
     [PHASE_CHECK] = "checking Merkle trees",
+    [PHASE_SETTLE] = "finishing old Paxos rounds",
+    [PHASE_CONFIRM] = "confirming the new Paxos floor",
+    [PHASE_RAISE] = "raising the Paxos floor",
+    [PHASE_ERASE] = "deleting old Paxos state",
     [PHASE_END] = "ending",
     [PHASE_OVER] = "over",
 };
@@ -165,7 +174,8 @@ void repair_session_progress(const struct repair_session *s, struct repair_progr
         [PHASE_PREPARE] = 0, [PHASE_FLUSH] = 2,   [PHASE_HOLD] = 5,         [PHASE_TABLES] = 7,
         [PHASE_SUMS] = 10,   [PHASE_LEAVES] = 15, [PHASE_FLUSH_AGAIN] = 20, [PHASE_SUMS_AGAIN] = 25,
         [PHASE_PARTS] = 27,  [PHASE_ROWS] = 30,   [PHASE_FLUSH_ROWS] = 95,  [PHASE_HEAL] = 96,
-        [PHASE_CHECK] = 97,  [PHASE_END] = 99,    [PHASE_OVER] = 100};
+        [PHASE_CHECK] = 97,  [PHASE_SETTLE] = 97, [PHASE_CONFIRM] = 98,     [PHASE_RAISE] = 98,
+        [PHASE_ERASE] = 98,  [PHASE_END] = 99,    [PHASE_OVER] = 100};
     out->percent = begins[s->phase];
     if (s->phase == PHASE_LEAVES)
         out->percent = (uint16_t)(15 + 5 * s->empty_next / s->empty.count);
@@ -305,6 +315,16 @@ static void step_message(const struct repair_session *s, size_t part, struct rep
                                      .ranges = o->ranges,
                                      .ranges_count = o->ranges_count};
         break;
+    case PHASE_FLOORS:
+    case PHASE_FENCE:
+    case PHASE_CONFIRM:
+    case PHASE_RAISE:
+        *m = (struct repair_message){.kind = REPAIR_FLOORS, .floors = buf_bytes(&s->floors_sent)};
+        break;
+    case PHASE_SETTLE:
+        *m = (struct repair_message){.kind = REPAIR_SETTLE, .cutoff_s = s->outcome.floor_s};
+        break;
+    case PHASE_ERASE: *m = (struct repair_message){.kind = REPAIR_ERASE}; break;
     case PHASE_HOLD:
         *m = (struct repair_message){.kind = REPAIR_HOLD, .cutoff_s = s->cutoff_s};
         break;
@@ -406,6 +426,7 @@ static void step_done(struct repair_session *s, size_t part, struct bytes body)
     struct part *p = &s->parts[part];
     err_t err = s->phase == PHASE_PREPARE  ? take_prepared(s, p, body)
                 : is_flush(s->phase)       ? take_flushed(s, p, body)
+                : s->phase == PHASE_FLOORS ? floors_reply(s, p, body)
                 : s->phase == PHASE_TABLES ? compare_others(s, body)
                                            : OK;
     if (err != OK) {
@@ -437,7 +458,10 @@ static void check_or_end(struct repair_session *s)
     struct spans *list = &s->suspects;
     if (list->count)
         list->count = ranges_join(list->items, list->count);
-    repair_session_begin_phase(s, !s->o.preview && suspects_now(s) ? PHASE_CHECK : PHASE_END);
+    if (!s->o.preview && suspects_now(s))
+        repair_session_begin_phase(s, PHASE_CHECK);
+    else
+        floors_settle_or_end(s);
 }
 
 static void begin_sums(struct repair_session *s, enum phase phase, struct spans *of)
@@ -461,8 +485,10 @@ static void copy_or_go_on(struct repair_session *s)
     if (s->empty.count) {
         s->phase = PHASE_LEAVES;
         leaves_begin(s);
+    } else if (s->leaves.count) {
+        repair_session_begin_phase(s, PHASE_FLUSH_AGAIN);
     } else {
-        repair_session_begin_phase(s, s->leaves.count ? PHASE_FLUSH_AGAIN : PHASE_END);
+        floors_settle_or_end(s);
     }
 }
 
@@ -482,8 +508,10 @@ void repair_session_advance(struct repair_session *s)
         if (s->outcome.grid_bits > s->o.grid_bits)
             repair_session_fail(s, SIZE_MAX, ERR_FULL, "found too much data for one session");
         else
-            repair_session_begin_phase(s, PHASE_FLUSH);
+            repair_session_begin_phase(s, s->o.has_floors ? PHASE_FLOORS : PHASE_FLUSH);
         break;
+    case PHASE_FLOORS: floors_begin_fence(s); break;
+    case PHASE_FENCE: repair_session_begin_phase(s, PHASE_FLUSH); break;
     case PHASE_FLUSH:
         agree(s);
         repair_session_begin_phase(s, PHASE_HOLD);
@@ -508,7 +536,7 @@ void repair_session_advance(struct repair_session *s)
     case PHASE_SUMS_AGAIN:
         s->progress.leaves_differed = s->leaves.count;
         if (s->leaves.count == 0)
-            repair_session_begin_phase(s, PHASE_END);
+            floors_settle_or_end(s);
         else if (s->leaf_parts > 1)
             begin_sums(s, PHASE_PARTS, &s->leaves);
         else
@@ -533,6 +561,10 @@ void repair_session_advance(struct repair_session *s)
         s->suspects_at += suspects_now(s);
         check_or_end(s);
         break;
+    case PHASE_SETTLE: repair_session_begin_phase(s, PHASE_CONFIRM); break;
+    case PHASE_CONFIRM: floors_begin_raise(s); break;
+    case PHASE_RAISE: repair_session_begin_phase(s, PHASE_ERASE); break;
+    case PHASE_ERASE: repair_session_begin_phase(s, PHASE_END); break;
     case PHASE_END: s->phase = PHASE_OVER; break;
     case PHASE_OVER: break;
     }
@@ -666,6 +698,11 @@ static const char *error_text(err_t err)
     case ERR_IO: return "cannot read or write its disk";
     case ERR_CORRUPT: return "found corrupt data";
     case ERR_BUSY: return "was not ready in time";
+    case ERR_UNAVAILABLE:
+        return "could not finish a transaction, because replicas of its partitions did not answer";
+    case ERR_FULL:
+        return "would exceed its limit of 65536 Paxos floors in this keyspace (repair wider "
+               "ranges)";
     case ERR_INVALID:
         return "has a row that exceeds the maximum size of an internode response (280 MiB)";
     default: return "failed";

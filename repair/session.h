@@ -25,6 +25,9 @@
  * need their own sessions. This comparison needs no cut-off and no exclusion: equal sums mean equal
  * atoms, and whatever a participant omits as older than its own horizon was compared before.
  *
+ * A session of a table of rounds also exchanges Paxos floors, and may raise them. It then has
+ * further steps before its flush and before END: see session_floors.c.
+ *
  * The cut-off (up to which all sides treat tombstones as purged) is the highest horizon of all
  * participants, and is announced in the second round of PREPARE. All participants hold their purge
  * at the cut-off until END. Options limit the memory, and the transfer is throttled. If a
@@ -70,7 +73,13 @@ struct repair_session_options {
     /* A participant that refuses rows for want of space only gives; the outcome names it. Not with
      * all_replicas. */
     bool spares_full;
-    bool incremental;  /* skip leaves unchanged since they were last repaired in agreement */
+    bool incremental; /* skip leaves unchanged since they were last repaired in agreement */
+    /* It is a table of rounds, and FEATURE_FLOORS is in force. */
+    bool has_floors;
+    /* All replicas take part and no range moves, so the floors may rise. They stay floor_age_s
+     * behind the slowest clock. */
+    bool raises_floors;
+    int64_t floor_age_s;
     size_t memory_max; /* of entries and rows held; 4 MiB */
     /* time limit of a request; PREPARE and flushes get more by being asked again */
     int64_t request_us;
@@ -124,6 +133,8 @@ struct repair_outcome {
     uint64_t lacking;
     /* Likewise of those that were full: the others have what they had, but they lack some. */
     uint64_t full;
+    /* With OK: the second to which it has raised the floors, or 0. */
+    int64_t floor_s;
     /* The finest of the session's own grid and those that its participants have asked for. */
     uint8_t grid_bits;
     /* With OK: which of the other tables are the same at all participants. */

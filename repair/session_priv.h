@@ -1,14 +1,17 @@
 /* The inside of a repair session, for its own files: session.c (phases, requests, the outcome),
  * session_sums.c (which leaves differ), session_leaves.c (those that are empty here, copied in
  * bulk), session_entries.c (which entries of them), session_rows.c
- * (their rows, merged and written). */
+ * (their rows, merged and written), session_floors.c (Paxos floors). */
 #ifndef REPAIR_SESSION_PRIV_H
 #define REPAIR_SESSION_PRIV_H
 
+#include "repair/floors.h"
 #include "repair/session.h"
 
 enum phase {
     PHASE_PREPARE,
+    PHASE_FLOORS,
+    PHASE_FENCE,
     PHASE_FLUSH,
     PHASE_HOLD,
     PHASE_TABLES,
@@ -21,6 +24,10 @@ enum phase {
     PHASE_FLUSH_ROWS, /* what was written is durable, and damage may be taken for healed */
     PHASE_HEAL,
     PHASE_CHECK,
+    PHASE_SETTLE,
+    PHASE_CONFIRM,
+    PHASE_RAISE,
+    PHASE_ERASE,
     PHASE_END,
     PHASE_OVER
 };
@@ -64,8 +71,9 @@ struct part {
     bool wrote;     /* since its last flush */
     uint64_t round; /* of its last flush that was answered */
     int64_t horizon_s, frozen_s;
-    bool lacks;   /* it has lost rows of the ranges */
-    bool is_full; /* it gets no more rows: see spares_full */
+    int64_t clock_s; /* in its last reply to FLOORS */
+    bool lacks;      /* it has lost rows of the ranges */
+    bool is_full;    /* it gets no more rows: see spares_full */
 };
 
 struct spans {
@@ -229,6 +237,9 @@ struct repair_session {
     size_t heals_count, heals_cap, heals_at, heals_done, heal_bytes;
     size_t suspects_at; /* checked up to there */
     uint64_t lost;
+    /* The floors of all participants, and the bytes that the current phase sends. */
+    struct floors floors;
+    struct buf floors_sent;
     /* What it says. */
     struct repair_progress progress;
     struct repair_outcome outcome;
@@ -256,6 +267,14 @@ void sums_suspect(struct repair_session *s);
 void sums_pump(struct repair_session *s);
 void sums_reply(struct repair_session *s, uint32_t batch, size_t part, struct bytes body);
 void sums_free(struct repair_session *s);
+
+/* session_floors.c */
+/* The replicas are equal now: begins SETTLE if the floors are to rise, else END. */
+void floors_settle_or_end(struct repair_session *s);
+/* Takes a reply to FLOORS. Returns as floors_merge(). */
+err_t floors_reply(struct repair_session *s, struct part *p, struct bytes body) MUST_USE;
+void floors_begin_fence(struct repair_session *s);
+void floors_begin_raise(struct repair_session *s);
 
 /* session_leaves.c */
 void leaves_begin(struct repair_session *s);

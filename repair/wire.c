@@ -116,6 +116,9 @@ void repair_message_put(struct buf *out, const struct repair_message *m)
         put_ranges(out, m->ranges, m->ranges_count);
         break;
     case REPAIR_FLUSH: buf_varint(out, m->round); break;
+    case REPAIR_FLOORS: buf_put_bytes(out, m->floors); break;
+    case REPAIR_ERASE: break;
+    case REPAIR_SETTLE:
     case REPAIR_HOLD: buf_zigzag(out, m->cutoff_s); break;
     case REPAIR_TABLES:
         buf_varint(out, m->tables_count);
@@ -242,6 +245,9 @@ err_t repair_message_decode(struct bytes b, struct arena *a, struct repair_messa
     switch (out->kind) {
     case REPAIR_PREPARE: cur_prepare(&c, a, out); break;
     case REPAIR_FLUSH: out->round = cur_varint(&c); break;
+    case REPAIR_FLOORS: out->floors = cur_take(&c, cur_left(&c)); break;
+    case REPAIR_ERASE: break;
+    case REPAIR_SETTLE:
     case REPAIR_HOLD: out->cutoff_s = cur_zigzag(&c); break;
     case REPAIR_TABLES: cur_tables(&c, a, out); break;
     case REPAIR_SUMS:

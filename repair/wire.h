@@ -42,7 +42,14 @@
  *   END      flags u8 (1: all went well; 2: so did the sessions of all other tables of the
  *            keyspace for these ranges, none of which froze before; only to who knows
  *            FEATURE_WHOLE_REPAIRS), frozen_s zigzag → nothing: records the fact where it counts,
- *            lets go of everything */
+ *            lets go of everything
+ *
+ * Only for a table of rounds, once FEATURE_FLOORS is in force:
+ *
+ *   FLOORS   floors (floors.h), or nothing → the participant's wall second zigzag, floors: stores
+ *            them durably, and tells those that it then has in the session's ranges
+ *   SETTLE   floor_s zigzag → nothing; ERR_BUSY until all up to there is finished and written
+ *   ERASE    nothing → nothing; ERR_BUSY until the votes below its floors are deleted */
 enum repair_kind {
     REPAIR_PREPARE = 1,
     REPAIR_HOLD,
@@ -55,7 +62,10 @@ enum repair_kind {
     REPAIR_CHECK,
     REPAIR_LEAVES, /* only to who knows it: FEATURE_LEAVES */
     REPAIR_TAKE,
-    REPAIR_TABLES /* likewise: FEATURE_MANY_TABLES */
+    REPAIR_TABLES, /* likewise: FEATURE_MANY_TABLES */
+    REPAIR_FLOORS,
+    REPAIR_SETTLE,
+    REPAIR_ERASE
 };
 
 enum {
@@ -99,7 +109,7 @@ struct repair_message {
     const struct repair_range *ranges;
     size_t ranges_count;
     uint64_t round;             /* FLUSH, CHECK */
-    int64_t cutoff_s;           /* HOLD */
+    int64_t cutoff_s;           /* HOLD; the floor of SETTLE */
     int64_t frozen_s;           /* END */
     bool well, is_whole;        /* END */
     const struct token *bounds; /* SUMS: ascending */
@@ -114,6 +124,7 @@ struct repair_message {
     struct bytes mutations;            /* TAKE */
     const struct repair_table *tables; /* TABLES: at least one */
     size_t tables_count;
+    struct bytes floors; /* FLOORS */
 };
 void repair_message_put(struct buf *out, const struct repair_message *m);
 /* ERR_CORRUPT when anything is malformed, out of order or over a limit above. */

@@ -1,5 +1,6 @@
 /* GET /metrics: what an operator's Prometheus collects. Names follow its conventions (base units,
  * _total of counters); one family a question. */
+#include "cql/schema/rounds.h"
 #include "server/admin/cassandra_metrics.h"
 #include "server/admin/health.h"
 #include "server/admin/hour.h"
@@ -275,6 +276,11 @@ static void put_tables(struct prometheus *p, const struct snapshot *s)
                                  2);
         }
     }
+    prometheus_family(p, METRIC_helenus_paxos_state_bytes);
+    for (uint32_t i = 0; i < s->tables_count; i++)
+        if (bytes_equal_str(s->tables[i].name, ROUNDS_TABLE))
+            prometheus_put_bytes(p, (double)s->tables[i].disk_bytes, names, &s->tables[i].keyspace,
+                                 1);
 }
 
 /* Of the repairs that this node leads, an operator's and automatic ones. */
@@ -312,6 +318,14 @@ static void put_schedule(struct prometheus *p, const struct schedule_stats *x)
     put_one(p, METRIC_helenus_autorepair_oldest_seconds, (double)x->oldest_age_s);
 }
 
+/* Returns a time from a table's ages. If it is null, returns since when the table is repaired. */
+static double time_or_birth(const json_t *ages, const char *key)
+{
+    const json_t *time = json_object_get(ages, key);
+    return (double)json_integer_value(json_is_integer(time) ? time
+                                                            : json_object_get(ages, "born_s"));
+}
+
 static void put_repair(struct prometheus *p, const struct admin *a, const json_t *ages)
 {
     static const char *const names[] = {"keyspace", "table", "range"};
@@ -337,12 +351,16 @@ static void put_repair(struct prometheus *p, const struct admin *a, const json_t
     prometheus_family(p, METRIC_helenus_repair_longest_unrepaired_seconds);
     json_array_foreach((json_t *)ages, i, t)
     {
-        const json_t *oldest = json_object_get(t, "oldest_s");
-        if (!json_is_integer(oldest))
-            oldest = json_object_get(t, "born_s");
-        prometheus_put(p, now_s - (double)json_integer_value(oldest), "keyspace",
+        prometheus_put(p, now_s - time_or_birth(t, "oldest_s"), "keyspace",
                        json_string_value(json_object_get(t, "keyspace")), "table",
                        json_string_value(json_object_get(t, "table")), NULL);
+    }
+    prometheus_family(p, METRIC_helenus_paxos_floor_age_seconds);
+    json_array_foreach((json_t *)ages, i, t)
+    {
+        if (json_object_get(t, "floor_s"))
+            prometheus_put(p, now_s - time_or_birth(t, "floor_s"), "keyspace",
+                           json_string_value(json_object_get(t, "keyspace")), NULL);
     }
 }
 

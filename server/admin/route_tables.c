@@ -1,5 +1,6 @@
 /* What tables hold, how they are used, where they lie. */
 #include "cql/base/order.h"
+#include "cql/schema/rounds.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
 #include "server/shard/admin_metrics.h"
@@ -194,6 +195,41 @@ static const struct table *table_asked(const struct admin_request *r, const json
                             json_string_value(json_array_get(names, i)));
 }
 
+/* The shards are also asked about the table of rounds of each keyspace, behind those to be shown. */
+static void ask_about_rounds(const struct admin_request *r, json_t *names)
+{
+    const struct table *last = NULL;
+    for (size_t i = 0, shown = json_array_size(names); i < shown; i++) {
+        const struct table *t = table_asked(r, names, i);
+        const struct table *rounds =
+            t ? rounds_of(control_view(r->admin->control)->schema, t->keyspace) : NULL;
+        if (rounds && rounds != last)
+            json_array_append_new(names,
+                                  json_sprintf("%.*s." ROUNDS_TABLE, BYTES_FMT(t->keyspace)));
+        last = rounds;
+    }
+}
+
+/* Adds the figures of that table of rounds to its keyspace. */
+static void put_paxos(struct admin_request *r, size_t table, json_t *keyspace)
+{
+    uint64_t bytes = 0;
+    size_t i;
+    json_t *ages;
+    for (uint32_t k = 0; k < r->answers_count; k++)
+        bytes += figures_of(r, k, table)->sample.disk_bytes;
+    put_number(keyspace, "paxos_state_bytes", bytes);
+    json_array_foreach(json_object_get(kept(r), "ages"), i, ages)
+    {
+        const json_t *floor = json_object_get(ages, "floor_s");
+        if (json_is_integer(floor) &&
+            json_equal(json_object_get(ages, "keyspace"), json_object_get(keyspace, "name")))
+            json_object_set_new(
+                keyspace, "paxos_floor_age_seconds",
+                json_integer(wall_s(r->admin->now.wall) - json_integer_value(floor)));
+    }
+}
+
 static void tablestats_answer(struct admin_request *r)
 {
     const json_t *names = json_object_get(kept(r), "names"),
@@ -205,15 +241,21 @@ static void tablestats_answer(struct admin_request *r)
         return;
     }
     struct map snapshots = snapshot_sizes(r);
-    for (size_t i = 0; i < json_array_size(names); i++) {
+    size_t shown = (size_t)json_integer_value(json_object_get(kept(r), "shown"));
+    for (size_t i = 0; i < shown; i++) {
         const struct table *t = table_asked(r, names, i);
         const char *name = json_string_value(json_array_get(names, i));
         if (t == NULL)
             continue;
         if (!bytes_equal(t->keyspace, last)) {
             tables = json_array();
-            json_array_append_new(
-                keyspaces, json_pack("{s:o,s:o}", "name", json_of(t->keyspace), "tables", tables));
+            json_t *keyspace =
+                json_pack("{s:o,s:o}", "name", json_of(t->keyspace), "tables", tables);
+            for (size_t k = shown; k < json_array_size(names); k++)
+                if (strncmp(json_string_value(json_array_get(names, k)), name, t->keyspace.n + 1) ==
+                    0)
+                    put_paxos(r, k, keyspace);
+            json_array_append_new(keyspaces, keyspace);
             last = t->keyspace;
         }
         const uint64_t *snapshot_bytes = map_get(&snapshots, bytes_str(name));
@@ -244,13 +286,15 @@ static void tablestats_aged(struct admin_request *r)
  * minutes, "level_rows", "packed_bytes": of its blocks, "unpacked_bytes": of the rows in them,
  * "purged", "conflicts", "flushes", "pending_flushes": of the node, "percent_repaired",
  * "bytes_repaired", "bytes_unrepaired": with all replicas within gc_grace, "droppable_ratio":
- * tombstones that may be purged to cells}]}]} */
+ * tombstones that may be purged to cells}], "paxos_state_bytes": if it has Paxos state,
+ * "paxos_floor_age_seconds": if all of its ranges have a floor}]} */
 void route_tablestats(struct admin_request *r)
 {
     json_t *names = tables_asked(r);
     if (names == NULL)
         return;
-    keep(r, json_pack("{s:o}", "names", names));
+    keep(r, json_pack("{s:o,s:I}", "names", names, "shown", (json_int_t)json_array_size(names)));
+    ask_about_rounds(r, names);
     admin_ask_shard(r, 0, ADMIN_REPAIR_AGES, NULL, tablestats_aged);
 }
 

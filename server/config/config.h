@@ -72,6 +72,7 @@ struct config {
     /* Negative: a shard's share of the memory. */
     int64_t runs_from_bytes;
     size_t repair_session_bytes;
+    int64_t paxos_grace_s;
     bool compacts_from_start;
     /* 0: files are compacted only when asked. */
     int64_t auto_compact_us;

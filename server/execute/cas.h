@@ -28,7 +28,7 @@ struct message_cas {
     struct token token;
     const struct table *table;
     struct bytes key;
-    uint16_t serial; /* CL_SERIAL, CL_LOCAL_SERIAL */
+    uint16_t serial; /* CL_SERIAL, CL_LOCAL_SERIAL; CL_ALL when repair finishes a round */
     uint16_t commit; /* the level of the write */
     /* The receiver has all of these while the message is lent: the request's own memory may be in
      * use meanwhile. `run` lies in `memory`, like the text of an error; what cas_judge() makes lies

@@ -21,7 +21,7 @@ static const uint8_t no_table[16];
 
 static const struct table *table_of(const struct ceiling *c)
 {
-    return schema_table(c->shard->host.schema, bytes_str("system"), bytes_str("paxos"));
+    return cells_own_table(c->shard->host.schema);
 }
 
 static void raise_floor(struct ceiling *c, int64_t us)

@@ -1,6 +1,19 @@
 /* See cells.h. */
 #include "server/paxos/cells.h"
 
+const struct table *cells_own_table(const struct schema *s)
+{
+    return schema_table(s, bytes_str("system"), bytes_str("paxos"));
+}
+
+struct cell cells_make(const struct table *t, const char *column, int64_t us, struct bytes value)
+{
+    return (struct cell){.column_id = table_column(t, bytes_str(column))->id,
+                         .timestamp = us,
+                         .local_deletion_s = LOCAL_DELETION_NEVER,
+                         .value = value};
+}
+
 struct bytes cells_state_ck(const struct table *rounds, const struct uuid *table_id,
                             struct arena *a)
 {
@@ -39,6 +52,13 @@ err_t cells_get_state(const struct table *rounds, struct bytes body, struct roun
             return ERR_CORRUPT;
     }
     return cells.cur.bad ? ERR_CORRUPT : OK;
+}
+
+bool cells_is_witness(const struct table *rounds, struct bytes ck, const struct round_state *s,
+                      struct arena *a)
+{
+    return proposal_is_intent(&s->committed) &&
+           bytes_equal(ck, cells_witness_ck(rounds, s->committed.ballot, a));
 }
 
 struct read_command cells_command(const struct table *rounds, const struct bytes *key,

@@ -126,9 +126,10 @@ err_t combined_add(struct combined *c, const struct table *t, struct bytes mutat
 struct wall_us combined_time_after(struct wall_us now, const struct proposal *earlier)
 {
     struct mutation m;
-    bool is_ahead = earlier->mutation.n && mutation_decode(earlier->mutation, &m) == OK &&
-                    m.created.us >= now.us && m.created.us - now.us < PROMISE_AHEAD_US_MAX;
-    return is_ahead ? (struct wall_us){m.created.us + 1} : now;
+    int64_t us = earlier->ballot.proposer == PROPOSER_NOBODY ? earlier->ballot.us : 0;
+    if (earlier->mutation.n && mutation_decode(earlier->mutation, &m) == OK)
+        us = m.created.us;
+    return us >= now.us && us - now.us < PROMISE_AHEAD_US_MAX ? (struct wall_us){us + 1} : now;
 }
 
 err_t combined_mutation(const struct combined *c, struct wall_us now, struct arena *a,

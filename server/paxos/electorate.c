@@ -55,7 +55,7 @@ uint32_t electorate_find(struct electorate *e, const struct keyspace *ks)
 
 bool electorate_is_majority(const struct electorate *e, uint32_t voters)
 {
-    return voters && level_reached(e->asker->serial, &e->all, voters, false);
+    return voters_are_quorum(e->asker->serial, &e->all, voters);
 }
 
 /* One for whom even the nearest are far away asks all, as it would take another long trip to ask

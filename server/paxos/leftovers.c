@@ -5,7 +5,9 @@
 #include "cql/base/map.h"
 #include "cql/schema/rounds.h"
 #include "server/paxos/cells.h"
+#include "server/paxos/leftover_rows.h"
 #include "storage/cursor.h"
+#include "storage/horizon.h"
 
 #include <stdlib.h>
 
@@ -21,7 +23,6 @@ enum {
     STEP_ROWS = 256,
     STEP_BYTES = 1024 * 1024,
 };
-#define WALK_EVERY_US (INT64_C(3600) * 1000 * 1000)
 
 struct note {
     struct mono_us due;
@@ -38,18 +39,23 @@ struct leftovers {
     size_t notes_bytes;
     struct mono_us due;
     struct buf name;
-    /* The walk: whether one is under way, and where; what asks for the next one. */
-    bool is_walking, has_missed;
+    struct leftover_rows rows;
+    /* Whether all that the shard stores has a stored note, and whether a row says so. */
+    enum { NOTES_UNSURE, NOTES_COMPLETE, NOTES_MARKED } coverage;
+    /* The walk reads the stored notes, and then the tables of rounds unless those are complete. */
+    enum { WALK_NONE, WALK_NOTES, WALK_ROUNDS } walk;
+    bool has_missed;      /* another walk is needed */
     struct uuid table_id; /* none: the first table */
     struct cursor cursor;
-    uint64_t walked_epoch;
     struct mono_us walked;
 };
 
 struct leftovers *leftovers_new(struct shard *s, struct proposer *p)
 {
     struct leftovers *l = xcalloc(1, sizeof *l);
-    l->shard = s;
+    l->shard = l->rows.shard = s;
+    arena_init(&l->rows.arena, 0);
+    l->has_missed = true;
     l->proposer = p;
     l->due = MONO_NEVER;
     return l;
@@ -62,6 +68,7 @@ void leftovers_free(struct leftovers *l)
         free(slot->value);
     map_free(&l->notes);
     buf_free(&l->name);
+    arena_free(&l->rows.arena);
     cursor_close(&l->cursor);
     free(l);
 }
@@ -71,40 +78,64 @@ void leftovers_free(struct leftovers *l)
 static struct bytes name_of(struct leftovers *l, const struct leftover *x)
 {
     l->name.n = 0;
-    buf_put_bytes(&l->name, x->ck);
-    buf_put_bytes(&l->name, x->key);
     buf_put(&l->name, x->rounds_id.b, sizeof x->rounds_id.b);
     ballot_encode(&l->name, x->id);
+    buf_lstr(&l->name, x->ck);
+    buf_put_bytes(&l->name, x->key);
     return buf_bytes(&l->name);
 }
 
-/* Returns NULL if there is no room for a new one. */
-static struct note *note_of(struct leftovers *l, struct leftover x)
+/* *out points into the name. Returns false if that is malformed. */
+static bool parse_name(struct bytes name, struct leftover *out)
 {
-    struct bytes name = name_of(l, &x);
+    struct cur c = cur_of(name);
+    struct bytes id = cur_take(&c, sizeof out->rounds_id.b);
+    out->id = ballot_decode(&c);
+    out->ck = cur_lstr(&c);
+    out->key = cur_take(&c, cur_left(&c));
+    if (cur_ok(&c))
+        memcpy(out->rounds_id.b, id.p, id.n);
+    return cur_ok(&c) && out->key.n > 0;
+}
+
+/* Takes a stored note into memory. If there is no room, a later walk does. */
+static void remember(struct leftovers *l, struct bytes name, struct ballot accepted)
+{
     if (l->notes.seed == 0)
         l->notes.seed = prng_u64(&l->shard->host.random) | 1;
-    struct note *n = map_get(&l->notes, name);
-    if (n || l->notes_bytes > NOTES_BYTES_MAX)
-        return n;
-    n = xcalloc(1, sizeof *n + name.n);
+    if (l->notes_bytes > NOTES_BYTES_MAX) {
+        l->has_missed = true;
+        return;
+    }
+    struct note *n = xcalloc(1, sizeof *n + name.n);
     n->name = bytes_of(memcpy(n + 1, name.p, name.n), name.n);
-    n->what = (struct leftover){x.rounds_id, bytes_of(n->name.p + x.ck.n, x.key.n),
-                                bytes_of(n->name.p, x.ck.n), x.id};
+    if (!parse_name(n->name, &n->what)) {
+        free(n);
+        return;
+    }
+    n->accepted = accepted;
     n->waits_us = LEFT_US + (int64_t)prng_below(&l->shard->host.random, TURNS_US);
     n->due.us = l->shard->host.now.mono.us + n->waits_us;
     l->notes_bytes += sizeof *n + name.n;
     map_put(&l->notes, n->name, n);
     if (n->due.us < l->due.us)
         l->due = n->due;
-    return n;
+}
+
+err_t leftovers_expect(struct leftovers *l, struct leftover x)
+{
+    struct bytes name = name_of(l, &x);
+    if (map_get(&l->notes, name))
+        return OK;
+    TRY(leftover_rows_write(&l->rows, name, false));
+    remember(l, name, (struct ballot){0});
+    return OK;
 }
 
 void leftovers_note(struct leftovers *l, struct leftover x, struct ballot accepted,
                     struct ballot committed)
 {
-    struct note *n = note_of(l, x);
-    l->has_missed |= n == NULL;
+    struct note *n = map_get(&l->notes, name_of(l, &x));
     if (n == NULL)
         return;
     n->accepted = ballot_max(n->accepted, accepted);
@@ -113,6 +144,9 @@ void leftovers_note(struct leftovers *l, struct leftover x, struct ballot accept
 
 static void drop_note(struct leftovers *l, struct note *n)
 {
+    /* A row that stays is read after the next start, and deleted then. */
+    err_t err = leftover_rows_write(&l->rows, n->name, true);
+    (void)err;
     map_del(&l->notes, n->name);
     l->notes_bytes -= sizeof *n + n->name.n;
     free(n);
@@ -133,22 +167,23 @@ struct search {
     struct arena arena;
     /* NULL: all that is found is noted. Else that transaction is finished if it is found. */
     const struct ballot *id;
-    bool is_found;
+    bool is_found, has_row;
 };
 
 static err_t take_row(struct search *s, struct bytes key, struct bytes ck, struct bytes body)
 {
     struct round_state state = {0};
     TRY(cells_get_state(s->rounds, body, &state));
+    s->has_row = true;
     const struct proposal *p = round_state_open(&state);
-    if (p == NULL && proposal_is_intent(&state.committed) &&
-        bytes_equal(ck, cells_witness_ck(s->rounds, state.committed.ballot, &s->arena)))
+    if (p == NULL && cells_is_witness(s->rounds, ck, &state, &s->arena))
         p = &state.committed;
     if (p == NULL || !proposal_is_intent(p))
         return OK;
     if (s->id == NULL) {
-        leftovers_note(s->leftovers, (struct leftover){s->rounds->id, key, ck, intent_id(p)},
-                       p->ballot, (struct ballot){0});
+        struct leftover x = {s->rounds->id, key, ck, intent_id(p)};
+        TRY(leftovers_expect(s->leftovers, x));
+        leftovers_note(s->leftovers, x, p->ballot, (struct ballot){0});
     } else if (ballot_compare(intent_id(p), *s->id) == 0) {
         s->is_found = true;
         proposer_finish(s->leftovers->proposer, p);
@@ -156,12 +191,31 @@ static err_t take_row(struct search *s, struct bytes key, struct bytes ck, struc
     return OK;
 }
 
+err_t leftovers_expect_copy(struct leftovers *l, struct bytes mutation)
+{
+    struct mutation m;
+    struct op op;
+    TRY(mutation_decode(mutation, &m));
+    struct search s = {.leftovers = l,
+                       .rounds = schema_table_by_id(l->shard->host.schema, &m.table_id)};
+    if (s.rounds == NULL || !table_is_rounds(s.rounds))
+        return OK;
+    err_t err = OK;
+    arena_init(&s.arena, 0);
+    for (struct cur c = cur_of(m.ops); err == OK && !cur_at_end(&c);)
+        if ((err = op_next(&c, &op)) == OK && op.kind == OP_ROW)
+            err = take_row(&s, m.pk, op.ck, op.body);
+    arena_free(&s.arena);
+    return err;
+}
+
+static const struct read_budget step_budget = {
+    .rows_max = STEP_ROWS, .bytes_max = STEP_BYTES, .scanned_max = 4 * STEP_ROWS};
+
 /* Searches the cursor's next chunk. */
 static err_t search_rows(struct search *s, struct read_command command, struct cursor *c)
 {
-    struct read_budget budget = {
-        .rows_max = STEP_ROWS, .bytes_max = STEP_BYTES, .scanned_max = 4 * STEP_ROWS};
-    cursor_aim(c, s->leftovers->shard->store, command, budget, 1);
+    cursor_aim(c, s->leftovers->shard->store, command, step_budget, 1);
     while (cursor_next(c))
         TRY(take_row(s, c->row.pk, c->row.op.ck, c->row.op.body));
     return c->err;
@@ -176,7 +230,7 @@ static err_t search_row(struct search *s, const struct bytes *key, struct bytes 
 }
 
 /* Returns true if something may be left. A node that is no replica any more has nothing to do with
- * it. */
+ * it, but one that copies ranges may become one. */
 static bool finish_what_is_left(struct leftovers *l, const struct leftover *x)
 {
     const struct execute_host *h = &l->shard->host;
@@ -187,13 +241,15 @@ static bool finish_what_is_left(struct leftovers *l, const struct leftover *x)
         return false;
     replicas_of(&h->coord, s.rounds->ks, token_of_key(x->key), &all);
     if (!replicas_have(&all, all.view->self))
-        return false;
+        return h->coord.view->changes.since_epoch != 0;
     arena_init(&s.arena, 0);
     err_t err = search_row(&s, &x->key, x->ck);
     if (err == OK && !s.is_found)
         err = search_row(&s, &x->key, cells_witness_ck(s.rounds, x->id, &s.arena));
     arena_free(&s.arena);
-    return err != OK || s.is_found;
+    /* Rows that a session streams cannot be read before it has flushed them. */
+    return err != OK || s.is_found ||
+           (!s.has_row && horizons_are_held(l->shard->horizons, &x->rounds_id));
 }
 
 static void look_at_notes(struct leftovers *l)
@@ -229,7 +285,24 @@ static const struct table *next_rounds(const struct schema *schema, const struct
     return next;
 }
 
-static void take_step(struct leftovers *l)
+static void step_in_notes(struct leftovers *l)
+{
+    struct cursor *c = &l->cursor;
+    struct bytes name;
+    cursor_aim(c, l->shard->store, leftover_rows_command(&l->rows), step_budget, 1);
+    while (cursor_next(c) && (c->err = leftover_rows_name(&l->rows, c->row.op.body, &name)) == OK) {
+        if (name.n == 0)
+            l->coverage = NOTES_MARKED;
+        else if (map_get(&l->notes, name) == NULL)
+            remember(l, name, (struct ballot){INT64_MAX, 0}); /* only a look may drop it */
+    }
+    if (c->err == OK && c->more)
+        return;
+    l->has_missed |= cursor_close(c) != OK;
+    l->walk = l->coverage == NOTES_UNSURE ? WALK_ROUNDS : WALK_NONE;
+}
+
+static void step_in_rounds(struct leftovers *l)
 {
     const struct schema *schema = l->shard->host.schema;
     struct search s = {.leftovers = l,
@@ -239,9 +312,11 @@ static void take_step(struct leftovers *l)
         s.rounds = next_rounds(schema, &l->table_id);
         cursor_rewind(&l->cursor);
     }
-    l->is_walking = s.rounds != NULL;
-    if (!l->is_walking)
+    if (s.rounds == NULL) {
+        l->walk = WALK_NONE;
+        l->coverage = l->has_missed ? NOTES_UNSURE : NOTES_COMPLETE;
         return;
+    }
     l->table_id = s.rounds->id;
     arena_init(&s.arena, 0);
     err_t err = search_rows(&s, read_command_of_table(s.rounds, 0), &l->cursor);
@@ -254,31 +329,32 @@ static void take_step(struct leftovers *l)
 static void begin_walk_if_wanted(struct leftovers *l)
 {
     const struct execute_host *h = &l->shard->host;
-    int64_t since_us = h->now.mono.us - l->walked.us;
-    bool is_wanted = l->has_missed || l->walked_epoch != h->coord.view->epoch;
-    if (l->is_walking || since_us < (is_wanted ? LEFT_US : WALK_EVERY_US))
+    if (!l->has_missed || l->walk != WALK_NONE || h->now.mono.us < l->walked.us + LEFT_US)
         return;
-    l->is_walking = true;
+    l->walk = WALK_NOTES;
     l->has_missed = false;
     l->table_id = (struct uuid){0};
-    l->walked_epoch = h->coord.view->epoch;
     l->walked = l->due = h->now.mono;
 }
 
 void leftovers_tick(struct leftovers *l)
 {
     const struct execute_host *h = &l->shard->host;
-    bool is_first = l->walked_epoch == 0 && h->coord.view->features >= FEATURE_TRANSACTIONS;
-    if ((h->schema->marks & SCHEMA_HAS_ROUNDS) &&
-        (is_first || l->has_missed || (h->schema->marks & SCHEMA_HAS_TRANSACTIONS)))
+    if ((h->schema->marks & SCHEMA_HAS_ROUNDS) && h->coord.view->features >= FEATURE_TRANSACTIONS)
         begin_walk_if_wanted(l);
+    /* Until that feature is in force, a release that stores no notes may run here again. */
+    if (l->coverage == NOTES_COMPLETE && h->coord.view->features >= FEATURE_FLOORS &&
+        !l->shard->draining && leftover_rows_write(&l->rows, bytes_str(""), false) == OK)
+        l->coverage = NOTES_MARKED;
     if (h->now.mono.us < l->due.us)
         return;
     l->due = MONO_NEVER;
+    if (l->shard->draining)
+        return;
     look_at_notes(l);
-    if (l->is_walking && l->notes_bytes < NOTES_BYTES_MAX / 2)
-        take_step(l);
-    if (l->is_walking || l->due.us < h->now.mono.us + LOOK_US)
+    if (l->walk != WALK_NONE && l->notes_bytes < NOTES_BYTES_MAX / 2)
+        (l->walk == WALK_NOTES ? step_in_notes : step_in_rounds)(l);
+    if (l->walk != WALK_NONE || l->due.us < h->now.mono.us + LOOK_US)
         l->due.us = h->now.mono.us + LOOK_US;
 }
 

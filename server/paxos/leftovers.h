@@ -3,10 +3,9 @@
  * none, and would show half of a transaction until somebody does.
  *
  * So the voter notes both, and what is still there after 2 to 3 s is finished: replicas draw their
- * time, so that mostly one does it. What it has not noted is found by a slow walk over the tables
- * of rounds: after a start, when ranges may have moved, when there was no room for notes, and now
- * and then for what repair has brought. Where no table is transactional only the first of these is
- * made, as one may have been. */
+ * time, so that mostly one does it. What repair and streaming bring is noted too. Notes are stored
+ * (leftover_rows.h), and read back after a start or when memory had no room for them. The tables of
+ * rounds themselves are walked only once, for what earlier releases have left. */
 #ifndef SERVER_PAXOS_LEFTOVERS_H
 #define SERVER_PAXOS_LEFTOVERS_H
 
@@ -22,8 +21,12 @@ struct leftover {
 struct leftovers;
 struct leftovers *leftovers_new(struct shard *s, struct proposer *p);
 void leftovers_free(struct leftovers *l);
+/* Stores a note, before the intent or the witness is written. x is copied. */
+err_t leftovers_expect(struct leftovers *l, struct leftover x) MUST_USE;
+/* Does so for those in a mutation from another replica, which may be of any table. */
+err_t leftovers_expect_copy(struct leftovers *l, struct bytes mutation) MUST_USE;
 /* The shard has stored its intent: as accepted under a ballot, or as committed, with a witness. The
- * other ballot is none. x is copied. */
+ * other ballot is none. */
 void leftovers_note(struct leftovers *l, struct leftover x, struct ballot accepted,
                     struct ballot committed);
 /* It has deleted the witness, though it may have missed the commit. */

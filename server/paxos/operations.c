@@ -12,6 +12,7 @@
 #include "server/execute/cas.h"
 #include "server/paxos/forward.h"
 #include "server/paxos/proposer.h"
+#include "server/paxos/settler.h"
 #include "server/paxos/voter.h"
 #include "server/shard/attached.h"
 #include "storage/cursor.h"
@@ -39,6 +40,7 @@ struct operations {
     struct proposer *proposer;
     struct leftovers *leftovers;
     struct voter *voter;
+    struct floor_store floors;
 };
 
 static struct operations *of_part(const struct part *p)
@@ -200,6 +202,16 @@ static bool take_message(struct part *p, struct message *m)
     return true;
 }
 
+static err_t copied(struct part *p, struct bytes mutation)
+{
+    return leftovers_expect_copy(of_part(p)->leftovers, mutation);
+}
+
+static void view_changed(struct part *p)
+{
+    floor_store_forget(&of_part(p)->floors, of_part(p)->shard->host.schema);
+}
+
 static void end_turn(struct part *p)
 {
     struct operations *o = of_part(p);
@@ -255,6 +267,7 @@ static void free_part(struct part *p)
     proposer_free(o->proposer);
     forwards_free(o->forwards);
     voter_free(o->voter);
+    floor_store_free(&o->floors);
     leftovers_free(o->leftovers);
     cursor_close(&o->rows);
     free(o);
@@ -262,6 +275,8 @@ static void free_part(struct part *p)
 
 static const struct part_calls operations_calls = {
     .message = take_message,
+    .copied = copied,
+    .view_changed = view_changed,
     .tick = tick,
     .deadline = deadline,
     .end_turn = end_turn,
@@ -279,7 +294,9 @@ struct operations *operations_new(struct shard *s)
     o->forwards = forwards_new(s, take_operation, o);
     o->proposer = proposer_new(s, o->forwards);
     o->leftovers = leftovers_new(s, o->proposer);
-    o->voter = voter_new(s, o->leftovers);
+    o->floors.store = s->store;
+    o->voter = voter_new(s, o->leftovers, &o->floors);
     shard_add_part(s, &o->part);
+    settler_new(s, o->voter, o->proposer, &o->floors);
     return o;
 }

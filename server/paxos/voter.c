@@ -40,17 +40,19 @@ struct voter {
     struct ceiling ceiling;
     struct claims claims;
     struct leftovers *leftovers;
+    struct floor_store *floors;
     struct arena arena; /* of the question at hand */
     struct cursor cursor;
     struct bytes rows; /* of the answer; they are the cursor's */
     struct buf bytes;
 };
 
-struct voter *voter_new(struct shard *s, struct leftovers *l)
+struct voter *voter_new(struct shard *s, struct leftovers *l, struct floor_store *floors)
 {
     struct voter *v = xcalloc(1, sizeof *v);
     v->shard = s;
     v->leftovers = l;
+    v->floors = floors;
     ceiling_begin(&v->ceiling, s);
     v->seed = prng_u64(&s->host.random);
     arena_init(&v->arena, 0);
@@ -151,11 +153,21 @@ static err_t read_row(struct vote *x, struct bytes ck, struct bytes *body)
     return it.err;
 }
 
+static err_t limit_state(struct vote *x)
+{
+    struct round_limits limits;
+    TRY(floor_store_limits(x->voter->floors, x->rounds, x->ask.token, &limits));
+    round_state_limit(&x->state, limits);
+    return OK;
+}
+
 static err_t read_state(struct vote *x)
 {
     struct bytes body;
     TRY(read_row(x, x->ck, &body));
-    return body.p ? cells_get_state(x->rounds, arena_dup(&x->voter->arena, body), &x->state) : OK;
+    if (body.p)
+        TRY(cells_get_state(x->rounds, arena_dup(&x->voter->arena, body), &x->state));
+    return limit_state(x);
 }
 
 static err_t read_witness(struct vote *x, bool *is_there)
@@ -164,14 +176,6 @@ static err_t read_witness(struct vote *x, bool *is_there)
     TRY(read_row(x, cells_witness_ck(x->rounds, x->ask.about, &x->voter->arena), &body));
     *is_there |= !bytes_is_null(body);
     return OK;
-}
-
-static struct cell cell_of(const struct table *t, const char *name, int64_t us, struct bytes value)
-{
-    return (struct cell){.column_id = table_column(t, bytes_str(name))->id,
-                         .timestamp = us,
-                         .local_deletion_s = LOCAL_DELETION_NEVER,
-                         .value = value};
 }
 
 static int compare_cells(const void *a, const void *b)
@@ -200,7 +204,7 @@ static void put_witness(struct vote *x, struct ballot id, const struct proposal 
     if (intent) {
         struct proposal p = {
             .ballot = id, .chosen = {id}, .chosen_count = 1, .parts = intent->parts};
-        struct cell cell = cell_of(x->rounds, "committed", id.us, bytes_of_proposal(&p, a));
+        struct cell cell = cells_make(x->rounds, "committed", id.us, bytes_of_proposal(&p, a));
         row_put_cell(&b, &cell);
     }
     op_put_row(out, cells_witness_ck(x->rounds, id, a), buf_bytes(&body));
@@ -245,17 +249,19 @@ static err_t write_state(struct vote *x, const struct round_state *before)
     size_t count = 0;
     ballot_encode(&promised, s->promised);
     if (ballot_compare(s->promised, before->promised) != 0)
-        cells[count++] = cell_of(x->rounds, "promised", s->promised.us, buf_bytes(&promised));
+        cells[count++] = cells_make(x->rounds, "promised", s->promised.us, buf_bytes(&promised));
     if (ballot_compare(s->accepted.ballot, before->accepted.ballot) != 0)
-        cells[count++] = cell_of(x->rounds, "accepted", s->accepted.ballot.us,
-                                 bytes_of_proposal(&s->accepted, a));
+        cells[count++] = cells_make(x->rounds, "accepted", s->accepted.ballot.us,
+                                    bytes_of_proposal(&s->accepted, a));
     if (ballot_compare(s->committed.ballot, before->committed.ballot) != 0)
-        cells[count++] = cell_of(x->rounds, "committed", s->committed.ballot.us,
-                                 bytes_of_proposal(&s->committed, a));
+        cells[count++] = cells_make(x->rounds, "committed", s->committed.ballot.us,
+                                    bytes_of_proposal(&s->committed, a));
     if (x->witnessed && is_long_forgotten(x, intent_id(x->witnessed)))
         x->witnessed = NULL;
     if (count == 0 && x->witnessed == NULL)
         return OK;
+    if (x->witnessed)
+        TRY(leftovers_expect(x->voter->leftovers, leftover_of(x, intent_id(x->witnessed))));
     qsort(cells, count, sizeof *cells, compare_cells);
     row_begin(&b, &body, base, LIVENESS_NONE, DELETION_NONE);
     for (size_t i = 0; i < count; i++)
@@ -284,7 +290,7 @@ static err_t recall_promises(struct vote *x)
     struct ballot floor, promised = recall_promised(&x->voter->recall, x->partition, now);
     TRY(ceiling_floor(&x->voter->ceiling, &floor));
     x->state.promised = ballot_max(x->state.promised, ballot_max(promised, floor));
-    x->state.refused = ceiling_refused(&x->voter->ceiling);
+    x->state.refused = ballot_max(x->state.refused, ceiling_refused(&x->voter->ceiling));
     return OK;
 }
 
@@ -300,7 +306,7 @@ static void refuse_older(struct vote *x)
         err_t err = ceiling_refuse(c, x->ask.ballot); /* else it is told a lower bound */
         (void)err;
     }
-    x->state.refused = ceiling_refused(c);
+    x->state.refused = ballot_max(x->state.refused, ceiling_refused(c));
     note_seq(x, ceiling_seq(c, ballot_max(x->state.promised, x->state.refused)));
 }
 
@@ -347,8 +353,9 @@ bool decision_is_too_old(const struct table *t, const struct proposal *p, int64_
     if (p->mutation.n == 0 || mutation_decode(p->mutation, &m) != OK ||
         m.incarnation != t->incarnation)
         return false;
-    int64_t age_us = now_us - (m.created.us > p->ballot.us ? m.created.us : p->ballot.us);
-    return age_us > table_grace_us(t) && age_us > (int64_t)ROUNDS_AGAIN_S * 1000000;
+    int64_t us = m.created.us > p->ballot.us ? m.created.us : p->ballot.us;
+    return now_us - us > (int64_t)ROUNDS_AGAIN_S * 1000000 &&
+           (now_us - us > table_grace_us(t) || us / 1000000 < table_purged_s(t));
 }
 
 /* Whoever tells of a decision that is too old has first given a majority its rows as they are now
@@ -360,22 +367,25 @@ static bool is_too_old(const struct vote *x, const struct proposal *p)
     return x->table && decision_is_too_old(x->table, p, x->voter->shard->host.now.wall.us);
 }
 
-/* True if the store has all that a mutation would write. */
-static bool is_stored(struct vote *x, struct bytes mutation)
+/* Returns OK if the store has all that a mutation would write, and ERR_NOT_FOUND if it has not. */
+static err_t find_stored(struct vote *x, struct bytes mutation)
 {
     struct arena *a = &x->voter->arena;
     struct read_command command;
     struct bytes stored;
     struct buf lacking = buf_in(a);
-    struct combined with = {.arena = a, .key = x->ask.key};
+    TRY(combined_command_of(x->table, mutation, a, &command));
+    TRY(read_rows(x, command, ASK_ROWS_BYTES_MAX, &stored));
+    struct combined with = {.arena = a, .key = x->ask.key, .rows = stored};
+    TRY(combined_add(&with, NULL, mutation, true));
+    TRY(result_diff(&command, (struct wall_us){0}, with.rows, stored, &lacking));
+    return lacking.n ? ERR_NOT_FOUND : OK;
+}
+
+static bool is_stored(struct vote *x, struct bytes mutation)
+{
     x->may_park = false; /* an error is not passed on */
-    if (combined_command_of(x->table, mutation, a, &command) != OK ||
-        read_rows(x, command, ASK_ROWS_BYTES_MAX, &stored) != OK)
-        return false;
-    with.rows = stored;
-    return combined_add(&with, NULL, mutation, true) == OK &&
-           result_diff(&command, (struct wall_us){0}, with.rows, stored, &lacking) == OK &&
-           lacking.n == 0;
+    return find_stored(x, mutation) == OK;
 }
 
 /* After a start each decision is written once more. A full disk has no room for all of them. */
@@ -394,6 +404,26 @@ static err_t write_committed(struct vote *x)
         return write_decision(x, p);
     recall_note_written(&x->voter->recall, x->partition, p->ballot);
     return OK;
+}
+
+err_t voter_complete(struct voter *v, const struct table *t, struct bytes key,
+                     const struct proposal *decision, uint64_t *seq)
+{
+    struct vote x = {.voter = v,
+                     .ask = {.table_id = t->id, .key = key},
+                     .table = t,
+                     .rounds = rounds_of(v->shard->host.schema, t->keyspace),
+                     .may_park = shard_may_park(v->shard),
+                     .seq = *seq};
+    if (decision->mutation.n == 0 || is_too_old(&x, decision))
+        return OK;
+    find_state(&x);
+    err_t err = find_stored(&x, decision->mutation);
+    if (err != OK && err != ERR_WOULD_BLOCK)
+        err = write_decision(&x, decision);
+    *seq = x.seq;
+    end_question(v);
+    return err;
 }
 
 static void witness(struct vote *x, const struct proposal *decision)
@@ -476,6 +506,7 @@ static err_t answer_accept(struct vote *x, struct round_reply *r)
     if (known) {
         x->state = recalled_state(known);
         x->state.refused = ceiling_refused(&x->voter->ceiling);
+        TRY(limit_state(x));
     } else {
         TRY(read_and_complete(x));
         TRY(recall_promises(x));
@@ -485,6 +516,8 @@ static err_t answer_accept(struct vote *x, struct round_reply *r)
     r->bound = round_state_bound(&x->state);
     if (r->refused)
         return OK;
+    if (proposal_is_intent(&x->ask.proposal))
+        TRY(leftovers_expect(x->voter->leftovers, leftover_of(x, intent_id(&x->ask.proposal))));
     TRY(write_state(x, &before));
     if (known)
         recalled_take(known, &x->state);

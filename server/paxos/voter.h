@@ -5,12 +5,13 @@
 #define SERVER_PAXOS_VOTER_H
 
 #include "server/execute/cas.h"
+#include "server/paxos/floor_store.h"
 #include "server/paxos/leftovers.h"
 #include "server/shard/shard.h"
 
 struct voter;
 /* It tells l of the intents and witnesses that it stores. */
-struct voter *voter_new(struct shard *s, struct leftovers *l);
+struct voter *voter_new(struct shard *s, struct leftovers *l, struct floor_store *floors);
 void voter_free(struct voter *v);
 /* Answers a VERB_PAXOS, a struct message_bytes: now, or when that is synced. False if it is to be
  * served again when a flush has made room: the questions of one transaction may fill a memtable. */
@@ -21,6 +22,12 @@ bool voter_serve(struct voter *v, struct message *m) MUST_USE;
  * ERR_BUSY: a transaction has an intent there, or somebody a claim: only a round gets past them.
  * The partition is that of c, whose decided.time_s is set. */
 err_t voter_close(struct voter *v, struct message_cas *c, uint64_t *seq) MUST_USE;
+
+/* Writes a decision on a partition of t, unless the store has all of it or it is too old. It is
+ * durable when the log is synced up to *seq. Returns ERR_WOULD_BLOCK for a cold page, and
+ * ERR_OVERLOADED if there is no room until a flush has gone on. */
+err_t voter_complete(struct voter *v, const struct table *t, struct bytes key,
+                     const struct proposal *decision, uint64_t *seq) MUST_USE;
 
 /* True if a decision is not written any more by a replica that learns of it at now_us: what deleted
  * its rows since may have been purged. False if it writes nothing. */

@@ -33,7 +33,7 @@ struct shown {
 
 static bool is_majority(const struct write_back *w, uint32_t voters)
 {
-    return voters && level_reached(w->serial, w->all, voters, false);
+    return voters_are_quorum(w->serial, w->all, voters);
 }
 
 static uint32_t lowest(uint32_t voters)

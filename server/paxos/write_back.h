@@ -12,6 +12,14 @@
 #include "server/paxos/ask.h"
 #include "server/shard/shard.h"
 
+/* True if these voters are a quorum. CL_ALL needs every replica that exists, and so intersects the
+ * quorums of both SERIAL and LOCAL_SERIAL. */
+static inline bool voters_are_quorum(uint16_t serial, const struct replicas *all, uint32_t voters)
+{
+    return voters && (serial == CL_ALL ? voters == replicas_all(all)
+                                       : level_reached(serial, all, voters, false));
+}
+
 /* The answers of one partition's voters in one step. Sets are bits over all->nodes. */
 struct write_back {
     /* The owner sets these for each step, and zeroes the others. Pointers last as long. */

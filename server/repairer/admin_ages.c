@@ -1,5 +1,7 @@
 /* When what was last repaired with all replicas, for the admin interface: out of this node's own
  * records. */
+#include "cql/schema/rounds.h"
+#include "server/paxos/settler.h"
 #include "server/repairer/auto_repair.h"
 #include "server/shard/shard.h"
 #include "storage/horizon.h"
@@ -12,8 +14,9 @@ enum { AGE_BINS = 32, AGE_RANGES_MAX = 64 };
  * holds it. */
 struct ages {
     const struct table *table;
-    const struct horizons *horizons;
+    const struct shard *shard;
     int64_t now_s;
+    int64_t floor_s; /* the lowest, of a table of rounds */
     bool held[AGE_BINS];
     int64_t bins[AGE_BINS]; /* the earliest; INT64_MIN: never */
     struct token after, to; /* the range being merged */
@@ -44,7 +47,11 @@ static void end_range(struct ages *a)
 static void add_range(struct ages *a, struct token after, struct token to)
 {
     int64_t frozen_s;
-    horizon_of_range(a->horizons, a->table, after, to, a->now_s, &frozen_s);
+    horizon_of_range(a->shard->horizons, a->table, after, to, a->now_s, &frozen_s);
+    if (table_is_rounds(a->table)) {
+        int64_t floor_s = settler_floor_s(a->shard, a->table, after, to);
+        a->floor_s = floor_s < a->floor_s ? floor_s : a->floor_s;
+    }
     for (uint32_t i = bin_of(after); i <= bin_of(to); i++) {
         if (!a->held[i] || frozen_s < a->bins[i])
             a->bins[i] = frozen_s;
@@ -73,7 +80,7 @@ static void walk_ranges(struct ages *a, const struct view *v, const struct place
         const uint16_t *nodes = placement_replicas(p, to, &count);
         for (uint16_t k = 0; k < count; k++)
             own |= nodes[k] == v->self;
-        if (own && count > 1)
+        if (own && (count > 1 || table_is_rounds(a->table)))
             add_range(a, after, to);
     }
     end_range(a);
@@ -108,7 +115,8 @@ static void put_ages(const struct shard *s, const struct view_keyspace *k, const
                      const json_t *born, json_t *out)
 {
     struct ages a = {.table = t,
-                     .horizons = s->horizons,
+                     .shard = s,
+                     .floor_s = INT64_MAX,
                      .now_s = wall_s(s->host.now.wall),
                      .ranges = json_array()};
     json_t *bins = json_array();
@@ -130,12 +138,16 @@ static void put_ages(const struct shard *s, const struct view_keyspace *k, const
                        t->name.n, "gc_grace_s", (int)t->options.gc_grace_seconds, "by_time",
                        (int)table_purges_by_time(t), "born_s", born_of(born, t, a.now_s),
                        "oldest_s", json_of_time(oldest_s), "bins", bins, "ranges", a.ranges));
+    if (table_is_rounds(t))
+        json_object_set_new(json_array_get(out, json_array_size(out) - 1), "floor_s",
+                            json_of_time(a.floor_s));
 }
 
 /* [{"keyspace", "table", "gc_grace_s", "by_time": true if tombstones go by time and not by repairs,
  *   "born_s": since when it is there to be repaired, "oldest_s": wall seconds of the earliest last
  *   repair (null: some of it was never repaired), "bins": the same for each 32nd of the ring
- *   (false: not of this node), "ranges": the first 64 as [after, to, seconds or null]}] */
+ *   (false: not of this node), "ranges": the first 64 as [after, to, seconds or null],
+ *   "floor_s": only of a table of rounds, its lowest Paxos floor or null}] */
 void auto_repair_ages(const struct auto_repair *a, struct shard *s, struct message_admin *m)
 {
     const struct view *v = s->host.coord.view;

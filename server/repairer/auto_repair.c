@@ -8,6 +8,7 @@
 
 #include "server/cluster/metadata/change.h"
 #include "server/repairer/client_latency.h"
+#include "server/repairer/repair_plan.h"
 #include "server/repairer/repairer.h"
 #include "server/shard/admin_metrics.h"
 #include "server/shard/shard.h"
@@ -435,6 +436,8 @@ static void start(struct auto_repair *a, uint64_t key, bool forced)
     repair_options_init(&o, &arena);
     struct bytes table = u->table;
     o.incremental = true;
+    o.paxos_only = u->is_rounds && !repair_plan_floors_obstacle(a->shard->host.coord.view);
+    o.repair_paxos = u->is_whole || u->is_rounds;
     o.tables = (struct repair_names){.items = &table, .count = !u->is_whole};
     o.ranges = u->ranges;
     o.ranges_count = u->ranges_count;

@@ -69,6 +69,8 @@ struct auto_repair_unit {
     uint64_t key;
     /* It is of all tables of its keyspace: the id is horizon_keyspace_id(), and the name "*". */
     bool is_whole;
+    /* It is of the table of rounds, which has units even where this node is the only replica. */
+    bool is_rounds;
     struct uuid table_id;
     struct bytes keyspace, table;
     struct repair_range *ranges;
@@ -98,11 +100,12 @@ struct auto_repair_plan {
 };
 /* Makes all units that this node replicates, in the arena. Nodes of the datacenters ignored_dcs
  * (names set apart by commas) begin none. since_s says when automatic repair was first on here:
- * nothing counts as unrepaired for longer. With wholes, a keyspace of more than
+ * nothing counts as unrepaired for longer. With is_scheduled, a keyspace of more than
  * AUTO_REPAIR_TABLES_FEW tables has units of them all, unless a table is not to be repaired; only
- * those that are more urgent than most have units of their own besides. */
+ * those that are more urgent than most have units of their own besides. Without it, there are no
+ * units that have only one replica. */
 enum { AUTO_REPAIR_TABLES_FEW = 32 };
 void auto_repair_plan_make(const struct view *v, const char *ignored_dcs, int64_t since_s,
-                           bool wholes, struct arena *a, struct auto_repair_plan *out);
+                           bool is_scheduled, struct arena *a, struct auto_repair_plan *out);
 
 #endif

@@ -2,6 +2,7 @@
 #include "server/repairer/auto_repair.h"
 
 #include "cql/base/order.h"
+#include "cql/schema/rounds.h"
 #include "server/coord/replicas.h"
 #include "server/repairer/repair_plan.h"
 #include "storage/horizon.h"
@@ -22,7 +23,7 @@ struct planner {
     struct arena *a;
     const char *ignored_dcs;
     int64_t since_s;
-    bool wholes;
+    bool is_scheduled;
     /* The sets that were found last, and of which placement: keyspaces mostly share theirs. */
     const struct placement *placement;
     struct buf sets;
@@ -30,7 +31,7 @@ struct planner {
     size_t tables;
 };
 
-/* False: this node is not one of them, or the only one. */
+/* False: this node is not one of them. */
 static bool set_of(const struct view *v, const uint16_t *nodes, uint16_t count,
                    struct range_set *out)
 {
@@ -43,7 +44,7 @@ static bool set_of(const struct view *v, const uint16_t *nodes, uint16_t count,
     for (size_t i = 0; i < out->count; i++)
         out->replicas[i] = v->members[nodes[i]].number;
     qsort(out->replicas, out->count, sizeof *out->replicas, order_u16);
-    return out->count > 1;
+    return true;
 }
 
 static struct range_set *find_set(struct planner *p, struct buf *sets, const struct range_set *like)
@@ -166,6 +167,9 @@ static void add_units(struct planner *p, const struct buf *sets, struct auto_rep
     u.keyspace = arena_dup(p->a, u.keyspace);
     u.table = arena_dup(p->a, u.table);
     for (size_t i = 0; i < sets->n / sizeof *all; i++) {
+        if (all[i].count == 1 &&
+            (!u.is_rounds || !p->is_scheduled || repair_plan_floors_obstacle(p->v)))
+            continue;
         size_t count = all[i].ranges.n / sizeof *u.ranges;
         u.replicas = all[i].replicas;
         u.replicas_count = all[i].count;
@@ -207,17 +211,18 @@ static void add_keyspace(struct planner *p, const struct keyspace *ks)
     const struct view_keyspace *k = view_keyspace(p->v, ks->name);
     const struct table *t;
     size_t any = 0;
+    bool is_replicated = replication_factor_total(&ks->replication) > 1;
     if (ks->is_virtual || k == NULL || k->placement == NULL ||
-        replication_factor_total(&ks->replication) < 2 ||
+        (!is_replicated && !rounds_of(p->v->schema, ks->name)) ||
         schema_next_table(p->v->schema, ks, &any) == NULL)
         return;
     if (p->placement != k->placement)
         p->sets = sets_of(p, k->placement);
     p->placement = k->placement;
     struct buf sets = p->sets;
-    p->tables += schema_tables_count(p->v->schema, ks);
+    p->tables += is_replicated ? schema_tables_count(p->v->schema, ks) : 1;
     struct schedule_unit whole;
-    bool has_whole = p->wholes && is_whole(p->v->schema, ks, &whole);
+    bool has_whole = p->is_scheduled && is_replicated && is_whole(p->v->schema, ks, &whole);
     if (has_whole)
         add_units(p, &sets,
                   (struct auto_repair_unit){.is_whole = true,
@@ -226,10 +231,13 @@ static void add_keyspace(struct planner *p, const struct keyspace *ks)
                                             .table = bytes_str("*")},
                   whole);
     for (size_t n = 0; (t = schema_next_table(p->v->schema, ks, &n));)
-        if (!t->is_virtual && (!has_whole || is_more_urgent(t, &whole)))
+        if (!t->is_virtual && (is_replicated || table_is_rounds(t)) &&
+            (!has_whole || is_more_urgent(t, &whole)))
             add_units(p, &sets,
-                      (struct auto_repair_unit){
-                          .table_id = t->id, .keyspace = t->keyspace, .table = t->name},
+                      (struct auto_repair_unit){.is_rounds = table_is_rounds(t),
+                                                .table_id = t->id,
+                                                .keyspace = t->keyspace,
+                                                .table = t->name},
                       (struct schedule_unit){.gc_grace_s = t->options.gc_grace_seconds,
                                              .born_s = created_s(&t->id),
                                              .priority = t->options.auto_repair.priority,
@@ -237,13 +245,13 @@ static void add_keyspace(struct planner *p, const struct keyspace *ks)
 }
 
 void auto_repair_plan_make(const struct view *v, const char *ignored_dcs, int64_t since_s,
-                           bool wholes, struct arena *a, struct auto_repair_plan *out)
+                           bool is_scheduled, struct arena *a, struct auto_repair_plan *out)
 {
     struct planner p = {.v = v,
                         .a = a,
                         .ignored_dcs = ignored_dcs,
                         .since_s = since_s,
-                        .wholes = wholes,
+                        .is_scheduled = is_scheduled,
                         .units = buf_in(a),
                         .of_schedule = buf_in(a)};
     *out = (struct auto_repair_plan){0};

@@ -3,6 +3,7 @@
 
 #include "server/paxos/operations.h"
 #include "server/repairer/auto_repair.h"
+#include "server/repairer/paxos_cleanup.h"
 #include "server/repairer/rebuild.h"
 #include "server/repairer/repair_shard.h"
 #include "server/repairer/repairer_priv.h"
@@ -19,4 +20,5 @@ void repairer_add_parts(struct shard *s)
     auto_repair_new(s, r);
     rebuilder_new(s, r);
     mover_new(s, r);
+    paxos_cleanup_new(s, r);
 }

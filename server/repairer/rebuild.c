@@ -406,6 +406,7 @@ static void repair(struct rebuilder *r, const struct auto_repair_unit *u)
     arena_init(&arena, 0);
     repair_options_init(&o, &arena);
     o.incremental = true;
+    o.repair_paxos = false;
     o.tables = (struct repair_names){.items = &table, .count = 1};
     o.ranges = u->ranges;
     o.ranges_count = u->ranges_count;

@@ -6,6 +6,7 @@
 #include "storage/level/leaves.h"
 
 #include "cql/base/order.h"
+#include "server/cluster/features.h"
 
 #include <stdlib.h>
 
@@ -238,7 +239,11 @@ static err_t add_to_groups(const struct planner *p, struct buf *builds, struct t
     const uint16_t *nodes = placement_replicas(p->placement, to, &count);
     struct repair_group g = {0};
     TRY(participants(p, nodes, count, &g));
-    if (g.participants_count == 1) {
+    if (p->o->paxos_only && !g.all_replicas)
+        return fail_set(p->fail, ERR_INVALID,
+                        "A Paxos repair needs all replicas, but some are down or were left out");
+    /* Even the only replica has Paxos state to purge. */
+    if (g.participants_count == 1 && !p->o->paxos_only) {
         /* With -force all the others may be down: then there is nothing to be done about this
          * range. */
         if (p->o->ignore_unreplicated_keyspaces || p->o->force)
@@ -386,14 +391,28 @@ static err_t check_built(const struct planner *p)
             "Pull repair is not implemented yet: rows are transferred in both directions");
     if (p->o->trace)
         return fail_set(p->fail, ERR_INVALID, "Tracing of repairs is not implemented yet");
-    if (p->o->paxos_only)
-        return fail_set(p->fail, ERR_INVALID,
-                        "Repair of the Paxos state alone is not implemented yet");
     return OK;
 }
 
-static err_t skip_unreplicated(struct planner *p)
+const char *repair_plan_floors_obstacle(const struct view *v)
 {
+    return v->features < FEATURE_FLOORS ? "until all nodes are upgraded"
+           : v->changes.since_epoch     ? "while nodes join or leave, or a replication changes"
+                                        : NULL;
+}
+
+/* Without other replicas, a repair can only purge Paxos state. */
+static err_t plan_unreplicated(struct planner *p)
+{
+    struct repair_options paxos = *p->o;
+    struct repair_plan plan;
+    struct fail ignored = {.arena = p->a};
+    paxos.paxos_only = true;
+    if (repair_plan_make(p->v, p->plan->ks->name, &paxos, &plan, &ignored) == OK &&
+        plan.groups_count) {
+        *p->plan = plan;
+        return OK;
+    }
     struct buf b = buf_in(p->a);
     repair_put_unreplicated(&b, p->plan->ks->name);
     p->plan->skipped = buf_bytes(&b);
@@ -417,9 +436,18 @@ err_t repair_plan_make(const struct view *v, struct bytes keyspace, const struct
     TRY(check_hosts(&p));
     TRY(repair_options_tables(o, v->schema, out->ks, &out->tables, &out->tables_count, fail));
     const struct view_keyspace *k = view_keyspace(v, keyspace);
-    if (out->ks->is_virtual || out->ks->replication.class == REPLICATION_LOCAL || k == NULL ||
-        k->placement == NULL || replication_factor_total(&out->ks->replication) < 2)
-        return skip_unreplicated(&p);
+    bool is_placed = !out->ks->is_virtual && out->ks->replication.class != REPLICATION_LOCAL && k &&
+                     k->placement;
+    if (o->paxos_only && (!is_placed || out->tables_count == 0)) {
+        out->skipped =
+            arena_printf(p.a, "Keyspace %.*s has no Paxos state to repair", BYTES_FMT(keyspace));
+        return OK;
+    }
+    if (o->paxos_only && repair_plan_floors_obstacle(v))
+        return fail_set(fail, ERR_INVALID, "Paxos state cannot be purged %s",
+                        repair_plan_floors_obstacle(v));
+    if (!o->paxos_only && (!is_placed || replication_factor_total(&out->ks->replication) < 2))
+        return plan_unreplicated(&p);
     if (out->tables_count == 0) {
         out->skipped =
             arena_printf(p.a, "Empty keyspace, skipping repair: %.*s", BYTES_FMT(keyspace));

@@ -362,6 +362,7 @@ static err_t take_chunk(struct repair_shard *r, struct message_repair *m, size_t
         TRY(mutation_validate(one));
         if (!uuid_equal(&x.table_id, &a->table_id))
             return ERR_CORRUPT;
+        TRY(shard_note_copy(s, one));
         err_t err = store_write_copied(s->store, one);
         if (err == ERR_OVERLOADED) {
             *rows = TAKE_ROWS;
@@ -594,6 +595,9 @@ static void take_ask(struct repair_shard *r, struct message *m)
         return;
     case ASK_HEAL: answer(r, x, heal(r, a)); return;
     case ASK_REPAIRED: repaired(r, x); return;
+    case ASK_FLOORS:
+    case ASK_SETTLE:
+    case ASK_ERASE: break;
     }
     ensure(!"an ask that shards do not know");
 }
@@ -601,6 +605,8 @@ static void take_ask(struct repair_shard *r, struct message *m)
 static bool message(struct part *p, struct message *m)
 {
     struct repair_shard *r = of_part(p);
+    if (m->verb == VERB_REPAIR_ASK && repair_ask_is_for_paxos(repair_of(m)->ask))
+        return false;
     if (m->verb == VERB_REPAIR_ASK && !r->shard->is_drained && r->shard->cold.tries) {
         work_on(r, repair_of(m)); /* it was parked in the middle of its work */
         return true;

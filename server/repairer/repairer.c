@@ -1,6 +1,7 @@
 /* Sessions of this node and its part in those of others: see repairer.h. */
 #include "server/repairer/repairer_priv.h"
 
+#include "cql/schema/rounds.h"
 #include "server/repairer/auto_repair.h"
 #include "storage/horizon.h"
 
@@ -106,7 +107,8 @@ static void serve(struct repairer *r, struct message_bytes *m)
                                buf_bytes(&m->request), &ask, &err, &reply);
     /* What it begins with and what it ends with: a fact is one of a placement too. */
     bool decides = step == REPLICA_START ||
-                   (step == REPLICA_ASK && (ask.kind == ASK_HOLD || ask.kind == ASK_REPAIRED));
+                   (step == REPLICA_ASK &&
+                    (ask.kind == ASK_HOLD || ask.kind == ASK_FLOORS || ask.kind == ASK_REPAIRED));
     const struct view *v = repairer_env(r)->view;
     /* While members change no fact of before counts any more. */
     if (decides &&
@@ -350,6 +352,11 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
         .memory_max = command_session_memory(c, group),
         .request_us = REQUEST_US,
     };
+    so.has_floors = table_is_rounds(so.table) && !so.preview &&
+                    repairer_env(r)->view->features >= FEATURE_FLOORS;
+    so.raises_floors = o->repair_paxos && g->all_replicas && command_move(c) == MOVE_NONE &&
+                       repair_plan_floors_obstacle(command_view(c)) == NULL;
+    so.floor_age_s = command_floor_age_s(c);
     record_whole(c, piece->is_part, &so);
     x->machine = repair_session_new(&so);
     x->due = true;

@@ -64,6 +64,8 @@ struct repair_command_info {
     size_t tables_count, ranges_count, sessions_count, sessions_ended, sessions_failed;
     /* The sum over its sessions so far. */
     struct repair_progress progress;
+    /* The lowest second to which its sessions have raised Paxos floors; 0 if one has raised none. */
+    int64_t floor_s;
     /* The number of lines that it has said. */
     uint64_t lines;
 };
@@ -84,6 +86,8 @@ struct repairer_command {
     bool has_own_pace;
     /* Pieces of large tables that were repaired after this second are left out. 0: none. */
     int64_t fresh_s;
+    /* How old Paxos state must be to be purged, instead of paxos_purge_grace_period. 0: that. */
+    int64_t floor_age_s;
     /* Is called when a piece has been repaired, and the next one begins. May be NULL. */
     void (*goes_on)(void *ctx);
     /* Is called when the command is over, never before repairer_start() has returned, and not if

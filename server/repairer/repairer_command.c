@@ -77,7 +77,7 @@ struct command {
      * freeze. */
     bool is_whole;
     int64_t frozen_s;
-    int64_t bytes_per_s, fresh_s;
+    int64_t bytes_per_s, fresh_s, floor_age_s, floor_s;
     enum repair_command_state state;
     err_t err;
     char error[ERROR_BYTES_MAX];
@@ -109,6 +109,11 @@ const struct view *command_view(const struct command *c)
 enum move_kind command_move(const struct command *c)
 {
     return c->move;
+}
+
+int64_t command_floor_age_s(const struct command *c)
+{
+    return c->floor_age_s ? c->floor_age_s : c->repairer->shard->node->paxos_grace_s;
 }
 
 struct uuid command_id(const struct command *c)
@@ -221,6 +226,7 @@ static void info_of(const struct command *c, struct repair_command_info *out)
         .sessions_ended = c->ended,
         .sessions_failed = c->failed,
         .progress = c->done,
+        .floor_s = c->floor_s,
         .lines = c->lines_first + c->lines_count,
     };
     for (size_t i = 0; i < c->plan.groups_count; i++)
@@ -597,6 +603,12 @@ void command_session_over(struct command *c, struct repair_run *x,
                   ? "A replica that needs rows has no space left on its disk"
                   : "A replica has lost rows whose only other copies may be on absent replicas";
     }
+    if (err == OK && c->options.paxos_only && outcome->lacking && !c->automatic) {
+        err = ERR_UNAVAILABLE;
+        why = "Paxos state cannot be purged until a replica's damaged data has been restored";
+    }
+    if (err == OK && outcome->floor_s < c->floor_s)
+        c->floor_s = outcome->floor_s;
     progress_add(&c->done, &outcome->progress);
     c->groups[x->group].bytes_moved += outcome->progress.bytes_moved;
     progress_add(&r->stats.moved, &outcome->progress);
@@ -708,6 +720,8 @@ static struct command *command_new(struct repairer *r, const struct repairer_com
     c->bytes_per_s = q->bytes_per_s;
     c->has_own_pace = q->has_own_pace;
     c->fresh_s = q->fresh_s;
+    c->floor_age_s = q->floor_age_s;
+    c->floor_s = INT64_MAX;
     c->over = q->over;
     c->goes_on = q->goes_on;
     c->ctx = q->ctx;

@@ -7,6 +7,8 @@
  * are. */
 #include "server/repairer/repairer_priv.h"
 
+#include "repair/floors.h"
+
 #include <stdlib.h>
 
 /* What a shard may answer at least, however many share an answer: of leaves here and there each has
@@ -112,6 +114,8 @@ static bool concerns(const struct topology *t, const struct merged_ask *g, uint1
     case ASK_ROWS:
     case ASK_HEAL: return topology_shard(t, ask->token) == shard;
     case ASK_LEAVES: return g->turn < t->shards && shard_of_turn(t, ask, g->turn) == shard;
+    case ASK_SETTLE:
+    case ASK_ERASE:
     case ASK_ENTRIES: return owns_some(t, ask, shard);
     case ASK_TAKE: return g->takes[shard];
     case ASK_SUMS:
@@ -248,6 +252,20 @@ static void take_leaves(struct merged_ask *g, struct repair_answer *a)
     a->position = buf_bytes(&position);
 }
 
+static err_t merge_floors(struct merged_ask *g, struct repair_answer *a)
+{
+    struct floors all = {0};
+    struct buf reply = buf_in(&g->arena);
+    err_t err = OK;
+    for (size_t i = 0; i < g->asked.count && err == OK; i++)
+        err = floors_merge(&all, buf_bytes(&g->parts[i].bytes), NULL);
+    buf_zigzag(&reply, wall_s(repairer_env(g->repairer)->now.wall));
+    floors_put(&reply, &all);
+    a->bytes = buf_bytes(&reply);
+    token_times_free(&all.times);
+    return err;
+}
+
 static void merge(struct merged_ask *g, struct repair_answer *a)
 {
     *a = (struct repair_answer){.err = OK};
@@ -266,6 +284,7 @@ static void merge(struct merged_ask *g, struct repair_answer *a)
     case ASK_SUMS:
     case ASK_TABLES: add_sums(g, a); return;
     case ASK_ENTRIES: a->err = merge_entries(g, a); return;
+    case ASK_FLOORS: a->err = merge_floors(g, a); return;
     case ASK_LEAVES: take_leaves(g, a); return;
     case ASK_ROWS:
         a->bytes = buf_bytes(&g->parts[0].bytes);
@@ -293,7 +312,7 @@ static void finish(struct merged_ask *g)
     struct repair_answer a;
     merge(g, &a);
     if (g->to == NULL) {
-        bool is_task = g->ask.kind == ASK_FLUSH || g->ask.kind == ASK_CHECK;
+        bool is_task = g->ask.kind != ASK_RELEASE;
         if (is_task)
             repair_replica_finished(r->replica, &g->ask.session, g->ask.kind, a.err);
         merged_ask_free(g);

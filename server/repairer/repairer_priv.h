@@ -135,6 +135,7 @@ const struct repair_plan *command_plan(const struct command *c);
 const struct repair_options *command_options(const struct command *c);
 const struct view *command_view(const struct command *c);
 enum move_kind command_move(const struct command *c);
+int64_t command_floor_age_s(const struct command *c);
 /* True if the command's sessions are recorded as one. Then *frozen_s is the earliest freeze of
  * those that have ended, and *is_last says whether all others have, and well. */
 bool command_is_whole(const struct command *c, bool *is_last, int64_t *frozen_s);

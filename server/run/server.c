@@ -426,6 +426,7 @@ static void fill_node(struct server *s, const struct directory *d)
         .purge_period_us = 600ll * 1000000,
         .purge_lag_s = 6 * 3600,
         .repair_session_bytes = c->repair_session_bytes,
+        .paxos_grace_s = c->paxos_grace_s,
         .room = s->room,
         .auto_compact_bytes = 256 << 20,
         .auto_compact_us = c->auto_compact_us,

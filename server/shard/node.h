@@ -58,6 +58,8 @@ struct node {
     int64_t sync_period_us, sync_lag_us;
     /* A repair session takes about so much of a table at most; 0: all. */
     size_t repair_session_bytes;
+    /* Repair purges Paxos state that is older than this. */
+    int64_t paxos_grace_s;
     /* Batches for the commit log are compressed from this size on; 0: none is. */
     size_t compress_log_from_bytes;
     /* The time between two purge walks of a shard. */

@@ -26,6 +26,9 @@ struct part_calls {
     /* Takes a VERB_COUNTER, in its place among the shard's writes. False if there is no room until
      * a flush has gone on: then nothing is done. One part has this call. */
     bool (*lead_counter)(struct part *p, struct message *m);
+    /* Sees a mutation that repair or streaming is about to write, if any keyspace has Paxos state.
+     * An error refuses it. One part has this call. */
+    err_t (*copied)(struct part *p, struct bytes mutation);
     /* True if the read, scan or write m has to wait; with NULL, if any may have to. The shard asks
      * the latter with each view, and only after a yes shows its requests, until
      * shard_open_again(). */

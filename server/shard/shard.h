@@ -21,7 +21,7 @@ struct horizons;
 struct repair_records;
 struct sampler;
 
-enum { SHARD_WRITES = 32, SHARD_PARTS_MAX = 28 };
+enum { SHARD_WRITES = 32, SHARD_PARTS_MAX = 30 };
 
 struct shard {
     struct sender log_sender;
@@ -224,6 +224,8 @@ bool shard_syncs(const struct shard *s, const struct table *t);
  * A write lasts until the log is synced up to seq. */
 void shard_count_read(struct shard *s, const struct table *t);
 void shard_count_write(struct shard *s, const struct table *t, uint64_t seq);
+/* Shows the parts a mutation that repair or streaming is about to write. An error refuses it. */
+err_t shard_note_copy(struct shard *s, struct bytes mutation) MUST_USE;
 /* Applies a VERB_WRITE of a part's own in this turn. It comes back as any write does; one that was
  * refused has no seq then. False if there is no room until a flush has gone on: then nothing is
  * done. */

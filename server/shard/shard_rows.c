@@ -28,6 +28,13 @@ void shard_count_write(struct shard *s, const struct table *t, uint64_t seq)
     shard_measure_later(s, seq, latency_of(s, t, TABLE_WRITE));
 }
 
+err_t shard_note_copy(struct shard *s, struct bytes mutation)
+{
+    if (s->host.schema->marks & SCHEMA_HAS_ROUNDS)
+        shard_each_part(p, s, copied) return p->calls->copied(p, mutation);
+    return OK;
+}
+
 /* Of clients' writes it is noted what they met. */
 static err_t write_of(struct shard *s, struct message_write *w, uint64_t *seq)
 {
@@ -35,9 +42,11 @@ static err_t write_of(struct shard *s, struct message_write *w, uint64_t *seq)
     if (__builtin_expect(w->kind == WRITE_KEEP, 0))
         return write_for_others(s, w, seq);
     struct bytes mutation = shard_mutation(s, w->mutation);
-    if (write_kind_is_copy(w->kind))
+    if (write_kind_is_copy(w->kind)) {
+        TRY(shard_note_copy(s, mutation));
         return store_write_as(s->store, mutation,
                               (struct write_options){WRITE_CLASS_REPEATED, w->log}, seq, NULL);
+    }
     if (w->kind != WRITE_CLIENT && w->kind != WRITE_BATCH)
         return store_write(s->store, mutation, w->log, seq);
     loss.reason = LOSS_NONE;

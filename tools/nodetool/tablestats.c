@@ -198,6 +198,18 @@ static void put_table(struct nodetool *n, const json_t *t, const char *name)
     buf_u8(n->out, '\n');
 }
 
+static void put_paxos(struct nodetool *n, const json_t *ks)
+{
+    buf_put_str(n->out, "\tPaxos state size: ");
+    put_value(n->out, &(struct line){.kind = LINE_BYTES}, json_number(ks, "paxos_state_bytes"),
+              nodetool_has(n, "-H"));
+    if (json_object_get(ks, "paxos_floor_age_seconds"))
+        buf_printf(n->out, "\n\tPaxos floor age: %.0f s\n",
+                   json_number(ks, "paxos_floor_age_seconds"));
+    else
+        buf_put_str(n->out, "\n\tPaxos floor age: never purged\n");
+}
+
 static void put_keyspace(struct nodetool *n, const json_t *ks)
 {
     size_t i;
@@ -218,6 +230,8 @@ static void put_keyspace(struct nodetool *n, const json_t *ks)
     buf_printf(n->out, "\tWrite Count: %.0f\n\tWrite Latency: ", writes);
     buf_printf(n->out, write_us > 0 ? "%.15g ms\n" : "NaN ms\n", write_us / writes / 1000);
     buf_printf(n->out, "\tPending Flushes: %.0f\n", pending);
+    if (json_object_get(ks, "paxos_state_bytes"))
+        put_paxos(n, ks);
     json_array_foreach((json_t *)tables, i, t) put_table(n, t, json_text(t, "name"));
     buf_put_str(n->out, "----------------\n");
 }
@@ -302,6 +316,10 @@ static json_t *formatted(const json_t *keyspaces)
                                       "write_latency_ms", write, "read_count", (json_int_t)sums[0],
                                       "write_count", (json_int_t)sums[2], "pending_flushes",
                                       (json_int_t)sums[4], "tables", tables));
+        static const char *const paxos[] = {"paxos_state_bytes", "paxos_floor_age_seconds"};
+        for (int s = 0; s < 2 && json_object_get(ks, paxos[s]); s++)
+            json_object_set(json_object_get(out, json_text(ks, "name")), paxos[s],
+                            json_object_get(ks, paxos[s]));
     }
     return out;
 }
