@@ -24,7 +24,8 @@ set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq
     upkeep_check_ended store_check_end overload_serve turn_end
     view_search_has pointers_write level_is_possible proposal_pointers_send pointer_of_row
     view_refuses_without_pointers own_request_read pointers_may_be_missing change_begin
-    directories_hold pointer_is_superseded pointer_put_removal)
+    directories_hold pointer_is_superseded pointer_put_removal
+    round_state_limit round_state_unsettled voter_complete leftover_rows_write)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})
 # For check_invariants.c.
@@ -60,6 +61,7 @@ simulate(sim_large_votes --only --no-faults --rows --large-rows --transactional 
 simulate(sim_wrong_clock --only --wrong-clock --registers --logged --seeds 6)
 simulate(sim_nodetool --only --no-faults --nodetool --ddl --runs --seeds 6)
 simulate(sim_lookups --only --small --lookups --seeds 2)
+simulate(sim_floors --only --small --floors --cas --transactions --no-one-node --seeds 4)
 simulate(sim_held_formats --only --upgrade --ddl --access --seeds 3)
 if(NOT HELENUS_SANITIZE)
     simulate(sim_more --seed 9 --seeds 22)

@@ -70,6 +70,7 @@ static mix_set needs_one(enum mix_feature f)
     switch (f) {
     case MIX_ALTERS: return TABLE_ALTERABLE;
     case MIX_MINORITY: return MIX(KILLS) | MIX(PAUSES) | MIX(PARTITIONS) | MIX(FULL_DISKS);
+    case MIX_FLOORS: return MIX(CAS) | MIX(TRANSACTIONAL);
     case MIX_LEFT_OUT: return DEPARTURES;
     case MIX_CANCELS: return MIX(JOINS) | MIX(LEAVES) | MIX(REPLACEMENTS);
     default: return 0;
@@ -119,7 +120,7 @@ static mix_set excludes(enum mix_feature f)
                (quiet & ~(MIX(KILLS) | MIX(RESETS) | MIX(PARTITIONS) | MIX(CLOGS)));
     case MIX_JOINS: /* both take the nodes with the highest numbers */ return DEPARTURES;
     case MIX_MOVES: /* a repair would compare nodes that are no replicas any more when it ends */
-        return MIX(REPAIRS);
+        return MIX(REPAIRS) | MIX(FLOORS);
     default: return 0;
     }
 }

@@ -100,38 +100,47 @@ static struct sim_repair *start(struct sim_node *n, const struct repair_options 
 
 /* --- While it runs ---------------------------------------------------------------------------- */
 
-static void repair_one(struct sim *s, void *ctx, uint64_t n)
+/* The feature is MIX_REPAIRS, or MIX_FLOORS for repairs of Paxos state alone. */
+static void repair_one(struct sim *s, void *ctx, uint64_t feature)
 {
     (void)ctx;
-    (void)n;
     if (s->phase != SIM_RUN)
         return;
     struct sim_node *node = &s->nodes[prng_below(&s->faults, s->options.nodes_count)];
-    if (node->up && node->paused_until <= s->now_us && repairer_of(&node->machines.shards[0])) {
+    if (node->up && node->paused_until <= s->now_us && repairer_of(&node->machines.shards[0]) &&
+        (feature != MIX_FLOORS || !sim_node_repairs(node))) {
         struct arena a;
         struct repair_options o;
         const char *why;
         arena_init(&a, 0);
         repair_options_init(&o, &a);
-        draw_options(s, &o);
+        if (feature == MIX_FLOORS)
+            o.paxos_only = o.incremental = true;
+        else
+            draw_options(s, &o);
         bool begun = start(node, &o, &why) != NULL;
         sim_trace(s, "node %u: repair %s %s", node->index, begun ? "begun" : "not begun",
                   why ? why : "");
         s->counts.repairs += begun;
-        coverage_happen(begun ? s->options.mix & (MIX(REPAIRS) | MIX(SHORT_GRACE)) : 0);
+        coverage_happen(begun && feature == MIX_REPAIRS
+                            ? s->options.mix & (MIX(REPAIRS) | MIX(SHORT_GRACE))
+                            : 0);
         arena_free(&a);
     }
-    sim_in(s,
-           sim_between(&s->faults, s->options.every_us[MIX_REPAIRS] / 4,
-                       s->options.every_us[MIX_REPAIRS] * 2),
-           repair_one, NULL, 0);
+    int64_t every_us = s->options.every_us[feature];
+    sim_in(s, sim_between(&s->faults, every_us / 4, every_us * 2), repair_one, NULL, feature);
+}
+
+static void start_repairs(struct sim *s, enum mix_feature f)
+{
+    if (s->options.every_us[f])
+        sim_in(s, sim_between(&s->faults, 1000, s->options.every_us[f]), repair_one, NULL, f);
 }
 
 void sim_repairs_start(struct sim *s)
 {
-    if (s->options.every_us[MIX_REPAIRS])
-        sim_in(s, sim_between(&s->faults, 1000, s->options.every_us[MIX_REPAIRS]), repair_one, NULL,
-               0);
+    start_repairs(s, MIX_REPAIRS);
+    start_repairs(s, MIX_FLOORS);
 }
 
 void sim_repairs_free(struct sim *s)
