@@ -60,6 +60,7 @@ struct contact {
     struct latency_question question;
     /* The unit's when it was asked: a search goes on with another one while this may be out. */
     struct read_command command;
+    struct find find;
     struct message_read message;
 };
 

@@ -109,6 +109,10 @@ static struct contact *send_read(struct unit *u, uint16_t replica, bool digest, 
     }
     m->head.deadline = r->o.deadline;
     c->command = u->command;
+    if (__builtin_expect(c->command.find == &u->find, 0)) {
+        c->find = u->find;
+        c->command.find = &c->find;
+    }
     m->command = &c->command;
     m->token = u->token;
     m->digest_wanted = digest;
