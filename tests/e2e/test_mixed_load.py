@@ -21,7 +21,7 @@ COMPRESSORS = ('LZ4Compressor', 'ZstdCompressor')
 
 
 @pytest.mark.long
-@pytest.mark.timeout(600 + 120 * ROUNDS)
+@pytest.mark.timeout(600 + max(120, 25 * LOOPS) * ROUNDS)
 def test_mixed_load_with_kills(make_cluster, monkeypatch):
     # A table gets sorted runs only in a shard that has more than 1 MiB of it.
     monkeypatch.setattr(mixed.SortedRuns, 'ROWS', 200 * LOOPS)
