@@ -22,8 +22,8 @@ const struct view_directory *directories_find(const struct view_directories *d,
 
 bool directories_are_held_by(const struct view_directories *d, uint16_t member)
 {
-    for (size_t at = 0; at < d->holders.n; at += 2)
-        if (load_be16(d->holders.p + at) == member)
+    for (size_t i = 0; directories_holder(d, i); i++)
+        if (directories_holder(d, i) == member)
             return true;
     return false;
 }

@@ -45,6 +45,11 @@ struct view_directories {
 const struct view_directory *directories_find(const struct view_directories *d,
                                               enum directory_role role);
 bool directories_are_held_by(const struct view_directories *d, uint16_t member);
+/* Returns the holder with that index, or 0 behind the last one. */
+static inline uint16_t directories_holder(const struct view_directories *d, size_t index)
+{
+    return index < d->holders.n / 2 ? load_be16(d->holders.p + 2 * index) : 0;
+}
 /* Returns the table of a directory. It is NULL only in a schema that was damaged. */
 const struct table *directory_table(const struct schema *s, const struct view_directory *d);
 

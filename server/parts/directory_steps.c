@@ -130,8 +130,8 @@ static bool is_worn(struct stepper *x, const struct view_walk *w, const struct v
 /* Returns this node if it is a holder, or one that is no member any more; or MEMBER_NONE. */
 static member_number releasable_holder(const struct view *v, const struct view_directories *d)
 {
-    for (size_t at = 0; at < d->holders.n; at += 2) {
-        member_number holder = load_be16(d->holders.p + at);
+    for (size_t i = 0; directories_holder(d, i); i++) {
+        member_number holder = directories_holder(d, i);
         if (holder == view_own_number(v) || view_member(v, holder) == NULL)
             return holder;
     }

@@ -104,9 +104,9 @@ static void set_holder(struct stepping *x, uint16_t member, bool holds)
     struct buf holders = buf_in(&x->next->arena);
     if (directories_are_held_by(&x->state, member) == holds)
         return;
-    for (size_t at = 0; at < x->state.holders.n; at += 2)
-        if (load_be16(x->state.holders.p + at) != member)
-            buf_put(&holders, x->state.holders.p + at, 2);
+    for (size_t i = 0; directories_holder(&x->state, i); i++)
+        if (directories_holder(&x->state, i) != member)
+            buf_be16(&holders, directories_holder(&x->state, i));
     if (holds)
         buf_be16(&holders, member);
     x->state.holders = buf_bytes(&holders);
