@@ -6,6 +6,7 @@
  * A chunk has at least one row, however large that is. To keep memory bounded, a replica refuses to
  * return a large chunk that is read ahead. The query then continues with the sliding window, and so
  * do later queries of that table for a while. */
+#include "cql/base/order.h"
 #include "server/cluster/features.h"
 #include "server/coord/read_unit_priv.h"
 
@@ -21,9 +22,8 @@ static struct table_metrics *table_of(const struct replicated *r)
 static uint32_t keys_wanted(const struct replicated *r)
 {
     size_t keys = r->units_count + r->o.command->keys_count - r->next_key;
-    uint32_t rows = r->o.sink.rows_wanted(r->o.sink.ctx);
-    keys = keys < rows ? keys : rows;
-    return keys < KEYS_WINDOW ? KEYS_WINDOW : keys > AHEAD_WINDOW ? AHEAD_WINDOW : (uint32_t)keys;
+    keys = min_u64(keys, r->o.sink.rows_wanted(r->o.sink.ctx));
+    return keys < KEYS_WINDOW ? KEYS_WINDOW : (uint32_t)min_u64(keys, AHEAD_WINDOW);
 }
 
 void read_ahead_begin(struct replicated *r)
