@@ -396,7 +396,7 @@ static err_t check_built(const struct planner *p)
 
 const char *repair_plan_floors_obstacle(const struct view *v)
 {
-    return v->features < FEATURE_FLOORS ? "until all nodes are upgraded"
+    return v->features < FEATURE_FLOORS ? "until all nodes are upgraded and allow new formats"
            : v->changes.since_epoch     ? "while nodes join or leave, or a replication changes"
                                         : NULL;
 }

@@ -425,6 +425,7 @@ void metadata_tick(struct metadata *m, struct now now)
     metadata_join_tick(m);
     metadata_voters_tick(m);
     metadata_streams_tick(m);
+    metadata_features_tick(m);
     metadata_marks_tick(m);
     metadata_fetch_tick(m);
     metadata_drive(m);

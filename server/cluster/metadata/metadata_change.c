@@ -296,7 +296,7 @@ err_t metadata_change_make(struct metadata *m, struct proposal *p, bool *done, s
     case METADATA_CHANGE: return make_change(m, p, done, fail);
     case METADATA_FEATURES:
         *done = p->change.id <= m->state->features;
-        return p->change.id == m->o.features
+        return p->is_asked && p->change.id == m->o.features
                    ? metadata_features_release(m, p, fail)
                    : metadata_features_first(m, p, (uint32_t)p->change.id, fail);
     case METADATA_STEP:

@@ -172,6 +172,18 @@ err_t metadata_features_release(struct metadata *m, struct proposal *p, struct f
     return OK;
 }
 
+void metadata_features_tick(struct metadata *m)
+{
+    if (m->state == NULL || m->state->features >= FEATURE_FLOORS ||
+        !(m->state->schema->marks & SCHEMA_HAS_ROUNDS) || m->queue_count ||
+        !metadata_is_first_voter(m) || !metadata_all_know(m, FEATURE_FLOORS) ||
+        !metadata_can_use(m, FEATURE_FLOORS))
+        return;
+    struct proposal *p = metadata_proposal_new(m, METADATA_FEATURES);
+    p->change.id = FEATURE_FLOORS;
+    metadata_proposal_add(m, p);
+}
+
 /* --- What this node can follow ---------------------------------------------------------------- */
 
 err_t metadata_features_fit(const struct metadata *m, const struct metadata_state *next,

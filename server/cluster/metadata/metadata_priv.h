@@ -555,6 +555,9 @@ err_t metadata_features_first(struct metadata *m, struct proposal *p, uint32_t n
 /* Does the same for all features of this program, whoever holds them back. All members must know
  * them, also those that are down. */
 err_t metadata_features_release(struct metadata *m, struct proposal *p, struct fail *fail) MUST_USE;
+/* Brings FEATURE_FLOORS into force as soon as that is possible, if there is Paxos state to
+ * purge. */
+void metadata_features_tick(struct metadata *m);
 /* ERR_CONFIG with a message: this node's program is too old for the state. */
 err_t metadata_features_fit(const struct metadata *m, const struct metadata_state *next,
                             struct fail *fail) MUST_USE;
