@@ -179,6 +179,16 @@ static const struct table *table_of_row(struct walk *w, const struct table *roun
     return t && bytes_equal(t->keyspace, rounds->keyspace) ? t : NULL;
 }
 
+/* True if the row's token was repaired in that table long after the decision. */
+static bool was_repaired_since(const struct walk *w, const struct table *t, struct ballot decision)
+{
+    struct token token = token_of_key(w->cursor.row.pk);
+    int64_t frozen_s;
+    horizon_of_range(w->settler->shard->horizons, t, (struct token){token.value - 1}, token, 0,
+                     &frozen_s);
+    return frozen_s > decision.us / 1000000 + ROUNDS_AGAIN_S;
+}
+
 /* Returns ERR_BUSY while something is unfinished. What is open gets one pause to end by itself. */
 static err_t settle_row(struct walk *w, const struct table *rounds, struct round_limits limits)
 {
@@ -201,11 +211,16 @@ static err_t settle_row(struct walk *w, const struct table *rounds, struct round
         return OK;
     /* The floor records only its own second. A later one needs a decision above the floor. */
     bool is_later = cas_believe_time(h, state.committed.time_s) > floor_s;
-    if (open == NULL && !is_later)
-        return voter_complete(x->voter, t, w->cursor.row.pk, &state.committed, &w->seq);
-    if (w->pauses)
-        finish_round(w, t, is_later ? wall_s(h->now.wall) : 0);
-    return ERR_BUSY;
+    if (open || is_later) {
+        if (w->pauses)
+            finish_round(w, t, is_later ? wall_s(h->now.wall) : 0);
+        return ERR_BUSY;
+    }
+    /* Before the first floor, the decision may be from a release that did not record
+     * table_purged_s(). Rows that are missing after a repair were then deleted and purged. */
+    if (limits.floor_us == 0 && was_repaired_since(w, t, state.committed.ballot))
+        return OK;
+    return voter_complete(x->voter, t, w->cursor.row.pk, &state.committed, &w->seq);
 }
 
 /* Witnesses stay until their transaction deletes them. Their tombstones need not. */
