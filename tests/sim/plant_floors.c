@@ -1,4 +1,4 @@
-/* Planted bugs in the purge of Paxos state: see plant.c. */
+/* Planted bugs in the purge of Paxos state (see plant.c), and what counts as its coverage. */
 #include "server/paxos/leftover_rows.h"
 #include "server/paxos/voter.h"
 #include "tests/sim/faults.h"
@@ -9,8 +9,7 @@ void __wrap_round_state_limit(struct round_state *s, struct round_limits limits)
 {
     if (limits.floor_us && s->committed.ballot.us <= limits.floor_us)
         coverage_happen(MIX(FLOORS));
-    if (!plant_is(PLANT_FLOOR_UNTOLD))
-        __real_round_state_limit(s, limits);
+    __real_round_state_limit(s, limits);
 }
 
 WRAPS(round_state_unsettled);
@@ -19,7 +18,7 @@ const struct proposal *__wrap_round_state_unsettled(const struct round_state *s,
     const struct proposal *open = __real_round_state_unsettled(s, floor_us);
     if (open)
         coverage_reach(SITUATION_FLOOR_WAITS);
-    return plant_is(PLANT_OPEN_PURGED) ? NULL : open;
+    return open;
 }
 
 WRAPS(voter_complete);

@@ -461,6 +461,15 @@ static void deliver_late(struct sim_options *o)
     o->every_us[MIX_PARTITIONS] = 4000000;
 }
 
+/* Commits are lost just before a lull, and no other fault makes repairs fail. */
+static void lose_commits(struct sim_options *o)
+{
+    drift_apart(o);
+    set_load(o, 2, 200, 1);
+    o->every_us[MIX_PARTITIONS] = o->every_us[MIX_PAUSES] = o->every_us[MIX_RESETS] = 0;
+    o->skew_us_max = 0;
+}
+
 static void rebuild_apart(struct sim_options *o)
 {
     rebuild_often(o);
@@ -561,6 +570,7 @@ void plant_options(struct sim_options *o)
         [PLANT_TTL_HASHED_BY_TIME] = expire_under_load,
         [PLANT_SNAPSHOT_UNFLUSHED] = flush_during_sweeps,
         [PLANT_PAUSE_LOSES_ROWS] = scan_many_ranges,
+        [PLANT_PURGED_UNWRITTEN] = lose_commits,
         [PLANT_POINTER_TRUSTED] = keep_directories,
         [PLANT_POINTER_NOT_AWAITED] = watch_pointers,
         [PLANT_POINTER_AT_ONE] = watch_pointers,

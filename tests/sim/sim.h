@@ -729,6 +729,8 @@ const char *sim_transaction_leftover(struct sim_node *n, const struct shard *sha
 
 /* workload_repair.c */
 void sim_repairs_start(struct sim *s);
+/* Returns how long clients are still to rest, so that Paxos floors can pass their partitions. */
+int64_t sim_lull_us(const struct sim *s);
 /* Repairs everything from every node, until nothing differs; then goes on. */
 void sim_repair_all(struct sim *s, sim_action *then);
 void sim_repairs_free(struct sim *s);

@@ -343,7 +343,8 @@ static void op_done(struct sim_client *c, const struct sim_answer *a)
         s->counts.pages++;
     c->op.kind = goes_on ? op->kind : -1;
     int64_t think_us = s->phase == SIM_RUN ? s->options.think_us : CALM_THINK_US;
-    step_in(c, goes_on || op->is_final ? 0 : sim_between(&s->work, 0, 2 * think_us));
+    step_in(c,
+            goes_on || op->is_final ? 0 : sim_lull_us(s) + sim_between(&s->work, 0, 2 * think_us));
 }
 
 static void take_prepared(struct sim_client *c, const struct response *r)

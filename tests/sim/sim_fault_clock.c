@@ -95,12 +95,15 @@ static void lose_connections(struct sim *s, void *ctx, uint64_t life)
             (c->node[0] == (int)n->index || c->node[1] == (int)n->index))
             sim_break(c);
     sim_cut_off(n, sim_between(&s->faults, 1000, 300000));
-    strike_ages(s);
+    if (sim_has(s, MIX(AGES)))
+        strike_ages(s);
 }
 
 void sim_commit_is_sent(struct sim_node *n)
 {
     struct sim *s = n->sim;
-    if (sim_has(s, MIX(AGES)) && sim_chance(&s->faults, 10))
+    /* The last decision before a lull is the one that a floor replaces. */
+    bool meets_floor = sim_lull_us(s) && sim_has(s, MIX(RESETS)) && !sim_has(s, MIX(MINORITY));
+    if ((sim_has(s, MIX(AGES)) || meets_floor) && sim_chance(&s->faults, meets_floor ? 30 : 10))
         sim_in(s, 0, lose_connections, n, n->life);
 }

@@ -131,6 +131,14 @@ static void repair_one(struct sim *s, void *ctx, uint64_t feature)
     sim_in(s, sim_between(&s->faults, every_us / 4, every_us * 2), repair_one, NULL, feature);
 }
 
+int64_t sim_lull_us(const struct sim *s)
+{
+    enum { LULLS = 15, PERIOD_US = 4000000, BUSY_US = 100000 };
+    int64_t us = s->now_us % PERIOD_US;
+    bool has_lulls = sim_has(s, MIX(FLOORS)) && s->seed % 4 && s->phase == SIM_RUN;
+    return has_lulls && s->now_us / PERIOD_US < LULLS && us > BUSY_US ? PERIOD_US - us : 0;
+}
+
 static void start_repairs(struct sim *s, enum mix_feature f)
 {
     if (s->options.every_us[f])
