@@ -138,10 +138,10 @@ def test_compact_leaves_nothing(make_node, sync, partitions):
 
 @pytest.mark.sanitized
 def test_hints_batches_and_votes(make_cluster):
-    """Delivered hints and finished batches go. A conditional delete takes the values out of the
-    votes; the partition key stays there."""
+    """Delivered hints and finished batches go, and so does Paxos state after a repair. The key
+    stays in its tombstone, which a keyspace with Paxos state keeps for 11 minutes."""
     cluster = make_cluster({'dc1': 3}, 'auto_repair.enabled=false', 'commitlog_segment_size=1MiB',
-                           'disk_reserve=0MiB')
+                           'disk_reserve=0MiB', 'paxos_purge_grace_period=0s')
     first, second, third = cluster.nodes
     c = cluster.wire(first)
     for keyspace in 'k', 'voted':
@@ -167,9 +167,11 @@ def test_hints_batches_and_votes(make_cluster):
     eventually(lambda: not any(map(has_hints, cluster.nodes)), 120, 'the delivery of hints')
     for p in keys:
         c.query(f"DELETE FROM k.t WHERE p = '{p}'", cl='ALL')
-    c.query(f"DELETE FROM voted.t WHERE p = '{KEPT}' IF EXISTS", cl='ALL')
-    at(first, 'repair', 'voted')
+    c.query(f"DELETE FROM voted.t WHERE p = '{KEPT}'", cl='ALL')
     wait_until_purgeable()
+    at(first, 'compact')
+    assert files_with(cluster.directory / first, GONE)
+    at(first, 'repair', 'voted')
     for node in cluster.nodes:
         at(node, 'compact')
     assert files_with(cluster.directory, GONE) == []

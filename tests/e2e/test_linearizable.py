@@ -1,6 +1,6 @@
 """Registers, lists, counters and transactions while nodes are killed, frozen and cut off, join,
-leave and are replaced. The clients are Go's (go/judge), and Porcupine judges what they were
-told.
+leave and are replaced, and while Paxos floors rise. The clients are Go's (go/judge), and Porcupine
+judges what they were told.
 
 JUDGE_SECONDS says for how long, JUDGE_CLIENTS how many there are, JUDGE_SEED in which order nodes
 are disturbed."""
@@ -18,7 +18,7 @@ import pytest
 import admin
 import clusters
 import helenus
-from test_nodetool import nodetool
+from test_nodetool import nodetool, program as nodetool_program
 
 SECONDS = int(os.environ.get("JUDGE_SECONDS", "60"))
 CLIENTS = os.environ.get("JUDGE_CLIENTS", "64")
@@ -75,6 +75,14 @@ class Members:
         self.m.options = (*self.options, "--seeds", seeds, *options)
         self.m.launch(i)
         self.m.options = self.options
+
+    def raise_floors(self, i):
+        """Returns True if that has succeeded. It fails while some node still seems to be down."""
+        with self.m.inside(i):
+            done = subprocess.run(
+                [nodetool_program(), "-h", "127.0.0.1", "repair", "--paxos-only", "judged"],
+                capture_output=True, text=True, timeout=300)
+        return "Repair completed successfully" in done.stdout
 
     def leave(self, i):
         with self.m.inside(i):
@@ -185,6 +193,8 @@ def judge(make_machines, directory, seconds, clients, members_change, *flags):
         "1s",
         "--num-tokens",
         "8",
+        "--paxos-purge-grace-period",
+        "0s",
         start=False,
     )
     members = Members(m, LEAST)
@@ -205,14 +215,18 @@ def judge(make_machines, directory, seconds, clients, members_change, *flags):
     disturber = Disturber(members, random.Random(os.environ.get("JUDGE_SEED", "1")))
     if members_change:
         disturber.change_members()
+    floors = 0
     try:
         while time.monotonic() < until and clients.poll() is None:
             disturber.step()
             time.sleep(disturber.rng.random())
+            floors += members.raise_floors(disturber.rng.choice(list(members)))
         said, _ = clients.communicate(timeout=seconds + 400)
     finally:
         clients.kill()
     print(said, ", ".join(f"{n} times {f.__name__}" for f, n in disturber.done.items()))
+    print(f"floors rose {floors} times")
+    assert floors or not members_change
     assert (clients.returncode == 0) == said.endswith("ok\n"), said
     return said.splitlines()[-1]
 

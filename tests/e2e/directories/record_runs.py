@@ -62,14 +62,18 @@ def record(directory):
     assert list(directory.glob('shards/*/runs/*.mdb'))
 
 
-if __name__ == '__main__':
+def main(write_node):
     with tempfile.TemporaryDirectory() as scratch:
         if 'HELENUS_FAULTS' not in os.environ:
             clock = faults.Faults(pathlib.Path(scratch))
             clock.set(clock_ahead_s=-2 * 365 * 86400)
             sys.exit(subprocess.run([sys.executable, *sys.argv], env=clock.environment).returncode)
-        record(pathlib.Path(scratch) / 'data')
+        write_node(pathlib.Path(scratch) / 'data')
         subprocess.run(['tar', '--create', '--sparse', '--gzip', '--owner=0', '--group=0',
                         '--numeric-owner', '--mtime=@0', '--exclude=lock', '--exclude=*.sock',
                         '--file', HERE / f'{sys.argv[1]}.tar.gz', '-C', scratch, 'data'],
                        check=True)
+
+
+if __name__ == '__main__':
+    main(record)

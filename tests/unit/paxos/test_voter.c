@@ -477,6 +477,32 @@ static void an_accept_that_stops_waiting_releases_its_claim(void **state)
     end_with_claim_released(&w, &waiting, younger);
 }
 
+static uint64_t votes_read(struct world *w)
+{
+    const struct table *t = rounds_of(control_view(w->machines.control)->schema, bytes_str("k"));
+    struct store_table_stats stats;
+    store_table_stats(
+        w->shards[topology_shard(&w->node.topology, token_of_key(bytes_of(key, 4)))].store, t,
+        &stats);
+    return stats.reads;
+}
+
+static void decided_votes_are_not_read_unasked(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w);
+    for (int i = 0; i < 10; i++)
+        world_advance(&w, second_us);
+    assert_true(votes_read(&w) > 0); // once, for what an earlier release may have left
+    ask(&w, ROUND_COMMIT, bytes_of(key, 4), in(&w, 0));
+    lose_power(&w, 1);
+    for (int i = 0; i < 20; i++)
+        world_advance(&w, 600 * second_us);
+    assert_int_equal(votes_read(&w), 0);
+    end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -491,6 +517,7 @@ int main(void)
         cmocka_unit_test(promises_by_a_wrong_clock),
         cmocka_unit_test(promises_by_a_clock_put_right),
         cmocka_unit_test(promises_outlast_a_full_disk),
+        cmocka_unit_test(decided_votes_are_not_read_unasked),
         cmocka_unit_test(a_waiting_accept_keeps_its_claim),
         cmocka_unit_test(an_accept_that_stops_waiting_releases_its_claim),
     };

@@ -1,6 +1,7 @@
 /* See repair_world.h. */
 #include "tests/unit/repairer/repair_world.h"
 
+#include "server/paxos/ask.h"
 #include "server/repairer/parts.h"
 
 #include <setjmp.h>
@@ -80,7 +81,12 @@ static void remote(struct world *w, struct message *m)
     struct repair_world *r = w->remote_ctx;
     int from = index_of(r, w), to = (int)m->node - 1;
     assert_in_range(to, 0, REPAIR_NODES - 1);
-    if (r->cut[from] || r->cut[to]) {
+    struct ask ask = {0};
+    bool is_paxos = m->verb == VERB_PAXOS;
+    if (is_paxos)
+        assert_int_equal(
+            ask_get(buf_bytes(&container_of(m, struct message_bytes, head)->request), &ask), OK);
+    if (r->cut[from] || r->cut[to] || (is_paxos && (r->loses_asks[to] >> ask.what & 1))) {
         give_back(r, from, m, ERR_LOST);
         return;
     }
@@ -100,7 +106,8 @@ static void remote(struct world *w, struct message *m)
     } else if (m->verb == VERB_READ || m->verb == VERB_SCAN) {
         endpoint = read_begin(&r->nodes[to], f, container_of(m, struct message_read, head));
     } else {
-        assert_int_equal(m->verb, VERB_REPAIR);
+        assert_true(m->verb == VERB_REPAIR || is_paxos);
+        endpoint = is_paxos ? topology_shard(&r->nodes[to].node.topology, ask.token) : 0;
         const struct message_bytes *b = container_of(m, const struct message_bytes, head);
         buf_put_bytes(&f->copy.bytes.request, buf_bytes(&b->request));
         f->copy.bytes.from_member = (member_number)(from + 1);
@@ -129,7 +136,7 @@ static void answered(struct world *w, struct message *m)
         f->back = true;
         return;
     }
-    if (m->verb == VERB_REPAIR) {
+    if (m->verb == VERB_REPAIR || m->verb == VERB_PAXOS) {
         struct message_bytes *b = container_of(f->original, struct message_bytes, head);
         r->repair_bytes += f->copy.bytes.reply.n;
         if (err == OK)
@@ -263,6 +270,7 @@ void repair_world_views(struct repair_world *r, bool moved)
             before[i] = r->joins && i == REPAIR_NODES - 1 ? 0 : counts[i];
         }
         struct view_input in = {.epoch = r->epoch,
+                                .features = r->features_in_force,
                                 .schema = schema,
                                 .self = id_of(n),
                                 .members = members,

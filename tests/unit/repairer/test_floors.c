@@ -1,0 +1,264 @@
+// Repairs purge Paxos state, on three whole nodes. The votes are put there by hand, as a proposer
+// that has died halfway would have left them.
+#include "cql/schema/rounds.h"
+#include "repair/record.h"
+#include "server/cluster/features.h"
+#include "server/paxos/ask.h"
+#include "server/paxos/cells.h"
+#include "tests/unit/repairer/repair_world.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+enum { A = 1, B = 2, C = 4, ALL = 7 };
+#define SECOND INT64_C(1000000)
+
+static struct repair_world r;
+static const uint8_t key[] = {0, 0, 0, 1};
+
+static const struct table *table(const char *name)
+{
+    return schema_table(r.views[0]->schema, bytes_str("k"), bytes_str(name));
+}
+
+static void change_schema(const char *statement)
+{
+    repair_world_query(&r, 0, "%s", statement);
+    repair_world_views(&r, false);
+}
+
+static int start(void **state)
+{
+    (void)state;
+    repair_world_start(&r, 3);
+    r.features_in_force = FEATURE_FLOORS;
+    r.epoch += 10; // ahead of the views that the first node's control makes
+    change_schema("CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    change_schema("CREATE TABLE k.one (a int PRIMARY KEY, v text)");
+    return 0;
+}
+
+static int stop(void **state)
+{
+    (void)state;
+    repair_world_stop(&r);
+    return 0;
+}
+
+// Returns the nodes whose own rows of the table contain the value that votes write.
+static unsigned having_value(const char *name)
+{
+    unsigned nodes = 0;
+    for (int i = 0; i < REPAIR_NODES; i++) {
+        struct buf rows = repair_world_rows(&r, i, name);
+        nodes |= (unsigned)(rows.n && memmem(rows.p, rows.n, "voted", 5)) << i;
+        buf_free(&rows);
+    }
+    return nodes;
+}
+
+static void check_reply(struct sender *sender, struct message *m)
+{
+    (void)sender;
+    assert_int_equal(m->err, OK);
+}
+
+static struct bytes mutation_at(int64_t us, struct arena *a)
+{
+    struct buf body = buf_in(a), mutation = buf_in(a);
+    struct cell cell = cells_make(table("one"), "v", us, bytes_str("voted"));
+    struct row_builder b;
+    row_begin(&b, &body, us, LIVENESS_NONE, DELETION_NONE);
+    row_put_cell(&b, &cell);
+    mutation_begin(&mutation, table("one"), (struct wall_us){us}, bytes_of(key, sizeof key));
+    op_put_row(&mutation, bytes_str(""), buf_bytes(&body));
+    return buf_bytes(&mutation);
+}
+
+// Asks these nodes about an update with that ballot. Returns the last reply, without its bytes.
+static struct round_reply ask(unsigned nodes, enum round_ask what, int64_t us, int64_t time_s)
+{
+    static struct sender sender = {.reply = check_reply};
+    struct round_reply reply = {0};
+    struct bytes rows;
+    struct arena a;
+    arena_init(&a, 0);
+    struct ask q = {.what = (uint8_t)what,
+                    .key = bytes_of(key, sizeof key),
+                    .token = token_of_key(bytes_of(key, sizeof key)),
+                    .table_id = table("one")->id,
+                    .incarnation = table("one")->incarnation,
+                    .ballot = {us, 7},
+                    .proposal = {{us, 7}, {{us, 7}}, 1, mutation_at(us, &a), .time_s = time_s}};
+    for (; nodes; nodes &= nodes - 1) {
+        struct world *w = &r.nodes[__builtin_ctz(nodes)];
+        uint16_t shard = topology_shard(&w->node.topology, q.token);
+        struct message_bytes m = {.head = {.sender = &sender,
+                                           .from = shard,
+                                           .to = shard,
+                                           .verb = VERB_PAXOS,
+                                           .needs_reply = true,
+                                           .deadline = MONO_NEVER,
+                                           .epoch = r.epoch},
+                                  .request = buf_in(&a),
+                                  .reply = buf_in(&a)};
+        ask_put(&m.request, &q);
+        message_push(&w->queue, &m.head);
+        repair_world_advance(&r, SECOND / 100);
+        assert_int_equal(ask_get_reply(buf_bytes(&m.reply), &reply, &rows), OK);
+    }
+    arena_free(&a);
+    return reply;
+}
+
+// Returns the ballot.
+static int64_t leave_votes(unsigned accepting, unsigned committing)
+{
+    int64_t us = r.nodes[0].now.wall.us;
+    ask(accepting, ROUND_ACCEPT, us, 0);
+    ask(committing, ROUND_COMMIT, us, 0);
+    return us;
+}
+
+static struct repair_end try_repair(const char *options)
+{
+    repair_world_advance(&r, 2 * SECOND);
+    return repair_world_repair(&r, 0, options);
+}
+
+static void repair(const char *options)
+{
+    struct repair_end end = try_repair(options);
+    if (end.err != OK || end.info.state != REPAIR_COMMAND_COMPLETED)
+        fail_msg("%s", end.text);
+}
+
+static void a_decision_is_written_everywhere_before_it_goes(void **state)
+{
+    (void)state;
+    int64_t us = leave_votes(A | B, A);
+    repair("repairPaxos=false columnFamilies=t");
+    assert_int_equal(having_value(ROUNDS_TABLE), A | B);
+    repair("paxosOnly=true");
+    assert_int_equal(having_value("one"), ALL);
+    assert_int_equal(having_value(ROUNDS_TABLE), 0);
+    assert_true(ask(C, ROUND_ACCEPT, us + 1, 0).refused);
+    struct proposal floor = ask(C, ROUND_LOOK, 0, 0).committed;
+    assert_true(proposal_may_forget(&floor, (struct ballot){us, 7}));
+    assert_int_equal(try_repair("").info.progress.leaves_differed, 0);
+}
+
+// One replica may be a quorum of LOCAL_SERIAL.
+static void an_open_proposal_is_finished_with_all_replicas(void **state)
+{
+    (void)state;
+    leave_votes(C, 0);
+    r.loses_asks[0] = r.loses_asks[1] = ~0u;
+    assert_non_null(strstr(try_repair("paxosOnly=true").text, "could not finish"));
+    assert_int_equal(having_value("one"), 0);
+    r.loses_asks[0] = r.loses_asks[1] = 0;
+    repair("columnFamilies=t");
+    assert_int_equal(having_value("one"), ALL);
+    repair("paxosOnly=true");
+    assert_int_equal(having_value(ROUNDS_TABLE), 0);
+}
+
+static void young_state_stays(void **state)
+{
+    (void)state;
+    r.nodes[0].node.paxos_grace_s = 60;
+    leave_votes(ALL, ALL);
+    r.nodes[0].now.wall.us += 3600 * SECOND; // the slowest clock counts
+    repair("");
+    assert_int_equal(having_value(ROUNDS_TABLE), ALL);
+    repair_world_advance(&r, 60 * SECOND);
+    repair("");
+    assert_int_equal(having_value(ROUNDS_TABLE), 0);
+}
+
+static void the_recorded_second_never_goes_back(void **state)
+{
+    (void)state;
+    int64_t us = r.nodes[0].now.wall.us, time_s = us / SECOND + 8;
+    ask(ALL, ROUND_COMMIT, us, time_s);
+    repair("paxosOnly=true");
+    assert_true(ask(B, ROUND_LOOK, 0, 0).committed.time_s >= time_s);
+}
+
+// C may lack the row because it has purged the row's tombstone.
+static void a_longer_grace_period_revives_no_decision(void **state)
+{
+    (void)state;
+    leave_votes(A | B, A | B);
+    change_schema("ALTER TABLE k.one WITH gc_grace_seconds = 0");
+    for (int i = 0; i < REPAIR_NODES; i++)
+        r.nodes[i].now.wall.us += 2 * ROUNDS_AGAIN_S * SECOND;
+    change_schema("ALTER TABLE k.one WITH gc_grace_seconds = 864000");
+    repair("paxosOnly=true");
+    assert_int_equal(having_value("one"), A | B);
+}
+
+// Likewise where an earlier release has left no record of the grace period.
+static void the_first_floor_trusts_a_later_repair(void **state)
+{
+    (void)state;
+    leave_votes(A | B, A | B);
+    struct repair_fact fact = {.table_id = table("one")->id, .after = TOKEN_MIN, .to = TOKEN_MAX};
+    uint64_t seq;
+    for (int i = 0; i < REPAIR_NODES; i++)
+        r.nodes[i].now.wall.us += 2 * ROUNDS_AGAIN_S * SECOND;
+    fact.frozen_s = wall_s(r.nodes[2].now.wall);
+    for (int i = 0; i < WORLD_SHARDS; i++)
+        assert_int_equal(shard_record_repaired(&r.nodes[2].shards[i], &fact, 1, &seq), OK);
+    repair("paxosOnly=true");
+    assert_int_equal(having_value("one"), A | B);
+}
+
+static void nothing_is_purged_without_all_replicas_or_the_feature(void **state)
+{
+    (void)state;
+    leave_votes(ALL, ALL);
+    repair("hosts=127.0.0.1,127.0.0.2");
+    assert_non_null(
+        strstr(try_repair("paxosOnly=true hosts=127.0.0.1,127.0.0.2").text, "needs all replicas"));
+    r.features_in_force = FEATURE_FLOORS - 1;
+    repair_world_views(&r, false);
+    repair("");
+    assert_non_null(strstr(try_repair("paxosOnly=true").text, "until all nodes are upgraded"));
+    assert_int_equal(having_value(ROUNDS_TABLE), ALL);
+}
+
+static void a_drop_waits_for_an_absent_replica(void **state)
+{
+    (void)state;
+    for (int i = 0; i < REPAIR_NODES; i++)
+        r.nodes[i].node.paxos_grace_s = 3600;
+    leave_votes(ALL, ALL);
+    r.down[2] = r.cut[2] = true;
+    change_schema("DROP TABLE k.one");
+    repair_world_advance(&r, 20 * SECOND);
+    assert_int_equal(having_value(ROUNDS_TABLE), ALL);
+    r.down[2] = r.cut[2] = false;
+    repair_world_views(&r, false);
+    repair_world_advance(&r, 60 * SECOND);
+    assert_int_equal(having_value(ROUNDS_TABLE), 0);
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
+    const struct CMUnitTest tests[] = {
+        TEST(a_decision_is_written_everywhere_before_it_goes),
+        TEST(an_open_proposal_is_finished_with_all_replicas),
+        TEST(young_state_stays),
+        TEST(the_recorded_second_never_goes_back),
+        TEST(a_longer_grace_period_revives_no_decision),
+        TEST(the_first_floor_trusts_a_later_repair),
+        TEST(nothing_is_purged_without_all_replicas_or_the_feature),
+        TEST(a_drop_waits_for_an_absent_replica),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
