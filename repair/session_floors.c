@@ -1,5 +1,6 @@
 /* The steps by which a session of a table of rounds passes Paxos floors on, and raises them. All
- * participants complete a step before any begins the next. server/paxos/README.md gives the reasons.
+ * participants complete a step before any begins the next. server/paxos/README.md gives the
+ * reasons.
  *
  *   FLOORS   each tells its floors, its fence and its clock
  *   FENCE    each stores those of all others, and a fence at the new floor

@@ -195,7 +195,8 @@ static const struct table *table_asked(const struct admin_request *r, const json
                             json_string_value(json_array_get(names, i)));
 }
 
-/* The shards are also asked about the table of rounds of each keyspace, behind those to be shown. */
+/* The shards are also asked about the table of rounds of each keyspace, behind those to be
+ * shown. */
 static void ask_about_rounds(const struct admin_request *r, json_t *names)
 {
     const struct table *last = NULL;

@@ -64,7 +64,8 @@ struct repair_command_info {
     size_t tables_count, ranges_count, sessions_count, sessions_ended, sessions_failed;
     /* The sum over its sessions so far. */
     struct repair_progress progress;
-    /* The lowest second to which its sessions have raised Paxos floors; 0 if one has raised none. */
+    /* The lowest second to which its sessions have raised Paxos floors; 0 if one has raised
+     * none. */
     int64_t floor_s;
     /* The number of lines that it has said. */
     uint64_t lines;
