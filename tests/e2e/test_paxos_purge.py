@@ -129,7 +129,7 @@ def test_floors_outlast_kills_joins_and_rebuilds(make_cluster):
 
 def test_state_of_an_earlier_release(make_node, tmp_path):
     """Release 1c597a3c has written it: see directories/record_votes.py."""
-    directory = extracted(helenus.HERE / 'directories' / 'votes-v4.tar.gz', tmp_path) / 'data'
+    directory = extracted(helenus.HERE / 'directories' / 'paxos-v4.tar.gz', tmp_path) / 'data'
     node = make_node('--shards', '1', '--cluster-name', 'recorded', '--disk-reserve', '0MiB',
                      '--commitlog-segment-size', '1MiB', directory_of_node=directory).start()
     on_node(node, 'compact')

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Records a node with the Paxos state of transactions, for test_paxos_purge.py.
 
-    HELENUSD=build/release/bin/helenusd tests/e2e/directories/record_votes.py votes-v4
+    HELENUSD=build/release/bin/helenusd tests/e2e/directories/record_votes.py paxos-v4
 
 Each transaction writes one row of ks.kept, and one of a table that is then dropped. The clock is
 two years behind, as in record_runs.py."""
