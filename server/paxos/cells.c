@@ -23,6 +23,18 @@ struct bytes cells_state_ck(const struct table *rounds, const struct uuid *table
     return buf_bytes(&ck);
 }
 
+err_t cells_id_of_ck(const struct table *rounds, struct bytes ck, struct arena *a, struct uuid *out)
+{
+    const struct column *c = table_ck(rounds, 0);
+    struct cur cur = cur_of(ck);
+    struct bytes value;
+    TRY(type_key_decode(c->type, c->desc, &cur, a, &value));
+    if (value.n != sizeof out->b)
+        return ERR_CORRUPT;
+    memcpy(out->b, value.p, value.n);
+    return OK;
+}
+
 struct bytes cells_witness_ck(const struct table *rounds, struct ballot id, struct arena *a)
 {
     struct uuid as_id;

@@ -18,6 +18,9 @@ struct cell cells_make(const struct table *t, const char *column, int64_t us, st
 struct bytes cells_state_ck(const struct table *rounds, const struct uuid *table_id,
                             struct arena *a);
 struct bytes cells_witness_ck(const struct table *rounds, struct ballot id, struct arena *a);
+/* The reverse of cells_state_ck(). ERR_CORRUPT. */
+err_t cells_id_of_ck(const struct table *rounds, struct bytes ck, struct arena *a,
+                     struct uuid *out) MUST_USE;
 /* Sets what a row of a table of rounds has of a state, which points into it. ERR_CORRUPT. */
 err_t cells_get_state(const struct table *rounds, struct bytes body,
                       struct round_state *out) MUST_USE;

@@ -1,6 +1,7 @@
 /* The durable copies of a shard's notes on intents and witnesses (leftovers.h). They are the rows
  * of the partition `leftovers` in the shard's own system.paxos. A note's name is in the column
- * `proposal`, and its hash is the clustering key.
+ * `proposal`, and the clustering key is a random number. Most notes live for a few milliseconds, so
+ * the row of a dropped note is not deleted at once: the next note overwrites it.
  *
  * A row with the empty name says that the notes are complete. Without it, the shard may have
  * intents that an earlier release has stored. */
@@ -14,13 +15,21 @@ struct leftover_rows {
     struct shard *shard;
     int64_t stamp; /* the newest timestamp that was read or written */
     struct arena arena;
+    struct buf spare; /* the numbers of rows that no note has, as be64 */
 };
 
-/* Writes the row of that name, or deletes it. It is durable with the next vote. */
-err_t leftover_rows_write(struct leftover_rows *r, struct bytes name, bool deletes) MUST_USE;
+void leftover_rows_free(struct leftover_rows *r);
+
+/* Writes a row with that name, and sets its number. It is durable with the next vote. */
+err_t leftover_rows_write(struct leftover_rows *r, struct bytes name, uint64_t *number) MUST_USE;
+/* Makes a row spare. */
+void leftover_rows_release(struct leftover_rows *r, uint64_t number);
+/* Deletes the spare rows. One that cannot be deleted is read as a note again later. */
+void leftover_rows_delete_spare(struct leftover_rows *r);
 /* Returns the command that reads all rows. */
 struct read_command leftover_rows_command(const struct leftover_rows *r);
-/* Finds the name in the body of such a row. ERR_CORRUPT. */
-err_t leftover_rows_name(struct leftover_rows *r, struct bytes body, struct bytes *out) MUST_USE;
+/* Decodes such a row. ERR_CORRUPT. */
+err_t leftover_rows_read(struct leftover_rows *r, const struct op *op, struct bytes *name,
+                         uint64_t *number) MUST_USE;
 
 #endif

@@ -27,6 +27,7 @@ enum {
 struct note {
     struct mono_us due;
     int64_t waits_us;
+    uint64_t row; /* its number */
     struct leftover what;
     struct ballot accepted, committed; /* the highest */
     struct bytes name;                 /* behind this struct: all of `what`, which points into it */
@@ -68,7 +69,7 @@ void leftovers_free(struct leftovers *l)
         free(slot->value);
     map_free(&l->notes);
     buf_free(&l->name);
-    arena_free(&l->rows.arena);
+    leftover_rows_free(&l->rows);
     cursor_close(&l->cursor);
     free(l);
 }
@@ -99,7 +100,7 @@ static bool parse_name(struct bytes name, struct leftover *out)
 }
 
 /* Takes a stored note into memory. If there is no room, a later walk does. */
-static void remember(struct leftovers *l, struct bytes name, struct ballot accepted)
+static void remember(struct leftovers *l, struct bytes name, uint64_t row, struct ballot accepted)
 {
     if (l->notes.seed == 0)
         l->notes.seed = prng_u64(&l->shard->host.random) | 1;
@@ -114,6 +115,7 @@ static void remember(struct leftovers *l, struct bytes name, struct ballot accep
         return;
     }
     n->accepted = accepted;
+    n->row = row;
     n->waits_us = LEFT_US + (int64_t)prng_below(&l->shard->host.random, TURNS_US);
     n->due.us = l->shard->host.now.mono.us + n->waits_us;
     l->notes_bytes += sizeof *n + name.n;
@@ -127,8 +129,9 @@ err_t leftovers_expect(struct leftovers *l, struct leftover x)
     struct bytes name = name_of(l, &x);
     if (map_get(&l->notes, name))
         return OK;
-    TRY(leftover_rows_write(&l->rows, name, false));
-    remember(l, name, (struct ballot){0});
+    uint64_t row;
+    TRY(leftover_rows_write(&l->rows, name, &row));
+    remember(l, name, row, (struct ballot){0});
     return OK;
 }
 
@@ -144,9 +147,7 @@ void leftovers_note(struct leftovers *l, struct leftover x, struct ballot accept
 
 static void drop_note(struct leftovers *l, struct note *n)
 {
-    /* A row that stays is read after the next start, and deleted then. */
-    err_t err = leftover_rows_write(&l->rows, n->name, true);
-    (void)err;
+    leftover_rows_release(&l->rows, n->row);
     map_del(&l->notes, n->name);
     l->notes_bytes -= sizeof *n + n->name.n;
     free(n);
@@ -289,12 +290,17 @@ static void step_in_notes(struct leftovers *l)
 {
     struct cursor *c = &l->cursor;
     struct bytes name;
+    uint64_t row;
     cursor_aim(c, l->shard->store, leftover_rows_command(&l->rows), step_budget, 1);
-    while (cursor_next(c) && (c->err = leftover_rows_name(&l->rows, c->row.op.body, &name)) == OK) {
+    while (cursor_next(c) &&
+           (c->err = leftover_rows_read(&l->rows, &c->row.op, &name, &row)) == OK) {
+        const struct note *n = map_get(&l->notes, name);
         if (name.n == 0)
             l->coverage = NOTES_MARKED;
-        else if (map_get(&l->notes, name) == NULL)
-            remember(l, name, (struct ballot){INT64_MAX, 0}); /* only a look may drop it */
+        else if (n == NULL) /* its ballots are not known, so only a look may drop it */
+            remember(l, name, row, (struct ballot){INT64_MAX, 0});
+        else if (n->row != row)
+            leftover_rows_release(&l->rows, row);
     }
     if (c->err == OK && c->more)
         return;
@@ -344,7 +350,7 @@ void leftovers_tick(struct leftovers *l)
         begin_walk_if_wanted(l);
     /* Until that feature is in force, a release that stores no notes may run here again. */
     if (l->coverage == NOTES_COMPLETE && h->coord.view->features >= FEATURE_FLOORS &&
-        !l->shard->draining && leftover_rows_write(&l->rows, bytes_str(""), false) == OK)
+        !l->shard->draining && leftover_rows_write(&l->rows, bytes_str(""), &(uint64_t){0}) == OK)
         l->coverage = NOTES_MARKED;
     if (h->now.mono.us < l->due.us)
         return;
@@ -352,6 +358,7 @@ void leftovers_tick(struct leftovers *l)
     if (l->shard->draining)
         return;
     look_at_notes(l);
+    leftover_rows_delete_spare(&l->rows); /* the walk would take them for notes */
     if (l->walk != WALK_NONE && l->notes_bytes < NOTES_BYTES_MAX / 2)
         (l->walk == WALK_NOTES ? step_in_notes : step_in_rounds)(l);
     if (l->walk != WALK_NONE || l->due.us < h->now.mono.us + LOOK_US)

@@ -168,13 +168,9 @@ static err_t read_state(struct walk *w, const struct table *rounds, struct round
 /* Returns the table whose state the row is. Returns NULL if that was dropped, or for a witness. */
 static const struct table *table_of_row(struct walk *w, const struct table *rounds)
 {
-    const struct column *c = table_ck(rounds, 0);
-    struct cur ck = cur_of(w->cursor.row.op.ck);
-    struct bytes value;
     struct uuid id;
-    if (type_key_decode(c->type, c->desc, &ck, &w->arena, &value) != OK || value.n != sizeof id.b)
+    if (cells_id_of_ck(rounds, w->cursor.row.op.ck, &w->arena, &id) != OK)
         return NULL;
-    memcpy(id.b, value.p, value.n);
     const struct table *t = schema_table_by_id(w->settler->shard->host.schema, &id);
     return t && bytes_equal(t->keyspace, rounds->keyspace) ? t : NULL;
 }

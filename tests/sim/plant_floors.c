@@ -29,8 +29,9 @@ err_t __wrap_voter_complete(struct voter *v, const struct table *t, struct bytes
 }
 
 WRAPS(leftover_rows_write);
-err_t __wrap_leftover_rows_write(struct leftover_rows *r, struct bytes name, bool deletes)
+err_t __wrap_leftover_rows_write(struct leftover_rows *r, struct bytes name, uint64_t *number)
 {
     bool is_skipped = plant_is(PLANT_NOTES_NOT_STORED) && name.n;
-    return is_skipped ? OK : __real_leftover_rows_write(r, name, deletes);
+    *number = 0;
+    return is_skipped ? OK : __real_leftover_rows_write(r, name, number);
 }
