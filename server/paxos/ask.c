@@ -16,10 +16,10 @@ static void put_lstr_of(struct buf *out, const struct proposal *p)
         proposal_encode(out, p);
 }
 
+/* *out must be zeroed. */
 static err_t get_lstr_of(struct cur *c, struct proposal *out)
 {
     struct bytes b = cur_lstr(c);
-    *out = (struct proposal){.mutation = BYTES_NULL};
     if (b.n)
         TRY(proposal_decode(b, out));
     return proposal_is_intent(out) ? intent_check_parts(out->parts) : OK;

@@ -118,14 +118,15 @@ bool proposal_is_unfinished(const struct proposal *open, const struct proposal *
 
 void ballot_encode(struct buf *out, struct ballot b)
 {
-    buf_be64(out, (uint64_t)b.us);
-    buf_be64(out, b.proposer);
+    uint8_t *p = buf_extend(out, BALLOT_BYTES);
+    store_be64(p, (uint64_t)b.us);
+    store_be64(p + 8, b.proposer);
 }
 
 struct ballot ballot_decode(struct cur *c)
 {
-    int64_t us = (int64_t)cur_be64(c);
-    return (struct ballot){us, cur_be64(c)};
+    const uint8_t *p = cur_take(c, BALLOT_BYTES).p;
+    return p ? (struct ballot){(int64_t)load_be64(p), load_be64(p + 8)} : (struct ballot){0};
 }
 
 enum { HAS_TIME = 0x40, IS_INTENT = 0x80 };

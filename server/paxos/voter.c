@@ -247,9 +247,10 @@ static err_t write_state(struct vote *x, const struct round_state *before)
     int64_t base = round_state_bound(s).us;
     struct cell cells[3];
     size_t count = 0;
-    ballot_encode(&promised, s->promised);
-    if (ballot_compare(s->promised, before->promised) != 0)
+    if (ballot_compare(s->promised, before->promised) != 0) {
+        ballot_encode(&promised, s->promised);
         cells[count++] = cells_make(x->rounds, "promised", s->promised.us, buf_bytes(&promised));
+    }
     if (ballot_compare(s->accepted.ballot, before->accepted.ballot) != 0)
         cells[count++] = cells_make(x->rounds, "accepted", s->accepted.ballot.us,
                                     bytes_of_proposal(&s->accepted, a));
@@ -262,7 +263,8 @@ static err_t write_state(struct vote *x, const struct round_state *before)
         return OK;
     if (x->witnessed)
         TRY(leftovers_expect(x->voter->leftovers, leftover_of(x, intent_id(x->witnessed))));
-    qsort(cells, count, sizeof *cells, compare_cells);
+    if (count > 1)
+        qsort(cells, count, sizeof *cells, compare_cells);
     row_begin(&b, &body, base, LIVENESS_NONE, DELETION_NONE);
     for (size_t i = 0; i < count; i++)
         row_put_cell(&b, &cells[i]);
@@ -529,7 +531,7 @@ static err_t answer_accept(struct vote *x, struct round_reply *r)
 
 static err_t answer_commit(struct vote *x, struct round_reply *r)
 {
-    const struct round_state none = {0};
+    static const struct round_state none;
     struct recalled *known = recall_find(&x->voter->recall, x->partition);
     if (!x->ask.is_for_read || !is_too_old(x, &x->ask.proposal))
         TRY(write_decision(x, &x->ask.proposal));
