@@ -42,8 +42,13 @@ static err_t exchange(const char *host, uint16_t port, const struct tls_trust *t
         *out = body;
         return OK;
     }
-    bool is_gone = answer.status == 401 || answer.status == 403 || answer.status == 404;
-    err = is_gone ? ERR_NOT_FOUND : answer.status == 409 ? ERR_BUSY : ERR_UNAVAILABLE;
+    switch (answer.status) {
+    case 401:
+    case 403: err = ERR_UNAUTHORIZED; break;
+    case 404: err = ERR_NOT_FOUND; break;
+    case 409: err = ERR_BUSY; break;
+    default: err = ERR_UNAVAILABLE; break;
+    }
     fail_set(fail, err, "%s %.*s: status %u: %s", q->method, BYTES_FMT(q->target), answer.status,
              json_text(body, "message"));
     json_decref(body);

@@ -10,8 +10,9 @@
 
 enum kind { KIND_CONFIG_MAP, KIND_NODE, KIND_POD, KIND_STATEFUL_SET };
 
-/* Gets an object of the pod's namespace, or a Node. ERR_NOT_FOUND if there is none, and also if the
- * service account or its permissions are gone, as after helm uninstall. */
+/* Gets an object of the pod's namespace, or a Node. ERR_NOT_FOUND if there is none.
+ * ERR_UNAUTHORIZED if the token has expired, or if the service account or its permissions are gone,
+ * as after helm uninstall. */
 err_t ask_kubernetes(enum kind kind, const char *name, json_t **out, struct fail *fail) MUST_USE;
 /* Stores an object that ask_kubernetes() gave. ERR_BUSY if the object has changed since. */
 err_t ask_kubernetes_to_store(enum kind kind, const json_t *object, struct fail *fail) MUST_USE;

@@ -24,7 +24,7 @@ struct child {
 
 static sigset_t signals;
 static bool is_terminating;
-static struct child server, nodetool;
+static struct child server, nodetool, cqlsh;
 
 static time_t now_s(void)
 {
@@ -65,7 +65,10 @@ static void pause_for(time_t seconds)
     int number = sigtimedwait(&signals, NULL, &(struct timespec){.tv_sec = seconds}), status;
     is_terminating |= number == SIGTERM || number == SIGINT;
     for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
-        struct child *c = pid == server.pid ? &server : pid == nodetool.pid ? &nodetool : NULL;
+        struct child *c = pid == server.pid     ? &server
+                          : pid == nodetool.pid ? &nodetool
+                          : pid == cqlsh.pid    ? &cqlsh
+                                                : NULL;
         if (c)
             *c = (struct child){.status = WIFEXITED(status) ? WEXITSTATUS(status)
                                                             : 128 + WTERMSIG(status),
@@ -89,9 +92,20 @@ static void note_refusal(struct pod *p, struct fail *fail)
         went_well(pod_note_left(p, fail), fail);
 }
 
+/* Returns true if a script was due. */
+static bool start_script(struct pod *p, struct fail *fail)
+{
+    json_t *arguments;
+    if (!went_well(pod_next_script(p, &arguments, fail), fail) || arguments == NULL)
+        return false;
+    start(&cqlsh, "cqlsh", arguments, fail->arena);
+    json_decref(arguments);
+    return true;
+}
+
 static void tend(struct pod *p, struct fail *fail)
 {
-    bool has_record, is_backing_up = false;
+    bool has_record, is_backing_up = false, runs_script = false;
     while (server.pid && !is_terminating) {
         json_t *backup;
         if (is_backing_up && nodetool.pid == 0)
@@ -102,8 +116,17 @@ static void tend(struct pod *p, struct fail *fail)
             is_backing_up = true;
         }
         json_decref(backup);
+        if (has_record && may_start(&cqlsh))
+            runs_script = start_script(p, fail);
         pause_for(has_record ? TEND_S : 1);
+        if (runs_script && cqlsh.pid == 0) {
+            runs_script = false;
+            scripts_note_exit(&p->scripts, cqlsh.status);
+            went_well(pod_note_scripts(p, fail), fail);
+        }
     }
+    if (cqlsh.pid)
+        kill(cqlsh.pid, SIGTERM);
     if (nodetool.pid)
         kill(nodetool.pid, SIGTERM);
 }

@@ -109,10 +109,39 @@ static bool is_deleted(const json_t *object)
     return object == NULL || json_at(object, "metadata", "deletionTimestamp", NULL);
 }
 
+static json_int_t replicas_of(const struct plan_sight *s)
+{
+    return json_integer_value(json_at(s->set, "spec", "replicas", NULL));
+}
+
+static json_int_t count_kept_nodes_up(const struct plan_sight *s)
+{
+    const char *pod;
+    json_t *record;
+    json_int_t count = 0;
+    json_object_foreach((json_t *)s->records, pod, record)
+    {
+        const json_t *node = plan_node_of(s->ring, json_words(record));
+        count += plan_ordinal(pod) >= 0 && plan_ordinal(pod) < replicas_of(s) &&
+                 json_flag(node, "up") && strcmp(json_text(node, "state"), "NORMAL") == 0;
+    }
+    return count;
+}
+
+bool plan_is_deserted(const struct plan_sight *s)
+{
+    return s->ring && count_kept_nodes_up(s) == 0;
+}
+
+bool plan_is_complete(const struct plan_sight *s)
+{
+    return replicas_of(s) > 0 && count_kept_nodes_up(s) == replicas_of(s);
+}
+
 enum plan_stop plan_stop(const struct plan_sight *s, struct buf *why)
 {
     long ordinal = plan_ordinal(json_words(json_at(s->pod, "metadata", "name", NULL)));
-    json_int_t replicas = json_integer_value(json_at(s->set, "spec", "replicas", NULL));
+    json_int_t replicas = replicas_of(s);
     /* Without a deletion of the pod, the liveness probe has failed or the machine shuts down. */
     if (!s->is_member || s->pod == NULL || !is_deleted(s->pod) || is_deleted(s->set) ||
         replicas == 0)

@@ -44,5 +44,10 @@ struct plan_sight {
 };
 /* Says what to do after SIGTERM. Appends the reason to `why`, unless the result is PLAN_STOP. */
 enum plan_stop plan_stop(const struct plan_sight *s, struct buf *why);
+/* True if the node answers, and finds none of the nodes up that the StatefulSet keeps. A pod that
+ * may no longer ask the API server recognizes helm uninstall by this. */
+bool plan_is_deserted(const struct plan_sight *s);
+/* True if the nodes of all pods that the StatefulSet asks for have joined and are up. */
+bool plan_is_complete(const struct plan_sight *s);
 
 #endif

@@ -10,11 +10,13 @@
 #define VOLUME     "/var/lib/helenus"
 #define DIRECTORY  VOLUME "/data"
 #define RECORD     VOLUME "/member"
+#define SCRIPTS    VOLUME "/scripts"
 #define TLS_SECRET "/etc/helenus-tls/"
 #define KEYSTORE   "/tmp/server.pem"
 
-#define BACKUP_KEY "backup"
-#define ZONE_LABEL "topology.kubernetes.io/zone"
+#define BACKUP_KEY  "backup"
+#define SCRIPTS_KEY "scripts"
+#define ZONE_LABEL  "topology.kubernetes.io/zone"
 
 void pod_say(const char *format, ...)
 {
@@ -54,6 +56,8 @@ err_t pod_init(struct pod *p, struct fail *fail)
     p->set = arena_cstr(&p->arena, bytes_of(p->name, (size_t)(strrchr(p->name, '-') - p->name)));
     p->config_map = arena_cstr(&p->arena, arena_printf(&p->arena, "%s-members", p->set));
     p->missing = json_object();
+    if (plan_ordinal(p->name) == 0)
+        p->scripts.directory = setting("HELENUS_SCRIPTS");
     return OK;
 }
 
@@ -256,41 +260,132 @@ err_t pod_note_backup(struct pod *p, struct fail *fail)
     return store(p, BACKUP_KEY, p->backup, NULL, NULL, fail);
 }
 
+/* --- CQL scripts ------------------------------------------------------------------------------ */
+
+err_t pod_note_scripts(struct pod *p, struct fail *fail)
+{
+    const char *stored;
+    err_t err = ask_file(SCRIPTS, &stored, fail);
+    if (err != OK && err != ERR_NOT_FOUND)
+        return err;
+    stored = stored ? stored : "";
+    scripts_add_finished(&p->scripts, stored);
+    if (p->scripts.finished.n == strlen(stored))
+        return OK;
+    return whole_file_write(&(struct whole_file){.path = SCRIPTS, .mode = 0600},
+                            buf_bytes(&p->scripts.finished), fail);
+}
+
+/* A script may need any replica, so it waits for all nodes. */
+static err_t check_complete(const struct pod *p, const json_t *records, struct fail *fail)
+{
+    json_t *set;
+    TRY(ask_kubernetes(KIND_STATEFUL_SET, p->set, &set, fail));
+    json_t *ring = ask_node("ring", fail->arena);
+    bool is_complete = plan_is_complete(&(struct plan_sight){
+        .set = set, .records = records, .ring = json_object_get(ring, "nodes")});
+    json_decref(set);
+    json_decref(ring);
+    return is_complete ? OK
+                       : fail_set(fail, ERR_UNAVAILABLE, "the scripts wait until all nodes are up");
+}
+
+static err_t find_script(struct pod *p, const json_t *records, const char **path, struct fail *fail)
+{
+    const char *recorded = json_text(records, SCRIPTS_KEY);
+    scripts_add_finished(&p->scripts, recorded);
+    TRY(pod_note_scripts(p, fail));
+    if (p->scripts.finished.n > strlen(recorded))
+        TRY(store(p, SCRIPTS_KEY, arena_cstr(fail->arena, buf_bytes(&p->scripts.finished)), NULL,
+                  NULL, fail));
+    TRY(scripts_next(&p->scripts, path, fail));
+    return *path ? check_complete(p, records, fail) : OK;
+}
+
+err_t pod_next_script(struct pod *p, json_t **arguments, struct fail *fail)
+{
+    json_t *map, *records;
+    const char *path = NULL;
+    *arguments = NULL;
+    if (p->scripts.directory == NULL)
+        return OK;
+    TRY(get_records(p, &map, &records, fail));
+    err_t err = find_script(p, records, &path, fail);
+    json_decref(map);
+    if (err == OK && path) {
+        pod_say("running the script %s", path);
+        *arguments =
+            json_pack("[s,s,s,s]", "--request-timeout=60", "--file", path, DIRECTORY "/cql.sock");
+    }
+    return err;
+}
+
 /* --- After SIGTERM ---------------------------------------------------------------------------- */
 
-/* *out is NULL if there is no such object. */
-static err_t get(enum kind kind, const char *name, json_t **out, struct fail *fail)
+/* Replaces *object, with NULL if there is no such object. An error leaves it unchanged. */
+static err_t refresh(enum kind kind, const char *name, json_t **object, struct fail *fail)
 {
-    err_t err = ask_kubernetes(kind, name, out, fail);
+    json_t *present;
+    err_t err = ask_kubernetes(kind, name, &present, fail);
+    if (err != OK && err != ERR_NOT_FOUND)
+        return err;
+    json_decref(*object);
+    *object = present;
+    return OK;
+}
+
+static err_t refresh_all(struct pod *p, struct fail *fail)
+{
+    json_t *records = NULL;
+    TRY(refresh(KIND_STATEFUL_SET, p->set, &p->last_set, fail));
+    TRY(refresh(KIND_POD, p->name, &p->last_pod, fail));
+    /* A pod that returns must find its record up to date. After helm uninstall there is no map. */
+    err_t err = store(p, p->name, p->record, NULL, &records, fail);
+    if (records) {
+        json_decref(p->last_records);
+        p->last_records = records;
+    }
     return err == ERR_NOT_FOUND ? OK : err;
+}
+
+/* The kubelet does not renew the token of a terminating pod, and the API server refuses an expired
+ * token just as it refuses that of an uninstalled release. The other nodes show which it is. */
+static enum plan_stop plan_while_refused(struct pod *p, const struct plan_sight *s, struct buf *why)
+{
+    enum { DESERTED_COUNT_MAX = 30 }; /* A node that has just restarted needs time to find peers. */
+    p->deserted_count = plan_is_deserted(s) ? p->deserted_count + 1 : 0;
+    if (p->deserted_count >= DESERTED_COUNT_MAX) {
+        buf_put_str(why, "the API server refuses this pod, and the other nodes are down: stopping");
+        return PLAN_STOP;
+    }
+    enum plan_stop next = plan_stop(s, why);
+    if (next != PLAN_STOP)
+        buf_put_str(why,
+                    " (the API server refuses this pod, which no longer sees changes of replicas)");
+    return next;
 }
 
 err_t pod_plan_stop(struct pod *p, enum plan_stop *out, struct buf *why, struct fail *fail)
 {
-    json_t *set = NULL, *pod = NULL, *records = NULL, *ring;
+    json_t *ring;
     err_t err = look(p, &ring, fail);
     if (err == OK)
-        err = get(KIND_STATEFUL_SET, p->set, &set, fail);
-    if (err == OK)
-        err = get(KIND_POD, p->name, &pod, fail);
-    /* A pod that returns must find its record up to date. After helm uninstall there is no map. */
-    if (err == OK)
-        err = store(p, p->name, p->record, NULL, &records, fail);
-    if (err == ERR_NOT_FOUND)
-        err = OK;
+        err = refresh_all(p, fail);
     struct plan_sight s = {
-        .set = set,
-        .pod = pod,
-        .records = records,
+        .set = p->last_set,
+        .pod = p->last_pod,
+        .records = p->last_records,
         .ring = json_object_get(ring, "nodes"),
         .record = p->record ? p->record : "",
         .is_member = p->record ? *p->record != 0 : p->is_joining,
     };
-    if (err == OK)
+    if (err == OK) {
+        p->deserted_count = 0;
         *out = plan_stop(&s, why);
-    json_decref(set);
-    json_decref(pod);
-    json_decref(records);
+    } else if (err == ERR_UNAUTHORIZED) {
+        *out = plan_while_refused(p, &s, why);
+        err = OK;
+    }
     json_decref(ring);
     return err;
 }
