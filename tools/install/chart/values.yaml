@@ -1,5 +1,19 @@
 # The page "Kubernetes" of the manual explains these values.
 
+# For a parent chart that lists this one with `condition: helenus.enabled`.
+enabled: true
+
+# The objects are named RELEASE-helenus. The first value replaces "helenus", and the second one the
+# whole name. They cannot be changed after the installation.
+nameOverride: ""
+fullnameOverride: ""
+
+global:
+  # Replaces the registry of image.repository.
+  imageRegistry: ""
+  # These are used in addition to image.pullSecrets.
+  imagePullSecrets: []
+
 # Number of nodes. Lowering it decommissions nodes, except that 0 only stops all of them.
 replicas: 3
 
@@ -28,6 +42,28 @@ existingSecret: ""
 
 # Any option of helenusd, as in helenus.yaml, except those that the chart sets.
 config: {}
+
+# CQL scripts by their names. Each runs once, in the order of the names, when all nodes are up.
+initScripts: {}
+# A Secret whose keys are more scripts, such as those that contain passwords.
+initScriptsSecret: ""
+
+# The Service that is the contact point for clients.
+service:
+  # ClusterIP, NodePort or LoadBalancer. Default: ClusterIP.
+  type: ""
+  annotations: {}
+  loadBalancerSourceRanges: []
+
+# Each list has the format of `from` in a NetworkPolicy, but an empty one admits nobody.
+networkPolicy:
+  enabled: false
+  # Who may use CQL. Default: the pods of this namespace.
+  clients: [{podSelector: {}}]
+  # Who may read the metrics, with prometheus.enabled.
+  monitors: [{podSelector: {}}]
+  # The nodes of other datacenters.
+  peers: []
 
 resources:
   requests: {cpu: 500m, memory: 2Gi}
@@ -65,6 +101,11 @@ prometheus:
 spread:
   zones: ScheduleAnyway
   machines: ScheduleAnyway
+
+# These change the timing of the probes, for example {periodSeconds: 5, failureThreshold: 10}.
+startupProbe: {}
+livenessProbe: {}
+readinessProbe: {}
 
 # How long an updated pod must be ready before the next one restarts, so that drivers reconnect.
 minReadySeconds: 15

@@ -1,9 +1,11 @@
 {{/* The name of the StatefulSet, and the start of all other names. */}}
 {{- define "helenus.name" -}}
 {{- $name := .Release.Name }}
-{{- if not (contains "helenus" $name) }}{{ $name = printf "%s-helenus" $name }}{{ end }}
+{{- $suffix := .Values.nameOverride | default "helenus" }}
+{{- if not (contains $suffix $name) }}{{ $name = printf "%s-%s" $name $suffix }}{{ end }}
+{{- $name = .Values.fullnameOverride | default $name }}
 {{- if gt (len $name) 52 }}
-{{- fail (printf "the name %s is longer than 52 characters: use a shorter release name" $name) }}
+{{- fail (printf "the name %s is longer than 52 characters: set a shorter fullnameOverride" $name) }}
 {{- end }}
 {{- $name }}
 {{- end }}
@@ -12,8 +14,26 @@
 {{ .Values.existingSecret | default (include "helenus.name" .) }}
 {{- end }}
 
+{{/* As in Docker, the first part of a repository is a registry if it looks like a host. */}}
+{{- define "helenus.image" -}}
+{{- $repository := .Values.image.repository }}
+{{- with (.Values.global).imageRegistry }}
+{{- $path := regexReplaceAll "^([^/]*[.:][^/]*|localhost)/" $repository "" }}
+{{- $prefix := printf "%s/" (trimSuffix "/" .) }}
+{{- if not (hasPrefix $prefix $repository) }}{{ $repository = print $prefix $path }}{{ end }}
+{{- end }}
+{{- printf "%s:%s" $repository (.Values.image.tag | default .Chart.Version) }}
+{{- end }}
+
+{{/* Takes a probe's path, the user's settings, and the defaults. */}}
+{{- define "helenus.probe" -}}
+{{- $request := dict "httpGet" (dict "path" (index . 0) "port" "probes") }}
+{{- merge $request (index . 1 | default dict) (index . 2) | toJson }}
+{{- end }}
+
+{{/* The overrides keep two copies of this chart in one release from selecting each other. */}}
 {{- define "helenus.selector" -}}
-app.kubernetes.io/name: helenus
+app.kubernetes.io/name: {{ coalesce .Values.fullnameOverride .Values.nameOverride "helenus" }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
@@ -26,6 +46,15 @@ helm.sh/chart: helenus-{{ .Chart.Version | replace "+" "_" }}
 {{/* Refuses values that would have no effect, or could not work. */}}
 {{- define "helenus.check" -}}
 {{- with .Values }}
+{{- if and (hasKey . "enabled") (not .enabled) }}
+{{- fail "enabled=false needs a parent chart whose dependency has `condition: helenus.enabled`" }}
+{{- end }}
+{{- if and (.service).loadBalancerSourceRanges (ne (toString (.service).type) "LoadBalancer") }}
+{{- fail "service.loadBalancerSourceRanges needs service.type=LoadBalancer" }}
+{{- end }}
+{{- if and .seeds (.networkPolicy).enabled (not (.networkPolicy).peers) }}
+{{- fail "with seeds, networkPolicy.peers must admit the nodes of the other datacenters" }}
+{{- end }}
 {{- if and .seeds (not .existingSecret) }}
 {{- fail "seeds needs existingSecret, with the internode.key of the cluster to join" }}
 {{- end }}

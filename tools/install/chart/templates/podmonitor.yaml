@@ -13,4 +13,7 @@ spec:
     matchLabels: {{- include "helenus.selector" . | nindent 6 }}
   podMetricsEndpoints:
     - port: metrics
+      {{- if or .Values.nameOverride .Values.fullnameOverride }}
+      relabelings: [{action: replace, targetLabel: job, replacement: helenus}]
+      {{- end }}
 {{- end }}

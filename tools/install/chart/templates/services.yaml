@@ -17,7 +17,16 @@ kind: Service
 metadata:
   name: {{ include "helenus.name" . }}
   labels: {{- include "helenus.labels" . | nindent 4 }}
+  {{- with (.Values.service).annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
+  {{- with (.Values.service).type }}
+  type: {{ . }}
+  {{- end }}
+  {{- with (.Values.service).loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
   selector: {{- include "helenus.selector" . | nindent 4 }}
   ports:
     - {name: cql, port: 9042}

@@ -1,6 +1,7 @@
 {{- include "helenus.check" . }}
 {{- $name := include "helenus.name" . }}
 {{- $secrets := include "helenus.mounted" . | fromYaml }}
+{{- $hasScripts := or .Values.initScripts .Values.initScriptsSecret }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -51,18 +52,17 @@ spec:
       {{ $key }}: {{ toJson $value }}
       {{- end }}
       {{- end }}
-      {{- with .Values.image.pullSecrets }}
+      {{- with concat (.Values.image.pullSecrets | default list)
+          ((.Values.global).imagePullSecrets | default list) }}
       imagePullSecrets:
         {{- range . }}
-        - name: {{ quote . }}
+        - name: {{ if kindIs "map" . }}{{ quote .name }}{{ else }}{{ quote . }}{{ end }}
         {{- end }}
       {{- end }}
       containers:
         - name: helenus
-          {{- with .Values.image }}
-          image: {{ printf "%s:%s" .repository (.tag | default $.Chart.Version) | quote }}
-          imagePullPolicy: {{ .pullPolicy }}
-          {{- end }}
+          image: {{ include "helenus.image" . | quote }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [helenus-pod]
           args:
             - --config=/etc/helenus/helenus.yaml
@@ -88,6 +88,9 @@ spec:
             {{- if .Values.backup.location }}
             - {name: HELENUS_BACKUP, value: {{ include "helenus.backup" . | quote }}}
             {{- end }}
+            {{- if $hasScripts }}
+            - {name: HELENUS_SCRIPTS, value: /etc/helenus-scripts}
+            {{- end }}
             {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
             - {name: cql, containerPort: 9042}
@@ -98,21 +101,14 @@ spec:
             - {name: metrics, containerPort: 7199}
             {{- end }}
           # The port opens when the commit log has been replayed. That may take up to an hour.
-          startupProbe:
-            httpGet: {path: /live, port: probes}
-            periodSeconds: 1
-            timeoutSeconds: 5
-            failureThreshold: 3600
-            terminationGracePeriodSeconds: 60
-          livenessProbe:
-            httpGet: {path: /live, port: probes}
-            timeoutSeconds: 10
-            failureThreshold: 6
-            terminationGracePeriodSeconds: 60
-          readinessProbe:
-            httpGet: {path: /ready, port: probes}
-            periodSeconds: 2
-            timeoutSeconds: 5
+          startupProbe: {{ dict "periodSeconds" 1 "timeoutSeconds" 5 "failureThreshold" 3600
+              "terminationGracePeriodSeconds" 60
+              | list "/live" .Values.startupProbe | include "helenus.probe" }}
+          livenessProbe: {{ dict "timeoutSeconds" 10 "failureThreshold" 6
+              "terminationGracePeriodSeconds" 60
+              | list "/live" .Values.livenessProbe | include "helenus.probe" }}
+          readinessProbe: {{ dict "periodSeconds" 2 "timeoutSeconds" 5
+              | list "/ready" .Values.readinessProbe | include "helenus.probe" }}
           resources: {{ toJson .Values.resources }}
           securityContext:
             allowPrivilegeEscalation: false
@@ -126,6 +122,9 @@ spec:
             {{- range $key, $_ := $secrets }}
             - {name: {{ $key }}, mountPath: /etc/helenus-{{ $key }}, readOnly: true}
             {{- end }}
+            {{- if $hasScripts }}
+            - {name: init-scripts, mountPath: /etc/helenus-scripts, readOnly: true}
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - {name: tmp, emptyDir: {medium: Memory}}
@@ -135,6 +134,19 @@ spec:
               - {path: helenus.yaml, fieldRef: {fieldPath: "metadata.annotations['helenus/config']"}}
         {{- range $key, $secret := $secrets }}
         - {name: {{ $key }}, secret: {secretName: {{ quote $secret }}, defaultMode: 0440}}
+        {{- end }}
+        {{- if $hasScripts }}
+        - name: init-scripts
+          projected:
+            defaultMode: 0440
+            sources:
+              {{- if .Values.initScripts }}
+              # Pods must still start while an upgrade that removes the scripts is under way.
+              - configMap: {name: {{ $name }}-scripts, optional: true}
+              {{- end }}
+              {{- with .Values.initScriptsSecret }}
+              - secret: {name: {{ quote . }}}
+              {{- end }}
         {{- end }}
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
