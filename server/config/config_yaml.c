@@ -7,12 +7,15 @@
  * or endless: depth, the bytes rendered and the mistakes told are bounded here, and an option is
  * taken once. libyaml's time grows with the square of open brackets, so those are counted before it
  * sees the text. */
+#include "cql/base/ascii.h"
+#include "cql/base/utf8.h"
 #include "server/config/config_values.h"
 #include "server/os/whole_file.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <utf8proc.h>
 #include <yaml.h>
 
 enum {
@@ -346,6 +349,50 @@ static err_t take_document(struct config_values *v, const char *file, struct byt
     return err;
 }
 
+/* Returns the first character of a line, outside quotes and comments, that looks like a space or
+ * like nothing although it is text to YAML. Returns 0 if there is none. */
+static uint32_t invisible_character(struct bytes line)
+{
+    uint32_t c, quote = 0, previous = ' ';
+    for (size_t n; line.n && (n = utf8_read(line.p, line.n, &c)); line = bytes_skip(line, n)) {
+        utf8proc_category_t category = utf8proc_category((utf8proc_int32_t)c);
+        if (quote)
+            quote = c == quote ? 0 : quote;
+        else if (c == '"' || c == '\'')
+            quote = c;
+        else if (c == '#' && (previous == ' ' || previous == '\t'))
+            break;
+        else if (c != ' ' && (category == UTF8PROC_CATEGORY_ZS || category == UTF8PROC_CATEGORY_CF))
+            return c;
+        previous = c;
+    }
+    return 0;
+}
+
+/* Puts the invisible characters that can have caused an error in front of its message. One that
+ * stands for an indentation or follows a colon causes errors in other lines than its own. */
+static void name_invisible_characters(struct config_values *v, const char *file, struct bytes text)
+{
+    enum { NOTES_MAX = 5 };
+    struct buf notes = buf_in(v->a);
+    text = ascii_skip_bom(text);
+    for (size_t line = 1, count = 0; text.n && count < NOTES_MAX; line++) {
+        const uint8_t *end = memchr(text.p, '\n', text.n);
+        size_t n = end ? (size_t)(end + 1 - text.p) : text.n;
+        uint32_t c = invisible_character(bytes_of(text.p, n));
+        if (c) {
+            buf_printf(&notes, "%s:%zu: this line has %s (U+%04X), which YAML reads as text\n",
+                       file, line, c == 0xA0 ? "a no-break space" : "an invisible character", c);
+            count++;
+        }
+        text = bytes_skip(text, n);
+    }
+    if (notes.n == 0)
+        return;
+    buf_put_bytes(&notes, v->fail->message);
+    fail_set(v->fail, ERR_CONFIG, "%.*s", BYTES_FMT(buf_bytes(&notes)));
+}
+
 err_t config_yaml(struct config_values *v, const char *file, struct bytes text)
 {
     if (text.n > FILE_BYTES_MAX)
@@ -357,6 +404,8 @@ err_t config_yaml(struct config_values *v, const char *file, struct bytes text)
     ensure(yaml_parser_initialize(&p));
     yaml_parser_set_input_string(&p, text.n ? text.p : (const uint8_t *)"", text.n);
     err_t err = take_document(v, file, text, &p);
+    if (err != OK)
+        name_invisible_characters(v, file, text);
     yaml_parser_delete(&p);
     return err;
 }

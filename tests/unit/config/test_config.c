@@ -170,6 +170,13 @@ static void test_wrong_files_name_line_option_and_what_is_allowed(void **state)
     }
     assert_int_equal(yaml(""), OK);
     assert_int_equal(yaml("# nothing\n---\n"), OK);
+    wants_failure(yaml("cluster_name:\u00a0shop\nrack: r\n"),
+                  "h.yaml:1: this line has a no-break space (U+00A0), which YAML reads as text\n"
+                  "h.yaml:2: not YAML: mapping values are not allowed in this context");
+    wants_failure(
+        yaml("\ufeffcluster_name: 'a\u00a0z' # \u00a0\nrack\u200b: r\n"),
+        "h.yaml:2: this line has an invisible character (U+200B), which YAML reads as text\n"
+        "h.yaml:2: the name of an option is expected");
 }
 
 /* "a.b.c" as three lines, each deeper, with nothing, ~ or null behind the last colon. */
