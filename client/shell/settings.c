@@ -112,6 +112,9 @@ static void load_ui(struct loader *l)
     struct settings *s = l->s;
     struct bytes format = ini_raw(&s->cqlshrc, "ui", "time_format");
     s->timestamp_format = cstr(l, format);
+    const char *default_format = getenv("CQLSH_DEFAULT_TIMESTAMP_FORMAT");
+    if (s->timestamp_format == NULL && default_format != NULL && *default_format != 0)
+        s->timestamp_format = default_format;
     s->float_precision = (int)config_int(l, "ui", "float_precision", 0, 100, 5);
     s->double_precision = (int)config_int(l, "ui", "double_precision", 0, 100, 5);
     s->timezone = config(l, "ui", "timezone");
