@@ -371,6 +371,37 @@ void columns_check_first(struct import *im)
                   copy_source_name(&im->source));
 }
 
+static bool has_spaces_after_delimiters(const struct csv_reader *csv)
+{
+    for (uint32_t i = 1; i < csv->fields_count; i++)
+        if (csv->quoted[i] || (csv->fields[i].n && csv->fields[i].p[0] != ' '))
+            return false;
+    return csv->fields_count > 1;
+}
+
+void columns_check_spaces(struct import *im, const struct bytes *cells)
+{
+    if (!has_spaces_after_delimiters(&im->source.csv)) {
+        im->spaces_file = im->source.files;
+        return;
+    }
+    for (uint32_t i = 0; i < im->columns_count; i++) {
+        const struct convert_column *c = &im->columns[i];
+        bool is_text = c->type->id == TYPE_TEXT || c->type->id == TYPE_ASCII;
+        if (!is_text || cells[i].n == 0 || cells[i].p[0] != ' ' ||
+            cells[i].p == im->source.csv.fields[0].p)
+            continue;
+        copy_warn(im->j,
+                  "line %llu of %s has a space after each delimiter, which is stored as part of "
+                  "the text in column %.*s; if that is not intended, remove the spaces from the "
+                  "file and import it again\n",
+                  (unsigned long long)im->source.line, copy_source_name(&im->source),
+                  BYTES_FMT(c->name));
+        im->spaces_file = im->source.files;
+        return;
+    }
+}
+
 /* Is there an escape character in front of what ends a cell or its quotes? */
 static bool has_escape(const struct csv_dialect *d, struct bytes raw)
 {

@@ -285,6 +285,8 @@ static void take_record(struct import *im, struct bytes raw)
     }
     if (!im->times_warned && im->has_times && n == im->columns_count)
         columns_check_times(im, cells);
+    if (im->spaces_file != im->source.files && n == im->columns_count)
+        columns_check_spaces(im, cells);
     buf_put_bytes(&c->raw, raw);
     /* A last line without its end would run into the next one. */
     if (raw.n == 0 || (raw.p[raw.n - 1] != '\n' && raw.p[raw.n - 1] != '\r'))

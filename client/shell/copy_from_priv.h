@@ -85,6 +85,7 @@ struct import {
     struct bytes not_utf8; /* what is said of text that is no UTF-8; null: there was none */
     struct custom custom;  /* of the file whose number is custom_file */
     uint32_t custom_file;
+    uint32_t spaces_file; /* the number of the last file that columns_check_spaces() has judged */
     bool looked_ahead;
     struct bytes *two_ways; /* what is said of each column with such cells; NULL: there was none */
     uint32_t *key;          /* partition key columns, in order, among columns */
@@ -138,6 +139,9 @@ bool columns_choose(struct import *im, struct buf *names);
 void columns_check_first(struct import *im);
 /* A row that was taken: warns, once, of a time that is hardly what it was taken for. */
 void columns_check_times(struct import *im, const struct bytes *cells);
+/* Takes the cells of an imported row. Warns once for each file if all its rows so far have a space
+ * after every delimiter, and such a space becomes part of a text. */
+void columns_check_spaces(struct import *im, const struct bytes *cells);
 /* A record that has not as many cells as it should: says what may be the cause, once. */
 void columns_hint(struct import *im, struct bytes raw);
 
