@@ -430,7 +430,10 @@ void grammar_complete(struct request *r)
     st.seen_used = arena_array(r->arena, uint8_t, SEEN_SIZE);
     work_add(&st, (struct state){g->starts[0], NULL, NULL});
     close_over(r, g, &st);
-    for (size_t i = 0; i < r->tokens_count && st.count; i++)
+    r->matched_count = 0;
+    for (size_t i = 0; i < r->tokens_count && st.count; i++) {
         advance(r, g, &st, i);
+        r->matched_count += st.count > 0;
+    }
     offer(r, g, &st);
 }

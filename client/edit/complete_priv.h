@@ -74,12 +74,15 @@ struct request {
     struct bytes partial; /* the word so far, without quotes */
     bool open; /* set when something may come that cannot be offered: a new name, a number */
     struct edit_candidates *out;
+    size_t matched_count; /* set to the number of leading tokens that fit the grammar */
 };
 /* Walks the statement's tokens through the grammar and offers what may come next. */
 void grammar_complete(struct request *r);
 
 /* --- Words (complete_words.c) ----------------------------------------------------------------- */
 
+/* Returns the name or string that token i stands for, without its quotes. */
+struct bytes token_value(struct request *r, size_t i);
 /* Offers a text as it is to be written (a keyword, an operator, a literal): when it goes on from
  * the partial word. */
 void offer_text(struct request *r, const char *text);

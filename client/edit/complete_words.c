@@ -119,7 +119,7 @@ static struct bytes value_of(struct request *r, struct bytes text, struct token 
     return buf_bytes(&out);
 }
 
-static struct bytes token_value(struct request *r, size_t i)
+struct bytes token_value(struct request *r, size_t i)
 {
     return value_of(r, r->text, r->tokens[i]);
 }

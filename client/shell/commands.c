@@ -321,7 +321,10 @@ void command_run(struct shell *s, const struct statement *st, const struct comma
 {
     switch (c->kind) {
     case COMMAND_CQL: query_run(s, c->text_with_end, is_traced(s, st, c)); break;
-    case COMMAND_IMPROPER: shell_error(s, "Improper %.*s command.", BYTES_FMT(c->word)); break;
+    case COMMAND_IMPROPER:
+        shell_error(s, "Improper %.*s command.", BYTES_FMT(c->word));
+        shell_suggest(s, c->text, NULL);
+        break;
     case COMMAND_DESCRIBE: describe_run(s, c); break;
     case COMMAND_SHOW_VERSION: show_version(s); break;
     case COMMAND_SHOW_HOST: shell_show_host(s); break;

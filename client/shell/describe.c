@@ -212,6 +212,7 @@ void describe_run(struct shell *s, const struct command *c)
         }
         if (r.opcode == OPCODE_ERROR) {
             shell_error(s, "%.*s", BYTES_FMT(r.error.message));
+            shell_suggest(s, c->text, &r);
             return;
         }
         if (r.kind == RESULT_ROWS)

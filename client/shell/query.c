@@ -208,6 +208,7 @@ static bool next_page(struct run *run, struct response *r)
         format_error_at(r, (const char *)arena_cstr(&s->arena, connect_host(s, &s->arena)),
                         &message);
         shell_error(s, "%.*s", BYTES_FMT(buf_bytes(&message)));
+        shell_suggest(s, run->text, r);
         return false;
     }
     keep_warnings(run, r);

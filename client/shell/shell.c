@@ -2,6 +2,7 @@
 #include "client/shell/shell.h"
 
 #include "client/edit/complete.h"
+#include "client/edit/suggest.h"
 #include "client/io/output.h"
 #include "client/shell/files.h"
 #include "client/shell/shell_priv.h"
@@ -14,6 +15,7 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+#include <utf8proc.h>
 
 /* --- output ----------------------------------------------------------------------------------- */
 
@@ -179,6 +181,21 @@ static void candidates(void *context, struct bytes text, size_t cursor, size_t *
     complete_candidates(&schema, text, cursor, word_at, out);
 }
 
+void shell_suggest(struct shell *s, struct bytes statement, const struct response *error)
+{
+    if (s->terminal == NULL || !s->input->tty)
+        return;
+    struct complete_schema schema = {s, names_candidates};
+    struct suggestion found = {0};
+    if (error == NULL || error->error.err == ERR_SYNTAX)
+        found = suggest_keyword(statement, &s->arena);
+    else if (error->error.err == ERR_INVALID)
+        found = suggest_name(&schema, statement, error->error.message, &s->arena);
+    if (found.meant.n > 0)
+        shell_error(s, "Did you mean %.*s instead of %.*s?", BYTES_FMT(found.meant),
+                    BYTES_FMT(found.written));
+}
+
 static void history_load(struct shell *s)
 {
     struct bytes content;
@@ -289,9 +306,28 @@ static bool next_piece(struct shell *s, struct buf *piece, bool *interrupted)
     return more;
 }
 
+/* Returns the character at which the splitter has stopped if a reader cannot see it, or else 0. */
+static uint32_t invisible_character(const struct splitter *t)
+{
+    uint32_t c;
+    if (utf8_read(t->text.p + t->lexed, t->text.n - t->lexed, &c) == 0)
+        return 0;
+    utf8proc_category_t category = utf8proc_category((utf8proc_int32_t)c);
+    return category == UTF8PROC_CATEGORY_ZS || category == UTF8PROC_CATEGORY_CF ? c : 0;
+}
+
 static void print_bad(struct shell *s, const struct splitter *t)
 {
-    if (s->input->tty)
+    size_t next_line = s->input->line;
+    uint32_t invisible = invisible_character(t);
+    if (invisible) {
+        /* Other errors have the number of the next line, as in cqlsh 6.2. This one can be found
+         * only by its position. The text of -e is not read line by line. */
+        s->input->line = next_line > 1 ? next_line - 1 : t->bad_line;
+        shell_error(s, "Invalid syntax at char %zu: %s (U+%04X) is not allowed outside quotes",
+                    t->bad_char, invisible == 0xA0 ? "a no-break space" : "an invisible character",
+                    invisible);
+    } else if (s->input->tty)
         shell_error(s, "Invalid syntax at char %zu", t->bad_char);
     else
         shell_error(s, "Invalid syntax at line %zu, char %zu", t->bad_line, t->bad_char);
@@ -301,6 +337,7 @@ static void print_bad(struct shell *s, const struct splitter *t)
     const uint8_t *nl = memchr(p, '\n', (size_t)(end - p));
     shell_error(s, "  %.*s", (int)((nl != NULL ? nl : end) - p), p);
     shell_error(s, " %*s^", (int)t->bad_char, "");
+    s->input->line = next_line;
 }
 
 /* Runs the statements that are whole and forgets them. */

@@ -82,6 +82,9 @@ void shell_end_capture(struct shell *s);
 /* An error: "file:line:text" in a script, in red where there is color. The exit status will be
  * 2. */
 void shell_error(struct shell *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* On a terminal, prints the keyword or name that a failed statement has probably misspelled.
+ * `error` is the server's answer, or NULL if the shell itself could not parse the statement. */
+void shell_suggest(struct shell *s, struct bytes statement, const struct response *error);
 /* Runs a script on top of the present input. */
 void shell_source(struct shell *s, const char *name, struct bytes text);
 /* Color of results now: not while they go to a file. */

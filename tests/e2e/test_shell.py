@@ -118,6 +118,42 @@ def test_options(shell, keyspace):
     assert '\033' not in shell('-k', keyspace, '-e', 'SELECT * FROM t').out
 
 
+def test_timestamp_format_from_the_environment(shell, tmp_path):
+    def shown(value):
+        return shell('-e', 'SELECT (timestamp) 86400000 FROM system.local',
+                     env={'TZ': 'UTC', 'CQLSH_DEFAULT_TIMESTAMP_FORMAT': value}).out
+    assert ' 02.01.1970\n' in shown('%d.%m.%Y')
+    assert ' 1970-01-02 00:00' in shown('')
+    (tmp_path / '.cassandra').mkdir(exist_ok=True)
+    (tmp_path / '.cassandra/cqlshrc').write_text('[ui]\ntime_format = in %Y\n')
+    assert ' in 1970\n' in shown('%d.%m.%Y')
+
+
+def test_invisible_characters_are_named(shell, tmp_path):
+    for character, name in (('\u00a0', 'a no-break space (U+00A0)'),
+                            ('\u200b', 'an invisible character (U+200B)')):
+        text = f'-- {character}\nSELECT key\nFROM{character}system.local;\n'
+        (tmp_path / 'a.cql').write_text(text)
+        for arguments in [], ['-f', 'a.cql'], [f'--execute={text}']:
+            assert f':3:Invalid syntax at char 5: {name}' in shell(*arguments, text=text,
+                                                                   status=2).err
+
+
+def test_scripts_get_no_suggestions(shell):
+    assert 'Did you mean' not in shell('-e', 'SELECT * FORM system.local', status=2).err
+
+
+def test_copy_warns_of_a_space_after_each_delimiter(shell, cql, keyspace, tmp_path):
+    cql.execute('CREATE TABLE t (k int PRIMARY KEY, n int, v text)')
+    for rows, warnings in [('1, 2, Paris\n2, 3, Oslo\n', 1), ('2, 3,\n1, 2, Paris\n', 1),
+                           ('1,2, Paris\n', 0), ('1, 2," Paris"\n', 0),
+                           ('2,3,Oslo\n1, 2, Paris\n', 0)]:
+        (tmp_path / 'a.csv').write_text(rows)
+        done = shell('-k', keyspace, '-e', "COPY t FROM 'a.csv'")
+        assert done.err.count('a space after each delimiter') == warnings, rows
+        assert cql.execute('SELECT v FROM t WHERE k = 1').one()[0] == ' Paris'
+
+
 def test_cqlshrc(shell, server, keyspace, tmp_path):
     rc = tmp_path / '.cassandra' / 'cqlshrc'
     rc.parent.mkdir()

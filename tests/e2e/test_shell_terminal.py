@@ -163,6 +163,36 @@ def run(t, statement, answer):
     t.until_row(re.escape(t.prompt))
 
 
+def test_misspelled_words_get_a_suggestion(t, table):
+    expected = {
+        'SELCT * FROM people;': 'SELECT instead of SELCT',
+        'select name form people;': 'FROM instead of form',
+        'SELECT * /* all */ FROM people WERE id = 1;': 'WHERE instead of WERE',
+        'SELECT DISTINT id FROM people;': 'DISTINCT instead of DISTINT',
+        'CONSISTENCY QUORM;': 'QUORUM instead of QUORM',
+        'SELECT * FROM peple;': 'people instead of peple',
+        'DESCRIBE TABLE poeple;': 'people instead of poeple',
+        'SELECT * FROM sytem.local;': 'system instead of sytem',
+        'SELECT * FROM system.locl;': 'local instead of locl',
+        'SELECT name, bron FROM people;': 'born instead of bron',
+        'SELECT mixed FROM people;': '"Mixed" instead of mixed',
+        "SELECT * FROM people WHERE nmae = '';": 'name instead of nmae',
+        "INSERT INTO people (id, born, nam) VALUES (1, 1, '');": 'name instead of nam',
+        "UPDATE people SET names = '' WHERE id = 1 AND born = 1;": 'name instead of names',
+        'SELECT salary FROM people;': '',
+        'SELECT * FROM people WHERE;': '',
+        "SELECT * FROM people WHERE name = '';": '',
+    }
+
+    def suggestion(statement):
+        t.raw = b''
+        t.send(f'{statement} SHOW HOST;\r')
+        t.until(lambda: b'Connected to' in t.raw, 'the end of the answer')
+        t.until_row(re.escape(t.prompt))
+        return b''.join(re.findall(rb'Did you mean (.*?)\?', t.raw)).decode()
+    assert {statement: suggestion(statement) for statement in expected} == expected
+
+
 def test_keys_edit_the_line(t):
     t.send('SELECT kay FROM system.local;')
     t.until_row(re.escape(t.prompt) + ' SELECT kay FROM system.local;')
