@@ -45,6 +45,8 @@ struct schema_env {
     bool functions_enabled;
     /* A function with an error in its body may be created: earlier versions stored such. */
     bool takes_any_java;
+    /* The cost of patterns in constraints is not limited, as in earlier versions. */
+    bool takes_any_pattern;
     /* materialized_views_enabled: views may be created. */
     bool views_enabled;
     /* All nodes know the entries of views. */

@@ -129,6 +129,7 @@ static err_t change_schema(struct control *c, struct message_change *m, const st
         .warnings = &m->warnings,
         .functions_enabled = c->options.functions_enabled,
         .takes_any_java = m->is_restore,
+        .takes_any_pattern = m->is_restore,
         .views_enabled = c->options.views_enabled,
         .views_have_entries = metadata_can_use(c->metadata, FEATURE_SEARCHES),
         .masks_enabled = c->options.masks_enabled};

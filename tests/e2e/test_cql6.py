@@ -107,6 +107,18 @@ def test_a_pattern_gives_up(cql):
     refused(cql, 'too many steps', insert, ('a' * 5000,))
 
 
+def test_costly_patterns_are_refused(cql):
+    def column(name, ranges, flags='(?i)'):
+        return f"{name} text CHECK REGEXP() = '{flags}" + r'[a-\x{10ffff}]' * ranges + "'"
+
+    why = 'too many wide case-insensitive ranges'
+    refused(cql, why, f"CREATE TABLE t (k int PRIMARY KEY, {column('a', 3)}, {column('b', 3)})")
+    cql.execute(f"CREATE TABLE t (k int PRIMARY KEY, {column('a', 1)}, {column('b', 50, '')})")
+    refused(cql, why, 'ALTER TABLE t ALTER ' + column('a', 50).replace(' text', ''))
+    cql.execute("INSERT INTO t (k, a) VALUES (1, 'A')")
+    refused(cql, 'does not match', "INSERT INTO t (k, a) VALUES (1, '1')")
+
+
 def test_what_cassandra_6_describes_can_be_run(cql):
     cql.execute("CREATE TABLE t (k int PRIMARY KEY, j text CHECK JSON) WITH fast_path = 'keyspace' "
                 "AND transactional_mode = 'off' AND transactional_migration_from = 'none'")

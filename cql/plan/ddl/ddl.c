@@ -338,7 +338,7 @@ err_t plan_ddl(const struct ast_statement *st, const struct schema *schema, stru
                const struct schema_env *env, struct arena *arena, struct schema_change *change,
                struct fail *fail)
 {
-    struct ddl d = {schema, keyspace, env, arena, change, fail};
+    struct ddl d = {schema, keyspace, env, arena, change, fail, 0};
     struct schema_change logs;
     *change = (struct schema_change){0};
     TRY(run_statement(d, st));

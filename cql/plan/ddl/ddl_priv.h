@@ -12,6 +12,7 @@ struct ddl {
     struct arena *arena;
     struct schema_change *change;
     struct fail *fail;
+    uint64_t patterns_cost; /* the sum of pattern_cost() over the constraints seen so far */
 };
 
 err_t ddl_properties(struct ddl *d, const struct ast_properties *with,

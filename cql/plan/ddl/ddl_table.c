@@ -4,6 +4,7 @@
 #include "cql/plan/mask.h"
 #include "cql/plan/type_resolve.h"
 #include "cql/plan/write/constraint.h"
+#include "cql/plan/write/pattern.h"
 #include "cql/schema/notes.h"
 
 #include <errno.h>
@@ -61,6 +62,22 @@ static err_t mask_of(struct ddl *d, const struct ast_mask *m, struct bytes keysp
     return err;
 }
 
+/* Runs before the patterns are compiled. Patterns that are already in the schema have no limit. */
+static err_t check_patterns_cost(struct ddl *d, const struct ast_checks *checks)
+{
+    struct bytes function = bytes_str(constraint_name(CONSTRAINT_REGEXP));
+    for (size_t i = 0; i < checks->items_count; i++) {
+        const struct ast_check *check = &checks->items[i];
+        if (check->compares && bytes_equal_nocase(check->name.text, function))
+            d->patterns_cost += pattern_cost(check->value.text);
+    }
+    if (d->patterns_cost <= PATTERNS_COST_MAX || d->env->takes_any_pattern)
+        return OK;
+    return fail_set(d->fail, ERR_INVALID,
+                    "The regular expressions of this statement have too many wide case-insensitive "
+                    "ranges. Remove (?i), or use properties such as \\p{L} instead of ranges");
+}
+
 static err_t constraints_of(struct ddl *d, struct bytes keyspace, struct bytes table,
                             const struct column *column, bool not_null,
                             const struct ast_checks *checks, struct bytes *out)
@@ -69,6 +86,7 @@ static err_t constraints_of(struct ddl *d, struct bytes keyspace, struct bytes t
                         .schema = (struct schema *)d->schema,
                         .keyspace = keyspace,
                         .fail = d->fail};
+    TRY(check_patterns_cost(d, checks));
     return constraints_declare(&c, table, column, not_null, checks, out);
 }
 

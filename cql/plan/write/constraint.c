@@ -231,7 +231,7 @@ static err_t compile_rules(struct compile *c, const struct table *t, const struc
         end = &r->next;
         r->constraint = x;
         if (x.kind == CONSTRAINT_REGEXP &&
-            (r->pattern = pattern_compile(x.value, c->arena)) == NULL)
+            (r->pattern = pattern_compile_cached(x.value, c->arena)) == NULL)
             from.bad = true;
         TRY(type_validate(compared_type(x.kind, column), x.value, c->fail));
     }

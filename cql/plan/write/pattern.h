@@ -12,6 +12,16 @@ struct pattern;
  * it. */
 const struct pattern *pattern_compile(struct bytes text, struct arena *a);
 
+/* Like pattern_compile(), for a pattern of the schema, which every unprepared write needs. A costly
+ * pattern is compiled only once, and is then shared by all threads until the process ends. */
+const struct pattern *pattern_compile_cached(struct bytes text, struct arena *a);
+
+/* Returns an upper bound of the number of code points above 255 in the pattern's case-insensitive
+ * ranges. PCRE2 visits each of them when it compiles the pattern, in about 10 ns. */
+uint64_t pattern_cost(struct bytes text);
+/* The limit for all patterns that one statement declares: four ranges over all of Unicode. */
+enum { PATTERNS_COST_MAX = 4 * 0x110000 };
+
 enum pattern_match { PATTERN_NO, PATTERN_YES, PATTERN_TOO_HARD };
 enum pattern_match pattern_match(const struct pattern *p, struct bytes text);
 
