@@ -57,6 +57,8 @@ struct schema_env {
     uint8_t new_seal_key[16];
     /* A replication factor above it is warned of. */
     int nodes_count;
+    /* The cluster streams data to new replicas, so a higher replication factor needs no repair. */
+    bool streams_to_new_replicas;
     /* What CREATE INDEX makes without USING (default_secondary_index); empty: what Cassandra does.
      * index_class_required: it must be named. */
     struct bytes index_class;

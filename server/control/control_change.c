@@ -88,6 +88,12 @@ static err_t check_replicas(const struct control *c, const struct schema *s, str
     return OK;
 }
 
+static bool can_move_data(struct control *c)
+{
+    return metadata_current(c->metadata)->members_count > 1 &&
+           metadata_can_use(c->metadata, FEATURE_MOVES);
+}
+
 /* A keyspace that holds tables gets another replication when its data is where that says; the log
  * sees to it (server/cluster/metadata/change.h). Not while an older program is up, which knows no
  * way to do that, or if this node has everything. bytes: what it takes on this node. */
@@ -100,8 +106,7 @@ static err_t place_later(struct control *c, struct schema *base, struct schema_c
                           *is = schema_keyspace(change->schema, name);
     size_t i = 0;
     if (was == NULL || is == NULL || replication_is_same(&was->replication, &is->replication) ||
-        schema_next_table(base, was, &i) == NULL || s->members_count == 1 ||
-        !metadata_can_use(c->metadata, FEATURE_MOVES))
+        schema_next_table(base, was, &i) == NULL || !can_move_data(c))
         return OK;
     int before = replication_factor_total(&was->replication),
         after = replication_factor_total(&is->replication);
@@ -125,6 +130,7 @@ static err_t change_schema(struct control *c, struct message_change *m, const st
         .new_table_id = new_table_id(c),
         .index_class = c->options.index_class ? bytes_str(c->options.index_class) : BYTES_NULL,
         .index_class_required = c->options.index_class != NULL && !c->options.index_class_optional,
+        .streams_to_new_replicas = can_move_data(c),
         .sasi_enabled = c->options.sasi_enabled,
         .warnings = &m->warnings,
         .functions_enabled = c->options.functions_enabled,

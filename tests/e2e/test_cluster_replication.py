@@ -29,6 +29,17 @@ def test_more_and_fewer_replicas(make_cluster):
     check(cluster, cluster.nodes, load.stop())
 
 
+def test_more_replicas_need_no_repair(make_cluster):
+    cluster = make_cluster({'dc1': 2}, 'num_tokens=4')
+    session = cluster.session(cluster.nodes[0])
+    cluster.keyspace(session, 'ks', dc1=1)
+    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY)')
+    result = session.execute("ALTER KEYSPACE ks WITH replication = "
+                             "{'class': 'NetworkTopologyStrategy', 'dc1': 2}")
+    assert 'repair' not in str(result.response_future.warnings)
+    cluster.moved()
+
+
 def test_what_was_deleted_stays_away(make_cluster):
     """Nodes that were replicas, and are again, have forgotten what they held."""
     cluster = make_cluster({'dc1': 4}, 'num_tokens=8')
