@@ -268,6 +268,31 @@ static void judge_voters(struct judge *j)
              "nodetool metadata recover on one node");
 }
 
+/* One of two datacenters always has most of the voters, so this is a note and not a warning. */
+static void judge_voters_spread(struct judge *j)
+{
+    const struct metadata_state *s = metadata_current(control_metadata(j->a->control));
+    if (s == NULL || members_voters_up(j->a->control) <= s->voters_count / 2)
+        return;
+    for (uint8_t i = 0; i < s->voters_count; i++) {
+        struct bytes dc = metadata_state_member(s, s->voters[i])->dc;
+        unsigned voters = 0, members = 0;
+        for (uint8_t k = 0; k < s->voters_count; k++)
+            voters += bytes_equal(metadata_state_member(s, s->voters[k])->dc, dc);
+        for (uint32_t k = 0; k < s->members_count; k++)
+            members += bytes_equal(s->members[k].dc, dc);
+        if (2 * voters < s->voters_count || members == s->members_count)
+            continue;
+        note(j, HEALTH_OK, ITEM_voters_in_one_datacenter,
+             json_sprintf("datacenter %.*s has %u of the %u metadata voters: without it, the "
+                          "schema, roles and membership could not be changed",
+                          BYTES_FMT(dc), voters, (unsigned)s->voters_count),
+             "No action is needed: reads and writes do not depend on the voters. To avoid this, "
+             "have nodes in three datacenters, and at least two nodes in two of them");
+        return;
+    }
+}
+
 static void judge_versions(struct judge *j)
 {
     const struct view *v = control_view(j->a->control);
@@ -742,6 +767,7 @@ json_t *health_judge(const struct admin *a, const struct snapshot *s, enum healt
     judge_schema(&j);
     judge_versions(&j);
     judge_voters(&j);
+    judge_voters_spread(&j);
     enum health h = json_array_size(j.errors)     ? HEALTH_ERROR
                     : json_array_size(j.warnings) ? HEALTH_WARN
                                                   : HEALTH_OK;
