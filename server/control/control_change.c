@@ -5,7 +5,10 @@
  *
  * The statement is compiled against the state that it is decided on, again if another entry came
  * first. TRUNCATE must reach every replica: it is refused while a member is down, and fails when
- * one did not take it over in time. */
+ * one did not take it over in time.
+ *
+ * Without a majority, a client's statement that changes nothing in this node's state succeeds with
+ * a warning, so that applications can run CREATE ... IF NOT EXISTS during a failover. */
 #include "cql/base/sha256.h"
 #include "cql/plan/access/access_change.h"
 #include "cql/plan/ddl/ddl.h"
@@ -18,6 +21,8 @@
 #include <stdlib.h>
 
 enum { AGREEMENT_US = 10 * 1000 * 1000 };
+/* A voter that seems down for less time may be one that this node has not heard from yet. */
+enum { VOTER_ABSENT_US = 3 * 1000 * 1000 };
 /* The level has so many slots on every shard; some are kept for built-in tables and for tables that
  * are being emptied. */
 enum { TABLES_MAX = 15000 };
@@ -390,6 +395,52 @@ struct mono_us changes_deadline(const struct control *c)
     return d;
 }
 
+/* --- Without a majority ----------------------------------------------------------------------- */
+
+static bool depends_on_roles(const struct message_change *m)
+{
+    return m->about_roles || (m->author != ROLE_NOBODY && m->author != ROLE_OWNER);
+}
+
+static bool is_majority_absent(const struct control *c)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    uint8_t present = 0;
+    for (uint8_t i = 0; i < s->voters_count; i++) {
+        const struct member *m = view_member(c->view, s->voters[i]);
+        present += m == NULL || m->up || c->now.mono.us - m->down_since.us < VOTER_ABSENT_US;
+    }
+    return present <= s->voters_count / 2;
+}
+
+/* Answers x and returns true if its statement is permitted and changes nothing in this node's
+ * state. An error is not reported, because that state may be out of date. */
+static bool answer_unconfirmed(struct control *c, struct control_change *x)
+{
+    struct message_change *m = x->m;
+    if (!m->may_be_unconfirmed)
+        return false;
+    const struct metadata_state *s = metadata_current(c->metadata);
+    struct schema *schema = NULL;
+    struct access *access = NULL;
+    err_t err = depends_on_roles(m) ? make_by_role(x, s, c->now, &schema, &access)
+                                    : make_change(x, s->schema, c->now, &schema);
+    if (err != OK || schema || access) {
+        if (schema)
+            schema_unref(schema);
+        access_unref(access);
+        m->warnings.n = 0;
+        m->fail = (struct fail){.arena = m->fail.arena};
+        return false;
+    }
+    value_put(&m->warnings,
+              bytes_str("No majority of the metadata voters is reachable. The statement changes "
+                        "nothing in this node's schema and roles, so nothing was done. Nodes that "
+                        "cannot be reached may have newer changes"));
+    answer(c, x, OK);
+    return true;
+}
+
 /* --- Beginning and end ------------------------------------------------------------------------ */
 
 /* A member that is down would keep what was to go. */
@@ -455,8 +506,11 @@ void change_begin(struct control *c, struct message_change *m)
     x->control = c;
     x->m = m;
     list_push_back(&c->changes, &x->link);
+    /* A proposal takes a second to fail, and an application may have many such statements. */
+    if (is_majority_absent(c) && answer_unconfirmed(c, x))
+        return;
     struct metadata_proposal p = {.tag = x, .change = make_change, .author = m->author};
-    if (m->about_roles || (m->author != ROLE_NOBODY && m->author != ROLE_OWNER))
+    if (depends_on_roles(m))
         p.change_access = make_by_role;
     metadata_propose(c->metadata, c->now, p);
 }
@@ -508,6 +562,9 @@ void change_outcome(struct control *c, const struct metadata_event *e)
     struct control_change *x = e->tag;
     struct message_change *m = x->m;
     m->changed = e->err == OK && e->changed;
+    bool lacks_majority = e->err == ERR_UNAVAILABLE && e->answered < e->required;
+    if (lacks_majority && m->fail.err == OK && answer_unconfirmed(c, x))
+        return;
     if (!m->changed) {
         if (e->err != OK && m->fail.err == OK) {
             fail_set(&m->fail, e->err, "%.*s", BYTES_FMT(e->message));

@@ -226,6 +226,9 @@ struct message_change {
     uint32_t author;             /* whose permissions count: a role's id, or ROLE_… */
     bool checks_permissions;
     bool is_restore; /* the statement comes from a backup */
+    /* Without a majority of the metadata voters, the statement succeeds with a warning if it
+     * changes nothing in this node's schema and roles. */
+    bool may_be_unconfirmed;
     /* NULL, or what to do instead of a statement. head.epoch is that of the view in which it was
      * chosen. The answer is ERR_BUSY if it is too early for the step. */
     const struct directory_step *step;

@@ -26,6 +26,8 @@ void execute_change(struct request *r, struct bytes text, struct bytes keyspace)
     struct message_change *c =
         execute_ask_control(r, arena_dup(&r->arena, text), arena_dup(&r->arena, keyspace));
     c->truncate = r->statement->kind == STATEMENT_TRUNCATE;
+    /* Version 3 of the protocol cannot carry the warning. */
+    c->may_be_unconfirmed = !c->truncate && r->caller->version >= 4;
     c->author = r->caller->role;
     c->about_roles = r->statement->kind == STATEMENT_ACCESS;
     const struct ast_statement *ast = r->statement->ast;

@@ -6,6 +6,7 @@ import pytest
 
 import admin
 import clusters
+import cqlwire
 from test_cluster_identity import ROWS, fill, has_rows, health, insert, peers, query
 from test_cluster_leave import host_id
 from test_nodetool import nodetool, program
@@ -28,6 +29,49 @@ def replication(cluster, node, keyspace):
     row = session.execute('SELECT replication FROM system_schema.keyspaces '
                           'WHERE keyspace_name = %s', [keyspace]).one()
     return {dc: int(factor) for dc, factor in row[0].items() if dc != 'class'}
+
+
+def test_an_application_starts_without_most_voters(make_cluster):
+    cluster = make_cluster({'east': 2, 'west': 1}, 'num_tokens=4',
+                           'authenticator=PasswordAuthenticator')
+    (node,) = cluster.of('west')
+
+    def connect(role, version=5):
+        return clusters.eventually(lambda: cluster.wire(node, version, login=(role, role)), 60)
+
+    def is_unavailable(connection, statement):
+        with pytest.raises(cqlwire.CqlError) as refusal:
+            connection.query(statement)
+        return refusal.value.code in (0x1000, 0x1100)
+
+    def is_unconfirmed(statement):
+        return 'No majority of the metadata voters' in str(root.query(statement).warnings)
+
+    start = ["CREATE KEYSPACE IF NOT EXISTS ks WITH replication = "
+             "{'class': 'NetworkTopologyStrategy', 'east': 2, 'west': 1}",
+             'CREATE TYPE IF NOT EXISTS ks.place (city text)',
+             'CREATE TABLE IF NOT EXISTS ks.t (k int PRIMARY KEY, v int)',
+             'CREATE INDEX IF NOT EXISTS ON ks.t (v)',
+             'ALTER TABLE ks.t ADD IF NOT EXISTS w int',
+             "ALTER TABLE ks.t WITH comment = 'orders'",
+             'DROP TABLE IF EXISTS ks.old',
+             "CREATE ROLE IF NOT EXISTS app WITH LOGIN = true AND PASSWORD = 'app'",
+             'GRANT SELECT ON ks.t TO app']
+    root = connect('cassandra')
+    note = 'voters_in_one_datacenter'
+    clusters.eventually(lambda: 'east has 2 of the 3' in health(cluster, node)[note]['text'], 60)
+    assert health(cluster, node)[note]['status'] == 'ok'
+    assert [s for s in start * 2 if is_unconfirmed(s)] == []
+
+    cluster.kill(*cluster.of('east'))
+    clusters.eventually(lambda: 'voters_lost' in health(cluster, node), 60)
+    assert note not in health(cluster, node)
+    assert is_unavailable(root, 'CREATE TABLE IF NOT EXISTS ks.new (k int PRIMARY KEY)')
+    assert [s for s in start if not is_unconfirmed(s)] == []
+    assert is_unavailable(root, 'GRANT MODIFY ON ks.t TO app')
+    assert is_unavailable(connect('cassandra', version=3), start[2])
+    with pytest.raises(cqlwire.CqlError, match='no CREATE permission'):
+        connect('app').query(start[2])
 
 
 def test_the_datacenter_with_most_voters_is_removed(make_cluster):

@@ -356,6 +356,17 @@ static void take_prepared(struct sim_client *c, const struct response *r)
     map_put(&c->prepared, id->text, id);
 }
 
+/* Without a majority of the metadata voters, a statement that changes nothing in its node's state
+ * succeeds with this warning. That state may be old, so the answer promises only what Unavailable
+ * promises: nothing was done. The models judge it as such, and all other answers in full. */
+static bool is_unconfirmed(const struct response *r)
+{
+    for (uint16_t i = 0; r->opcode == OPCODE_RESULT && i < r->warnings_count; i++)
+        if (bytes_starts_with(r->warnings[i], bytes_str("No majority of the metadata voters")))
+            return true;
+    return false;
+}
+
 static void on_answer(void *ctx, struct connection *cql, const struct connection_answer *answer)
 {
     struct sim_client *c = ctx;
@@ -375,6 +386,10 @@ static void on_answer(void *ctx, struct connection *cql, const struct connection
             a.failed = true;
             a.code = r.error_code;
             a.error = arena_cstr(&c->arena, r.error.message);
+        } else if (is_unconfirmed(&r)) {
+            a.failed = true;
+            a.code = CODE_UNAVAILABLE;
+            a.error = "no majority of the metadata voters has confirmed the answer";
         }
         if (r.opcode == OPCODE_RESULT && c->preparing) {
             take_prepared(c, &r);
