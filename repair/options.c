@@ -276,7 +276,7 @@ err_t repair_options_ranges(const struct repair_options *o, const struct keyspac
     if (n)
         memcpy(list, from, n * sizeof *list);
     *out = list;
-    *count = n;
+    *count = o->ranges_count ? 0 : n;
     for (size_t i = 0; i < o->ranges_count; i++) {
         /* Ranges of ours that touch are as good as one. */
         int64_t at = list[i].after.value;
@@ -287,7 +287,11 @@ err_t repair_options_ranges(const struct repair_options *o, const struct keyspac
             if (mine[k].after.value <= at && at < mine[k].to.value)
                 at = mine[k].to.value;
         }
-        if (at >= list[i].to.value)
+        if (at >= list[i].to.value) {
+            list[(*count)++] = list[i];
+            continue;
+        }
+        if (meets == NULL && o->ignore_unreplicated_keyspaces)
             continue;
         if (meets == NULL)
             return fail_set(fail, ERR_INVALID,

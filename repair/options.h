@@ -58,7 +58,8 @@ err_t repair_options_tables(const struct repair_options *o, const struct schema 
                             struct fail *fail) MUST_USE;
 /* What of `mine` (ascending, disjoint: what this node replicates, or its primary ranges) is to be
  * repaired: all of it, or the ranges asked for, each of which must lie in it. ERR_INVALID with
- * Cassandra's words where it does not. */
+ * Cassandra's words where it does not. With ignore_unreplicated_keyspaces, a range that lies
+ * entirely outside `mine` is left out instead. */
 err_t repair_options_ranges(const struct repair_options *o, const struct keyspace *ks,
                             const struct repair_range *mine, size_t mine_count,
                             struct repair_range **out, size_t *count, struct fail *fail) MUST_USE;

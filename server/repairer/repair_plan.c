@@ -463,7 +463,11 @@ err_t repair_plan_make(const struct view *v, struct bytes keyspace, const struct
     if (o->ranges_count)
         out->ranges_shown = repair_ranges_shown(ranges, count);
     TRY(make_groups(&p, ranges, count));
-    if (out->groups_count == 0)
+    if (o->ranges_count && count == 0)
+        out->skipped =
+            arena_printf(p.a, "Nothing to repair in %.*s: this node is not a replica of the range",
+                         BYTES_FMT(keyspace));
+    else if (out->groups_count == 0)
         out->skipped = arena_printf(
             p.a, "Nothing to repair in %.*s: no other replica of its ranges takes part",
             BYTES_FMT(keyspace));

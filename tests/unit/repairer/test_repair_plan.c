@@ -72,8 +72,9 @@ static void fixture_init(struct fixture *f)
     add_keyspace(f, "two", "NetworkTopologyStrategy", "us-east", "2", "eu-west", "1");
     add_keyspace(f, "one", "SimpleStrategy", "replication_factor", "1", NULL, NULL);
     add_keyspace(f, "empty", "SimpleStrategy", "replication_factor", "3", NULL, NULL);
+    add_keyspace(f, "abroad", "NetworkTopologyStrategy", "eu-west", "2", NULL, NULL);
     uint8_t id = 0;
-    static const char *const keyspaces[] = {"simple", "all", "two", "one"};
+    static const char *const keyspaces[] = {"simple", "all", "two", "one", "abroad"};
     for (size_t i = 0; i < sizeof keyspaces / sizeof *keyspaces; i++) {
         add_table(f, keyspaces[i], "b", ++id);
         add_table(f, keyspaces[i], "a", ++id);
@@ -260,6 +261,80 @@ static void test_refused(void **state)
     fixture_free(&f);
 }
 
+#define IGNORE "ignoreUnreplicatedKeyspaces=true"
+
+static void test_unreplicated_ranges(void **state)
+{
+    (void)state;
+    static const struct plan_case cases[] = {
+        {"abroad", "ranges=100:200",
+         "INVALID: Nothing to repair for (100,200] in abroad - aborting", -1, 0},
+        {"abroad", IGNORE " ranges=100:200",
+         "Nothing to repair in abroad: this node is not a replica of the range", 0, 0},
+        {"simple", IGNORE " ranges=1000:2000,-1500:-1200", "1+2+6 (-1500,-1200]", 1, 0},
+    };
+    check(cases, sizeof cases / sizeof *cases);
+}
+
+/* A pair of flags is either refused for a known conflict, or each flag keeps its effect. */
+static void test_pairs_of_flags(void **state)
+{
+    (void)state;
+    enum { PRIMARY = 1, RANGE = 2, DC = 4, HOSTS = 8, TABLE = 16 };
+    static const struct {
+        const char *text;
+        unsigned effect;
+    } flags[] = {
+        {"primaryRange=true", PRIMARY},
+        {"ranges=100:200", RANGE},
+        {"dataCenters=us-east", DC},
+        {"hosts=127.0.1.1,127.0.2.3", HOSTS},
+        {"columnFamilies=b", TABLE},
+        {IGNORE, 0},
+        {"forceRepair=true", 0},
+        {"incremental=false", 0},
+        {"previewKind=ALL", 0},
+        {"previewKind=REPAIRED", 0},
+        {"parallelism=sequential", 0},
+        {"parallelism=dc_parallel", 0},
+        {"jobThreads=4", 0},
+        {"optimiseStreams=true", 0},
+        {"repairPaxos=false", 0},
+    };
+    enum { FLAGS = sizeof flags / sizeof *flags };
+    struct fixture f;
+    fixture_init(&f);
+    for (size_t pair = 0; pair < FLAGS * FLAGS; pair++) {
+        size_t a = pair / FLAGS, b = pair % FLAGS;
+        if (a == b)
+            continue;
+        unsigned both = flags[a].effect | flags[b].effect;
+        char options[128], wanted[128];
+        struct repair_plan p;
+        snprintf(options, sizeof options, "%s %s", flags[a].text, flags[b].text);
+        const char *got = plan(&f, "all", options, &p);
+        if (both == (PRIMARY | RANGE) || both == (PRIMARY | HOSTS) || both == (DC | HOSTS)) {
+            assert_non_null(strstr(got, "INVALID"));
+            continue;
+        }
+        snprintf(wanted, sizeof wanted, "%s %s",
+                 both & DC      ? "1+2+3-"
+                 : both & HOSTS ? "1+6-"
+                                : "1+2+3+4+5+6",
+                 both == (PRIMARY | DC) ? "(min,-6000](-4000,0](2000,max]"
+                 : both & PRIMARY       ? "(min,-6000](-1000,0](5000,max]"
+                 : both & RANGE         ? "(100,200]"
+                                        : "(min,max]");
+        if (strcmp(got, wanted) != 0 || p.tables_count != (both & TABLE ? 1 : 2))
+            fail_msg("%s: %s, %zu tables", options, got, p.tables_count);
+        got = plan(&f, "abroad", options, &p);
+        bool is_refused = (both & RANGE) && !strstr(options, IGNORE);
+        if (!strstr(got, is_refused ? "aborting" : "Nothing to repair in abroad"))
+            fail_msg("abroad %s: %s", options, got);
+    }
+    fixture_free(&f);
+}
+
 /* Whatever the ranges and sizes, the pieces are the group, each token once, and none is too
  * large. */
 static void test_pieces(void **state)
@@ -325,9 +400,14 @@ static void test_the_grid_follows_the_own_share(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_ranges),      cmocka_unit_test(test_options),
-        cmocka_unit_test(test_who_is_down), cmocka_unit_test(test_refused),
-        cmocka_unit_test(test_pieces),      cmocka_unit_test(test_the_grid_follows_the_own_share),
+        cmocka_unit_test(test_ranges),
+        cmocka_unit_test(test_options),
+        cmocka_unit_test(test_who_is_down),
+        cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_unreplicated_ranges),
+        cmocka_unit_test(test_pairs_of_flags),
+        cmocka_unit_test(test_pieces),
+        cmocka_unit_test(test_the_grid_follows_the_own_share),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
