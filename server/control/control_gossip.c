@@ -72,8 +72,30 @@ static json_t *gossip_text(enum gossip_key key, struct bytes b)
                                                         : "without TLS");
     case GOSSIP_FEATURES:
     case GOSSIP_SHARDS: return b.n >= 2 ? json_sprintf("%u", load_be16(b.p)) : json_string("?");
-    default: return json_of_text(b);
+    case GOSSIP_MOVES:
+        if (b.n < 16)
+            return json_string("?");
+        return json_sprintf("epoch %llu done, %llu bytes", (unsigned long long)load_be64(b.p),
+                            (unsigned long long)load_be64(b.p + 8));
+    case GOSSIP_PROGRESS:
+        if (b.n < 24)
+            return json_string("?");
+        return json_sprintf("epoch %llu, %u of %u tables, %llu bytes",
+                            (unsigned long long)load_be64(b.p), load_be32(b.p + 12),
+                            load_be32(b.p + 8), (unsigned long long)load_be64(b.p + 16));
+    /* There is no default, so that the compiler asks for the format of a new key. */
+    case GOSSIP_STATUS:
+    case GOSSIP_DC:
+    case GOSSIP_RACK:
+    case GOSSIP_RELEASE_VERSION:
+    case GOSSIP_CLUSTER_NAME:
+    case GOSSIP_FOUNDS:
+    case GOSSIP_VERSION:
+    case GOSSIP_HOLDS_FORMATS:
+    case GOSSIP_BACKUP:
+    case GOSSIP_VITALS: break;
     }
+    return json_of_text(b);
 }
 
 static json_t *gossip_values(const struct gossip *g, const struct uuid *id)
@@ -85,12 +107,16 @@ static json_t *gossip_values(const struct gossip *g, const struct uuid *id)
     };
     json_t *list = json_array();
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
-        struct bytes v = gossip_value(g, id, keys[i]);
+        /* As in Cassandra, the internal address is the one at which the node listens. */
+        bool is_private =
+            keys[i] == GOSSIP_ADDRESS && gossip_value(g, id, GOSSIP_PRIVATE_ADDRESS).n;
+        enum gossip_key source = is_private ? GOSSIP_PRIVATE_ADDRESS : keys[i];
+        struct bytes v = gossip_value(g, id, source);
         if (bytes_is_null(v))
             continue;
         json_array_append_new(list,
                               json_pack("{s:s,s:I,s:o}", "name", gossip_name(keys[i]), "version",
-                                        (json_int_t)gossip_value_version(g, id, keys[i]), "value",
+                                        (json_int_t)gossip_value_version(g, id, source), "value",
                                         gossip_text(keys[i], v)));
     }
     json_array_append_new(list, json_pack("{s:s,s:I,s:o}", "name", "HOST_ID", "version",

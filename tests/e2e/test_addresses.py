@@ -171,6 +171,21 @@ def test_prefer_local_needs_no_public_address(site):
     assert len(nodes[2].connect().query('SELECT * FROM ks.t').rows) == 100
 
 
+def test_gossipinfo_is_text_and_shows_the_listen_address(site):
+    first = site.node(1, site.at(1)).start()
+    fill(first.connect(), rows=1)
+    second = site.node(2, site.at(1), '--broadcast-address', site.at(102), '--prefer-local', 'true',
+                       '--listen-on-broadcast-address', 'true').start()
+    wait_for_cluster(first, second)
+    nodes = admin.Admin(second.host, second.directory, second.admin_port).get('gossipinfo')['nodes']
+    states = {n['address']: {v['name']: v['value'] for v in n['values']} for n in nodes}
+    joined = states[f'{site.at(102)}:{site.port}']
+    assert joined['INTERNAL_ADDRESS_AND_PORT'] == f'{site.at(2)}:{site.port}'
+    assert re.fullmatch(r'epoch \d+ done, \d+ bytes', joined['MOVES'])
+    for state in states.values():
+        assert all(value.isascii() and value.isprintable() for value in state.values()), state
+
+
 def test_other_datacenters_are_reached_at_their_public_addresses(site):
     nodes = [site.node(n, site.at(101), '--broadcast-address', site.at(100 + n), '--prefer-local',
                        'true', '--listen-on-broadcast-address', 'true', '--data-center',
