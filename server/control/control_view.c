@@ -176,10 +176,18 @@ static void add_node_event(struct control *c, enum view_event_kind kind, struct 
         add_event(c, &(struct view_event){.kind = kind, .native = native});
 }
 
+/* A node closes its client port in the last step of its decommission. DOWN is held back until
+ * REMOVED_NODE has been sent, so that drivers do not take the removal for an outage. */
+static bool is_shown_up(const struct view *v, const struct member *m)
+{
+    return m->takes_clients || (m->up && m->is_leaving && v->changes.step == CHANGE_BOTH);
+}
+
 /* Clients are told of a node, or of its new address, when they can connect to it. UP and DOWN say
  * whether it takes clients, not whether it is alive. Of this node its clients only hear that it is
  * about to let them go. */
-static void member_events(struct control *c, const struct view *was, const struct member *m)
+static void member_events(struct control *c, const struct view *was, const struct view *is,
+                          const struct member *m)
 {
     const struct member *before = was ? view_member(was, m->number) : NULL;
     if (control_is_self(c, &m->host_id)) {
@@ -196,7 +204,7 @@ static void member_events(struct control *c, const struct view *was, const struc
         add_node_event(c, VIEW_NEW_NODE, m->native);
     if (m->takes_clients && !(known && before->takes_clients))
         add_node_event(c, VIEW_UP, m->native);
-    else if (!m->takes_clients && known && before->takes_clients)
+    else if (known && is_shown_up(was, before) && !is_shown_up(is, m))
         add_node_event(c, VIEW_DOWN, m->native);
 }
 
@@ -204,11 +212,16 @@ static void make_events(struct control *c, const struct view *was, const struct 
 {
     c->events_count = 0;
     /* First those who are gone: another may be at the same address now. */
-    for (uint32_t i = 0; was && i < was->members_count; i++)
-        if (was->members[i].told && view_member(is, was->members[i].number) == NULL)
-            add_node_event(c, VIEW_REMOVED_NODE, was->members[i].native);
+    for (uint32_t i = 0; was && i < was->members_count; i++) {
+        const struct member *m = &was->members[i];
+        if (!m->told || view_member(is, m->number))
+            continue;
+        add_node_event(c, VIEW_REMOVED_NODE, m->native);
+        if (m->is_leaving && is_shown_up(was, m) && !control_is_self(c, &m->host_id))
+            add_node_event(c, VIEW_DOWN, m->native);
+    }
     for (uint32_t i = 0; i < is->members_count; i++)
-        member_events(c, was, &is->members[i]);
+        member_events(c, was, is, &is->members[i]);
     if (was && was->schema != is->schema)
         schema_diff(was->schema, is->schema, add_schema_event, c);
 }

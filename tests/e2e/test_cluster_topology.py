@@ -237,6 +237,21 @@ def test_events_of_nodes(make_cluster):
     assert events.refused == []
 
 
+def test_a_decommission_is_not_announced_as_an_outage(make_cluster):
+    cluster = make_cluster({'dc1': 1}, 'num_tokens=4')
+    session = cluster.session(cluster.nodes[0])
+    cluster.keyspace(session, 'ks')
+    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY)')
+    told = Events(cluster, cluster.nodes[0]).told
+    (node,) = cluster.add('dc1:1')
+    clusters.eventually(lambda: ('STATUS_CHANGE', 'UP', node) in told, 60, 'the new node')
+    told.clear()
+    cluster.expected_dead.add(node)
+    cluster.run('nodetool', node, 'decommission', '--force')
+    clusters.eventually(lambda: len(told) >= 2, 60, 'the events')
+    assert [change for _, change, _ in told] == ['REMOVED_NODE', 'DOWN']
+
+
 def test_events_say_who_takes_clients(make_cluster):
     """disablebinary and enablebinary are DOWN and UP to the clients of all others, though the node
     lives on; whoever hears UP can connect. Its own clients hear DOWN before they are let go."""
