@@ -187,6 +187,8 @@ void coord_read_end(struct coord_read *r);
 bool coord_read_is_sloppy(const struct coord_read *r);
 /* Returns the most tombstones that one replica met for one of the keys, or for the range. */
 uint64_t coord_read_tombstones(const struct coord_read *r);
+/* Returns how often the digests of the replicas have differed in this read so far. */
+uint32_t coord_read_mismatches(const struct coord_read *r);
 /* Returns the token of that key. */
 struct token coord_read_tombstones_token(const struct coord_read *r);
 /* … and the most bytes of rows that one gave for them, so far. */

@@ -531,6 +531,11 @@ uint64_t coord_read_tombstones(const struct coord_read *r)
     return r->replicated ? r->replicated->tombstones : r->tombstones_most;
 }
 
+uint32_t coord_read_mismatches(const struct coord_read *r)
+{
+    return r->replicated ? r->replicated->mismatches : 0;
+}
+
 struct token coord_read_tombstones_token(const struct coord_read *r)
 {
     return r->replicated ? r->replicated->tombstones_token : r->tombstones_token;

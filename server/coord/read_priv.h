@@ -180,6 +180,7 @@ struct replicated {
     bool is_refused;       /* see coord_read_is_refused() */
     bool whole_again;      /* all rows are read, as the first chunk fell short: see coord_whole */
     uint32_t disagreed;    /* so often replicas did, of an answer in one chunk */
+    uint32_t mismatches;   /* see coord_read_mismatches() */
     bool has_chunks;       /* a unit had more than one: the replicas answer, and have much */
     bool has_several_keys;
     bool reads_ahead;             /* see read_ahead.c */

@@ -704,6 +704,7 @@ static void compare_digests(struct unit *u, struct message_queue *out)
     }
     if (!same) {
         u->r->o.env->metrics.digest_mismatches++;
+        u->r->mismatches++;
         if (u->r->o.whole.rows_max && u->r->disagreed++ < WHOLE_TRIES)
             unit_read_again(u, out);
         else

@@ -57,6 +57,9 @@ bool request_answer(struct request *r, const struct request_result *result);
 void request_leave_caller(struct request *r);
 /* Shows the messages that r has just sent to its trace and its report, of which it has one. */
 void request_sent(struct request *r);
+/* Passes a replica's reply to one of r's reads, and notes a digest mismatch in r's trace. */
+enum coord_progress request_read_reply(struct request *r, struct coord_read *read,
+                                       struct message *m);
 
 /* loss.c */
 /* Takes, and frees, what a replica had that is newer than r's write. */

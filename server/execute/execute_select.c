@@ -406,7 +406,7 @@ void execute_select_reply(struct request *r, struct message *m)
     const struct message_read *read = message_as_read(m);
     if (read && __builtin_expect(read->result.n > RESULT_BYTES_ALWAYS, 0))
         drop_if_overdrawn(r, m);
-    enum coord_progress progress = coord_read_reply(r->read, m, r->host->out);
+    enum coord_progress progress = request_read_reply(r, r->read, m);
     execute_charge_chunks(r);
     execute_select_progress(r, progress);
 }

@@ -88,7 +88,7 @@ void execute_view_read(struct request *r, struct coord_read *read, enum coord_pr
 void execute_view_reply(struct request *r, struct message *m)
 {
     struct coord_read *read = coord_read_of(m);
-    enum coord_progress progress = coord_read_reply(read, m, r->host->out);
+    enum coord_progress progress = request_read_reply(r, read, m);
     if (read == r->read)
         execute_charge_chunks(r);
     execute_view_read(r, read, progress);

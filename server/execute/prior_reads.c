@@ -127,7 +127,7 @@ err_t prior_reads_reply(struct request *r, struct message *m)
 {
     struct prior_reads *p = r->prior_reads;
     struct coord_read *read = coord_read_of(m);
-    enum coord_progress progress = coord_read_reply(read, m, r->host->out);
+    enum coord_progress progress = request_read_reply(r, read, m);
     for (size_t i = 0; i < p->slots_count; i++)
         if (p->slots[i].read == read)
             return take_progress(&p->slots[i], progress);

@@ -88,6 +88,18 @@ void request_sent(struct request *r)
         trace_sent(r);
 }
 
+enum coord_progress request_read_reply(struct request *r, struct coord_read *read,
+                                       struct message *m)
+{
+    if (r->trace == NULL)
+        return coord_read_reply(read, m, r->host->out);
+    uint32_t before = coord_read_mismatches(read);
+    enum coord_progress progress = coord_read_reply(read, m, r->host->out);
+    if (coord_read_mismatches(read) > before)
+        trace_step(r, STEP_DIGEST_MISMATCH, 0, 0);
+    return progress;
+}
+
 /* Every pooled request keeps a small buffer for its rows; a few larger ones go from one to the
  * next. */
 static void give_rows_back(struct request *r)

@@ -237,3 +237,23 @@ def test_a_cluster(cluster):
     assert len(reads) >= 2 and set(reads) <= set(cluster.of('us-east'))
     assert all('Executing single-partition query on t' in steps for steps in reads.values())
     assert set(sources('SELECT v FROM ks.t', 'ALL')) == set(cluster.nodes)
+
+
+def test_a_digest_mismatch(make_cluster):
+    cluster = make_cluster({'dc1': 2}, 'num_tokens=4', 'hinted_handoff_enabled=false',
+                           'auto_repair.enabled=false')
+    here, other = cluster.nodes
+    session = cluster.session(here)
+    cluster.keyspace(session, 'ks')
+    for name in 't', 'empty':
+        session.execute(f'CREATE TABLE ks.{name} (k int PRIMARY KEY)')
+    cluster.stop(other)
+    cluster.sees(here, 'ks.empty')
+    session.execute(clusters.statement('INSERT INTO ks.t (k) VALUES (1)', 'ONE'))
+    cluster.start(other)
+    cluster.sees(here, 'ks.empty')
+    read = clusters.statement('SELECT * FROM ks.t WHERE k = 1', 'ALL')
+    for mismatches in 1, 0:  # The first read repairs the row.
+        trace = session.execute(read, trace=True).response_future.get_query_trace(
+            20, query_cl=ConsistencyLevel.ALL)
+        assert str(activities(trace)).count('Digest mismatch') == mismatches
