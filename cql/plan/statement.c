@@ -74,14 +74,30 @@ bool statement_fits(const struct statement *s, const struct schema *schema)
     return s->table || statement_tables_count(s);
 }
 
+static err_t fail_no_keyspace(struct fail *fail)
+{
+    return fail_set(fail, ERR_INVALID,
+                    "No keyspace has been specified. USE a keyspace, or explicitly specify "
+                    "keyspace.tablename");
+}
+
+/* A table in GRANT, REVOKE or LIST needs a keyspace, either its own or that of the session. */
+static err_t check_resource_keyspace(struct compile *c, const struct ast_statement *s)
+{
+    if (s->kind != AST_GRANT_PERMISSIONS && s->kind != AST_REVOKE_PERMISSIONS &&
+        s->kind != AST_LIST_PERMISSIONS)
+        return OK;
+    const struct ast_resource *r = &s->permissions.resource;
+    bool has_keyspace = ast_name_present(r->name.keyspace) || !bytes_is_null(c->keyspace);
+    return r->kind == AST_RESOURCE_TABLE && !has_keyspace ? fail_no_keyspace(c->fail) : OK;
+}
+
 err_t statement_find_table(struct compile *c, const struct ast_qualified_name *name,
                            const struct table **out)
 {
     struct bytes ks_name = ast_name_present(name->keyspace) ? name->keyspace.text : c->keyspace;
     if (bytes_is_null(ks_name))
-        return fail_set(c->fail, ERR_INVALID,
-                        "No keyspace has been specified. USE a keyspace, or explicitly specify "
-                        "keyspace.tablename");
+        return fail_no_keyspace(c->fail);
     const struct keyspace *ks = schema_keyspace(c->schema, ks_name);
     if (ks == NULL)
         return fail_set(c->fail, ERR_INVALID, "keyspace %.*s does not exist", BYTES_FMT(ks_name));
@@ -255,7 +271,7 @@ static err_t compile_kind(struct compile *c, struct statement *s)
     }
     if (needs_is_access_change(s->ast->kind) || needs_is_access_list(s->ast->kind)) {
         s->kind = needs_is_access_list(s->ast->kind) ? STATEMENT_ACCESS_LIST : STATEMENT_ACCESS;
-        return OK;
+        return check_resource_keyspace(c, s->ast);
     }
     if (!plan_is_ddl(s->ast->kind))
         return plan_unimplemented(s->ast, c->fail);

@@ -10,7 +10,7 @@ import threading
 import time
 
 import pytest
-from cassandra import AuthenticationFailed, Unauthorized
+from cassandra import AuthenticationFailed, InvalidRequest, Unauthorized
 from cassandra.auth import PlainTextAuthProvider
 from cassandra.cluster import NoHostAvailable
 from cassandra.policies import RetryPolicy
@@ -77,6 +77,25 @@ def test_steps(make_node):
         if not re.search("code=2200 .*doesn't exist", str(answer)) if fails else answer != wanted:
             wrong[name] = {'wanted': wanted, 'found': answer}
     assert not wrong, json.dumps(wrong, indent=1)
+
+
+def test_permissions_on_a_table_need_its_keyspace(make_node):
+    node = make_node(*PASSWORDS).start()
+    root = connect(node)
+    root.execute("CREATE ROLE clerk WITH LOGIN = true AND PASSWORD = 'clerk'")
+    clerk = connect(node, 'clerk')
+    statements = ('GRANT SELECT ON local TO clerk', 'LIST ALL PERMISSIONS ON local OF clerk',
+                  'REVOKE SELECT ON TABLE local FROM clerk')
+    for session in root, clerk:
+        for statement in statements:
+            with pytest.raises(InvalidRequest, match='No keyspace has been specified'):
+                session.execute(statement)
+    root.execute('USE system')
+    for statement in statements:
+        root.execute(statement)
+        root.execute(root.prepare(statement))
+    closed(root)
+    closed(clerk)
 
 
 def owner(node, *statements):
