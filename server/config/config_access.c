@@ -32,7 +32,6 @@ static err_t set_mode(struct config_values *v, struct execute_access *a)
 err_t config_set_access(struct config_values *v, struct config *c)
 {
     struct execute_access *a = &c->access;
-    bool by_datacenter;
     TRY(choose(v, "authenticator.class_name", "AllowAllAuthenticator", "AllowAllAuthenticator",
                "PasswordAuthenticator", &a->authenticates));
     /* In Cassandra every login may drop everything unless this is set, too. */
@@ -40,7 +39,8 @@ err_t config_set_access(struct config_values *v, struct config *c)
                a->authenticates ? "CassandraAuthorizer" : "AllowAllAuthorizer",
                "AllowAllAuthorizer", "CassandraAuthorizer", &a->authorizes));
     TRY(choose(v, "network_authorizer.class_name", "AllowAllNetworkAuthorizer",
-               "AllowAllNetworkAuthorizer", "CassandraNetworkAuthorizer", &by_datacenter));
+               "AllowAllNetworkAuthorizer", "CassandraNetworkAuthorizer",
+               &a->has_network_authorizer));
     if (a->authorizes && !a->authenticates)
         return config_wrong(v, "authorizer.class_name",
                             "CassandraAuthorizer needs PasswordAuthenticator: permissions apply "

@@ -19,6 +19,7 @@ static struct requester asker_of(const struct request *r, struct bytes keyspace)
     return (struct requester){.access = r->host->coord.view->access,
                               .role = r->caller->role,
                               .checks_permissions = r->caller->guarded && a && a->authorizes,
+                              .has_network_authorizer = a && a->has_network_authorizer,
                               .has_masks = authorize_any_masks(r->host),
                               .keyspace = keyspace};
 }

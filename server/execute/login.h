@@ -13,6 +13,8 @@ struct execute_access {
     bool authorizes;    /* CassandraAuthorizer */
     bool only_counts;   /* its mode is MONITOR: what it would refuse is told in the log */
     bool masks;         /* dynamic_data_masking_enabled: masks of columns hide */
+    /* The network_authorizer is CassandraNetworkAuthorizer. */
+    bool has_network_authorizer;
     /* Clients come from other machines too: who still has the password "cassandra" stays out. */
     bool refuses_default;
     struct bytes datacenter;

@@ -431,3 +431,13 @@ def test_monitor(make_node):
         time.sleep(0.02)
     closed(user)
     closed(root)
+
+
+@pytest.mark.parametrize('kind, shown', [('Cassandra', 'n/a'), ('AllowAll', 'ALL')])
+def test_datacenters_of_a_role_without_login(make_node, kind, shown):
+    node = make_node(*PASSWORDS, '--network-authorizer', f'{kind}NetworkAuthorizer').start()
+    root = connect(node)
+    root.execute('CREATE ROLE readers')
+    assert {r[0]: r[-1] for r in root.execute('LIST ROLES')} == {
+        'cassandra': 'ALL', 'readers': shown}
+    closed(root)

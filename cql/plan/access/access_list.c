@@ -68,6 +68,8 @@ static int by_name(const void *a, const void *b)
 
 static struct bytes datacenters_of(const struct list *l, const struct access_role *r)
 {
+    if (l->who->has_network_authorizer && !r->login)
+        return bytes_str("n/a");
     struct buf text = buf_in(l->a);
     for (uint32_t i = 0; i < r->datacenters_count; i++)
         buf_printf(&text, "%s%.*s", i ? ", " : "", BYTES_FMT(r->datacenters[i]));

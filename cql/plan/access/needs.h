@@ -11,6 +11,8 @@ struct requester {
     uint32_t role;               /* or ROLE_NOBODY, ROLE_OWNER */
     /* False: the node has the AllowAllAuthorizer. Only who may make superusers is checked then. */
     bool checks_permissions;
+    /* The node has the CassandraNetworkAuthorizer. This affects only what LIST ROLES shows. */
+    bool has_network_authorizer;
     bool has_masks;        /* masks are in force, and some table has one */
     struct bytes keyspace; /* for names without one; may be null */
 };
