@@ -118,6 +118,13 @@ static const struct metadata_state *state_of(struct admin_request *r)
     return NULL;
 }
 
+/* Like state_of(), for commands that begin a change in which this node has to take part. */
+static const struct metadata_state *state_for_change(struct admin_request *r)
+{
+    const struct metadata_state *s = state_of(r);
+    return s == NULL || refuse_if_withdrawn(r) ? NULL : s;
+}
+
 /* Returns {"asked": as GET moves tells before the next request is over, "host_id": of whom it is
  * about}. It is called before that request, after which the state may be another. */
 static json_t *asked_json(const struct control *c, const struct metadata_member *m)
@@ -183,7 +190,7 @@ static bool check_room(struct admin_request *r, const struct metadata_member *go
 /* force=: also when keyspaces then have fewer replicas than they ask for, or disks are too small */
 void route_decommission(struct admin_request *r)
 {
-    const struct metadata_state *s = state_of(r);
+    const struct metadata_state *s = state_for_change(r);
     if (s == NULL)
         return;
     const struct control *c = r->admin->control;
@@ -222,7 +229,7 @@ static void remove_member(struct admin_request *r, const struct metadata_member 
 /* host_id=: the member, which must be dead */
 void route_removenode(struct admin_request *r)
 {
-    const struct metadata_state *s = state_of(r);
+    const struct metadata_state *s = state_for_change(r);
     const char *text = admin_text(r, "host_id");
     struct uuid id;
     if (s == NULL)
@@ -292,7 +299,7 @@ static const struct metadata_member *find(const struct control *c, const struct 
 /* address=: its part goes to others at once, and what only it had is lost */
 void route_assassinate(struct admin_request *r)
 {
-    const struct metadata_state *s = state_of(r);
+    const struct metadata_state *s = state_for_change(r);
     const char *text = admin_text(r, "address");
     if (s == NULL)
         return;
