@@ -30,6 +30,12 @@ static void change_schema(const char *statement)
     repair_world_views(&r, false);
 }
 
+static void move_clocks(int64_t seconds)
+{
+    for (int i = 0; i < REPAIR_NODES; i++)
+        r.nodes[i].now.wall.us += seconds * SECOND;
+}
+
 static int start(void **state)
 {
     (void)state;
@@ -179,6 +185,18 @@ static void young_state_stays(void **state)
     assert_int_equal(having_value(ROUNDS_TABLE), 0);
 }
 
+static void updates_go_on_above_a_floor_from_wrong_clocks(void **state)
+{
+    (void)state;
+    move_clocks(365 * 86400);
+    repair("paxosOnly=true");
+    move_clocks(-365 * 86400);
+    client_query_send(&r.clients[0], "INSERT INTO k.one (a, v) VALUES (1, 'voted') IF NOT EXISTS");
+    repair_world_advance(&r, SECOND);
+    assert_int_equal(client_receive(&r.clients[0]).e.opcode, OPCODE_RESULT);
+    assert_int_equal(having_value("one"), ALL);
+}
+
 static void the_recorded_second_never_goes_back(void **state)
 {
     (void)state;
@@ -194,8 +212,7 @@ static void a_longer_grace_period_revives_no_decision(void **state)
     (void)state;
     leave_votes(A | B, A | B);
     change_schema("ALTER TABLE k.one WITH gc_grace_seconds = 0");
-    for (int i = 0; i < REPAIR_NODES; i++)
-        r.nodes[i].now.wall.us += 2 * ROUNDS_AGAIN_S * SECOND;
+    move_clocks(2 * ROUNDS_AGAIN_S);
     change_schema("ALTER TABLE k.one WITH gc_grace_seconds = 864000");
     repair("paxosOnly=true");
     assert_int_equal(having_value("one"), A | B);
@@ -208,8 +225,7 @@ static void the_first_floor_trusts_a_later_repair(void **state)
     leave_votes(A | B, A | B);
     struct repair_fact fact = {.table_id = table("one")->id, .after = TOKEN_MIN, .to = TOKEN_MAX};
     uint64_t seq;
-    for (int i = 0; i < REPAIR_NODES; i++)
-        r.nodes[i].now.wall.us += 2 * ROUNDS_AGAIN_S * SECOND;
+    move_clocks(2 * ROUNDS_AGAIN_S);
     fact.frozen_s = wall_s(r.nodes[2].now.wall);
     for (int i = 0; i < WORLD_SHARDS; i++)
         assert_int_equal(shard_record_repaired(&r.nodes[2].shards[i], &fact, 1, &seq), OK);
@@ -254,6 +270,7 @@ int main(void)
         TEST(a_decision_is_written_everywhere_before_it_goes),
         TEST(an_open_proposal_is_finished_with_all_replicas),
         TEST(young_state_stays),
+        TEST(updates_go_on_above_a_floor_from_wrong_clocks),
         TEST(the_recorded_second_never_goes_back),
         TEST(a_longer_grace_period_revives_no_decision),
         TEST(the_first_floor_trusts_a_later_repair),
