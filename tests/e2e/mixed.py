@@ -257,9 +257,10 @@ class Mixed:
 
     def progress(self):
         """Waits until each workload has written ten more times, and so has read too."""
+        limit_s = max(120, SortedRuns.ROWS // 10)  # its scans grow with the number of loops
         for workload, goal in [(w, w.steps + 10) for w in self.workloads]:
-            clusters.eventually(lambda w=workload, goal=goal: w.steps >= goal or self.wrong, 120,
-                                f'{type(workload).__name__} going on')
+            clusters.eventually(lambda w=workload, goal=goal: w.steps >= goal or self.wrong,
+                                limit_s, f'{type(workload).__name__} going on')
         assert not self.wrong, self.wrong
 
     def check(self, session):
