@@ -54,11 +54,13 @@ build_programs()
 # That the corpus is not empty is checked by the ctest of its name.
 run_fuzzer()
 {
+    local dictionary=tests/fuzz/dictionaries/${1#fuzz_}.dict
+    [ -f "$dictionary" ] || dictionary=
     mkdir -p "$scratch/$1" build/fuzz-found
     run_one "$1${turn:+-$turn}" $((fuzz_seconds * 3 + 60)) "build/fuzz/fuzz/$1" \
         -max_total_time="$fuzz_seconds" -seed="$fuzz_seed" -timeout=10 -rss_limit_mb=2048 \
         -print_final_stats=1 -artifact_prefix="build/fuzz-found/$1-" \
-        "$scratch/$1" "tests/fuzz/corpus/${1#fuzz_}"
+        ${dictionary:+"-dict=$dictionary"} "$scratch/$1" "tests/fuzz/corpus/${1#fuzz_}"
 }
 
 # run_fuzzers TARGET...: as many at a time as there are processors.
