@@ -41,6 +41,8 @@ struct schema_env {
     /* The nodes of each. NULL: they are not known, and no warning names a datacenter. */
     const int *datacenters_nodes;
     size_t datacenters_count;
+    /* default_keyspace_rf. 0 stands for 1. */
+    int32_t default_rf;
     /* user_defined_functions_enabled: functions may be created. */
     bool functions_enabled;
     /* A function with an error in its body may be created: earlier versions stored such. */

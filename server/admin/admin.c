@@ -37,6 +37,8 @@ void admin_init(struct admin *a, const struct admin_options *o, struct now now)
     list_init(&a->backup_jobs);
     a->settings = settings_of_node(a->node);
     admin_begin_guardrails(a);
+    a->query_log = o->query_log;
+    arena_init(&a->query_log_in, 0);
     a->load_due.us = now.mono.us + LOAD_FIRST_US;
     a->hour = hour_new();
     a->hour_due = now.mono;
@@ -70,6 +72,7 @@ void admin_free(struct admin *a)
         request_end(container_of(it, struct admin_request, item));
     json_decref(a->settings);
     arena_free(&a->guardrails_in);
+    arena_free(&a->query_log_in);
     if (a->keeping)
         schema_unref(a->keeping);
     hour_free(a->hour);

@@ -20,6 +20,7 @@
 #define SERVER_ADMIN_ADMIN_H
 
 #include "server/control/control.h"
+#include "server/execute/log_files.h"
 #include "server/shard/admin_call.h"
 
 struct admin_request;
@@ -36,8 +37,8 @@ struct admin_process {
     uint64_t fds, fds_max;
     /* Of the file system of the data directory; both are 0 when they are not known. */
     uint64_t disk_bytes, disk_free_bytes;
-    /* Files of the audit log that archive_command has failed for, and their bytes. Of these
-     * audit_left are not tried again. */
+    /* Files of the audit log and the full query log that archive_command has failed for, and their
+     * bytes. Of these audit_left are not tried again. */
     uint64_t audit_failed, audit_failed_bytes, audit_left;
 };
 
@@ -57,6 +58,13 @@ struct admin_snapshots {
     struct snapshot_list (*list)(void *ctx, struct arena *a);
     err_t (*check_listed)(void *ctx, const char *tag, struct fail *fail);
     err_t (*schema)(const char *directory, struct arena *a, struct bytes *out, struct fail *fail);
+};
+
+struct admin_query_log_work {
+    enum query_log_change { QUERY_LOG_ENABLE, QUERY_LOG_DISABLE, QUERY_LOG_RESET } change;
+    struct log_files files;
+    void *ctx; /* the driver's */
+    int error; /* the result: 0, or an errno */
 };
 
 /* What only the driver can do. */
@@ -94,6 +102,10 @@ struct admin_driver {
     /* Does the task of a struct backup_io (server/backup/commands/backup_io.h), for aside(). */
     void (*backups)(void *io);
     const struct admin_sstables *sstables; /* sstable_work.h; NULL: it reads none */
+    /* Does a struct admin_query_log_work, for aside(). */
+    void (*change_query_log)(void *work);
+    /* Returns how many records the full query log has lost since it was enabled. */
+    uint64_t (*queries_lost)(void);
 };
 
 struct admin_options {
@@ -117,6 +129,9 @@ struct admin_options {
     const char *log_directory;
     struct disk *log_disk;
     int64_t log_interval_us;
+    /* full_query_logging_options */
+    struct log_files query_log;
+    bool nodetool_may_archive;
 };
 
 struct admin {
@@ -154,6 +169,10 @@ struct admin {
     /* NULL: there is no continuous backup. It was last looked at in the view of that epoch. */
     struct continuous *continuous;
     uint64_t continuous_epoch;
+    /* The options with which the full query log was last enabled, and their memory. */
+    struct log_files query_log;
+    struct arena query_log_in;
+    bool is_changing_query_log;
     bool is_stopping; /* see admin_stop() */
 };
 

@@ -450,8 +450,8 @@ static void judge_hints_lost(struct judge *j)
              json_sprintf("%llu hints could not be stored since the node started: some replicas "
                           "are missing these writes",
                           (unsigned long long)n),
-             "Repair the tables (nodetool repair), and check the server log for a full disk at "
-             "that time");
+             "Repair the tables (nodetool repair). The cause is max_hints_size_per_host, or a full "
+             "disk, which the server log shows");
 }
 
 /* Of a datacenter with fewer nodes than it is to have replicas. */
@@ -564,11 +564,12 @@ static void judge_audit(struct judge *j)
     const struct admin_process *p = &j->s->process;
     if (p->audit_failed)
         note(j, HEALTH_WARN, ITEM_audit_not_taken,
-             json_sprintf("audit log files for which archive_command has failed: %llu (%llu MiB); "
-                          "not retried until the next start: %llu",
-                          (unsigned long long)p->audit_failed,
-                          (unsigned long long)(p->audit_failed_bytes >> 20),
-                          (unsigned long long)p->audit_left),
+             json_sprintf(
+                 "audit or query log files for which archive_command has failed: %llu (%llu MiB); "
+                 "not retried until the next start: %llu",
+                 (unsigned long long)p->audit_failed,
+                 (unsigned long long)(p->audit_failed_bytes >> 20),
+                 (unsigned long long)p->audit_left),
              "Check the server log, fix the command and restart the node, or move the files away "
              "yourself. They are kept regardless of max_log_size");
 }

@@ -76,6 +76,9 @@ static void put_requests(struct prometheus *p, const struct admin *a, const stru
     put_one(p, METRIC_helenus_digest_mismatches_total, m->digest_mismatches);
     put_one(p, METRIC_helenus_lost_writes_total, m->lost_writes);
     put_one(p, METRIC_helenus_sloppy_answers_total, m->sloppy);
+    prometheus_family(p, METRIC_helenus_ideal_consistency_latency_seconds);
+    prometheus_put_histogram(p, &m->ideal_latency, NULL, NULL);
+    put_one(p, METRIC_helenus_ideal_consistency_missed_total, m->ideal_missed);
     put_one(p, METRIC_helenus_speculative_retries_total, m->speculative_retries);
 }
 

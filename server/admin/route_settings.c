@@ -2,6 +2,7 @@
  * when all have it the asker is answered. It lasts until the next start. */
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
+#include "server/execute/guardrails.h"
 
 /* {"binary", "gossip", "drained": bool, "logging": [{"name", "level"}]}, and the settings of
  * server/shard/settings.def */
@@ -120,6 +121,24 @@ void route_setstreamthroughput(struct admin_request *r)
 void route_setinterdcstreamthroughput(struct admin_request *r)
 {
     set_amount(r, "inter_dc_throughput_bytes", "bytes", INT64_MAX, 1);
+}
+
+/* value= */
+void route_setdefaultrf(struct admin_request *r)
+{
+    const struct guardrails *g = r->admin->guardrails;
+    int64_t least = g ? g->bounds[GUARD_MINIMUM_REPLICATION_FACTOR].fail : -1;
+    int64_t most = g ? g->bounds[GUARD_MAXIMUM_REPLICATION_FACTOR].fail : -1, rf;
+    if (!admin_number(r, "value", 0, 1, INT32_MAX, &rf))
+        return;
+    if (rf == 0)
+        admin_refuse(r, 400, "value is required");
+    else if (rf < least || (most >= 0 && rf > most))
+        admin_refuse(r, 400, "%lld violates %s_replication_factor_fail_threshold, which is %lld",
+                     (long long)rf, rf < least ? "minimum" : "maximum",
+                     (long long)(rf < least ? least : most));
+    else
+        tell_shards(r, json_pack("{s:I}", "default_rf", (json_int_t)rf));
 }
 
 /* The datacenters without hints, with or without one more. */

@@ -36,6 +36,8 @@ struct config {
     /* Of the first superuser; the last two may be NULL. */
     const char *superuser_name, *superuser_hash, *superuser_password_file;
     struct audit_options audit;
+    struct log_files query_log;
+    bool nodetool_may_archive; /* allow_nodetool_archive_command of the full query log */
     /* With clients. */
     struct tls_options tls;
 

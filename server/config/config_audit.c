@@ -1,4 +1,4 @@
-/* audit_logging_options of helenus.yaml: what audit_file.h is to do. */
+/* The options of the audit log and of the full query log. */
 #include "server/config/config.h"
 #include "server/config/config_values.h"
 
@@ -39,11 +39,22 @@ static struct audit_filter filter(struct config_values *v, const char *included,
     return f;
 }
 
-static enum audit_cycle cycle_of(const char *text)
+static struct log_files files_of(struct config_values *v, const char *group, const char *directory)
 {
-    return strstr(text, "DAILY")    ? AUDIT_DAILY
-           : strstr(text, "MINUTE") ? AUDIT_MINUTELY
-                                    : AUDIT_HOURLY;
+#define NAME(name) arena_cstr(v->a, arena_printf(v->a, "%s.%s", group, name))
+#define TEXT(name) (config_text(v, NAME(name)) ? config_text(v, NAME(name)) : "")
+    const char *cycle = TEXT("roll_cycle");
+    return (struct log_files){.directory = TEXT(directory),
+                              .cycle = strstr(cycle, "DAILY")    ? ROLL_DAILY
+                                       : strstr(cycle, "MINUTE") ? ROLL_MINUTELY
+                                                                 : ROLL_HOURLY,
+                              .bytes_max = config_number(v, NAME("max_log_size")),
+                              .archive_command = TEXT("archive_command"),
+                              .archive_retries_max = config_number(v, NAME("max_archive_retries")),
+                              .block = config_number(v, NAME("block")) != 0,
+                              .waiting_bytes_max = config_number(v, NAME("max_queue_weight"))};
+#undef TEXT
+#undef NAME
 }
 
 static void put_head(struct buf *out, struct wall_us at)
@@ -61,19 +72,15 @@ void config_set_audit(struct config_values *v, struct config *c)
                                                                        : class ? class
                                                                                : "",
                                                                        "NoOpAuditLogger") != 0;
-    a->directory = config_text(v, option(v, "audit_logs_dir"));
-    a->cycle = cycle_of(config_text(v, option(v, "roll_cycle")));
-    a->bytes_max = config_number(v, option(v, "max_log_size"));
-    a->archive_command = config_text(v, option(v, "archive_command"));
-    a->archive_retries_max = config_number(v, option(v, "max_archive_retries"));
+    a->files = files_of(v, "audit_logging_options", "audit_logs_dir");
     a->session = (struct execute_audit){
         .keyspaces = filter(v, "included_keyspaces", "excluded_keyspaces"),
         .categories = filter(v, "included_categories", "excluded_categories"),
         .users = filter(v, "included_users", "excluded_users"),
-        .block = config_number(v, option(v, "block")) != 0,
-        .waiting_bytes_max = (size_t)config_number(v, option(v, "max_queue_weight"))};
+        .waiting_bytes_max = (size_t)a->files.waiting_bytes_max};
     a->has_one_name = c->log_format == LOG_FORMAT_CASSANDRA;
     a->session.put_head = a->has_one_name ? put_head : NULL;
     if (a->enabled)
         c->access.audit = &a->session;
+    c->query_log = files_of(v, "full_query_logging_options", "log_dir");
 }

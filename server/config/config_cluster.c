@@ -226,6 +226,20 @@ static void set_coordinator(struct config_values *v, struct coord_limits *l)
                                              v->a, &l->hints_disabled_dcs_count);
     if (!config_number(v, "dynamic_snitch"))
         l->dynamic_badness_threshold = HUGE_VAL;
+    if (l->hint_bytes_max)
+        l->hint_bytes = arena_array(v->a, _Atomic int64_t, UINT16_MAX + 1);
+}
+
+/* A level that no plain write can have stands for the one that needs the same replicas. */
+static void set_ideal_level(struct config_values *v, struct request_limits *l)
+{
+    const char *name = config_text(v, "ideal_consistency_level");
+    enum consistency cl = CL_ANY;
+    l->has_ideal_cl = name && consistency_parse(bytes_str(name), &cl);
+    l->ideal_cl = cl == CL_SERIAL         ? CL_QUORUM
+                  : cl == CL_LOCAL_SERIAL ? CL_LOCAL_QUORUM
+                  : cl == CL_NODE_LOCAL   ? CL_ONE
+                                          : cl;
 }
 
 static err_t set_replaced(struct config_values *v, struct config *c)
@@ -259,6 +273,7 @@ err_t config_set_cluster(struct config_values *v, struct config *c)
     TRY(set_tokens(v, c));
     TRY(set_replaced(v, c));
     c->control.never_founds = !config_number(v, "create_cluster");
+    set_ideal_level(v, &c->limits);
     set_coordinator(v, &c->coord_limits);
     return OK;
 }

@@ -3,6 +3,7 @@
 #define SERVER_CONFIG_CONFIG_TYPES_H
 
 #include "server/execute/audit.h"
+#include "server/execute/log_files.h"
 
 /* client_encryption_options, as config_tls.c reads them. */
 struct tls_options {
@@ -25,18 +26,12 @@ struct tls_options {
     bool require_endpoint_verification;
 };
 
-enum audit_cycle { AUDIT_MINUTELY, AUDIT_HOURLY, AUDIT_DAILY };
-
 /* audit_logging_options, as config_audit.c reads them. */
 struct audit_options {
     bool enabled;
     struct execute_audit session;
-    const char *directory; /* relative to the data directory, or absolute */
-    enum audit_cycle cycle;
+    struct log_files files;
     bool has_one_name; /* the newest file is audit.log too */
-    int64_t bytes_max; /* of all files; the oldest go first, but with an archive_command */
-    const char *archive_command; /* see audit_archive.h; NULL or empty: none */
-    int64_t archive_retries_max;
 };
 
 /* What a node does whose directory was put back: see server/run/rolled_back.h. */

@@ -139,6 +139,7 @@ static err_t change_schema(struct control *c, struct message_change *m, const st
         .sasi_enabled = c->options.sasi_enabled,
         .warnings = &m->warnings,
         .functions_enabled = c->options.functions_enabled,
+        .default_rf = m->default_rf,
         .takes_any_java = m->is_restore,
         .takes_any_pattern = m->is_restore,
         .views_enabled = c->options.views_enabled,

@@ -120,6 +120,10 @@ static inline struct write_loss *coord_write_loss(struct message *m)
 /* Takes a reply. It returns COORD_DECIDED once, and COORD_ENDED when the reply was the last. */
 enum coord_progress coord_write_reply(struct coord_write *w, struct message *m,
                                       struct message_queue *out);
+/* Updates the metrics of ideal_consistency_level after a reply. has_failed: the client has already
+ * been sent an error. Updates of counters are not measured. */
+void coord_write_note_ideal(struct coord_write *w, uint16_t cl, struct mono_us started,
+                            bool has_failed);
 /* Does what is due: w->due has come. It only sends. */
 void coord_write_tick(struct coord_write *w, struct message_queue *out);
 /* Ends the time in which the level may be reached: what is still out counts as not answered.

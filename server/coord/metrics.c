@@ -115,6 +115,8 @@ void metrics_add(struct coord_metrics *into, const struct coord_metrics *from)
     into->probes += from->probes;
     into->extra_denied += from->extra_denied;
     histogram_add(&into->waits, &from->waits);
+    histogram_add(&into->ideal_latency, &from->ideal_latency);
+    into->ideal_missed += from->ideal_missed;
     into->sloppy += from->sloppy;
     into->hints_failed += from->hints_failed;
 }

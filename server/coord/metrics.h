@@ -89,6 +89,9 @@ struct coord_metrics {
     uint64_t replacements, probes, extra_denied;
     uint64_t parked_reads;  /* how often a read has been parked until the disk had its pages */
     struct histogram waits; /* of reads that stood in line */
+    /* Writes that have reached ideal_consistency_level, and successful ones that never did. */
+    struct histogram ideal_latency;
+    uint64_t ideal_missed;
     /* Notes that are not settled yet, and the newest of each kind. */
     uint32_t notes_count;
     uint8_t last_note[LATENCIES];

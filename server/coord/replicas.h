@@ -46,6 +46,10 @@ struct coord_limits {
     const struct bytes *hints_disabled_dcs;
     size_t hints_disabled_dcs_count;
     int64_t max_hint_window_us;
+    /* max_hints_size_per_host, and what all shards hold, by member number. 0 and NULL: there is no
+     * limit. See hint_limit.h. */
+    int64_t hint_bytes_max;
+    _Atomic int64_t *hint_bytes;
     /* How many hints a shard stores at a time. Others wait in line. */
     uint32_t hints_in_progress_max;
     double dynamic_badness_threshold;
@@ -82,6 +86,8 @@ struct coord_env {
     /* Hints that are being stored, and those that wait until they may be. */
     uint32_t hints_in_progress;
     struct spread_hint *hints_waiting, *hints_waiting_last;
+    /* This shard's part of limits->hint_bytes, or NULL. */
+    int64_t *hint_bytes;
     /* How long keepers of batches, and nodes that pass a write on in a far datacenter, have lately
      * taken at the most: see spread_note_trip(). 0: not known. */
     int64_t keeper_us, forwarder_us;

@@ -140,6 +140,26 @@ enum coord_progress coord_write_reply(struct coord_write *w, struct message *m,
     return coord_write_progress(w);
 }
 
+void coord_write_note_ideal(struct coord_write *w, uint16_t cl, struct mono_us started,
+                            bool has_failed)
+{
+    struct spread *s = w->spread;
+    if (w->counting || w->is_outdated ||
+        (s ? s->ideal_count == s->o.count : w->pending || w->failed))
+        return;
+    struct coord_write_options o = s ? s->o : w->alone->o;
+    o.cl = cl;
+    for (; s && s->ideal_count < o.count; s->ideal_count++) {
+        const struct part *p = &s->parts[s->ideal_count];
+        if (!level_reached(cl, &p->all, p->acked, p->hinted != 0))
+            break;
+    }
+    if (s ? s->ideal_count == o.count : check_levels(&o, NULL) == OK)
+        histogram_record(&o.env->metrics.ideal_latency, o.env->now.mono.us - started.us, 1);
+    else if (w->pending == 0 && !has_failed && (s == NULL || s->parts_left == 0))
+        o.env->metrics.ideal_missed++;
+}
+
 void coord_write_timeout(struct coord_write *w)
 {
     if (w->spread && !w->spread->decided)

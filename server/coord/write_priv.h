@@ -64,6 +64,7 @@ struct spread {
     struct part *parts;
     size_t parts_count;
     size_t parts_left;       /* those that have not reached the level */
+    size_t ideal_count;      /* so many of the first parts have reached the ideal level */
     struct mono_us asked_at; /* the keepers, and then the far datacenters */
     bool decided, timed_out;
     /* A replica has refused the view, or may have gone, and a newer one is awaited. */

@@ -22,6 +22,7 @@
 #include "repair/hints.h"
 #include "repair/local.h"
 #include "server/cluster/features.h"
+#include "server/coord/hint_limit.h"
 #include "server/coord/outcome.h"
 
 enum {
@@ -156,6 +157,10 @@ static void store_hint(struct coord_write *w, struct part *p, uint16_t replica,
     const struct member *to = member_of(p, replica);
     if (local_hints_table(e->view->schema) == NULL || !spread_may_hint(s, p, to))
         return;
+    if (!s->o.replay && hint_limit_is_reached(e, to->number)) {
+        e->metrics.hints_failed++;
+        return;
+    }
     struct spread_hint *x = arena_new(s->o.arena, struct spread_hint);
     x->spread.write = w;
     x->target = to->host_id;
@@ -827,10 +832,12 @@ static void hint_reply(struct coord_write *w, struct spread_write *x, err_t err,
     e->hints_in_progress--;
     next_hint(e, out);
     p->hints_out--;
-    if (err != OK)
+    if (err != OK) {
         e->metrics.hints_failed++;
-    else
+    } else {
         e->hints_stored++;
+        hint_limit_add(e, x->member, (int64_t)p->mutation->bytes.n);
+    }
     if (err == OK && replica != UINT16_MAX)
         p->hinted |= bit(replica);
     judge(w, p, out);

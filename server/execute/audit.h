@@ -21,8 +21,6 @@ struct audit_filter {
 /* audit_logging_options: the same for all shards. */
 struct execute_audit {
     struct audit_filter keyspaces, categories, users;
-    /* An answer leaves when its line is written; else lines that cannot be written are lost. */
-    bool block;
     size_t waiting_bytes_max;
     /* Appends what stands before "user:" in a line of that time. NULL: nothing does. */
     void (*put_head)(struct buf *out, struct wall_us at);

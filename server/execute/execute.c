@@ -3,6 +3,7 @@
 #include "server/cluster/features.h"
 #include "server/coord/outcome.h"
 #include "server/execute/checks.h"
+#include "server/execute/query_log.h"
 #include "server/execute/report.h"
 #include "server/execute/slices.h"
 #include "server/execute/trace.h"
@@ -72,6 +73,8 @@ static err_t bind_values(struct request *r, const struct query_params *p, bool p
     }
     r->env.values = values;
     r->env.values_count = count;
+    if (query_log_is_on(r->host))
+        query_log_begin(r, p, prepared);
     return OK;
 }
 

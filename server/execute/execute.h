@@ -39,6 +39,12 @@ struct request_limits {
     int32_t trace_ttl_s; /* trace_type_query_ttl: of the rows in system_traces; 0: they stay */
     double trace_share;  /* 0 to 1, of all requests: traced unasked, see execute_host_trace() */
     int64_t backup_bytes_per_s; /* backup_throughput; 0: no bound */
+    int32_t default_rf;         /* default_keyspace_rf */
+    bool has_ideal_cl;
+    uint16_t ideal_cl;
+    /* max_queue_weight and block of the full query log. 0: it is disabled. */
+    size_t query_log_bytes_max;
+    bool query_log_blocks;
     struct batch_limits batches;
     struct function_limits functions;
 };
@@ -82,6 +88,10 @@ struct execute_host {
     const struct execute_audit *audit; /* NULL: there is no audit log */
     struct buf audited;                /* its lines, which the driver writes and removes */
     uint64_t unaudited;                /* lines that are lost */
+    /* The same for the full query log. write_queries() takes both before the turn ends. */
+    struct buf queries;
+    uint64_t queries_lost;
+    void (*write_queries)(struct execute_host *h);
     struct list callers, requests, free_requests;
     struct denylist *denylist;  /* partitions that are refused; NULL: there are none */
     struct map prepared;        /* id → struct prepared */
@@ -225,7 +235,8 @@ struct message_change {
     bool about_roles;            /* it is of STATEMENT_ACCESS */
     uint32_t author;             /* whose permissions count: a role's id, or ROLE_… */
     bool checks_permissions;
-    bool is_restore; /* the statement comes from a backup */
+    int32_t default_rf; /* see struct schema_env */
+    bool is_restore;    /* the statement comes from a backup */
     /* Without a majority of the metadata voters, the statement succeeds with a warning if it
      * changes nothing in this node's schema and roles. */
     bool may_be_unconfirmed;

@@ -7,6 +7,7 @@
 #include "server/coord/outcome.h"
 #include "server/execute/checks.h"
 #include "server/execute/prior_reads.h"
+#include "server/execute/query_log.h"
 #include "server/execute/report.h"
 #include "server/execute/slices.h"
 #include "server/execute/trace.h"
@@ -309,6 +310,8 @@ void execute_write_reply(struct request *r, struct message *m)
     if (__builtin_expect(loss != NULL, 0))
         loss_take(r, loss);
     enum coord_progress progress = coord_write_reply(&r->write, m, r->host->out);
+    if (__builtin_expect(r->host->limits->has_ideal_cl, 0))
+        coord_write_note_ideal(&r->write, r->host->limits->ideal_cl, r->started, r->fail.err != OK);
     count_refs(r);
     if (r->is_watched)
         request_sent(r);
@@ -365,6 +368,8 @@ void execute_batch(struct request *r, const struct request_batch *b)
     r->write_type = b->type == 0 ? "BATCH" : b->type == 1 ? "UNLOGGED_BATCH" : "COUNTER";
     execute_set_env(r, &b->params);
     err_t err = batch_parts(r, b, parts, keyspace);
+    if (query_log_is_on(h) && err == OK)
+        query_log_begin_batch(r, b);
     r->counts = err == OK && b->count && parts[0].statement->counts;
     if (r->counts) {
         r->deadline.us = r->started.us + h->limits->counter_timeout_us;

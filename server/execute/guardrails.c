@@ -313,6 +313,12 @@ static size_t tables_count(const struct schema *s)
     return count;
 }
 
+static err_t check_factor(struct request *r, const struct ast_keyspace *k, int64_t factor)
+{
+    TRY(guardrails_bound(r, GUARD_MINIMUM_REPLICATION_FACTOR, k->name.text, factor));
+    return guardrails_bound(r, GUARD_MAXIMUM_REPLICATION_FACTOR, k->name.text, factor);
+}
+
 /* A factor for each datacenter, or one for all: "3", or "3/1". */
 static err_t check_replication(struct request *r, const struct ast_keyspace *k)
 {
@@ -327,10 +333,11 @@ static err_t check_replication(struct request *r, const struct ast_keyspace *k)
         }
         for (size_t n = 0; n < text.n && text.p[n] >= '0' && text.p[n] <= '9' && n < 9; n++)
             factor = 10 * factor + text.p[n] - '0';
-        TRY(guardrails_bound(r, GUARD_MINIMUM_REPLICATION_FACTOR, k->name.text, factor));
-        TRY(guardrails_bound(r, GUARD_MAXIMUM_REPLICATION_FACTOR, k->name.text, factor));
+        TRY(check_factor(r, k, factor));
     }
-    return OK;
+    bool takes_default =
+        p && p->entries_count == 1 && !schema_keyspace(r->host->schema, k->name.text);
+    return takes_default ? check_factor(r, k, r->host->limits->default_rf) : OK;
 }
 
 static err_t check_type(struct request *r, const char *kind, struct bytes name,

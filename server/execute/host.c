@@ -43,6 +43,7 @@ void execute_host_free(struct execute_host *h)
         prepared_free(h, container_of(it, struct prepared, lru));
     map_free(&h->prepared);
     buf_free(&h->audited);
+    buf_free(&h->queries);
     coord_spares_free(&h->spares);
     while (h->spare_rows_count)
         buf_free(&h->spare_rows[--h->spare_rows_count]);

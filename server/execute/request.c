@@ -1,5 +1,6 @@
 /* A request's life, from the shard's pool to its answer and back: see request.h. */
 #include "server/execute/audit.h"
+#include "server/execute/query_log.h"
 #include "server/execute/report.h"
 #include "server/execute/slices.h"
 #include "server/execute/trace.h"
@@ -194,6 +195,8 @@ bool request_answer(struct request *r, const struct request_result *result)
         report_answer(r);
     if (__builtin_expect(r->host->audit != NULL, 0))
         audit_request(r, result->kind == ANSWER_ERROR);
+    if (__builtin_expect(r->logged != NULL, 0) && result->kind != ANSWER_ERROR)
+        query_log_succeeded(r);
     if (r->trace)
         trace_answer(r);
     r->caller->calls->answer(r->caller, r, result);

@@ -76,15 +76,16 @@ struct request {
     struct message_change *change;
     /* Logins, and statements that set a password. */
     struct message_password *password;
-    size_t bytes_charged;  /* its part of the host's requests_bytes */
-    size_t chunks_charged; /* of that, for chunks of its read */
-    size_t bytes_ahead;    /* of that, given in advance and not used by rows or chunks yet */
-    size_t dropped_bytes;  /* of a chunk for which there was no memory */
-    size_t large_bytes;    /* its part of the host's, until it is answered */
-    struct slices *slices; /* NULL: it calls no function of a user; see slices.h */
-    struct trace *trace;   /* NULL: not traced, as nearly always; see trace.h */
-    struct report *report; /* NULL: none was asked for; see report.h */
-    bool is_watched;       /* there is one of these two */
+    size_t bytes_charged;        /* its part of the host's requests_bytes */
+    size_t chunks_charged;       /* of that, for chunks of its read */
+    size_t bytes_ahead;          /* of that, given in advance and not used by rows or chunks yet */
+    size_t dropped_bytes;        /* of a chunk for which there was no memory */
+    size_t large_bytes;          /* its part of the host's, until it is answered */
+    struct query_record *logged; /* NULL: it is not for the full query log */
+    struct slices *slices;       /* NULL: it calls no function of a user; see slices.h */
+    struct trace *trace;         /* NULL: not traced, as nearly always; see trace.h */
+    struct report *report;       /* NULL: none was asked for; see report.h */
+    bool is_watched;             /* there is one of these two */
 };
 
 /* How a request has ended. */

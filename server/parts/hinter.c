@@ -5,6 +5,8 @@
 #include "cql/types/value.h"
 #include "repair/hints.h"
 #include "repair/local.h"
+#include "server/coord/hint_limit.h"
+#include "server/parts/hint_sizes.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_hints.h"
 #include "server/shard/admin_metrics.h"
@@ -83,6 +85,7 @@ struct hinter {
     struct wall_us looked; /* when look_for_hints() was last called */
     bool scanned, scanning;
     struct cursor scan;
+    struct hint_sizes sizes;
     struct hinter_stats stats;
     /* What control was told last of members that are behind, or is being told. */
     struct sender keeps_sender;
@@ -103,6 +106,7 @@ void hinter_new(struct shard *s)
     h->shard = s;
     h->pace = s->node->hints_pace;
     h->next_batch = MONO_NEVER;
+    hint_sizes_init(&h->sizes, s);
     shard_add_part(s, &h->part);
 }
 
@@ -136,6 +140,7 @@ static void hinter_free(struct part *p)
         target_free(h, t);
     }
     cursor_close(&h->scan);
+    hint_sizes_free(&h->sizes);
     free(h);
 }
 
@@ -385,6 +390,8 @@ static void end_batch(struct hinter *h, struct batch *b)
         keep(&t->back, good ? b->hints.slots[good - 1].ck : b->before);
     }
     take_out(h, b, good, timestamp);
+    if (t->paced && good == b->hints.count && !t->delivery.has_put_off)
+        hint_limit_add(env_of(h), t->number, -(int64_t)b->hints.bytes);
     h->on_way_bytes -= b->hints.bytes;
     batch_free(b);
     if (t->goes_back && t->delivery.on_way == 0) {
@@ -611,6 +618,7 @@ static void look_for_hints(struct hinter *h)
         h->live_count = count_live(e->view);
         tend_all(h);
     }
+    hint_sizes_step(&h->sizes);
     tell_keeps(h);
 }
 

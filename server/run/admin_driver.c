@@ -9,6 +9,7 @@
 #include "server/run/aside.h"
 #include "server/run/at_rest.h"
 #include "server/run/internode_keys.h"
+#include "server/run/request_log_archive.h"
 #include "server/run/thread.h"
 
 #include <signal.h>
@@ -226,6 +227,19 @@ static const struct admin_snapshots admin_snapshots = {
     .schema = snapshots_schema,
 };
 
+static void change_query_log(void *work)
+{
+    struct admin_query_log_work *w = work;
+    request_log_change_queries(w, directory(w->ctx));
+    if (w->change == QUERY_LOG_ENABLE && w->error == 0 && *w->files.archive_command)
+        request_log_archive_start(QUERY_LOG);
+}
+
+static uint64_t queries_lost(void)
+{
+    return request_log_lost(QUERY_LOG);
+}
+
 const struct admin_driver server_admin_driver = {
     .aside = aside,
     .serve_clients = serve_clients,
@@ -240,5 +254,7 @@ const struct admin_driver server_admin_driver = {
     .tls_end_s = tls_end_s,
     .snapshots = &admin_snapshots,
     .backups = backups_work,
+    .change_query_log = change_query_log,
+    .queries_lost = queries_lost,
     .sstables = &server_sstables,
 };

@@ -17,7 +17,6 @@
 #include "server/run/admin_http.h"
 #include "server/run/alive.h"
 #include "server/run/aside.h"
-#include "server/run/audit_archive.h"
 #include "server/run/directory.h"
 #include "server/run/huge_pages.h"
 #include "server/run/internode.h"
@@ -27,6 +26,7 @@
 #include "server/run/notify.h"
 #include "server/run/owner_socket.h"
 #include "server/run/private_routes.h"
+#include "server/run/request_log_archive.h"
 #include "server/run/rolled_back.h"
 #include "server/run/seed_watch.h"
 #include "server/run/shard_fault.h"
@@ -567,7 +567,7 @@ static void process_of(void *ctx, struct admin_process *out)
 {
     const struct server *s = ctx;
     admin_http_process(s->config->directory, out);
-    audit_archive_failures(out);
+    request_log_archive_failures(out);
 }
 
 /* On control's thread: a request may have questions for the shards. */
@@ -615,6 +615,8 @@ static err_t open_admin(struct server *s, struct fail *fail)
         .auto_snapshot = s->config->auto_snapshot,
         .auto_snapshot_ttl_us = s->config->auto_snapshot_ttl_us,
         .s3 = &s->config->s3,
+        .query_log = s->config->query_log,
+        .nodetool_may_archive = s->config->nodetool_may_archive,
         .log_directory =
             arena_cstr(&s->arena, arena_printf(&s->arena, "%s/commitlog", s->directory)),
         .log_interval_us = s->config->backup_log_interval_us,
@@ -742,7 +744,8 @@ void server_open(struct server *s)
     const struct config *c = s->config;
     s->open = true;
     owner_socket_start(s->owner_socket);
-    audit_archive_start(&s->config->audit, s->directory);
+    if (c->audit.enabled && *c->audit.files.archive_command)
+        request_log_archive_start(AUDIT_LOG);
     if (!s->threads[0].clients_off)
         listeners_start(s);
     printf("helenusd %s serving CQL on %s:%u, directory %s, shards %u, loops %u\n", HELENUS_BUILD,
@@ -785,7 +788,9 @@ err_t server_start(struct server *s, const struct config *c, struct fail *fail)
     struct store **stores = arena_array(&s->arena, struct store *, 4096);
     TRY(open_tls(s, fail));
     TRY(open_all(s, &d, stores, fail));
-    audit_file_set_aside(&c->audit, s->directory);
+    request_log_start_audit(&c->audit, s->directory);
+    for (uint32_t i = 0; i < s->node.topology.shards; i++)
+        s->machines.shards[i].host.write_queries = request_log_write_queries;
     probe_readahead(s);
     make_threads(s);
     internode_keys_watch(s->keys, server_thread_of(s, ENDPOINT_CONTROL)->ev);
@@ -969,6 +974,8 @@ void server_stop(struct server *s)
         _exit(0);
     }
     stop_threads(s);
+    request_log_stop(AUDIT_LOG);
+    request_log_stop(QUERY_LOG);
     listeners_close(s);
     owner_socket_free(s->owner_socket);
     internode_listener_free(s->internode_listeners[0]);

@@ -11,6 +11,7 @@
 #include "server/run/internode.h"
 #include "server/run/internode_keys.h"
 #include "server/run/notify.h"
+#include "server/run/request_log.h"
 #include "server/run/rolled_back.h"
 #include "server/run/seed_watch.h"
 #include "server/run/shard_fault.h"
@@ -240,10 +241,17 @@ static void stop_if_damaged(struct shard *s)
 
 static void end_turn_loop(struct thread *t)
 {
-    for (uint32_t i = 0; i < t->turn.awake_count; i++)
-        if (__builtin_expect(t->turn.awake[i]->said.n, 0))
-            log_said(t->turn.awake[i]);
-    if (__builtin_expect(t->server->config->audit.enabled, 0) && !audit_file_write(t))
+    bool is_audited = true;
+    for (uint32_t i = 0; i < t->turn.awake_count; i++) {
+        struct shard *s = t->turn.awake[i];
+        if (__builtin_expect(s->said.n, 0))
+            log_said(s);
+        if (__builtin_expect(s->host.audited.n, 0))
+            is_audited &= request_log_write_audit(&s->host);
+        if (__builtin_expect(s->host.queries.n | s->host.queries_lost, 0))
+            request_log_write_queries(&s->host);
+    }
+    if (!is_audited)
         connections_drop_answered(t);
     connections_write(t);
     internode_end_turn(t->internode);
@@ -577,7 +585,6 @@ void thread_free(struct thread *t)
     turn_free(&t->turn);
     free(t->read_buffer);
     pthread_mutex_destroy(&t->sockets_lock);
-    audit_file_close(&t->audit);
     if (ev_is_active(&t->short_timer))
         close(t->short_timer.fd);
     ev_loop_destroy(t->ev);

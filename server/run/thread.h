@@ -12,7 +12,6 @@
 #include "server/execute/rates.h"
 #include "server/node/turn.h"
 #include "server/os/exit_code.h"
-#include "server/run/audit_file.h"
 #include "server/run/mailbox.h"
 #include "server/run/tls_files.h"
 #include "storage/log/disk.h"
@@ -60,7 +59,6 @@ struct thread {
     pthread_mutex_t sockets_lock;
     bool is_given_up; /* atomic */
     uint8_t *read_buffer;
-    struct audit_file audit;
     /* The number of TLS handshakes in the loop's iteration `handshakes_turn`. */
     uint32_t handshakes, handshakes_turn;
     bool closing;     /* no new input is taken any more */
@@ -99,7 +97,6 @@ struct server {
     struct tls_files *tls;       /* NULL: clients use none */
     struct internode_keys *keys;
     struct owner_socket *owner_socket;
-    bool audit_is_cut; /* atomic: see audit_file.c */
     struct client_port *listeners;
     size_t listeners_count;
     /* The second one is on the broadcast address, or NULL. */

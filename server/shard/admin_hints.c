@@ -3,6 +3,7 @@
 
 #include "cql/types/value.h"
 #include "repair/local.h"
+#include "server/coord/hint_limit.h"
 #include "server/shard/admin_call.h"
 #include "storage/cursor.h"
 
@@ -140,6 +141,9 @@ void admin_truncate_hints(struct shard *s, struct message_admin *m)
         b.n = 0;
         hint_put_removal_all(&b, c.command.table, &id, now.us, now);
         c.err = store_write(s->store, buf_bytes(&b), true, &seq);
+        const struct member *target = view_member_by_id(s->host.coord.view, &id);
+        if (target && c.err == OK)
+            hint_limit_set(&s->host.coord, target->number, 0);
         dropped++;
     }
     buf_free(&b);

@@ -2,6 +2,7 @@
 #include "server/shard/writes_for_others.h"
 
 #include "repair/local.h"
+#include "server/coord/hint_limit.h"
 #include "server/shard/shard.h"
 
 err_t write_for_others(struct shard *s, const struct message_write *w, uint64_t *seq)
@@ -13,7 +14,7 @@ err_t write_for_others(struct shard *s, const struct message_write *w, uint64_t 
     if (mutation_decode(w->mutation, &m) == OK)
         t = schema_table_by_id(e->view->schema, &m.table_id);
     if (hints == NULL || target == NULL || t == NULL || table_is_local(t) ||
-        t->options.gc_grace_seconds <= 0)
+        t->options.gc_grace_seconds <= 0 || hint_limit_is_reached(e, target->number))
         return ERR_NOT_FOUND;
     uint8_t id[16];
     struct arena a;
@@ -28,8 +29,10 @@ err_t write_for_others(struct shard *s, const struct message_write *w, uint64_t 
                             .ttl_s = t->options.gc_grace_seconds},
              &a);
     err_t err = store_write(s->store, buf_bytes(&row), true, seq);
-    if (err == OK)
+    if (err == OK) {
         e->hints_stored++;
+        hint_limit_add(e, target->number, (int64_t)w->mutation.n);
+    }
     buf_free(&row);
     arena_free(&a);
     return err;

@@ -70,7 +70,6 @@ def test_commands_of_scripts(make_node):
                           ('rebuild nosuch', "'nosuch' is not a valid datacenter"),
                           ('rebuild -ks nosuch', 'does not exist'),
                           ('getcompactionthreshold ks nosuch', 'Unknown keyspace/cf pair'),
-                          ('setdefaultrf 3', 'the default is always 1'),
                           ('toppartitions -a LOCAL_READ_TIME 1', 'sampler is not available'),
                           ('toppartitions -s 5000 1', 'capacity')):
         assert said in nodetool(node, *command.split(), status=1)

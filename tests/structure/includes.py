@@ -34,7 +34,7 @@ MESSAGE = CLUSTER + ["server/message"]
 COORD = MESSAGE + ["cql/sstable", "repair", "server/coord"]
 # The executor knows no envelopes, opcodes or streams.
 EXECUTE = PLAN + MESSAGE + ["server/coord", "server/execute", "cql/wire/notation.h",
-                            "cql/wire/params.h"]
+                            "cql/wire/params.h", "cql/wire/query_record.h"]
 SESSION = EXECUTE + ["cql/wire", "server/session"]
 INTERNODE = COORD + ["server/internode"]
 SHARD = SESSION + REPAIR + ["server/shard"]

@@ -60,21 +60,6 @@ int command_getsnapshotthrottle(struct nodetool *n)
     return EXIT_FINE;
 }
 
-int command_getdefaultrf(struct nodetool *n)
-{
-    buf_put_str(n->out, "1\n");
-    return EXIT_FINE;
-}
-
-/* Who believed that it is 3 would make keyspaces with one replica. */
-int command_setdefaultrf(struct nodetool *n)
-{
-    return strcmp(nodetool_word(n, 0), "1") == 0
-               ? EXIT_FINE
-               : nodetool_refuse(n, "setdefaultrf: the default is always 1; specify the "
-                                    "replication of each keyspace");
-}
-
 int command_gcstats(struct nodetool *n)
 {
     json_t *a = nodetool_ask(n, NODETOOL_GET, "info", NULL);
@@ -161,7 +146,7 @@ int command_getcompactionthreshold(struct nodetool *n)
     return EXIT_FINE;
 }
 
-/* --- The audit log, and the full query log ---------------------------------------------------- */
+/* --- The audit log ---------------------------------------------------------------------------- */
 
 #define AUDIT "audit_logging_options."
 
@@ -171,38 +156,25 @@ static bool audits(struct nodetool *n, const json_t *a)
            strstr(option_of(n, a, AUDIT, "logger.class_name"), "NoOpAuditLogger") == NULL;
 }
 
-/* names: with blanks between them; what follows a dot in one is not shown. */
-static int show_log(struct nodetool *n, const char *prefix, const char *names)
+int command_getauditlog(struct nodetool *n)
 {
+    /* What follows a dot in a name is not shown. */
+    const char *names = "logger.class_name audit_logs_dir archive_command roll_cycle block "
+                        "max_log_size max_queue_weight max_archive_retries included_keyspaces "
+                        "excluded_keyspaces included_categories excluded_categories "
+                        "included_users excluded_users";
     json_t *a = options(n);
     struct table t = table_new(n->arena, 2);
     if (a == NULL)
         return n->status;
-    table_row(&t, "enabled", strcmp(prefix, AUDIT) == 0 && audits(n, a) ? "true" : "false", NULL);
+    table_row(&t, "enabled", audits(n, a) ? "true" : "false", NULL);
     for (size_t length; (length = strcspn(names, " ")); names += length + (names[length] == ' ')) {
         table_cell(&t, "%.*s", (int)strcspn(names, ". "), names);
-        table_cell(&t, "%s",
-                   option_of(n, a, prefix, arena_cstr(n->arena, bytes_of(names, length))));
+        table_cell(&t, "%s", option_of(n, a, AUDIT, arena_cstr(n->arena, bytes_of(names, length))));
     }
     table_print(&t, " ", n->out);
     json_decref(a);
     return EXIT_FINE;
-}
-
-#define OF_FILES \
-    "archive_command roll_cycle block max_log_size max_queue_weight max_archive_retries"
-
-int command_getauditlog(struct nodetool *n)
-{
-    return show_log(n, AUDIT,
-                    "logger.class_name audit_logs_dir " OF_FILES
-                    " included_keyspaces excluded_keyspaces included_categories "
-                    "excluded_categories included_users excluded_users");
-}
-
-int command_getfullquerylog(struct nodetool *n)
-{
-    return show_log(n, "full_query_logging_options.", "log_dir " OF_FILES);
 }
 
 /* Ends well only if the audit log is as it is asked to be. */

@@ -144,6 +144,25 @@ static bool number(struct nodetool *n, uint32_t i, const char *what, int64_t lea
     }
 #include "server/shard/settings.def"
 
+int command_getdefaultrf(struct nodetool *n)
+{
+    json_t *a = settings(n);
+    if (a == NULL)
+        return n->status;
+    long long rf = json_int(a, "default_rf");
+    buf_printf(n->out, "%lld\n", rf ? rf : 1); /* older nodes have no such setting */
+    json_decref(a);
+    return EXIT_FINE;
+}
+
+int command_setdefaultrf(struct nodetool *n)
+{
+    int64_t rf;
+    if (!number(n, 0, "value", 1, INT32_MAX, &rf))
+        return n->status;
+    return nodetool_post(n, "setdefaultrf", json_pack("{s:I}", "value", (json_int_t)rf));
+}
+
 int command_getmaxhintwindow(struct nodetool *n)
 {
     json_t *a = settings(n);

@@ -105,9 +105,14 @@ static bool is_factor_or_class(struct bytes key)
     return bytes_equal_str(key, "replication_factor") || bytes_equal_str(key, "class");
 }
 
+static struct bytes default_factor(struct arena *a, const struct schema_env *env)
+{
+    return arena_printf(a, "%d", env->default_rf ? env->default_rf : 1);
+}
+
 /* replication_factor → every known datacenter that is not named; an ALTER leaves the datacenters
  * that it does not name. The class alone means the datacenters of before, or for a new keyspace
- * Cassandra's default_keyspace_rf, 1, in every datacenter. */
+ * default_keyspace_rf in every datacenter. */
 static void expand(struct arena *a, struct option_map *m, const struct option_map *previous,
                    const struct schema_env *env)
 {
@@ -118,7 +123,7 @@ static void expand(struct arena *a, struct option_map *m, const struct option_ma
     else if (m->count == 1) { /* only the class */
         factor = previous ? option_map_get(previous, key) : BYTES_NULL;
         if (!factor.p)
-            factor = bytes_str("1");
+            factor = default_factor(a, env);
     }
     if (factor.p && previous)
         for (size_t i = 0; i < previous->count; i++)
@@ -207,7 +212,7 @@ err_t replication_make(struct arena *a, const struct option_map *given,
         struct bytes key = bytes_str("replication_factor");
         struct bytes factor = previous ? option_map_get(&previous->options, key) : BYTES_NULL;
         if (!has(&out->options, key))
-            option_map_put(a, &out->options, key, factor.p ? factor : bytes_str("1"));
+            option_map_put(a, &out->options, key, factor.p ? factor : default_factor(a, env));
         /* Only the factor is a number: an unknown option is reported before it is read as one. */
         int32_t checked;
         TRY(parse_factor(option_map_get(&out->options, key), &checked, fail));

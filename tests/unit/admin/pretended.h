@@ -100,6 +100,16 @@ UNUSED static const char *pretended_directory(void *ctx)
     return "/var/lib/helenus";
 }
 
+UNUSED static void pretended_change_query_log(void *work)
+{
+    (void)work;
+}
+
+UNUSED static uint64_t pretended_queries_lost(void)
+{
+    return 0;
+}
+
 UNUSED static int64_t pretended_tls_end(void *ctx)
 {
     int64_t end_s = ((struct pretended *)ctx)->tls_end_s;
@@ -245,11 +255,17 @@ UNUSED static void pretended_begin(struct pretended *p)
                                       .reload_tls = pretended_reload_tls,
                                       .tls_end_s = pretended_tls_end,
                                       .snapshots = &snapshots,
+                                      .change_query_log = pretended_change_query_log,
+                                      .queries_lost = pretended_queries_lost,
                                       .backups = pretended_backups};
     struct admin_options ao = {.control = p->control,
                                .lanes = 2,
                                .process = pretended_process,
                                .driver = &p->driver,
+                               .query_log = {.directory = "queries",
+                                             .archive_command = "",
+                                             .bytes_max = 1,
+                                             .waiting_bytes_max = 1},
                                .ctx = p};
     admin_init(&p->admin, &ao, p->now);
     p->server = (struct http_server){

@@ -1,6 +1,6 @@
-/* See audit_archive.h. The command comes from the configuration only, and runs without a shell: its
- * words are set apart by spaces, and %path in them is the file's. No loop waits for it. */
-#include "server/run/audit_archive.h"
+/* See request_log_archive.h. The command runs without a shell: its words are separated by spaces,
+ * and %path in them is the file's. No loop waits for it. */
+#include "server/run/request_log_archive.h"
 
 #include "cql/base/buf.h"
 #include "server/os/log.h"
@@ -16,11 +16,9 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 enum {
-    WRITTEN_S = 10, /* after its period a file may have a turn's lines to come */
     LOOK_S = 10,
     AGAIN_S = 300, /* after a failure, as Cassandra */
     WORDS_MAX = 64,
@@ -34,15 +32,16 @@ struct file {
     int64_t due_us; /* of the next one; monotonic */
 };
 
-struct archive {
-    struct audit_options options; /* of which only what is copied here is used */
-    char *command, directory[AUDIT_PATH_BYTES];
+static struct archive {
+    enum request_log log;
+    bool is_started;
+    struct arena arena; /* for one look at the files */
+    struct log_files options;
     struct file *files; /* sorted by name, and so by time */
     size_t count;
-};
-
-/* The archive's thread writes them, control's reads them. */
-static _Atomic uint64_t files_failed, files_left, bytes_failed;
+    /* The archive's thread writes these, and control's reads them. */
+    _Atomic uint64_t files_failed, files_left, bytes_failed;
+} archives[REQUEST_LOGS];
 
 static char *replaced(const char *word, const char *path)
 {
@@ -82,28 +81,27 @@ static int run(const char *command, const char *path)
     return status;
 }
 
-static const char *path_of(const struct archive *a, const struct file *f, char *out, size_t n)
+static const char *path_of(struct archive *a, const struct file *f)
 {
-    snprintf(out, n, "%s/%s", a->directory, f->entry->d_name);
-    return out;
+    return (const char *)arena_printf(&a->arena, "%s/%s", a->options.directory, f->entry->d_name).p;
 }
 
 static void archive_file(struct archive *a, struct file *f)
 {
-    char path[AUDIT_PATH_BYTES + AUDIT_NAME_BYTES];
-    int status = run(a->command, path_of(a, f, path, sizeof path));
+    const char *path = path_of(a, f), *component = request_log_component(a->log);
+    int status = run(a->options.archive_command, path);
     int code = WIFEXITED(status) ? WEXITSTATUS(status) : status;
     if (status == 0) {
-        log_debug("audit", "archive_command has archived %s", path);
+        log_debug(component, "archive_command has archived %s", path);
         f->tries = 0;
         f->is_done = true;
     } else if (f->tries++ < a->options.archive_retries_max) {
-        log_warn("audit", "archive_command failed for %s: status %d; retrying in %d min", path,
+        log_warn(component, "archive_command failed for %s: status %d; retrying in %d min", path,
                  code, AGAIN_S / 60);
         f->due_us = thread_clocks().mono.us + AGAIN_S * 1000000ll;
     } else {
         log_error(
-            "audit",
+            component,
             "archive_command failed for %s: status %d; it will not be retried until the next start",
             path, code);
         f->is_done = true;
@@ -113,20 +111,15 @@ static void archive_file(struct archive *a, struct file *f)
 /* What is known of a file stays with it as long as it is there. */
 static void look_at_files(struct archive *a)
 {
-    char now[AUDIT_NAME_BYTES];
     struct dirent **names;
-    int found = scandir(a->directory, &names, audit_file_is_one, alphasort);
+    arena_reset(&a->arena);
+    int found = request_log_finished(a->log, &a->arena, &a->options, &names);
     if (found < 0)
         return;
     struct file *files = xcalloc((size_t)found + 1, sizeof *files);
     size_t count = 0, known = 0;
-    audit_file_name(&a->options, time(NULL) - WRITTEN_S, now);
     for (int i = 0; i < found; i++) {
         int order = -1;
-        if (strcmp(names[i]->d_name, now) >= 0) {
-            free(names[i]);
-            continue;
-        }
         while (known < a->count &&
                (order = strcmp(a->files[known].entry->d_name, names[i]->d_name)) < 0)
             known++;
@@ -142,22 +135,21 @@ static void look_at_files(struct archive *a)
     a->count = count;
 }
 
-static void count_failed(const struct archive *a)
+static void count_failed(struct archive *a)
 {
     uint64_t failed = 0, left = 0, bytes = 0;
     for (size_t i = 0; i < a->count; i++) {
         const struct file *f = &a->files[i];
-        char path[AUDIT_PATH_BYTES + AUDIT_NAME_BYTES];
         struct stat s;
-        if (f->tries == 0 || stat(path_of(a, f, path, sizeof path), &s) != 0)
+        if (f->tries == 0 || stat(path_of(a, f), &s) != 0)
             continue;
         failed++;
         left += f->is_done;
         bytes += (uint64_t)s.st_size;
     }
-    files_failed = failed;
-    files_left = left;
-    bytes_failed = bytes;
+    a->files_failed = failed;
+    a->files_left = left;
+    a->bytes_failed = bytes;
 }
 
 /* One that fails keeps no other waiting. */
@@ -174,29 +166,31 @@ static void *work(void *archive)
     return NULL;
 }
 
-void audit_archive_failures(struct admin_process *out)
+void request_log_archive_failures(struct admin_process *out)
 {
-    out->audit_failed = files_failed;
-    out->audit_left = files_left;
-    out->audit_failed_bytes = bytes_failed;
+    const struct archive *a = &archives[AUDIT_LOG], *b = &archives[QUERY_LOG];
+    out->audit_failed = a->files_failed + b->files_failed;
+    out->audit_left = a->files_left + b->files_left;
+    out->audit_failed_bytes = a->bytes_failed + b->bytes_failed;
 }
 
-void audit_archive_start(const struct audit_options *o, const char *data_directory)
+void request_log_archive_start(enum request_log which)
 {
-    static struct archive a;
+    struct archive *a = &archives[which];
     pthread_t id;
     sigset_t all, before;
-    if (!o->enabled || o->archive_command == NULL || *o->archive_command == 0)
+    if (a->is_started)
         return;
-    a.options = *o;
-    a.command = xstrdup(o->archive_command);
-    audit_file_directory(o, data_directory, a.directory);
+    a->log = which;
+    arena_init(&a->arena, 0);
     sigfillset(&all); /* signals are the main thread's */
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    int rc = pthread_create(&id, NULL, work, &a);
+    int rc = pthread_create(&id, NULL, work, a);
+    a->is_started = rc == 0;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (rc == 0)
         pthread_detach(id);
     else
-        log_error("audit", "cannot create a thread for archive_command: %s", strerror(rc));
+        log_error(request_log_component(which), "cannot create a thread for archive_command: %s",
+                  strerror(rc));
 }
