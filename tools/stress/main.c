@@ -1,6 +1,7 @@
 /* helenus-stress: a load generator for any CQL server, in the manner of cassandra-stress. See
  * README.md. */
 #include "client/io/output.h"
+#include "tools/stress/replay.h"
 #include "tools/stress/run.h"
 
 #include <signal.h>
@@ -26,7 +27,7 @@ int main(int args_count, char **args)
     } else {
         if (o.username && !o.password)
             o.password = getenv("HELENUS_STRESS_PASSWORD");
-        status = stress_run(&o);
+        status = o.command == STRESS_REPLAY ? stress_replay(&o) : stress_run(&o);
     }
     arena_free(&a);
     return output_end("helenus-stress", status, 0);

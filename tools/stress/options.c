@@ -47,6 +47,8 @@ static const struct {
     [STRESS_COUNTER_READ] = {"counter_read", "read one row of counters"},
     [STRESS_SETUP] = {"setup", "create the keyspace and table"},
     [STRESS_DROP] = {"drop", "drop the keyspace"},
+    [STRESS_REPLAY] = {"replay",
+                       "replay the full query logs (files or directories) that follow this word"},
 };
 
 const char *stress_command_name(enum stress_command c)
@@ -330,7 +332,7 @@ static err_t check(struct stress_options *o, bool distribution_given, struct are
         o->ranges = o->command == STRESS_COUNT || o->partition != UINT64_MAX
                         ? 1
                         : o->connections * o->hosts_count * o->in_flight;
-    if (o->operations || o->duration)
+    if (o->operations || o->duration || o->command == STRESS_REPLAY)
         return OK;
     if (o->command == STRESS_WRITE)
         o->operations = rows;
@@ -355,11 +357,46 @@ static err_t parse_command(const char *arg, struct stress_options *out, bool *gi
     return fail_set(fail, ERR_CONFIG, "\"%s\" is not a command; --help lists them", arg);
 }
 
+static bool is_listed(const char *name, const char *list, struct arena *a)
+{
+    return strstr(list, (const char *)arena_printf(a, " %s ", name).p) != NULL;
+}
+
+/* A log has its own keyspaces, consistency levels and values, so replay takes only some options. */
+static err_t check_replay(struct stress_options *o, const bool *given, struct arena *a,
+                          struct fail *fail)
+{
+    static const char own[] = " pace unordered replay_ddl_statements ";
+    static const char shared[] = " operations duration connections in_flight host port username "
+                                 "password ssl ssl_ca compression timeout max_errors "
+                                 "allow_overloaded interval json ";
+    bool replays = o->command == STRESS_REPLAY, has_host = false;
+    for (size_t i = 0; i < syntax.rows_count; i++) {
+        if (!given[i])
+            continue;
+        char *name = arena_cstr(a, bytes_str(options[i].name));
+        has_host |= strcmp(name, "host") == 0;
+        if (is_listed(name, shared, a) || is_listed(name, own, a) == replays)
+            continue;
+        for (char *c; (c = strchr(name, '_'));)
+            *c = '-';
+        return fail_set(fail, ERR_CONFIG, "--%s is %s for replay", name, replays ? "not" : "only");
+    }
+    if (!replays)
+        return OK;
+    o->protocol_version = STRESS_REPLAY_VERSION;
+    /* The default host could be the very node that has recorded the log. */
+    return o->logs_count && has_host
+               ? OK
+               : fail_set(fail, ERR_CONFIG, "replay needs the paths of logs, and --host");
+}
+
 err_t stress_options_parse(int args_count, char *const *args, struct arena *a,
                            struct stress_options *out, struct fail *fail)
 {
     *out = (struct stress_options){.partition = UINT64_MAX, .distribution.theta = 0.99};
-    bool command = false, distribution = false;
+    bool command = false, distribution = false, given[sizeof options / sizeof *options] = {0};
+    out->logs = arena_array(a, const char *, (size_t)args_count);
     struct options_parser p =
         options_begin(&syntax, args_count, (const char *const *)args, out, fail);
     out->help = options_mention(&p, "--help help");
@@ -367,13 +404,17 @@ err_t stress_options_parse(int args_count, char *const *args, struct arena *a,
         return OK;
     while (options_remain(&p)) {
         TRY(options_next(&p));
-        if (p.option == NULL)
+        if (p.option)
+            given[p.option - options] = true;
+        else if (out->command == STRESS_REPLAY)
+            out->logs[out->logs_count++] = p.arg;
+        else
             TRY(parse_command(p.arg, out, &command, fail));
-        else if (p.option->kind == DISTRIBUTION)
-            distribution = true;
+        distribution |= p.option && p.option->kind == DISTRIBUTION;
     }
     if (!command)
         return fail_set(fail, ERR_CONFIG, "a command is missing; --help lists them");
+    TRY(check_replay(out, given, a, fail));
     return check(out, distribution, a, fail);
 }
 
@@ -386,5 +427,5 @@ void stress_options_help(struct buf *out)
     options_put_help(out, &syntax, HELP_COLUMN);
     buf_put_str(out,
                 "\nExit status: 0 on success, 1 after errors, wrong values or an interruption, 2 "
-                "for an invalid\ncommand line, 3 if there is no connection or no table.\n");
+                "for an invalid\ncommand line, 3 if there is no connection, table or log.\n");
 }

@@ -19,8 +19,11 @@ enum stress_command {
     STRESS_COUNTER_READ,
     STRESS_SETUP,
     STRESS_DROP,
+    STRESS_REPLAY,
     STRESS_COMMANDS,
 };
+/* The first protocol version in which each request can name its keyspace. */
+enum { STRESS_REPLAY_VERSION = 5 };
 enum { STRESS_BLOB, STRESS_TEXT };
 enum { STRESS_ROUTING_TOKEN, STRESS_ROUTING_ROUND_ROBIN };
 enum { STRESS_PIDS_MAX = 64, STRESS_IN_FLIGHT_MAX = 4 * 1000 * 1000 };
@@ -44,7 +47,7 @@ struct stress_options {
     enum stress_command command;
     bool help; /* asked for; nothing else is checked then */
 
-    /* 0: not given; after stress_options_parse() at least one of the two is set */
+    /* 0: not given; after stress_options_parse() one of the two is set, except for replay */
     uint64_t operations;
     int64_t duration; /* ns, 0: not given */
     int64_t warmup;   /* ns */
@@ -59,6 +62,10 @@ struct stress_options {
     uint64_t page_size, ranges;
     uint64_t partition; /* UINT64_MAX: the table */
     uint64_t seed;
+    uint64_t pace;
+    bool unordered, replay_ddl_statements;
+    const char **logs; /* the paths that replay reads */
+    uint32_t logs_count;
     const char *host;
     uint64_t port;
     const char *username, *password;

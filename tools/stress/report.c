@@ -67,7 +67,8 @@ uint64_t report_wrong(const struct report *r)
 int report_status(const struct report *r)
 {
     bool overloaded = r->tally->errors[ERR_OVERLOADED] && !r->options->allow_overloaded;
-    return r->interrupted || r->failure || overloaded || tally_errors(r->tally) || report_wrong(r);
+    return r->interrupted || r->failure || overloaded || tally_errors(r->tally) ||
+           report_wrong(r) || r->damaged_lines;
 }
 
 static void put_histogram(struct buf *out, const char *name, const struct histogram *h)
@@ -128,6 +129,15 @@ void report_put_text(const struct report *r, struct buf *out)
     if (t->strays)
         buf_printf(out, "strays       %llu sent to another host than the key's\n",
                    (unsigned long long)t->strays);
+    if (r->skipped_ddl)
+        buf_printf(out,
+                   "skipped      %llu schema changes and TRUNCATEs: see --replay-ddl-statements\n",
+                   (unsigned long long)r->skipped_ddl);
+    if (r->skipped_pages)
+        buf_printf(out, "skipped      %llu later pages that had no earlier page to continue from\n",
+                   (unsigned long long)r->skipped_pages);
+    if (r->damaged_lines)
+        buf_printf(out, "damaged      %llu lines\n", (unsigned long long)r->damaged_lines);
     if (r->late)
         buf_printf(out, "late         %llu operations were due and could not be started\n",
                    (unsigned long long)r->late);
@@ -269,10 +279,16 @@ void report_put_json(const struct report *r, struct buf *out)
     buf_put_str(out, "{\n");
     json_text(out, "command", stress_command_name(o->command));
     json_text(out, "host", o->host);
-    json_text(out, "distribution", distribution_name(&o->distribution));
-    json_text(out, "consistency", consistency_name(o->consistency));
-    json_count(out, "keys", o->keys.last - o->keys.first + 1);
-    json_count(out, "rows_per_partition", o->rows);
+    if (o->command == STRESS_REPLAY) {
+        json_count(out, "skipped_ddl", r->skipped_ddl);
+        json_count(out, "skipped_pages", r->skipped_pages);
+        json_count(out, "damaged_lines", r->damaged_lines);
+    } else {
+        json_text(out, "distribution", distribution_name(&o->distribution));
+        json_text(out, "consistency", consistency_name(o->consistency));
+        json_count(out, "keys", o->keys.last - o->keys.first + 1);
+        json_count(out, "rows_per_partition", o->rows);
+    }
     json_count(out, "hosts", o->hosts_count);
     json_count(out, "connections_per_host", o->connections);
     json_count(out, "in_flight_per_connection", o->in_flight);

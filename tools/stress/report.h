@@ -23,7 +23,8 @@ struct report {
     const struct stress_options *options;
     const struct tally *tally; /* what counts */
     double elapsed_s, client_cpu_s;
-    uint64_t late; /* open loop: due and never started */
+    uint64_t late;                                      /* open loop: due and never started */
+    uint64_t skipped_ddl, skipped_pages, damaged_lines; /* of a replay */
     bool interrupted;
     const char *failure; /* why the run ended early, or NULL */
     const char *messages[TALLY_ERRORS];

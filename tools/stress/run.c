@@ -195,21 +195,38 @@ static void start(struct monitor *m)
     monitor_load(m);
 }
 
-static int put_json(const struct monitor *m, const struct report *r)
+static int put_json(const struct report *r)
 {
-    if (!m->o->json)
+    if (!r->options->json)
         return 0;
     struct buf b = {0};
     report_put_json(r, &b);
-    bool standard = strcmp(m->o->json, "-") == 0;
-    FILE *f = standard ? stdout : fopen(m->o->json, "we");
+    bool standard = strcmp(r->options->json, "-") == 0;
+    FILE *f = standard ? stdout : fopen(r->options->json, "we");
     bool fine = f && fwrite(b.p, 1, b.n, f) == b.n && fflush(f) == 0;
     if (f && !standard)
         fine = fclose(f) == 0 && fine;
     buf_free(&b);
     if (!fine)
-        fprintf(stderr, "helenus-stress: %s cannot be written\n", m->o->json);
+        fprintf(stderr, "helenus-stress: %s cannot be written\n", r->options->json);
     return fine ? 0 : 1;
+}
+
+FILE *stress_text_stream(const struct stress_options *o)
+{
+    return o->json && strcmp(o->json, "-") == 0 ? stderr : stdout;
+}
+
+int stress_print_report(const struct report *r)
+{
+    FILE *say = stress_text_stream(r->options);
+    struct buf b = {0};
+    report_put_text(r, &b);
+    fwrite(b.p, 1, b.n, say);
+    fflush(say);
+    buf_free(&b);
+    int json = put_json(r);
+    return report_status(r) || json ? 1 : 0;
 }
 
 static int finish(struct monitor *m)
@@ -244,13 +261,7 @@ static int finish(struct monitor *m)
         r.failure = "--max-errors was reached";
     for (uint32_t i = 0; i < TALLY_ERRORS; i++)
         r.messages[i] = run->messages[i][0] ? run->messages[i] : NULL;
-    struct buf b = {0};
-    report_put_text(&r, &b);
-    fwrite(b.p, 1, b.n, m->say);
-    fflush(m->say);
-    buf_free(&b);
-    int json = put_json(m, &r);
-    return report_status(&r) || json ? 1 : 0;
+    return stress_print_report(&r);
 }
 
 /* Schema and ring; true: the load may start. *status is set when not. */
@@ -280,7 +291,7 @@ int stress_run(const struct stress_options *o)
 {
     struct monitor *m = xcalloc(1, sizeof *m);
     m->o = o;
-    m->say = o->json && strcmp(o->json, "-") == 0 ? stderr : stdout;
+    m->say = stress_text_stream(o);
     m->taken = xcalloc(1, sizeof *m->taken);
     m->total = xcalloc(1, sizeof *m->total);
     int status;

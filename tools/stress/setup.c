@@ -118,6 +118,11 @@ static err_t look_at_version(const struct stress_options *o, uint32_t host,
 err_t setup_create(const struct stress_options *o, struct fail *fail)
 {
     TRY(on_hosts(o, false, create, NULL, fail));
+    return setup_await_agreement(o, fail);
+}
+
+err_t setup_await_agreement(const struct stress_options *o, struct fail *fail)
+{
     for (int i = 0; o->hosts_count > 1 && i < AGREEMENT_TRIES; i++) {
         struct agreement g = {.agreed = true};
         TRY(on_hosts(o, true, look_at_version, &g, fail));
