@@ -3,6 +3,7 @@
 #include "server/admin/command_log.h"
 #include "server/admin/hour.h"
 #include "server/admin/login.h"
+#include "server/admin/node_states.h"
 #include "server/admin/route_tools.h"
 #include "server/admin/view_names.h"
 #include "server/backup/commands/job.h"
@@ -302,7 +303,7 @@ void admin_begin(struct admin_request *r, struct now now, struct bytes command)
                      (const char *)command.p);
     else if (known->method != r->method)
         wrong_method(r, known, command);
-    else if (view_names_resolve(r, known->command))
+    else if (node_states_allow(r, known->command) && view_names_resolve(r, known->command))
         known->function(r);
     r->delivering--;
     ensure(r->answered || r->asked.missing);

@@ -236,17 +236,19 @@ static void judge_changes(struct judge *j)
         char address[ADDRESS_TEXT_MAX];
         struct buf text = buf_in(&a);
         const char *action;
-        if (!m->joins && !m->leaves && !m->missed)
+        if (!member_is_changing(m))
             continue;
         address_format(m->m.internode, address);
         member_progress(c, m, &text, &action);
         note(j, action ? HEALTH_WARN : HEALTH_OK,
              m->joins    ? ITEM_node_joins
              : m->leaves ? ITEM_node_leaves
+             : m->moves  ? ITEM_node_moves
                          : ITEM_node_missed,
              json_sprintf("%s %s: %.*s", address_is_none(m->m.internode) ? "a node" : address,
                           m->joins    ? "is joining"
                           : m->leaves ? "is leaving"
+                          : m->moves  ? "is moving"
                                       : "has missed ranges",
                           BYTES_FMT(buf_bytes(&text))),
              action ? action : "");

@@ -53,8 +53,9 @@ static void add(const struct control *c, const struct member *m, struct shown_me
         o->tokens_count = known->tokens_count;
     }
     o->joins = x && x->member == m->number && !change_counts_before(&s->changes, m->number);
-    o->leaves = x && x->member == m->number && !o->joins;
-    o->missed = s && !o->joins && !o->leaves &&
+    o->moves = x && x->kind == CHANGE_MOVE;
+    o->leaves = x && x->member == m->number && !o->joins && !o->moves;
+    o->missed = s && !o->joins && !o->leaves && !o->moves &&
                 (owed_has(&s->missed, &m->host_id) ||
                  (!m->up && change_passes_over(&s->changes.passed, m->number)));
     o->owns = o->joins ? -1 : 0;
@@ -143,7 +144,7 @@ struct shown_member *members_shown(const struct control *c, struct arena *a,
 
 const char *member_state(const struct shown_member *m)
 {
-    return m->joins ? "JOINING" : m->leaves ? "LEAVING" : "NORMAL";
+    return m->joins ? "JOINING" : m->leaves ? "LEAVING" : m->moves ? "MOVING" : "NORMAL";
 }
 
 uint64_t member_expected_bytes(const struct control *c, struct arena *a, member_number from,
@@ -240,6 +241,16 @@ static void put_progress(const struct control *c, const struct shown_member *m, 
                    (double)p.bytes / (1 << 20));
 }
 
+/* Without gossip, this node neither reports its part of a change nor hears of the others'. */
+static bool put_withdrawn(const struct control *c, struct buf *out, const char **action)
+{
+    if (gossip_is_enabled(control_gossip(c)) || control_has_left(c))
+        return false;
+    buf_put_str(out, "this node cannot take part, because it is drained or its gossip is disabled");
+    *action = "Run nodetool enablegossip, or restart the node if it is drained";
+    return true;
+}
+
 /* For whom a change waits; false: for nobody that is down. */
 static bool put_waits(struct control *c, const struct change *x, struct buf *out,
                       const char **action)
@@ -262,7 +273,7 @@ bool places_progress(struct control *c, struct buf *out, const char **action)
     const struct metadata_state *s = metadata_current(control_metadata(c));
     const struct change *x = s ? change_of_keyspaces(&s->changes) : NULL;
     *action = NULL;
-    if (x == NULL || put_waits(c, x, out, action))
+    if (x == NULL || put_withdrawn(c, out, action) || put_waits(c, x, out, action))
         return x != NULL;
     buf_put_str(out, !x->is_planned ? "waits for membership changes to finish"
                      : s->changes.step == CHANGE_COPY
@@ -280,6 +291,8 @@ void member_progress(struct control *c, const struct shown_member *m, struct buf
     if (action == NULL)
         action = &ignored;
     *action = NULL;
+    if (put_withdrawn(c, out, action))
+        return;
     if (m->joins && !m->m.up) {
         buf_put_str(out, "it is down");
         *action = "Start the node; it keeps the data that it has streamed. If it stays down for "
@@ -289,6 +302,9 @@ void member_progress(struct control *c, const struct shown_member *m, struct buf
         buf_put_str(out, "it is down, and token ranges are being reassigned without it; it will "
                          "stream its new ranges when it is back");
         *action = "Start the node, or remove it (nodetool removenode)";
+    } else if (m->moves && !m->m.up) {
+        buf_put_str(out, "the moving node is down");
+        *action = "Start that node, or cancel its move (nodetool abortmove --ip)";
     } else if (x && put_waits(c, x, out, action)) {
         return;
     } else if (x == NULL || !x->is_planned) {

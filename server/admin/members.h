@@ -10,8 +10,9 @@ struct shown_member {
     struct member m;
     const struct token *tokens;
     uint32_t tokens_count;
-    /* It gets its first ranges, or gives up its last ones; or it waits for that. */
-    bool joins, leaves;
+    /* It gets its first ranges, gives up its last ones, or changes its token; or it waits for
+     * that. */
+    bool joins, leaves, moves;
     /* It was down when it was to get ranges, and has not got them since. */
     bool missed;
     /* Which part of the replicas it is, or 0 … 1 of the primary ranges. Negative: it owns nothing
@@ -24,7 +25,13 @@ struct shown_member {
 struct shown_member *members_shown(const struct control *c, struct arena *a,
                                    const struct placement *p, uint32_t *count);
 
-/* Returns "JOINING", "LEAVING" or "NORMAL". */
+/* True if member_progress() has something to say about the member. */
+static inline bool member_is_changing(const struct shown_member *m)
+{
+    return m->joins || m->leaves || m->moves || m->missed;
+}
+
+/* Returns "JOINING", "LEAVING", "MOVING" or "NORMAL". */
 const char *member_state(const struct shown_member *m);
 
 /* Returns about how many bytes come from that member with such a part of the token space, summed

@@ -144,7 +144,7 @@ function linkTo(m) {
 }
 
 function stateOf(m) {
-  return (m.up ? (m.schema_agrees ? 'up' : 'up, schema differs') : `down${m.down_s === null ? '' : ' ' + duration(m.down_s)}`) + ({ JOINING: ', joining', LEAVING: ', leaving' }[m.state] || '');
+  return (m.up ? (m.schema_agrees ? 'up' : 'up, schema differs') : `down${m.down_s === null ? '' : ' ' + duration(m.down_s)}`) + ({ JOINING: ', joining', LEAVING: ', leaving', MOVING: ', moving' }[m.state] || '');
 }
 
 function clockOf(m) {
@@ -329,7 +329,7 @@ function showClients(clients, others) {
 function showRunning(o, { repairs, replication }) {
   const own = new Set(repairs.own.map(r => r.id));
   const rows = [
-    ...o.members.filter(m => m.progress).map(m => [`${m.address} ${{ JOINING: 'is joining', LEAVING: 'is leaving' }[m.state] || 'has missed ranges'}`, m.progress]),
+    ...o.members.filter(m => m.progress).map(m => [`${m.address} ${{ JOINING: 'is joining', LEAVING: 'is leaving', MOVING: 'is moving' }[m.state] || 'has missed ranges'}`, m.progress]),
     ...(replication ? [['Replication change', replication]] : []),
     ...repairs.own.map(r => [`${r.moves ? 'Streaming' : r.automatic ? 'Automatic repair' : 'Repair'} of ${r.keyspace}`, [make('progress', { max: 100, value: r.progress.percent }),
       `${percent(r.progress.percent)}, ${count(r.progress.rows_moved, 'row')} transferred in ${duration(Math.max(0, o.now_s - r.started_ms / 1000))}`]]),

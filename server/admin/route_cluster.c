@@ -72,6 +72,14 @@ static json_t *member_json(struct admin_request *r, const struct shown_member *x
     return o;
 }
 
+static void note_pending_replication(struct admin_request *r, const struct keyspace *ks)
+{
+    if (ks && ks->asked.options.count)
+        buf_printf(&r->note,
+                   "The new replication of %.*s is not in effect yet: see nodetool netstats.",
+                   BYTES_FMT(ks->name));
+}
+
 /* ?keyspace=&tokens=: {"nodes": [{"address": "ip:port", "native_address", "dc", "rack", "up",
  * "state", "host_id", "owns": 0 … replicas, null for one that joins, "tokens_count", "load_bytes":
  * null when unknown, "missed": text if it has missed ranges, else null, "troubles": {name: cause},
@@ -91,6 +99,7 @@ void route_ring(struct admin_request *r)
     const struct placement *p = placed ? placed->placement : NULL;
     if (ks && p == NULL)
         note = "Ownership values for keyspaces with LocalStrategy are meaningless";
+    note_pending_replication(r, ks);
     bool tokens = admin_flag(r, "tokens");
     uint32_t count;
     const struct shown_member *all = members_shown(r->admin->control, &r->arena, p, &count);
@@ -176,7 +185,7 @@ void route_describecluster(struct admin_request *r)
     const struct view *v = control_view(c);
     json_t *versions = json_object(), *releases = json_object(), *unreachable = json_array();
     json_t *builds = json_object();
-    int live = 0, joining = 0, leaving = 0;
+    int live = 0, joining = 0, leaving = 0, moving = 0;
     uint32_t count;
     const struct shown_member *all = members_shown(c, &r->arena, NULL, &count);
     for (uint32_t i = 0; i < count; i++) {
@@ -192,6 +201,7 @@ void route_describecluster(struct admin_request *r)
         live += m->up;
         joining += all[i].joins;
         leaving += all[i].leaves;
+        moving += all[i].moves;
     }
     admin_answer(r,
                  json_pack("{s:o,s:o,s:b,s:s,s:o,s:o,s:i,s:i,s:i,s:i,s:o,s:o,s:o,s:o,s:I}", "name",
@@ -199,7 +209,7 @@ void route_describecluster(struct admin_request *r)
                            (int)(n->coord_limits.dynamic_badness_threshold < 1e300), "partitioner",
                            "org.apache.cassandra.dht.Murmur3Partitioner", "schema_versions",
                            versions, "unreachable", unreachable, "live", live, "joining", joining,
-                           "moving", 0, "leaving", leaving, "datacenters", datacenters(v),
+                           "moving", moving, "leaving", leaving, "datacenters", datacenters(v),
                            "release_versions", releases, "versions", builds, "keyspaces",
                            keyspaces(v->schema), "epoch", (json_int_t)v->epoch));
 }
@@ -272,6 +282,8 @@ static const struct placement *placement_of(struct admin_request *r, const char 
     const struct view_keyspace *placed = view_keyspace(v, ks->name);
     if (placed == NULL || placed->placement == NULL)
         admin_refuse(r, 400, "%s is not replicated: every node has its own data in it", name);
+    else
+        note_pending_replication(r, ks);
     return placed ? placed->placement : NULL;
 }
 

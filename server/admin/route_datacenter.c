@@ -200,12 +200,6 @@ void route_removedatacenter(struct admin_request *r)
         admin_refuse(r, 400, "dc (the name of the datacenter) is required");
         return;
     }
-    if (!control_is_ready(c) || control_has_left(c)) {
-        admin_refuse(r, 409, "local node is not a member of the token ring yet");
-        return;
-    }
-    if (refuse_if_withdrawn(r))
-        return;
     struct removal x = {r, c, metadata_current(control_metadata(c)), bytes_str(dc)};
     const struct keyspace *ks = next_keyspace(&x, true);
     const struct metadata_member *m = next_member(&x, false);

@@ -57,8 +57,6 @@ void route_metadata(struct admin_request *r)
 void route_metadata_recover(struct admin_request *r)
 {
     struct control *c = r->admin->control;
-    if (refuse_if_withdrawn(r))
-        return;
     if (metadata_is_recovering(control_metadata(c))) {
         admin_refuse(r, 409, "a recovery of the metadata log is in progress on this node");
         return;

@@ -1,6 +1,7 @@
-/* Members that leave, are removed, or do not get in: nodetool's decommission, removenode,
- * assassinate, abortbootstrap and abortdecommission. Each is proposed to the metadata log; what
- * becomes of it tells GET moves. Checks and words are those of Cassandra's StorageService. */
+/* Members that leave, move, are removed, or do not get in: nodetool's decommission, move,
+ * removenode and assassinate, and the commands that abort a change. Each is proposed to the
+ * metadata log, and GET moves tells what becomes of it. node_states.c has checked the node's own
+ * state. The other checks follow Cassandra's StorageService. */
 #include "server/admin/route_tools.h"
 
 #include "server/admin/members.h"
@@ -12,7 +13,8 @@ static const char *kind_name(enum change_kind kind)
 {
     static const char *const names[] = {
         [CHANGE_JOIN] = "JOIN",       [CHANGE_LEAVE] = "LEAVE", [CHANGE_REMOVE] = "REMOVE",
-        [CHANGE_REPLACE] = "REPLACE", [CHANGE_PLACE] = "PLACE", [CHANGE_CATCH_UP] = "CATCH_UP"};
+        [CHANGE_REPLACE] = "REPLACE", [CHANGE_PLACE] = "PLACE", [CHANGE_CATCH_UP] = "CATCH_UP",
+        [CHANGE_MOVE] = "MOVE"};
     return names[kind];
 }
 
@@ -69,6 +71,17 @@ static json_t *being_placed(const struct schema *s)
     return list;
 }
 
+/* Returns why the new replication cannot take effect for now, or null. */
+static json_t *placing_obstacle(struct admin_request *r)
+{
+    struct control *c = r->admin->control;
+    struct buf text = buf_in(&r->arena);
+    const char *action = NULL;
+    if (control_view(c)->has_down || !gossip_is_enabled(control_gossip(c)))
+        places_progress(c, &text, &action);
+    return action ? json_sprintf("%.*s. %s", BYTES_FMT(buf_bytes(&text)), action) : json_null();
+}
+
 /* True while this node has ranges to get: it joins, has missed some, or rebuilds a shard. */
 static bool lacks_ranges(const struct control *c)
 {
@@ -81,7 +94,8 @@ static bool lacks_ranges(const struct control *c)
  * "replaces", "token": the first of who goes, "planned", "loss_accepted"}], "waits_for":
  * ["ip:port"], "leaves", "left": whether this node is about to leave, or has, "asked": how many
  * requests to change the members are over since the start, "done": whether the last one was,
- * "outcome": its words, "placing": [keyspaces], "lacks_ranges", "has_down": whether a member is} */
+ * "outcome": its words, "placing": [keyspaces], "lacks_ranges", "has_down": whether a member is,
+ * "placing_obstacle": text or null, "moves_to": the token to which this node is moving, or null} */
 void route_moves(struct admin_request *r)
 {
     const struct control *c = r->admin->control;
@@ -94,7 +108,10 @@ void route_moves(struct admin_request *r)
     for (uint8_t i = 0; i < s->changes.count; i++)
         json_array_append_new(changes, change_json(c, &s->changes.items[i]));
     const struct change *own = change_of_member(&s->changes, metadata_self(control_metadata(c)));
-    admin_answer(r, json_pack("{s:s,s:o,s:o,s:b,s:b,s:I,s:b,s:o,s:o,s:b,s:b}", "step",
+    json_t *target = own && own->kind == CHANGE_MOVE
+                         ? json_sprintf("%lld", (long long)own->token.value)
+                         : json_null();
+    admin_answer(r, json_pack("{s:s,s:o,s:o,s:b,s:b,s:I,s:b,s:o,s:o,s:b,s:b,s:o,s:o}", "step",
                               step_name(s->changes.step), "changes", changes, "waits_for",
                               waits_for(c, s), "leaves", (int)(own && own->kind == CHANGE_LEAVE),
                               "left", (int)control_has_left(c), "asked",
@@ -102,27 +119,20 @@ void route_moves(struct admin_request *r)
                               (int)(control_asked(c)->err == OK), "outcome",
                               json_of(buf_bytes(&control_asked(c)->text)), "placing",
                               being_placed(control_view(c)->schema), "lacks_ranges",
-                              (int)lacks_ranges(c), "has_down", (int)control_view(c)->has_down));
+                              (int)lacks_ranges(c), "has_down", (int)control_view(c)->has_down,
+                              "placing_obstacle", placing_obstacle(r), "moves_to", target));
 }
 
 /* --- What is asked for ------------------------------------------------------------------------ */
 
-/* NULL after a refusal. */
-static const struct metadata_state *state_of(struct admin_request *r)
+static const struct metadata_state *state_of(const struct admin_request *r)
 {
-    const struct control *c = r->admin->control;
-    const struct metadata_state *s = metadata_current(control_metadata(c));
-    if (s && metadata_self(control_metadata(c)) != MEMBER_NONE && !control_has_left(c))
-        return s;
-    admin_refuse(r, 409, "local node is not a member of the token ring yet");
-    return NULL;
+    return metadata_current(control_metadata(r->admin->control));
 }
 
-/* Like state_of(), for commands that begin a change in which this node has to take part. */
-static const struct metadata_state *state_for_change(struct admin_request *r)
+static const struct metadata_member *self_of(const struct admin_request *r)
 {
-    const struct metadata_state *s = state_of(r);
-    return s == NULL || refuse_if_withdrawn(r) ? NULL : s;
+    return metadata_state_member(state_of(r), metadata_self(control_metadata(r->admin->control)));
 }
 
 /* Returns {"asked": as GET moves tells before the next request is over, "host_id": of whom it is
@@ -137,37 +147,37 @@ static void ask_for_change(struct admin_request *r, enum metadata_kind kind, con
                            const struct metadata_member *m)
 {
     json_t *answer = asked_json(r->admin->control, m);
+    /* A node whose own bootstrap is cancelled exits, and cannot report the outcome. */
+    if (kind == METADATA_CANCEL && change_has_new(x) && m == self_of(r))
+        json_object_set_new(answer, "stops", json_true());
     control_ask(r->admin->control, r->admin->now, kind, x);
     admin_answer(r, answer);
 }
 
-/* The members that stay, of a datacenter or (null) of all. */
-static int staying(const struct metadata_state *s, struct bytes dc)
+static int count_staying(const struct metadata_state *s)
 {
     int n = 0;
     for (uint32_t i = 0; i < s->members_count; i++)
-        n += change_of_member(&s->changes, s->members[i].number) == NULL &&
-             (bytes_is_null(dc) || bytes_equal(dc, s->members[i].dc));
+        n += change_keeps_member(&s->changes, s->members[i].number);
     return n;
 }
 
-/* False after a refusal: a keyspace would have fewer replicas than it asks for. */
-static bool check_factors(struct admin_request *r, const struct metadata_state *s, struct bytes dc)
+/* False after a refusal: without this node, a keyspace would have fewer replicas than the last
+ * ALTER KEYSPACE has asked for. */
+static bool check_factors(struct admin_request *r, const struct metadata_state *s)
 {
     const struct keyspace *ks;
     for (size_t i = 0; (ks = schema_next_keyspace(s->schema, &i));) {
-        const struct replication *x = &ks->replication;
+        const struct replication *x = keyspace_shown_replication(ks);
         if (ks->is_virtual || x->class == REPLICATION_LOCAL)
             continue;
-        bool per_dc = x->class == REPLICATION_NETWORK_TOPOLOGY;
-        int factor = per_dc ? replication_factor_of_dc(x, dc) : x->factor;
-        int nodes = staying(s, per_dc ? dc : BYTES_NULL);
-        if (nodes > factor)
+        struct metadata_supply left = metadata_supply_without(s, x, self_of(r));
+        if (left.nodes >= left.factor)
             continue;
         admin_refuse(r, 409,
                      "Not enough live nodes to maintain replication factor in keyspace %.*s (RF = "
                      "%d, N = %d). Perform a forceful decommission to ignore.",
-                     BYTES_FMT(ks->name), factor, nodes);
+                     BYTES_FMT(ks->name), left.factor, left.nodes + 1);
         return false;
     }
     return true;
@@ -190,27 +200,40 @@ static bool check_room(struct admin_request *r, const struct metadata_member *go
 /* force=: also when keyspaces then have fewer replicas than they ask for, or disks are too small */
 void route_decommission(struct admin_request *r)
 {
-    const struct metadata_state *s = state_for_change(r);
-    if (s == NULL)
-        return;
-    const struct control *c = r->admin->control;
-    const struct metadata_member *self =
-        metadata_state_member(s, metadata_self(control_metadata(c)));
+    const struct metadata_state *s = state_of(r);
+    const struct metadata_member *self = self_of(r);
     const struct change *x = change_of_member(&s->changes, self->number);
-    if (x && x->kind != CHANGE_LEAVE) {
-        admin_refuse(r, 409, "Node in JOINING state; wait for status to become normal or restart");
-        return;
-    }
-    if (x == NULL && staying(s, BYTES_NULL) < 2) {
+    if (x == NULL && count_staying(s) < 2) {
         admin_refuse(r, 409, "no other normal nodes in the ring; decommission would be pointless");
         return;
     }
     if (x == NULL && !admin_flag(r, "force") &&
-        (!check_factors(r, s, self->dc) ||
+        (!check_factors(r, s) ||
          !check_room(r, self, " Perform a forceful decommission to ignore.")))
         return;
     ask_for_change(r, METADATA_CHANGE,
                    &(struct change){.kind = CHANGE_LEAVE, .member = self->number}, self);
+}
+
+/* token=: this node's new token. The metadata log checks that it is free. */
+void route_move(struct admin_request *r)
+{
+    const struct metadata_member *self = self_of(r);
+    const struct change *own = change_of_member(&state_of(r)->changes, self->number);
+    struct change move = {.kind = CHANGE_MOVE, .member = self->number};
+    if (!admin_number(r, "token", 0, INT64_MIN, INT64_MAX, &move.token.value))
+        return;
+    if (admin_text(r, "token") == NULL)
+        admin_refuse(r, 400, "token (the node's new token) is required");
+    else if (own && own->kind == CHANGE_MOVE && own->token.value != move.token.value)
+        admin_refuse(r, 409,
+                     "this node is moving to token %lld: wait for that, or run nodetool abortmove",
+                     (long long)own->token.value);
+    else if (self->tokens_count == 1 && self->tokens[0].value == move.token.value)
+        admin_refuse(r, 409, "target token %lld is already owned by this node",
+                     (long long)move.token.value);
+    else
+        ask_for_change(r, METADATA_CHANGE, &move, self);
 }
 
 static bool is_alive(const struct control *c, const struct metadata_member *m)
@@ -229,11 +252,9 @@ static void remove_member(struct admin_request *r, const struct metadata_member 
 /* host_id=: the member, which must be dead */
 void route_removenode(struct admin_request *r)
 {
-    const struct metadata_state *s = state_for_change(r);
+    const struct metadata_state *s = state_of(r);
     const char *text = admin_text(r, "host_id");
     struct uuid id;
-    if (s == NULL)
-        return;
     if (text == NULL || !uuid_parse(bytes_str(text), id.b)) {
         admin_refuse(r, 400, "Invalid UUID string: %s", text ? text : "");
         return;
@@ -261,15 +282,14 @@ void route_removenode(struct admin_request *r)
 void route_removenode_force(struct admin_request *r)
 {
     const struct metadata_state *s = state_of(r);
-    for (uint8_t i = 0; s && i < s->changes.count; i++) {
+    for (uint8_t i = 0; i < s->changes.count; i++) {
         const struct change *x = &s->changes.items[i];
         if (change_dead(x) == MEMBER_NONE || x->loss_accepted)
             continue;
         ask_for_change(r, METADATA_ACCEPT_LOSS, x, metadata_state_member(s, change_dead(x)));
         return;
     }
-    if (s)
-        admin_answer(r, json_pack("{s:n}", "asked"));
+    admin_answer(r, json_pack("{s:n}", "asked"));
 }
 
 static bool has_address(const struct control *c, const struct metadata_member *m, const char *text)
@@ -299,10 +319,8 @@ static const struct metadata_member *find(const struct control *c, const struct 
 /* address=: its part goes to others at once, and what only it had is lost */
 void route_assassinate(struct admin_request *r)
 {
-    const struct metadata_state *s = state_for_change(r);
+    const struct metadata_state *s = state_of(r);
     const char *text = admin_text(r, "address");
-    if (s == NULL)
-        return;
     const struct control *c = r->admin->control;
     const struct metadata_member *m = text ? find(c, s, text) : NULL;
     if (m == NULL)
@@ -315,30 +333,31 @@ void route_assassinate(struct admin_request *r)
         remove_member(r, m, true);
 }
 
-/* node=: address or host id; none: this node */
-static void cancel(struct admin_request *r, bool joining)
+/* node=: address or host id; none: this node. CHANGE_JOIN stands for replacements too. */
+static void cancel(struct admin_request *r, enum change_kind kind, const char *doing)
 {
     const struct metadata_state *s = state_of(r);
     const char *text = admin_text(r, "node");
-    if (s == NULL)
-        return;
     const struct control *c = r->admin->control;
-    const struct metadata_member *m =
-        text ? find(c, s, text) : metadata_state_member(s, metadata_self(control_metadata(c)));
+    const struct metadata_member *m = text ? find(c, s, text) : self_of(r);
     const struct change *x = m ? change_of_member(&s->changes, m->number) : NULL;
-    if (x && x->member == m->number && (joining ? change_has_new(x) : x->kind == CHANGE_LEAVE))
+    if (x && x->member == m->number && (change_has_new(x) ? CHANGE_JOIN : x->kind) == kind)
         ask_for_change(r, METADATA_CANCEL, x, m);
     else
-        admin_refuse(r, 409, "%s is not %s the cluster", text ? text : "This node",
-                     joining ? "joining" : "leaving");
+        admin_refuse(r, 409, "%s is not %s", text ? text : "This node", doing);
 }
 
 void route_abortbootstrap(struct admin_request *r)
 {
-    cancel(r, true);
+    cancel(r, CHANGE_JOIN, "joining the cluster");
 }
 
 void route_abortdecommission(struct admin_request *r)
 {
-    cancel(r, false);
+    cancel(r, CHANGE_LEAVE, "leaving the cluster");
+}
+
+void route_abortmove(struct admin_request *r)
+{
+    cancel(r, CHANGE_MOVE, "moving to another token");
 }

@@ -58,6 +58,9 @@ static const char *operation(struct admin_request *r, const struct shown_member 
     for (uint32_t i = 0; i < count; i++)
         if (all[i].leaves)
             return all[i].m.up ? "Unbootstrap" : "Restore replica count";
+    for (uint32_t i = 0; i < count; i++)
+        if (all[i].moves)
+            return "Relocation";
     return "Rebuild";
 }
 
@@ -99,7 +102,7 @@ static json_t *waits(struct admin_request *r)
         if (i == count && places_progress(c, &text, &action) && action)
             json_array_append_new(list, json_pack("{s:n,s:o,s:s}", "address", "text",
                                                   json_of(buf_bytes(&text)), "action", action));
-        if (i == count || !(all[i].joins || all[i].leaves || all[i].missed))
+        if (i == count || !member_is_changing(&all[i]))
             continue;
         member_progress(c, &all[i], &text, &action);
         if (action)
@@ -113,8 +116,10 @@ static json_t *waits(struct admin_request *r)
 static const char *mode(const struct admin *a, const struct shown_member *self)
 {
     return a->drained                      ? "DRAINED"
+           : control_has_left(a->control)  ? "DECOMMISSIONED"
            : !self || self->joins          ? "JOINING"
            : self->leaves                  ? "LEAVING"
+           : self->moves                   ? "MOVING"
            : !control_is_ready(a->control) ? "STARTING"
                                            : "NORMAL";
 }
@@ -149,14 +154,14 @@ static void netstats_counted(struct admin_request *r)
     admin_ask_shard(r, 0, ADMIN_REPAIR_LIST, json_object(), netstats_listed);
 }
 
-/* {"mode": "NORMAL", "JOINING", "LEAVING", "STARTING" or "DRAINED", "waits": [{"address": of who
- * joins, leaves or has missed ranges, "ip:port", or null: keyspaces get another replication,
- * "text": for whom that waits, "action": what an operator can do}], "streams": [{"session",
- * "keyspace", "rows", "bytes"}] of repairs that run, "moves": null, or of ranges that come to this
- * node {"operation": "Bootstrap", …, "id", "kind": "copy" or "sync", "peers": [{"address":
- * "ip:port", "files": tables of ranges, "files_done", "bytes", "bytes_total": about}]},
- * "read_repair": {"attempted", "blocking", "background"}, "pools": [{"name", "active": null,
- * "pending", "completed", "dropped"}] of messages between nodes: large ones go the way of all
+/* {"mode": "NORMAL", "JOINING", "LEAVING", "MOVING", "DECOMMISSIONED", "STARTING" or "DRAINED",
+ * "waits": [{"address": of who joins, leaves or has missed ranges, "ip:port", or null: keyspaces
+ * get another replication, "text": for whom that waits, "action": what an operator can do}],
+ * "streams": [{"session", "keyspace", "rows", "bytes"}] of repairs that run, "moves": null, or of
+ * ranges that come to this node {"operation": "Bootstrap", …, "id", "kind": "copy" or "sync",
+ * "peers": [{"address": "ip:port", "files": tables of ranges, "files_done", "bytes", "bytes_total":
+ * about}]}, "read_repair": {"attempted", "blocking", "background"}, "pools": [{"name", "active":
+ * null, "pending", "completed", "dropped"}] of messages between nodes: large ones go the way of all
  * others} */
 void route_netstats(struct admin_request *r)
 {

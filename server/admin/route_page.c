@@ -35,7 +35,7 @@ static json_t *member_json(const struct admin *a, const struct shown_member *x)
         !self && common_time_behind_us(control_time(a->control), a->now.mono, m->internode, &us);
     bool since = !m->up && m->down_since.us;
     struct buf progress = {0};
-    if (x->joins || x->leaves || x->missed)
+    if (member_is_changing(x))
         member_progress(a->control, x, &progress, NULL);
     json_t *o = json_pack(
         "{s:o,s:o,s:o,s:o,s:b,s:b,s:o,s:f,s:o,s:i,s:b,s:s,s:o}", "host_id",
@@ -191,13 +191,13 @@ static void overview_answer(struct admin_request *r)
 /* What the page shows: "members": [{"host_id", "address", "dc", "rack", "up", "self", "down_s",
  * "share": percent of the tokens, "owns": percent as in `nodetool status`, or null,
  * "clock_behind_s", "tokens", "schema_agrees", "troubles": {name: cause}, "state": "NORMAL",
- * "JOINING" or "LEAVING", "progress": how far that is, "version", "load_bytes", "free_bytes",
- * "vitals": see hour.h; each null where there is none}], "hints": [{"host_id", "count", "more",
- * "oldest_s"}], "repair": as ADMIN_REPAIR_AGES, "autorepair": {"enabled", "paused", "running",
- * "overdue": ranges, "rows_moved"}, "health": as health_judge(), "history": as hour_json(),
- * "tables": [[keyspace, name, reads, writes: as a replica, since the start, bytes on disk]],
- * "ownership": [{"keyspace", "owns": [percent as in `nodetool status KEYSPACE`, or null, for each
- * member]}], and the node itself. */
+ * "JOINING", "LEAVING" or "MOVING", "progress": how far that is, "version", "load_bytes",
+ * "free_bytes", "vitals": see hour.h; each null where there is none}], "hints": [{"host_id",
+ * "count", "more", "oldest_s"}], "repair": as ADMIN_REPAIR_AGES, "autorepair": {"enabled",
+ * "paused", "running", "overdue": ranges, "rows_moved"}, "health": as health_judge(), "history": as
+ * hour_json(), "tables": [[keyspace, name, reads, writes: as a replica, since the start, bytes on
+ * disk]], "ownership": [{"keyspace", "owns": [percent as in `nodetool status KEYSPACE`, or null,
+ * for each member]}], and the node itself. */
 void route_overview(struct admin_request *r)
 {
     snapshot_take(r, SNAPSHOT_TABLES | SNAPSHOT_HINTS | SNAPSHOT_REPAIR, overview_answer);

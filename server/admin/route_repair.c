@@ -31,8 +31,6 @@ static void ask_repairer(struct admin_request *r, enum admin_call_kind call)
  * is asked for with repair_status. */
 void route_repair(struct admin_request *r)
 {
-    if (r->admin->drained && refuse_if_withdrawn(r))
-        return;
     ask_repairer(r, ADMIN_REPAIR_START);
 }
 

@@ -299,17 +299,6 @@ static void enable_gossip(struct admin_request *r, bool on)
     control_tick(c, r->admin->now); /* says it */
 }
 
-bool refuse_if_withdrawn(struct admin_request *r)
-{
-    if (r->admin->drained)
-        admin_refuse(r, 409, "this node is drained: restart it first");
-    else if (!gossip_is_enabled(control_gossip(r->admin->control)))
-        admin_refuse(r, 409, "gossip is disabled on this node: run nodetool enablegossip first");
-    else
-        return false;
-    return true;
-}
-
 void route_enablegossip(struct admin_request *r)
 {
     if (r->admin->drained) {

@@ -60,9 +60,6 @@ static inline json_t *kept(const struct admin_request *r)
     return json_object_get(r->args, "_kept");
 }
 
-/* Refuses the request and returns true if this node is drained or its gossip is disabled. Other
- * nodes then consider it down, so it cannot change the membership. In route_settings.c. */
-bool refuse_if_withdrawn(struct admin_request *r);
 /* Answers with what the shard that was asked says. In route_auto.c. */
 void pass_on(struct admin_request *r);
 /* Returns {"p50", "p75", "p95", "p98", "p99", "min", "max", "count"}, all but the last in µs. In

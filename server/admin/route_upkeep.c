@@ -113,9 +113,7 @@ void route_upgradesstables(struct admin_request *r)
     int64_t asked;
     if (!request_check_tables(r) || !admin_number(r, "asked", -1, 0, UINT32_MAX, &asked))
         return;
-    if (s == NULL || metadata_self(control_metadata(c)) == MEMBER_NONE || control_has_left(c)) {
-        admin_refuse(r, 409, "local node is not a member of the token ring yet");
-    } else if (s->features >= FEATURE_BLOCKS) {
+    if (s->features >= FEATURE_BLOCKS) {
         admin_ask_shards(
             r, ADMIN_PACK,
             json_pack("{s:o,s:b}", "tables", request_tables(r), "anew", (int)admin_flag(r, "anew")),

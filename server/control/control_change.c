@@ -289,7 +289,7 @@ static err_t check_trust(struct control *c, struct message_change *m)
 static bool is_holder(const struct metadata_state *s, const struct metadata_member *m)
 {
     const struct change *x = change_of_member(&s->changes, m->number);
-    return x == NULL || x->kind == CHANGE_LEAVE;
+    return x == NULL || change_is_voluntary(x);
 }
 
 uint32_t changes_missing(const struct control *c, uint64_t epoch, bool all, uint32_t most)

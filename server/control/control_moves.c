@@ -2,8 +2,8 @@
  * (server/cluster/metadata/change.h) can be taken, and proposes it. All that it goes by is in the
  * log and in gossip, so the next voter can take over at any moment.
  *
- *   waiting ─▶ COPY    somebody who joins or leaves is up, a dead member is to be removed, or a
- *                      keyspace gets another replication
+ *   waiting ─▶ COPY    somebody who joins, leaves or moves is up, a dead member is to be removed,
+ *                      or a keyspace gets another replication
  *   COPY ─▶ BOTH       all have copied what they gain, and all that the sync needs are up
  *   BOTH ─▶ DONE       all have made their ranges equal, and who leaves has handed over the rest
  *   BOTH ─▶ COPY       somebody that the sync needs is down for SHORT_US: requests need not wait
@@ -104,7 +104,8 @@ static bool has_done(const struct control *c, const struct metadata_member *m)
 static bool is_needed(const struct changes *q, member_number member)
 {
     const struct change *x = change_of_member(q, member);
-    return x && x->is_planned && x->member == member && change_dead(x) != member;
+    return x && x->is_planned && x->member == member &&
+           (change_has_new(x) || x->kind == CHANGE_LEAVE);
 }
 
 /* True if all have done their parts of the step, but for those that are down and not needed, and
@@ -176,10 +177,31 @@ static bool can_catch_up(const struct control *c)
     return l->count == 0;
 }
 
+/* A decommission is allowed by the replication that ALTER KEYSPACE has asked for. If the one in
+ * force still needs the node, the decommission must not overtake that change. */
+static bool awaits_replication(const struct metadata_state *s, const struct change *leave)
+{
+    const struct change *place = change_of_keyspaces(&s->changes);
+    const struct keyspace *ks;
+    if (place == NULL || place->id > leave->id)
+        return false;
+    for (size_t i = 0; (ks = schema_next_keyspace(s->schema, &i));) {
+        if (ks->asked.options.count == 0)
+            continue;
+        struct metadata_supply left =
+            metadata_supply_without(s, &ks->replication, metadata_state_member(s, leave->member));
+        if (left.nodes < left.factor)
+            return true;
+    }
+    return false;
+}
+
 static bool can_begin(const struct control *c, const struct change *x)
 {
     if (x->kind == CHANGE_CATCH_UP)
         return can_catch_up(c);
+    if (x->kind == CHANGE_LEAVE && awaits_replication(metadata_current(c->metadata), x))
+        return false;
     return x->kind == CHANGE_REMOVE ||
            (x->kind != CHANGE_PLACE &&
             is_up(c, metadata_state_member(metadata_current(c->metadata), x->member)));

@@ -183,13 +183,20 @@ static bool is_shown_up(const struct view *v, const struct member *m)
     return m->takes_clients || (m->up && m->is_leaving && v->changes.step == CHANGE_BOTH);
 }
 
+static int64_t first_token(const struct view *v, const struct member *m)
+{
+    return v->ring->nodes[m - v->members].tokens[0].value;
+}
+
 /* Clients are told of a node, or of its new address, when they can connect to it. UP and DOWN say
- * whether it takes clients, not whether it is alive. Of this node its clients only hear that it is
- * about to let them go. */
+ * whether it takes clients, not whether it is alive. Of this node its clients only hear that it has
+ * moved, or is about to let them go. */
 static void member_events(struct control *c, const struct view *was, const struct view *is,
                           const struct member *m)
 {
     const struct member *before = was ? view_member(was, m->number) : NULL;
+    if (before && !before->is_joining && first_token(was, before) != first_token(is, m))
+        add_node_event(c, VIEW_MOVED_NODE, m->native);
     if (control_is_self(c, &m->host_id)) {
         if (before && before->takes_clients && !m->takes_clients)
             add_node_event(c, VIEW_DOWN, m->native);
@@ -257,7 +264,8 @@ static struct listed list_members(struct control *c, const struct changes *q, bo
         const struct member *same = shows_same ? unchanged_member(c, m) : NULL;
         l.members[l.count] = same ? *same : make_member(c, m, &shown);
         l.members[l.count].is_passed = change_passes_over(&q->passed, m->number);
-        l.tokens[l.count] = l.next[l.count] = m->tokens;
+        l.tokens[l.count] = m->tokens;
+        l.next[l.count] = change_tokens_after(q, m->number, m->tokens);
         l.tokens_count[l.count] = before ? m->tokens_count : 0;
         l.next_count[l.count++] = after ? m->tokens_count : 0;
     }

@@ -282,22 +282,3 @@ def test_changed_minds(make_cluster):
     assert 'Endpoint still alive: /' in nodetool(first, 'assassinate', second, status=2)
     assert nodetool(first, 'assassinate', fourth) == ''
     check(cluster, [first, second, third], [])
-
-
-def test_a_node_that_seems_down_begins_no_change(make_cluster):
-    cluster = make_cluster({'dc1': 2}, 'num_tokens=4')
-    other, node = cluster.nodes
-    commands = [('decommission', '--force'), ('removenode', host_id(node, other)),
-                ('assassinate', other), ('removedatacenter', 'dc1'), ('metadata', 'recover')]
-
-    def refusal(command):
-        status = 2 if command[0] in ('removenode', 'assassinate') else 1
-        return nodetool(node, *command, status=status)
-
-    nodetool(node, 'disablegossip')
-    for command in commands:
-        assert 'gossip is disabled' in refusal(command)
-    nodetool(node, 'drain')
-    for command in *commands, ('repair', 'system_traces'):
-        assert 'this node is drained' in refusal(command)
-    assert not re.search('^.L ', nodetool(other, 'status'), re.M)

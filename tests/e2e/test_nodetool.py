@@ -381,11 +381,13 @@ def test_output_that_is_lost_is_an_error(name, words):
 def test_long_work_is_waited_for():
     """Nothing is heard of the node for longer than a question may take."""
     def answer():
-        client, _ = listener.accept()
-        with client:
-            client.recv(65536)
-            time.sleep(121)
-            client.sendall(b'HTTP/1.1 200 OK\r\nContent-Length: 17\r\n\r\n{"partitions": 5}')
+        for delay_s, body in (0, b'{"placing": []}'), (121, b'{"partitions": 5}'):
+            client, _ = listener.accept()
+            with client:
+                client.recv(65536)
+                time.sleep(delay_s)
+                client.sendall(b'HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s'
+                               % (len(body), body))
     with socket.create_server(('127.0.0.1', 0)) as listener:
         threading.Thread(target=answer, daemon=True).start()
         assert 'Dropped 5 partitions' in nodetool(

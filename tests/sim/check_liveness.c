@@ -238,8 +238,8 @@ static bool is_contended(const struct sim *s, const struct sim_op *op)
 /* Returns how long so many round trips of Paxos take. */
 static int64_t rounds_us(const struct sim *s, int64_t trips)
 {
-    bool changes =
-        s->options.late_nodes || s->options.going || s->counts.gone || s->replication_is_altered;
+    bool changes = s->options.late_nodes || s->options.going || s->counts.gone ||
+                   s->replication_is_altered || sim_has(s, MIX(TOKEN_MOVES));
     return (trips + (changes ? CHANGE_TRIPS : 0)) * round_trip_us(s);
 }
 

@@ -98,4 +98,8 @@ sim_strike strike_rebuild;
 /* Returns a command that has not ended, or NULL. */
 const struct sim_command *sim_nodetool_running(const struct sim *s);
 
+/* --- sim_member.c --- */
+
+sim_strike strike_token_move;
+
 #endif

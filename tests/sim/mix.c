@@ -92,7 +92,8 @@ static mix_set excludes(enum mix_feature f)
                MIX(ACCESS) | MIX(SLOPPY) | MIX(LOGGED) | MIX(AUTO_REPAIR) | LOSSES | MIX(CLONES) |
                MIX(UPGRADE) | MIX(NODETOOL) | (scenes & ~(MIX(ABSENCES) | MIX(AGES))) |
                (members & ~MIX(MOVES));
-    case MIX_FUNCTIONS: /* no release has rate limits */ return MIX(UPGRADE);
+    case MIX_TOKEN_MOVES:
+    case MIX_FUNCTIONS: /* no release has moves or rate limits */ return MIX(UPGRADE);
     case MIX_DIRECTORIES: /* no release has them, and their steps need the metadata log */
         return MIX(UPGRADE) | MIX(ORACLE) | MIX(SPACE);
     case MIX_SNAPSHOTS: /* each node restores its own, so it must keep its ranges */ return members;
@@ -137,8 +138,9 @@ static mix_set complete(mix_set set, mix_set forbidden, struct prng *r);
 
 static mix_set complete_with_one(mix_set set, mix_set of, mix_set forbidden, struct prng *r)
 {
+    ensure(of >> MIX_SHUFFLED == 0);
     while (of) {
-        mix_set one = MIX_BIT(prng_below(r, MIX_COUNT)) & of;
+        mix_set one = MIX_BIT(prng_below(r, MIX_SHUFFLED)) & of;
         mix_set whole = one ? complete(set | one, forbidden, r) : 0;
         if (whole)
             return whole;
@@ -193,25 +195,38 @@ bool mix_can_meet(enum mix_feature a, enum mix_feature b)
 
 /* --- Drawing ---------------------------------------------------------------------------------- */
 
+static mix_set draw_one(mix_set set, enum mix_feature f, mix_set forbidden, struct prng *r)
+{
+    mix_set more =
+        sim_chance(r, features[f].percent) ? complete(set | MIX_BIT(f), forbidden, r) : 0;
+    return more ? more : set;
+}
+
 /* In a random order, as each feature keeps out those that it excludes. */
 static mix_set draw_among(mix_set set, mix_set left, mix_set forbidden, struct prng *r)
 {
     while (left) {
-        uint64_t f = prng_below(r, MIX_COUNT);
+        uint64_t f = prng_below(r, MIX_SHUFFLED);
         if (!(left & MIX_BIT(f)))
             continue;
         left &= ~MIX_BIT(f);
-        mix_set more =
-            sim_chance(r, features[f].percent) ? complete(set | MIX_BIT(f), forbidden, r) : 0;
-        set = more ? more : set;
+        set = draw_one(set, (enum mix_feature)f, forbidden, r);
     }
+    return set;
+}
+
+static mix_set draw_last(mix_set set, mix_set forbidden, struct prng r)
+{
+    prng_init(&r, prng_u64(&r));
+    for (int f = MIX_SHUFFLED; f < MIX_COUNT; f++)
+        set = draw_one(set, f, forbidden, &r);
     return set;
 }
 
 mix_set mix_draw(const struct mix_wish *w, struct prng *r)
 {
     mix_set set = complete(w->forced, w->forbidden, r), forbidden = w->forbidden;
-    mix_set left = ~(mix_set)0 >> (128 - MIX_COUNT);
+    mix_set left = ~(mix_set)0 >> (128 - MIX_SHUFFLED);
     if (w->only)
         left = (mix_of_kind(KIND_SHAPE) & ~MIX(ORACLE)) | mix_of_kind(KIND_FAULT);
     if (sim_chance(r, 12)) /* without any fault no request may fail */
@@ -221,7 +236,9 @@ mix_set mix_draw(const struct mix_wish *w, struct prng *r)
     set = draw_among(set, first, forbidden, r);
     set = draw_among(set, left & ~first, forbidden, r);
     mix_set whole = with_workload(set, forbidden, r);
-    return whole ? whole : with_workload(w->forced, forbidden, r);
+    if (whole == 0)
+        whole = with_workload(w->forced, forbidden, r);
+    return w->only ? whole : draw_last(whole, forbidden, *r);
 }
 
 /* --- Flags ------------------------------------------------------------------------------------ */

@@ -13,6 +13,10 @@ enum mix_feature {
     MIX_COUNT
 };
 
+/* So many features are drawn in a random order. The others follow, with random numbers of their
+ * own, so that adding one does not change the histories that do not have it. */
+enum { MIX_SHUFFLED = MIX_TOKEN_MOVES };
+
 enum mix_kind {
     KIND_SHAPE, /* of the cluster */
     KIND_WORKLOAD,

@@ -2,7 +2,8 @@
  * or dies for good and is removed. When the others have forgotten it, it is no part of the run any
  * more: options.nodes_count is one less. Or it takes its own place, with empty disks. Operators
  * give up some of these changes, and some nodes that were removed start once more. In some runs
- * another node is away meanwhile, and the others go on without it. */
+ * another node is away meanwhile, and the others go on without it. Nodes also move to other
+ * tokens. */
 #include "tests/sim/faults.h"
 
 enum {
@@ -73,7 +74,7 @@ static void ask(struct sim_node *asked, const struct sim_node *goes, enum change
 {
     const struct metadata_state *m = state_of(asked);
     const struct metadata_member *member = metadata_state_member_by_id(m, &goes->node.host_id);
-    if (member == NULL || change_of_member(&m->changes, member->number))
+    if (member == NULL || !change_keeps_member(&m->changes, member->number))
         return;
     sim_trace(asked->sim, "node %u is to go", goes->index);
     propose(asked, METADATA_CHANGE,
@@ -200,9 +201,10 @@ static void replace(struct sim *s, struct sim_node *n, struct sim_node *asked)
     const struct metadata_state *m = asked ? state_of(asked) : NULL;
     const struct metadata_member *now = m ? metadata_state_member_by_id(m, &n->node.host_id) : NULL;
     const struct change *x = now ? change_of_member(&m->changes, now->number) : NULL;
-    if (x && was_only(n) && !x->loss_accepted)
+    if (x && change_dead(x) && was_only(n) && !x->loss_accepted)
         propose(asked, METADATA_ACCEPT_LOSS, x);
-    if (now && x == NULL && n->up && control_is_ready(control_of(n))) {
+    if (now && change_keeps_member(&m->changes, now->number) && n->up &&
+        control_is_ready(control_of(n))) {
         sim_trace(s, "node %u has taken its own place", n->index);
         n->replaces = false;
         sim_trouble(n, 0);
@@ -275,6 +277,28 @@ static void look(struct sim *s, void *ctx, uint64_t ignored)
     }
     if (s->options.going || s->phase == SIM_RUN)
         sim_in(s, LOOK_US, look, NULL, 0);
+}
+
+/* A node moves to another token, or aborts its move. There are only 16 targets, so some are taken,
+ * and nodes regain ranges that they have given up. */
+int64_t strike_token_move(struct sim *s)
+{
+    struct sim_node *n = &s->nodes[prng_below(&s->faults, s->options.nodes_count)];
+    if (!takes_part(s, n) || control_has_left(control_of(n)))
+        return 0;
+    member_number self = metadata_self(control_metadata(control_of(n)));
+    const struct change *x = change_of_member(&state_of(n)->changes, self);
+    if (x == NULL) {
+        struct token target = {(int64_t)(prng_below(&s->faults, 16) << 60)};
+        sim_trace(s, "node %u is to move to %lld", n->index, (long long)target.value);
+        coverage_happen(MIX(TOKEN_MOVES));
+        propose(n, METADATA_CHANGE,
+                &(struct change){.kind = CHANGE_MOVE, .member = self, .token = target});
+    } else if (x->kind == CHANGE_MOVE && sim_chance(&s->faults, 30)) {
+        sim_trace(s, "node %u aborts its move", n->index);
+        propose(n, METADATA_CANCEL, &(struct change){.id = x->id});
+    }
+    return 0;
 }
 
 void sim_members_start(struct sim *s)

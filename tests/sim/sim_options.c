@@ -133,7 +133,7 @@ static bool fits(const struct sim *s)
     if (replicas < 2)
         unfit |= MIX(WRONG_CLOCK) | MIX(LOST_WRITES);
     if (replicas == o->nodes_count)
-        unfit |= MIX(MOVES) | MIX(SLOPPY);
+        unfit |= MIX(MOVES) | MIX(TOKEN_MOVES) | MIX(SLOPPY);
     else
         unfit |= MIX(SPACE);
     if (o->write_level != CL_QUORUM)
@@ -181,6 +181,8 @@ static void draw_cluster(struct sim *s, struct prng *r)
         o->node_shards[i] = is_small ? (uint16_t)sim_between(r, 1, 2) : draw_shards(r);
     }
     make_smaller(s, r);
+    if (sim_has(s, MIX(TOKEN_MOVES)))
+        o->num_tokens = 1;
     for (uint32_t i = 0; i < o->nodes_count; i++) {
         uint16_t loops = (uint16_t)sim_between(r, 1, SIM_LOOPS_MAX);
         o->node_loops[i] = loops < o->node_shards[i] ? loops : o->node_shards[i];
@@ -293,7 +295,7 @@ static void draw_load(struct sim *s, struct prng *r)
         int64_t least_s, most_s;
     } lengths[] = {
         {MIX(ALTERS) | MIX(DDL) | MIX(CLONES) | MIX(OVERLOAD) | MIX(DAMAGE), 3, 10},
-        {MIX(UPGRADE) | MIX(OUTAGES), 12, 20},
+        {MIX(UPGRADE) | MIX(OUTAGES) | MIX(TOKEN_MOVES), 12, 20},
         {MIX(DIRECTORIES) | MIX(EDGES) | MIX(CANCELS) | MIX(REPLICATION) | MIX(LOST_FILES), 5, 15},
         {MIX(SHORT_GRACE) | MIX(ABSENCES) | MIX(LOOKUPS), 15, 60},
         {MIX(WRONG_CLOCK) | MIX(CLOCK_LEAPS) | MIX(STUCK), 25, 25},
@@ -335,6 +337,7 @@ static void draw_rates(struct sim *s, struct prng *r)
         [MIX_STUCK] = 5000,       [MIX_AGES] = 500,         [MIX_REPAIRS] = 3000,
         [MIX_MOVES] = 150,        [MIX_NODETOOL] = 500,     [MIX_OUTAGES] = 2000,
         [MIX_DIRECTORIES] = 3000, [MIX_FLOORS] = 500,
+        [MIX_TOKEN_MOVES] = 2000,
     };
     struct sim_options *o = &s->options;
     /* In some long runs faults are so rare that all nodes are well between two. */
@@ -347,6 +350,9 @@ static void draw_rates(struct sim *s, struct prng *r)
     /* Stale pointers are removed only from a directory that lasts. */
     if (sim_has(s, MIX(DIRECTORIES)) && sim_chance(r, 40))
         o->every_us[MIX_DIRECTORIES] *= 20;
+    /* Tombstones must have time to be purged before a node regains their range. */
+    if (sim_has(s, MIX(TOKEN_MOVES)) && sim_has(s, MIX(SHORT_GRACE)) && sim_chance(r, 70))
+        o->every_us[MIX_TOKEN_MOVES] *= 5;
     /* It strikes once in most runs, and files are to hold something by then. */
     if (sim_has(s, MIX(DAMAGE)))
         o->every_us[MIX_DAMAGE] = o->think_us * o->operations / o->clients_count / 2;

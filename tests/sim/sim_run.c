@@ -172,7 +172,8 @@ static void begin_verify(struct sim *s, void *ctx, uint64_t n)
     (void)ctx;
     (void)n;
     bool changed = s->options.late_nodes || s->options.going || s->counts.gone ||
-                   s->counts.placed || s->counts.wrecks || s->replication_is_altered;
+                   s->counts.placed || s->counts.wrecks || s->replication_is_altered ||
+                   sim_has(s, MIX(TOKEN_MOVES));
     bool settles = s->options.going || s->now_us - s->gone_us < GONE_US ||
                    s->now_us - s->lacked_us < REBUILT_US;
     const struct sim_command *command = sim_nodetool_running(s);

@@ -41,7 +41,7 @@ static mix_set draw_feature(struct sim *s, const struct sim_table *t)
         may &= ~MIX(LOGGED);
     mix_set one = 0;
     while (may && !one)
-        one = may & MIX_BIT(prng_below(&s->work, MIX_COUNT));
+        one = may & MIX_BIT(prng_below(&s->work, MIX_SHUFFLED));
     return one;
 }
 

@@ -73,9 +73,10 @@ json_t *nodetool_tables(const struct nodetool *n);
 /* True if -j is no number, and was refused. Shards are walked over one after another, which keeps
  * any bound that it sets. In storage.c. */
 bool nodetool_refuse_jobs(struct nodetool *n);
-/* Waits while ALTER KEYSPACE moves the data of that keyspace, unless a node is down, for which that
- * may wait for ever. Returns the exit status. In topology.c. */
-int nodetool_await_replicas(struct nodetool *n, const char *keyspace);
+/* Waits while ALTER KEYSPACE moves the data of that keyspace, or of any with NULL. If that change
+ * is blocked, the command is refused, or only gets a note if it `accepts_old` replicas. Returns the
+ * exit status. In topology.c. */
+int nodetool_await_replicas(struct nodetool *n, const char *keyspace, bool accepts_old);
 /* Shows the output so far, and sleeps. In waiting.c. */
 void nodetool_pause(struct nodetool *n, int ms);
 /* A command's wait for members or replicas to change. Zeroed at first. */

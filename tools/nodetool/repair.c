@@ -142,15 +142,18 @@ static int repair_once(struct nodetool *n, const char *ks, const json_t *options
     return command ? follow(n, command, again) : n->status;
 }
 
-/* Who raises a keyspace's replication repairs it next, and means the new replicas. */
+/* Who raises a keyspace's replication repairs it next, and means the new replicas. A repair
+ * that leaves out replicas anyway must still work while a node is down. */
 static int repair_keyspace(struct nodetool *n, const char *ks, const json_t *options)
 {
+    bool is_partial = nodetool_has(n, "-force") || json_object_get(options, "dataCenters") ||
+                      json_object_get(options, "hosts");
     bool again = true;
     for (int tries = 1; again && n->status == EXIT_FINE; tries++) {
         again = tries < TRIES_MAX;
         if (tries > 1 && n->pause)
             n->pause(n, tries * POLL_MS);
-        if (nodetool_await_replicas(n, ks) == EXIT_FINE)
+        if (nodetool_await_replicas(n, ks, is_partial) == EXIT_FINE)
             repair_once(n, ks, options, &again);
     }
     return n->status;

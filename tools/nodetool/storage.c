@@ -124,7 +124,8 @@ int command_garbagecollect(struct nodetool *n)
 /* POST cleanup {"keyspace", "tables"} → {"partitions"} */
 int command_cleanup(struct nodetool *n)
 {
-    if (nodetool_refuse_jobs(n))
+    if (nodetool_refuse_jobs(n) ||
+        nodetool_await_replicas(n, nodetool_word(n, 0), true) != EXIT_FINE)
         return n->status;
     json_t *a = nodetool_ask(n, NODETOOL_POST, "cleanup", nodetool_tables(n));
     if (a == NULL)

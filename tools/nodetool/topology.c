@@ -1,6 +1,9 @@
-/* Nodes that leave the cluster, are removed from it, or do not get in after all. The cluster does
- * it by itself: each command asks for it, and waits until it is done, as Cassandra's do. */
+/* Nodes that leave the cluster, move in it, are removed from it, or do not get in after all. The
+ * cluster does it by itself: each command asks for it, and waits until it is done, as Cassandra's
+ * do. */
 #include "tools/nodetool/commands.h"
+
+#include <stdlib.h>
 
 enum { POLL_MS = 100, UNDECIDED_MS = 2000 };
 
@@ -20,12 +23,18 @@ static json_t *ask_for(struct nodetool *n, const char *command, json_t *args, co
     return NULL;
 }
 
-/* GET moves, again and again until the request that came after `asked` others is over. NULL after
- * an error. */
-static json_t *outcome(struct nodetool *n, int64_t asked)
+/* GET moves, again and again until the request that got this answer is over. NULL after an error,
+ * or if the node has stopped as the answer said it would. */
+static json_t *outcome(struct nodetool *n, const json_t *answer)
 {
+    int64_t asked = json_int(answer, "asked");
+    bool stops = json_flag(answer, "stops");
     for (int64_t waited_ms = 0;; waited_ms += POLL_MS) {
-        json_t *moves = nodetool_ask(n, NODETOOL_GET, "moves", NULL);
+        json_t *moves =
+            stops ? nodetool_ask_quietly(n, "moves") : nodetool_ask(n, NODETOOL_GET, "moves", NULL);
+        if (moves == NULL && stops)
+            nodetool_note(n,
+                          "the node has stopped: it needs an empty data directory to join again");
         if (moves == NULL || json_int(moves, "asked") != asked) {
             if (moves && !json_flag(moves, "done")) {
                 nodetool_error(n, "%s", json_text(moves, "outcome"));
@@ -62,7 +71,7 @@ static int change(struct nodetool *n, const char *command, json_t *args, const c
     if (asked == NULL)
         return n->status;
     const char *id = arena_cstr(n->arena, bytes_str(json_text(asked, "host_id")));
-    json_t *moves = outcome(n, json_int(asked, "asked"));
+    json_t *moves = outcome(n, asked);
     json_decref(asked);
     struct nodetool_wait wait = {0};
     while (moves && until_over && !json_flag(moves, "left") && change_of(moves, id)) {
@@ -113,6 +122,47 @@ int command_decommission(struct nodetool *n)
     return wait_until_left(n);
 }
 
+/* --- move ------------------------------------------------------------------------------------- */
+
+/* GET info. A move that is no longer queued was either completed or aborted. */
+static int check_moved(struct nodetool *n, const char *target)
+{
+    json_t *info = nodetool_ask(n, NODETOOL_GET, "info", NULL);
+    const char *own = json_string_value(json_array_get(json_object_get(info, "tokens"), 0));
+    if (info && (own == NULL || strtoll(own, NULL, 10) != strtoll(target, NULL, 10)))
+        nodetool_error(n, "The move was aborted: this node keeps its token");
+    json_decref(info);
+    return n->status;
+}
+
+/* GET moves until this node's move is over. The cluster resumes a move by itself. */
+static int await_move(struct nodetool *n, const char *target)
+{
+    for (struct nodetool_wait wait = {0};; nodetool_wait(n, &wait)) {
+        json_t *moves = nodetool_ask(n, NODETOOL_GET, "moves", NULL);
+        if (moves == NULL)
+            return n->status;
+        bool is_moving = *json_text(moves, "moves_to");
+        if (is_moving && target == NULL)
+            target = arena_cstr(n->arena, bytes_str(json_text(moves, "moves_to")));
+        json_decref(moves);
+        if (!is_moving)
+            return target ? check_moved(n, target)
+                          : nodetool_refuse(
+                                n, "This node is not moving: nodetool info shows its token");
+    }
+}
+
+int command_move(struct nodetool *n)
+{
+    const char *target = nodetool_word(n, 0);
+    if ((target != NULL) == nodetool_has(n, "--resume"))
+        return nodetool_refuse(n, "move requires either <new token> or --resume");
+    if (target && change(n, "move", json_pack("{s:s}", "token", target), NULL, false) != EXIT_FINE)
+        return n->status;
+    return await_move(n, target);
+}
+
 /* --- removenode ------------------------------------------------------------------------------- */
 
 static int show_removal(struct nodetool *n)
@@ -147,7 +197,7 @@ static int force_removals(struct nodetool *n)
     for (bool more = true; more && n->status == EXIT_FINE;) {
         json_t *asked = ask_for(n, "removenode_force", NULL, NULL);
         more = asked && json_is_integer(json_object_get(asked, "asked"));
-        json_decref(more ? outcome(n, json_int(asked, "asked")) : NULL);
+        json_decref(more ? outcome(n, asked) : NULL);
         json_decref(asked);
     }
     return n->status;
@@ -182,7 +232,7 @@ static int follow_step(struct nodetool *n, const json_t *answer, struct nodetool
     }
     if (strcmp(step, "ask") == 0) {
         buf_printf(n->out, "%s\n", json_text(answer, "text"));
-        json_decref(outcome(n, json_int(answer, "asked")));
+        json_decref(outcome(n, answer));
     } else {
         nodetool_wait(n, wait);
     }
@@ -227,28 +277,55 @@ static bool is_placing(const json_t *moves, const char *keyspace)
     return false;
 }
 
-/* With all_of_it it waits for all that this node is to get, whoever is down. */
-static int await_data(struct nodetool *n, const char *keyspace, bool all_of_it)
+static void wait_for_data(struct nodetool *n, struct nodetool_wait *wait)
 {
-    for (struct nodetool_wait wait = {0};; nodetool_wait(n, &wait)) {
-        /* A node that lacks the command moves no ranges, nor does it copy those that it lacks. */
-        json_t *moves = all_of_it ? nodetool_ask(n, NODETOOL_GET, "moves", NULL)
-                                  : nodetool_ask_if_known(n, NODETOOL_GET, "moves", NULL);
-        bool waits = all_of_it ? is_placing(moves, keyspace) || json_flag(moves, "lacks_ranges")
-                               : is_placing(moves, keyspace) && !json_flag(moves, "has_down");
+    if (wait->waited_ms == 0)
+        print_event(n, n->now_ms ? n->now_ms(n) : 0,
+                    "Waiting until the data has been streamed to its new replicas: see "
+                    "nodetool netstats and nodetool health");
+    nodetool_wait(n, wait);
+}
+
+int nodetool_await_replicas(struct nodetool *n, const char *keyspace, bool accepts_old)
+{
+    for (struct nodetool_wait wait = {0};; wait_for_data(n, &wait)) {
+        /* A node that lacks the command moves no ranges. */
+        json_t *moves = nodetool_ask_if_known(n, NODETOOL_GET, "moves", NULL);
+        bool waits = is_placing(moves, keyspace) && !json_flag(moves, "left");
+        const char *obstacle = json_text(moves, "placing_obstacle");
+        if (waits && *obstacle) {
+            const char *text = arena_cstr(
+                n->arena,
+                arena_printf(
+                    n->arena,
+                    "the replication that ALTER KEYSPACE asked for is not in effect yet: %s",
+                    obstacle));
+            if (accepts_old)
+                nodetool_note(n, text);
+            else
+                nodetool_refuse(n, "%s", text);
+            waits = false;
+        }
         json_decref(moves);
         if (!waits)
             return n->status;
-        if (wait.waited_ms == 0)
-            print_event(n, n->now_ms ? n->now_ms(n) : 0,
-                        "Waiting until the data has been streamed to its new replicas: see "
-                        "nodetool netstats and nodetool health");
     }
 }
 
-int nodetool_await_replicas(struct nodetool *n, const char *keyspace)
+/* Waits for all that this node is to get, whoever is down. */
+static int await_own_ranges(struct nodetool *n, const char *keyspace)
 {
-    return await_data(n, keyspace, false);
+    for (struct nodetool_wait wait = {0};; wait_for_data(n, &wait)) {
+        json_t *moves = nodetool_ask(n, NODETOOL_GET, "moves", NULL);
+        bool left = json_flag(moves, "left");
+        bool waits = is_placing(moves, keyspace) || json_flag(moves, "lacks_ranges") ||
+                     *json_text(moves, "moves_to");
+        json_decref(moves);
+        if (left)
+            return nodetool_refuse(n, "this node was decommissioned and owns no ranges");
+        if (!waits)
+            return n->status;
+    }
 }
 
 /* GET ring. False after a refusal. */
@@ -274,7 +351,7 @@ int command_rebuild(struct nodetool *n)
     const char *keyspace = nodetool_option(n->options, "-ks");
     if (!check_names(n, nodetool_word(n, 0), keyspace))
         return n->status;
-    if (await_data(n, keyspace, true) == EXIT_FINE)
+    if (await_own_ranges(n, keyspace) == EXIT_FINE)
         nodetool_note(n, "this node already has all its ranges, which it streams automatically "
                          "from replicas that it chooses; repair -full compares them");
     return n->status;
@@ -295,6 +372,11 @@ static int abort_change(struct nodetool *n, const char *command)
 int command_abortbootstrap(struct nodetool *n)
 {
     return abort_change(n, "abortbootstrap");
+}
+
+int command_abortmove(struct nodetool *n)
+{
+    return abort_change(n, "abortmove");
 }
 
 int command_abortdecommission(struct nodetool *n)

@@ -1,7 +1,7 @@
 /* The queue of changes of membership: see change.h.
  *
  *     queue = step step_epoch changed_epoch since_epoch since_s(zigzag) count { id kind member
- *             flags(u8) other } passed                        other: of REPLACE only
+ *             flags(u8) other token(be64) } passed     other: REPLACE only; token: MOVE only
  *     plan  = step changed_epoch wall_s(zigzag) count { id } passed
  *     passed = nothing, or count { member }
  *
@@ -63,7 +63,20 @@ bool change_counts_before(const struct changes *q, member_number member)
 bool change_counts_after(const struct changes *q, member_number member)
 {
     const struct change *c = change_of_member(q, member);
-    return c == NULL || c->is_planned == is_new(c, member);
+    return c == NULL || c->kind == CHANGE_MOVE || c->is_planned == is_new(c, member);
+}
+
+bool change_keeps_member(const struct changes *q, member_number member)
+{
+    const struct change *c = change_of_member(q, member);
+    return c == NULL || c->kind == CHANGE_MOVE;
+}
+
+const struct token *change_tokens_after(const struct changes *q, member_number member,
+                                        const struct token *tokens)
+{
+    const struct change *c = change_of_member(q, member);
+    return c && c->kind == CHANGE_MOVE && c->is_planned ? &c->token : tokens;
 }
 
 /* --- What entries do -------------------------------------------------------------------------- */
@@ -77,7 +90,8 @@ err_t changes_add(struct changes *q, const struct change *c, uint64_t epoch)
                                            .kind = c->kind,
                                            .member = c->member,
                                            .other = c->other,
-                                           .loss_accepted = c->loss_accepted};
+                                           .loss_accepted = c->loss_accepted,
+                                           .token = c->token};
     q->changed_epoch = epoch;
     return OK;
 }
@@ -318,6 +332,8 @@ void changes_put(struct buf *out, const struct changes *q)
                               (c->loss_accepted ? FLAG_LOSS_ACCEPTED : 0)));
         if (c->kind == CHANGE_REPLACE)
             buf_varint(out, c->other);
+        if (c->kind == CHANGE_MOVE)
+            buf_be64(out, (uint64_t)c->token.value);
     }
     put_passed(out, &q->passed);
 }
@@ -338,7 +354,8 @@ static void read_change(struct cur *c, uint64_t last, struct change *out)
     uint64_t kind = cur_varint(c), member = cur_varint(c);
     uint8_t flags = cur_u8(c);
     uint64_t other = kind == CHANGE_REPLACE ? cur_varint(c) : MEMBER_NONE;
-    if (out->id <= last || kind < CHANGE_JOIN || kind > CHANGE_CATCH_UP || member >= UINT16_MAX ||
+    out->token.value = kind == CHANGE_MOVE ? (int64_t)cur_be64(c) : 0;
+    if (out->id <= last || kind < CHANGE_JOIN || kind > CHANGE_MOVE || member >= UINT16_MAX ||
         other >= UINT16_MAX || flags > (FLAG_PLANNED | FLAG_LOSS_ACCEPTED)) {
         c->bad = true;
         return;

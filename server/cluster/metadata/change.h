@@ -1,5 +1,7 @@
-/* Membership changes while the cluster holds data: bootstrap, decommission, and the removal or
- * replacement of a dead node. Changes to the replication of a keyspace are handled in the same way.
+/* Membership changes while the cluster holds data: bootstrap, decommission, a move to another
+ * token, and the removal or replacement of a dead node. Changes to the replication of a keyspace
+ * are handled in the same way.
+ *
  * Changes wait in a queue that is part of the metadata log's state. All changes that can start are
  * carried out together, as one *plan*:
  *
@@ -28,12 +30,13 @@
 #include "server/cluster/view.h"
 
 enum change_kind {
-    CHANGE_JOIN = 1,    /* member is new: it has no tokens in force yet */
-    CHANGE_LEAVE = 2,   /* member hands over what it has, and goes */
-    CHANGE_REMOVE = 3,  /* member is declared dead: others take over its part */
-    CHANGE_REPLACE = 4, /* member is new, and gets the tokens of `other`, which is declared dead */
-    CHANGE_PLACE = 5,   /* keyspaces get the replication that was asked for; of no member */
-    CHANGE_CATCH_UP = 6 /* members get what they have missed; of no single member */
+    CHANGE_JOIN = 1,     /* member is new: it has no tokens in force yet */
+    CHANGE_LEAVE = 2,    /* member hands over what it has, and goes */
+    CHANGE_REMOVE = 3,   /* member is declared dead: others take over its part */
+    CHANGE_REPLACE = 4,  /* member is new, and gets the tokens of `other`, which is declared dead */
+    CHANGE_PLACE = 5,    /* keyspaces get the replication that was asked for; of no member */
+    CHANGE_CATCH_UP = 6, /* members get what they have missed; of no single member */
+    CHANGE_MOVE = 7,     /* member exchanges its only token for `token` */
 };
 enum change_step {
     CHANGE_WAITING = 0, /* nothing is under way */
@@ -50,6 +53,8 @@ struct change {
     bool is_planned;             /* part of the plan under way */
     /* An operator has said that the rows which only the dead member had are given up. */
     bool loss_accepted;
+    /* The target of a MOVE. No other member may take it while the change is queued. */
+    struct token token;
 };
 
 /* Members that a plan goes on without: ascending. */
@@ -106,6 +111,18 @@ static inline member_number change_goes(const struct change *c)
 {
     return c->kind == CHANGE_LEAVE ? c->member : change_dead(c);
 }
+/* True if a member that holds data has asked for the change itself. If that member dies, its
+ * removal or replacement cancels the change. */
+static inline bool change_is_voluntary(const struct change *c)
+{
+    return c->kind == CHANGE_LEAVE || c->kind == CHANGE_MOVE;
+}
+/* True if the member is neither joining nor leaving, and is not declared dead. It may be moving. */
+bool change_keeps_member(const struct changes *q, member_number member);
+/* Returns the tokens that a member has after the plan, given those that it has now. Their number
+ * does not change. The result may point into q. */
+const struct token *change_tokens_after(const struct changes *q, member_number member,
+                                        const struct token *tokens);
 /* True if the member owns tokens: without the plan, and with it. */
 bool change_counts_before(const struct changes *q, member_number member);
 bool change_counts_after(const struct changes *q, member_number member);

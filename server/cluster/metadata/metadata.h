@@ -307,6 +307,14 @@ void metadata_set_room(struct metadata *m, const struct uuid *host_id, uint64_t 
 struct metadata_member;
 err_t metadata_check_room_without(struct metadata *m, const struct metadata_member *gone,
                                   struct fail *fail) MUST_USE;
+/* Returns how many replicas a replication asks for, and how many nodes stay to hold them if that
+ * member goes. With NetworkTopologyStrategy both numbers are for the member's datacenter. */
+struct metadata_supply {
+    int32_t factor, nodes;
+};
+struct metadata_supply metadata_supply_without(const struct metadata_state *s,
+                                               const struct replication *r,
+                                               const struct metadata_member *gone);
 /* Returns ERR_INVALID if what a node would get with another replication of a keyspace does not fit
  * on its disk. bytes: what the keyspace takes on this node; where that is nothing it is not known
  * how large it is elsewhere, and nobody is refused. */

@@ -16,8 +16,23 @@ const struct metadata_member *metadata_full_members(const struct metadata_state 
     struct metadata_member *out = arena_array(a, struct metadata_member, s->members_count);
     *count = 0;
     for (uint32_t i = 0; i < s->members_count; i++)
-        if (change_of_member(&s->changes, s->members[i].number) == NULL)
+        if (change_keeps_member(&s->changes, s->members[i].number))
             out[(*count)++] = s->members[i];
+    return out;
+}
+
+struct metadata_supply metadata_supply_without(const struct metadata_state *s,
+                                               const struct replication *r,
+                                               const struct metadata_member *gone)
+{
+    bool per_dc = r->class == REPLICATION_NETWORK_TOPOLOGY;
+    struct metadata_supply out = {.factor =
+                                      per_dc ? replication_factor_of_dc(r, gone->dc) : r->factor};
+    for (uint32_t i = 0; i < s->members_count; i++) {
+        const struct metadata_member *m = &s->members[i];
+        out.nodes += m->number != gone->number && change_keeps_member(&s->changes, m->number) &&
+                     (!per_dc || bytes_equal(m->dc, gone->dc));
+    }
     return out;
 }
 
@@ -40,6 +55,35 @@ void metadata_entry_change(struct buf *out, const struct change *c,
     }
     buf_varint(out, c->member);
     buf_u8(out, c->loss_accepted);
+    if (c->kind == CHANGE_MOVE)
+        buf_be64(out, (uint64_t)c->token.value);
+}
+
+static err_t check_move(const struct metadata_state *s, const struct change *x, struct fail *fail)
+{
+    if (metadata_state_member(s, x->member)->tokens_count != 1)
+        return fail_set(fail, ERR_INVALID,
+                        "This node has more than one token and cannot be moved: only a node with "
+                        "num_tokens: 1 can");
+    if (metadata_state_has_token(s, x->token))
+        return fail_set(
+            fail, ERR_INVALID,
+            "target token %lld is already owned by another node, or one is moving to it",
+            (long long)x->token.value);
+    return OK;
+}
+
+/* Returns the feature that an entry CHANGE needs, or FEATURE_NONE if none can have that kind. */
+static uint32_t feature_of(uint64_t kind)
+{
+    switch (kind) {
+    case CHANGE_JOIN: return FEATURE_JOINS;
+    case CHANGE_LEAVE:
+    case CHANGE_REMOVE:
+    case CHANGE_REPLACE: return FEATURE_MOVES;
+    case CHANGE_MOVE: return FEATURE_TOKEN_MOVES;
+    default: return FEATURE_NONE;
+    }
 }
 
 /* A new member is added, and gets its number. */
@@ -57,19 +101,22 @@ static err_t read_subject(struct metadata_state *s, struct cur *c, struct change
     }
     uint64_t member = cur_varint(c);
     uint8_t accepted = cur_u8(c);
+    x->token.value = x->kind == CHANGE_MOVE ? (int64_t)cur_be64(c) : 0;
     if (!cur_ok(c) || !cur_at_end(c) || accepted > 1 || member > UINT16_MAX ||
         metadata_state_member(s, (member_number)member) == NULL)
         return unfit(fail, "a change of nobody");
     x->member = (member_number)member;
     x->loss_accepted = accepted;
+    if (x->kind == CHANGE_MOVE && (accepted || check_move(s, x, NULL) != OK))
+        return unfit(fail, "a member cannot move to that token");
     return OK;
 }
 
-/* Who was about to leave may die on the way. */
-static void forget_leaving(struct changes *q, const struct change *x, uint64_t epoch)
+/* A member that is leaving or moving may die on the way. */
+static void cancel_voluntary(struct changes *q, const struct change *x, uint64_t epoch)
 {
     const struct change *was = change_of_member(q, change_dead(x));
-    if (was && was->kind == CHANGE_LEAVE) {
+    if (was && change_is_voluntary(was)) {
         err_t err = changes_cancel(q, was->id, epoch);
         ensure(err == OK);
     }
@@ -78,19 +125,18 @@ static void forget_leaving(struct changes *q, const struct change *x, uint64_t e
 err_t metadata_apply_change(struct metadata_state *s, struct cur *c, struct fail *fail)
 {
     uint64_t kind = cur_varint(c);
-    if (!cur_ok(c) || kind < CHANGE_JOIN || kind > CHANGE_REPLACE ||
-        s->features < (kind == CHANGE_JOIN ? FEATURE_JOINS : FEATURE_MOVES))
+    if (!cur_ok(c) || feature_of(kind) == FEATURE_NONE || s->features < feature_of(kind))
         return unfit(fail, "a change of an unknown kind");
     struct change x = {.kind = (enum change_kind)kind};
     struct changes was = s->changes;
     TRY(read_subject(s, c, &x, fail));
-    forget_leaving(&s->changes, &x, s->epoch);
+    cancel_voluntary(&s->changes, &x, s->epoch);
     size_t full;
     if (changes_add(&s->changes, &x, s->epoch) != OK)
         return unfit(fail, "too many changes of membership wait, or one of the same member");
     /* The same nodes get the same ranges, be it without it. */
     const struct change *left = change_of_member(&was, x.member);
-    if (x.kind == CHANGE_REMOVE && left && left->is_planned)
+    if (x.kind == CHANGE_REMOVE && left && left->kind == CHANGE_LEAVE && left->is_planned)
         changes_take_over(&s->changes, &was, s->epoch);
     metadata_full_members(s, &s->arena, &full);
     return full ? OK : unfit(fail, "no member would be left");
@@ -108,6 +154,13 @@ static void drop_member(struct metadata_state *s, member_number number)
             s->avoided[avoided++] = s->avoided[i];
     s->avoided_count = avoided;
     changes_forget_passed(&s->changes, number);
+}
+
+static void move_member(struct metadata_state *s, const struct change *x)
+{
+    struct token *token = arena_new(&s->arena, struct token);
+    *token = x->token;
+    s->members[metadata_state_member(s, x->member) - s->members].tokens = token;
 }
 
 /* The member is still there, and the keyspace has tables. One without may get another replication
@@ -129,6 +182,8 @@ static void end_plan(struct metadata_state *s, const struct changes *was)
         const struct change *x = &was->items[i];
         if (x->is_planned && change_goes(x))
             drop_member(s, change_goes(x));
+        if (x->is_planned && x->kind == CHANGE_MOVE)
+            move_member(s, x);
         if (x->is_planned && x->kind == CHANGE_PLACE) {
             struct schema *next = schema_take_replication(s->schema);
             schema_unref(s->schema);
@@ -259,7 +314,7 @@ void metadata_propose_asked(struct metadata *m, struct now now, enum metadata_ki
 static bool is_anybody_left(const struct metadata_state *s, const struct changes *q)
 {
     for (uint32_t i = 0; i < s->members_count; i++)
-        if (change_of_member(q, s->members[i].number) == NULL)
+        if (change_keeps_member(q, s->members[i].number))
             return true;
     return false;
 }
@@ -270,13 +325,17 @@ static err_t make_change(struct metadata *m, struct proposal *p, bool *done, str
     const struct metadata_state *s = m->state;
     struct changes q = s->changes;
     const struct change *was = change_of_member(&q, p->change.member);
-    *done = was && was->kind == p->change.kind;
+    *done = was && was->kind == p->change.kind && was->token.value == p->change.token.value;
     if (*done || metadata_state_member(s, p->change.member) == NULL)
         return OK;
-    TRY(metadata_features_first(m, p, FEATURE_MOVES, fail));
+    if (p->change.kind == CHANGE_MOVE) {
+        TRY(check_move(s, &p->change, fail));
+        TRY(metadata_check_room_moved(m, &p->change, fail));
+    }
+    TRY(metadata_features_first(m, p, feature_of(p->change.kind), fail));
     if (p->opens_gate)
         return OK;
-    forget_leaving(&q, &p->change, s->epoch + 1);
+    cancel_voluntary(&q, &p->change, s->epoch + 1);
     if (changes_add(&q, &p->change, s->epoch + 1) != OK)
         return fail_set(fail, ERR_INVALID,
                         "Another membership change of this node is in progress, or too many "

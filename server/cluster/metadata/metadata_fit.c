@@ -21,11 +21,12 @@ static size_t nodes_of(struct fit *f, bool before, bool after, struct ring_node 
         const struct metadata_member *m = &f->s->members[i];
         if ((before && change_counts_before(f->q, m->number)) ||
             (after && change_counts_after(f->q, m->number)))
-            out[n++] = (struct ring_node){.host_id = m->host_id,
-                                          .dc = m->dc,
-                                          .rack = m->rack,
-                                          .tokens = m->tokens,
-                                          .tokens_count = m->tokens_count};
+            out[n++] = (struct ring_node){
+                .host_id = m->host_id,
+                .dc = m->dc,
+                .rack = m->rack,
+                .tokens = before ? m->tokens : change_tokens_after(f->q, m->number, m->tokens),
+                .tokens_count = m->tokens_count};
     }
     return n;
 }
@@ -107,12 +108,15 @@ static uint32_t member_at(const struct metadata_state *s, const struct uuid *hos
 }
 
 void metadata_place_shares(const struct metadata_state *s, const struct keyspace *ks,
-                           const struct replication *is, double *had, double *gains)
+                           const struct replication *is, const struct change *move, double *had,
+                           double *gains)
 {
     struct changes q = s->changes; /* what waits or is under way is judged by itself */
     struct fit f = {.s = s, .q = &q};
     for (uint8_t i = 0; i < q.count; i++)
         q.items[i].is_planned = false;
+    if (move && changes_add(&q, move, s->epoch + 1) == OK)
+        q.items[q.count - 1].is_planned = true;
     arena_init(&f.a, 0);
     struct placement *both = place_both(&f, ks, is);
     for (uint32_t i = 0; both && i < both->ring->tokens_count; i++)

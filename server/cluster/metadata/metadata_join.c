@@ -72,7 +72,7 @@ static const struct metadata_member *member_at(struct metadata *m, struct addres
         const struct metadata_member *member = &m->state->members[i];
         const struct change *c = change_of_member(&m->state->changes, member->number);
         if (address_equal(metadata_host_get(m, &member->host_id)->last_address, a) &&
-            (c == NULL || c->kind == CHANGE_LEAVE))
+            (c == NULL || change_is_voluntary(c)))
             return member;
     }
     return NULL;
@@ -162,6 +162,19 @@ void metadata_join_request(struct metadata *m, const struct metadata_request *r,
     arena_free(&arena);
 }
 
+/* A move may yet be aborted, so a new node can take neither of the two tokens. */
+static struct metadata_member with_target(struct metadata_member m, struct token target,
+                                          struct arena *a)
+{
+    struct token *both = arena_array(a, struct token, 2);
+    bool is_later = target.value > m.tokens[0].value;
+    both[is_later] = target;
+    both[!is_later] = m.tokens[0];
+    m.tokens = both;
+    m.tokens_count = 2;
+    return m;
+}
+
 /* Who replaces a member has the tokens of that one, which must not be counted twice. */
 static const struct metadata_member *owners(const struct metadata_state *s, struct arena *a,
                                             size_t *count)
@@ -170,7 +183,9 @@ static const struct metadata_member *owners(const struct metadata_state *s, stru
     *count = 0;
     for (uint32_t i = 0; i < s->members_count; i++) {
         const struct change *c = change_of_member(&s->changes, s->members[i].number);
-        if (c == NULL || c->kind != CHANGE_REPLACE || c->member != s->members[i].number)
+        if (c && c->kind == CHANGE_MOVE)
+            out[(*count)++] = with_target(s->members[i], c->token, a);
+        else if (c == NULL || c->kind != CHANGE_REPLACE || c->member != s->members[i].number)
             out[(*count)++] = s->members[i];
     }
     return out;
@@ -209,7 +224,7 @@ static err_t find_replaced(struct metadata *m, const struct metadata_request *r,
         const struct metadata_member *member = &m->state->members[i];
         const struct host *h = metadata_host_get(m, &member->host_id);
         const struct change *c = change_of_member(&m->state->changes, member->number);
-        if (!host_is_replaced(h, &member->host_id, &r->replaces) || (c && c->kind != CHANGE_LEAVE))
+        if (!host_is_replaced(h, &member->host_id, &r->replaces) || (c && !change_is_voluntary(c)))
             continue;
         /* Who has its address shows that it is dead, which gossip is about to find, too. */
         if (h->up && address_equal(r->address, h->last_address))

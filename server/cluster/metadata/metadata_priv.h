@@ -90,6 +90,7 @@ err_t metadata_add_member(struct metadata_state *s, struct cur *c, member_number
 err_t metadata_state_apply(struct metadata_state *s, struct bytes entry,
                            struct metadata_state **out, struct fail *fail) MUST_USE;
 bool metadata_tokens_are_sound(const struct token *tokens, size_t count);
+/* True if a member has the token, or is moving to it. */
 bool metadata_state_has_token(const struct metadata_state *s, struct token t);
 bool metadata_name_is_sound(struct bytes name);
 
@@ -481,6 +482,9 @@ void metadata_borrow(struct metadata *m, const struct metadata_request *r, struc
  * told yet what is free there. */
 err_t metadata_check_room(struct metadata *m, const struct metadata_request *r,
                           struct fail *fail) MUST_USE;
+/* ERR_INVALID: what some node would receive through the move does not fit on its disk. */
+err_t metadata_check_room_moved(struct metadata *m, const struct change *move,
+                                struct fail *fail) MUST_USE;
 
 /* metadata_join.c */
 void metadata_join_request(struct metadata *m, const struct metadata_request *r, struct buf *reply,
@@ -534,10 +538,12 @@ err_t metadata_access_make(struct metadata *m, struct proposal *p, bool *done,
 err_t metadata_change_make(struct metadata *m, struct proposal *p, bool *done,
                            struct fail *fail) MUST_USE;
 /* metadata_fit.c: adds up for each member which part of the token space it has a replica of, and
- * which it would get besides if the keyspace had that replication. */
+ * which it would get besides if the keyspace had that replication, and after `move` unless that is
+ * NULL. */
 void metadata_place_shares(const struct metadata_state *s, const struct keyspace *ks,
-                           const struct replication *is, double *had, double *gains);
-/* The members that may vote, in a: those that no change is about. */
+                           const struct replication *is, const struct change *move, double *had,
+                           double *gains);
+/* The members that may vote, in a: those that neither join nor go. */
 const struct metadata_member *metadata_full_members(const struct metadata_state *s, struct arena *a,
                                                     size_t *count);
 

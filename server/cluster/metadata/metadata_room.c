@@ -75,12 +75,15 @@ static int32_t factor_in(const struct replication *r, struct bytes dc)
 }
 
 /* True if so many nodes of a datacenter have all of some keyspace already: what of it goes with
- * another one comes to nobody, and how much that is nobody knows. */
+ * another one comes to nobody, and how much that is nobody knows. The same goes for a keyspace
+ * whose replication factor is being lowered there. */
 static bool have_all(const struct metadata_state *s, struct bytes dc, uint64_t nodes)
 {
     const struct keyspace *ks;
     for (size_t i = 0; (ks = schema_next_keyspace(s->schema, &i));)
-        if (!ks->is_system && factor_in(&ks->replication, dc) > (int64_t)nodes)
+        if (!ks->is_system &&
+            (factor_in(&ks->replication, dc) > (int64_t)nodes ||
+             factor_in(&ks->replication, dc) > factor_in(keyspace_shown_replication(ks), dc)))
             return true;
     return false;
 }
@@ -95,7 +98,7 @@ err_t metadata_check_room_without(struct metadata *m, const struct metadata_memb
             const struct metadata_member *x = &s->members[i];
             const struct host *h = metadata_host_get(m, &x->host_id);
             if (x->number == gone->number || !bytes_equal(x->dc, gone->dc) ||
-                change_of_member(&s->changes, x->number))
+                !change_keeps_member(&s->changes, x->number))
                 continue;
             nodes += !told;
             char address[ADDRESS_TEXT_MAX];
@@ -110,6 +113,21 @@ err_t metadata_check_room_without(struct metadata *m, const struct metadata_memb
     return OK;
 }
 
+static err_t check_gain(struct metadata *m, const struct metadata_member *member, double bytes,
+                        struct fail *fail)
+{
+    const struct host *h = metadata_host_get(m, &member->host_id);
+    if (h->free_bytes == 0 || bytes < BYTES_LEAST || (double)h->free_bytes >= bytes)
+        return OK;
+    char address[ADDRESS_TEXT_MAX] = "this node";
+    if (!address_is_none(h->address))
+        address_format(h->address, address);
+    return fail_set(
+        fail, ERR_INVALID,
+        "The disk of %s is too small: it would receive about %.1f GiB, and %.1f GiB are free.",
+        address, gib((uint64_t)bytes), gib(h->free_bytes));
+}
+
 err_t metadata_check_room_placed(struct metadata *m, const struct keyspace *ks,
                                  const struct replication *is, uint64_t bytes, struct fail *fail)
 {
@@ -120,20 +138,39 @@ err_t metadata_check_room_placed(struct metadata *m, const struct keyspace *ks,
         return OK;
     double *had = xcalloc(2 * (size_t)s->members_count, sizeof *had),
            *gains = had + s->members_count;
-    metadata_place_shares(s, ks, is, had, gains);
+    metadata_place_shares(s, ks, is, NULL, had, gains);
     double whole = had[self - s->members] > 0 ? (double)bytes / had[self - s->members] : 0;
-    for (uint32_t i = 0; i < s->members_count && err == OK; i++) {
-        const struct host *h = metadata_host_get(m, &s->members[i].host_id);
-        double more = whole * gains[i];
-        if (h->free_bytes == 0 || more < BYTES_LEAST || (double)h->free_bytes >= more)
+    for (uint32_t i = 0; i < s->members_count && err == OK; i++)
+        err = check_gain(m, &s->members[i], whole * gains[i], fail);
+    free(had);
+    return err;
+}
+
+/* The sizes of keyspaces are not known here. Each member is therefore judged as if all data were in
+ * the keyspace of which it gains the least. */
+err_t metadata_check_room_moved(struct metadata *m, const struct change *move, struct fail *fail)
+{
+    const struct metadata_state *s = m->state;
+    const struct keyspace *ks, *last = NULL;
+    size_t count = s->members_count;
+    double *had = xcalloc(3 * count, sizeof *had), *gains = had + count, *least = gains + count;
+    double stored = 0;
+    for (size_t i = 0; i < count; i++)
+        stored += (double)metadata_host_get(m, &s->members[i].host_id)->stored_bytes;
+    for (size_t next = 0; (ks = schema_next_keyspace(s->schema, &next));) {
+        int32_t factor = ks->is_system ? 0 : replication_factor_total(&ks->replication);
+        if (factor == 0 || (last && replication_is_same(&last->replication, &ks->replication)))
             continue;
-        char address[ADDRESS_TEXT_MAX];
-        address_format(h->address, address);
-        err = fail_set(
-            fail, ERR_INVALID,
-            "The disk of %s is too small: it would receive about %.1f GiB, and %.1f GiB are free.",
-            address, gib((uint64_t)more), gib(h->free_bytes));
+        memset(gains, 0, count * sizeof *gains);
+        metadata_place_shares(s, ks, &ks->replication, move, had, gains);
+        for (size_t i = 0; i < count; i++)
+            if (last == NULL || gains[i] / factor < least[i])
+                least[i] = gains[i] / factor;
+        last = ks;
     }
+    err_t err = OK;
+    for (size_t i = 0; i < count && err == OK; i++)
+        err = check_gain(m, &s->members[i], stored * least[i], fail);
     free(had);
     return err;
 }

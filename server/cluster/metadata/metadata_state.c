@@ -110,6 +110,9 @@ bool metadata_state_has_token(const struct metadata_state *s, struct token t)
     for (uint32_t i = 0; i < s->members_count; i++)
         if (member_has_token(&s->members[i], t))
             return true;
+    for (uint8_t i = 0; i < s->changes.count; i++)
+        if (s->changes.items[i].kind == CHANGE_MOVE && s->changes.items[i].token.value == t.value)
+            return true;
     return false;
 }
 
@@ -319,13 +322,16 @@ static bool replaces(const struct metadata_state *s, const struct metadata_membe
 
 err_t metadata_state_check_tokens(const struct metadata_state *s, struct fail *fail)
 {
-    size_t count = 0, n = 0;
+    size_t count = s->changes.count, n = 0;
     for (uint32_t i = 0; i < s->members_count; i++)
         count += s->members[i].tokens_count;
     struct token *all = xmalloc((count ? count : 1) * sizeof *all);
     for (uint32_t i = 0; i < s->members_count; i++)
         for (uint32_t j = 0; j < s->members[i].tokens_count && !replaces(s, &s->members[i]); j++)
             all[n++] = s->members[i].tokens[j];
+    for (uint8_t i = 0; i < s->changes.count; i++)
+        if (s->changes.items[i].kind == CHANGE_MOVE)
+            all[n++] = s->changes.items[i].token;
     qsort(all, n, sizeof *all, by_value);
     bool twice = false;
     for (size_t i = 1; i < n; i++)
@@ -444,7 +450,8 @@ static err_t read_changes(struct bytes body, struct metadata_state *s, struct fa
     for (uint8_t i = 0; i < q->count && good; i++) {
         const struct change *x = &q->items[i];
         good = (x->member == MEMBER_NONE || metadata_state_member(s, x->member)) &&
-               (x->other == MEMBER_NONE || metadata_state_member(s, x->other));
+               (x->other == MEMBER_NONE || metadata_state_member(s, x->other)) &&
+               (x->kind != CHANGE_MOVE || metadata_state_member(s, x->member)->tokens_count == 1);
     }
     for (uint8_t i = 0; i < q->passed.count && good; i++)
         good = metadata_state_member(s, q->passed.members[i]) != NULL;

@@ -233,7 +233,7 @@ struct ring *ring_join(const struct ring_node *nodes, size_t count, const struct
         bool will_have = in_after < after->nodes_count && is_same_node(&nodes[i], will);
         in_before += has;
         in_after += will_have;
-        all[i] = will_have ? *will : has ? *was : nodes[i];
+        all[i] = has ? *was : will_have ? *will : nodes[i];
         all[i].tokens_count = will_have || has ? all[i].tokens_count : 0;
     }
     ensure(in_before == before->nodes_count && in_after == after->nodes_count);

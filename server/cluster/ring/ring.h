@@ -54,7 +54,7 @@ err_t ring_new_cut(const struct ring_node *nodes, size_t count, const struct tok
 /* Makes the ring that a cluster has while it goes over from one ring to another: it has the tokens
  * of both, so that each of its ranges lies within one range of either. `nodes` are the nodes of
  * both, which stand in the same order there, and say where a node is that has tokens in neither;
- * their own tokens are not looked at. Its nodes have the tokens of `after`, or of `before` if they
+ * their own tokens are not looked at. Its nodes have the tokens of `before`, or of `after` if they
  * have none there. */
 struct ring *ring_join(const struct ring_node *nodes, size_t count, const struct ring *before,
                        const struct ring *after);

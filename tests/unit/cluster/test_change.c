@@ -132,6 +132,24 @@ static void test_new_replication(void **state)
     check_bytes(&q);
 }
 
+static void test_move(void **state)
+{
+    (void)state;
+    struct changes q = {0};
+    const struct token old = {7};
+    const uint64_t id = 5;
+    assert_int_equal(
+        changes_add(&q, &(struct change){.kind = CHANGE_MOVE, .member = 2, .token = {-9}}, id), OK);
+    assert_int_equal(add(&q, CHANGE_LEAVE, 2, 6), ERR_INVALID);
+    assert_int_equal(change_tokens_after(&q, 2, &old)->value, 7);
+    assert_int_equal(step(&q, CHANGE_COPY, 6, &id, 1), OK);
+    assert_true(change_counts_before(&q, 2) && change_counts_after(&q, 2));
+    assert_true(change_keeps_member(&q, 2));
+    assert_int_equal(change_tokens_after(&q, 2, &old)->value, -9);
+    assert_int_equal(change_tokens_after(&q, 1, &old)->value, 7);
+    check_bytes(&q);
+}
+
 static void test_recovered(void **state)
 {
     (void)state;
@@ -187,7 +205,7 @@ int main(void)
         cmocka_unit_test(test_a_plan),          cmocka_unit_test(test_cancelled),
         cmocka_unit_test(test_recovered),       cmocka_unit_test(test_full),
         cmocka_unit_test(test_damaged_bytes),   cmocka_unit_test(test_leaving_and_replaced),
-        cmocka_unit_test(test_new_replication),
+        cmocka_unit_test(test_new_replication), cmocka_unit_test(test_move),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

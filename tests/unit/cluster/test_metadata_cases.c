@@ -752,7 +752,7 @@ static void test_more_replicas_on_small_disks(void **state)
     struct metadata *m = w.machines[0].m;
     const struct keyspace *ks = schema_keyspace(state_of(0)->schema, bytes_str("data"));
     double had[5] = {0}, gains[5] = {0};
-    metadata_place_shares(state_of(0), ks, &five, had, gains);
+    metadata_place_shares(state_of(0), ks, &five, NULL, had, gains);
     for (int i = 0; i < 5; i++)
         assert_true(had[i] + gains[i] > 0.999 && had[i] + gains[i] < 1.001);
     /* All that there is takes 100 GiB. */
@@ -847,6 +847,52 @@ static void test_removed(void **state)
     ask(0, CHANGE_LEAVE, metadata_self(w.machines[1].m));
     ask(0, CHANGE_LEAVE, metadata_self(w.machines[0].m));
     assert_int_equal(state_of(0)->changes.count, 2);
+    end();
+}
+
+static void ask_move(int i, struct token target)
+{
+    struct change move = {
+        .kind = CHANGE_MOVE, .member = metadata_self(w.machines[i].m), .token = target};
+    cluster_run(&w, SECOND, NULL);
+    metadata_propose_asked(w.machines[i].m, w.now, METADATA_CHANGE, &move);
+    cluster_run(&w, 2 * SECOND, NULL);
+}
+
+/* A move needs disk space, reserves its target, and leaves the voters as they are. */
+static void test_moving(void **state)
+{
+    (void)state;
+    begin(5, 5);
+    for (int i = 0; i < 5; i++) {
+        w.machines[i].num_tokens = 1;
+        (i ? machine_join : machine_found)(&w.machines[i]);
+    }
+    assert_true(cluster_run(&w, 60 * SECOND, cluster_is_settled));
+    assert_int_equal(wish(0, "data")->outcome, WISH_OK);
+    uint8_t voters = state_of(0)->voters_count;
+    struct token old = state_of(0)->members[0].tokens[0], target = {old.value ^ INT64_MIN ^ 12345};
+    for (int i = 0; i < 5; i++) {
+        w.machines[i].stored_bytes = 100ull << 30;
+        w.machines[i].free_bytes = 1ull << 30;
+    }
+    ask_move(0, target);
+    assert_int_equal(state_of(0)->changes.count, 0);
+    for (int i = 0; i < 5; i++)
+        w.machines[i].free_bytes = 500ull << 30;
+    ask_move(0, target);
+    ask_move(1, target);
+    ask_move(1, old);
+    assert_int_equal(state_of(0)->changes.count, 1);
+    assert_int_equal(state_of(0)->voters_count, voters);
+    propose_step(0, CHANGE_COPY);
+    propose_step(0, CHANGE_BOTH);
+    assert_int_equal(state_of(0)->members[0].tokens[0].value, old.value);
+    propose_step(0, CHANGE_DONE);
+    assert_int_equal(state_of(0)->members[0].tokens[0].value, target.value);
+    ask_move(1, old);
+    assert_int_equal(state_of(0)->changes.count, 1);
+    check_same_states();
     end();
 }
 
@@ -1399,6 +1445,7 @@ int main(void)
         cmocka_unit_test(test_joining_is_given_up),
         cmocka_unit_test(test_leaving),
         cmocka_unit_test(test_removed),
+        cmocka_unit_test(test_moving),
         cmocka_unit_test(test_an_upgrade),
         cmocka_unit_test(test_a_feature_that_is_wanted),
         cmocka_unit_test(test_fields_of_a_newer_version),
