@@ -4,6 +4,8 @@
 #include "server/repairer/repair_plan.h"
 
 #include "cql/base/prng.h"
+#include "cql/schema/rounds.h"
+#include "server/cluster/features.h"
 #include "tests/unit/cluster/six_members.h"
 
 #include <setjmp.h>
@@ -43,6 +45,16 @@ static void add_keyspace(struct fixture *f, const char *name, const char *class,
     f->schema = change.schema;
 }
 
+static void create_table(struct fixture *f, const struct schema_table_def *def, uint8_t id)
+{
+    struct schema_env env = {.new_table_id = {{0xAB, id}}};
+    struct schema_change change = {0};
+    struct fail fail = {.arena = &f->arena};
+    assert_int_equal(schema_create_table(f->schema, def, &env, &change, &fail), OK);
+    schema_unref(f->schema);
+    f->schema = change.schema;
+}
+
 static void add_table(struct fixture *f, const char *ks, const char *name, uint8_t id)
 {
     struct schema_column_def columns[] = {{bytes_str("p"), type_native(TYPE_BLOB), false}};
@@ -53,12 +65,26 @@ static void add_table(struct fixture *f, const char *ks, const char *name, uint8
                                    .columns_count = 1,
                                    .pk = &pk,
                                    .pk_count = 1};
-    struct schema_env env = {.new_table_id = {{0xAB, id}}};
-    struct schema_change change = {0};
-    struct fail fail = {.arena = &f->arena};
-    assert_int_equal(schema_create_table(f->schema, &def, &env, &change, &fail), OK);
-    schema_unref(f->schema);
-    f->schema = change.schema;
+    create_table(f, &def, id);
+}
+
+static void add_paxos_table(struct fixture *f, const char *ks, uint8_t id)
+{
+    const struct type *blob = type_native(TYPE_BLOB);
+    struct schema_column_def columns[] = {{bytes_str("key"), blob, false},
+                                          {bytes_str("table_id"), type_native(TYPE_UUID), false},
+                                          {bytes_str("promised"), blob, false},
+                                          {bytes_str("accepted"), blob, false},
+                                          {bytes_str("committed"), blob, false}};
+    struct schema_table_def def = {.keyspace = bytes_str(ks),
+                                   .name = bytes_str(ROUNDS_TABLE),
+                                   .columns = columns,
+                                   .columns_count = 5,
+                                   .pk = &columns[0].name,
+                                   .pk_count = 1,
+                                   .ck = &columns[1].name,
+                                   .ck_count = 1};
+    create_table(f, &def, id);
 }
 
 static void fixture_init(struct fixture *f)
@@ -115,6 +141,7 @@ static const char *plan(struct fixture *f, const char *ks, const char *options,
     }
     struct view *v = six_view(&f->six, f->schema, SIX);
     assert_non_null(v);
+    v->features = FEATURES_KNOWN;
     err_t err = repair_plan_make(v, bytes_str(ks), &o, out, &fail);
     if (err != OK)
         buf_printf(&b, "%s: %.*s", err_name(err), BYTES_FMT(fail.message));
@@ -280,7 +307,15 @@ static void test_unreplicated_ranges(void **state)
 static void test_pairs_of_flags(void **state)
 {
     (void)state;
-    enum { PRIMARY = 1, RANGE = 2, DC = 4, HOSTS = 8, TABLE = 16 };
+    enum {
+        PRIMARY = 1,
+        RANGE = 2,
+        DC = 4,
+        HOSTS = 8,
+        TABLE = 16,
+        PAXOS_ONLY = 32,
+        SKIP_PAXOS = 64
+    };
     static const struct {
         const char *text;
         unsigned effect;
@@ -293,17 +328,20 @@ static void test_pairs_of_flags(void **state)
         {IGNORE, 0},
         {"forceRepair=true", 0},
         {"incremental=false", 0},
-        {"previewKind=ALL", 0},
-        {"previewKind=REPAIRED", 0},
+        {"previewKind=ALL repairPaxos=false", SKIP_PAXOS},
+        {"previewKind=REPAIRED repairPaxos=false", SKIP_PAXOS},
         {"parallelism=sequential", 0},
         {"parallelism=dc_parallel", 0},
         {"jobThreads=4", 0},
         {"optimiseStreams=true", 0},
-        {"repairPaxos=false", 0},
+        {"repairPaxos=false", SKIP_PAXOS},
+        {"paxosOnly=true", PAXOS_ONLY},
     };
     enum { FLAGS = sizeof flags / sizeof *flags };
     struct fixture f;
     fixture_init(&f);
+    add_paxos_table(&f, "all", 100);
+    add_paxos_table(&f, "abroad", 101);
     for (size_t pair = 0; pair < FLAGS * FLAGS; pair++) {
         size_t a = pair / FLAGS, b = pair % FLAGS;
         if (a == b)
@@ -313,7 +351,8 @@ static void test_pairs_of_flags(void **state)
         struct repair_plan p;
         snprintf(options, sizeof options, "%s %s", flags[a].text, flags[b].text);
         const char *got = plan(&f, "all", options, &p);
-        if (both == (PRIMARY | RANGE) || both == (PRIMARY | HOSTS) || both == (DC | HOSTS)) {
+        if (both == (PRIMARY | RANGE) || both == (PRIMARY | HOSTS) || both == (DC | HOSTS) ||
+            ((both & PAXOS_ONLY) && (both & (DC | HOSTS | SKIP_PAXOS)))) {
             assert_non_null(strstr(got, "INVALID"));
             continue;
         }
@@ -325,7 +364,10 @@ static void test_pairs_of_flags(void **state)
                  : both & PRIMARY       ? "(min,-6000](-1000,0](5000,max]"
                  : both & RANGE         ? "(100,200]"
                                         : "(min,max]");
-        if (strcmp(got, wanted) != 0 || p.tables_count != (both & TABLE ? 1 : 2))
+        size_t user_tables = both & PAXOS_ONLY ? 0 : both & TABLE ? 1 : 2;
+        bool has_paxos = !(both & SKIP_PAXOS);
+        if (strcmp(got, wanted) != 0 || p.tables_count != user_tables + has_paxos ||
+            table_is_rounds(p.tables[p.tables_count - 1]) != has_paxos)
             fail_msg("%s: %s, %zu tables", options, got, p.tables_count);
         got = plan(&f, "abroad", options, &p);
         bool is_refused = (both & RANGE) && !strstr(options, IGNORE);
