@@ -195,6 +195,8 @@ def test_commands(make_cluster, state):
         for step in state.split():
             getattr(scene, step)()
         table = NORMAL | STATES[state]
+        if state == 'removing':  # this command ends the state, so it has to run last
+            table['removenode force'] = table.pop('removenode force')
         for command, (kind, pattern) in table.items():
             reason = pattern.format_map(vars(scene))
             got, text = outcome_of(scene.node, command.format_map(vars(scene)).split(),
