@@ -112,11 +112,15 @@ class Scene:
             self.cluster.keyspace(self.session, name, dc1=factor)
             self.session.execute(f'CREATE TABLE {name}.t (k int PRIMARY KEY)')
         self.cluster.kill(self.dead)
-        await_status(self.node, self.dead, 'DN')
+        for node in self.cluster.nodes[:3]:
+            await_status(node, self.dead, 'DN')
 
     def begin(self, node, words, subject, status):
-        with running(node, *words.split()):
-            await_status(self.node, subject, status)
+        with running(node, *words.split()) as command:
+            try:
+                await_status(self.node, subject, status)
+            finally:
+                assert command.poll() is None, command.communicate()
 
     def start_spare(self):
         config = self.cluster.directory / self.spare / 'helenus.yaml'
