@@ -14,6 +14,7 @@ void access_unref(struct access *a)
     if (a == NULL || __atomic_sub_fetch(&a->refs, 1, __ATOMIC_ACQ_REL) != 0)
         return;
     map_free(&a->by_name);
+    map_free(&a->cidrs);
     arena_free(&a->arena);
     free(a);
 }
@@ -183,6 +184,14 @@ bool access_hash_is_sound(struct bytes h)
 
 /* --- Changes ---------------------------------------------------------------------------------- */
 
+static struct bytes *copy_names(struct arena *a, const struct bytes *from, uint32_t count)
+{
+    struct bytes *names = arena_array(a, struct bytes, count);
+    for (uint32_t i = 0; i < count; i++)
+        names[i] = arena_dup(a, from[i]);
+    return names;
+}
+
 static void copy_role(struct arena *a, const struct access_role *from, struct access_role *to)
 {
     *to = *from;
@@ -191,9 +200,8 @@ static void copy_role(struct arena *a, const struct access_role *from, struct ac
     to->member_of = arena_array(a, uint32_t, from->member_of_count);
     if (from->member_of_count)
         memcpy(to->member_of, from->member_of, from->member_of_count * sizeof *to->member_of);
-    to->datacenters = arena_array(a, struct bytes, from->datacenters_count);
-    for (uint32_t i = 0; i < from->datacenters_count; i++)
-        to->datacenters[i] = arena_dup(a, from->datacenters[i]);
+    to->datacenters = copy_names(a, from->datacenters, from->datacenters_count);
+    to->cidr_groups = copy_names(a, from->cidr_groups, from->cidr_groups_count);
     to->grants = arena_array(a, struct access_grant, from->grants_count);
     for (uint32_t i = 0; i < from->grants_count; i++)
         to->grants[i] = (struct access_grant){arena_dup(a, from->grants[i].resource),
@@ -211,6 +219,10 @@ struct access *access_copy(const struct access *from)
     a->roles = arena_array(&a->arena, struct access_role, (size_t)a->roles_count + 1);
     for (uint32_t i = 0; i < a->roles_count; i++)
         copy_role(&a->arena, &from->roles[i], &a->roles[i]);
+    for (uint32_t i = 0; from && i < from->cidr_groups_count; i++) {
+        err_t err = access_set_cidr_group(a, &from->cidr_groups[i], NULL);
+        ensure(err == OK);
+    }
     return a;
 }
 
@@ -302,6 +314,23 @@ void access_drop_role(struct access *a, uint32_t id)
     }
 }
 
+static err_t index_cidrs(struct access *a, struct fail *fail)
+{
+    size_t count = 0;
+    map_free(&a->cidrs);
+    a->cidrs = (struct map){0};
+    for (uint32_t i = 0; i < a->cidr_groups_count; i++) {
+        const struct cidr_group *g = &a->cidr_groups[i];
+        count += g->cidrs_count;
+        if (count > CIDRS_MAX)
+            return fail_set(fail, ERR_INVALID, "All CIDR groups together can have at most %d CIDRs",
+                            CIDRS_MAX);
+        for (const struct cidr *c = g->cidrs; c < g->cidrs + g->cidrs_count; c++)
+            map_put(&a->cidrs, bytes_of(c, sizeof *c), (void *)(uintptr_t)c);
+    }
+    return OK;
+}
+
 err_t access_finish(struct access *a, struct fail *fail)
 {
     struct buf size = {0};
@@ -315,7 +344,7 @@ err_t access_finish(struct access *a, struct fail *fail)
     a->by_name = (struct map){0};
     for (uint32_t i = 0; i < a->roles_count; i++)
         map_put(&a->by_name, a->roles[i].name, &a->roles[i]);
-    return OK;
+    return index_cidrs(a, fail);
 }
 
 /* --- With the schema -------------------------------------------------------------------------- */

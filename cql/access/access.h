@@ -5,6 +5,7 @@
 #ifndef CQL_ACCESS_ACCESS_H
 #define CQL_ACCESS_ACCESS_H
 
+#include "cql/access/cidr.h"
 #include "cql/access/resource.h"
 #include "cql/base/err.h"
 #include "cql/base/map.h"
@@ -17,6 +18,15 @@ enum {
 };
 /* Of a snapshot's bytes; some 12,000 roles. */
 enum { ACCESS_BYTES_MAX = 4 * 1024 * 1024, ROLE_NAME_BYTES_MAX = 1024 };
+
+/* CIDRS_MAX applies to all groups together. */
+enum { CIDR_GROUPS_MAX = 1000, CIDRS_MAX = 10000, CIDR_GROUP_NAME_BYTES_MAX = 128 };
+
+struct cidr_group {
+    struct bytes name;
+    const struct cidr *cidrs; /* ascending */
+    uint32_t cidrs_count;     /* 0 only in a change, which then drops the group */
+};
 
 struct access_grant {
     struct bytes resource;
@@ -38,6 +48,10 @@ struct access_role {
     /* The datacenters whose nodes it may use, ascending; none: all. */
     struct bytes *datacenters;
     uint32_t datacenters_count;
+    /* The CIDR groups from which it may connect, ascending; none: from everywhere. The name of a
+     * dropped group stays here, and matches no address. */
+    struct bytes *cidr_groups;
+    uint32_t cidr_groups_count;
     struct access_grant *grants; /* ascending by resource */
     uint32_t grants_count;
     /* What a node takes of all its clients; 0: without a limit. */
@@ -53,7 +67,10 @@ struct access {
     uint32_t next_id;
     struct access_role *roles; /* ascending by id */
     uint32_t roles_count;
-    struct map by_name; /* name → struct access_role */
+    struct map by_name;             /* name → struct access_role */
+    struct cidr_group *cidr_groups; /* ascending by name */
+    uint32_t cidr_groups_count;
+    struct map cidrs; /* the ranges of all groups: bytes → struct cidr */
 };
 
 struct access *access_ref(struct access *a);
@@ -109,6 +126,30 @@ err_t access_finish(struct access *a, struct fail *fail) MUST_USE;
  * new. a may be NULL, and then is the result. detailed: single functions and views count, too. */
 struct access *access_follow(struct access *a, const struct schema *before,
                              const struct schema *after, uint32_t author, bool detailed);
+
+/* --- CIDR groups: access_cidrs.c. In look-ups, a may be NULL ---------------------------------- */
+
+const struct cidr_group *access_cidr_group(const struct access *a, struct bytes name);
+/* Returns the range with the longest prefix, of any group, that contains the address, or NULL. The
+ * address belongs only to the groups that have this range. */
+const struct cidr *access_match_cidr(const struct access *a, struct cidr address);
+/* Both are false if an argument is NULL. */
+bool cidr_group_has(const struct cidr_group *g, const struct cidr *range);
+bool cidr_group_equal(const struct cidr_group *g, const struct cidr_group *other);
+/* True if the role is not restricted, or the address belongs to one of its groups. */
+bool access_admits(const struct access *a, const struct access_role *r, struct cidr address);
+/* Returns a role whose restriction names that group, or NULL. */
+const struct access_role *access_cidr_group_user(const struct access *a, struct bytes name);
+/* True if a holds what nodes without FEATURE_CIDRS cannot read. */
+bool access_has_cidrs(const struct access *a);
+/* Adds, replaces or drops a group in a snapshot that is being edited. It copies g, whose ranges may
+ * be in any order and may repeat. ERR_INVALID for a bad name, or if there are too many groups. */
+err_t access_set_cidr_group(struct access *a, const struct cidr_group *g,
+                            struct fail *fail) MUST_USE;
+/* Returns a new snapshot with that change. It refuses to drop a group if that would admit a role
+ * from further addresses. */
+err_t access_change_cidr_group(const struct access *a, const struct cidr_group *g,
+                               struct access **out, struct fail *fail) MUST_USE;
 
 /* --- Bytes: access_codec.c -------------------------------------------------------------------- */
 

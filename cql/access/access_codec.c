@@ -1,10 +1,15 @@
 /* Snapshots as bytes:
  *
- *     access = version(1) next_id roles { role }
- *     patch  = version(1) next_id gone { id } changed { role }
- *     role   = length { id flags(u8: 1 superuser, 2 login, 4 has limits, 8 has shares) name hash
- *              changed_s member_of { id } datacenters { name } grants { resource permissions }
- *              [requests_per_second_max connections_max] [shares] }
+ *     access = version(1) next_id roles { role } group*
+ *     patch  = version(1) next_id gone { id } changed { role } group*
+ *     role   = length { id flags(u8: 1 superuser, 2 login, 4 has limits, 8 has shares,
+ *              16 has CIDR groups) name hash changed_s
+ *              member_of { id } datacenters { name } grants { resource permissions }
+ *              [requests_per_second_max connections_max] [shares] [cidr_groups { name }] }
+ *     group  = name cidrs { ip prefix_bits(u8) }
+ *
+ * The CIDR groups take up the rest of the bytes. A patch has those that change, and lists a dropped
+ * group without cidrs.
  *
  * Numbers are varints and strings have their lengths in front. */
 #include "cql/access/access.h"
@@ -13,7 +18,43 @@
 
 #include <stdlib.h>
 
-enum { FORMAT_VERSION = 1, FLAG_SUPERUSER = 1, FLAG_LOGIN = 2, FLAG_LIMITS = 4, FLAG_SHARES = 8 };
+enum {
+    FORMAT_VERSION = 1,
+    FLAG_SUPERUSER = 1,
+    FLAG_LOGIN = 2,
+    FLAG_LIMITS = 4,
+    FLAG_SHARES = 8,
+    FLAG_CIDRS = 16,
+};
+
+static void put_names(struct buf *out, const struct bytes *names, uint32_t count)
+{
+    buf_varint(out, count);
+    for (uint32_t i = 0; i < count; i++)
+        buf_lstr(out, names[i]);
+}
+
+static void put_group(struct buf *out, const struct cidr_group *g)
+{
+    buf_lstr(out, g->name);
+    buf_varint(out, g->cidrs_count);
+    for (uint32_t i = 0; i < g->cidrs_count; i++) {
+        buf_lstr(out, bytes_of(g->cidrs[i].ip, g->cidrs[i].ip_bytes));
+        buf_u8(out, g->cidrs[i].prefix_bits);
+    }
+}
+
+static void put_changed_groups(struct buf *out, const struct access *from, const struct access *to)
+{
+    for (uint32_t i = 0; from && i < from->cidr_groups_count; i++)
+        if (access_cidr_group(to, from->cidr_groups[i].name) == NULL)
+            put_group(out, &(struct cidr_group){.name = from->cidr_groups[i].name});
+    for (uint32_t i = 0; i < to->cidr_groups_count; i++) {
+        const struct cidr_group *g = &to->cidr_groups[i];
+        if (!cidr_group_equal(g, access_cidr_group(from, g->name)))
+            put_group(out, g);
+    }
+}
 
 static void put_role(struct buf *out, const struct access_role *r, struct buf *scratch)
 {
@@ -21,16 +62,15 @@ static void put_role(struct buf *out, const struct access_role *r, struct buf *s
     scratch->n = 0;
     buf_varint(scratch, r->id);
     buf_u8(scratch, (uint8_t)((r->superuser ? FLAG_SUPERUSER : 0) | (r->login ? FLAG_LOGIN : 0) |
-                              (limits ? FLAG_LIMITS : 0) | (r->shares ? FLAG_SHARES : 0)));
+                              (limits ? FLAG_LIMITS : 0) | (r->shares ? FLAG_SHARES : 0) |
+                              (r->cidr_groups_count ? FLAG_CIDRS : 0)));
     buf_lstr(scratch, r->name);
     buf_lstr(scratch, r->hash);
     buf_varint(scratch, (uint64_t)r->changed_s);
     buf_varint(scratch, r->member_of_count);
     for (uint32_t i = 0; i < r->member_of_count; i++)
         buf_varint(scratch, r->member_of[i]);
-    buf_varint(scratch, r->datacenters_count);
-    for (uint32_t i = 0; i < r->datacenters_count; i++)
-        buf_lstr(scratch, r->datacenters[i]);
+    put_names(scratch, r->datacenters, r->datacenters_count);
     buf_varint(scratch, r->grants_count);
     for (uint32_t i = 0; i < r->grants_count; i++) {
         buf_lstr(scratch, r->grants[i].resource);
@@ -42,6 +82,8 @@ static void put_role(struct buf *out, const struct access_role *r, struct buf *s
     }
     if (r->shares)
         buf_varint(scratch, r->shares);
+    if (r->cidr_groups_count)
+        put_names(scratch, r->cidr_groups, r->cidr_groups_count);
     buf_lstr(out, buf_bytes(scratch));
 }
 
@@ -53,6 +95,7 @@ void access_encode(const struct access *a, struct buf *out)
     buf_varint(out, a->roles_count);
     for (uint32_t i = 0; i < a->roles_count; i++)
         put_role(out, &a->roles[i], &scratch);
+    put_changed_groups(out, NULL, a);
     buf_free(&scratch);
 }
 
@@ -82,6 +125,46 @@ static struct cur cur_of_any(struct bytes b)
     return cur_of(b.n ? b : bytes_str(""));
 }
 
+static bool read_names(struct cur *c, struct arena *a, struct bytes **names_out,
+                       uint32_t *count_out)
+{
+    uint32_t count = *count_out = read_count(c);
+    struct bytes *names = *names_out = arena_array(a, struct bytes, count);
+    for (uint32_t i = 0; i < count; i++) {
+        names[i] = arena_dup(a, cur_lstr(c));
+        if (!cur_ok(c) || (i && !ascends(names[i - 1], names[i])))
+            return false;
+    }
+    return true;
+}
+
+static bool read_cidr(struct cur *c, struct cidr *out)
+{
+    struct cidr address = cidr_of_ip(cur_lstr(c));
+    uint8_t bits = cur_u8(c);
+    if (!cur_ok(c) || address.ip_bytes == 0 || bits > address.prefix_bits)
+        return false;
+    *out = cidr_widen(address, bits);
+    return true;
+}
+
+static err_t read_groups(struct cur *c, struct access *a, struct fail *fail)
+{
+    for (uint32_t n = 0; cur_ok(c) && !cur_at_end(c); n++) {
+        struct bytes name = cur_lstr(c);
+        uint32_t count = read_count(c);
+        if (!cur_ok(c) || count > CIDRS_MAX || n == 2 * CIDR_GROUPS_MAX)
+            return corrupt(fail, "bad CIDR groups");
+        struct cidr *cidrs = arena_array(&a->arena, struct cidr, count);
+        for (uint32_t i = 0; i < count; i++)
+            if (!read_cidr(c, &cidrs[i]))
+                return corrupt(fail, "bad CIDR");
+        if (access_set_cidr_group(a, &(struct cidr_group){name, cidrs, count}, NULL) != OK)
+            return corrupt(fail, "bad CIDR groups");
+    }
+    return cur_ok(c) ? OK : corrupt(fail, "cut off");
+}
+
 static err_t read_role(struct bytes b, struct arena *a, struct access_role *r, struct fail *fail)
 {
     struct cur c = cur_of_any(b);
@@ -95,7 +178,7 @@ static err_t read_role(struct bytes b, struct arena *a, struct access_role *r, s
                               .name = arena_dup(a, name),
                               .hash = hash.n ? arena_dup(a, hash) : BYTES_NULL,
                               .changed_s = (int64_t)changed};
-    if (!cur_ok(&c) || id == ROLE_NOBODY || id >= ROLE_OWNER || flags > 15 || name.n == 0 ||
+    if (!cur_ok(&c) || id == ROLE_NOBODY || id >= ROLE_OWNER || flags > 31 || name.n == 0 ||
         name.n > ROLE_NAME_BYTES_MAX || changed > INT64_MAX ||
         (hash.n && !access_hash_is_sound(hash)))
         return corrupt(fail, "bad role");
@@ -107,13 +190,8 @@ static err_t read_role(struct bytes b, struct arena *a, struct access_role *r, s
         if (other >= ROLE_OWNER || (i && other <= r->member_of[i - 1]))
             return corrupt(fail, "bad members");
     }
-    r->datacenters_count = read_count(&c);
-    r->datacenters = arena_array(a, struct bytes, r->datacenters_count);
-    for (uint32_t i = 0; i < r->datacenters_count; i++) {
-        r->datacenters[i] = arena_dup(a, cur_lstr(&c));
-        if (!cur_ok(&c) || (i && !ascends(r->datacenters[i - 1], r->datacenters[i])))
-            return corrupt(fail, "bad datacenters");
-    }
+    if (!read_names(&c, a, &r->datacenters, &r->datacenters_count))
+        return corrupt(fail, "bad datacenters");
     r->grants_count = read_count(&c);
     r->grants = arena_array(a, struct access_grant, r->grants_count);
     for (uint32_t i = 0; i < r->grants_count; i++) {
@@ -138,6 +216,9 @@ static err_t read_role(struct bytes b, struct arena *a, struct access_role *r, s
             return corrupt(fail, "bad shares");
         r->shares = (uint32_t)shares;
     }
+    if (flags & FLAG_CIDRS &&
+        (!read_names(&c, a, &r->cidr_groups, &r->cidr_groups_count) || r->cidr_groups_count == 0))
+        return corrupt(fail, "bad CIDR groups of a role");
     return cur_ok(&c) && cur_at_end(&c) ? OK : corrupt(fail, "bad role");
 }
 
@@ -186,7 +267,8 @@ static err_t decode(struct cur *c, struct access *a, struct fail *fail)
         TRY(read_role(cur_lstr(c), &a->arena, &a->roles[i], fail));
         a->roles_count++;
     }
-    return cur_ok(c) && cur_at_end(c) ? check(a, fail) : corrupt(fail, "cut off, or too long");
+    TRY(read_groups(c, a, fail));
+    return check(a, fail);
 }
 
 err_t access_decode(struct bytes b, struct access **out, struct fail *fail)
@@ -234,6 +316,7 @@ void access_patch_encode(const struct access *from, const struct access *to, str
     buf_put_bytes(out, buf_bytes(&gone));
     buf_varint(out, changed_count);
     buf_put_bytes(out, buf_bytes(&changed));
+    put_changed_groups(out, from, to);
     buf_free(&scratch);
     buf_free(&was);
     buf_free(&is);
@@ -272,7 +355,8 @@ static err_t apply(struct cur *c, struct access *a, struct fail *fail)
     }
     a->roles = all;
     a->roles_count = kept;
-    return cur_ok(c) && cur_at_end(c) ? check(a, fail) : corrupt(fail, "cut off, or too long");
+    TRY(read_groups(c, a, fail));
+    return check(a, fail);
 }
 
 err_t access_patch_apply(const struct access *from, struct bytes patch, struct access **out,

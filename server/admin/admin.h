@@ -153,6 +153,7 @@ struct admin {
     struct mono_us disk_told[2]; /* when the log was last told of a stuffed, and of a full disk */
     json_t *settings;            /* what GET settings tells of the shards: route_settings.c */
     bool clients_off, drained;
+    struct mono_us cidr_log_due; /* see cidr_filter_log_line() */
     /* They are off because the node is about to leave its cluster. */
     bool let_go;
     struct mono_us load_due; /* load.c */

@@ -11,11 +11,13 @@ static const struct logged_command {
     {"clearbackup", "CLEAR_BACKUP"},
     {"clearsnapshot", "CLEAR_SNAPSHOT"},
     {"disablecontinuousbackup", "DISABLE_CONTINUOUS_BACKUP"},
+    {"dropcidrgroup", "DROP_CIDR_GROUP"},
     {"import", "IMPORT"},
     {"restorebackup", "RESTORE_BACKUP"},
     {"restoresnapshot", "RESTORE_SNAPSHOT"},
     {"snapshot", "SNAPSHOT"},
     {"sstables", "IMPORT"},
+    {"updatecidrgroup", "UPDATE_CIDR_GROUP"},
 };
 
 /* The line has a request of its own, because the command's may end before the shard replies. */

@@ -4,6 +4,7 @@
 #include "cql/base/base64.h"
 #include "cql/base/hash.h"
 #include "server/admin/command_log.h"
+#include "server/execute/cidr_filter.h"
 
 struct asked {
     struct message_password m; /* first: a reply is found by it */
@@ -72,6 +73,21 @@ struct admin_request *admin_login_request(const struct message *m)
     return container_of(m, struct asked, m.head)->request;
 }
 
+static bool admits_address(struct admin_request *r, const struct access *a,
+                           const struct access_role *role)
+{
+    struct admin *admin = r->admin;
+    const struct admin_driver *d = admin->options.driver;
+    struct bytes ip = bytes_of(r->caller.address.ip, r->caller.address.ip_bytes);
+    struct cidr_check x = {&admin->node->access, a, role, cidr_of_ip(ip)};
+    if (!cidr_filter_is_violated(&x))
+        return true;
+    const char *line = cidr_filter_log_line(&x, admin->now.mono, &admin->cidr_log_due, &r->arena);
+    if (line && d && d->say)
+        d->say(admin->options.ctx, false, line);
+    return x.rules->cidr_mode != CIDR_ENFORCE;
+}
+
 #define REFUSE(r, status, ...) (admin_refuse(r, status, __VA_ARGS__), false)
 
 /* The role may have changed while its password was checked: the newest state counts. */
@@ -94,6 +110,8 @@ static bool check(struct admin_request *r, const struct message_password *m, str
     r->caller.role = role->id;
     r->caller.name = m->role;
     command_log_begin(r, command);
+    if (!admits_address(r, a, role))
+        return REFUSE(r, 403, "%.*s does not have access from this IP address", BYTES_FMT(m->role));
     if (!access_has_datacenter(a, role->id, rules->datacenter))
         return REFUSE(r, 403, "%.*s does not have access to this datacenter", BYTES_FMT(m->role));
     if (rules->authorizes && !access_permits(a, role->id, needed, all_of_cassandra))

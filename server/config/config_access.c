@@ -29,6 +29,45 @@ static err_t set_mode(struct config_values *v, struct execute_access *a)
     return config_wrong(v, "authorizer.parameters", "mode must be ENFORCE or MONITOR");
 }
 
+/* Reads a parameter that has two values, and the first by default. A misspelled key is refused,
+ * because it would turn checks off. */
+static err_t choose_cidr_parameter(struct config_values *v, const char *key, const char *other_key,
+                                   const char *const values[2], bool *second)
+{
+    const char *option = "cidr_authorizer.parameters", *stray = NULL, *text = NULL;
+    const char *others[] = {other_key, "cidr_groups_cache_refresh_interval", "ip_cache_max_size",
+                            NULL};
+    if (config_text(v, option))
+        text = config_yaml_field_among(config_value(v, option), key, others, v->a, &stray);
+    struct bytes value = bytes_str(text ? text : values[0]);
+    *second = bytes_equal_nocase(value, bytes_str(values[1]));
+    if (stray == NULL && (*second || bytes_equal_nocase(value, bytes_str(values[0]))))
+        return OK;
+    struct bytes why = stray && strcmp(stray, key) != 0
+                           ? arena_printf(v->a, "unknown parameter \"%s\"", stray)
+                           : arena_printf(v->a, "%s must be %s or %s", key, values[0], values[1]);
+    return config_wrong(v, option, arena_cstr(v->a, why));
+}
+
+static err_t set_cidr_authorizer(struct config_values *v, struct execute_access *a)
+{
+    static const char *const modes[] = {"MONITOR", "ENFORCE"}, *const flags[] = {"false", "true"};
+    const char *mode = "cidr_authorizer_mode", *superusers = "cidr_checks_for_superusers";
+    bool checks, enforces;
+    TRY(choose(v, "cidr_authorizer.class_name", "AllowAllCIDRAuthorizer", "AllowAllCIDRAuthorizer",
+               "CassandraCIDRAuthorizer", &checks));
+    if (!checks)
+        return OK;
+    if (!a->authenticates)
+        return config_wrong(
+            v, "cidr_authorizer.class_name",
+            "CassandraCIDRAuthorizer needs PasswordAuthenticator: it restricts only "
+            "clients that have logged in");
+    TRY(choose_cidr_parameter(v, mode, superusers, modes, &enforces));
+    a->cidr_mode = enforces ? CIDR_ENFORCE : CIDR_MONITOR;
+    return choose_cidr_parameter(v, superusers, mode, flags, &a->cidr_checks_superusers);
+}
+
 err_t config_set_access(struct config_values *v, struct config *c)
 {
     struct execute_access *a = &c->access;
@@ -46,6 +85,7 @@ err_t config_set_access(struct config_values *v, struct config *c)
                             "CassandraAuthorizer needs PasswordAuthenticator: permissions apply "
                             "only to clients that have logged in");
     TRY(set_mode(v, a));
+    TRY(set_cidr_authorizer(v, a));
     a->passwords_count =
         (uint16_t)(a->authenticates ? config_number(v, "native_transport_max_auth_threads") : 1);
     if (a->passwords_count == 0 || a->passwords_count > ENDPOINTS_PASSWORDS_MAX)

@@ -38,6 +38,10 @@ struct bytes *config_yaml_list(const struct option_value *v, struct arena *a, si
  * (it may be NULL) is a key that is neither this one nor `other`, or NULL. */
 const char *config_yaml_field(const struct option_value *v, const char *key, const char *other,
                               struct arena *a, const char **name_out);
+/* Likewise for a map with several other keys, whose list ends with NULL. */
+const char *config_yaml_field_among(const struct option_value *v, const char *key,
+                                    const char *const *others, struct arena *a,
+                                    const char **name_out);
 
 /* Return the value of an option that is in force, its text (NULL: it has none) and its number. */
 const struct option_value *config_value(const struct config_values *v, const char *name);

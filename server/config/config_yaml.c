@@ -482,15 +482,23 @@ struct bytes *config_yaml_list(const struct option_value *v, struct arena *a, si
 
 /* Looks through one mapping; a list of mappings (as Cassandra writes parameters) is looked through
  * as a whole. */
+static bool is_among(struct bytes name, const char *const *names)
+{
+    while (*names && !bytes_equal_str(name, *names))
+        names++;
+    return *names != NULL;
+}
+
 static void find_field(yaml_document_t *document, yaml_node_t *n, const char *key,
-                       const char *other, struct arena *a, const char **found, const char **stray)
+                       const char *const *others, struct arena *a, const char **found,
+                       const char **stray)
 {
     yaml_node_item_t *items = n->data.sequence.items.start;
     if (n->type == YAML_SEQUENCE_NODE) {
         for (; items < n->data.sequence.items.top; items++)
             if (yaml_document_get_node(document, *items)->type == YAML_MAPPING_NODE)
-                find_field(document, yaml_document_get_node(document, *items), key, other, a, found,
-                           stray);
+                find_field(document, yaml_document_get_node(document, *items), key, others, a,
+                           found, stray);
         return;
     }
     for (yaml_node_pair_t *p = n->data.mapping.pairs.start; p < n->data.mapping.pairs.top; p++) {
@@ -499,7 +507,7 @@ static void find_field(yaml_document_t *document, yaml_node_t *n, const char *ke
         bool text = k->type == YAML_SCALAR_NODE;
         if (text && bytes_equal_str(scalar(k), key) && value->type == YAML_SCALAR_NODE)
             *found = is_null(value) ? NULL : arena_cstr(a, scalar(value));
-        else if (!text || other == NULL || !bytes_equal_str(scalar(k), other))
+        else if (!text || !is_among(scalar(k), others))
             *stray = text ? arena_cstr(a, scalar(k)) : "?";
     }
 }
@@ -507,12 +515,19 @@ static void find_field(yaml_document_t *document, yaml_node_t *n, const char *ke
 const char *config_yaml_field(const struct option_value *v, const char *key, const char *other,
                               struct arena *a, const char **name_out)
 {
+    return config_yaml_field_among(v, key, (const char *[]){other, NULL}, a, name_out);
+}
+
+const char *config_yaml_field_among(const struct option_value *v, const char *key,
+                                    const char *const *others, struct arena *a,
+                                    const char **name_out)
+{
     yaml_parser_t p;
     yaml_document_t document;
     const char *found = NULL, *stray = NULL;
     yaml_node_t *root = load_value(v, &p, &document);
     if (root->type != YAML_SCALAR_NODE)
-        find_field(&document, root, key, other, a, &found, &stray);
+        find_field(&document, root, key, others, a, &found, &stray);
     yaml_document_delete(&document);
     yaml_parser_delete(&p);
     if (name_out)

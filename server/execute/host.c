@@ -1,5 +1,6 @@
 /* What the requests of a shard share, and the memory that they may take: see execute.h. */
 #include "server/coord/window.h"
+#include "server/execute/cidr_filter.h"
 #include "server/execute/denylist.h"
 #include "server/execute/execute_priv.h"
 #include "server/execute/fiber.h"
@@ -50,6 +51,7 @@ void execute_host_free(struct execute_host *h)
     fiber_free(h->spare_fiber);
     loss_log_free(h);
     slow_log_free(h);
+    cidr_filter_free(h);
     denylist_unref(h->denylist);
     latency_free(h->coord.latency);
     windows_free(&h->coord);

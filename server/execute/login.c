@@ -2,6 +2,7 @@
 #include "server/execute/login.h"
 
 #include "cql/base/hash.h"
+#include "server/execute/cidr_filter.h"
 #include "server/execute/execute_priv.h"
 #include "server/execute/rates.h"
 
@@ -68,6 +69,9 @@ static err_t take_role(struct request *r, const struct message_password *m)
     if (!role->login)
         return fail_set(&r->fail, ERR_BAD_CREDENTIALS, "%.*s is not permitted to log in",
                         BYTES_FMT(m->role));
+    if (!cidr_filter_admits(r->caller, role, true))
+        return fail_set(&r->fail, ERR_BAD_CREDENTIALS, "You do not have access from this IP %s",
+                        r->caller->address);
     if (!rates_join(r->caller, role->id, role->connections_max))
         return fail_set(&r->fail, ERR_OVERLOADED,
                         "Role %.*s has reached its limit of %u connections to this node",
@@ -96,6 +100,7 @@ void login_reply(struct request *r, struct message *m)
 
 void login_view_changed(struct execute_host *h)
 {
+    cidr_filter_prune(h);
     list_for_each(it, &h->callers)
     {
         struct caller *c = container_of(it, struct caller, link);
@@ -103,7 +108,7 @@ void login_view_changed(struct execute_host *h)
             continue;
         const struct access_role *r = access_role(h->coord.view->access, c->role);
         rates_follow(c);
-        if (r == NULL || !r->login)
+        if (r == NULL || !r->login || !cidr_filter_admits(c, r, false))
             c->calls->end(c);
     }
 }

@@ -15,6 +15,9 @@ struct execute_access {
     bool masks;         /* dynamic_data_masking_enabled: masks of columns hide */
     /* The network_authorizer is CassandraNetworkAuthorizer. */
     bool has_network_authorizer;
+    /* The cidr_authorizer and its parameters: see cidr_filter.h. */
+    enum cidr_mode { CIDR_ALLOW_ALL, CIDR_MONITOR, CIDR_ENFORCE } cidr_mode;
+    bool cidr_checks_superusers;
     /* Clients come from other machines too: who still has the password "cassandra" stays out. */
     bool refuses_default;
     struct bytes datacenter;

@@ -75,6 +75,32 @@ static void put_datacenters(struct maker *mk, const struct table *t, const struc
     vtables_put_row(mk, t, r.values);
 }
 
+/* As in Cassandra, a role without a restriction has an empty set. */
+static void put_cidr_permissions(struct maker *mk, const struct table *t,
+                                 const struct access_role *role)
+{
+    struct made_row r = row_new(t, &mk->arena);
+    struct bytes groups = set_of(r.a, role->cidr_groups, role->cidr_groups_count);
+    set(&r, "role", role->name);
+    set(&r, "cidr_groups", bytes_is_null(groups) ? value_of_i32(r.a, 0) : groups);
+    vtables_put_row(mk, t, r.values);
+}
+
+static void put_cidr_group(struct maker *mk, const struct table *t, const struct cidr_group *g)
+{
+    struct made_row r = row_new(t, &mk->arena);
+    struct bytes *tuples = arena_array(r.a, struct bytes, g->cidrs_count);
+    for (uint32_t i = 0; i < g->cidrs_count; i++) {
+        struct buf tuple = buf_in(r.a);
+        value_put(&tuple, bytes_of(g->cidrs[i].ip, g->cidrs[i].ip_bytes));
+        value_put(&tuple, value_of_i16(r.a, g->cidrs[i].prefix_bits));
+        tuples[i] = buf_bytes(&tuple);
+    }
+    set(&r, "cidr_group", g->name);
+    set(&r, "cidrs", set_of(r.a, tuples, g->cidrs_count));
+    vtables_put_row(mk, t, r.values);
+}
+
 void vtables_make_access(struct maker *mk, const struct table *t, const struct access *all)
 {
     for (uint32_t i = 0; all && i < all->roles_count; i++) {
@@ -88,5 +114,10 @@ void vtables_make_access(struct maker *mk, const struct table *t, const struct a
             put_permissions(mk, t, role);
         else if (bytes_equal_str(t->name, "network_permissions"))
             put_datacenters(mk, t, role);
+        else if (bytes_equal_str(t->name, "cidr_permissions"))
+            put_cidr_permissions(mk, t, role);
     }
+    if (all && bytes_equal_str(t->name, "cidr_groups"))
+        for (uint32_t i = 0; i < all->cidr_groups_count; i++)
+            put_cidr_group(mk, t, &all->cidr_groups[i]);
 }

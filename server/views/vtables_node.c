@@ -1,5 +1,6 @@
 /* What this node does and has counted, as rows of system_views and system. */
 #include "server/shard/admin_call.h"
+#include "server/shard/admin_cidrs.h"
 #include "server/shard/admin_metrics.h"
 #include "server/shard/admin_snapshots.h"
 #include "server/shard/shard.h"
@@ -78,6 +79,44 @@ static void make_cql_metrics(struct maker *mk, const struct table *t, const stru
     put_metric(mk, t, "prepared_statements_executed", (double)x.prepared_executed);
     put_metric(mk, t, "prepared_statements_ratio", all > 0 ? (double)x.prepared_executed / all : 0);
     put_metric(mk, t, "regular_statements_executed", (double)x.regular_executed);
+}
+
+/* --- cidr_filtering_metrics ------------------------------------------------------------------- */
+
+static void make_cidr_counts(struct maker *mk, const struct table *t, const struct view *v,
+                             const json_t *answers)
+{
+    json_t *sum = json_object(), *count;
+    const char *name;
+    (void)v;
+    for (size_t i = 0; i < json_array_size(answers); i++)
+        admin_cidr_add_counts(sum, json_array_get(answers, i));
+    json_object_foreach(sum, name, count)
+    {
+        struct made_row r = row_new(t, &mk->arena);
+        set_str(&r, "name", name);
+        set(&r, "value", value_of_i64(r.a, json_integer_value(count)));
+        vtables_put_row(mk, t, r.values);
+    }
+    json_decref(sum);
+}
+
+static void make_cidr_latencies(struct maker *mk, const struct table *t, const struct view *v,
+                                const struct asked_table *table, const struct asked_answers *a)
+{
+    struct histogram sum = {0};
+    (void)v;
+    (void)table;
+    for (size_t i = 0; i < a->data_count; i++)
+        admin_cidr_add_latency(&sum, buf_bytes(&a->data[i]));
+    struct made_row r = row_new(t, &mk->arena);
+    json_t *quantiles = admin_cidr_quantiles(&sum), *ns;
+    const char *name;
+    set_str(&r, "name", CIDR_LATENCY_NAME);
+    json_object_foreach(quantiles, name, ns)
+        set(&r, name, value_of_double(r.a, json_real_value(ns)));
+    vtables_put_row(mk, t, r.values);
+    json_decref(quantiles);
 }
 
 /* --- batch_metrics ---------------------------------------------------------------------------- */
@@ -309,6 +348,9 @@ static void make_snapshots(struct maker *mk, const struct table *t, const struct
 static const struct asked_table tables[] = {
     {"thread_pools", ADMIN_METRICS, .all = true, .make_of = make_pools},
     {"batch_metrics", ADMIN_METRICS, .all = true, .make_of = make_batches},
+    {"cidr_filtering_metrics_counts", ADMIN_CIDR_STATS, .all = true, .make = make_cidr_counts},
+    {"cidr_filtering_metrics_latencies", ADMIN_CIDR_STATS, .all = true,
+     .make_of = make_cidr_latencies},
     {"cql_metrics", ADMIN_METRICS, .all = true, .make_of = make_cql_metrics},
     {"queries", ADMIN_QUERIES, .all = true, .make = make_queries},
     {"lost_writes", ADMIN_LOST_WRITES, .all = true, .make = make_lost_writes},

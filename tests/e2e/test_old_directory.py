@@ -15,6 +15,7 @@ import admin
 import clusters
 import cqlwire
 import shard_file
+import test_cidrs
 from test_snapshots import fill, nodetool
 
 DIRECTORIES = sorted((pathlib.Path(__file__).resolve().parent / 'directories').glob('v*.tar.gz'))
@@ -169,6 +170,15 @@ def test_a_snapshot_is_restored(make_node, packed):
     c.query('DROP KEYSPACE packed')
     nodetool(node, 'restoresnapshot', '-t', 'recorded')
     assert not differences(c, saved)
+
+
+def test_cidr_groups_are_a_new_format(make_node, packed):
+    node = make_node('--cluster-name', 'recorded', '--hold-new-formats', 'true',
+                     *test_cidrs.PASSWORDS, directory_of_node=packed / 'data').start()
+    update = ('updatecidrgroup', 'office', '10.0.0.0/8')
+    assert 'nodetool releaseformats' in test_cidrs.nodetool(node, *update, status=1)
+    nodetool(node, 'releaseformats')
+    nodetool(node, *update)
 
 
 def test_new_formats_are_held_back_until_they_are_released(make_node, packed):

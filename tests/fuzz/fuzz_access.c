@@ -17,9 +17,16 @@ static void use(const struct access *a)
     access_encode(a, &b);
     require(access_decode(buf_bytes(&b), &again, NULL) == OK);
     require(again->roles_count == a->roles_count);
+    require(again->cidr_groups_count == a->cidr_groups_count);
+    for (uint32_t i = 0; i < a->cidr_groups_count; i++) {
+        const struct cidr_group *g = &a->cidr_groups[i];
+        require(cidr_group_equal(g, access_cidr_group(again, g->name)));
+        require(cidr_group_has(g, access_match_cidr(a, g->cidrs[0])));
+    }
     for (uint32_t i = 0; i < a->roles_count; i++) {
         const struct access_role *r = &a->roles[i];
         require(access_role_named(a, r->name) == r && access_role(a, r->id) == r);
+        require(access_admits(a, r, (struct cidr){0}) == (r->cidr_groups_count == 0));
         (void)access_is_superuser(a, r->id);
         (void)access_permits(a, r->id, PERMISSION_SELECT, bytes_str("data/ks/t"));
         for (uint32_t k = 0; k < r->grants_count; k++) {

@@ -2,6 +2,7 @@
  * CassandraAuthorizer. */
 #include "cql/plan/access/access_change.h"
 
+#include "cql/base/order.h"
 #include "cql/data/read.h"
 
 #include <stdlib.h>
@@ -41,6 +42,32 @@ static err_t check_datacenters(struct change *c, const struct ast_role_option *o
     return known ? OK
                  : invalid(c, "Invalid value(s) for DATACENTERS '[", buf_bytes(&all),
                            "]',All values must be valid datacenters");
+}
+
+static void put_listed(struct buf *out, size_t index, struct bytes name)
+{
+    enum { LISTED_MAX = 50 };
+    if (index < LISTED_MAX)
+        buf_printf(out, "%s%.*s", index ? ", " : "", BYTES_FMT(name));
+    else if (index == LISTED_MAX)
+        buf_put_str(out, ", ...");
+}
+
+static err_t check_cidr_groups(struct change *c, const struct ast_role_option *o)
+{
+    const struct access *a = c->who->access;
+    struct buf text = buf_in(c->fail->arena);
+    bool known = true;
+    for (size_t i = 0; i < o->texts_count; i++) {
+        known = known && access_cidr_group(a, o->texts[i]);
+        put_listed(&text, i, o->texts[i]);
+    }
+    if (known)
+        return OK;
+    buf_put_str(&text, "]. Available CIDR Groups are: [");
+    for (uint32_t i = 0; a && i < a->cidr_groups_count; i++)
+        put_listed(&text, i, a->cidr_groups[i].name);
+    return invalid(c, "Invalid CIDR group(s): [", buf_bytes(&text), "]");
 }
 
 /* Ours: Cassandra's roles have no options. Returns where the option stands in a role; NULL: there
@@ -104,30 +131,26 @@ static err_t check_options(struct change *c, const struct ast_role *r)
     TRY(check_limits(c, role_option_of(r, AST_ROLE_OPTIONS)));
     if (hash && !access_hash_is_sound(hash->text))
         return fail_set(c->fail, ERR_INVALID, "Invalid hashed password value. Please use jBcrypt.");
-    if (cidrs && cidrs->texts_count)
-        return fail_set(c->fail, ERR_INVALID, "ACCESS FROM CIDRS is not implemented yet");
+    if (cidrs && !c->who->is_restore)
+        TRY(check_cidr_groups(c, cidrs));
     ensure(role_option_of(r, AST_ROLE_PASSWORD) == NULL); /* hashed before */
     return datacenters ? check_datacenters(c, datacenters) : OK;
 }
 
-static int by_bytes(const void *a, const void *b)
+/* Returns the option's texts in ascending order, each once. */
+static struct bytes *names_of(struct change *c, const struct ast_role_option *o,
+                              uint32_t *count_out)
 {
-    const struct bytes *x = a, *y = b;
-    int order = memcmp(x->p, y->p, x->n < y->n ? x->n : y->n);
-    return order ? order : (x->n > y->n) - (x->n < y->n);
-}
-
-static void set_datacenters(struct change *c, struct access_role *r,
-                            const struct ast_role_option *o)
-{
-    r->datacenters = arena_array(&c->next->arena, struct bytes, o->texts_count);
-    r->datacenters_count = 0;
+    struct bytes *names = arena_array(&c->next->arena, struct bytes, o->texts_count);
+    uint32_t count = 0;
     for (size_t i = 0; i < o->texts_count; i++)
-        r->datacenters[i] = arena_dup(&c->next->arena, o->texts[i]);
-    qsort(r->datacenters, o->texts_count, sizeof *r->datacenters, by_bytes);
+        names[i] = arena_dup(&c->next->arena, o->texts[i]);
+    qsort(names, o->texts_count, sizeof *names, order_bytes);
     for (size_t i = 0; i < o->texts_count; i++)
-        if (i == 0 || !bytes_equal(r->datacenters[i], r->datacenters[r->datacenters_count - 1]))
-            r->datacenters[r->datacenters_count++] = r->datacenters[i];
+        if (i == 0 || !bytes_equal(names[i], names[count - 1]))
+            names[count++] = names[i];
+    *count_out = count;
+    return names;
 }
 
 static void set_options(struct change *c, struct access_role *r, const struct ast_role *from)
@@ -139,7 +162,9 @@ static void set_options(struct change *c, struct access_role *r, const struct as
         else if (o->kind == AST_ROLE_LOGIN)
             r->login = o->flag;
         else if (o->kind == AST_ROLE_DATACENTERS)
-            set_datacenters(c, r, o);
+            r->datacenters = names_of(c, o, &r->datacenters_count);
+        else if (o->kind == AST_ROLE_CIDRS)
+            r->cidr_groups = names_of(c, o, &r->cidr_groups_count);
         else if (o->kind == AST_ROLE_OPTIONS)
             set_limits(r, o);
         if (o->kind != AST_ROLE_HASHED_PASSWORD)

@@ -13,6 +13,8 @@ struct requester {
     bool checks_permissions;
     /* The node has the CassandraNetworkAuthorizer. This affects only what LIST ROLES shows. */
     bool has_network_authorizer;
+    /* The statement comes from a backup, so it may name CIDR groups that have been dropped. */
+    bool is_restore;
     bool has_masks;        /* masks are in force, and some table has one */
     struct bytes keyspace; /* for names without one; may be null */
 };

@@ -276,6 +276,18 @@ static void report_roles(struct restore_plan *p, struct job *j)
                      BYTES_FMT(saved->name), BYTES_FMT(differences));
         j->shortfalls += differences.n && !is_own;
     }
+    for (uint32_t i = 0; i < p->roles->cidr_groups_count; i++) {
+        const struct cidr_group *saved = &p->roles->cidr_groups[i],
+                                *now = access_cidr_group(v->access, saved->name);
+        if (cidr_group_equal(saved, now))
+            continue;
+        job_warn(j, "the CIDR group %.*s %s", BYTES_FMT(saved->name),
+                 now ? "exists and differs from the backup" : "was not created again");
+        j->shortfalls += !is_own;
+    }
+    if (access_has_cidrs(p->roles) && j->admin->node->access.cidr_mode != CIDR_ENFORCE)
+        job_warn(
+            j, "the backup has CIDR groups, but this node's cidr_authorizer does not enforce them");
 }
 
 void restore_plan_map(struct restore_plan *p, struct job *j)

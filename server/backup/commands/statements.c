@@ -42,7 +42,8 @@ static void add_create(struct statements *s, const struct buf *text, const char 
     buf_put(&out, all, words);
     buf_put_str(&out, s->is ? " IF NOT EXISTS" : "");
     buf_put_bytes(&out, bytes_skip(buf_bytes(text), words));
-    statements_append(s, (struct restore_statement){{buf_bytes(&out), false}, purpose, adds_to});
+    statements_append(s,
+                      (struct restore_statement){{.statement = buf_bytes(&out)}, purpose, adds_to});
 }
 
 /* The text has several statements, each behind a line break. */
@@ -58,7 +59,7 @@ static void add_notes(struct statements *s, struct bytes text, struct bytes name
         if (quote || c != ';')
             continue;
         statements_append(
-            s, (struct restore_statement){{bytes_of(text.p + start, i + 1 - start), false},
+            s, (struct restore_statement){{.statement = bytes_of(text.p + start, i + 1 - start)},
                                           .purpose = purpose});
         start = i + 2;
     }
@@ -201,7 +202,7 @@ static void add_log(struct statements *s, const struct table *log, const struct 
                                             BYTES_FMT(base->keyspace), BYTES_FMT(base->name));
     describe_log_options(&copy, &text);
     statements_append(s, (struct restore_statement){
-                             {buf_bytes(&text), false},
+                             {.statement = buf_bytes(&text)},
                              .purpose = (const char *)arena_printf(s->arena, "the options of %.*s",
                                                                    BYTES_FMT(copy.name))
                                             .p});

@@ -56,7 +56,7 @@ struct bytes statements_resource(const struct statements *s, struct bytes resour
 
 static void add(struct statements *s, const struct buf *text, struct bytes purpose)
 {
-    statements_append(s, (struct restore_statement){{buf_bytes(text), true},
+    statements_append(s, (struct restore_statement){{buf_bytes(text), .about_roles = true},
                                                     .purpose = arena_cstr(s->arena, purpose)});
 }
 
@@ -74,6 +74,29 @@ static void put_limits(const struct access_role *role, struct buf *out)
     buf_put_str(out, count ? "}" : "");
 }
 
+static void put_names(const char *clause, const struct bytes *names, uint32_t count,
+                      struct buf *out)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        buf_put_str(out, i ? ", " : clause);
+        describe_string(names[i], out);
+    }
+    buf_put_str(out, count ? "}" : "");
+}
+
+/* A missing group that an existing role names was dropped, and would readmit that role. */
+static void add_cidr_groups(struct statements *s, const struct access *was, const struct access *is)
+{
+    for (uint32_t i = 0; i < was->cidr_groups_count; i++) {
+        const struct cidr_group *g = &was->cidr_groups[i];
+        if (access_cidr_group(is, g->name) || access_cidr_group_user(is, g->name))
+            continue;
+        struct bytes purpose = arena_printf(s->arena, "the CIDR group %.*s", BYTES_FMT(g->name));
+        statements_append(s, (struct restore_statement){{.about_roles = true, .cidr_group = g},
+                                                        .purpose = arena_cstr(s->arena, purpose)});
+    }
+}
+
 static void add_role(struct statements *s, const char *verb, const struct access_role *role)
 {
     struct buf text = buf_in(s->arena);
@@ -86,11 +109,8 @@ static void add_role(struct statements *s, const char *verb, const struct access
         describe_string(role->hash, &text);
     }
     put_limits(role, &text);
-    for (uint32_t i = 0; i < role->datacenters_count; i++) {
-        buf_put_str(&text, i ? ", " : " AND ACCESS TO DATACENTERS {");
-        describe_string(role->datacenters[i], &text);
-    }
-    buf_put_str(&text, role->datacenters_count ? "}" : "");
+    put_names(" AND ACCESS TO DATACENTERS {", role->datacenters, role->datacenters_count, &text);
+    put_names(" AND ACCESS FROM CIDRS {", role->cidr_groups, role->cidr_groups_count, &text);
     add(s, &text, arena_printf(s->arena, "the role %.*s", BYTES_FMT(role->name)));
 }
 
@@ -217,6 +237,8 @@ size_t statements_add_access(struct statements *s, const struct access *was,
         s->replaced_role.p ? access_role_named(was, s->replaced_role) : NULL;
     size_t absent_count = 0;
     uint32_t count = was ? was->roles_count : 0;
+    if (with_roles && was)
+        add_cidr_groups(s, was, is);
     for (uint32_t i = 0; with_roles && i < count; i++) {
         const struct access_role *role = &was->roles[i];
         struct bytes resource = resource_role(s->arena, role->name);
@@ -263,6 +285,15 @@ static bool shares_grants(const struct access_role *role, const struct access_ro
     return true;
 }
 
+static bool are_same_names(const struct bytes *a, uint32_t a_count, const struct bytes *b,
+                           uint32_t b_count)
+{
+    bool is_same = a_count == b_count;
+    for (uint32_t i = 0; is_same && i < a_count; i++)
+        is_same = bytes_equal(a[i], b[i]);
+    return is_same;
+}
+
 static void put_difference(struct buf *out, const char *what, bool is_same)
 {
     if (!is_same)
@@ -276,10 +307,7 @@ struct bytes statements_compare_role(const struct statements *s, const struct ac
     struct buf out = buf_in(s->arena);
     if (now == NULL) /* its statement has failed, which has been reported */
         return bytes_str("");
-    bool has_datacenters = now->datacenters_count == saved->datacenters_count,
-         has_roles = now->member_of_count == saved->member_of_count;
-    for (uint32_t i = 0; has_datacenters && i < saved->datacenters_count; i++)
-        has_datacenters = bytes_equal(now->datacenters[i], saved->datacenters[i]);
+    bool has_roles = now->member_of_count == saved->member_of_count;
     for (uint32_t i = 0; has_roles && i < saved->member_of_count; i++)
         has_roles = is_member(is, now, access_role(was, saved->member_of[i])->name);
     put_difference(&out, "password", bytes_equal(now->hash, saved->hash));
@@ -289,7 +317,12 @@ struct bytes statements_compare_role(const struct statements *s, const struct ac
                    now->requests_per_second_max == saved->requests_per_second_max &&
                        now->connections_max == saved->connections_max &&
                        now->shares == saved->shares);
-    put_difference(&out, "datacenters", has_datacenters);
+    put_difference(&out, "datacenters",
+                   are_same_names(now->datacenters, now->datacenters_count, saved->datacenters,
+                                  saved->datacenters_count));
+    put_difference(&out, "CIDR groups",
+                   are_same_names(now->cidr_groups, now->cidr_groups_count, saved->cidr_groups,
+                                  saved->cidr_groups_count));
     put_difference(&out, "granted roles", has_roles);
     /* The grants of a superuser have no effect, and those of a new role may be on a copy. */
     put_difference(

@@ -500,6 +500,7 @@ static void begin_change(struct task *t)
                                         .text = x->statement,
                                         .keyspace = BYTES_NULL,
                                         .about_roles = x->about_roles,
+                                        .cidr_group = x->cidr_group,
                                         .is_restore = true,
                                         .author = x->about_roles ? ROLE_OWNER : ROLE_NOBODY,
                                         .arena = &t->arena,
@@ -508,8 +509,20 @@ static void begin_change(struct task *t)
     message_push(&t->b->shard->out, &t->change.head);
 }
 
+static json_t *warnings_json(const struct buf *warnings)
+{
+    json_t *list = json_array();
+    for (size_t at = 0, n; at < warnings->n; at += 4 + n) {
+        n = load_be32(warnings->p + at);
+        json_array_append_new(list, json_of_text(bytes_of(warnings->p + at + 4, n)));
+    }
+    return json_pack("{s:o}", "warnings", list);
+}
+
 static void change_reply(struct task *t, err_t err)
 {
+    if (err == OK && t->ask)
+        t->ask->result = warnings_json(&t->change.warnings);
     if (err != OK && t->ask)
         fail_set(&t->ask->fail, err, "%.*s", BYTES_FMT(t->change.fail.message));
     end_write(t, err);

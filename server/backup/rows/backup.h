@@ -85,10 +85,12 @@ struct backup_write {
     uint64_t rows_count; /* reply, but of an SSTable */
 };
 
-/* ADMIN_BACKUP_SCHEMA: a statement that changes the schema, or roles and permissions. */
+/* ADMIN_BACKUP_SCHEMA: a statement that changes the schema, or roles and permissions. The
+ * result is {"warnings": [text]}. */
 struct backup_schema {
     struct bytes statement;
     bool about_roles;
+    const struct cidr_group *cidr_group; /* NULL, or the change to make instead of a statement */
 };
 
 #endif

@@ -63,6 +63,8 @@ err_t metadata_access_make(struct metadata *m, struct proposal *p, bool *done, s
             needed = FEATURE_MASKS;
         if (needed < FEATURE_SHARES && access && access_has_shares(access))
             needed = FEATURE_SHARES;
+        if (needed < FEATURE_CIDRS && access_has_cidrs(access))
+            needed = FEATURE_CIDRS;
         put_entry(m, p, schema, access);
         err =
             metadata_features_first(m, p, needed > FEATURE_ACCESS ? needed : FEATURE_ACCESS, fail);

@@ -200,6 +200,124 @@ static void test_patches(void **state)
     access_unref(follower);
 }
 
+static void test_cidr_texts(void **state)
+{
+    (void)state;
+    static const char *const good[][2] = {{"10.1.255.3/17", "10.1.128.0/17"},
+                                          {"1.2.3.4/0", "0.0.0.0/0"},
+                                          {"::ffff:10.1.2.3/112", "10.1.0.0/16"},
+                                          {"2001:db8::1/128", "2001:db8:0:0:0:0:0:1/128"}};
+    static const char *const bad[] = {
+        "",          "/8",          "10.1/16",           "10.0.0.0",
+        "10.0.0.0/", "10.0.0.0/33", "10.0.0.0/-0",       "::/129",
+        "::/1x",     "localhost/8", "::ffff:1.2.3.4/95", "::/18446744073709551617"};
+    struct cidr c;
+    for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
+        struct buf text = buf_in(&arena);
+        assert_true(cidr_parse(good[i][0], &c));
+        cidr_print(c, &text);
+        assert_string_equal(arena_cstr(&arena, buf_bytes(&text)), good[i][1]);
+    }
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
+        assert_false(cidr_parse(bad[i], &c));
+}
+
+static struct access *restricted_to(struct bytes *names, uint32_t count)
+{
+    struct access *a = access_copy(NULL);
+    struct access_role *r = access_add_role(a, bytes_str("app"));
+    r->cidr_groups = names;
+    r->cidr_groups_count = count;
+    assert_int_equal(access_finish(a, NULL), OK);
+    return a;
+}
+
+// The change goes through a patch and an encoded snapshot, as it does on its way to other nodes.
+static err_t change_group(struct access **a, struct cidr_group g)
+{
+    struct access *next, *applied;
+    struct buf patch = buf_in(&arena), whole = buf_in(&arena);
+    TRY(access_change_cidr_group(*a, &g, &next, NULL));
+    access_patch_encode(*a, next, &patch);
+    assert_int_equal(access_patch_apply(*a, buf_bytes(&patch), &applied, NULL), OK);
+    access_encode(applied, &whole);
+    access_unref(*a);
+    assert_int_equal(access_decode(buf_bytes(&whole), a, NULL), OK);
+    assert_same(next, *a);
+    access_unref(next);
+    access_unref(applied);
+    return OK;
+}
+
+// Random nested ranges in the last four bits of an address, compared with a plain search.
+static void test_cidr_groups(void **state)
+{
+    (void)state;
+    enum { GROUPS = 4, OWN = 2, ADDRESSES = 16 };
+    struct bytes names[GROUPS] = {bytes_str("a"), bytes_str("c"), bytes_str("b"), bytes_str("d")};
+    struct access *a = restricted_to(names, OWN);
+    struct cidr model[GROUPS] = {0};
+    bool admitted[ADDRESSES] = {0};
+    uint32_t refused_drops = 0;
+    struct prng random;
+    prng_init(&random, 57);
+    for (int step = 0; step < 2000; step++) {
+        uint64_t k = prng_below(&random, GROUPS);
+        bool drops = model[k].ip_bytes && prng_below(&random, 3) == 0;
+        struct cidr c = cidr_of_text("10.0.0.0");
+        c.ip[3] = (uint8_t)prng_below(&random, ADDRESSES);
+        c = cidr_widen(c, 28 + (unsigned)prng_below(&random, 5));
+        if (change_group(&a, (struct cidr_group){names[k], &c, !drops}) == OK) {
+            model[k] = drops ? (struct cidr){0} : c;
+        } else {
+            assert_true(drops && k >= OWN);
+            refused_drops++;
+        }
+        for (int ip = 0; ip < ADDRESSES; ip++) {
+            int best = GROUPS, bits = 0;
+            for (int g = 0; g < GROUPS; g++)
+                if (model[g].prefix_bits > bits &&
+                    (model[g].ip[3] ^ ip) >> (32 - model[g].prefix_bits) == 0) {
+                    best = g;
+                    bits = model[g].prefix_bits;
+                }
+            char text[32];
+            snprintf(text, sizeof text, "%s10.0.0.%d", step % 2 ? "::ffff:" : "", ip);
+            assert_int_equal(access_admits(a, a->roles, cidr_of_text(text)), best < OWN);
+            assert_false(drops && best < OWN && !admitted[ip]);
+            admitted[ip] = best < OWN;
+        }
+    }
+    assert_true(refused_drops > 0);
+    access_unref(a);
+}
+
+static void test_cidr_limits(void **state)
+{
+    (void)state;
+    struct access *a = restricted_to(NULL, 0);
+    struct cidr *all = arena_array(&arena, struct cidr, CIDRS_MAX);
+    for (uint32_t i = 0; i < CIDRS_MAX; i++)
+        all[i] = cidr_of_ip(bytes_of(&i, sizeof i));
+    assert_int_equal(change_group(&a, (struct cidr_group){bytes_str("a"), all, CIDRS_MAX}), OK);
+    assert_int_equal(change_group(&a, (struct cidr_group){bytes_str("b"), all, 1}), ERR_INVALID);
+    assert_true(access_has_cidrs(a));
+    assert_int_equal(change_group(&a, (struct cidr_group){.name = bytes_str("a")}), OK);
+
+    // Without CIDRs, the bytes are those of the versions that lack them.
+    static const uint8_t old[] = {1, 2, 1, 11, 1, 0, 3, 'a', 'p', 'p', 0, 0, 0, 0, 0};
+    struct buf whole = buf_in(&arena);
+    access_encode(a, &whole);
+    assert_true(bytes_equal(buf_bytes(&whole), bytes_of(old, sizeof old)) && !access_has_cidrs(a));
+
+    for (int i = 0; i <= CIDR_GROUPS_MAX; i++) {
+        struct cidr_group g = {arena_printf(&arena, "%d", i), all, 1};
+        assert_int_equal(access_set_cidr_group(a, &g, NULL),
+                         i < CIDR_GROUPS_MAX ? OK : ERR_INVALID);
+    }
+    access_unref(a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -207,6 +325,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_roles_of_roles, setup, teardown),
         cmocka_unit_test_setup_teardown(test_hashes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_patches, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_cidr_texts, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_cidr_groups, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_cidr_limits, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -606,7 +606,8 @@ static void test_promises_of_safety_are_refused(void **state)
         {"--transparent-data-encryption-options.enabled true",
          "encryption at rest is not supported"},
         {"--network-authorizer org.example.Places", "is not supported; allowed"},
-        {"--cidr-authorizer org.example.Cidr", "only the AllowAll class is supported"},
+        {"--cidr-authorizer org.example.Cidr", "is not supported; allowed"},
+        {"--cidr-authorizer CassandraCIDRAuthorizer", "needs PasswordAuthenticator"},
         {"--role-manager org.example.Ldap", "only CassandraRoleManager is supported"},
     };
     for (size_t i = 0; i < sizeof promises / sizeof *promises; i++) {
