@@ -83,7 +83,9 @@ if(MOLD AND NOT CMAKE_CROSSCOMPILING)
     check_linker_flag(C -fuse-ld=mold HAVE_MOLD)
 endif()
 if(HAVE_MOLD)
-    target_link_options(helenus_quick_link INTERFACE -fuse-ld=mold -Wl,--no-threads)
+    # With some code sizes, mold 1.10 begins the RELRO segment in a page that is not mapped, and the
+    # program cannot be loaded.
+    target_link_options(helenus_quick_link INTERFACE -fuse-ld=mold -Wl,--no-threads,-z,norelro)
 endif()
 
 # Optimisation by what the programs did when tools/train ran them: 9 % fewer instructions an
