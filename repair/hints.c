@@ -4,6 +4,7 @@
 #include "cql/base/backoff.h"
 #include "cql/base/rate.h"
 #include "cql/data/mutation.h"
+#include "cql/schema/purged.h"
 
 #include <stdatomic.h>
 
@@ -113,7 +114,8 @@ bool hint_is_useless(const struct schema *s, struct bytes mutation, struct wall_
     if (t == NULL || m.incarnation < t->incarnation)
         return true;
     int64_t age_us = now.us - m.created.us;
-    return age_us > table_grace_us(t) || age_us > (int64_t)t->options.gc_grace_seconds * 1000000;
+    return write_is_too_old(t, m.token.value, m.created, now) ||
+           age_us > (int64_t)t->options.gc_grace_seconds * 1000000;
 }
 
 /* --- Pace ------------------------------------------------------------------------------------- */

@@ -8,6 +8,7 @@
 #include "storage/horizon.h"
 
 #include "cql/base/arena.h"
+#include "cql/schema/purged.h"
 #include "cql/schema/rounds.h"
 #include "storage/token_times.h"
 
@@ -379,10 +380,9 @@ int64_t horizon_at(const struct horizons *h, const struct table *t, struct token
     return within(h, t, horizon_of_token(h, t, token, now_s), now_s);
 }
 
-int64_t horizon_for_purge(const struct horizons *h, const struct table *t, struct token token,
-                          int64_t now_s)
+static int64_t below_holds(const struct horizons *h, const struct table *t, struct token token,
+                           int64_t horizon_s)
 {
-    int64_t horizon_s = horizon_at(h, t, token, now_s);
     for (size_t i = 0; i < h->holds_count; i++) {
         const struct hold *x = &h->holds[i];
         if (x->horizon_s < horizon_s && token.value > x->after.value &&
@@ -390,6 +390,61 @@ int64_t horizon_for_purge(const struct horizons *h, const struct table *t, struc
             horizon_s = x->horizon_s;
     }
     return horizon_s;
+}
+
+int64_t horizon_for_purge(const struct horizons *h, const struct table *t, struct token token,
+                          int64_t now_s)
+{
+    if (t->options.extensions.count && now_s < table_shortened_s(t))
+        return INT64_MIN; /* an old hint may still be in a memtable or a run */
+    return below_holds(h, t, token, horizon_at(h, t, token, now_s));
+}
+
+int64_t horizon_forced(const struct horizons *h, const struct table *t, struct token token,
+                       int64_t now_s)
+{
+    if (h->since_s != INT64_MAX)
+        return INT64_MIN;
+    return below_holds(h, t, token,
+                       within(h, t, table_forced_purge(t, token.value).horizon_s, now_s));
+}
+
+bool horizon_is_held(const struct horizons *h, const struct table *t, struct token token)
+{
+    return below_holds(h, t, token, INT64_MAX) != INT64_MAX;
+}
+
+static struct kept_cause kept_until(enum kept_reason reason, int64_t gone_s, int64_t wait_s)
+{
+    return (struct kept_cause){reason, gone_s < INT64_MAX - wait_s ? gone_s + wait_s : INT64_MAX};
+}
+
+struct kept_cause horizon_why_limited(const struct horizons *h, const struct table *t,
+                                      struct token token, int64_t gone_s, int64_t now_s)
+{
+    if (h->since_s != INT64_MAX && !table_is_local(t))
+        return (struct kept_cause){KEPT_STANDING, 0};
+    if (within(h, t, gone_s, now_s) < gone_s)
+        return kept_until(KEPT_VOTES, gone_s, ROUNDS_AGAIN_S + ROUNDS_CLOCKS_S);
+    return (struct kept_cause){horizon_is_held(h, t, token) ? KEPT_HELD : KEPT_RECENT, 0};
+}
+
+struct kept_cause horizon_why_kept(const struct horizons *h, const struct table *t,
+                                   struct token token, int64_t gone_s, bool is_lapsed,
+                                   int64_t now_s)
+{
+    const struct tombstone_gc *gc = &t->options.tombstone_gc;
+    int64_t frozen_s = INT64_MIN;
+    if (gc->mode == TOMBSTONE_GC_DISABLED)
+        return (struct kept_cause){KEPT_DISABLED, 0};
+    if (goes_by_time(t) && horizon_by_clock(t, now_s) < gone_s)
+        return kept_until(KEPT_GRACE, gone_s, -horizon_by_clock(t, 0));
+    if (token.value > INT64_MIN)
+        horizon_of_range(h, t, (struct token){token.value - 1}, token, now_s, &frozen_s);
+    if (!goes_by_time(t) && horizon_by_repair(t, frozen_s) < gone_s)
+        return kept_until(is_lapsed ? KEPT_REPAIR : KEPT_GRACE_REPAIR, gone_s,
+                          -horizon_by_repair(t, 0));
+    return horizon_why_limited(h, t, token, gone_s, now_s);
 }
 
 int64_t horizon_of_range(const struct horizons *h, const struct table *t, struct token after,

@@ -74,6 +74,38 @@ int64_t horizon_at(const struct horizons *h, const struct table *t, struct token
 /* Returns the horizon with holds, for flush and purge. */
 int64_t horizon_for_purge(const struct horizons *h, const struct table *t, struct token token,
                           int64_t now_s);
+/* Returns the horizon of the token's forced purge (cql/schema/purged.h), within the limits that
+ * hold in every mode. It is meant for buckets of one second. */
+int64_t horizon_forced(const struct horizons *h, const struct table *t, struct token token,
+                       int64_t now_s);
+/* True if a session holds the token. */
+bool horizon_is_held(const struct horizons *h, const struct table *t, struct token token);
+
+/* Why a tombstone is not purged. */
+enum kept_reason {
+    KEPT_DISABLED,     /* by tombstone_gc */
+    KEPT_GRACE,        /* until a time */
+    KEPT_GRACE_REPAIR, /* likewise, and for a repair that begins after that */
+    KEPT_REPAIR,       /* only for such a repair */
+    KEPT_STANDING,     /* see horizons_stand() */
+    KEPT_VOTES,        /* until a time, in a keyspace with conditional updates */
+    KEPT_HELD,         /* by a session */
+    KEPT_RECENT,       /* the purge began too early for it */
+    KEPT_REASONS
+};
+struct kept_cause {
+    enum kept_reason reason;
+    int64_t until_s; /* 0 if the reason has no time */
+};
+/* Explains why tombstones that need the horizon gone_s are still there after a purge. is_lapsed:
+ * their grace period is over. */
+struct kept_cause horizon_why_kept(const struct horizons *h, const struct table *t,
+                                   struct token token, int64_t gone_s, bool is_lapsed,
+                                   int64_t now_s);
+/* Does the same after a forced purge, for which neither grace period nor repairs count. */
+struct kept_cause horizon_why_limited(const struct horizons *h, const struct table *t,
+                                      struct token token, int64_t gone_s, int64_t now_s);
+
 /* Returns the least horizon of a range, which a session starts from. *frozen_s, unless NULL, is the
  * earliest freeze that is recorded in the range, also since horizons stand; INT64_MIN: some of it
  * was never repaired. */

@@ -81,6 +81,12 @@ static void count_unsure(struct reader *r, uint32_t count)
         r->bytes_max = 0;
 }
 
+static void count_tombstones(struct reader *r, uint64_t recent, uint64_t lapsed)
+{
+    r->from->tombstones_read += recent;
+    r->from->lapsed_read += lapsed;
+}
+
 static void use_seq(struct reader *r, uint64_t seq)
 {
     if (seq > r->seq_used)
@@ -165,16 +171,16 @@ static err_t read_static(struct reader *r, bool *is_live)
     if (count == 0)
         return OK;
     TRY(read_row_merge(&r->row, bodies, count, r->deletion, &body));
-    r->from->tombstones_read += r->row.dead;
+    count_tombstones(r, r->row.dead, r->row.lapsed);
     if (r->cmd->table->statics_in_rows && !bytes_is_null(body))
         TRY(drop_marker(r, &body));
     if (bytes_is_null(body))
         return OK;
     struct row_census c = {.is_live = true};
     if (r->cmd->with_tombstones)
-        TRY(row_take_census(body, r->cmd->now_s, r->bucket_shift, &c));
+        TRY(row_take_census(body, r->cmd->now_s, read_lapsed_s(r->cmd), r->bucket_shift, &c));
     *is_live = c.is_live;
-    r->from->tombstones_read += c.dead - c.collections;
+    count_tombstones(r, c.dead - c.lapsed - c.collections, c.lapsed);
     begin_partition(r);
     op_put_static_row(r->out, body);
     return OK;
@@ -370,9 +376,9 @@ static err_t weigh_row(struct reader *r, struct bytes ck, struct bytes body, boo
 {
     struct row_census c = {.gone_s = INT64_MIN};
     if (!bytes_is_null(body))
-        TRY(row_take_census(body, r->cmd->now_s, r->bucket_shift, &c));
+        TRY(row_take_census(body, r->cmd->now_s, read_lapsed_s(r->cmd), r->bucket_shift, &c));
     *is_live = c.is_live;
-    r->from->tombstones_read += c.dead - c.collections;
+    count_tombstones(r, c.dead - c.lapsed - c.collections, c.lapsed);
     if (!c.is_live && c.gone_s <= r->budget->horizon_s)
         count_unsure(r, 1);
     else
@@ -416,9 +422,9 @@ static err_t read_slice(struct reader *r, struct slice slice, bool *limit_reache
         TRY(take_row(r, ck, &body));
         r->last_ck = ck;
         r->steps++;
-        r->from->tombstones_read += r->row.dead;
+        count_tombstones(r, r->row.dead, r->row.lapsed);
         /* A row that is gone without an atom to tell of is covered by another's tombstone. */
-        r->from->covered_read += r->row.dead == 0 && bytes_is_null(body);
+        r->from->covered_read += r->row.dead + r->row.lapsed == 0 && bytes_is_null(body);
         bool is_live = true;
         if (cmd->with_tombstones)
             TRY(weigh_row(r, ck, body, &is_live));
@@ -518,7 +524,8 @@ static err_t read_slices_with_ranges(struct reader *r, struct slice span, bool *
     size_t count = read_ranges_clip(&r->ranges, span);
     if (count == 0)
         return OK;
-    r->from->tombstones_read += 2 * count; /* their ends, as Cassandra counts */
+    size_t lapsed = read_ranges_count_before(&r->ranges, read_lapsed_s(r->cmd));
+    count_tombstones(r, 2 * (count - lapsed), 2 * lapsed); /* their ends, as Cassandra counts */
     begin_partition(r);
     insert_ranges(r, rows_at ? rows_at : r->ops_at);
     return OK;

@@ -150,6 +150,14 @@ size_t read_ranges_clip(struct read_ranges *w, struct slice span)
     return found_count(w);
 }
 
+size_t read_ranges_count_before(const struct read_ranges *w, int64_t deletion_s)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < found_count(w); i++)
+        count += found_at(w, i)->deletion.local_deletion_s < deletion_s;
+    return count;
+}
+
 void read_ranges_put(const struct read_ranges *w, struct buf *out)
 {
     for (size_t i = 0, count = found_count(w); i < count; i++) {

@@ -40,6 +40,8 @@ void read_ranges_begin(struct read_ranges *w, struct slice slice);
 err_t read_ranges_pass(struct read_ranges *w, struct bytes ck, struct ranges_step *step) MUST_USE;
 /* Forgets what was found beyond the span that the read has got through. Returns how many stay. */
 size_t read_ranges_clip(struct read_ranges *w, struct slice span);
+/* Returns how many of those that were found have an earlier deletion time than this. */
+size_t read_ranges_count_before(const struct read_ranges *w, int64_t deletion_s);
 /* Appends what was found as ops, in ascending order. */
 void read_ranges_put(const struct read_ranges *w, struct buf *out);
 

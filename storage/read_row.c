@@ -42,7 +42,7 @@ err_t read_row_merge(struct row_reader *r, const struct bytes *bodies, size_t co
     struct read_scratch *s = r->scratch;
     struct bytes body = bodies[0];
     bool empty = body.n == 0, has_dropped = cmd->table->dropped_count > 0;
-    r->dead = 0;
+    r->dead = r->lapsed = 0;
     *out = BYTES_NULL;
     if (count > 1 || !deletion_is_none(covering)) {
         s->merged.n = 0;
@@ -60,6 +60,8 @@ err_t read_row_merge(struct row_reader *r, const struct bytes *bodies, size_t co
                                .horizon_s = INT64_MIN,
                                .live_only = !cmd->with_tombstones,
                                .dropped = &r->dead,
+                               .lapsed = &r->lapsed,
+                               .lapsed_s = read_lapsed_s(cmd),
                                .keep = has_dropped ? shows_cell : NULL,
                                .ctx = cmd->table};
         s->cleaned.n = 0;
@@ -137,9 +139,10 @@ err_t read_row(struct row_reader *r, struct source *const *having, size_t count,
     if (!is_wide || pick == NULL || (count == 1 && source_is_cheaper_whole(having[0], pick)))
         return read_picked(r, &at, NULL, out);
     TRY(read_picked(r, &at, pick, out));
-    uint64_t dead = r->dead;
+    uint64_t dead = r->dead, lapsed = r->lapsed;
     if (bytes_is_null(*out))
         TRY(read_any_cell(r, &at, out));
     r->dead = dead;
+    r->lapsed = lapsed;
     return bytes_is_null(*out) ? read_picked(r, &at, NULL, out) : OK;
 }

@@ -22,11 +22,18 @@ void read_scratch_trim(struct read_scratch *s);
 struct row_reader {
     const struct read_command *cmd;
     struct read_scratch *scratch;
-    /* Atoms of the last row that were met and dropped. */
-    uint64_t dead;
+    /* Atoms of the last row that were met and dropped: within their grace period, and beyond it. */
+    uint64_t dead, lapsed;
     /* True once a row was large. */
     bool met_large;
 };
+
+/* Returns the deletion time before which a read does not count tombstones against its limits. As in
+ * Cassandra, these are the ones beyond their grace period. The entries of an index have none. */
+static inline int64_t read_lapsed_s(const struct read_command *cmd)
+{
+    return cmd->table->base ? INT64_MIN : table_lapsed_s(cmd->table, cmd->now_s);
+}
 
 /* True if a body is what the reader is to see, as it is. Where rows are only counted, that they are
  * there is enough: a marker that does not expire says it at once, and *body is made empty. */

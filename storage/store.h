@@ -199,6 +199,8 @@ void store_log_give_back(struct store *s, struct buf *batch);
 void store_log_synced(struct store *s, uint64_t seq);
 /* Returns the highest sequence number that is synced. */
 uint64_t store_synced_seq(const struct store *s);
+/* Returns the sequence number of the last logged write. */
+uint64_t store_last_seq(const struct store *s);
 /* Applies a record that was found in the commit log at start, unless the level has it already
  * (seq <= store_flushed_seq()). Returns ERR_CORRUPT when records before it are missing. */
 err_t store_replay(struct store *s, uint64_t seq, struct bytes mutation) MUST_USE;
@@ -347,6 +349,11 @@ struct purge_progress {
 };
 enum { PURGE_PARTS = 256 };
 struct purge_progress store_purge_progress(const struct store *s);
+/* Walks are numbered from 1 when they begin. */
+struct walk_numbers {
+    uint64_t last_begun, last_completed;
+};
+struct walk_numbers store_walk_numbers(const struct store *s);
 /* What a whole walk goes over: the level's rows and tombstones, and the file that it scrubs. */
 struct walk_size {
     uint64_t entries, file_bytes;
@@ -418,13 +425,19 @@ err_t store_close_holes(struct store *s, const struct table *t) MUST_USE;
 /* Of rows and keys as they are stored; tombstones with what has expired. */
 struct partition_extent {
     uint64_t bytes, tombstones;
+    /* How many of the tombstones are beyond their grace period, and the horizon from which all of
+     * them may be purged. */
+    uint64_t lapsed;
+    int64_t gone_s;
 };
 struct large_partition {
     struct uuid table_id;
     struct bytes pk;
     struct partition_extent extent;
+    /* False if the extent is only of what a flush has written. */
+    bool is_whole;
 };
-/* Has the next flushes and walks note partitions that exceed either bound; 0: there is none. */
+/* Has the next flushes and walks note partitions that reach either bound; 0: there is none. */
 void store_watch_partitions(struct store *s, struct partition_extent bounds);
 /* Returns one that was noted, and forgets it; its key is in a. False: there is no other. */
 bool store_next_large(struct store *s, struct arena *a, struct large_partition *out);

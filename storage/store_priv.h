@@ -285,6 +285,8 @@ struct read_sources {
     /* Raised by what the read meets. Rows that the deletion of a partition or a range covers are no
      * tombstones, as in Cassandra. */
     uint64_t rows_read, tombstones_read, covered_read, runs_searched;
+    /* Tombstones beyond their grace period, which are not among tombstones_read. */
+    uint64_t lapsed_read;
     /* Likewise: all that counts against read_budget.scanned_max. */
     uint64_t scanned;
 };

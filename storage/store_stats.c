@@ -80,7 +80,7 @@ void store_count_read(struct store *s, const struct table *t, const struct read_
         *s->uncounted = *from;
         return;
     }
-    s->entries_read += from->scanned + from->tombstones_read;
+    s->entries_read += from->scanned + from->tombstones_read + from->lapsed_read;
     s->rows_read += from->rows_read;
     s->covered_read += from->covered_read;
     s->tombstones_read += from->tombstones_read;

@@ -232,6 +232,11 @@ void store_log_synced(struct store *s, uint64_t seq)
         s->synced_seq = seq;
 }
 
+uint64_t store_last_seq(const struct store *s)
+{
+    return s->seq;
+}
+
 uint64_t store_synced_seq(const struct store *s)
 {
     return s->synced_seq;

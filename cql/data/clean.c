@@ -26,21 +26,29 @@ static bool cell_stays(const struct cell *c, const struct row_filter *f)
     return !f->live_only && !is_purged(f, c->timestamp, c->local_deletion_s, c->ttl);
 }
 
+static void count_dropped(const struct row_filter *f, int64_t local_deletion_s)
+{
+    uint64_t *count = f->lapsed && local_deletion_s < f->lapsed_s ? f->lapsed : f->dropped;
+    if (count)
+        ++*count;
+}
+
 err_t row_clean(struct bytes body, const struct row_filter *f, struct buf *out, bool *out_empty)
 {
     struct row r;
     *out_empty = true;
     TRY(row_decode(body, &r));
     struct deletion deletion = r.deletion;
-    uint64_t dropped = 0;
     if (f->live_only || is_purged(f, deletion.timestamp, deletion.local_deletion_s, 0)) {
-        dropped += !deletion_is_none(deletion);
+        if (!deletion_is_none(deletion))
+            count_dropped(f, deletion.local_deletion_s);
         deletion = DELETION_NONE;
     }
     struct liveness marker = r.marker;
     if (!marker_is_live(marker, f->now_s) &&
         (f->live_only || is_purged(f, marker.timestamp, marker.local_deletion_s, marker.ttl))) {
-        dropped += marker.timestamp != TIMESTAMP_NONE;
+        if (marker.timestamp != TIMESTAMP_NONE)
+            count_dropped(f, marker.local_deletion_s);
         marker = LIVENESS_NONE;
     }
 
@@ -55,12 +63,10 @@ err_t row_clean(struct bytes body, const struct row_filter *f, struct buf *out, 
         if (row_copy_admits(&copy, &cell)) {
             if (cell_stays(&cell, f))
                 row_copy_put(&copy, &cell, start, &it);
-            else
-                dropped += !cell_is_live(&cell, f->now_s) &&
-                           !(f->live_only && (cell.flags & CELL_COMPLEX_DELETION));
+            else if (!cell_is_live(&cell, f->now_s) &&
+                     !(f->live_only && (cell.flags & CELL_COMPLEX_DELETION)))
+                count_dropped(f, cell.local_deletion_s);
         }
-    if (f->dropped)
-        *f->dropped += dropped;
     *out_empty = row_copy_end(&copy);
     bool bad = copy.bad || it.cur.bad;
     if (bad)
@@ -105,36 +111,38 @@ err_t row_is_live(struct bytes body, int64_t now_s, bool *out)
     return it.cur.bad ? ERR_CORRUPT : OK;
 }
 
-static void count_dead(struct row_census *c, int64_t local_deletion_s, int32_t ttl_s, uint8_t shift)
+static void count_dead(struct row_census *c, int64_t local_deletion_s, int32_t ttl_s,
+                       int64_t lapsed_s, uint8_t shift)
 {
     int64_t gone_s = local_deletion_s == LOCAL_DELETION_NEVER
                          ? INT64_MAX
                          : bucket_end_s(local_deletion_s, ttl_s, shift);
     c->dead++;
+    c->lapsed += local_deletion_s < lapsed_s;
     if (gone_s > c->gone_s)
         c->gone_s = gone_s;
 }
 
-err_t row_take_census(struct bytes body, int64_t now_s, uint8_t bucket_shift,
+err_t row_take_census(struct bytes body, int64_t now_s, int64_t lapsed_s, uint8_t bucket_shift,
                       struct row_census *out)
 {
     struct row r;
     *out = (struct row_census){.gone_s = INT64_MIN};
     TRY(row_decode(body, &r));
     if (!deletion_is_none(r.deletion))
-        count_dead(out, r.deletion.local_deletion_s, 0, bucket_shift);
+        count_dead(out, r.deletion.local_deletion_s, 0, lapsed_s, bucket_shift);
     if (marker_is_live(r.marker, now_s))
         out->is_live = r.marker.timestamp > r.deletion.timestamp;
     else if (r.marker.timestamp != TIMESTAMP_NONE)
-        count_dead(out, r.marker.local_deletion_s, r.marker.ttl, bucket_shift);
+        count_dead(out, r.marker.local_deletion_s, r.marker.ttl, lapsed_s, bucket_shift);
     bool has_live_cell = false;
     struct cell_iter it = row_cells(&r);
     for (struct cell c; cell_next(&it, &c);) {
         if (cell_is_live(&c, now_s))
             has_live_cell = true;
         else
-            count_dead(out, c.local_deletion_s, c.ttl, bucket_shift);
-        out->collections += (c.flags & CELL_COMPLEX_DELETION) != 0;
+            count_dead(out, c.local_deletion_s, c.ttl, lapsed_s, bucket_shift);
+        out->collections += (c.flags & CELL_COMPLEX_DELETION) && c.local_deletion_s >= lapsed_s;
     }
     if (it.cur.bad)
         return ERR_CORRUPT;

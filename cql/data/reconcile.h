@@ -52,6 +52,10 @@ struct row_filter {
     /* NULL, or raised by each tombstone and expired atom that is dropped; with live_only not by
      * deletions of collections. */
     uint64_t *dropped;
+    /* Those of them whose deletion time is before lapsed_s are counted here instead, unless this is
+     * NULL. */
+    uint64_t *lapsed;
+    int64_t lapsed_s;
     /* NULL, or false for cells that are dropped, as their column was. */
     bool (*keep)(const void *ctx, uint32_t column_id, int64_t timestamp);
     const void *ctx;
@@ -74,13 +78,15 @@ err_t row_is_live(struct bytes body, int64_t now_s, bool *out) MUST_USE;
 struct row_census {
     bool is_live;  /* as row_is_live() says */
     uint32_t dead; /* tombstones and expired atoms */
-    /* Those of them that delete a collection. Each INSERT of one writes such, so they do not count
-     * among the tombstones that a read meets, as in Cassandra. */
+    /* Those of them whose deletion time is before lapsed_s. */
+    uint32_t lapsed;
+    /* Those of the others that delete a collection. Each INSERT of one writes such, so they do not
+     * count among the tombstones that a read meets, as in Cassandra. */
     uint32_t collections;
     /* The horizon from which all of these may be purged (bucket.h); INT64_MIN: there are none. */
     int64_t gone_s;
 };
-err_t row_take_census(struct bytes body, int64_t now_s, uint8_t bucket_shift,
+err_t row_take_census(struct bytes body, int64_t now_s, int64_t lapsed_s, uint8_t bucket_shift,
                       struct row_census *out) MUST_USE;
 
 /* A deletion of the clustering keys in [lower, upper). */

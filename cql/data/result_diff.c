@@ -10,6 +10,7 @@
 
 #include "cql/data/bucket.h"
 #include "cql/data/row_priv.h"
+#include "cql/schema/purged.h"
 
 /* A partition, read up to its first row. */
 struct head {
@@ -294,6 +295,18 @@ static bool has_old_deletions(const struct diff *d, const struct head *m)
     return any;
 }
 
+/* Replicas do not purge at the same moment, and must not get the tombstones back meanwhile. */
+static void follow_forced_purge(struct diff *d)
+{
+    if (d->horizon_s == INT64_MIN || table_forced_count(d->table) == 0)
+        return;
+    int64_t forced_s = table_forced_purge(d->table, token_of_key(d->pk).value).horizon_s;
+    if (forced_s > d->horizon_s) {
+        d->horizon_s = forced_s;
+        d->bucket_shift = 0;
+    }
+}
+
 static err_t diff_partition(struct diff *d, struct bytes merged, struct bytes own, bool reversed)
 {
     struct head m, o;
@@ -304,6 +317,7 @@ static err_t diff_partition(struct diff *d, struct bytes merged, struct bytes ow
         return OK;
     if (o.has && !bytes_equal(d->pk, own_pk))
         return ERR_CORRUPT;
+    follow_forced_purge(d);
     if (o.has && has_old_deletions(d, &m))
         TRY(partition_dies(m, o, reversed, &d->dies));
     if (!deletion_is_none(m.partition) && !deletion_equal(m.partition, o.partition) &&

@@ -10,6 +10,7 @@
 #include "cql/schema/compact.h"
 #include "cql/schema/compression.h"
 #include "cql/schema/index.h"
+#include "cql/schema/purged.h"
 #include "cql/schema/rounds.h"
 #include "cql/schema/schema_priv.h"
 #include "cql/types/custom.h"
@@ -745,6 +746,7 @@ void schema_seal_table(struct schema *s, const struct table *from)
         (t->is_system && t->incarnation ? SCHEMA_HAS_TRUNCATED : 0) |
         (t->options.rate_limit.reads || t->options.rate_limit.writes ? SCHEMA_HAS_RATE_LIMITS : 0) |
         (needs_directories(t) ? SCHEMA_HAS_DIRECTORIES : 0) |
+        (table_forced_count(t) ? SCHEMA_HAS_FORCED_PURGES : 0) |
         (t->has_user_masks ? SCHEMA_HAS_USER_MASKS : 0) |
         (table_is_transactional(t) ? SCHEMA_HAS_TRANSACTIONS : 0) |
         (t->notes.count ? SCHEMA_HAS_NOTES : 0) | (has_classes(t) ? SCHEMA_HAS_CLASSES : 0) |

@@ -348,6 +348,7 @@ struct keyspace {
 #define SCHEMA_HAS_SLOPPY          256u /* a table with sloppy_quorum */
 #define SCHEMA_HAS_VOTES           512u /* a keyspace whose datacenters have votes */
 #define SCHEMA_HAS_VIEW_ENTRIES    4096u      /* a table with entries of views */
+#define SCHEMA_HAS_FORCED_PURGES   (1u << 19) /* a table with forced purges: purged.h */
 #define SCHEMA_HAS_MASKS           (1u << 20) /* a table with masked columns */
 #define SCHEMA_HAS_FORMS           (1u << 22) /* a table whose keys have forms: types/key_form.h */
 #define SCHEMA_HAS_TRUNCATED       (1u << 23) /* a built-in table that was truncated */
@@ -495,9 +496,11 @@ static inline int64_t table_grace_us(const struct table *t)
     default: return (int64_t)t->options.gc_grace_seconds * 1000000;
     }
 }
-/* Returns the second up to which tombstones may have been purged while the table had a shorter
- * grace period, or 0. It is recorded only in keyspaces with Paxos state. */
-int64_t table_purged_s(const struct table *t);
+/* Returns the deletion time before which the grace period of a tombstone is over at now_s. */
+static inline int64_t table_lapsed_s(const struct table *t, int64_t now_s)
+{
+    return now_s > 0 ? now_s - table_grace_us(t) / 1000000 : 0;
+}
 /* An import or a restore writes old tombstones, and the rows that these delete may be in a file
  * that is still to come. Returns the local deletion time to which a tombstone must be raised so
  * that it is not purged for TABLE_LOADED_DELETIONS_KEPT_S. */

@@ -84,8 +84,6 @@ void auto_repair_write(struct arena *a, struct option_map *extensions, struct au
 enum lost_writes lost_writes_read(const struct option_map *extensions);
 void lost_writes_write(struct arena *a, struct option_map *extensions, enum lost_writes mode);
 const char *lost_writes_name(unsigned mode);
-/* Writes what table_purged_s() returns into extensions. */
-void purged_until_write(struct arena *a, struct option_map *extensions, int64_t until_s);
 /* Read per_partition_rate_limit out of extensions, and write it back. */
 struct rate_limit rate_limit_read(const struct option_map *extensions);
 void rate_limit_write(struct arena *a, struct option_map *extensions, struct rate_limit limit);

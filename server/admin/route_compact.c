@@ -23,7 +23,8 @@ static void log_trimmed(struct admin_request *r)
 {
     const struct compacting *c = r->state;
     if (!admin_refuse_failed(r))
-        admin_answer(r, json_pack("{s:I,s:I}", "bytes_before", c->before, "bytes_after", c->after));
+        admin_answer(r, json_pack("{s:I,s:I,s:O}", "bytes_before", c->before, "bytes_after",
+                                  c->after, "tombstones", r->kept));
 }
 
 static void flushed_again(struct admin_request *r)
@@ -56,10 +57,16 @@ static void rewritten(struct admin_request *r)
         admin_ask(r, &commit_log, 1, ADMIN_LOG_ROTATE, NULL, log_rotated);
 }
 
+static void reported(struct admin_request *r)
+{
+    r->kept = purge_report_end(r);
+    admin_ask_shard(r, 0, ADMIN_COMPACT, NULL, rewritten);
+}
+
 static void purged(struct admin_request *r)
 {
     if (!admin_refuse_failed(r))
-        admin_ask_shard(r, 0, ADMIN_COMPACT, NULL, rewritten);
+        admin_ask_shards(r, ADMIN_PURGED, NULL, reported);
 }
 
 /* The purge may make the files grow, which is not to count as space that was freed. */
@@ -78,13 +85,19 @@ static void flushed(struct admin_request *r)
         admin_ask_shards(r, ADMIN_STORE, NULL, measured);
 }
 
-/* {"bytes_before", "bytes_after"} of all shards' files. Arguments: keyspace, tables: checked, but a
- * shard's file has all tables. */
+static void counted(struct admin_request *r)
+{
+    purge_report_begin(r);
+    admin_ask_shards(r, ADMIN_SWEEP, NULL, flushed);
+}
+
+/* {"bytes_before", "bytes_after": of all shards' files, "tombstones": as garbagecollect}. The
+ * arguments keyspace and tables only select what is reported, as a shard's file has all tables. */
 void route_compact(struct admin_request *r)
 {
     if (!request_check_tables(r))
         return;
     r->state = arena_new(&r->arena, struct compacting);
     r->goes_on = true;
-    admin_ask_shards(r, ADMIN_SWEEP, NULL, flushed);
+    admin_ask_shards(r, ADMIN_PURGED, NULL, counted);
 }

@@ -1,23 +1,147 @@
 /* Purging and cleaning up on demand. */
+#include "cql/schema/purged.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
+
+/* --- Reports ---------------------------------------------------------------------------------- */
+
+static void add_number(json_t *o, const char *key, json_int_t more)
+{
+    json_object_set_new(o, key, json_integer(number_at(o, key) + more));
+}
+
+void purge_report_begin(struct admin_request *r)
+{
+    const char *name;
+    json_t *table;
+    keep(r, json_object());
+    for (uint32_t i = 0; i < r->answers_count; i++)
+        json_object_foreach(r->answers[i].result, name, table)
+            add_number(kept(r), name, number_at(table, "purged"));
+}
+
+static void add_shard(json_t *sum, const json_t *table)
+{
+    size_t i;
+    json_t *part;
+    add_number(sum, "purged", number_at(table, "purged"));
+    json_array_foreach(json_object_get(table, "kept"), i, part)
+    {
+        json_t *all =
+            json_member(json_object_get(sum, "kept"), text_at(part, "reason"), json_object);
+        add_number(all, "count", number_at(part, "count"));
+        if (number_at(part, "until_s") > number_at(all, "until_s"))
+            json_object_set_new(all, "until_s", json_integer(number_at(part, "until_s")));
+    }
+}
+
+json_t *purge_report_end(struct admin_request *r)
+{
+    const struct schema *schema = control_view(r->admin->control)->schema;
+    json_t *names = request_tables(r), *report = json_array(), *v;
+    size_t i;
+    json_array_foreach(names, i, v)
+    {
+        const char *name = json_string_value(v);
+        const struct table *t = admin_find_table(schema, name);
+        if (t == NULL || t->is_hidden || (t->is_system && admin_text(r, "keyspace") == NULL))
+            continue;
+        json_t *sum =
+            json_pack("{s:s,s:I,s:{}}", "name", name, "purged", -number_at(kept(r), name), "kept");
+        for (uint32_t k = 0; k < r->answers_count; k++)
+            add_shard(sum, json_object_get(r->answers[k].result, name));
+        if (number_at(sum, "purged") > 0 || json_object_size(json_object_get(sum, "kept")))
+            json_array_append(report, sum);
+        json_decref(sum);
+    }
+    json_decref(names);
+    return report;
+}
+
+static void answer_report(struct admin_request *r)
+{
+    if (!admin_refuse_failed(r))
+        admin_answer(r, json_pack("{s:o}", "tombstones", purge_report_end(r)));
+}
+
+/* --- garbagecollect --------------------------------------------------------------------------- */
+
+static void walked(struct admin_request *r)
+{
+    if (!admin_refuse_failed(r))
+        admin_ask_shards(r, ADMIN_PURGED, NULL, answer_report);
+}
 
 /* A walk leaves what has expired since the last flush. Where this one has failed, as on a full
  * disk, it frees what it can all the same. */
 static void purge_flushed(struct admin_request *r)
 {
-    admin_ask_shards(r, ADMIN_PURGE, NULL, admin_answer_done);
+    admin_ask_shards(r, ADMIN_PURGE, NULL, walked);
 }
 
-/* {} when tombstones and expired data that may go are gone from the level of every shard.
- * Arguments: keyspace, tables: checked; the walk takes in all of them, as it costs one look at the
- * level either way. */
+static void sweep_counted(struct admin_request *r)
+{
+    purge_report_begin(r);
+    admin_ask_shards(r, ADMIN_SWEEP, json_pack("{s:o}", "tables", request_tables(r)),
+                     purge_flushed);
+}
+
+/* Answers when the tombstones and expired data that may go are gone from the level of every shard:
+ * {"tombstones": [{"name", "purged", "kept": {reason: {"count", "until_s"}}}]}. The arguments
+ * keyspace and tables select what is reported. The walk takes in all tables. */
 void route_garbagecollect(struct admin_request *r)
 {
     if (request_check_tables(r))
-        admin_ask_shards(r, ADMIN_SWEEP, json_pack("{s:o}", "tables", request_tables(r)),
-                         purge_flushed);
+        admin_ask_shards(r, ADMIN_PURGED, NULL, sweep_counted);
 }
+
+/* --- forcecompact: see server/parts/forced_purges.h ------------------------------------------- */
+
+static void force_recorded(struct admin_request *r)
+{
+    if (!admin_refuse_failed(r))
+        admin_ask_shards(r, ADMIN_FORCED_PURGE, json_incref(r->kept), answer_report);
+}
+
+static void force_counted(struct admin_request *r)
+{
+    purge_report_begin(r);
+    admin_ask_shard(r, 0, ADMIN_FORCED_RECORD, json_incref(r->kept), force_recorded);
+}
+
+static bool are_tokens(const json_t *list)
+{
+    size_t i;
+    json_t *v;
+    json_array_foreach(list, i, v) if (!json_is_integer(v) ||
+                                       json_integer_value(v) == INT64_MIN) return false;
+    return i > 0 && i <= FORCED_PURGES_MAX;
+}
+
+/* {"keyspace", "table", "tokens": [number]} → as garbagecollect. It purges as far as the last
+ * repair of each token allows. With "check": true it changes nothing, and answers {"wait_s": how
+ * long after a deletion the repair must begin, "needs_repair"}. */
+void route_forcecompact(struct admin_request *r)
+{
+    const char *keyspace = admin_text(r, "keyspace"), *table = admin_text(r, "table");
+    json_t *tokens = json_object_get(r->args, "tokens");
+    bool is_check = admin_flag(r, "check");
+    if (keyspace == NULL || table == NULL || !are_tokens(tokens)) {
+        admin_refuse(r, 400,
+                     "a keyspace, a table and the tokens of 1 to %d partitions are required",
+                     FORCED_PURGES_MAX);
+        return;
+    }
+    json_object_set_new(r->args, "tables", json_pack("[s]", table));
+    r->kept = json_pack("{s:s++,s:O,s:b}", "table", keyspace, ".", table, "tokens", tokens, "check",
+                        is_check);
+    if (is_check)
+        admin_ask_shard(r, 0, ADMIN_FORCED_RECORD, json_incref(r->kept), pass_on);
+    else
+        admin_ask_shards(r, ADMIN_PURGED, NULL, force_counted);
+}
+
+/* --- cleanup ---------------------------------------------------------------------------------- */
 
 static void cleaned(struct admin_request *r)
 {

@@ -3,6 +3,7 @@
 #include "cql/schema/rounds.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
+#include "server/parts/top_partitions.h"
 #include "server/shard/admin_metrics.h"
 
 #include <stdlib.h>
@@ -260,13 +261,49 @@ static void tablestats_answer(struct admin_request *r)
             last = t->keyspace;
         }
         const uint64_t *snapshot_bytes = map_get(&snapshots, bytes_str(name));
-        json_array_append_new(tables, table_json(r, i, t,
-                                                 repaired_share(ages, t->keyspace, t->name,
-                                                                wall_s(r->admin->now.wall)),
-                                                 snapshot_bytes ? *snapshot_bytes : 0));
+        json_t *table = table_json(
+            r, i, t, repaired_share(ages, t->keyspace, t->name, wall_s(r->admin->now.wall)),
+            snapshot_bytes ? *snapshot_bytes : 0);
+        json_object_update(table, json_object_get(json_object_get(kept(r), "top"), name));
+        json_array_append_new(tables, table);
     }
     map_free(&snapshots);
     admin_answer(r, json_pack("{s:o}", "keyspaces", keyspaces));
+}
+
+/* Merges a shard's list into one that has the largest values first. */
+static void merge_top(json_t *into, const json_t *from, int64_t count_max)
+{
+    size_t i;
+    json_t *entry;
+    json_array_foreach(from, i, entry)
+    {
+        size_t at = json_array_size(into);
+        while (at && number_at(json_array_get(into, at - 1), "value") < number_at(entry, "value"))
+            at--;
+        json_array_insert(into, at, entry);
+        json_array_remove(into, (size_t)count_max);
+    }
+}
+
+static void tablestats_listed(struct admin_request *r)
+{
+    json_t *top = json_member(kept(r), "top", json_object), *lists;
+    const char *name;
+    if (admin_refuse_failed(r))
+        return;
+    for (uint32_t i = 0; i < r->answers_count; i++)
+        json_object_foreach(r->answers[i].result, name, lists)
+        {
+            for (int k = 0; k < TOP_KINDS; k++)
+                merge_top(
+                    json_member(json_member(top, name, json_object), top_names[k], json_array),
+                    json_object_get(lists, top_names[k]),
+                    r->admin->node->top_partitions.count_max[k]);
+        }
+    admin_ask_shards(r, ADMIN_TABLE_STATS,
+                     json_pack("{s:O}", "tables", json_object_get(kept(r), "names")),
+                     tablestats_answer);
 }
 
 static void tablestats_aged(struct admin_request *r)
@@ -274,9 +311,7 @@ static void tablestats_aged(struct admin_request *r)
     if (admin_refuse_failed(r))
         return;
     json_object_set(kept(r), "ages", r->answers[0].result);
-    admin_ask_shards(r, ADMIN_TABLE_STATS,
-                     json_pack("{s:O}", "tables", json_object_get(kept(r), "names")),
-                     tablestats_answer);
+    admin_ask_shards(r, ADMIN_TOP_PARTITIONS, NULL, tablestats_listed);
 }
 
 /* ?name=keyspace or keyspace.table, …; not=: all but these: {"keyspaces": [{"name", "tables":
@@ -287,8 +322,9 @@ static void tablestats_aged(struct admin_request *r)
  * minutes, "level_rows", "packed_bytes": of its blocks, "unpacked_bytes": of the rows in them,
  * "purged", "conflicts", "flushes", "pending_flushes": of the node, "percent_repaired",
  * "bytes_repaired", "bytes_unrepaired": with all replicas within gc_grace, "droppable_ratio":
- * tombstones that may be purged to cells}], "paxos_state_bytes": if it has Paxos state,
- * "paxos_floor_age_seconds": if all of its ranges have a floor}]} */
+ * tombstones that may be purged to cells, the lists of top_partitions.h with the largest first}],
+ * "paxos_state_bytes": if it has Paxos state, "paxos_floor_age_seconds": if all of its ranges have
+ * a floor}]} */
 void route_tablestats(struct admin_request *r)
 {
     json_t *names = tables_asked(r);

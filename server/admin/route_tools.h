@@ -60,6 +60,10 @@ static inline json_t *kept(const struct admin_request *r)
     return json_object_get(r->args, "_kept");
 }
 
+/* A route that purges asks all shards for ADMIN_PURGED before and after. These take the answers.
+ * The report is described at route_garbagecollect(). In route_purge.c. */
+void purge_report_begin(struct admin_request *r);
+json_t *purge_report_end(struct admin_request *r);
 /* Answers with what the shard that was asked says. In route_auto.c. */
 void pass_on(struct admin_request *r);
 /* Returns {"p50", "p75", "p95", "p98", "p99", "min", "max", "count"}, all but the last in µs. In

@@ -23,6 +23,7 @@ static const struct rule {
     {"disableautocompaction", "tables", USE_BASE, NULL},
     {"enableautocompaction", "tables", USE_BASE, NULL},
     {"flush", "tables", USE_BASE, NULL},
+    {"forcecompact", "table", REFUSE, NULL},
     {"garbagecollect", "tables", USE_BASE, NULL},
     {"import", "table", REFUSE, NULL},
     {"repair", "tables", USE_BASE, NULL},

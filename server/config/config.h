@@ -75,6 +75,7 @@ struct config {
     int64_t runs_from_bytes;
     size_t repair_session_bytes;
     int64_t paxos_grace_s;
+    struct top_options top_partitions;
     bool compacts_from_start;
     /* 0: files are compacted only when asked. */
     int64_t auto_compact_us;

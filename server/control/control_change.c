@@ -15,8 +15,10 @@
 #include "cql/schema/change.h"
 #include "cql/schema/directory.h"
 #include "cql/schema/outdated.h"
+#include "cql/schema/purged.h"
 #include "server/cluster/schema_env.h"
 #include "server/control/control_priv.h"
+#include "server/execute/cidr_filter.h"
 
 #include <stdlib.h>
 
@@ -206,6 +208,8 @@ static err_t make_change(void *tag, struct schema *base, struct now now, struct 
     m->warnings.n = 0;
     m->fail = (struct fail){.arena = m->fail.arena};
     *out = NULL;
+    if (m->forced)
+        return schema_force_purges(base, m->forced, now.wall, out, &m->fail);
     if (m->step) {
         struct schema_env env = {.now = now.wall, .new_table_id = new_table_id(c)};
         if (m->step->action == DIRECTORY_BEGIN || m->step->action == DIRECTORY_RESTART)
@@ -224,6 +228,19 @@ static err_t make_change(void *tag, struct schema *base, struct now now, struct 
     return err;
 }
 
+static void warn_of_exemption(const struct control *c, struct message_change *m,
+                              const struct ast_statement *s, const struct access *next)
+{
+    if (s->kind != AST_CREATE_ROLE && s->kind != AST_ALTER_ROLE)
+        return;
+    const struct access_role *r = access_role_named(next, s->role.name.text);
+    const char *why =
+        r->cidr_groups_count ? cidr_filter_exemption(&c->node->access, next, r) : NULL;
+    if (why)
+        value_put(&m->warnings,
+                  arena_printf(m->arena, "This node does not enforce ACCESS FROM CIDRS: %s", why));
+}
+
 /* metadata_proposal.change_access: as make_change(), where it counts who asks. Roles and
  * permissions are judged by the state that the change meets, not by the one that the session knew.
  * */
@@ -236,6 +253,7 @@ static err_t make_by_role(void *tag, const struct metadata_state *base, struct n
     struct requester who = {.access = base->access,
                             .role = m->author,
                             .checks_permissions = m->checks_permissions,
+                            .is_restore = m->is_restore,
                             .keyspace = m->keyspace};
     c->now = now;
     m->warnings.n = 0;
@@ -245,6 +263,8 @@ static err_t make_by_role(void *tag, const struct metadata_state *base, struct n
     if (m->author != ROLE_OWNER && access_role(base->access, m->author) == NULL)
         return fail_set(&m->fail, ERR_UNAUTHORIZED,
                         "The role that you logged in with no longer exists");
+    if (m->cidr_group)
+        return access_change_cidr_group(base->access, m->cidr_group, access, &m->fail);
     struct statement *s;
     TRY(statement_compile(m->text, base->schema, m->keyspace, NULL, &s, &m->fail));
     err_t err = needs_check(s, &who, &m->fail);
@@ -252,6 +272,8 @@ static err_t make_by_role(void *tag, const struct metadata_state *base, struct n
         struct schema_env env = {.now = c->now.wall, .warnings = &m->warnings};
         schema_env_from_view(c->view, m->arena, &env);
         err = plan_access_change(s->ast, base->schema, &who, &env, access, &m->fail);
+        if (*access)
+            warn_of_exemption(c, m, s->ast, *access);
     } else if (err == OK) {
         err = m->truncate ? truncate_table(m, s, base->schema, schema)
                           : change_schema(c, m, s, base->schema, schema);

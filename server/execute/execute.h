@@ -114,6 +114,7 @@ struct execute_host {
     uint64_t losses_logged;
     struct slow_log *slow; /* see slow.c; NULL until there is one */
     uint64_t next_caller_id;
+    struct cidr_stats *cidr_stats; /* see cidr_filter.h; NULL until a login has been checked */
     struct {
         uint64_t requests, errors, overloaded, timeouts, logins_refused;
         uint64_t held; /* times that a caller had to wait for memory */
@@ -243,6 +244,10 @@ struct message_change {
     /* NULL, or what to do instead of a statement. head.epoch is that of the view in which it was
      * chosen. The answer is ERR_BUSY if it is too early for the step. */
     const struct directory_step *step;
+    /* NULL, or the forced purges to record instead of a statement. */
+    const struct forced_change *forced;
+    /* NULL, or the CIDR group to set or drop instead of a statement. It needs about_roles. */
+    const struct cidr_group *cidr_group;
     /* Of ALTER KEYSPACE: its name, and what control has found that it takes on this node. */
     struct bytes places;
     bool places_asked;

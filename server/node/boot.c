@@ -7,6 +7,7 @@
 #include "server/parts/damage.h"
 #include "server/parts/directory_build.h"
 #include "server/parts/directory_steps.h"
+#include "server/parts/forced_purges.h"
 #include "server/parts/guards.h"
 #include "server/parts/handover.h"
 #include "server/parts/hinter.h"
@@ -164,6 +165,7 @@ void boot_add_parts(struct shard *s)
         space_new(s);
     upkeep_new(s);
     ranges_given_up_new(s);
+    forced_purges_new(s);
     vectors_ahead_new(s);
     handover_new(s);
     counters_new(s);

@@ -229,17 +229,8 @@ static void propose(struct stepper *x, const struct directory_step *step,
     struct step_proposal *p = xcalloc(1, sizeof *p);
     *p = (struct step_proposal){{take_outcome}, x, asked, .step = *step};
     arena_init(&p->arena, 0);
-    p->change = (struct message_change){.head = {.sender = &p->sender,
-                                                 .from = x->shard->id,
-                                                 .to = ENDPOINT_CONTROL,
-                                                 .verb = VERB_CHANGE,
-                                                 .needs_reply = true,
-                                                 .epoch = x->shard->host.coord.view->epoch},
-                                        .step = &p->step,
-                                        .author = ROLE_NOBODY,
-                                        .arena = &p->arena,
-                                        .fail = {.arena = &p->arena},
-                                        .warnings = buf_in(&p->arena)};
+    p->change = shard_own_change(x->shard, &p->sender, &p->arena);
+    p->change.step = &p->step;
     x->proposals++;
     message_push(&x->shard->out, &p->change.head);
 }

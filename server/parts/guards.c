@@ -4,6 +4,7 @@
 #include "cql/data/mutation.h"
 #include "cql/types/type.h"
 #include "server/execute/guardrails.h"
+#include "server/parts/top_partitions.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_settings.h"
 #include "server/shard/shard.h"
@@ -13,25 +14,31 @@
 struct guards {
     struct part part;
     struct shard *shard;
+    struct top_partitions top;
 };
 
 /* --- Partitions ------------------------------------------------------------------------------- */
 
-static uint64_t least(const struct guardrail_thresholds *t)
+/* Returns the lower of two bounds. One below 1 is none. */
+static int64_t lower(int64_t a, int64_t b)
 {
-    int64_t n = t->warn > 0 && (t->fail <= 0 || t->warn < t->fail) ? t->warn : t->fail;
-    return n > 0 ? (uint64_t)n : 0;
+    return a > 0 && (b <= 0 || a < b) ? a : b > 0 ? b : 0;
 }
 
-/* Has the store note partitions by the guardrails in force. */
-static void watch_partitions(struct shard *s)
+static uint64_t bound_of(const struct shard *s, enum guardrail_bound bound, enum top_kind kind)
 {
     const struct guardrails *g = s->host.access->guardrails;
-    struct partition_extent bounds = {0};
-    if (g) {
-        bounds.bytes = least(&g->bounds[GUARD_PARTITION_SIZE]);
-        bounds.tombstones = least(&g->bounds[GUARD_PARTITION_TOMBSTONES]);
-    }
+    const struct top_options *o = &s->node->top_partitions;
+    int64_t listed = !o->is_enabled ? 0 : o->least[kind] > 0 ? o->least[kind] : 1;
+    return (uint64_t)lower(listed, g ? lower(g->bounds[bound].warn, g->bounds[bound].fail) : 0);
+}
+
+/* Has the store note the partitions that exceed a guardrail, or may be listed. */
+static void watch_partitions(struct shard *s)
+{
+    struct partition_extent bounds = {
+        .bytes = bound_of(s, GUARD_PARTITION_SIZE, TOP_BY_SIZE),
+        .tombstones = bound_of(s, GUARD_PARTITION_TOMBSTONES, TOP_BY_TOMBSTONES)};
     store_watch_partitions(s->store, bounds);
 }
 
@@ -67,21 +74,25 @@ static void tell(struct shard *s, enum guardrail_bound bound, struct bytes name,
     shard_say(s, fails, &line);
 }
 
-/* Puts lines into the log about those that the flush or purge has noted. */
+/* Lists and logs the partitions that the flush or purge has noted. */
 static void flushed(struct part *part)
 {
-    struct shard *s = container_of(part, struct guards, part)->shard;
+    struct guards *g = container_of(part, struct guards, part);
+    struct shard *s = g->shard;
     struct large_partition p;
     struct arena a;
     arena_init(&a, 1024);
     while (store_next_large(s->store, &a, &p)) {
         const struct table *t = schema_table_by_id(s->host.schema, &p.table_id);
+        if (t)
+            top_partitions_note(&g->top, s, t, &p);
         if (t == NULL || s->host.access->guardrails == NULL)
             continue;
         struct bytes name = name_of(s, t, p.pk, &a);
         tell(s, GUARD_PARTITION_SIZE, name, p.extent.bytes, &a);
         tell(s, GUARD_PARTITION_TOMBSTONES, name, p.extent.tombstones, &a);
     }
+    top_partitions_prune(&g->top, s);
     arena_free(&a);
 }
 
@@ -92,6 +103,11 @@ static bool admin(struct part *p, struct message_admin *m)
 {
     struct shard *s = container_of(p, struct guards, part)->shard;
     struct guardrails *g;
+    if (m->call == ADMIN_TOP_PARTITIONS) {
+        m->result = top_partitions_json(&container_of(p, struct guards, part)->top, s, &m->arena);
+        message_reply(&s->out, &m->head, OK);
+        return true;
+    }
     if (m->call != ADMIN_GUARDRAILS)
         return false;
     arena_reset(&s->guards);
@@ -109,6 +125,7 @@ static bool admin(struct part *p, struct message_admin *m)
 
 static void free_part(struct part *p)
 {
+    top_partitions_free(&container_of(p, struct guards, part)->top);
     free(container_of(p, struct guards, part));
 }
 
@@ -116,7 +133,7 @@ void guards_new(struct shard *s)
 {
     static const struct part_calls calls = {.admin = admin, .flushed = flushed, .free = free_part};
     struct guards *g = xmalloc(sizeof *g);
-    *g = (struct guards){{&calls}, s};
+    *g = (struct guards){.part = {&calls}, .shard = s};
     watch_partitions(s);
     shard_add_part(s, &g->part);
 }

@@ -1,5 +1,6 @@
 /* What a shard does for guardrails besides judging its clients' requests: it tells of partitions
- * that grow too large, and goes by other guardrails once they are changed (ADMIN_GUARDRAILS). */
+ * that grow too large, in the log and for ADMIN_TOP_PARTITIONS, and goes by other guardrails once
+ * they are changed (ADMIN_GUARDRAILS). */
 #ifndef SERVER_PARTS_GUARDS_H
 #define SERVER_PARTS_GUARDS_H
 

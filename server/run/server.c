@@ -427,6 +427,7 @@ static void fill_node(struct server *s, const struct directory *d)
         .purge_lag_s = 6 * 3600,
         .repair_session_bytes = c->repair_session_bytes,
         .paxos_grace_s = c->paxos_grace_s,
+        .top_partitions = c->top_partitions,
         .room = s->room,
         .auto_compact_bytes = 256 << 20,
         .auto_compact_us = c->auto_compact_us,

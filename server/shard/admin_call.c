@@ -84,6 +84,36 @@ void admin_view_built(struct shard *s, struct message_admin *m)
     message_reply(&s->out, &m->head, is_built ? OK : ERR_UNINDEXED);
 }
 
+json_t *json_member(json_t *o, const char *key, json_t *(*make)(void))
+{
+    if (json_object_get(o, key) == NULL)
+        json_object_set_new(o, key, make());
+    return json_object_get(o, key);
+}
+
+json_t *json_of_table_in(json_t *o, const struct table *t)
+{
+    json_t *name = json_sprintf("%.*s.%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+    json_t *member = json_member(o, json_string_value(name), json_object);
+    json_decref(name);
+    return member;
+}
+
+json_t *json_of_key(const struct table *t, struct bytes pk, struct token token, struct arena *a)
+{
+    struct bytes *parts = arena_array(a, struct bytes, t->pk_count);
+    struct buf out = buf_in(a);
+    bool is_told = pk.n && !t->has_masked_keys && pk_decode(pk, t->pk_count, parts);
+    for (uint16_t i = 0; is_told && i < t->pk_count; i++) {
+        buf_put_str(&out, i ? ":" : "");
+        type_to_text(t->columns[i].type, parts[i], &out);
+    }
+    for (size_t i = 0; i < out.n; i++) /* a client's text goes to an operator's terminal */
+        out.p[i] = out.p[i] < ' ' ? '?' : out.p[i];
+    json_t *text = out.n ? json_stringn((const char *)out.p, out.n) : NULL;
+    return text ? text : json_sprintf("token(%lld)", (long long)token.value);
+}
+
 void admin_gather(struct gather *g, struct message_admin question, const uint16_t *to,
                   uint32_t count, struct message_queue *out)
 {

@@ -10,6 +10,13 @@
 #include "storage/repair_view.h"
 #include "storage/store.h"
 
+/* Which partitions `nodetool tablestats` lists for each table. */
+enum top_kind { TOP_BY_SIZE, TOP_BY_TOMBSTONES, TOP_KINDS };
+struct top_options {
+    bool is_enabled;
+    int64_t count_max[TOP_KINDS], least[TOP_KINDS];
+};
+
 enum sync_mode { SYNC_GROUP, SYNC_PERIODIC, SYNC_BATCH };
 
 /* One row of system_views.settings. */
@@ -60,6 +67,7 @@ struct node {
     size_t repair_session_bytes;
     /* Repair purges Paxos state that is older than this. */
     int64_t paxos_grace_s;
+    struct top_options top_partitions;
     /* Batches for the commit log are compressed from this size on; 0: none is. */
     size_t compress_log_from_bytes;
     /* The time between two purge walks of a shard. */

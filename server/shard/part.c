@@ -81,3 +81,18 @@ void shard_free_parts(struct shard *s)
     for (uint32_t i = parts_count(s->parts); i--;)
         s->parts[i]->calls->free(s->parts[i]);
 }
+
+struct message_change shard_own_change(const struct shard *s, struct sender *sender,
+                                       struct arena *a)
+{
+    return (struct message_change){.head = {.sender = sender,
+                                            .from = s->id,
+                                            .to = ENDPOINT_CONTROL,
+                                            .verb = VERB_CHANGE,
+                                            .needs_reply = true,
+                                            .epoch = s->host.coord.view->epoch},
+                                   .author = ROLE_NOBODY,
+                                   .arena = a,
+                                   .fail = {.arena = a},
+                                   .warnings = buf_in(a)};
+}

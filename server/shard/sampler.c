@@ -89,23 +89,6 @@ void sampler_note_read(struct sampler *x, const struct message_read *r)
 
 /* --- Telling ---------------------------------------------------------------------------------- */
 
-/* The parts of a key are set apart by colons. */
-static json_t *key_text(const struct table *t, const struct counted *c, struct arena *a)
-{
-    struct bytes *parts = arena_array(a, struct bytes, t->pk_count);
-    struct buf out = buf_in(a);
-    bool is_told = c->key_bytes && !t->has_masked_keys &&
-                   pk_decode(bytes_of(c->key, c->key_bytes), t->pk_count, parts);
-    for (uint16_t i = 0; is_told && i < t->pk_count; i++) {
-        buf_put_str(&out, i ? ":" : "");
-        type_to_text(t->columns[i].type, parts[i], &out);
-    }
-    for (size_t i = 0; i < out.n; i++) /* a client's text goes to an operator's terminal */
-        out.p[i] = out.p[i] < ' ' ? '?' : out.p[i];
-    json_t *text = out.n ? json_stringn((const char *)out.p, out.n) : NULL;
-    return text ? text : json_sprintf("token(%lld)", (long long)c->token.value);
-}
-
 static int largest_first(const void *a, const void *b)
 {
     const struct counted *x = a, *y = b;
@@ -123,10 +106,11 @@ static json_t *top_of(struct sampler *x, enum sample_kind kind)
         if (t)
             json_array_append_new(
                 list,
-                json_pack("{s:o,s:o,s:I,s:I}", "table",
-                          json_sprintf("%.*s.%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name)),
-                          "key", key_text(t, c, &x->asked->arena), "value", (json_int_t)c->value,
-                          "error", (json_int_t)c->error));
+                json_pack(
+                    "{s:o,s:o,s:I,s:I}", "table",
+                    json_sprintf("%.*s.%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name)), "key",
+                    json_of_key(t, bytes_of(c->key, c->key_bytes), c->token, &x->asked->arena),
+                    "value", (json_int_t)c->value, "error", (json_int_t)c->error));
     }
     return list;
 }

@@ -262,6 +262,10 @@ err_t shard_walk_failure(struct shard *s);
  * aside. A node that is alone has nowhere to rebuild from: it serves what it can still read, until
  * a flush fails. */
 bool shard_cannot_go_on(struct shard *s);
+/* Returns a request to control for a schema change that no client has asked for. The caller says
+ * what is to change, and sends it. */
+struct message_change shard_own_change(const struct shard *s, struct sender *sender,
+                                       struct arena *a);
 /* Answers a lent message when the log is synced up to seq, whatever the sync mode. */
 void shard_answer_synced(struct shard *s, struct message *m, uint64_t seq);
 /* Answers a lent message when all that was written before is in the level or in runs, or a flush

@@ -1,5 +1,6 @@
 /* A shard as a replica: the reads and writes of its data, and the epochs by which they are
  * judged. */
+#include "cql/schema/purged.h"
 #include "server/shard/attached.h"
 #include "server/shard/overload.h"
 #include "server/shard/sampler.h"
@@ -172,14 +173,20 @@ bool shard_keeps_early(struct shard *s, struct message *m)
 
 /* --- Reads and writes ------------------------------------------------------------------------- */
 
-/* Of a hint or a replayed batch. Where nothing is purged nothing is too late. */
-static bool is_too_late(const struct shard *s, const struct message_write *w)
+/* Refuses a write that could bring back a row whose tombstone has been purged. A client's own write
+ * is that late only after a forced purge, when its coordinator has long given it up. */
+static __attribute__((noinline)) err_t check_age(const struct shard *s,
+                                                 const struct message_write *w)
 {
     struct mutation m;
-    if ((w->kind != WRITE_HINT && w->kind != WRITE_BATCH) || mutation_decode(w->mutation, &m) != OK)
-        return false;
+    bool is_replayed = w->kind == WRITE_HINT || w->kind == WRITE_BATCH;
+    if ((!is_replayed && w->kind != WRITE_CLIENT) || mutation_decode(w->mutation, &m) != OK)
+        return OK;
     const struct table *t = schema_table_by_id(s->host.schema, &m.table_id);
-    return t && s->host.now.wall.us - m.created.us > table_grace_us(t);
+    if (t && is_replayed)
+        return write_is_too_old(t, m.token.value, m.created, s->host.now.wall) ? ERR_STALE : OK;
+    return t && wall_s(m.created) < table_forced_purge(t, m.token.value).fence_s ? ERR_TIMED_OUT
+                                                                                 : OK;
 }
 
 /* False: there is no room until a flush has gone on. */
@@ -189,11 +196,10 @@ static bool try_write(struct shard *s, struct message *m)
     uint64_t seq = 0;
     if (!passes_fence(s, m))
         return true;
-    if (__builtin_expect(w->kind != WRITE_CLIENT, 0) && is_too_late(s, w)) {
-        message_reply(&s->out, m, ERR_STALE);
-        return true;
-    }
-    err_t err = m->trace ? traced_write(s, w, &seq) : write_of(s, w, &seq);
+    bool may_be_old = w->kind != WRITE_CLIENT || s->host.schema->marks & SCHEMA_HAS_FORCED_PURGES;
+    err_t err = __builtin_expect(may_be_old, 0) ? check_age(s, w) : OK;
+    if (err == OK)
+        err = m->trace ? traced_write(s, w, &seq) : write_of(s, w, &seq);
     if (err == ERR_OVERLOADED)
         return false;
     if (err != OK) {

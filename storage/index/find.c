@@ -263,7 +263,7 @@ static uint32_t left(uint32_t max, uint64_t used)
 
 static uint64_t scanned(const struct search *x)
 {
-    return x->hits + x->rows.rows_read + x->rows.tombstones_read;
+    return x->hits + x->rows.rows_read + x->rows.tombstones_read + x->rows.lapsed_read;
 }
 
 static bool used_up(const struct search *x)

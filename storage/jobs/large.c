@@ -13,16 +13,22 @@ bool large_is_watched(const struct large_list *l)
 void large_note(struct large_list *l, const struct table *t, struct bytes pk,
                 const struct partition_extent *extent)
 {
-    bool is_large = (l->bounds.bytes && extent->bytes > l->bounds.bytes) ||
-                    (l->bounds.tombstones && extent->tombstones > l->bounds.tombstones);
-    if (!is_large || l->count == LARGE_NOTED_MAX)
+    if ((l->bounds.bytes && extent->bytes >= l->bounds.bytes) ||
+        (l->bounds.tombstones && extent->tombstones >= l->bounds.tombstones))
+        large_add(l, t, pk, extent);
+}
+
+void large_add(struct large_list *l, const struct table *t, struct bytes pk,
+               const struct partition_extent *extent)
+{
+    if (l->count == LARGE_NOTED_MAX)
         return;
     if (l->items == NULL)
         l->items = xcalloc(LARGE_NOTED_MAX, sizeof *l->items);
     uint8_t *key = xmalloc(pk.n + 1);
     memcpy(key, pk.p, pk.n);
-    l->items[l->count++] =
-        (struct large_partition){.table_id = t->id, .pk = bytes_of(key, pk.n), .extent = *extent};
+    l->items[l->count++] = (struct large_partition){
+        .table_id = t->id, .pk = bytes_of(key, pk.n), .extent = *extent, .is_whole = l->is_whole};
 }
 
 void large_cut(struct large_list *l, size_t count)

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 
 enum { RANGES_AT_ONCE = 1024 };
+/* As in Cassandra, each end of a range tombstone counts as one tombstone. */
+enum { RANGE_ENDS = 2 };
 /* About what the timestamp and the deletion time of a stored tombstone take. */
 enum { DELETION_BYTES = 14 };
 
@@ -65,22 +67,39 @@ static void met_damage(struct merge *m)
     hash_tree_distrust(m->w->tree);
 }
 
-static void measure_body(struct merge *m, struct bytes ck, struct bytes body)
+static void measure_dead(struct merge *m, struct row_census c)
 {
+    m->extent->tombstones += c.dead;
+    m->extent->lapsed += c.lapsed;
+    if (c.gone_s > m->extent->gone_s)
+        m->extent->gone_s = c.gone_s;
+}
+
+static void measure_body(struct merge *m, struct bytes ck, struct bytes body, bool is_plain)
+{
+    const struct merge_rules *r = m->rules;
     struct row_census census;
     if (m->extent == NULL)
         return;
     m->extent->bytes += ck.n + body.n;
-    if (row_take_census(body, m->rules->now_s, 0, &census) != OK)
+    if (is_plain || row_is_plain(body, r->now_s))
+        return;
+    if (row_take_census(body, r->now_s, table_lapsed_s(r->table, r->now_s), r->bucket_shift,
+                        &census) != OK)
         met_damage(m);
-    m->extent->tombstones += census.dead;
+    measure_dead(m, census);
 }
 
-/* As Cassandra counts: a range tombstone has two ends. */
-static void measure_deletions(struct merge *m, uint64_t tombstones)
+static void measure_deletion(struct merge *m, struct deletion d, uint32_t ends)
 {
-    if (m->extent)
-        m->extent->tombstones += tombstones;
+    const struct merge_rules *r = m->rules;
+    if (m->extent == NULL || deletion_is_none(d))
+        return;
+    bool is_lapsed = d.local_deletion_s < table_lapsed_s(r->table, r->now_s);
+    measure_dead(
+        m, (struct row_census){.dead = ends,
+                               .lapsed = is_lapsed ? ends : 0,
+                               .gone_s = bucket_end_s(d.local_deletion_s, 0, r->bucket_shift)});
 }
 
 static bool covers(struct deletion d, struct deletion other)
@@ -217,7 +236,7 @@ static void note_mortal_row(const struct merge *m, struct bytes ck, struct bytes
     if (row.marker.ttl) /* its cells mostly expire with it */
         note_mortal(m, bucket_end_s(row.marker.local_deletion_s, row.marker.ttl, shift),
                     ck.n + body.n);
-    else if (row_take_census(body, LOCAL_DELETION_NEVER, shift, &at_last) == OK && at_last.dead)
+    else if (row_take_census(body, LOCAL_DELETION_NEVER, 0, shift, &at_last) == OK && at_last.dead)
         note_mortal(m, at_last.gone_s, ck.n + body.n);
 }
 
@@ -231,7 +250,7 @@ static err_t put_body(struct merge *m, enum level_kind kind, struct bytes ck, st
     if (is_new && !damaged && deletion_is_none(covering) && m->rules->table->dropped_count == 0 &&
         row_is_plain(added, LOCAL_DELETION_NEVER)) { /* the usual one: it is stored as it is */
         hash_tree_body(m->w->tree, kind, ck, added, false);
-        measure_body(m, ck, added);
+        measure_body(m, ck, added, true);
         return level_put(m->w, &m->prefix, kind, ck, added, true, false);
     }
     uint64_t purged = *m->rules->purged;
@@ -248,7 +267,7 @@ static err_t put_body(struct merge *m, enum level_kind kind, struct bytes ck, st
     /* stored points into the transaction: it is hashed before anything is put. */
     body = buf_bytes(&m->cleaned);
     if (!empty)
-        measure_body(m, ck, body);
+        measure_body(m, ck, body, false);
     if (!damaged && (empty || is_new || !bytes_equal(body, stored))) {
         if (!is_new)
             hash_tree_body(m->w->tree, kind, ck, stored, true);
@@ -503,12 +522,12 @@ static err_t clean_ranges(struct merge *m, struct merge_position *pos, uint64_t 
         if (err == OK) {
             position_set_ck(pos, e.ck);
             bool purged = is_purged(m, r.deletion);
-            *m->rules->purged += purged;
+            *m->rules->purged += purged ? RANGE_ENDS : 0;
             if (covers(m->deletion, r.deletion) || purged) {
                 hash_tree_deletion(m->w->tree, LEVEL_RANGE, r.lower, r.deletion, r.upper, true);
                 err = level_del(m->w, &m->prefix, LEVEL_RANGE, buf_bytes(&pos->ck));
             } else {
-                measure_deletions(m, 2);
+                measure_deletion(m, r.deletion, RANGE_ENDS);
             }
         } else if (err == ERR_NOT_FOUND) {
             *done = true;
@@ -672,11 +691,11 @@ static err_t merge_range(struct merge *m, const struct range_tombstone *r,
         if (covers(m->deletion, run->deletion))
             continue;
         if (is_purged(m, run->deletion))
-            ++*m->rules->purged;
+            *m->rules->purged += RANGE_ENDS;
         else
             err = put_run(m, &t, *run);
     }
-    measure_deletions(m, 2);
+    measure_deletion(m, r->deletion, RANGE_ENDS);
     m->work++;
     pos->entries += bytes_equal(end, r->upper);
     position_set_ck(pos, end);
@@ -713,7 +732,7 @@ static err_t merge_header(struct merge *m, struct bytes pk)
     if (m->header_damaged)
         return level_header_put(m->w, &m->prefix, &h, &m->header, true);
     bool empty = deletion_is_none(h.deletion);
-    measure_deletions(m, !empty);
+    measure_deletion(m, h.deletion, 1);
     if (empty && m->prefix.is_long)
         TRY(level_partition_is_empty(&m->w->view, &m->prefix, &empty));
     if (empty && !m->has_header)

@@ -4,6 +4,7 @@
 #include "storage/jobs/flush_priv.h"
 
 #include "storage/jobs/chores.h"
+#include "storage/jobs/kept.h"
 #include "storage/jobs/large.h"
 #include "storage/jobs/leaf_check.h"
 #include "storage/jobs/patching.h"
@@ -55,6 +56,7 @@ struct purge_job {
     struct leaf_check build; /* of a tree that is not there */
     uint64_t heals;          /* of the store, when its leaf in hand was begun */
     struct large_list large;
+    struct buf kept;
     /* As of the turn's begin. `indexes` is NULL unless builds have the turn. */
     enum index_work index_work;
     err_t blocked_by; /* the reason for INDEX_WORK_BLOCKED */
@@ -164,6 +166,8 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
     if (!j) {
         s->purge->job = j = xcalloc(1, sizeof *j);
         j->store = s;
+        j->large.is_whole = true;
+        s->purge->numbers.last_begun++;
         j->from = first_place(s);
         j->at = j->from.slot;
         j->walk = j->from.walk;
@@ -225,6 +229,7 @@ static void purge_job_free(struct purge_job *j)
     large_cut(&j->large, 0);
     catalogue_free(&j->tables);
     leaf_check_free(&j->build);
+    buf_free(&j->kept);
     buf_free(&j->pk);
     buf_free(&j->position.ck);
     buf_free(&j->asks.slots);
@@ -239,6 +244,7 @@ struct purge_state *purge_state_new(void)
 void purge_state_free(struct purge_state *p)
 {
     purge_job_free(p->job);
+    buf_free(&p->kept);
     buf_free(&p->asks.slots);
     free(p);
 }
@@ -324,6 +330,9 @@ err_t store_purge_end(struct store *s, struct purge_job *j)
         await_indexes(s, j);
     if (j->finished) {
         s->purge->place.walk = j->walk;
+        s->purge->numbers.last_completed = s->purge->numbers.last_begun;
+        s->purge->kept.n = 0;
+        buf_put_bytes(&s->purge->kept, buf_bytes(&j->kept));
         end_walk(s);
     }
     store_indexes_look(s);
@@ -339,6 +348,11 @@ void store_purge_rewind(struct store *s)
         s->purge->scrub_due.us = 0; /* the next walk takes over the daily scrub */
     s->purge->place = (struct purge_place){.walk = walk, .token = TOKEN_MIN};
     end_walk(s);
+}
+
+struct walk_numbers store_walk_numbers(const struct store *s)
+{
+    return s->purge->numbers;
 }
 
 struct purge_progress store_purge_progress(const struct store *s)
@@ -387,7 +401,7 @@ static err_t purge_table(struct purge_job *j, struct level_writer *w, const stru
 {
     struct merge_rules rules =
         flush_rules(table, time_with_runs(&j->tables, table, j->now_s), &j->counters);
-    rules.measures = large_is_watched(&j->large);
+    rules.measures = true;
     kv_cursor_walks(w->view.map.kv);
     while (merge_has_room(w, *work, work_max)) {
         struct level_partition p;
@@ -412,6 +426,8 @@ static err_t purge_table(struct purge_job *j, struct level_writer *w, const stru
         if (done) {
             j->in_partition = false;
             large_note(&j->large, table, p.pk, &j->position.extent);
+            kept_add_partition(&j->kept, j->horizons, table, p.token, &j->position.extent,
+                               j->now_s);
         }
     }
     return OK;

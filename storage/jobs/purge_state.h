@@ -1,4 +1,4 @@
-/* What a store keeps between the turns of its purge. It is only for purge.c, chores.c and
+/* What a store keeps between the turns of its purge. It is only for purge.c, chores.c, kept.c and
  * packing.c. */
 #ifndef STORAGE_JOBS_PURGE_STATE_H
 #define STORAGE_JOBS_PURGE_STATE_H
@@ -31,6 +31,8 @@ struct purge_state {
     uint64_t stored_bytes;
     /* See store_walk_awaits_indexes(). It changes only between turns. */
     bool awaits_indexes;
+    struct walk_numbers numbers;
+    struct buf kept; /* by the last completed walk: see kept.h */
     /* The purge that runs, or waits to go on. */
     struct purge_job *job;
 };

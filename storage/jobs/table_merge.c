@@ -79,7 +79,7 @@ err_t merge_partitions(struct level_writer *w, struct merge_rules *rules,
     struct ahead ahead = {.cursor = walk->cursor, .view = &w->view};
     if (watch->asks_ahead)
         kv_ahead_begin(w->view.map.txn, w->table->kv_slot, &ahead.pages);
-    rules->measures = watch->large && large_is_watched(watch->large);
+    rules->measures = rules->table->base == NULL && watch->large && large_is_watched(watch->large);
     *done = false;
     while (err == OK && merge_has_room(w, *work, work_max)) {
         ask_ahead(&ahead);
@@ -101,7 +101,7 @@ err_t merge_partitions(struct level_writer *w, struct merge_rules *rules,
                   : merge_partition(w, rules, p, &walk->position, work_max, work, watch->corrupt,
                                     &is_merged);
         walk->in_partition = err != OK || !is_merged;
-        if (!walk->in_partition && watch->large)
+        if (!walk->in_partition && rules->measures)
             large_note(watch->large, rules->table, p->pk, &walk->position.extent);
     }
     if (watch->asks_ahead)

@@ -24,10 +24,10 @@ ACCEPTED = (
     'toppartitions ks by_v 1', 'upgradesstables -a ks by_v', 'verify -f ks by_v')
 REFUSED = (
     'import ks by_v {directory}', 'refresh ks by_v', 'restorebackup {directory} ks.by_v',
-    'restoresnapshot -t s -kt ks.t,ks.by_v', 'scrub -s ks by_v')
+    'restoresnapshot -t s -kt ks.t,ks.by_v', 'scrub -s ks by_v', 'forcecompact ks by_v 1')
 # These do nothing, or refuse every table.
 INDIFFERENT = (
-    'cleanup ks by_v', 'forcecompact ks by_v 1', 'getsstables ks by_v 1',
+    'cleanup ks by_v', 'getsstables ks by_v 1',
     'invalidatepermissionscache --keyspace ks --table by_v someone', 'relocatesstables ks by_v',
     'setcompactionthreshold ks by_v 4 32', 'sstablerepairedset ks by_v')
 # This command has a meaning of its own for the entries of a view.

@@ -97,7 +97,8 @@ def test_garbagecollect(make_node):
 
     time.sleep(2)  # a deletion of this very second is not behind any horizon
     began = time.monotonic()
-    assert collect(keyspace='k', tables=['t']) == {}
+    assert collect(keyspace='k', tables=['t']) == {
+        'tombstones': [{'name': 'k.t', 'purged': 50, 'kept': {}}]}
     assert time.monotonic() - began < 20
     with pytest.raises(urllib.error.HTTPError) as e:
         collect(keyspace='nosuch')

@@ -4,6 +4,7 @@
 #include "cql/data/digest.h"
 #include "cql/data/result_diff.h"
 #include "cql/schema/cdc.h"
+#include "cql/schema/purged.h"
 #include "cql/schema/rounds.h"
 #include "storage/horizon.h"
 #include "tests/sim/tables.h"
@@ -144,6 +145,10 @@ static size_t digest_all(struct sim *s, const struct table *t, struct held *all,
     int64_t horizon_s = horizon_of(s, t, all->token);
     uint8_t shift = bucket_shift_of_gc_grace(t->options.gc_grace_seconds);
     int64_t until_us = horizon_s > 0 ? resurrected_until_us(s) : 0;
+    if (table_forced_purge(t, all->token.value).horizon_s > horizon_s) {
+        horizon_s = table_forced_purge(t, all->token.value).horizon_s;
+        shift = 0;
+    }
     struct buf newer = {0};
     size_t kept = 0;
     if (sim_true_digest(bytes_of("", 0), horizon_s, shift, none) != OK)

@@ -95,6 +95,8 @@ sim_strike strike_overload;
 sim_strike strike_nodetool;
 /* Has a view's entries and its directory rebuilt. */
 sim_strike strike_rebuild;
+/* Purges the tombstones of a partition within their grace period. */
+sim_strike strike_forced_purge;
 /* Returns a command that has not ended, or NULL. */
 const struct sim_command *sim_nodetool_running(const struct sim *s);
 

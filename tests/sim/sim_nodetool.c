@@ -79,6 +79,29 @@ int64_t strike_rebuild(struct sim *s)
     return 0;
 }
 
+/* It may be refused: a node may be down, or this one no replica, or the partition not repaired. */
+static void forced_purge_done(struct sim_command *c, uint32_t status, const char *answer)
+{
+    rebuild_done(c, status, answer);
+    if (status == 200)
+        coverage_happen(MIX(FORCED_PURGES));
+}
+
+/* It goes by the last repair, which nodetool would have started itself. */
+int64_t strike_forced_purge(struct sim *s)
+{
+    struct sim_command *c = &s->nodetools[prng_below(&s->faults, SIM_NODETOOLS)];
+    struct sim_node *n = sim_draw_node(s);
+    uint8_t key[4];
+    if (c->request || !sim_admin_takes_commands(n))
+        return 0;
+    store_be32(key, (uint32_t)prng_below(&s->faults, SIM_ROWS_PARTITIONS));
+    *c = (struct sim_command){.node = n, .name = "forcecompact", .done = forced_purge_done};
+    sim_admin_post(c, json_pack("{s:s,s:s,s:[I]}", "keyspace", "ks", "table", "rows", "tokens",
+                                (json_int_t)token_of_key(bytes_of(key, sizeof key)).value));
+    return 0;
+}
+
 const struct sim_command *sim_nodetool_running(const struct sim *s)
 {
     for (size_t i = 0; i < SIM_NODETOOLS; i++)

@@ -9,12 +9,9 @@
 
 static const char *time_text(struct nodetool *n, int64_t ms)
 {
-    char text[32] = "";
-    time_t s = (time_t)(ms / 1000);
-    struct tm utc;
-    if (ms && gmtime_r(&s, &utc))
-        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &utc);
-    return arena_cstr(n->arena, bytes_str(*text ? text : "-"));
+    struct buf text = buf_in(n->arena);
+    print_utc(&text, ms / 1000);
+    return ms ? arena_cstr(n->arena, buf_bytes(&text)) : "-";
 }
 
 static const char *exact_time_text(struct nodetool *n, int64_t ms)

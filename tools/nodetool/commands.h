@@ -77,6 +77,9 @@ bool nodetool_refuse_jobs(struct nodetool *n);
  * is blocked, the command is refused, or only gets a note if it `accepts_old` replicas. Returns the
  * exit status. In topology.c. */
 int nodetool_await_replicas(struct nodetool *n, const char *keyspace, bool accepts_old);
+/* Runs a repair with {"keyspace", "tables", "options"}, whose reference is taken over, and shows
+ * its progress. Returns the exit status. In repair.c. */
+int nodetool_repair(struct nodetool *n, json_t *args);
 /* Shows the output so far, and sleeps. In waiting.c. */
 void nodetool_pause(struct nodetool *n, int ms);
 /* A command's wait for members or replicas to change. Zeroed at first. */
@@ -113,6 +116,8 @@ const char *print_address(struct nodetool *n, const char *address);
 /* Prints what happened at a time: "[2026-11-23 14:42:03,356] text", in local time as everywhere in
  * nodetool. */
 void print_event(struct nodetool *n, int64_t ms, const char *text);
+/* Appends a wall second as "2026-11-23T14:42:03Z". */
+void print_utc(struct buf *out, int64_t second);
 /* These append a value as Cassandra prints it with -F json and -F yaml. */
 void print_json(struct buf *out, const json_t *v);
 void print_yaml(struct buf *out, const json_t *v);

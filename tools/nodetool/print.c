@@ -227,6 +227,15 @@ bool print_formatted(struct nodetool *n, const json_t *v)
     return true;
 }
 
+void print_utc(struct buf *out, int64_t second)
+{
+    struct tm tm;
+    char text[40];
+    bool is_valid =
+        gmtime_r(&(time_t){second}, &tm) && strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &tm);
+    buf_put_str(out, is_valid ? text : "an unknown time");
+}
+
 void print_event(struct nodetool *n, int64_t ms, const char *text)
 {
     struct tm tm;

@@ -124,14 +124,9 @@ static int follow(struct nodetool *n, int64_t command, bool *again)
 }
 
 /* again: as follow() takes it. */
-static int repair_once(struct nodetool *n, const char *ks, const json_t *options, bool *again)
+static int repair_once(struct nodetool *n, json_t *args, bool *again)
 {
-    json_t *tables = json_array();
-    for (uint32_t i = 1; i < n->options->words_count; i++)
-        json_array_append_new(tables, json_string(nodetool_word(n, i)));
-    json_t *a = nodetool_ask(
-        n, NODETOOL_POST, "repair",
-        json_pack("{s:s,s:o,s:O}", "keyspace", ks, "tables", tables, "options", (json_t *)options));
+    json_t *a = nodetool_ask(n, NODETOOL_POST, "repair", json_incref(args));
     if (a == NULL)
         return n->status;
     int64_t command = json_int(a, "command");
@@ -144,8 +139,10 @@ static int repair_once(struct nodetool *n, const char *ks, const json_t *options
 
 /* Who raises a keyspace's replication repairs it next, and means the new replicas. A repair
  * that leaves out replicas anyway must still work while a node is down. */
-static int repair_keyspace(struct nodetool *n, const char *ks, const json_t *options)
+int nodetool_repair(struct nodetool *n, json_t *args)
 {
+    const char *ks = json_text(args, "keyspace");
+    const json_t *options = json_object_get(args, "options");
     bool is_partial = nodetool_has(n, "-force") || json_object_get(options, "dataCenters") ||
                       json_object_get(options, "hosts");
     bool again = true;
@@ -154,9 +151,18 @@ static int repair_keyspace(struct nodetool *n, const char *ks, const json_t *opt
         if (tries > 1 && n->pause)
             n->pause(n, tries * POLL_MS);
         if (nodetool_await_replicas(n, ks, is_partial) == EXIT_FINE)
-            repair_once(n, ks, options, &again);
+            repair_once(n, args, &again);
     }
+    json_decref(args);
     return n->status;
+}
+
+static int repair_keyspace(struct nodetool *n, const char *ks, const json_t *options)
+{
+    json_t *args = json_pack("{s:s}", "keyspace", ks);
+    json_object_update_new(args, nodetool_tables(n));
+    json_object_set(args, "options", (json_t *)options);
+    return nodetool_repair(n, args);
 }
 
 /* All keyspaces of users, and of the system those that are replicated; system_distributed only when

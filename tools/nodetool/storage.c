@@ -81,44 +81,9 @@ bool nodetool_refuse_jobs(struct nodetool *n)
     return true;
 }
 
-/* POST compact {"keyspace", "tables"} → {"bytes_before", "bytes_after"} of all files */
-int command_compact(struct nodetool *n)
-{
-    static const char whole[] = "a data file is always rewritten as a whole";
-    if (nodetool_without(n, "-st", whole) || nodetool_without(n, "-et", whole) ||
-        nodetool_without(n, "--partition", whole) || nodetool_without(n, "-s", whole) ||
-        nodetool_without(n, "--user-defined", "there are no SSTables"))
-        return n->status;
-    n->meanwhile = nodetool_tell_progress;
-    json_t *a = nodetool_ask(n, NODETOOL_POST, "compact", nodetool_tables(n));
-    if (a == NULL)
-        return n->status;
-    double before = json_number(a, "bytes_before"), after = json_number(a, "bytes_after");
-    buf_put_str(n->out, "Rewrote ");
-    print_size(n->out, before);
-    buf_put_str(n->out, " as ");
-    print_size(n->out, after);
-    buf_put_str(n->out, ": ");
-    print_size(n->out, before > after ? before - after : 0);
-    buf_put_str(n->out, " freed\n");
-    json_decref(a);
-    return n->status;
-}
-
 int command_acceptloss(struct nodetool *n)
 {
     return nodetool_post(n, "acceptloss", NULL);
-}
-
-int command_garbagecollect(struct nodetool *n)
-{
-    const char *granularity = nodetool_option(n->options, "-g");
-    if (granularity && strcmp(granularity, "ROW") != 0 && strcmp(granularity, "CELL") != 0)
-        return nodetool_refuse(n, "granularity: ROW or CELL, not %s", granularity);
-    if (nodetool_refuse_jobs(n))
-        return n->status;
-    n->meanwhile = nodetool_tell_progress;
-    return nodetool_post(n, "garbagecollect", nodetool_tables(n));
 }
 
 /* POST cleanup {"keyspace", "tables"} → {"partitions"} */

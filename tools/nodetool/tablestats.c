@@ -186,15 +186,48 @@ static bool sort_key(const char *name, const struct line **out)
     return false;
 }
 
-static void put_table(struct nodetool *n, const json_t *t, const char *name)
+static const struct top_list {
+    const char *name, *title, *column;
+    bool is_size;
+} top_lists[] = {{"top_size_partitions", "size", "Size", true},
+                 {"top_tombstone_partitions", "tombstone count", "Count", false}};
+enum { TOP_LISTS = sizeof top_lists / sizeof *top_lists };
+
+static void put_top(struct buf *out, const json_t *t, const struct top_list *l, const char *indent)
+{
+    json_t *entries = json_object_get(t, l->name), *e;
+    int64_t updated_s = 0;
+    size_t i, width = 5;
+    if (json_array_size(entries) == 0)
+        return;
+    json_array_foreach(entries, i, e)
+    {
+        size_t needed = strlen(json_text(e, "key")) + 3;
+        width = needed > width ? needed : width;
+        updated_s = json_int(e, "measured_s") > updated_s ? json_int(e, "measured_s") : updated_s;
+    }
+    buf_printf(out, "%sTop partitions by %s (last update: ", indent, l->title);
+    print_utc(out, updated_s);
+    buf_printf(out, "):\n%s  %-*s %s\n", indent, (int)width, "Key", l->column);
+    json_array_foreach(entries, i, e)
+    {
+        buf_printf(out, "%s  %-*s ", indent, (int)width, json_text(e, "key"));
+        put_value(out, &(struct line){.kind = LINE_BYTES}, json_number(e, "value"), l->is_size);
+        buf_u8(out, '\n');
+    }
+}
+
+static void put_table(struct nodetool *n, const json_t *t, const char *name, const char *indent)
 {
     bool human = nodetool_has(n, "-H");
-    buf_printf(n->out, "\t\tTable: %s\n", name);
+    buf_printf(n->out, "%sTable: %s\n", indent, name);
     for (int i = 0; i < LINES; i++) {
-        buf_printf(n->out, "\t\t%s: ", lines[i].text);
+        buf_printf(n->out, "%s%s: ", indent, lines[i].text);
         put_value(n->out, &lines[i], number_of(t, &lines[i]), human);
         buf_u8(n->out, '\n');
     }
+    for (int i = 0; i < TOP_LISTS; i++)
+        put_top(n->out, t, &top_lists[i], indent);
     buf_u8(n->out, '\n');
 }
 
@@ -232,7 +265,7 @@ static void put_keyspace(struct nodetool *n, const json_t *ks)
     buf_printf(n->out, "\tPending Flushes: %.0f\n", pending);
     if (json_object_get(ks, "paxos_state_bytes"))
         put_paxos(n, ks);
-    json_array_foreach((json_t *)tables, i, t) put_table(n, t, json_text(t, "name"));
+    json_array_foreach((json_t *)tables, i, t) put_table(n, t, json_text(t, "name"), "\t\t");
     buf_put_str(n->out, "----------------\n");
 }
 
@@ -253,17 +286,23 @@ static void put_sorted(struct nodetool *n, const json_t *keyspaces, const struct
         if (isnan(rows[i].key))
             rows[i].key = -1;
     qsort(rows, count, sizeof *rows, by_key);
-    for (i = 0; i < count && i < top; i++) {
-        bool human = nodetool_has(n, "-H");
-        buf_printf(n->out, "\tTable: %s\n", rows[i].name);
-        for (int l = 0; l < LINES; l++) {
-            buf_printf(n->out, "\t%s: ", lines[l].text);
-            put_value(n->out, &lines[l], number_of(rows[i].table, &lines[l]), human);
-            buf_u8(n->out, '\n');
-        }
-        buf_u8(n->out, '\n');
-    }
+    for (i = 0; i < count && i < top; i++)
+        put_table(n, rows[i].table, rows[i].name, "\t");
     buf_put_str(n->out, "----------------\n");
+}
+
+/* Sizes are texts in this form. */
+static json_t *formatted_top(const json_t *t, const struct top_list *l)
+{
+    json_t *out = json_object(), *e;
+    size_t i;
+    json_array_foreach(json_object_get(t, l->name), i, e)
+    {
+        long long value = json_int(e, "value");
+        json_object_set_new(out, json_text(e, "key"),
+                            l->is_size ? json_sprintf("%lld", value) : json_integer(value));
+    }
+    return out;
 }
 
 static json_t *formatted_table(const json_t *t)
@@ -287,6 +326,8 @@ static json_t *formatted_table(const json_t *t)
         json_object_set_new(out, l->name, value);
         buf_free(&b);
     }
+    for (int i = 0; i < TOP_LISTS; i++)
+        json_object_set_new(out, top_lists[i].name, formatted_top(t, &top_lists[i]));
     return out;
 }
 

@@ -3,6 +3,7 @@
 #include "cql/schema/compact.h"
 #include "cql/schema/notes.h"
 #include "cql/schema/options/options_priv.h"
+#include "cql/schema/purged.h"
 #include "cql/schema/rounds.h"
 #include "cql/types/custom.h"
 
@@ -668,17 +669,6 @@ static err_t alter_options(struct schema *next, struct table *t,
     return t->is_counter ? check_counter_options(&t->options, fail) : OK;
 }
 
-/* A Paxos decision that was too old to be written again must stay so when the grace period grows.
- * Otherwise it could bring back a row whose tombstone has been purged. */
-static void note_purged(struct schema *next, const struct table *was, struct table *is,
-                        struct wall_us now)
-{
-    int64_t until_s = wall_s(now) + ROUNDS_CLOCKS_S - table_grace_us(was) / 1000000;
-    is->options.tombstone_gc = tombstone_gc_read(&is->options.extensions);
-    if (table_grace_us(is) > table_grace_us(was) && until_s > table_purged_s(was))
-        purged_until_write(&next->arena, &is->options.extensions, until_s);
-}
-
 err_t schema_alter_table_options(const struct schema *s, const struct table *t,
                                  const struct schema_properties *with, struct wall_us now,
                                  struct schema_change *change, struct fail *fail)
@@ -691,12 +681,11 @@ err_t schema_alter_table_options(const struct schema *s, const struct table *t,
     struct schema *next = schema_clone(s);
     struct table *copy = schema_edit_table(next, t);
     err_t err = alter_options(next, copy, with, fail);
-    if (err == OK && rounds_of(s, t->keyspace))
-        note_purged(next, t, copy, now);
     if (err != OK) {
         schema_unref(next);
         return err;
     }
+    purged_note_alter(&next->arena, t, copy, now);
     table_updated(s, next, t, change);
     return OK;
 }

@@ -5,6 +5,7 @@
 #include "cql/schema/cdc.h"
 #include "cql/schema/compact.h"
 #include "cql/schema/notes.h"
+#include "cql/schema/purged.h"
 #include "cql/schema/schema_priv.h"
 #include "cql/types/number.h"
 #include "cql/types/value.h"
@@ -322,7 +323,7 @@ static void put_extensions(const struct option_map *m, struct buf *out)
             bytes_starts_with(m->items[i].key, bytes_str("cdc")) ||
             bytes_equal_str(m->items[i].key, "lost_writes") ||
             bytes_equal_str(m->items[i].key, "per_partition_rate_limit") ||
-            bytes_equal_str(m->items[i].key, "purged_until") ||
+            extension_is_purge_record(m->items[i].key) ||
             bytes_equal_str(m->items[i].key, "siblings") ||
             bytes_equal_str(m->items[i].key, "transactional_mode") ||
             bytes_equal_str(m->items[i].key, "sloppy_quorum"))

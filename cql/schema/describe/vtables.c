@@ -7,6 +7,7 @@
 #include "cql/schema/compact.h"
 #include "cql/schema/index.h"
 #include "cql/schema/notes.h"
+#include "cql/schema/purged.h"
 #include "cql/schema/schema_priv.h"
 #include "cql/types/value.h"
 
@@ -65,6 +66,15 @@ static void set_map(struct rows *r, const char *column, const struct option_map 
         value_put(&b, m->items[i].value);
     }
     set(r, column, buf_bytes(&b));
+}
+
+static void set_extensions(struct rows *r, const struct option_map *all)
+{
+    struct option_map shown = {0};
+    for (size_t i = 0; i < all->count; i++)
+        if (!extension_is_purge_record(all->items[i].key))
+            option_map_put(&r->arena, &shown, all->items[i].key, all->items[i].value);
+    set_map(r, "extensions", &shown);
 }
 
 static void set_texts(struct rows *r, const char *column, const struct bytes *texts, size_t count)
@@ -203,7 +213,7 @@ static void set_options(struct rows *r, const struct table_options *o)
     set_double(r, "crc_check_chance", o->crc_check_chance);
     set_double(r, "dclocal_read_repair_chance", 0); /* for drivers' sake */
     set_int(r, "default_time_to_live", o->default_time_to_live);
-    set_map(r, "extensions", &o->extensions);
+    set_extensions(r, &o->extensions);
     set_int(r, "gc_grace_seconds", o->gc_grace_seconds);
     if (!o->incremental_backups)
         set_bool(r, "incremental_backups", false);

@@ -130,20 +130,6 @@ void tombstone_gc_write(struct arena *a, struct option_map *extensions, struct t
     option_map_put(a, extensions, bytes_str("tombstone_gc"), bytes_of(v, sizeof v));
 }
 
-/* The extension's bytes: format version 1, the second as a big-endian bigint. */
-int64_t table_purged_s(const struct table *t)
-{
-    struct bytes v = option_map_get_str(&t->options.extensions, "purged_until");
-    return v.n == 9 && v.p[0] == 1 ? (int64_t)load_be64(v.p + 1) : 0;
-}
-
-void purged_until_write(struct arena *a, struct option_map *extensions, int64_t until_s)
-{
-    uint8_t v[9] = {1};
-    store_be64(v + 1, (uint64_t)until_s);
-    option_map_put(a, extensions, bytes_str("purged_until"), bytes_of(v, sizeof v));
-}
-
 /* The extension's bytes: format version 1, enabled, priority as a big-endian int. */
 struct auto_repair_option auto_repair_read(const struct option_map *extensions)
 {

@@ -33,6 +33,7 @@ uint32_t metadata_schema_features(const struct schema *before, const struct sche
         {SCHEMA_HAS_RATE_LIMITS, FEATURE_SHARES},
         {SCHEMA_HAS_USER_MASKS, FEATURE_USER_MASKS},
         {SCHEMA_HAS_DIRECTORIES, FEATURE_DIRECTORIES},
+        {SCHEMA_HAS_FORCED_PURGES, FEATURE_FORCED_PURGES},
     };
     uint32_t needed = FEATURE_NONE;
     for (size_t i = 0; i < sizeof needs / sizeof *needs; i++)

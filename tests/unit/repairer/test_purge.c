@@ -21,6 +21,14 @@ static const struct table *table_of(struct repair_world *r, int node)
     return schema_table(r->views[node]->schema, bytes_str("k"), bytes_str("t"));
 }
 
+static void walk(struct repair_world *r)
+{
+    for (int i = 0; i < REPAIR_NODES; i++)
+        for (int k = 0; k < WORLD_SHARDS; k++)
+            r->nodes[i].shards[k].purge_due.us = 1;
+    repair_world_advance(r, 10 * SECOND);
+}
+
 /* Every node flushes, then walks its level. */
 static void purge(struct repair_world *r)
 {
@@ -28,10 +36,7 @@ static void purge(struct repair_world *r)
         for (int k = 0; k < WORLD_SHARDS; k++)
             r->nodes[i].shards[k].flush_now = true;
     repair_world_advance(r, 2 * SECOND);
-    for (int i = 0; i < REPAIR_NODES; i++)
-        for (int k = 0; k < WORLD_SHARDS; k++)
-            r->nodes[i].shards[k].purge_due.us = 1;
-    repair_world_advance(r, 10 * SECOND);
+    walk(r);
 }
 
 static uint64_t purged(struct repair_world *r, int node)
@@ -140,6 +145,33 @@ static void test_timeout_mode(void **state)
     repair_world_stop(&r);
 }
 
+/* The late write stands for a hint, which the longer grace period has let in. */
+static void test_shorter_grace_waits_for_a_flush(void **state)
+{
+    (void)state;
+    struct repair_world r;
+    repair_world_start(&r, 3);
+    for (int i = 0; i < REPAIR_NODES; i++)
+        r.nodes[i].node.purge_lag_s = 86400;
+    repair_world_query(&r, 0,
+                       "ALTER TABLE k.t WITH tombstone_gc = {'propagation_delay_in_seconds': 0}");
+    repair_world_views(&r, false);
+    repair_world_query(&r, 0, "DELETE FROM k.t WHERE a = 1 AND b = 1");
+    repair_world_advance(&r, 5 * SECOND);
+    repair_world_repair(&r, 0, "");
+    repair_world_query(&r, 0, "INSERT INTO k.t (a, b) VALUES (1, 1) USING TIMESTAMP 1");
+    repair_world_advance(&r, 2 * SECOND);
+    repair_world_query(&r, 0, "ALTER TABLE k.t WITH gc_grace_seconds = 1");
+    repair_world_views(&r, false);
+    for (int i = 0; i < 5; i++)
+        walk(&r);
+    assert_int_equal(live(&r, 0, ""), 0);
+    purge(&r);
+    assert_int_equal(purged(&r, 0), 1);
+    assert_int_equal(live(&r, 0, ""), 0);
+    repair_world_stop(&r);
+}
+
 static size_t facts_of(const struct shard *s)
 {
     size_t n = 0;
@@ -208,9 +240,8 @@ static void test_records_last(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_repair_mode),
-        cmocka_unit_test(test_partial_repair),
-        cmocka_unit_test(test_timeout_mode),
+        cmocka_unit_test(test_repair_mode),  cmocka_unit_test(test_partial_repair),
+        cmocka_unit_test(test_timeout_mode), cmocka_unit_test(test_shorter_grace_waits_for_a_flush),
         cmocka_unit_test(test_records_last),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -596,7 +596,7 @@ static void test_table_stats(void **state)
     n.now.wall.us += 102 * 1000000ll;
     node_purge(&n);
     store_table_stats(n.store, t, &stats);
-    assert_int_equal(stats.atoms_purged, 3);
+    assert_int_equal(stats.atoms_purged, 4);
     assert_int_equal(stats.level_rows, 1);
     assert_int_equal(tombstones_met(&n, t, true), 0);
     /* What is recent goes with the second period that begins. */

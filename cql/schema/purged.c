@@ -1,0 +1,152 @@
+/* See purged.h. The records are extensions of the table. Each begins with the format version 1,
+ * and goes on with big-endian bigints:
+ *
+ *   purged_until    table_purged_s()
+ *   purged_sooner   table_shortened_s()
+ *   purged_tokens   token, horizon and fence of each forced purge */
+#include "cql/schema/purged.h"
+
+#include "cql/base/order.h"
+#include "cql/schema/rounds.h"
+#include "cql/schema/schema_priv.h"
+
+#include <stdlib.h>
+
+enum { VERSION = 1, FORCED_BYTES = 24 };
+
+static struct bytes numbers_of(const struct table *t, const char *extension)
+{
+    struct bytes v = option_map_get_str(&t->options.extensions, extension);
+    return v.n && v.p[0] == VERSION ? bytes_skip(v, 1) : BYTES_NULL;
+}
+
+static int64_t get_second(const struct table *t, const char *extension)
+{
+    struct bytes v = numbers_of(t, extension);
+    return v.n == 8 ? (int64_t)load_be64(v.p) : 0;
+}
+
+static void put_second(struct arena *a, struct table *t, const char *extension, int64_t second)
+{
+    uint8_t v[9] = {VERSION};
+    store_be64(v + 1, (uint64_t)second);
+    option_map_put(a, &t->options.extensions, bytes_str(extension), bytes_of(v, sizeof v));
+}
+
+int64_t table_purged_s(const struct table *t)
+{
+    return get_second(t, "purged_until");
+}
+
+int64_t table_shortened_s(const struct table *t)
+{
+    return get_second(t, "purged_sooner");
+}
+
+void purged_note_alter(struct arena *a, const struct table *was, struct table *is,
+                       struct wall_us now)
+{
+    int64_t until_s = table_lapsed_s(was, wall_s(now)) + ROUNDS_CLOCKS_S;
+    is->options.tombstone_gc = tombstone_gc_read(&is->options.extensions);
+    if (table_grace_us(is) > table_grace_us(was) && until_s > table_purged_s(was))
+        put_second(a, is, "purged_until", until_s);
+    if (table_grace_us(is) < table_grace_us(was))
+        put_second(a, is, "purged_sooner", wall_s(now));
+}
+
+bool extension_is_purge_record(struct bytes name)
+{
+    return bytes_starts_with(name, bytes_str("purged_"));
+}
+
+size_t table_forced_count(const struct table *t)
+{
+    return numbers_of(t, "purged_tokens").n / FORCED_BYTES;
+}
+
+static struct forced_purge forced_load(const uint8_t *p)
+{
+    return (struct forced_purge){(int64_t)load_be64(p), (int64_t)load_be64(p + 8),
+                                 (int64_t)load_be64(p + 16)};
+}
+
+struct forced_purge table_forced_at(const struct table *t, size_t i)
+{
+    return forced_load(numbers_of(t, "purged_tokens").p + i * FORCED_BYTES);
+}
+
+static int compare_with_stored(const void *token, const void *stored)
+{
+    return order_i64(token, &(int64_t){(int64_t)load_be64(stored)});
+}
+
+struct forced_purge table_forced_purge(const struct table *t, int64_t token)
+{
+    struct bytes v = numbers_of(t, "purged_tokens");
+    const uint8_t *found =
+        v.n ? bsearch(&token, v.p, v.n / FORCED_BYTES, FORCED_BYTES, compare_with_stored) : NULL;
+    return found ? forced_load(found) : (struct forced_purge){token, INT64_MIN, INT64_MIN};
+}
+
+/* By token, and then the latest fence first. */
+static int compare_forced(const void *a, const void *b)
+{
+    const struct forced_purge *x = a, *y = b;
+    int order = order_i64(&x->token, &y->token);
+    return order ? order : order_i64(&y->fence_s, &x->fence_s);
+}
+
+static void put_forced(struct buf *out, const struct table *t, const struct forced_change *change,
+                       int64_t now_s)
+{
+    size_t count = change->count, old = table_forced_count(t);
+    struct forced_purge *all = xcalloc(count + old + 1, sizeof *all);
+    memcpy(all, change->purges, count * sizeof *all);
+    for (size_t i = 0; i < old; i++) {
+        all[count] = table_forced_at(t, i);
+        count += all[count].fence_s >= table_lapsed_s(t, now_s) - ROUNDS_CLOCKS_S;
+    }
+    qsort(all, count, sizeof *all, compare_forced);
+    buf_u8(out, VERSION);
+    for (size_t i = 0; i < count; i++) {
+        if (i && all[i].token == all[i - 1].token)
+            continue;
+        buf_be64(out, (uint64_t)all[i].token);
+        buf_be64(out, (uint64_t)all[i].horizon_s);
+        buf_be64(out, (uint64_t)all[i].fence_s);
+    }
+    free(all);
+}
+
+err_t schema_force_purges(const struct schema *s, const struct forced_change *change,
+                          struct wall_us now, struct schema **out, struct fail *fail)
+{
+    const struct table *t = schema_table_by_id(s, &change->table_id);
+    if (t == NULL)
+        return fail_set(fail, ERR_INVALID, "The table does not exist any more");
+    struct schema *next = schema_clone(s);
+    struct buf value = buf_in(&next->arena);
+    put_forced(&value, t, change, wall_s(now));
+    if (value.n / FORCED_BYTES > FORCED_PURGES_MAX) {
+        schema_unref(next);
+        return fail_set(fail, ERR_INVALID,
+                        "At most %d partitions of a table can be purged by force within its "
+                        "gc_grace_seconds: lower that instead",
+                        FORCED_PURGES_MAX);
+    }
+    option_map_put(&next->arena, &schema_edit_table(next, t)->options.extensions,
+                   bytes_str("purged_tokens"), buf_bytes(&value));
+    schema_finish(next);
+    *out = next;
+    return OK;
+}
+
+/* A write that was too old when the grace period was raised stays so. The margin for clocks is left
+ * out, because it would refuse the hints of the minute after the ALTER TABLE. */
+bool write_is_too_old(const struct table *t, int64_t token, struct wall_us created,
+                      struct wall_us now)
+{
+    return now.us - created.us > table_grace_us(t) ||
+           wall_s(created) + ROUNDS_CLOCKS_S < table_purged_s(t) ||
+           wall_s(created) < table_forced_purge(t, token).fence_s;
+}

@@ -1,0 +1,56 @@
+/* What a table records about tombstones that may be gone although its present grace period would
+ * still keep them. A write from before such a tombstone could bring a deleted row back, so replicas
+ * refuse it. The records are in the schema, and so reach every present and future replica.
+ *
+ * There are two causes: the grace period was shorter for a while, or `nodetool forcecompact` has
+ * purged single partitions (server/parts/forced_purges.h). All times are wall seconds. */
+#ifndef CQL_SCHEMA_PURGED_H
+#define CQL_SCHEMA_PURGED_H
+
+#include "cql/schema/schema.h"
+
+/* Returns the second up to which tombstones may have been purged while the table had a shorter
+ * grace period, or 0. It includes a margin for clocks. */
+int64_t table_purged_s(const struct table *t);
+/* Returns the second at which the grace period was last shortened, or 0. Until then, replicas have
+ * accepted older writes than it allows. */
+int64_t table_shortened_s(const struct table *t);
+/* Records one of those in `is`, if ALTER TABLE has given it another grace period than `was`. */
+void purged_note_alter(struct arena *a, const struct table *was, struct table *is,
+                       struct wall_us now);
+
+/* True for the names under which a table's extensions hold these records. Clients do not see
+ * them. */
+bool extension_is_purge_record(struct bytes name);
+
+/* A table keeps the record of a forced purge for its grace period. */
+enum { FORCED_PURGES_MAX = 1024 };
+struct forced_purge {
+    int64_t token;
+    /* Tombstones from before this second are purged. */
+    int64_t horizon_s;
+    /* Writes that were created before this second are refused. */
+    int64_t fence_s;
+};
+/* A table's records are in the order of their tokens. */
+size_t table_forced_count(const struct table *t);
+struct forced_purge table_forced_at(const struct table *t, size_t i);
+/* Returns the record of a token. Both times are INT64_MIN if there is none. */
+struct forced_purge table_forced_purge(const struct table *t, int64_t token);
+
+struct forced_change {
+    struct uuid table_id;
+    const struct forced_purge *purges;
+    size_t count;
+};
+/* Makes a schema with these records, and without the table's expired ones. ERR_INVALID if the table
+ * is gone or would have too many. */
+err_t schema_force_purges(const struct schema *s, const struct forced_change *change,
+                          struct wall_us now, struct schema **out, struct fail *fail) MUST_USE;
+
+/* True if a write that was created then must not be replayed now, as a hint or from the
+ * batchlog. */
+bool write_is_too_old(const struct table *t, int64_t token, struct wall_us created,
+                      struct wall_us now);
+
+#endif
