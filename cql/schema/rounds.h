@@ -14,6 +14,9 @@
 #define ROUNDS_COLUMNS                                                                    \
     "key blob, table_id uuid, promised blob, accepted blob, committed blob, PRIMARY KEY " \
     "(key, table_id)"
+/* The table has this comment if it was created with the feature FLOORS in force. Every increase of
+ * a grace period since any of its decisions has then been recorded (purged.h). */
+#define ROUNDS_COMMENT "Paxos state with floors"
 
 /* A replica that does not remember to have written a decision of the last ROUNDS_AGAIN_S writes it
  * again, whatever its table says of deletions: while a decision is new others build on it. So in

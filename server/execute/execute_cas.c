@@ -5,6 +5,7 @@
 #include "cql/data/consistency.h"
 #include "cql/lang/parse.h"
 #include "cql/schema/rounds.h"
+#include "server/cluster/features.h"
 #include "server/coord/outcome.h"
 #include "server/execute/checks.h"
 #include "server/execute/execute_priv.h"
@@ -102,6 +103,8 @@ static void make_rounds_table(struct request *r, struct bytes keyspace)
     buf_put_str(&text, "CREATE TABLE IF NOT EXISTS ");
     cql_quote_identifier(&text, keyspace);
     buf_put_str(&text, "." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    if (r->host->coord.view->features >= FEATURE_FLOORS)
+        buf_put_str(&text, " WITH comment = '" ROUNDS_COMMENT "'");
     r->deadline.us = r->started.us + r->host->limits->request_timeout_us;
     execute_ask_control(r, buf_bytes(&text), keyspace);
 }

@@ -146,11 +146,8 @@ static err_t write_row(struct ceiling *c, int64_t us, uint64_t *seq)
     uuid_of_ticks(us * 10 + TICKS_1970, 0, uuid);
     type_key_encode(table_id->type, bytes_of(no_table, sizeof no_table), table_id->desc, &ck);
     row_begin(&b, &body, stamp, LIVENESS_NONE, DELETION_NONE);
-    row_put_cell(&b,
-                 &(struct cell){.column_id = table_column(t, bytes_str("in_progress_ballot"))->id,
-                                .timestamp = stamp,
-                                .local_deletion_s = LOCAL_DELETION_NEVER,
-                                .value = bytes_of(uuid, sizeof uuid)});
+    struct cell cell = cells_make(t, "in_progress_ballot", stamp, bytes_of(uuid, sizeof uuid));
+    row_put_cell(&b, &cell);
     mutation_begin(&mutation, t, c->shard->host.now.wall, bytes_str(row_key));
     op_put_row(&mutation, buf_bytes(&ck), buf_bytes(&body));
     err_t err = store_write_as(c->shard->store, buf_bytes(&mutation),

@@ -10,6 +10,7 @@
 #include "repair/replica.h"
 #include "server/paxos/ask.h"
 #include "server/paxos/cells.h"
+#include "server/paxos/row_copies.h"
 #include "storage/cursor.h"
 #include "storage/horizon.h"
 
@@ -37,7 +38,10 @@ struct walk {
     struct settler *settler;
     struct message_repair *message; /* `range` is how far the walk has come */
     struct cursor cursor;
-    uint64_t seq; /* it is answered when the log is synced up to here */
+    struct row_copies copies;
+    /* The walk has ended with `err`, and waits only for its copies. */
+    bool has_ended;
+    err_t err;
     /* When it goes on. MONO_NEVER while it is parked, or waits for `finishing`. */
     struct mono_us due;
     /* The cursor's row is not done yet. It has caused so many pauses since held_since. */
@@ -102,11 +106,6 @@ static err_t exchange_floors(struct settler *x, struct message_repair *m)
 
 /* --- One row ---------------------------------------------------------------------------------- */
 
-static void note_seq(struct walk *w, uint64_t seq)
-{
-    w->seq = seq > w->seq ? seq : w->seq;
-}
-
 static void pause_walk(struct walk *w)
 {
     struct shard *s = w->settler->shard;
@@ -161,7 +160,6 @@ static err_t read_state(struct walk *w, const struct table *rounds, struct round
                budget, 1);
     if (cursor_next(&c))
         c.err = cells_get_state(rounds, arena_dup(&w->arena, c.row.op.body), out);
-    note_seq(w, c.seq);
     return cursor_close(&c);
 }
 
@@ -183,6 +181,19 @@ static bool was_repaired_since(const struct walk *w, const struct table *t, stru
     horizon_of_range(w->settler->shard->horizons, t, (struct token){token.value - 1}, token, 0,
                      &frozen_s);
     return frozen_s > decision.us / 1000000 + ROUNDS_AGAIN_S;
+}
+
+/* Gives this replica the rows of a decision. Clocks only choose where they come from. */
+static err_t complete_decision(struct walk *w, const struct table *rounds, const struct table *t,
+                               const struct proposal *decision, struct round_limits limits)
+{
+    /* Earlier releases did not record table_purged_s(). Rows of their decisions that are missing
+     * after a repair may have been deleted and purged. */
+    bool may_be_purged = limits.floor_us == 0 &&
+                         !bytes_equal_str(rounds->options.comment, ROUNDS_COMMENT) &&
+                         was_repaired_since(w, t, decision->ballot);
+    err_t err = voter_complete(w->settler->voter, t, w->cursor.row.pk, decision, !may_be_purged);
+    return err == ERR_STALE ? row_copies_add(&w->copies, t, decision->mutation) : err;
 }
 
 /* Returns ERR_BUSY while something is unfinished. What is open gets one pause to end by itself. */
@@ -212,11 +223,7 @@ static err_t settle_row(struct walk *w, const struct table *rounds, struct round
             finish_round(w, t, is_later ? wall_s(h->now.wall) : 0);
         return ERR_BUSY;
     }
-    /* Before the first floor, the decision may be from a release that did not record
-     * table_purged_s(). Rows that are missing after a repair were then deleted and purged. */
-    if (limits.floor_us == 0 && was_repaired_since(w, t, state.committed.ballot))
-        return OK;
-    return voter_complete(x->voter, t, w->cursor.row.pk, &state.committed, &w->seq);
+    return complete_decision(w, rounds, t, &state.committed, limits);
 }
 
 /* Witnesses stay until their transaction deletes them. Their tombstones need not. */
@@ -250,10 +257,8 @@ static err_t erase_row(struct walk *w, const struct table *rounds, struct round_
               (struct deletion){limits.floor_us, CELLS_LONG_AGO_S});
     mutation_begin(&mutation, rounds, s->host.now.wall, w->cursor.row.pk);
     op_put_row(&mutation, w->cursor.row.op.ck, buf_bytes(&body));
-    TRY(store_write_as(s->store, buf_bytes(&mutation),
-                       (struct write_options){WRITE_CLASS_REPEATED, true}, &seq, NULL));
-    note_seq(w, seq);
-    return OK;
+    return store_write_as(s->store, buf_bytes(&mutation),
+                          (struct write_options){WRITE_CLASS_REPEATED, true}, &seq, NULL);
 }
 
 /* --- Walks ------------------------------------------------------------------------------------ */
@@ -274,7 +279,6 @@ static err_t read_chunk(struct walk *w, const struct table *rounds)
     cursor_aim(&w->cursor, s->store, command, budget, 1);
     if (!cursor_next_chunk(&w->cursor))
         return w->cursor.err;
-    note_seq(w, w->cursor.seq);
     if (!w->cursor.more) {
         w->message->range++;
         cursor_rewind(&w->cursor);
@@ -311,8 +315,14 @@ static err_t take_steps(struct walk *w, uint32_t rows, bool *is_done)
 static void end_walk(struct walk *w, err_t err)
 {
     struct shard *s = w->settler->shard;
-    if (err == OK)
-        shard_answer_synced(s, &w->message->head, w->seq);
+    w->has_ended = true;
+    w->err = err;
+    if (w->copies.pending)
+        return;
+    if (w->copies.has_failed)
+        message_reply(&s->out, &w->message->head, ERR_UNAVAILABLE);
+    else if (err == OK)
+        shard_answer_synced(s, &w->message->head, store_last_seq(s->store));
     else
         message_reply(&s->out, &w->message->head, err);
     list_remove(&w->item);
@@ -326,7 +336,7 @@ static void go_on(struct walk *w, uint32_t rows)
     struct shard *s = w->settler->shard;
     bool is_done = false;
     bool is_stuck = w->pauses && s->host.now.mono.us > w->held_since.us + WAIT_US_MAX;
-    err_t err = is_stuck ? ERR_UNAVAILABLE : take_steps(w, rows, &is_done);
+    err_t err = is_stuck || w->copies.has_failed ? ERR_UNAVAILABLE : take_steps(w, rows, &is_done);
     if (w->pauses == 0 || err == ERR_OVERLOADED)
         w->held_since = s->host.now.mono;
     w->due = MONO_NEVER;
@@ -354,6 +364,7 @@ static struct walk *walk_of(struct settler *x, struct message_repair *m)
     struct walk *w = xcalloc(1, sizeof *w);
     w->settler = x;
     w->message = m;
+    w->copies.shard = x->shard;
     arena_init(&w->arena, 0);
     list_push_back(&x->walks, &w->item);
     return w;
@@ -384,7 +395,9 @@ static void end_turn(struct part *p)
     list_for_each_safe(it, tmp, &x->walks)
     {
         struct walk *w = container_of(it, struct walk, item);
-        if (w->due.us <= x->shard->host.now.mono.us)
+        if (w->has_ended)
+            end_walk(w, w->err);
+        else if (w->due.us <= x->shard->host.now.mono.us)
             go_on(w, TURN_ROWS + 1);
     }
 }

@@ -16,6 +16,7 @@
 #include "cql/base/order.h"
 #include "cql/data/read_wire.h"
 #include "cql/data/result_diff.h"
+#include "cql/schema/purged.h"
 #include "cql/schema/rounds.h"
 #include "server/cluster/features.h"
 #include "server/paxos/ask.h"
@@ -357,7 +358,8 @@ bool decision_is_too_old(const struct table *t, const struct proposal *p, int64_
         return false;
     int64_t us = m.created.us > p->ballot.us ? m.created.us : p->ballot.us;
     return now_us - us > (int64_t)ROUNDS_AGAIN_S * 1000000 &&
-           (now_us - us > table_grace_us(t) || us / 1000000 < table_purged_s(t));
+           (now_us - us > table_grace_us(t) || us / 1000000 < table_purged_s(t) ||
+            us / 1000000 < table_forced_purge(t, m.token.value).fence_s);
 }
 
 /* Whoever tells of a decision that is too old has first given a majority its rows as they are now
@@ -409,21 +411,19 @@ static err_t write_committed(struct vote *x)
 }
 
 err_t voter_complete(struct voter *v, const struct table *t, struct bytes key,
-                     const struct proposal *decision, uint64_t *seq)
+                     const struct proposal *decision, bool may_write)
 {
     struct vote x = {.voter = v,
                      .ask = {.table_id = t->id, .key = key},
                      .table = t,
                      .rounds = rounds_of(v->shard->host.schema, t->keyspace),
-                     .may_park = shard_may_park(v->shard),
-                     .seq = *seq};
-    if (decision->mutation.n == 0 || is_too_old(&x, decision))
+                     .may_park = shard_may_park(v->shard)};
+    if (decision->mutation.n == 0)
         return OK;
     find_state(&x);
     err_t err = find_stored(&x, decision->mutation);
     if (err != OK && err != ERR_WOULD_BLOCK)
-        err = write_decision(&x, decision);
-    *seq = x.seq;
+        err = may_write && !is_too_old(&x, decision) ? write_decision(&x, decision) : ERR_STALE;
     end_question(v);
     return err;
 }

@@ -23,11 +23,12 @@ bool voter_serve(struct voter *v, struct message *m) MUST_USE;
  * The partition is that of c, whose decided.time_s is set. */
 err_t voter_close(struct voter *v, struct message_cas *c, uint64_t *seq) MUST_USE;
 
-/* Writes a decision on a partition of t, unless the store has all of it or it is too old. It is
- * durable when the log is synced up to *seq. Returns ERR_WOULD_BLOCK for a cold page, and
- * ERR_OVERLOADED if there is no room until a flush has gone on. */
+/* Makes sure that the store has the rows of a decision on a partition of t. Returns ERR_STALE if it
+ * lacks some, and the decision is too old to be written or may_write is false. Returns
+ * ERR_WOULD_BLOCK for a cold page, and ERR_OVERLOADED if there is no room until a flush has gone
+ * on. */
 err_t voter_complete(struct voter *v, const struct table *t, struct bytes key,
-                     const struct proposal *decision, uint64_t *seq) MUST_USE;
+                     const struct proposal *decision, bool may_write) MUST_USE;
 
 /* True if a decision is not written any more by a replica that learns of it at now_us: what deleted
  * its rows since may have been purged. False if it writes nothing. */

@@ -23,9 +23,10 @@ const struct proposal *__wrap_round_state_unsettled(const struct round_state *s,
 
 WRAPS(voter_complete);
 err_t __wrap_voter_complete(struct voter *v, const struct table *t, struct bytes key,
-                            const struct proposal *decision, uint64_t *seq)
+                            const struct proposal *decision, bool may_write)
 {
-    return plant_is(PLANT_PURGED_UNWRITTEN) ? OK : __real_voter_complete(v, t, key, decision, seq);
+    return plant_is(PLANT_PURGED_UNWRITTEN) ? OK
+                                            : __real_voter_complete(v, t, key, decision, may_write);
 }
 
 WRAPS(leftover_rows_write);

@@ -3,6 +3,18 @@
 // may reach a replica after any delay, or never.
 #include "tests/unit/paxos/joint_world_priv.h"
 
+// Takes what the other replicas have of the rows that the mutation writes.
+static void copy_rows(struct joint_world *w, uint32_t part, struct replica *v,
+                      struct bytes mutation)
+{
+    for (uint32_t set = replicas_by(w, part, w->floors[part].epoch); set; set &= set - 1) {
+        const struct rows *theirs = &w->replicas[part][__builtin_ctz(set)].rows;
+        for (size_t i = 0; i < mutation.n; i += 2)
+            if (theirs->at[mutation.p[i] % OPS])
+                replica_write(w, part, v, bytes_of(mutation.p + i, 2));
+    }
+}
+
 // Returns true if the replica has nothing unfinished that holds up this floor.
 static bool replica_settle(struct joint_world *w, uint32_t part, struct replica *v,
                            int64_t floor_us, struct unsettled *out)
@@ -18,8 +30,12 @@ static bool replica_settle(struct joint_world *w, uint32_t part, struct replica 
     }
     if (open && !proposal_is_intent(open) && !is_dropped(w, part) && !IS_PLANTED(w, OPEN_LEFT))
         return false;
-    if (s.committed.ballot.us <= floor_us && !IS_PLANTED(w, UNWRITTEN))
+    if (s.committed.ballot.us > floor_us || IS_PLANTED(w, UNWRITTEN))
+        return true;
+    if (!(w->fast_clocks >> (v - w->replicas[part]) & 1))
         replica_write(w, part, v, s.committed.mutation);
+    else if (!IS_PLANTED(w, OLD_LEFT))
+        copy_rows(w, part, v, s.committed.mutation);
     return true;
 }
 

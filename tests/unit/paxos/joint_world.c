@@ -732,13 +732,15 @@ static void draw_world(struct schedule *s)
         leave_orphan(s);
 }
 
-static void draw_floors(struct schedule *s)
+static void draw_floors(struct schedule *s, uint64_t seed)
 {
     struct joint_world *w = &s->w;
     s->floors = ONE_OF(w, 30, 100, 300);
     s->lost_disks = ONE_OF(w, 0, 0, 30);
     s->ifs = ONE_OF(w, 0, 250, 600, 900);
     w->is_local = !s->moves && chance(w, 200);
+    // The rows of an old decision survive only on the disks that they were written to.
+    w->fast_clocks = s->lost_disks ? 0 : seed % (1u << VOTERS);
 }
 
 static void let_faults_come(struct schedule *s)
@@ -926,7 +928,7 @@ const char *joint_world_play(uint64_t seed, enum joint_plant plant, struct joint
     arena_init(&s.w.arena, 64 * 1024);
     draw_world(&s);
     if (seed >= FLOOR_SEEDS)
-        draw_floors(&s);
+        draw_floors(&s, seed);
     play(&s);
     if (s.w.broken == NULL)
         heal(&s);

@@ -52,6 +52,7 @@
     X(NEWER_LEFT, FLOOR_SEEDS + 403, "nor does a proposal above it, which may carry an older one") \
     X(INTENT_LEFT, FLOOR_SEEDS + 36, "nor does an open intent")                                    \
     X(UNWRITTEN, FLOOR_SEEDS + 68, "a decision that came by repair is erased unwritten")           \
+    X(OLD_LEFT, FLOOR_SEEDS + 1541, "the rows of a decision that seems too old are not copied")    \
     X(SOME_SETTLE, FLOOR_SEEDS + 15253, "the floor rises when a majority has settled")             \
     X(MAJORITY_FINISHES, FLOOR_SEEDS + 34479, "an open IF is finished by any majority")            \
     X(FLOOR_UNTOLD, FLOOR_SEEDS + 278, "voters do not report the floor")                           \

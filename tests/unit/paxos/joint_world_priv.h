@@ -77,6 +77,8 @@ struct joint_world {
     bool is_local;
     struct floor_session floors[PARTS];
     uint32_t erased; // how often votes were
+    // The replicas that take every decision as too old to be written when they settle.
+    uint32_t fast_clocks;
     // Of a thousand commits: in so many the power fails.
     uint32_t tears;
     // All that any replica has ever written.

@@ -1,7 +1,6 @@
 // Repairs purge Paxos state, on three whole nodes. The votes are put there by hand, as a proposer
 // that has died halfway would have left them.
 #include "cql/schema/rounds.h"
-#include "repair/record.h"
 #include "server/cluster/features.h"
 #include "server/paxos/ask.h"
 #include "server/paxos/cells.h"
@@ -97,6 +96,7 @@ static struct round_reply ask(unsigned nodes, enum round_ask what, int64_t us, i
                     .token = token_of_key(bytes_of(key, sizeof key)),
                     .table_id = table("one")->id,
                     .incarnation = table("one")->incarnation,
+                    .is_for_read = what == ROUND_COMMIT, // so that an old one is not written
                     .ballot = {us, 7},
                     .proposal = {{us, 7}, {{us, 7}}, 1, mutation_at(us, &a), .time_s = time_s}};
     for (; nodes; nodes &= nodes - 1) {
@@ -206,31 +206,64 @@ static void the_recorded_second_never_goes_back(void **state)
     assert_true(ask(B, ROUND_LOOK, 0, 0).committed.time_s >= time_s);
 }
 
-// C may lack the row because it has purged the row's tombstone.
+static void wrong_clocks_lose_no_decision(void **state)
+{
+    (void)state;
+    leave_votes(A | B, B);
+    move_clocks(365 * 86400);
+    repair("paxosOnly=true");
+    assert_int_equal(having_value("one"), ALL);
+    assert_int_equal(having_value(ROUNDS_TABLE), 0);
+}
+
+// Leaves a decision whose rows no replica has, as after a deletion and a purge.
+static void leave_decision_without_rows(void)
+{
+    int64_t us = r.nodes[0].now.wall.us;
+    move_clocks(365 * 86400);
+    ask(ALL, ROUND_COMMIT, us, 0);
+    move_clocks(-365 * 86400);
+    assert_int_equal(having_value("one"), 0);
+}
+
 static void a_longer_grace_period_revives_no_decision(void **state)
 {
     (void)state;
-    leave_votes(A | B, A | B);
+    leave_decision_without_rows();
     change_schema("ALTER TABLE k.one WITH gc_grace_seconds = 0");
     move_clocks(2 * ROUNDS_AGAIN_S);
     change_schema("ALTER TABLE k.one WITH gc_grace_seconds = 864000");
     repair("paxosOnly=true");
-    assert_int_equal(having_value("one"), A | B);
+    assert_int_equal(having_value("one"), 0);
 }
 
-// Likewise where an earlier release has left no record of the grace period.
+static unsigned having_value_after_late_repair(void)
+{
+    leave_decision_without_rows();
+    move_clocks(2 * ROUNDS_AGAIN_S);
+    repair("repairPaxos=false columnFamilies=one");
+    repair("paxosOnly=true");
+    return having_value("one");
+}
+
+// An earlier release has left no record of the grace period.
 static void the_first_floor_trusts_a_later_repair(void **state)
 {
     (void)state;
-    leave_votes(A | B, A | B);
-    struct repair_fact fact = {.table_id = table("one")->id, .after = TOKEN_MIN, .to = TOKEN_MAX};
-    uint64_t seq;
-    move_clocks(2 * ROUNDS_AGAIN_S);
-    fact.frozen_s = wall_s(r.nodes[2].now.wall);
-    for (int i = 0; i < WORLD_SHARDS; i++)
-        assert_int_equal(shard_record_repaired(&r.nodes[2].shards[i], &fact, 1, &seq), OK);
-    repair("paxosOnly=true");
-    assert_int_equal(having_value("one"), A | B);
+    assert_int_equal(having_value_after_late_repair(), 0);
+}
+
+// Nothing can have been purged, so the rows were lost with a disk.
+static void a_new_keyspace_does_not(void **state)
+{
+    (void)state;
+    change_schema("DROP KEYSPACE k");
+    change_schema("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
+                  "'replication_factor': 3}");
+    change_schema("CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS
+                  ") WITH comment = '" ROUNDS_COMMENT "'");
+    change_schema("CREATE TABLE k.one (a int PRIMARY KEY, v text)");
+    assert_int_equal(having_value_after_late_repair(), ALL);
 }
 
 static void nothing_is_purged_without_all_replicas_or_the_feature(void **state)
@@ -272,8 +305,10 @@ int main(void)
         TEST(young_state_stays),
         TEST(updates_go_on_above_a_floor_from_wrong_clocks),
         TEST(the_recorded_second_never_goes_back),
+        TEST(wrong_clocks_lose_no_decision),
         TEST(a_longer_grace_period_revives_no_decision),
         TEST(the_first_floor_trusts_a_later_repair),
+        TEST(a_new_keyspace_does_not),
         TEST(nothing_is_purged_without_all_replicas_or_the_feature),
         TEST(a_drop_waits_for_an_absent_replica),
     };
