@@ -97,6 +97,8 @@ sim_strike strike_nodetool;
 sim_strike strike_rebuild;
 /* Purges the tombstones of a partition within their grace period. */
 sim_strike strike_forced_purge;
+/* Changes the CIDR group "here", which has the address of the clients, or "away", which has not. */
+sim_strike strike_cidr_group;
 /* Returns a command that has not ended, or NULL. */
 const struct sim_command *sim_nodetool_running(const struct sim *s);
 

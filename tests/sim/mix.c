@@ -53,6 +53,7 @@ static mix_set needs_all(enum mix_feature f)
     case MIX_LOGS:
     case MIX_IMAGES: return MIX(LOGGED);
     case MIX_SHORT_GRACE: return MIX(REPAIRS);
+    case MIX_CIDRS: return MIX(ACCESS);
     case MIX_FORCED_PURGES: return MIX(SHORT_GRACE) | MIX(ROWS);
     case MIX_LOST_FILES: return MIX(KILLS);
     case MIX_AGES: return MIX(TRANSACTIONS);
@@ -96,6 +97,7 @@ static mix_set excludes(enum mix_feature f)
     case MIX_TOKEN_MOVES:
     case MIX_FUNCTIONS: /* no release has moves or rate limits */ return MIX(UPGRADE);
     case MIX_FORCED_PURGES:
+    case MIX_CIDRS:
     case MIX_DIRECTORIES: /* no release has them, and their steps need the metadata log */
         return MIX(UPGRADE) | MIX(ORACLE) | MIX(SPACE);
     case MIX_SNAPSHOTS: /* each node restores its own, so it must keep its ranges */ return members;

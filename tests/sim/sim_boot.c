@@ -143,6 +143,7 @@ void sim_node_init(struct sim *s, uint32_t index)
     }
     if (sim_has(s, MIX(ACCESS)) || sim_has(s, MIX(SHARES)))
         n->node.access = (struct execute_access){.authenticates = true,
+                                                 .cidr_mode = CIDR_ENFORCE,
                                                  .authorizes = true,
                                                  .datacenter = n->node.data_center,
                                                  .passwords_count = 1,
@@ -406,7 +407,7 @@ void sim_node_boot(struct sim_node *n)
     n->up = true;
     sim_hold_hints(n, o->holds_hints);
     if (sim_has(s, MIX(BACKUPS) | MIX(SNAPSHOTS) | MIX(NODETOOL) | MIX(DIRECTORIES) |
-                       MIX(FORCED_PURGES)))
+                       MIX(FORCED_PURGES) | MIX(CIDRS)))
         sim_admin_start(n);
     for (uint32_t i = 0; i < n->threads_count; i++)
         start_thread(n, i, view);

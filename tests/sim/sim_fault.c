@@ -218,6 +218,7 @@ static sim_strike *const strikes[MIX_COUNT] = {
     [MIX_CLOCK_LEAPS] = strike_leap,
     [MIX_STUCK] = strike_stuck,
     [MIX_AGES] = strike_ages,
+    [MIX_CIDRS] = strike_cidr_group,
     [MIX_FORCED_PURGES] = strike_forced_purge,
     [MIX_TOKEN_MOVES] = strike_token_move,
 };

@@ -102,6 +102,20 @@ int64_t strike_forced_purge(struct sim *s)
     return 0;
 }
 
+int64_t strike_cidr_group(struct sim *s)
+{
+    struct sim_command *c = &s->nodetools[prng_below(&s->faults, SIM_NODETOOLS)];
+    struct sim_node *n = sim_draw_node(s);
+    if (c->request || !sim_admin_takes_commands(n))
+        return 0;
+    bool is_here = sim_chance(&s->faults, 50);
+    *c = (struct sim_command){.node = n, .name = "updatecidrgroup", .done = rebuild_done};
+    sim_admin_post(c, json_pack("{s:s,s:[s,o]}", "group", is_here ? "here" : "away", "cidrs",
+                                is_here ? "0.0.0.0/0" : "2001:db8::/32",
+                                json_sprintf("192.0.2.%d/32", (int)prng_below(&s->faults, 4))));
+    return 0;
+}
+
 const struct sim_command *sim_nodetool_running(const struct sim *s)
 {
     for (size_t i = 0; i < SIM_NODETOOLS; i++)

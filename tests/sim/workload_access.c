@@ -33,6 +33,7 @@ enum { GIFTS = sizeof gifts / sizeof *gifts };
 struct state {
     uint32_t life;        /* how often it was made; 0: there is none */
     uint32_t gifts;       /* a bit each */
+    bool is_away;         /* its CIDR group excludes the clients */
     uint64_t after, from; /* epochs: the change came after the one, and counts at the other */
 };
 struct role {
@@ -197,7 +198,7 @@ static int may(struct sim *s, const struct seat *x, const struct sim_node *n, ui
         uint32_t permits = 0;
         for (uint32_t k = 0; k < GIFTS; k++)
             permits |= it->gifts >> k & 1 ? gifts[k].permits : 0;
-        bool is = it->life && it->life == x->life && (permits & what) == what;
+        bool is = it->life && it->life == x->life && !it->is_away && (permits & what) == what;
         yes |= is;
         no |= !is;
     }
@@ -264,10 +265,19 @@ bool access_refused(struct sim_client *c)
 
 /* --- What clients ask ------------------------------------------------------------------------- */
 
+/* Groups are never dropped. */
+static bool has_cidr_group(const struct sim *s, const char *name)
+{
+    const struct sim_node *n = &s->nodes[0];
+    return n->up &&
+           access_cidr_group(n->machines.shards[0].host.coord.view->access, bytes_str(name));
+}
+
 static void change(struct sim *s, struct sim_op *op, struct role *r)
 {
     struct model *m = model(s);
     struct state next = r->states[r->count - 1];
+    const char *group = next.is_away ? "here" : "away";
     if (next.life == 0) {
         bool has_shares = r->number % 2 && s->options.old_features >= FEATURE_SHARES;
         next.life = ++r->lives;
@@ -275,8 +285,13 @@ static void change(struct sim *s, struct sim_op *op, struct role *r)
                  "CREATE ROLE r%u WITH HASHED PASSWORD = '%s' AND LOGIN = true%s", r->number,
                  m->hashes[next.life], has_shares ? " AND OPTIONS = {'shares': '100'}" : "");
     } else if (r->lives < LIVES_MAX && sim_chance(&s->work, 15)) {
-        next.life = next.gifts = 0;
+        next = (struct state){0};
         snprintf(op->text, sizeof op->text, "DROP ROLE r%u", r->number);
+    } else if (has_cidr_group(s, group) && sim_chance(&s->work, next.is_away ? 60 : 20)) {
+        next.is_away = !next.is_away;
+        snprintf(op->text, sizeof op->text, "ALTER ROLE r%u WITH ACCESS FROM CIDRS {'%s'}",
+                 r->number, group);
+        coverage_happen(MIX(CIDRS));
     } else {
         uint32_t k = (uint32_t)prng_below(&s->work, GIFTS);
         bool has = next.gifts >> k & 1;
