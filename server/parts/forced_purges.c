@@ -86,14 +86,14 @@ static err_t check_table(const struct view *v, const struct table *t, struct fai
         return fail_set(fail, ERR_INVALID, "forcecompact works only on tables that clients write");
     if (t->options.tombstone_gc.mode == TOMBSTONE_GC_DISABLED)
         return fail_set(fail, ERR_INVALID, "The table's tombstone_gc is disabled");
-    if (v->changes.since_epoch || v->changes.time_is_unsure)
-        return fail_set(fail, ERR_UNAVAILABLE,
-                        "No tombstones are purged while replicas change, or before this node has "
-                        "compared its clock with the others");
     if (v->has_down)
         return fail_set(fail, ERR_UNAVAILABLE,
                         "forcecompact needs all nodes to be up, because one that is down may hold "
                         "hints for these partitions: see nodetool status");
+    if (v->changes.since_epoch || v->changes.time_is_unsure)
+        return fail_set(fail, ERR_UNAVAILABLE,
+                        "No tombstones are purged while replicas change, or before this node has "
+                        "compared its clock with the others");
     return OK;
 }
 

@@ -36,6 +36,7 @@ NORMAL = {
     'repair --force ks': WORKS,
     'repair_admin list': WORKS,
     'cleanup': WORKS,
+    'forcecompact everywhere t 1': refused('needs all nodes to be up'),
     'rebuild': WORKS,
     'bootstrap resume': WORKS,
     'metadata recover': refused('majority'),
@@ -55,7 +56,7 @@ REPAIRS = [c for c in NORMAL if c.startswith('repair ')]
 ABORTS = [c for c in NORMAL if c.startswith('abort')]
 OWN_CHANGES = {'move {token}': 'abortmove', 'decommission --force': 'abortdecommission'}
 CHANGES = [*OWN_CHANGES, 'metadata recover', 'removedatacenter dc1', 'assassinate {other}',
-           'removenode {dead_id}']
+           'removenode {dead_id}', 'forcecompact everywhere t 1']
 OF_MEMBERS = [*REPAIRS, *CHANGES, *ABORTS, 'cleanup', 'rebuild', 'removenode force']
 
 
@@ -70,8 +71,8 @@ STATES = {
     'drained': refusing(CHANGES + REPAIRS, 'is drained'),
     'outside': refusing([*OF_MEMBERS, 'removenode status', 'move --resume'], 'has not joined') | {
         'bootstrap resume': ('waits', 'to join the cluster')},
-    'joining': refusing([*REPAIRS, *OWN_CHANGES, 'cleanup', 'removedatacenter dc1'],
-                        'still joining') | {
+    'joining': refusing([*REPAIRS, *OWN_CHANGES, 'cleanup', 'removedatacenter dc1',
+                         'forcecompact everywhere t 1'], 'still joining') | {
         'rebuild': WAITS, 'bootstrap resume': WAITS, 'abortbootstrap --ip {spare}': WORKS},
     'leaving': {'move {token}': refused('is leaving'), 'abortdecommission': WORKS},
     'moving': {'decommission --force': refused('is moving'), 'move --resume': WAITS,

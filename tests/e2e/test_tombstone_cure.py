@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+import admin
 import cqlwire
 from clusters import eventually
 from test_snapshots import nodetool
@@ -141,8 +142,24 @@ def test_refusals(node):
     delete_rows(c, 1, 2)
     assert "kept 2: the table's tombstone_gc is disabled" in nodetool(node, 'garbagecollect')
     for words, why in (('k t 1', 'is disabled'), ('k nosuch 1', 'Unknown table'),
-                       ('k t one', 'one'), ('system_auth roles x', 'that clients write')):
+                       ('k t one', 'one'),
+                       ('system_distributed view_build_status k:v', 'that clients write')):
         assert why in nodetool(node, 'forcecompact', *words.split(), status=1)
+
+
+def test_the_limit_of_forced_partitions_survives_a_restart(node):
+    c = node.start().connect()
+    c.query(KEYSPACE % 1)
+    c.query(TABLE)
+    commands = admin.Admin(node.host, node.directory, node.admin_port)
+    commands.post('forcecompact', keyspace='k', table='t', tokens=list(range(1024)))
+    assert 'purged_' not in str(c.query('SELECT * FROM system_schema.tables').rows)
+    node.kill()
+    node.start()
+    commands = admin.Admin(node.host, node.directory, node.admin_port)
+    commands.post('forcecompact', keyspace='k', table='t', tokens=[5])
+    with pytest.raises(admin.Refused, match='At most 1024 partitions'):
+        commands.post('forcecompact', keyspace='k', table='t', tokens=[-1])
 
 
 @pytest.mark.slow

@@ -237,13 +237,43 @@ static void test_standing(void **state)
     horizons_free(copy);
 }
 
+#define assert_kept(t, gone_s, is_lapsed, why, until)                                 \
+    do {                                                                              \
+        struct kept_cause c = horizon_why_kept(h, t, some, gone_s, is_lapsed, 10000); \
+        assert_int_equal(c.reason, why);                                              \
+        assert_int_equal(c.until_s, until);                                           \
+    } while (0)
+
+static void test_reasons(void **state)
+{
+    (void)state;
+    struct horizons *h = horizons_new();
+    struct table t = table_of(&replicated, TOMBSTONE_GC_REPAIR);
+    struct table timed = table_of(&replicated, TOMBSTONE_GC_TIMEOUT);
+    t.keyspace = bytes_str("k");
+    assert_kept(&timed, 9950, false, KEPT_GRACE, 9950 + GRACE_S);
+    assert_kept(&timed, INT64_MAX, false, KEPT_GRACE, INT64_MAX);
+    assert_kept(&t, 9950, false, KEPT_GRACE_REPAIR, 9950 + GRACE_S + DELAY_S);
+    horizons_repaired(h, &t.id, TOKEN_MIN, TOKEN_MAX, 9500 + GRACE_S + DELAY_S - 1);
+    assert_kept(&t, 9500, true, KEPT_REPAIR, 9500 + GRACE_S + DELAY_S);
+    horizons_repaired(h, &t.id, TOKEN_MIN, TOKEN_MAX, 9500 + GRACE_S + DELAY_S);
+    assert_kept(&t, 9500, true, KEPT_RECENT, 0);
+    horizons_hold(h, &t.id, &t.id, TOKEN_MIN, TOKEN_MAX, 0);
+    assert_kept(&t, 9500, true, KEPT_HELD, 0);
+    horizons_set_votes(h, t.keyspace, true);
+    assert_kept(&t, 9500, true, KEPT_VOTES, 9500 + ROUNDS_AGAIN_S + ROUNDS_CLOCKS_S);
+    horizons_stand(h, 9000);
+    assert_kept(&t, 9500, true, KEPT_STANDING, 0);
+    horizons_free(h);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_votes),    cmocka_unit_test(test_modes),
         cmocka_unit_test(test_holds),    cmocka_unit_test(test_intervals),
         cmocka_unit_test(test_bounded),  cmocka_unit_test(test_forget),
-        cmocka_unit_test(test_standing),
+        cmocka_unit_test(test_standing), cmocka_unit_test(test_reasons),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
