@@ -401,12 +401,11 @@ int64_t horizon_for_purge(const struct horizons *h, const struct table *t, struc
 }
 
 int64_t horizon_forced(const struct horizons *h, const struct table *t, struct token token,
-                       int64_t now_s)
+                       int64_t forced_s, int64_t now_s)
 {
     if (h->since_s != INT64_MAX)
         return INT64_MIN;
-    return below_holds(h, t, token,
-                       within(h, t, table_forced_purge(t, token.value).horizon_s, now_s));
+    return below_holds(h, t, token, within(h, t, forced_s, now_s));
 }
 
 bool horizon_is_held(const struct horizons *h, const struct table *t, struct token token)

@@ -15,7 +15,10 @@ enum { HELD_US = 200 * 1000 };
 /* The tokens of one table that this shard is to purge. Tasks run in their order. */
 struct task {
     struct list item;
-    struct uuid table_id;
+    /* The table as it was when the task was added, and a reference to its schema. A horizon that is
+     * recorded later needs a sweep of its own. */
+    const struct table *table;
+    struct schema *schema;
     struct token_set tokens;
     struct message_admin *asked; /* NULL, or who waits for it */
     struct mono_us due;
@@ -182,7 +185,8 @@ static struct task *add_task(struct forcer *f, const struct table *t, struct tok
                              int64_t wait_s)
 {
     struct task *x = xmalloc(sizeof *x);
-    *x = (struct task){.table_id = t->id,
+    *x = (struct task){.table = t,
+                       .schema = schema_ref(f->shard->host.coord.view->schema),
                        .tokens = tokens,
                        .due = {f->shard->host.now.mono.us + wait_s * 1000000},
                        .done_to = TOKEN_MIN};
@@ -200,6 +204,7 @@ static void end_task(struct forcer *f, err_t err)
     forced_job_free(f->work);
     f->work = NULL;
     list_remove(&x->item);
+    schema_unref(x->schema);
     token_set_free(&x->tokens);
     buf_free(&x->kept);
     free(x);
@@ -273,7 +278,7 @@ static void tick(struct part *p)
     struct token token;
     if (deadline(p).us > s->host.now.mono.us)
         return;
-    const struct table *t = schema_table_by_id(s->host.schema, &x->table_id);
+    const struct table *t = schema_table_by_id(s->host.schema, &x->table->id);
     x->due = MONO_NEVER;
     if (s->is_drained || t == NULL || !next_token(x, &token)) {
         end_task(f, s->is_drained ? ERR_CANCELLED : OK);
@@ -290,7 +295,8 @@ static void tick(struct part *p)
         x->due.us = s->host.now.mono.us + HELD_US;
     } else {
         if (f->work == NULL)
-            f->work = forced_job_new(s->store, &t->id, token, &x->kept);
+            f->work = forced_job_new(s->store, &t->id, token,
+                                     table_forced_purge(x->table, token.value).horizon_s, &x->kept);
         file_job_ask(&f->job, false);
     }
 }
@@ -335,7 +341,7 @@ static bool admin(struct part *p, struct message_admin *m)
     struct shard *s = of_part(p)->shard;
     if (m->call != ADMIN_FORCED_RECORD && m->call != ADMIN_FORCED_PURGE)
         return false;
-    const struct table *t = admin_find_table(s->host.schema, text_at(m->args, "table"));
+    const struct table *t = admin_find_table(s->host.coord.view->schema, text_at(m->args, "table"));
     err_t err =
         s->is_drained ? fail_set(&m->fail, ERR_UNAVAILABLE, "This node is drained")
         : t == NULL

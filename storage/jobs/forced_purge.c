@@ -11,6 +11,7 @@ struct forced_job {
     struct store *store;
     struct uuid table_id;
     struct token token;
+    int64_t horizon_s;
     struct buf *kept;
     /* The partition in hand, or the last one done. */
     bool has_key, in_partition;
@@ -27,11 +28,15 @@ struct forced_job {
 };
 
 struct forced_job *forced_job_new(struct store *s, const struct uuid *table_id, struct token token,
-                                  struct buf *kept)
+                                  int64_t horizon_s, struct buf *kept)
 {
     struct forced_job *j = xmalloc(sizeof *j);
-    *j = (struct forced_job){
-        .store = s, .table_id = *table_id, .token = token, .kept = kept, .measured.is_whole = true};
+    *j = (struct forced_job){.store = s,
+                             .table_id = *table_id,
+                             .token = token,
+                             .horizon_s = horizon_s,
+                             .kept = kept,
+                             .measured.is_whole = true};
     return j;
 }
 
@@ -93,7 +98,7 @@ static err_t purge_some(struct forced_job *j, struct table_merge *m, uint64_t wo
     rules.bucket_shift = 0;
     rules.measures = true;
     if (run_list_since_s(catalogue_runs(&j->tables, j->table)) != RUN_BARS_PURGE)
-        rules.horizon_s = horizon_forced(j->horizons, j->table, j->token, j->now_s);
+        rules.horizon_s = horizon_forced(j->horizons, j->table, j->token, j->horizon_s, j->now_s);
     TRY(purge_partition(&m->w, &rules, &p, &j->position, work_max, &work, &done));
     j->in_partition = !done;
     if (done)

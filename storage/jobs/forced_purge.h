@@ -12,7 +12,7 @@ struct forced_job;
 
 /* The job adds what it keeps to the list `kept` (kept.h), which must outlive it. */
 struct forced_job *forced_job_new(struct store *s, const struct uuid *table_id, struct token token,
-                                  struct buf *kept);
+                                  int64_t horizon_s, struct buf *kept);
 /* Frees a job that has no turn. It may be NULL. */
 void forced_job_free(struct forced_job *j);
 /* Takes the store's turn, which must be free. */
