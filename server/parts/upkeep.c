@@ -186,13 +186,12 @@ static json_t *progress(const char *kind, const char *table, uint64_t completed,
                      "completed", (json_int_t)completed, "total", (json_int_t)total, "unit", unit);
 }
 
-/* Returns NULL unless somebody waits for a walk, and that is at a table. */
+/* Returns NULL unless the walk is at a table, and builds something or somebody waits for it. */
 static json_t *progress_of_walk(const struct shard *s, struct arena *a)
 {
-    if (s->purge_asked.head == NULL && s->purge_asks.head == NULL)
-        return NULL;
     struct purge_progress p = store_purge_progress(s->store);
-    if (p.table == NULL)
+    bool builds = p.activity == WALK_BUILDS_INDEX || p.activity == WALK_BUILDS_FILTER;
+    if (p.table == NULL || !(builds || s->purge_asked.head || s->purge_asks.head))
         return NULL;
     struct bytes name =
         arena_printf(a, "%.*s.%.*s", BYTES_FMT(p.table->keyspace), BYTES_FMT(p.table->name));
