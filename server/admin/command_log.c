@@ -6,18 +6,23 @@
 
 static const struct logged_command {
     const char *command, *type;
+    bool goes_on; /* after its answer, which therefore does not mean that it has finished */
 } commands[] = {
-    {"backup", "BACKUP"},
-    {"clearbackup", "CLEAR_BACKUP"},
-    {"clearsnapshot", "CLEAR_SNAPSHOT"},
-    {"disablecontinuousbackup", "DISABLE_CONTINUOUS_BACKUP"},
-    {"dropcidrgroup", "DROP_CIDR_GROUP"},
-    {"import", "IMPORT"},
-    {"restorebackup", "RESTORE_BACKUP"},
-    {"restoresnapshot", "RESTORE_SNAPSHOT"},
-    {"snapshot", "SNAPSHOT"},
-    {"sstables", "IMPORT"},
-    {"updatecidrgroup", "UPDATE_CIDR_GROUP"},
+    {"autorepair", "AUTO_REPAIR", false},
+    {"backup", "BACKUP", false},
+    {"clearbackup", "CLEAR_BACKUP", false},
+    {"clearsnapshot", "CLEAR_SNAPSHOT", false},
+    {"disablecontinuousbackup", "DISABLE_CONTINUOUS_BACKUP", false},
+    {"dropcidrgroup", "DROP_CIDR_GROUP", false},
+    {"import", "IMPORT", false},
+    {"repair", "REPAIR", true},
+    {"repair_cancel", "CANCEL_REPAIR", false},
+    {"restorebackup", "RESTORE_BACKUP", false},
+    {"restoresnapshot", "RESTORE_SNAPSHOT", false},
+    {"setautorepairconfig", "AUTO_REPAIR", false},
+    {"snapshot", "SNAPSHOT", false},
+    {"sstables", "IMPORT", false},
+    {"updatecidrgroup", "UPDATE_CIDR_GROUP", false},
 };
 
 /* The line has a request of its own, because the command's may end before the shard replies. */
@@ -138,6 +143,7 @@ void command_log_answer(struct admin_request *r, uint32_t status, const json_t *
              number_at(answer, "shortfalls"))
         command_log_fail(r, ERR_SERVER, bytes_str("the result is incomplete"));
     else
-        put_line(r, r->logged->type, "OTHER", "finished", r->logged_text);
+        put_line(r, r->logged->type, "OTHER", r->logged->goes_on ? "accepted" : "finished",
+                 r->logged_text);
     r->logged = NULL;
 }

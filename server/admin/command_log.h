@@ -1,7 +1,7 @@
-/* Records the commands that copy, restore or delete saved data, or change CIDR groups, in the
- * server log and in the audit log: who has started one, with which arguments, and how it has
- * ended. The audit log belongs to the shards, so its lines go through shard 0. All functions do
- * nothing for other commands. */
+/* Records the commands that copy, restore or delete saved data, control repairs or change CIDR
+ * groups, in the server log and in the audit log: who has started one, with which arguments, and
+ * how it has ended. The audit log belongs to the shards, so its lines go through shard 0. All
+ * functions do nothing for other commands. */
 #ifndef SERVER_ADMIN_COMMAND_LOG_H
 #define SERVER_ADMIN_COMMAND_LOG_H
 
