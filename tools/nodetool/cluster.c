@@ -464,6 +464,59 @@ int command_failuredetector(struct nodetool *n)
     return EXIT_FINE;
 }
 
+/* Prints a line for each keyspace that needs the node. Returns true if there is any. */
+static bool put_dependent_keyspaces(struct nodetool *n, const json_t *groups, const char *address)
+{
+    const json_t *group, *ks;
+    bool is_needed = false;
+    size_t i, k;
+    json_array_foreach(groups, i, group)
+    {
+        if (json_at(group, "needed", address, NULL) == NULL)
+            continue;
+        is_needed = true;
+        json_array_foreach(json_object_get(group, "keyspaces"), k, ks) buf_printf(
+            n->out,
+            "Do not stop %s: keyspace %s would have too few healthy replicas for LOCAL_QUORUM\n",
+            print_address(n, address), json_words(ks));
+    }
+    return is_needed;
+}
+
+/* GET canstop: see route_canstop(). */
+int command_canstop(struct nodetool *n)
+{
+    json_t *nodes = json_array(), *keyspaces = json_array(), *node;
+    const struct nodetool_options *o = n->options;
+    bool is_text = true;
+    size_t i;
+    for (i = 0; i < o->words_count; i++)
+        is_text &= json_array_append_new(nodes, json_string(o->words[i])) == 0;
+    for (i = 0; i < o->given_count; i++)
+        if (strcmp(o->given[i].option->name, "-k --keyspace") == 0)
+            is_text &= json_array_append_new(keyspaces, json_string(o->given[i].value)) == 0;
+    json_t *args = json_pack("{s:o,s:o}", "nodes", nodes, "keyspaces", keyspaces);
+    if (!is_text) {
+        json_decref(args);
+        return nodetool_refuse(n, "an argument is not valid UTF-8");
+    }
+    json_t *a = nodetool_ask(n, NODETOOL_GET, "canstop", args);
+    if (a == NULL)
+        return n->status;
+    struct buf names = buf_in(n->arena);
+    bool is_needed = false;
+    json_array_foreach(json_object_get(a, "stopping"), i, node)
+    {
+        is_needed |= put_dependent_keyspaces(n, json_object_get(a, "groups"), json_words(node));
+        buf_printf(&names, "%s%s", i ? ", " : "", print_address(n, json_words(node)));
+    }
+    if (!is_needed)
+        buf_printf(n->out, "%.*s can be stopped without losing LOCAL_QUORUM\n",
+                   BYTES_FMT(buf_bytes(&names)));
+    json_decref(a);
+    return is_needed ? EXIT_REFUSED : EXIT_FINE;
+}
+
 /* The nodes that gossip knows and the ring does not, and the other way round: nothing is printed
  * when they agree. */
 int command_checktokenmetadata(struct nodetool *n)
