@@ -106,6 +106,8 @@ struct admin_driver {
     void (*change_query_log)(void *work);
     /* Returns how many records the full query log has lost since it was enabled. */
     uint64_t (*queries_lost)(void);
+    /* Returns the round-trip time to a member, or -1 if no connection to it is open. */
+    int64_t (*round_trip_us)(void *ctx, member_number peer);
 };
 
 struct admin_options {

@@ -147,18 +147,23 @@ const char *member_state(const struct shown_member *m)
     return m->joins ? "JOINING" : m->leaves ? "LEAVING" : m->moves ? "MOVING" : "NORMAL";
 }
 
+/* Returns 0 if the member has not announced its load. */
+static double load_of(const struct control *c, const struct uuid *host_id)
+{
+    struct bytes load = gossip_value(control_gossip(c), host_id, GOSSIP_LOAD);
+    return load.n == 8 ? (double)load_be64(load.p) : 0;
+}
+
 uint64_t member_expected_bytes(const struct control *c, struct arena *a, member_number from,
                                double share)
 {
     const struct view *v = control_view(c);
-    const struct member *m = view_member(v, from);
-    struct bytes load = m ? gossip_value(control_gossip(c), &m->host_id, GOSSIP_LOAD) : BYTES_NULL;
     const struct keyspace *ks;
     double held = 0;
     uint32_t index = 0;
     while (index < v->members_count && v->members[index].number != from)
         index++;
-    if (load.n != 8 || index == v->members_count)
+    if (index == v->members_count)
         return 0;
     for (size_t i = 0, any; (ks = schema_next_keyspace(v->schema, &i));) {
         const struct view_keyspace *k = view_keyspace(v, ks->name);
@@ -166,7 +171,7 @@ uint64_t member_expected_bytes(const struct control *c, struct arena *a, member_
         if (!ks->is_system && k && k->placement && schema_next_table(v->schema, ks, &any))
             held += ownership(a, v, k->placement)[index];
     }
-    return held > 0 ? (uint64_t)((double)load_be64(load.p) * share / held) : 0;
+    return held > 0 ? (uint64_t)(load_of(c, &v->members[index].host_id) * share / held) : 0;
 }
 
 bool members_all_down(const struct view *v, struct bytes dc)
@@ -228,6 +233,38 @@ static bool progress_of(const struct control *c, const struct shown_member *m,
         sum->bytes += one.bytes;
     }
     return any;
+}
+
+/* A member that leaves gives away its load, and one that replaces another gets that one's. One that
+ * joins gets its tokens' share of the load of its datacenter. */
+static double bytes_to_stream(const struct control *c, const struct metadata_state *s,
+                              const struct shown_member *m, const struct change *x)
+{
+    double load = 0, tokens = 0;
+    for (uint32_t i = 0; i < s->members_count; i++) {
+        const struct metadata_member *peer = &s->members[i];
+        if (peer->number == change_goes(x))
+            return load_of(c, &peer->host_id);
+        if (!bytes_equal(peer->dc, m->m.dc))
+            continue;
+        tokens += peer->tokens_count;
+        if (change_counts_before(&s->changes, peer->number))
+            load += load_of(c, &peer->host_id);
+    }
+    return tokens > 0 ? load * m->tokens_count / tokens : 0;
+}
+
+double member_fraction_done(const struct control *c, const struct shown_member *m)
+{
+    if (!m->joins && !m->leaves)
+        return -1;
+    const struct metadata_state *s = metadata_current(control_metadata(c));
+    const struct change *x = change_of_member(&s->changes, m->m.number);
+    struct control_progress p;
+    if (!x->is_planned || s->changes.step != CHANGE_COPY || !progress_of(c, m, &p))
+        return -1;
+    double expected = bytes_to_stream(c, s, m, x);
+    return (double)p.bytes < expected ? (double)p.bytes / expected : -1;
 }
 
 static void put_progress(const struct control *c, const struct shown_member *m, struct buf *out)

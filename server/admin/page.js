@@ -1,4 +1,4 @@
-// Fills the page from /api/v1/overview and /api/v1/activity, every five seconds. Texts go in as text, never as markup.
+// Fills the page from the routes that refresh() lists, every five seconds. Texts go in as text, never as markup.
 'use strict';
 
 const KINDS = ['read', 'range', 'write', 'batch', 'counter_write', 'cas_read', 'cas_write'];
@@ -41,6 +41,7 @@ function latency(us) {
 }
 
 function rate(n) {
+  if (n >= 1e6) return `${(n / 1e6).toFixed(2)}\u00a0M/s`;
   return n >= 1000 ? `${(n / 1000).toFixed(1)}\u00a0k/s` : `${n < 10 && n ? n.toFixed(1) : Math.round(n)}/s`;
 }
 
@@ -67,6 +68,10 @@ function table(columns, rows, attributesOf = () => ({})) {
       make('td', { class: classOf(style, row), ...(i ? { 'data-label': name } : {}) }, ...[of(row)].flat().filter(x => x !== ''))))));
 }
 
+// A text of any length on one line. Its tooltip has all of it.
+const clipped = text => make('span', { class: 'clipped', title: text }, text);
+const note = (text, style = '') => make('p', { class: `empty ${style}` }, text);
+const isSystemKeyspace = name => /^system(_|$)/.test(name);
 const choices = {}; // what the buttons have set
 
 function choice(name, value, label) {
@@ -79,11 +84,17 @@ function choice(name, value, label) {
   return button;
 }
 
+// Returns the first items, or all if they were asked for, and the button that asks for them.
+function fold(name, items, most = ROWS_SHOWN) {
+  return [choices[name] ? items : items.slice(0, most), items.length > most ? choice(name, true, `show all ${items.length}`) : ''];
+}
+
+const toolbar = (...tools) => tools.some(Boolean) ? make('p', { class: 'tools' }, ...tools) : '';
+
 // The first rows, and a button for the others.
 function showList(id, columns, rows, none, ...tools) {
-  if (rows.length > ROWS_SHOWN) tools.push(choice(id, true, `show all ${rows.length}`));
-  if (rows.length) put(id, table(columns, choices[id] ? rows : rows.slice(0, ROWS_SHOWN)), make('p', { class: 'tools' }, ...tools));
-  else put(id, make('p', { class: 'empty' }, none));
+  const [first, more] = fold(id, rows);
+  put(id, ...(rows.length ? [table(columns, first), toolbar(...tools, more)] : [note(none)]));
 }
 
 // Gives each row the rates of its counters since the answer before, of which `before` are the rows.
@@ -107,7 +118,8 @@ function showHealth(health) {
   badge.className = `badge ${health.status}`;
   badge.textContent = { ok: 'healthy', warn: 'warning', error: 'error' }[health.status];
   $('health').hidden = health.items.length === 0;
-  put('items', ...health.items.map(i => make('li', { class: i.status }, make('strong', {}, i.text), make('span', {}, i.action))));
+  const rank = i => ['error', 'warn', 'ok'].indexOf(i.status), [items, more] = fold('health', [...health.items].sort((a, b) => rank(a) - rank(b)), 4);
+  put('items', make('ul', {}, ...items.map(i => make('li', { class: i.status }, make('strong', {}, i.text), make('span', {}, i.action)))), toolbar(more));
 }
 
 // --- Totals
@@ -151,14 +163,26 @@ function clockOf(m) {
   return m.clock_behind_s === null ? '–' : Math.abs(m.clock_behind_s) < 0.001 ? '±0' : `${m.clock_behind_s > 0 ? '−' : '+'}${latency(Math.abs(m.clock_behind_s) * 1e6)}`;
 }
 
-function memberColumns() {
+function memberColumns(withVersion) {
   const figure = (name, field, text, style = 'number') => [name, m => shown(figures(m)[field], text), style];
-  return [['node', m => [make('span', { class: 'dot' }), linkTo(m)]], ['rack', m => m.rack], ['state', m => [stateOf(m), ...Object.entries(m.up ? m.troubles : {})
+  return [['node', m => [make('span', { class: 'dot' }), linkTo(m)]], ['rack', m => clipped(m.rack)], ['state', m => [stateOf(m), ...Object.entries(m.up ? m.troubles : {})
     .map(([name, cause]) => make('span', { class: 'attention', title: cause }, `, ${name.replaceAll('_', ' ')}`))]],
     ['owns', m => shown(m.owns, n => `${n.toFixed(1)} %`), 'number'], figure('reads', 'reads', rate), figure('writes', 'writes', rate), figure('p99', 'p99_us', latency),
     figure('CPU', 'cpu', percent), figure('memory', 'rss_mib', n => size(n * 2 ** 20)), figure('load', 'load', size),
     figure('disk free', 'free', size, m => m.free_bytes < figures(m).disk_bytes / 10 ? 'bad' : ''), ['clock skew', clockOf, 'number'],
-    ['version', m => m.version || '–']];
+    ...(withVersion ? [['version', m => clipped(m.version || '–')]] : [])];
+}
+
+// The version has a column only while the nodes differ in it. In a long list, the nodes that need attention come first.
+function datacenterTable(dc, members) {
+  const versions = [...new Set(members.map(m => m.version).filter(Boolean))], racks = new Set(members.map(m => m.rack)).size;
+  const urgency = m => !m.up ? 3 : stateOf(m) !== 'up' || Object.keys(m.troubles).length ? 2 : Number(m.self);
+  const most = innerWidth < 900 ? 4 : ROWS_SHOWN, down = members.filter(m => !m.up).length;
+  const [rows, more] = fold(`nodes of ${dc}`, members.length > most ? members.sort((a, b) => urgency(b) - urgency(a)) : members, most);
+  const summary = [`${count(members.length, 'node')} in ${count(racks, 'rack')}`, down && `${down} down`,
+    versions.length && (versions.length > 1 ? count(versions.length, 'version') : `version ${versions[0]}`)];
+  return make('div', { class: 'dc' }, make('h3', {}, `${dc} `, make('small', {}, summary.filter(Boolean).join(' · '))),
+    table(memberColumns(versions.length > 1), rows, m => ({ class: (m.up ? 'up' : 'down') + (m.self ? ' self' : ''), 'data-node': m.address })), toolbar(more));
 }
 
 function arc(from, to, radius) {
@@ -218,11 +242,37 @@ function showRing(all, ownership) {
   $('ring').replaceChildren(...shapes);
   put('ring-legend', ...legend, make('p', {}, swatch(`repeating-linear-gradient(90deg, ${DOWN_COLOUR} 0 3px, transparent 3px 4px)`, 'node is down')),
     make('p', {}, 'Each arc is a node, sized by its ownership.'));
-  put('members', ...dcs.map(dc => {
-    const rows = members.filter(m => m.dc === dc).sort(byRack), racks = new Set(rows.map(m => m.rack)).size;
-    return make('div', { class: 'dc' }, make('h3', {}, `${dc} `, make('small', {}, `${count(rows.length, 'node')} in ${count(racks, 'rack')}`)),
-      table(memberColumns(), rows, m => ({ class: (m.up ? 'up' : 'down') + (m.self ? ' self' : ''), 'data-node': m.address })));
-  }), ownershipNote(ownership));
+  put('members', ...dcs.map(dc => datacenterTable(dc, members.filter(m => m.dc === dc).sort(byRack))), ownershipNote(ownership));
+}
+
+// --- Replication and round trips
+
+function stoppable(name, members, isNeeded) {
+  const up = members.filter(m => m.up).sort(byRack), free = up.filter(m => !isNeeded(m)), [first, more] = fold(name, free, 4);
+  if (free.length === 0) return make('span', { class: 'attention' }, 'none');
+  return free.length === up.length ? 'any one node' : [`one of ${first.map(m => m.address).join(', ')}`, more];
+}
+
+function showReplication(members, { groups, error }) {
+  if (error) return put('replication', note(`Not known: ${error}.`, 'attention'));
+  const unmet = r => Object.values(r.levels).filter(met => !met).length;
+  const rows = groups.flatMap(g => g.dcs.filter(d => d.factor).map(d => ({ ...g, ...d, needed: new Set(Object.values(g.needed)) })));
+  const names = r => {
+    const [first, more] = fold(`keyspaces like ${r.keyspaces[0]}`, r.keyspaces, 3);
+    return [first.join(', '), more];
+  };
+  const levels = r => Object.entries(r.levels).map(([name, met]) => make(met ? 'span' : 's', { class: 'level', title: met ? 'can be met' : 'fails on some token ranges' }, name));
+  showList('replication', [['keyspaces', names], ['datacenter', r => r.dc], ['replicas', r => `${r.factor}${r.simple ? ' in all' : ''}`, 'number'], ['levels', levels],
+    ['can be stopped', r => stoppable(`stoppable ${r.keyspaces[0]} ${r.dc}`, members.filter(m => m.dc === r.dc), m => r.needed.has(m.host_id))]],
+  rows.sort((a, b) => a.levels.LOCAL_QUORUM - b.levels.LOCAL_QUORUM || unmet(b) - unmet(a)), 'No user keyspaces.',
+  'A level that is struck out fails on some token ranges. ', make('code', {}, 'nodetool canstop'), ' checks all keyspaces, also for several nodes at once.');
+}
+
+function showRoundTrips(members) {
+  const others = members.filter(m => !m.self);
+  const rows = [...new Set(others.map(m => m.dc))].sort().map(dc => ({ dc, times: others.filter(m => m.dc === dc).map(m => m.round_trip_us).filter(Number.isFinite) }));
+  showList('trips', [['to datacenter', r => r.dc], ['nearest', r => shown(Math.min(...r.times), latency), 'number'], ['farthest', r => shown(Math.max(...r.times), latency), 'number'],
+    ['nodes connected', r => whole(r.times.length), 'number']], rows, 'There are no other nodes.');
 }
 
 // --- The last hour
@@ -309,8 +359,8 @@ function merged(rows, keyOf, merge) {
 function showSlow(shards) {
   const rows = merged(shards.flatMap(s => s.slow), q => [q.text, q.keyspace, q.in_batch],
     (a, b) => ({ count: a.count + b.count, max_us: Math.max(a.max_us, b.max_us), ago_us: Math.min(a.ago_us, b.ago_us) }));
-  const bound = shards[0].slow_us, note = q => [q.in_batch ? 'last statement of a batch' : '', q.text.includes(`${q.keyspace}.`) ? '' : q.keyspace].filter(Boolean).join(', ');
-  showList('slow', [['statement', q => [make('code', {}, q.text), ' ', make('small', {}, note(q))]], ['count', q => whole(q.count), 'number'], ['slowest', q => latency(q.max_us), 'number'],
+  const bound = shards[0].slow_us, remark = q => [q.in_batch ? 'last statement of a batch' : '', q.text.includes(`${q.keyspace}.`) ? '' : q.keyspace].filter(Boolean).join(', ');
+  showList('slow', [['statement', q => [make('code', {}, q.text), ' ', make('small', {}, remark(q))]], ['count', q => whole(q.count), 'number'], ['slowest', q => latency(q.max_us), 'number'],
     ['last seen', q => `${duration(q.ago_us / 1e6)} ago`, 'number']], rows.sort((a, b) => a.ago_us - b.ago_us),
   bound ? `No query has taken longer than ${latency(bound)}.` : 'Slow queries are not recorded, because slow_query_log_timeout is 0.', `Queries that took longer than ${latency(bound)}.`);
 }
@@ -326,15 +376,56 @@ function showClients(clients, others) {
   clients.sort((a, b) => b.requests_rate - a.requests_rate || b.connections - a.connections), 'No clients are connected.', others ? `${count(others, 'more connection')} from other clients.` : '');
 }
 
-function showRunning(o, { repairs, replication }) {
+let watched = new Map(); // for each operation, the time and the fraction at which the page first saw it, and its latest fraction
+
+// Gives each operation its time left, at the pace that the page has seen. A fraction that falls belongs to a new step.
+function addTimeLeft(operations, now) {
+  const before = watched;
+  watched = new Map();
+  for (const x of operations.filter(x => Number.isFinite(x.fraction))) {
+    const key = x.id || x.name, old = before.get(key), first = old && old.latest <= x.fraction ? old : { at_s: now, fraction: x.fraction };
+    watched.set(key, { ...first, latest: x.fraction });
+    if (x.fraction > first.fraction && x.fraction < 1) x.left_s = (1 - x.fraction) * (now - first.at_s) / (x.fraction - first.fraction);
+  }
+  return operations;
+}
+
+function operationsOf(o, { repairs, replication, tasks }, backups) {
   const own = new Set(repairs.own.map(r => r.id));
-  const rows = [
-    ...o.members.filter(m => m.progress).map(m => [`${m.address} ${{ JOINING: 'is joining', LEAVING: 'is leaving', MOVING: 'is moving' }[m.state] || 'has missed ranges'}`, m.progress]),
-    ...(replication ? [['Replication change', replication]] : []),
-    ...repairs.own.map(r => [`${r.moves ? 'Streaming' : r.automatic ? 'Automatic repair' : 'Repair'} of ${r.keyspace}`, [make('progress', { max: 100, value: r.progress.percent }),
-      `${percent(r.progress.percent)}, ${count(r.progress.rows_moved, 'row')} transferred in ${duration(Math.max(0, o.now_s - r.started_ms / 1000))}`]]),
-    ...repairs.sessions.filter(s => !own.has(s.parent)).map(s => [`Repair of ${s.keyspace}.${s.table}`, `coordinated by ${s.coordinator}, running for ${duration(s.age_s)}`])];
-  showList('running', [['operation', r => r[0]], ['progress', r => r[1]]], rows, 'No operations are running.');
+  const slowest = merged(tasks.filter(t => !t.of_runs).map(t => ({ ...t, shards: 1, fraction: t.completed / t.total })), t => [t.kind, t.table],
+    (a, b) => ({ shards: a.shards + 1, fraction: Math.min(a.fraction, b.fraction) }));
+  return addTimeLeft([
+    ...o.members.filter(m => m.progress).map(m => ({ name: `${m.address} ${{ JOINING: 'is joining', LEAVING: 'is leaving', MOVING: 'is moving' }[m.state] || 'has missed ranges'}`,
+      fraction: m.fraction, text: m.progress })),
+    ...(replication ? [{ name: 'Replication change', text: replication }] : []),
+    ...slowest.map(t => ({ name: t.table ? `${t.kind} of ${t.table}` : t.kind, fraction: t.fraction, text: `running on ${count(t.shards, 'shard')}` })),
+    ...backups.jobs.map(j => ({ name: `${j.command} ${j.directory} ${j.tag || ''}`, fraction: j.fraction || null, text: `${j.phase}, ${size(j.bytes)} in ${duration(j.seconds)}` })),
+    ...repairs.own.map(r => ({ name: `${r.moves ? 'Streaming' : r.automatic ? 'Automatic repair' : 'Repair'} of ${r.keyspace}`, id: r.id, repairs: !r.moves && r.keyspace,
+      fraction: r.progress.percent / 100, text: `${count(r.progress.rows_moved, 'row')} transferred in ${duration(Math.max(0, o.now_s - r.started_ms / 1000))}` })),
+    ...repairs.sessions.filter(s => !own.has(s.parent)).map(s => ({ name: `Repair of ${s.keyspace}.${s.table}`, repairs: s.keyspace,
+      text: `coordinated by ${s.coordinator}, running for ${duration(s.age_s)}` }))], o.now_s);
+}
+
+function progressOf(x) {
+  if (!Number.isFinite(x.fraction)) return [x.text];
+  return [make('progress', { value: x.fraction }), `${percent(100 * x.fraction)}${x.left_s ? `, about ${duration(x.left_s)} left` : ''}; ${x.text}`];
+}
+
+function showRunning(operations) {
+  showList('running', [['operation', x => x.name], ['progress', progressOf]], operations, 'No operations are running.');
+}
+
+// --- Backups
+
+// A fact: [its name, its content, a class].
+const facts = list => make('dl', {}, ...list.filter(Boolean).flatMap(([name, content, style = '']) =>
+  [make('dt', {}, name), make('dd', { class: style, 'data-fact': name }, ...[content].flat())]));
+
+function showBackups({ continuous: c }, now) {
+  if (!c) return put('backups', note('Continuous backup is off. nodetool listbackups lists the backups at a location.'));
+  const moment = ms => ms ? `${new Date(ms).toISOString().slice(0, 19)}Z, ${duration(Math.max(0, now - ms / 1000))} ago` : 'the first base backup is not complete';
+  put('backups', facts([['Restorable up to', moment(c.restorable_ms)], c.problem && ['Problem', c.problem, 'bad'], c.base_ms && ['Newest base', moment(c.base_ms)], ['Location', c.directory],
+    ['Schedule', `a base every ${duration(c.base_interval_s)}, kept for ${duration(c.keep_s)}`]]));
 }
 
 // --- Hints
@@ -342,7 +433,8 @@ function showRunning(o, { repairs, replication }) {
 function showHints(o) {
   const name = id => (o.members.find(m => m.host_id === id) || { address: id }).address;
   const columns = [['target node', h => name(h.host_id)], ['hints', h => (h.more ? 'more than ' : '') + whole(h.count), 'number'], ['oldest', h => duration(h.oldest_s), 'number']];
-  put('hints', o.hints.length ? table(columns, o.hints) : make('p', { class: 'empty' }, 'No hints are pending.'),
+  const [hints, more] = fold('hints', o.hints);
+  put('hints', hints.length ? table(columns, hints) : note('No hints are pending.'), toolbar(more),
     chart('Pending hints', [{ name: 'hints', values: o.history.hints }], n => Math.round(n).toLocaleString('en'), o.history.at_s, o.now_s));
 }
 
@@ -355,32 +447,145 @@ function heatClass(value, grace, now, born) {
   return [part > 1 ? 'late' : `a${Math.min(3, Math.floor(part * 4))}`, `repaired ${duration(now - value)} ago, ${Math.round(part * 100)} % of gc_grace`];
 }
 
-function showRepair(o) {
-  if (o.repair.length === 0) {
-    $('repair').replaceChildren(make('p', { class: 'empty' }, 'No table on this node has more than one replica.'));
-    return;
-  }
-  const isSystem = t => t.keyspace.startsWith('system_');
-  const tables = [...o.repair].sort((a, b) => isSystem(a) - isSystem(b)), a = o.autorepair;
-  const rows = tables.map(t => make('tr', { 'data-table': `${t.keyspace}.${t.table}`, class: isSystem(t) ? 'system' : 'user' }, make('td', {}, `${t.keyspace}.${t.table}`),
-    make('td', { class: 'number' }, duration(t.gc_grace_s)), ...t.bins.map((b, i) => {
-      const [style, text] = heatClass(b, t.gc_grace_s, o.now_s, t.born_s);
-      return make('td', { class: `cell ${style}` }, make('div', { title: `${t.keyspace}.${t.table}, part ${i + 1} of ${t.bins.length}: ${text}` }));
-    }), make('td', { 'data-label': 'oldest' }, t.oldest_s === null ? 'never' : `${duration(o.now_s - t.oldest_s)} ago`)));
-  const key = [['a0', 'under 25 % of gc_grace'], ['a1', '25–50 %'], ['a2', '50–75 %'], ['a3', '75–100 %'], ['late', 'overdue'], ['never', 'never repaired'], ['none', 'not replicated on this node']];
-  const state = !a.enabled ? 'off' : a.paused ? 'paused' : a.running ? `${count(a.running, 'range')} in progress` : 'on';
-  const automatic = `Automatic repair: ${state}${a.overdue ? `, ${count(a.overdue, 'range')} overdue` : ''}. ${count(a.rows_moved, 'row')} transferred since the node started.`;
-  put('repair', make('p', { class: a.enabled && !a.overdue ? 'empty' : 'empty attention' }, automatic), make('div', { class: 'heat' }, make('table', {},
-    make('tr', { class: 'head' }, make('th', {}, 'table'), make('th', { class: 'number' }, 'gc_grace'), make('th', { colspan: o.repair[0].bins.length }, 'token range, from −2⁶³ to 2⁶³'), make('th', {}, 'oldest')), ...rows)),
-    make('div', { class: 'key heat' }, ...key.map(([style, text]) => make('span', {}, make('span', { class: `cell ${style}` }, make('div')), text))));
+const HEAT_KEY = [['a0', 'under 25 % of gc_grace'], ['a1', '25–50 %'], ['a2', '50–75 %'], ['a3', '75–100 %'], ['late', 'overdue'], ['never', 'never repaired'], ['none', 'not replicated on this node']];
+const severity = style => ['none', 'a0', 'a1', 'a2', 'never', 'a3', 'late'].indexOf(style);
+
+// For each part of the ring, the table of the keyspace that needs repair most.
+function worstParts(tables, now) {
+  return tables[0].bins.map((_, i) => tables.map(t => {
+    const [style, text] = heatClass(t.bins[i], t.gc_grace_s, now, t.born_s);
+    return { style, text: `${t.table}: ${text}` };
+  }).reduce((a, b) => severity(b.style) > severity(a.style) ? b : a));
 }
+
+function repairRing({ name, tables, parts }, now) {
+  const oldest = tables.some(t => t.oldest_s === null) ? 'never' : duration(Math.max(0, ...tables.map(t => now - t.oldest_s)));
+  return draw('svg', { viewBox: '-50 -50 100 100', role: 'img', 'aria-label': `Oldest repair of ${name}: ${oldest}` },
+    ...parts.map((p, i) => draw('path', { d: arc((i + 0.06) / parts.length, (i + 0.94) / parts.length, 43), class: p.style }, draw('title', {}, p.text))),
+    draw('text', { y: 2, 'font-size': 15, 'font-weight': 600 }, oldest), draw('text', { y: 15, 'font-size': 9 }, 'oldest repair'));
+}
+
+function nextRepair(next, schedule, now) {
+  const obstacle = !schedule.enabled ? 'automatic repair is off' : schedule.paused ? 'paused' : !schedule.in_window ? 'waits for a repair window'
+    : { replica_down: 'waits for a replica that is down', backing_off: 'waits to retry' }[next.state];
+  return `${next.table}, due ${next.at > now ? `in ${duration(next.at - now)}` : 'now'}${obstacle ? ` (${obstacle})` : ''}`;
+}
+
+function repairCard(k, schedule, now) {
+  const ago = s => `${duration(Math.max(0, now - s))} ago`, { name, next, failed, manual } = k, [running, more] = fold(`repairs of ${name}`, k.running, 3);
+  return make('article', { 'data-keyspace': name }, repairRing(k, now), make('div', {}, make('h3', {}, name), facts([
+    ...running.map(x => ['Running', [...progressOf(x), x.id ? commandButton('Cancel', 'repair_cancel', { id: x.id }, `The repair of ${name} was cancelled.`) : '']]),
+    ['Next', next ? nextRepair(next, schedule, now) : 'nothing is scheduled on this node'],
+    failed && ['Failed', `${failed.table}, ${ago(failed.at)}: ${failed.error}`, 'bad'],
+    manual && ['Manual', `${manual.state} ${ago(manual.ended_ms / 1000)}${manual.state === 'failed' ? `: ${manual.error}` : ''}`, manual.state === 'failed' ? 'bad' : '']]),
+  toolbar(choice(`tables of ${name}`, true, count(k.tables.length, 'table')), more,
+    commandButton('Repair now', 'repair', { keyspace: name, options: { incremental: true } }, `A repair of ${name} was requested.`))));
+}
+
+function heatTable(tables, now) {
+  const rows = tables.map(t => make('tr', { 'data-table': `${t.keyspace}.${t.table}` }, make('td', {}, `${t.keyspace}.${t.table}`),
+    make('td', { class: 'number' }, duration(t.gc_grace_s)), ...t.bins.map((b, i) => {
+      const [style, text] = heatClass(b, t.gc_grace_s, now, t.born_s);
+      return make('td', { class: `cell ${style}` }, make('div', { title: `${t.keyspace}.${t.table}, part ${i + 1} of ${t.bins.length}: ${text}` }));
+    }), make('td', { 'data-label': 'oldest' }, t.oldest_s === null ? 'never' : `${duration(now - t.oldest_s)} ago`)));
+  return make('div', { class: 'heat' }, make('table', {}, make('tr', { class: 'head' }, make('th', {}, 'table'), make('th', { class: 'number' }, 'gc_grace'),
+    make('th', { colspan: tables[0].bins.length }, 'token range, from −2⁶³ to 2⁶³'), make('th', {}, 'oldest')), ...rows));
+}
+
+// Users' keyspaces come first, and among them those that have failed or need repair most.
+function repairedKeyspaces(o, { repairs, schedule }, operations) {
+  const [next, failed] = [schedule.outlook.next, schedule.outlook.failed].map(entries => new Map(Object.entries(entries)));
+  const urgency = k => k.failed || k.manual?.state === 'failed' ? severity('late') : Math.max(...k.parts.map(p => severity(p.style)));
+  return [...new Set(o.repair.map(t => t.keyspace))].sort().map(name => {
+    const tables = o.repair.filter(t => t.keyspace === name);
+    return { name, tables, parts: worstParts(tables, o.now_s), next: next.get(name), failed: failed.get(name), running: operations.filter(x => x.repairs === name),
+      manual: repairs.ended.find(r => r.keyspace === name && !r.preview) };
+  }).sort((a, b) => isSystemKeyspace(a.name) - isSystemKeyspace(b.name) || urgency(b) - urgency(a));
+}
+
+function showRepair(o, activity, operations) {
+  $('operator').hidden = o.repair.length === 0;
+  if (o.repair.length === 0) return put('repair', note('No table on this node has more than one replica.'));
+  const a = o.autorepair, state = !a.enabled ? 'off' : a.paused ? 'paused' : a.running ? `${count(a.running, 'range')} in progress` : 'on';
+  const automatic = note(`Automatic repair: ${state}${a.overdue ? `, ${count(a.overdue, 'range')} overdue` : ''}. ${count(a.rows_moved, 'row')} transferred since the node started.`,
+    a.enabled && !a.paused && !a.overdue ? '' : 'attention');
+  if (a.enabled) automatic.append(a.paused ? commandButton('Resume', 'autorepair', { action: 'resume' }, 'Automatic repair has resumed on this node.')
+    : commandButton('Pause', 'autorepair', { action: 'pause' }, 'This node starts no more automatic repairs. Other nodes still do.'));
+  const [keyspaces, more] = fold('repair', repairedKeyspaces(o, activity, operations), 6), opened = keyspaces.filter(k => choices[`tables of ${k.name}`]).flatMap(k => k.tables);
+  put('repair', automatic, make('div', { class: 'cards' }, ...keyspaces.map(k => repairCard(k, activity.schedule, o.now_s))), toolbar(more), opened.length ? heatTable(opened, o.now_s) : '',
+    make('div', { class: 'key heat' }, ...HEAT_KEY.map(([style, text]) => make('span', {}, make('span', { class: `cell ${style}` }, make('div')), text))));
+}
+
+// --- Commands
+
+// The credentials live only in this variable. The browser stores none that it could add to a request from another site.
+let operator = null; // { name, authorization }
+
+function tell(text, style = '') {
+  $('outcome').textContent = text;
+  $('outcome').className = style;
+}
+
+// Returns the answer, or null after it has shown the error.
+async function post(command, args, authorization) {
+  try {
+    const answer = await fetch(`${location.origin}/api/v1/${command}`, { method: 'POST', credentials: 'omit', body: JSON.stringify(args),
+      headers: { Authorization: authorization, 'Content-Type': 'application/json' }, signal: AbortSignal.timeout(WAIT_MS) });
+    const result = await answer.json();
+    if (answer.ok) return result;
+    if (answer.status === 401) operator = null;
+    tell(result.error, 'bad');
+  } catch (e) {
+    tell(`The node has not answered (${e.message}).`, 'bad');
+  }
+  return null;
+}
+
+function commandButton(label, command, args, success) {
+  if (!operator) return '';
+  const button = make('button', { class: 'command', 'data-command': command }, label);
+  button.addEventListener('click', async () => {
+    button.disabled = true;
+    getSelection().removeAllRanges();
+    const result = await post(command, args, operator.authorization);
+    if (result) tell(result.message || success);
+    await refresh();
+  });
+  return button;
+}
+
+function showLogin(hasRoles) {
+  $('login').hidden = Boolean(operator) || !isSecureContext;
+  $('logout').hidden = !operator;
+  $('role').hidden = !hasRoles;
+  $('secret').placeholder = $('secret').ariaLabel = hasRoles ? 'password' : 'content of admin.token';
+  $('who').textContent = operator ? `Logged in as ${operator.name}.` : isSecureContext ? 'Log in to control repairs:' : 'To control repairs, open this page over HTTPS or on a loopback address.';
+}
+
+$('login').addEventListener('submit', async event => {
+  event.preventDefault();
+  const name = $('role').value, secret = $('secret').value;
+  const candidate = last.activity.has_roles ? { name, authorization: `Basic ${btoa(String.fromCharCode(...new TextEncoder().encode(`${name}:${secret}`)))}` }
+    : { name: 'owner', authorization: `Bearer ${encodeURIComponent(secret.trim())}` };
+  $('secret').value = '';
+  tell('');
+  if (await post('login', {}, candidate.authorization)) operator = candidate;
+  show();
+});
+
+$('logout').addEventListener('click', () => {
+  operator = null;
+  tell('');
+  getSelection().removeAllRanges();
+  show();
+});
 
 // --- Asking
 
 let last = null; // the last answers, and what was worked out of them
 
 function show() {
-  const { o, activity, tables, clients } = last;
+  const { o, activity, availability, backups, operations, tables, clients } = last;
   showNode(o);
   showHealth(o.health);
   showTotals(o.members);
@@ -389,24 +594,32 @@ function show() {
   showTables(tables);
   showSlow(activity.shards);
   showClients(clients, sum(activity.shards.map(s => s.other_connections)));
-  showRunning(o, activity);
+  showRunning(operations);
+  showReplication(o.members, availability);
+  showRoundTrips(o.members);
+  showBackups(backups, o.now_s);
   showHints(o);
-  showRepair(o);
+  showRepair(o, activity, operations);
+  showLogin(activity.has_roles);
 }
 
+// A command that the node's state forbids (409) is answered with its error, which its section shows.
 async function ask(command) {
   const answer = await fetch(`${location.origin}/api/v1/${command}`, { cache: 'no-store', signal: AbortSignal.timeout(WAIT_MS) });
-  if (!answer.ok) throw new Error(`status ${answer.status}`);
+  if (!answer.ok && answer.status !== 409) throw new Error(`status ${answer.status}`);
   return answer.text();
 }
 
+// Returns the time until the next refresh.
 async function refresh() {
   let period = PERIOD_MS;
   try {
-    const texts = [await ask('overview'), await ask('activity')], [o, activity] = texts.map(t => JSON.parse(t));
+    const texts = [await ask('overview'), await ask('activity'), await ask('availability'), await ask('backupstatus')];
+    const [o, activity, availability, backups] = texts.map(t => JSON.parse(t));
     const at = performance.now(), seconds = last && (at - last.at) / 1000;
     const tables = o.tables.map(([keyspace, name, reads, writes, bytes]) => ({ key: `${keyspace}.${name}`, reads, writes, bytes }));
-    last = { o, activity, at, tables: addRates(tables, last?.tables, seconds, 'reads', 'writes'), clients: addRates(clientsOf(activity.shards), last?.clients, seconds, 'requests') };
+    last = { o, activity, availability, backups, at, operations: operationsOf(o, activity, backups),
+      tables: addRates(tables, last?.tables, seconds, 'reads', 'writes'), clients: addRates(clientsOf(activity.shards), last?.clients, seconds, 'requests') };
     period = Math.max(period, sum(texts.map(t => t.length)) / BYTES_A_SECOND * 1000);
     show();
     document.body.classList.remove('stale');
@@ -416,8 +629,12 @@ async function refresh() {
     $('status').className = 'badge error';
     $('status').textContent = `no answer${last ? ` for ${duration((performance.now() - last.at) / 1000)}` : ''} (${e.message})`;
   }
-  // Who does not look costs the node nothing.
-  setTimeout(() => document.hidden ? document.addEventListener('visibilitychange', refresh, { once: true }) : refresh(), period);
+  return period;
 }
 
-refresh();
+// A hidden tab costs the node nothing.
+async function poll() {
+  setTimeout(() => document.hidden ? document.addEventListener('visibilitychange', poll, { once: true }) : poll(), await refresh());
+}
+
+poll();

@@ -2,6 +2,8 @@
 #include "server/repairer/auto_repair.h"
 #include "server/shard/shard.h"
 
+#include <stdio.h>
+
 enum { UNITS_MAX = 4096 };
 
 static void answer(struct shard *s, struct message_admin *m, err_t err, json_t *result)
@@ -65,7 +67,43 @@ static void list_unit(void *ctx, const struct auto_repair_unit *u, const struct 
         json_array_append_new(l->units, o);
 }
 
-/* {"units": true to have them, "keyspace": of that only, "whole": true to have them all} →
+/* Makes the unit the entry of its keyspace, if its time is the latest or the earliest so far. */
+static void offer_entry(json_t *entries, const struct auto_repair_unit *u,
+                        const struct schedule_shown *x, int64_t at_s, bool wants_latest)
+{
+    char keyspace[256];
+    snprintf(keyspace, sizeof keyspace, "%.*s", BYTES_FMT(u->keyspace));
+    const json_t *entry = json_object_get(entries, keyspace);
+    int64_t known_s = json_integer_value(json_object_get(entry, "at"));
+    if (entry && (wants_latest ? at_s <= known_s : at_s >= known_s))
+        return;
+    json_object_set_new(entries, keyspace,
+                        json_pack("{s:o, s:I, s:s, s:o}", "table", json_of_text(u->table), "at",
+                                  (json_int_t)at_s, "state", schedule_state_name(x->state), "error",
+                                  json_of_text(bytes_str(x->text))));
+}
+
+static void note_outlook(void *ctx, const struct auto_repair_unit *u,
+                         const struct schedule_shown *x)
+{
+    int64_t due_s = x->forced ? 0 : x->due_s;
+    if (x->state != SCHEDULE_RUNNING && x->state != SCHEDULE_DISABLED && due_s != INT64_MAX)
+        offer_entry(json_object_get(ctx, "next"), u, x, due_s, false);
+    if (x->failures)
+        offer_entry(json_object_get(ctx, "failed"), u, x, x->ended_s, true);
+}
+
+/* Returns {"next": the unit of each keyspace that is due first, "failed": the one that has failed
+ * last, and not succeeded since}, both as {keyspace: {"table", "at", "state", "error"}}. */
+static json_t *outlook_of(const struct auto_repair *a)
+{
+    json_t *outlook = json_pack("{s:{}, s:{}}", "next", "failed");
+    auto_repair_list(a, note_outlook, outlook);
+    return outlook;
+}
+
+/* {"units": true to have them, "keyspace": of that only, "whole": true to have them all,
+ * "outlook": true to have outlook_of() under that name} →
  * {"member": bool, "enabled", "paused", "in_window", "held_by_latency": bools, "units_count",
  * "disabled", "due", "overdue", "running", "backing_off", "replica_down", "permits_held",
  * "permits_wanted": counts of now, "started", "succeeded", "failed", "excluded", "cancelled":
@@ -84,21 +122,22 @@ static void status(struct auto_repair *a, struct shard *s, struct message_admin 
     const json_t *wanted = json_object_get(m->args, "units");
     if (l.whole || json_is_true(wanted) || json_is_string(wanted))
         auto_repair_list(a, list_unit, &l);
+    json_t *outlook = json_is_true(json_object_get(m->args, "outlook")) ? outlook_of(a) : NULL;
     answer(s, m, OK,
-           json_pack("{s:b, s:b, s:b, s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, "
-                     "s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:b}",
-                     "member", member, "enabled", x.enabled, "paused", x.paused, "in_window",
-                     x.in_window, "held_by_latency", x.held_by_latency, "units_count",
-                     (json_int_t)x.units, "disabled", (json_int_t)x.disabled, "due",
-                     (json_int_t)x.due, "overdue", (json_int_t)x.overdue, "running",
-                     (json_int_t)x.running, "backing_off", (json_int_t)x.backing_off,
-                     "replica_down", (json_int_t)x.replica_down, "permits_held",
-                     (json_int_t)x.permits_held, "permits_wanted", (json_int_t)x.permits_wanted,
-                     "started", (json_int_t)x.started, "succeeded", (json_int_t)x.succeeded,
-                     "failed", (json_int_t)x.failed, "excluded", (json_int_t)x.excluded,
-                     "cancelled", (json_int_t)x.cancelled, "oldest_unrepaired_s",
-                     (json_int_t)x.oldest_age_s, "bytes_per_s", (json_int_t)x.rate, "quiet_p99_us",
-                     (json_int_t)x.quiet_p99_us, "units", l.units, "omitted", l.omitted));
+           json_pack(
+               "{s:b, s:b, s:b, s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, "
+               "s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:b, s:o*}",
+               "member", member, "enabled", x.enabled, "paused", x.paused, "in_window", x.in_window,
+               "held_by_latency", x.held_by_latency, "units_count", (json_int_t)x.units, "disabled",
+               (json_int_t)x.disabled, "due", (json_int_t)x.due, "overdue", (json_int_t)x.overdue,
+               "running", (json_int_t)x.running, "backing_off", (json_int_t)x.backing_off,
+               "replica_down", (json_int_t)x.replica_down, "permits_held",
+               (json_int_t)x.permits_held, "permits_wanted", (json_int_t)x.permits_wanted,
+               "started", (json_int_t)x.started, "succeeded", (json_int_t)x.succeeded, "failed",
+               (json_int_t)x.failed, "excluded", (json_int_t)x.excluded, "cancelled",
+               (json_int_t)x.cancelled, "oldest_unrepaired_s", (json_int_t)x.oldest_age_s,
+               "bytes_per_s", (json_int_t)x.rate, "quiet_p99_us", (json_int_t)x.quiet_p99_us,
+               "units", l.units, "omitted", l.omitted, "outlook", outlook));
 }
 
 /* --- Settings --------------------------------------------------------------------------------- */

@@ -8,6 +8,7 @@
 #include "server/run/admin_http.h"
 #include "server/run/aside.h"
 #include "server/run/at_rest.h"
+#include "server/run/internode.h"
 #include "server/run/internode_keys.h"
 #include "server/run/request_log_archive.h"
 #include "server/run/thread.h"
@@ -240,6 +241,14 @@ static uint64_t queries_lost(void)
     return request_log_lost(QUERY_LOG);
 }
 
+static int64_t round_trip_us(void *ctx, member_number peer)
+{
+    struct server *s = ctx;
+    const struct member *m = view_member(control_view(s->admin.control), peer);
+    const struct internode *n = server_thread_of(s, ENDPOINT_CONTROL)->internode;
+    return m && n ? internode_round_trip_us(n, &m->host_id) : -1;
+}
+
 const struct admin_driver server_admin_driver = {
     .aside = aside,
     .serve_clients = serve_clients,
@@ -256,5 +265,6 @@ const struct admin_driver server_admin_driver = {
     .backups = backups_work,
     .change_query_log = change_query_log,
     .queries_lost = queries_lost,
+    .round_trip_us = round_trip_us,
     .sstables = &server_sstables,
 };

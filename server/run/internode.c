@@ -11,8 +11,8 @@
 
 #include <errno.h>
 #include <ev.h>
+#include <linux/tcp.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -122,6 +122,22 @@ void internode_free(struct internode *n)
 }
 
 /* --- Connections ------------------------------------------------------------------------------ */
+
+int64_t internode_round_trip_us(const struct internode *n, const struct uuid *host_id)
+{
+    list_for_each(it, &n->connections)
+    {
+        const struct connection *c = container_of(it, struct connection, item);
+        struct tcp_info info = {0};
+        socklen_t size = sizeof info;
+        struct uuid peer = link_peer_id(c->link);
+        if (uuid_equal(&peer, host_id) &&
+            getsockopt(c->fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 && info.tcpi_min_rtt != 0 &&
+            info.tcpi_min_rtt != UINT32_MAX)
+            return info.tcpi_min_rtt;
+    }
+    return -1;
+}
 
 /* Peers that are down are dialled again and again: a line now and then says so. */
 static void log_failure(struct internode *n, const struct link *link, struct bytes why)

@@ -50,6 +50,9 @@ void internode_free(struct internode *n);
 
 /* Returns the thread's lane. */
 struct lane *internode_lane(const struct internode *n);
+/* Returns the shortest round trip that the kernel has recently measured on a connection with that
+ * member, or -1 if there is none. The average would include delayed acknowledgements. */
+int64_t internode_round_trip_us(const struct internode *n, const struct uuid *host_id);
 /* Takes over an accepted socket, which is closed when it cannot be served. */
 void internode_adopt(struct internode *n, int fd);
 /* Dials what is to be dialled, and writes what there is, by one write a connection. */

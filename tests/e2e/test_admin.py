@@ -1,20 +1,14 @@
 """The admin interface of real processes: who may ask, hostile HTTP, metrics as Prometheus reads
-them, health with a node down, the page in a browser."""
+them, health with a node down, the data of the web dashboard."""
 
-import contextlib
 import http.client
 import json
-import shutil
 import socket
 import stat
 
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
-from selenium import webdriver
-from selenium.common.exceptions import StaleElementReferenceException
-from selenium.webdriver.common.by import By
 
-import admin
 import clusters
 import helenus
 
@@ -340,80 +334,3 @@ def test_slow_queries_and_clients_are_told_without_values(make_node, driver):
     tables = {(ks, name): reads for ks, name, reads, *_ in
               api(node.host, 'overview', node.admin_port)['tables']}
     assert tables['ks', 't'] > 0
-
-
-@pytest.mark.slow
-def test_the_page_in_a_browser(make_cluster, tmp_path):
-    assert shutil.which('chromedriver'), 'no Chromium: tools/setup installs it'
-    cluster = make_cluster({'dc1': 2, 'dc2': 1}, 'slow_query_log_timeout=1ms')
-    address, second, other = cluster.nodes
-    session = cluster.session(address)
-    session.execute("CREATE KEYSPACE ks WITH replication = {'class': 'NetworkTopologyStrategy', "
-                    "'dc1': 2, 'dc2': 1}")
-    session.execute('CREATE TABLE ks.things (k int PRIMARY KEY, v int)')
-    clusters.eventually(lambda: be_slow(session, 'ks.things') or slow_queries(address), 30,
-                        'a slow query')
-    cluster.kill(other)
-    options = webdriver.ChromeOptions()
-    for argument in ('--headless=new', '--no-sandbox', '--disable-gpu', '--disable-dev-shm-usage',
-                     f'--user-data-dir={tmp_path}/profile', '--window-size=1300,1150'):
-        options.add_argument(argument)
-    options.set_capability('goog:loggingPrefs', {'browser': 'ALL'})
-    browser = webdriver.Chrome(options=options,
-                               service=webdriver.ChromeService(executable_path=shutil.which(
-                                   'chromedriver')))
-    try:
-        browser.get(f'http://{address}:7199/')
-
-        def row_of(node):
-            return browser.find_element(By.CSS_SELECTOR, f'#members tr[data-node="{node}"]')
-        clusters.eventually(lambda: 'down' in row_of(other).get_attribute('class'), 30,
-                            'the dead node on the page')
-        assert 'up' in row_of(address).get_attribute('class').split()
-        headings = [h.text for h in browser.find_elements(By.CSS_SELECTOR, '#members h3')]
-        assert headings == ['dc1 2 nodes in 1 rack', 'dc2 1 node in 1 rack']
-        assert len(browser.find_elements(By.CSS_SELECTOR, '#ring path')) == 3
-        assert other in browser.find_element(By.ID, 'items').text
-        assert len(browser.find_elements(By.CSS_SELECTOR,
-                                         '#repair tr[data-table="ks.things"] td.cell')) == 32
-        assert len(browser.find_elements(By.CSS_SELECTOR, '#charts .chart')) == 4
-        assert browser.find_element(By.CSS_SELECTOR,
-                                    '#repair p').text.startswith('Automatic repair: on')
-        clusters.eventually(lambda: browser.find_element(By.CSS_SELECTOR,
-                                                         '#charts path.read').get_attribute('d'),
-                                                         60, 'a first sample')
-
-        # the page draws anew every few seconds: what was found may be gone
-        def time_under_the_pointer():
-            with contextlib.suppress(StaleElementReferenceException):
-                webdriver.ActionChains(browser).move_to_element(
-                    browser.find_element(By.CSS_SELECTOR, '#charts svg')).perform()
-                return ':' in browser.find_element(By.CSS_SELECTOR, '#charts h3 span').text
-        clusters.eventually(time_under_the_pointer, 10, 'the time under the pointer')
-
-        # In one go, for the same reason.
-        def texts(selector, what='textContent'):
-            return browser.execute_script('return [...document.querySelectorAll(arguments[0])]'
-                                          '.map(e => e[arguments[1]])', selector, what)
-        assert texts(f'tr[data-node="{second}"] a', 'href') == [f'http://{second}:7199/']
-        assert texts('#members td[data-label=owns]') == ['100.0 %'] * 3
-        version = admin.Admin(address, tmp_path).get('version')
-        assert texts('#members td[data-label=version]')[:2] == [version['version']] * 2
-        assert texts('#ring-legend p')[:3] == ['dc1 (outer):rack1', 'dc2 (inner):rack1',
-                                               'node is down']
-        clusters.eventually(lambda: '%' in texts(f'tr[data-node="{second}"] [data-label=CPU]')[0],
-                            60, 'what another node tells of itself')
-        assert '/s' in texts('[data-total=reads] strong')[0]
-        assert 'ks.things' in texts('#tables td') and 'Python' in texts('#clients')[0]
-        assert any('"<img src=x>"' in text for text in texts('#slow code')) and not texts('img')
-        for width in 420, 900, 1300:
-            browser.execute_cdp_cmd('Emulation.setDeviceMetricsOverride', {
-                'width': width, 'height': 900, 'deviceScaleFactor': 1, 'mobile': False})
-            assert browser.execute_script("""return [...document.querySelectorAll('section *')]
-                .filter(e => !e.closest('svg') && e.getBoundingClientRect().right
-                             > e.closest('section').getBoundingClientRect().right).length
-                || document.documentElement.scrollWidth > innerWidth""") is False, width
-        assert [x for x in browser.get_log('browser') if x['level'] in ('SEVERE', 'WARNING')] == []
-        browser.save_screenshot(str(tmp_path / 'page.png'))
-    finally:
-        browser.quit()

@@ -1,0 +1,266 @@
+"""The web dashboard in Chromium: its content, its layout and its repair console; and nodetool
+canstop, which shares the replication panel's answer. Screenshots are left in pytest's tmp_path."""
+
+import base64
+import contextlib
+import shutil
+
+import pytest
+from cassandra.auth import PlainTextAuthProvider
+from selenium import webdriver
+from selenium.common.exceptions import StaleElementReferenceException
+from selenium.webdriver.common.by import By
+
+import admin
+from clusters import eventually
+from test_admin import ask, be_slow, slow_queries
+from test_backup import nodetool
+
+
+class Page(webdriver.Chrome):
+    """The page is redrawn every few seconds, so elements are found and used in one script."""
+
+    def visit(self, node):
+        self.get(f'http://{node}:7199/')
+        eventually(lambda: self.texts('body[data-loaded]'), 30, 'the first answer')
+
+    def texts(self, selector, what='textContent'):
+        return self.execute_script('return [...document.querySelectorAll(arguments[0])]'
+                                   '.map(e => e[arguments[1]])', selector, what)
+
+    def click(self, selector):
+        self.execute_script('document.querySelector(arguments[0]).click()', selector)
+
+    def awaits(self, selector, text):
+        def is_shown():
+            self.execute_script('return refresh()')
+            return any(text in shown for shown in self.texts(selector))
+        eventually(is_shown, 60, f'{text!r} in {selector}', pause_s=0.3)
+
+    def log_in(self, role, secret, outcome):
+        if role:
+            self.find_element(By.ID, 'role').clear()
+            self.find_element(By.ID, 'role').send_keys(role)
+        self.find_element(By.ID, 'secret').send_keys(secret + '\n')
+        self.awaits('#operator', outcome)
+
+    def check_layout(self, name):
+        for width in 390, 1000, 1400, 1920:
+            self.execute_cdp_cmd('Emulation.setDeviceMetricsOverride', {
+                'width': width, 'height': 900, 'deviceScaleFactor': 1, 'mobile': False})
+            self.execute_script('show()')
+            shot = self.execute_cdp_cmd('Page.captureScreenshot', {'captureBeyondViewport': True})
+            name.with_name(f'{name.name}-{width}.png').write_bytes(base64.b64decode(shot['data']))
+            assert self.execute_script("""return [...document.querySelectorAll('section *')]
+                .filter(e => !e.closest('svg') && e.getBoundingClientRect().right
+                             > e.closest('section').getBoundingClientRect().right)
+                .map(e => e.outerHTML.slice(0, 80))""") == [], width
+            assert self.texts('html, .dc', 'scrollWidth') == self.texts('html, .dc', 'clientWidth')
+            row, section = (130, 2200) if width == 390 else (50, 1400)
+            assert max(self.texts('tr[data-node]', 'offsetHeight')) <= row, width
+            assert max(self.texts('section', 'offsetHeight')) <= section, width
+
+
+@pytest.fixture
+def page(tmp_path):
+    driver = shutil.which('chromedriver')
+    assert driver, 'no Chromium: tools/setup installs it'
+    options = webdriver.ChromeOptions()
+    for argument in ('--headless=new', '--no-sandbox', '--disable-gpu', '--disable-dev-shm-usage',
+                     '--disable-background-networking', '--disable-component-update',
+                     f'--user-data-dir={tmp_path}/profile', '--window-size=1300,1150',
+                     '--hide-scrollbars'):
+        options.add_argument(argument)
+    options.set_capability('goog:loggingPrefs', {'browser': 'ALL'})
+    with Page(options=options, service=webdriver.ChromeService(executable_path=driver)) as browser:
+        yield browser
+
+
+def test_canstop(make_cluster):
+    cluster = make_cluster({'dc1': 3})
+    first, second, third = cluster.nodes
+    session = cluster.session(first)
+    cluster.keyspace(session, 'three')
+    eventually(lambda: nodetool(first, 'status').count('UN ') == 3)
+    assert f'{first} can be stopped' in nodetool(first, 'canstop')
+    assert f'Do not stop {third}: keyspace three' in nodetool(first, 'canstop', second, third,
+                                                              status=1)
+    assert 'does not identify a node' in nodetool(first, 'canstop', 'nosuch', status=1)
+    assert 'does not exist' in nodetool(first, 'canstop', '-k', 'nosuch', status=1)
+    cluster.keyspace(session, 'two', dc1=2)
+    assert 'keyspace two' in nodetool(first, 'canstop', status=1)
+    nodetool(first, 'canstop', '-k', 'three', '-k', 'system')
+    nodetool(third, 'disablegossip')
+    assert 'gossip is disabled' in nodetool(third, 'canstop', status=1)
+    eventually(lambda: 'DN ' in nodetool(first, 'status'))
+    assert 'keyspace three' in nodetool(first, 'canstop', '-k', 'three', status=1)
+    nodetool(first, 'canstop', '-k', 'three', third)
+
+
+def test_canstop_with_more_ranges_than_one_turn_takes(make_cluster):
+    cluster = make_cluster({'dc1': 1}, 'num_tokens=1024')
+    node, = cluster.nodes
+    session = cluster.session(node, schema_metadata_enabled=False, token_metadata_enabled=False)
+    for factor in range(1, 23):
+        cluster.keyspace(session, f'ks{factor}', dc1=factor)
+    assert nodetool(node, 'canstop', status=1).count('Do not stop') == 22
+
+
+# Turns the node's answers into those of a busy cluster of 60 nodes during an upgrade.
+SIXTY_NODES = """
+const real = ask;
+window.elapsed_s = 0;
+const start_s = last.o.now_s;
+ask = async command => {
+  const x = JSON.parse(await real(command)), done = 0.25 + elapsed_s / 2400;
+  if (command === 'overview') {
+    const own = x.members.find(m => m.self);
+    x.now_s = start_s + elapsed_s;
+    x.members = Array.from({ length: 60 }, (_, i) => ({ ...own, self: i === 0, up: i !== 58,
+      host_id: `${i}`, address: `192.0.2.${100 + i}`, dc: `dc${1 + i % 3}`,
+      rack: `eu-west-1${'abcd'[i % 4]}`, version: `1.${i % 2}.0+1234.g0123456789abcdef.modified`,
+      load_bytes: 9e11, clock_behind_s: 0.012, round_trip_us: 300 + i % 3 * 4e4,
+      free_bytes: 9e11, troubles: {}, vitals: { reads: 123456, writes: 65432, p99_us: 12000,
+        rss_mib: 2e5, cores: 64, cpu_percent: 4000 },
+      ...(i === 57 && { state: 'JOINING', progress: '<img src=x>', fraction: done }) }));
+    x.ownership.forEach(k => { k.owns = x.members.map(() => 15); });
+    x.repair = Array.from({ length: 40 }, (_, k) => ({ ...x.repair[0], keyspace: `tenant_${k}`,
+      gc_grace_s: 864000, oldest_s: x.now_s - 31 * k * 800,
+      bins: x.repair[0].bins.map((_, i) => i % 7 > 0 && x.now_s - i * k * 800) }));
+  }
+  if (command === 'activity') {
+    x.schedule.outlook.failed.tenant_1 = { table: 'things', at: start_s, error: '<img src=x>' };
+    x.tasks = [{ kind: 'Secondary index build', table: 'ks.things', completed: done, total: 1 }];
+  }
+  return JSON.stringify(x);
+};
+return refresh();
+"""
+
+
+@pytest.mark.slow
+def test_the_page_of_a_cluster(make_cluster, page, tmp_path):
+    cluster = make_cluster({'dc1': 3, 'dc2': 3}, 'slow_query_log_timeout=1ms')
+    address, second, *_, other = cluster.nodes
+    session = cluster.session(address)
+    cluster.keyspace(session, 'ks')
+    session.execute('CREATE TABLE ks.things (k int PRIMARY KEY, v int)')
+    eventually(lambda: be_slow(session, 'ks.things') or slow_queries(address), 30, 'a slow query')
+    nodetool(address, 'repair', 'ks')
+    cluster.kill(other)
+    page.visit(address)
+    texts = page.texts
+    page.awaits('#members tr.down', other)
+    assert texts(f'tr.up[data-node="{address}"]')
+    version = admin.Admin(address, tmp_path).get('version')['version']
+    assert texts('#members h3') == [f'dc1 3 nodes in 1 rack · version {version}',
+                                    f'dc2 3 nodes in 1 rack · 1 down · version {version}']
+    assert len(texts('#ring path')) == 6 and other in texts('#items')[0]
+    page.awaits('#replication', 'any one node')
+    assert texts('#replication s') == ['ALL', 'ALL']
+    assert texts('#replication [data-label="can be stopped"]') == ['any one node', 'none']
+    assert [t[-1] for t in texts('#trips [data-label=nearest]')] == ['s', 's']
+    assert len(texts('[data-keyspace=ks] path.a0')) == 32
+    page.click('[data-keyspace=ks] button')
+    assert len(texts('#repair tr[data-table="ks.things"] td.cell')) == 32
+    assert texts('#repair p')[0].startswith('Automatic repair: on')
+    assert len(texts('#charts .chart')) == 4
+    eventually(lambda: texts('#charts path.read[d^=M]'), 60, 'a first sample', pause_s=0.3)
+
+    def time_under_the_pointer():
+        with contextlib.suppress(StaleElementReferenceException):
+            webdriver.ActionChains(page).move_to_element(
+                page.find_element(By.CSS_SELECTOR, '#charts svg')).perform()
+            return ':' in texts('#charts h3 span')[0]
+    eventually(time_under_the_pointer, 10, 'the time under the pointer')
+    assert texts(f'tr[data-node="{second}"] a', 'href') == [f'http://{second}:7199/']
+    assert texts('#members td[data-label=owns]') == ['100.0 %'] * 6
+    assert texts('#ring-legend p')[:3] == ['dc1 (outer):rack1', 'dc2 (inner):rack1', 'node is down']
+    page.awaits(f'tr[data-node="{second}"] [data-label=CPU]', '%')
+    assert '/s' in texts('[data-total=reads] strong')[0]
+    assert 'ks.things' in texts('#tables td') and 'Python' in texts('#clients')[0]
+    assert any('"<img src=x>"' in text for text in texts('#slow code'))
+    token = (cluster.directory / address / 'data/admin.token').read_text().strip()
+    page.log_in(None, token, 'Logged in as owner')
+    page.click('[data-keyspace=ks] [data-command=repair]')
+    page.awaits('[data-keyspace=ks] .bad[data-fact=Manual]', other)
+    page.check_layout(tmp_path / '6-nodes')
+
+    page.execute_script(SIXTY_NODES)
+    page.execute_script('elapsed_s = 600')
+    page.awaits('#running', '50\xa0%, about 20\xa0min left; <img src=x>')
+    page.awaits('#running', '50\xa0%, about 20\xa0min left; running on 1 shard')
+    assert texts('[data-fact=Failed]') == ['things, 10\xa0min ago: <img src=x>']
+    page.check_layout(tmp_path / '60-nodes')
+    assert len(texts('tr[data-node]')) == 30 and texts('#members tr.down')
+    page.click('.dc button')
+    assert len(texts('td[data-label=version]')) == 40 and not texts('img')
+    assert [x for x in page.get_log('browser') if x['level'] in ('SEVERE', 'WARNING')] == []
+
+
+@pytest.mark.slow
+def test_the_page_of_one_node_with_a_backup(make_cluster, page, tmp_path):
+    cluster = make_cluster({'dc1': 1})
+    node, = cluster.nodes
+    session = cluster.session(node)
+    cluster.keyspace(session, 'ks')
+    session.execute('CREATE TABLE ks.things (k int PRIMARY KEY, v int)')
+    nodetool(node, 'backup', '--continuous', str(tmp_path / '<img src=x>'))
+    page.visit(node)
+    page.awaits('[data-fact="Restorable up to"]', 'ago')
+    assert '<img src=x>' in page.texts('#backups')[0] and not page.texts('img')
+    page.check_layout(tmp_path / '1-node')
+    nodetool(node, 'drain')
+    page.awaits('#replication', 'this node is drained')
+
+
+@pytest.mark.slow
+def test_the_repair_console(make_cluster, page):
+    cluster = make_cluster({'dc1': 2}, 'authenticator=PasswordAuthenticator',
+                           'authorizer=CassandraAuthorizer', 'audit_logging_options.enabled=true',
+                           'phi_convict_threshold=16')
+    node, other = cluster.nodes
+    session = cluster.session(node, auth_provider=PlainTextAuthProvider('cassandra', 'cassandra'))
+    cluster.keyspace(session, 'ks')
+    session.execute('CREATE TABLE ks.things (k int PRIMARY KEY, v int)')
+    session.execute("CREATE ROLE op WITH LOGIN = true AND PASSWORD = 'sésame'")
+    page.visit(node)
+    page.awaits('[data-keyspace=ks] [data-fact=Next]', 'things, due')
+    page.log_in('op', 'sésame', 'no EXECUTE permission')
+    page.log_in('nobody', 'wrong', 'incorrect')
+    assert not page.texts('[data-command]')
+    session.execute('GRANT EXECUTE ON ALL MBEANS TO op')
+    page.log_in('op', 'sésame', 'Logged in as op')
+    for state in 'paused', 'on':
+        page.click('[data-command=autorepair]')
+        page.awaits('#repair p', f'Automatic repair: {state}')
+    start, manual = '[data-keyspace=ks] [data-command=repair]', '[data-fact=Manual]'
+    page.click(start)
+    page.awaits(manual, 'completed')
+    cluster.pause(other)
+    page.click(start)
+    page.awaits('[data-keyspace=ks] [data-fact=Running]', 'Cancel')
+    page.click('[data-keyspace=ks] [data-command=repair_cancel]')
+    page.awaits('#outcome', 'was cancelled')
+    cluster.resume(other)
+    page.awaits(manual, 'cancelled')
+
+    # What another site can make a browser send is refused, even with the right password.
+    login = {'Authorization': 'Basic ' + base64.b64encode('op:sésame'.encode()).decode()}
+    for headers in ({'Content-Type': 'text/plain'},
+                    {'Content-Type': 'application/json', 'Origin': 'http://other.example'}):
+        for command in 'repair?keyspace=ks', 'repair_cancel?all', 'autorepair?action=pause':
+            assert ask(None, f'/api/v1/{command}', 'POST', {**login, **headers}, host=node,
+                       port=7199)[0] == 403
+    session.execute('REVOKE EXECUTE ON ALL MBEANS FROM op')
+    page.click(start)
+    page.awaits('#outcome', 'no EXECUTE permission')
+    page.click('#logout')
+    assert not page.texts('[data-command]')
+
+    def audited():
+        return {field for file in cluster.directory.rglob('audit/audit-*')
+                for line in file.read_text().splitlines() if 'user:op|' in line
+                for field in line.split('|')}
+    eventually(lambda: audited() >= {'type:REPAIR', 'type:CANCEL_REPAIR', 'type:AUTO_REPAIR',
+                                     'type:UNAUTHORIZED_ATTEMPT'})
