@@ -187,6 +187,7 @@ def test_the_page_of_a_cluster(make_cluster, page, tmp_path):
     page.check_layout(tmp_path / '6-nodes')
 
     page.execute_script(SIXTY_NODES)
+    page.awaits('#running', '25\xa0%; <img src=x>')
     page.execute_script('elapsed_s = 600')
     page.awaits('#running', '50\xa0%, about 20\xa0min left; <img src=x>')
     page.awaits('#running', '50\xa0%, about 20\xa0min left; running on 1 shard')

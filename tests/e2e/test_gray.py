@@ -94,6 +94,20 @@ def with_table(cluster, **factors):
     return session
 
 
+def test_compactionstats_lists_the_build_of_a_new_index(make_cluster, tmp_path):
+    cluster, faults = with_faults(make_cluster, tmp_path, 1)
+    node, = cluster.nodes
+    session = cluster.session(node)
+    cluster.keyspace(session, 'indexed')
+    session.execute('CREATE TABLE indexed.t (k int PRIMARY KEY, v int)')
+    for k in range(50):
+        session.execute(f'INSERT INTO indexed.t (k, v) VALUES ({k}, {k})')
+    nodetool(node, 'flush')
+    with faults.stuck(cluster.pid(node), 'jobs'):
+        session.execute_async('CREATE INDEX ON indexed.t (v)')
+        eventually(lambda: 'Secondary index build' in nodetool(node, 'compactionstats'), 10)
+
+
 def test_compactionstats_does_not_wait_for_the_jobs(make_cluster, tmp_path):
     cluster, faults = with_faults(make_cluster, tmp_path, 1)
     node, = cluster.nodes

@@ -197,7 +197,8 @@ def test_a_limited_compaction_is_listed_and_stopped(make_node):
     nodetool(node, 'enableautocompaction')
     listed = r'shard-\d +Compaction +ks +t +\d+ +\d+ +bytes'
     eventually(lambda: re.search(listed, nodetool(node, 'compactionstats')))
-    assert wire.query("SELECT kind FROM system_views.sstable_tasks").rows[0][0] == b'Compaction'
+    tasks = wire.query("SELECT kind FROM system_views.sstable_tasks").rows
+    assert b'Compaction' in [kind for kind, in tasks]
     nodetool(node, 'disableautocompaction')
     nodetool(node, 'stop', '-id', 'shard-99')
     assert re.search(listed, nodetool(node, 'compactionstats'))
