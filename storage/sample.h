@@ -15,6 +15,8 @@ struct sample_options {
     int64_t now_s;
     /* This shard. */
     struct token_owner owner;
+    /* No stored row is read: all figures but disk_bytes describe only the memtables. */
+    bool is_memory_only;
 };
 
 struct table_sample {

@@ -3,6 +3,7 @@
 #include "server/admin/command_log.h"
 #include "server/admin/hour.h"
 #include "server/admin/login.h"
+#include "server/admin/mbean_server.h"
 #include "server/admin/node_states.h"
 #include "server/admin/route_tools.h"
 #include "server/admin/view_names.h"
@@ -77,6 +78,7 @@ void admin_free(struct admin *a)
     if (a->keeping)
         schema_unref(a->keeping);
     hour_free(a->hour);
+    mbean_server_free(a->mbeans);
 }
 
 static void sample_done(void *ctx, struct admin_request *r)

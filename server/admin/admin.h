@@ -144,6 +144,8 @@ struct admin {
     struct now now;
     struct mono_us started;
     struct list requests; /* all that are not freed, answered or not */
+    /* NULL until the first request for MBeans. */
+    struct mbean_server *mbeans;
     struct hour *hour;
     struct mono_us hour_due;
     bool hour_busy;                      /* a sample is being taken */

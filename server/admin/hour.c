@@ -9,7 +9,6 @@ struct sample {
     int64_t at_s;
     float rate[COORDINATED], failures;
     uint32_t p50_us[COORDINATED], p99_us[COORDINATED];
-    uint32_t refused[COORDINATED];
     uint64_t hints;
     struct hour_recent counts;
 };
@@ -18,7 +17,7 @@ struct hour {
     struct sample samples[HOUR_SAMPLES];
     uint32_t first, count;
     struct histogram before[COORDINATED]; /* as of the last sample */
-    uint64_t failures_before, refused_before[COORDINATED];
+    uint64_t failures_before;
     struct hour_recent counts_before;
     double cpu_before_s;
     struct mono_us taken;
@@ -137,18 +136,6 @@ static json_t *rates_json(const struct sample *x, const struct histogram *all, d
                      "cpu_percent", (int)(100 * cores + 0.5));
 }
 
-double hour_refused_rate(const struct admin *a, enum latency_kind kind)
-{
-    enum { MINUTE_S = 60 };
-    const struct hour *h = a->hour;
-    double sum = 0;
-    for (uint32_t i = 0; i < h->count; i++) {
-        const struct sample *x = &h->samples[(h->first + i) % HOUR_SAMPLES];
-        sum += wall_s(a->now.wall) - x->at_s < MINUTE_S ? x->refused[kind] : 0;
-    }
-    return sum / MINUTE_S;
-}
-
 void hour_add(struct admin *a, const struct snapshot *s)
 {
     struct hour *h = a->hour;
@@ -166,11 +153,6 @@ void hour_add(struct admin *a, const struct snapshot *s)
         struct histogram d = since(&h->before[k], &m->latency[k]);
         histogram_add(&all, &d);
         x.rate[k] = (float)((double)d.count / seconds);
-        uint64_t refused = 0;
-        for (int cl = 0; cl < METRIC_LEVELS; cl++)
-            refused += m->failures[k][cl][FAILED_FAILURE];
-        x.refused[k] = (uint32_t)(refused - h->refused_before[k]);
-        h->refused_before[k] = refused;
         x.p50_us[k] = (uint32_t)histogram_quantile_us(&d, 0.5);
         x.p99_us[k] = (uint32_t)histogram_quantile_us(&d, 0.99);
     }

@@ -29,8 +29,5 @@ struct hour_recent {
     uint64_t lost_writes, late_writes; /* as struct coord_metrics has them */
 };
 struct hour_recent hour_recent(const struct admin *a);
-/* Returns how many requests of a kind failed a second in the last minute, as replicas refused
- * them. */
-double hour_refused_rate(const struct admin *a, enum latency_kind kind);
 
 #endif

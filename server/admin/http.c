@@ -21,6 +21,8 @@ enum {
     ARGS_MAX = 256,
 };
 
+#define JOLOKIA "/jolokia"
+
 struct http_connection {
     struct http_server *server;
     struct address dialled; /* of this node, as the client knows it */
@@ -317,6 +319,18 @@ static bool is_probe(const struct http_connection *c)
            (bytes_equal_str(url, "/live") || bytes_equal_str(url, "/ready"));
 }
 
+static bool is_jolokia(const struct http_connection *c)
+{
+    struct bytes url = buf_bytes(&c->message.url), root = bytes_str(JOLOKIA);
+    return bytes_starts_with(url, root) &&
+           (url.n == root.n || url.p[root.n] == '/' || url.p[root.n] == '?');
+}
+
+static bool is_change(const struct http_connection *c)
+{
+    return c->message.method == METHOD_POST && !is_jolokia(c);
+}
+
 /* Once the headers are there. */
 static bool check_head(void *ctx)
 {
@@ -336,7 +350,7 @@ static bool check_head(void *ctx)
         return refuse(c, 403, "cross-origin requests are refused");
     if (method != METHOD_GET && method != METHOD_HEAD && method != METHOD_POST)
         return refuse(c, 405, "GET, HEAD or POST is expected");
-    if (method == METHOD_POST ? !check_authorization(c) : !check_reader(c))
+    if (is_change(c) ? !check_authorization(c) : !check_reader(c))
         return false;
     if (c->message.content_length > HTTP_BODY_BYTES_MAX)
         return refuse(c, 413, "the body is too long");
@@ -419,6 +433,20 @@ static bool put_body(json_t *args, struct bytes body)
     return ok;
 }
 
+/* Adds the arguments of route_jolokia(), and cuts the path down to that route's name. */
+static bool put_jolokia(json_t *args, const struct http_message *m, struct bytes *path)
+{
+    struct bytes body = buf_bytes(&m->body), rest = bytes_skip(*path, strlen(JOLOKIA));
+    path->n -= rest.n;
+    if (m->method == METHOD_POST)
+        return json_object_set_new(args, "body",
+                                   json_loadb((const char *)body.p, body.n, 0, NULL)) == 0;
+    struct buf scratch = {0};
+    bool ok = rest.n <= 1 || json_object_set_new(args, "p", decode(rest, &scratch)) == 0;
+    buf_free(&scratch);
+    return ok;
+}
+
 /* --- Requests --------------------------------------------------------------------------------- */
 
 static void on_answer(void *ctx, struct admin_request *r)
@@ -446,7 +474,7 @@ static struct bytes command_of(struct bytes path)
 static const char *login_of(const struct http_connection *c)
 {
     const char *given = credentials(c, "Basic");
-    bool counts = c->message.method == METHOD_POST || (c->server->asks_readers && is_elsewhere(c));
+    bool counts = is_change(c) || (c->server->asks_readers && is_elsewhere(c));
     return counts ? given : NULL;
 }
 
@@ -487,8 +515,9 @@ static void begin_request(struct http_connection *c)
     if (!split_target(buf_bytes(&c->message.url), &path, &query))
         return put_refusal(c, 400, "a path is expected");
     json_t *args = json_object();
-    bool post = c->message.method == METHOD_POST;
-    if (!put_query(args, query) || (post && !put_body(args, buf_bytes(&c->message.body)))) {
+    bool post = is_change(c);
+    if (!put_query(args, query) || (post && !put_body(args, buf_bytes(&c->message.body))) ||
+        (is_jolokia(c) && !put_jolokia(args, &c->message, &path))) {
         json_decref(args);
         return put_refusal(c, 400, "the query string or the body is malformed");
     }

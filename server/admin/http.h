@@ -22,6 +22,8 @@
  *                  address is the one that the client has dialled, as address_format() writes it;
  *                  the target is path and query.
  *
+ * Jolokia's clients read with POST too. Everything under /jolokia is therefore treated as a GET.
+ *
  * GET /live and GET /ready are for probes. They are answered without any of these checks, and tell
  * nothing but their status.
  *

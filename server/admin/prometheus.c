@@ -15,19 +15,14 @@ static const struct {
 #undef X
 };
 
-void prometheus_family_named(struct prometheus *p, const char *name, const char *type,
-                             const char *help)
-{
-    p->name = name;
-    buf_printf(p->out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
-}
-
 void prometheus_family(struct prometheus *p, enum metric m)
 {
-    prometheus_family_named(p, families[m].name, families[m].type, families[m].help);
+    p->name = families[m].name;
+    buf_printf(p->out, "# HELP %s %s\n# TYPE %s %s\n", p->name, families[m].help, p->name,
+               families[m].type);
 }
 
-static void put_value(struct buf *out, double value)
+void prometheus_put_value(struct buf *out, double value)
 {
     if (value != value)
         buf_put_str(out, " NaN\n");
@@ -39,7 +34,7 @@ static void put_value(struct buf *out, double value)
 
 /* Backslashes, quotes and line feeds are escaped, and other control characters but the tab are left
  * out. An ill-formed byte becomes U+FFFD, because Prometheus accepts only UTF-8. */
-static void put_label(struct buf *out, const char *name, struct bytes value)
+void prometheus_put_label(struct buf *out, const char *name, struct bytes value)
 {
     buf_put_str(out, name);
     buf_put_str(out, "=\"");
@@ -63,11 +58,11 @@ void prometheus_put_bytes(struct prometheus *p, double value, const char *const 
     buf_put_str(p->out, p->name);
     for (size_t i = 0; i < count; i++) {
         buf_u8(p->out, i ? ',' : '{');
-        put_label(p->out, names[i], values[i]);
+        prometheus_put_label(p->out, names[i], values[i]);
     }
     if (count)
         buf_u8(p->out, '}');
-    put_value(p->out, value);
+    prometheus_put_value(p->out, value);
 }
 
 void prometheus_put(struct prometheus *p, double value, ...)

@@ -22,9 +22,6 @@ struct prometheus {
 
 /* Announces a family. */
 void prometheus_family(struct prometheus *p, enum metric m);
-/* Announces one that is not in the list; name must outlive its samples. */
-void prometheus_family_named(struct prometheus *p, const char *name, const char *type,
-                             const char *help);
 /* Writes one sample. Its labels follow as name, value, …, NULL; a value may be any text. */
 void prometheus_put(struct prometheus *p, double value, ...) __attribute__((sentinel));
 /* Writes one sample with count labels. */
@@ -33,5 +30,9 @@ void prometheus_put_bytes(struct prometheus *p, double value, const char *const 
 /* Writes the samples of a histogram, in seconds, with one label, or none when label is NULL. */
 void prometheus_put_histogram(struct prometheus *p, const struct histogram *h, const char *label,
                               const char *value);
+
+/* These write the parts of a sample: name="value", and the value with the end of the line. */
+void prometheus_put_label(struct buf *out, const char *name, struct bytes value);
+void prometheus_put_value(struct buf *out, double value);
 
 #endif

@@ -510,16 +510,17 @@ static void metrics_answer(struct admin_request *r)
     if (s->threads_count)
         put_counted(&p, r, s);
     if (s->threads_count && admin_text(r, "names"))
-        cassandra_metrics_put(&p, r->admin, s);
+        return cassandra_metrics_answer(r, s, cassandra_metrics_namings(admin_text(r, "names")));
     admin_answer_text(r, 200, PROMETHEUS_CONTENT_TYPE);
 }
 
-/* ?names=cassandra: with those of cassandra_metrics.h too. Text, not JSON. */
+/* ?names= adds a naming of cassandra_metrics.h. Text, not JSON. */
 void route_metrics(struct admin_request *r)
 {
     const char *names = admin_text(r, "names");
-    if (names && strcmp(names, "cassandra") != 0) {
-        admin_refuse(r, 400, "names: cassandra is expected, not \"%s\"", names);
+    if (names && !cassandra_metrics_namings(names)) {
+        admin_refuse(r, 400, "names: jmx, instaclustr, criteo or cassandra is expected, not \"%s\"",
+                     names);
         return;
     }
     snapshot_take_if_able(r, SNAPSHOT_TABLES | SNAPSHOT_HINTS | SNAPSHOT_REPAIR, metrics_answer);

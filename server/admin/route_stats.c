@@ -54,52 +54,24 @@ void route_proxyhistograms(struct admin_request *r)
 
 /* --- tpstats ---------------------------------------------------------------------------------- */
 
-static void put_pool(json_t *list, const char *name, uint64_t active, uint64_t pending,
-                     uint64_t completed, uint64_t refused)
-{
-    json_array_append_new(list, json_pack("{s:s,s:I,s:I,s:I,s:i,s:I}", "name", name, "active",
-                                          (json_int_t)active, "pending", (json_int_t)pending,
-                                          "completed", (json_int_t)completed, "blocked", 0,
-                                          "all_blocked", (json_int_t)refused));
-}
-
-/* What was dropped, by Cassandra's name for a message of the kind where it has one. */
-static json_t *dropped_messages(const struct snapshot *s)
-{
-    static const struct {
-        const char *name;
-        enum verb verb;
-    } kinds[] = {
-#define WIRE(name, number, body, to, shown) {shown, VERB_##name},
-#include "server/message/verbs.def"
-    };
-    json_t *list = json_array();
-    for (size_t k = 0; k < sizeof kinds / sizeof *kinds; k++) {
-        json_int_t dropped = 0;
-        for (uint32_t i = 0; i <= s->loops_count; i++)
-            dropped += (json_int_t)s->threads[i].lane.dropped[kinds[k].verb];
-        json_array_append_new(list,
-                              json_pack("{s:s,s:I}", "name", kinds[k].name, "dropped", dropped));
-    }
-    return list;
-}
-
 static void tpstats_answer(struct admin_request *r)
 {
     const struct snapshot *s = r->state;
-    const struct shard_metrics *x = &s->shards;
-    const struct histogram *h = x->coord.latency;
-    json_t *pools = json_array();
-    put_pool(pools, "Native-Transport-Requests", x->requests_in_flight, x->sessions_held,
-             x->requests, x->overloaded);
-    put_pool(pools, "ReadStage", x->scans_active, x->scans_held,
-             h[LATENCY_REPLICA_READ].count + h[LATENCY_REPLICA_RANGE].count, 0);
-    put_pool(pools, "MutationStage", x->writes_waiting, x->writes_held,
-             h[LATENCY_REPLICA_WRITE].count, 0);
-    put_pool(pools, "CounterMutationStage", 0, 0, h[LATENCY_REPLICA_COUNTER].count, 0);
-    put_pool(pools, "MemtableFlushWriter", x->flushes_active, 0, x->store.flushes, 0);
-    put_pool(pools, "HintsDispatcher", x->hints.targets, 0, x->hints.hints_delivered, 0);
-    admin_answer(r, json_pack("{s:o,s:o}", "pools", pools, "messages", dropped_messages(s)));
+    json_t *pools = json_array(), *messages = json_array();
+    struct snapshot_pool all[SNAPSHOT_POOLS];
+    snapshot_pools(s, all);
+    for (const struct snapshot_pool *p = all; p < all + SNAPSHOT_POOLS; p++)
+        json_array_append_new(
+            pools,
+            json_pack("{s:s,s:I,s:I,s:I,s:I,s:I}", "name", p->name, "active", (json_int_t)p->active,
+                      "pending", (json_int_t)p->pending, "completed", (json_int_t)p->completed,
+                      "blocked", (json_int_t)p->blocked, "all_blocked", (json_int_t)p->refused));
+    const char *name;
+    uint64_t dropped;
+    for (size_t i = 0; (name = snapshot_dropped(s, i, &dropped)); i++)
+        json_array_append_new(messages,
+                              json_pack("{s:s,s:I}", "name", name, "dropped", (json_int_t)dropped));
+    admin_answer(r, json_pack("{s:o,s:o}", "pools", pools, "messages", messages));
 }
 
 /* {"pools": [{"name", "active", "pending", "completed", "blocked", "all_blocked": refused as too

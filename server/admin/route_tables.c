@@ -57,9 +57,8 @@ static json_t *tables_asked(struct admin_request *r)
     return list;
 }
 
-/* What a shard told of one of the tables asked for. */
-static const struct table_figures *figures_of(const struct admin_request *r, uint32_t shard,
-                                              size_t table)
+const struct table_figures *table_figures_of(const struct admin_request *r, uint32_t shard,
+                                             size_t table)
 {
     struct bytes data = r->answers[shard].data;
     ensure((table + 1) * sizeof(struct table_figures) <= data.n);
@@ -144,7 +143,7 @@ static json_t *table_json(const struct admin_request *r, size_t table, const str
     struct totals x = {0};
     const struct table_figures *f = &x.sum;
     for (uint32_t k = 0; k < r->answers_count; k++)
-        add_figures(&x, figures_of(r, k, table));
+        add_figures(&x, table_figures_of(r, k, table));
     uint64_t space = f->sample.disk_bytes, good = (uint64_t)((double)space * repaired);
     json_t *o = json_pack("{s:o}", "name", json_of(t->name));
     put_number(o, "reads", f->reads);
@@ -219,7 +218,7 @@ static void put_paxos(struct admin_request *r, size_t table, json_t *keyspace)
     size_t i;
     json_t *ages;
     for (uint32_t k = 0; k < r->answers_count; k++)
-        bytes += figures_of(r, k, table)->sample.disk_bytes;
+        bytes += table_figures_of(r, k, table)->sample.disk_bytes;
     put_number(keyspace, "paxos_state_bytes", bytes);
     json_array_foreach(json_object_get(kept(r), "ages"), i, ages)
     {
@@ -369,16 +368,16 @@ static json_t *histograms_json(struct admin_request *r, size_t table, const stru
     struct store_table_stats sum = {0};
     size_t count = 0, n = 0;
     for (uint32_t k = 0; k < r->answers_count; k++)
-        count += figures_of(r, k, table)->sample.count;
+        count += table_figures_of(r, k, table)->sample.count;
     uint64_t *bytes = arena_array(&r->arena, uint64_t, count + 1),
              *cells = arena_array(&r->arena, uint64_t, count + 1);
     for (uint32_t k = 0; k < r->answers_count; k++) {
-        const struct table_figures *x = figures_of(r, k, table);
+        const struct table_figures *x = table_figures_of(r, k, table);
         table_stats_add(&sum, &x->store);
-        if (x->read)
-            histogram_add(read, x->read);
-        if (x->write)
-            histogram_add(write, x->write);
+        if (x->latencies[TABLE_READ])
+            histogram_add(read, x->latencies[TABLE_READ]);
+        if (x->latencies[TABLE_WRITE])
+            histogram_add(write, x->latencies[TABLE_WRITE]);
         for (uint32_t i = 0; i < x->sample.count; i++, n++) {
             bytes[n] = x->sample.list[i].bytes;
             cells[n] = x->sample.list[i].cells;

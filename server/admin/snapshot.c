@@ -191,3 +191,40 @@ const char *snapshot_thread(uint32_t loops_count, struct job_threads jobs, uint3
     snprintf(text, THREAD_NAME_BYTES, "loop%u", i);
     return text;
 }
+
+void snapshot_pools(const struct snapshot *s, struct snapshot_pool out[SNAPSHOT_POOLS])
+{
+    const struct shard_metrics *x = &s->shards;
+    const struct histogram *h = x->coord.latency;
+    const struct snapshot_pool pools[SNAPSHOT_POOLS] = {
+        {"transport", "Native-Transport-Requests", .active = (double)x->requests_in_flight,
+         .pending = x->sessions_held, .completed = x->requests, .refused = x->overloaded},
+        {"request", "ReadStage", .active = (double)x->scans_active, .pending = x->scans_held,
+         .completed = h[LATENCY_REPLICA_READ].count + h[LATENCY_REPLICA_RANGE].count},
+        {"request", "MutationStage", .active = (double)x->writes_waiting, .pending = x->writes_held,
+         .completed = h[LATENCY_REPLICA_WRITE].count},
+        {"request", "CounterMutationStage", .completed = h[LATENCY_REPLICA_COUNTER].count},
+        {"internal", "MemtableFlushWriter", .active = (double)x->flushes_active,
+         .completed = x->store.flushes, .blocked = x->writes_held},
+        {"internal", "HintsDispatcher", .active = x->hints.targets,
+         .completed = x->hints.hints_delivered},
+    };
+    memcpy(out, pools, sizeof pools);
+}
+
+const char *snapshot_dropped(const struct snapshot *s, size_t i, uint64_t *count_out)
+{
+    static const struct {
+        const char *name;
+        enum verb verb;
+    } kinds[] = {
+#define WIRE(name, number, body, to, shown) {shown, VERB_##name},
+#include "server/message/verbs.def"
+    };
+    if (i >= sizeof kinds / sizeof *kinds)
+        return NULL;
+    *count_out = 0;
+    for (uint32_t k = 0; k <= s->loops_count; k++)
+        *count_out += s->threads[k].lane.dropped[kinds[i].verb];
+    return kinds[i].name;
+}

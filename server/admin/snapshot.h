@@ -53,4 +53,17 @@ void snapshot_take_if_able(struct admin_request *r, unsigned what, admin_route *
 const char *snapshot_thread(uint32_t loops_count, struct job_threads jobs, uint32_t i,
                             char text[THREAD_NAME_BYTES]);
 
+/* The work that one of Cassandra's thread pools would do. */
+struct snapshot_pool {
+    const char *path, *name;
+    double active; /* NaN if it is unknown */
+    uint64_t pending, completed, blocked, refused;
+};
+enum { SNAPSHOT_POOLS = 6 };
+/* Fills in the pools that nodetool tpstats shows. */
+void snapshot_pools(const struct snapshot *s, struct snapshot_pool out[SNAPSHOT_POOLS]);
+/* Returns the name of the ith kind of internode message, which is Cassandra's if it has one, and
+ * how many were dropped. Returns NULL after the last kind. */
+const char *snapshot_dropped(const struct snapshot *s, size_t i, uint64_t *count_out);
+
 #endif

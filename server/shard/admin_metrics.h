@@ -91,7 +91,7 @@ struct table_figures {
     uint64_t flushes, flushes_active;
     struct table_sample sample;
     /* Only with "histograms", and NULL if nothing was measured. */
-    const struct histogram *read, *write;
+    const struct histogram *latencies[TABLE_LATENCIES];
 };
 
 /* Writes what a shard counts, on its thread and in its turn. Somebody asks every ten seconds

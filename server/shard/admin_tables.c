@@ -14,18 +14,19 @@ static const struct histogram *copy_latency(const struct histogram *h, struct ar
     return h ? (const void *)arena_dup(a, bytes_of(h, sizeof *h)).p : NULL;
 }
 
-static err_t take_figures(struct shard *s, const struct table *t, bool histograms, struct arena *a,
-                          struct table_figures *out)
+static err_t take_figures(struct shard *s, const struct table *t, const json_t *args,
+                          struct arena *a, struct table_figures *out)
 {
     const struct table_metrics *m = table_metrics_find(&s->host.coord.tables, t->slot);
+    bool histograms = json_is_true(json_object_get(args, "histograms"));
+    bool is_memory_only = json_is_true(json_object_get(args, "memory_only"));
+    bool is_thorough = histograms && !is_memory_only;
     struct sample_options options = {.partitions_max =
-                                         histograms ? HISTOGRAM_PARTITIONS : SAMPLE_PARTITIONS,
-                                     .entries_max = SAMPLE_ENTRIES * (histograms ? 16 : 1),
+                                         is_thorough ? HISTOGRAM_PARTITIONS : SAMPLE_PARTITIONS,
+                                     .entries_max = SAMPLE_ENTRIES * (is_thorough ? 16 : 1),
                                      .now_s = wall_s(s->host.now.wall),
-                                     .owner = shard_owner(s)};
-    struct store_stats store;
-    store_stats(s->store, &store);
-    out->flushes = store.flushes;
+                                     .owner = shard_owner(s),
+                                     .is_memory_only = is_memory_only};
     out->flushes_active = file_job_is_writer(&s->flush);
     store_table_stats(s->store, t, &out->store);
     if (m) {
@@ -35,26 +36,29 @@ static err_t take_figures(struct shard *s, const struct table *t, bool histogram
         out->writes = write ? write->count : 0;
         out->write_us = write ? write->sum_us : 0;
         out->speculative_retries = m->speculative_retries;
-        out->read = histograms ? copy_latency(read, a) : NULL;
-        out->write = histograms ? copy_latency(write, a) : NULL;
+        for (int k = 0; histograms && k < TABLE_LATENCIES; k++)
+            out->latencies[k] = copy_latency(m->latencies[k], a);
     }
     return store_sample(s->store, t, &options, a, &out->sample);
 }
 
-/* args: {"tables": ["keyspace.table"], "histograms": bool} → data: struct table_figures of each;
- * zeros of one that is not there (any more) */
+/* args: {"tables": ["keyspace.table"], "histograms": bool, "memory_only": bool} → data: struct
+ * table_figures of each; zeros of one that is not there (any more) */
 void admin_table_stats(struct shard *s, struct message_admin *m)
 {
     const json_t *names = json_object_get(m->args, "tables");
-    bool histograms = json_is_true(json_object_get(m->args, "histograms"));
+    struct store_stats store;
+    store_stats(s->store, &store);
     size_t count = json_array_size(names);
     struct table_figures *all = arena_zalloc(&m->arena, count + 1, sizeof *all);
     err_t err = OK;
     for (size_t i = 0; err == OK && i < count; i++) {
         const struct table *t =
             admin_find_table(s->host.schema, json_string_value(json_array_get(names, i)));
-        if (t)
-            err = take_figures(s, t, histograms, &m->arena, &all[i]);
+        if (t == NULL)
+            continue;
+        all[i].flushes = store.flushes;
+        err = take_figures(s, t, m->args, &m->arena, &all[i]);
     }
     m->data = bytes_of(all, count * sizeof *all);
     message_reply(&s->out, &m->head, err);

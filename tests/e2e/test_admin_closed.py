@@ -143,6 +143,9 @@ def test_from_another_machine(node):
     assert status == 200 and "helenus_" in text
     assert node.ask("/", "prometheus:p")[0] == 200
     assert node.ask("/metrics", "java:j")[0] == 200
+    for method in "GET", "POST":
+        for login, expected in (None, 401), ("nobody:n", 403), ("prometheus:p", 200):
+            assert node.ask("/jolokia/", login, method=method)[0] == expected
     assert node.ask("/metrics", "prometheus:wrong")[0] == 401
     assert node.ask("/metrics", "nobody:n") == (
         403,

@@ -209,8 +209,8 @@ def test_collectors_and_alerts_find_what_they_look_for(make_node):
     for series, value in (
             ('cassandra_endpoint_active{', '1'),
             ('cassandra_table_estimated_pending_compactions{.*table="t"', '0'),
-            ('cassandra_table_tombstones_scanned{.*table="t"', '3'),
-            ('cassandra_stats{.*:tombstonescannedhistogram:99thpercentile"', '3'),
+            ('cassandra_table_tombstones_scanned{.*table="t".*quantile="0.99"', '3'),
+            ('cassandra_stats{.*:table:tombstonescannedhistogram:99thpercentile"', '3'),
             ('cassandra_client_request_unavailable_exceptions_total{.*operation="read"', '1'),
             ('cassandra_client_request_unavailable_exceptions_total{.*operation="write"', '0'),
             ('cassandra_stats{.*:clientrequest:read:unavailables:count"', '1'),
