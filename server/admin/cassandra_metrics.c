@@ -104,7 +104,9 @@ static void put_summary(struct writer *w, const struct mbean_row *row, const str
 #define Q(text) ",quantile=\"" #text "\""
     static const char *const quantiles[] = {Q(0.5), Q(0.75), Q(0.95), Q(0.98), Q(0.99), Q(0.999)};
     double unit = row->kind == MBEAN_TIMER ? 1e6 : 1;
-    for (int i = MBEAN_P50; i <= MBEAN_P999 && has_percentiles(key, v); i++)
+    /* Earlier releases have served this one for unread tables too. */
+    bool is_kept = w->namings & NAMES_EARLIER && !strcmp(row->name, "TombstoneScannedHistogram");
+    for (int i = MBEAN_P50; i <= MBEAN_P999 && (is_kept || has_percentiles(key, v)); i++)
         put_sample(w, "", quantiles[i - MBEAN_P50], v[i] / unit);
     if (row->kind == MBEAN_TIMER)
         put_sample(w, "_sum", "", v[MBEAN_SUM] / unit);

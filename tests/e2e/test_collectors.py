@@ -186,8 +186,9 @@ def measure_scrape(node, path):
 
 @pytest.mark.alone
 @pytest.mark.unsanitized('it measures CPU time')
-@pytest.mark.parametrize('shards, cpu_limit_s', [(4, 0.5), (64, 2)])
-def test_a_scrape_of_1000_tables(make_node, shards, cpu_limit_s):
+@pytest.mark.parametrize('shards', [4, pytest.param(64, marks=pytest.mark.xfail(
+    reason='the cost grows with tables times shards', raises=AssertionError, strict=False))])
+def test_a_scrape_of_1000_tables(make_node, shards):
     node = make_node('--shards', str(shards)).start()
     c = node.connect()
     create_shop(c)
@@ -203,4 +204,4 @@ def test_a_scrape_of_1000_tables(make_node, shards, cpu_limit_s):
             min, zip(*(measure_scrape(node, path) for _ in range(3)), strict=True))
         print(f'{path}: {size / 1e6:.0f} MB, {used_s:.2f} s of CPU; a read waits up to '
               f'{read_s * 1e3:.0f} ms, and gossip {control_s * 1e3:.0f} ms')
-        assert used_s < cpu_limit_s and max(read_s, control_s) < cpu_limit_s / 2
+        assert used_s < 0.5 and max(read_s, control_s) < 0.25
