@@ -75,9 +75,6 @@ static void finish(struct admin_request *r)
                      done[w->change], strerror(w->error));
         return;
     }
-    struct bytes line = arena_printf(&r->arena, "the full query log is %s", done[w->change]);
-    if (a->options.driver->inform)
-        a->options.driver->inform(a->options.ctx, (const char *)line.p);
     route_getfullquerylog(r);
 }
 
