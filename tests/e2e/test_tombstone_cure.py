@@ -60,6 +60,7 @@ class Hinted:
         return 'does not have any' not in self.tool(self.a, 'listpendinghints')
 
     def deliver_hints(self):
+        assert self.has_hints()
         self.tool(self.a, 'resumehandoff')
         eventually(lambda: not self.has_hints(), 60)
 

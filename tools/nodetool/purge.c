@@ -131,11 +131,20 @@ static void repair_tokens(struct nodetool *n, const json_t *tokens)
                                  ranges.n, "repairPaxos", "false"));
 }
 
+static void tell_still_purging(struct nodetool *n)
+{
+    nodetool_note(n, "still purging");
+    nodetool_pause(n, 0);
+}
+
 /* Tombstones that clients have written since the command began are no failure. */
 static void purge_tokens(struct nodetool *n, json_t *tokens)
 {
-    buf_put_str(n->out, "Purging on all replicas. The figures are those of this node.\n");
+    buf_put_str(
+        n->out,
+        "Purging on all replicas. This command waits for this node, and shows its figures.\n");
     nodetool_pause(n, 0);
+    n->meanwhile = tell_still_purging;
     json_t *a = ask_force(n, tokens, false);
     const json_t *kept =
         json_object_get(json_array_get(json_object_get(a, "tombstones"), 0), "kept");
