@@ -74,18 +74,16 @@ if(HELENUS_LTO AND CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_BUILD_TYPE STREQUA
     set(HELENUS_LTO_LINK -flto=auto -O2 -Wno-alloc-size-larger-than)
 endif()
 
-# How tests and the programs that they try are linked: without optimising again, and by mold if it
-# is there, which takes a tenth of ld's time. ninja keeps the processors busy without its threads.
+# How tests and the programs that they try are linked: without optimising again, and by gold if it
+# is there, which takes half of ld's time. mold 1.10 is faster still, but with some sizes of code it
+# makes a program that cannot be loaded, or never ends.
 add_library(helenus_quick_link INTERFACE)
 target_link_options(helenus_quick_link INTERFACE -fno-lto -Wl,--build-id=none)
-find_program(MOLD mold)
-if(MOLD AND NOT CMAKE_CROSSCOMPILING)
-    check_linker_flag(C -fuse-ld=mold HAVE_MOLD)
+if(NOT CMAKE_CROSSCOMPILING)
+    check_linker_flag(C -fuse-ld=gold HAVE_GOLD)
 endif()
-if(HAVE_MOLD)
-    # With some code sizes, mold 1.10 begins the RELRO segment in a page that is not mapped, and the
-    # program cannot be loaded.
-    target_link_options(helenus_quick_link INTERFACE -fuse-ld=mold -Wl,--no-threads,-z,norelro)
+if(HAVE_GOLD)
+    target_link_options(helenus_quick_link INTERFACE -fuse-ld=gold)
 endif()
 
 # Optimisation by what the programs did when tools/train ran them: 9 % fewer instructions an
