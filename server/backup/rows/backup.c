@@ -521,9 +521,9 @@ static json_t *warnings_json(const struct buf *warnings)
 
 static void change_reply(struct task *t, err_t err)
 {
-    if (err == OK && t->ask)
+    if (err == OK)
         t->ask->result = warnings_json(&t->change.warnings);
-    if (err != OK && t->ask)
+    else
         fail_set(&t->ask->fail, err, "%.*s", BYTES_FMT(t->change.fail.message));
     end_write(t, err);
 }
@@ -618,7 +618,8 @@ static void drain(struct part *p)
     list_for_each_safe(it, tmp, &b->tasks)
     {
         struct task *t = container_of(it, struct task, item);
-        if (t->ask)
+        /* Control still reads the statement or group of a change, which belongs to the asker. */
+        if (t->ask && t->ask->call != ADMIN_BACKUP_SCHEMA)
             answer(t, ERR_CANCELLED);
         if (t->read) {
             coord_read_cancel(t->read);
