@@ -413,7 +413,8 @@ def test_compact_gives_free_pages_back(make_node):
     def file_bytes():
         return sum(f.stat().st_size for f in (node.directory / 'shards').glob('*/data.mdb'))
     large = file_bytes()
-    m = re.match(r'Rewrote ([\d.]+) MiB as ([\d.]+ \S+): ([\d.]+ \S+) freed\n$',
+    m = re.match(r'Rewrote ([\d.]+) MiB as ([\d.]+ \S+): ([\d.]+ \S+) freed\n'
+                 r'ks.t: purged 0 tombstones\n  kept \d+: within gc_grace_seconds.*\n$',
                  nodetool(node, 'compact'))
     assert m and file_bytes() < 0.8 * large
     assert content(c) == before
