@@ -1,5 +1,6 @@
 /* See access.h. */
 #include "cql/access/access.h"
+#include "cql/base/order.h"
 
 #include <stdlib.h>
 
@@ -87,23 +88,11 @@ bool access_is_superuser(const struct access *a, uint32_t id)
     return is;
 }
 
-static int compare_bytes(struct bytes a, struct bytes b)
-{
-    int order = memcmp(a.p, b.p, a.n < b.n ? a.n : b.n);
-    return order ? order : (a.n > b.n) - (a.n < b.n);
-}
-
 /* Returns where the grant on a resource is, or belongs. */
 static uint32_t grant_at(const struct access_role *r, struct bytes resource, bool *found)
 {
-    uint32_t low = 0, high = r->grants_count;
-    while (low < high) {
-        uint32_t middle = (low + high) / 2;
-        if (compare_bytes(r->grants[middle].resource, resource) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    uint32_t low =
+        (uint32_t)order_lower_bound(r->grants, r->grants_count, sizeof *r->grants, resource);
     *found = low < r->grants_count && bytes_equal(r->grants[low].resource, resource);
     return low;
 }

@@ -11,15 +11,8 @@
 /* Returns where the group is, or belongs. */
 static uint32_t group_at(const struct access *a, struct bytes name)
 {
-    uint32_t low = 0, high = a->cidr_groups_count;
-    while (low < high) {
-        uint32_t middle = (low + high) / 2;
-        if (bytes_compare(a->cidr_groups[middle].name, name) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return (uint32_t)order_lower_bound(a->cidr_groups, a->cidr_groups_count, sizeof *a->cidr_groups,
+                                       name);
 }
 
 const struct cidr_group *access_cidr_group(const struct access *a, struct bytes name)

@@ -21,6 +21,22 @@ static inline int order_bytes(const void *a, const void *b)
     return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
 }
 
+/* Searches an ascending array of structs that each begin with a struct bytes. Returns the index of
+ * the first one that is not below the key, or count. */
+static inline size_t order_lower_bound(const void *items, size_t count, size_t item_bytes,
+                                       struct bytes key)
+{
+    size_t low = 0, high = count;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        if (order_bytes((const char *)items + middle * item_bytes, &key) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 #define ORDER_OF(name, type)                             \
     static inline int name(const void *a, const void *b) \
     {                                                    \

@@ -12,6 +12,7 @@
 #include "cql/plan/write/constraint.h"
 #include "cql/plan/write/request_id.h"
 
+#include "cql/base/order.h"
 #include "cql/schema/compact.h"
 #include "cql/types/key.h"
 #include "cql/types/key_form.h"
@@ -423,15 +424,7 @@ err_t modify_read_answer(struct modify_run *r, size_t index, struct bytes result
 
 size_t existing_rows_from(const struct existing_rows *rows, struct bytes ck)
 {
-    size_t low = 0, high = rows->count;
-    while (low < high) {
-        size_t mid = (low + high) / 2;
-        if (bytes_compare(rows->items[mid].ck, ck) < 0)
-            low = mid + 1;
-        else
-            high = mid;
-    }
-    return low;
+    return order_lower_bound(rows->items, rows->count, sizeof *rows->items, ck);
 }
 
 struct bytes modify_existing_row(const struct existing_rows *rows, struct bytes ck)
