@@ -492,20 +492,12 @@ static void begin_write(struct task *t)
 static void begin_change(struct task *t)
 {
     const struct backup_schema *x = (const void *)t->ask->data.p;
-    t->change = (struct message_change){.head = {.sender = &t->sender,
-                                                 .from = t->b->shard->id,
-                                                 .to = ENDPOINT_CONTROL,
-                                                 .verb = VERB_CHANGE,
-                                                 .needs_reply = true},
-                                        .text = x->statement,
-                                        .keyspace = BYTES_NULL,
-                                        .about_roles = x->about_roles,
-                                        .cidr_group = x->cidr_group,
-                                        .is_restore = true,
-                                        .author = x->about_roles ? ROLE_OWNER : ROLE_NOBODY,
-                                        .arena = &t->arena,
-                                        .fail = {.arena = &t->arena},
-                                        .warnings = buf_in(&t->arena)};
+    t->change = shard_own_change(t->b->shard, &t->sender, &t->arena);
+    t->change.text = x->statement;
+    t->change.about_roles = x->about_roles;
+    t->change.cidr_group = x->cidr_group;
+    t->change.is_restore = true;
+    t->change.author = x->about_roles ? ROLE_OWNER : ROLE_NOBODY;
     message_push(&t->b->shard->out, &t->change.head);
 }
 
