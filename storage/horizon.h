@@ -90,6 +90,7 @@ enum kept_reason {
     KEPT_STANDING,     /* see horizons_stand() */
     KEPT_VOTES,        /* until a time, in a keyspace with conditional updates */
     KEPT_HELD,         /* by a session */
+    KEPT_RUNS,         /* until the sorted runs that bar a purge are swept */
     KEPT_RECENT,       /* the purge began too early for it */
     KEPT_REASONS
 };

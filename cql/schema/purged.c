@@ -96,8 +96,8 @@ static int compare_forced(const void *a, const void *b)
     return order ? order : order_i64(&y->fence_s, &x->fence_s);
 }
 
-static void put_forced(struct buf *out, const struct table *t, const struct forced_change *change,
-                       int64_t now_s)
+static err_t put_forced(struct buf *out, const struct table *t, const struct forced_change *change,
+                        int64_t now_s, struct fail *fail)
 {
     size_t count = change->count, old = table_forced_count(t);
     struct forced_purge *all = xcalloc(count + old + 1, sizeof *all);
@@ -116,6 +116,21 @@ static void put_forced(struct buf *out, const struct table *t, const struct forc
         buf_be64(out, (uint64_t)all[i].fence_s);
     }
     free(all);
+    if (out->n / FORCED_BYTES <= FORCED_PURGES_MAX)
+        return OK;
+    return fail_set(fail, ERR_INVALID,
+                    "At most %d partitions of a table can be purged by force within its "
+                    "gc_grace_seconds: lower that instead",
+                    FORCED_PURGES_MAX);
+}
+
+err_t table_check_forced(const struct table *t, const struct forced_change *change,
+                         struct wall_us now, struct fail *fail)
+{
+    struct buf value = {0};
+    err_t err = put_forced(&value, t, change, wall_s(now), fail);
+    buf_free(&value);
+    return err;
 }
 
 err_t schema_force_purges(const struct schema *s, const struct forced_change *change,
@@ -126,13 +141,10 @@ err_t schema_force_purges(const struct schema *s, const struct forced_change *ch
         return fail_set(fail, ERR_INVALID, "The table does not exist any more");
     struct schema *next = schema_clone(s);
     struct buf value = buf_in(&next->arena);
-    put_forced(&value, t, change, wall_s(now));
-    if (value.n / FORCED_BYTES > FORCED_PURGES_MAX) {
+    err_t err = put_forced(&value, t, change, wall_s(now), fail);
+    if (err != OK) {
         schema_unref(next);
-        return fail_set(fail, ERR_INVALID,
-                        "At most %d partitions of a table can be purged by force within its "
-                        "gc_grace_seconds: lower that instead",
-                        FORCED_PURGES_MAX);
+        return err;
     }
     option_map_put(&next->arena, &schema_edit_table(next, t)->options.extensions,
                    bytes_str("purged_tokens"), buf_bytes(&value));

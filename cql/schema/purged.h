@@ -43,6 +43,9 @@ struct forced_change {
     const struct forced_purge *purges;
     size_t count;
 };
+/* Returns ERR_INVALID if the table would have too many records with these. */
+err_t table_check_forced(const struct table *t, const struct forced_change *change,
+                         struct wall_us now, struct fail *fail) MUST_USE;
 /* Makes a schema with these records, and without the table's expired ones. ERR_INVALID if the table
  * is gone or would have too many. */
 err_t schema_force_purges(const struct schema *s, const struct forced_change *change,

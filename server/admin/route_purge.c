@@ -2,13 +2,9 @@
 #include "cql/schema/purged.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
+#include "server/cluster/features.h"
 
 /* --- Reports ---------------------------------------------------------------------------------- */
-
-static void add_number(json_t *o, const char *key, json_int_t more)
-{
-    json_object_set_new(o, key, json_integer(number_at(o, key) + more));
-}
 
 void purge_report_begin(struct admin_request *r)
 {
@@ -132,6 +128,10 @@ void route_forcecompact(struct admin_request *r)
                      FORCED_PURGES_MAX);
         return;
     }
+    if (!metadata_can_use(control_metadata(r->admin->control), FEATURE_FORCED_PURGES))
+        return admin_refuse(r, 409,
+                            "forcecompact needs a new format: upgrade all nodes, and run nodetool "
+                            "releaseformats if hold_new_formats is set");
     json_object_set_new(r->args, "tables", json_pack("[s]", table));
     r->kept = json_pack("{s:s++,s:O,s:b}", "table", keyspace, ".", table, "tokens", tokens, "check",
                         is_check);

@@ -148,14 +148,16 @@ static err_t record(struct forcer *f, struct message_admin *m, const struct tabl
     TRY(check_table(v, t, &m->fail));
     for (size_t i = 0; i < tokens_count(m); i++)
         TRY(plan_purge(s, t, token_at(m, i), is_check, &purges[i], &m->fail));
+    struct forced_change change = {t->id, purges, tokens_count(m)};
     if (is_check) {
+        TRY(table_check_forced(t, &change, s->host.now.wall, &m->fail));
         json_int_t wait_s = wall_s(s->host.now.wall) + 1 - purges[0].horizon_s;
         m->result = json_pack("{s:I,s:b}", "wait_s", wait_s, "needs_repair", needs_repair(v, t));
         message_reply(&s->out, &m->head, OK);
         return OK;
     }
     struct recording *x = arena_new(&m->arena, struct recording);
-    *x = (struct recording){{recorded}, f, m, .forced = {t->id, purges, tokens_count(m)}};
+    *x = (struct recording){{recorded}, f, m, .forced = change};
     x->change = shard_own_change(s, &x->sender, &m->arena);
     x->change.forced = &x->forced;
     f->messages_out++;

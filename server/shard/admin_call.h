@@ -36,6 +36,13 @@ static inline json_int_t number_at(const json_t *o, const char *key)
     return json_integer_value(json_object_get(o, key));
 }
 
+/* Adds to a number in an object. A missing one counts as 0, and an overflow wraps around. */
+static inline void add_number(json_t *o, const char *key, json_int_t more)
+{
+    uint64_t sum = (uint64_t)number_at(o, key) + (uint64_t)more;
+    json_object_set_new(o, key, json_integer((json_int_t)sum));
+}
+
 /* Returns a JSON string. A client's text need not be well-formed UTF-8, so it is repaired. */
 static inline json_t *json_of_text(struct bytes text)
 {

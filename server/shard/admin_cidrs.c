@@ -7,7 +7,7 @@
 static void add_count(json_t *sum, const char *name, json_int_t count)
 {
     if (count)
-        json_object_set_new(sum, name, json_integer(number_at(sum, name) + count));
+        add_number(sum, name, count);
 }
 
 static const char *count_name(const char *outcome, const char *group, struct arena *a)

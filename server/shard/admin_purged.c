@@ -11,6 +11,7 @@ static const char *const reasons[KEPT_REASONS] = {[KEPT_DISABLED] = "disabled",
                                                   [KEPT_STANDING] = "membership",
                                                   [KEPT_VOTES] = "transactions",
                                                   [KEPT_HELD] = "repair_running",
+                                                  [KEPT_RUNS] = "runs",
                                                   [KEPT_RECENT] = "recent"};
 
 json_t *admin_purged_json(const struct shard *s, struct bytes kept)

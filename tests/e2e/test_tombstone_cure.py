@@ -159,8 +159,9 @@ def test_the_limit_of_forced_partitions_survives_a_restart(node):
     node.start()
     commands = admin.Admin(node.host, node.directory, node.admin_port)
     commands.post('forcecompact', keyspace='k', table='t', tokens=[5])
-    with pytest.raises(admin.Refused, match='At most 1024 partitions'):
-        commands.post('forcecompact', keyspace='k', table='t', tokens=[-1])
+    for only_checks in True, False:
+        with pytest.raises(admin.Refused, match='At most 1024 partitions'):
+            commands.post('forcecompact', keyspace='k', table='t', tokens=[-1], check=only_checks)
 
 
 @pytest.mark.slow
@@ -179,3 +180,22 @@ def test_every_kind_of_tombstone_stops_counting(make_cluster):
     c.query('ALTER TABLE k.t WITH gc_grace_seconds = 0')
     eventually(lambda: all(rows_of(c, p, cl) == []
                            for p in range(len(kinds)) for cl in ('ONE', 'ALL')))
+
+
+def test_forcecompact_fails_while_runs_bar_the_purge(make_node):
+    """When a table has too many runs, a flush overtakes them and goes into the data file."""
+    node = make_node('--shards', '1', '--sorted-runs-from-size', '0MiB',
+                     '--autocompaction-on-startup-enabled', 'false')
+    c = node.start().connect()
+    c.query(KEYSPACE % 1)
+    c.query(f"{TABLE} WITH compression = {{'enabled': false}}")
+    delete_rows(c, 9999, 10)
+    for flush in range(55):
+        value = 'v' * (1 if flush else 1000)
+        for p in range(5 if flush else 1200):
+            c.query(f"INSERT INTO k.t (p, c, v) VALUES ({p}, {flush}, '{value}')")
+        nodetool(node, 'flush')
+    assert 'SSTable count: 48' in nodetool(node, 'tablestats', 'k.t')
+    assert 'sorted runs may hold' in nodetool(node, 'forcecompact', 'k', 't', '9999', status=2)
+    nodetool(node, 'garbagecollect')
+    assert 'purged 10 tombstones' in nodetool(node, 'forcecompact', 'k', 't', '9999')

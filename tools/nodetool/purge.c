@@ -18,6 +18,8 @@ static const struct {
     {"transactions",
      "a lightweight transaction could write the rows again; all can be purged after "},
     {"repair_running", "until the repair that compares them has ended"},
+    {"runs", "the table's sorted runs may hold the deleted rows; merge them with nodetool "
+             "garbagecollect, and run this command again"},
     {"recent", "too recent for this run of the command; run it again"},
 };
 
