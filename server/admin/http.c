@@ -37,6 +37,8 @@ struct http_connection {
     struct buf in; /* came while a request was under way */
     struct buf out;
     size_t out_sent;
+    struct buf large;    /* a body that follows `out`, and that would take too long to copy there */
+    size_t answer_bytes; /* its part of the server's unsent_bytes */
     struct admin_request *request; /* under way */
     bool receiving;                /* within http_receive(), or http_tick() */
     bool over, input_ended;
@@ -98,8 +100,8 @@ static const char *challenge(const struct http_connection *c, uint32_t status)
 }
 
 /* The policy lets the page load nothing but its own script and style, and nobody frame it. */
-static void put_response(struct http_connection *c, uint32_t status, const char *content_type,
-                         struct bytes body)
+static void put_head(struct http_connection *c, uint32_t status, const char *content_type,
+                     size_t body_bytes)
 {
     bool keep = c->message.keep_alive && !c->message.refused && !c->input_ended;
     buf_printf(&c->out,
@@ -113,13 +115,19 @@ static void put_response(struct http_connection *c, uint32_t status, const char 
                "img-src 'self' data:; connect-src 'self'; frame-ancestors 'none'; base-uri 'none'; "
                "form-action 'none'\r\n"
                "%s\r\n",
-               status, reason_of(status), content_type, body.n, keep ? "keep-alive" : "close",
+               status, reason_of(status), content_type, body_bytes, keep ? "keep-alive" : "close",
                challenge(c, status));
-    if (c->message.method != METHOD_HEAD)
-        buf_put_bytes(&c->out, body);
     if (!keep)
         c->over = true;
     c->deadline.us = c->now.mono.us + STALL_US;
+}
+
+static void put_response(struct http_connection *c, uint32_t status, const char *content_type,
+                         struct bytes body)
+{
+    put_head(c, status, content_type, body.n);
+    if (c->message.method != METHOD_HEAD)
+        buf_put_bytes(&c->out, body);
 }
 
 static void put_refusal(struct http_connection *c, uint32_t status, const char *text)
@@ -449,10 +457,29 @@ static bool put_jolokia(json_t *args, const struct http_message *m, struct bytes
 
 /* --- Requests --------------------------------------------------------------------------------- */
 
+static void hold_answer(struct http_connection *c, size_t bytes)
+{
+    c->server->unsent_bytes = c->server->unsent_bytes - c->answer_bytes + bytes;
+    c->answer_bytes = bytes;
+}
+
 static void on_answer(void *ctx, struct admin_request *r)
 {
     struct http_connection *c = ctx;
-    put_response(c, r->status, r->content_type, buf_bytes(&r->body));
+    if (r->body.n <= HTTP_LARGE_ANSWER_BYTES || c->message.method == METHOD_HEAD) {
+        put_response(c, r->status, r->content_type, buf_bytes(&r->body));
+    } else if (r->method == ADMIN_METHOD_GET &&
+               c->server->unsent_bytes > (size_t)HTTP_UNSENT_MIB_MAX << 20) {
+        char text[96];
+        snprintf(text, sizeof text, "other clients have yet to read more than %d MiB of answers",
+                 HTTP_UNSENT_MIB_MAX);
+        put_refusal(c, 503, text);
+    } else {
+        put_head(c, r->status, r->content_type, r->body.n);
+        c->large = r->body;
+        r->body = (struct buf){0};
+        hold_answer(c, c->large.n);
+    }
     c->request = NULL;
     admin_request_free(r);
     if (!c->receiving)
@@ -629,8 +656,10 @@ void http_free(struct http_connection *c)
 {
     if (c->request)
         admin_request_free(c->request);
+    hold_answer(c, 0);
     buf_free(&c->in);
     buf_free(&c->out);
+    buf_free(&c->large);
     http_reader_free(c->reader);
     free(c);
 }
@@ -650,6 +679,13 @@ void http_sent(struct http_connection *c, struct now now, size_t n)
     if (c->out_sent < c->out.n)
         return;
     c->out.n = c->out_sent = 0;
+    if (c->large.n) {
+        buf_free(&c->out);
+        c->out = c->large;
+        c->large = (struct buf){0};
+        return;
+    }
+    hold_answer(c, 0);
     if (c->out.cap > 64 << 10) { /* a page of metrics need not be kept */
         buf_free(&c->out);
         c->out = (struct buf){0};

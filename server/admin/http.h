@@ -42,6 +42,10 @@
 enum {
     HTTP_HEAD_BYTES_MAX = 16 << 10,
     HTTP_BODY_BYTES_MAX = 256 << 10,
+    /* While all connections together hold more than this in unsent answers, a GET with a large
+     * answer is refused. */
+    HTTP_UNSENT_MIB_MAX = 128,
+    HTTP_LARGE_ANSWER_BYTES = 1 << 20,
     HTTP_TOKEN_MAX = 128,
     HTTP_NONCE_CHARS = 64,
 };
@@ -62,6 +66,7 @@ struct http_server {
     /* It serves nothing but the probes, and needs no other field than `admin`. */
     bool has_only_probes;
     uint64_t nonces; /* how many were given out */
+    size_t unsent_bytes;
 };
 
 struct http_connection;

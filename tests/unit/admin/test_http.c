@@ -85,6 +85,33 @@ static int status_of(const char *request, bool *over)
     return status;
 }
 
+/* Clients ask for several megabytes each, and do not read them. */
+static void test_unsent_answers_are_bounded(void **state)
+{
+    (void)state;
+    static const char request[] = "GET /api/v1/getautorepairconfig HTTP/1.1\r\n" HOST "\r\n";
+    enum { ANSWER_MIB = 2, PEERS = 3 };
+    struct peer peers[PEERS];
+    pretended_begin(&p);
+    p.answers[ADMIN_AUTO_CONFIG] =
+        (const char *)arena_printf(&p.arena, "{\"x\": \"%*s\"}", ANSWER_MIB << 20, "").p;
+    size_t of_others = p.server.unsent_bytes = (size_t)(HTTP_UNSENT_MIB_MAX - 3) << 20;
+    for (int i = 0; i < PEERS; i++) {
+        open_peer(&peers[i]);
+        http_receive(peers[i].http, p.now, bytes_str(request));
+        pretended_pump(&p);
+        assert_memory_equal(http_output(peers[i].http).p, i < 2 ? "HTTP/1.1 200" : "HTTP/1.1 503",
+                            12);
+    }
+    assert_int_equal(status_of("GET /health HTTP/1.1\r\n" HOST "\r\n", NULL), 200);
+    take(&peers[0], SIZE_MAX);
+    assert_int_equal(status_of(request, NULL), 200);
+    for (int i = 0; i < PEERS; i++)
+        close_peer(&peers[i]);
+    assert_int_equal(p.server.unsent_bytes, of_others);
+    pretended_end(&p);
+}
+
 static void test_pieces_and_rows(void **state)
 {
     (void)state;
@@ -461,6 +488,7 @@ static void test_head_and_expect(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_unsent_answers_are_bounded),
         cmocka_unit_test(test_pieces_and_rows),
         cmocka_unit_test(test_a_slow_answer),
         cmocka_unit_test(test_who_may_ask),
