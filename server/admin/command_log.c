@@ -28,9 +28,12 @@ static const struct logged_command {
     {"updatecidrgroup", "UPDATE_CIDR_GROUP", false},
 };
 
-/* The line has a request of its own, because the command's may end before the shard replies. */
+/* The line has a request of its own, because the command's may end before the shard replies. The
+ * shards of a stopping node may take no more messages. */
 static void send_to_shard(struct admin *a, struct audit_command line)
 {
+    if (!a->node->access.audit || a->is_stopping)
+        return;
     struct admin_request *r = admin_request_of_own(a, NULL, NULL);
     struct audit_command *lent = arena_new(&r->arena, struct audit_command);
     *lent = line;
@@ -41,7 +44,6 @@ static void send_to_shard(struct admin *a, struct audit_command line)
     r->answers[0].data = bytes_of(lent, sizeof *lent);
 }
 
-/* The shards of a stopping node may take no more messages. */
 static void put_line(struct admin_request *r, const char *type, const char *category,
                      const char *event, struct bytes detail)
 {
@@ -54,14 +56,12 @@ static void put_line(struct admin_request *r, const char *type, const char *cate
     buf_printf(&text, "%.*s at %s: ", BYTES_FMT(user), address);
     size_t head_bytes = text.n;
     buf_printf(&text, "%s %s: %.*s", r->logged->command, event, BYTES_FMT(detail));
-    if (a->node->access.audit && !a->is_stopping)
-        send_to_shard(
-            a, (struct audit_command){.user = user,
-                                      .address = address,
-                                      .port = c->address.port,
-                                      .type = type,
-                                      .category = category,
-                                      .operation = bytes_skip(buf_bytes(&text), head_bytes)});
+    send_to_shard(a, (struct audit_command){.user = user,
+                                            .address = address,
+                                            .port = c->address.port,
+                                            .type = type,
+                                            .category = category,
+                                            .operation = bytes_skip(buf_bytes(&text), head_bytes)});
     buf_u8(&text, 0);
     const struct admin_driver *d = a->options.driver;
     if (d && d->say && strcmp(category, "ERROR") == 0)
@@ -104,6 +104,21 @@ void command_log_begin(struct admin_request *r, struct bytes command)
         return;
     r->logged_text = describe_arguments(r);
     put_line(r, r->logged->type, "OTHER", "started", r->logged_text);
+}
+
+void command_log_login_error(struct admin_request *r, struct bytes user, struct bytes why)
+{
+    json_t *ip = json_of_ip(r->caller.address);
+    send_to_shard(r->admin,
+                  (struct audit_command){
+                      .user = user,
+                      .address = json_is_string(ip) ? json_string_value(ip) : "127.0.0.1",
+                      .port = r->caller.address.port,
+                      .type = "LOGIN_ERROR",
+                      .category = "AUTH",
+                      .operation = arena_printf(&r->arena, "LOGIN FAILURE; admin interface: %.*s",
+                                                BYTES_FMT(why))});
+    json_decref(ip);
 }
 
 void command_log_hand_over(struct admin_request *from, struct admin_request *to)

@@ -17,5 +17,7 @@ void command_log_access(struct admin_request *r, const char *text);
  * or a "problem", or if its "omitted" or "shortfalls" is not 0. */
 void command_log_answer(struct admin_request *r, uint32_t status, const json_t *answer);
 void command_log_fail(struct admin_request *r, err_t err, struct bytes why);
+/* Audits a refused login, whatever the command is. */
+void command_log_login_error(struct admin_request *r, struct bytes user, struct bytes why);
 
 #endif

@@ -90,6 +90,12 @@ static bool admits_address(struct admin_request *r, const struct access *a,
 
 #define REFUSE(r, status, ...) (admin_refuse(r, status, __VA_ARGS__), false)
 
+static bool refuse_login(struct admin_request *r, struct bytes role, struct bytes why)
+{
+    command_log_login_error(r, role, why);
+    return REFUSE(r, 401, "%.*s", BYTES_FMT(why));
+}
+
 /* The role may have changed while its password was checked: the newest state counts. */
 static bool check(struct admin_request *r, const struct message_password *m, struct bytes command)
 {
@@ -104,9 +110,11 @@ static bool check(struct admin_request *r, const struct message_password *m, str
         return REFUSE(r, 503, "too many concurrent logins; %.*s has to retry later",
                       BYTES_FMT(m->role));
     if (!m->accepted || role == NULL || !bytes_equal(role->hash, m->hash))
-        return REFUSE(r, 401, "%s", arena_cstr(&r->arena, login_refusal(m, &r->arena)));
+        return refuse_login(r, m->role, login_refusal(m, &r->arena));
     if (!role->login)
-        return REFUSE(r, 401, "%.*s is not permitted to log in", BYTES_FMT(m->role));
+        return refuse_login(
+            r, m->role,
+            arena_printf(&r->arena, "%.*s is not permitted to log in", BYTES_FMT(m->role)));
     r->caller.role = role->id;
     r->caller.name = m->role;
     command_log_begin(r, command);
