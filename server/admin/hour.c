@@ -118,10 +118,18 @@ static void tell_vitals(struct admin *a, const struct snapshot *s, json_t *rates
                                             (json_int_t)s->shards.sessions, "rss_mib",
                                             (json_int_t)(s->process.rss_bytes >> 20), "disk_bytes",
                                             (json_int_t)s->process.disk_bytes));
+    const struct store_stats *x = &s->shards.store;
+    add_number(rates, "data_kib", (json_int_t)((x->room.used_bytes + x->runs.bytes) >> 10));
     size_t n = json_dumpb(rates, text, sizeof text, JSON_COMPACT | JSON_REAL_PRECISION(9));
     if (n && n <= sizeof text)
         gossip_announce(control_gossip(a->control), GOSSIP_VITALS, bytes_of(text, n));
     json_decref(rates);
+}
+
+json_t *hour_vitals_of(const struct control *c, const struct uuid *host_id)
+{
+    struct bytes v = gossip_value(control_gossip(c), host_id, GOSSIP_VITALS);
+    return v.n ? json_loadb((const char *)v.p, v.n, 0, NULL) : NULL;
 }
 
 static json_t *rates_json(const struct sample *x, const struct histogram *all, double cores)

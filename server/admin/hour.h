@@ -10,7 +10,8 @@ struct hour;
 struct hour *hour_new(void);
 void hour_free(struct hour *h);
 /* Adds what has happened since the last call, as a sample, and tells the other nodes of it by
- * GOSSIP_VITALS: {"admin_address", "admin_port", "cores", "connections", "rss_mib", "disk_bytes"},
+ * GOSSIP_VITALS: {"admin_address", "admin_port", "cores", "connections", "rss_mib", "disk_bytes",
+ * "data_kib": its stored data without free pages},
  * and from the second call on {"reads", "writes", "failures": a second, "p99_us": of all requests,
  * "cpu_percent": of one core}. All are rounded, so that a node at rest has nothing new to tell. */
 void hour_add(struct admin *a, const struct snapshot *s);
@@ -29,5 +30,7 @@ struct hour_recent {
     uint64_t lost_writes, late_writes; /* as struct coord_metrics has them */
 };
 struct hour_recent hour_recent(const struct admin *a);
+/* Returns a new reference to the vitals that a member has announced, or NULL. */
+json_t *hour_vitals_of(const struct control *c, const struct uuid *host_id);
 
 #endif

@@ -1,8 +1,10 @@
 /* See members.h. */
 #include "server/admin/members.h"
 
+#include "server/admin/hour.h"
 #include "server/coord/moves.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 /* --- Who there is ----------------------------------------------------------------------------- */
@@ -235,36 +237,45 @@ static bool progress_of(const struct control *c, const struct shown_member *m,
     return any;
 }
 
-/* A member that leaves gives away its load, and one that replaces another gets that one's. One that
- * joins gets its tokens' share of the load of its datacenter. */
-static double bytes_to_stream(const struct control *c, const struct metadata_state *s,
-                              const struct shown_member *m, const struct change *x)
+/* Returns the size of a member's stored data without free pages, or NaN if it is not known. */
+static double data_kib_of(const struct control *c, const struct uuid *host_id)
+{
+    json_t *vitals = hour_vitals_of(c, host_id), *kib = json_object_get(vitals, "data_kib");
+    double value = kib ? json_number_value(kib) : (double)NAN;
+    json_decref(vitals);
+    return value;
+}
+
+/* A member that replaces another gets that one's data. Any other gets its tokens' share of the data
+ * of its datacenter. */
+static double expected_kib(const struct control *c, const struct metadata_state *s,
+                           const struct shown_member *m, const struct change *x)
 {
     double load = 0, tokens = 0;
     for (uint32_t i = 0; i < s->members_count; i++) {
         const struct metadata_member *peer = &s->members[i];
         if (peer->number == change_goes(x))
-            return load_of(c, &peer->host_id);
+            return data_kib_of(c, &peer->host_id);
         if (!bytes_equal(peer->dc, m->m.dc))
             continue;
         tokens += peer->tokens_count;
         if (change_counts_before(&s->changes, peer->number))
-            load += load_of(c, &peer->host_id);
+            load += data_kib_of(c, &peer->host_id);
     }
     return tokens > 0 ? load * m->tokens_count / tokens : 0;
 }
 
+/* Streamed bytes are no measure, because rows are stored compressed. */
 double member_fraction_done(const struct control *c, const struct shown_member *m)
 {
-    if (!m->joins && !m->leaves)
+    if (!m->joins)
         return -1;
     const struct metadata_state *s = metadata_current(control_metadata(c));
     const struct change *x = change_of_member(&s->changes, m->m.number);
-    struct control_progress p;
-    if (!x->is_planned || s->changes.step != CHANGE_COPY || !progress_of(c, m, &p))
+    if (!x->is_planned || s->changes.step != CHANGE_COPY)
         return -1;
-    double expected = bytes_to_stream(c, s, m, x);
-    return (double)p.bytes < expected ? (double)p.bytes / expected : -1;
+    double expected = expected_kib(c, s, m, x), stored = data_kib_of(c, &m->m.host_id);
+    return expected > 0 && stored >= 0 ? fmin(stored / expected, 0.99) : -1;
 }
 
 static void put_progress(const struct control *c, const struct shown_member *m, struct buf *out)

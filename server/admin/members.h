@@ -46,8 +46,8 @@ void member_progress(struct control *c, const struct shown_member *m, struct buf
                      const char **action);
 /* Does the same for keyspaces that get another replication. False: none does. */
 bool places_progress(struct control *c, struct buf *out, const char **action);
-/* Estimates how much of the data of a joining or leaving member has been streamed, from 0 to 1. The
- * result is negative if nothing is being streamed, or more than the nodes' loads suggest. */
+/* Estimates how much of its data a joining member has stored, from 0 to 1. The result is negative
+ * if the member is not streaming, or if a size is not known. */
 double member_fraction_done(const struct control *c, const struct shown_member *m);
 
 /* True if the datacenter has several nodes, and none of them is up. */
