@@ -21,6 +21,7 @@ struct unit {
     size_t at;    /* in schedule.units */
     uint16_t *replicas;
     bool kept, gone, forced, running;
+    bool withdrawn; /* the operator has cancelled the forced session that runs */
     enum { GOES_ON, LATE, NO_PERMIT, UNWANTED } cancelled; /* why, of what runs */
     uint32_t permit;
     int64_t began_us, not_before_us;
@@ -367,7 +368,7 @@ static bool cancel_one(struct schedule *s, struct now now, struct schedule_actio
             continue;
         if (permits_state(s->permits, u->permit) == PERMIT_LOST)
             u->cancelled = NO_PERMIT;
-        else if (u->gone || !u->u.enabled)
+        else if (u->gone || !u->u.enabled || u->withdrawn)
             u->cancelled = UNWANTED;
         else if (s->o.session_us > 0 && now.mono.us - u->began_us >= s->o.session_us)
             u->cancelled = LATE;
@@ -539,7 +540,7 @@ static bool is_excluded(err_t err)
 static void run_over(struct schedule *s, struct now now, struct unit *u)
 {
     permits_release(s->permits, now, u->permit);
-    u->running = false;
+    u->running = u->withdrawn = false;
     u->cancelled = GOES_ON;
     u->permit = 0;
     for (uint32_t i = 0; i < s->running; i++)
@@ -641,7 +642,7 @@ void schedule_pause(struct schedule *s, bool paused)
     s->moved = true;
 }
 
-size_t schedule_force(struct schedule *s, const struct uuid *table_id)
+size_t schedule_force(struct schedule *s, const struct uuid *table_id, enum schedule_forcing which)
 {
     size_t count = 0;
     for (size_t i = 0; i < s->count; i++) {
@@ -649,7 +650,11 @@ size_t schedule_force(struct schedule *s, const struct uuid *table_id)
         if (u->gone || !u->u.enabled ||
             (table_id && memcmp(&u->u.table_id, table_id, sizeof *table_id)))
             continue;
-        u->forced = true;
+        if (which == SCHEDULE_FORCE_NONE ? !u->forced
+                                         : which == SCHEDULE_FORCE_PRIMARY && u->u.rank != 0)
+            continue;
+        u->forced = which != SCHEDULE_FORCE_NONE;
+        u->withdrawn = u->running && !u->forced;
         u->not_before_us = 0;
         note_turn(s, u);
         count++;

@@ -127,8 +127,17 @@ struct mono_us schedule_deadline(const struct schedule *s);
 /* --- What an operator does --- */
 
 void schedule_pause(struct schedule *s, bool paused); /* nothing more begins; what runs goes on */
-/* Due now: of one table, or (NULL) all. Returns how many units. */
-size_t schedule_force(struct schedule *s, const struct uuid *table_id);
+enum schedule_forcing {
+    SCHEDULE_FORCE_ALL,
+    /* Only the units that are this node's duty first. If all nodes force these, each range is
+     * repaired once. */
+    SCHEDULE_FORCE_PRIMARY,
+    /* Forced units wait for their usual turn again, and their sessions are cancelled. */
+    SCHEDULE_FORCE_NONE
+};
+/* Makes the units of one table due now, or with NULL those of all tables; or takes that back.
+ * Returns the number of units. */
+size_t schedule_force(struct schedule *s, const struct uuid *table_id, enum schedule_forcing which);
 
 /* --- Sparing the clients --- */
 

@@ -34,8 +34,10 @@ void route_setautorepairconfig(struct admin_request *r)
                     pass_on);
 }
 
-/* POST {"action", "keyspace", "table"}: admin_auto_control(). */
+/* POST {"action", "keyspace", "table", "primary"}: admin_auto_control(). */
 void route_autorepair(struct admin_request *r)
 {
-    admin_ask_shard(r, 0, ADMIN_AUTO_CONTROL, json_copy(r->args), pass_on);
+    json_t *args = json_copy(r->args);
+    json_object_set_new(args, "primary", json_boolean(admin_flag(r, "primary")));
+    admin_ask_shard(r, 0, ADMIN_AUTO_CONTROL, args, pass_on);
 }

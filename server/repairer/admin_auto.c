@@ -67,17 +67,16 @@ static void list_unit(void *ctx, const struct auto_repair_unit *u, const struct 
         json_array_append_new(l->units, o);
 }
 
-/* Makes the unit the entry of its keyspace, if its time is the latest or the earliest so far. */
-static void offer_entry(json_t *entries, const struct auto_repair_unit *u,
+/* Makes the unit its keyspace's entry of that name, if its time is the latest or the earliest so
+ * far. */
+static void offer_entry(json_t *keyspace, const char *name, const struct auto_repair_unit *u,
                         const struct schedule_shown *x, int64_t at_s, bool wants_latest)
 {
-    char keyspace[256];
-    snprintf(keyspace, sizeof keyspace, "%.*s", BYTES_FMT(u->keyspace));
-    const json_t *entry = json_object_get(entries, keyspace);
-    int64_t known_s = json_integer_value(json_object_get(entry, "at"));
+    const json_t *entry = json_object_get(keyspace, name);
+    int64_t known_s = number_at(entry, "at");
     if (entry && (wants_latest ? at_s <= known_s : at_s >= known_s))
         return;
-    json_object_set_new(entries, keyspace,
+    json_object_set_new(keyspace, name,
                         json_pack("{s:o, s:I, s:s, s:o}", "table", json_of_text(u->table), "at",
                                   (json_int_t)at_s, "state", schedule_state_name(x->state), "error",
                                   json_of_text(bytes_str(x->text))));
@@ -86,18 +85,26 @@ static void offer_entry(json_t *entries, const struct auto_repair_unit *u,
 static void note_outlook(void *ctx, const struct auto_repair_unit *u,
                          const struct schedule_shown *x)
 {
+    char name[256];
+    snprintf(name, sizeof name, "%.*s", BYTES_FMT(u->keyspace));
+    json_t *keyspace = json_member(ctx, name, json_object);
     int64_t due_s = x->forced ? 0 : x->due_s;
-    if (x->state != SCHEDULE_RUNNING && x->state != SCHEDULE_DISABLED && due_s != INT64_MAX)
-        offer_entry(json_object_get(ctx, "next"), u, x, due_s, false);
-    if (x->failures)
-        offer_entry(json_object_get(ctx, "failed"), u, x, x->ended_s, true);
+    if (x->state == SCHEDULE_DISABLED)
+        return;
+    if (x->state != SCHEDULE_RUNNING && due_s != INT64_MAX)
+        offer_entry(keyspace, "next", u, x, due_s, false);
+    if (x->failures && x->repaired_s <= x->ended_s)
+        offer_entry(keyspace, "failed", u, x, x->ended_s, true);
+    if (x->forced)
+        add_number(keyspace, "forced", 1);
 }
 
-/* Returns {"next": the unit of each keyspace that is due first, "failed": the one that has failed
- * last, and not succeeded since}, both as {keyspace: {"table", "at", "state", "error"}}. */
+/* Returns {keyspace: {"next": the unit that is due first, "failed": the one that has failed last,
+ * and that no node has repaired since, "forced": a number of units}}. Each may be missing. A unit
+ * is {"table", "at", "state", "error"}. */
 static json_t *outlook_of(const struct auto_repair *a)
 {
-    json_t *outlook = json_pack("{s:{}, s:{}}", "next", "failed");
+    json_t *outlook = json_object();
     auto_repair_list(a, note_outlook, outlook);
     return outlook;
 }
@@ -167,19 +174,25 @@ static void change(struct auto_repair *a, struct shard *s, struct message_admin 
     answer(s, m, err, err == OK ? json_object() : NULL);
 }
 
-/* {"action": "pause", "resume" or "force"; of force: "keyspace", "table", or neither: everything} →
- * {"units": how many are due now} */
+/* {"action": "pause", "resume", "force" or "cancel", which takes a force back. The last two take
+ * "keyspace" and "table", or apply to everything. With "primary": true, force takes only the units
+ * that are this node's duty first} → {"units": how many were forced or cancelled} */
 static void control(struct auto_repair *a, struct shard *s, struct message_admin *m)
 {
     struct bytes action = text_arg(m, "action");
+    bool is_primary = json_is_true(json_object_get(m->args, "primary"));
+    enum schedule_forcing which = bytes_equal_str(action, "cancel") ? SCHEDULE_FORCE_NONE
+                                  : is_primary                      ? SCHEDULE_FORCE_PRIMARY
+                                                                    : SCHEDULE_FORCE_ALL;
     size_t count = 0;
     err_t err = OK;
     if (bytes_equal_str(action, "pause") || bytes_equal_str(action, "resume"))
         err = auto_repair_pause(a, bytes_equal_str(action, "pause"));
-    else if (bytes_equal_str(action, "force"))
-        err = auto_repair_force(a, text_arg(m, "keyspace"), text_arg(m, "table"), &count, &m->fail);
+    else if (bytes_equal_str(action, "force") || which == SCHEDULE_FORCE_NONE)
+        err = auto_repair_force(a, text_arg(m, "keyspace"), text_arg(m, "table"), which, &count,
+                                &m->fail);
     else
-        err = fail_set(&m->fail, ERR_INVALID, "action must be pause, resume or force");
+        err = fail_set(&m->fail, ERR_INVALID, "action must be pause, resume, force or cancel");
     answer(s, m, err, err == OK ? json_pack("{s:I}", "units", (json_int_t)count) : NULL);
 }
 

@@ -6,6 +6,7 @@
  * one that was not recorded counts as not done. */
 #include "server/repairer/auto_repair.h"
 
+#include "cql/schema/rounds.h"
 #include "server/cluster/metadata/change.h"
 #include "server/repairer/client_latency.h"
 #include "server/repairer/repair_plan.h"
@@ -503,6 +504,19 @@ static void send_asks(struct auto_repair *a)
     }
 }
 
+static void pump(struct auto_repair *a)
+{
+    struct schedule_action x;
+    while (schedule_next(a->schedule, now_of(a), &x)) {
+        if (x.kind == SCHEDULE_START)
+            start(a, x.key, x.forced);
+        else
+            cancel(a, x.key);
+    }
+    send_asks(a);
+}
+
+/* The scheduler's deadline does not tell when a permit has been granted or lost. */
 static void permit_reply(struct sender *sender, struct message *m)
 {
     struct auto_repair *a = container_of(sender, struct auto_repair, permits_sender);
@@ -514,6 +528,8 @@ static void permit_reply(struct sender *sender, struct message *m)
     buf_free(&x->message.request);
     buf_free(&x->message.reply);
     free(x);
+    if (!a->shard->is_drained)
+        pump(a);
 }
 
 static bool message(struct part *p, struct message *m)
@@ -560,18 +576,6 @@ static void latency_reply(struct sender *sender, struct message *m)
         schedule_latency(a->schedule, p99_us, lately.count);
     if (rate != schedule_rate(a->schedule))
         tell_rate(a);
-}
-
-static void pump(struct auto_repair *a)
-{
-    struct schedule_action x;
-    while (schedule_next(a->schedule, now_of(a), &x)) {
-        if (x.kind == SCHEDULE_START)
-            start(a, x.key, x.forced);
-        else
-            cancel(a, x.key);
-    }
-    send_asks(a);
 }
 
 static void tick(struct part *p)
@@ -676,19 +680,20 @@ struct auto_repair *auto_repair_of(const struct shard *s)
 
 /* Forces the units of a table, or of all. One that has none of its own is part of those of its
  * keyspace. */
-static size_t force(struct auto_repair *a, const struct keyspace *ks, struct bytes table)
+static size_t force(struct auto_repair *a, const struct keyspace *ks, struct bytes table,
+                    enum schedule_forcing which)
 {
     struct uuid whole = horizon_keyspace_id(ks->name);
     const struct table *t;
     size_t count = 0;
     for (size_t i = 0; (t = schema_next_table(env_of(a)->view->schema, ks, &i));)
         if (table.n == 0 || bytes_equal(t->name, table))
-            count += schedule_force(a->schedule, &t->id);
-    return table.n && count ? count : count + schedule_force(a->schedule, &whole);
+            count += schedule_force(a->schedule, &t->id, which);
+    return table.n && count ? count : count + schedule_force(a->schedule, &whole, which);
 }
 
 err_t auto_repair_force(struct auto_repair *a, struct bytes keyspace, struct bytes table,
-                        size_t *count, struct fail *fail)
+                        enum schedule_forcing which, size_t *count, struct fail *fail)
 {
     const struct schema *schema = env_of(a)->view->schema;
     const struct keyspace *ks = keyspace.n ? schema_keyspace(schema, keyspace) : NULL;
@@ -701,7 +706,7 @@ err_t auto_repair_force(struct auto_repair *a, struct bytes keyspace, struct byt
     if (ks && table.n && schema_table(schema, keyspace, table) == NULL)
         return fail_set(fail, ERR_NOT_FOUND, "Unknown keyspace/cf pair (%.*s.%.*s)",
                         BYTES_FMT(keyspace), BYTES_FMT(table));
-    *count = ks ? force(a, ks, table) : schedule_force(a->schedule, NULL);
+    *count = ks ? force(a, ks, table, which) : schedule_force(a->schedule, NULL, which);
     return OK;
 }
 
@@ -712,6 +717,16 @@ bool auto_repair_stats(const struct auto_repair *a, struct schedule_stats *out)
         return false;
     schedule_stats(a->schedule, now_of(a), out);
     return true;
+}
+
+int64_t auto_repair_born_s(const struct auto_repair *a, const struct table *t)
+{
+    int64_t created_s = auto_repair_created_s(&t->id);
+    if (a->schedule == NULL || t->is_virtual ||
+        (table_is_rounds(t) && replication_factor_total(&t->ks->replication) == 1 &&
+         repair_plan_floors_obstacle(env_of(a)->view)))
+        return wall_s(now_of(a).wall); /* nothing is scheduled for it */
+    return created_s > a->since_s ? created_s : a->since_s;
 }
 
 struct listing {

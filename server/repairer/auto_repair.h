@@ -60,10 +60,10 @@ err_t auto_repair_change(struct auto_repair *a, struct bytes name, struct bytes 
                          struct fail *fail) MUST_USE;
 /* Pauses or resumes, now and for the next starts. Errors are what the disk says. */
 err_t auto_repair_pause(struct auto_repair *a, bool paused) MUST_USE;
-/* Makes units due now, and sets *count to their number: those of a table, of all tables of the
- * keyspace if `table` is empty, or all there are if `keyspace` is empty too. */
+/* Calls schedule_force(), and sets *count to the number of units: those of a table, of all tables
+ * of the keyspace if `table` is empty, or all there are if `keyspace` is empty too. */
 err_t auto_repair_force(struct auto_repair *a, struct bytes keyspace, struct bytes table,
-                        size_t *count, struct fail *fail) MUST_USE;
+                        enum schedule_forcing which, size_t *count, struct fail *fail) MUST_USE;
 
 struct auto_repair_unit {
     uint64_t key;
@@ -82,6 +82,8 @@ struct auto_repair_unit {
 /* Says how automatic repair is doing. False while this node is no member: then only the settings
  * count. */
 bool auto_repair_stats(const struct auto_repair *a, struct schedule_stats *out);
+/* Returns the second from which a table that was never repaired counts as unrepaired. */
+int64_t auto_repair_born_s(const struct auto_repair *a, const struct table *t);
 /* Calls `each` for all units of this node. */
 void auto_repair_list(const struct auto_repair *a,
                       void (*each)(void *ctx, const struct auto_repair_unit *u,
@@ -89,6 +91,9 @@ void auto_repair_list(const struct auto_repair *a,
                       void *ctx);
 
 /* --- auto_repair_units.c: pure, of a view ----------------------------------------------------- */
+
+/* Returns when the table with this id was created, or 0 if the id is no time UUID. */
+int64_t auto_repair_created_s(const struct uuid *id);
 
 struct auto_repair_plan {
     struct auto_repair_unit *units;

@@ -135,8 +135,7 @@ static uint16_t rank_of(const struct planner *p, const struct auto_repair_unit *
     return (uint16_t)((own + count - (u->key >> 32) % count) % count);
 }
 
-/* Of a time UUID; 0: it is none. */
-static int64_t created_s(const struct uuid *id)
+int64_t auto_repair_created_s(const struct uuid *id)
 {
     if ((id->b[6] & 0xf0) != 0x10)
         return 0;
@@ -193,8 +192,8 @@ static bool is_whole(const struct schema *s, const struct keyspace *ks, struct s
         if (votes == 0)
             out->gc_grace_s = t->options.gc_grace_seconds;
         votes = out->gc_grace_s == t->options.gc_grace_seconds ? votes + 1 : votes - 1;
-        if (created_s(&t->id) < out->born_s)
-            out->born_s = created_s(&t->id);
+        if (auto_repair_created_s(&t->id) < out->born_s)
+            out->born_s = auto_repair_created_s(&t->id);
         out->enabled = t->options.auto_repair.enabled;
     }
     return out->enabled;
@@ -239,7 +238,7 @@ static void add_keyspace(struct planner *p, const struct keyspace *ks)
                                                 .keyspace = t->keyspace,
                                                 .table = t->name},
                       (struct schedule_unit){.gc_grace_s = t->options.gc_grace_seconds,
-                                             .born_s = created_s(&t->id),
+                                             .born_s = auto_repair_created_s(&t->id),
                                              .priority = t->options.auto_repair.priority,
                                              .enabled = t->options.auto_repair.enabled});
 }

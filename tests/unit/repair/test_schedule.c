@@ -220,7 +220,7 @@ static void test_operator(void **state)
     uint32_t before[UNITS_MAX];
     for (int i = 0; i < o.units; i++)
         before[i] = w.units[i].done;
-    size_t forced = schedule_force(w.nodes[2].schedule, &table);
+    size_t forced = schedule_force(w.nodes[2].schedule, &table, SCHEDULE_FORCE_ALL);
     assert_true(forced >= 6);
     world_run(&w, 6 * hour_us);
     size_t done = 0;

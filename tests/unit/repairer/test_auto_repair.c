@@ -238,9 +238,11 @@ static void test_unasked(void **state)
     assert_false(becomes_level(&r, 40));
     assert_int_equal(auto_repair_pause(at(&r, 1), false), OK);
     size_t count;
-    assert_int_equal(auto_repair_force(at(&r, 1), bytes_str("k"), bytes_str("none"), &count, NULL),
+    assert_int_equal(auto_repair_force(at(&r, 1), bytes_str("k"), bytes_str("none"),
+                                       SCHEDULE_FORCE_ALL, &count, NULL),
                      ERR_NOT_FOUND);
-    assert_int_equal(auto_repair_force(at(&r, 1), bytes_str("k"), bytes_str("t"), &count, NULL),
+    assert_int_equal(auto_repair_force(at(&r, 1), bytes_str("k"), bytes_str("t"),
+                                       SCHEDULE_FORCE_ALL, &count, NULL),
                      OK);
     assert_int_equal(count, 1);
     assert_true(becomes_level(&r, 15));
@@ -304,7 +306,9 @@ static void start_with_many_tables(struct repair_world *r, uint32_t features)
 static void force_keyspace(struct repair_world *r, size_t units)
 {
     size_t count;
-    assert_int_equal(auto_repair_force(at(r, 0), bytes_str("k"), bytes_str(""), &count, NULL), OK);
+    assert_int_equal(auto_repair_force(at(r, 0), bytes_str("k"), bytes_str(""), SCHEDULE_FORCE_ALL,
+                                       &count, NULL),
+                     OK);
     assert_int_equal(count, units);
     repair_world_advance(r, 25 * second_us); /* a permit takes its time */
 }
@@ -495,7 +499,8 @@ static void test_clients_are_spared(void **state)
         serve(&r, 1000);
     /* 2.4 MB, as two replicas lack each row. */
     diverge_by(&r, 0, 1500, value);
-    assert_int_equal(auto_repair_force(at(&r, 0), bytes_str("k"), bytes_str("t"), &count, NULL),
+    assert_int_equal(auto_repair_force(at(&r, 0), bytes_str("k"), bytes_str("t"),
+                                       SCHEDULE_FORCE_ALL, &count, NULL),
                      OK);
     int quiet = seconds_to_level(&r, 1000, 100, &slowest);
     assert_in_range(quiet, 2, 15);
@@ -503,7 +508,8 @@ static void test_clients_are_spared(void **state)
     for (int i = 0; i < 10; i++)
         serve(&r, 1000);
     diverge_by(&r, 2000, 1500, value);
-    assert_int_equal(auto_repair_force(at(&r, 0), bytes_str("k"), bytes_str("t"), &count, NULL),
+    assert_int_equal(auto_repair_force(at(&r, 0), bytes_str("k"), bytes_str("t"),
+                                       SCHEDULE_FORCE_ALL, &count, NULL),
                      OK);
     int slow = seconds_to_level(&r, 50000, 3 * quiet, &slowest);
     printf("2.4 MB: %d s; %d s and on while clients wait\n", quiet, slow);
@@ -577,7 +583,8 @@ static void test_each_piece_has_its_own_time_limit(void **state)
     int64_t began_s = wall_s(r.nodes[0].now.wall);
     change(&r, "initial_scheduler_delay", "0s");
     change(&r, "repair_session_timeout", "6s");
-    assert_int_equal(auto_repair_force(at(&r, 0), bytes_str("k"), bytes_str("t"), &count, NULL),
+    assert_int_equal(auto_repair_force(at(&r, 0), bytes_str("k"), bytes_str("t"),
+                                       SCHEDULE_FORCE_ALL, &count, NULL),
                      OK);
     repair_world_advance(&r, 12 * second_us);
     assert_false(repair_world_is_level(&r, "t"));
@@ -650,12 +657,44 @@ static void test_kept(void **state)
     world_stop(&w);
 }
 
+static size_t force_on_all(struct repair_world *r, enum schedule_forcing which)
+{
+    size_t sum = 0, count;
+    for (int i = 0; i < REPAIR_NODES; i++, sum += count)
+        assert_int_equal(
+            auto_repair_force(at(r, i), bytes_str("k"), bytes_str("t"), which, &count, NULL), OK);
+    return sum;
+}
+
+/* The session is throttled, so that it is still running when it is cancelled. */
+static void test_force_on_all_nodes_and_cancel(void **state)
+{
+    (void)state;
+    struct repair_world r;
+    char value[801] = "";
+    memset(value, 'x', sizeof value - 1);
+    repair_world_start(&r, 3);
+    change(&r, "repair_throughput", "64KiB");
+    diverge_by(&r, 0, 1500, value);
+    assert_int_equal(force_on_all(&r, SCHEDULE_FORCE_PRIMARY), 1);
+    assert_false(becomes_level(&r, 3));
+    assert_int_equal(sessions(&r, "t"), 1);
+    assert_int_equal(force_on_all(&r, SCHEDULE_FORCE_NONE), 1);
+    assert_false(becomes_level(&r, 90));
+    assert_int_equal(force_on_all(&r, SCHEDULE_FORCE_NONE), 0);
+    assert_int_equal(force_on_all(&r, SCHEDULE_FORCE_PRIMARY), 1);
+    assert_true(becomes_level(&r, 90));
+    assert_int_equal(sessions(&r, "t"), 2);
+    repair_world_stop(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_units),
         cmocka_unit_test(test_settings),
         cmocka_unit_test(test_unasked),
+        cmocka_unit_test(test_force_on_all_nodes_and_cancel),
         cmocka_unit_test(test_down),
         cmocka_unit_test(test_many_tables),
         cmocka_unit_test(test_many_tables_in_one_session),
