@@ -84,7 +84,7 @@ static void put_sample(struct writer *w, const char *suffix, const char *tail, d
         w->out->p[start] = '{';
         buf_u8(w->out, '}');
     }
-    prometheus_put_value(w->out, value);
+    prometheus_put_rounded(w->out, value);
 }
 
 static bool is_summary(const struct mbean_row *row)

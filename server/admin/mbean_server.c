@@ -91,8 +91,7 @@ static void add_shard(struct mbean_tables *to, const struct table_figures *x)
 {
     table_stats_add(&to->store, &x->store);
     for (int k = 0; k < TABLE_LATENCIES; k++)
-        if (x->latencies[k])
-            histogram_add(&to->latencies[k], x->latencies[k]);
+        histogram_add_trimmed(&to->latencies[k], x->latencies[k]);
     to->disk_bytes += x->sample.disk_bytes;
     to->memtable_bytes += x->sample.memtable_bytes;
     to->memtable_cells += x->sample.memtable_cells;

@@ -32,6 +32,18 @@ void prometheus_put_value(struct buf *out, double value)
         buf_printf(out, " %.15g\n", value);
 }
 
+void prometheus_put_rounded(struct buf *out, double value)
+{
+    enum { BILLION = 1000 * 1000 * 1000 };
+    long long billionths = value >= 1e-5 && value < 1e6 ? (long long)(value * BILLION + 0.5) : 0;
+    if (billionths % BILLION == 0)
+        return prometheus_put_value(out, value);
+    buf_printf(out, " %lld.%09lld", billionths / BILLION, billionths % BILLION);
+    while (out->p[out->n - 1] == '0')
+        out->n--;
+    buf_u8(out, '\n');
+}
+
 /* Backslashes, quotes and line feeds are escaped, and other control characters but the tab are left
  * out. An ill-formed byte becomes U+FFFD, because Prometheus accepts only UTF-8. */
 void prometheus_put_label(struct buf *out, const char *name, struct bytes value)

@@ -34,5 +34,7 @@ void prometheus_put_histogram(struct prometheus *p, const struct histogram *h, c
 /* These write the parts of a sample: name="value", and the value with the end of the line. */
 void prometheus_put_label(struct buf *out, const char *name, struct bytes value);
 void prometheus_put_value(struct buf *out, double value);
+/* Does the same several times faster, but may round to nine decimal places. */
+void prometheus_put_rounded(struct buf *out, double value);
 
 #endif

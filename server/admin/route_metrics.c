@@ -11,6 +11,9 @@
 
 #include "cql/data/consistency.h"
 
+/* Writing the samples of more tables than this would delay gossip. */
+enum { TABLES_FEW = 100 };
+
 static const char *const latency_labels[] = {
 #define X(name, label, text) label,
 #include "server/coord/latencies.def"
@@ -329,10 +332,10 @@ static double time_or_birth(const json_t *ages, const char *key)
                                                             : json_object_get(ages, "born_s"));
 }
 
-static void put_repair(struct prometheus *p, const struct admin *a, const json_t *ages)
+static void put_repair(struct prometheus *p, struct wall_us now, const json_t *ages)
 {
     static const char *const names[] = {"keyspace", "table", "range"};
-    double now_s = (double)a->now.wall.us / 1e6;
+    double now_s = (double)now.us / 1e6;
     size_t i, k;
     json_t *t, *range;
     prometheus_family(p, METRIC_helenus_repair_last_success_timestamp_seconds);
@@ -492,10 +495,26 @@ static void put_counted(struct prometheus *p, struct admin_request *r, const str
     put_hints(p, r, s);
     put_threads(p, s);
     put_storage(p, s);
-    put_tables(p, s);
-    put_repair_work(p, &s->shards.repair);
-    put_schedule(p, &s->shards.schedule);
-    put_repair(p, r->admin, s->ages);
+}
+
+/* Writes the part that grows with the number of tables. It may run on any thread. */
+static void put_tables_and_repair(void *arg)
+{
+    struct admin_request *r = arg;
+    const struct snapshot *s = r->state;
+    struct prometheus p = {.out = &r->body};
+    put_tables(&p, s);
+    put_repair_work(&p, &s->shards.repair);
+    put_schedule(&p, &s->shards.schedule);
+    put_repair(&p, s->taken, s->ages);
+}
+
+static void metrics_written(struct admin_request *r)
+{
+    const char *names = admin_text(r, "names");
+    if (names)
+        return cassandra_metrics_answer(r, r->state, cassandra_metrics_namings(names));
+    admin_answer_text(r, 200, PROMETHEUS_CONTENT_TYPE);
 }
 
 static void metrics_answer(struct admin_request *r)
@@ -507,11 +526,14 @@ static void metrics_answer(struct admin_request *r)
     put_troubles(&p, r->admin->control);
     put_health(&p, r->admin, s);
     put_backup(&p, r);
-    if (s->threads_count)
-        put_counted(&p, r, s);
-    if (s->threads_count && admin_text(r, "names"))
-        return cassandra_metrics_answer(r, s, cassandra_metrics_namings(admin_text(r, "names")));
-    admin_answer_text(r, 200, PROMETHEUS_CONTENT_TYPE);
+    if (s->threads_count == 0)
+        return admin_answer_text(r, 200, PROMETHEUS_CONTENT_TYPE);
+    put_counted(&p, r, s);
+    const struct admin_driver *d = r->admin->options.driver;
+    if (s->tables_count > TABLES_FEW && d && d->aside)
+        return admin_do_aside(r, put_tables_and_repair, r, metrics_written);
+    put_tables_and_repair(r);
+    metrics_written(r);
 }
 
 /* ?names= adds a naming of cassandra_metrics.h. Text, not JSON. */

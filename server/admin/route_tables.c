@@ -3,6 +3,7 @@
 #include "cql/schema/rounds.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
+#include "server/admin/snapshot.h"
 #include "server/parts/top_partitions.h"
 #include "server/shard/admin_metrics.h"
 
@@ -111,25 +112,37 @@ static double ratio(uint64_t part, uint64_t whole)
 
 /* --- tablestats ------------------------------------------------------------------------------- */
 
+/* The ages are in the order of the schema: by keyspace, and then by table. */
+static const json_t *find_ages(const json_t *ages, struct bytes ks, struct bytes table)
+{
+    for (size_t low = 0, high = json_array_size(ages); low < high;) {
+        size_t middle = (low + high) / 2;
+        const json_t *t = json_array_get(ages, middle);
+        int order = bytes_compare(bytes_str(text_at(t, "keyspace")), ks);
+        if (order == 0)
+            order = bytes_compare(bytes_str(text_at(t, "table")), table);
+        if (order == 0)
+            return t;
+        if (order < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return NULL;
+}
+
 double repaired_share(const json_t *ages, struct bytes ks, struct bytes table, int64_t now_s)
 {
-    size_t i, k;
-    json_t *t, *bin;
-    json_array_foreach((json_t *)ages, i, t)
+    const json_t *t = find_ages(ages, ks, table), *bins = json_object_get(t, "bins"), *bin;
+    json_int_t grace_s = number_at(t, "gc_grace_s");
+    int held = 0, good = 0;
+    size_t i;
+    json_array_foreach(bins, i, bin)
     {
-        int held = 0, good = 0;
-        json_int_t grace_s = json_integer_value(json_object_get(t, "gc_grace_s"));
-        if (!bytes_equal_str(ks, json_string_value(json_object_get(t, "keyspace"))) ||
-            !bytes_equal_str(table, json_string_value(json_object_get(t, "table"))))
-            continue;
-        json_array_foreach(json_object_get(t, "bins"), k, bin)
-        {
-            held += !json_is_false(bin);
-            good += json_is_integer(bin) && now_s - json_integer_value(bin) <= grace_s;
-        }
-        return held ? (double)good / held : 1;
+        held += !json_is_false(bin);
+        good += json_is_integer(bin) && now_s - json_integer_value(bin) <= grace_s;
     }
-    return 1;
+    return held ? (double)good / held : 1;
 }
 
 static void put_number(json_t *o, const char *name, uint64_t value)
@@ -307,9 +320,8 @@ static void tablestats_listed(struct admin_request *r)
 
 static void tablestats_aged(struct admin_request *r)
 {
-    if (admin_refuse_failed(r))
-        return;
-    json_object_set(kept(r), "ages", r->answers[0].result);
+    const struct snapshot *s = r->state;
+    json_object_set(kept(r), "ages", s->ages);
     admin_ask_shards(r, ADMIN_TOP_PARTITIONS, NULL, tablestats_listed);
 }
 
@@ -331,7 +343,7 @@ void route_tablestats(struct admin_request *r)
         return;
     keep(r, json_pack("{s:o,s:I}", "names", names, "shown", (json_int_t)json_array_size(names)));
     ask_about_rounds(r, names);
-    admin_ask_shard(r, 0, ADMIN_REPAIR_AGES, NULL, tablestats_aged);
+    snapshot_take_ages(r, tablestats_aged);
 }
 
 /* --- tablehistograms -------------------------------------------------------------------------- */
@@ -374,10 +386,8 @@ static json_t *histograms_json(struct admin_request *r, size_t table, const stru
     for (uint32_t k = 0; k < r->answers_count; k++) {
         const struct table_figures *x = table_figures_of(r, k, table);
         table_stats_add(&sum, &x->store);
-        if (x->latencies[TABLE_READ])
-            histogram_add(read, x->latencies[TABLE_READ]);
-        if (x->latencies[TABLE_WRITE])
-            histogram_add(write, x->latencies[TABLE_WRITE]);
+        histogram_add_trimmed(read, x->latencies[TABLE_READ]);
+        histogram_add_trimmed(write, x->latencies[TABLE_WRITE]);
         for (uint32_t i = 0; i < x->sample.count; i++, n++) {
             bytes[n] = x->sample.list[i].bytes;
             cells[n] = x->sample.list[i].cells;

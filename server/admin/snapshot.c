@@ -1,15 +1,20 @@
 /* See snapshot.h. */
 #include "server/admin/snapshot.h"
 
+#include "cql/base/order.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { HINTS_MAX = MEMBERS_MAX };
+/* Shards are asked about a few tables at a time, so that no thread has a long turn. */
+enum { HINTS_MAX = MEMBERS_MAX, TABLES_AT_ONCE = 32 };
 
 struct taking {
     struct snapshot snapshot; /* first: what r->state is for others */
     unsigned what;
     admin_route *then;
+    /* The ids of the tables that the present step has yet to ask about, and of all. */
+    struct bytes ids_left, ids;
 };
 
 static void go_on(struct admin_request *r);
@@ -31,44 +36,54 @@ static void take_counters(struct admin_request *r)
     go_on(r);
 }
 
-/* Results go with the next question. */
-static json_t *keep(struct admin_request *r, json_t *result)
+static struct bytes next_ids(const struct taking *t)
 {
-    if (r->kept == NULL)
-        r->kept = json_array();
-    json_array_append(r->kept, result);
-    return result;
+    return bytes_of(t->ids_left.p, min_u64(t->ids_left.n, TABLES_AT_ONCE * sizeof(struct uuid)));
 }
 
-/* Of every shard the same tables in the same order, unless the schema is just changing: then what
- * the first one has counts. */
+/* Adds the next ids to the question that has just been queued. */
+static void lend_ids(struct admin_request *r)
+{
+    for (uint32_t i = 0; i < r->answers_count; i++)
+        r->answers[i].data = next_ids(r->state);
+}
+
+/* Goes on with the next tables, or after the last one with the next step. */
+static void pass_ids(struct admin_request *r, unsigned step)
+{
+    struct taking *t = r->state;
+    t->ids_left = bytes_skip(t->ids_left, next_ids(t).n);
+    if (t->ids_left.n == 0) {
+        t->what &= ~step;
+        t->ids_left = t->ids;
+    }
+    go_on(r);
+}
+
 static void take_tables(struct admin_request *r)
 {
     struct snapshot *s = r->state;
     const struct schema *schema = control_view(r->admin->control)->schema;
+    struct bytes asked = next_ids(r->state);
+    const struct uuid *ids = (const void *)asked.p;
     if (admin_refuse_failed(r))
         return;
-    const struct table_counts *first = (const void *)r->answers[0].data.p;
-    size_t count = r->answers[0].data.n / sizeof *first;
-    s->tables = arena_zalloc(&r->arena, count + 1, sizeof *s->tables);
-    for (size_t i = 0; i < count; i++) {
-        const struct table *t = schema_table_by_id(schema, &first[i].id);
-        if (t == NULL)
+    for (size_t i = 0; i < asked.n / sizeof *ids; i++) {
+        const struct table *t = schema_table_by_id(schema, &ids[i]);
+        if (t == NULL || table_is_made(t))
             continue;
         struct snapshot_table *sum = &s->tables[s->tables_count++];
         sum->keyspace = arena_dup(&r->arena, t->keyspace);
         sum->name = arena_dup(&r->arena, t->name);
         for (uint32_t k = 0; k < r->answers_count; k++) {
             const struct table_counts *one = (const void *)r->answers[k].data.p;
-            if (i >= r->answers[k].data.n / sizeof *one || !uuid_equal(&one[i].id, &first[i].id))
-                continue;
             table_stats_add(&sum->store, &one[i].store);
             sum->disk_bytes += one[i].disk_bytes;
             sum->lost_writes += one[i].lost_writes;
             sum->lost_timed += one[i].lost_timed;
         }
     }
-    go_on(r);
+    pass_ids(r, SNAPSHOT_TABLES);
 }
 
 static struct snapshot_hints *hints_of(struct admin_request *r, struct snapshot *s, const char *id)
@@ -120,40 +135,71 @@ static void take_ages(struct admin_request *r)
     struct snapshot *s = r->state;
     if (admin_refuse_failed(r))
         return;
-    s->ages = keep(r, r->answers[0].result);
-    go_on(r);
+    json_array_extend(s->ages, r->answers[0].result);
+    pass_ids(r, SNAPSHOT_REPAIR);
 }
 
 static void go_on(struct admin_request *r)
 {
     struct taking *t = r->state;
     if (t->what & SNAPSHOT_TABLES) {
-        t->what &= ~(unsigned)SNAPSHOT_TABLES;
         admin_ask_shards(r, ADMIN_TABLES, NULL, take_tables);
+        lend_ids(r);
     } else if (t->what & SNAPSHOT_REPAIR) {
-        t->what &= ~(unsigned)SNAPSHOT_REPAIR;
         admin_ask_shard(r, 0, ADMIN_REPAIR_AGES, NULL, take_ages);
+        lend_ids(r);
     } else if (t->what & SNAPSHOT_HINTS) {
         t->what &= ~(unsigned)SNAPSHOT_HINTS;
         admin_ask_shards(r, ADMIN_PENDING_HINTS, NULL, take_hints);
     } else {
+        t->snapshot.taken = r->admin->now.wall;
         t->then(r);
     }
+}
+
+static struct bytes ids_of_tables(const struct schema *schema, struct arena *a)
+{
+    struct buf ids = buf_in(a);
+    const struct table *t;
+    for (size_t i = 0; (t = schema_next_table(schema, NULL, &i));)
+        if (!table_is_local(t))
+            buf_put(&ids, &t->id, sizeof t->id);
+    return buf_bytes(&ids);
+}
+
+static struct taking *begin(struct admin_request *r, unsigned what, admin_route *then)
+{
+    struct taking *t = r->state = arena_new(&r->arena, struct taking);
+    struct snapshot *s = &t->snapshot;
+    t->what = what;
+    t->then = then;
+    if (what & (SNAPSHOT_TABLES | SNAPSHOT_REPAIR))
+        t->ids_left = t->ids = ids_of_tables(control_view(r->admin->control)->schema, &r->arena);
+    if (what & SNAPSHOT_TABLES)
+        s->tables = arena_array(&r->arena, struct snapshot_table, t->ids.n / sizeof(struct uuid));
+    if (what & SNAPSHOT_REPAIR) {
+        ensure(r->kept == NULL);
+        r->kept = s->ages = json_array();
+    }
+    return t;
+}
+
+void snapshot_take_ages(struct admin_request *r, admin_route *then)
+{
+    begin(r, SNAPSHOT_REPAIR, then);
+    go_on(r);
 }
 
 void snapshot_take(struct admin_request *r, unsigned what, admin_route *then)
 {
     const struct admin_options *o = &r->admin->options;
-    struct taking *t = arena_new(&r->arena, struct taking);
+    struct taking *t = begin(r, what, then);
     t->snapshot.jobs = r->admin->node->job_threads;
     uint32_t threads = o->lanes + 1u + job_threads_count(t->snapshot.jobs);
     uint16_t *endpoints = arena_array(&r->arena, uint16_t, threads);
-    t->what = what;
-    t->then = then;
     t->snapshot.threads_count = what & SNAPSHOT_NO_WRITERS ? o->lanes : threads;
     t->snapshot.loops_count = o->lanes - 1u;
     t->snapshot.threads = arena_array(&r->arena, struct thread_metrics, threads);
-    r->state = t;
     if (o->process)
         o->process(o->ctx, &t->snapshot.process);
     for (uint16_t i = 0; i < o->lanes; i++)

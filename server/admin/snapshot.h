@@ -32,6 +32,7 @@ struct snapshot {
     struct snapshot_hints *hints;
     uint32_t hints_count;
     struct admin_process process;
+    struct wall_us taken;
 };
 
 enum {
@@ -44,11 +45,13 @@ enum {
 };
 
 /* Takes a snapshot and calls then() with r->state pointing to it; it lives as long as r. what says
- * which SNAPSHOT_* are wanted besides the counters. */
+ * which SNAPSHOT_* are wanted besides the counters. SNAPSHOT_REPAIR takes over r->kept. */
 void snapshot_take(struct admin_request *r, unsigned what, admin_route *then);
 /* The same, but a node that is stuck asks no thread: the snapshot has only `process` then, and
  * threads_count is 0. */
 void snapshot_take_if_able(struct admin_request *r, unsigned what, admin_route *then);
+/* Takes a snapshot that has only `ages`. */
+void snapshot_take_ages(struct admin_request *r, admin_route *then);
 /* Returns the name of a thread: "loop0", "control", "log", "jobs". It may lie in text. */
 const char *snapshot_thread(uint32_t loops_count, struct job_threads jobs, uint32_t i,
                             char text[THREAD_NAME_BYTES]);

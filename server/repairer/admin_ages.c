@@ -6,7 +6,7 @@
 #include "server/shard/shard.h"
 #include "storage/horizon.h"
 
-#include <stdio.h>
+#include <stdlib.h>
 
 enum { AGE_BINS = 32, AGE_RANGES_MAX = 64 };
 
@@ -68,51 +68,35 @@ static void add_range(struct ages *a, struct token after, struct token to)
     a->open = true;
 }
 
-static void walk_ranges(struct ages *a, const struct view *v, const struct placement *p)
-{
-    const struct ring *ring = p->ring;
-    for (uint32_t i = 0; i <= ring->tokens_count; i++) {
+/* The ranges that this node replicates. Most tables share them with the one before. */
+struct own_ranges {
+    const struct placement *placement;
+    struct own_range {
         struct token after, to;
-        bool own = false;
+        bool is_shared;
+    } * items;
+    size_t count;
+};
+
+static void find_ranges(struct own_ranges *own, const struct view *v, const struct placement *p)
+{
+    own->placement = p;
+    own->items = xrealloc(own->items, (p->ring->tokens_count + 1) * sizeof *own->items);
+    own->count = 0;
+    for (uint32_t i = 0; i <= p->ring->tokens_count; i++) {
+        struct token after, to;
         uint16_t count;
-        if (!ring_piece(ring, i, &after, &to))
+        if (!ring_piece(p->ring, i, &after, &to))
             continue;
         const uint16_t *nodes = placement_replicas(p, to, &count);
         for (uint16_t k = 0; k < count; k++)
-            own |= nodes[k] == v->self;
-        if (own && (count > 1 || table_is_rounds(a->table)))
-            add_range(a, after, to);
+            if (nodes[k] == v->self)
+                own->items[own->count++] = (struct own_range){after, to, count > 1};
     }
-    end_range(a);
 }
 
-static const char *hexadecimal(const struct uuid *u, char text[33])
-{
-    for (int i = 0; i < 16; i++)
-        snprintf(text + 2 * i, 3, "%02x", u->b[i]);
-    return text;
-}
-
-/* Since when tables are there to be repaired, by id: what automatic repair counts from where
- * nothing was. */
-static void note_born(void *ctx, const struct auto_repair_unit *u, const struct schedule_shown *x)
-{
-    char id[33];
-    json_object_set_new(ctx, hexadecimal(&u->table_id, id), json_integer(x->born_s));
-}
-
-static json_int_t born_of(const json_t *born, const struct table *t, int64_t now_s)
-{
-    char id[33];
-    struct uuid whole = horizon_keyspace_id(t->keyspace);
-    const json_t *v = json_object_get(born, hexadecimal(&t->id, id));
-    if (v == NULL)
-        v = json_object_get(born, hexadecimal(&whole, id));
-    return v ? json_integer_value(v) : now_s;
-}
-
-static void put_ages(const struct shard *s, const struct view_keyspace *k, const struct table *t,
-                     const json_t *born, json_t *out)
+static void put_ages(const struct shard *s, const struct own_ranges *own, const struct table *t,
+                     json_int_t born_s, json_t *out)
 {
     struct ages a = {.table = t,
                      .shard = s,
@@ -120,7 +104,10 @@ static void put_ages(const struct shard *s, const struct view_keyspace *k, const
                      .now_s = wall_s(s->host.now.wall),
                      .ranges = json_array()};
     json_t *bins = json_array();
-    walk_ranges(&a, s->host.coord.view, k->placement);
+    for (size_t i = 0; i < own->count; i++)
+        if (own->items[i].is_shared || table_is_rounds(t))
+            add_range(&a, own->items[i].after, own->items[i].to);
+    end_range(&a);
     int64_t oldest_s = INT64_MAX;
     for (uint32_t i = 0; i < AGE_BINS; i++) {
         json_array_append_new(bins, a.held[i] ? json_of_time(a.bins[i]) : json_false());
@@ -132,18 +119,19 @@ static void put_ages(const struct shard *s, const struct view_keyspace *k, const
         json_decref(a.ranges);
         return;
     }
-    json_array_append_new(
-        out, json_pack("{s:s%,s:s%,s:i,s:b,s:I,s:o,s:o,s:o}", "keyspace",
-                       (const char *)t->keyspace.p, t->keyspace.n, "table", (const char *)t->name.p,
-                       t->name.n, "gc_grace_s", (int)t->options.gc_grace_seconds, "by_time",
-                       (int)table_purges_by_time(t), "born_s", born_of(born, t, a.now_s),
-                       "oldest_s", json_of_time(oldest_s), "bins", bins, "ranges", a.ranges));
+    json_array_append_new(out, json_pack("{s:s%,s:s%,s:i,s:b,s:I,s:o,s:o,s:o}", "keyspace",
+                                         (const char *)t->keyspace.p, t->keyspace.n, "table",
+                                         (const char *)t->name.p, t->name.n, "gc_grace_s",
+                                         (int)t->options.gc_grace_seconds, "by_time",
+                                         (int)table_purges_by_time(t), "born_s", born_s, "oldest_s",
+                                         json_of_time(oldest_s), "bins", bins, "ranges", a.ranges));
     if (table_is_rounds(t))
         json_object_set_new(json_array_get(out, json_array_size(out) - 1), "floor_s",
                             json_of_time(a.floor_s));
 }
 
-/* [{"keyspace", "table", "gc_grace_s", "by_time": true if tombstones go by time and not by repairs,
+/* data: the ids of tables →
+ * [{"keyspace", "table", "gc_grace_s", "by_time": true if tombstones go by time and not by repairs,
  *   "born_s": since when it is there to be repaired, "oldest_s": wall seconds of the earliest last
  *   repair (null: some of it was never repaired), "bins": the same for each 32nd of the ring
  *   (false: not of this node), "ranges": the first 64 as [after, to, seconds or null],
@@ -151,16 +139,19 @@ static void put_ages(const struct shard *s, const struct view_keyspace *k, const
 void auto_repair_ages(const struct auto_repair *a, struct shard *s, struct message_admin *m)
 {
     const struct view *v = s->host.coord.view;
-    json_t *born = json_object();
+    const struct uuid *ids = (const void *)m->data.p;
+    struct own_ranges own = {0};
     m->result = json_array();
-    auto_repair_list(a, note_born, born);
-    const struct table *t;
-    for (size_t i = 0; (t = schema_next_table(s->host.schema, NULL, &i));) {
-        const struct view_keyspace *placed = view_keyspace(v, t->keyspace);
+    for (size_t i = 0; i < m->data.n / sizeof *ids; i++) {
+        const struct table *t = schema_table_by_id(s->host.schema, &ids[i]);
+        const struct view_keyspace *placed = t ? view_keyspace(v, t->keyspace) : NULL;
         /* Without grace there is nothing that a repair must come in time for. */
-        if (placed && placed->placement && !table_is_local(t) && t->options.gc_grace_seconds > 0)
-            put_ages(s, placed, t, born, m->result);
+        if (placed == NULL || placed->placement == NULL || t->options.gc_grace_seconds <= 0)
+            continue;
+        if (own.placement != placed->placement)
+            find_ranges(&own, v, placed->placement);
+        put_ages(s, &own, t, auto_repair_born_s(a, t), m->result);
     }
-    json_decref(born);
+    free(own.items);
     message_reply(&s->out, &m->head, m->result ? OK : ERR_SERVER);
 }

@@ -211,30 +211,25 @@ void table_stats_add(struct store_table_stats *into, const struct store_table_st
         into->tombstones_max = from->tombstones_max;
 }
 
-static bool is_counted(const struct table *t)
-{
-    return !table_is_made(t) && !table_is_local(t);
-}
-
-/* data: struct table_counts of each table of users, in the order of the schema. */
+/* data: the ids of tables → data: struct table_counts of each, which is zeroed if the table is
+ * unknown. */
 void admin_tables(struct shard *s, struct message_admin *m)
 {
-    const struct schema *schema = s->host.schema;
-    size_t n = 0;
-    const struct table *t;
-    struct table_counts *all = arena_array(&m->arena, struct table_counts, schema->by_id.count);
-    for (size_t i = 0; (t = schema_next_table(schema, NULL, &i));) {
-        if (!is_counted(t))
+    const struct uuid *ids = (const void *)m->data.p;
+    size_t count = m->data.n / sizeof *ids;
+    struct table_counts *all = arena_array(&m->arena, struct table_counts, count);
+    for (size_t i = 0; i < count; i++) {
+        const struct table *t = schema_table_by_id(s->host.schema, &ids[i]);
+        if (t == NULL || table_is_made(t))
             continue;
-        all[n].id = t->id;
-        store_table_stats(s->store, t, &all[n].store);
+        store_table_stats(s->store, t, &all[i].store);
         const struct table_metrics *x = table_metrics_find(&s->host.coord.tables, t->slot);
         if (x) {
-            all[n].lost_writes = x->lost_writes;
-            all[n].lost_timed = x->lost_timed;
+            all[i].lost_writes = x->lost_writes;
+            all[i].lost_timed = x->lost_timed;
         }
-        all[n++].disk_bytes = store_table_bytes(s->store, t);
+        all[i].disk_bytes = store_table_bytes(s->store, t);
     }
-    m->data = bytes_of(all, n * sizeof *all);
+    m->data = bytes_of(all, count * sizeof *all);
     message_reply(&s->out, &m->head, OK);
 }

@@ -71,10 +71,8 @@ struct shard_metrics {
     struct rebuild_stats rebuild;
 };
 
-/* What a shard counts of one table. The answer to ADMIN_TABLES is likewise an array of these, of
- * all tables but local ones. */
+/* What a shard counts of one table. The answer to ADMIN_TABLES is an array of these. */
 struct table_counts {
-    struct uuid id;
     struct store_table_stats store;
     uint64_t disk_bytes;
     uint64_t lost_writes, lost_timed; /* see struct table_metrics */
@@ -90,8 +88,8 @@ struct table_figures {
     /* The shard's, whose tables are flushed together. */
     uint64_t flushes, flushes_active;
     struct table_sample sample;
-    /* Only with "histograms", and NULL if nothing was measured. */
-    const struct histogram *latencies[TABLE_LATENCIES];
+    /* From histogram_trimmed(). They are empty without "histograms". */
+    struct bytes latencies[TABLE_LATENCIES];
 };
 
 /* Writes what a shard counts, on its thread and in its turn. Somebody asks every ten seconds

@@ -9,11 +9,6 @@
  * one. */
 enum { SAMPLE_PARTITIONS = 8, SAMPLE_ENTRIES = 512, HISTOGRAM_PARTITIONS = 64 };
 
-static const struct histogram *copy_latency(const struct histogram *h, struct arena *a)
-{
-    return h ? (const void *)arena_dup(a, bytes_of(h, sizeof *h)).p : NULL;
-}
-
 static err_t take_figures(struct shard *s, const struct table *t, const json_t *args,
                           struct arena *a, struct table_figures *out)
 {
@@ -37,7 +32,8 @@ static err_t take_figures(struct shard *s, const struct table *t, const json_t *
         out->write_us = write ? write->sum_us : 0;
         out->speculative_retries = m->speculative_retries;
         for (int k = 0; histograms && k < TABLE_LATENCIES; k++)
-            out->latencies[k] = copy_latency(m->latencies[k], a);
+            if (m->latencies[k])
+                out->latencies[k] = arena_dup(a, histogram_trimmed(m->latencies[k]));
     }
     return store_sample(s->store, t, &options, a, &out->sample);
 }

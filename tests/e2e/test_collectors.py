@@ -35,7 +35,7 @@ AGENT = 'jolokia-jvm-1.7.2.jar'
 EXPORTER = 'jmx_prometheus_httpserver-0.20.0.jar'
 NOT_IN_CASSANDRA = re.compile(
     # These kinds of messages are Helenus's own.
-    'scope=(PAXOS|PAXOS_FORWARD|REPAIR|GOSSIP|METADATA|BACKUP)_REQ'
+    'scope=(PAXOS|PAXOS_FORWARD|REPAIR|GOSSIP|METADATA|BACKUP|ADMIN)_REQ'
     # A single Cassandra without counters or repairs has not registered these.
     '|scope=(AntiEntropy|CounterMutation)Stage|name=TotalTimeouts'
     # Cassandra 5.0 has these only under the type Table.
@@ -161,20 +161,22 @@ def test_mbeans_match_cassandra(cassandra, make_node):
                 assert value == theirs[key], (name, key)
 
 
-def cpu_s(node):
-    fields = pathlib.Path(f'/proc/{node.process.pid}/stat').read_text().split()
+def cpu_s(pid):
+    fields = pathlib.Path(f'/proc/{pid}/stat').read_text().split()
     return (int(fields[13]) + int(fields[14])) / os.sysconf('SC_CLK_TCK')
 
 
-def measure_scrape(node, path):
+def measure_scrape(cluster, path):
     """Returns the CPU time, and the longest waits for a read and for the thread that gossips."""
-    c, waits_s, before_s = node.connect(), [0, 0], cpu_s(node)
-    size = len(fetch(url_of(node) + path))
-    used_s = cpu_s(node) - before_s
+    node = cluster.nodes[0]
+    url, pid = f'http://{node}:7199', cluster.pid(node)
+    c, waits_s, before_s = cluster.wire(node), [0, 0], cpu_s(pid)
+    size = len(fetch(url + path))
+    used_s = cpu_s(pid) - before_s
     probes = (lambda: c.query('SELECT * FROM shop.t0 WHERE k = 1'),
-              lambda: fetch(url_of(node) + '/live'))
+              lambda: fetch(url + '/live'))
     script = 'import sys, urllib.request; urllib.request.urlopen(sys.argv[1]).read()'
-    with subprocess.Popen([sys.executable, '-c', script, url_of(node) + path]) as scraper:
+    with subprocess.Popen([sys.executable, '-c', script, url + path]) as scraper:
         while scraper.poll() is None:
             for i, probe in enumerate(probes):
                 start = time.monotonic()
@@ -186,12 +188,13 @@ def measure_scrape(node, path):
 
 @pytest.mark.alone
 @pytest.mark.unsanitized('it measures CPU time')
-@pytest.mark.parametrize('shards', [4, pytest.param(64, marks=pytest.mark.xfail(
-    reason='the cost grows with tables times shards', raises=AssertionError, strict=False))])
-def test_a_scrape_of_1000_tables(make_node, shards):
-    node = make_node('--shards', str(shards)).start()
-    c = node.connect()
-    create_shop(c)
+@pytest.mark.parametrize(('nodes', 'shards'), [(3, 4), (1, 64)])
+def test_a_scrape_of_1000_tables(make_cluster, nodes, shards):
+    """Only a node with other replicas reports when each of its ranges was repaired."""
+    cluster = make_cluster({'dc1': nodes}, f'shards={shards}', 'num_tokens=16')
+    c = cluster.wire(cluster.nodes[0])
+    c.query("CREATE KEYSPACE shop WITH replication = {'class': 'NetworkTopologyStrategy', "
+            f"'dc1': {min(nodes, 2)}}}")
     for i in range(1000):
         c.query(f'CREATE TABLE shop.t{i} (k int PRIMARY KEY)')
     for i in range(1000):
@@ -199,9 +202,14 @@ def test_a_scrape_of_1000_tables(make_node, shards):
         c.query(f'BEGIN UNLOGGED BATCH {inserts} APPLY BATCH')
         c.query(f'SELECT * FROM shop.t{i} WHERE k IN {tuple(range(2 * shards))}')
         c.query(f'SELECT * FROM shop.t{i}')
+    most_s = 0
     for path in '/metrics', '/metrics?names=jmx', '/metrics?names=cassandra', '/jolokia/read/*:*':
         size, used_s, read_s, control_s = map(
-            min, zip(*(measure_scrape(node, path) for _ in range(3)), strict=True))
+            min, zip(*(measure_scrape(cluster, path) for _ in range(3)), strict=True))
         print(f'{path}: {size / 1e6:.0f} MB, {used_s:.2f} s of CPU; a read waits up to '
               f'{read_s * 1e3:.0f} ms, and gossip {control_s * 1e3:.0f} ms')
-        assert used_s < 0.5 and max(read_s, control_s) < 0.25
+        assert max(read_s, control_s) < 0.05
+        most_s = max(most_s, used_s)
+    if shards == 64 and most_s >= 0.5:
+        pytest.xfail('the CPU time grows with tables times shards')
+    assert most_s < 0.5

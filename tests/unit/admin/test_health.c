@@ -121,7 +121,7 @@ static void begin(void)
     p.now.mono.us += 86400ll * 1000000;
     p.process.disk_bytes = 1000ull << 30;
     p.process.disk_free_bytes = 500ull << 30;
-    p.answers[ADMIN_PENDING_HINTS] = p.answers[ADMIN_TABLES] = p.answers[ADMIN_REPAIR_AGES] = "[]";
+    p.answers[ADMIN_PENDING_HINTS] = p.answers[ADMIN_REPAIR_AGES] = "[]";
 }
 
 static void test_each_cause(void **state)

@@ -223,7 +223,7 @@ static void test_figures_of_tables(void **state)
                                           .tombstones_droppable = 5,
                                           .count = 2,
                                           .list = partitions},
-                               .latencies[TABLE_READ] = &latencies};
+                               .latencies[TABLE_READ] = histogram_trimmed(&latencies)};
     p.answers[ADMIN_REPAIR_AGES] =
         "[{\"keyspace\": \"system_traces\", \"table\": \"sessions\", \"gc_grace_s\": 1000, "
         "\"bins\": [1699999500, 1699998000, null, false]}]";
