@@ -179,7 +179,9 @@ def test_interrupted(tmp_path):
 def test_refusals(tmp_path):
     for arguments, word in ((['--large', '--quick'], 'not both'), (['--rows', '5'], '--rows'),
                             (['--only', 'mysql'], 'mysql'), (['--short'], '--large'),
-                            (['--scaled-down'], '--large'), (['--workload', 'reads'], '--scaled'),
+                            (['--scaled-down'], '--large'), (['--workload', 'reads'], 'has load'),
+                            (['--large', '--workload', 'read'], '--scaled'),
+                            (['--cluster', '--workload', 'scan'], 'read, mixed'),
                             (['--tables', '--cluster'], '--tables'),
                             (['--only', 'cassandra-durable', '--large'], 'one node')):
         done = subprocess.run([BENCH, *arguments], capture_output=True, text=True, timeout=60)

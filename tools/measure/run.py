@@ -34,6 +34,9 @@ ROWS_OF_PARTITION = 1000  # of the table that slices are read from
 BURST_S = 5  # of a warm-up
 # workloads that go through the whole table, and what they count
 PASSES = {"scan": "rows", "count": "counted"}
+# The measurements of the default benchmark, in the order in which they run.
+OF_ONE_NODE = ("load", "read", "slice", "scan", "count", "mixed", "counter", "lwt", "write")
+OF_CLUSTER = tuple(w for w in OF_ONE_NODE if w != "slice" and w not in PASSES)
 BUILD = "tools/build programs"
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 
@@ -273,12 +276,13 @@ class Bench:
 
     def load(self, table: str) -> None:
         say(f"Loading {number(self.options.rows)} rows into {table}.")
-        if table == "data":
+        measured = table == "data" and "load" in self.options.workloads
+        if measured:
             self.warm_up_all("load", "write", "warm")
         for server in self.servers:
             with self.alone(server):
                 found = self.stress(server, "write", 128, *self.keys(table))
-                if table == "data":
+                if measured:
                     self.record(server, "load", 128, found)
         for server in self.servers:
             server.loaded_bytes = server.resident_bytes()
@@ -297,6 +301,7 @@ class Bench:
         server.pin(self.all_cpus)  # compilers on the client's core too
         compilers = warm.Compilers(server.pids)
         while not state.done:
+            compilers.set_niceness(-20)
             found = self.stress(server, command, in_flight, *length, *arguments)
             per_s = found[PASSES.get(workload, "operations")] / found["elapsed_s"]
             state.add(found["elapsed_s"], per_s, compilers.used_s())
@@ -306,6 +311,7 @@ class Bench:
                 f"compilers {state.compiling:.2f} cores, still for "
                 f"{state.spent_s - state.grown_at_s:.0f} s"
             )
+        compilers.set_niceness(0)
         server.pin(self.server_cpus)
         self.warm_ups.append(
             {
@@ -324,6 +330,8 @@ class Bench:
 
     def measure(self, workload: str, command: str, table: str, *arguments: object) -> None:
         """One workload, each server in turn at each number in flight."""
+        if workload not in self.options.workloads:
+            return
         self.warm_up_all(workload, command, table, *arguments)
         length = [
             *("--warmup", f"{self.options.warmup * 1000:.0f}ms"),
@@ -339,6 +347,8 @@ class Bench:
 
     def passes(self, workload: str) -> None:
         """Whole scans and counts, one after another. Once before, uncounted."""
+        if workload not in self.options.workloads:
+            return
         self.warm_up_all(workload, workload, "data")
 
         def run(server: Server, passes: int) -> dict[str, Any]:
@@ -378,13 +388,14 @@ class Bench:
             self.start(server)
         self.load("data")
         self.measure("read", "read", "data")
-        if not self.options.cluster:
+        if "slice" in self.options.workloads:
             self.load("slices")
-            self.measure("slice", "slice", "slices", "--slice-rows", 100)
-            self.passes("scan")
-            self.passes("count")
+        self.measure("slice", "slice", "slices", "--slice-rows", 100)
+        self.passes("scan")
+        self.passes("count")
         self.measure("mixed", "mixed", "data", "--ratio", "1:1")
         self.measure("counter", "counter_write", "counters")
         self.measure("lwt", "lwt", "data")
-        self.add_durable_cassandra()
+        if "write" in self.options.workloads:
+            self.add_durable_cassandra()
         self.measure("write", "overwrite", "data", "--distribution", "uniform")

@@ -50,7 +50,7 @@ def wait_for_compactions(server: Server) -> None:
 class ScaledDown:
     def __init__(self, bench: Bench) -> None:
         self.bench, self.rows = bench, int(bench.options.rows)
-        self.wanted = bench.options.workloads or WORKLOADS
+        self.wanted = bench.options.workloads
         self.apart = bench.server_cpus, bench.client_cpus
         bench.client_cpus = bench.server_cpus = bench.all_cpus
 

@@ -202,7 +202,9 @@ class Tables:
                 state, compilers = warm.WarmUp(o.steady, o.warm_limit), warm.Compilers(server.pids)
                 server.pin(self.bench.all_cpus)
                 while not state.done:
+                    compilers.set_niceness(-20)
                     state.add(BURST_S, run(BURST_S) / BURST_S, compilers.used_s())
+                compilers.set_niceness(0)
                 server.pin(self.bench.server_cpus)
                 self.bench.warm_ups.append(
                     {

@@ -40,7 +40,7 @@ class WarmUp:
 
 
 class Compilers:
-    """CPU time of the compiler threads of Java processes."""
+    """The time in which the compiler threads of Java processes run, or wait for a core."""
 
     def __init__(self, pids: Iterable[int]) -> None:
         self.pids = list(pids)
@@ -52,11 +52,16 @@ class Compilers:
             for task in pathlib.Path(f"/proc/{pid}/task").iterdir():
                 with contextlib.suppress(OSError):
                     if re.match(r"C[12] Compiler", (task / "comm").read_text()):
-                        fields = (task / "stat").read_text().rpartition(")")[2].split()
-                        found[pid, task.name] = (int(fields[11]) + int(fields[12])) / os.sysconf(
-                            "SC_CLK_TCK"
-                        )
+                        running_ns, waiting_ns, _ = (task / "schedstat").read_text().split()
+                        found[pid, task.name] = (int(running_ns) + int(waiting_ns)) / 1e9
         return found
+
+    def set_niceness(self, niceness: int) -> None:
+        """Among a hundred busy request threads, a compiler gets a tenth of a core unless it has a
+        higher priority. Only root can give it one; for others the warm-up takes longer."""
+        for _, thread in self.before:
+            with contextlib.suppress(OSError):
+                os.setpriority(os.PRIO_PROCESS, int(thread), niceness)
 
     def used_s(self) -> float:
         """Since this was asked last. Threads come and go as there is work."""
