@@ -2,8 +2,7 @@
 which keeps everything in memory.
 
     .venv/bin/python tools/measure/backup_latency.py --rows 4000000
-
-figures.md has the figures."""
+"""
 
 import contextlib
 import pathlib

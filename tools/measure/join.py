@@ -4,7 +4,7 @@
     tools/measure/join.py [ROWS [DIRECTORY_OF_THE_PROGRAMS]]
 
 Starts a node, writes ROWS rows of 100 bytes (1,000,000), adds a second node that gets all of them,
-and prints the CPU of both; figures.md has the figures."""
+and prints the CPU of both."""
 
 import json
 import os

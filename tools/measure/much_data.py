@@ -4,7 +4,7 @@
     tools/measure/much_data.py --rows 100000000 --memory 4G
 
 Rows have a bigint key and 100 random bytes. What is read is checked, and at the end all rows must
-be on the node that joined. figures.md has the figures."""
+be on the node that joined."""
 
 import pathlib
 import re

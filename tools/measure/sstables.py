@@ -5,7 +5,7 @@
 
 Has Cassandra's own writer make SSTables of ROWS rows of 100 bytes (10,000,000), once with a row in
 each partition and once with a hundred. They are kept in build/bench/sstables. Then helenus-migrate
-brings each set into a new node; figures.md has the figures. It needs a JDK, and the jars that
+brings each set into a new node. It needs a JDK, and the jars that
 tools/cassandra/up has fetched."""
 
 import json

@@ -4,7 +4,7 @@
     tools/measure/waits.py --rows 4000000
 
 Rows have 1,000 random bytes. Each operation finds the same amount in the memtables, so only the
-stored data differs. figures.md has the figures."""
+stored data differs."""
 
 import contextlib
 import pathlib
