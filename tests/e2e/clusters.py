@@ -230,8 +230,11 @@ class Cluster:
     def reached_by(self, session):
         """Waits until its driver is connected to each node."""
         def is_connected():
-            pools = session.get_pool_state().values()
-            return sum(p['open_count'] > 0 for p in pools) == len(self.nodes)
+            pools = session.get_pool_state()
+            hosts = {host.address: host.is_up for host in session.cluster.metadata.all_hosts()}
+            opened = sum(p['open_count'] > 0 for p in pools.values())
+            assert opened == len(self.nodes), f'up: {hosts}; pools: {pools}'
+            return True
         eventually(is_connected, 60, 'connections to all nodes')
 
     def peers_of(self, node):
