@@ -5,6 +5,7 @@
 #include "server/admin/login.h"
 #include "server/admin/mbean_server.h"
 #include "server/admin/node_states.h"
+#include "server/admin/relay.h"
 #include "server/admin/route_tools.h"
 #include "server/admin/view_names.h"
 #include "server/backup/commands/job.h"
@@ -305,6 +306,8 @@ void admin_begin(struct admin_request *r, struct now now, struct bytes command)
                      (const char *)command.p);
     else if (known->method != r->method)
         wrong_method(r, known, command);
+    else if (json_object_get(r->args, RELAY_ARGUMENT))
+        relay_begin(r, known->command);
     else if (node_states_allow(r, known->command) && view_names_resolve(r, known->command))
         known->function(r);
     r->delivering--;
@@ -478,6 +481,10 @@ void admin_message(struct admin *a, struct now now, struct message *m)
         job_step_returned(container_of(m, struct message_bytes, head));
     else if (m->verb == VERB_BACKUP)
         backup_step_begin(a, container_of(m, struct message_bytes, head));
+    else if (m->verb == VERB_RELAY && m->is_reply)
+        resume(relay_take_reply(container_of(m, struct message_bytes, head)));
+    else if (m->verb == VERB_RELAY)
+        relay_serve(a, container_of(m, struct message_bytes, head));
     else
         resume(container_of(m, struct message_admin, head)->owner);
 }

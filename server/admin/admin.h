@@ -275,7 +275,8 @@ struct mono_us admin_deadline(const struct admin *a);
 void admin_sleep(struct admin_request *r, struct mono_us until, admin_route *then);
 void admin_wake(struct admin_request *r);
 void admin_wake_all(struct admin *a);
-/* Takes the reply to a message that came from a->out, or a VERB_BACKUP of any node. */
+/* Takes the reply to a message that came from a->out, or a VERB_BACKUP or VERB_RELAY of any
+ * node. */
 void admin_message(struct admin *a, struct now now, struct message *m);
 
 /* Is called by control with a schema that lacks tables of the one before. True when what they hold

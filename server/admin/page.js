@@ -268,11 +268,11 @@ function showReplication(members, { groups, error }) {
   'A level that is struck out fails on some token ranges. ', make('code', {}, 'nodetool canstop'), ' checks all keyspaces, also for several nodes at once.');
 }
 
-function showRoundTrips(members) {
-  const others = members.filter(m => !m.self);
-  const rows = [...new Set(others.map(m => m.dc))].sort().map(dc => ({ dc, times: others.filter(m => m.dc === dc).map(m => m.round_trip_us).filter(Number.isFinite) }));
-  showList('trips', [['to datacenter', r => r.dc], ['nearest', r => shown(Math.min(...r.times), latency), 'number'], ['farthest', r => shown(Math.max(...r.times), latency), 'number'],
-    ['nodes connected', r => whole(r.times.length), 'number']], rows, 'There are no other nodes.');
+function showRoundTrips(nodes) {
+  const trips = nodes.flatMap(n => Object.entries(n.round_trips).map(([dc, times]) => ({ ...times, dcs: [...new Set([n.dc, dc])].sort() })));
+  const rows = merged(trips, t => t.dcs, (a, b) => ({ min_us: Math.min(a.min_us, b.min_us), max_us: Math.max(a.max_us, b.max_us) }));
+  showList('trips', [['datacenters', r => r.dcs.length > 1 ? r.dcs.join(' – ') : `within ${r.dcs[0]}`], ['nearest', r => latency(r.min_us), 'number'], ['farthest', r => latency(r.max_us), 'number']],
+    rows.sort((a, b) => b.dcs.length - a.dcs.length || a.key.localeCompare(b.key)), 'No other nodes are connected.');
 }
 
 // --- The last hour
@@ -378,32 +378,27 @@ function showClients(clients, others) {
 
 let watched = new Map(); // for each operation, the time and the fraction at which the page first saw it, and its latest fraction
 
-// Gives each operation its time left, at the pace that the page has seen. A fraction that falls belongs to a new step.
+// Gives each operation its time left, at the pace that the page has seen. A fraction that falls by much belongs to a new step.
 function addTimeLeft(operations, now) {
   const before = watched;
   watched = new Map();
   for (const x of operations.filter(x => Number.isFinite(x.fraction))) {
-    const key = x.id || x.name, old = before.get(key), first = old && old.latest <= x.fraction ? old : { at_s: now, fraction: x.fraction };
+    const key = x.id || x.name, old = before.get(key), first = old && old.latest - 0.1 < x.fraction ? old : { at_s: now, fraction: x.fraction };
     watched.set(key, { ...first, latest: x.fraction });
-    if (x.fraction > first.fraction && x.fraction < 1) x.left_s = (1 - x.fraction) * (now - first.at_s) / (x.fraction - first.fraction);
+    if (x.fraction > first.fraction && x.fraction < 0.99) x.left_s = (1 - x.fraction) * (now - first.at_s) / (x.fraction - first.fraction);
   }
   return operations;
 }
 
-function operationsOf(o, { repairs, replication, tasks }, backups) {
-  const own = new Set(repairs.own.map(r => r.id));
-  const slowest = merged(tasks.filter(t => !t.of_runs).map(t => ({ ...t, shards: 1, fraction: t.completed / t.total })), t => [t.kind, t.table],
-    (a, b) => ({ shards: a.shards + 1, fraction: Math.min(a.fraction, b.fraction) }));
+function operationsOf(o, { replication }, { nodes, tasks }, backups) {
   return addTimeLeft([
     ...o.members.filter(m => m.progress).map(m => ({ name: `${m.address} ${{ JOINING: 'is joining', LEAVING: 'is leaving', MOVING: 'is moving' }[m.state] || 'has missed ranges'}`,
       fraction: m.fraction, text: m.progress })),
     ...(replication ? [{ name: 'Replication change', text: replication }] : []),
-    ...slowest.map(t => ({ name: t.table ? `${t.kind} of ${t.table}` : t.kind, fraction: t.fraction, text: `running on ${count(t.shards, 'shard')}` })),
+    ...Object.entries(tasks).map(([name, t]) => ({ name, fraction: t.fraction < 0 ? null : t.fraction, text: `running on ${count(t.shards, 'shard')}` })),
     ...backups.jobs.map(j => ({ name: `${j.command} ${j.directory} ${j.tag || ''}`, fraction: j.fraction || null, text: `${j.phase}, ${size(j.bytes)} in ${duration(j.seconds)}` })),
-    ...repairs.own.map(r => ({ name: `${r.moves ? 'Streaming' : r.automatic ? 'Automatic repair' : 'Repair'} of ${r.keyspace}`, id: r.id, repairs: !r.moves && r.keyspace,
-      fraction: r.progress.percent / 100, text: `${count(r.progress.rows_moved, 'row')} transferred in ${duration(Math.max(0, o.now_s - r.started_ms / 1000))}` })),
-    ...repairs.sessions.filter(s => !own.has(s.parent)).map(s => ({ name: `Repair of ${s.keyspace}.${s.table}`, repairs: s.keyspace,
-      text: `coordinated by ${s.coordinator}, running for ${duration(s.age_s)}` }))], o.now_s);
+    ...nodes.flatMap(n => n.repairs.filter(r => !r.moves).map(r => ({ name: `${r.automatic ? 'Automatic repair' : 'Repair'} of ${r.keyspace}`, id: r.id, host_id: n.host_id, repairs: r.keyspace,
+      fraction: r.progress.percent / 100, text: `on ${n.address}, ${count(r.progress.rows_moved, 'row')} transferred in ${duration(Math.max(0, o.now_s - r.started_ms / 1000))}` })))], o.now_s);
 }
 
 function progressOf(x) {
@@ -440,79 +435,92 @@ function showHints(o) {
 
 // --- Repair
 
-function heatClass(value, grace, now, born) {
-  if (value === false) return ['none', 'not replicated on this node'];
-  if (value === null) return [now - born > grace ? 'late' : 'never', `never repaired with all replicas; created ${duration(now - born)} ago`];
-  const part = (now - value) / (grace || 1);
-  return [part > 1 ? 'late' : `a${Math.min(3, Math.floor(part * 4))}`, `repaired ${duration(now - value)} ago, ${Math.round(part * 100)} % of gc_grace`];
+// Returns the class and the description of a part of the ring. The age of one that was never repaired is that of its table.
+function heatOf(age, grace, isRepaired) {
+  const share = Math.max(0, age) / (grace || 1);
+  if (!isRepaired) return [share > 1 ? 'late' : 'never', `never repaired with all replicas; created ${duration(age)} ago`];
+  return [share > 1 ? 'late' : `a${Math.min(3, Math.floor(share * 4))}`, `repaired ${duration(age)} ago, ${Math.round(share * 100)} % of gc_grace`];
 }
 
-const HEAT_KEY = [['a0', 'under 25 % of gc_grace'], ['a1', '25–50 %'], ['a2', '50–75 %'], ['a3', '75–100 %'], ['late', 'overdue'], ['never', 'never repaired'], ['none', 'not replicated on this node']];
+const HEAT_KEY = [['a0', 'under 25 % of gc_grace'], ['a1', '25–50 %'], ['a2', '50–75 %'], ['a3', '75–100 %'], ['late', 'overdue'], ['never', 'never repaired'], ['none', 'not reported']];
 const severity = style => ['none', 'a0', 'a1', 'a2', 'never', 'a3', 'late'].indexOf(style);
 
-// For each part of the ring, the table of the keyspace that needs repair most.
-function worstParts(tables, now) {
-  return tables[0].bins.map((_, i) => tables.map(t => {
-    const [style, text] = heatClass(t.bins[i], t.gc_grace_s, now, t.born_s);
-    return { style, text: `${t.table}: ${text}` };
-  }).reduce((a, b) => severity(b.style) > severity(a.style) ? b : a));
+function ringPart(part) {
+  if (!part) return { style: 'none', text: 'no replica has reported' };
+  const [table, age, grace, isRepaired] = part, [style, text] = heatOf(age, grace, isRepaired);
+  return { style, text: `${table}: ${text}` };
 }
 
-function repairRing({ name, tables, parts }, now) {
-  const oldest = tables.some(t => t.oldest_s === null) ? 'never' : duration(Math.max(0, ...tables.map(t => now - t.oldest_s)));
+function repairRing({ name, parts, oldest: { at } }, now) {
+  const oldest = at ? duration(Math.max(0, now - at)) : 'never';
   return draw('svg', { viewBox: '-50 -50 100 100', role: 'img', 'aria-label': `Oldest repair of ${name}: ${oldest}` },
     ...parts.map((p, i) => draw('path', { d: arc((i + 0.06) / parts.length, (i + 0.94) / parts.length, 43), class: p.style }, draw('title', {}, p.text))),
     draw('text', { y: 2, 'font-size': 15, 'font-weight': 600 }, oldest), draw('text', { y: 15, 'font-size': 9 }, 'oldest repair'));
 }
 
-function nextRepair(next, schedule, now) {
-  const obstacle = !schedule.enabled ? 'automatic repair is off' : schedule.paused ? 'paused' : !schedule.in_window ? 'waits for a repair window'
+// A forced repair has the time 0, and does not wait for a window.
+function nextRepair(next, node, now) {
+  const obstacle = !node.enabled ? 'automatic repair is off' : node.paused ? 'paused' : next.at && !node.in_window ? 'waits for a repair window'
     : { replica_down: 'waits for a replica that is down', backing_off: 'waits to retry' }[next.state];
-  return `${next.table}, due ${next.at > now ? `in ${duration(next.at - now)}` : 'now'}${obstacle ? ` (${obstacle})` : ''}`;
+  return `${next.table}, due ${next.at > now ? `in ${duration(next.at - now)}` : 'now'} on ${node.address}${obstacle ? ` (${obstacle})` : ''}`;
 }
 
-function repairCard(k, schedule, now) {
-  const ago = s => `${duration(Math.max(0, now - s))} ago`, { name, next, failed, manual } = k, [running, more] = fold(`repairs of ${name}`, k.running, 3);
-  return make('article', { 'data-keyspace': name }, repairRing(k, now), make('div', {}, make('h3', {}, name), facts([
-    ...running.map(x => ['Running', [...progressOf(x), x.id ? commandButton('Cancel', 'repair_cancel', { id: x.id }, `The repair of ${name} was cancelled.`) : '']]),
-    ['Next', next ? nextRepair(next, schedule, now) : 'nothing is scheduled on this node'],
-    failed && ['Failed', `${failed.table}, ${ago(failed.at)}: ${failed.error}`, 'bad'],
-    manual && ['Manual', `${manual.state} ${ago(manual.ended_ms / 1000)}${manual.state === 'failed' ? `: ${manual.error}` : ''}`, manual.state === 'failed' ? 'bad' : '']]),
-  toolbar(choice(`tables of ${name}`, true, count(k.tables.length, 'table')), more,
-    commandButton('Repair now', 'repair', { keyspace: name, options: { incremental: true } }, `A repair of ${name} was requested.`))));
+// A button that does what nodetool autorepair ACTION --cluster does.
+const scheduleButton = (label, action, args, success) => commandButton(label, 'autorepair', { action, ...args, run_on: 'all' }, success);
+
+function repairCard(k, nodes, now) {
+  const { name: keyspace, next, failed, manual, forced } = k, [running, more] = fold(`repairs of ${keyspace}`, k.running, 3);
+  const nodeOf = x => nodes.find(n => n.host_id === x.host_id), when = x => `${duration(Math.max(0, now - x.at))} ago on ${nodeOf(x).address}`;
+  const cancelled = `The repair of ${keyspace} was cancelled.`, requested = `A repair of ${keyspace} was requested.`;
+  return make('article', { 'data-keyspace': keyspace }, repairRing(k, now), make('div', {}, make('h3', {}, keyspace), facts([
+    forced && ['Requested', [`${count(forced, 'range')} left`, scheduleButton('Cancel all', 'cancel', { keyspace }, cancelled)]],
+    ...running.map(x => ['Running', [...progressOf(x), commandButton('Cancel', 'repair_cancel', { id: x.id, run_on: x.host_id }, cancelled)]]),
+    ['Next', next ? nextRepair(next, nodeOf(next), now) : 'nothing is scheduled'],
+    failed && ['Failed', `${failed.table}, ${when(failed)}: ${failed.error}`, 'bad'],
+    manual && ['Manual', `${manual.state} ${when(manual)}${manual.state === 'failed' ? `: ${manual.error}` : ''}`, manual.state === 'failed' ? 'bad' : '']]),
+  toolbar(k.tables.length ? choice(`tables of ${keyspace}`, true, count(k.tables.length, 'table')) : '', more,
+    nodes.some(n => n.enabled) ? scheduleButton('Repair all nodes', 'force', { keyspace, primary: true }, requested) : '',
+    k.tables.length ? commandButton('Repair this node', 'repair', { keyspace, options: { incremental: true } }, requested) : '')));
 }
 
 function heatTable(tables, now) {
   const rows = tables.map(t => make('tr', { 'data-table': `${t.keyspace}.${t.table}` }, make('td', {}, `${t.keyspace}.${t.table}`),
     make('td', { class: 'number' }, duration(t.gc_grace_s)), ...t.bins.map((b, i) => {
-      const [style, text] = heatClass(b, t.gc_grace_s, now, t.born_s);
+      const [style, text] = b === false ? ['none', 'not replicated on this node'] : heatOf(now - (b ?? t.born_s), t.gc_grace_s, b !== null);
       return make('td', { class: `cell ${style}` }, make('div', { title: `${t.keyspace}.${t.table}, part ${i + 1} of ${t.bins.length}: ${text}` }));
     }), make('td', { 'data-label': 'oldest' }, t.oldest_s === null ? 'never' : `${duration(now - t.oldest_s)} ago`)));
   return make('div', { class: 'heat' }, make('table', {}, make('tr', { class: 'head' }, make('th', {}, 'table'), make('th', { class: 'number' }, 'gc_grace'),
-    make('th', { colspan: tables[0].bins.length }, 'token range, from −2⁶³ to 2⁶³'), make('th', {}, 'oldest')), ...rows));
+    make('th', { colspan: tables[0].bins.length }, "this node's token ranges, from −2⁶³ to 2⁶³"), make('th', {}, 'oldest')), ...rows));
 }
 
 // Users' keyspaces come first, and among them those that have failed or need repair most.
-function repairedKeyspaces(o, { repairs, schedule }, operations) {
-  const [next, failed] = [schedule.outlook.next, schedule.outlook.failed].map(entries => new Map(Object.entries(entries)));
+function repairedKeyspaces(o, { keyspaces }, operations) {
   const urgency = k => k.failed || k.manual?.state === 'failed' ? severity('late') : Math.max(...k.parts.map(p => severity(p.style)));
-  return [...new Set(o.repair.map(t => t.keyspace))].sort().map(name => {
-    const tables = o.repair.filter(t => t.keyspace === name);
-    return { name, tables, parts: worstParts(tables, o.now_s), next: next.get(name), failed: failed.get(name), running: operations.filter(x => x.repairs === name),
-      manual: repairs.ended.find(r => r.keyspace === name && !r.preview) };
-  }).sort((a, b) => isSystemKeyspace(a.name) - isSystemKeyspace(b.name) || urgency(b) - urgency(a));
+  return Object.entries(keyspaces).map(([name, k]) => ({ ...k, name, parts: k.parts.map(ringPart), tables: o.repair.filter(t => t.keyspace === name), running: operations.filter(x => x.repairs === name) }))
+    .sort((a, b) => isSystemKeyspace(a.name) - isSystemKeyspace(b.name) || urgency(b) - urgency(a) || a.name.localeCompare(b.name));
 }
 
-function showRepair(o, activity, operations) {
-  $('operator').hidden = o.repair.length === 0;
-  if (o.repair.length === 0) return put('repair', note('No table on this node has more than one replica.'));
-  const a = o.autorepair, state = !a.enabled ? 'off' : a.paused ? 'paused' : a.running ? `${count(a.running, 'range')} in progress` : 'on';
-  const automatic = note(`Automatic repair: ${state}${a.overdue ? `, ${count(a.overdue, 'range')} overdue` : ''}. ${count(a.rows_moved, 'row')} transferred since the node started.`,
-    a.enabled && !a.paused && !a.overdue ? '' : 'attention');
-  if (a.enabled) automatic.append(a.paused ? commandButton('Resume', 'autorepair', { action: 'resume' }, 'Automatic repair has resumed on this node.')
-    : commandButton('Pause', 'autorepair', { action: 'pause' }, 'This node starts no more automatic repairs. Other nodes still do.'));
-  const [keyspaces, more] = fold('repair', repairedKeyspaces(o, activity, operations), 6), opened = keyspaces.filter(k => choices[`tables of ${k.name}`]).flatMap(k => k.tables);
-  put('repair', automatic, make('div', { class: 'cards' }, ...keyspaces.map(k => repairCard(k, activity.schedule, o.now_s))), toolbar(more), opened.length ? heatTable(opened, o.now_s) : '',
+function scheduleNote(nodes) {
+  const states = nodes.map(n => !n.enabled ? 'off' : n.paused ? 'paused' : 'on'), present = ['on', 'paused', 'off'].filter(s => states.includes(s));
+  const running = sum(nodes.map(n => n.running)), late = nodes.filter(n => n.overdue).length;
+  const parts = [...present.map(s => `${s} (${count(states.filter(x => x === s).length, 'node')})`), running && `${count(running, 'range')} in progress`, late && `overdue on ${count(late, 'node')}`];
+  const line = note(`Automatic repair: ${parts.filter(Boolean).join(', ')}.`, states.every(s => s === 'on') && !late ? '' : 'attention');
+  if (present.includes('on')) line.append(scheduleButton('Pause', 'pause', {}, 'No node starts automatic repairs until you resume them.'));
+  if (present.includes('paused')) line.append(scheduleButton('Resume', 'resume', {}, 'Automatic repair has resumed on all nodes.'));
+  return line;
+}
+
+function missingNote({ missing, error }) {
+  const [first, more] = fold('missing', missing, 3);
+  if (error) return note(`Not known: ${error}.`, 'attention');
+  return first.length ? make('p', { class: 'empty attention', id: 'missing' }, `No report from ${first.map(n => `${n.address} (${n.error})`).join(', ')}.`, more) : '';
+}
+
+function showRepair(o, cluster, operations) {
+  const [keyspaces, more] = fold('repair', repairedKeyspaces(o, cluster, operations), 6), opened = keyspaces.filter(k => choices[`tables of ${k.name}`]).flatMap(k => k.tables);
+  $('operator').hidden = keyspaces.length === 0;
+  if (keyspaces.length === 0) return put('repair', missingNote(cluster) || note('No table has more than one replica.'));
+  put('repair', scheduleNote(cluster.nodes), missingNote(cluster), make('div', { class: 'cards' }, ...keyspaces.map(k => repairCard(k, cluster.nodes, o.now_s))), toolbar(more), opened.length ? heatTable(opened, o.now_s) : '',
     make('div', { class: 'key heat' }, ...HEAT_KEY.map(([style, text]) => make('span', {}, make('span', { class: `cell ${style}` }, make('div')), text))));
 }
 
@@ -543,7 +551,7 @@ async function post(command, args, authorization) {
 
 function commandButton(label, command, args, success) {
   if (!operator) return '';
-  const button = make('button', { class: 'command', 'data-command': command }, label);
+  const button = make('button', { class: 'command', 'data-command': args.action || command }, label);
   button.addEventListener('click', async () => {
     button.disabled = true;
     getSelection().removeAllRanges();
@@ -585,7 +593,7 @@ $('logout').addEventListener('click', () => {
 let last = null; // the last answers, and what was worked out of them
 
 function show() {
-  const { o, activity, availability, backups, operations, tables, clients } = last;
+  const { o, activity, availability, backups, cluster, operations, tables, clients } = last;
   showNode(o);
   showHealth(o.health);
   showTotals(o.members);
@@ -596,10 +604,10 @@ function show() {
   showClients(clients, sum(activity.shards.map(s => s.other_connections)));
   showRunning(operations);
   showReplication(o.members, availability);
-  showRoundTrips(o.members);
+  showRoundTrips(cluster.nodes);
   showBackups(backups, o.now_s);
   showHints(o);
-  showRepair(o, activity, operations);
+  showRepair(o, cluster, operations);
   showLogin(activity.has_roles);
 }
 
@@ -614,11 +622,12 @@ async function ask(command) {
 async function refresh() {
   let period = PERIOD_MS;
   try {
-    const texts = [await ask('overview'), await ask('activity'), await ask('availability'), await ask('backupstatus')];
-    const [o, activity, availability, backups] = texts.map(t => JSON.parse(t));
+    const texts = [await ask('maintenance?run_on=all'), await ask('overview'), await ask('activity'), await ask('availability'), await ask('backupstatus')];
+    const [reports, o, activity, availability, backups] = texts.map(t => JSON.parse(t));
+    const cluster = { keyspaces: {}, tasks: {}, nodes: [], missing: [], ...reports };
     const at = performance.now(), seconds = last && (at - last.at) / 1000;
     const tables = o.tables.map(([keyspace, name, reads, writes, bytes]) => ({ key: `${keyspace}.${name}`, reads, writes, bytes }));
-    last = { o, activity, availability, backups, at, operations: operationsOf(o, activity, backups),
+    last = { o, activity, availability, backups, cluster, at, operations: operationsOf(o, activity, cluster, backups),
       tables: addRates(tables, last?.tables, seconds, 'reads', 'writes'), clients: addRates(clientsOf(activity.shards), last?.clients, seconds, 'requests') };
     period = Math.max(period, sum(texts.map(t => t.length)) / BYTES_A_SECOND * 1000);
     show();

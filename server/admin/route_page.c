@@ -33,13 +33,6 @@ void route_login(struct admin_request *r)
     admin_answer(r, json_object());
 }
 
-static json_t *round_trip_json(const struct admin *a, const struct member *m)
-{
-    const struct admin_driver *d = a->options.driver;
-    int64_t us = m->up && d && d->round_trip_us ? d->round_trip_us(a->options.ctx, m->number) : -1;
-    return us < 0 ? json_null() : json_integer(us);
-}
-
 static json_t *member_json(const struct admin *a, const struct shown_member *x)
 {
     const struct member *m = &x->m;
@@ -64,7 +57,6 @@ static json_t *member_json(const struct admin *a, const struct shown_member *x)
         "state", member_state(x), "progress", json_of(buf_bytes(&progress)));
     double done = member_fraction_done(a->control, x);
     json_object_set_new(o, "fraction", done < 0 ? json_null() : json_real(done));
-    json_object_set_new(o, "round_trip_us", round_trip_json(a, m));
     buf_free(&progress);
     return o;
 }
@@ -78,8 +70,7 @@ static json_t *bytes_told(const struct control *c, const struct member *m, enum 
 /* What the member says of itself. */
 static json_t *told_json(const struct control *c, const struct member *m)
 {
-    struct bytes v = gossip_value(control_gossip(c), &m->host_id, GOSSIP_VITALS);
-    json_t *vitals = v.n ? json_loadb((const char *)v.p, v.n, 0, NULL) : NULL;
+    json_t *vitals = hour_vitals_of(c, &m->host_id);
     return json_pack("{s:o,s:o,s:o,s:o?,s:o}", "version", json_of(m->version), "load_bytes",
                      bytes_told(c, m, GOSSIP_LOAD), "free_bytes", bytes_told(c, m, GOSSIP_ROOM),
                      "vitals", vitals, "troubles", troubles_json(c, &m->host_id));
@@ -208,14 +199,13 @@ static void overview_answer(struct admin_request *r)
 /* What the page shows: "members": [{"host_id", "address", "dc", "rack", "up", "self", "down_s",
  * "share": percent of the tokens, "owns": percent as in `nodetool status`, or null,
  * "clock_behind_s", "tokens", "schema_agrees", "troubles": {name: cause}, "state": "NORMAL",
- * "JOINING", "LEAVING" or "MOVING", "progress": how far that is, "fraction": the same from 0 to
- * 1, "round_trip_us": from this node, "version", "load_bytes",
- * "free_bytes", "vitals": see hour.h; each null where there is none}], "hints": [{"host_id",
- * "count", "more", "oldest_s"}], "repair": as ADMIN_REPAIR_AGES, "autorepair": {"enabled",
- * "paused", "running", "overdue": ranges, "rows_moved"}, "health": as health_judge(), "history": as
- * hour_json(), "tables": [[keyspace, name, reads, writes: as a replica, since the start, bytes on
- * disk]], "ownership": [{"keyspace", "owns": [percent as in `nodetool status KEYSPACE`, or null,
- * for each member]}], and the node itself. */
+ * "JOINING", "LEAVING" or "MOVING", "progress": how far that is, "fraction": of a join, from 0 to
+ * 1, "version", "load_bytes", "free_bytes", "vitals": see hour.h; each null where there is none}],
+ * "hints": [{"host_id", "count", "more", "oldest_s"}], "repair": as ADMIN_REPAIR_AGES,
+ * "autorepair": {"enabled", "paused", "running", "overdue": ranges, "rows_moved"}, "health": as
+ * health_judge(), "history": as hour_json(), "tables": [[keyspace, name, reads, writes: as a
+ * replica, since the start, bytes on disk]], "ownership": [{"keyspace", "owns": [percent as in
+ * `nodetool status KEYSPACE`, or null, for each member]}], and the node itself. */
 void route_overview(struct admin_request *r)
 {
     snapshot_take(r, SNAPSHOT_TABLES | SNAPSHOT_HINTS | SNAPSHOT_REPAIR, overview_answer);
@@ -231,57 +221,30 @@ static void activity_answer(struct admin_request *r)
     for (uint32_t i = 0; i < r->answers_count; i++)
         json_array_append(shards, r->answers[i].result);
     bool places = places_progress(r->admin->control, &placed, &action);
-    json_object_update_new(kept(r),
-                           json_pack("{s:o,s:o,s:b}", "shards", shards, "replication",
-                                     json_of(places ? buf_bytes(&placed) : BYTES_NULL), "has_roles",
-                                     (int)r->admin->node->access.authenticates));
-    admin_answer(r, json_incref(kept(r)));
-}
-
-static void tasks_listed(struct admin_request *r)
-{
-    if (admin_refuse_failed(r))
-        return;
-    json_t *tasks = json_array();
-    for (uint32_t i = 0; i < r->answers_count; i++)
-        json_array_extend(tasks, r->answers[i].result);
-    json_object_set_new(kept(r), "tasks", tasks);
-    admin_ask_shards(r, ADMIN_ACTIVITY, NULL, activity_answer);
-}
-
-static void schedule_listed(struct admin_request *r)
-{
-    if (admin_refuse_failed(r))
-        return;
-    json_object_set(kept(r), "schedule", r->answers[0].result);
-    admin_ask_shards(r, ADMIN_UPKEEP, NULL, tasks_listed);
+    admin_answer(r, json_pack("{s:o,s:O,s:o,s:b}", "shards", shards, "repairs", kept(r),
+                              "replication", json_of(places ? buf_bytes(&placed) : BYTES_NULL),
+                              "has_roles", (int)r->admin->node->access.authenticates));
 }
 
 static void repairs_listed(struct admin_request *r)
 {
-    enum { ENDED_SHOWN = 20 };
     if (admin_refuse_failed(r))
         return;
-    json_t *listed = r->answers[0].result, *running = json_array(), *ended = json_array(), *one;
+    json_t *listed = r->answers[0].result, *running = json_array(), *one;
     size_t i;
     json_array_foreach(json_object_get(listed, "repairs"), i, one)
     {
-        bool is_manual = json_is_false(json_object_get(one, "automatic")) &&
-                         json_is_false(json_object_get(one, "moves"));
         if (json_is_null(json_object_get(one, "ended_ms")))
             json_array_append(running, one);
-        else if (is_manual && json_array_size(ended) < ENDED_SHOWN)
-            json_array_append(ended, one);
     }
-    keep(r, json_pack("{s:{s:o,s:o,s:O?}}", "repairs", "own", running, "ended", ended, "sessions",
-                      json_object_get(listed, "sessions")));
-    admin_ask_shard(r, 0, ADMIN_AUTO_STATUS, json_pack("{s:b}", "outlook", true), schedule_listed);
+    keep(r,
+         json_pack("{s:o,s:O?}", "own", running, "sessions", json_object_get(listed, "sessions")));
+    admin_ask_shards(r, ADMIN_ACTIVITY, NULL, activity_answer);
 }
 
-/* The rest of it: {"shards": [as admin_activity()], "repairs": {"own": those that run, "ended": the
- * last manual ones, "sessions": all as ADMIN_REPAIR_LIST}, "schedule": as ADMIN_AUTO_STATUS, with
- * its outlook, "tasks": as ADMIN_UPKEEP, of all shards, "replication": how far a change of it is,
- * or null, "has_roles": true if operators log in with a password} */
+/* The rest of it: {"shards": [as admin_activity()], "repairs": {"own": those that run, "sessions":
+ * both as ADMIN_REPAIR_LIST}, "replication": how far a change of it is, or null, "has_roles": true
+ * if operators log in with a password} */
 void route_activity(struct admin_request *r)
 {
     admin_ask_shard(r, 0, ADMIN_REPAIR_LIST, NULL, repairs_listed);

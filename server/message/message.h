@@ -283,9 +283,9 @@ struct message_slice {
  * ERR_LOST of one that was sent. The same is true of VERB_JUDGE, which says what an operation is
  * (server/execute/cas_wire.h).
  *
- * VERB_GOSSIP (one way), VERB_METADATA and VERB_BACKUP go between the controls of two nodes,
- * VERB_REPAIR between the repairers of two nodes, on their shards 0. Only they know what the bytes
- * say. */
+ * VERB_GOSSIP (one way), VERB_METADATA, VERB_BACKUP and VERB_RELAY go between the controls of two
+ * nodes, VERB_REPAIR between the repairers of two nodes, on their shards 0. Only they know what the
+ * bytes say. */
 struct message_bytes {
     struct message head;
     struct address to_address; /* with NODE_BY_ADDRESS */

@@ -38,7 +38,7 @@ struct machines {
      * NULL. */
     err_t (*keep_features)(void *ctx, uint32_t features);
     void *ctx;
-    /* Gets each VERB_BACKUP, on control's thread. NULL: they are refused. */
+    /* Gets each VERB_BACKUP and VERB_RELAY, on control's thread. NULL: they are refused. */
     struct sender *admin;
 
     /* The boot makes these. */

@@ -194,7 +194,7 @@ static void deliver_to_control(struct turn *t, struct message *m)
         message_returned(m);
         return;
     }
-    if (m->verb != VERB_BACKUP)
+    if (m->verb != VERB_BACKUP && m->verb != VERB_RELAY)
         control_message(c, t->now, m);
     else if (t->machines->admin)
         t->machines->admin->reply(t->machines->admin, m);

@@ -3,10 +3,12 @@ canstop, which shares the replication panel's answer. Screenshots are left in py
 
 import base64
 import contextlib
+import random
 import shutil
 
 import pytest
 from cassandra.auth import PlainTextAuthProvider
+from cassandra.concurrent import execute_concurrent_with_args
 from selenium import webdriver
 from selenium.common.exceptions import StaleElementReferenceException
 from selenium.webdriver.common.by import By
@@ -119,7 +121,7 @@ ask = async command => {
     x.members = Array.from({ length: 60 }, (_, i) => ({ ...own, self: i === 0, up: i !== 58,
       host_id: `${i}`, address: `192.0.2.${100 + i}`, dc: `dc${1 + i % 3}`,
       rack: `eu-west-1${'abcd'[i % 4]}`, version: `1.${i % 2}.0+1234.g0123456789abcdef.modified`,
-      load_bytes: 9e11, clock_behind_s: 0.012, round_trip_us: 300 + i % 3 * 4e4,
+      load_bytes: 9e11, clock_behind_s: 0.012,
       free_bytes: 9e11, troubles: {}, vitals: { reads: 123456, writes: 65432, p99_us: 12000,
         rss_mib: 2e5, cores: 64, cpu_percent: 4000 },
       ...(i === 57 && { state: 'JOINING', progress: '<img src=x>', fraction: done }) }));
@@ -128,9 +130,14 @@ ask = async command => {
       gc_grace_s: 864000, oldest_s: x.now_s - 31 * k * 800,
       bins: x.repair[0].bins.map((_, i) => i % 7 > 0 && x.now_s - i * k * 800) }));
   }
-  if (command === 'activity') {
-    x.schedule.outlook.failed.tenant_1 = { table: 'things', at: start_s, error: '<img src=x>' };
-    x.tasks = [{ kind: 'Secondary index build', table: 'ks.things', completed: done, total: 1 }];
+  if (command.startsWith('maintenance')) {
+    const ks = x.keyspaces.ks, host_id = x.nodes[0].host_id;
+    x.keyspaces = Object.fromEntries(Array.from({ length: 40 }, (_, k) => [`tenant_${k}`, {
+      next: ks.next, forced: k % 2 * 960, oldest: { at: start_s - 31 * k * 800 },
+      parts: ks.parts.map((_, i) => ['things', i * k * 800, 864000, true]) }]));
+    x.keyspaces.tenant_1.failed = { table: 'things', at: start_s, error: '<img src=x>', host_id };
+    x.tasks = { 'Secondary index build of ks.things': { fraction: done, shards: 1 } };
+    x.missing = Array(20).fill({ address: '192.0.2.158', error: '<img src=x>' });
   }
   return JSON.stringify(x);
 };
@@ -159,11 +166,12 @@ def test_the_page_of_a_cluster(make_cluster, page, tmp_path):
     page.awaits('#replication', 'any one node')
     assert texts('#replication s') == ['ALL', 'ALL']
     assert texts('#replication [data-label="can be stopped"]') == ['any one node', 'none']
-    assert [t[-1] for t in texts('#trips [data-label=nearest]')] == ['s', 's']
+    page.awaits('#repair p', 'Automatic repair: on (5 nodes)')
+    assert texts('#missing') == [f'No report from {other} (it is down).']
+    assert texts('#trips td:first-child') == ['dc1 \u2013 dc2', 'within dc1', 'within dc2']
     assert len(texts('[data-keyspace=ks] path.a0')) == 32
     page.click('[data-keyspace=ks] button')
     assert len(texts('#repair tr[data-table="ks.things"] td.cell')) == 32
-    assert texts('#repair p')[0].startswith('Automatic repair: on')
     assert len(texts('#charts .chart')) == 4
     eventually(lambda: texts('#charts path.read[d^=M]'), 60, 'a first sample', pause_s=0.3)
 
@@ -191,7 +199,7 @@ def test_the_page_of_a_cluster(make_cluster, page, tmp_path):
     page.execute_script('elapsed_s = 600')
     page.awaits('#running', '50\xa0%, about 20\xa0min left; <img src=x>')
     page.awaits('#running', '50\xa0%, about 20\xa0min left; running on 1 shard')
-    assert texts('[data-fact=Failed]') == ['things, 10\xa0min ago: <img src=x>']
+    assert texts('[data-fact=Failed]')[0].endswith(': <img src=x>')
     page.check_layout(tmp_path / '60-nodes')
     assert len(texts('tr[data-node]')) == 30 and texts('#members tr.down')
     page.click('.dc button')
@@ -218,12 +226,11 @@ def test_the_page_of_one_node_with_a_backup(make_cluster, page, tmp_path):
 @pytest.mark.slow
 def test_the_repair_console(make_cluster, page):
     cluster = make_cluster({'dc1': 2}, 'authenticator=PasswordAuthenticator',
-                           'authorizer=CassandraAuthorizer', 'audit_logging_options.enabled=true',
-                           'phi_convict_threshold=16')
+                           'authorizer=CassandraAuthorizer', 'audit_logging_options.enabled=true')
     node, other = cluster.nodes
     session = cluster.session(node, auth_provider=PlainTextAuthProvider('cassandra', 'cassandra'))
     cluster.keyspace(session, 'ks')
-    session.execute('CREATE TABLE ks.things (k int PRIMARY KEY, v int)')
+    session.execute('CREATE TABLE ks.things (k int PRIMARY KEY, v blob)')
     session.execute("CREATE ROLE op WITH LOGIN = true AND PASSWORD = 'sésame'")
     page.visit(node)
     page.awaits('[data-keyspace=ks] [data-fact=Next]', 'things, due')
@@ -232,19 +239,34 @@ def test_the_repair_console(make_cluster, page):
     assert not page.texts('[data-command]')
     session.execute('GRANT EXECUTE ON ALL MBEANS TO op')
     page.log_in('op', 'sésame', 'Logged in as op')
-    for state in 'paused', 'on':
-        page.click('[data-command=autorepair]')
-        page.awaits('#repair p', f'Automatic repair: {state}')
+    page.click('[data-command=pause]')
+    page.awaits('#repair p', 'Automatic repair: paused (2 nodes)')
+    page.click('[data-keyspace=ks] [data-command=force]')
+    page.awaits('[data-keyspace=ks] [data-fact=Requested]', '1 range left')
+    assert page.texts('[data-keyspace=ks] [data-fact=Next]')[0].endswith('(paused)')
+    page.click('[data-keyspace=ks] [data-command=cancel]')
+    page.awaits('#outcome', 'was cancelled')
+    page.click('[data-command=resume]')
+    page.awaits('#repair p', 'Automatic repair: on (2 nodes)')
+    assert not page.texts('[data-fact=Requested]')
     start, manual = '[data-keyspace=ks] [data-command=repair]', '[data-fact=Manual]'
     page.click(start)
     page.awaits(manual, 'completed')
-    cluster.pause(other)
-    page.click(start)
-    page.awaits('[data-keyspace=ks] [data-fact=Running]', 'Cancel')
+
+    # The other node coordinates a repair, which is throttled so that it lasts.
+    nodetool(node, 'disablehandoff')
+    cluster.stop(other)
+    insert = session.prepare('INSERT INTO ks.things (k, v) VALUES (?, ?)')
+    for k in range(200):
+        session.execute(insert, (k, bytes(100_000)))
+    cluster.start(other)
+    nodetool(other, 'setstreamthroughput', '1')
+    eventually(lambda: 'DN ' not in nodetool(other, 'status'))
+    admin.Admin(other, cluster.directory / other / 'data').repair_begin('ks')
+    page.awaits('[data-keyspace=ks] [data-fact=Running]', f'on {other}')
     page.click('[data-keyspace=ks] [data-command=repair_cancel]')
-    page.awaits('#outcome', 'was cancelled')
-    cluster.resume(other)
     page.awaits(manual, 'cancelled')
+    eventually(lambda: f'op at {node}: repair_cancel finished' in cluster.log_text(other))
 
     # What another site can make a browser send is refused, even with the right password.
     login = {'Authorization': 'Basic ' + base64.b64encode('op:sésame'.encode()).decode()}
@@ -259,9 +281,40 @@ def test_the_repair_console(make_cluster, page):
     page.click('#logout')
     assert not page.texts('[data-command]')
 
-    def audited():
+    def audited(user='op'):
         return {field for file in cluster.directory.rglob('audit/audit-*')
-                for line in file.read_text().splitlines() if 'user:op|' in line
+                for line in file.read_text().splitlines() if f'user:{user}|' in line
                 for field in line.split('|')}
     eventually(lambda: audited() >= {'type:REPAIR', 'type:CANCEL_REPAIR', 'type:AUTO_REPAIR',
                                      'type:UNAUTHORIZED_ATTEMPT'})
+    assert 'type:LOGIN_ERROR' in audited('nobody')
+
+
+@pytest.mark.long
+@pytest.mark.timeout(600)
+def test_the_progress_of_a_join(make_cluster, page):
+    """The rows compress well, so that the streamed bytes are far more than the stored ones."""
+    cluster = make_cluster({'dc1': 2}, 'stream_throughput_outbound=1MiB/s', 'shards=2',
+                           'memtable_heap_space=8MiB', start=False)
+    first, late = cluster.nodes
+    cluster.start(first)
+    session = cluster.session(first)
+    session.execute("CREATE KEYSPACE ks WITH replication = "
+                    "{'class': 'NetworkTopologyStrategy', 'dc1': 1}")
+    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY, v blob)')
+    insert, draw = session.prepare('INSERT INTO ks.t (k, v) VALUES (?, ?)'), random.Random(1)
+    execute_concurrent_with_args(
+        session, insert, ((k, draw.randbytes(200) + bytes(1300)) for k in range(80_000)))
+    nodetool(first, 'flush')
+    page.visit(first)
+    cluster.run('start', '--timeout', '1', late, check=False)
+    page.awaits('#running', 'left; its ranges are being streamed')
+    fractions = []
+
+    def has_joined():
+        members = admin.Admin(first, cluster.directory).get('overview')['members']
+        fractions.extend(m['fraction'] for m in members if m['fraction'] is not None)
+        return all(m['state'] == 'NORMAL' for m in members)
+    eventually(has_joined, 300, pause_s=1)
+    # The last report is up to ten seconds old, and the new node's pages are fuller.
+    assert len(set(fractions)) >= 3 and 0.4 < max(fractions) < 0.99

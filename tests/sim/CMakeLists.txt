@@ -65,6 +65,7 @@ simulate(sim_floors --only --small --floors --cas --transactions --no-one-node -
 simulate(sim_token_moves --only --small --token-moves --rows --cas --counters --seeds 2)
 simulate(sim_forced_purges --only --small --forced-purges --seeds 2)
 simulate(sim_cidrs --only --small --cidrs --seeds 3)
+simulate(sim_repair_console --only --small --rows --kills --repair-console --seeds 2)
 simulate(sim_cidr_drain --small --token-moves --cidrs --seed 115000185)
 simulate(sim_held_formats --only --upgrade --ddl --access --seeds 3)
 if(NOT HELENUS_SANITIZE)

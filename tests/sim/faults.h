@@ -99,6 +99,8 @@ sim_strike strike_rebuild;
 sim_strike strike_forced_purge;
 /* Changes the CIDR group "here", which has the address of the clients, or "away", which has not. */
 sim_strike strike_cidr_group;
+/* Reads the state of repair on all nodes, or forces or cancels repairs there. */
+sim_strike strike_repair_console;
 /* Returns a command that has not ended, or NULL. */
 const struct sim_command *sim_nodetool_running(const struct sim *s);
 

@@ -53,6 +53,7 @@ static mix_set needs_all(enum mix_feature f)
     case MIX_LOGS:
     case MIX_IMAGES: return MIX(LOGGED);
     case MIX_SHORT_GRACE: return MIX(REPAIRS);
+    case MIX_REPAIR_CONSOLE: return MIX(AUTO_REPAIR);
     case MIX_CIDRS: return MIX(ACCESS);
     case MIX_FORCED_PURGES: return MIX(SHORT_GRACE) | MIX(ROWS);
     case MIX_LOST_FILES: return MIX(KILLS);
@@ -103,7 +104,7 @@ static mix_set excludes(enum mix_feature f)
     case MIX_SNAPSHOTS: /* each node restores its own, so it must keep its ranges */ return members;
     case MIX_SPACE: /* it leads one node through stages, and gives it a disk of its own size */
         return MIX(DATACENTERS) | MIX(ORACLE) | MIX(SLOPPY) | MIX(NODETOOL) | MIX(SNAPSHOTS) |
-               quiet;
+               MIX(REPAIR_CONSOLE) | quiet;
     case MIX_PRESSURE:
     case MIX_SHARES: /* these are measurements */ return ~(mix_set)0;
     case MIX_OUTAGES:

@@ -356,6 +356,7 @@ bool sim_admin_takes_commands(const struct sim_node *n);
 struct sim_command {
     struct sim_node *node;
     const char *name;
+    bool only_reads;
     /* Is called once, with the JSON of the answer. The status is 0 if the node was killed or the
      * command was interrupted. */
     void (*done)(struct sim_command *c, uint32_t status, const char *answer);

@@ -151,8 +151,8 @@ static const struct admin_snapshots snapshot_files = {
 static void take_message(struct sender *sender, struct message *m)
 {
     struct sim_admin *a = container_of(sender, struct sim_admin, sender);
-    if (m->verb == VERB_BACKUP && a->node->features < FEATURE_BACKUP_STEPS &&
-        m->from != ENDPOINT_CONTROL && !m->is_reply)
+    uint32_t needed = m->verb == VERB_BACKUP ? FEATURE_BACKUP_STEPS : FEATURE_RELAY;
+    if (a->node->features < needed && m->from != ENDPOINT_CONTROL && !m->is_reply)
         sim_fail(a->node->sim, "node %u is sent a verb that it does not know", a->node->index);
     admin_message(&a->admin, thread_of(a)->turn.now, m);
     turn_route(&thread_of(a)->turn, &a->admin.out);
@@ -254,7 +254,7 @@ void sim_admin_post(struct sim_command *c, json_t *args)
     struct admin_request *r = c->request = admin_request_new(&a->admin);
     c->began_us = c->node->sim->now_us;
     list_push_back(&a->commands, &c->link);
-    r->method = ADMIN_METHOD_POST;
+    r->method = c->only_reads ? ADMIN_METHOD_GET : ADMIN_METHOD_POST;
     r->args = args;
     r->done = answered;
     r->ctx = c;

@@ -407,7 +407,7 @@ void sim_node_boot(struct sim_node *n)
     n->up = true;
     sim_hold_hints(n, o->holds_hints);
     if (sim_has(s, MIX(BACKUPS) | MIX(SNAPSHOTS) | MIX(NODETOOL) | MIX(DIRECTORIES) |
-                       MIX(FORCED_PURGES) | MIX(CIDRS)))
+                       MIX(FORCED_PURGES) | MIX(CIDRS) | MIX(REPAIR_CONSOLE)))
         sim_admin_start(n);
     for (uint32_t i = 0; i < n->threads_count; i++)
         start_thread(n, i, view);

@@ -219,6 +219,7 @@ static sim_strike *const strikes[MIX_COUNT] = {
     [MIX_STUCK] = strike_stuck,
     [MIX_AGES] = strike_ages,
     [MIX_CIDRS] = strike_cidr_group,
+    [MIX_REPAIR_CONSOLE] = strike_repair_console,
     [MIX_FORCED_PURGES] = strike_forced_purge,
     [MIX_TOKEN_MOVES] = strike_token_move,
 };

@@ -116,6 +116,38 @@ int64_t strike_cidr_group(struct sim *s)
     return 0;
 }
 
+/* A change may fail, because a node may be down. A report is given whoever is missing. */
+static void console_done(struct sim_command *c, uint32_t status, const char *answer)
+{
+    json_t *all = json_loads(answer, 0, NULL);
+    json_int_t count = number_at(all, "nodes_count");
+    rebuild_done(c, status, answer);
+    if (c->only_reads &&
+        (status >= 500 || (size_t)count != json_array_size(json_object_get(all, "nodes"))))
+        sim_fail(c->node->sim, "node %u gives a wrong report: %.200s", c->node->index, answer);
+    if (count > 1)
+        coverage_happen(MIX(REPAIR_CONSOLE));
+    json_decref(all);
+}
+
+int64_t strike_repair_console(struct sim *s)
+{
+    static const char *const commands[][2] = {
+        {"maintenance", NULL}, {"autorepair", "force"}, {"autorepair", "cancel"}};
+    const char *const *drawn = commands[prng_below(&s->faults, sizeof commands / sizeof *commands)];
+    struct sim_command *c = &s->nodetools[prng_below(&s->faults, SIM_NODETOOLS)];
+    struct sim_node *n = sim_draw_node(s);
+    if (c->request && c->done == console_done && sim_chance(&s->faults, 20))
+        sim_admin_interrupt(c);
+    if (c->request || !sim_admin_takes_commands(n))
+        return 0;
+    *c = (struct sim_command){
+        .node = n, .name = drawn[0], .only_reads = drawn[1] == NULL, .done = console_done};
+    sim_admin_post(c, json_pack("{s:s,s:s*,s:s,s:b}", "run_on", "all", "action", drawn[1],
+                                "keyspace", "ks", "primary", true));
+    return 0;
+}
+
 const struct sim_command *sim_nodetool_running(const struct sim *s)
 {
     for (size_t i = 0; i < SIM_NODETOOLS; i++)

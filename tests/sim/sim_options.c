@@ -337,7 +337,7 @@ static void draw_rates(struct sim *s, struct prng *r)
         [MIX_STUCK] = 5000,       [MIX_AGES] = 500,         [MIX_REPAIRS] = 3000,
         [MIX_MOVES] = 150,        [MIX_NODETOOL] = 500,     [MIX_OUTAGES] = 2000,
         [MIX_DIRECTORIES] = 3000, [MIX_FLOORS] = 500,       [MIX_FORCED_PURGES] = 700,
-        [MIX_CIDRS] = 100,        [MIX_TOKEN_MOVES] = 2000,
+        [MIX_CIDRS] = 100,        [MIX_TOKEN_MOVES] = 2000, [MIX_REPAIR_CONSOLE] = 300,
     };
     struct sim_options *o = &s->options;
     /* In some long runs faults are so rare that all nodes are well between two. */

@@ -418,17 +418,22 @@ int command_setautorepairconfig(struct nodetool *n)
 int command_autorepair(struct nodetool *n)
 {
     const char *action = nodetool_word(n, 0);
-    if (strcmp(action, "pause") != 0 && strcmp(action, "resume") != 0 &&
-        strcmp(action, "force") != 0)
+    bool forces = strcmp(action, "force") == 0, cancels = strcmp(action, "cancel") == 0;
+    bool is_everywhere = nodetool_option(n->options, "--cluster") != NULL;
+    if (!forces && !cancels && strcmp(action, "pause") != 0 && strcmp(action, "resume") != 0)
         return nodetool_refuse(n, "Found unexpected parameters: [%s]", action);
-    json_t *args = json_pack("{s:s}", "action", action);
-    if (nodetool_word(n, 1))
-        json_object_set_new(args, "keyspace", json_string(nodetool_word(n, 1)));
-    if (nodetool_word(n, 2))
-        json_object_set_new(args, "table", json_string(nodetool_word(n, 2)));
+    if (is_everywhere && !forces && !cancels && nodetool_word(n, 1))
+        return nodetool_refuse(n, "%s applies to all keyspaces: do not name one", action);
+    json_t *args = json_pack("{s:s,s:s*,s:s*}", "action", action, "keyspace", nodetool_word(n, 1),
+                             "table", nodetool_word(n, 2));
+    if (is_everywhere)
+        json_object_update_new(args, json_pack("{s:s,s:b}", "run_on", "all", "primary", forces));
     json_t *a = nodetool_ask(n, NODETOOL_POST, "autorepair", args);
-    if (a && strcmp(action, "force") == 0)
-        buf_printf(n->out, "%lld due now\n", (long long)json_int(a, "units"));
+    if (a && is_everywhere && json_int(a, "nodes_count") == 0)
+        nodetool_error(n, "this node runs an older version, and has changed only itself");
+    else if (a && (forces || cancels))
+        buf_printf(n->out, "%lld %s\n", (long long)json_int(a, "units"),
+                   forces ? "due now" : "cancelled");
     json_decref(a);
     return n->status;
 }

@@ -289,6 +289,10 @@ UNUSED static void pretended_answer(struct pretended *p, struct message_admin *m
         *x = p->thread;
         x->shards = m->head.to == ENDPOINT_LANE ? &p->metrics : NULL; /* of the only loop */
         m->data = bytes_of(x, sizeof *x);
+    } else if (m->call == ADMIN_TABLES) {
+        size_t count = m->data.n / sizeof(struct uuid);
+        struct table_counts *x = arena_array(&m->arena, struct table_counts, count);
+        m->data = bytes_of(x, count * sizeof *x);
     } else if (m->call == ADMIN_TABLE_STATS) {
         size_t count = json_array_size(json_object_get(m->args, "tables"));
         struct table_figures *x = arena_array(&m->arena, struct table_figures, count + 1);
@@ -312,6 +316,10 @@ UNUSED static void pretended_pump(struct pretended *p)
         p->admin.out = (struct message_queue){0};
         p->rounds += asked.head != NULL;
         for (struct message *m; (m = message_pop(&asked)); p->questions++) {
+            if (m->verb == VERB_RELAY) { /* this node stands in for all others */
+                message_push(&answered, m);
+                continue;
+            }
             pretended_answer(p, container_of(m, struct message_admin, head));
             message_reply(&answered, m, p->err);
         }

@@ -1,0 +1,28 @@
+/* Runs a command of the admin interface on other nodes, and combines their answers. This is how the
+ * repair console and `nodetool autorepair --cluster` reach the whole cluster.
+ *
+ * A request asks for it with the argument run_on, which is "all" or a host ID. Only the commands in
+ * the table of relay.c take it. The node that gets the request checks the permissions; the others
+ * trust it, as they do for a write. Each node logs the command under the user's name.
+ *
+ * The answer has "nodes_count", the number of nodes that ran the command. A GET lists the others in
+ * "missing": [{"address", "error"}]. A POST fails with 503 unless all have run it, and is not
+ * undone on those that have.
+ *
+ * The request of a VERB_RELAY is the JSON {"command", "args", "user"}, and its reply is the JSON
+ * that an HTTP client would get. */
+#ifndef SERVER_ADMIN_RELAY_H
+#define SERVER_ADMIN_RELAY_H
+
+#include "server/admin/admin.h"
+
+#define RELAY_ARGUMENT "run_on"
+
+/* Takes the place of the command's route. */
+void relay_begin(struct admin_request *r, const char *command);
+/* Takes a node's reply, and returns the request that has waited for it. */
+struct admin_request *relay_take_reply(struct message_bytes *m);
+/* Runs the command that a node has sent, and replies when it is answered. */
+void relay_serve(struct admin *a, struct message_bytes *m);
+
+#endif
