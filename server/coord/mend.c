@@ -92,7 +92,7 @@ static void send_write(const struct mend *m, struct message_write *w, struct mes
     *w = (struct message_write){.head = w->head,
                                 .mutation = w->mutation,
                                 .token = m->token,
-                                .log = m->table->ks->durable_writes,
+                                .log = m->is_always_logged || m->table->ks->durable_writes,
                                 .kind = WRITE_REPAIR};
     address(m, m->target, VERB_WRITE, m->token, &w->head);
     message_push(out, &w->head);

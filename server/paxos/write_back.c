@@ -133,7 +133,8 @@ static err_t mend_voter(struct write_back *w, const struct shown *s, uint32_t vo
                      .token = token_of_key(w->key),
                      .target = (uint16_t)voter,
                      .sources = mutation.n ? w->told & ~bit(voter) : s->have_base,
-                     .deadline = {h->now.mono.us + h->limits->write_timeout_us}};
+                     .deadline = {h->now.mono.us + h->limits->write_timeout_us},
+                     .is_always_logged = true};
     err_t err = mutation.n
                     ? mutation_validate(mutation)
                     : combined_command_of(s->table, s->base.mutation, &x->arena, &x->command);

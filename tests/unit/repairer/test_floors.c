@@ -216,6 +216,17 @@ static void wrong_clocks_lose_no_decision(void **state)
     assert_int_equal(having_value(ROUNDS_TABLE), 0);
 }
 
+static void copied_rows_survive_a_crash_without_durable_writes(void **state)
+{
+    change_schema("ALTER KEYSPACE k WITH durable_writes = false");
+    wrong_clocks_lose_no_decision(state);
+    client_close(&r.clients[0]);
+    r.nodes[0].node.host_id = (struct uuid){0}; // with which it was first started
+    world_power_loss(&r.nodes[0], 1);
+    client_open(&r.clients[0], &r.nodes[0], 0, 4);
+    assert_int_equal(having_value("one"), ALL);
+}
+
 // Leaves a decision whose rows no replica has, as after a deletion and a purge.
 static void leave_decision_without_rows(void)
 {
@@ -306,6 +317,7 @@ int main(void)
         TEST(updates_go_on_above_a_floor_from_wrong_clocks),
         TEST(the_recorded_second_never_goes_back),
         TEST(wrong_clocks_lose_no_decision),
+        TEST(copied_rows_survive_a_crash_without_durable_writes),
         TEST(a_longer_grace_period_revives_no_decision),
         TEST(the_first_floor_trusts_a_later_repair),
         TEST(a_new_keyspace_does_not),
