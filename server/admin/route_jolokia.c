@@ -390,6 +390,8 @@ static void put_result(struct exchange *x)
 {
     if (json_is_object(json_object_get(x->request, "target")))
         fail_with(x, &forbidden, "this node is not a JMX proxy");
+    else if (json_object_get(x->options, "callback"))
+        fail_with(x, &bad_request, "the parameter callback (JSONP) is not supported");
     else if (has_type(x, "version"))
         put_version(x);
     else if (has_type(x, "search"))

@@ -134,6 +134,7 @@ def test_jolokia_refuses(make_node):
              *(({**read, 'mbean': name}, 400) for name in ('', 'a:', 'a:b', 'a:b=c,', 'a:=', 5))]
     answers = jolokia(url, body=[request for request, _ in cases])
     assert [(a['request'], a['status']) for a in answers] == cases
+    assert 'callback' in jolokia(url, 'version?callback=f')['error']
 
     slow = {'type': 'search', 'mbean': '*:*,type=' + '*' * 250_000}
     for body, limit in (([read] * 1001, '1000 requests'), ([{'type': 'list'}] * 1000, '64 MiB'),
