@@ -239,31 +239,29 @@ static void add_runs(const struct store *s, const struct table *t, struct table_
     }
 }
 
-static err_t sample_files(struct store *s, struct sampling *x)
+void store_sample_memtables(const struct store *s, const struct table *t,
+                            const struct sample_options *o, struct table_sample *out)
 {
-    struct level_view view;
-    bool has_level;
-    TRY(store_level_view(s, x->table, &view, &has_level));
-    view.map.passes_holes = true;
-    err_t err = has_level ? sample_level(x, &view) : OK;
-    if (s->has_writer || err != OK)
-        store_reader_reset(s);
-    TRY(err);
-    add_runs(s, x->table, x->out);
-    return OK;
+    struct sampling x = {.table = t, .store = s, .options = o, .out = out};
+    sample_memtable(&x, s->active);
+    sample_memtable(&x, s->frozen);
 }
 
 err_t store_sample(struct store *s, const struct table *t, const struct sample_options *o,
                    struct arena *a, struct table_sample *out)
 {
     struct sampling x = {.table = t, .store = s, .options = o, .out = out};
+    struct level_view view;
+    bool has_level;
     *out =
         (struct table_sample){.list = arena_array(a, struct sample_partition, o->partitions_max)};
-    if (o->is_memory_only)
-        out->disk_bytes = store_table_bytes(s, t);
-    else
-        TRY(sample_files(s, &x));
-    sample_memtable(&x, s->active);
-    sample_memtable(&x, s->frozen);
+    TRY(store_level_view(s, t, &view, &has_level));
+    view.map.passes_holes = true;
+    err_t err = has_level ? sample_level(&x, &view) : OK;
+    if (s->has_writer || err != OK)
+        store_reader_reset(s);
+    TRY(err);
+    add_runs(s, t, out);
+    store_sample_memtables(s, t, o, out);
     return OK;
 }

@@ -15,8 +15,6 @@ struct sample_options {
     int64_t now_s;
     /* This shard. */
     struct token_owner owner;
-    /* No stored row is read: all figures but disk_bytes describe only the memtables. */
-    bool is_memory_only;
 };
 
 struct table_sample {
@@ -42,6 +40,10 @@ uint64_t store_table_bytes(struct store *s, const struct table *t);
  * microsecond a partition and 0.2 an entry. */
 err_t store_sample(struct store *s, const struct table *t, const struct sample_options *o,
                    struct arena *a, struct table_sample *out) MUST_USE;
+
+/* Adds only the estimates of the memtables to *out. It reads no page, and lists no partitions. */
+void store_sample_memtables(const struct store *s, const struct table *t,
+                            const struct sample_options *o, struct table_sample *out);
 
 /* Returns about how many partitions the table has with after < token <= to. owner: this shard.
  * Exact where there are few; it takes at most some sixty look-ups. Those both in memory and stored

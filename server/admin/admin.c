@@ -435,6 +435,12 @@ void admin_ask_shards(struct admin_request *r, enum admin_call_kind call, json_t
     admin_ask(r, NULL, r->admin->node->topology.shards, call, args, then);
 }
 
+void admin_lend(struct admin_request *r, struct bytes data)
+{
+    for (uint32_t i = 0; i < r->answers_count; i++)
+        r->answers[i].data = data;
+}
+
 static void password_checked(struct admin *a, struct message *m)
 {
     struct admin_request *r = admin_login_request(m);

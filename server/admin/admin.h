@@ -337,8 +337,10 @@ void admin_ask_shard(struct admin_request *r, uint16_t shard, enum admin_call_ki
                      json_t *args, admin_route *then);
 void admin_ask_shards(struct admin_request *r, enum admin_call_kind call, json_t *args,
                       admin_route *then);
-/* Likewise has the driver run work, aside from control's thread; then() is called when that is
- * done. arg belongs to the work meanwhile. */
+/* Adds data to each of the questions that have just been asked. It must live as long as r. */
+void admin_lend(struct admin_request *r, struct bytes data);
+/* Has the driver run work, aside from control's thread; then() is called when that is done. arg
+ * belongs to the work meanwhile. */
 void admin_do_aside(struct admin_request *r, void (*work)(void *arg), void *arg, admin_route *then);
 /* Likewise for each element of an array, all at the same time. */
 void admin_do_aside_each(struct admin_request *r, void (*work)(void *arg), void *first,

@@ -349,5 +349,5 @@ void cassandra_metrics_answer(struct admin_request *r, const struct snapshot *s,
     mbean_server_answer(r, (struct mbean_reader){.write = write_families,
                                                  .ctx = w,
                                                  .content_type = PROMETHEUS_CONTENT_TYPE,
-                                                 .ages = s->ages});
+                                                 .snapshot = s});
 }

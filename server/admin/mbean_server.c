@@ -13,7 +13,7 @@
 #include <stdlib.h>
 
 enum {
-    TABLES_AT_ONCE = 16,
+    TABLES_AT_ONCE = 32,
     SAMPLES_MAX = 4, /* in one collection */
     SAMPLE_KEPT_US = 600 * 1000 * 1000,
     WAIT_S = 30,
@@ -29,7 +29,8 @@ struct visit {
     struct mono_us waits_until;
     uint32_t status;
     const struct snapshot *snapshot;
-    struct mbean_key *tables; /* by keyspace */
+    const json_t *ages;
+    const struct snapshot_table **tables; /* by keyspace */
     size_t tables_count, tables_done;
     json_t *largest; /* {"keyspace.table": bytes of its largest partition} */
     struct mbean_tables *keyspace_sum, *node_sum;
@@ -43,6 +44,8 @@ struct mbean_server {
     struct buf listed;   /* pointers to those that the latest collection has updated */
     /* When that collection began, and when the last complete one did. */
     struct mono_us began, collected;
+    /* When it had its snapshot. Counts from before then would make the MBeans go backwards. */
+    struct mono_us counted;
     struct mono_us recent_until;
 };
 
@@ -87,14 +90,12 @@ static void answer(struct admin_request *r)
 
 /* --- Tables ----------------------------------------------------------------------------------- */
 
-static void add_shard(struct mbean_tables *to, const struct table_figures *x)
+static void add_shard(struct mbean_tables *to, const struct table_usage *x)
 {
-    table_stats_add(&to->store, &x->store);
     for (int k = 0; k < TABLE_LATENCIES; k++)
         histogram_add_trimmed(&to->latencies[k], x->latencies[k]);
-    to->disk_bytes += x->sample.disk_bytes;
-    to->memtable_bytes += x->sample.memtable_bytes;
-    to->memtable_cells += x->sample.memtable_cells;
+    to->memtable_bytes += x->memtable_bytes;
+    to->memtable_cells += x->memtable_cells;
     to->speculative_retries += x->speculative_retries;
 }
 
@@ -117,10 +118,11 @@ static const char *full_name(struct admin_request *r, struct mbean_key table)
 /* Updates the next table, and its keyspace if it is the last table of that. */
 static void update_table(struct admin_request *r, struct visit *v, const struct mbean_tables *sum)
 {
-    struct mbean_key key = v->tables[v->tables_done++];
+    const struct snapshot_table *t = v->tables[v->tables_done++];
+    struct mbean_key key = {OF_TABLE, "", arena_cstr(&r->arena, t->keyspace),
+                            arena_cstr(&r->arena, t->name)};
     const json_t *largest = json_object_get(v->largest, full_name(r, key));
-    double repaired = repaired_share(v->reader.ages, bytes_str(key.keyspace), bytes_str(key.scope),
-                                     wall_s(r->admin->now.wall));
+    double repaired = repaired_share(v->ages, t->keyspace, t->name, wall_s(r->admin->now.wall));
     update(r, key,
            (struct mbean_source){.tables = sum,
                                  .repaired_share = repaired,
@@ -128,7 +130,7 @@ static void update_table(struct admin_request *r, struct visit *v, const struct 
                                      largest ? json_number_value(largest) : (double)NAN});
     add_tables(v->keyspace_sum, sum);
     if (v->tables_done < v->tables_count &&
-        !strcmp(v->tables[v->tables_done].keyspace, key.keyspace))
+        bytes_equal(v->tables[v->tables_done]->keyspace, t->keyspace))
         return;
     update(r, (struct mbean_key){OF_KEYSPACE, "", key.keyspace, ""},
            (struct mbean_source){.tables = v->keyspace_sum});
@@ -201,12 +203,11 @@ static void ask_for_tables(struct admin_request *r)
             r->admin->now.mono.us + RECENT_US + RECENT_US_PER_TABLE * (int64_t)v->tables_count;
         return ask_for_sample(r);
     }
-    json_t *names = json_array();
+    struct buf ids = buf_in(&r->arena);
     for (size_t i = v->tables_done; i < v->tables_count && i < v->tables_done + TABLES_AT_ONCE; i++)
-        json_array_append_new(names, json_string(full_name(r, v->tables[i])));
-    admin_ask_shards(r, ADMIN_TABLE_STATS,
-                     json_pack("{s:o,s:b,s:b}", "tables", names, "histograms", 1, "memory_only", 1),
-                     take_tables);
+        buf_put(&ids, &v->tables[i]->id, sizeof(struct uuid));
+    admin_ask_shards(r, ADMIN_TABLE_USAGE, NULL, take_tables);
+    admin_lend(r, buf_bytes(&ids));
 }
 
 static void take_tables(struct admin_request *r)
@@ -215,9 +216,10 @@ static void take_tables(struct admin_request *r)
     if (admin_refuse_failed(r))
         return;
     for (size_t i = 0; i < TABLES_AT_ONCE && v->tables_done < v->tables_count; i++) {
-        struct mbean_tables sum = {0};
+        const struct snapshot_table *t = v->tables[v->tables_done];
+        struct mbean_tables sum = {.store = t->store, .disk_bytes = t->disk_bytes};
         for (uint32_t k = 0; k < r->answers_count; k++)
-            add_shard(&sum, table_figures_of(r, k, i));
+            add_shard(&sum, (const struct table_usage *)(const void *)r->answers[k].data.p + i);
         update_table(r, v, &sum);
     }
     ask_for_tables(r);
@@ -231,17 +233,13 @@ static bool is_word(const char *name)
 /* CQL allows only words as names. They are checked again because no writer escapes them. */
 static void list_tables(struct admin_request *r, struct visit *v)
 {
-    const struct schema *schema = control_view(r->admin->control)->schema;
-    const struct table *t;
-    v->tables = arena_array(&r->arena, struct mbean_key, schema->by_id.count);
+    const struct snapshot *s = v->snapshot;
+    v->tables = arena_array(&r->arena, const struct snapshot_table *, s->tables_count);
     v->keyspace_sum = arena_new(&r->arena, struct mbean_tables);
     v->node_sum = arena_new(&r->arena, struct mbean_tables);
-    for (size_t i = 0; (t = schema_next_table(schema, NULL, &i));) {
-        struct mbean_key key = {OF_TABLE, "", arena_cstr(&r->arena, t->keyspace),
-                                arena_cstr(&r->arena, t->name)};
-        if (!table_is_made(t) && !table_is_local(t) && is_word(key.keyspace) && is_word(key.scope))
-            v->tables[v->tables_count++] = key;
-    }
+    for (const struct snapshot_table *t = s->tables; t < s->tables + s->tables_count; t++)
+        if (is_word(arena_cstr(&r->arena, t->keyspace)) && is_word(arena_cstr(&r->arena, t->name)))
+            v->tables[v->tables_count++] = t;
 }
 
 static void take_largest(struct admin_request *r)
@@ -314,15 +312,15 @@ static void update_pools(struct admin_request *r, const struct snapshot *s)
                (struct mbean_source){.pool = &pools[i]});
 }
 
-static void take_node(struct admin_request *r)
+static void take_node(struct admin_request *r, const struct snapshot *s)
 {
     struct visit *v = r->admin->mbeans->visit;
-    const struct snapshot *s = v->snapshot = r->state;
     struct mbean_source node = {.view = control_view(r->admin->control)};
     if (s->threads_count == 0)
         return admin_refuse(r, 503, "a thread of this node is stuck; see nodetool health");
-    if (v->reader.ages == NULL)
-        v->reader.ages = s->ages;
+    r->admin->mbeans->counted = r->admin->now.mono;
+    v->snapshot = s;
+    v->ages = v->reader.snapshot ? v->reader.snapshot->ages : s->ages;
     const char *name;
     uint64_t dropped;
     for (size_t i = 0; (name = snapshot_dropped(s, i, &dropped)); i++) {
@@ -334,6 +332,11 @@ static void take_node(struct admin_request *r)
     update_requests(r, &s->shards.coord);
     update_pools(r, s);
     admin_ask_shards(r, ADMIN_TOP_PARTITIONS, NULL, take_largest);
+}
+
+static void take_own_snapshot(struct admin_request *r)
+{
+    take_node(r, r->state);
 }
 
 /* --- Taking turns ----------------------------------------------------------------------------- */
@@ -369,7 +372,10 @@ static void take_turn(struct admin_request *r)
     s->began = now;
     s->recent_until.us = 0; /* the list stays incomplete if the client hangs up */
     s->listed.n = 0;
-    snapshot_take_if_able(r, v->reader.ages ? SNAPSHOT_COUNTERS : SNAPSHOT_REPAIR, take_node);
+    const struct snapshot *given = v->reader.snapshot;
+    if (given && given->began.us > s->counted.us)
+        return take_node(r, given);
+    snapshot_take_if_able(r, SNAPSHOT_TABLES | (given ? 0 : SNAPSHOT_REPAIR), take_own_snapshot);
 }
 
 void mbean_server_answer(struct admin_request *r, struct mbean_reader reader)

@@ -15,8 +15,8 @@ struct mbean_reader {
     const char *content_type;
     /* Recently collected figures will do. Some collectors send one request for each MBean. */
     bool accepts_recent;
-    /* The answer to ADMIN_REPAIR_AGES if the request has it already, or NULL. */
-    const json_t *ages;
+    /* A snapshot with tables and repair ages if the request has one already, or NULL. */
+    const struct snapshot *snapshot;
 };
 
 /* Answers the request with r->body and what the reader appends. Takes over r->state. */

@@ -81,8 +81,7 @@ void route_setguardrails(struct admin_request *r)
     take_guardrails(r->admin, g);
     r->admin->load_due = r->admin->now.mono; /* disks are looked at by the new ones */
     admin_ask_shards(r, ADMIN_GUARDRAILS, NULL, admin_answer_done);
-    for (uint32_t i = 0; i < r->answers_count; i++)
-        r->answers[i].data = bytes_of(g, sizeof *g);
+    admin_lend(r, bytes_of(g, sizeof *g));
 }
 
 /* POST → {"keys": how many partitions are refused} */

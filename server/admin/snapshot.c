@@ -41,13 +41,6 @@ static struct bytes next_ids(const struct taking *t)
     return bytes_of(t->ids_left.p, min_u64(t->ids_left.n, TABLES_AT_ONCE * sizeof(struct uuid)));
 }
 
-/* Adds the next ids to the question that has just been queued. */
-static void lend_ids(struct admin_request *r)
-{
-    for (uint32_t i = 0; i < r->answers_count; i++)
-        r->answers[i].data = next_ids(r->state);
-}
-
 /* Goes on with the next tables, or after the last one with the next step. */
 static void pass_ids(struct admin_request *r, unsigned step)
 {
@@ -73,6 +66,7 @@ static void take_tables(struct admin_request *r)
         if (t == NULL || table_is_made(t))
             continue;
         struct snapshot_table *sum = &s->tables[s->tables_count++];
+        sum->id = t->id;
         sum->keyspace = arena_dup(&r->arena, t->keyspace);
         sum->name = arena_dup(&r->arena, t->name);
         for (uint32_t k = 0; k < r->answers_count; k++) {
@@ -144,10 +138,10 @@ static void go_on(struct admin_request *r)
     struct taking *t = r->state;
     if (t->what & SNAPSHOT_TABLES) {
         admin_ask_shards(r, ADMIN_TABLES, NULL, take_tables);
-        lend_ids(r);
+        admin_lend(r, next_ids(t));
     } else if (t->what & SNAPSHOT_REPAIR) {
         admin_ask_shard(r, 0, ADMIN_REPAIR_AGES, NULL, take_ages);
-        lend_ids(r);
+        admin_lend(r, next_ids(t));
     } else if (t->what & SNAPSHOT_HINTS) {
         t->what &= ~(unsigned)SNAPSHOT_HINTS;
         admin_ask_shards(r, ADMIN_PENDING_HINTS, NULL, take_hints);
@@ -173,6 +167,7 @@ static struct taking *begin(struct admin_request *r, unsigned what, admin_route 
     struct snapshot *s = &t->snapshot;
     t->what = what;
     t->then = then;
+    s->began = r->admin->now.mono;
     if (what & (SNAPSHOT_TABLES | SNAPSHOT_REPAIR))
         t->ids_left = t->ids = ids_of_tables(control_view(r->admin->control)->schema, &r->arena);
     if (what & SNAPSHOT_TABLES)

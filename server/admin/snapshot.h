@@ -16,6 +16,7 @@ struct snapshot_hints {
 };
 
 struct snapshot_table {
+    struct uuid id;
     struct bytes keyspace, name;
     struct store_table_stats store;
     uint64_t disk_bytes, lost_writes, lost_timed;
@@ -32,6 +33,7 @@ struct snapshot {
     struct snapshot_hints *hints;
     uint32_t hints_count;
     struct admin_process process;
+    struct mono_us began;
     struct wall_us taken;
 };
 

@@ -78,6 +78,13 @@ struct table_counts {
     uint64_t lost_writes, lost_timed; /* see struct table_metrics */
 };
 
+/* What Cassandra's MBeans need of one table besides its counts. The answer to ADMIN_TABLE_USAGE is
+ * an array of these. */
+struct table_usage {
+    struct bytes latencies[TABLE_LATENCIES]; /* from histogram_trimmed() */
+    uint64_t memtable_bytes, memtable_cells, speculative_retries;
+};
+
 /* What a shard knows of one table. The answer to ADMIN_TABLE_STATS is message_admin.data, one of
  * these for each table asked for, in that order. */
 struct table_figures {

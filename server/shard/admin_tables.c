@@ -9,19 +9,24 @@
  * one. */
 enum { SAMPLE_PARTITIONS = 8, SAMPLE_ENTRIES = 512, HISTOGRAM_PARTITIONS = 64 };
 
+static void copy_latencies(const struct table_metrics *m, struct arena *a,
+                           struct bytes out[TABLE_LATENCIES])
+{
+    for (int k = 0; k < TABLE_LATENCIES; k++)
+        if (m->latencies[k])
+            out[k] = arena_dup(a, histogram_trimmed(m->latencies[k]));
+}
+
 static err_t take_figures(struct shard *s, const struct table *t, const json_t *args,
                           struct arena *a, struct table_figures *out)
 {
     const struct table_metrics *m = table_metrics_find(&s->host.coord.tables, t->slot);
     bool histograms = json_is_true(json_object_get(args, "histograms"));
-    bool is_memory_only = json_is_true(json_object_get(args, "memory_only"));
-    bool is_thorough = histograms && !is_memory_only;
     struct sample_options options = {.partitions_max =
-                                         is_thorough ? HISTOGRAM_PARTITIONS : SAMPLE_PARTITIONS,
-                                     .entries_max = SAMPLE_ENTRIES * (is_thorough ? 16 : 1),
+                                         histograms ? HISTOGRAM_PARTITIONS : SAMPLE_PARTITIONS,
+                                     .entries_max = SAMPLE_ENTRIES * (histograms ? 16 : 1),
                                      .now_s = wall_s(s->host.now.wall),
-                                     .owner = shard_owner(s),
-                                     .is_memory_only = is_memory_only};
+                                     .owner = shard_owner(s)};
     out->flushes_active = file_job_is_writer(&s->flush);
     store_table_stats(s->store, t, &out->store);
     if (m) {
@@ -31,15 +36,14 @@ static err_t take_figures(struct shard *s, const struct table *t, const json_t *
         out->writes = write ? write->count : 0;
         out->write_us = write ? write->sum_us : 0;
         out->speculative_retries = m->speculative_retries;
-        for (int k = 0; histograms && k < TABLE_LATENCIES; k++)
-            if (m->latencies[k])
-                out->latencies[k] = arena_dup(a, histogram_trimmed(m->latencies[k]));
+        if (histograms)
+            copy_latencies(m, a, out->latencies);
     }
     return store_sample(s->store, t, &options, a, &out->sample);
 }
 
-/* args: {"tables": ["keyspace.table"], "histograms": bool, "memory_only": bool} → data: struct
- * table_figures of each; zeros of one that is not there (any more) */
+/* args: {"tables": ["keyspace.table"], "histograms": bool} → data: struct table_figures of each;
+ * zeros of one that is not there (any more) */
 void admin_table_stats(struct shard *s, struct message_admin *m)
 {
     const json_t *names = json_object_get(m->args, "tables");
@@ -58,6 +62,34 @@ void admin_table_stats(struct shard *s, struct message_admin *m)
     }
     m->data = bytes_of(all, count * sizeof *all);
     message_reply(&s->out, &m->head, err);
+}
+
+/* data: the ids of tables → data: struct table_usage of each, which is zeroed if the table is
+ * unknown. It reads no stored row. */
+void admin_table_usage(struct shard *s, struct message_admin *m)
+{
+    const struct uuid *ids = (const void *)m->data.p;
+    size_t count = m->data.n / sizeof *ids;
+    struct table_usage *all = arena_array(&m->arena, struct table_usage, count);
+    struct sample_options options = {.partitions_max = SAMPLE_PARTITIONS,
+                                     .entries_max = SAMPLE_ENTRIES,
+                                     .now_s = wall_s(s->host.now.wall)};
+    for (size_t i = 0; i < count; i++) {
+        const struct table *t = schema_table_by_id(s->host.schema, &ids[i]);
+        if (t == NULL)
+            continue;
+        const struct table_metrics *metrics = table_metrics_find(&s->host.coord.tables, t->slot);
+        struct table_sample sample = {0};
+        store_sample_memtables(s->store, t, &options, &sample);
+        all[i].memtable_bytes = sample.memtable_bytes;
+        all[i].memtable_cells = sample.memtable_cells;
+        if (metrics) {
+            all[i].speculative_retries = metrics->speculative_retries;
+            copy_latencies(metrics, &m->arena, all[i].latencies);
+        }
+    }
+    m->data = bytes_of(all, count * sizeof *all);
+    message_reply(&s->out, &m->head, OK);
 }
 
 /* data: the name of a keyspace → number: its bytes in the shard's file */

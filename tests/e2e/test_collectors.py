@@ -188,7 +188,7 @@ def measure_scrape(cluster, path):
 
 @pytest.mark.alone
 @pytest.mark.unsanitized('it measures CPU time')
-@pytest.mark.parametrize(('nodes', 'shards'), [(3, 4), (1, 64)])
+@pytest.mark.parametrize(('nodes', 'shards'), [(3, 4), (3, 16), (1, 64)])
 def test_a_scrape_of_1000_tables(make_cluster, nodes, shards):
     """Only a node with other replicas reports when each of its ranges was repaired."""
     cluster = make_cluster({'dc1': nodes}, f'shards={shards}', 'num_tokens=16')
@@ -210,6 +210,6 @@ def test_a_scrape_of_1000_tables(make_cluster, nodes, shards):
               f'{read_s * 1e3:.0f} ms, and gossip {control_s * 1e3:.0f} ms')
         assert max(read_s, control_s) < 0.05
         most_s = max(most_s, used_s)
-    if shards == 64 and most_s >= 0.5:
+    if shards > 4 and most_s >= 0.5:
         pytest.xfail('the CPU time grows with tables times shards')
     assert most_s < 0.5

@@ -38,8 +38,7 @@ void snapshot_ask_shards(struct admin_request *r, enum admin_call_kind call, str
                          admin_route *then)
 {
     admin_ask_shards(r, call, NULL, then);
-    for (uint32_t i = 0; i < r->answers_count; i++)
-        r->answers[i].data = data;
+    admin_lend(r, data);
 }
 
 /* --- What is asked for ------------------------------------------------------------------------ */

@@ -289,10 +289,11 @@ UNUSED static void pretended_answer(struct pretended *p, struct message_admin *m
         *x = p->thread;
         x->shards = m->head.to == ENDPOINT_LANE ? &p->metrics : NULL; /* of the only loop */
         m->data = bytes_of(x, sizeof *x);
-    } else if (m->call == ADMIN_TABLES) {
+    } else if (m->call == ADMIN_TABLES || m->call == ADMIN_TABLE_USAGE) {
         size_t count = m->data.n / sizeof(struct uuid);
-        struct table_counts *x = arena_array(&m->arena, struct table_counts, count);
-        m->data = bytes_of(x, count * sizeof *x);
+        size_t bytes =
+            m->call == ADMIN_TABLES ? sizeof(struct table_counts) : sizeof(struct table_usage);
+        m->data = bytes_of(arena_zalloc(&m->arena, count, bytes), count * bytes);
     } else if (m->call == ADMIN_TABLE_STATS) {
         size_t count = json_array_size(json_object_get(m->args, "tables"));
         struct table_figures *x = arena_array(&m->arena, struct table_figures, count + 1);

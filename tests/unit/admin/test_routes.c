@@ -298,6 +298,44 @@ static void test_figures_of_the_node(void **state)
     pretended_end(&p);
 }
 
+static json_int_t writes_by_jolokia(void)
+{
+    json_t *v = get("/jolokia", json_pack("{s:s}", "p",
+                                          "read/org.apache.cassandra.metrics:type=ClientRequest,"
+                                          "scope=Write,name=Latency/Count"));
+    json_int_t count = json_integer_value(json_object_get(v, "value"));
+    json_decref(v);
+    return count;
+}
+
+static void test_an_overtaken_scrape_lowers_no_count(void **state)
+{
+    (void)state;
+    struct reply scrape;
+    struct message_queue late = {0};
+    pretended_begin(&p);
+    ask("/metrics", ADMIN_METHOD_GET, json_pack("{s:s}", "names", "jmx"), &scrape);
+    for (struct message *m; (m = message_pop(&p.admin.out));) {
+        struct message_admin *question = container_of(m, struct message_admin, head);
+        pretended_answer(&p, question);
+        struct thread_metrics *x = (struct thread_metrics *)(uintptr_t)question->data.p;
+        if (x->shards)
+            x->shards = arena_new(&question->arena, struct shard_metrics);
+        message_reply(&late, m, OK);
+    }
+    p.now.mono.us += 1000;
+    histogram_record(&p.metrics.coord.latency[LATENCY_WRITE], 100, 7);
+    assert_int_equal(writes_by_jolokia(), 7);
+
+    for (struct message *m; (m = message_pop(&late));)
+        admin_message(&p.admin, p.now, m);
+    pretended_pump(&p);
+    assert_int_equal(scrape.status, 200);
+    assert_int_equal(writes_by_jolokia(), 7);
+    buf_free(&scrape.body);
+    pretended_end(&p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -308,6 +346,7 @@ int main(void)
         cmocka_unit_test(test_figures_of_tables),
         cmocka_unit_test(test_the_sum_of_shards_has_every_figure_of_a_table),
         cmocka_unit_test(test_figures_of_the_node),
+        cmocka_unit_test(test_an_overtaken_scrape_lowers_no_count),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
