@@ -31,8 +31,10 @@ set(CMAKE_C_FLAGS_QUICK "-O1")
 
 find_program(CCACHE ccache)
 if(CCACHE AND NOT CMAKE_C_COMPILER_LAUNCHER)
-    # What is not cached yet is then preprocessed once, not twice.
-    set(CMAKE_C_COMPILER_LAUNCHER env CCACHE_DEPEND=1 ${CCACHE})
+    # DEPEND: a file that is not cached yet is preprocessed once, not twice.
+    # BASEDIR, NOHASHDIR: clones in different folders share the cache.
+    set(CMAKE_C_COMPILER_LAUNCHER
+        env CCACHE_DEPEND=1 CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 ${CCACHE})
 endif()
 
 include(HelenusLibraries)

@@ -15,6 +15,9 @@ target_compile_options(helenus_flags INTERFACE
     -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wold-style-definition -Wvla
     -Wimplicit-fallthrough -Wpointer-arith -Wwrite-strings -Wundef -Wformat=2 -Wnested-externs
     -Wredundant-decls)
+# ccache passes the sources by relative paths. Messages and stacks name them from the root as well.
+file(RELATIVE_PATH to_sources ${CMAKE_BINARY_DIR} ${CMAKE_SOURCE_DIR})
+target_compile_options(helenus_flags INTERFACE -ffile-prefix-map=${to_sources}=)
 # A fused multiply-add rounds once, so functions and similarities would differ between nodes.
 if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
     target_compile_options(helenus_flags INTERFACE -ffp-contract=off)
