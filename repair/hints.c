@@ -113,9 +113,8 @@ bool hint_is_useless(const struct schema *s, struct bytes mutation, struct wall_
     const struct table *t = schema_table_by_id(s, &m.table_id);
     if (t == NULL || m.incarnation < t->incarnation)
         return true;
-    int64_t age_us = now.us - m.created.us;
-    return write_is_too_old(t, m.token.value, m.created, now) ||
-           age_us > (int64_t)t->options.gc_grace_seconds * 1000000;
+    return purge_may_uncover(
+        t, &(struct old_data){SOURCE_HINT, m.token.value, .created = m.created}, now);
 }
 
 /* --- Pace ------------------------------------------------------------------------------------- */

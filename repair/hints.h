@@ -76,7 +76,7 @@ uint32_t hints_end(struct hints_delivery *d, const struct hints_options *o, stru
                    const struct hints_batch *b, int64_t *timestamp);
 
 /* True if a hint needs not be sent at all: the table is gone or was truncated since, or the
- * mutation is older than table_grace_us(), or than gc_grace_seconds, with which hints expire. */
+ * mutation could bring back a deleted row (cql/schema/purged.h). */
 struct schema;
 bool hint_is_useless(const struct schema *s, struct bytes mutation, struct wall_us now);
 

@@ -10,7 +10,6 @@
 #include "cql/base/arena.h"
 #include "cql/schema/purged.h"
 #include "cql/schema/rounds.h"
-#include "storage/token_times.h"
 
 #include <stdlib.h>
 
@@ -24,6 +23,12 @@ struct facts {
     struct token_times freezes;
 };
 
+/* The Paxos state of a keyspace. */
+struct votes {
+    struct uuid rounds_id;
+    int64_t floored_s; /* as in struct purge_records */
+};
+
 struct hold {
     struct uuid session, table_id;
     struct token after, to;
@@ -33,9 +38,11 @@ struct hold {
 struct horizons {
     /* By the table's id: struct facts. later: what froze since horizons stand. */
     struct map tables, later;
+    /* By the id of a table of rounds: struct facts, whose times are floors. */
+    struct map floors;
     bool has_keyspaces; /* some of the ids are, or were, those of keyspaces */
     int64_t since_s;    /* INT64_MAX: they do not stand */
-    struct map voting;  /* names of keyspaces, in `names` */
+    struct map voting;  /* by a keyspace's name: struct votes. Both are in `names` */
     struct arena names;
     struct hold *holds;
     size_t holds_count, holds_cap;
@@ -70,6 +77,7 @@ void horizons_free(struct horizons *h)
         return;
     tables_free(&h->tables);
     tables_free(&h->later);
+    tables_free(&h->floors);
     map_free(&h->voting);
     arena_free(&h->names);
     free(h->holds);
@@ -94,12 +102,22 @@ static void tables_copy(const struct map *tables, struct map *copy)
     }
 }
 
-void horizons_set_votes(struct horizons *h, struct bytes keyspace, bool votes)
+static void put_votes(struct horizons *h, struct bytes keyspace, struct votes votes)
 {
-    if (!votes)
+    struct votes *kept = map_get(&h->voting, keyspace);
+    if (kept == NULL) {
+        kept = arena_new(&h->names, struct votes);
+        map_put(&h->voting, arena_dup(&h->names, keyspace), kept);
+    }
+    *kept = votes;
+}
+
+void horizons_set_votes(struct horizons *h, struct bytes keyspace, const struct table *rounds)
+{
+    if (rounds)
+        put_votes(h, keyspace, (struct votes){rounds->id, rounds->purged.floored_s});
+    else
         map_del(&h->voting, keyspace);
-    else if (map_get(&h->voting, keyspace) == NULL)
-        map_put(&h->voting, arena_dup(&h->names, keyspace), h);
 }
 
 struct horizons *horizons_copy(const struct horizons *h)
@@ -107,11 +125,12 @@ struct horizons *horizons_copy(const struct horizons *h)
     struct horizons *copy = horizons_new();
     struct map_slot *slot;
     for (size_t i = 0; (slot = map_next(&h->voting, &i));)
-        horizons_set_votes(copy, slot->key, true);
+        put_votes(copy, slot->key, *(const struct votes *)slot->value);
     copy->since_s = h->since_s;
     copy->has_keyspaces = h->has_keyspaces;
     tables_copy(&h->tables, &copy->tables);
     tables_copy(&h->later, &copy->later);
+    tables_copy(&h->floors, &copy->floors);
     if (h->holds_count) {
         copy->holds = xmalloc(h->holds_count * sizeof *h->holds);
         memcpy(copy->holds, h->holds, h->holds_count * sizeof *h->holds);
@@ -183,7 +202,7 @@ static void bound(struct token_times *f)
     }
 }
 
-static void add_fact(struct map *tables, const struct uuid *table_id, struct token_time x)
+static struct token_times *times_of(struct map *tables, const struct uuid *table_id)
 {
     struct facts *f = map_get(tables, id_bytes(table_id));
     if (f == NULL) {
@@ -191,8 +210,20 @@ static void add_fact(struct map *tables, const struct uuid *table_id, struct tok
         f->table_id = *table_id;
         map_put(tables, id_bytes(&f->table_id), f);
     }
-    token_times_raise(&f->freezes, &x, 1);
-    bound(&f->freezes);
+    return &f->freezes;
+}
+
+static void add_fact(struct map *tables, const struct uuid *table_id, struct token_time x)
+{
+    struct token_times *freezes = times_of(tables, table_id);
+    token_times_raise(freezes, &x, 1);
+    bound(freezes);
+}
+
+void horizons_raise_floors(struct horizons *h, const struct table *rounds,
+                           const struct token_times *floors)
+{
+    token_times_raise(times_of(&h->floors, &rounds->id), floors->items, floors->count);
 }
 
 void horizons_repaired(struct horizons *h, const struct uuid *table_id, struct token after,
@@ -255,6 +286,7 @@ void horizons_forget(struct horizons *h, const struct schema *schema)
 {
     tables_forget(&h->tables, schema);
     tables_forget(&h->later, schema);
+    tables_forget(&h->floors, schema);
 }
 
 /* --- Holds ------------------------------------------------------------------------------------ */
@@ -333,22 +365,59 @@ static int64_t horizon_by_repair(const struct table *t, int64_t frozen_s)
                 t->options.tombstone_gc.propagation_delay_s);
 }
 
-/* What no horizon of t exceeds. */
-static int64_t within(const struct horizons *h, const struct table *t, int64_t horizon_s,
-                      int64_t now_s)
-{
-    if (__builtin_expect(h->voting.count == 0, 1) || map_get(&h->voting, t->keyspace) == NULL)
-        return horizon_s;
-    int64_t limit_s = less(now_s, ROUNDS_AGAIN_S + ROUNDS_CLOCKS_S);
-    return horizon_s < limit_s ? horizon_s : limit_s;
-}
-
 /* The earliest freeze that is recorded in a range under an id, INT64_MIN if some of it has none. */
 static int64_t least_freeze_of(const struct map *tables, const struct uuid *id, struct token after,
                                struct token to)
 {
     const struct facts *f = map_get(tables, id_bytes(id));
     return f ? token_times_least(&f->freezes, after, to) : INT64_MIN;
+}
+
+/* Returns the Paxos state that may write rows which the table's tombstones hide, or NULL. */
+static const struct votes *votes_of(const struct horizons *h, const struct table *t)
+{
+    return __builtin_expect(h->voting.count == 0, 1) || t->is_log
+               ? NULL
+               : map_get(&h->voting, t->keyspace);
+}
+
+static bool goes_by_floor(const struct votes *v, const struct table *t)
+{
+    return v && v->floored_s && !table_is_rounds(t);
+}
+
+/* A proposal above the floor may carry one that is not late yet. */
+static int64_t floor_margin_s(const struct table *t)
+{
+    return ROUNDS_LATE_S + purge_skew_s(t);
+}
+
+/* Returns the highest horizon that Paxos allows in (after, to]. */
+static int64_t paxos_limit(const struct horizons *h, const struct table *t, struct token after,
+                           struct token to, int64_t now_s)
+{
+    const struct votes *v = votes_of(h, t);
+    if (v == NULL)
+        return INT64_MAX;
+    if (!goes_by_floor(v, t) || now_s < v->floored_s)
+        return less(now_s, ROUNDS_AGAIN_S + ROUNDS_CLOCKS_S);
+    int64_t floor_s = least_freeze_of(&h->floors, &v->rounds_id, after, to);
+    if (!floor_limits_purges(floor_s, v->floored_s)) {
+        int64_t reached_s = v->floored_s - ROUNDS_AGAIN_S - ROUNDS_CLOCKS_S;
+        return reached_s > 0 ? reached_s : INT64_MIN;
+    }
+    /* A purge does not see what was written after now_s. Only late writes bring their tombstones. */
+    int64_t merged_s = now_s - ROUNDS_LATE_S;
+    return (floor_s < merged_s ? floor_s : merged_s) - floor_margin_s(t);
+}
+
+/* Lowers the horizon of a token to that limit. */
+static int64_t within(const struct horizons *h, const struct table *t, struct token token,
+                      int64_t horizon_s, int64_t now_s)
+{
+    struct token before = {token.value - (token.value != INT64_MIN)};
+    int64_t limit_s = paxos_limit(h, t, before, token, now_s);
+    return horizon_s < limit_s ? horizon_s : limit_s;
 }
 
 /* By the repairs of the table, or by those of its keyspace if that is later. */
@@ -377,7 +446,7 @@ static int64_t horizon_of_token(const struct horizons *h, const struct table *t,
 int64_t horizon_at(const struct horizons *h, const struct table *t, struct token token,
                    int64_t now_s)
 {
-    return within(h, t, horizon_of_token(h, t, token, now_s), now_s);
+    return within(h, t, token, horizon_of_token(h, t, token, now_s), now_s);
 }
 
 static int64_t below_holds(const struct horizons *h, const struct table *t, struct token token,
@@ -395,7 +464,7 @@ static int64_t below_holds(const struct horizons *h, const struct table *t, stru
 int64_t horizon_for_purge(const struct horizons *h, const struct table *t, struct token token,
                           int64_t now_s)
 {
-    if (t->options.extensions.count && now_s < table_shortened_s(t))
+    if (t->purged.shortened_s && now_s < t->purged.shortened_s)
         return INT64_MIN; /* an old hint may still be in a memtable or a run */
     return below_holds(h, t, token, horizon_at(h, t, token, now_s));
 }
@@ -405,7 +474,7 @@ int64_t horizon_forced(const struct horizons *h, const struct table *t, struct t
 {
     if (h->since_s != INT64_MAX)
         return INT64_MIN;
-    return below_holds(h, t, token, within(h, t, forced_s, now_s));
+    return below_holds(h, t, token, within(h, t, token, forced_s, now_s));
 }
 
 bool horizon_is_held(const struct horizons *h, const struct table *t, struct token token)
@@ -423,8 +492,10 @@ struct kept_cause horizon_why_limited(const struct horizons *h, const struct tab
 {
     if (h->since_s != INT64_MAX && !table_is_local(t))
         return (struct kept_cause){KEPT_STANDING, 0};
-    if (within(h, t, gone_s, now_s) < gone_s)
-        return kept_until(KEPT_VOTES, gone_s, ROUNDS_AGAIN_S + ROUNDS_CLOCKS_S);
+    if (within(h, t, token, gone_s, now_s) < gone_s)
+        return goes_by_floor(votes_of(h, t), t)
+                   ? kept_until(KEPT_FLOOR, gone_s, floor_margin_s(t))
+                   : kept_until(KEPT_VOTES, gone_s, ROUNDS_AGAIN_S + ROUNDS_CLOCKS_S);
     return (struct kept_cause){horizon_is_held(h, t, token) ? KEPT_HELD : KEPT_RECENT, 0};
 }
 
@@ -446,6 +517,12 @@ struct kept_cause horizon_why_kept(const struct horizons *h, const struct table 
     return horizon_why_limited(h, t, token, gone_s, now_s);
 }
 
+static int64_t horizon_by_mode(const struct horizons *h, const struct table *t, int64_t frozen_s,
+                               int64_t now_s)
+{
+    return goes_by_time(t) ? horizon_by_time(h, t, now_s) : horizon_by_repair(t, frozen_s);
+}
+
 int64_t horizon_of_range(const struct horizons *h, const struct table *t, struct token after,
                          struct token to, int64_t now_s, int64_t *frozen_s)
 {
@@ -454,9 +531,24 @@ int64_t horizon_of_range(const struct horizons *h, const struct table *t, struct
         int64_t later = least_freeze(h, &h->later, t, after, to);
         *frozen_s = later > least ? later : least;
     }
-    int64_t horizon_s =
-        goes_by_time(t) ? horizon_by_time(h, t, now_s) : horizon_by_repair(t, least);
-    return within(h, t, horizon_s, now_s);
+    int64_t horizon_s = horizon_by_mode(h, t, least, now_s);
+    int64_t limit_s = paxos_limit(h, t, after, to, now_s);
+    return horizon_s < limit_s ? horizon_s : limit_s;
+}
+
+bool horizon_waits_for_floor(const struct horizons *h, const struct table *t, struct token after,
+                             struct token to, int64_t now_s)
+{
+    int64_t frozen_s = least_freeze(h, &h->tables, t, after, to);
+    return goes_by_floor(votes_of(h, t), t) &&
+           paxos_limit(h, t, after, to, now_s) < horizon_by_mode(h, t, frozen_s, now_s);
+}
+
+bool horizon_forced_waits(const struct horizons *h, const struct table *t, struct token token,
+                          int64_t now_s)
+{
+    int64_t forced_s = table_forced_purge(t, token.value).horizon_s;
+    return goes_by_floor(votes_of(h, t), t) && within(h, t, token, forced_s, now_s) < forced_s;
 }
 
 int64_t horizon_frozen_s(const struct horizons *h, const struct uuid *id, struct token after,

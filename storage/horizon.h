@@ -11,8 +11,8 @@
  *   immediate                              now
  *
  * Besides, in every mode: while a repair session *holds* a range, nothing above the session's
- * cut-off is purged in it; and in a keyspace with conditional updates every horizon is 11 minutes
- * ago at most.
+ * cut-off is purged in it; and in a keyspace with Paxos state no horizon passes the floor of its
+ * range, because Paxos may still write what was proposed above it (server/paxos/README.md).
  *
  * While the cluster changes its members no horizon moves (horizons_stand()): whoever copies a range
  * may hold rows whose tombstones it lacks. Nor is there one before a node that starts has compared
@@ -25,6 +25,7 @@
 
 #include "cql/data/token.h"
 #include "cql/schema/schema.h"
+#include "storage/token_times.h"
 
 struct horizons;
 
@@ -60,9 +61,17 @@ void horizons_release(struct horizons *h, const struct uuid *session);
  * asked about them. */
 void horizons_forget(struct horizons *h, const struct schema *schema);
 
-/* Says whether a keyspace votes on conditional updates. There no horizon comes close to the
- * present, as cql/schema/rounds.h says. */
-void horizons_set_votes(struct horizons *h, struct bytes keyspace, bool votes);
+/* Gives a keyspace's table of rounds, or NULL if it has none. It keeps no pointer to either. */
+void horizons_set_votes(struct horizons *h, struct bytes keyspace, const struct table *rounds);
+/* Raises the floors of that table's keyspace to these, which all replicas must have stored. */
+void horizons_raise_floors(struct horizons *h, const struct table *rounds,
+                           const struct token_times *floors);
+/* True if the table's horizon in (after, to] is held back by a floor. */
+bool horizon_waits_for_floor(const struct horizons *h, const struct table *t, struct token after,
+                             struct token to, int64_t now_s);
+/* True if the token's forced purge is. */
+bool horizon_forced_waits(const struct horizons *h, const struct table *t, struct token token,
+                          int64_t now_s);
 
 /* Returns the greatest horizon that any replica may have by its clock alone; INT64_MIN if the table
  * goes by repair. */
@@ -74,7 +83,7 @@ int64_t horizon_at(const struct horizons *h, const struct table *t, struct token
 /* Returns the horizon with holds, for flush and purge. */
 int64_t horizon_for_purge(const struct horizons *h, const struct table *t, struct token token,
                           int64_t now_s);
-/* Returns the horizon of a forced purge (cql/schema/purged.h), lowered to the limits that hold in
+/* Returns the horizon of a forced purge (cql/schema/purge_records.h), lowered to the limits that hold in
  * every mode. It is meant for buckets of one second. */
 int64_t horizon_forced(const struct horizons *h, const struct table *t, struct token token,
                        int64_t forced_s, int64_t now_s);
@@ -88,7 +97,8 @@ enum kept_reason {
     KEPT_GRACE_REPAIR, /* likewise, and for a repair that begins after that */
     KEPT_REPAIR,       /* only for such a repair */
     KEPT_STANDING,     /* see horizons_stand() */
-    KEPT_VOTES,        /* until a time, in a keyspace with conditional updates */
+    KEPT_VOTES,        /* until a time, by Paxos state whose floors do not limit purges */
+    KEPT_FLOOR,        /* until the Paxos floor has passed a time */
     KEPT_HELD,         /* by a session */
     KEPT_RUNS,         /* until the sorted runs that bar a purge are swept */
     KEPT_RECENT,       /* the purge began too early for it */

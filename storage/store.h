@@ -18,6 +18,7 @@
 #include "cql/base/list.h"
 #include "cql/data/conflict.h"
 #include "cql/data/read.h"
+#include "cql/schema/purged.h"
 #include "storage/admission.h"
 #include "storage/room.h"
 
@@ -154,22 +155,27 @@ void store_set_horizons(struct store *s, const struct horizons *h);
 struct write_options {
     enum write_class class;
     bool log;
+    enum data_source source;
+    struct wall_us now; /* not needed with SOURCE_NEW */
 };
 /* Applies a mutation, which must be valid: built here, or checked by mutation_validate(). *seq is
  * its log sequence number in this shard (1, 2, …). With log false (keyspaces without
  * durable_writes) it is only put in the memtable, and *seq is 0: there is nothing to wait for.
  * Unless loss is NULL, it looks for version conflicts (see store_table_stats), and sets *loss if
  * the write has lost to something newer. Errors, all of which leave things as they were:
- * ERR_OVERLOADED  it has to wait for a flush: see admission.h   ERR_DISK_FULL   it is refused for
- * lack of space   ERR_NOT_FOUND   there is no such table, or only a newer incarnation of it
- * ERR_INVALID     it is a new write, and bigger than mutation_bytes_max */
+ * - ERR_OVERLOADED: it has to wait for a flush; see admission.h
+ * - ERR_DISK_FULL: it is refused for lack of space
+ * - ERR_NOT_FOUND: there is no such table, or only a newer incarnation of it
+ * - ERR_INVALID: it is a new write, and bigger than mutation_bytes_max
+ * - ERR_STALE, or ERR_TIMED_OUT with SOURCE_NEW: it could bring back a deleted row */
 err_t store_write_as(struct store *s, struct bytes mutation, struct write_options how,
                      uint64_t *seq, struct row_loss *loss) MUST_USE;
 /* The same for a new write whose conflicts do not count. */
 MUST_USE static inline err_t store_write(struct store *s, struct bytes mutation, bool log,
                                          uint64_t *seq)
 {
-    return store_write_as(s, mutation, (struct write_options){WRITE_CLASS_NEW, log}, seq, NULL);
+    return store_write_as(
+        s, mutation, (struct write_options){WRITE_CLASS_NEW, log, .source = SOURCE_NEW}, seq, NULL);
 }
 /* True if writes are refused with ERR_DISK_FULL. */
 bool store_is_full(const struct store *s);

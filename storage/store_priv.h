@@ -57,6 +57,8 @@ struct store {
     /* store_is_rebuilding(), store_damaged_s(). */
     bool rebuilding;
     int64_t damaged_s;
+    /* During a replay without the data file: about when the rest of the commit log begins, or 0. */
+    struct wall_us log_began;
     /* The tables that nobody can bring back: missing.c. */
     uint8_t *lost;
     size_t lost_count;

@@ -2,6 +2,7 @@
 #include "storage/store_priv.h"
 
 #include "cql/data/attached.h"
+#include "cql/schema/rounds.h"
 #include "storage/log/log_record.h"
 
 enum { LOG_SPARE_BYTES_MAX = 64 << 10 };
@@ -35,15 +36,27 @@ void store_charge_memtable(struct store *s)
     memtable_pool_set(s->pool, s->member, memtable_bytes(s->active) + extra_bytes);
 }
 
+static __attribute__((noinline)) bool is_too_old(const struct table *t, const struct mutation *m,
+                                                 enum data_source source, struct wall_us now)
+{
+    struct old_data data = {source, m->token.value, .created = m->created};
+    return source_guard_of(source) == GUARD_STORE && purge_may_uncover(t, &data, now);
+}
+
+/* For what the store has accepted before, or accepts as a part of another mutation. */
+static const struct write_options accepted = {.source = SOURCE_REPLICA};
+
 /* loss: NULL unless a client writes. */
-static err_t apply_mutation(struct store *s, struct bytes bytes, uint64_t seq,
-                            struct row_loss *loss)
+static err_t apply_mutation(struct store *s, struct bytes bytes, const struct write_options *how,
+                            uint64_t seq, struct row_loss *loss)
 {
     struct mutation m;
     TRY(mutation_decode(bytes, &m));
     const struct table *t = store_table_of(s, &m.table_id);
     if (!t || t->incarnation != m.incarnation)
         return ERR_NOT_FOUND;
+    if (!purge_spares_new(t, how->source, m.created) && is_too_old(t, &m, how->source, how->now))
+        return how->source == SOURCE_NEW ? ERR_TIMED_OUT : ERR_STALE;
     struct table_counter *c = table_counters_of(&s->counters, t->slot);
     c->writes++;
     store_note_period(s, t);
@@ -74,7 +87,7 @@ static __attribute__((noinline)) void apply_attached(struct store *s, struct byt
 {
     const struct table *written = s->last_table;
     for (struct cur c = cur_of(attached_list(mutation)); !cur_at_end(&c) && cur_ok(&c);)
-        s->writes += apply_mutation(s, cur_lstr(&c), seq, NULL) == OK;
+        s->writes += apply_mutation(s, cur_lstr(&c), &accepted, seq, NULL) == OK;
     s->last_table = written;
 }
 
@@ -130,6 +143,20 @@ static inline err_t admit(struct store *s, struct bytes mutation, enum write_cla
     return OK;
 }
 
+/* The note is for may_have_lost_tombstone(). A shard that has already lost its file takes none, so
+ * that a crash during the rebuild drops nothing that it has acknowledged since. */
+static __attribute__((noinline)) void log_with_note(struct store *s, struct bytes mutation,
+                                                    enum data_source source)
+{
+    enum source_guard guard = source_guard_of(source);
+    struct buf noted = {0};
+    if (!s->rebuilding && (guard == GUARD_STORE || guard == GUARD_COMMAND))
+        mutation_put_noted(&noted, mutation,
+                           guard == GUARD_STORE ? MUTATION_RESENT : MUTATION_RESTORED);
+    log_record_put(&s->log, s->options.shard, s->seq, noted.n ? buf_bytes(&noted) : mutation);
+    buf_free(&noted);
+}
+
 err_t store_write_as(struct store *s, struct bytes mutation, struct write_options how,
                      uint64_t *seq, struct row_loss *loss)
 {
@@ -142,13 +169,16 @@ err_t store_write_as(struct store *s, struct bytes mutation, struct write_option
     TRY(admit(s, mutation, how.class, store_is_backlogged(s)));
     if (__builtin_expect(throttle->is_on, 0))
         throttle->credit_bytes -= (int64_t)mutation.n;
-    TRY(apply_mutation(s, mutation, log ? s->seq + 1 : 0, loss));
+    TRY(apply_mutation(s, mutation, &how, log ? s->seq + 1 : 0, loss));
     if (attached_any(mutation))
         apply_attached(s, mutation, log ? s->seq + 1 : 0);
     s->writes++;
     if (log) {
         *seq = ++s->seq;
-        log_record_put(&s->log, s->options.shard, *seq, mutation);
+        if (__builtin_expect(how.source == SOURCE_NEW, 1))
+            log_record_put(&s->log, s->options.shard, *seq, mutation);
+        else
+            log_with_note(s, mutation, how.source);
     }
     return OK;
 }
@@ -177,7 +207,9 @@ err_t store_write_copied(struct store *s, struct bytes mutation)
         return ERR_NOT_FOUND;
     if (t->lists_count || mutation_deletes_at_large(&m))
         return store_write_as(s, mutation,
-                              (struct write_options){WRITE_CLASS_REPEATED, t->ks->durable_writes},
+                              (struct write_options){WRITE_CLASS_REPEATED,
+                                                     copy_is_logged(s->schema, t),
+                                                     .source = SOURCE_REPLICA},
                               &seq, NULL);
     TRY(admit(s, mutation, WRITE_CLASS_STREAMED,
               s->copied.n + s->copying.n >= 2 * s->options.copied_bytes));
@@ -242,20 +274,22 @@ uint64_t store_synced_seq(const struct store *s)
     return s->synced_seq;
 }
 
-/* The log may hold writes that a tombstone has covered which was only in the file that was set
- * aside, and which the others have purged by now: with the rows that are as old, such a write would
- * come back to all of them. What is younger than gc_grace_seconds no replica has purged a tombstone
- * of. */
-static bool is_outdated(struct store *s, struct bytes mutation)
+/* True if a tombstone that hid the logged write may have been only in the file that was set aside,
+ * and may be purged on the other replicas. A node that starts does not know the latest purges, so
+ * data from before the rest of the log counts as infinitely old. */
+static bool may_have_lost_tombstone(struct store *s, struct bytes mutation)
 {
     struct mutation m;
-    const struct table *t =
-        s->rebuilding && s->flushed_seq == 0 && mutation_decode(mutation, &m) == OK
-            ? store_table_of(s, &m.table_id)
-            : NULL;
-    return t && !table_is_local(t) && replication_factor_total(&t->ks->replication) > 1 &&
-           t->options.tombstone_gc.mode != TOMBSTONE_GC_DISABLED &&
-           wall_s(m.created) < s->damaged_s - t->options.gc_grace_seconds;
+    if (!s->rebuilding || s->flushed_seq != 0 || mutation_decode(mutation, &m) != OK)
+        return false;
+    const struct table *t = store_table_of(s, &m.table_id);
+    enum mutation_note note = mutation_note_of(mutation);
+    if (note == MUTATION_UNNOTED && s->log_began.us == 0)
+        s->log_began = m.created;
+    bool is_older = s->log_began.us == 0 || m.created.us < s->log_began.us;
+    if (note == MUTATION_RESTORED || (note == MUTATION_RESENT && is_older))
+        m.created.us = INT64_MIN + 1;
+    return t && is_too_old(t, &m, SOURCE_COMMIT_LOG, (struct wall_us){s->damaged_s * 1000000});
 }
 
 err_t store_replay(struct store *s, uint64_t seq, struct bytes mutation)
@@ -266,8 +300,8 @@ err_t store_replay(struct store *s, uint64_t seq, struct bytes mutation)
      * may have the end only. */
     if (seq != s->seq + 1 && !(s->rebuilding && s->seq == 0))
         return ERR_CORRUPT;
-    if (!is_outdated(s, mutation)) {
-        err_t err = apply_mutation(s, mutation, seq, NULL);
+    if (!may_have_lost_tombstone(s, mutation)) {
+        err_t err = apply_mutation(s, mutation, &accepted, seq, NULL);
         if (err != OK && err != ERR_NOT_FOUND)
             return err;
         if (attached_any(mutation)) /* a log outlives the TRUNCATE of its table */

@@ -40,6 +40,26 @@ struct token mutation_begin(struct buf *out, const struct table *t, struct wall_
     return token;
 }
 
+void mutation_put_noted(struct buf *out, struct bytes mutation, enum mutation_note note)
+{
+    struct cur c = cur_of(mutation);
+    buf_reserve(out, mutation.n + 16);
+    buf_u8(out, cur_u8(&c));
+    buf_lstr(out, cur_lstr(&c));
+    cur_lstr(&c);
+    buf_lstr(out, bytes_of(&(uint8_t){(uint8_t)note}, 1));
+    buf_put(out, c.p, cur_left(&c));
+}
+
+enum mutation_note mutation_note_of(struct bytes mutation)
+{
+    struct cur c = cur_of(mutation);
+    cur_u8(&c);
+    cur_lstr(&c);
+    struct bytes optional = cur_lstr(&c);
+    return optional.n ? optional.p[0] : MUTATION_UNNOTED;
+}
+
 void mutation_set_created(uint8_t *mutation, size_t bytes, struct wall_us created)
 {
     struct cur c = cur_of(bytes_of(mutation + 1, bytes - 1));
@@ -57,7 +77,7 @@ err_t mutation_decode(struct bytes b, struct mutation *out)
     if (cur_u8(&c) != MUTATION_VERSION)
         return ERR_CORRUPT;
     struct bytes mandatory = cur_lstr(&c);
-    cur_lstr(&c); /* optional extensions: none is known here */
+    cur_lstr(&c); /* optional extensions */
     if (mandatory.n && *mandatory.p != ATTACHED_TAG)
         return ERR_CORRUPT;
     struct bytes id = cur_take(&c, sizeof out->table_id.b);

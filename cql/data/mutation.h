@@ -6,8 +6,8 @@
  *              table id 16 bytes, incarnation varint, created wall_us be64, token be64 (signed),
  *              pk lstr, op* to the end
  *
- * The one extension that there is is mandatory: attached.h. A mutation with another mandatory one
- * is refused. */
+ * There is one mandatory extension (attached.h), and a mutation with another is refused. The one
+ * optional extension is a byte of enum mutation_note. */
 #ifndef CQL_DATA_MUTATION_H
 #define CQL_DATA_MUTATION_H
 
@@ -36,6 +36,15 @@ struct mutation {
 /* Appends the header, and returns the token. The caller appends the ops with op_put_*(). */
 struct token mutation_begin(struct buf *out, const struct table *t, struct wall_us created,
                             struct bytes pk);
+/* What the commit log notes about the way by which a mutation came. */
+enum mutation_note {
+    MUTATION_UNNOTED,
+    MUTATION_RESENT = 0xC2,   /* as a hint or a replayed batch, at any time after `created` */
+    MUTATION_RESTORED = 0xC3, /* from a copy, whose rows are older than `created` */
+};
+/* Appends a valid mutation with that note, in place of its optional extensions. */
+void mutation_put_noted(struct buf *out, struct bytes mutation, enum mutation_note note);
+enum mutation_note mutation_note_of(struct bytes mutation);
 /* Changes the time in the header of a valid mutation. */
 void mutation_set_created(uint8_t *mutation, size_t bytes, struct wall_us created);
 /* Decodes the header, and does not look at the ops. *out points into b. Returns ERR_CORRUPT when it

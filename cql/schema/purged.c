@@ -1,164 +1,151 @@
-/* See purged.h. The records are extensions of the table. Each begins with the format version 1,
- * and goes on with big-endian bigints:
- *
- *   purged_until    table_purged_s()
- *   purged_sooner   table_shortened_s()
- *   purged_tokens   token, horizon and fence of each forced purge */
+/* See purged.h. */
 #include "cql/schema/purged.h"
 
-#include "cql/base/order.h"
 #include "cql/schema/rounds.h"
-#include "cql/schema/schema_priv.h"
 
-#include <stdlib.h>
+#define SECOND      INT64_C(1000000)
+#define NEVER       INT64_MIN
+#define CAUSE(name) (1u << PURGE_##name)
 
-enum { VERSION = 1, FORCED_BYTES = 24 };
+/* A source with none of these fields set is exposed to every cause. */
+static const struct source_rule {
+    enum source_guard guard;
+    /* Unless it is 0, only these causes count. */
+    unsigned only;
+    /* The data comes with the tombstones that hide it. */
+    bool is_current;
+    /* The mode immediate with a default TTL declares that data only expires. Such a table takes the
+     * source for gc_grace_seconds, instead of never. */
+    bool trusts_ttl;
+    /* If the node is the only replica, this is the last copy of the data, and is kept. */
+    bool needs_other_replicas;
+    /* This may be the last copy of an acknowledged write. So in the mode repair it is written if
+     * this replica's own last repair shows that it still has the tombstones. */
+    bool trusts_repairs;
+    /* Nothing can be deleted from a transactional partition while the data is on its way. */
+    bool blocks_transactions;
+    /* The data counts as too old this much before the grace period ends. */
+    int grace_eighths_kept;
+} rules[SOURCES_END] = {
+#define X(name, its_guard, ...) [SOURCE_##name] = {.guard = its_guard, __VA_ARGS__},
+#include "cql/schema/data_sources.def"
+#undef X
+};
 
-static struct bytes numbers_of(const struct table *t, const char *extension)
+enum source_guard source_guard_of(enum data_source source)
 {
-    struct bytes v = option_map_get_str(&t->options.extensions, extension);
-    return v.n && v.p[0] == VERSION ? bytes_skip(v, 1) : BYTES_NULL;
+    ensure(source > SOURCE_UNNAMED && source < SOURCES_END);
+    return rules[source].guard;
 }
 
-static int64_t get_second(const struct table *t, const char *extension)
+/* --- Causes: each returns the microsecond before which data is at risk, or NEVER -------------- */
+
+struct question {
+    const struct table *table;
+    const struct old_data *data;
+    const struct source_rule *rule;
+    int64_t now_us;
+};
+
+static int64_t less_grace(const struct question *q, int64_t us)
 {
-    struct bytes v = numbers_of(t, extension);
-    return v.n == 8 ? (int64_t)load_be64(v.p) : 0;
+    int64_t grace_s = q->table->options.gc_grace_seconds;
+    return us - (grace_s - grace_s * q->rule->grace_eighths_kept / 8) * SECOND;
 }
 
-static void put_second(struct arena *a, struct table *t, const char *extension, int64_t second)
+static int64_t by_repair(const struct question *q)
 {
-    uint8_t v[9] = {VERSION};
-    store_be64(v + 1, (uint64_t)second);
-    option_map_put(a, &t->options.extensions, bytes_str(extension), bytes_of(v, sizeof v));
+    int64_t repaired_s = q->rule->trusts_repairs ? q->data->repaired_s : 0;
+    if (q->table->options.tombstone_gc.mode != TOMBSTONE_GC_REPAIR)
+        return NEVER;
+    bool is_earlier = repaired_s > 0 && repaired_s < q->now_us / SECOND &&
+                      replication_factor_total(&q->table->ks->replication) > 1;
+    return less_grace(q, is_earlier ? repaired_s * SECOND : q->now_us);
 }
 
-int64_t table_purged_s(const struct table *t)
+static int64_t by_timeout(const struct question *q)
 {
-    return get_second(t, "purged_until");
+    return q->table->options.tombstone_gc.mode == TOMBSTONE_GC_TIMEOUT ? less_grace(q, q->now_us)
+                                                                       : NEVER;
 }
 
-int64_t table_shortened_s(const struct table *t)
+/* Nothing is ever deleted from a change log. */
+static int64_t by_immediate(const struct question *q)
 {
-    return get_second(t, "purged_sooner");
+    const struct table *t = q->table;
+    if (t->options.tombstone_gc.mode != TOMBSTONE_GC_IMMEDIATE)
+        return NEVER;
+    bool only_expires = t->is_log || (q->rule->trusts_ttl && t->options.default_time_to_live > 0);
+    return only_expires ? less_grace(q, q->now_us) : q->now_us;
 }
 
-void purged_note_alter(struct arena *a, const struct table *was, struct table *is,
-                       struct wall_us now)
+/* The record's margin for clocks would refuse the hints of the minute after the ALTER TABLE. */
+static int64_t by_lowered(const struct question *q)
 {
-    int64_t until_s = table_lapsed_s(was, wall_s(now)) + ROUNDS_CLOCKS_S;
-    is->options.tombstone_gc = tombstone_gc_read(&is->options.extensions);
-    if (table_grace_us(is) > table_grace_us(was) && until_s > table_purged_s(was))
-        put_second(a, is, "purged_until", until_s);
-    if (table_grace_us(is) < table_grace_us(was))
-        put_second(a, is, "purged_sooner", wall_s(now));
+    int64_t until_s = q->table->purged.until_s;
+    int64_t margin_s = q->rule->guard == GUARD_FLOOR ? 0 : ROUNDS_CLOCKS_S;
+    return until_s ? (until_s - margin_s) * SECOND : NEVER;
 }
 
-bool extension_is_purge_record(struct bytes name)
+static int64_t by_force(const struct question *q)
 {
-    return bytes_starts_with(name, bytes_str("purged_"));
+    if (q->data->token == ANY_TOKEN)
+        return table_forced_count(q->table) ? q->table->purged.last_fence_us : NEVER;
+    int64_t fence_s = table_forced_purge(q->table, q->data->token).fence_s;
+    return fence_s == INT64_MIN ? NEVER : fence_s * SECOND;
 }
 
-size_t table_forced_count(const struct table *t)
+/* Versions without floors did not record a lowered grace period. Rows that are missing after a much
+ * later repair have either reached no replica, or have been deleted. */
+static int64_t by_older_release(const struct question *q)
 {
-    return numbers_of(t, "purged_tokens").n / FORCED_BYTES;
+    const struct old_data *d = q->data;
+    if (q->rule->guard != GUARD_FLOOR || d->floor_s > 0 || d->repaired_s <= 0 ||
+        bytes_starts_with(d->rounds->options.comment, bytes_str(ROUNDS_COMMENT)))
+        return NEVER;
+    return d->repaired_s < INT64_MAX / SECOND ? (d->repaired_s - ROUNDS_AGAIN_S) * SECOND : NEVER;
 }
 
-static struct forced_purge forced_load(const uint8_t *p)
+static const struct {
+    int64_t (*until_us)(const struct question *q);
+    const char *text;
+} causes[PURGE_CAUSES_END] = {
+#define X(name, until, text) [PURGE_##name] = {until, text},
+#include "cql/schema/purge_causes.def"
+#undef X
+};
+
+const char *purge_cause_text(enum purge_cause cause)
 {
-    return (struct forced_purge){(int64_t)load_be64(p), (int64_t)load_be64(p + 8),
-                                 (int64_t)load_be64(p + 16)};
+    return causes[cause].text;
 }
 
-struct forced_purge table_forced_at(const struct table *t, size_t i)
+/* --- The answer ------------------------------------------------------------------------------- */
+
+static bool is_exempt(const struct table *t, const struct source_rule *rule)
 {
-    return forced_load(numbers_of(t, "purged_tokens").p + i * FORCED_BYTES);
+    return rule->is_current || (rule->blocks_transactions && table_is_transactional(t)) ||
+           (rule->needs_other_replicas &&
+            (table_is_local(t) || replication_factor_total(&t->ks->replication) <= 1));
 }
 
-static int compare_with_stored(const void *token, const void *stored)
+enum purge_cause purge_may_uncover(const struct table *t, const struct old_data *data,
+                                   struct wall_us now)
 {
-    return order_i64(token, &(int64_t){(int64_t)load_be64(stored)});
-}
-
-struct forced_purge table_forced_purge(const struct table *t, int64_t token)
-{
-    struct bytes v = numbers_of(t, "purged_tokens");
-    const uint8_t *found =
-        v.n ? bsearch(&token, v.p, v.n / FORCED_BYTES, FORCED_BYTES, compare_with_stored) : NULL;
-    return found ? forced_load(found) : (struct forced_purge){token, INT64_MIN, INT64_MIN};
-}
-
-/* By token, and then the latest fence first. */
-static int compare_forced(const void *a, const void *b)
-{
-    const struct forced_purge *x = a, *y = b;
-    int order = order_i64(&x->token, &y->token);
-    return order ? order : order_i64(&y->fence_s, &x->fence_s);
-}
-
-static err_t put_forced(struct buf *out, const struct table *t, const struct forced_change *change,
-                        int64_t now_s, struct fail *fail)
-{
-    size_t count = change->count, old = table_forced_count(t);
-    struct forced_purge *all = xcalloc(count + old + 1, sizeof *all);
-    memcpy(all, change->purges, count * sizeof *all);
-    for (size_t i = 0; i < old; i++) {
-        all[count] = table_forced_at(t, i);
-        count += all[count].fence_s >= table_lapsed_s(t, now_s) - ROUNDS_CLOCKS_S;
+    struct question q = {t, data, &rules[data->source], now.us};
+    if (source_guard_of(data->source) == GUARD_FLOOR) {
+        /* Only the purges from before floors held them back count. They spared recent writes. */
+        int64_t floored_us = data->rounds->purged.floored_s * SECOND;
+        if (floored_us && floored_us < q.now_us)
+            q.now_us = floored_us;
+        if (data->created.us >= q.now_us - ROUNDS_AGAIN_S * SECOND)
+            return PURGE_NONE;
     }
-    qsort(all, count, sizeof *all, compare_forced);
-    buf_u8(out, VERSION);
-    for (size_t i = 0; i < count; i++) {
-        if (i && all[i].token == all[i - 1].token)
-            continue;
-        buf_be64(out, (uint64_t)all[i].token);
-        buf_be64(out, (uint64_t)all[i].horizon_s);
-        buf_be64(out, (uint64_t)all[i].fence_s);
-    }
-    free(all);
-    if (out->n / FORCED_BYTES <= FORCED_PURGES_MAX)
-        return OK;
-    return fail_set(fail, ERR_INVALID,
-                    "At most %d partitions of a table can be purged by force within its "
-                    "gc_grace_seconds: lower that instead",
-                    FORCED_PURGES_MAX);
-}
-
-err_t table_check_forced(const struct table *t, const struct forced_change *change,
-                         struct wall_us now, struct fail *fail)
-{
-    struct buf value = {0};
-    err_t err = put_forced(&value, t, change, wall_s(now), fail);
-    buf_free(&value);
-    return err;
-}
-
-err_t schema_force_purges(const struct schema *s, const struct forced_change *change,
-                          struct wall_us now, struct schema **out, struct fail *fail)
-{
-    const struct table *t = schema_table_by_id(s, &change->table_id);
-    if (t == NULL)
-        return fail_set(fail, ERR_INVALID, "The table does not exist any more");
-    struct schema *next = schema_clone(s);
-    struct buf value = buf_in(&next->arena);
-    err_t err = put_forced(&value, t, change, wall_s(now), fail);
-    if (err != OK) {
-        schema_unref(next);
-        return err;
-    }
-    option_map_put(&next->arena, &schema_edit_table(next, t)->options.extensions,
-                   bytes_str("purged_tokens"), buf_bytes(&value));
-    schema_finish(next);
-    *out = next;
-    return OK;
-}
-
-/* A write that was too old when the grace period was raised stays so. The margin for clocks is left
- * out, because it would refuse the hints of the minute after the ALTER TABLE. */
-bool write_is_too_old(const struct table *t, int64_t token, struct wall_us created,
-                      struct wall_us now)
-{
-    return now.us - created.us > table_grace_us(t) ||
-           wall_s(created) + ROUNDS_CLOCKS_S < table_purged_s(t) ||
-           wall_s(created) < table_forced_purge(t, token).fence_s;
+    if (is_exempt(t, q.rule))
+        return PURGE_NONE;
+    for (enum purge_cause cause = PURGE_NONE + 1; cause < PURGE_CAUSES_END; cause++)
+        if ((q.rule->only == 0 || q.rule->only >> cause & 1) &&
+            data->created.us < causes[cause].until_us(&q))
+            return cause;
+    return PURGE_NONE;
 }

@@ -1,59 +1,79 @@
-/* What a table records about tombstones that may be gone although its present grace period would
- * still keep them. A write from before such a tombstone could bring a deleted row back, so replicas
- * refuse it. The records are in the schema, and so reach every present and future replica.
+/* Decides whether old data can bring back a deleted row. The invariant is:
  *
- * There are two causes: the grace period was shorter for a while, or `nodetool forcecompact` has
- * purged single partitions (server/parts/forced_purges.h). All times are wall seconds. */
+ *     A tombstone is purged only when nothing that it hides can still arrive. Whatever arrives
+ *     later all the same is refused.
+ *
+ * storage/horizon.h implements the first sentence, and purge_may_uncover() the second. It answers
+ * for each source of data (data_sources.def) and each cause of a purge (purge_causes.def). No other
+ * code compares the age of data with a grace period, or with the records of purge_records.h. */
 #ifndef CQL_SCHEMA_PURGED_H
 #define CQL_SCHEMA_PURGED_H
 
-#include "cql/schema/schema.h"
+#include "cql/schema/purge_records.h"
 
-/* Returns the second up to which tombstones may have been purged while the table had a shorter
- * grace period, or 0. It includes a margin for clocks. */
-int64_t table_purged_s(const struct table *t);
-/* Returns the second at which the grace period was last shortened, or 0. Until then, replicas have
- * accepted older writes than it allows. */
-int64_t table_shortened_s(const struct table *t);
-/* Records one of those in `is`, if ALTER TABLE has given it another grace period than `was`. */
-void purged_note_alter(struct arena *a, const struct table *was, struct table *is,
-                       struct wall_us now);
-
-/* True for the names under which a table's extensions hold these records. Clients do not see
- * them. */
-bool extension_is_purge_record(struct bytes name);
-
-/* A table keeps the record of a forced purge for its grace period. */
-enum { FORCED_PURGES_MAX = 1024 };
-struct forced_purge {
-    int64_t token;
-    /* Tombstones from before this second are purged. */
-    int64_t horizon_s;
-    /* Writes that were created before this second are refused. */
-    int64_t fence_s;
+/* Every write to a store names one. A store aborts on SOURCE_UNNAMED. */
+enum __attribute__((packed)) data_source {
+    SOURCE_UNNAMED,
+#define X(name, ...) SOURCE_##name,
+#include "cql/schema/data_sources.def"
+#undef X
+    SOURCES_END
 };
-/* A table's records are in the order of their tokens. */
-size_t table_forced_count(const struct table *t);
-struct forced_purge table_forced_at(const struct table *t, size_t i);
-/* Returns the record of a token. Both times are INT64_MIN if there is none. */
-struct forced_purge table_forced_purge(const struct table *t, int64_t token);
 
-struct forced_change {
-    struct uuid table_id;
-    const struct forced_purge *purges;
-    size_t count;
+enum purge_cause {
+    PURGE_NONE,
+#define X(name, until, text) PURGE_##name,
+#include "cql/schema/purge_causes.def"
+#undef X
+    PURGE_CAUSES_END
 };
-/* Returns ERR_INVALID if the table would have too many records with these. */
-err_t table_check_forced(const struct table *t, const struct forced_change *change,
-                         struct wall_us now, struct fail *fail) MUST_USE;
-/* Makes a schema with these records, and without the table's expired ones. ERR_INVALID if the table
- * is gone or would have too many. */
-err_t schema_force_purges(const struct schema *s, const struct forced_change *change,
-                          struct wall_us now, struct schema **out, struct fail *fail) MUST_USE;
 
-/* True if a write that was created then must not be replayed now, as a hint or from the
- * batchlog. */
-bool write_is_too_old(const struct table *t, int64_t token, struct wall_us created,
-                      struct wall_us now);
+/* Who keeps a source from bringing back deleted rows. */
+enum source_guard {
+    /* The store asks for each write, and refuses it. */
+    GUARD_STORE,
+    /* Purges wait for the Paxos floor. The voter asks about the purges that did not. */
+    GUARD_FLOOR,
+    /* The operator's command asks. It warns, leaves the data out, or fails. */
+    GUARD_COMMAND,
+    /* The data is discarded, whatever its age. */
+    GUARD_DISCARD,
+    GUARD_NOT_NEEDED,
+};
+enum source_guard source_guard_of(enum data_source source);
+
+/* For data of many partitions: a forced purge of any of them counts. */
+#define ANY_TOKEN INT64_MIN
+
+struct old_data {
+    enum data_source source;
+    int64_t token; /* or ANY_TOKEN */
+    /* When the write was first made, or the copy was begun. It knows of no later deletion. */
+    struct wall_us created;
+    /* With GUARD_FLOOR: the keyspace's Paxos state; and what this replica knows of the token's
+     * floor and of its last repair with all replicas, each 0 or less for nothing. */
+    const struct table *rounds;
+    int64_t floor_s, repaired_s;
+};
+/* Returns why a tombstone that hides the data may have been purged by `now`, on any replica. Returns
+ * PURGE_NONE if the data can be written. */
+enum purge_cause purge_may_uncover(const struct table *t, const struct old_data *data,
+                                   struct wall_us now);
+/* A shortcut for the path of clients' writes. If it is true, the answer above is PURGE_NONE. */
+static inline bool purge_spares_new(const struct table *t, enum data_source source,
+                                    struct wall_us created)
+{
+    return source == SOURCE_NEW && created.us >= t->purged.last_fence_us;
+}
+/* Returns the clause of purge_causes.def. */
+const char *purge_cause_text(enum purge_cause cause);
+
+/* Returns how far apart clocks are taken to be by a purge that does not wait for the whole
+ * propagation delay. */
+static inline int64_t purge_skew_s(const struct table *t)
+{
+    int64_t delay_s = t->options.tombstone_gc.propagation_delay_s;
+    return delay_s < NODES_APART_S ? delay_s : NODES_APART_S;
+}
 
 #endif

@@ -10,7 +10,7 @@
 #include "cql/schema/compact.h"
 #include "cql/schema/compression.h"
 #include "cql/schema/index.h"
-#include "cql/schema/purged.h"
+#include "cql/schema/purge_records.h"
 #include "cql/schema/rounds.h"
 #include "cql/schema/schema_priv.h"
 #include "cql/types/custom.h"
@@ -654,6 +654,7 @@ void schema_derive_table(struct table *t, struct arena *a)
     t->options.compressed = compression_of_map(&t->options.compression);
     t->options.changes = cdc_option_read(&t->options.extensions);
     cdc_read_log(t);
+    purge_records_read(t);
     t->options.speculative = retry_policy_read(t->options.speculative_retry);
 }
 
@@ -746,6 +747,7 @@ void schema_seal_table(struct schema *s, const struct table *from)
         (t->is_system && t->incarnation ? SCHEMA_HAS_TRUNCATED : 0) |
         (t->options.rate_limit.reads || t->options.rate_limit.writes ? SCHEMA_HAS_RATE_LIMITS : 0) |
         (needs_directories(t) ? SCHEMA_HAS_DIRECTORIES : 0) |
+        (table_is_rounds(t) && !t->purged.floored_s ? SCHEMA_HAS_UNFLOORED : 0) |
         (table_forced_count(t) ? SCHEMA_HAS_FORCED_PURGES : 0) |
         (t->has_user_masks ? SCHEMA_HAS_USER_MASKS : 0) |
         (table_is_transactional(t) ? SCHEMA_HAS_TRANSACTIONS : 0) |

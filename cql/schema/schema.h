@@ -178,6 +178,21 @@ struct table_options {
     bool sloppy_quorum;
 };
 
+/* What a table records about its purges (purge_records.h). A time of 0 means none. */
+struct purge_records {
+    /* Tombstones up to this second may have been purged while the grace period was shorter. It
+     * includes a margin for clocks. */
+    int64_t until_s;
+    /* When the grace period was last shortened. Until then, replicas have accepted older writes
+     * than it allows. */
+    int64_t shortened_s;
+    /* Of a table of rounds: since when the purges of its keyspace wait for the Paxos floors. */
+    int64_t floored_s;
+    /* The encoded forced purges, and the latest of their fences. */
+    struct bytes forced;
+    int64_t last_fence_us;
+};
+
 struct index;
 
 struct table {
@@ -230,6 +245,7 @@ struct table {
     /* True of a view's directory (directory.h), and of a table whose views have any. */
     bool is_directory, has_directories;
     struct table_options options;
+    struct purge_records purged;
     struct keyspace *ks;
     /* Comments, labels and constraints: see notes.h. */
     struct option_map notes;
@@ -348,7 +364,8 @@ struct keyspace {
 #define SCHEMA_HAS_SLOPPY          256u /* a table with sloppy_quorum */
 #define SCHEMA_HAS_VOTES           512u /* a keyspace whose datacenters have votes */
 #define SCHEMA_HAS_VIEW_ENTRIES    4096u      /* a table with entries of views */
-#define SCHEMA_HAS_FORCED_PURGES   (1u << 19) /* a table with forced purges: purged.h */
+#define SCHEMA_HAS_UNFLOORED       (1u << 18) /* a table of rounds without purged.floored_s */
+#define SCHEMA_HAS_FORCED_PURGES   (1u << 19) /* a table with forced purges: purge_records.h */
 #define SCHEMA_HAS_MASKS           (1u << 20) /* a table with masked columns */
 #define SCHEMA_HAS_FORMS           (1u << 22) /* a table whose keys have forms: types/key_form.h */
 #define SCHEMA_HAS_TRUNCATED       (1u << 23) /* a built-in table that was truncated */

@@ -1,5 +1,5 @@
 /* Purging and cleaning up on demand. */
-#include "cql/schema/purged.h"
+#include "cql/schema/purge_records.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
 #include "server/cluster/features.h"

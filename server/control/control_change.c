@@ -15,7 +15,7 @@
 #include "cql/schema/change.h"
 #include "cql/schema/directory.h"
 #include "cql/schema/outdated.h"
-#include "cql/schema/purged.h"
+#include "cql/schema/purge_records.h"
 #include "server/cluster/schema_env.h"
 #include "server/control/control_priv.h"
 #include "server/execute/cidr_filter.h"

@@ -12,6 +12,7 @@
 #include "cql/data/result_diff.h"
 #include "cql/data/streams.h"
 #include "cql/schema/cdc.h"
+#include "cql/schema/rounds.h"
 #include "cql/types/value.h"
 
 #include <stdlib.h>
@@ -92,7 +93,7 @@ static void send_write(const struct mend *m, struct message_write *w, struct mes
     *w = (struct message_write){.head = w->head,
                                 .mutation = w->mutation,
                                 .token = m->token,
-                                .log = m->is_always_logged || m->table->ks->durable_writes,
+                                .log = copy_is_logged(m->view->schema, m->table),
                                 .kind = WRITE_REPAIR};
     address(m, m->target, VERB_WRITE, m->token, &w->head);
     message_push(out, &w->head);

@@ -20,9 +20,6 @@ struct mend {
     uint16_t target;
     uint32_t sources;
     struct mono_us deadline;
-    /* The write goes to the commit log even in a keyspace without durable_writes. Paxos needs that,
-     * because it forgets a decision once the replicas have its rows. */
-    bool is_always_logged;
     /* NULL, or the call that is to name the member that the repair waits for, or that has made it
      * fail: a source, or the target. It must live as long as the write. */
     struct plan_call *call;

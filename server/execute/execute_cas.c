@@ -103,7 +103,9 @@ static void make_rounds_table(struct request *r, struct bytes keyspace)
     buf_put_str(&text, "CREATE TABLE IF NOT EXISTS ");
     cql_quote_identifier(&text, keyspace);
     buf_put_str(&text, "." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
-    if (r->host->coord.view->features >= FEATURE_FLOORS)
+    if (r->host->coord.view->features >= FEATURE_FLOORED_PURGES)
+        buf_put_str(&text, " WITH comment = '" ROUNDS_COMMENT_FLOORED "'");
+    else if (r->host->coord.view->features >= FEATURE_FLOORS)
         buf_put_str(&text, " WITH comment = '" ROUNDS_COMMENT "'");
     r->deadline.us = r->started.us + r->host->limits->request_timeout_us;
     execute_ask_control(r, buf_bytes(&text), keyspace);

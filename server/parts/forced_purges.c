@@ -9,8 +9,9 @@
 
 #include <stdlib.h>
 
-/* How often a purge looks whether a repair session still holds its token. */
-enum { HELD_US = 200 * 1000 };
+/* How often a purge looks whether a repair session or a Paxos floor still holds its token, and how
+ * long a task waits for floors. */
+enum { HELD_US = 200 * 1000, FLOOR_US_MAX = 300 * 1000 * 1000 };
 
 /* The tokens of one table that this shard is to purge. Tasks run in their order. */
 struct task {
@@ -21,7 +22,7 @@ struct task {
     struct schema *schema;
     struct token_set tokens;
     struct message_admin *asked; /* NULL, or who waits for it */
-    struct mono_us due;
+    struct mono_us added, due;
     bool is_swept;
     struct token done_to;
     struct buf kept;
@@ -49,10 +50,7 @@ static struct forcer *of_part(const struct part *p)
 /* Returns how far apart clocks are assumed to be. */
 static int64_t skew_s(const struct shard *s, const struct table *t)
 {
-    int64_t delay_s = t->options.tombstone_gc.propagation_delay_s;
-    return view_is_alone(s->host.coord.view) ? 0
-           : delay_s < NODES_APART_S         ? delay_s
-                                             : NODES_APART_S;
+    return view_is_alone(s->host.coord.view) ? 0 : purge_skew_s(t);
 }
 
 /* Returns for how long a write may be on its way. */
@@ -190,6 +188,7 @@ static struct task *add_task(struct forcer *f, const struct table *t, struct tok
     *x = (struct task){.table = t,
                        .schema = schema_ref(f->shard->host.coord.view->schema),
                        .tokens = tokens,
+                       .added = f->shard->host.now.mono,
                        .due = {f->shard->host.now.mono.us + wait_s * 1000000},
                        .done_to = TOKEN_MIN};
     list_push_back(&f->tasks, &x->item);
@@ -212,10 +211,10 @@ static void end_task(struct forcer *f, err_t err)
     free(x);
 }
 
-static bool next_token(const struct task *x, struct token *out)
+static bool next_token(const struct task *x, struct token after, struct token *out)
 {
     struct token_span span;
-    if (!token_set_next(&x->tokens, x->done_to, &span))
+    if (!token_set_next(&x->tokens, after, &span))
         return false;
     out->value = span.after.value + 1;
     return true;
@@ -255,7 +254,7 @@ static void end_turn(struct file_job *j, err_t err)
     err_t end_err = forced_job_end(f->work);
     shard_each_part(p, f->shard, flushed) p->calls->flushed(p);
     if (f->is_token_done) {
-        next_token(first_task(f), &first_task(f)->done_to);
+        next_token(first_task(f), first_task(f)->done_to, &first_task(f)->done_to);
         forced_job_free(f->work);
         f->work = NULL;
     }
@@ -272,6 +271,20 @@ static struct mono_us deadline(const struct part *p)
                                                          : x->due;
 }
 
+/* server/repairer/paxos_cleanup.h raises the floors, unless a replica is down or changes. */
+static bool waits_for_floor(const struct shard *s, const struct task *x)
+{
+    const struct view *v = s->host.coord.view;
+    struct token token = TOKEN_MIN;
+    if (x->is_swept || v->has_down || v->changes.since_epoch ||
+        s->host.now.mono.us > x->added.us + FLOOR_US_MAX)
+        return false;
+    while (next_token(x, token, &token))
+        if (horizon_forced_waits(s->horizons, x->table, token, wall_s(s->host.now.wall)))
+            return true;
+    return false;
+}
+
 static void tick(struct part *p)
 {
     struct forcer *f = of_part(p);
@@ -282,8 +295,10 @@ static void tick(struct part *p)
         return;
     const struct table *t = schema_table_by_id(s->host.schema, &x->table->id);
     x->due = MONO_NEVER;
-    if (s->is_drained || t == NULL || !next_token(x, &token)) {
+    if (s->is_drained || t == NULL || !next_token(x, x->done_to, &token)) {
         end_task(f, s->is_drained ? ERR_CANCELLED : OK);
+    } else if (waits_for_floor(s, x)) {
+        x->due.us = s->host.now.mono.us + HELD_US;
     } else if (!x->is_swept) {
         x->is_swept = s->flush_now = true;
         f->sweep = (struct message){.sender = &f->sender,

@@ -2,7 +2,7 @@
  *
  * 1. nodetool waits for a margin, and then repairs the partitions with all replicas.
  * 2. The node derives a horizon for each from its own record of that repair, and puts it into the
- *    schema (cql/schema/purged.h). All replicas have every tombstone below it.
+ *    schema (cql/schema/purge_records.h). All replicas have every tombstone below it.
  * 3. A replica that has this schema refuses the writes that those tombstones could cover: hints,
  *    replayed batches, old Paxos decisions and delayed messages.
  * 4. Each replica waits for read repairs in flight, merges the partitions into its level, and

@@ -1,5 +1,6 @@
 /* The rounds of a batch: round.c decides, this file gives its questions to the electorate, and
  * judges the operations one after another. */
+#include "cql/schema/rounds.h"
 #include "server/cluster/features.h"
 #include "server/paxos/combined.h"
 #include "server/paxos/proposal_pointers.h"
@@ -158,6 +159,7 @@ static bool can_carry(struct round *r)
 {
     struct mutation m;
     return r->open.mutation.n <= TOGETHER_BYTES_MAX &&
+           proposal_is_newer_than(&r->open, &r->base, r->ballot.us - ROUNDS_LATE_S * 1000000) &&
            mutation_decode(r->open.mutation, &m) == OK && m.incarnation == of_round(r)->incarnation;
 }
 

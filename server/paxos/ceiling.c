@@ -150,8 +150,9 @@ static err_t write_row(struct ceiling *c, int64_t us, uint64_t *seq)
     row_put_cell(&b, &cell);
     mutation_begin(&mutation, t, c->shard->host.now.wall, bytes_str(row_key));
     op_put_row(&mutation, buf_bytes(&ck), buf_bytes(&body));
-    err_t err = store_write_as(c->shard->store, buf_bytes(&mutation),
-                               (struct write_options){WRITE_CLASS_FOR_READ, true}, seq, NULL);
+    err_t err = store_write_as(
+        c->shard->store, buf_bytes(&mutation),
+        (struct write_options){WRITE_CLASS_FOR_READ, true, .source = SOURCE_NEW}, seq, NULL);
     if (err == OK)
         c->stamp = stamp;
     buf_free(&mutation);

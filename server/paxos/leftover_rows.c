@@ -34,7 +34,7 @@ static err_t write_row(struct leftover_rows *r, uint64_t number, struct bytes na
     op_put_row(&mutation, cells_state_ck(t, &id, &r->arena), buf_bytes(&body));
     /* A read may have to finish a transaction when the disk is full. */
     struct write_options how = {deletes ? WRITE_CLASS_CONTINUED : WRITE_CLASS_FOR_READ_CONTINUED,
-                                true};
+                                true, .source = SOURCE_NEW};
     return store_write_as(r->shard->store, buf_bytes(&mutation), how, &seq, NULL);
 }
 

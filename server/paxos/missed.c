@@ -1,6 +1,8 @@
 /* See missed.h. */
 #include "server/paxos/missed.h"
 
+#include "cql/schema/rounds.h"
+
 #include <stdlib.h>
 
 struct missed_one {
@@ -9,6 +11,7 @@ struct missed_one {
     struct arena arena;
     struct buf mutations; /* struct coord_mutation each */
     struct coord_write write;
+    enum write_kind kind;
     /* NULL, or who waits for the write, and for that sequence number. */
     struct message_cas *cas;
     uint64_t seq;
@@ -71,6 +74,7 @@ static void start(struct missed_one *x, uint16_t cl, struct mono_us deadline)
         .cl = cl,
         .local_dc = x->cas ? arena_dup(&x->arena, x->cas->dc) : BYTES_NULL,
         .type = "SIMPLE",
+        .kind = x->kind,
         .mutations = (const void *)x->mutations.p,
         .count = x->mutations.n / sizeof *o.mutations,
         .deadline = deadline,
@@ -93,9 +97,15 @@ void missed_write(struct missed *m, const struct uuid *table_id, struct token to
 {
     const struct execute_host *h = &m->shard->host;
     const struct table *t = schema_table_by_id(h->schema, table_id);
-    if (t)
-        start(add(m, NULL, (struct coord_mutation){t, token, mutation}), CL_ANY,
-              (struct mono_us){h->now.mono.us + h->limits->write_timeout_us});
+    struct mutation decoded;
+    /* Only voters can tell whether an old decision may be written. The next floor brings it. */
+    if (t == NULL || mutation_decode(mutation, &decoded) != OK ||
+        wall_s(decoded.created) < wall_s(h->now.wall) - ROUNDS_AGAIN_S)
+        return;
+    struct missed_one *x = add(m, NULL, (struct coord_mutation){t, token, mutation});
+    if (decoded.created.us < h->now.wall.us - ROUNDS_LATE_S * 1000000)
+        x->kind = WRITE_BATCH; /* replicas check its age */
+    start(x, CL_ANY, (struct mono_us){h->now.mono.us + h->limits->write_timeout_us});
 }
 
 void missed_await_level(struct missed *m, struct message_cas *c)

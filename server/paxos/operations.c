@@ -128,10 +128,11 @@ static bool try_here(struct operations *o, struct message_cas *c)
     const struct built_mutation *built = &c->verdict.mutation;
     if (err == OK && c->verdict.applied && built->bytes.n) {
         struct row_loss loss; /* there is none: it is newer than all that was read */
-        err = store_write_as(
-            s->store, shard_mutation(s, built->bytes),
-            (struct write_options){WRITE_CLASS_NEW, built->table->ks->durable_writes}, &written,
-            &loss);
+        err =
+            store_write_as(s->store, shard_mutation(s, built->bytes),
+                           (struct write_options){WRITE_CLASS_NEW, built->table->ks->durable_writes,
+                                                  .source = SOURCE_NEW},
+                           &written, &loss);
         if (err == ERR_OVERLOADED) {
             arena_reset(&c->answer);
             return false;
@@ -294,7 +295,7 @@ struct operations *operations_new(struct shard *s)
     o->forwards = forwards_new(s, take_operation, o);
     o->proposer = proposer_new(s, o->forwards);
     o->leftovers = leftovers_new(s, o->proposer);
-    o->floors.store = s->store;
+    floor_store_init(&o->floors, s->store, s->horizons, s->host.schema);
     o->voter = voter_new(s, o->leftovers, &o->floors);
     shard_add_part(s, &o->part);
     settler_new(s, o->voter, o->proposer, &o->floors);

@@ -62,8 +62,7 @@ err_t row_copies_add(struct row_copies *c, const struct table *t, struct bytes m
                      .all = &all,
                      .table = t,
                      .token = decoded.token,
-                     .deadline = {e->now.mono.us + COPY_US_MAX},
-                     .is_always_logged = true};
+                     .deadline = {e->now.mono.us + COPY_US_MAX}};
     while (all.nodes[m.target] != e->view->self)
         m.target++;
     for (uint16_t i = 0; i < all.count; i++) {

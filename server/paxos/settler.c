@@ -92,16 +92,9 @@ static err_t exchange_floors(struct settler *x, struct message_repair *m)
 {
     const struct repair_ask *a = m->ask;
     const struct table *rounds;
-    const struct floors *all;
     TRY(find_rounds(x, a, &rounds));
     TRY(floor_store_merge(x->floors, rounds, a->floors));
-    TRY(floor_store_get(x->floors, rounds, &all));
-    struct floors told = {.fence_s = all->fence_s};
-    for (size_t i = 0; i < a->ranges_count; i++)
-        token_times_append_range(&told.times, &all->times, a->ranges[i].after, a->ranges[i].to);
-    floors_put(&m->bytes, &told);
-    token_times_free(&told.times);
-    return OK;
+    return floor_store_put(x->floors, rounds, a->ranges, a->ranges_count, &m->bytes);
 }
 
 /* --- One row ---------------------------------------------------------------------------------- */
@@ -173,26 +166,11 @@ static const struct table *table_of_row(struct walk *w, const struct table *roun
     return t && bytes_equal(t->keyspace, rounds->keyspace) ? t : NULL;
 }
 
-/* True if the row's token was repaired in that table long after the decision. */
-static bool was_repaired_since(const struct walk *w, const struct table *t, struct ballot decision)
-{
-    struct token token = token_of_key(w->cursor.row.pk);
-    int64_t frozen_s;
-    horizon_of_range(w->settler->shard->horizons, t, (struct token){token.value - 1}, token, 0,
-                     &frozen_s);
-    return frozen_s > decision.us / 1000000 + ROUNDS_AGAIN_S;
-}
-
 /* Gives this replica the rows of a decision. Clocks only choose where they come from. */
-static err_t complete_decision(struct walk *w, const struct table *rounds, const struct table *t,
-                               const struct proposal *decision, struct round_limits limits)
+static err_t complete_decision(struct walk *w, const struct table *t,
+                               const struct proposal *decision)
 {
-    /* Earlier releases did not record table_purged_s(). Rows of their decisions that are missing
-     * after a repair may have been deleted and purged. */
-    bool may_be_purged = limits.floor_us == 0 &&
-                         !bytes_equal_str(rounds->options.comment, ROUNDS_COMMENT) &&
-                         was_repaired_since(w, t, decision->ballot);
-    err_t err = voter_complete(w->settler->voter, t, w->cursor.row.pk, decision, !may_be_purged);
+    err_t err = voter_complete(w->settler->voter, t, w->cursor.row.pk, decision);
     return err == ERR_STALE ? row_copies_add(&w->copies, t, decision->mutation) : err;
 }
 
@@ -214,16 +192,17 @@ static err_t settle_row(struct walk *w, const struct table *rounds, struct round
         return ERR_BUSY;
     }
     const struct table *t = table_of_row(w, rounds);
-    if (t == NULL || state.committed.ballot.us > floor_s * 1000000)
+    if (t == NULL || !decision_is_below_floor(&state.committed, floor_s * 1000000))
         return OK;
     /* The floor records only its own second. A later one needs a decision above the floor. */
-    bool is_later = cas_believe_time(h, state.committed.time_s) > floor_s;
+    bool is_later = state.committed.ballot.us <= floor_s * 1000000 &&
+                    cas_believe_time(h, state.committed.time_s) > floor_s;
     if (open || is_later) {
         if (w->pauses)
             finish_round(w, t, is_later ? wall_s(h->now.wall) : 0);
         return ERR_BUSY;
     }
-    return complete_decision(w, rounds, t, &state.committed, limits);
+    return complete_decision(w, t, &state.committed);
 }
 
 /* Witnesses stay until their transaction deletes them. Their tombstones need not. */
@@ -258,7 +237,8 @@ static err_t erase_row(struct walk *w, const struct table *rounds, struct round_
     mutation_begin(&mutation, rounds, s->host.now.wall, w->cursor.row.pk);
     op_put_row(&mutation, w->cursor.row.op.ck, buf_bytes(&body));
     return store_write_as(s->store, buf_bytes(&mutation),
-                          (struct write_options){WRITE_CLASS_REPEATED, true}, &seq, NULL);
+                          (struct write_options){WRITE_CLASS_REPEATED, true, .source = SOURCE_NEW},
+                          &seq, NULL);
 }
 
 /* --- Walks ------------------------------------------------------------------------------------ */
@@ -286,6 +266,16 @@ static err_t read_chunk(struct walk *w, const struct table *rounds)
     return OK;
 }
 
+/* ASK_ERASE comes only when all replicas have stored the floors. */
+static err_t end_steps(struct walk *w, const struct table *rounds)
+{
+    const struct repair_ask *a = w->message->ask;
+    if (a->kind != ASK_ERASE || rounds->purged.floored_s == 0 ||
+        w->settler->shard->host.coord.view->changes.since_epoch)
+        return OK;
+    return floor_store_share(w->settler->floors, rounds, a->ranges, a->ranges_count);
+}
+
 /* Does up to so many rows of the chunk, or reads the next chunk. Sets *is_done behind the last. */
 static err_t take_steps(struct walk *w, uint32_t rows, bool *is_done)
 {
@@ -300,7 +290,7 @@ static err_t take_steps(struct walk *w, uint32_t rows, bool *is_done)
         if (!w->is_at_row && !result_next_row(&w->cursor.row)) {
             TRY(w->cursor.row.err);
             *is_done = w->message->range == a->ranges_count;
-            return *is_done ? OK : read_chunk(w, rounds);
+            return *is_done ? end_steps(w, rounds) : read_chunk(w, rounds);
         }
         w->is_at_row = true;
         arena_reset(&w->arena);

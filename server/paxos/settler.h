@@ -4,7 +4,8 @@
  *   ASK_FLOORS  stores floors and a fence, and tells those of the session's ranges
  *   ASK_SETTLE  walks over the votes of the ranges. In each partition whose last decision the new
  *               floor will replace, it has what is open finished, and that decision written
- *   ASK_ERASE   walks over them again, and deletes what is below the floors
+ *   ASK_ERASE   walks over them again, and deletes what is below the floors. Tombstones may then
+ *               be purged up to there
  *
  * A walk takes a few rows in each turn, and is parked for cold pages. Thread: the shard's. */
 #ifndef SERVER_PAXOS_SETTLER_H

@@ -27,6 +27,8 @@ void round_state_limit(struct round_state *s, struct round_limits limits)
     struct ballot floor = {limits.floor_us, PROPOSER_NOBODY};
     if (limits.fence_us)
         s->refused = ballot_max(s->refused, (struct ballot){limits.fence_us, PROPOSER_NOBODY});
+    if (limits.limits_purges && decision_is_below_floor(&s->committed, limits.floor_us))
+        s->committed.mutation = BYTES_NULL;
     if (limits.floor_us == 0 || s->committed.ballot.us > limits.floor_us)
         return;
     struct proposal *p = &s->committed;
@@ -87,6 +89,23 @@ bool proposal_may_forget(const struct proposal *p, struct ballot b)
     bool begins_at_floor = p->chosen_count && p->chosen[0].proposer == PROPOSER_NOBODY;
     return (p->chosen_count == CHOSEN_MAX || begins_at_floor) &&
            ballot_compare(b, p->chosen[0]) < 0;
+}
+
+bool decision_is_below_floor(const struct proposal *p, int64_t floor_us)
+{
+    return proposal_origin_us(p) <= floor_us;
+}
+
+bool proposal_is_newer_than(const struct proposal *open, const struct proposal *base,
+                            int64_t since_us)
+{
+    for (uint32_t i = open->chosen_count; i--;) {
+        if (proposal_has(base, open->chosen[i]))
+            return true;
+        if (open->chosen[i].us <= since_us)
+            return false;
+    }
+    return open->chosen_count < CHOSEN_MAX; /* otherwise it may have forgotten older ones */
 }
 
 void proposal_add(struct proposal *p, struct ballot b)

@@ -76,6 +76,12 @@ static inline struct ballot proposal_last(const struct proposal *p)
 {
     return p->chosen[p->chosen_count - 1];
 }
+/* Returns when the proposal was first made, as microseconds of ballots. Unlike its ballot, that does
+ * not change when somebody else finishes it. */
+static inline int64_t proposal_origin_us(const struct proposal *p)
+{
+    return p->chosen_count ? proposal_last(p).us : p->ballot.us;
+}
 /* Returns the id of an intent's transaction. */
 static inline struct ballot intent_id(const struct proposal *p)
 {
@@ -98,9 +104,13 @@ struct round_limits {
     /* All replicas have a fence at least as high as the floor, and have finished and written
      * everything up to it. */
     int64_t floor_us;
+    /* Tombstones may be purged up to the floor: see decision_is_below_floor(). */
+    bool limits_purges;
 };
 /* Adds the limits to a state. The floor takes the form of a decision that writes nothing and
- * remembers no operation, so proposers treat older votes as they treat any superseded ones. */
+ * remembers no operation, so proposers treat older votes as they treat any superseded ones. A
+ * decision that was finished above the floor, but first proposed below it, loses its mutation. A
+ * proposer could otherwise pass that to a new replica, which has no floor yet. */
 void round_state_limit(struct round_state *s, struct round_limits limits);
 /* Returns the open proposal that must be finished before the floor may rise to floor_us, or NULL.
  * Its own ballot may be higher, because it may carry or hide an older one. */
@@ -144,6 +154,13 @@ static inline int64_t decision_recorded_s(const struct proposal *p)
  * writes nothing, or if it is that decision once more: who did not hear that its proposal was
  * decided proposes it again. */
 bool proposal_is_unfinished(const struct proposal *open, const struct proposal *base);
+/* True if a floor settles the decision: every replica writes it before the floor rises, and none
+ * does afterwards, when the tombstones that hide it may be purged. */
+bool decision_is_below_floor(const struct proposal *p, int64_t floor_us);
+/* True if all operations that `open` adds to the decision `base` were first proposed after since_us.
+ * Only then may a new proposal include it, because that makes its writes look new. */
+bool proposal_is_newer_than(const struct proposal *open, const struct proposal *base,
+                            int64_t since_us);
 
 /* Bytes: us be64, proposer be64. They sort as ballots do. */
 enum { BALLOT_BYTES = 16 };

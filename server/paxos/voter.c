@@ -3,7 +3,7 @@
  * Each question is answered in one turn: the state of the rounds is read, changed and written, and
  * with it the rows that a decision brings, these first. Repair brings states from other replicas,
  * apart from their rows. So a decision that this shard does not remember to have written is written
- * once more before it promises anything, unless it is so old that repair must have brought it.
+ * once more before it promises anything, unless a tombstone that hides it may be gone.
  *
  * An ACCEPT needs only the ballots of the state, which are recalled from the PREPARE before it; and
  * a COMMIT needs nothing, as storage keeps the newer of two decisions by itself.
@@ -26,6 +26,7 @@
 #include "server/paxos/recall.h"
 #include "server/shard/attached.h"
 #include "storage/cursor.h"
+#include "storage/horizon.h"
 
 #include <stdlib.h>
 
@@ -125,12 +126,14 @@ static err_t read_rows(struct vote *x, struct read_command command, size_t bytes
 
 /* Reads are to go on when the disk is full, so what they need written may use the reserve. A vote
  * may write a decision and then its state: only the first has to wait for a flush. */
-static err_t write_mutation(struct vote *x, struct bytes mutation, uint64_t *seq)
+static err_t write_mutation(struct vote *x, struct bytes mutation, enum data_source source,
+                            uint64_t *seq)
 {
     enum write_class first = x->ask.is_for_read ? WRITE_CLASS_FOR_READ : WRITE_CLASS_REPEATED;
     enum write_class further =
         x->ask.is_for_read ? WRITE_CLASS_FOR_READ_CONTINUED : WRITE_CLASS_CONTINUED;
-    struct write_options how = {x->has_written ? further : first, true};
+    struct write_options how = {x->has_written ? further : first, true, source,
+                                x->voter->shard->host.now.wall};
     err_t err = store_write_as(x->voter->shard->store, mutation, how, seq, NULL);
     x->has_written |= err == OK;
     return err;
@@ -275,7 +278,7 @@ static err_t write_state(struct vote *x, const struct round_state *before)
         put_witness(x, intent_id(x->witnessed), x->witnessed, out);
     if (count)
         op_put_row(out, x->ck, buf_bytes(&body));
-    TRY(write_mutation(x, buf_bytes(out), &seq));
+    TRY(write_mutation(x, buf_bytes(out), SOURCE_NEW, &seq));
     note_seq(x, seq);
     if (x->witnessed)
         leftovers_note(x->voter->leftovers, leftover_of(x, intent_id(x->witnessed)),
@@ -330,73 +333,120 @@ static err_t keep_promise(struct vote *x, const struct round_state *before)
 
 /* --- Decisions -------------------------------------------------------------------------------- */
 
-/* Writes what was decided. A table that was truncated or dropped since does not want it. */
-static err_t write_decision(struct vote *x, const struct proposal *p)
-{
-    uint64_t seq = 0;
-    err_t err = OK;
-    if (p->mutation.n)
-        err = write_mutation(x, shard_mutation(x->voter->shard, p->mutation), &seq);
-    if (err != OK && err != ERR_NOT_FOUND)
-        return err;
-    if (seq && x->table)
-        shard_count_write(x->voter->shard, x->table, seq);
-    note_seq(x, seq);
-    recall_note_written(&x->voter->recall, x->partition, p->ballot);
-    return OK;
-}
-
-/* As for hints: what is older could bring back what was deleted, and purged, since. But others
- * build on a decision while it is new, so the few replicas that have written it cannot be all:
- * nothing is purged so soon (cql/schema/rounds.h). A proposal that somebody has finished late is as
- * new as the ballot under which it was decided. */
-bool decision_is_too_old(const struct table *t, const struct proposal *p, int64_t now_us)
+bool proposal_may_be_purged(const struct table *t, const struct proposal *p, struct old_data data,
+                            int64_t now_us)
 {
     struct mutation m;
     if (p->mutation.n == 0 || mutation_decode(p->mutation, &m) != OK ||
         m.incarnation != t->incarnation)
         return false;
-    int64_t us = m.created.us > p->ballot.us ? m.created.us : p->ballot.us;
-    return now_us - us > (int64_t)ROUNDS_AGAIN_S * 1000000 &&
-           (now_us - us > table_grace_us(t) || us / 1000000 < table_purged_s(t) ||
-            us / 1000000 < table_forced_purge(t, m.token.value).fence_s);
+    data.token = m.token.value;
+    data.created.us = m.created.us > proposal_origin_us(p) ? m.created.us : proposal_origin_us(p);
+    return purge_may_uncover(t, &data, (struct wall_us){now_us});
 }
 
-/* Whoever tells of a decision that is too old has first given a majority its rows as they are now
- * (write_back.h). */
-static bool is_too_old(const struct vote *x, const struct proposal *p)
+/* A proposer says whether the decision that it tells of is recent. If it is not, the proposer has
+ * first given a majority its rows as they are now (write_back.h). */
+static enum data_source source_of(const struct vote *x, const struct proposal *p)
 {
-    if (x->ask.is_recent && ballot_compare(ask_decision(&x->ask), p->ballot) == 0)
-        return false;
-    return x->table && decision_is_too_old(x->table, p, x->voter->shard->host.now.wall.us);
+    bool is_recent = x->ask.is_recent || (x->ask.what == ROUND_COMMIT && !x->ask.is_for_read);
+    if (!is_recent || ballot_compare(ask_decision(&x->ask), p->ballot) != 0)
+        return SOURCE_DECISION;
+    return proposal_is_intent(p) ? SOURCE_INTENT : SOURCE_PROPOSAL;
 }
 
-/* Returns OK if the store has all that a mutation would write, and ERR_NOT_FOUND if it has not. */
-static err_t find_stored(struct vote *x, struct bytes mutation)
+/* Returns ERR_STALE if a tombstone that hides the decision may be gone. The age of a recent decision
+ * is taken at its ballot, so that this replica's clock cannot lose it. */
+static err_t check_age(struct vote *x, const struct proposal *p, enum data_source source)
+{
+    const struct shard *s = x->voter->shard;
+    struct round_limits limits;
+    TRY(floor_store_limits(x->voter->floors, x->rounds, x->ask.token, &limits));
+    struct old_data data = {source, .rounds = x->rounds, .floor_s = limits.floor_us / 1000000};
+    if (limits.limits_purges)
+        return decision_is_below_floor(p, limits.floor_us) ? ERR_STALE : OK;
+    struct token before = {x->ask.token.value - (x->ask.token.value != INT64_MIN)};
+    horizon_of_range(s->horizons, x->table, before, x->ask.token, 0, &data.repaired_s);
+    int64_t now_us = source == SOURCE_DECISION ? s->host.now.wall.us : p->ballot.us;
+    return proposal_may_be_purged(x->table, p, data, now_us) ? ERR_STALE : OK;
+}
+
+/* How the stored rows differ from a mutation. */
+struct stored {
+    /* The mutation would change nothing. */
+    bool has_all;
+    /* A mutation with what those rows have besides, including all that hides the first. It is made
+     * only if the first is to be written. */
+    struct buf others;
+};
+
+static bool need_not_write(const struct vote *x, const struct stored *s, struct bytes mutation)
+{
+    return s->has_all && (!attached_any(mutation) || store_is_full(x->voter->shard->store));
+}
+
+static err_t compare_stored(struct vote *x, struct bytes mutation, struct stored *out)
 {
     struct arena *a = &x->voter->arena;
+    struct wall_us now = x->voter->shard->host.now.wall;
     struct read_command command;
     struct bytes stored;
-    struct buf lacking = buf_in(a);
+    struct buf lacking = buf_in(a), others = buf_in(a);
     TRY(combined_command_of(x->table, mutation, a, &command));
     TRY(read_rows(x, command, ASK_ROWS_BYTES_MAX, &stored));
     struct combined with = {.arena = a, .key = x->ask.key, .rows = stored};
+    struct combined alone = {.arena = a, .key = x->ask.key, .rows = bytes_str("")};
     TRY(combined_add(&with, NULL, mutation, true));
-    TRY(result_diff(&command, (struct wall_us){0}, with.rows, stored, &lacking));
-    return lacking.n ? ERR_NOT_FOUND : OK;
+    TRY(result_diff(&command, now, with.rows, stored, &lacking));
+    out->has_all = lacking.n == 0;
+    if (need_not_write(x, out, mutation))
+        return OK;
+    TRY(combined_add(&alone, NULL, mutation, true));
+    TRY(result_diff(&command, now, with.rows, alone.rows, &others));
+    out->others = others;
+    return OK;
 }
 
-static bool is_stored(struct vote *x, struct bytes mutation)
+/* Writes a decision, unless the store is known to have it. The tombstones that hide it are written
+ * again beside it, because a purge of the data file does not look at memtables or runs. A table that
+ * was truncated or dropped since does not want it. */
+static err_t write_rows(struct vote *x, const struct proposal *p, enum data_source source,
+                        const struct stored *stored)
 {
-    x->may_park = false; /* an error is not passed on */
-    return find_stored(x, mutation) == OK;
+    uint64_t seq = 0;
+    if (need_not_write(x, stored, p->mutation))
+        return OK;
+    if (stored->others.n)
+        TRY(write_mutation(x, buf_bytes(&stored->others), SOURCE_REPLICA, &seq));
+    err_t err = write_mutation(x, shard_mutation(x->voter->shard, p->mutation), source, &seq);
+    if (seq)
+        shard_count_write(x->voter->shard, x->table, seq);
+    note_seq(x, seq);
+    return err == ERR_NOT_FOUND ? OK : err;
 }
 
-/* After a start each decision is written once more. A full disk has no room for all of them. */
-static bool need_not_write(struct vote *x, const struct proposal *p)
+/* A replica that cannot read the rows, as during a rebuild, writes the decision as it is. */
+static err_t write_if_safe(struct vote *x, const struct proposal *p, enum data_source source)
 {
-    return p->mutation.n == 0 || x->table == NULL || is_too_old(x, p) ||
-           (store_is_full(x->voter->shard->store) && is_stored(x, p->mutation));
+    const struct shard *s = x->voter->shard;
+    struct stored stored = {0};
+    TRY(check_age(x, p, source));
+    bool is_late = proposal_origin_us(p) < s->host.now.wall.us - ROUNDS_LATE_S * 1000000;
+    /* After a start each decision is written once more. A full disk has no room for all of them. */
+    if ((is_late || store_is_full(s->store)) &&
+        compare_stored(x, p->mutation, &stored) == ERR_WOULD_BLOCK)
+        return ERR_WOULD_BLOCK;
+    return write_rows(x, p, source, &stored);
+}
+
+/* A decision that is too old counts as written. */
+static err_t write_decision(struct vote *x, const struct proposal *p, enum data_source source)
+{
+    err_t err = p->mutation.n && x->table ? write_if_safe(x, p, source) : OK;
+    if (err != OK && err != ERR_STALE)
+        return err;
+    recall_note_written(&x->voter->recall, x->partition, p->ballot);
+    return OK;
 }
 
 static err_t write_committed(struct vote *x)
@@ -404,26 +454,29 @@ static err_t write_committed(struct vote *x)
     const struct proposal *p = &x->state.committed;
     if (ballot_is_none(p->ballot) || recall_was_written(&x->voter->recall, x->partition, p->ballot))
         return OK;
-    if (!need_not_write(x, p))
-        return write_decision(x, p);
-    recall_note_written(&x->voter->recall, x->partition, p->ballot);
-    return OK;
+    return write_decision(x, p, source_of(x, p));
+}
+
+static err_t complete(struct vote *x, const struct proposal *decision)
+{
+    struct stored stored = {0};
+    if (compare_stored(x, decision->mutation, &stored) == ERR_WOULD_BLOCK)
+        return ERR_WOULD_BLOCK;
+    if (stored.has_all)
+        return OK;
+    TRY(check_age(x, decision, SOURCE_DECISION));
+    return write_rows(x, decision, SOURCE_DECISION, &stored);
 }
 
 err_t voter_complete(struct voter *v, const struct table *t, struct bytes key,
-                     const struct proposal *decision, bool may_write)
+                     const struct proposal *decision)
 {
     struct vote x = {.voter = v,
-                     .ask = {.table_id = t->id, .key = key},
+                     .ask = {.token = token_of_key(key), .table_id = t->id, .key = key},
                      .table = t,
                      .rounds = rounds_of(v->shard->host.schema, t->keyspace),
                      .may_park = shard_may_park(v->shard)};
-    if (decision->mutation.n == 0)
-        return OK;
-    find_state(&x);
-    err_t err = find_stored(&x, decision->mutation);
-    if (err != OK && err != ERR_WOULD_BLOCK)
-        err = may_write && !is_too_old(&x, decision) ? write_decision(&x, decision) : ERR_STALE;
+    err_t err = decision->mutation.n ? complete(&x, decision) : OK;
     end_question(v);
     return err;
 }
@@ -533,8 +586,7 @@ static err_t answer_commit(struct vote *x, struct round_reply *r)
 {
     static const struct round_state none;
     struct recalled *known = recall_find(&x->voter->recall, x->partition);
-    if (!x->ask.is_for_read || !is_too_old(x, &x->ask.proposal))
-        TRY(write_decision(x, &x->ask.proposal));
+    TRY(write_decision(x, &x->ask.proposal, source_of(x, &x->ask.proposal)));
     witness(x, &x->ask.proposal);
     x->state.committed = x->ask.proposal;
     r->bound = x->state.committed.ballot;
@@ -554,7 +606,7 @@ static err_t answer_forget(struct vote *x)
     out->n = 0;
     mutation_begin(out, x->rounds, x->voter->shard->host.now.wall, x->ask.key);
     put_witness(x, x->ask.about, NULL, out);
-    TRY(write_mutation(x, buf_bytes(out), &seq));
+    TRY(write_mutation(x, buf_bytes(out), SOURCE_NEW, &seq));
     leftovers_forget(x->voter->leftovers, leftover_of(x, x->ask.about));
     return OK;
 }
@@ -600,7 +652,7 @@ static err_t close_open(struct vote *x, struct ballot stored)
         return close_promise(x);
     struct proposal closing = proposal_behind(open ? open : &before.committed);
     if (open)
-        TRY(write_decision(x, open));
+        TRY(write_decision(x, open, SOURCE_DECISION));
     closing.ballot =
         (struct ballot){round_state_bound(&before).us + 1, prng_u64(&x->voter->shard->host.random)};
     round_state_commit(&x->state, &closing);

@@ -24,14 +24,15 @@ bool voter_serve(struct voter *v, struct message *m) MUST_USE;
 err_t voter_close(struct voter *v, struct message_cas *c, uint64_t *seq) MUST_USE;
 
 /* Makes sure that the store has the rows of a decision on a partition of t. Returns ERR_STALE if it
- * lacks some, and the decision is too old to be written or may_write is false. Returns
+ * lacks some, and the decision is too old to be written. Returns
  * ERR_WOULD_BLOCK for a cold page, and ERR_OVERLOADED if there is no room until a flush has gone
  * on. */
 err_t voter_complete(struct voter *v, const struct table *t, struct bytes key,
-                     const struct proposal *decision, bool may_write) MUST_USE;
+                     const struct proposal *decision) MUST_USE;
 
-/* True if a decision is not written any more by a replica that learns of it at now_us: what deleted
- * its rows since may have been purged. False if it writes nothing. */
-bool decision_is_too_old(const struct table *t, const struct proposal *p, int64_t now_us);
+/* Asks purge_may_uncover() about a proposal, whose token and age it adds to `data`. Returns false if
+ * the proposal writes nothing. */
+bool proposal_may_be_purged(const struct table *t, const struct proposal *p, struct old_data data,
+                            int64_t now_us);
 
 #endif

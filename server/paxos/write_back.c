@@ -2,6 +2,7 @@
 #include "server/paxos/write_back.h"
 
 #include "cql/data/result_diff.h"
+#include "cql/schema/rounds.h"
 #include "server/cluster/features.h"
 #include "server/coord/mend.h"
 #include "server/paxos/combined.h"
@@ -56,7 +57,9 @@ static void find_base(const struct write_back *w, struct shown *s)
     }
     /* The clock of a voter may be ahead. */
     int64_t us = w->shard->host.now.wall.us + (int64_t)NODES_APART_S * 1000000;
-    s->is_base_old = decision_is_too_old(s->table, &s->base, us);
+    struct old_data data = {SOURCE_DECISION,
+                            .rounds = rounds_of(w->view->schema, s->table->keyspace)};
+    s->is_base_old = data.rounds && proposal_may_be_purged(s->table, &s->base, data, us);
 }
 
 static bool are_rows_equal(const struct write_back *w)
@@ -133,8 +136,7 @@ static err_t mend_voter(struct write_back *w, const struct shown *s, uint32_t vo
                      .token = token_of_key(w->key),
                      .target = (uint16_t)voter,
                      .sources = mutation.n ? w->told & ~bit(voter) : s->have_base,
-                     .deadline = {h->now.mono.us + h->limits->write_timeout_us},
-                     .is_always_logged = true};
+                     .deadline = {h->now.mono.us + h->limits->write_timeout_us}};
     err_t err = mutation.n
                     ? mutation_validate(mutation)
                     : combined_command_of(s->table, s->base.mutation, &x->arena, &x->command);

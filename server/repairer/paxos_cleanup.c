@@ -4,22 +4,29 @@
 #include "cql/base/backoff.h"
 #include "cql/base/list.h"
 #include "cql/schema/rounds.h"
+#include "server/paxos/settler.h"
 #include "server/repairer/repair_plan.h"
 #include "server/repairer/repairer.h"
 #include "server/shard/shard.h"
+#include "storage/horizon.h"
 
 #include <stdlib.h>
 
 /* With the default timeouts, operations on the keyspace's other tables have ended by that age. */
 enum { FLOOR_AGE_S = 2 };
+/* How often horizons are looked at. One that follows the clock may always wait, so its floor is
+ * raised less often. */
+enum { LOOK_S = 30, BY_CLOCK_S = 300 };
 static const struct backoff pauses = {.first_us = (FLOOR_AGE_S + 2) * 1000000,
                                       .max_us = 600 * 1000000};
 
-/* A keyspace whose floors must pass the moment at which it has last lost a table. */
+/* A keyspace whose floors must rise. */
 struct wanted {
     struct list item;
     struct uuid rounds_id;
-    struct mono_us lost, due;
+    /* The moment that they must pass. It is 0 if the usual age of a floor will do. */
+    struct mono_us moment;
+    struct mono_us due;
     uint32_t failures;
 };
 
@@ -30,6 +37,7 @@ struct paxos_cleanup {
     struct schema *schema; /* a reference to the last one that was seen */
     struct list wanted;
     struct wanted *running; /* NULL, or the one that is being repaired */
+    struct mono_us look_due;
 };
 
 static struct paxos_cleanup *of_part(const struct part *p)
@@ -63,6 +71,32 @@ static struct wanted *want(struct paxos_cleanup *c, const struct table *rounds)
     return w;
 }
 
+/* Wants floors that pass the present by so many seconds. */
+static void want_past(struct paxos_cleanup *c, const struct table *rounds, int64_t seconds)
+{
+    struct wanted *w = want(c, rounds);
+    int64_t us = c->shard->host.now.mono.us + seconds * 1000000;
+    w->moment.us = us > w->moment.us ? us : w->moment.us;
+    if (w->failures) {
+        w->failures = 0;
+        postpone(c, w);
+    }
+}
+
+static bool has_forced_waiting(const struct paxos_cleanup *c, const struct table *t)
+{
+    const struct shard *s = c->shard;
+    for (size_t i = 0; i < table_forced_count(t); i++) {
+        struct token token = {table_forced_at(t, i).token};
+        struct replicas all;
+        replicas_in(s->host.coord.view, t->ks, token, &all);
+        if (all.count && all.nodes[0] == all.view->self &&
+            horizon_forced_waits(s->horizons, t, token, wall_s(s->host.now.wall)))
+            return true;
+    }
+    return false;
+}
+
 static void view_changed(struct part *p)
 {
     struct paxos_cleanup *c = of_part(p);
@@ -73,7 +107,10 @@ static void view_changed(struct part *p)
     while ((old->marks & SCHEMA_HAS_ROUNDS) && schema_next_change(&changes, &was, &is)) {
         const struct table *rounds = was ? rounds_of(old, was->keyspace) : NULL;
         if (rounds && table_is_lost(was, is) && !was->is_log && !was->is_directory)
-            want(c, rounds)->lost = c->shard->host.now.mono;
+            want_past(c, rounds, 0);
+        if (rounds && is && !bytes_equal(is->purged.forced, was->purged.forced) &&
+            has_forced_waiting(c, is))
+            want_past(c, rounds, ROUNDS_LATE_S);
     }
     schema_unref(old);
 }
@@ -83,15 +120,65 @@ static void repair_over(void *ctx, const struct repair_command_info *info)
     struct paxos_cleanup *c = ctx;
     struct wanted *w = c->running;
     struct now now = c->shard->host.now;
-    int64_t lost_s = (now.wall.us - (now.mono.us - w->lost.us)) / 1000000;
+    int64_t moment_s = (now.wall.us - (now.mono.us - w->moment.us)) / 1000000;
     c->running = NULL;
-    if (info->state == REPAIR_COMMAND_COMPLETED && info->floor_s > lost_s) {
+    if (info->state == REPAIR_COMMAND_COMPLETED &&
+        (w->moment.us == 0 || info->floor_s > moment_s)) {
         forget(w);
         return;
     }
-    bool was_early = w->lost.us + pauses.first_us > info->began.mono.us;
+    bool was_early = w->moment.us + pauses.first_us > info->began.mono.us;
     w->failures += info->state != REPAIR_COMMAND_COMPLETED || !was_early;
     postpone(c, w);
+}
+
+static err_t plan_repair(const struct paxos_cleanup *c, const struct table *rounds,
+                         struct repair_options *o, struct repair_plan *plan, struct fail *fail)
+{
+    repair_options_init(o, fail->arena);
+    o->incremental = o->primary_range = o->paxos_only = true;
+    return repair_plan_make(c->shard->host.coord.view, rounds->keyspace, o, plan, fail);
+}
+
+static bool is_floor_awaited(const struct paxos_cleanup *c, const struct table *rounds,
+                             struct repair_range range)
+{
+    const struct shard *s = c->shard;
+    const struct table *t;
+    int64_t now_s = wall_s(s->host.now.wall), next_floor_s = now_s - s->node->paxos_grace_s;
+    int64_t floor_s = settler_floor_s(s, rounds, range.after, range.to);
+    for (size_t i = 0; (t = schema_next_table(c->schema, rounds->ks, &i));)
+        if (floor_s < next_floor_s - (table_purges_by_time(t) ? BY_CLOCK_S : 0) &&
+            horizon_waits_for_floor(s->horizons, t, range.after, range.to, now_s))
+            return true;
+    return false;
+}
+
+static void look_at_horizons(struct paxos_cleanup *c, const struct table *rounds)
+{
+    struct repair_options o;
+    struct repair_plan plan;
+    struct arena a;
+    bool is_awaited = false;
+    arena_init(&a, 0);
+    if (plan_repair(c, rounds, &o, &plan, &(struct fail){.arena = &a}) == OK)
+        for (size_t g = 0; g < plan.groups_count; g++)
+            for (size_t i = 0; i < plan.groups[g].ranges_count && !is_awaited; i++)
+                is_awaited = is_floor_awaited(c, rounds, plan.groups[g].ranges[i]);
+    arena_free(&a);
+    if (is_awaited)
+        want(c, rounds);
+}
+
+static void look_if_due(struct paxos_cleanup *c)
+{
+    const struct keyspace *ks;
+    if (!(c->schema->marks & SCHEMA_HAS_ROUNDS) || c->shard->host.now.mono.us < c->look_due.us)
+        return;
+    c->look_due.us = c->shard->host.now.mono.us + LOOK_S * 1000000;
+    for (size_t i = 0; (ks = schema_next_keyspace(c->schema, &i));)
+        if (rounds_of(c->schema, ks->name))
+            look_at_horizons(c, rounds_of(c->schema, ks->name));
 }
 
 /* Returns OK also if this node has nothing to repair. */
@@ -105,14 +192,12 @@ static err_t start_repair(struct paxos_cleanup *c, struct wanted *w, struct aren
     uint32_t number;
     if (rounds == NULL)
         return OK;
-    repair_options_init(&o, a);
-    o.incremental = o.primary_range = o.paxos_only = true;
     /* A replica that is down should not fill the history with failed commands. */
-    TRY(repair_plan_make(c->shard->host.coord.view, rounds->keyspace, &o, &plan, &fail));
+    TRY(plan_repair(c, rounds, &o, &plan, &fail));
     struct repairer_command command = {.keyspace = rounds->keyspace,
                                        .options = &o,
                                        .automatic = true,
-                                       .floor_age_s = FLOOR_AGE_S,
+                                       .floor_age_s = w->moment.us ? FLOOR_AGE_S : 0,
                                        .over = repair_over,
                                        .ctx = c};
     TRY(repairer_start(c->repairer, &command, &number, &id, &plan.skipped, &fail));
@@ -123,6 +208,7 @@ static err_t start_repair(struct paxos_cleanup *c, struct wanted *w, struct aren
 static void tick(struct part *p)
 {
     struct paxos_cleanup *c = of_part(p);
+    look_if_due(c);
     list_for_each_safe(it, tmp, &c->wanted)
     {
         struct wanted *w = container_of(it, struct wanted, item);

@@ -1,7 +1,12 @@
-/* Purges the Paxos state of tables that were dropped or truncated. A few seconds after such a
- * change, each node runs a Paxos repair of its primary ranges in that keyspace, whatever automatic
- * repair is set to. It tries again until their floors have passed the change. If the node restarts
- * before that, the next repair of the keyspace does the work. Thread: shard 0's. */
+/* Raises Paxos floors when something waits for them, whatever automatic repair is set to. Each node
+ * runs a Paxos repair of its primary ranges in a keyspace:
+ *
+ * - a few seconds after DROP TABLE or TRUNCATE, to purge the table's Paxos state. If the node
+ *   restarts before that, the next repair of the keyspace does the work;
+ * - a few seconds after `nodetool forcecompact`, if a floor there holds back the purge;
+ * - whenever a floor there holds back the horizon of a table.
+ *
+ * It tries again until the floors have risen far enough. Thread: shard 0's. */
 #ifndef SERVER_REPAIRER_PAXOS_CLEANUP_H
 #define SERVER_REPAIRER_PAXOS_CLEANUP_H
 

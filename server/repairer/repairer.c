@@ -197,11 +197,12 @@ static void send_out(struct send *x)
     if (mutation_decode(q->body, &m) == OK)
         t = schema_table_by_id(repairer_env(r)->view->schema, &m.table_id);
     head.to = is_self ? topology_shard(&r->shard->node->topology, q->token) : ENDPOINT_TOKEN;
-    x->write = (struct message_write){.head = head,
-                                      .mutation = q->body,
-                                      .token = q->token,
-                                      .log = t == NULL || t->ks->durable_writes,
-                                      .kind = WRITE_REPAIR};
+    x->write =
+        (struct message_write){.head = head,
+                               .mutation = q->body,
+                               .token = q->token,
+                               .log = t == NULL || copy_is_logged(repairer_env(r)->view->schema, t),
+                               .kind = WRITE_REPAIR};
     message_push(&r->shard->out, &x->write.head);
 }
 

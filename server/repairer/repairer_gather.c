@@ -115,7 +115,6 @@ static bool concerns(const struct topology *t, const struct merged_ask *g, uint1
     case ASK_HEAL: return topology_shard(t, ask->token) == shard;
     case ASK_LEAVES: return g->turn < t->shards && shard_of_turn(t, ask, g->turn) == shard;
     case ASK_SETTLE:
-    case ASK_ERASE:
     case ASK_ENTRIES: return owns_some(t, ask, shard);
     case ASK_TAKE: return g->takes[shard];
     case ASK_SUMS:

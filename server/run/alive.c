@@ -1,6 +1,7 @@
 /* See alive.h. */
 #include "server/run/alive.h"
 
+#include "cql/schema/purged.h"
 #include "server/os/checked_text.h"
 
 #include <fcntl.h>
@@ -61,22 +62,19 @@ bool alive_write(const char *directory, int64_t wall_s)
     return close(fd) == 0 && ok;
 }
 
-/* An eighth of the time is left for hints and a repair to bring what the node has missed, before
- * the others forget that it was deleted. */
-static int64_t away_s_max(const struct table *t)
-{
-    return t->options.gc_grace_seconds - t->options.gc_grace_seconds / 8;
-}
-
 const struct table *alive_stale_table(const struct schema *s, int64_t alive_s, int64_t now_s)
 {
     const struct table *least = NULL, *t;
     if (alive_s == INT64_MIN)
         return NULL;
+    struct old_data rows = {SOURCE_RETURNING_NODE, ANY_TOKEN,
+                            .created = {(alive_s < 0       ? 0
+                                         : alive_s < now_s ? alive_s
+                                                           : now_s) *
+                                        1000000}};
     for (size_t i = 0; (t = schema_next_table(s, NULL, &i));)
-        if (!t->is_virtual && replication_factor_total(&t->ks->replication) > 1 &&
-            t->options.tombstone_gc.mode == TOMBSTONE_GC_TIMEOUT &&
+        if (!t->is_virtual && purge_may_uncover(t, &rows, (struct wall_us){now_s * 1000000}) &&
             (!least || t->options.gc_grace_seconds < least->options.gc_grace_seconds))
             least = t;
-    return least && now_s - alive_s > away_s_max(least) ? least : NULL;
+    return least;
 }

@@ -10,6 +10,7 @@ static const char *const reasons[KEPT_REASONS] = {[KEPT_DISABLED] = "disabled",
                                                   [KEPT_REPAIR] = "repair",
                                                   [KEPT_STANDING] = "membership",
                                                   [KEPT_VOTES] = "transactions",
+                                                  [KEPT_FLOOR] = "paxos_floor",
                                                   [KEPT_HELD] = "repair_running",
                                                   [KEPT_RUNS] = "runs",
                                                   [KEPT_RECENT] = "recent"};

@@ -61,7 +61,7 @@ static bool loses_tables(struct shard *s, const struct schema *schema)
         const struct table *any_of_both = is ? is : was;
         if (table_is_rounds(any_of_both)) /* the keyspace may be back already, with another one */
             horizons_set_votes(s->horizons, any_of_both->keyspace,
-                               rounds_of(schema, any_of_both->keyspace) != NULL);
+                               rounds_of(schema, any_of_both->keyspace));
     }
     return any;
 }
@@ -111,7 +111,7 @@ void shard_horizons_init(struct shard *s, const struct view *view)
     for (size_t i = 0; view->schema->marks & SCHEMA_HAS_ROUNDS &&
                        (t = schema_next_table(view->schema, NULL, &i)) != NULL;)
         if (table_is_rounds(t))
-            horizons_set_votes(s->horizons, t->keyspace, true);
+            horizons_set_votes(s->horizons, t->keyspace, t);
     s->records = repair_records_new();
     store_set_horizons(s->store, s->horizons);
     s->host.coord.horizon_at = horizon_of;

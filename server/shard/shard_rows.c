@@ -1,6 +1,5 @@
 /* A shard as a replica: the reads and writes of its data, and the epochs by which they are
  * judged. */
-#include "cql/schema/purged.h"
 #include "server/shard/attached.h"
 #include "server/shard/overload.h"
 #include "server/shard/sampler.h"
@@ -39,20 +38,23 @@ err_t shard_note_copy(struct shard *s, struct bytes mutation)
 /* Of clients' writes it is noted what they met. */
 static err_t write_of(struct shard *s, struct message_write *w, uint64_t *seq)
 {
+    static const enum data_source sources[] = {
+        [WRITE_CLIENT] = SOURCE_NEW,  [WRITE_HINT] = SOURCE_HINT,
+        [WRITE_BATCH] = SOURCE_BATCH, [WRITE_REPAIR] = SOURCE_REPLICA,
+        [WRITE_LOCAL] = SOURCE_NEW,   [WRITE_IMPORT] = SOURCE_IMPORT};
     struct row_loss loss;
     if (__builtin_expect(w->kind == WRITE_KEEP, 0))
         return write_for_others(s, w, seq);
     struct bytes mutation = shard_mutation(s, w->mutation);
+    struct write_options how = {WRITE_CLASS_NEW, w->log, sources[w->kind], s->host.now.wall};
     if (write_kind_is_copy(w->kind)) {
         TRY(shard_note_copy(s, mutation));
-        return store_write_as(s->store, mutation,
-                              (struct write_options){WRITE_CLASS_REPEATED, w->log}, seq, NULL);
+        how.class = WRITE_CLASS_REPEATED;
     }
     if (w->kind != WRITE_CLIENT && w->kind != WRITE_BATCH)
-        return store_write(s->store, mutation, w->log, seq);
+        return store_write_as(s->store, mutation, how, seq, NULL);
     loss.reason = LOSS_NONE;
-    err_t err = store_write_as(s->store, mutation, (struct write_options){WRITE_CLASS_NEW, w->log},
-                               seq, &loss);
+    err_t err = store_write_as(s->store, mutation, how, seq, &loss);
     if (__builtin_expect(loss.reason != LOSS_NONE, 0) &&
         !store_table_written(s->store)->is_directory)
         w->loss = write_loss_new(&loss, store_won(s->store));
@@ -173,22 +175,6 @@ bool shard_keeps_early(struct shard *s, struct message *m)
 
 /* --- Reads and writes ------------------------------------------------------------------------- */
 
-/* Refuses a write that could bring back a row whose tombstone has been purged. A client's own write
- * is that late only after a forced purge, when its coordinator has long given it up. */
-static __attribute__((noinline)) err_t check_age(const struct shard *s,
-                                                 const struct message_write *w)
-{
-    struct mutation m;
-    bool is_replayed = w->kind == WRITE_HINT || w->kind == WRITE_BATCH;
-    if ((!is_replayed && w->kind != WRITE_CLIENT) || mutation_decode(w->mutation, &m) != OK)
-        return OK;
-    const struct table *t = schema_table_by_id(s->host.schema, &m.table_id);
-    if (t && is_replayed)
-        return write_is_too_old(t, m.token.value, m.created, s->host.now.wall) ? ERR_STALE : OK;
-    return t && wall_s(m.created) < table_forced_purge(t, m.token.value).fence_s ? ERR_TIMED_OUT
-                                                                                 : OK;
-}
-
 /* False: there is no room until a flush has gone on. */
 static bool try_write(struct shard *s, struct message *m)
 {
@@ -196,10 +182,7 @@ static bool try_write(struct shard *s, struct message *m)
     uint64_t seq = 0;
     if (!passes_fence(s, m))
         return true;
-    bool may_be_old = w->kind != WRITE_CLIENT || s->host.schema->marks & SCHEMA_HAS_FORCED_PURGES;
-    err_t err = __builtin_expect(may_be_old, 0) ? check_age(s, w) : OK;
-    if (err == OK)
-        err = m->trace ? traced_write(s, w, &seq) : write_of(s, w, &seq);
+    err_t err = m->trace ? traced_write(s, w, &seq) : write_of(s, w, &seq);
     if (err == ERR_OVERLOADED)
         return false;
     if (err != OK) {

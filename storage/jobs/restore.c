@@ -34,8 +34,10 @@ static err_t write_chunk(struct restore *r, const struct table *t, struct now no
         r->mutation.n = 0;
         TRY(restore_map_put(&r->map, t, now.wall, pk, &ops, &r->mutation, &rows));
         result_leave(&it, &ops);
-        TRY(store_write_as(r->to, buf_bytes(&r->mutation),
-                           (struct write_options){WRITE_CLASS_REPEATED, true}, seq, NULL));
+        TRY(store_write_as(
+            r->to, buf_bytes(&r->mutation),
+            (struct write_options){WRITE_CLASS_REPEATED, true, SOURCE_SNAPSHOT, now.wall}, seq,
+            NULL));
         r->written = (size_t)(it.cur.p - r->cursor.chunk.p);
         r->rows += rows;
     }

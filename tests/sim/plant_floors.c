@@ -23,10 +23,9 @@ const struct proposal *__wrap_round_state_unsettled(const struct round_state *s,
 
 WRAPS(voter_complete);
 err_t __wrap_voter_complete(struct voter *v, const struct table *t, struct bytes key,
-                            const struct proposal *decision, bool may_write)
+                            const struct proposal *decision)
 {
-    return plant_is(PLANT_PURGED_UNWRITTEN) ? OK
-                                            : __real_voter_complete(v, t, key, decision, may_write);
+    return plant_is(PLANT_PURGED_UNWRITTEN) ? OK : __real_voter_complete(v, t, key, decision);
 }
 
 WRAPS(leftover_rows_write);

@@ -17,6 +17,8 @@ static const struct {
      "until replicas have stopped changing, and this node has compared its clock with the others"},
     {"transactions",
      "a lightweight transaction could write the rows again; all can be purged after "},
+    {"paxos_floor", "a lightweight transaction could write the rows again; all can be purged once "
+                    "a repair has raised the Paxos floor to "},
     {"repair_running", "until the repair that compares them has ended"},
     {"runs", "the table's sorted runs may hold the deleted rows; merge them with nodetool "
              "garbagecollect, and run this command again"},

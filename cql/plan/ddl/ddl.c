@@ -3,6 +3,7 @@
 #include "cql/plan/ddl/ddl_priv.h"
 #include "cql/plan/type_resolve.h"
 #include "cql/schema/cdc.h"
+#include "cql/schema/purged.h"
 
 bool plan_is_ddl(enum ast_statement_kind kind)
 {
@@ -334,6 +335,24 @@ static void warn_of_short_ttl(struct ddl *d, const struct ast_properties *with)
                            1 + grace_s / ttl_s));
 }
 
+static void warn_of_lost_hints(struct ddl *d, const struct ast_properties *with)
+{
+    const struct schema_event *e = &d->change->event;
+    const struct table *t = schema_table(d->change->schema, e->keyspace, e->name);
+    struct old_data hint = {SOURCE_HINT, ANY_TOKEN, .created = {d->env->now.us - 1}};
+    if (d->env->warnings && t && sets_expiry(with) &&
+        purge_may_uncover(t, &hint, d->env->now) == PURGE_IMMEDIATE)
+        value_put(
+            d->env->warnings,
+            arena_printf(
+                d->arena,
+                "%.*s.%.*s accepts no hints and no replayed batches, because its tombstone_gc mode "
+                "is "
+                "immediate. A replica that misses a write gets it only by repair. If the data only "
+                "expires, set default_time_to_live and gc_grace_seconds above 0",
+                BYTES_FMT(t->keyspace), BYTES_FMT(t->name)));
+}
+
 err_t plan_ddl(const struct ast_statement *st, const struct schema *schema, struct bytes keyspace,
                const struct schema_env *env, struct arena *arena, struct schema_change *change,
                struct fail *fail)
@@ -349,6 +368,7 @@ err_t plan_ddl(const struct ast_statement *st, const struct schema *schema, stru
             st->kind == AST_CREATE_TABLE ? &st->create_table.with : &st->alter_table.with;
         warn_of_boolean_cdc(&d, with);
         warn_of_short_ttl(&d, with);
+        warn_of_lost_hints(&d, with);
     }
     if (!(change->schema->marks & SCHEMA_HAS_CHANGES) && !(schema->marks & SCHEMA_HAS_CHANGES))
         return OK;

@@ -4,6 +4,7 @@
 #include "cql/plan/write/modify_priv.h"
 
 #include "cql/base/md5.h"
+#include "cql/schema/purged.h"
 #include "cql/types/value.h"
 
 #define UUID_TICKS_OF_UNIX_EPOCH INT64_C(122192928000000000) /* 100 ns since 1582-10-15 */
@@ -77,12 +78,16 @@ static err_t check_modify(const struct modify *m, int64_t age_us, struct exec_en
         return fail_set(env->fail, ERR_INVALID,
                         "REQUEST_ID for list[index], and for column + value of text and numbers, "
                         "is not implemented yet");
-    if (age_us > table_grace_us(t))
+    struct old_data write = {SOURCE_BATCH, ANY_TOKEN, .created = {env->now.wall.us - age_us}};
+    enum purge_cause cause = purge_may_uncover(t, &write, env->now.wall);
+    /* These depend on more than the table's options. The replicas refuse the write if they apply. */
+    if (cause != PURGE_NONE && cause != PURGE_LOWERED && cause != PURGE_FORCED)
         return fail_set(env->fail, ERR_INVALID,
                         "The request id is older than gc_grace_seconds of %.*s.%.*s (%lld): what "
                         "it wrote may have been deleted since, and that forgotten",
                         BYTES_FMT(t->keyspace), BYTES_FMT(t->name),
-                        (long long)table_grace_us(t) / 1000000);
+                        t->options.default_time_to_live ? t->options.gc_grace_seconds
+                                                        : (long long)table_grace_us(t) / 1000000);
     return OK;
 }
 

@@ -3,7 +3,7 @@
 #include "cql/schema/compact.h"
 #include "cql/schema/notes.h"
 #include "cql/schema/options/options_priv.h"
-#include "cql/schema/purged.h"
+#include "cql/schema/purge_records.h"
 #include "cql/schema/rounds.h"
 #include "cql/types/custom.h"
 

@@ -5,7 +5,7 @@
 #include "cql/schema/cdc.h"
 #include "cql/schema/compact.h"
 #include "cql/schema/notes.h"
-#include "cql/schema/purged.h"
+#include "cql/schema/purge_records.h"
 #include "cql/schema/schema_priv.h"
 #include "cql/types/number.h"
 #include "cql/types/value.h"

@@ -412,6 +412,7 @@ void metadata_propose(struct metadata *m, struct now now, struct metadata_propos
     }
     struct proposal *p = metadata_proposal_new(m, METADATA_SCHEMA);
     p->schema = proposal;
+    p->is_asked = true;
     metadata_proposal_add(m, p);
     metadata_drive(m);
 }

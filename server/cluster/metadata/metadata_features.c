@@ -1,6 +1,8 @@
 /* The gate for what only newer programs can read: see features.h. */
 #include "server/cluster/metadata/metadata_priv.h"
 
+#include "cql/schema/purge_records.h"
+
 static const char too_old[] = "this cluster uses features that need a newer version of Helenus "
                               "than this node runs: upgrade the node";
 
@@ -80,10 +82,10 @@ uint32_t metadata_features_for(struct metadata *m, const struct schema *s)
             metadata_can_use(m, wants[i].feature))
             needed = wants[i].feature;
     /* Any user's table may need these, without a change of the schema that says so. */
-    static const uint32_t of_any[] = {FEATURE_BLOCKS,     FEATURE_ROUND_TIME, FEATURE_LOG_BUNDLES,
-                                      FEATURE_RUNS,       FEATURE_EXTENTS,    FEATURE_DUMPS,
-                                      FEATURE_INDEX_RUNS, FEATURE_FILTERS,    FEATURE_DIRECTORIES,
-                                      FEATURE_FLOORS};
+    static const uint32_t of_any[] = {
+        FEATURE_BLOCKS,      FEATURE_ROUND_TIME, FEATURE_LOG_BUNDLES,   FEATURE_RUNS,
+        FEATURE_EXTENTS,     FEATURE_DUMPS,      FEATURE_INDEX_RUNS,    FEATURE_FILTERS,
+        FEATURE_DIRECTORIES, FEATURE_FLOORS,     FEATURE_FLOORED_PURGES};
     for (size_t i = 0; i < sizeof of_any / sizeof *of_any; i++)
         if (s->next_slot > SCHEMA_SLOT_USER_FIRST && needed < of_any[i] &&
             metadata_all_know(m, of_any[i]) && metadata_can_use(m, of_any[i]))
@@ -173,15 +175,26 @@ err_t metadata_features_release(struct metadata *m, struct proposal *p, struct f
     return OK;
 }
 
+static err_t floor_purges(void *tag, struct schema *base, struct now now, struct schema **out)
+{
+    (void)tag;
+    *out = schema_floor_purges(base, now.wall);
+    return OK;
+}
+
 void metadata_features_tick(struct metadata *m)
 {
-    if (m->state == NULL || m->state->features >= FEATURE_FLOORS ||
-        !(m->state->schema->marks & SCHEMA_HAS_ROUNDS) || m->queue_count ||
-        !metadata_is_first_voter(m) || !metadata_all_know(m, FEATURE_FLOORS) ||
-        !metadata_can_use(m, FEATURE_FLOORS))
+    if (m->state == NULL || !(m->state->schema->marks & SCHEMA_HAS_UNFLOORED) || m->queue_count ||
+        !metadata_is_first_voter(m))
         return;
-    struct proposal *p = metadata_proposal_new(m, METADATA_FEATURES);
-    p->change.id = FEATURE_FLOORS;
+    bool is_in_force = m->state->features >= FEATURE_FLOORED_PURGES;
+    if (!is_in_force && (!metadata_all_know(m, FEATURE_FLOORED_PURGES) ||
+                         !metadata_can_use(m, FEATURE_FLOORED_PURGES)))
+        return;
+    struct proposal *p =
+        metadata_proposal_new(m, is_in_force ? METADATA_SCHEMA : METADATA_FEATURES);
+    p->schema.change = floor_purges;
+    p->change.id = FEATURE_FLOORED_PURGES;
     metadata_proposal_add(m, p);
 }
 

@@ -188,7 +188,7 @@ struct proposal {
     struct change_plan step; /* STEP */
     struct change change;    /* CHANGE; of CANCEL and ACCEPT_LOSS its id */
     struct bytes backup;     /* BACKUP */
-    bool is_asked;           /* by an operator, who is told the outcome */
+    bool is_asked;           /* by a client or an operator, who is told the outcome */
     /* Made on state made_on - 1; kept while that epoch is open, as it may be decided by others. */
     struct buf value;
     uint64_t made_on;
@@ -561,8 +561,8 @@ err_t metadata_features_first(struct metadata *m, struct proposal *p, uint32_t n
 /* Does the same for all features of this program, whoever holds them back. All members must know
  * them, also those that are down. */
 err_t metadata_features_release(struct metadata *m, struct proposal *p, struct fail *fail) MUST_USE;
-/* Brings FEATURE_FLOORS into force as soon as that is possible, if there is Paxos state to
- * purge. */
+/* If older versions have left Paxos state, brings FEATURE_FLOORED_PURGES into force as soon as that is
+ * possible, and then records in the schema that purges wait for the floors. */
 void metadata_features_tick(struct metadata *m);
 /* ERR_CONFIG with a message: this node's program is too old for the state. */
 err_t metadata_features_fit(const struct metadata *m, const struct metadata_state *next,

@@ -98,7 +98,7 @@ static void end(struct metadata *m, struct proposal *p, err_t err, bool changed,
     m->queue_count--;
     if (p->kind == METADATA_JOIN)
         metadata_join_outcome(m, p, err, text);
-    if ((p->kind == METADATA_SCHEMA && !p->is_borrowed) || p->is_asked) {
+    if (p->is_asked) {
         struct event *e = metadata_event_add(m, METADATA_OUTCOME);
         e->e.tag = p->schema.tag;
         e->e.err = err;

@@ -10,7 +10,7 @@ static void copy_rows(struct joint_world *w, uint32_t part, struct replica *v,
     for (uint32_t set = replicas_by(w, part, w->floors[part].epoch); set; set &= set - 1) {
         const struct rows *theirs = &w->replicas[part][__builtin_ctz(set)].rows;
         for (size_t i = 0; i < mutation.n; i += 2)
-            if (theirs->at[mutation.p[i] % OPS])
+            if (theirs->at[mutation.p[i] % OPS] == mutation.p[i + 1])
                 replica_write(w, part, v, bytes_of(mutation.p + i, 2));
     }
 }
@@ -30,10 +30,11 @@ static bool replica_settle(struct joint_world *w, uint32_t part, struct replica 
     }
     if (open && !proposal_is_intent(open) && !is_dropped(w, part) && !IS_PLANTED(w, OPEN_LEFT))
         return false;
-    if (s.committed.ballot.us > floor_us || IS_PLANTED(w, UNWRITTEN))
+    if (!decision_is_below_floor(&s.committed, floor_us) ||
+        (s.committed.ballot.us > floor_us && IS_PLANTED(w, LATE_LEFT)) || IS_PLANTED(w, UNWRITTEN))
         return true;
     if (!(w->fast_clocks >> (v - w->replicas[part]) & 1))
-        replica_write(w, part, v, s.committed.mutation);
+        replica_write_decision(w, part, v, &s.committed);
     else if (!IS_PLANTED(w, OLD_LEFT))
         copy_rows(w, part, v, s.committed.mutation);
     return true;
@@ -137,9 +138,25 @@ static void repair_votes(struct joint_world *w, uint32_t part, uint32_t voter)
     if (chance(w, 300) && (replicas_by(w, part, w->epoch) >> voter & 1)) {
         *copied = *v;
         copied->epoch = w->epoch;
-    } else if (copied->epoch >= v->epoch) {
+    } else if (copied->epoch >= v->epoch && (replicas_by(w, part, copied->epoch) >> voter & 1)) {
+        // A new replica has got the floors at the beginning of that session.
+        if (!(w->sets[part] >> voter & 1) && copied->limits.floor_us > v->limits.floor_us)
+            v->limits.floor_us = copied->limits.floor_us;
         replica_copy_votes(v, copied);
     }
+}
+
+// Purges follow the floor that all replicas have, and stand still during a move.
+static void purge(struct joint_world *w, uint32_t part, const struct replica *v, int64_t clock_us)
+{
+    int64_t us = v->limits.floor_us;
+    for (uint32_t set = replicas_by(w, part, w->epoch); set; set &= set - 1) {
+        int64_t floor_us = w->replicas[part][__builtin_ctz(set)].limits.floor_us;
+        us = floor_us < us && !IS_PLANTED(w, PURGES_ALONE) ? floor_us : us;
+    }
+    us = (IS_PLANTED(w, PURGES_BY_CLOCK) ? clock_us - 20 : us) - LATE_US;
+    if (w->epoch != 1 && us > w->purged_us[part])
+        w->purged_us[part] = us;
 }
 
 bool floors_step(struct joint_world *w, uint32_t part, int64_t clock_us, struct unsettled *out)
@@ -149,6 +166,7 @@ bool floors_step(struct joint_world *w, uint32_t part, int64_t clock_us, struct 
     struct replica *v = &w->replicas[part][voter];
     if (v->is_down)
         return false;
+    purge(w, part, v, clock_us);
     if (what < 5)
         f->sent_us[voter] = 0;
     else if (what < 15 && f->sent_us[voter] > v->limits.floor_us)

@@ -74,6 +74,36 @@ void replica_write(struct joint_world *w, uint32_t part, struct replica *v, stru
     rows_add(&v->rows, mutation);
 }
 
+void mutation_note_birth(struct joint_world *w, struct bytes mutation, int64_t us)
+{
+    struct birth *b = arena_new(&w->arena, struct birth);
+    *b = (struct birth){w->births, mutation.p, us};
+    w->births = b;
+}
+
+int64_t mutation_birth_us(const struct joint_world *w, struct bytes mutation)
+{
+    for (const struct birth *b = w->births; b && mutation.n; b = b->next)
+        if (b->mutation == mutation.p)
+            return b->us;
+    return INT64_MAX;
+}
+
+void replica_write_decision(struct joint_world *w, uint32_t part, struct replica *v,
+                            const struct proposal *p)
+{
+    int64_t made_us = IS_PLANTED(w, OLD_FINISHED) ? p->ballot.us : proposal_origin_us(p);
+    if (made_us <= w->purged_before_us || is_dropped(w, part) ||
+        (decision_is_below_floor(p, v->limits.floor_us) && !IS_PLANTED(w, SETTLED_WRITTEN)))
+        return;
+    int64_t birth_us = mutation_birth_us(w, p->mutation);
+    // A former replica discards its rows before it gets the range again.
+    bool is_replica = replicas_by(w, part, w->epoch) >> (v - w->replicas[part]) & 1;
+    if ((is_replica && birth_us <= w->purged_us[part]) || birth_us <= w->purged_before_us)
+        break_promise(w, "a write arrives after its tombstone may have been purged");
+    replica_write(w, part, v, p->mutation);
+}
+
 static struct witness *witness_of(struct replica *v, struct ballot id)
 {
     for (uint32_t i = 0; i < v->witnesses_count; i++)
@@ -104,7 +134,7 @@ void replica_lose_power(struct joint_world *w, struct replica *v)
 static bool write_decided(struct joint_world *w, uint32_t part, struct replica *v,
                           const struct proposal *p)
 {
-    replica_write(w, part, v, p->mutation);
+    replica_write_decision(w, part, v, p);
     if (w->tears && chance(w, w->tears)) {
         if (IS_PLANTED(w, TORN_COMMIT))
             round_state_commit(&v->state, p);
@@ -124,6 +154,7 @@ struct round_state replica_state(const struct joint_world *w, const struct repli
     struct round_limits limits = v->limits;
     limits.fence_us *= !IS_PLANTED(w, NO_FENCE);
     limits.floor_us *= !IS_PLANTED(w, FLOOR_UNTOLD);
+    limits.limits_purges = limits.floor_us && !IS_PLANTED(w, SETTLED_TOLD);
     round_state_limit(&s, limits);
     if (IS_PLANTED(w, FLOOR_REMEMBERS) && s.committed.ballot.proposer == PROPOSER_NOBODY)
         s.committed.chosen_count = 0;
@@ -136,7 +167,7 @@ static void tell_state(struct joint_world *w, const struct mail *m, struct repli
     struct round_state s = replica_state(w, v);
     const struct proposal *open = round_state_open(&s);
     const struct witness *witness = witness_of(v, m->about);
-    replica_write(w, m->part, v, s.committed.mutation); // repair may have brought it
+    replica_write_decision(w, m->part, v, &s.committed); // repair may have brought it
     r->promised = s.promised;
     r->committed = s.committed;
     if (open)
@@ -155,7 +186,7 @@ static bool take_proposal(struct joint_world *w, const struct mail *m, struct re
 {
     struct round_state next = replica_state(w, v);
     struct ballot committed = next.committed.ballot;
-    replica_write(w, m->part, v, next.committed.mutation);
+    replica_write_decision(w, m->part, v, &next.committed);
     r->refused = !round_state_accept(&next, m->proposal, m->base);
     if (r->refused)
         return true;
@@ -205,12 +236,12 @@ struct replica *replica_alone(struct joint_world *w, uint32_t part)
     if (set != 1u << voter || v->is_down || is_dropped(w, part))
         return NULL;
     v->epoch = w->epoch;
-    replica_write(w, part, v, s.committed.mutation);
+    replica_write_decision(w, part, v, &s.committed);
     if (open && proposal_is_intent(open))
         return IS_PLANTED(w, ALONE_OVERTAKES) ? v : NULL;
     if (open) {
         struct proposal closing = proposal_behind(open);
-        replica_write(w, part, v, open->mutation);
+        replica_write_decision(w, part, v, open);
         closing.ballot = (struct ballot){round_state_bound(&s).us + 1, prng_u64(&w->random)};
         round_state_commit(&v->state, &closing);
     } else if (ballot_compare(v->state.promised, v->state.committed.ballot) > 0 &&

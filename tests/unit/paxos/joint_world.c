@@ -229,8 +229,10 @@ static err_t judge_jointly(struct joint *j)
             judge_op(w, t->ops[i], rows, writes);
         is_applied |= t->ops[i]->ended == 0 && t->ops[i]->is_applied;
     }
-    for (uint32_t i = 0; is_applied && i < j->count; i++)
+    for (uint32_t i = 0; is_applied && i < j->count; i++) {
         j->parts[i].mutation = buf_bytes(&writes[t->part_of[i]]);
+        mutation_note_birth(w, j->parts[i].mutation, j->ballot.us);
+    }
     for (uint32_t i = 0; !is_applied && IS_PLANTED(w, LOOKS_ONCE) && i < t->ops_count; i++)
         end_op(t->s, t->ops[i], OP_DONE);
     return OK;
@@ -287,7 +289,10 @@ static struct ballot next_round_ballot(struct round *r, struct ballot above)
 
 static bool can_round_carry(struct round *r)
 {
-    return chance(&task_of_round(r)->s->w, 700);
+    struct schedule *s = task_of_round(r)->s;
+    return chance(&s->w, 700) &&
+           (s->floors == 0 || IS_PLANTED(&s->w, CARRIES_LATE) ||
+            proposal_is_newer_than(&r->open, &r->base, r->ballot.us - LATE_US));
 }
 
 static bool can_round_refuse(struct round *r)
@@ -313,6 +318,8 @@ static err_t judge_in_round(struct round *r, struct bytes *mutation)
         memcpy(arena_new(&w->arena, struct op), t->ops[0], sizeof(struct op));
     if (t->ops[0]->is_applied)
         *mutation = buf_bytes(&writes[part]);
+    mutation_note_birth(w, *mutation,
+                        r->carries ? mutation_birth_us(w, r->open.mutation) : r->ballot.us);
     return OK;
 }
 
@@ -732,6 +739,22 @@ static void draw_world(struct schedule *s)
         leave_orphan(s);
 }
 
+// An IF that an older version has left open. Its row was deleted and purged since.
+static void leave_purged_proposal(struct schedule *s)
+{
+    struct joint_world *w = &s->w;
+    static const uint8_t first[] = {0, 1};
+    struct op *x = new_op(s, 1, true);
+    struct proposal open = {.ballot = {3, 1}, .mutation = bytes_of(first, 2)};
+    end_op(s, x, OP_NOT_DONE);
+    proposal_add(&open, open.ballot);
+    mutation_note_birth(w, open.mutation, open.ballot.us);
+    w->purged_before_us = open.ballot.us;
+    for (uint32_t set = w->sets[0] & draw(w, 8); set; set &= set - 1)
+        w->replicas[0][__builtin_ctz(set)].state =
+            (struct round_state){open.ballot, .accepted = open};
+}
+
 static void draw_floors(struct schedule *s, uint64_t seed)
 {
     struct joint_world *w = &s->w;
@@ -739,8 +762,11 @@ static void draw_floors(struct schedule *s, uint64_t seed)
     s->lost_disks = ONE_OF(w, 0, 0, 30);
     s->ifs = ONE_OF(w, 0, 250, 600, 900);
     w->is_local = !s->moves && chance(w, 200);
-    // The rows of an old decision survive only on the disks that they were written to.
-    w->fast_clocks = s->lost_disks ? 0 : seed % (1u << VOTERS);
+    // Clocks matter only until purges wait for floors. The rows of a decision that seems too old then
+    // survive only on the replicas that have written them.
+    w->fast_clocks = s->lost_disks || s->moves ? 0 : seed % (1u << VOTERS);
+    if (w->ops_count == 0 && seed % 5 == 0)
+        leave_purged_proposal(s);
 }
 
 static void let_faults_come(struct schedule *s)

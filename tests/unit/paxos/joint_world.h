@@ -7,6 +7,7 @@
 // gets others; a table or a keyspace is dropped. Transactions are led together.
 //
 // Schedules from FLOOR_SEEDS on also raise floors and erase the votes below them (joint_floors.c).
+// Nothing may then be written from a proposal whose tombstones may have been purged.
 //
 // What clients were told must have an order that explains it and keeps real time. At the end a last
 // read must end, and neither intent nor witness may be left.
@@ -62,7 +63,14 @@
     X(FENCE_STAYS, 0, "a new replica does not get the fence")                                      \
     X(FLOOR_LOST, 0, "a rebuild does not restore floor and fence")                                 \
     X(LOSS_UNSEEN, 0, "a replica that has lost its disk counts as settled")                        \
-    X(RISES_IN_MOVE, 0, "floors rise while the range moves")
+    X(RISES_IN_MOVE, 0, "floors rise while the range moves")                                       \
+    X(PURGES_BY_CLOCK, FLOOR_SEEDS + 1, "purges do not wait for the floor")                        \
+    X(PURGES_ALONE, FLOOR_SEEDS + 1, "they go by a floor that some replica lacks")                 \
+    X(SETTLED_WRITTEN, FLOOR_SEEDS + 1, "a decision below the floor is written again")             \
+    X(SETTLED_TOLD, FLOOR_SEEDS + 1, "voters report its mutation")                                 \
+    X(LATE_LEFT, FLOOR_SEEDS + 1, "replicas do not settle what was finished above the floor")      \
+    X(CARRIES_LATE, FLOOR_SEEDS + 1, "an IF takes a proposal of any age along")                    \
+    X(OLD_FINISHED, FLOOR_SEEDS + 1, "a proposal from before an old purge is written")
 
 enum joint_plant {
     JOINT_PLANT_NONE,

@@ -8,6 +8,8 @@
 #include "tests/unit/paxos/joint_world.h"
 
 enum { PARTS = 3, VOTERS = 4, OPS = 24, TASKS = 64, MAIL = 2048, WITNESSES = 64, TOGETHER = 3 };
+// The ROUNDS_LATE_S of this world.
+enum { LATE_US = 4 };
 
 // The numbers of operations by their places; 0: none is there. A mutation is pairs of both.
 struct rows {
@@ -79,6 +81,14 @@ struct joint_world {
     uint32_t erased; // how often votes were
     // The replicas that take every decision as too old to be written when they settle.
     uint32_t fast_clocks;
+    // Tombstones that hide writes up to these times may be gone: by the floors, and before them.
+    int64_t purged_us[PARTS], purged_before_us;
+    // When the oldest write in each mutation was proposed. The newest comes first.
+    struct birth {
+        struct birth *next;
+        const uint8_t *mutation;
+        int64_t us;
+    } * births;
     // Of a thousand commits: in so many the power fails.
     uint32_t tears;
     // All that any replica has ever written.
@@ -119,6 +129,12 @@ bool replica_serve(struct joint_world *w, const struct mail *m, struct round_rep
 // Returns the only replica of a partition, ready to judge an IF; NULL if that takes a round.
 struct replica *replica_alone(struct joint_world *w, uint32_t part);
 void replica_write(struct joint_world *w, uint32_t part, struct replica *v, struct bytes mutation);
+// Writes a decision unless it is too old, and checks that it brings nothing back.
+void replica_write_decision(struct joint_world *w, uint32_t part, struct replica *v,
+                            const struct proposal *p);
+void mutation_note_birth(struct joint_world *w, struct bytes mutation, int64_t us);
+// Returns INT64_MAX if none was noted.
+int64_t mutation_birth_us(const struct joint_world *w, struct bytes mutation);
 void replica_lose_power(struct joint_world *w, struct replica *v);
 void replica_repair(struct joint_world *w, uint32_t part, struct replica *to,
                     const struct replica *from, bool with_votes);

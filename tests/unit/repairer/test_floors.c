@@ -13,7 +13,8 @@
 #include <cmocka.h>
 
 enum { A = 1, B = 2, C = 4, ALL = 7 };
-#define SECOND INT64_C(1000000)
+#define NOT_UPGRADED (2 * 365 * 86400)
+#define SECOND       INT64_C(1000000)
 
 static struct repair_world r;
 static const uint8_t key[] = {0, 0, 0, 1};
@@ -35,14 +36,34 @@ static void move_clocks(int64_t seconds)
         r.nodes[i].now.wall.us += seconds * SECOND;
 }
 
+// Control records by its clock since when purges wait for floors. Until then, the nodes purge as
+// older versions did.
+static void create_rounds(const char *comment, int64_t upgraded_in_s)
+{
+    move_clocks(upgraded_in_s);
+    repair_world_query(
+        &r, 0, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ") WITH comment = '%s'", comment);
+    r.epoch += 10; // ahead of the views that the first node's control makes
+    repair_world_advance(&r, SECOND);
+    move_clocks(-upgraded_in_s);
+    change_schema("CREATE TABLE k.one (a int PRIMARY KEY, v text)");
+    assert_true(table(ROUNDS_TABLE)->purged.floored_s > 0);
+}
+
+static void create_keyspace_again(const char *comment, int64_t upgraded_in_s)
+{
+    change_schema("DROP KEYSPACE k");
+    change_schema("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
+                  "'replication_factor': 3}");
+    create_rounds(comment, upgraded_in_s);
+}
+
 static int start(void **state)
 {
     (void)state;
     repair_world_start(&r, 3);
     r.features_in_force = FEATURE_FLOORS;
-    r.epoch += 10; // ahead of the views that the first node's control makes
-    change_schema("CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
-    change_schema("CREATE TABLE k.one (a int PRIMARY KEY, v text)");
+    create_rounds("", NOT_UPGRADED);
     return 0;
 }
 
@@ -268,12 +289,7 @@ static void the_first_floor_trusts_a_later_repair(void **state)
 static void a_new_keyspace_does_not(void **state)
 {
     (void)state;
-    change_schema("DROP KEYSPACE k");
-    change_schema("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
-                  "'replication_factor': 3}");
-    change_schema("CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS
-                  ") WITH comment = '" ROUNDS_COMMENT "'");
-    change_schema("CREATE TABLE k.one (a int PRIMARY KEY, v text)");
+    create_keyspace_again(ROUNDS_COMMENT, NOT_UPGRADED);
     assert_int_equal(having_value_after_late_repair(), ALL);
 }
 
@@ -307,6 +323,113 @@ static void a_drop_waits_for_an_absent_replica(void **state)
     assert_int_equal(having_value(ROUNDS_TABLE), 0);
 }
 
+// --- Floors and the purge of tombstones ----------------------------------------------------------
+
+static void set_purging(const char *mode, int grace_s)
+{
+    repair_world_query(
+        &r, 0,
+        "ALTER TABLE k.one WITH gc_grace_seconds = %d AND tombstone_gc = {'mode': '%s', "
+        "'propagation_delay_in_seconds': '1'}",
+        grace_s, mode);
+    repair_world_views(&r, false);
+}
+
+// Returns the nodes that have purged something of the table.
+static unsigned purge(bool flushes)
+{
+    unsigned nodes = 0;
+    for (int i = 0; i < REPAIR_NODES * WORLD_SHARDS; i++)
+        r.nodes[i / WORLD_SHARDS].shards[i % WORLD_SHARDS].flush_now = flushes;
+    repair_world_advance(&r, SECOND);
+    for (int i = 0; i < REPAIR_NODES * WORLD_SHARDS; i++)
+        r.nodes[i / WORLD_SHARDS].shards[i % WORLD_SHARDS].purge_due.us = 1;
+    repair_world_advance(&r, 3 * SECOND);
+    for (int i = 0; i < REPAIR_NODES * WORLD_SHARDS; i++) {
+        struct store_table_stats s;
+        store_table_stats(r.nodes[i / WORLD_SHARDS].shards[i % WORLD_SHARDS].store, table("one"),
+                          &s);
+        nodes |= (unsigned)(s.atoms_purged > 0) << i / WORLD_SHARDS;
+    }
+    return nodes;
+}
+
+// Leaves an open proposal, deletes its row, and repairs the table later. Returns the ballot.
+static int64_t delete_behind_proposal(int64_t later_s)
+{
+    int64_t us = leave_votes(A, 0);
+    repair_world_query(&r, 0, "DELETE FROM k.one WHERE a = 1");
+    repair_world_advance(&r, SECOND / 10);
+    move_clocks(later_s);
+    repair("repairPaxos=false columnFamilies=one");
+    return us;
+}
+
+static void a_purge_waits_for_the_floor_which_rises_by_itself(void **state)
+{
+    (void)state;
+    static const char *const modes[] = {"repair", "timeout", "immediate"};
+    for (size_t i = 0; i < sizeof modes / sizeof *modes; i++) {
+        create_keyspace_again(ROUNDS_COMMENT_FLOORED, 0);
+        set_purging(modes[i], 10);
+        r.loses_asks[1] = r.loses_asks[2] = ~0u;
+        int64_t us = delete_behind_proposal(3600);
+        assert_int_equal(purge(true), 0);
+        r.loses_asks[1] = r.loses_asks[2] = 0;
+        repair_world_advance(&r, 60 * SECOND);
+        assert_int_equal(purge(true), ALL);
+        ask(ALL, ROUND_COMMIT, us, 0); // a message that was delayed
+        assert_int_equal(having_value("one"), 0);
+        assert_int_equal(ask(B, ROUND_LOOK, 0, 0).committed.mutation.n, 0);
+    }
+}
+
+// The walk over the data file does not see the memtable to which the proposal is written.
+static void a_late_decision_does_not_outlive_its_tombstone(void **state)
+{
+    (void)state;
+    create_keyspace_again(ROUNDS_COMMENT_FLOORED, 0);
+    set_purging("repair", 10);
+    delete_behind_proposal(30);
+    repair("paxosOnly=true");
+    assert_int_equal(purge(false), ALL);
+    assert_int_equal(having_value("one"), 0);
+}
+
+static void an_old_proposal_is_written_if_purges_have_waited(void **state)
+{
+    (void)state;
+    create_keyspace_again(ROUNDS_COMMENT_FLOORED, 0);
+    set_purging("immediate", 0);
+    leave_votes(A | B, 0);
+    move_clocks(86400);
+    repair("paxosOnly=true");
+    assert_int_equal(having_value("one"), ALL);
+}
+
+static void a_proposal_from_before_an_old_purge_is_not_written(void **state)
+{
+    (void)state;
+    static const char *const finishers[] = {
+        NULL, "SELECT * FROM k.one WHERE a = 1 USING CONSISTENCY SERIAL",
+        "INSERT INTO k.one (a) VALUES (1) IF NOT EXISTS",
+        "UPDATE k.one SET v = 'voted again' WHERE a = 1 IF EXISTS"};
+    for (size_t i = 0; i < 4 * sizeof finishers / sizeof *finishers; i++) {
+        create_keyspace_again(i & 1 ? ROUNDS_COMMENT : "", i & 2 ? NOT_UPGRADED : 2000);
+        set_purging("repair", 300);
+        delete_behind_proposal(1000);
+        assert_int_equal(purge(true), ALL);
+        move_clocks(2000);
+        if (finishers[i / 4]) {
+            client_query_send(&r.clients[0], finishers[i / 4]);
+            repair_world_advance(&r, SECOND);
+            assert_int_equal(client_receive(&r.clients[0]).e.opcode, OPCODE_RESULT);
+        }
+        repair("paxosOnly=true");
+        assert_int_equal(having_value("one"), 0);
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
@@ -323,6 +446,10 @@ int main(void)
         TEST(a_new_keyspace_does_not),
         TEST(nothing_is_purged_without_all_replicas_or_the_feature),
         TEST(a_drop_waits_for_an_absent_replica),
+        TEST(a_purge_waits_for_the_floor_which_rises_by_itself),
+        TEST(a_late_decision_does_not_outlive_its_tombstone),
+        TEST(an_old_proposal_is_written_if_purges_have_waited),
+        TEST(a_proposal_from_before_an_old_purge_is_not_written),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -85,13 +85,13 @@ static void test_votes(void **state)
         t.keyspace = bytes_str("votes");
         horizons_repaired(h, &t.id, TOKEN_MIN, TOKEN_MAX, now_s);
         assert_true(horizon_at(h, &t, some, now_s) > limit_s);
-        horizons_set_votes(h, t.keyspace, true);
+        horizons_set_votes(h, t.keyspace, &(struct table){0});
         struct horizons *copy = horizons_copy(h);
         assert_true(horizon_at(copy, &t, some, now_s) == limit_s);
         assert_true(horizon_for_purge(copy, &t, some, now_s) == limit_s);
         assert_true(horizon_of_range(copy, &t, TOKEN_MIN, TOKEN_MAX, now_s, NULL) == limit_s);
         horizons_free(copy);
-        horizons_set_votes(h, t.keyspace, false);
+        horizons_set_votes(h, t.keyspace, NULL);
         assert_true(horizon_at(h, &t, some, now_s) > limit_s);
     }
     horizons_free(h);
@@ -260,7 +260,7 @@ static void test_reasons(void **state)
     assert_kept(&t, 9500, true, KEPT_RECENT, 0);
     horizons_hold(h, &t.id, &t.id, TOKEN_MIN, TOKEN_MAX, 0);
     assert_kept(&t, 9500, true, KEPT_HELD, 0);
-    horizons_set_votes(h, t.keyspace, true);
+    horizons_set_votes(h, t.keyspace, &(struct table){0});
     assert_kept(&t, 9500, true, KEPT_VOTES, 9500 + ROUNDS_AGAIN_S + ROUNDS_CLOCKS_S);
     horizons_stand(h, 9000);
     assert_kept(&t, 9500, true, KEPT_STANDING, 0);

@@ -516,7 +516,8 @@ static void test_what_has_won(void **state)
         mutation_begin(&b, t, n.now.wall, bytes_str("p"));
         buf_put_bytes(&b, buf_bytes(&ops));
         check_ok(store_write_as(n.store, buf_bytes(&b),
-                                (struct write_options){WRITE_CLASS_NEW, true}, &seq, &loss),
+                                (struct write_options){WRITE_CLASS_NEW, true, .source = SOURCE_NEW},
+                                &seq, &loss),
                  NULL, "write");
         assert_int_equal(loss.reason != LOSS_NONE, i % 2);
         assert_int_equal(store_won(n.store).n > 0, i == 1 || i == 2);
@@ -552,7 +553,8 @@ static void test_table_stats(void **state)
         struct row_loss loss = {.reason = LOSS_NONE};
         uint64_t before = i ? writes[i - 1].conflicts : 0;
         check_ok(store_write_as(n.store, buf_bytes(&b),
-                                (struct write_options){WRITE_CLASS_NEW, true}, &seq, &loss),
+                                (struct write_options){WRITE_CLASS_NEW, true, .source = SOURCE_NEW},
+                                &seq, &loss),
                  NULL, "write");
         assert_int_equal(loss.reason != LOSS_NONE, writes[i].conflicts != before);
         store_table_stats(n.store, t, &stats);
@@ -1432,10 +1434,11 @@ static void test_a_continued_write_does_not_wait_for_room(void **state)
     uint64_t seq;
     mutation_begin(&m, t, n.now.wall, bytes_str("second"));
     buf_put_bytes(&m, buf_bytes(&ops));
-    assert_int_equal(store_write_as(n.store, buf_bytes(&m),
-                                    (struct write_options){WRITE_CLASS_CONTINUED, true}, &seq,
-                                    NULL),
-                     OK);
+    assert_int_equal(
+        store_write_as(n.store, buf_bytes(&m),
+                       (struct write_options){WRITE_CLASS_CONTINUED, true, .source = SOURCE_NEW},
+                       &seq, NULL),
+        OK);
     buf_free(&m);
     buf_free(&ops);
     node_free(&n);
