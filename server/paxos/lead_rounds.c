@@ -1,4 +1,5 @@
 /* The rounds of a lead: see lead_priv.h. */
+#include "cql/schema/rounds.h"
 #include "server/paxos/combined.h"
 #include "server/paxos/lead_priv.h"
 
@@ -252,8 +253,24 @@ static void renew_voters(struct lead *l, struct lead_part *part, struct joint_pa
                    : electorate_nearest(&part->electorate, p->voters);
 }
 
+/* A lead keeps its intents between attempts. Meanwhile a floor may have passed them, which a new
+ * replica does not know yet. A late transaction is therefore left to a new finisher. */
+static bool is_late_for_new_replicas(const struct lead *l)
+{
+    const struct execute_host *h = &l->proposer->shard->host;
+    if (l->asker.view == NULL || ballot_is_none(l->joint.id) ||
+        l->joint.id.us >= h->now.wall.us - ROUNDS_LATE_S * 1000000)
+        return false;
+    for (uint32_t i = 0; i < l->joint.count; i++)
+        if (view_refuses(h->coord.view, l->asker.view->epoch, &l->parts[i].rounds_id))
+            return true;
+    return false;
+}
+
 void lead_attempt(struct lead *l)
 {
+    if (is_late_for_new_replicas(l))
+        joint_end(&l->joint);
     asker_renew_view(&l->asker);
     for (uint32_t i = 0; i < l->joint.count; i++)
         renew_voters(l, &l->parts[i], &l->joint.parts[i]);

@@ -405,6 +405,7 @@ static void begin_attempt(struct task *t)
     struct joint_world *w = &t->s->w;
     struct joint *j = &t->joint;
     struct round *r = &t->round;
+    uint32_t last_epoch = t->epoch;
     t->epoch = t->s->is_healed || chance(w, 800) ? w->epoch : draw(w, w->epoch + 1);
     if (t->is_round) {
         choose_voters(t, t->part_of[0], &r->voters, &r->first, &r->everybody);
@@ -421,6 +422,9 @@ static void begin_attempt(struct task *t)
                      !ballot_is_none(j->id) && (p->is_gone || t->s->is_healed || chance(w, 600));
         t->carried[i] = BYTES_NULL;
     }
+    bool is_late = !ballot_is_none(j->id) && j->id.us <= w->purged_us[0];
+    if (t->attempts && t->epoch != last_epoch && is_late && !IS_PLANTED(w, LATE_LEADER))
+        joint_end(j);
     t->attempts++;
     joint_attempt(j);
 }

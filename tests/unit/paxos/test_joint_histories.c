@@ -356,6 +356,32 @@ static void no_majority_accepts_below_a_floor(void **state)
     both_ways(floor_stands_during_move, JOINT_PLANT_RISES_IN_MOVE);
 }
 
+// u is proposed below the floor, and decided above it. New replicas vote before they have the floor.
+static bool new_replicas_get_no_settled_decision(void)
+{
+    world.sets[P] = A;
+    struct actor *u = leader(P, 1, FLOOR_US - 10, 1);
+    hear(u, ROUND_PREPARE, P, A);
+    hear(u, ROUND_ACCEPT, P, A);
+    struct actor *late = new_actor(P, 1, FLOOR_US + 1);
+    late->joint.id = u->joint.id;
+    joint_attempt(&late->joint);
+    decide(late, A);
+    hear(late, ROUND_COMMIT, P, A);
+    take_steps(A, STEP_END);
+    raise_floor(A);
+    world.epoch = 1;
+    struct actor *v = leader(P, 1, FLOOR_US + 5, 2);
+    decide(v, A | B);
+    return v->joint.is_decided && rows_length(&world.replicas[P][1].rows) == 0;
+}
+
+static void nothing_below_a_floor_is_passed_on(void **state)
+{
+    (void)state;
+    both_ways(new_replicas_get_no_settled_decision, JOINT_PLANT_SETTLED_TOLD);
+}
+
 static struct ballot commit_and_purge(uint32_t replicas)
 {
     struct actor *u = leader(P, 1, 10, 1);
@@ -442,6 +468,7 @@ int main(void)
         cmocka_unit_test(who_is_back_late_brings_nothing_back),
         cmocka_unit_test(no_look_is_tried_that_cannot_succeed),
         cmocka_unit_test(no_majority_accepts_below_a_floor),
+        cmocka_unit_test(nothing_below_a_floor_is_passed_on),
         cmocka_unit_test(whoever_lacks_purged_votes_has_the_floor),
         cmocka_unit_test(whoever_has_the_floor_has_the_last_decision),
     };
