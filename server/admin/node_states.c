@@ -33,6 +33,7 @@ static const struct {
     {"cleanup", NO_MEMBER | IN(JOINING)},
     {"decommission", NO_MEMBER | WITHDRAWN | IN(JOINING) | IN(MOVING)},
     {"forcecompact", NO_MEMBER | WITHDRAWN | IN(JOINING)},
+    {"forcecompact_finish", NO_MEMBER | WITHDRAWN | IN(JOINING)},
     {"getendpoints", IN(OUTSIDE)},
     {"metadata_recover", NO_MEMBER | WITHDRAWN},
     {"move", NO_MEMBER | WITHDRAWN | IN(JOINING) | IN(LEAVING)},

@@ -20,6 +20,8 @@ static const struct relayed {
     void (*merge)(json_t *sum, json_t *answer);
 } commands[] = {
     {"autorepair", ADMIN_METHOD_POST, 10, add_counts},
+    {"forcecompact_finish", ADMIN_METHOD_POST, 3600, forcecompact_merge},
+    {"forcecompact_status", ADMIN_METHOD_GET, 3, add_counts},
     {"maintenance", ADMIN_METHOD_GET, 3, maintenance_merge},
     {"repair_cancel", ADMIN_METHOD_POST, 10, add_counts},
 };

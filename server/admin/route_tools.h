@@ -66,6 +66,8 @@ void purge_report_begin(struct admin_request *r);
 json_t *purge_report_end(struct admin_request *r);
 /* Merges one node's answer to route_maintenance() into that of several. */
 void maintenance_merge(json_t *sum, json_t *answer);
+/* Does the same for forcecompact_finish. In route_purge.c. */
+void forcecompact_merge(json_t *sum, json_t *answer);
 /* Answers with what the shard that was asked says. In route_auto.c. */
 void pass_on(struct admin_request *r);
 /* Returns {"p50", "p75", "p95", "p98", "p99", "min", "max", "count"}, all but the last in µs. In

@@ -33,6 +33,8 @@ struct forcer {
     struct shard *shard;
     struct schema *seen; /* a reference */
     struct list tasks;
+    /* NULL, or the last task, if it has succeeded with nobody waiting for it. */
+    struct task *unreported;
     uint32_t messages_out;
     /* Of the first task. */
     struct sender sender;
@@ -195,6 +197,16 @@ static struct task *add_task(struct forcer *f, const struct table *t, struct tok
     return x;
 }
 
+static void free_task(struct task *x)
+{
+    if (x == NULL)
+        return;
+    schema_unref(x->schema);
+    token_set_free(&x->tokens);
+    buf_free(&x->kept);
+    free(x);
+}
+
 static void end_task(struct forcer *f, err_t err)
 {
     struct task *x = first_task(f);
@@ -205,10 +217,18 @@ static void end_task(struct forcer *f, err_t err)
     forced_job_free(f->work);
     f->work = NULL;
     list_remove(&x->item);
-    schema_unref(x->schema);
-    token_set_free(&x->tokens);
-    buf_free(&x->kept);
-    free(x);
+    free_task(f->unreported);
+    f->unreported = err == OK && x->asked == NULL ? x : NULL;
+    if (f->unreported == NULL)
+        free_task(x);
+}
+
+/* True if the task `done` has had the same tokens and horizons. */
+static bool repeats(const struct task *x, const struct task *done)
+{
+    return done && done->table == x->table && done->tokens.count == x->tokens.count &&
+           memcmp(done->tokens.spans, x->tokens.spans, x->tokens.count * sizeof *x->tokens.spans) ==
+               0;
 }
 
 static bool next_token(const struct task *x, struct token after, struct token *out)
@@ -297,6 +317,9 @@ static void tick(struct part *p)
     x->due = MONO_NEVER;
     if (s->is_drained || t == NULL || !next_token(x, x->done_to, &token)) {
         end_task(f, s->is_drained ? ERR_CANCELLED : OK);
+    } else if (repeats(x, f->unreported)) {
+        buf_put_bytes(&x->kept, buf_bytes(&f->unreported->kept));
+        end_task(f, OK);
     } else if (waits_for_floor(s, x)) {
         x->due.us = s->host.now.mono.us + HELD_US;
     } else if (!x->is_swept) {
@@ -342,8 +365,8 @@ static void view_changed(struct part *p)
     f->seen = now;
 }
 
-/* The task runs behind the one that the schema change has started, and counts what that has
- * kept. */
+/* The task runs behind the one that the schema change has started, and takes its result. It purges
+ * by itself if there is none, as after a restart. */
 static err_t purge_for(struct forcer *f, struct message_admin *m, const struct table *t)
 {
     struct token_set tokens = {0};
@@ -353,17 +376,39 @@ static err_t purge_for(struct forcer *f, struct message_admin *m, const struct t
     return OK;
 }
 
+static err_t tell_progress(struct forcer *f, struct message_admin *m, const struct table *t)
+{
+    struct store_table_stats stats;
+    json_int_t left = 0, waits = 0;
+    list_for_each(it, &f->tasks)
+    {
+        const struct task *x = container_of(it, struct task, item);
+        if (left || !uuid_equal(&x->table->id, &t->id))
+            continue;
+        for (struct token token = x->done_to; next_token(x, token, &token);)
+            left++;
+        waits = waits_for_floor(f->shard, x);
+    }
+    store_table_stats(f->shard->store, t, &stats);
+    m->result = json_pack("{s:I,s:I,s:I}", "partitions_left", left, "waiting_for_paxos", waits,
+                          "purged", (json_int_t)stats.atoms_purged);
+    message_reply(&f->shard->out, &m->head, OK);
+    return OK;
+}
+
 static bool admin(struct part *p, struct message_admin *m)
 {
     struct shard *s = of_part(p)->shard;
-    if (m->call != ADMIN_FORCED_RECORD && m->call != ADMIN_FORCED_PURGE)
+    if (m->call != ADMIN_FORCED_RECORD && m->call != ADMIN_FORCED_PURGE &&
+        m->call != ADMIN_FORCED_PROGRESS)
         return false;
     const struct table *t = admin_find_table(s->host.coord.view->schema, text_at(m->args, "table"));
-    err_t err =
-        s->is_drained ? fail_set(&m->fail, ERR_UNAVAILABLE, "This node is drained")
-        : t == NULL
-            ? fail_set(&m->fail, ERR_NOT_FOUND, "Unknown table: %s", text_at(m->args, "table"))
-            : (m->call == ADMIN_FORCED_RECORD ? record : purge_for)(of_part(p), m, t);
+    err_t err = s->is_drained ? fail_set(&m->fail, ERR_UNAVAILABLE, "This node is drained")
+                : t == NULL   ? fail_set(&m->fail, ERR_NOT_FOUND, "Unknown table: %s",
+                                         text_at(m->args, "table"))
+                              : (m->call == ADMIN_FORCED_RECORD  ? record
+                                 : m->call == ADMIN_FORCED_PURGE ? purge_for
+                                                                 : tell_progress)(of_part(p), m, t);
     if (err != OK)
         message_reply(&s->out, &m->head, err);
     return true;
@@ -378,6 +423,7 @@ static void free_part(struct part *p)
 {
     while (first_task(of_part(p)))
         end_task(of_part(p), ERR_CANCELLED);
+    free_task(of_part(p)->unreported);
     schema_unref(of_part(p)->seen);
     free(of_part(p));
 }

@@ -2,6 +2,7 @@
 
 import json
 import re
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -88,9 +89,9 @@ def test_forcecompact(make_cluster):
     x = Hinted(make_cluster, 0)
     delete_rows(x.c, 3, 300)
     printed = x.tool(x.a, 'forcecompact', 'k', 't', '1', '7', '1')
-    assert printed.endswith('k.t: purged 300 tombstones\n')
+    assert printed.endswith(' has finished\nk.t: purged 300 tombstones\n')
     on_b = x.cluster.wire(x.b)
-    eventually(lambda: rows_of(on_b, 1, 'ONE') == [999])
+    assert rows_of(on_b, 1) == [999]
     x.deliver_hints()
     assert rows_of(x.c, 1) == [999]
     assert rows_of(x.c, 3) is None
@@ -100,6 +101,43 @@ def test_forcecompact(make_cluster):
     eventually(lambda: 'DN' in x.tool(x.b, 'status'))
     assert rows_of(on_b, 1, 'ONE') == [5, 999]
     assert rows_of(on_b, 2, 'ONE') == [0]  # the hints of other partitions are delivered
+
+
+@pytest.mark.slow
+def test_forcecompact_right_after_a_lightweight_transaction(make_cluster):
+    x = Hinted(make_cluster, 0)
+    x.c.query('INSERT INTO k.t (p, c) VALUES (1, 500) IF NOT EXISTS', cl='ALL')
+    x.c.query('DELETE FROM k.t WHERE p = 1 AND c = 500', cl='ALL')
+    assert 'k.t: purged 301 tombstones\n' in x.tool(x.a, 'forcecompact', 'k', 't', '1')
+    assert x.tool(x.b, 'garbagecollect') == ''
+    x.cluster.stop(x.b)
+    x.cluster.start(x.b)  # it no longer remembers that it has written the decision
+    eventually(lambda: all('DN' not in x.tool(n, 'status') for n in x.cluster.nodes))
+    assert rows_of(x.c, 1, 'SERIAL') == [999]
+
+
+@pytest.mark.slow
+def test_forcecompact_fails_if_a_replica_stops(make_cluster):
+    x = Hinted(make_cluster, 1)
+    with ThreadPoolExecutor() as pool:
+        forcing = pool.submit(x.tool, x.a, 'forcecompact', 'k', 't', '1')
+        version = 'SELECT schema_version FROM system.local'
+        before = x.c.query(version).rows
+        eventually(lambda: x.c.query(version).rows != before, 60)  # the purge is recorded
+        x.cluster.kill(x.b)
+        with pytest.raises(RuntimeError, match='succeeded on 0 of 1 nodes'):
+            forcing.result()
+
+
+def test_immediate_takes_hints_with_a_default_ttl(make_cluster):
+    x = Hinted(make_cluster, 0)
+    warnings = x.c.query("ALTER TABLE k.t WITH tombstone_gc = {'mode': 'immediate'}").warnings
+    assert 'k.t accepts no hints' in warnings[0]
+    assert not x.c.query('ALTER TABLE k.t WITH default_time_to_live = 86400').warnings
+    x.deliver_hints()
+    x.cluster.stop(x.a)
+    eventually(lambda: 'DN' in x.tool(x.b, 'status'))
+    assert rows_of(x.cluster.wire(x.b), 2, 'ONE') == [0]
 
 
 def listed(node, name):

@@ -23,6 +23,7 @@ struct nodetool {
     void (*pause)(struct nodetool *n, int64_t ms);
     /* NULL, or set by a command: ask() calls it every few seconds while a POST is not answered. */
     void (*meanwhile)(struct nodetool *n);
+    void *meanwhile_state;
     /* Set by a command whose work on the node is to stop when nodetool is interrupted. */
     bool stops_if_interrupted;
     /* Returns the wall clock's time. NULL: it is always 0. */

@@ -135,27 +135,93 @@ static void repair_tokens(struct nodetool *n, const json_t *tokens)
                                  ranges.n, "repairPaxos", "false"));
 }
 
-static void tell_still_purging(struct nodetool *n)
+/* The replica that the command waits for. */
+struct awaited {
+    const char *name, *host_id; /* host_id is NULL for this node */
+    int64_t purged_before;
+};
+
+static json_t *ask_status(struct nodetool *n, const struct awaited *x)
 {
-    nodetool_note(n, "still purging");
+    json_t *out = NULL, *args = json_pack("{s:s,s:s,s:s*}", "keyspace", nodetool_word(n, 0),
+                                          "table", nodetool_word(n, 1), "run_on", x->host_id);
+    err_t err = n->ask(n, NODETOOL_GET, "forcecompact_status", args, &out,
+                       &(struct fail){.arena = n->arena});
+    return err == OK ? out : NULL;
+}
+
+static void tell_purging(struct nodetool *n)
+{
+    const struct awaited *x = n->meanwhile_state;
+    json_t *a = ask_status(n, x);
+    struct bytes line =
+        json_object_get(a, "purged") == NULL ? arena_printf(n->arena, "%s: still purging", x->name)
+        : json_int(a, "waiting_for_paxos")
+            ? arena_printf(n->arena, "%s: waiting for a Paxos repair", x->name)
+            : arena_printf(n->arena, "%s: %lld tombstones purged, partitions left: %lld", x->name,
+                           (long long)(json_int(a, "purged") - x->purged_before),
+                           (long long)json_int(a, "partitions_left"));
+    nodetool_note(n, arena_cstr(n->arena, line));
+    nodetool_pause(n, 0);
+    json_decref(a);
+}
+
+static void await_replica(struct nodetool *n, const char *name, const char *host_id)
+{
+    struct awaited *x = n->meanwhile_state = arena_new(n->arena, struct awaited);
+    *x = (struct awaited){name, host_id, 0};
+    json_t *status = ask_status(n, x);
+    x->purged_before = json_int(status, "purged");
+    json_decref(status);
+    n->meanwhile = tell_purging;
     nodetool_pause(n, 0);
 }
 
 /* Tombstones that clients have written since the command began are no failure. */
-static void purge_tokens(struct nodetool *n, json_t *tokens)
+static bool falls_short(const json_t *kept)
 {
-    buf_put_str(
-        n->out,
-        "Purging on all replicas. This command waits for this node, and shows its figures.\n");
-    nodetool_pause(n, 0);
-    n->meanwhile = tell_still_purging;
+    return json_object_size(kept) > (json_object_get(kept, "recent") != NULL);
+}
+
+/* Returns true if the replica has kept tombstones that were to go. */
+static bool finish_on(struct nodetool *n, json_t *tokens, const json_t *replica)
+{
+    const char *address = json_text(replica, "address"), *host_id = json_text(replica, "host_id"),
+               *reason;
+    if (!json_flag(replica, "can_report")) {
+        buf_printf(n->out, "%s runs an older version, and may still be purging\n", address);
+        return false;
+    }
+    await_replica(n, address, host_id);
+    json_t *a =
+        nodetool_ask(n, NODETOOL_POST, "forcecompact_finish",
+                     json_pack("{s:s,s:s,s:O,s:s}", "keyspace", nodetool_word(n, 0), "table",
+                               nodetool_word(n, 1), "tokens", tokens, "run_on", host_id));
+    json_t *kept = json_object_get(a, "kept"), *part;
+    bool is_short = falls_short(kept);
+    if (a)
+        buf_printf(n->out, "%s has finished\n", address);
+    json_object_foreach(kept, reason, part) put_kept(n, reason, part);
+    json_decref(a);
+    return is_short;
+}
+
+/* All replicas purge at the same time. The command waits for one after another. */
+static void purge_tokens(struct nodetool *n, json_t *tokens, const json_t *others)
+{
+    buf_put_str(n->out,
+                "Purging on all replicas. The figures at the end are those of this node.\n");
+    await_replica(n, "this node", NULL);
     json_t *a = ask_force(n, tokens, false);
     const json_t *kept =
         json_object_get(json_array_get(json_object_get(a, "tombstones"), 0), "kept");
+    bool is_short = falls_short(kept);
+    for (size_t i = 0; n->status == EXIT_FINE && i < json_array_size(others); i++)
+        is_short |= finish_on(n, tokens, json_array_get(others, i));
     put_report(n, a);
     if (a && kept == NULL)
         buf_put_str(n->out, "These partitions have no tombstones\n");
-    if (json_object_size(kept) > (json_object_get(kept, "recent") != NULL))
+    if (is_short)
         nodetool_error(n, "some tombstones cannot be purged yet");
     json_decref(a);
 }
@@ -168,7 +234,7 @@ int command_forcecompact(struct nodetool *n)
     if (json_flag(plan, "needs_repair"))
         repair_tokens(n, tokens);
     if (n->status == EXIT_FINE)
-        purge_tokens(n, tokens);
+        purge_tokens(n, tokens, json_object_get(plan, "other_replicas"));
     json_decref(plan);
     json_decref(tokens);
     return n->status;
