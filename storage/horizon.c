@@ -539,7 +539,13 @@ int64_t horizon_of_range(const struct horizons *h, const struct table *t, struct
 bool horizon_waits_for_floor(const struct horizons *h, const struct table *t, struct token after,
                              struct token to, int64_t now_s)
 {
-    int64_t frozen_s = least_freeze(h, &h->tables, t, after, to);
+    const struct uuid ids[] = {t->id, horizon_keyspace_id(t->keyspace)};
+    int64_t frozen_s = INT64_MIN;
+    for (size_t i = 0; i < sizeof ids / sizeof *ids; i++) {
+        const struct facts *f = map_get(&h->tables, id_bytes(&ids[i]));
+        int64_t latest_s = f ? token_times_greatest(&f->freezes, after, to) : INT64_MIN;
+        frozen_s = latest_s > frozen_s ? latest_s : frozen_s;
+    }
     return goes_by_floor(votes_of(h, t), t) &&
            paxos_limit(h, t, after, to, now_s) < horizon_by_mode(h, t, frozen_s, now_s);
 }

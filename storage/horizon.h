@@ -66,7 +66,7 @@ void horizons_set_votes(struct horizons *h, struct bytes keyspace, const struct 
 /* Raises the floors of that table's keyspace to these, which all replicas must have stored. */
 void horizons_raise_floors(struct horizons *h, const struct table *rounds,
                            const struct token_times *floors);
-/* True if the table's horizon in (after, to] is held back by a floor. */
+/* True if the lowest floor in (after, to] is too low for the table's highest horizon there. */
 bool horizon_waits_for_floor(const struct horizons *h, const struct table *t, struct token after,
                              struct token to, int64_t now_s);
 /* True if the token's forced purge is. */

@@ -96,3 +96,12 @@ int64_t token_times_least(const struct token_times *t, struct token after, struc
     }
     return after.value < to.value ? INT64_MIN : least;
 }
+
+int64_t token_times_greatest(const struct token_times *t, struct token after, struct token to)
+{
+    int64_t greatest = INT64_MIN;
+    for (size_t i = search(t, after); i < t->count && t->items[i].after.value < to.value; i++)
+        if (t->items[i].time_s > greatest)
+            greatest = t->items[i].time_s;
+    return greatest;
+}

@@ -28,5 +28,7 @@ void token_times_append_range(struct token_times *t, const struct token_times *f
 bool token_times_raise(struct token_times *t, const struct token_time *items, size_t count);
 /* Returns the earliest time in (after, to], or INT64_MIN if some token there has none. */
 int64_t token_times_least(const struct token_times *t, struct token after, struct token to);
+/* Returns the latest time in (after, to], or INT64_MIN if no token there has one. */
+int64_t token_times_greatest(const struct token_times *t, struct token after, struct token to);
 
 #endif

@@ -97,6 +97,41 @@ static void test_votes(void **state)
     horizons_free(h);
 }
 
+static void test_floors(void **state)
+{
+    (void)state;
+    const int64_t now_s = 100000, margin_s = ROUNDS_LATE_S + DELAY_S;
+    struct table rounds = {.id = {{9}}, .purged.floored_s = 50000};
+    struct table t = table_of(&replicated, TOMBSTONE_GC_IMMEDIATE);
+    struct token_time floors[] = {{{0}, {4}, 49999}, {{4}, {5}, 70000}, {{5}, {6}, 2 * now_s}};
+    struct horizons *first = horizons_new();
+    t.keyspace = bytes_str("votes");
+    horizons_set_votes(first, t.keyspace, &rounds);
+    horizons_raise_floors(first, &rounds, &(struct token_times){floors, 3, 3});
+    struct horizons *h = horizons_copy(first);
+    /* Without a floor of this version, purges stay where they were at the upgrade. */
+    const int64_t old_s = 50000 - ROUNDS_AGAIN_S - ROUNDS_CLOCKS_S;
+    assert_int_equal(horizon_for_purge(h, &t, (struct token){4}, now_s), old_s);
+    assert_int_equal(horizon_of_range(h, &t, some, TOKEN_MAX, now_s, NULL), old_s);
+    assert_int_equal(horizon_for_purge(h, &t, some, now_s), 70000 - margin_s);
+    assert_int_equal(horizon_forced(h, &t, some, now_s, now_s), 70000 - margin_s);
+    assert_int_equal(horizon_for_purge(h, &t, (struct token){6}, now_s),
+                     now_s - ROUNDS_LATE_S - margin_s);
+    struct kept_cause why = horizon_why_kept(h, &t, some, 80000, true, now_s);
+    assert_true(why.reason == KEPT_FLOOR && why.until_s == 80000 + margin_s);
+    assert_true(horizon_waits_for_floor(h, &t, (struct token){4}, some, now_s));
+    t.options.tombstone_gc.mode = TOMBSTONE_GC_REPAIR;
+    horizons_repaired(h, &t.id, TOKEN_MIN, TOKEN_MAX, 70000);
+    assert_false(horizon_waits_for_floor(h, &t, (struct token){4}, some, now_s));
+    horizons_repaired(h, &t.id, (struct token){4}, some, 90000); /* only a part of the range */
+    assert_true(horizon_waits_for_floor(h, &t, (struct token){4}, (struct token){6}, now_s));
+    t.options.tombstone_gc.mode = TOMBSTONE_GC_IMMEDIATE;
+    t.is_log = true;
+    assert_int_equal(horizon_for_purge(h, &t, some, now_s), now_s);
+    horizons_free(first);
+    horizons_free(h);
+}
+
 static void test_holds(void **state)
 {
     (void)state;
@@ -270,10 +305,11 @@ static void test_reasons(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_votes),    cmocka_unit_test(test_modes),
-        cmocka_unit_test(test_holds),    cmocka_unit_test(test_intervals),
-        cmocka_unit_test(test_bounded),  cmocka_unit_test(test_forget),
-        cmocka_unit_test(test_standing), cmocka_unit_test(test_reasons),
+        cmocka_unit_test(test_votes),     cmocka_unit_test(test_floors),
+        cmocka_unit_test(test_modes),     cmocka_unit_test(test_holds),
+        cmocka_unit_test(test_intervals), cmocka_unit_test(test_bounded),
+        cmocka_unit_test(test_forget),    cmocka_unit_test(test_standing),
+        cmocka_unit_test(test_reasons),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
