@@ -37,6 +37,7 @@ RELEASES = {
 }
 WITH_BACKUPS = '1c597a3c582c55bac01c0ab9a46a232a60c471e9'  # the first with continuous ones
 RELEASES[WITH_BACKUPS] = list(RELEASES.values())[-1]
+RELEASES['7ad5839f6eaa8b0656bc6ee7ff72d06395a59e8f'] = RELEASES[WITH_BACKUPS]
 WANTED = [os.environ['HELENUS_UPGRADE_FROM']] if 'HELENUS_UPGRADE_FROM' in os.environ else RELEASES
 
 
@@ -165,7 +166,7 @@ def test_all_nodes_go_back_while_new_formats_are_held(make_cluster, earlier):
         return done.stdout + done.stderr
     hold = 'hold_new_formats: true\n'
     restart(cluster.nodes[:2], helenus.binary(), hold)
-    version = '0.2.0' if earlier.parent.name == WITH_BACKUPS else '0.1.0'
+    version = '0.2.0' if earlier.parent.name in list(RELEASES)[3:] else '0.1.0'
     assert f'{cluster.nodes[2]}:7000 runs {version}' in ask('health')
     assert f'{version}: [{cluster.nodes[2]}:7000]' in ask('describecluster')
     assert 'upgrade it first' in ask('releaseformats')

@@ -139,7 +139,7 @@ def test_compact_leaves_nothing(make_node, sync, partitions):
 @pytest.mark.sanitized
 def test_hints_batches_and_votes(make_cluster):
     """Delivered hints and finished batches go, and so does Paxos state after a repair. The key
-    stays in its tombstone, which a keyspace with Paxos state keeps for 11 minutes."""
+    stays in its tombstone, which a keyspace with Paxos state keeps until a floor has passed it."""
     cluster = make_cluster({'dc1': 3}, 'auto_repair.enabled=false', 'commitlog_segment_size=1MiB',
                            'disk_reserve=0MiB', 'paxos_purge_grace_period=0s')
     first, second, third = cluster.nodes
