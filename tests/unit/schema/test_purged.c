@@ -71,7 +71,9 @@ static void add_cause(enum purge_cause cause)
 static void set_up(enum data_source source, enum purge_cause cause)
 {
     ks.replication = (struct replication){.class = REPLICATION_SIMPLE, .factor = 3};
-    table = (struct table){.ks = &ks, .options = {.gc_grace_seconds = GRACE_S, .tombstone_gc.mode = TOMBSTONE_GC_DISABLED}};
+    table = (struct table){
+        .ks = &ks,
+        .options = {.gc_grace_seconds = GRACE_S, .tombstone_gc.mode = TOMBSTONE_GC_DISABLED}};
     rounds = (struct table){.options.comment = bytes_str(ROUNDS_COMMENT)};
     data = (struct old_data){source, TOKEN, .rounds = &rounds};
     add_cause(cause);
@@ -92,18 +94,21 @@ static int64_t us_of(int64_t age)
 
 static void expect(int64_t age, enum purge_cause cause)
 {
-    if (age == 0 || cause_at(us_of(age)) || cause_at(us_of(age) + 1) != (age == ANY ? PURGE_NONE : cause))
-        fail_msg("%s and cause %d: the limit is not %lld", source_names[data.source], cause, (long long)age);
+    if (age == 0 || cause_at(us_of(age)) ||
+        cause_at(us_of(age) + 1) != (age == ANY ? PURGE_NONE : cause))
+        fail_msg("%s and cause %d: the limit is not %lld", source_names[data.source], cause,
+                 (long long)age);
 }
 
-#define each_pair(s, c) \
+#define each_pair(s, c)                                                 \
     for (enum data_source s = SOURCE_UNNAMED + 1; s < SOURCES_END; s++) \
         for (enum purge_cause c = PURGE_NONE; c < PURGE_CAUSES_END; c++)
 
 static void every_pair_has_its_limit(void **state)
 {
     (void)state;
-    each_pair(s, c) {
+    each_pair(s, c)
+    {
         set_up(s, c);
         expect(safe_ages[s][c], c);
         data.token = ANY_TOKEN;
@@ -116,8 +121,10 @@ static void every_pair_has_its_limit(void **state)
 static void records_count_in_every_mode(void **state)
 {
     (void)state;
-    each_pair(s, c) {
-        for (enum purge_cause mode = PURGE_REPAIR; c >= PURGE_LOWERED && mode < PURGE_LOWERED; mode++) {
+    each_pair(s, c)
+    {
+        for (enum purge_cause mode = PURGE_REPAIR; c >= PURGE_LOWERED && mode < PURGE_LOWERED;
+             mode++) {
             enum purge_cause first = us_of(safe_ages[s][c]) < us_of(safe_ages[s][mode]) ? c : mode;
             set_up(s, c);
             add_cause(mode);
@@ -129,7 +136,8 @@ static void records_count_in_every_mode(void **state)
 static void paxos_is_safe_from_purges_that_wait_for_floors(void **state)
 {
     (void)state;
-    each_pair(s, c) {
+    each_pair(s, c)
+    {
         set_up(s, c);
         rounds.purged.floored_s = 1;
         expect(source_guard_of(s) == GUARD_FLOOR ? ANY : safe_ages[s][c], c);
@@ -142,7 +150,8 @@ static void paxos_is_safe_from_purges_that_wait_for_floors(void **state)
 static void the_only_replica_keeps_its_own_data(void **state)
 {
     (void)state;
-    each_pair(s, c) {
+    each_pair(s, c)
+    {
         set_up(s, c);
         ks.replication.factor = 1;
         expect(s == SOURCE_COMMIT_LOG || s == SOURCE_RETURNING_NODE ? ANY : safe_ages[s][c], c);
