@@ -2,6 +2,8 @@
  * with them. */
 #include "cql/data/pick.h"
 
+#include <stdlib.h>
+
 enum {
     COUNT_BYTES = 4,
     /* Of what an outline says of a section. */
@@ -40,6 +42,23 @@ static inline bool take_key(struct cur *c, struct cell_key *out)
                                                                 : RANK_VALUE,
                              cell.path};
     return is_there;
+}
+
+static int compare_spans(const void *a, const void *b)
+{
+    return cell_key_compare(&((const struct cell_span *)a)->from,
+                            &((const struct cell_span *)b)->from);
+}
+
+struct row_pick row_pick_of(struct cell_span *all, size_t count)
+{
+    size_t kept = 0;
+    if (count > 1)
+        qsort(all, count, sizeof *all, compare_spans);
+    for (size_t i = 0; i < count; i++)
+        if (kept == 0 || cell_key_compare(&all[i].to, &all[kept - 1].to) > 0)
+            all[kept++] = all[i];
+    return (struct row_pick){.spans = all, .count = kept};
 }
 
 err_t row_pick_like(struct bytes body, struct buf *spans, struct row_pick *out)

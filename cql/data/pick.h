@@ -54,6 +54,8 @@ static inline struct cell_span span_of_elements(uint32_t id, struct bytes from, 
                               {id, bytes_is_null(to) ? RANK_END : RANK_ELEMENT, to}};
 }
 
+/* Makes a pick of these spans, which it sorts and points into. */
+struct row_pick row_pick_of(struct cell_span *spans, size_t count);
 /* Makes a pick of what the cells of a body meet in another one. It points into the body and into
  * spans, which is emptied first. Returns ERR_CORRUPT when the body is malformed. */
 err_t row_pick_like(struct bytes body, struct buf *spans, struct row_pick *out) MUST_USE;

@@ -71,7 +71,8 @@ static inline struct cas_moment cas_moment_of(struct execute_host *h, int64_t ti
                                               struct arena *a)
 {
     time_s = time_s ? time_s : wall_s(h->now.wall);
-    return (struct cas_moment){h->now, &h->random, &h->timeuuid, &h->logs, a, time_s};
+    return (struct cas_moment){h->now, &h->random, &h->timeuuid,  &h->logs,
+                               a,      time_s,     CAS_ROWS_WHOLE};
 }
 
 /* --- Expiry ----------------------------------------------------------------------------------- */

@@ -1,5 +1,6 @@
 /* The rounds of a batch: round.c decides, this file gives its questions to the electorate, and
  * judges the operations one after another. */
+#include "cql/data/read_wire.h"
 #include "cql/schema/rounds.h"
 #include "server/cluster/features.h"
 #include "server/paxos/combined.h"
@@ -13,6 +14,23 @@ static struct batch *of_round(const struct round *r)
 
 /* --- What is read ----------------------------------------------------------------------------- */
 
+/* Finds the cells that the operations need. Returns false if whole rows are to be read. */
+static bool find_pick(struct batch *b, struct row_pick *out)
+{
+    struct buf spans = buf_in(&b->asker.told);
+    if (b->wants_whole || b->asker.view->features < FEATURE_PICKS)
+        return false;
+    list_for_each(it, &b->operations)
+    {
+        const struct row_pick *p = cas_pick(container_of(it, struct operation, turn)->cas->run);
+        if (p == NULL)
+            return false;
+        buf_put(&spans, p->spans, p->count * sizeof *p->spans);
+    }
+    *out = row_pick_of((void *)spans.p, spans.n / sizeof *out->spans);
+    return out->count <= READ_SPANS_MAX;
+}
+
 /* Returns the command for the rows of all operations. Who only reads afterwards wants none. */
 static struct bytes command_of(struct batch *b)
 {
@@ -24,7 +42,10 @@ static struct bytes command_of(struct batch *b)
     {
         commands[count++] = cas_command(container_of(it, struct operation, turn)->cas->run);
     }
-    return combined_command(commands, count, &b->asker.told);
+    struct row_pick pick;
+    bool has_pick = find_pick(b, &pick);
+    b->is_picked |= has_pick;
+    return combined_command(commands, count, has_pick ? &pick : NULL, &b->asker.told);
 }
 
 /* --- Questions -------------------------------------------------------------------------------- */
@@ -39,6 +60,7 @@ static void ask(struct round *r, enum round_ask what, uint32_t voters)
     bool is_first = voters == r->asked; /* else others have answered already */
     if (is_first && (what == ROUND_PREPARE || what == ROUND_LOOK)) {
         arena_reset(&b->asker.told);
+        b->is_picked = false;
         electorate_begin_telling(&b->electorate);
     }
     if (what == ROUND_PREPARE)
@@ -92,16 +114,19 @@ static void keep_verdict(struct operation *o, uint32_t judged_as)
     o->earlier = v;
 }
 
-static err_t judge_one(struct batch *b, struct operation *o, struct bytes rows)
+static err_t judge_one(struct batch *b, struct operation *o, struct bytes rows, bool is_merged)
 {
     struct message_cas *c = o->cas;
     struct execute_host *h = &b->proposer->shard->host;
     struct cas_moment m = cas_moment_of(h, b->round.time_s, &c->answer);
+    m.rows = !b->is_picked ? CAS_ROWS_WHOLE : is_merged ? CAS_ROWS_MERGED : CAS_ROWS_PICKED;
     if (b->round.mine_count == 0) {
         o->earlier = NULL;
         arena_reset(&c->answer);
     }
     TRY(cas_judge(c->run, &m, rows, &c->verdict));
+    if (c->verdict.wants_whole)
+        return ERR_BUSY;
     if (c->verdict.wants_first) /* the run goes on with these rows when the batch is gone */
         TRY(cas_judge(c->run, &m, arena_dup(&c->answer, rows), &c->verdict));
     if (c->verdict.applied && c->verdict.mutation.bytes.n > UPDATE_BYTES_MAX)
@@ -113,11 +138,26 @@ static err_t judge_one(struct batch *b, struct operation *o, struct bytes rows)
                               : OK;
 }
 
+/* The verdicts of this attempt become those of a proposal that is never made. */
+static err_t want_whole_rows(struct batch *b)
+{
+    list_for_each(it, &b->operations)
+    {
+        struct operation *o = container_of(it, struct operation, turn);
+        if (o->judged_as == b->round.mine_count)
+            o->judged_as = UINT32_MAX;
+    }
+    b->wants_whole = true;
+    return ERR_BUSY;
+}
+
 /* Judges all of them in turn. An operation that is refused does not disturb the others. */
 static err_t judge_all(struct batch *b, struct combined *c, struct bytes *mutation)
 {
     uint32_t as = b->round.mine_count;
     bool writes = false;
+    bool is_merged = b->is_picked && (b->round.carries || b->electorate.write_back.has_merged ||
+                                      !combined_are_equal(b->electorate.rows, b->round.yes));
     list_for_each(it, &b->operations)
     {
         struct operation *o = container_of(it, struct operation, turn);
@@ -128,9 +168,11 @@ static err_t judge_all(struct batch *b, struct combined *c, struct bytes *mutati
         keep_verdict(o, as);
         /* Its client may have given it up, and have read since that it is not there. */
         bool is_late = o->deadline.us <= b->proposer->shard->host.now.mono.us;
-        o->err = is_late ? ERR_TIMED_OUT : judge_one(b, o, c->rows);
+        o->err = is_late ? ERR_TIMED_OUT : judge_one(b, o, c->rows, is_merged || writes);
         o->judged_as = as;
         o->is_judged = true;
+        if (o->err == ERR_BUSY && b->is_picked)
+            return want_whole_rows(b);
         if (o->err != OK || !v->applied || v->mutation.bytes.n == 0)
             continue;
         o->is_proposed = true;

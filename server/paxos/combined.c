@@ -6,7 +6,7 @@
 #include "cql/plan/write/transaction.h"
 
 struct bytes combined_command(const struct read_command *const *commands, size_t count,
-                              struct arena *a)
+                              const struct row_pick *pick, struct arena *a)
 {
     struct buf out = buf_in(a);
     if (count == 0)
@@ -25,6 +25,8 @@ struct bytes combined_command(const struct read_command *const *commands, size_t
         all.slices = slices;
         all.slices_count = transaction_join_slices(slices, total);
     }
+    all.projection.pick = pick;
+    all.shares_pick = pick != NULL;
     read_command_encode(&all, &out);
     return buf_bytes(&out);
 }
@@ -66,6 +68,34 @@ err_t combined_command_of(const struct table *t, struct bytes mutation, struct a
                               .want_static = t->static_count > 0,
                               .with_tombstones = true};
     return OK;
+}
+
+err_t combined_pick_written(struct bytes mutation, struct arena *a, struct read_command *c)
+{
+    struct buf spans = buf_in(a), of_row = buf_in(a);
+    struct row_pick *pick = arena_new(a, struct row_pick);
+    struct mutation m;
+    struct op op;
+    TRY(mutation_decode(mutation, &m));
+    for (struct cur ops = cur_of(m.ops); !cur_at_end(&ops);) {
+        TRY(op_next(&ops, &op));
+        if (op.kind != OP_ROW)
+            continue;
+        TRY(row_pick_like(op.body, &of_row, pick));
+        buf_put_bytes(&spans, buf_bytes(&of_row));
+    }
+    *pick = row_pick_of((void *)spans.p, spans.n / sizeof *pick->spans);
+    c->projection.pick = pick;
+    c->shares_pick = pick->count > 0;
+    return OK;
+}
+
+bool combined_are_equal(const struct bytes *told, uint32_t voters)
+{
+    for (uint32_t left = voters & (voters - 1); left; left &= left - 1)
+        if (!bytes_equal(told[__builtin_ctz(left)], told[__builtin_ctz(voters)]))
+            return false;
+    return true;
 }
 
 static err_t merge(const struct bytes *results, size_t count, struct bytes key, struct arena *a,

@@ -7,13 +7,18 @@
 #include "server/paxos/state.h"
 
 /* Returns one encoded command that reads all that these do, which are of the same partition. It is
- * empty if there are none. */
+ * empty if there are none. pick: NULL for whole rows. */
 struct bytes combined_command(const struct read_command *const *commands, size_t count,
-                              struct arena *a);
+                              const struct row_pick *pick, struct arena *a);
 /* Makes the command that reads, with tombstones, the rows that a mutation of that table writes. It
  * lives in a. ERR_CORRUPT. */
 err_t combined_command_of(const struct table *t, struct bytes mutation, struct arena *a,
                           struct read_command *out) MUST_USE;
+/* Restricts that command to the cells that the mutation writes, and to what may hide them. */
+err_t combined_pick_written(struct bytes mutation, struct arena *a,
+                            struct read_command *c) MUST_USE;
+/* True if these voters, at least one, have told the same rows. */
+bool combined_are_equal(const struct bytes *told, uint32_t voters);
 /* Merges what these voters have told: told[i] is of voter i. ERR_CORRUPT. */
 err_t combined_merge(const struct bytes *told, uint32_t voters, struct bytes key, struct arena *a,
                      struct bytes *rows) MUST_USE;

@@ -65,7 +65,7 @@ void lead_find_commands(struct lead *l)
                 if (operation_of(it)->parts[i] == part)
                     commands[count++] = &all[i].command;
         }
-        l->parts[part].command = combined_command(commands, count, &l->asker.told);
+        l->parts[part].command = combined_command(commands, count, NULL, &l->asker.told);
     }
 }
 

@@ -69,12 +69,17 @@ static err_t read_rows(struct operations *o, const struct read_command *c, uint3
 }
 
 /* Returns ERR_BUSY if it has seen something expired that only a round can record. */
-static err_t judge(struct operations *o, struct message_cas *c, uint64_t *seq)
+static err_t judge(struct operations *o, struct message_cas *c, const struct row_pick *pick,
+                   uint64_t *seq)
 {
     struct execute_host *h = &o->shard->host;
     int64_t time_s = cas_time(h, c->decided.time_s);
     struct cas_moment m = cas_moment_of(h, time_s, &c->answer);
-    err_t err = read_rows(o, cas_command(c->run), UINT32_MAX, seq);
+    struct read_command command = *cas_command(c->run);
+    command.projection.pick = pick;
+    command.shares_pick = pick != NULL;
+    m.rows = pick ? CAS_ROWS_PICKED : CAS_ROWS_WHOLE;
+    err_t err = read_rows(o, &command, UINT32_MAX, seq);
     if (err == ERR_OVERLOADED)
         return fail_set(&c->fail, ERR_INVALID,
                         "The rows of a conditional update are too large: a conditional update or "
@@ -85,6 +90,8 @@ static err_t judge(struct operations *o, struct message_cas *c, uint64_t *seq)
         cas_must_record(buf_bytes(&o->rows.chunk), time_s, c->decided.time_s))
         return ERR_BUSY;
     TRY(cas_judge(c->run, &m, arena_dup(&c->answer, buf_bytes(&o->rows.chunk)), &c->verdict));
+    if (c->verdict.wants_whole)
+        return judge(o, c, NULL, seq);
     if (!c->verdict.wants_first)
         return OK;
     bool found;
@@ -115,7 +122,7 @@ static bool try_here(struct operations *o, struct message_cas *c)
     if (err == ERR_OVERLOADED)
         return false;
     if (err == OK && c->run)
-        err = judge(o, c, &seq);
+        err = judge(o, c, cas_pick(c->run), &seq);
     if (err == ERR_WOULD_BLOCK) {
         arena_reset(&c->answer);
         cold_reads_park(s, m);

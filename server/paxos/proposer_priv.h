@@ -102,6 +102,8 @@ struct batch {
     struct ballot refused;   /* the newest LOOK asked voters to refuse that */
     struct meeting meeting;
     bool lays_claim; /* its newest question does */
+    /* Some voter of this attempt was asked for picked cells only; that has once been too little. */
+    bool is_picked, wants_whole;
     bool is_over;
     /* In this attempt a voter could not read the rows of all operations, as they are too large; and
      * it has said so for certain, which older programs cannot. */

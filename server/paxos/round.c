@@ -257,6 +257,11 @@ static void judge(struct round *r)
     ensure(!r->is_decided && !has_mine(r, &r->base));
     if (!r->is_read)
         r->err = r->calls->judge(r, &mutation);
+    if (r->err == ERR_BUSY) {
+        r->err = OK;
+        prepare(r);
+        return;
+    }
     bool writes = r->err == OK && mutation.n > 0;
     r->is_judged = true;
     r->proposal = r->carries ? r->open : proposal_behind(&r->base);

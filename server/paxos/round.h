@@ -83,7 +83,7 @@ struct round_calls {
     bool (*can_refuse)(struct round *r);
     /* Judges the operation on the rows that the voters r->yes have told, with r->open applied if
      * r->carries. *mutation has then both; it is empty when the operation writes nothing. It sets
-     * r->time_s and r->must_record. */
+     * r->time_s and r->must_record. With ERR_BUSY it asks for another PREPARE, to read more. */
     err_t (*judge)(struct round *r, struct bytes *mutation);
 };
 

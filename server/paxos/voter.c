@@ -393,6 +393,7 @@ static err_t compare_stored(struct vote *x, struct bytes mutation, struct stored
     struct bytes stored;
     struct buf lacking = buf_in(a), others = buf_in(a);
     TRY(combined_command_of(x->table, mutation, a, &command));
+    TRY(combined_pick_written(mutation, a, &command));
     TRY(read_rows(x, command, ASK_ROWS_BYTES_MAX, &stored));
     struct combined with = {.arena = a, .key = x->ask.key, .rows = stored};
     struct combined alone = {.arena = a, .key = x->ask.key, .rows = bytes_str("")};

@@ -62,14 +62,6 @@ static void find_base(const struct write_back *w, struct shown *s)
     s->is_base_old = data.rounds && proposal_may_be_purged(s->table, &s->base, data, us);
 }
 
-static bool are_rows_equal(const struct write_back *w)
-{
-    for (uint32_t left = w->told & (w->told - 1); left; left &= left - 1)
-        if (!bytes_equal(w->rows[lowest(left)], w->rows[lowest(w->told)]))
-            return false;
-    return true;
-}
-
 /* The newest decision is often still on its way to some voter. The rounds bring it there. */
 static err_t add_base(const struct write_back *w, const struct shown *s, struct bytes *rows)
 {
@@ -170,7 +162,7 @@ static err_t judge_told(struct write_back *w)
     find_base(w, &s);
     if (s.is_base_old)
         w->old = ballot_max(w->old, s.base.ballot);
-    if (!are_rows_equal(w))
+    if (!combined_are_equal(w->rows, w->told))
         TRY(combined_merge(w->rows, w->told, w->key, w->arena, &s.rows));
     for (uint32_t left = w->told; left; left &= left - 1) {
         uint32_t voter = lowest(left);
@@ -232,6 +224,7 @@ uint32_t write_back_reply(struct write_back *w, struct message *m)
         w->copied |= bit(voter);
     } else if (w->held) { /* else the operation may have been judged, and its rows must stay */
         w->rows[voter] = rows;
+        w->has_merged = true;
     }
     return go_on(w);
 }

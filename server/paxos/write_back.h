@@ -43,6 +43,7 @@ struct write_back {
     uint32_t full;     /* have no room: the owner adds those that answer so */
     struct ballot old; /* the newest decision that was found too old, or none */
     bool is_stable;    /* a majority has all that `told` have shown */
+    bool has_merged;   /* some of `rows` are no longer what the voter has told */
 };
 
 /* Takes a voter's answer, which says yes, and copies it. What it points to lives in the arena, and

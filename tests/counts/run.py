@@ -13,6 +13,7 @@ anew and says why. One that falls is worth recording too.
 The whole process is counted: event loop, parsing, storage, commit log, answer. No count includes
 start-up costs; see measured(). Python's standard library only; needs valgrind.
 """
+import contextlib
 import json
 import os
 import pathlib
@@ -46,6 +47,8 @@ TRIES = 3
 TOLERANCE = 0.05
 # A change waits for the disk again and again, and what the node does meanwhile is counted too.
 SCHEMA_TOLERANCE = 0.25
+# The same holds for gossip, and for how the answers of other nodes fall into turns.
+VARYING = "create_table", "quorum_"
 START_LIMIT_S = 120
 ALLOCATORS = {"malloc", "calloc", "realloc", "aligned_alloc", "posix_memalign", "memalign", "mmap",
               "reallocarray", "strdup", "strndup"}
@@ -63,14 +66,14 @@ class Node:
 
     def __init__(self, helenusd, folder, options=(), counts=True):
         self.folder = folder
-        self.port = free_port()
+        self.port, self.storage_port = free_port(), free_port()
         self.log = open(folder / "node.log", "wb")
         # Each process counts its dumps from 1, and would write over those of another.
         valgrind = ["valgrind", "--tool=callgrind", f"--callgrind-out-file={folder}/cg-{self.port}",
                     "--compress-strings=no", "--compress-pos=no"]
         self.process = subprocess.Popen(
             [*(valgrind if counts else []), helenusd, "--directory", str(folder / "data"),
-             "--native-transport-port", str(self.port), "--storage-port", str(free_port()),
+             "--native-transport-port", str(self.port), "--storage-port", str(self.storage_port),
              "--admin-port", "0", "--loops", "2", *SMALL_MAPS, *LONG_TIMEOUTS, *options,
              *os.environ.get("HELENUSD_OPTIONS", "").split()],
             stdout=self.log, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL)
@@ -128,11 +131,11 @@ def read_dump(path):
     return instructions, allocations
 
 
-def execute(connection, prepared, values):
+def execute(connection, prepared, values, level="LOCAL_ONE"):
     body = string(prepared.query_id)
     if connection.version >= 5:
         body += string(prepared.metadata_id)
-    return body + connection.params("LOCAL_ONE", values, skip_metadata=True)
+    return body + connection.params(level, values, skip_metadata=True)
 
 
 def batch(prepared, rows):
@@ -193,6 +196,11 @@ def write_tables(connection):
                          for i in range(PARTITION_ROWS)], 32)
     connection.query("UPDATE counts.maps SET m = m + {%s} WHERE k = 0"
                      % ", ".join(f"{i}: 'the value of {i}'" for i in range(ELEMENTS)))
+    connection.query("CREATE TABLE counts.flows (k int PRIMARY KEY, v int, m map<int, text>)")
+    for k in 0, 1:
+        connection.query(f"INSERT INTO counts.flows (k, v) VALUES ({k}, 0)")
+    connection.query("UPDATE counts.flows SET m = m - {%s} WHERE k = 1"
+                     % ", ".join(map(str, range(ELEMENTS))))
 
 
 def measure_tables(node):
@@ -208,7 +216,12 @@ def measure_tables(node):
             counts["slice_allocations"] = costs[1]
 
     after = f"WHERE k = 0 AND c >= ? LIMIT {SLICE_ROWS}"
+    conditional = ("BEGIN BATCH UPDATE counts.flows SET m[?] = 'a task' WHERE k = {0}; "
+                   "UPDATE counts.flows SET v = 0 WHERE k = {0} IF v = 0; APPLY BATCH")
     for name, text in (
+            ("lwt", "UPDATE counts.flows SET v = ? WHERE k = 2 IF v != -1"),
+            ("lwt_batch", conditional.format(0)),
+            ("lwt_deleted_elements", conditional.format(1)),
             ("slice", f"SELECT c, v FROM counts.slices {after}"),
             ("slice_with_ttl", f"SELECT c, v FROM counts.series {after}"),
             ("filter", "SELECT c FROM counts.series WHERE k = 0 AND v = ? ALLOW FILTERING"),
@@ -309,6 +322,32 @@ def measure_runs(helenusd, folder):
     return counts | {"stored_read_10_runs_instructions": measure_stored_read(helenusd, folder)}
 
 
+def measure_quorum(helenusd, folder):
+    """The coordinator's part of requests to three replicas, of which it is one. One in flight."""
+    options, counts = ["--shards", "2", "--loops", "1", "--auto-repair.enabled", "false"], {}
+    with contextlib.ExitStack() as stack:
+        for name in "seed", "replica", "coordinator":
+            (folder / name).mkdir()
+            node = Node(helenusd, folder / name, options, counts=name == "coordinator")
+            stack.callback(node.stop)
+            connection = connect(node)
+            if name == "seed":
+                options += ["--seeds", f"127.0.0.1:{node.storage_port}",
+                            "--internode-key-file", str(folder / "seed/data/internode.key")]
+        connection.query("CREATE KEYSPACE counts WITH replication = "
+                         "{'class': 'SimpleStrategy', 'replication_factor': 3}")
+        connection.query("CREATE TABLE counts.t (k int PRIMARY KEY, v int) "
+                         "WITH speculative_retry = 'NEVER'")
+        for name, text in (("write", "INSERT INTO counts.t (k, v) VALUES (?, 1)"),
+                           ("read", "SELECT v FROM counts.t WHERE k = ?"),
+                           ("lwt", "UPDATE counts.t SET v = 1 WHERE k = ? IF v = 1")):
+            prepared = connection.prepare(text)
+            many = [execute(connection, prepared, [number(i)], "QUORUM")
+                    for i in range(3 * REQUESTS)]
+            counts[f"quorum_{name}_instructions"] = measured(node, connection, many, REQUESTS, 1)[0]
+    return counts
+
+
 def measure_rows(node, connection):
     connection.query("CREATE KEYSPACE counts WITH replication = "
                      "{'class': 'SimpleStrategy', 'replication_factor': 1}")
@@ -349,7 +388,7 @@ def compare(counts, baseline):
     for name, now in counts.items():
         then = baseline.get(name)
         mark = ""
-        tolerance = SCHEMA_TOLERANCE if name.startswith("create_table") else TOLERANCE
+        tolerance = SCHEMA_TOLERANCE if name.startswith(VARYING) else TOLERANCE
         if then is None or now > max(then * (1 + tolerance), then + SLACK[name.rsplit("_", 1)[1]]):
             grown.append(name)
             mark = "  not recorded" if then is None else "  grew"
@@ -380,7 +419,7 @@ def count(helenusd):
                 counts.update(measure_some(node))
             finally:
                 node.stop()
-        return counts | measure_runs(helenusd, folder / "runs")
+        return counts | measure_runs(helenusd, folder / "runs") | measure_quorum(helenusd, folder)
     finally:
         shutil.rmtree(folder, ignore_errors=True)
 

@@ -2,8 +2,6 @@
  * of a set or map that it only takes elements or slices of, these. */
 #include "cql/plan/read/select_priv.h"
 
-#include <stdlib.h>
-
 /* What the selectors do with the columns. */
 struct uses {
     /* By column index: all of it is looked at. */
@@ -35,12 +33,6 @@ static void find_uses(const struct selector *s, struct uses *u)
                 find_uses(s->args[i], u);
 }
 
-static int compare_spans(const void *a, const void *b)
-{
-    return cell_key_compare(&((const struct cell_span *)a)->from,
-                            &((const struct cell_span *)b)->from);
-}
-
 void select_pick_compile(struct compile *c, struct select *q)
 {
     const struct table *t = q->table;
@@ -70,9 +62,8 @@ void select_pick_compile(struct compile *c, struct select *q)
         if (q->needed[x->index])
             spans[count++] = is_whole ? span_of_column(x->id) : span_of_deletion(x->id);
     }
-    qsort(spans, count, sizeof *spans, compare_spans);
     if (leaves_out)
-        q->pick = (struct row_pick){.spans = spans, .count = count};
+        q->pick = row_pick_of(spans, count);
 }
 
 /* Returns the path of the key in a slot; null if there is none. */
@@ -106,6 +97,6 @@ void select_pick(struct select_run *r)
         spans[pick->count++] = span_of_elements(
             x->id, from, s->kind == SELECTOR_ELEMENT ? from : path_of(r, x, s->slot2));
     }
-    qsort(spans, pick->count, sizeof *spans, compare_spans);
+    *pick = row_pick_of(spans, pick->count);
     r->command.projection.pick = pick;
 }

@@ -30,6 +30,8 @@ const struct table *cas_table(const struct cas_run *r);
 
 /* Returns what to read: the rows that the statements name and the static row, with tombstones. */
 const struct read_command *cas_command(const struct cas_run *r);
+/* Returns the cells of those rows that it needs, for read_command.shares_pick; NULL for all. */
+const struct row_pick *cas_pick(const struct cas_run *r);
 /* Returns the read of the partition's first rows, live ones only, which an answer may show; see
  * cas_verdict. */
 const struct read_command *cas_first_command(const struct cas_run *r);
@@ -44,10 +46,15 @@ struct cas_moment {
     /* The second by which it is judged what has expired, and from which TTLs count, unless the
      * client has given one. 0: that in which the request came. */
     int64_t time_s;
+    /* The rows are whole; one replica's answer with a pick that includes cas_pick(); or such answers
+     * that differ, merged or with other writes added. */
+    enum { CAS_ROWS_WHOLE, CAS_ROWS_PICKED, CAS_ROWS_MERGED } rows;
 };
 
 struct cas_verdict {
     bool applied;
+    /* Picked rows were not enough. The verdict is void, and whole rows must be judged. */
+    bool wants_whole;
     /* Not applied, and the answer is to show the partition's first row: give what
      * cas_first_command() reads to cas_show_first(). */
     bool wants_first;

@@ -4,6 +4,7 @@
 #include "cql/plan/write/transaction_priv.h"
 
 #include "cql/base/map.h"
+#include "cql/data/reconcile.h"
 #include "cql/plan/mask.h"
 #include "cql/plan/term_priv.h"
 #include "cql/plan/write/condition.h"
@@ -257,8 +258,9 @@ err_t conditions_begin(struct cas_run *run)
 
 /* --- Judging ---------------------------------------------------------------------------------- */
 
-/* Is there a live marker, or something live in a column that is looked at. */
-static err_t body_exists(const struct conditional *r, struct bytes body, bool *out)
+/* Is there a live marker, or something live in one of these columns. */
+static err_t body_lives_by(const struct conditional *r, struct bytes body, const bool *columns,
+                           bool *out)
 {
     struct row row;
     struct cell cell;
@@ -272,9 +274,14 @@ static err_t body_exists(const struct conditional *r, struct bytes body, bool *o
     struct cell_iter it = row_cells(&row);
     while (!*out && cell_next(&it, &cell)) {
         const struct column *c = table_column_by_id(r->table, cell.column_id);
-        *out = c && r->view.needed[c->index] && cell_is_live(&cell, now_s);
+        *out = c && columns[c->index] && cell_is_live(&cell, now_s);
     }
     return it.cur.bad ? ERR_CORRUPT : OK;
+}
+
+static err_t body_exists(const struct conditional *r, struct bytes body, bool *out)
+{
+    return body_lives_by(r, body, r->view.needed, out);
 }
 
 /* Shows a row in v, or none when it does not exist. */
@@ -459,4 +466,28 @@ err_t conditions_judge(struct cas_run *run, struct arena *a, struct cas_verdict 
     }
     answer_alone(first_conditional(run), a, v);
     return v->applied ? OK : answer_all(run, a, v);
+}
+
+/* Finds whether picked cells leave it open if a row exists. A replica gives the whole row unless a
+ * picked cell is alive, but that may have expired since. After a merge, only a live cell that all
+ * replicas have picked proves anything. */
+static err_t is_existence_open(const struct cas_run *run, const struct conditional *r,
+                               struct bytes ck, bool is_merged, bool *out)
+{
+    struct bytes body = modify_existing_row(&r->partition->existing, ck);
+    bool lives;
+    TRY(body_lives_by(r, body, is_merged ? run->is_picked_whole : r->view.needed, &lives));
+    *out = !lives && is_merged;
+    return lives || is_merged || bytes_is_null(body) ? OK : row_is_live(body, 0, out);
+}
+
+err_t conditions_check_pick(const struct cas_run *run, bool is_merged, struct cas_verdict *v)
+{
+    const struct conditional *r = first_conditional(run);
+    for (size_t i = 0; v->columns_count > 1 && i < r->columns_count; i++)
+        v->wants_whole |= !run->is_picked_whole[r->columns[i]->index];
+    for (size_t i = 0; i < r->rows_count && !v->wants_whole; i++)
+        if (!v->applied || r->rows[i]->kind != IF_COLUMNS)
+            TRY(is_existence_open(run, r, r->rows[i]->ck, is_merged, &v->wants_whole));
+    return OK;
 }

@@ -311,6 +311,7 @@ err_t cas_begin(const struct modify_part *parts, size_t count, enum modify_batch
     TRY(find_partitions(r));
     if (r->is_conditional) {
         TRY(conditions_begin(r));
+        cas_find_pick(r);
         r->first = r->partitions[0].command;
         r->first.with_tombstones = r->first.want_static = false;
         r->first.slices = &slice_all;
@@ -525,7 +526,9 @@ static err_t judge(struct cas_run *r, const struct cas_moment *m, const struct b
         TRY(transaction_judge_reads(r, out));
     else if (r->is_conditional)
         TRY(conditions_judge(r, m->arena, out));
-    return out->applied ? build_all(r, m, mutations, out) : OK;
+    if (m->rows != CAS_ROWS_WHOLE)
+        TRY(conditions_check_pick(r, m->rows == CAS_ROWS_MERGED, out));
+    return out->applied && !out->wants_whole ? build_all(r, m, mutations, out) : OK;
 }
 
 err_t transaction_judge(struct cas_run *r, const struct cas_moment *m, const struct bytes *rows,

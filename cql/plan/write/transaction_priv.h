@@ -101,6 +101,9 @@ struct cas_run {
     /* Some statement has an IF, and they are a batch. */
     bool is_conditional, is_batch;
     struct read_command first;
+    /* Of cas_pick(); and, by column index, whether that has all of the column. */
+    struct row_pick pick;
+    const bool *is_picked_whole;
     /* Of BEGIN TRANSACTION; else NULL. */
     const struct transaction *transaction;
     struct reading *readings; /* for each of statement.selects */
@@ -131,5 +134,16 @@ err_t conditions_check_keys(const struct cas_run *r) MUST_USE;
 err_t conditions_begin(struct cas_run *r) MUST_USE;
 /* Gives the answer and says whether all conditions hold. */
 err_t conditions_judge(struct cas_run *r, struct arena *a, struct cas_verdict *v) MUST_USE;
+/* Sets v->wants_whole if that verdict may depend on cells that were not picked. */
+err_t conditions_check_pick(const struct cas_run *r, bool is_merged,
+                            struct cas_verdict *v) MUST_USE;
+
+/* cas_pick.c */
+void cas_find_pick(struct cas_run *r);
+/* True of the columns that no pick leaves out. One of them usually shows that the row exists. */
+static inline bool cas_always_reads(const struct column *c)
+{
+    return c->kind != COLUMN_REGULAR || (!type_is_multicell(c->type) && c->type->id != TYPE_BLOB);
+}
 
 #endif
