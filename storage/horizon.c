@@ -406,7 +406,8 @@ static int64_t paxos_limit(const struct horizons *h, const struct table *t, stru
         int64_t reached_s = v->floored_s - ROUNDS_AGAIN_S - ROUNDS_CLOCKS_S;
         return reached_s > 0 ? reached_s : INT64_MIN;
     }
-    /* A purge does not see what was written after now_s. Only late writes bring their tombstones. */
+    /* A purge does not see what was written after now_s. Only late writes bring their
+     * tombstones. */
     int64_t merged_s = now_s - ROUNDS_LATE_S;
     return (floor_s < merged_s ? floor_s : merged_s) - floor_margin_s(t);
 }

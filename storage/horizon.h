@@ -83,8 +83,8 @@ int64_t horizon_at(const struct horizons *h, const struct table *t, struct token
 /* Returns the horizon with holds, for flush and purge. */
 int64_t horizon_for_purge(const struct horizons *h, const struct table *t, struct token token,
                           int64_t now_s);
-/* Returns the horizon of a forced purge (cql/schema/purge_records.h), lowered to the limits that hold in
- * every mode. It is meant for buckets of one second. */
+/* Returns the horizon of a forced purge (cql/schema/purge_records.h), lowered to the limits that
+ * hold in every mode. It is meant for buckets of one second. */
 int64_t horizon_forced(const struct horizons *h, const struct table *t, struct token token,
                        int64_t forced_s, int64_t now_s);
 /* True if a session holds the token. */

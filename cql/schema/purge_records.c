@@ -1,5 +1,5 @@
-/* See purge_records.h. The records are extensions of the table. Each begins with the format version 1,
- * and goes on with big-endian bigints:
+/* See purge_records.h. The records are extensions of the table. Each begins with the format version
+ * 1, and goes on with big-endian bigints:
  *
  *   purged_until    until_s of struct purge_records
  *   purged_sooner   shortened_s

@@ -12,7 +12,8 @@
 
 /* Decodes the records into t->purged, which points into the table's extensions. */
 void purge_records_read(struct table *t);
-/* Makes a schema in which each table of rounds has purged.floored_s. Returns NULL if all have it. */
+/* Makes a schema in which each table of rounds has purged.floored_s. Returns NULL if all have
+ * it. */
 struct schema *schema_floor_purges(const struct schema *s, struct wall_us now);
 /* Records it in `is` if ALTER TABLE has given it another grace period than `was`. */
 void purged_note_alter(struct arena *a, const struct table *was, struct table *is,

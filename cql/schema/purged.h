@@ -55,8 +55,8 @@ struct old_data {
     const struct table *rounds;
     int64_t floor_s, repaired_s;
 };
-/* Returns why a tombstone that hides the data may have been purged by `now`, on any replica. Returns
- * PURGE_NONE if the data can be written. */
+/* Returns why a tombstone that hides the data may have been purged by `now`, on any replica.
+ * Returns PURGE_NONE if the data can be written. */
 enum purge_cause purge_may_uncover(const struct table *t, const struct old_data *data,
                                    struct wall_us now);
 /* A shortcut for the path of clients' writes. If it is true, the answer above is PURGE_NONE. */

@@ -17,19 +17,20 @@
 /* The table has this comment if it was created with the feature FLOORS in force. Every increase of
  * a grace period since any of its decisions has then been recorded (purge_records.h). */
 #define ROUNDS_COMMENT "Paxos state with floors"
-/* It has this one if the feature FLOORED_PURGES was in force too. No purge has then passed a floor. */
+/* It has this one if the feature FLOORED_PURGES was in force too. No purge has then passed a
+ * floor. */
 #define ROUNDS_COMMENT_FLOORED ROUNDS_COMMENT " that limit purges"
 
-/* A proposal is *late* this long after it was first made. It is then not merged into a new proposal,
- * and is written only together with the tombstones that hide it. */
+/* A proposal is *late* this long after it was first made. It is then not merged into a new
+ * proposal, and is written only together with the tombstones that hide it. */
 enum { ROUNDS_LATE_S = 5 };
 /* A replica may write the witness of a transaction again for ROUNDS_AGAIN_S. Until purges wait for
  * floors, the same holds for the rows of any decision. Their tombstones are therefore kept for that
  * time, plus a margin for clocks. */
 enum { ROUNDS_AGAIN_S = 600, ROUNDS_CLOCKS_S = 60 };
 
-/* True if a floor was raised after the keyspace's purged.floored_s. An earlier one may be of an older
- * version, which did not write late decisions on all replicas first. */
+/* True if a floor was raised after the keyspace's purged.floored_s. An earlier one may be of an
+ * older version, which did not write late decisions on all replicas first. */
 static inline bool floor_limits_purges(int64_t floor_s, int64_t floored_s)
 {
     return floored_s && floor_s >= floored_s;
@@ -45,8 +46,8 @@ static inline const struct table *rounds_of(const struct schema *s, struct bytes
     const struct table *t = schema_table(s, keyspace, bytes_str(ROUNDS_TABLE));
     return t && table_is_rounds(t) ? t : NULL;
 }
-/* True if rows that are copied from another replica go through the commit log. Paxos relies on copied
- * votes and rows, so in a keyspace with Paxos state they do even without durable_writes. */
+/* True if rows that are copied from another replica go through the commit log. Paxos relies on
+ * copied votes and rows, so in a keyspace with Paxos state they do even without durable_writes. */
 static inline bool copy_is_logged(const struct schema *s, const struct table *t)
 {
     return t->ks->durable_writes || rounds_of(s, t->keyspace);

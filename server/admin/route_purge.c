@@ -159,10 +159,10 @@ static void force_checked(struct admin_request *r)
     pass_on(r);
 }
 
-/* {"keyspace", "table", "tokens": [number]} → as garbagecollect, of this node. All replicas purge as far
- * as the last repair of each token allows. With "check": true it changes nothing, and answers {"wait_s":
- * how long after a deletion the repair must begin, "needs_repair", "other_replicas": [{"address",
- * "host_id", "can_report": it has the two routes below}]}. */
+/* {"keyspace", "table", "tokens": [number]} → as garbagecollect, of this node. All replicas purge
+ * as far as the last repair of each token allows. With "check": true it changes nothing, and
+ * answers {"wait_s": how long after a deletion the repair must begin, "needs_repair",
+ * "other_replicas": [{"address", "host_id", "can_report": it has the two routes below}]}. */
 void route_forcecompact(struct admin_request *r)
 {
     if (!take_partitions(r))

@@ -6,7 +6,8 @@
  * 3. A replica that has this schema refuses the writes that those tombstones could cover: hints,
  *    replayed batches and delayed messages.
  * 4. Each replica waits for read repairs in flight and for the Paxos floors, merges the partitions
- *    into its level, and purges them. One that stops before that keeps the tombstones, which is safe.
+ *    into its level, and purges them. One that stops before that keeps the tombstones, which is
+ *    safe.
  * 5. nodetool waits for each replica. */
 #ifndef SERVER_PARTS_FORCED_PURGES_H
 #define SERVER_PARTS_FORCED_PURGES_H
@@ -21,8 +22,8 @@ struct shard;
  * ADMIN_FORCED_PURGE answers as in server/shard/admin_purged.h, once this shard has taken step
  * 4.
  *
- * ADMIN_FORCED_PROGRESS needs no tokens. It answers {"partitions_left", "waiting_for_paxos": 0 or 1,
- * "purged": the table's tombstones since the node has started}. */
+ * ADMIN_FORCED_PROGRESS needs no tokens. It answers {"partitions_left", "waiting_for_paxos": 0 or
+ * 1, "purged": the table's tombstones since the node has started}. */
 void forced_purges_new(struct shard *s);
 
 #endif

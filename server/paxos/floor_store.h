@@ -35,7 +35,8 @@ err_t floor_store_merge(struct floor_store *f, const struct table *rounds,
 err_t floor_store_put(struct floor_store *f, const struct table *rounds,
                       const struct repair_range *ranges, size_t count, struct buf *out) MUST_USE;
 /* Records durably that all replicas have stored this shard's floors in these ranges. Only such
- * *common* floors allow purges, because a replica without the floor still passes on old decisions. */
+ * *common* floors allow purges, because a replica without the floor still passes on old
+ * decisions. */
 err_t floor_store_share(struct floor_store *f, const struct table *rounds,
                         const struct repair_range *ranges, size_t count) MUST_USE;
 /* Discards those of keyspaces that the schema no longer has. */

@@ -76,8 +76,8 @@ static inline struct ballot proposal_last(const struct proposal *p)
 {
     return p->chosen[p->chosen_count - 1];
 }
-/* Returns when the proposal was first made, as microseconds of ballots. Unlike its ballot, that does
- * not change when somebody else finishes it. */
+/* Returns when the proposal was first made, as microseconds of ballots. Unlike its ballot, that
+ * does not change when somebody else finishes it. */
 static inline int64_t proposal_origin_us(const struct proposal *p)
 {
     return p->chosen_count ? proposal_last(p).us : p->ballot.us;
@@ -157,8 +157,8 @@ bool proposal_is_unfinished(const struct proposal *open, const struct proposal *
 /* True if a floor settles the decision: every replica writes it before the floor rises, and none
  * does afterwards, when the tombstones that hide it may be purged. */
 bool decision_is_below_floor(const struct proposal *p, int64_t floor_us);
-/* True if all operations that `open` adds to the decision `base` were first proposed after since_us.
- * Only then may a new proposal include it, because that makes its writes look new. */
+/* True if all operations that `open` adds to the decision `base` were first proposed after
+ * since_us. Only then may a new proposal include it, because that makes its writes look new. */
 bool proposal_is_newer_than(const struct proposal *open, const struct proposal *base,
                             int64_t since_us);
 

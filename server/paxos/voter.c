@@ -355,8 +355,8 @@ static enum data_source source_of(const struct vote *x, const struct proposal *p
     return proposal_is_intent(p) ? SOURCE_INTENT : SOURCE_PROPOSAL;
 }
 
-/* Returns ERR_STALE if a tombstone that hides the decision may be gone. The age of a recent decision
- * is taken at its ballot, so that this replica's clock cannot lose it. */
+/* Returns ERR_STALE if a tombstone that hides the decision may be gone. The age of a recent
+ * decision is taken at its ballot, so that this replica's clock cannot lose it. */
 static err_t check_age(struct vote *x, const struct proposal *p, enum data_source source)
 {
     const struct shard *s = x->voter->shard;
@@ -409,8 +409,8 @@ static err_t compare_stored(struct vote *x, struct bytes mutation, struct stored
 }
 
 /* Writes a decision, unless the store is known to have it. The tombstones that hide it are written
- * again beside it, because a purge of the data file does not look at memtables or runs. A table that
- * was truncated or dropped since does not want it. */
+ * again beside it, because a purge of the data file does not look at memtables or runs. A table
+ * that was truncated or dropped since does not want it. */
 static err_t write_rows(struct vote *x, const struct proposal *p, enum data_source source,
                         const struct stored *stored)
 {

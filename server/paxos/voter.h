@@ -30,8 +30,8 @@ err_t voter_close(struct voter *v, struct message_cas *c, uint64_t *seq) MUST_US
 err_t voter_complete(struct voter *v, const struct table *t, struct bytes key,
                      const struct proposal *decision) MUST_USE;
 
-/* Asks purge_may_uncover() about a proposal, whose token and age it adds to `data`. Returns false if
- * the proposal writes nothing. */
+/* Asks purge_may_uncover() about a proposal, whose token and age it adds to `data`. Returns false
+ * if the proposal writes nothing. */
 bool proposal_may_be_purged(const struct table *t, const struct proposal *p, struct old_data data,
                             int64_t now_us);
 

@@ -1,5 +1,5 @@
-/* Purges the partitions of one token up to its forced horizon (cql/schema/purge_records.h), without a walk
- * over the level. It takes turns with flushes, as the walk does.
+/* Purges the partitions of one token up to its forced horizon (cql/schema/purge_records.h), without
+ * a walk over the level. It takes turns with flushes, as the walk does.
  *
  * The caller must first have merged all older writes to that token into the level. A purged
  * tombstone would otherwise uncover them. */

@@ -46,8 +46,8 @@ struct cas_moment {
     /* The second by which it is judged what has expired, and from which TTLs count, unless the
      * client has given one. 0: that in which the request came. */
     int64_t time_s;
-    /* The rows are whole; one replica's answer with a pick that includes cas_pick(); or such answers
-     * that differ, merged or with other writes added. */
+    /* The rows are whole; one replica's answer with a pick that includes cas_pick(); or such
+     * answers that differ, merged or with other writes added. */
     enum { CAS_ROWS_WHOLE, CAS_ROWS_PICKED, CAS_ROWS_MERGED } rows;
 };
 

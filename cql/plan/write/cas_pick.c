@@ -1,5 +1,5 @@
-/* Finds the cells of its rows that a conditional update must read (cql/data/pick.h), so that its cost
- * does not grow with collections and blobs that it does not use. It needs the cells that its
+/* Finds the cells of its rows that a conditional update must read (cql/data/pick.h), so that its
+ * cost does not grow with collections and blobs that it does not use. It needs the cells that its
  * conditions compare, and those that it overwrites, because its timestamp must be above theirs. */
 #include "cql/plan/write/transaction_priv.h"
 

@@ -80,7 +80,8 @@ static err_t check_modify(const struct modify *m, int64_t age_us, struct exec_en
                         "is not implemented yet");
     struct old_data write = {SOURCE_BATCH, ANY_TOKEN, .created = {env->now.wall.us - age_us}};
     enum purge_cause cause = purge_may_uncover(t, &write, env->now.wall);
-    /* These depend on more than the table's options. The replicas refuse the write if they apply. */
+    /* These depend on more than the table's options. The replicas refuse the write if they
+     * apply. */
     if (cause != PURGE_NONE && cause != PURGE_LOWERED && cause != PURGE_FORCED)
         return fail_set(env->fail, ERR_INVALID,
                         "The request id is older than gc_grace_seconds of %.*s.%.*s (%lld): what "

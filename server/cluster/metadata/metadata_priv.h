@@ -1,11 +1,14 @@
 /* What the files of the metadata log share. How one change goes its way:
  *
- *   metadata_propose() / a peer's JOIN ─▶ queue ─▶ the first of it: a round of Paxos for epoch = newest + 1
+ *   metadata_propose() / a peer's JOIN ─▶ queue ─▶ the first of it: a round of Paxos for epoch =
+ *   newest + 1
  *
- *     IDLE ──▶ LENT to a voter near the others, where this node is not ──decided there──▶ IDLE;  else as below
- *     IDLE ──▶ PREPARE ──majority promised──▶ ACCEPT ──majority accepted──▶ decided: persisted, applied, told to all members ──▶ IDLE
+ *     IDLE ──▶ LENT to a voter near the others, where this node is not ──decided there──▶ IDLE;
+ *     else as below IDLE ──▶ PREPARE ──majority promised──▶ ACCEPT ──majority accepted──▶ decided:
+ *     persisted, applied, told to all members ──▶ IDLE
  *      ▲          │ no time, or others were faster │
- *      └─ PAUSE ◀─┴────────────────────────────────┘       a drawn time, longer each time; then again under a higher ballot
+ *      └─ PAUSE ◀─┴────────────────────────────────┘       a drawn time, longer each time; then
+ *      again under a higher ballot
  *
  * PREPARE brings the value that a majority may have accepted before, if any: that one is put
  * through first, and the own change is made on top of it. A voter that has applied the entry
@@ -561,8 +564,8 @@ err_t metadata_features_first(struct metadata *m, struct proposal *p, uint32_t n
 /* Does the same for all features of this program, whoever holds them back. All members must know
  * them, also those that are down. */
 err_t metadata_features_release(struct metadata *m, struct proposal *p, struct fail *fail) MUST_USE;
-/* If older versions have left Paxos state, brings FEATURE_FLOORED_PURGES into force as soon as that is
- * possible, and then records in the schema that purges wait for the floors. */
+/* If older versions have left Paxos state, brings FEATURE_FLOORED_PURGES into force as soon as that
+ * is possible, and then records in the schema that purges wait for the floors. */
 void metadata_features_tick(struct metadata *m);
 /* ERR_CONFIG with a message: this node's program is too old for the state. */
 err_t metadata_features_fit(const struct metadata *m, const struct metadata_state *next,

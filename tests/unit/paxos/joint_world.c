@@ -766,8 +766,8 @@ static void draw_floors(struct schedule *s, uint64_t seed)
     s->lost_disks = ONE_OF(w, 0, 0, 30);
     s->ifs = ONE_OF(w, 0, 250, 600, 900);
     w->is_local = !s->moves && chance(w, 200);
-    // Clocks matter only until purges wait for floors. The rows of a decision that seems too old then
-    // survive only on the replicas that have written them.
+    // Clocks matter only until purges wait for floors. The rows of a decision that seems too old
+    // then survive only on the replicas that have written them.
     w->fast_clocks = s->lost_disks || s->moves ? 0 : seed % (1u << VOTERS);
     if (w->ops_count == 0 && seed % 5 == 0)
         leave_purged_proposal(s);

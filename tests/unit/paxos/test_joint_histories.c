@@ -356,7 +356,8 @@ static void no_majority_accepts_below_a_floor(void **state)
     both_ways(floor_stands_during_move, JOINT_PLANT_RISES_IN_MOVE);
 }
 
-// u is proposed below the floor, and decided above it. New replicas vote before they have the floor.
+// u is proposed below the floor, and decided above it. New replicas vote before they have the
+// floor.
 static bool new_replicas_get_no_settled_decision(void)
 {
     world.sets[P] = A;
