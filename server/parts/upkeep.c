@@ -87,7 +87,8 @@ const struct table *upkeep_find_table(const struct schema *s, const char *name, 
 /* One chunk at a time is on its way to the log, and none while ranges are being emptied. */
 static bool may_restore(const struct upkeep *u)
 {
-    return u->restore_seq <= u->shard->written_seq && !shard_is_fenced(u->shard);
+    return u->restore_seq <= u->shard->written_seq && !u->sending.is_out &&
+           !shard_is_fenced(u->shard);
 }
 
 static bool is_restoring(const struct upkeep *u)
@@ -145,15 +146,22 @@ static void upkeep_tick(struct part *p)
 
 static void reply(struct sender *sender, struct message *m)
 {
-    upkeep_check_ended(container_of(sender, struct upkeep, sender), m->err);
+    struct upkeep *u = container_of(sender, struct upkeep, sender);
+    if (m == &u->sending.message.head)
+        upkeep_chunk_sent(u, m->err);
+    else
+        upkeep_check_ended(u, m->err);
 }
 
 static void upkeep_drain(struct part *p)
 {
     struct upkeep *u = upkeep_of(p);
-    bool is_running = (is_copying(u) && !u->is_unasked) || u->check_out;
+    bool is_running = (is_copying(u) && !u->is_unasked) || u->check_out || u->sending.is_out;
     struct message *running = is_running ? message_pop(&u->asks) : NULL;
     __atomic_store_n(&u->copy_is_given_up, true, __ATOMIC_RELAXED);
+    /* upkeep_answer() would free the chunk that is being sent. */
+    while (u->asks.head && u->sending.is_out)
+        message_reply(&u->shard->out, message_pop(&u->asks), ERR_CANCELLED);
     while (u->asks.head)
         upkeep_answer(u, ERR_CANCELLED, 0);
     if (running)
@@ -219,7 +227,8 @@ static json_t *progress_of_own(const struct upkeep *u, struct arena *a)
                         TREE_LEAVES, "ranges");
     }
     if (u->restore)
-        return progress("Restore", table, store_restore_rows(u->restore), 0, "rows");
+        return progress("Restore", table, store_restore_rows(u->restore) + u->sending.rows, 0,
+                        "rows");
     return progress_of_walk(u->shard, a);
 }
 

@@ -4,10 +4,20 @@
 #define SERVER_PARTS_UPKEEP_PRIV_H
 
 #include "repair/replica.h"
+#include "server/backup/rows/backup.h"
 #include "server/parts/upkeep.h"
 #include "server/shard/shard.h"
 #include "storage/jobs/copy_job.h"
 #include "storage/jobs/restore.h"
+
+/* Sends the rows of a snapshot's table to their replicas, one chunk at a time. */
+struct snapshot_sending {
+    uint64_t epoch; /* of the view that has decided is_needed */
+    bool is_needed, is_out;
+    struct backup_write write;
+    struct message_admin message;
+    uint64_t rows;
+};
 
 struct upkeep {
     struct part part;
@@ -46,6 +56,7 @@ struct upkeep {
     struct schema *restore_schema; /* of the snapshot */
     uint64_t restore_seq;
     bool restore_full; /* the memtables were full */
+    struct snapshot_sending sending;
 };
 
 static inline bool is_copying(const struct upkeep *u)
@@ -84,6 +95,7 @@ void upkeep_begin_table_copy(struct upkeep *u);
 /* Notes the dumps, or the copy of a table, that have ended well. */
 void upkeep_note_copy(struct upkeep *u, size_t bytes);
 void upkeep_restore_some(struct upkeep *u);
+void upkeep_chunk_sent(struct upkeep *u, err_t err);
 void upkeep_admin_keep(struct shard *s, struct message_admin *m);
 void upkeep_admin_holds(struct shard *s, struct message_admin *m);
 

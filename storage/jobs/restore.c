@@ -16,7 +16,10 @@ struct restore {
     struct uuid id; /* of the table of now */
     uint64_t incarnation;
     struct restore_map map;
+    const struct token_set *tokens;
+    bool has_left_out;
     struct cursor cursor;
+    struct buf chunk; /* the wanted partitions of the cursor's chunk */
     struct buf mutation;
     size_t written; /* of the chunk */
     bool more;      /* there may be another chunk */
@@ -26,7 +29,7 @@ struct restore {
 /* Writes what of the chunk is left, a partition at a time. */
 static err_t write_chunk(struct restore *r, const struct table *t, struct now now, uint64_t *seq)
 {
-    struct result_iter it = result_iter(bytes_skip(buf_bytes(&r->cursor.chunk), r->written));
+    struct result_iter it = result_iter(bytes_skip(buf_bytes(&r->chunk), r->written));
     struct bytes pk;
     struct cur ops;
     while (result_next(&it, &pk, &ops)) {
@@ -38,8 +41,23 @@ static err_t write_chunk(struct restore *r, const struct table *t, struct now no
             r->to, buf_bytes(&r->mutation),
             (struct write_options){WRITE_CLASS_REPEATED, true, SOURCE_SNAPSHOT, now.wall}, seq,
             NULL));
-        r->written = (size_t)(it.cur.p - r->cursor.chunk.p);
+        r->written = (size_t)(it.cur.p - r->chunk.p);
         r->rows += rows;
+    }
+    return it.cur.bad ? ERR_CORRUPT : OK;
+}
+
+static err_t select_partitions(struct restore *r)
+{
+    struct result_iter it = result_iter(buf_bytes(&r->cursor.chunk));
+    struct bytes pk;
+    struct cur ops;
+    for (const uint8_t *start = it.cur.p; result_next(&it, &pk, &ops); start = it.cur.p) {
+        TRY(result_skip(&it, &ops));
+        if (r->tokens == NULL || token_set_has(r->tokens, token_of_key(pk)))
+            buf_put(&r->chunk, start, (size_t)(it.cur.p - start));
+        else
+            r->has_left_out = true;
     }
     return it.cur.bad ? ERR_CORRUPT : OK;
 }
@@ -50,24 +68,51 @@ static err_t read_chunk(struct restore *r, struct now now)
     struct read_budget budget = {
         .rows_max = CHUNK_ROWS, .bytes_max = CHUNK_BYTES, .scanned_max = 2 * CHUNK_ROWS};
     c.want_static = c.with_tombstones = true;
-    r->written = 0;
+    r->written = r->chunk.n = 0;
     cursor_aim(&r->cursor, r->from, c, budget, 1);
     if (cursor_next_chunk(&r->cursor))
         r->more = r->cursor.more;
-    return r->cursor.err;
+    TRY(r->cursor.err);
+    return select_partitions(r);
+}
+
+static err_t begin_step(struct restore *r, struct now now, const struct table **table_out)
+{
+    *table_out = schema_live_table(r->to->schema, &r->id, r->incarnation);
+    if (*table_out == NULL)
+        return ERR_NOT_FOUND;
+    return r->written == r->chunk.n && r->more ? read_chunk(r, now) : OK;
 }
 
 err_t store_restore_step(struct restore *r, struct now now, uint64_t *seq, bool *done)
 {
-    const struct table *t = schema_live_table(r->to->schema, &r->id, r->incarnation);
+    const struct table *t;
     *done = false;
-    if (t == NULL)
-        return ERR_NOT_FOUND;
-    if (r->written == r->cursor.chunk.n && r->more)
-        TRY(read_chunk(r, now));
+    TRY(begin_step(r, now, &t));
     TRY(write_chunk(r, t, now, seq));
     *done = !r->more;
     return OK;
+}
+
+err_t store_restore_take(struct restore *r, struct now now, struct bytes *rows_out, bool *done)
+{
+    const struct table *t;
+    *done = false;
+    TRY(begin_step(r, now, &t));
+    *rows_out = bytes_skip(buf_bytes(&r->chunk), r->written);
+    r->written = r->chunk.n;
+    *done = !r->more && rows_out->n == 0;
+    return OK;
+}
+
+const struct restore_map *store_restore_map(const struct restore *r)
+{
+    return &r->map;
+}
+
+bool store_restore_has_left_out(const struct restore *r)
+{
+    return r->has_left_out;
 }
 
 uint64_t store_restore_rows(const struct restore *r)
@@ -94,8 +139,12 @@ err_t store_restore_begin(struct store *s, struct restore_source source, struct 
                           struct fail *fail)
 {
     struct restore *r = xcalloc(1, sizeof *r);
-    *r = (struct restore){
-        .to = s, .was = from, .id = t->id, .incarnation = t->incarnation, .more = true};
+    *r = (struct restore){.to = s,
+                          .was = from,
+                          .id = t->id,
+                          .incarnation = t->incarnation,
+                          .tokens = source.tokens,
+                          .more = true};
     err_t err = restore_map_init(&r->map, from, t, fail);
     if (err == OK)
         err = open_source(s, source, from, &r->from, fail);
@@ -114,6 +163,7 @@ void store_restore_end(struct restore *r)
         return;
     store_close(r->from);
     cursor_close(&r->cursor);
+    buf_free(&r->chunk);
     buf_free(&r->mutation);
     restore_map_free(&r->map);
     free(r);

@@ -9,14 +9,18 @@
 #define STORAGE_JOBS_RESTORE_H
 
 #include "storage/store.h"
+#include "storage/token_map.h"
 
 struct restore;
+struct restore_map;
 
 /* Where the rows are: in a copy or a dump in that directory, or, if it is NULL, in a table that the
  * store itself keeps (store_keep()). */
 struct restore_source {
     const char *directory;
     bool is_dump;
+    /* Partitions with other tokens are left out. NULL: none is. It must outlive the restore. */
+    const struct token_set *tokens;
 };
 
 /* Begins to restore the table `from` of the schema `was`, which is that of the copy, into t, which
@@ -31,7 +35,14 @@ err_t store_restore_begin(struct store *s, struct restore_source source, struct 
  *   ERR_NOT_FOUND   the table is gone, or was emptied meanwhile
  *   ERR_CORRUPT     a value of the copy is damaged; what stands before it was written */
 err_t store_restore_step(struct restore *r, struct now now, uint64_t *seq, bool *done) MUST_USE;
-/* Returns the number of partitions and rows written so far. */
+/* Does the same as a step, but leaves it to the caller to write the chunk, with the map below.
+ * *rows_out is laid out as the result of a read, may be empty, and is valid until the next step. */
+err_t store_restore_take(struct restore *r, struct now now, struct bytes *rows_out,
+                         bool *done) MUST_USE;
+const struct restore_map *store_restore_map(const struct restore *r);
+/* True if a partition has been left out because of its token. */
+bool store_restore_has_left_out(const struct restore *r);
+/* Returns the number of rows that store_restore_step() has written so far. */
 uint64_t store_restore_rows(const struct restore *r);
 void store_restore_end(struct restore *r);
 

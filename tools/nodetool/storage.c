@@ -340,8 +340,9 @@ int command_clearsnapshot(struct nodetool *n)
     return n->status;
 }
 
-/* POST restoresnapshot {"tag", "keyspaces", "tables": ["keyspace.table"]} → {"tables":
- * ["keyspace.table"], "made": likewise, "rows", "shortfalls", "warnings"} */
+/* POST restoresnapshot {"tag", "keyspaces", "tables": ["keyspace.table"], "consistency",
+ * "all_ranges"} → {"tables": ["keyspace.table"], "made": likewise, "rows", "sent", "shortfalls",
+ * "warnings"} */
 int command_restoresnapshot(struct nodetool *n)
 {
     if (refuse_empty_list(n))
@@ -349,6 +350,10 @@ int command_restoresnapshot(struct nodetool *n)
     const char *tag = nodetool_option(n->options, "-t");
     json_t *args = json_pack("{s:s,s:o,s:o}", "tag", tag, "keyspaces", word_array(n), "tables",
                              table_list(nodetool_option(n->options, "-kt")));
+    if (nodetool_has(n, "-cl"))
+        json_object_set_new(args, "consistency", json_string(nodetool_option(n->options, "-cl")));
+    if (nodetool_has(n, "--all-ranges"))
+        json_object_set_new(args, "all_ranges", json_true());
     json_t *a = nodetool_ask(n, NODETOOL_POST, "restoresnapshot", args), *v;
     size_t i;
     if (a == NULL)
@@ -361,6 +366,10 @@ int command_restoresnapshot(struct nodetool *n)
         buf_printf(n->out, "Snapshot %s has no rows of these tables\n", tag);
     else
         buf_printf(n->out, " from snapshot %s: %lld rows\n", tag, (long long)json_int(a, "rows"));
+    if (json_flag(a, "sent"))
+        buf_put_str(n->out, "Rows were sent to their current replicas\n");
+    if (nodetool_has(n, "--all-ranges") && json_object_get(a, "sent") == NULL)
+        nodetool_error(n, "the node runs an older version, which has sent no rows to other nodes");
     nodetool_put_warnings(n, a);
     if (json_int(a, "shortfalls"))
         nodetool_error(n, "the restore is incomplete: see the warnings");

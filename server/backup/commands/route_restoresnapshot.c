@@ -1,5 +1,5 @@
 /* nodetool restoresnapshot: creates the tables that are missing, and has each shard write its part
- * of the snapshot back. */
+ * of the snapshot back (struct snapshot_route). */
 #include "server/admin/admin_priv.h"
 #include "server/admin/directories.h"
 #include "server/admin/route_tools.h"
@@ -9,13 +9,19 @@
 #include "server/backup/commands/statements.h"
 
 struct restoring {
+    struct snapshot_list manifests; /* with the wanted tag */
     /* One question for each directory of the snapshot that has wanted rows. */
-    struct snapshot_restore *questions;
+    struct question {
+        struct snapshot_restore asked;
+        const struct snapshot_manifest *manifest;
+    } * questions;
     size_t questions_count;
     size_t next, statement;       /* of the questions, and of the statements */
     struct statements statements; /* that make the missing tables */
     struct names found;           /* the wanted tables and their keyspaces */
     bool is_unflushed;            /* of any question */
+    enum consistency cl;
+    bool has_sent; /* rows to other nodes */
     /* The members of the answer. */
     json_t *tables, *made, *warnings;
     json_int_t rows;
@@ -120,14 +126,15 @@ static err_t plan_manifest(struct admin_request *r, const struct snapshot_manife
     x->is_unflushed |= wanted.count && m->is_unflushed;
     if (wanted.count)
         x->questions[x->questions_count++] =
-            (struct snapshot_restore){.directory = m->directory,
-                                      .is_kept = m->is_kept,
-                                      .is_unflushed = m->is_unflushed,
-                                      .tables = wanted};
+            (struct question){.manifest = m,
+                              .asked = {.directory = m->directory,
+                                        .is_kept = m->is_kept,
+                                        .is_unflushed = m->is_unflushed,
+                                        .tables = wanted}};
     return OK;
 }
 
-/* The shards write the rows themselves, without pointers. */
+/* The shards may write the rows themselves, without pointers. */
 static bool is_restored(struct admin_request *r, const struct table *base, const struct index *view)
 {
     const struct restoring *x = r->state;
@@ -139,9 +146,109 @@ static bool is_restored(struct admin_request *r, const struct table *base, const
 static void answer(struct admin_request *r)
 {
     const struct restoring *x = r->state;
-    admin_answer(r, json_pack("{s:O,s:O,s:I,s:I,s:O}", "made", x->made, "tables", x->tables, "rows",
-                              x->rows, "shortfalls", (json_int_t)x->shortfalls, "warnings",
-                              x->warnings));
+    admin_answer(r, json_pack("{s:b,s:O,s:O,s:I,s:I,s:O}", "sent", x->has_sent, "made", x->made,
+                              "tables", x->tables, "rows", x->rows, "shortfalls",
+                              (json_int_t)x->shortfalls, "warnings", x->warnings));
+}
+
+static struct bytes keyspace_of(const struct snapshot_table *t)
+{
+    return bytes_of(t->name, strcspn(t->name, "."));
+}
+
+static bool is_system(const struct view *v, struct bytes keyspace)
+{
+    const struct keyspace *ks = schema_keyspace(v->schema, keyspace);
+    return ks && ks->is_system;
+}
+
+/* If the snapshot has no record of its ranges, the present ones stand in. This node is a replica of
+ * all such rows, so their restore does not have to depend on other nodes. */
+static void choose_routes(struct admin_request *r, struct question *q)
+{
+    const struct restoring *x = r->state;
+    const struct view *v = control_view(r->admin->control);
+    bool takes_all = admin_flag(r, "all_ranges");
+    struct snapshot_ranges *now = NULL;
+    struct snapshot_route *route = q->asked.routes =
+        arena_array(&r->arena, struct snapshot_route, q->asked.tables.count);
+    snapshot_tables_for_each (t, &q->asked.tables) {
+        const struct snapshot_ranges *then = snapshot_manifest_ranges(q->manifest, keyspace_of(t));
+        if (then == NULL && (now == NULL || !bytes_equal_str(keyspace_of(t), now->keyspace))) {
+            now = arena_new(&r->arena, struct snapshot_ranges);
+            *now = snapshot_ranges_of(v, keyspace_of(t), &r->arena);
+        }
+        bool needs_level = then || takes_all || admin_text(r, "consistency");
+        route->cl = needs_level && !is_system(v, keyspace_of(t)) ? (uint16_t)x->cl : CL_ONE;
+        if (!takes_all) {
+            route->tokens = then ? &then->tokens : &now->tokens;
+            route->digest = then ? then->digest : 0;
+        }
+        route++;
+    }
+}
+
+static void report_routes(struct admin_request *r, const struct question *q)
+{
+    struct restoring *x = r->state;
+    struct names left_out = names_in(&r->arena);
+    for (size_t i = 0; i < q->asked.tables.count; i++) {
+        const struct snapshot_table *t = &q->asked.tables.items[i];
+        x->has_sent |= q->asked.routes[i].has_sent;
+        if (q->asked.routes[i].has_left_out &&
+            !is_system(control_view(r->admin->control), keyspace_of(t)))
+            names_add(&left_out, bytes_str(t->name));
+    }
+    if (left_out.count == 0)
+        return;
+    x->shortfalls += q->manifest->ranges_count == 0;
+    json_array_append_new(
+        x->warnings,
+        json_sprintf("some rows of %s were left out, because %s", names_text(&left_out, &r->arena),
+                     q->manifest->ranges_count
+                         ? "the node had given up their token ranges before the snapshot"
+                         : "this node does not replicate them, and the snapshot is from a release "
+                           "that did not record its token ranges. If the ranges have moved since "
+                           "the snapshot, run the command again with --all-ranges"));
+}
+
+/* True if the node replicates tokens now that the snapshot does not cover. */
+static bool has_gained(struct admin_request *r, const struct snapshot_ranges *then)
+{
+    struct snapshot_ranges now =
+        snapshot_ranges_of(control_view(r->admin->control), bytes_str(then->keyspace), &r->arena);
+    struct token_set gained = token_set_combine(TOKENS_OF_FIRST_ALONE, &now.tokens, &then->tokens);
+    bool has_any = gained.count > 0;
+    token_set_free(&gained);
+    return has_any;
+}
+
+/* Running the command on every node does not reach the snapshots of nodes that have left. */
+static void report_departed(struct admin_request *r, const struct snapshot_manifest *m)
+{
+    struct restoring *x = r->state;
+    const struct view *v = control_view(r->admin->control);
+    struct names departed = names_in(&r->arena), keyspaces = names_in(&r->arena);
+    struct uuid id;
+    names_for_each (peer, &m->peers)
+        if (uuid_parse(bytes_str(peer), id.b) && view_member_by_id(v, &id) == NULL)
+            names_add(&departed, bytes_str(peer));
+    for (size_t i = 0; i < m->ranges_count; i++) {
+        const struct snapshot_ranges *then = &m->ranges[i];
+        struct bytes name = bytes_str(then->keyspace);
+        if (departed.count > then->replicas_count / 2 && names_have(&x->found, name) &&
+            !is_system(v, name) && has_gained(r, then))
+            names_add(&keyspaces, name);
+    }
+    if (keyspaces.count == 0)
+        return;
+    x->shortfalls++;
+    json_array_append_new(
+        x->warnings,
+        json_sprintf("rows of %s may be only in the snapshots of nodes that are no longer in the "
+                     "cluster: %s. Unless you have done so, copy their snapshots to any node and "
+                     "restore them there, or restore a cluster backup",
+                     names_text(&keyspaces, &r->arena), names_text(&departed, &r->arena)));
 }
 
 static void restore_next(struct admin_request *r);
@@ -153,7 +260,7 @@ static void restored(struct admin_request *r)
         return;
     for (uint32_t i = 0; i < r->answers_count; i++)
         x->rows += (json_int_t)r->answers[i].number;
-    x->next++;
+    report_routes(r, &x->questions[x->next++]);
     restore_next(r);
 }
 
@@ -162,11 +269,14 @@ static void restore_next(struct admin_request *r)
     const struct restoring *x = r->state;
     struct fail fail = {.arena = &r->arena};
     if (x->next == x->questions_count) {
+        snapshot_list_for_each (m, &x->manifests)
+            report_departed(r, m);
         /* A view may have got a directory in the meantime. */
         directories_hold(r, is_restored, answer);
         return;
     }
-    struct snapshot_restore *question = &x->questions[x->next];
+    choose_routes(r, &x->questions[x->next]);
+    struct snapshot_restore *question = &x->questions[x->next].asked;
     err_t err = files(r)->schema(question->directory, &r->arena, &question->schema, &fail);
     if (err != OK) {
         admin_refuse_err(r, err, fail.message);
@@ -256,41 +366,49 @@ static bool find_wanted(struct admin_request *r, const char *tag)
     struct restoring *x = r->state;
     struct snapshot_list all = snapshot_list_all(r->admin, &r->arena);
     struct fail fail = {.arena = &r->arena};
-    bool known = false;
     err_t err = OK;
-    x->questions = arena_array(&r->arena, struct snapshot_restore, all.count);
+    x->manifests.items = arena_array(&r->arena, struct snapshot_manifest, all.count);
+    x->questions = arena_array(&r->arena, struct question, all.count);
     snapshot_list_for_each (m, &all) {
         if (err != OK || strcmp(m->tag, tag) != 0)
             continue;
-        known = true;
+        x->manifests.items[x->manifests.count++] = *m;
         if (!check_manifest(r, m))
             return false;
         err = plan_manifest(r, m, &fail);
     }
     if (err == OK)
-        err = check_plan(r, tag, known, &fail);
+        err = check_plan(r, tag, x->manifests.count > 0, &fail);
     if (err != OK)
         admin_refuse_err(r, err, fail.message);
     return err == OK;
 }
 
-/* POST {"tag", "keyspaces": […], "tables": ["keyspace.table"]} → {"tables": [those of which there
- * was something], "made": [those that were not there], "rows", "shortfalls", "warnings": [texts]}:
- * writes what the snapshot has into this node's shards, with the timestamps of then. */
+/* POST {"tag", "keyspaces": […], "tables": ["keyspace.table"], "consistency", "all_ranges"} →
+ * {"tables": [those that had rows], "made": [those that were created], "rows", "sent": true if rows
+ * went to all of their replicas, "shortfalls", "warnings": [texts]} */
 void route_restoresnapshot(struct admin_request *r)
 {
-    const char *tag = admin_text(r, "tag");
+    const char *tag = admin_text(r, "tag"), *level = admin_text(r, "consistency");
+    enum consistency cl = CL_QUORUM;
     if (!snapshot_has_files(r))
         return;
-    if (tag == NULL) {
+    if (tag == NULL)
         admin_refuse(r, 400, "Specify snapshot name");
+    else if (level && (!consistency_parse(bytes_str(level), &cl) || level_is_serial(cl)))
+        admin_refuse(r, 400, "%s is not a consistency level for writes", level);
+    else if (view_self(control_view(r->admin->control)) == NULL)
+        admin_refuse(
+            r, 409,
+            "this node is not a member of the cluster: restore the snapshot on one that is");
+    if (r->answered)
         return;
-    }
     struct restoring *x = arena_new(&r->arena, struct restoring);
     *x = (struct restoring){.statements = {.arena = &r->arena,
                                            .is = control_view(r->admin->control)->schema,
                                            .are_views_optional = true,
                                            .created = json_object()},
+                            .cl = cl,
                             .found = names_in(&r->arena),
                             .tables = json_array(),
                             .made = json_array(),

@@ -224,20 +224,37 @@ struct bytes snapshot_describe(const struct schema *s, const struct snapshot_tab
     return buf_bytes(&out);
 }
 
+static void record_ranges(struct admin_request *r, struct snapshot_manifest *m)
+{
+    const struct view *v = control_view(r->admin->control);
+    m->ranges = arena_array(&r->arena, struct snapshot_ranges, m->tables.count);
+    snapshot_tables_for_each (t, &m->tables) {
+        struct bytes keyspace = bytes_of(t->name, strcspn(t->name, "."));
+        if (snapshot_manifest_ranges(m, keyspace) == NULL)
+            m->ranges[m->ranges_count++] = snapshot_ranges_of(v, keyspace, &r->arena);
+    }
+    m->peers = names_in(&r->arena);
+    for (uint32_t i = 0; i < v->members_count; i++)
+        if (i != v->self)
+            names_add(&m->peers, bytes_str(uuid_text(v->members[i].host_id.b, &r->arena)));
+}
+
 struct snapshot_manifest snapshot_manifest_new(struct admin_request *r,
                                                struct snapshot_tables tables, const char *tag,
                                                int64_t ttl_ms)
 {
     const struct node *n = r->admin->node;
     int64_t ms = snapshot_now_ms(r->admin);
-    return (struct snapshot_manifest){.version = SNAPSHOT_WITHOUT_DUMPS,
-                                      .tag = tag,
-                                      .product = arena_cstr(&r->arena, n->product_version),
-                                      .created_ms = ms,
-                                      .expires_ms = ttl_ms ? ms + ttl_ms : 0,
-                                      .shards_count = n->topology.shards,
-                                      .ignore_msb = n->topology.ignore_msb,
-                                      .tables = tables};
+    struct snapshot_manifest m = {.version = SNAPSHOT_WITHOUT_DUMPS,
+                                  .tag = tag,
+                                  .product = arena_cstr(&r->arena, n->product_version),
+                                  .created_ms = ms,
+                                  .expires_ms = ttl_ms ? ms + ttl_ms : 0,
+                                  .shards_count = n->topology.shards,
+                                  .ignore_msb = n->topology.ignore_msb,
+                                  .tables = tables};
+    record_ranges(r, &m);
+    return m;
 }
 
 /* What cannot be removed now is removed at the next start. */

@@ -40,6 +40,24 @@ static void codec_tables(struct codec *c, const char *key, struct snapshot_table
         codec_require(c, t->bad_key, t->bad_key == NULL);
 }
 
+static void span_members(struct codec *c, void *value)
+{
+    struct token_span *span = value;
+    codec_int(c, "after", &span->after.value, INT64_MIN, INT64_MAX);
+    codec_int(c, "to", &span->to.value, span->after.value, INT64_MAX);
+}
+
+static void ranges_members(struct codec *c, void *value)
+{
+    struct snapshot_ranges *ranges = value;
+    struct token_set *s = &ranges->tokens;
+    codec_array(c, "tokens", span_members, &s->spans, &s->count);
+    for (size_t i = 1; i < s->count; i++)
+        codec_require(c, "tokens", s->spans[i].after.value > s->spans[i - 1].to.value);
+    codec_bits(c, "digest", &ranges->digest);
+    codec_u32(c, "replicas", &ranges->replicas_count);
+}
+
 void snapshot_manifest_members(struct codec *c, void *value)
 {
     struct snapshot_manifest *m = value;
@@ -56,6 +74,19 @@ void snapshot_manifest_members(struct codec *c, void *value)
         codec_int(c, "expires_ms", &m->expires_ms, 1, INT64_MAX);
     codec_flag(c, "kept", &m->is_kept);
     codec_flag(c, "unflushed", &m->is_unflushed);
+    if (codec_has(c, "ranges", m->ranges_count > 0))
+        codec_map(c, "ranges", ranges_members, &m->ranges, &m->ranges_count);
+    if (codec_has(c, "peers", m->peers.count > 0))
+        codec_names(c, "peers", &m->peers, NULL);
+}
+
+const struct snapshot_ranges *snapshot_manifest_ranges(const struct snapshot_manifest *m,
+                                                       struct bytes keyspace)
+{
+    for (size_t i = m->ranges_count; i-- > 0;)
+        if (bytes_equal_str(keyspace, m->ranges[i].keyspace))
+            return &m->ranges[i];
+    return NULL;
 }
 
 bool snapshot_manifest_decode(json_t *json, struct arena *a, struct snapshot_manifest *out)

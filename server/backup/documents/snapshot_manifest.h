@@ -20,6 +20,11 @@ struct snapshot_manifest {
     /* Such a snapshot may lack the rows that were in memory, because their flush did not end. */
     bool is_unflushed;
     struct snapshot_tables tables;
+    /* The node's ranges in each keyspace, and the host ids of the other nodes. Snapshots of earlier
+     * releases have neither. */
+    struct snapshot_ranges *ranges;
+    size_t ranges_count;
+    struct names peers;
 
     /* The remaining fields are not stored. They are set when a manifest is read. */
     const char *directory;
@@ -35,6 +40,10 @@ codec_members snapshot_manifest_members;
  * rows of an automatic snapshot before anybody could correct its manifest. */
 bool snapshot_manifest_decode(json_t *json, struct arena *a,
                               struct snapshot_manifest *out) MUST_USE;
+
+/* Returns the recorded ranges of a keyspace, or NULL. */
+const struct snapshot_ranges *snapshot_manifest_ranges(const struct snapshot_manifest *m,
+                                                       struct bytes keyspace);
 
 /* Removes the tables of which no shard has rows. */
 void snapshot_tables_remove_empty(struct snapshot_tables *tables);

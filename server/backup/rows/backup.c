@@ -477,6 +477,9 @@ static void begin_write(struct task *t)
 {
     if (t->source->map)
         t->map = *t->source->map;
+    t->map.body = (struct buf){0}; /* the scratch space is not borrowed */
+    t->map.cells = NULL;
+    t->map.cells_cap = 0;
     t->map.drops_forms = t->b->shard->host.coord.view->features < FEATURE_KEY_FORMS;
     if (t->source->renews_deletions) {
         int64_t now_s = wall_s(t->b->shard->host.now.wall);

@@ -144,6 +144,11 @@ void upkeep_begin_table_copy(struct upkeep *u)
 
 /* --- Restoring -------------------------------------------------------------------------------- */
 
+static struct snapshot_route *route_of(const struct upkeep *u)
+{
+    return &restore_of(u)->routes[u->next];
+}
+
 static err_t open_copy(struct upkeep *u, const struct snapshot_table *entry)
 {
     struct message_admin *m = ask_of(u);
@@ -154,7 +159,9 @@ static err_t open_copy(struct upkeep *u, const struct snapshot_table *entry)
                        *from = upkeep_find_table(u->restore_schema, name, &m->fail);
     if (t == NULL || from == NULL)
         return ERR_NOT_FOUND;
-    struct restore_source source = {.is_dump = shard_list_has(&entry->dumped, u->shard->id)};
+    struct restore_source source = {.is_dump = shard_list_has(&entry->dumped, u->shard->id),
+                                    .tokens = route_of(u)->tokens};
+    u->sending = (struct snapshot_sending){.write = {.table = t->id, .cl = route_of(u)->cl}};
     if (!restore_of(u)->is_kept)
         source.directory = source.is_dump ? directory_of(&m->arena, directory, name)
                                           : directory_of_shard(u, directory, name);
@@ -169,10 +176,69 @@ static err_t open_copy(struct upkeep *u, const struct snapshot_table *entry)
 
 static void table_restored(struct upkeep *u)
 {
-    ask_of(u)->number += store_restore_rows(u->restore);
+    ask_of(u)->number += store_restore_rows(u->restore) + u->sending.rows;
+    if (store_restore_has_left_out(u->restore))
+        route_of(u)->has_left_out = true;
     store_restore_end(u->restore);
     u->restore = NULL;
     u->next++;
+}
+
+/* The replicas may change between any two chunks. */
+static bool must_send(struct upkeep *u)
+{
+    const struct view *v = u->shard->host.coord.view;
+    struct snapshot_sending *x = &u->sending;
+    if (x->epoch != v->epoch) {
+        const char *name = upkeep_snapshot_table(u);
+        struct arena a = {0};
+        uint64_t digest = snapshot_ranges_of(v, bytes_of(name, strcspn(name, ".")), &a).digest;
+        x->is_needed = !view_is_alone(v) && (digest == 0 || digest != route_of(u)->digest);
+        x->epoch = v->epoch;
+        arena_free(&a);
+    }
+    return x->is_needed;
+}
+
+static err_t send_chunk(struct upkeep *u, bool *done)
+{
+    struct snapshot_sending *x = &u->sending;
+    TRY(store_restore_take(u->restore, u->shard->host.now, &x->write.rows, done));
+    if (x->write.rows.n == 0)
+        return OK;
+    x->write.map = store_restore_map(u->restore);
+    x->message = (struct message_admin){.head = {.sender = &u->sender,
+                                                 .from = u->shard->id,
+                                                 .to = u->shard->id,
+                                                 .verb = VERB_ADMIN,
+                                                 .needs_reply = true},
+                                        .call = ADMIN_BACKUP_WRITE,
+                                        .data = bytes_of(&x->write, sizeof x->write),
+                                        .fail = {.arena = &x->message.arena}};
+    x->is_out = true;
+    route_of(u)->has_sent = true;
+    message_push(&u->shard->out, &x->message.head);
+    return OK;
+}
+
+void upkeep_chunk_sent(struct upkeep *u, err_t err)
+{
+    struct snapshot_sending *x = &u->sending;
+    struct bytes why =
+        x->message.fail.message.n ? x->message.fail.message : bytes_str(err_text(err));
+    x->is_out = false;
+    x->rows += x->write.rows_count;
+    if (u->shard->is_drained)
+        err = ERR_CANCELLED;
+    else if (err != OK)
+        fail_set(&ask_of(u)->fail, err,
+                 "the rows of %s cannot be sent to their replicas: %.*s. Run the command again "
+                 "when the replicas are up, or give a lower consistency level with -cl",
+                 upkeep_snapshot_table(u), BYTES_FMT(why));
+    json_decref(x->message.result);
+    arena_free(&x->message.arena);
+    if (err != OK)
+        upkeep_answer(u, err, 0);
 }
 
 /* A chunk of the table under way, or the next one's beginning. */
@@ -194,7 +260,9 @@ void upkeep_restore_some(struct upkeep *u)
         upkeep_answer(u, OK, u->restore_seq);
         return;
     }
-    err_t err = store_restore_step(u->restore, u->shard->host.now, &u->restore_seq, &done);
+    err_t err = must_send(u)
+                    ? send_chunk(u, &done)
+                    : store_restore_step(u->restore, u->shard->host.now, &u->restore_seq, &done);
     if (err == ERR_OVERLOADED)
         u->restore_full = true;
     else if (err != OK)

@@ -3,6 +3,7 @@
 #ifndef SERVER_BACKUP_ROWS_SNAPSHOT_ROWS_H
 #define SERVER_BACKUP_ROWS_SNAPSHOT_ROWS_H
 
+#include "server/backup/rows/snapshot_ranges.h"
 #include "server/shard/admin_call.h"
 
 struct shard_list {
@@ -42,6 +43,17 @@ struct snapshot_copy {
     } * parts;
 };
 
+/* Which rows of a table are restored, and where they go. While the digest of the node's ranges is
+ * the given one, the other replicas have snapshots of their own, so the shard writes only to its
+ * own store. Otherwise it sends the rows to all of their replicas, as it does those of a backup. */
+struct snapshot_route {
+    const struct token_set *tokens; /* NULL: all */
+    uint64_t digest;
+    uint16_t cl;
+    /* The reply, which any shard may set. */
+    _Atomic bool has_left_out, has_sent;
+};
+
 /* ADMIN_RESTORE: writes the shard's rows of these tables back. The reply in message_admin.number is
  * the number of rows. */
 struct snapshot_restore {
@@ -50,6 +62,7 @@ struct snapshot_restore {
     bool is_unflushed;   /* a shard that is listed may have no rows */
     struct bytes schema; /* of the snapshot, from schema_encode() */
     struct snapshot_tables tables;
+    struct snapshot_route *routes; /* one for each table */
 };
 
 /* ADMIN_HOLDS: the data is a struct snapshot_tables. The reply replaces it with one of these for

@@ -120,7 +120,7 @@ static void copy_table(struct node *n, const char *name, const char *to)
 
 static struct restore_source copy_in(const char *directory)
 {
-    return (struct restore_source){directory, false};
+    return (struct restore_source){.directory = directory, .is_dump = false};
 }
 
 static void restore(struct node *n, struct restore_source from, struct schema *was,
@@ -235,7 +235,7 @@ static void test_dump(void **state)
     assert_true(items[0].bytes == 0 && items[1].bytes > 0);
 
     truncate_table(&n, "t");
-    restore(&n, (struct restore_source){to, true}, was, "t", "t");
+    restore(&n, (struct restore_source){.directory = to, .is_dump = true}, was, "t", "t");
     after = content(&n, node_find(&n, "t"));
     assert_same(&before, &after);
     buf_free(&before);

@@ -1,0 +1,136 @@
+"""A snapshot's rows reach their replicas, however these have changed since it was taken."""
+
+import json
+import re
+import shutil
+
+import pytest
+
+import clusters
+from test_backup import begin_nodetool, nodetool
+
+pytestmark = [pytest.mark.timeout(300), pytest.mark.slow]
+KEYS = list(range(200))
+SENT = 'sent to their current replicas'
+
+
+class Ring:
+    """A cluster whose table ks.t has been filled, saved as the snapshot `s`, and truncated."""
+
+    def __init__(self, make_cluster, nodes, replicas, *settings):
+        self.cluster = make_cluster({'dc1': nodes}, 'auto_repair.enabled=false', *settings)
+        self.nodes = list(self.cluster.nodes)
+        self.session = self.cluster.session(self.nodes[0])
+        self.cluster.keyspace(self.session, 'ks', dc1=replicas)
+        self.session.execute('CREATE TABLE ks.t (k int PRIMARY KEY, v text)')
+        for k in KEYS:  # several chunks for each shard
+            self.session.execute(clusters.statement(
+                f"INSERT INTO ks.t (k, v) VALUES ({k}, '{'v' * 3000}')", 'ALL'))
+        for node in self.nodes:
+            nodetool(node, 'snapshot', '-t', 's', 'ks')
+        self.session.execute('TRUNCATE ks.t')
+
+    def keys(self, level='ALL'):
+        return sorted(k for k, in self.session.execute(
+            clusters.statement('SELECT k FROM ks.t', level)))
+
+    def replicate(self, replicas):
+        self.session.execute("ALTER KEYSPACE ks WITH replication = "
+                             f"{{'class': 'NetworkTopologyStrategy', 'dc1': {replicas}}}")
+        self.cluster.moved()
+
+    def snapshot(self, node, tag='s'):
+        return next(p for p in (self.cluster.directory / node).rglob(f'snapshots/{tag}')
+                    if (p / 'ks').exists())
+
+    def set_ranges(self, node, ranges):
+        path = self.snapshot(node) / 'manifest.json'
+        manifest = json.loads(path.read_text()) | {'ranges': ranges}
+        manifest.pop('crc32c', None)
+        path.write_text(json.dumps(manifest))
+
+
+def restore(node, *words, status=0):
+    return nodetool(node, 'restoresnapshot', '-t', 's', *words, status=status)
+
+
+def test_after_and_during_a_move(make_cluster):
+    ring = Ring(make_cluster, 2, 1, 'num_tokens=1')
+    nodetool(ring.nodes[0], 'move', '4000000000000000000')
+    ring.cluster.moved()
+    for node in ring.nodes:
+        if tag := re.search(r'truncated-\S+', nodetool(node, 'listsnapshots')):
+            nodetool(node, 'restoresnapshot', '-t', tag[0])
+    assert ring.keys() == KEYS
+
+    ring.session.execute('TRUNCATE ks.t')
+    with begin_nodetool(ring.nodes[0], 'move', '8000000000000000000') as move:
+        for node in ring.nodes:
+            restore(node)
+        said, _ = move.communicate(timeout=120)
+    assert move.returncode == 0, said
+    assert ring.keys() == KEYS
+
+
+def test_after_a_join(make_cluster):
+    ring = Ring(make_cluster, 1, 1)
+    first, = ring.nodes
+    ring.cluster.add('dc1:1')
+    ring.cluster.moved()
+    assert f'{len(KEYS)} rows' in restore(first)
+    assert ring.keys() == KEYS
+    nodetool(first, 'snapshot', '-t', 'own', 'ks')
+    assert 'left out' not in nodetool(first, 'restoresnapshot', '-t', 'own')
+
+    # The snapshot is made to look as if it had rows of ranges that were given up before it.
+    ring.session.execute('TRUNCATE ks.t')
+    own = json.loads((ring.snapshot(first, 'own') / 'manifest.json').read_text())
+    ring.set_ranges(first, own['ranges'])
+    assert 'had given up their token ranges' in restore(first)
+    own_keys = ring.keys()
+    assert 0 < len(own_keys) < len(KEYS)
+
+    # Earlier releases recorded no ranges.
+    ring.session.execute('TRUNCATE ks.t')
+    ring.set_ranges(first, None)
+    assert '--all-ranges' in restore(first, status=2)
+    assert ring.keys() == own_keys
+    restore(first, '--all-ranges')
+    assert ring.keys() == KEYS
+
+
+def test_after_a_replication_change(make_cluster):
+    ring = Ring(make_cluster, 2, 1)
+    first, second = ring.nodes
+    ring.replicate(2)
+    for node in ring.nodes:
+        assert SENT in restore(node)
+    ring.cluster.stop(second)
+    ring.cluster.sees(first, 'ks.t')
+    assert ring.keys('ONE') == KEYS
+    assert 'with -cl' in restore(first, status=1)
+    restore(first, '-cl', 'ONE')
+    assert 'not a consistency level' in restore(first, '-cl', 'SERIAL', status=1)
+
+    # Without a change, a node needs no other.
+    nodetool(first, 'snapshot', '-t', 'same', 'ks')
+    assert SENT not in nodetool(first, 'restoresnapshot', '-t', 'same')
+
+
+def test_a_node_has_left_with_its_snapshot(make_cluster, tmp_path):
+    ring = Ring(make_cluster, 3, 1)
+    first, second, third = ring.nodes
+    saved = shutil.copytree(ring.snapshot(third), tmp_path / 'saved')
+    ring.cluster.expected_dead.add(third)
+    nodetool(third, 'decommission', '--force')
+    ring.cluster.moved()
+    heirs = []  # one node may have gained all the ranges
+    for node in first, second:
+        command = begin_nodetool(node, 'restoresnapshot', '-t', 's')
+        if 'no longer in the cluster' in command.communicate(timeout=60)[0]:
+            heirs.append(node)
+        assert command.returncode == (2 if node in heirs else 0)
+    assert len(ring.keys()) < len(KEYS)
+    shutil.copytree(saved, ring.snapshot(heirs[0]).with_name('s~2'))
+    restore(heirs[0], status=2)
+    assert ring.keys() == KEYS
