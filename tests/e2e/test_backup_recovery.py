@@ -2,6 +2,7 @@
 moment, and all keyspaces."""
 
 import re
+import shlex
 import shutil
 import time
 import urllib.request
@@ -58,14 +59,13 @@ def test_after_the_loss_of_a_cluster(single, tmp_path, sync):  # noqa: F811
     nodetool(node, 'restorebackup', '--time', last, '--into', 'listed', place, 'ks')
     assert keys(session, 'listed.t') == [1, 2]
 
-    # Tables with rows, and -t, get only the base.
+    # Tables with rows get the log too, but -t gets only the base.
     assert 'has rows' in nodetool(node, 'restorebackup', '--time', 'latest', place, status=1)
     session.execute('TRUNCATE ks.t')
     insert(session, 'ks.t', 3)
-    assert 'left out, because the tables had rows' in nodetool(node, 'restorebackup', place)
     session.execute('TRUNCATE ks.u')
-    assert 'the tables that had rows: ks.t.' in nodetool(node, 'restorebackup', place)
-    assert keys(session, 'ks.t') == [1, 3] and keys(session, 'ks.u') == [2]
+    assert 'arning' not in nodetool(node, 'restorebackup', place)
+    assert keys(session, 'ks.t') == [1, 2, 3] and keys(session, 'ks.u') == [2]
     said = nodetool(node, 'restorebackup', '-t', 'base', '--into', 'tagged', place, 'ks')
     assert re.search('later writes from 20.* to 20.* are left out', said) and lost_id in said
     assert keys(session, 'tagged.t') == [1]
@@ -197,6 +197,81 @@ def test_a_cluster_undoes_its_own_drop(single, tmp_path):  # noqa: F811
     epoch, ms, digest = stamp.name.split('-')
     stamp.rename(stamp.with_name(f'{epoch}-{int(ms, 16) + 3600_000:011x}-{digest}'))
     assert 'Give one of these times' in nodetool(node, 'restorebackup', str(copy), 'ks', status=1)
+
+
+@pytest.mark.slow
+def test_a_mistake_that_is_followed_by_writes(single, tmp_path):  # noqa: F811
+    _, node, session = single()
+    (tmp_path / 'key').write_text('5a' * 32)
+    place = '--key-file', str(tmp_path / 'key'), str(tmp_path / "the shop's backups")
+    mistakes = {'a': ('TRUNCATE', 'a.t'), 'b': ('DROP TABLE', 'b.t'), 'c': ('DROP KEYSPACE', 'c')}
+
+    def write(keyspace, k):
+        session.execute(f'CREATE KEYSPACE IF NOT EXISTS {keyspace} WITH replication = '
+                        "{'class': 'SimpleStrategy', 'replication_factor': 1}")
+        session.execute(f'CREATE TABLE IF NOT EXISTS {keyspace}.t (k int PRIMARY KEY)')
+        insert(session, f'{keyspace}.t', k)
+
+    def follow_advice(keyspace, *words, status):
+        statement, name = mistakes[keyspace]
+        said = nodetool(node, 'restorebackup', *words, *place, name, status=status)
+        command, = re.findall(rf'{name} was \w+ \({statement}\) at 20.* run: nodetool (.*)', said)
+        nodetool(node, *shlex.split(command))
+        copy = re.search(r'--into (\S+)', command)[1]
+        assert keys(session, copy if '.' in copy else f'{copy}.t') == [1, 2]
+
+    for keyspace in mistakes:
+        write(keyspace, 1)
+    turn_on(node, '-t', 'first', *place)
+    for keyspace, mistake in mistakes.items():
+        write(keyspace, 2)
+        session.execute(' '.join(mistake))
+        write(keyspace, 3)
+    wait_for_archive(node, time.time())
+    for keyspace, (_, name) in mistakes.items():
+        follow_advice(keyspace, '--time', 'latest', status=1)
+        follow_advice(keyspace, '--into', f'{name}_before2', status=2)
+        follow_advice(keyspace, '--time', 'latest', '--into', f'{name}_latest', status=2)
+        follow_advice(keyspace, '-t', 'first', status=0)
+        follow_advice(keyspace, status=0)
+        assert keys(session, f'{keyspace}.t') == [1, 2, 3]
+
+    # A newer base does not hide the statements.
+    turn_on(node, *place)
+    for keyspace in mistakes:
+        follow_advice(keyspace, status=2)
+
+
+@pytest.mark.slow
+def test_an_interrupted_restore_is_repeated_on_another_node(single, make_cluster,  # noqa: F811
+                                                            tmp_path):
+    place = str(tmp_path / 'backups')
+    lost, node, session = single()
+    insert(session, 'ks.t', 1)
+    turn_on(node, place)
+    insert(session, 'ks.t', 2)
+    wait_for_archive(node, time.time() - 5)
+    lost.stop()
+    chunk = max(tmp_path.glob('backups/archive/*/logs/*/*'), key=lambda p: p.stat().st_size)
+    whole = chunk.read_bytes()
+    cluster = make_cluster({'dc1': 2})
+    first, second = cluster.nodes
+    session = cluster.session(second)
+    chunk.write_bytes(whole[:-1])
+    nodetool(first, 'restorebackup', place, status=1)
+    assert keys(session, 'ks.t') == [1]
+    chunk.write_bytes(whole)
+    assert 'leave out --time' in nodetool(second, 'restorebackup', '--time', 'latest', place,
+                                          status=1)
+    nodetool(second, 'restorebackup', place)
+    assert keys(session, 'ks.t') == [1, 2]
+
+    # The first node's record of its attempt does not block it for good.
+    session.execute('TRUNCATE ks.t')
+    insert(session, 'ks.t', 3)
+    assert 'run the command again' in nodetool(first, 'restorebackup', place, status=1)
+    nodetool(first, 'restorebackup', place)
+    assert keys(session, 'ks.t') == [1, 2, 3]
 
 
 @pytest.mark.slow

@@ -22,18 +22,16 @@ int64_t restore_moment_limit(const struct restore_source *s, struct job *j)
         return INT64_MAX;
     for (size_t i = 0; i < s->survey.changes_count; i++) {
         const struct table_change *c = &s->survey.changes[i];
-        if (!c->is_creation && restore_target_name(j, c->table))
+        if (c->ms >= s->manifest.head.created_ms && restore_target_name(j, c->table))
             last = c;
         first = first ? first : last;
     }
     if (first && last->ms - first->ms > ONE_MISTAKE_MS)
         job_fail(
             j, ERR_INVALID,
-            "since the last backup, %s was dropped or truncated at %s, and %s at %s. Give one of "
-            "these times with --time to restore the moment before it, or "
-            "-t %s for only that backup",
-            first->table, backup_time_text(j->arena, first->ms), last->table,
-            backup_time_text(j->arena, last->ms), j->io.tag);
+            "since the last backup, %s, and %s. Give one of these times with --time to restore the "
+            "moment before it, or -t %s for only that backup",
+            restore_advice_describe(j, first), restore_advice_describe(j, last), j->io.tag);
     return first ? first->ms : INT64_MAX;
 }
 
@@ -71,6 +69,24 @@ static bool has_hole(const struct restore_source *s, int64_t from_ms, int64_t to
     return false;
 }
 
+/* True if the user probably wants the rows from before a statement that the restore does not undo.
+ * That is not assumed in another cluster, which usually succeeds a lost one, nor for a copy unless
+ * the table has been emptied since the last backup. */
+static bool misses_mistake(const struct restore_source *s, struct job *j)
+{
+    const struct schema *is = control_view(j->admin->control)->schema;
+    if (strcmp(s->scope.cluster.id, job_cluster_id(j)) != 0)
+        return false;
+    for (size_t i = 0; i < s->survey.changes_count; i++) {
+        const struct table_change *c = &s->survey.changes[i];
+        if (restore_target_name(j, c->table) &&
+            (restore_moment_undoes(s, j) ||
+             (c->ms >= s->manifest.head.created_ms && admin_find_table(is, c->table))))
+            return true;
+    }
+    return false;
+}
+
 void restore_moment_choose(struct restore_source *s, struct job *j, int64_t limit_ms)
 {
     const struct survey *v = &s->survey;
@@ -83,6 +99,10 @@ void restore_moment_choose(struct restore_source *s, struct job *j, int64_t limi
     if (limit_ms != INT64_MAX)
         job_warn(j, "tables were dropped or truncated at %s, so the restore ends before that",
                  backup_time_text(j->arena, limit_ms));
+    else if (misses_mistake(s, j))
+        s->choice.shortfall = "this restore does not undo a DROP or TRUNCATE, so the rows from "
+                              "before it may be missing. If that is intended, give a time with "
+                              "--time, or a backup with -t";
     bool is_lost =
         has_hole(s, moment_ms, limit_ms) ||
         (s->manifest.head.is_base && restorable_lacks_logs(v, j->admin->now.wall.us / 1000));

@@ -47,14 +47,12 @@ err_t restore_replay_make_manifest(struct manifest *m, const struct cluster_stat
 }
 
 void restore_replay_prefer_newer(struct manifest *m, const struct manifest *newer,
-                                 const struct cluster_state *state, struct job *j,
-                                 const struct names *merged)
+                                 const struct cluster_state *state)
 {
     struct map of_newer = index_tables(newer);
     for (size_t i = 0; i < m->tables_count; i++) {
-        const char *name = m->tables[i].table.name, *target = restore_target_name(j, name);
-        if (target && (names_have(merged, bytes_str(target)) ||
-                       !cluster_state_logs(state, bytes_of(name, strcspn(name, ".")))))
+        const char *name = m->tables[i].table.name;
+        if (!cluster_state_logs(state, bytes_of(name, strcspn(name, "."))))
             take_files(&m->tables[i], &of_newer);
     }
     map_free(&of_newer);
@@ -96,7 +94,7 @@ void restore_replay_check_gaps(const struct survey *v, struct job *j, const stru
 }
 
 struct feed_source restore_replay_source(const struct survey *v, struct job *j,
-                                         const struct restore_plan *p, const struct names *merged)
+                                         const struct restore_plan *p)
 {
     struct replay_target *targets = arena_array(j->arena, struct replay_target, p->count);
     struct feed_source source = feed_source_of_archive(v);
@@ -104,13 +102,12 @@ struct feed_source restore_replay_source(const struct survey *v, struct job *j,
     replay->targets = targets;
     for (size_t i = 0; i < p->count; i++) {
         const struct restore_target *to = &p->targets[i];
-        if (!names_have(merged, bytes_str(to->table.name)))
-            targets[replay->targets_count++] =
-                (struct replay_target){.source_id = uuid_text(to->was->id.b, j->arena),
-                                       .incarnation = to->was->incarnation,
-                                       .is_transactional = table_is_transactional(to->was),
-                                       .table = to->table,
-                                       .map = to->map};
+        targets[replay->targets_count++] =
+            (struct replay_target){.source_id = uuid_text(to->was->id.b, j->arena),
+                                   .incarnation = to->was->incarnation,
+                                   .is_transactional = table_is_transactional(to->was),
+                                   .table = to->table,
+                                   .map = to->map};
     }
     return replay->targets_count ? source : (struct feed_source){0};
 }

@@ -11,13 +11,11 @@ err_t restore_replay_make_manifest(struct manifest *m, const struct cluster_stat
                                    struct fail *fail) MUST_USE;
 /* Gives the tables of that manifest into which no log is replayed the pieces of a newer backup. */
 void restore_replay_prefer_newer(struct manifest *m, const struct manifest *newer,
-                                 const struct cluster_state *state, struct job *j,
-                                 const struct names *merged);
+                                 const struct cluster_state *state);
 /* Fails the job, or notes a shortfall, where the archive has gaps in a keyspace of the plan. */
 void restore_replay_check_gaps(const struct survey *v, struct job *j, const struct restore_plan *p);
-/* Returns the source that replays the archive into the mapped targets of the plan, except those
- * that are named in `merged`. */
+/* Returns the source that replays the archive into the mapped targets of the plan. */
 struct feed_source restore_replay_source(const struct survey *v, struct job *j,
-                                         const struct restore_plan *p, const struct names *merged);
+                                         const struct restore_plan *p);
 
 #endif

@@ -54,7 +54,6 @@ static void search_next(struct job *j)
         return;
     while (x->next < s->manifest.tables_count) {
         x->target = restore_target_name(j, s->manifest.tables[x->next++].table.name);
-        x->targets_count += x->target != NULL;
         const struct table *t =
             admin_find_table(control_view(j->admin->control)->schema, x->target);
         if (t == NULL || !backup_takes_table(t))
@@ -87,20 +86,18 @@ static void finish(struct job *j)
 {
     struct restore_source *s = j->prelude;
     const struct restore_choice *c = &s->choice;
-    bool is_newer_whole =
-        s->newer.version && names_have_all(&s->newer.head.keyspaces, &s->manifest.head.keyspaces);
     if (c->merged.count && s->when != RESTORE_DEFAULT)
-        job_fail(j, ERR_ALREADY_EXISTS,
-                 "%s has rows or tombstones, which would win over the restored rows: restore it "
-                 "under another name with --into, or TRUNCATE it first",
-                 names_next(&c->merged, NULL));
-    else if (c->merged.count && c->at_ms)
-        job_warn(j,
-                 "the later writes from %s to %s are left out of the tables that had rows: %s. To "
-                 "get them, restore these tables with --into, or TRUNCATE them first",
-                 backup_time_text(j->arena,
-                                  (is_newer_whole ? &s->newer : &s->manifest)->head.created_ms),
-                 backup_time_text(j->arena, c->at_ms), names_text(&c->merged, j->arena));
+        job_fail(
+            j, ERR_ALREADY_EXISTS,
+            "%s%s has rows or tombstones, which would win over the restored rows: restore it "
+            "under another name with --into, or TRUNCATE it first%s",
+            c->merged.count > 1 ? "each of " : "", names_text(&c->merged, j->arena),
+            s->when == RESTORE_LATEST && s->scope.tag == NULL
+                ? ". To merge with these rows, as after an interrupted restore, leave out --time"
+                : "");
+    restore_advice_add_to_failure(s, j);
+    names_for_each (text, &s->advice)
+        job_warn(j, "%s", text);
     if (c->shortfall)
         job_fall_short(j, "%s", c->shortfall);
     if (!job_end_if_failed(j))
@@ -111,7 +108,7 @@ static void newer_opened(struct job *j)
 {
     struct restore_source *s = j->prelude;
     j->io.tag = s->choice.tag;
-    restore_replay_prefer_newer(&s->manifest, &s->newer, &s->survey.state, j, &s->choice.merged);
+    restore_replay_prefer_newer(&s->manifest, &s->newer, &s->survey.state);
     finish(j);
 }
 
@@ -270,7 +267,7 @@ static void open_base(struct job *j)
 
 static void tell_later_writes(struct job *j)
 {
-    const struct restore_source *s = j->prelude;
+    struct restore_source *s = j->prelude;
     struct restore_scope any = s->scope;
     any.tag = NULL;
     const struct catalog_entry *newest = restorable_newest_backup(&any);
@@ -281,12 +278,11 @@ static void tell_later_writes(struct job *j)
         job_warn(j, "it is not known which later writes are left out: %.*s",
                  BYTES_FMT(j->io.fail.message));
     else if (end_ms > began_ms)
-        job_warn(
-            j,
-            "the later writes from %s to %s are in the location, but are left out, because %s. "
-            "--time latest restores them into absent or empty tables",
-            backup_time_text(j->arena, began_ms), backup_time_text(j->arena, end_ms),
-            s->scope.tag ? "-t names one backup" : "the tables had rows");
+        job_warn(j,
+                 "the later writes from %s to %s are in the location, but are left out, because -t "
+                 "names one backup",
+                 backup_time_text(j->arena, began_ms), backup_time_text(j->arena, end_ms));
+    restore_advice_make(s, j);
     j->io.err = OK;
     finish(j);
 }
@@ -295,7 +291,7 @@ static void tell_later_writes(struct job *j)
 
 /* Surveys the archive from the base before the open backup to its end. That base serves if the
  * archive ends while the open backup was running. */
-static void survey_to_end(struct job *j, bool wants_changes, job_function *then)
+static void survey_to_end(struct job *j, int64_t changes_since_ms, job_function *then)
 {
     struct restore_source *s = j->prelude;
     int64_t began_ms = s->manifest.head.created_ms;
@@ -303,20 +299,8 @@ static void survey_to_end(struct job *j, bool wants_changes, job_function *then)
     s->survey.asked = (struct survey_question){
         .cluster_id = s->scope.cluster.id,
         .span = {base ? base->head.created_ms : began_ms, CODEC_TIME_MS_MAX},
-        .changes_since_ms = wants_changes ? began_ms : 0};
+        .changes_since_ms = changes_since_ms};
     job_survey(j, &s->survey, then);
-}
-
-/* True if all targets have rows, as far as the survey knows of tables that the backup lacks. */
-static bool only_merges(struct job *j)
-{
-    const struct restore_source *s = j->prelude;
-    for (size_t i = 0; i < s->survey.changes_count; i++) {
-        const char *target = restore_target_name(j, s->survey.changes[i].table);
-        if (target && !names_have(&s->choice.merged, bytes_str(target)))
-            return false;
-    }
-    return s->choice.merged.count && s->choice.merged.count == s->search.targets_count;
 }
 
 static job_function survey_newest;
@@ -324,15 +308,13 @@ static job_function survey_newest;
 static void newest_surveyed(struct job *j)
 {
     struct restore_source *s = j->prelude;
-    if (only_merges(j)) {
-        tell_later_writes(j);
-        return;
-    }
     if (j->io.err != OK)
         job_fail(j, j->io.err,
                  "%.*s, so the newest moment is not known: -t %s restores only that backup",
                  BYTES_FMT(j->io.fail.message), j->io.tag);
     int64_t limit_ms = restore_moment_limit(s, j);
+    restore_advice_make(s, j);
+    restore_advice_add_to_failure(s, j);
     if (job_end_if_failed(j) ||
         (limit_ms != INT64_MAX && waits_for_log(j, limit_ms, survey_newest)))
         return;
@@ -347,13 +329,14 @@ static void newest_surveyed(struct job *j)
 static void survey_newest(struct job *j)
 {
     struct restore_source *s = j->prelude;
-    bool undoes = restore_moment_undoes(s, j);
+    const char *cluster_id = s->scope.cluster.id;
     if (job_end_if_failed(j))
         return;
-    if (undoes && continuous_is_sending_state(j->admin))
+    if (strcmp(cluster_id, job_cluster_id(j)) == 0 && continuous_is_sending_state(j->admin))
         job_pause(j, WAIT_US / 10, survey_newest);
     else
-        survey_to_end(j, undoes || s->choice.merged.count, newest_surveyed);
+        survey_to_end(j, catalog_oldest_base(&s->catalog, cluster_id)->head.created_ms,
+                      newest_surveyed);
 }
 
 /* --- The newest backup ------------------------------------------------------------------------ */
@@ -365,8 +348,9 @@ static bool has_archive(const struct restore_source *s)
 
 static void take_backup_alone(struct job *j)
 {
-    if (has_archive(j->prelude))
-        survey_to_end(j, false, tell_later_writes);
+    const struct restore_source *s = j->prelude;
+    if (has_archive(s))
+        survey_to_end(j, s->manifest.head.created_ms, tell_later_writes);
     else
         tell_later_writes(j);
 }

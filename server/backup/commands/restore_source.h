@@ -6,9 +6,10 @@
  *   --time T        must be absent or empty  the moment T
  *   --time latest   must be absent or empty  the newest moment, or a backup that is newer
  *   -t TAG          any                      that backup
- *   none            all have rows            the newest backup
- *   none            otherwise                as with --time latest, but tables with rows get only
- *                                            the last backup
+ *   none            any                      as with --time latest
+ *
+ * Rows in the targets do not change what is restored. They may be those of an attempt that was
+ * interrupted on another node, or may have been written after a mistaken TRUNCATE.
  *
  * Where the table says "the newest moment", a cluster that restores tables which it has itself
  * dropped or truncated gets the moment before that, because the newest would bring nothing back. */
@@ -37,12 +38,15 @@ struct restore_source {
      * its pieces instead. */
     struct manifest newer;
 
+    /* For each DROP or TRUNCATE that is named to the user, how to get the rows from before it. */
+    struct names advice;
+
     struct catalog catalog;
     struct restore_scope scope;
     job_function *then;
     /* The search for target tables that have rows. */
     struct row_search {
-        size_t next, targets_count;
+        size_t next;
         const char *target;
         struct backup_read read;
         job_function *then;
@@ -62,11 +66,20 @@ void restore_source_free(struct restore_source *s);
 
 /* True if the restore is to undo the DROP or TRUNCATE of a wanted table. */
 bool restore_moment_undoes(const struct restore_source *s, struct job *j);
-/* Returns the first time of such a statement, or INT64_MAX. Fails the job if there are several that
+/* Returns the first time of such a statement since the open backup began, or INT64_MAX. Fails the job if there are several that
  * are far apart. */
 int64_t restore_moment_limit(const struct restore_source *s, struct job *j);
 /* Sets choice.at_ms to the newest moment up to that limit, unless s->manifest is newer. If the
  * archive has later writes, it warns, notes a shortfall, or fails the job. */
 void restore_moment_choose(struct restore_source *s, struct job *j, int64_t limit_ms);
+
+/* --- restore_advice.c ------------------------------------------------------------------------- */
+
+/* Returns a text such as "ks.t was truncated (TRUNCATE) at 2027-01-05T14:03:00.000Z". */
+const char *restore_advice_describe(struct job *j, const struct table_change *c);
+/* Sets s->advice for the newest statements of the survey that have emptied wanted tables. */
+void restore_advice_make(struct restore_source *s, struct job *j);
+/* Appends s->advice to the job's error, if it has one. */
+void restore_advice_add_to_failure(const struct restore_source *s, struct job *j);
 
 #endif

@@ -186,6 +186,12 @@ static uint64_t count_skipped(struct job *j)
     bool are_same = p->targets && strcmp(p->targets, targets) == 0;
     uint64_t all = feed_total(&x->feed),
              done = are_same && p->generation == generation && p->cl == j->cl ? p->done : 0;
+    if (!are_same && x->source.earlier && x->source.when == RESTORE_DEFAULT) {
+        job_state_save(j->admin, PROGRESS_KEY, restore_progress_members, NULL);
+        job_fail(j, ERR_ALREADY_EXISTS,
+                 "the tables have changed since an interrupted restore, so it cannot be continued: "
+                 "run the command again to start a new one");
+    }
     if (!are_same && x->source.earlier)
         job_fail(j, ERR_ALREADY_EXISTS,
                  "the tables have changed since an interrupted restore: TRUNCATE or drop them, and "
@@ -212,8 +218,7 @@ static void make_feed(struct job *j)
     x->feed = (struct feed){.sources = sources, .sources_count = p->count};
     x->feed.skipped = count_skipped(j);
     if (x->source.choice.at_ms)
-        sources[x->feed.sources_count++] =
-            restore_replay_source(&x->source.survey, j, p, &x->source.choice.merged);
+        sources[x->feed.sources_count++] = restore_replay_source(&x->source.survey, j, p);
 }
 
 static void begin_rows(struct job *j)
@@ -311,6 +316,7 @@ static void opened(struct job *j)
     restore_source_check_keyspaces(&x->source, j, x->plan.was);
     if (j->err == OK && p->choice.at_ms)
         restore_replay_check_gaps(&x->source.survey, j, &x->plan);
+    restore_advice_add_to_failure(&x->source, j);
     j->io.check = (struct io_check){x->plan.tables, x->plan.count};
     if (!job_end_if_failed(j))
         job_do(j, IO_CHECK, "checking that all files are there", checked);

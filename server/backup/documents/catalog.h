@@ -63,11 +63,11 @@ struct archive_gap {
     bool is_total;
 };
 
-/* A CREATE, or else a DROP or a TRUNCATE. The moment `ms` is the last one before it. */
+/* A DROP or a TRUNCATE. The moment `ms` is the last one before it. */
 struct table_change {
     const char *table;
     int64_t ms;
-    bool is_creation;
+    enum table_change_kind { TABLE_TRUNCATED, TABLE_DROPPED, TABLE_KEYSPACE_DROPPED } kind;
 };
 
 /* It begins zeroed, and its arena holds the results. */

@@ -35,9 +35,9 @@ struct archive_report {
 struct restore_choice {
     const char *tag;
     int64_t at_ms; /* 0: no commit log is replayed */
-    /* The target tables that had rows, into which no commit log is replayed. */
+    /* The target tables that had rows or tombstones. */
     struct names merged;
-    const char *shortfall; /* NULL, or why the moment is older than the user expects */
+    const char *shortfall; /* NULL, or why the moment may not be the one that the user expects */
 };
 
 /* How far the last restore has come, unless it has succeeded. */

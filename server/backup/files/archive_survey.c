@@ -238,14 +238,15 @@ static err_t walk_states(struct surveying *s)
     return OK;
 }
 
-/* --- Tables that were created, dropped or truncated ------------------------------------------- */
+/* --- Tables that were dropped or truncated ---------------------------------------------------- */
 
-static void add_change(struct surveying *s, const struct table *t, int64_t ms, bool is_creation)
+static void add_change(struct surveying *s, const struct table *t, int64_t ms,
+                       enum table_change_kind kind)
 {
     struct survey *v = s->survey;
     if (!backup_takes_table(t))
         return;
-    struct table_change change = {backup_table_of(t, &v->arena).name, ms, is_creation};
+    struct table_change change = {backup_table_of(t, &v->arena).name, ms, kind};
     buf_put(&s->changes, &change, sizeof change);
     v->changes = (void *)s->changes.p;
     v->changes_count++;
@@ -257,8 +258,11 @@ static void note_changes(struct surveying *s, const struct schema *before,
     const struct table *was, *is;
     for (struct schema_changes c = schema_changes(before, after);
          schema_next_change(&c, &was, &is);)
-        if (was == NULL || table_is_lost(was, is))
-            add_change(s, was ? was : is, ms, was == NULL);
+        if (was && table_is_lost(was, is))
+            add_change(s, was, ms,
+                       schema_table_by_id(after, &was->id)     ? TABLE_TRUNCATED
+                       : schema_keyspace(after, was->keyspace) ? TABLE_DROPPED
+                                                               : TABLE_KEYSPACE_DROPPED);
 }
 
 /* Compares the schema of a state with *last, and replaces that. */
@@ -276,15 +280,20 @@ static err_t compare_state(struct surveying *s, const struct archive_entry *stam
     return OK;
 }
 
+/* No restore in the span needs a state from before it, so these may be damaged or pruned. */
 static err_t find_changes(struct surveying *s)
 {
     const struct archive_entry *stamps = s->stamps.at;
+    size_t needed = archive_stamp_at(&s->stamps, s->survey->asked.span.from_ms);
     struct schema *last = NULL;
     err_t err = OK;
     for (size_t i = archive_stamp_at(&s->stamps, s->survey->asked.changes_since_ms);
-         err == OK && i < s->stamps.count; i++)
+         err == OK && i < s->stamps.count; i++) {
         if (last == NULL || STAMP_EPOCH(&stamps[i]) != STAMP_EPOCH(&stamps[i - 1]))
             err = compare_state(s, &stamps[i], &last);
+        if (i < needed && backup_is_damage(err))
+            err = OK;
+    }
     if (last)
         schema_unref(last);
     return err;
