@@ -1,15 +1,18 @@
-"""The backups and the snapshot that release 1c597a3c has written (directories/record_backups.py)
-are restored."""
+"""The backups and snapshots of earlier releases (directories/record_backups.py) are restored.
+backups-v4 is from release 1c597a3c."""
 
 import shutil
+
+import pytest
 
 import helenus
 from test_old_directory import extracted
 from test_snapshots import nodetool
 
 
-def test_all_of_them_are_restored(make_node, tmp_path):
-    old = extracted(helenus.HERE / 'directories/backups-v4.tar.gz', tmp_path)
+@pytest.mark.parametrize('name', ['backups-v4', 'backups-7ad5839f'])
+def test_all_of_them_are_restored(make_node, tmp_path, name):
+    old = extracted(helenus.HERE / f'directories/{name}.tar.gz', tmp_path)
     node = make_node('--shards', '2').start()
     query = node.connect().query
     continuous = '--key-file', str(old / 'key'), str(old / 'continuous')
