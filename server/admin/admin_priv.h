@@ -12,11 +12,6 @@ void admin_tell_load(struct admin *a);
 void admin_begin_guardrails(struct admin *a);
 /* Removes the snapshots that have expired, and sets a->snapshot_due. In route_clearsnapshot.c. */
 void admin_expire_snapshots(struct admin *a);
-/* Appends a text to warnings if tombstones of "keyspace.table" that are younger than a copy of it
- * may have been purged: to restore the copy brings back what they deleted. what: "snapshot" or
- * "backup". In route_restoresnapshot.c. */
-void snapshot_warn_of_age(const struct admin *a, const char *what, int64_t created_ms,
-                          const char *table, json_t *warnings);
 /* Tells the shards what to keep, which follows from the snapshots that are there now, and goes on
  * with then(). In auto_snapshot.c. */
 void admin_tell_kept(struct admin_request *r, admin_route *then);

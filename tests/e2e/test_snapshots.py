@@ -436,7 +436,9 @@ def test_a_copy_older_than_tombstones_warns(make_node, tmp_path):
         done, *lines = nodetool(node, f'restore{what}', *where).splitlines()
         assert done.startswith('Restored')
         assert sorted(line for line in lines if line.startswith('Warning')) == [
-            'Warning: ks.at_once keeps no tombstones (tombstone_gc is immediate), so rows that '
-            f'were deleted since the {what} was made may have reappeared',
-            f'Warning: the {what} is older than gc_grace_seconds of ks.old (0), so rows that were '
-            'deleted since it was made may have reappeared']
+            f'Warning: rows that were deleted from ks.{table} since the {what} was made may have '
+            f'reappeared, because its {cause}'
+            for table, cause in [('at_once', 'tombstone_gc is immediate'),
+                                 ('old', 'gc_grace_seconds have passed')]]
+        c.query('DROP KEYSPACE ks')
+        assert 'reappear' not in nodetool(node, f'restore{what}', *where)

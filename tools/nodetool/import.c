@@ -3,13 +3,12 @@
 #include "tools/nodetool/commands.h"
 
 enum { PROGRESS_MS = 10 * 1000 };
-/* The node keeps an imported deletion for at least this long. */
-enum { DELETIONS_KEPT_MS = 24 * 60 * 60 * 1000 };
 
 struct import {
     struct nodetool *n;
     bool verifies, checks, removes, has_one_file;
-    int64_t said_ms;
+    int64_t began_ms, said_ms;
+    const char *purged, *outlasted; /* NULL, or the first such message of the node */
     long long rows, files, failed;
 };
 
@@ -32,7 +31,13 @@ static void say_progress(struct import *x, const char *path, bool checks, const 
         n->flush(n);
 }
 
-/* POST import: {"position", "length", "rows", "problem", "warning"}. Goes through a file once;
+static void keep_first(struct nodetool *n, const char *text, const char **kept)
+{
+    if (*text && *kept == NULL)
+        *kept = arena_cstr(n->arena, bytes_str(text));
+}
+
+/* POST import: {"position", "length", "rows", "problem", "warning", "purged", "outlasted"}. Goes through a file once;
  * false if it has a problem, which is named, or the node has refused. */
 static bool go_through(struct import *x, const char *path, bool checks, long long *rows)
 {
@@ -45,6 +50,8 @@ static bool go_through(struct import *x, const char *path, bool checks, long lon
                                                "position", position, "verify",
                                                x->verifies && position == 0, "check", checks,
                                                "remove", x->removes, "only_file", x->has_one_file));
+        int64_t running_ms = n->now_ms ? n->now_ms(n) - x->began_ms : 0;
+        json_object_set_new(args, "running_ms", json_integer(running_ms > 0 ? running_ms : 0));
         json_t *a = nodetool_ask(n, NODETOOL_POST, "import", args);
         if (a == NULL)
             return false;
@@ -57,6 +64,8 @@ static bool go_through(struct import *x, const char *path, bool checks, long lon
         else if (warns && !has_warned)
             buf_printf(n->out, "Warning: %s: %s\n", path, json_text(a, "warning"));
         has_warned |= warns;
+        keep_first(n, json_text(a, "purged"), &x->purged);
+        keep_first(n, json_text(a, "outlasted"), &x->outlasted);
         if (!has_problem && !is_done)
             say_progress(x, path, checks, a);
         json_decref(a);
@@ -98,7 +107,7 @@ static int import_all(struct import *x)
         if (json_is_string(json_array_get(notes, i)))
             buf_printf(n->out, "Warning: %s\n", json_string_value(json_array_get(notes, i)));
     x->has_one_file = json_array_size(files) == 1;
-    int64_t began_ms = x->said_ms = n->now_ms ? n->now_ms(n) : 0;
+    x->began_ms = x->said_ms = n->now_ms ? n->now_ms(n) : 0;
     for (size_t i = 0; i < json_array_size(files) && n->status == EXIT_FINE; i++)
         if (json_is_string(json_array_get(files, i)))
             import_file(x, json_string_value(json_array_get(files, i)));
@@ -110,10 +119,10 @@ static int import_all(struct import *x)
                    nodetool_word(n, 1), *json_text(a, "place") ? " in " : "",
                    json_text(a, "place"));
     json_decref(a);
-    if (n->now_ms && n->now_ms(n) - began_ms > DELETIONS_KEPT_MS)
-        n->status =
-            nodetool_error(n, "the import has taken more than a day, so deleted rows may have "
-                              "reappeared, unless you have raised the table's gc_grace_seconds");
+    if (x->purged)
+        buf_printf(n->out, "Warning: %s\n", x->purged);
+    if (x->outlasted)
+        n->status = nodetool_error(n, "%s", x->outlasted);
     return x->failed && n->status == EXIT_FINE ? (n->status = EXIT_REFUSED) : n->status;
 }
 

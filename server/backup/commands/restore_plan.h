@@ -12,6 +12,7 @@ struct restore_target {
     /* The id and the map are set by restore_plan_map(). */
     struct backup_table table;
     struct restore_map map;
+    int64_t renewed_ms; /* restore_purges_renewed_ms() */
 };
 
 /* It begins zeroed. */

@@ -10,6 +10,7 @@
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/pace.h"
 #include "server/backup/commands/permissions.h"
+#include "server/backup/commands/restore_purges.h"
 #include "server/backup/commands/sstable_work.h"
 #include "server/backup/rows/backup.h"
 
@@ -90,6 +91,7 @@ struct importing {
     bool only_checks, removes;
     struct mono_us until;
     uint64_t began_at;
+    int64_t began_ms; /* of the import of all files */
     struct backup_write writes[SSTABLE_WORK_PIECES];
     uint16_t shard;
     struct bytes warning;
@@ -107,6 +109,20 @@ static void closed(struct admin_request *r)
     (void)r;
 }
 
+/* An SSTable knows none of this cluster's deletions, so its oldest write stands for its age. */
+static void report_purges(struct admin_request *r, json_t *answer)
+{
+    const struct importing *x = r->state;
+    const struct table *t = schema_table_by_id(control_view(r->admin->control)->schema, &x->table);
+    if (t == NULL || x->only_checks || x->file.position == x->began_at)
+        return;
+    struct restored_copy copy = {SOURCE_IMPORT, x->file.least_timestamp / 1000, x->began_ms};
+    json_object_update_new(
+        answer, json_pack("{s:s*,s:s*}", "purged", restore_purges_warning(r, t, copy), "outlasted",
+                          restore_purges_outlasted(r, t, SOURCE_IMPORT,
+                                                   restore_purges_renewed_ms(t, x->began_ms))));
+}
+
 /* Answers, unless that is done, and lets the file go. */
 static void end(struct admin_request *r, struct bytes problem)
 {
@@ -115,6 +131,7 @@ static void end(struct admin_request *r, struct bytes problem)
     json_t *answer = json_pack("{s:I,s:I,s:I,s:o,s:o}", "position", (json_int_t)f->position,
                                "length", (json_int_t)f->length, "rows", (json_int_t)f->rows,
                                "problem", json_of(problem), "warning", json_of(x->warning));
+    report_purges(r, answer);
     do_with_file(r, SSTABLE_CLOSE, closed);
     if (r->done && !r->answered)
         admin_answer(r, answer);
@@ -203,19 +220,20 @@ static void pieces_read(struct admin_request *r)
 
 /* POST {"keyspace", "table", "file": the path of a Data.db, "position": where to go on, "verify":
  * check the whole file's checksum first, "check": write nothing, "remove": the files once all is
- * written, "only_file": the import has no other file} → {"position": reached, "length": at which it
- * ends, "rows": of this request, "problem": why the file cannot be imported, or "", "warning"}.
- * What fails in the cluster is an error. */
+ * written, "only_file": the import has no other file, "running_ms": since the import began} → {"position": reached, "length": at which it
+ * ends, "rows": of this request, "problem": why the file cannot be imported, or "", "warning", and possibly "purged" and "outlasted": see restore_purges.h}. What fails in the cluster is an error. */
 void route_import(struct admin_request *r)
 {
     struct importing *x = arena_new(&r->arena, struct importing);
-    int64_t position;
+    int64_t position, running_ms, now_ms = r->admin->now.wall.us / 1000;
     const struct table *t = take_table(r);
     x->file.path = admin_text(r, "file");
     if (t == NULL || !is_absolute(r, x->file.path) ||
-        !admin_number(r, "position", 0, 0, INT64_MAX, &position))
+        !admin_number(r, "position", 0, 0, INT64_MAX, &position) ||
+        !admin_number(r, "running_ms", 0, 0, now_ms, &running_ms))
         return;
     x->table = t->id;
+    x->began_ms = now_ms - running_ms;
     x->began_at = x->file.position = (uint64_t)position;
     x->file.verifies = admin_flag(r, "verify");
     x->file.is_only_file = admin_flag(r, "only_file");

@@ -11,6 +11,7 @@
 #include "server/admin/command_log.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/feed.h"
+#include "server/backup/commands/restore_purges.h"
 #include "server/backup/commands/restore_replay.h"
 #include "server/backup/commands/restore_source.h"
 
@@ -20,6 +21,7 @@ struct restoring {
     struct restore_source source;
     struct restore_progress progress;
     struct restore_plan plan;
+    int64_t began_ms; /* of this attempt */
     size_t statement;
     struct feed feed;
     struct mono_us progress_due;
@@ -129,19 +131,23 @@ static bool take_reply(struct job *j, struct job_task *t, const struct step_repl
     return feed_take_reply(j, t, reply);
 }
 
-/* See backup_write.renews_deletions. */
-static void warn_if_purged(struct job *j, const char *name)
+/* A restore to a given time is meant to undo later deletions. */
+static void report_purges(struct job *j, const struct restore_target *target, bool has_pieces)
 {
     const struct restoring *x = j->state;
-    const struct table *t = admin_find_table(control_view(j->admin->control)->schema, name);
-    int64_t began_ms = x->progress.began_ms, now_ms = j->admin->now.wall.us / 1000;
-    if (t && began_ms < now_ms - TABLE_LOADED_DELETIONS_KEPT_S * 1000ll &&
-        began_ms < now_ms - table_grace_us(t) / 1000)
-        job_fall_short(
-            j,
-            "the restore has taken longer than a day and than gc_grace_seconds of %s, so "
-            "deleted rows may have reappeared",
-            name);
+    const struct table *t =
+        backup_find_table(control_view(j->admin->control)->schema, &target->table);
+    int64_t at_ms = x->source.choice.at_ms;
+    bool is_replayed = at_ms && target->was->ks->durable_writes;
+    struct restored_copy copy = {
+        SOURCE_BACKUP, is_replayed ? at_ms : x->source.manifest.head.created_ms, x->began_ms};
+    const char *outlasted =
+                   restore_purges_outlasted(j->request, t, SOURCE_BACKUP, target->renewed_ms),
+               *warning = restore_purges_warning(j->request, t, copy);
+    if (outlasted && at_ms)
+        job_fall_short(j, "%s", outlasted);
+    else if (warning && (is_replayed || has_pieces) && x->source.when != RESTORE_AT)
+        job_warn(j, "%s", warning);
 }
 
 static void end_work(struct job *j)
@@ -156,14 +162,8 @@ static void end_work(struct job *j)
         job_end(j, NULL);
         return;
     }
-    for (size_t i = 0; i < x->plan.count; i++) {
-        const char *name = x->plan.targets[i].table.name;
-        if (x->source.choice.at_ms && !names_have(&x->source.choice.merged, bytes_str(name)))
-            warn_if_purged(j, name);
-        else if (x->plan.tables[i].files.count)
-            snapshot_warn_of_age(j->admin, "backup", x->source.manifest.head.created_ms, name,
-                                 j->warnings);
-    }
+    for (size_t i = 0; i < x->plan.count; i++)
+        report_purges(j, &x->plan.targets[i], x->plan.tables[i].files.count > 0);
     if (x->plan.count && j->bytes + x->feed.skipped == 0)
         restore_source_check_older(&x->source, j);
     job_state_save(j->admin, PROGRESS_KEY, restore_progress_members, NULL);
@@ -217,6 +217,10 @@ static void make_feed(struct job *j)
                                            .map = p->targets[i].map}};
     x->feed = (struct feed){.sources = sources, .sources_count = p->count};
     x->feed.skipped = count_skipped(j);
+    for (size_t i = 0; i < p->count; i++)
+        p->targets[i].renewed_ms = restore_purges_renewed_ms(
+            backup_find_table(control_view(j->admin->control)->schema, &p->targets[i].table),
+            x->progress.began_ms);
     if (x->source.choice.at_ms)
         sources[x->feed.sources_count++] = restore_replay_source(&x->source.survey, j, p);
 }
@@ -372,6 +376,7 @@ void route_restorebackup(struct admin_request *r)
         return;
     struct restoring *x = j->state;
     x->source = (struct restore_source){.when = when, .asked_ms = at_ms};
+    x->began_ms = r->admin->now.wall.us / 1000;
     load_progress(j);
     restore_source_open(&x->source, j, opened);
 }

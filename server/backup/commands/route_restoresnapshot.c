@@ -5,6 +5,7 @@
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/permissions.h"
 #include "server/backup/commands/restore_check.h"
+#include "server/backup/commands/restore_purges.h"
 #include "server/backup/commands/route_snapshot.h"
 #include "server/backup/commands/statements.h"
 
@@ -21,6 +22,7 @@ struct restoring {
     struct names found;           /* the wanted tables and their keyspaces */
     bool is_unflushed;            /* of any question */
     enum consistency cl;
+    int64_t began_ms;
     bool has_sent; /* rows to other nodes */
     /* The members of the answer. */
     json_t *tables, *made, *warnings;
@@ -35,28 +37,6 @@ static void restoring_free(struct admin_request *r)
     json_decref(x->tables);
     json_decref(x->made);
     json_decref(x->warnings);
-}
-
-void snapshot_warn_of_age(const struct admin *a, const char *what, int64_t created_ms,
-                          const char *table, json_t *warnings)
-{
-    const char *dot = strchr(table, '.');
-    const struct table *t =
-        schema_table(control_view(a->control)->schema, bytes_of(table, (size_t)(dot - table)),
-                     bytes_str(dot + 1));
-    if (t == NULL || t->options.tombstone_gc.mode == TOMBSTONE_GC_DISABLED)
-        return;
-    long long grace_s = t->options.gc_grace_seconds;
-    if (t->options.tombstone_gc.mode == TOMBSTONE_GC_IMMEDIATE)
-        json_array_append_new(
-            warnings, json_sprintf("%s keeps no tombstones (tombstone_gc is immediate), so rows "
-                                   "that were deleted since the %s was made may have reappeared",
-                                   table, what));
-    else if (created_ms <= a->now.wall.us / 1000 - grace_s * 1000)
-        json_array_append_new(
-            warnings, json_sprintf("the %s is older than gc_grace_seconds of %s (%lld), so rows "
-                                   "that were deleted since it was made may have reappeared",
-                                   what, table, grace_s));
 }
 
 /* Checks a wanted table of the manifest, and notes the statements that create it if it is missing.
@@ -119,10 +99,8 @@ static err_t plan_manifest(struct admin_request *r, const struct snapshot_manife
         schema_unref(was);
     TRY(err);
     snapshot_tables_remove_empty(&wanted);
-    snapshot_tables_for_each (t, &wanted) {
+    snapshot_tables_for_each (t, &wanted)
         json_array_append_new(x->tables, json_string(t->name));
-        snapshot_warn_of_age(r->admin, "snapshot", m->created_ms, t->name, x->warnings);
-    }
     x->is_unflushed |= wanted.count && m->is_unflushed;
     if (wanted.count)
         x->questions[x->questions_count++] =
@@ -212,6 +190,18 @@ static void report_routes(struct admin_request *r, const struct question *q)
                            "the snapshot, run the command again with --all-ranges"));
 }
 
+static void report_purges(struct admin_request *r, const struct question *q)
+{
+    const struct restoring *x = r->state;
+    const struct schema *s = control_view(r->admin->control)->schema;
+    struct restored_copy copy = {SOURCE_SNAPSHOT, q->manifest->created_ms, x->began_ms};
+    snapshot_tables_for_each (t, &q->asked.tables) {
+        const char *warning = restore_purges_warning(r, admin_find_table(s, t->name), copy);
+        if (warning)
+            json_array_append_new(x->warnings, json_string(warning));
+    }
+}
+
 /* True if the node replicates tokens now that the snapshot does not cover. */
 static bool has_gained(struct admin_request *r, const struct snapshot_ranges *then)
 {
@@ -260,6 +250,7 @@ static void restored(struct admin_request *r)
         return;
     for (uint32_t i = 0; i < r->answers_count; i++)
         x->rows += (json_int_t)r->answers[i].number;
+    report_purges(r, &x->questions[x->next]);
     report_routes(r, &x->questions[x->next++]);
     restore_next(r);
 }
@@ -409,6 +400,7 @@ void route_restoresnapshot(struct admin_request *r)
                                            .are_views_optional = true,
                                            .created = json_object()},
                             .cl = cl,
+                            .began_ms = snapshot_now_ms(r->admin),
                             .found = names_in(&r->arena),
                             .tables = json_array(),
                             .made = json_array(),

@@ -37,6 +37,7 @@ struct sstable_work {
     struct buf pieces[SSTABLE_WORK_PIECES];
     uint32_t pieces_count;
     uint64_t position, length, rows;
+    int64_t least_timestamp; /* of the file */
     err_t err;
     struct fail fail;
     /* The driver's own. */

@@ -215,6 +215,7 @@ static err_t read_pieces(struct sstable_work *w)
     w->position = s->position;
     w->length = s->chunks.data_bytes;
     w->rows = s->rows;
+    w->least_timestamp = s->layout.least_timestamp;
     return OK;
 }
 

@@ -129,7 +129,8 @@ static void test_an_import_of_more_than_a_day_fails(void **state)
 {
     (void)state;
     char command[] = "refresh", name[] = "t", *words[] = {command, name, name};
-    char listed[] = "POST sstables {\"files\": [\"/f\"]}", imported[] = "POST import {}";
+    char listed[] = "POST sstables {\"files\": [\"/f\"]}",
+         imported[] = "POST import {\"outlasted\": \"deleted rows may have reappeared\"}";
     struct recorded r = {{listed, imported}, 2, 0};
     struct arena a;
     arena_init(&a, 0);
