@@ -6,7 +6,7 @@ import pytest
 
 import clusters
 from sstables import importing, write
-from test_backup import begin_nodetool, load, nodetool
+from test_backup import begin_nodetool, load, nodetool, pieces
 from test_backup_time import OFTEN, moment, rows, single, turn_on, wait_until  # noqa: F401
 
 pytestmark = [pytest.mark.timeout(300), pytest.mark.slow]
@@ -75,3 +75,67 @@ def test_a_purge_during_a_restore_warns(single, tmp_path):  # noqa: F811
     purge_by_force([node], None)
     nodetool(node, 'setbackupthroughput', '0')
     assert 'reappeared, because nodetool forcecompact' in restore.communicate(timeout=60)[0]
+
+
+@pytest.mark.parametrize('purge', [purge_by_force, purge_by_lower_grace])
+def test_a_late_hint_in_the_log_stays_deleted(make_cluster, tmp_path, purge):
+    cluster = make_cluster({'dc1': 2}, OFTEN, 'auto_repair.enabled=false')
+    (node, other), place = cluster.nodes, tmp_path / 'backups'
+    session = cluster.session(node)
+    cluster.keyspace(session, 'ks')
+    session.execute('CREATE TABLE ks.q (k int, c int, v text, PRIMARY KEY (k, c)) '
+                    "WITH tombstone_gc = {'propagation_delay_in_seconds': 1}")
+    nodetool(node, 'pausehandoff')
+    cluster.stop(other)
+    session.execute("UPDATE ks.q SET v = 'hinted' WHERE k = 1 AND c IN (0, 1)")
+    cluster.start(other)
+    cluster.sees(node, 'ks.q')
+    session.execute(clusters.statement('DELETE FROM ks.q WHERE k = 1 AND c = 0', 'ALL'))
+    turn_on(node, str(place))
+    nodetool(node, 'resumehandoff')
+    clusters.eventually(lambda: 'does not have' in nodetool(node, 'listpendinghints'), 60,
+                        'the delivery of the hint', 0.2)
+    session.execute(clusters.statement('INSERT INTO ks.q (k, c) VALUES (1, 2)', 'ALL'))
+    before = moment()
+    purge(cluster.nodes, session)
+    turn_on(node, str(place))
+    for copy, when in ('ks.early', before), ('ks.late', moment()):
+        nodetool(node, 'restorebackup', '--time', when, '--into', copy, str(place), 'ks.q')
+        assert rows(session, copy, 'c') == [(1,), (2,)]
+
+
+def test_a_forced_purge_overlaps_a_base(single, tmp_path):  # noqa: F811
+    """The base reads the first partitions before the writes, and the last after the purge."""
+    _, node, session = single(CRAWL)
+    place = tmp_path / 'backups'
+    load(session, 'ks.q', 6)
+    updated, deleted, emptied, *_, last = (k for k, in session.execute('SELECT k FROM ks.q'))
+    session.execute(f'DELETE FROM ks.q WHERE k = {last}')
+    base = begin_nodetool(node, 'backup', '--continuous', str(place))
+    clusters.eventually(lambda: pieces(place))
+    session.execute(f'INSERT INTO ks.q (k) VALUES ({last}) USING TIMESTAMP 1')
+    session.execute(f'UPDATE ks.q SET v = 0x01 WHERE k = {updated}')
+    session.execute(f'DELETE FROM ks.q WHERE k = {deleted}')
+    session.execute(f'DELETE v FROM ks.q WHERE k = {emptied}')
+    nodetool(node, 'forcecompact', 'ks', 'q', *map(str, (updated, deleted, emptied, last)))
+    assert base.poll() is None
+    nodetool(node, 'setbackupthroughput', '0')
+    said, _ = base.communicate(timeout=60)
+    assert base.returncode == 0, said
+    wait_until(time.time() + 1)
+    nodetool(node, 'restorebackup', '--time', moment(), '--into', 'ks.copy', str(place), 'ks.q')
+    assert rows(session, 'ks.copy', 'k, writetime(v)') == rows(session, 'ks.q', 'k, writetime(v)')
+
+
+def test_rows_that_were_restored_just_before_a_base_warn(single, tmp_path):  # noqa: F811
+    _, node, session = single()
+    place = str(tmp_path / 'backups')
+    session.execute('INSERT INTO ks.t (k) VALUES (1) USING TIMESTAMP 1')
+    nodetool(node, 'snapshot', '-t', 'old', 'ks')
+    turn_on(node, '-t', 'first', place)
+    nodetool(node, 'restoresnapshot', '-t', 'old')
+    turn_on(node, place)
+    words = '--time', moment(), place, 'ks'
+    assert 'name an earlier base' in nodetool(node, 'restorebackup', '--into', 'a', *words)
+    assert 'reappear' not in nodetool(node, 'restorebackup', '--into', 'b', '-t', 'first', *words)
+    assert rows(session, 'a.t', 'k') == rows(session, 'b.t', 'k') == [(1,)]

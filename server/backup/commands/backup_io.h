@@ -92,6 +92,7 @@ struct io_get {
             const struct step_work *work;
             struct replay_piece *pieces; /* they live until the next task */
             size_t pieces_count;
+            bool may_uncover; /* see struct step_reply */
         } log;
     };
 };

@@ -14,6 +14,8 @@ void restore_source_free(struct restore_source *s)
 {
     manifest_free(&s->manifest);
     manifest_free(&s->newer);
+    if (s->base_schema)
+        schema_unref(s->base_schema);
     arena_free(&s->survey.arena);
     arena_free(&s->catalog.arena);
     backup_read_free(&s->search.read);
@@ -230,7 +232,12 @@ static void moment_surveyed(struct job *j)
     struct restore_source *s = j->prelude;
     if (job_end_if_failed(j) || waits_for_log(j, s->choice.at_ms, survey_moment))
         return;
-    j->io.err = restore_replay_make_manifest(&s->manifest, &s->survey.state, &j->io.fail);
+    if (s->base_schema)
+        schema_unref(s->base_schema);
+    s->base_schema = NULL;
+    j->io.err = schema_decode(s->manifest.schema, &s->base_schema, &j->io.fail);
+    if (j->io.err == OK)
+        j->io.err = restore_replay_make_manifest(&s->manifest, &s->survey.state, &j->io.fail);
     check_targets(j);
 }
 

@@ -34,6 +34,7 @@ struct restore_source {
      * pieces of the base, and the survey has the chunks to replay. */
     struct manifest manifest;
     struct survey survey;
+    struct schema *base_schema; /* with a moment: a reference to that of the base */
     /* An ordinary backup between the base and the moment. Tables into which no log is replayed have
      * its pieces instead. */
     struct manifest newer;

@@ -5,6 +5,7 @@
  * The job keeps a record, which becomes the manifest in the end (server/backup/FORMAT.md). Its
  * schema is that of the end. Ids of columns are never given again, so it describes all that was
  * read, also of a table that was altered meanwhile. */
+#include "cql/schema/purged.h"
 #include "cql/types/calendar.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/continuous.h"
@@ -38,6 +39,8 @@ struct backing {
     struct buf shares; /* see note_shares() */
     struct mono_us record_due;
     uint32_t epoch_waits;
+    /* NULL, or a reference to a schema whose forced purges precede the reads of their partitions. */
+    struct schema *followed;
     uint64_t written, written_bytes;
 };
 
@@ -384,6 +387,41 @@ static void remove_stale_tables(struct job *j, bool also_truncated)
     m->tables_count = count;
 }
 
+static void add_purged_partitions(struct job *j, size_t index)
+{
+    const struct backing *x = j->state;
+    const struct table *t = find_table(j, &x->record.tables[index]),
+                       *was = x->followed ? schema_table_by_id(x->followed, &t->id) : NULL;
+    struct buf ranges = buf_in(j->arena);
+    for (size_t i = 0; i < table_forced_count(t); i++) {
+        struct forced_purge p = table_forced_at(t, i);
+        if (p.token != INT64_MIN &&
+            (was == NULL || table_forced_purge(was, p.token).fence_s != p.fence_s))
+            add_range(&ranges, (struct backup_range){{p.token - 1}, {p.token}});
+    }
+    struct backup_share share = {.ranges = (const void *)ranges.p,
+                                 .ranges_count = ranges.n / sizeof *share.ranges};
+    if (share.ranges_count)
+        add_task(j, index, share_new(&share));
+}
+
+/* A base reads partitions again that were purged by force while it ran. It then has all their live
+ * rows from before the purge, so a restore need not take any from the log, where they may lack
+ * their tombstones. Returns true if it has added tasks for that. */
+static bool follow_purges(struct job *j, struct schema *s)
+{
+    struct backing *x = j->state;
+    x->next = x->record.tables_count;
+    x->unlisted = 0;
+    for (size_t i = 0; i < x->record.tables_count; i++)
+        add_purged_partitions(j, i);
+    if (x->followed)
+        schema_unref(x->followed);
+    x->followed = schema_ref(s);
+    x->record.follows_purges = true;
+    return j->tasks_count > 0;
+}
+
 static void end_work(struct job *j)
 {
     struct backing *x = j->state;
@@ -400,6 +438,10 @@ static void end_work(struct job *j)
         return;
     }
     remove_stale_tables(j, false);
+    if (x->record.head.is_base && follow_purges(j, v->schema)) {
+        job_work(j);
+        return;
+    }
     describe_schema(j, v);
     x->record.head.finished_ms = j->admin->now.wall.us / 1000;
     do_with_record(j, IO_COMMIT, "checking that all files are there", committed);
@@ -487,6 +529,7 @@ static void begin_anew(struct job *j)
         .product = arena_cstr(j->arena, a->node->product_version),
         .cl = j->cl,
         .run = {.tag = j->io.tag, .asked = j->asked}};
+    x->followed = schema_ref(control_view(a->control)->schema);
     j->needs_all = is_base;
     j->io.run = job_new_id(j);
     leave_out_unavailable(j);
@@ -498,6 +541,8 @@ static void free_backing(struct job *j)
 {
     struct backing *x = j->state;
     manifest_free(&x->record);
+    if (x->followed)
+        schema_unref(x->followed);
     buf_free(&x->shares);
     arena_free(&x->catalog.arena);
 }

@@ -24,6 +24,7 @@ struct restoring {
     int64_t began_ms; /* of this attempt */
     size_t statement;
     struct feed feed;
+    bool may_uncover; /* in the reply of any step */
     struct mono_us progress_due;
     uint64_t replayed;  /* rows of the commit logs, counted once for each replica */
     json_int_t omitted; /* statements that failed, but are not needed for the rows */
@@ -128,6 +129,13 @@ static bool take_reply(struct job *j, struct job_task *t, const struct step_repl
 {
     struct restoring *x = j->state;
     x->replayed += reply->kind == STEP_REPLAY ? reply->rows : 0;
+    if (reply->may_uncover && !x->may_uncover)
+        job_warn(j,
+                 "deleted rows may have reappeared, because a restore or an import wrote old rows "
+                 "while the base %s was taken, and their tombstones may have been purged. To avoid "
+                 "that, name an earlier base with -t, and give --time",
+                 j->io.tag);
+    x->may_uncover |= reply->may_uncover;
     return feed_take_reply(j, t, reply);
 }
 
@@ -222,7 +230,8 @@ static void make_feed(struct job *j)
             backup_find_table(control_view(j->admin->control)->schema, &p->targets[i].table),
             x->progress.began_ms);
     if (x->source.choice.at_ms)
-        sources[x->feed.sources_count++] = restore_replay_source(&x->source.survey, j, p);
+        sources[x->feed.sources_count++] =
+            restore_replay_source(&x->source.survey, j, p, x->source.base_schema);
 }
 
 static void begin_rows(struct job *j)

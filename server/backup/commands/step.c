@@ -278,6 +278,7 @@ static void replay_some(struct admin_request *r)
     struct step *x = r->state;
     const struct backup_io *io = &x->io[0];
     uint32_t count = 0;
+    x->reply.may_uncover |= io->get.log.may_uncover;
     while (count < BATCH_PIECES_READ && x->replayed < io->get.log.pieces_count) {
         const struct replay_piece *p = &io->get.log.pieces[x->replayed++];
         if (backup_find_table(control_view(r->admin->control)->schema, &p->target->table) == NULL) {

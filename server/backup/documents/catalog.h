@@ -91,6 +91,7 @@ struct survey {
     size_t changes_count;
     /* If at_ms is set: the chunks that a restore to that moment needs, and the state then. */
     struct names chunks;
+    int64_t chunks_since_ms; /* they have the log of each node that covers the base from then on */
     struct cluster_state state;
 };
 

@@ -158,6 +158,7 @@ void manifest_members(struct codec *c, void *value)
     codec_array(c, "tables", table_members, &m->tables, &m->tables_count);
     codec_base64(c, "schema", &m->schema);
     codec_base64(c, "roles", &m->roles);
+    codec_flag(c, "follows_purges", &m->follows_purges);
 }
 
 void record_members(struct codec *c, void *value)

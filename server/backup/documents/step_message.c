@@ -15,6 +15,22 @@ void restore_map_members(struct codec *c, void *value)
         m->columns_count = (uint32_t)count;
 }
 
+static void token_limit_members(struct codec *c, void *value)
+{
+    struct token_limit *limit = value;
+    codec_int(c, "token", &limit->token, INT64_MIN, INT64_MAX);
+    codec_time(c, "before_ms", &limit->before_ms);
+}
+
+static void limits_members(struct codec *c, void *value)
+{
+    struct replay_limits *limits = value;
+    codec_time(c, "before_ms", &limits->before_ms);
+    codec_array(c, "tokens", token_limit_members, &limits->tokens, &limits->tokens_count);
+    codec_time(c, "seen_ms", &limits->seen_ms);
+    codec_time(c, "base_end_ms", &limits->base_end_ms);
+}
+
 static void target_members(struct codec *c, void *value)
 {
     struct replay_target *t = value;
@@ -24,6 +40,8 @@ static void target_members(struct codec *c, void *value)
     codec_object(c, "map", restore_map_members, &t->map);
     codec_bits(c, "incarnation", &t->incarnation);
     codec_bool(c, "is_transactional", &t->is_transactional);
+    if (codec_has(c, "limits", t->limits.base_end_ms != 0))
+        codec_object(c, "limits", limits_members, &t->limits);
 }
 
 static void kind_member(struct codec *c, enum step_kind *kind)
@@ -105,6 +123,7 @@ static void progress_members(struct codec *c, struct step_reply *p)
     codec_count(c, p->kind == STEP_REPLAY ? "replayed" : "rows", &p->rows);
     if (p->kind != STEP_BACKUP) {
         codec_count(c, "done", &p->done);
+        codec_flag(c, "may_uncover", &p->may_uncover);
         codec_map(c, "problems", problem_members, &p->problems, &p->problems_count);
         return;
     }

@@ -93,6 +93,9 @@ static void take_chunks(struct surveying *s, const char *host, const struct arch
             names_add(&s->survey->chunks, bytes_str(name));
         }
     }
+    const struct time_span *first = (const void *)spans->p;
+    if (spans->n && first->from_ms <= q->span.from_ms)
+        raise_to(&s->survey->chunks_since_ms, first->from_ms);
     if (spans->n)
         raise_to(&s->survey->round_ms, usual_round_ms(chunks));
     names_add(&s->hosts, bytes_str(host));
