@@ -134,3 +134,24 @@ def test_a_node_has_left_with_its_snapshot(make_cluster, tmp_path):
     shutil.copytree(saved, ring.snapshot(heirs[0]).with_name('s~2'))
     restore(heirs[0], status=2)
     assert ring.keys() == KEYS
+
+
+def test_a_node_stops_while_it_sends_rows(make_cluster):
+    ring = Ring(make_cluster, 2, 1)
+    first, second = ring.nodes
+    ring.replicate(2)
+    ring.cluster.pause(first)
+    with begin_nodetool(second, 'restoresnapshot', '-t', 's') as restoring:
+        clusters.eventually(lambda: 'Restore' in nodetool(second, 'compactionstats'))
+        with begin_nodetool(second, 'drain') as drain:
+            clusters.eventually(lambda: 'DRAIN' in nodetool(second, 'netstats'))
+            ring.cluster.resume(first)
+            assert drain.wait(60) == 0
+        restoring.wait(60)
+    assert ring.cluster.alive(second)
+    ring.cluster.stop(second)
+    ring.cluster.start(second)
+    for node in ring.nodes:
+        ring.cluster.sees(node, 'ks.t')
+        restore(node)
+    assert ring.keys() == KEYS
