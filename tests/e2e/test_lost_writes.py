@@ -96,11 +96,11 @@ def test_another_node_says_it(make_cluster):
     slow = cluster.session(cluster.nodes[0],
                            timestamp_generator=late(int(time.time() * 1e6) - 5_000_000))
     lost = set()
-    for k in range(30):
-        session.execute(f'INSERT INTO k.t (k, v) VALUES ({k}, 1)')
-        slow.execute(f'INSERT INTO k.t (k, v) VALUES ({k}, 2)')
 
     def all_of_them():
+        for k in range(30):  # a replica does not notice or report every loss
+            session.execute(f'INSERT INTO k.t (k, v) VALUES ({k}, 1)')
+            slow.execute(f'INSERT INTO k.t (k, v) VALUES ({k}, 2)')
         lost.update(r.node for r in session.execute('SELECT node FROM system_views.lost_writes'))
         return len(lost) == 3
     eventually(all_of_them, what='losses on each node')
