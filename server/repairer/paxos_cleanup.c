@@ -16,7 +16,7 @@
 enum { FLOOR_AGE_S = 2 };
 /* How often horizons are looked at. One that follows the clock may always wait, so its floor is
  * raised less often. */
-enum { LOOK_S = 30, BY_CLOCK_S = 300 };
+enum { LOOK_S = 30, BY_CLOCK_S = 300, JITTER_US = 1500 * 1000 };
 static const struct backoff pauses = {.first_us = (FLOOR_AGE_S + 2) * 1000000,
                                       .max_us = 600 * 1000000};
 
@@ -24,8 +24,8 @@ static const struct backoff pauses = {.first_us = (FLOOR_AGE_S + 2) * 1000000,
 struct wanted {
     struct list item;
     struct uuid rounds_id;
-    /* The moment that they must pass. It is 0 if the usual age of a floor will do. */
-    struct mono_us moment;
+    /* When it has last lost a table, until the floors have passed that. Otherwise 0. */
+    struct mono_us lost;
     struct mono_us due;
     uint32_t failures;
 };
@@ -45,9 +45,11 @@ static struct paxos_cleanup *of_part(const struct part *p)
     return container_of(p, struct paxos_cleanup, part);
 }
 
+/* All replicas of a range may want the same repair. The first one spares the others theirs. */
 static void postpone(struct paxos_cleanup *c, struct wanted *w)
 {
-    w->due.us = c->shard->host.now.mono.us + backoff_after_us(pauses, w->failures);
+    w->due.us = c->shard->host.now.mono.us + backoff_after_us(pauses, w->failures) +
+                (int64_t)prng_below(&c->shard->host.random, JITTER_US);
 }
 
 static void forget(struct wanted *w)
@@ -71,30 +73,15 @@ static struct wanted *want(struct paxos_cleanup *c, const struct table *rounds)
     return w;
 }
 
-/* Wants floors that pass the present by so many seconds. */
-static void want_past(struct paxos_cleanup *c, const struct table *rounds, int64_t seconds)
+/* A new reason does not wait for the pause that earlier tries have earned. */
+static struct wanted *want_soon(struct paxos_cleanup *c, const struct table *rounds)
 {
     struct wanted *w = want(c, rounds);
-    int64_t us = c->shard->host.now.mono.us + seconds * 1000000;
-    w->moment.us = us > w->moment.us ? us : w->moment.us;
     if (w->failures) {
         w->failures = 0;
         postpone(c, w);
     }
-}
-
-static bool has_forced_waiting(const struct paxos_cleanup *c, const struct table *t)
-{
-    const struct shard *s = c->shard;
-    for (size_t i = 0; i < table_forced_count(t); i++) {
-        struct token token = {table_forced_at(t, i).token};
-        struct replicas all;
-        replicas_in(s->host.coord.view, t->ks, token, &all);
-        if (all.count && all.nodes[0] == all.view->self &&
-            horizon_forced_waits(s->horizons, t, token, wall_s(s->host.now.wall)))
-            return true;
-    }
-    return false;
+    return w;
 }
 
 static void view_changed(struct part *p)
@@ -107,67 +94,99 @@ static void view_changed(struct part *p)
     while ((old->marks & SCHEMA_HAS_ROUNDS) && schema_next_change(&changes, &was, &is)) {
         const struct table *rounds = was ? rounds_of(old, was->keyspace) : NULL;
         if (rounds && table_is_lost(was, is) && !was->is_log && !was->is_directory)
-            want_past(c, rounds, 0);
-        if (rounds && is && !bytes_equal(is->purged.forced, was->purged.forced) &&
-            has_forced_waiting(c, is))
-            want_past(c, rounds, ROUNDS_LATE_S);
+            want_soon(c, rounds)->lost = c->shard->host.now.mono;
+        if (rounds && is && !bytes_equal(is->purged.forced, was->purged.forced))
+            want_soon(c, rounds);
     }
     schema_unref(old);
 }
 
+/* The keyspace stays wanted until start_repair() finds nothing left to do. */
 static void repair_over(void *ctx, const struct repair_command_info *info)
 {
     struct paxos_cleanup *c = ctx;
     struct wanted *w = c->running;
     struct now now = c->shard->host.now;
-    int64_t moment_s = (now.wall.us - (now.mono.us - w->moment.us)) / 1000000;
+    int64_t lost_s = (now.wall.us - (now.mono.us - w->lost.us)) / 1000000;
     c->running = NULL;
-    if (info->state == REPAIR_COMMAND_COMPLETED &&
-        (w->moment.us == 0 || info->floor_s > moment_s)) {
-        forget(w);
-        return;
-    }
-    bool was_early = w->moment.us + pauses.first_us > info->began.mono.us;
+    if (info->state == REPAIR_COMMAND_COMPLETED && info->options->primary_range &&
+        info->floor_s > lost_s)
+        w->lost.us = w->failures = 0;
+    bool was_early = w->lost.us + pauses.first_us > info->began.mono.us;
     w->failures += info->state != REPAIR_COMMAND_COMPLETED || !was_early;
     postpone(c, w);
 }
 
-static err_t plan_repair(const struct paxos_cleanup *c, const struct table *rounds,
-                         struct repair_options *o, struct repair_plan *plan, struct fail *fail)
+static bool can_repair(const struct view *v, const struct table *rounds, struct token token)
 {
-    repair_options_init(o, fail->arena);
-    o->incremental = o->primary_range = o->paxos_only = true;
-    return repair_plan_make(c->shard->host.coord.view, rounds->keyspace, o, plan, fail);
+    struct replicas all;
+    replicas_in(v, rounds->ks, token, &all);
+    return replicas_have(&all, v->self) && replicas_up(&all) == replicas_all(&all);
 }
 
+/* A repair now must raise the floor by enough to be worth it. */
 static bool is_floor_awaited(const struct paxos_cleanup *c, const struct table *rounds,
                              struct repair_range range)
 {
     const struct shard *s = c->shard;
     const struct table *t;
-    int64_t now_s = wall_s(s->host.now.wall), next_floor_s = now_s - s->node->paxos_grace_s;
+    int64_t now_s = wall_s(s->host.now.wall), age_s = s->node->paxos_grace_s;
     int64_t floor_s = settler_floor_s(s, rounds, range.after, range.to);
     for (size_t i = 0; (t = schema_next_table(c->schema, rounds->ks, &i));)
-        if (floor_s < next_floor_s - (table_purges_by_time(t) ? BY_CLOCK_S : 0) &&
+        if (floor_s < now_s - age_s - (table_purges_by_time(t) ? BY_CLOCK_S : age_s / 4) &&
             horizon_waits_for_floor(s->horizons, t, range.after, range.to, now_s))
             return true;
     return false;
 }
 
-static void look_at_horizons(struct paxos_cleanup *c, const struct table *rounds)
+/* Appends this node's ranges in which a horizon waits, unless one of their replicas is down. */
+static void add_awaited(const struct paxos_cleanup *c, const struct table *rounds,
+                        struct buf *ranges)
 {
-    struct repair_options o;
-    struct repair_plan plan;
-    struct arena a;
-    bool is_awaited = false;
-    arena_init(&a, 0);
-    if (plan_repair(c, rounds, &o, &plan, &(struct fail){.arena = &a}) == OK)
-        for (size_t g = 0; g < plan.groups_count; g++)
-            for (size_t i = 0; i < plan.groups[g].ranges_count && !is_awaited; i++)
-                is_awaited = is_floor_awaited(c, rounds, plan.groups[g].ranges[i]);
-    arena_free(&a);
-    if (is_awaited)
-        want(c, rounds);
+    const struct view *v = c->shard->host.coord.view;
+    for (uint32_t i = 0; v->ring->tokens_count && i <= v->ring->tokens_count; i++) {
+        struct repair_range x;
+        if (ring_piece(v->ring, i, &x.after, &x.to) && can_repair(v, rounds, x.to) &&
+            is_floor_awaited(c, rounds, x))
+            repair_plan_add_range(ranges, x.after, x.to);
+    }
+}
+
+/* Does the same for the tokens whose forced purges wait. */
+static void add_forced(const struct paxos_cleanup *c, const struct table *rounds,
+                       struct buf *ranges)
+{
+    const struct shard *s = c->shard;
+    const struct table *t;
+    for (size_t k = 0; (t = schema_next_table(c->schema, rounds->ks, &k));) {
+        for (size_t i = 0; i < table_forced_count(t); i++) {
+            struct token token = {table_forced_at(t, i).token};
+            if (token.value > INT64_MIN &&
+                horizon_forced_waits(s->horizons, t, token, wall_s(s->host.now.wall)) &&
+                can_repair(s->host.coord.view, rounds, token))
+                repair_plan_add_range(ranges, (struct token){token.value - 1}, token);
+        }
+    }
+}
+
+/* Chooses what is repaired next, and how young a floor it needs. Returns false if nothing is. */
+static bool choose_ranges(const struct paxos_cleanup *c, const struct wanted *w,
+                          const struct table *rounds, struct repair_options *o,
+                          int64_t *floor_age_s)
+{
+    struct buf ranges = buf_in(o->arena);
+    *floor_age_s = FLOOR_AGE_S;
+    o->primary_range = w->lost.us != 0;
+    if (o->primary_range || repair_plan_floors_obstacle(c->shard->host.coord.view))
+        return o->primary_range;
+    add_forced(c, rounds, &ranges);
+    if (ranges.n == 0) {
+        *floor_age_s = 0;
+        add_awaited(c, rounds, &ranges);
+    }
+    o->ranges = (void *)ranges.p;
+    o->ranges_count = ranges.n / sizeof *o->ranges;
+    return o->ranges_count > 0;
 }
 
 static void look_if_due(struct paxos_cleanup *c)
@@ -178,7 +197,7 @@ static void look_if_due(struct paxos_cleanup *c)
     c->look_due.us = c->shard->host.now.mono.us + LOOK_S * 1000000;
     for (size_t i = 0; (ks = schema_next_keyspace(c->schema, &i));)
         if (rounds_of(c->schema, ks->name))
-            look_at_horizons(c, rounds_of(c->schema, ks->name));
+            want(c, rounds_of(c->schema, ks->name));
 }
 
 /* Returns OK also if this node has nothing to repair. */
@@ -190,14 +209,17 @@ static err_t start_repair(struct paxos_cleanup *c, struct wanted *w, struct aren
     struct fail fail = {.arena = a};
     struct uuid id;
     uint32_t number;
-    if (rounds == NULL)
+    int64_t floor_age_s;
+    repair_options_init(&o, a);
+    o.incremental = o.paxos_only = true;
+    if (rounds == NULL || !choose_ranges(c, w, rounds, &o, &floor_age_s))
         return OK;
     /* A replica that is down should not fill the history with failed commands. */
-    TRY(plan_repair(c, rounds, &o, &plan, &fail));
+    TRY(repair_plan_make(c->shard->host.coord.view, rounds->keyspace, &o, &plan, &fail));
     struct repairer_command command = {.keyspace = rounds->keyspace,
                                        .options = &o,
                                        .automatic = true,
-                                       .floor_age_s = w->moment.us ? FLOOR_AGE_S : 0,
+                                       .floor_age_s = floor_age_s,
                                        .over = repair_over,
                                        .ctx = c};
     TRY(repairer_start(c->repairer, &command, &number, &id, &plan.skipped, &fail));

@@ -1,10 +1,10 @@
 /* Raises Paxos floors when something waits for them, whatever automatic repair is set to. Each node
- * runs a Paxos repair of its primary ranges in a keyspace:
+ * runs a Paxos repair:
  *
- * - a few seconds after DROP TABLE or TRUNCATE, to purge the table's Paxos state. If the node
- *   restarts before that, the next repair of the keyspace does the work;
- * - a few seconds after `nodetool forcecompact`, if a floor there holds back the purge;
- * - whenever a floor there holds back the horizon of a table.
+ * - of its primary ranges, a few seconds after DROP TABLE or TRUNCATE, to purge the table's Paxos
+ *   state. If the node restarts before that, the next repair of the keyspace does the work;
+ * - of the tokens in which a floor holds back its part of `nodetool forcecompact`;
+ * - of the ranges in which a floor holds back its horizon of a table.
  *
  * It tries again until the floors have risen far enough. Thread: shard 0's. */
 #ifndef SERVER_REPAIRER_PAXOS_CLEANUP_H

@@ -63,6 +63,10 @@ static int start(void **state)
     (void)state;
     repair_world_start(&r, 3);
     r.features_in_force = FEATURE_FLOORS;
+    for (unsigned i = 0; i < REPAIR_NODES; i++) { // they all start repairs, and have had one seed
+        prng_init(&r.nodes[i].shards[0].host.random, i);
+        r.nodes[i].shards[0].host.coord.clock_seq_node += i;
+    }
     create_rounds("", NOT_UPGRADED);
     return 0;
 }
