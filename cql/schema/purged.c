@@ -125,8 +125,7 @@ const char *purge_cause_text(enum purge_cause cause)
 static bool is_exempt(const struct table *t, const struct source_rule *rule)
 {
     return rule->is_current || (rule->blocks_transactions && table_is_transactional(t)) ||
-           (rule->needs_other_replicas &&
-            (table_is_local(t) || replication_factor_total(&t->ks->replication) <= 1));
+           (rule->needs_other_replicas && replication_factor_total(&t->ks->replication) <= 1);
 }
 
 enum purge_cause purge_may_uncover(const struct table *t, const struct old_data *data,

@@ -37,8 +37,8 @@ static void keep_first(struct nodetool *n, const char *text, const char **kept)
         *kept = arena_cstr(n->arena, bytes_str(text));
 }
 
-/* POST import: {"position", "length", "rows", "problem", "warning", "purged", "outlasted"}. Goes through a file once;
- * false if it has a problem, which is named, or the node has refused. */
+/* POST import: {"position", "length", "rows", "problem", "warning", "purged", "outlasted"}. Goes
+ * through a file once; false if it has a problem, which is named, or the node has refused. */
 static bool go_through(struct import *x, const char *path, bool checks, long long *rows)
 {
     struct nodetool *n = x->n;

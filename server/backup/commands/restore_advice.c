@@ -46,8 +46,8 @@ static void put_option(struct buf *out, const char *option, const char *value)
     }
 }
 
-/* Returns a name for the copy of a keyspace or table that neither exists nor is in `taken`, and adds
- * it there. */
+/* Returns a name for the copy of a keyspace or table that neither exists nor is in `taken`, and
+ * adds it there. */
 static const char *choose_name(struct job *j, const char *source, struct names *taken)
 {
     const struct schema *is = control_view(j->admin->control)->schema;

@@ -1,5 +1,5 @@
-/* What restores and imports ask of purge_may_uncover() (cql/schema/purged.h). They ask when they have
- * written their rows, so that a purge in the meantime counts too. */
+/* What restores and imports ask of purge_may_uncover() (cql/schema/purged.h). They ask when they
+ * have written their rows, so that a purge in the meantime counts too. */
 #ifndef SERVER_BACKUP_COMMANDS_RESTORE_PURGES_H
 #define SERVER_BACKUP_COMMANDS_RESTORE_PURGES_H
 

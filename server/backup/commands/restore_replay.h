@@ -14,7 +14,8 @@ void restore_replay_prefer_newer(struct manifest *m, const struct manifest *newe
                                  const struct cluster_state *state);
 /* Fails the job, or notes a shortfall, where the archive has gaps in a keyspace of the plan. */
 void restore_replay_check_gaps(const struct survey *v, struct job *j, const struct restore_plan *p);
-/* Returns the source that replays the archive into the mapped targets of the plan. `base` is the schema at the end of the base. */
+/* Returns the source that replays the archive into the mapped targets of the plan. `base` is the
+ * schema at the end of the base. */
 struct feed_source restore_replay_source(const struct survey *v, struct job *j,
                                          const struct restore_plan *p, const struct schema *base);
 

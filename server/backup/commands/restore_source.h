@@ -67,8 +67,8 @@ void restore_source_free(struct restore_source *s);
 
 /* True if the restore is to undo the DROP or TRUNCATE of a wanted table. */
 bool restore_moment_undoes(const struct restore_source *s, struct job *j);
-/* Returns the first time of such a statement since the open backup began, or INT64_MAX. Fails the job if there are several that
- * are far apart. */
+/* Returns the first time of such a statement since the open backup began, or INT64_MAX. Fails the
+ * job if there are several that are far apart. */
 int64_t restore_moment_limit(const struct restore_source *s, struct job *j);
 /* Sets choice.at_ms to the newest moment up to that limit, unless s->manifest is newer. If the
  * archive has later writes, it warns, notes a shortfall, or fails the job. */

@@ -39,7 +39,8 @@ struct backing {
     struct buf shares; /* see note_shares() */
     struct mono_us record_due;
     uint32_t epoch_waits;
-    /* NULL, or a reference to a schema whose forced purges precede the reads of their partitions. */
+    /* NULL, or a reference to a schema whose forced purges precede the reads of their
+     * partitions. */
     struct schema *followed;
     uint64_t written, written_bytes;
 };

@@ -220,8 +220,10 @@ static void pieces_read(struct admin_request *r)
 
 /* POST {"keyspace", "table", "file": the path of a Data.db, "position": where to go on, "verify":
  * check the whole file's checksum first, "check": write nothing, "remove": the files once all is
- * written, "only_file": the import has no other file, "running_ms": since the import began} → {"position": reached, "length": at which it
- * ends, "rows": of this request, "problem": why the file cannot be imported, or "", "warning", and possibly "purged" and "outlasted": see restore_purges.h}. What fails in the cluster is an error. */
+ * written, "only_file": the import has no other file, "running_ms": since the import began} →
+ * {"position": reached, "length": at which it ends, "rows": of this request, "problem": why the
+ * file cannot be imported, or "", "warning", and possibly "purged" and "outlasted": see
+ * restore_purges.h}. What fails in the cluster is an error. */
 void route_import(struct admin_request *r)
 {
     struct importing *x = arena_new(&r->arena, struct importing);

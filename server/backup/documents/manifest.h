@@ -28,7 +28,8 @@ struct manifest_table {
     struct backup_table table;
     uint64_t incarnation, rows, bytes;
     struct manifest_files files;
-    /* Only in the manifest of a moment: the table was not created or truncated after its base began. */
+    /* Only in the manifest of a moment: the table was not created or truncated after its base
+     * began. */
     bool is_in_base;
     /* Only in a record. A table is divided into shares when the backup begins to read it. */
     bool is_divided;
@@ -70,8 +71,8 @@ struct manifest {
     size_t tables_count;
     /* Not in a record. `roles` is empty if the cluster has none. */
     struct bytes schema, roles;
-    /* Not in a record. Each partition of which the schema records a forced purge was read after that
-     * record was made. */
+    /* Not in a record. Each partition of which the schema records a forced purge was read after
+     * that record was made. */
     bool follows_purges;
     struct manifest_run {
         const char *tag, *id, *host;

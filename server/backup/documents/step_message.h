@@ -14,8 +14,8 @@ enum step_kind {
     STEP_KINDS
 };
 
-/* Of a mutation that was created before its limit, only the deletions are replayed. The base has its
- * other contents, unless they were deleted by a tombstone that may have been purged. */
+/* Of a mutation that was created before its limit, only the deletions are replayed. The base has
+ * its other contents, unless they were deleted by a tombstone that may have been purged. */
 struct replay_limits {
     int64_t before_ms;
     /* The tokens that have a later limit, ascending. */
@@ -23,7 +23,8 @@ struct replay_limits {
         int64_t token, before_ms;
     } * tokens;
     size_t tokens_count;
-    /* The base has seen the mutations that were created before this time. For these, a timestamp before the limit is enough. */
+    /* The base has seen the mutations that were created before this time. For these, a timestamp
+     * before the limit is enough. */
     int64_t seen_ms;
     /* When the base ended. The limits do not apply to later chunks. 0: there are no limits. */
     int64_t base_end_ms;
@@ -105,7 +106,8 @@ struct step_reply {
     uint64_t done;
     struct step_problem *problems;
     size_t problems_count;
-    /* Of a replay: it has written rows that another restore or an import wrote while the base was taken, and whose tombstones the base may lack. */
+    /* Of a replay: it has written rows that another restore or an import wrote while the base was
+     * taken, and whose tombstones the base may lack. */
     bool may_uncover;
 };
 

@@ -207,7 +207,10 @@ static void test_our_own_answers(void **state)
         {"ALTER TABLE o.t WITH read_repair = 'x'",
          "ERR 2300 Invalid value x for option 'read_repair': only 'BLOCKING' and 'NONE' are "
          "allowed"},
-        {"ALTER TABLE o.t WITH tombstone_gc = {'mode': 'immediate'}", "CHANGE UPDATED TABLE o t"},
+        {"ALTER TABLE o.t WITH tombstone_gc = {'mode': 'immediate'}",
+         "CHANGE UPDATED TABLE o t\nWARN o.t accepts no hints and no replayed batches, because its "
+         "tombstone_gc mode is immediate. A replica that misses a write gets it only by repair. If "
+         "the data only expires, set default_time_to_live and gc_grace_seconds above 0"},
         {"ALTER TABLE o.t WITH tombstone_gc = {'mode': 'immediate'}", "VOID"},
         {"ALTER TABLE o.t WITH tombstone_gc = {'mode': 'never'}",
          "ERR 2300 Invalid value 'never' for tombstone_gc sub-option 'mode': only 'timeout', "
