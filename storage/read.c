@@ -180,7 +180,7 @@ static err_t read_static(struct reader *r, bool *is_live)
     if (r->cmd->with_tombstones)
         TRY(row_take_census(body, r->cmd->now_s, read_lapsed_s(r->cmd), r->bucket_shift, &c));
     *is_live = c.is_live;
-    count_tombstones(r, c.dead - c.lapsed - c.collections, c.lapsed);
+    count_tombstones(r, c.counted, c.lapsed);
     begin_partition(r);
     op_put_static_row(r->out, body);
     return OK;
@@ -378,7 +378,7 @@ static err_t weigh_row(struct reader *r, struct bytes ck, struct bytes body, boo
     if (!bytes_is_null(body))
         TRY(row_take_census(body, r->cmd->now_s, read_lapsed_s(r->cmd), r->bucket_shift, &c));
     *is_live = c.is_live;
-    count_tombstones(r, c.dead - c.lapsed - c.collections, c.lapsed);
+    count_tombstones(r, c.counted, c.lapsed);
     if (!c.is_live && c.gone_s <= r->budget->horizon_s)
         count_unsure(r, 1);
     else

@@ -33,6 +33,13 @@ static void count_dropped(const struct row_filter *f, int64_t local_deletion_s)
         ++*count;
 }
 
+/* Returns the latest deletion time of the marker and the tombstone of a dead row, or INT64_MIN. */
+static int64_t header_deletion_s(const struct row *r)
+{
+    int64_t deleted_s = deletion_is_none(r->deletion) ? INT64_MIN : r->deletion.local_deletion_s;
+    return r->marker.ttl && r->marker.local_deletion_s > deleted_s ? r->marker.local_deletion_s : deleted_s;
+}
+
 err_t row_clean(struct bytes body, const struct row_filter *f, struct buf *out, bool *out_empty)
 {
     struct row r;
@@ -40,14 +47,14 @@ err_t row_clean(struct bytes body, const struct row_filter *f, struct buf *out, 
     TRY(row_decode(body, &r));
     struct deletion deletion = r.deletion;
     if (f->live_only || is_purged(f, deletion.timestamp, deletion.local_deletion_s, 0)) {
-        if (!deletion_is_none(deletion))
+        if (!deletion_is_none(deletion) && !f->live_only)
             count_dropped(f, deletion.local_deletion_s);
         deletion = DELETION_NONE;
     }
     struct liveness marker = r.marker;
     if (!marker_is_live(marker, f->now_s) &&
         (f->live_only || is_purged(f, marker.timestamp, marker.local_deletion_s, marker.ttl))) {
-        if (marker.timestamp != TIMESTAMP_NONE)
+        if (marker.timestamp != TIMESTAMP_NONE && !f->live_only)
             count_dropped(f, marker.local_deletion_s);
         marker = LIVENESS_NONE;
     }
@@ -55,6 +62,7 @@ err_t row_clean(struct bytes body, const struct row_filter *f, struct buf *out, 
     /* What goes still covers what it covers: a builder's row need not be a merged one. */
     if (marker.timestamp <= r.deletion.timestamp)
         marker = LIVENESS_NONE;
+    uint64_t counted = f->dropped ? *f->dropped : 0;
     struct row_copy copy;
     row_copy_begin(&copy, out, r.base_timestamp, marker, deletion, r.deletion);
     struct cell_iter it = row_cells(&r);
@@ -68,6 +76,8 @@ err_t row_clean(struct bytes body, const struct row_filter *f, struct buf *out, 
                 count_dropped(f, cell.local_deletion_s);
         }
     *out_empty = row_copy_end(&copy);
+    if (*out_empty && f->live_only && f->dropped && *f->dropped == counted && header_deletion_s(&r) != INT64_MIN)
+        count_dropped(f, header_deletion_s(&r));
     bool bad = copy.bad || it.cur.bad;
     if (bad)
         out->n = copy.builder.start;
@@ -138,17 +148,21 @@ err_t row_take_census(struct bytes body, int64_t now_s, int64_t lapsed_s, uint8_
     bool has_live_cell = false;
     struct cell_iter it = row_cells(&r);
     for (struct cell c; cell_next(&it, &c);) {
-        if (cell_is_live(&c, now_s))
+        if (cell_is_live(&c, now_s)) {
             has_live_cell = true;
-        else
-            count_dead(out, c.local_deletion_s, c.ttl, lapsed_s, bucket_shift);
-        out->collections += (c.flags & CELL_COMPLEX_DELETION) && c.local_deletion_s >= lapsed_s;
+            continue;
+        }
+        count_dead(out, c.local_deletion_s, c.ttl, lapsed_s, bucket_shift);
+        out->counted += !(c.flags & CELL_COMPLEX_DELETION) && c.local_deletion_s >= lapsed_s;
     }
     if (it.cur.bad)
         return ERR_CORRUPT;
     /* Only a tombstone beside it can cover a cell that lives. */
     if (has_live_cell && !out->is_live && out->dead > 0)
-        return row_is_live(body, now_s, &out->is_live);
-    out->is_live |= has_live_cell;
+        TRY(row_is_live(body, now_s, &out->is_live));
+    else
+        out->is_live |= has_live_cell;
+    if (!out->is_live && out->counted == 0 && header_deletion_s(&r) != INT64_MIN)
+        out->counted = header_deletion_s(&r) >= lapsed_s;
     return OK;
 }

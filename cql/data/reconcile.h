@@ -49,8 +49,8 @@ struct row_filter {
     uint8_t bucket_shift;
     /* True: every tombstone, and every atom that has expired at now_s. */
     bool live_only;
-    /* NULL, or raised by each tombstone and expired atom that is dropped; with live_only not by
-     * deletions of collections. */
+    /* NULL, or raised by each tombstone and expired atom that is dropped; with live_only as
+     * row_census.counted is. */
     uint64_t *dropped;
     /* Those of them whose deletion time is before lapsed_s are counted here instead, unless this is
      * NULL. */
@@ -80,9 +80,10 @@ struct row_census {
     uint32_t dead; /* tombstones and expired atoms */
     /* Those of them whose deletion time is before lapsed_s. */
     uint32_t lapsed;
-    /* Those of the others that delete a collection. Each INSERT of one writes such, so they do not
-     * count among the tombstones that a read meets, as in Cassandra. */
-    uint32_t collections;
+    /* How many of the others count against a read's limits, as in Cassandra: the dead cells, but
+     * not the deletions of collections, which each INSERT of one writes. A dead row without such
+     * cells counts once. */
+    uint32_t counted;
     /* The horizon from which all of these may be purged (bucket.h); INT64_MIN: there are none. */
     int64_t gone_s;
 };

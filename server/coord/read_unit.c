@@ -433,6 +433,18 @@ static void keep_start(struct unit *u)
     u->start.ck = keep(&u->start_ck, u->position.ck);
 }
 
+/* The next chunk may come from other replicas. They take over the lowest count of those that have
+ * read this one, so that a limit holds for the whole read. */
+static void pass_on_counts(const struct unit *u, uint64_t counts[REPLICAS_MAX])
+{
+    uint64_t least = UINT64_MAX;
+    for (uint32_t left = u->acked; left; left &= left - 1)
+        if (counts[__builtin_ctz(left)] < least)
+            least = counts[__builtin_ctz(left)];
+    for (size_t i = 0; u->acked && i < REPLICAS_MAX; i++)
+        counts[i] = counts[i] < least ? least : counts[i];
+}
+
 /* The chunk is in u->chunk; `end` is where the next one begins. */
 static void chunk_done(struct unit *u, bool more, const struct read_position *end)
 {
@@ -440,6 +452,8 @@ static void chunk_done(struct unit *u, bool more, const struct read_position *en
         more = unit_found_end(u, &end);
     u->more = more;
     if (more) {
+        pass_on_counts(u, u->tombstones);
+        pass_on_counts(u, u->bytes);
         u->position = *end;
         u->position.pk = keep(&u->pk, end->pk);
         u->position.ck = keep(&u->ck, end->ck);

@@ -9,6 +9,7 @@ import urllib.request
 import pytest
 
 import cqlwire
+from clusters import eventually
 from test_snapshots import nodetool
 
 READ_FAILURE = 0x1300
@@ -66,6 +67,42 @@ def test_thresholds(make_node):
         assert e.value.code == READ_FAILURE
         assert '1 failures: READ_TOO_MANY_TOMBSTONES from /127.0.0.1' in e.value.message
     assert len(c.query('SELECT * FROM k.t WHERE p = 1 AND c >= 45').rows) == 10
+
+
+def test_rows_count_as_in_cassandra(make_cluster):
+    """With Cassandra 5.0.9's numbers. A read of one replica and a read of two count separately."""
+    cluster = make_cluster({'dc1': 2}, 'tombstone_warn_threshold=1')
+    c = cluster.wire(cluster.nodes[0])
+    c.query(KEYSPACE % 2)
+    c.query('CREATE TABLE k.t (p int, c int, a int, b int, PRIMARY KEY (p, c))')
+    deleted = 'DELETE FROM k.t USING TIMESTAMP 1 WHERE p = {} AND c = {}'
+    expired = 'INSERT INTO k.t (p, c) VALUES ({}, {}) USING TTL 1'
+    update = 'UPDATE k.t SET a = %s WHERE p = {} AND c = {}'
+    cases = [(1, expired), (1, deleted), (1, deleted, expired), (1, deleted, update % 'null'),
+             (0, deleted, update % 1), (0, expired, update % 1),
+             (2, 'INSERT INTO k.t (p, c, a, b) VALUES ({}, {}, 1, 1) USING TTL 1')]
+    c.batch([(text.format(p, row), []) for p, (_, *texts) in enumerate(cases)
+             for text in texts for row in range(3)], cl='ALL')
+    eventually(lambda: c.query('SELECT c FROM k.t WHERE p = 0').rows == [])
+    for p, (count, *_) in enumerate(cases):
+        for level in 'ONE', 'ALL':
+            warnings = c.query(f'SELECT * FROM k.t WHERE p = {p}', cl=level).warnings
+            assert f' {3 * count} tombstone cells' in warnings[0] if count else not warnings
+
+
+@pytest.mark.slow
+def test_the_limit_holds_when_replicas_take_turns(make_cluster):
+    """The read takes several chunks, and constant speculation makes any replica answer first."""
+    cluster = make_cluster({'dc1': 3}, 'read_request_timeout=60s', 'write_request_timeout=60s')
+    c = cluster.wire(cluster.nodes[0])
+    c.query(KEYSPACE % 3)
+    c.query("CREATE TABLE k.t (p int, c int, PRIMARY KEY (p, c)) WITH speculative_retry = 'ALWAYS'")
+    for start in range(0, 102_000, 2000):
+        c.query(f'DELETE FROM k.t WHERE p = 1 AND c IN {tuple(range(start, start + 2000))}', cl='ALL')
+    for node in cluster.nodes * 3:
+        for level, where in ('ONE', 'WHERE p = 1'), ('QUORUM', 'WHERE p = 1'), ('ONE', ''):
+            with pytest.raises(cqlwire.CqlError, match='READ_TOO_MANY_TOMBSTONES'):
+                cluster.wire(node).query(f'SELECT * FROM k.t {where}', cl=level)
 
 
 def test_replicas_name_the_partition(make_cluster):
