@@ -37,7 +37,8 @@ static void count_dropped(const struct row_filter *f, int64_t local_deletion_s)
 static int64_t header_deletion_s(const struct row *r)
 {
     int64_t deleted_s = deletion_is_none(r->deletion) ? INT64_MIN : r->deletion.local_deletion_s;
-    return r->marker.ttl && r->marker.local_deletion_s > deleted_s ? r->marker.local_deletion_s : deleted_s;
+    return r->marker.ttl && r->marker.local_deletion_s > deleted_s ? r->marker.local_deletion_s
+                                                                   : deleted_s;
 }
 
 err_t row_clean(struct bytes body, const struct row_filter *f, struct buf *out, bool *out_empty)
@@ -76,7 +77,8 @@ err_t row_clean(struct bytes body, const struct row_filter *f, struct buf *out, 
                 count_dropped(f, cell.local_deletion_s);
         }
     *out_empty = row_copy_end(&copy);
-    if (*out_empty && f->live_only && f->dropped && *f->dropped == counted && header_deletion_s(&r) != INT64_MIN)
+    if (*out_empty && f->live_only && f->dropped && *f->dropped == counted &&
+        header_deletion_s(&r) != INT64_MIN)
         count_dropped(f, header_deletion_s(&r));
     bool bad = copy.bad || it.cur.bad;
     if (bad)

@@ -229,14 +229,24 @@ static bool pass_spans(struct picking *x, const struct cell_key *key)
     return x->span != x->end;
 }
 
-static err_t pick_cells(struct picking *x, struct bytes cells, struct buf *out)
+/* behind: NULL, or a key above all of these cells. The rest is skipped when no span begins below
+ * it. */
+static err_t pick_cells(struct picking *x, struct bytes cells, const struct cell_key *behind,
+                        struct buf *out)
 {
     struct cur c = cur_of(cells);
     struct cell_key key;
     for (const uint8_t *at = c.p; wants_more(x) && take_key(&c, &key); at = c.p) {
-        if (key.column_id < x->span->from.column_id || !pass_spans(x, &key) ||
-            cell_key_compare(&key, &x->span->from) < 0)
+        const struct cell_span *span = x->span;
+        if (key.column_id < span->from.column_id || cell_key_compare(&key, &span->from) < 0)
             continue;
+        if (!pass_spans(x, &key))
+            break;
+        if (x->span != span && cell_key_compare(&key, &x->span->from) < 0) {
+            if (behind && cell_key_compare(&x->span->from, behind) >= 0)
+                break;
+            continue;
+        }
         buf_put(out, at, (size_t)(c.p - at));
         x->cells_left--;
     }
@@ -249,7 +259,7 @@ err_t row_pick(struct bytes body, const struct row_pick *p, struct buf *out)
     struct row row;
     TRY(row_decode(body, &row));
     buf_put(out, body.p, body.n - row.cells.n);
-    return pick_cells(&x, row.cells, out);
+    return pick_cells(&x, row.cells, NULL, out);
 }
 
 static err_t get_section(const struct sections *s, size_t index, struct bytes *out)
@@ -284,10 +294,11 @@ err_t row_pick_sections(const struct sections *s, const struct row_pick *p, stru
             cell_key_compare(&x.span->from, &first) > 0 ? section_of(s->outline, &x.span->from) : 0;
         next = index > next ? index : next;
         TRY(get_section(s, next++, &section));
+        struct cell_key behind = next < count ? key_of(s->outline, next) : first;
         if (p->cells_max == 0 && is_within(s->outline, next - 1, x.span))
             buf_put_bytes(out, section);
         else
-            TRY(pick_cells(&x, section, out));
+            TRY(pick_cells(&x, section, next < count ? &behind : NULL, out));
     }
     return OK;
 }
