@@ -1,6 +1,8 @@
 /* See coverage.h. */
 #include "tests/sim/coverage.h"
 
+#include "tests/sim/deletions.h"
+
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/mman.h>
@@ -65,6 +67,7 @@ struct coverage {
     _Atomic uint64_t seeds, situations[SITUATION_COUNT];
     _Atomic uint64_t pairs[MIX_COUNT][MIX_COUNT]; /* [a][b], a < b */
     _Atomic uint64_t excused_seeds[EXEMPTION_COUNT], excused_requests[EXEMPTION_COUNT];
+    struct deletion_counts deletions;
 };
 
 static bool can_meet(int a, int b)
@@ -100,6 +103,7 @@ void coverage_add(struct coverage *c)
 {
     mix_set of_tables = mix_of_kind(KIND_TABLE), workloads = mix_of_kind(KIND_WORKLOAD);
     c->seeds++;
+    deletions_count(&c->deletions);
     for (int i = 0; i < SITUATION_COUNT; i++)
         c->situations[i] += run.reached[i];
     for (int i = 0; i < EXEMPTION_COUNT; i++) {
@@ -158,6 +162,11 @@ static uint32_t print_exemptions(const struct coverage *c)
     return above;
 }
 
+uint32_t coverage_print_deletions(const struct coverage *c)
+{
+    return deletion_counts_print(&c->deletions);
+}
+
 uint32_t coverage_print(const struct coverage *c, bool all)
 {
     uint32_t reached = 0, pairs = 0, met = 0;
@@ -177,8 +186,9 @@ uint32_t coverage_print(const struct coverage *c, bool all)
             print_pairs(c, a);
     }
     uint32_t above = all ? print_exemptions(c) : 0;
+    uint32_t unreached = all ? coverage_print_deletions(c) : 0;
     printf(
         "%llu seeds have reached %u of %d rare situations; %u of %u pairs of features have met\n",
         (unsigned long long)c->seeds, reached, SITUATION_COUNT, met, pairs);
-    return SITUATION_COUNT - reached + pairs - met + above;
+    return SITUATION_COUNT - reached + pairs - met + above + unreached;
 }

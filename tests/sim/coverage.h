@@ -50,5 +50,7 @@ void coverage_aim(const struct coverage *c, uint64_t seed, struct mix_wish *w);
 /* Prints a line, or with `all` each count and what is missing. Returns how much is missing; with
  * `all` that includes the exemptions that are above their ceilings. */
 uint32_t coverage_print(const struct coverage *c, bool all);
+/* Prints the pairs of the profile `deletions`, and returns how many are missing. */
+uint32_t coverage_print_deletions(const struct coverage *c);
 
 #endif

@@ -65,6 +65,8 @@ void sim_strands_start(struct sim *s);
 sim_strike strike_damage;
 /* For a node that starts: what other nodes have, too, is gone from one shard, and from its log. */
 void sim_lose_file(struct sim_node *n, struct store **stores);
+/* Takes the data files of all shards from a node that is down. Its commit log stays. */
+void sim_remove_data_files(struct sim_node *n);
 /* True if a node has lost a file, or has a damaged one, and has not got back what was in it. */
 bool sim_is_wrecked(const struct sim *s);
 

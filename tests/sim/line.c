@@ -41,7 +41,7 @@ static void on_answer(void *ctx, struct connection *cql, const struct connection
 void sim_line_open(struct sim_line *l, struct sim_node *n, const struct connection_options *o,
                    void (*answered)(struct sim *s, uint64_t tag, const struct response *r))
 {
-    *l = (struct sim_line){.sim = n->sim, .answered = answered};
+    *l = (struct sim_line){.sim = n->sim, .level = CL_QUORUM, .answered = answered};
     l->conn = sim_node_connect(n, (struct sim_end){l, on_bytes, on_closed, NULL});
     ensure(l->conn != NULL);
     l->cql = connection_new(o, (struct connection_owner){l, on_answer});
@@ -50,7 +50,7 @@ void sim_line_open(struct sim_line *l, struct sim_node *n, const struct connecti
 
 void sim_line_ask(struct sim_line *l, const char *text, uint64_t tag)
 {
-    struct query_params params = query_params_of(CL_QUORUM);
+    struct query_params params = query_params_of(l->level);
     struct buf *body = connection_begin(l->cql, OPCODE_QUERY, 0, tag);
     if (body == NULL)
         sim_fail(l->sim, "a connection has no stream left");

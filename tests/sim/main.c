@@ -3,6 +3,7 @@
  *
  * Each job is a process of its own, so that a crash costs one seed. Every 16th seed runs twice and
  * must leave the same trace. */
+#include "tests/sim/deletions.h"
 #include "tests/sim/sim.h"
 #include "tests/unit/storage/remove_directory.h"
 
@@ -24,8 +25,8 @@ enum { PROGRESS_S = 60 };
 struct options {
     uint64_t seed, seeds;
     uint64_t jobs, seconds; /* no seed is begun after so many; 0: no limit */
-    bool trace, harmless, reports;
-    const char *plant, *coverage_path;
+    bool trace, harmless, reports, needs_all_pairs;
+    const char *plant, *coverage_path, *source, *cause;
     struct mix_wish wish;
     struct coverage *coverage;
     double began_s;
@@ -233,6 +234,10 @@ static void say_failure(const struct options *o, const struct progress *p, int s
         buf_printf(&flags, " --plant %s%s", o->plant, o->harmless ? " --harmless" : "");
     else
         mix_wish_print(&p->wish, &flags);
+    if (o->source)
+        buf_printf(&flags, " --source %s", o->source);
+    if (o->cause)
+        buf_printf(&flags, " --cause %s", o->cause);
     if (sim_large)
         buf_printf(&flags, " --large %u", sim_large);
     printf("    repeat with: helenus-sim --seed %llu%.*s --trace\n", seed,
@@ -269,9 +274,10 @@ static int run_all(const struct options *o)
             x.pids[job] = start_job(o, x.all, job);
     }
     end_jobs(&x);
+    bool lacks_pairs = (o->wish.forced & MIX(DELETIONS)) && coverage_print_deletions(o->coverage);
     coverage_print(o->coverage, false);
     print_sum(x.all->jobs, (int)o->jobs, failures, seconds() - o->began_s);
-    return failures ? 1 : told ? 128 + told : 0;
+    return failures || (lacks_pairs && o->needs_all_pairs) ? 1 : told ? 128 + told : 0;
 }
 
 /* --- The command line ------------------------------------------------------------------------- */
@@ -282,6 +288,7 @@ static int usage(void)
           "[--messages]]\n"
           "                   [--FEATURE | --no-FEATURE]... [--only] [--no-faults] [--changes]\n"
           "                   [--large NODES] [--coverage FILE] [--plant BUG [--harmless]]\n"
+          "                   [--deletions [--source NAME] [--cause NAME] [--all-pairs]]\n"
           "       helenus-sim --coverage FILE --report\n"
           "features:",
           stderr);
@@ -320,6 +327,9 @@ static bool read_option(struct options *o, char ***at, uint64_t *large)
         {"harmless", .flag = &o->harmless},
         {"report", .flag = &o->reports},
         {"plant", .text = &o->plant},
+        {"source", .text = &o->source},
+        {"cause", .text = &o->cause},
+        {"all-pairs", .flag = &o->needs_all_pairs},
         {"coverage", .text = &o->coverage_path},
     };
     if (strncmp(**at, "--", 2) != 0)
@@ -348,6 +358,9 @@ static bool read_options(struct options *o, char **argv)
     return o->jobs >= 1 && o->jobs <= JOBS_MAX && o->seeds >= 1 &&
            (large == 0 || (large >= 4 * SIM_DCS_MAX && large <= SIM_NODES_MAX)) &&
            (!o->reports || o->coverage_path) &&
+           (!o->source || deletion_pairs_choose(bytes_str(o->source))) &&
+           (!o->cause || deletion_pairs_choose(bytes_str(o->cause))) &&
+           (!o->needs_all_pairs || (o->seeds > 1 && (o->wish.forced & MIX(DELETIONS)))) &&
            (o->plant == NULL || plant_set(o->plant, o->harmless, &o->wish));
 }
 

@@ -105,6 +105,8 @@ static mix_set excludes(enum mix_feature f)
     case MIX_SPACE: /* it leads one node through stages, and gives it a disk of its own size */
         return MIX(DATACENTERS) | MIX(ORACLE) | MIX(SLOPPY) | MIX(NODETOOL) | MIX(SNAPSHOTS) |
                MIX(REPAIR_CONSOLE) | quiet;
+    case MIX_DELETIONS: /* its steps must not be disturbed, and its clocks skip days */
+        return ~(MIX(SMALL) | MIX(COLD_PAGES) | MIX(RUNS) | MIX(SLICES));
     case MIX_PRESSURE:
     case MIX_SHARES: /* these are measurements */ return ~(mix_set)0;
     case MIX_OUTAGES:
@@ -172,7 +174,7 @@ static mix_set complete(mix_set set, mix_set forbidden, struct prng *r)
 static mix_set with_workload(mix_set set, mix_set forbidden, struct prng *r)
 {
     mix_set workloads = mix_of_kind(KIND_WORKLOAD);
-    if (set & workloads)
+    if (set & (workloads | mix_of_kind(KIND_PROFILE)))
         return complete(set, forbidden, r);
     return complete_with_one(
         set, workloads & ~(MIX(PRESSURE) | MIX(SHARES) | MIX(SPACE) | MIX(ALTERS)), forbidden, r);
@@ -220,11 +222,20 @@ static mix_set draw_among(mix_set set, mix_set left, mix_set forbidden, struct p
     return set;
 }
 
-static mix_set draw_last(mix_set set, mix_set forbidden, struct prng r)
+/* A profile excludes every workload, so it displaces the features that were not forced. */
+static mix_set draw_profile(mix_set set, enum mix_feature f, const struct mix_wish *w,
+                            struct prng *r)
+{
+    mix_set rest = draw_one((set & ~excludes(f)) | w->forced, f, w->forbidden, r);
+    return rest & MIX_BIT(f) ? rest : set;
+}
+
+static mix_set draw_last(mix_set set, const struct mix_wish *w, struct prng r)
 {
     prng_init(&r, prng_u64(&r));
     for (int f = MIX_SHUFFLED; f < MIX_COUNT; f++)
-        set = draw_one(set, f, forbidden, &r);
+        set = features[f].kind == KIND_PROFILE ? draw_profile(set, f, w, &r)
+                                               : draw_one(set, f, w->forbidden, &r);
     return set;
 }
 
@@ -243,7 +254,7 @@ mix_set mix_draw(const struct mix_wish *w, struct prng *r)
     mix_set whole = with_workload(set, forbidden, r);
     if (whole == 0)
         whole = with_workload(w->forced, forbidden, r);
-    return w->only ? whole : draw_last(whole, forbidden, *r);
+    return w->only ? whole : draw_last(whole, w, *r);
 }
 
 /* --- Flags ------------------------------------------------------------------------------------ */
@@ -253,7 +264,7 @@ bool mix_wish_add(struct mix_wish *w, struct bytes flag)
     bool forbids = flag.n > 3 && memcmp(flag.p, "no-", 3) == 0;
     struct bytes name = bytes_skip(flag, forbids ? 3 : 0);
     mix_set set = bytes_equal_str(flag, "changes")     ? MIX(LEAVES) | MIX(REPLICATION)
-                  : bytes_equal_str(flag, "no-faults") ? all_faults()
+                  : bytes_equal_str(flag, "no-faults") ? all_faults() | mix_of_kind(KIND_PROFILE)
                                                        : 0;
     for (int f = 0; f < MIX_COUNT; f++)
         set |= bytes_equal_str(name, features[f].name) ? MIX_BIT(f) : 0;

@@ -26,6 +26,7 @@ enum mix_kind {
     KIND_MISHAP, /* rarer ones, and where faults strike */
     KIND_SCENE,  /* faults whose checks hold only if little else goes wrong */
     KIND_MEMBERS,
+    KIND_PROFILE, /* it brings its own load and faults */
 };
 
 /* A set of features. */

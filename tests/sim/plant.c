@@ -6,7 +6,9 @@
 #include "repair/hints.h"
 #include "repair/local.h"
 #include "server/run/alive.h"
+#include "tests/sim/deletions.h"
 #include "tests/sim/faults.h"
+#include "tests/sim/lost_messages.h"
 #include "tests/wrap.h"
 
 static const struct {
@@ -44,7 +46,7 @@ bool plant_set(const char *name, bool harmless, struct mix_wish *wish)
     wish->only = true;
     for (const char *at = plants[sought].mix; *at; at += strspn(at, " ")) {
         size_t n = strcspn(at, " ");
-        ensure(mix_wish_add(wish, bytes_of(at, n)));
+        ensure(mix_wish_add(wish, bytes_of(at, n)) || deletion_pairs_choose(bytes_of(at, n)));
         at += n;
     }
     struct mix_wish small = *wish;
@@ -92,6 +94,7 @@ err_t __wrap_commitlog_trim(struct commitlog *l, const uint64_t *flushed_seq, st
 WRAPS(store_replay);
 err_t __wrap_store_replay(struct store *s, uint64_t seq, struct bytes mutation)
 {
+    deletions_note_replay(s, mutation);
     if (planted == PLANT_REPLAY_DROPS && seq % 16 == 7)
         return OK;
     return __real_store_replay(s, seq, mutation);
@@ -155,6 +158,8 @@ enum hint_outcome __wrap_hint_outcome_of(err_t err)
 WRAPS(coord_write_is_settled);
 bool __wrap_coord_write_is_settled(struct coord_write *w)
 {
+    if (lost_messages_keep_batches())
+        return false;
     return planted == PLANT_EMPTIED_AT_LEVEL || __real_coord_write_is_settled(w);
 }
 
@@ -228,7 +233,10 @@ void __wrap_lane_send(struct lane *l, struct now now, struct message *m, struct 
         sim_delay_messages(sim_level_writer(), MOMENT_WRITE);
     if (planted == PLANT_LANE_EPOCH)
         m->epoch = 0;
-    __real_lane_send(l, now, m, out);
+    if (lost_messages_include(m))
+        message_reply(out, m, ERR_TIMED_OUT);
+    else
+        __real_lane_send(l, now, m, out);
 }
 
 /* --- While replicas move only the old ones judge ---------------------------------------------- */

@@ -91,8 +91,9 @@ struct sim_options {
     bool always_speculates; /* speculative_retry is ALWAYS, not the default */
     bool hints;       /* kept for replicas that miss a write; else only reads bring them level */
     bool holds_hints; /* an operator has paused their delivery until all is healed */
-    bool descending;  /* clustering order of the rows */
-    bool has_queue;   /* one partition of the rows is a queue, too */
+    bool has_no_auto_repair;
+    bool descending; /* clustering order of the rows */
+    bool has_queue;  /* one partition of the rows is a queue, too */
     /* Deletions are purged this soon after a repair with all replicas, or with MIX_ABSENCES by
      * time; 0: not within a run. */
     int32_t gc_grace_s, propagation_delay_s;
@@ -622,7 +623,8 @@ struct sim {
     int64_t moved_us; /* when the last move ended */
     struct uuid cluster_id;
     struct address seeds[2];
-    bool holds_formats; /* nodes that start with the new program get hold_new_formats */
+    bool holds_formats;  /* nodes that start with the new program get hold_new_formats */
+    bool stalls_backups; /* a backup that begins waits for its location */
     void *models[MODELS_COUNT];
     struct sim_command nodetools[SIM_NODETOOLS];
     /* For the summary: what happened at all. */
@@ -641,6 +643,8 @@ struct sim_how {
 /* The whole of one seed; exits the process with a message when a check fails. Returns the hash of
  * its trace. */
 uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s);
+/* Runs the next event, and the checks that are due after it. */
+void sim_step(struct sim *s);
 void sim_options_draw(struct sim *s, const struct mix_wish *wish);
 /* Slows the clients down until the safety phase takes about that long. */
 void sim_options_last(struct sim_options *o, int64_t us);

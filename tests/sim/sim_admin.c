@@ -6,6 +6,7 @@
 #include "server/backup/files/backups.h"
 #include "server/backup/files/snapshots.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_sstable.h"
 
 #include <stdlib.h>
 
@@ -51,11 +52,23 @@ static void finish_work(struct sim_admin *a, bool is_reached)
     carry(a);
 }
 
+static bool is_stalled(const struct sim *s, const struct aside_work *work)
+{
+    return s->stalls_backups && work->run == backups_work &&
+           ((const struct backup_io *)work->arg)->task == IO_BEGIN;
+}
+
 static void work_is_due(struct sim *s, void *ctx, uint64_t life)
 {
     struct sim_node *n = ctx;
-    if (n->up && n->life == life)
-        finish_work(n->admin, s->phase != SIM_RUN || !sim_chance(&s->faults, 2));
+    if (!n->up || n->life != life)
+        return;
+    if (is_stalled(s, n->admin->aside.head->part)) {
+        message_push(&n->admin->aside, message_pop(&n->admin->aside));
+        sim_in(s, 200000, work_is_due, n, life);
+        return;
+    }
+    finish_work(n->admin, s->phase != SIM_RUN || !sim_chance(&s->faults, 2));
 }
 
 static void aside(void *ctx, void (*work)(void *arg), void *arg, struct message *m)
@@ -160,8 +173,10 @@ static void take_message(struct sender *sender, struct message *m)
 
 void sim_admin_start(struct sim_node *n)
 {
-    static const struct admin_driver driver = {
-        .aside = aside, .snapshots = &snapshot_files, .backups = backups_work};
+    static const struct admin_driver driver = {.aside = aside,
+                                               .snapshots = &snapshot_files,
+                                               .backups = backups_work,
+                                               .sstables = &sim_sstables};
     snapshots_sweep(n->directory);
     struct sim_admin *a = n->admin = xcalloc(1, sizeof *a);
     a->node = n;

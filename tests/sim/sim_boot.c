@@ -47,10 +47,11 @@ static struct address address_at(const uint8_t *ip, uint16_t port)
 /* NULL: as without a configuration, which waits for longer than a run takes. */
 static const struct auto_repair_settings *often(const struct sim_options *o, struct arena *a)
 {
-    if (!(o->mix & MIX(AUTO_REPAIR)))
+    if (!(o->mix & MIX(AUTO_REPAIR)) && !o->has_no_auto_repair)
         return NULL;
     struct auto_repair_settings *x = arena_new(a, struct auto_repair_settings);
     auto_repair_settings_init(x);
+    x->enabled = !o->has_no_auto_repair;
     x->start_delay_s = x->task_min_s = 0;
     x->check_interval_s = x->retry_backoff_s = 1;
     x->min_interval_s = 5;
@@ -407,7 +408,7 @@ void sim_node_boot(struct sim_node *n)
     n->up = true;
     sim_hold_hints(n, o->holds_hints);
     if (sim_has(s, MIX(BACKUPS) | MIX(SNAPSHOTS) | MIX(NODETOOL) | MIX(DIRECTORIES) |
-                       MIX(FORCED_PURGES) | MIX(CIDRS) | MIX(REPAIR_CONSOLE)))
+                       MIX(FORCED_PURGES) | MIX(CIDRS) | MIX(REPAIR_CONSOLE) | MIX(DELETIONS)))
         sim_admin_start(n);
     for (uint32_t i = 0; i < n->threads_count; i++)
         start_thread(n, i, view);

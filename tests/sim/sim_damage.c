@@ -86,6 +86,21 @@ void sim_lose_file(struct sim_node *n, struct store **stores)
         sim_fail(s, "node %u: losing a file fails: %.*s", n->index, BYTES_FMT(fail.message));
 }
 
+WRAPS(kv_set_aside);
+
+/* A start does the same when it finds a file missing: see lost_files_check(). */
+void sim_remove_data_files(struct sim_node *n)
+{
+    struct fail fail = {.arena = &n->arena};
+    wreck(n, 0);
+    sim_trace(n->sim, "node %u: its data files are lost", n->index);
+    for (uint32_t i = 0; i < n->node.topology.shards; i++) {
+        char directory[128];
+        snprintf(directory, sizeof directory, "%s/%u", n->directory, i);
+        ensure(__real_kv_set_aside(directory, wall_s(sim_node_now(n).wall), &fail) == OK);
+    }
+}
+
 /* --- Damage ----------------------------------------------------------------------------------- */
 
 /* A bit flips, or the sector is zeroed. Most of what matters in a page is near its two ends. */
@@ -227,7 +242,6 @@ int64_t strike_damage(struct sim *s)
 /* --- In front of what server/run calls -------------------------------------------------------- */
 
 /* What one replica has acknowledged since the damage goes with the file. */
-WRAPS(kv_set_aside);
 err_t __wrap_kv_set_aside(const char *directory, int64_t now_s, struct fail *fail)
 {
     struct sim_node *n = sim_booting();

@@ -1,6 +1,7 @@
 /* What a seed decides: first its mix of features (mix.h), then a cluster in which these can happen,
  * the load, and how often each fault strikes. Small is drawn more often than large, as it is faster
  * and finds as much. */
+#include "tests/sim/deletions.h"
 #include "tests/sim/sim.h"
 
 enum {
@@ -427,4 +428,6 @@ void sim_options_draw(struct sim *s, const struct mix_wish *wish)
         pressure_options(s);
     if (sim_has(s, MIX(SHARES)))
         shares_options(s);
+    if (sim_has(s, MIX(DELETIONS)))
+        deletions_options(s);
 }

@@ -1,4 +1,5 @@
 /* One run from its seed to its end. */
+#include "tests/sim/deletions.h"
 #include "tests/sim/faults.h"
 #include "tests/unit/storage/remove_directory.h"
 
@@ -275,7 +276,7 @@ static void check_progress(struct sim *s)
                  (unsigned long long)s->events_count);
 }
 
-static void step(struct sim *s)
+void sim_step(struct sim *s)
 {
     struct sim_event e;
     if (!sim_next_event(s, &e))
@@ -292,7 +293,19 @@ static void step(struct sim *s)
     }
     if (sim_has(s, MIX(LOOKUPS)) && s->events_count % s->options.events_per_pointer_check == 0)
         check_directories(s);
-    look_at_phase(s);
+}
+
+static void run_workloads(struct sim *s)
+{
+    sim_clients_start(s);
+    while (s->phase != SIM_END) {
+        sim_step(s);
+        look_at_phase(s);
+    }
+    check_bounds(s);
+    /* All was read at ALL, and what differed was mended */
+    if (s->options.read_repair)
+        check_convergence(s, BY_READS);
 }
 
 uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s)
@@ -334,13 +347,10 @@ uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s)
     }
     for (uint32_t i = 0; i < s->options.nodes_count - s->options.late_nodes; i++)
         sim_node_boot(&s->nodes[i]);
-    sim_clients_start(s);
-    while (s->phase != SIM_END)
-        step(s);
-    check_bounds(s);
-    /* All was read at ALL, and what differed was mended */
-    if (s->options.read_repair)
-        check_convergence(s, BY_READS);
+    if (sim_has(s, MIX(DELETIONS)))
+        deletions_run(s);
+    else
+        run_workloads(s);
     uint64_t hash = s->hash;
     for (uint32_t i = 0; i < s->nodes_made; i++)
         sim_node_free(&s->nodes[i]);

@@ -7,6 +7,7 @@
  * and nodes are down for longer than that: what the other workloads know to be removed must not
  * come back. */
 #include "server/repairer/repairer.h"
+#include "tests/sim/operator.h"
 #include "tests/sim/tables.h"
 
 #include <stdio.h>
@@ -96,6 +97,21 @@ static struct sim_repair *start(struct sim_node *n, const struct repair_options 
     sim_thread_wake(t, s->now_us + 1);
     *why = err == OK ? NULL : arena_cstr(o->arena, fail.message);
     return err == OK && number ? r : NULL;
+}
+
+bool sim_repair_run(struct sim_node *n, const struct repair_options *o)
+{
+    struct sim *s = n->sim;
+    const char *why;
+    const struct sim_repair *r = start(n, o, &why);
+    for (int64_t began_us = s->now_us; r && !r->over; sim_step(s))
+        if (s->now_us - began_us > PASS_US_MAX)
+            sim_fail(s, "node %u: a repair does not end", n->index);
+    if (r && r->state != REPAIR_COMMAND_COMPLETED)
+        why = r->error;
+    if (why)
+        sim_trace(s, "node %u: repair failed: %s", n->index, why);
+    return why == NULL;
 }
 
 /* --- While it runs ---------------------------------------------------------------------------- */

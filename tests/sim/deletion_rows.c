@@ -1,0 +1,186 @@
+/* The statements of the profile `deletions`, and the model that checks their results. */
+#include "tests/sim/deletions_priv.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+enum { TRIES_MAX = 30 };
+
+void hunt_fail(struct hunt *h, const char *format, ...)
+{
+    char text[SIM_TEXT_MAX];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    sim_fail(h->sim, "%s and %s: %s", deletion_source_name(h->pair.source),
+             deletion_cause_name(h->pair.cause), text);
+}
+
+static uint64_t insist(struct hunt *h, uint16_t level, const char *text)
+{
+    uint64_t rows;
+    for (int i = 0; !operator_execute(hunt_draw_node(h, ALL_NODES), level, text, &rows); i++) {
+        if (i == TRIES_MAX)
+            hunt_fail(h, "%s keeps failing at %s", text, consistency_name(level));
+        operator_wait(h->sim, SECOND_US);
+    }
+    return rows;
+}
+
+void hunt_change_schema(struct hunt *h, const char *format, ...)
+{
+    char text[SIM_TEXT_MAX];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    insist(h, CL_ONE, text);
+    operator_await_agreement(h->sim);
+}
+
+/* --- Writes ----------------------------------------------------------------------------------- */
+
+uint32_t rows_add(struct hunt *h, uint32_t partition)
+{
+    ensure(h->rows_count < ROWS_MAX);
+    struct hunted_row *row = &h->rows[h->rows_count];
+    row->partition = partition;
+    snprintf(row->value, sizeof row->value, "<row %u>", h->rows_count);
+    return h->rows_count++;
+}
+
+static uint64_t rows_of(const struct hunt *h, uint32_t partition)
+{
+    uint64_t rows = 0;
+    for (uint32_t i = 0; i < h->rows_count; i++)
+        rows |= h->rows[i].partition == partition ? ROW(i) : 0;
+    return rows;
+}
+
+static uint64_t say_insert(const struct hunt *h, struct sim_op *op, uint32_t row, const char *end)
+{
+    sim_op_say(op, "INSERT INTO ks.t (p, c, v) VALUES (%u, %u, '%s')%s",
+               h->first_key + h->rows[row].partition, row, h->rows[row].value, end);
+    return ROW(row);
+}
+
+/* Returns the rows that the statement writes. The condition of an LWT always holds. */
+static uint64_t say_write(struct hunt *h, struct sim_op *op, const struct row_write *w)
+{
+    uint32_t partition = h->rows[w->row].partition;
+    if (w->form == FORM_PLAIN)
+        return say_insert(h, op, w->row, "");
+    sim_op_say(op, "BEGIN %s ", w->form == FORM_TRANSACTION ? "TRANSACTION" : "BATCH");
+    uint64_t rows = say_insert(h, op, w->row, w->form == FORM_LWT ? " IF NOT EXISTS; " : "; ");
+    rows |= say_insert(h, op, rows_add(h, partition), "; ");
+    if (w->form != FORM_LWT)
+        rows |= say_insert(h, op, rows_add(h, partition == 1 ? 2 : 1), "; ");
+    sim_op_say(op, "%s", w->form == FORM_TRANSACTION ? "COMMIT TRANSACTION" : "APPLY BATCH");
+    return rows;
+}
+
+void rows_write(struct hunt *h, struct row_write w)
+{
+    struct sim_op op = {0};
+    uint64_t rows = say_write(h, &op, &w);
+    bool is_paxos = w.form == FORM_LWT || w.form == FORM_TRANSACTION;
+    if (w.timestamp_us)
+        sim_op_say(&op, " USING TIMESTAMP %lld", (long long)w.timestamp_us);
+    h->sets.written |= rows;
+    h->rows[w.row].group = is_paxos ? rows : 0;
+    if (w.loss.nodes) {
+        sim_trace(h->sim, "messages for row %u to nodes %#x are lost%s", w.row, w.loss.nodes,
+                  w.loss.start == LOSS_FROM_ACCEPT   ? ", from ACCEPT on"
+                  : w.loss.start == LOSS_FROM_COMMIT ? ", from COMMIT on"
+                                                     : "");
+        w.loss.marker = bytes_str(h->rows[w.row].value);
+        lost_messages_begin(w.loss);
+        h->has_single_copies |= is_paxos;
+    }
+    if (operator_execute(w.coordinator ? w.coordinator : hunt_draw_node(h, ALL_NODES), w.level,
+                         op.text, NULL))
+        h->sets.present |= rows;
+    /* The remaining messages arrive, and all clocks pass the timestamp. */
+    operator_wait(h->sim, SECOND_US / 5 + 2 * h->sim->options.skew_us_max);
+}
+
+void rows_delete(struct hunt *h, uint32_t row)
+{
+    uint32_t partition = h->rows[row].partition;
+    uint64_t rows = ROW(row);
+    struct sim_op op = {0};
+    sim_op_say(&op, "DELETE FROM ks.t WHERE p = %u", h->first_key + partition);
+    if (hunt_chance(h, 60))
+        sim_op_say(&op, " AND c = %u", row);
+    else if (hunt_chance(h, 50))
+        sim_op_say(&op, " AND c >= %u AND c < %u", row, row + 1);
+    else
+        rows = rows_of(h, partition) & h->sets.written;
+    bool is_missed = (hunt_replicas(h, partition) & hunt_nodes_down(h)) != 0;
+    insist(h, is_missed ? CL_QUORUM : CL_ALL, op.text);
+    h->missed_deletions |= is_missed ? rows & ~h->sets.deleted : 0;
+    h->sets.deleted |= rows;
+    if (strcmp(h->grace.mode, "repair") != 0)
+        h->sets.may_return |= h->missed_deletions;
+    operator_wait(h->sim, 1000 + 2 * h->sim->options.skew_us_max);
+}
+
+/* --- Reads ------------------------------------------------------------------------------------ */
+
+static void expect_none(struct hunt *h, uint64_t rows, const char *text, const char *problem)
+{
+    if (rows)
+        hunt_fail(h, "row %d %s: %s", __builtin_ctzll(rows), problem, text);
+}
+
+/* `complete` has the rows that the read must return if they exist. */
+static void check(struct hunt *h, const struct row_sets *sets, const char *text, uint64_t found,
+                  uint64_t complete)
+{
+    expect_none(h, found & ~sets->written, text, "is read before it was written");
+    expect_none(h, found & sets->deleted & ~sets->may_return, text, "was deleted, and is back");
+    expect_none(h, ~found & complete & sets->present & ~sets->deleted, text,
+                "was never deleted, and is lost");
+    h->sim->counts.reads_checked++;
+    h->sim->counts.rows_checked += (uint64_t)__builtin_popcountll(found);
+}
+
+static void say_read(const struct hunt *h, struct sim_op *op, uint32_t partition)
+{
+    sim_op_say(op, "SELECT c FROM ks.t WHERE p = %u", h->first_key + partition);
+}
+
+void rows_read(struct hunt *h, uint32_t partition, uint16_t level)
+{
+    struct sim_op op = {0};
+    uint64_t found;
+    say_read(h, &op, partition);
+    if (!operator_execute(hunt_draw_node(h, ALL_NODES), level, op.text, &found))
+        return;
+    check(h, &h->sets, op.text, found, rows_of(h, partition));
+    h->sets.present |= level == CL_ALL ? found : 0;
+}
+
+uint64_t rows_check_table(struct hunt *h, const char *table, const struct row_sets *sets)
+{
+    struct sim_op op = {0};
+    sim_op_say(&op, "SELECT c FROM %s", table);
+    uint64_t found = insist(h, CL_ALL, op.text);
+    check(h, sets, op.text, found, UINT64_MAX);
+    return found;
+}
+
+void rows_verify(struct hunt *h)
+{
+    for (uint32_t i = 0; h->has_paxos && i < PARTITIONS; i++) {
+        struct sim_op op = {0};
+        say_read(h, &op, i);
+        check(h, &h->sets, op.text, insist(h, CL_SERIAL, op.text), rows_of(h, i));
+    }
+    uint64_t found = rows_check_table(h, "ks.t", &h->sets);
+    for (uint32_t i = 0; i < h->rows_count; i++)
+        if (h->rows[i].group & (found | h->sets.present))
+            expect_none(h, h->rows[i].group & ~h->sets.deleted & ~found,
+                        "another row of its transaction was written", "is missing");
+}

@@ -1,0 +1,209 @@
+/* One history of the profile `deletions`. Random steps (deletion_steps.c) come between all of these:
+ *
+ * 1. The source writes the target, and keeps a copy of it.
+ * 2. A client deletes the target.
+ * 3. The cause tries to purge the tombstone.
+ * 4. The source lets its copy arrive, and the cause ends, in either order.
+ * 5. Everything is repaired and read.
+ *
+ * A tombstone that step 3 has left must be purged once the copy has arrived. */
+#include "tests/sim/deletions_priv.h"
+#include "tests/unit/storage/remove_directory.h"
+
+#include <stdio.h>
+
+enum { PURGE_TRIES = 4 };
+
+static const struct old_source *const sources[DELETION_SOURCES] = {
+#define X(name, ...) &source_##name,
+#include "tests/sim/deletion_sources.def"
+#undef X
+};
+
+static struct hunt hunt;
+static enum outcome { NOT_REACHED, PURGED, HELD } outcome;
+
+/* --- Setup ------------------------------------------------------------------------------------ */
+
+static void draw_cluster(struct hunt *h, struct sim_options *o)
+{
+    o->nodes_count = FACTOR + (h->source->needs_spare_node || hunt_chance(h, 40));
+    o->factor[0] = FACTOR;
+    o->num_tokens = (uint32_t)hunt_between(h, 1, 2);
+    for (uint32_t i = 0; i < o->nodes_count; i++) {
+        o->node_rack[i] = 0;
+        o->node_shards[i] = (uint16_t)hunt_between(h, 1, 2);
+        o->node_loops[i] = 1;
+    }
+    o->clients_count = 0;
+    o->hints = !h->is_wild || hunt_chance(h, 85);
+    o->read_repair = true;
+    o->skew_us_max /= 5; /* within the shortest propagation delay */
+    o->segment_bytes = 1 << 18;
+    o->log_bytes_max = 8 * o->segment_bytes;
+    o->replay_us_max = 0;
+    o->has_no_auto_repair = !h->is_wild || hunt_chance(h, 70);
+    /* The last release without floors, and the last one whose purges do not wait for them. */
+    if (h->cause->has_old_release)
+        o->old_features = hunt_chance(h, 60) ? FEATURE_SESSION_GRID : FEATURE_RELAY;
+}
+
+static struct grace draw_grace(struct hunt *h)
+{
+    static const int64_t seconds[] = {5 * MINUTE_S, HOUR_S, DAY_S, 10 * DAY_S};
+    struct grace g = {.mode = h->cause->mode};
+    if (g.mode == NULL)
+        g.mode = hunt_chance(h, 75) ? "repair" : "timeout";
+    g.seconds = seconds[hunt_between(h, h->cause->is_early ? 2 : 0, 3)];
+    g.delay_s = hunt_chance(h, 60) ? hunt_between(h, 1, 5) : HOUR_S;
+    return g;
+}
+
+void deletions_options(struct sim *s)
+{
+    struct hunt *h = &hunt;
+    *h = (struct hunt){.sim = s, .pair = deletion_pair_of(s->seed)};
+    h->source = sources[h->pair.source];
+    h->cause = &purge_methods[h->pair.cause];
+    h->is_wild = s->seed / (DELETION_SOURCES * DELETION_CAUSES) % 2;
+    h->has_paxos = h->source->needs_paxos || hunt_chance(h, 30);
+    h->is_transactional = h->source->needs_transactions || (h->has_paxos && hunt_chance(h, 25));
+    h->grace = h->first_grace = draw_grace(h);
+    h->first_key = (uint32_t)hunt_between(h, 0, 99) * 10;
+    rows_add(h, 0);
+    snprintf(h->location, sizeof h->location, "%s/backups", s->directory);
+    draw_cluster(h, &s->options);
+}
+
+static void create_table(struct hunt *h)
+{
+    operator_await_agreement(h->sim);
+    operator_await_changes(h->sim);
+    hunt_change_schema(h, "CREATE KEYSPACE IF NOT EXISTS ks WITH " REPLICATION_FORMAT, FACTOR);
+    hunt_change_schema(h,
+                       "CREATE TABLE IF NOT EXISTS ks.t (p int, c int, v text, PRIMARY KEY (p, c)) "
+                       "WITH " GRACE_FORMAT "%s",
+                       GRACE_FMT(h->grace),
+                       h->is_transactional ? " AND transactional_mode = 'mixed_reads'" : "");
+    for (int64_t left = hunt_between(h, 1, 4); left > 0; left--) {
+        step_write(h);
+        steps_take(h, 1);
+    }
+    if (!h->source->needs_transactions)
+        step_end_transactions(h);
+}
+
+/* --- The history ------------------------------------------------------------------------------ */
+
+static bool is_purged(struct hunt *h)
+{
+    uint32_t nodes = hunt_find_target(h, AS_TOMBSTONE);
+    return !(nodes & hunt_replicas(h, 0));
+}
+
+static bool has_old_data(struct hunt *h)
+{
+    return h->source->exists && h->source->exists(h);
+}
+
+static void try_purge(struct hunt *h)
+{
+    sim_trace(h->sim, "--- purge");
+    h->cause->purge(h, h->is_wild && hunt_chance(h, 30) ? REPAIR_OF_BOTH : REPAIR_OF_TABLES);
+    if (!is_purged(h) && !h->source->may_hold_purge)
+        h->cause->purge(h, REPAIR_OF_BOTH);
+}
+
+static void insist_on_purge(struct hunt *h)
+{
+    for (int i = 0; !is_purged(h); i++) {
+        if (i == PURGE_TRIES)
+            hunt_fail(h, "the tombstone is never purged");
+        sim_trace(h->sim, "--- purge again");
+        h->cause->purge(h, REPAIR_OF_BOTH);
+    }
+}
+
+static void finish_cause(struct hunt *h)
+{
+    if (h->cause->finish)
+        h->cause->finish(h);
+    steps_take(h, 2);
+}
+
+static void release(struct hunt *h)
+{
+    sim_trace(h->sim, "--- the old data arrives");
+    h->source->release(h);
+    h->is_released = true;
+    steps_take(h, 3);
+}
+
+static enum outcome purge_and_release(struct hunt *h)
+{
+    try_purge(h);
+    bool was_purged = is_purged(h), has_existed = has_old_data(h);
+    sim_trace(h->sim, "--- the tombstone is %s", was_purged ? "purged" : "kept");
+    bool may_finish = was_purged && !(h->cause->has_old_release && h->source->ends_with_restart);
+    if (may_finish && hunt_chance(h, 80)) {
+        finish_cause(h);
+        release(h);
+    } else {
+        release(h);
+        insist_on_purge(h);
+        finish_cause(h);
+    }
+    if (!has_existed && !h->was_seen)
+        return NOT_REACHED;
+    return was_purged ? PURGED : h->source->may_hold_purge ? HELD : NOT_REACHED;
+}
+
+static void verify(struct hunt *h)
+{
+    sim_trace(h->sim, "--- verify");
+    if (hunt_chance(h, 50))
+        rows_verify(h);
+    step_repair(h, REPAIR_OF_BOTH);
+    rows_check_table(h, "ks.t", &h->sets);
+    rows_verify(h);
+}
+
+void deletions_run(struct sim *s)
+{
+    struct hunt *h = &hunt;
+    sim_trace(s, "--- %s and %s", deletion_source_name(h->pair.source),
+              deletion_cause_name(h->pair.cause));
+    s->phase = SIM_RUN;
+    create_table(h);
+    sim_trace(s, "--- the old data is written");
+    h->source->create(h);
+    steps_take(h, 2);
+    rows_delete(h, TARGET);
+    h->deleted_us = sim_true_wall_us(s);
+    if (h->source->after_deletion)
+        h->source->after_deletion(h);
+    steps_take(h, 2);
+    outcome = purge_and_release(h);
+    verify(h);
+    sim_trace(s, "--- the pair is %s", outcome == NOT_REACHED ? "not reached" : "reached");
+    coverage_happen(s->options.mix);
+    s->phase = SIM_END;
+    for (uint32_t i = 0; i < s->options.nodes_count; i++)
+        sim_node_kill(&s->nodes[i], false);
+    remove_directory(h->location);
+    h->sim = NULL;
+}
+
+void deletions_count(struct deletion_counts *c)
+{
+    c->purged[hunt.pair.source][hunt.pair.cause] += outcome == PURGED;
+    c->held[hunt.pair.source][hunt.pair.cause] += outcome == HELD;
+    outcome = NOT_REACHED;
+}
+
+void deletions_note_replay(const struct store *store, struct bytes mutation)
+{
+    struct hunt *h = &hunt;
+    if (h->sim && h->source == &source_commit_log && !h->is_released && store_is_rebuilding(store))
+        h->was_seen |= has_marker(mutation, bytes_str(h->rows[TARGET].value));
+}
