@@ -25,7 +25,9 @@ set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq
     view_search_has pointers_write level_is_possible proposal_pointers_send pointer_of_row
     view_refuses_without_pointers own_request_read pointers_may_be_missing change_begin
     directories_hold pointer_is_superseded pointer_put_removal
-    round_state_limit round_state_unsettled voter_complete leftover_rows_write)
+    round_state_limit round_state_unsettled voter_complete leftover_rows_write
+    horizons_set_votes horizon_waits_for_floor decision_is_below_floor proposal_is_newer_than
+    purge_may_uncover mutation_put_noted combined_command_of repairer_start)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})
 # For check_invariants.c.
@@ -68,7 +70,10 @@ simulate(sim_cidrs --only --small --cidrs --seeds 3)
 simulate(sim_repair_console --only --small --rows --kills --repair-console --seeds 2)
 simulate(sim_cidr_drain --small --token-moves --cidrs --seed 115000185)
 simulate(sim_held_formats --only --upgrade --ddl --access --seeds 3)
+simulate(sim_deletions --deletions --cause forcecompact --seeds 12)
 if(NOT HELENUS_SANITIZE)
+    # Ten passes through all pairs of a source of old data and a cause of a purge.
+    simulate(sim_deletion_pairs --deletions --all-pairs --seeds 720)
     simulate(sim_more --seed 9 --seeds 22)
     simulate(sim_large --large 20 --seeds 2)
     # Cheap bugs of different checks. Most seeds find them, and each may take 500.
@@ -76,6 +81,10 @@ if(NOT HELENUS_SANITIZE)
         ${CMAKE_CURRENT_SOURCE_DIR}/plants.py $<TARGET_FILE:helenus-sim> --jobs 1
         ack-before-sync acknowledged-one-short hint-dropped no-fence promise-forgotten
         counter-sent-again entries-kept no-speculation parked-read-without-timer
-        snapshot-before-flush)
+        snapshot-before-flush
+        purge-passes-floor old-purge-too-soon floor-not-raised written-below-floor
+        old-proposal-carried late-without-tombstones old-proposal-finished old-hint-taken
+        old-batch-taken old-log-replayed old-archive-replayed import-unwarned
+        lowered-grace-forgotten forced-purge-forgotten hint-not-noted restore-not-noted)
     set_tests_properties(sim_plants PROPERTIES TIMEOUT 900)
 endif()

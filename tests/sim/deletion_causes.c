@@ -2,19 +2,25 @@
 #include "cql/schema/rounds.h"
 #include "tests/sim/deletions_priv.h"
 
-/* Without floors, a keyspace with Paxos state keeps its tombstones for a fixed time. */
-static void wait_at_least(struct hunt *h, int64_t seconds)
+/* Waits until the deletion is that old. In a keyspace with Paxos state, it must also be older than
+ * the next floor, or than the fixed time of older releases. */
+static void wait_for_age(struct hunt *h, int64_t age_s)
 {
-    int64_t paxos_s = h->has_paxos ? ROUNDS_AGAIN_S + ROUNDS_CLOCKS_S : 0;
-    if (h->is_wild && !h->is_released && hunt_chance(h, 40))
-        paxos_s = 0;
-    operator_skip_time(h->sim, seconds + paxos_s + hunt_between(h, 3, 10));
+    int64_t paxos_s =
+        ROUNDS_CLOCKS_S + (h->has_old_release ? ROUNDS_AGAIN_S : h->sim->options.paxos_grace_s);
+    bool is_hasty = h->is_wild && hunt_chance(h, 60);
+    if (h->has_paxos && age_s < paxos_s && !is_hasty)
+        age_s = paxos_s;
+    int64_t left_s = age_s + 3 - (sim_true_wall_us(h->sim) - h->deleted_us) / SECOND_US;
+    if (left_s > 0)
+        operator_skip_time(h->sim, left_s + hunt_between(h, 0, 7));
 }
 
+/* Unlike the commands, the background purge does not flush first. */
 static void collect_garbage(struct hunt *h)
 {
     uint32_t replicas = hunt_replicas(h, 0);
-    if (h->is_wild && hunt_chance(h, 20))
+    if (hunt_chance(h, h->is_released ? 50 : 10))
         operator_wait(h->sim, h->sim->nodes[0].node.purge_period_us);
     for (struct sim_node *n; (n = hunt_take_node(h, &replicas));) {
         step_nodetool(h, n, h->is_wild && hunt_chance(h, 20) ? "compact" : "garbagecollect");
@@ -27,9 +33,7 @@ static void purge_after_grace(struct hunt *h, enum repair_scope scope)
 {
     bool needs_repair = strcmp(h->grace.mode, "repair") == 0;
     int64_t grace_s = strcmp(h->grace.mode, "immediate") == 0 ? 0 : h->grace.seconds;
-    int64_t left_s = grace_s + h->grace.seconds / 32 + (needs_repair ? h->grace.delay_s : 0) -
-                     (sim_true_wall_us(h->sim) - h->deleted_us) / SECOND_US;
-    wait_at_least(h, left_s > 0 ? left_s : 0);
+    wait_for_age(h, grace_s + h->grace.seconds / 32 + (needs_repair ? h->grace.delay_s : 0));
     steps_take(h, 1);
     if (needs_repair || scope != REPAIR_OF_TABLES)
         step_repair(h, scope);
@@ -53,28 +57,45 @@ static void raise_grace(struct hunt *h)
     step_set_grace(h, h->first_grace);
 }
 
-static bool ask_forcecompact(struct hunt *h, struct sim_node *n, bool is_check)
+static json_t *forcecompact_arguments(struct hunt *h, bool is_check)
 {
-    return operator_command(n, "forcecompact",
-                            json_pack("{s:s,s:s,s:[I],s:b}", "keyspace", "ks", "table", "t",
-                                      "tokens", (json_int_t)hunt_token(h, 0).value, "check",
-                                      is_check));
+    return json_pack("{s:s,s:s,s:[I],s:b}", "keyspace", "ks", "table", "t", "tokens",
+                     (json_int_t)hunt_token(h, 0).value, "check", is_check);
 }
 
-/* These are the steps of nodetool. The command is refused while a node is down. */
+static bool reports_kept_tombstones(void)
+{
+    return strstr(operator_answer(), "\"count\"") != NULL;
+}
+
+static void await_other_replicas(struct hunt *h, const struct sim_node *first)
+{
+    uint32_t replicas = hunt_replicas(h, 0), others = replicas & ~(1u << first->index);
+    bool is_complete = !reports_kept_tombstones();
+    for (struct sim_node *n; (n = hunt_take_node(h, &others));)
+        is_complete &=
+            operator_command(n, "forcecompact_finish", forcecompact_arguments(h, false)) &&
+            !reports_kept_tombstones();
+    if (is_complete && (hunt_find_target(h, AS_TOMBSTONE) & replicas))
+        hunt_fail(h, "forcecompact has succeeded, but a replica still has the tombstone");
+}
+
+/* These are the steps of nodetool. The command is refused while a node is down. The operator
+ * interrupts it if the source holds it back. */
 static void purge_by_force(struct hunt *h, enum repair_scope scope)
 {
     struct sim_node *n = hunt_draw_node(h, hunt_replicas(h, 0));
-    if (!ask_forcecompact(h, n, true))
+    if (!operator_command(n, "forcecompact", forcecompact_arguments(h, true)))
         return;
     json_t *plan = json_loads(operator_answer(), 0, NULL);
-    wait_at_least(h, json_integer_value(json_object_get(plan, "wait_s")));
+    wait_for_age(h, json_integer_value(json_object_get(plan, "wait_s")));
     json_decref(plan);
     step_repair(h, scope);
     steps_take(h, 1);
-    ask_forcecompact(h, n, false);
-    for (int i = 0; i < 10 && hunt_find_target(h, AS_TOMBSTONE); i++)
-        operator_wait(h->sim, SECOND_US);
+    if (h->source->may_hold_purge && !h->is_released)
+        operator_try_command(n, "forcecompact", forcecompact_arguments(h, false), 20 * SECOND_US);
+    else if (operator_command(n, "forcecompact", forcecompact_arguments(h, false)))
+        await_other_replicas(h, n);
 }
 
 static void upgrade(struct hunt *h)
@@ -88,10 +109,11 @@ static void upgrade(struct hunt *h)
         steps_take(h, h->is_wild);
     }
     operator_wait(h->sim, 3 * SECOND_US);
+    h->has_old_release = false;
 }
 
 const struct purge_method purge_methods[DELETION_CAUSES] = {
-#define X(name, ...) {__VA_ARGS__},
+#define X(name, row, ...) {__VA_ARGS__},
 #include "tests/sim/deletion_causes.def"
 #undef X
 };

@@ -9,25 +9,21 @@
 
 static void write_target(struct hunt *h)
 {
-    /* The tombstone must still exist when a client or an operator repeats the write. */
-    bool may_repeat = h->is_wild && strcmp(h->grace.mode, "immediate") != 0;
-    h->late_write = !may_repeat || hunt_chance(h, 30) ? LATE_HINT
-                    : hunt_chance(h, 50)              ? LATE_RETRY
-                                                      : LATE_RESTORE;
+    /* The tombstone must still exist when the snapshot is restored. */
+    bool may_restore = strcmp(h->grace.mode, "immediate") != 0;
+    h->late_write = may_restore && hunt_chance(h, 40) ? LATE_RESTORE : LATE_HINT;
     if (h->late_write == LATE_RESTORE) {
         source_snapshot.create(h);
         return;
     }
     h->holder = hunt_draw_node(h, hunt_replicas(h, 0));
-    h->timestamp_us = sim_true_wall_us(h->sim);
-    uint32_t missing = h->late_write == LATE_HINT ? 1u << h->holder->index : 0;
+    uint32_t missing = 1u << h->holder->index;
     /* The mode immediate drops hints, so the log can only have the first write. */
     if (!h->is_wild && strcmp(h->grace.mode, "immediate") == 0)
         missing = 0;
     step_hold_hints(h, true);
     rows_write(h, (struct row_write){.level = CL_QUORUM,
                                      .coordinator = hunt_draw_node(h, ~missing),
-                                     .timestamp_us = h->timestamp_us,
                                      .loss.nodes = missing});
     lost_messages_end();
 }
@@ -46,8 +42,6 @@ static void write_target_again(struct hunt *h)
     step_hold_hints(h, false);
     if (h->late_write == LATE_RESTORE)
         source_snapshot.release(h);
-    else if (h->late_write == LATE_RETRY)
-        rows_write(h, (struct row_write){.level = CL_ALL, .timestamp_us = h->timestamp_us});
     for (int i = 0; i < 15 && hunt_find_target(h, AS_HINT); i++)
         operator_wait(h->sim, SECOND_US);
 }
@@ -61,13 +55,15 @@ static void log_late_write(struct hunt *h)
         step_nodetool(h, h->holder, "compact");
     delay_late_write(h);
     write_target_again(h);
+    if (!h->is_wild || hunt_chance(h, 40))
+        return;
+    /* The others can purge after this repair, and the holder starts without knowing that. */
+    step_repair(h, REPAIR_OF_BOTH);
+    step_stop_for_loss(h, h->holder);
 }
 
 static void rebuild_holder(struct hunt *h)
 {
-    /* A decision that only this node has written would be lost with its files. */
-    for (uint32_t i = 0; h->has_single_copies && i < PARTITIONS; i++)
-        rows_read(h, i, CL_ALL);
     step_lose_files(h, h->holder);
 }
 
@@ -128,6 +124,9 @@ static uint64_t restore_moment(struct hunt *h, struct moment m, const char *into
                    json_pack("{s:[s],s:s,s:s,s:s%}", "keyspaces", "ks.t", "into", into,
                              "consistency", "ALL", "time", time.p, time.n));
     buf_free(&time);
+    /* The one documented exception is a restore that has written old rows during the base. */
+    if (h->late_write == LATE_RESTORE && strstr(operator_answer(), "reappear"))
+        m.sets.may_return |= h->copied & m.sets.deleted;
     return rows_check_table(h, into, &m.sets);
 }
 

@@ -1,4 +1,5 @@
 /* The pairs of a source of old data and a cause of a purge: see deletions.h. */
+#include "cql/schema/purged.h"
 #include "tests/sim/deletions.h"
 
 #include <stdio.h>
@@ -11,6 +12,23 @@ static const char *const cause_names[] = {
 #include "tests/sim/deletion_causes.def"
 };
 #undef X
+
+/* Every source and cause of the product needs a row here. New writes and the present rows of other
+ * replicas are not old data, and occur in every history. */
+enum {
+    COVERED_SOURCES = 1 << SOURCE_UNNAMED | 1 << SOURCE_NEW | 1 << SOURCE_REPLICA
+#define X(name, row) | 1 << SOURCE_##row
+#include "tests/sim/deletion_sources.def"
+#undef X
+};
+enum {
+    COVERED_CAUSES = 1 << PURGE_NONE
+#define X(name, row, ...) | 1 << PURGE_##row
+#include "tests/sim/deletion_causes.def"
+#undef X
+};
+_Static_assert(COVERED_SOURCES == (1 << SOURCES_END) - 1, "deletion_sources.def lacks a row");
+_Static_assert(COVERED_CAUSES == (1 << PURGE_CAUSES_END) - 1, "deletion_causes.def lacks a row");
 
 /* The reason why no history can reach a pair. At present every pair is possible. */
 static const char *const impossible[DELETION_SOURCES][DELETION_CAUSES] = {{NULL}};
@@ -51,7 +69,7 @@ static bool is_chosen(struct deletion_pair p)
            (!chosen_causes || (chosen_causes >> p.cause & 1));
 }
 
-struct deletion_pair deletion_pair_of(uint64_t seed)
+struct deletion_pair deletion_pair_of(uint64_t seed, uint64_t *pass_out)
 {
     struct deletion_pair all[DELETION_SOURCES * DELETION_CAUSES];
     size_t count = 0;
@@ -59,6 +77,7 @@ struct deletion_pair deletion_pair_of(uint64_t seed)
         for (p.source = 0; p.source < DELETION_SOURCES; p.source++)
             if (is_chosen(p))
                 all[count++] = p;
+    *pass_out = seed / count;
     return all[seed % count];
 }
 

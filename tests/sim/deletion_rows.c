@@ -85,8 +85,6 @@ void rows_write(struct hunt *h, struct row_write w)
     struct sim_op op = {0};
     uint64_t rows = say_write(h, &op, &w);
     bool is_paxos = w.form == FORM_LWT || w.form == FORM_TRANSACTION;
-    if (w.timestamp_us)
-        sim_op_say(&op, " USING TIMESTAMP %lld", (long long)w.timestamp_us);
     h->sets.written |= rows;
     h->rows[w.row].group = is_paxos ? rows : 0;
     if (w.loss.nodes) {
@@ -121,7 +119,7 @@ void rows_delete(struct hunt *h, uint32_t row)
     insist(h, is_missed ? CL_QUORUM : CL_ALL, op.text);
     h->missed_deletions |= is_missed ? rows & ~h->sets.deleted : 0;
     h->sets.deleted |= rows;
-    if (strcmp(h->grace.mode, "repair") != 0)
+    if (grace_follows_clock(h->grace))
         h->sets.may_return |= h->missed_deletions;
     operator_wait(h->sim, 1000 + 2 * h->sim->options.skew_us_max);
 }
@@ -171,6 +169,15 @@ uint64_t rows_check_table(struct hunt *h, const char *table, const struct row_se
     return found;
 }
 
+static void check_atomic(struct hunt *h, uint64_t group, uint64_t found)
+{
+    if (group & (found | h->sets.present))
+        expect_none(h, group & ~h->sets.deleted & ~found,
+                    "another row of its transaction was written", "is missing");
+}
+
+/* After the purges of an older release, an old intent is dropped if its table has stopped being
+ * transactional. Each partition decides that for itself. */
 void rows_verify(struct hunt *h)
 {
     for (uint32_t i = 0; h->has_paxos && i < PARTITIONS; i++) {
@@ -179,8 +186,9 @@ void rows_verify(struct hunt *h)
         check(h, &h->sets, op.text, insist(h, CL_SERIAL, op.text), rows_of(h, i));
     }
     uint64_t found = rows_check_table(h, "ks.t", &h->sets);
-    for (uint32_t i = 0; i < h->rows_count; i++)
-        if (h->rows[i].group & (found | h->sets.present))
-            expect_none(h, h->rows[i].group & ~h->sets.deleted & ~found,
-                        "another row of its transaction was written", "is missing");
+    bool may_drop_intents = h->cause->has_old_release && !h->is_transactional;
+    for (uint32_t i = 0; i < h->rows_count; i++) {
+        uint64_t scope = may_drop_intents ? rows_of(h, h->rows[i].partition) : UINT64_MAX;
+        check_atomic(h, h->rows[i].group & scope, found);
+    }
 }

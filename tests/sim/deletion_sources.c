@@ -29,7 +29,7 @@ static void let_messages_arrive(struct hunt *h)
 static void maybe_stop_holder(struct hunt *h, enum target_form form)
 {
     uint32_t holders = hunt_find_target(h, form);
-    if (h->is_wild ? hunt_chance(h, 50) : !h->cause->is_early)
+    if (h->is_wild ? hunt_chance(h, 50) : !h->cause->needs_all_nodes)
         h->holder = hunt_draw_node(h, holders & ~hunt_replicas(h, 0));
     h->was_seen = h->holder != NULL;
     if (h->holder)
@@ -187,7 +187,7 @@ const struct old_source source_returning_node = {
 
 static void set_replication(struct hunt *h, uint32_t factor)
 {
-    hunt_change_schema(h, "ALTER KEYSPACE ks WITH " REPLICATION_FORMAT, factor);
+    step_set_replication(h, factor);
     operator_await_changes(h->sim);
 }
 

@@ -27,11 +27,16 @@ void step_set_grace(struct hunt *h, struct grace grace)
     if (h->is_wild && !hunt_nodes_down(h) && hunt_chance(h, 40))
         operator_stop(absent = hunt_draw_node(h, ALL_NODES));
     h->grace = grace;
-    if (strcmp(grace.mode, "repair") != 0)
+    if (grace_follows_clock(grace))
         h->sets.may_return |= h->missed_deletions;
     hunt_change_schema(h, "ALTER TABLE ks.t WITH " GRACE_FORMAT, GRACE_FMT(grace));
     if (absent)
         operator_start(absent);
+}
+
+void step_set_replication(struct hunt *h, uint32_t factor)
+{
+    hunt_change_schema(h, "ALTER KEYSPACE ks WITH " REPLICATION_FORMAT, factor);
 }
 
 void step_end_transactions(struct hunt *h)
@@ -50,12 +55,41 @@ void step_hold_hints(struct hunt *h, bool holds)
         sim_hold_hints(n, holds);
 }
 
+static void run_paxos(struct hunt *h)
+{
+    if (h->rows_count + ROWS_RESERVED > ROWS_MAX || hunt_chance(h, 40))
+        rows_read(h, 0, CL_SERIAL);
+    else
+        rows_write(h,
+                   (struct row_write){.row = rows_add(h, 0), .form = FORM_LWT, .level = CL_QUORUM});
+}
+
+/* A replica has neither rows nor floors until its streaming begins. */
+static void resume_streaming(struct hunt *h)
+{
+    if (h->has_paxos) {
+        operator_wait(h->sim, SECOND_US);
+        run_paxos(h);
+    }
+    h->sim->stalls_repairs = false;
+    operator_await_changes(h->sim);
+}
+
+/* A decision that only this node has written would be lost, so reads copy it first. */
+void step_stop_for_loss(struct hunt *h, struct sim_node *n)
+{
+    for (uint32_t i = 0; h->has_single_copies && n->up && i < PARTITIONS; i++)
+        rows_read(h, i, CL_ALL);
+    operator_stop(n);
+}
+
 void step_lose_files(struct hunt *h, struct sim_node *n)
 {
-    operator_stop(n);
+    step_stop_for_loss(h, n);
     sim_remove_data_files(n);
+    h->sim->stalls_repairs = h->has_paxos;
     operator_start(n);
-    operator_await_changes(h->sim);
+    resume_streaming(h);
 }
 
 /* --- Random steps ----------------------------------------------------------------------------- */
@@ -128,7 +162,7 @@ static void restart(struct hunt *h)
 
 static void lose_files(struct hunt *h)
 {
-    if (h->is_wild && h->is_released && !h->has_single_copies && !hunt_nodes_down(h))
+    if (h->is_wild && h->is_released && !hunt_nodes_down(h))
         step_lose_files(h, hunt_draw_node(h, ALL_NODES));
 }
 
@@ -147,4 +181,31 @@ void steps_take(struct hunt *h, uint32_t most)
         maintain,   repair,     repair,           restart,        lose_files,     rest};
     for (int64_t left = hunt_between(h, 0, most); left > 0; left--)
         steps[prng_below(&h->sim->work, sizeof steps / sizeof *steps)](h);
+}
+
+static void add_replica(struct hunt *h)
+{
+    h->sim->stalls_repairs = true;
+    step_set_replication(h, FACTOR + 1);
+    resume_streaming(h);
+}
+
+/* A voter forgets at a restart which decisions it has written. */
+void steps_provoke(struct hunt *h)
+{
+    uint32_t replicas = hunt_replicas(h, 0);
+    if (!h->has_paxos || hunt_chance(h, 20))
+        return;
+    if (!hunt_find_target(h, AS_TOMBSTONE) && hunt_chance(h, 50)) {
+        if (hunt_draw_node(h, ~replicas) && hunt_chance(h, 70))
+            add_replica(h);
+        else
+            step_lose_files(h, hunt_draw_node(h, replicas));
+        return;
+    }
+    for (struct sim_node *n; hunt_chance(h, 70) && (n = hunt_take_node(h, &replicas));) {
+        operator_stop(n);
+        operator_start(n);
+    }
+    run_paxos(h);
 }

@@ -1,4 +1,4 @@
-/* One history of the profile `deletions`. Random steps (deletion_steps.c) come between all of these:
+/* One history of the profile `deletions`. Random steps (deletion_steps.c) come between these:
  *
  * 1. The source writes the target, and keeps a copy of it.
  * 2. A client deletes the target.
@@ -27,7 +27,7 @@ static enum outcome { NOT_REACHED, PURGED, HELD } outcome;
 
 static void draw_cluster(struct hunt *h, struct sim_options *o)
 {
-    o->nodes_count = FACTOR + (h->source->needs_spare_node || hunt_chance(h, 40));
+    o->nodes_count = FACTOR + (h->source->needs_spare_node || hunt_chance(h, 60));
     o->factor[0] = FACTOR;
     o->num_tokens = (uint32_t)hunt_between(h, 1, 2);
     for (uint32_t i = 0; i < o->nodes_count; i++) {
@@ -42,6 +42,7 @@ static void draw_cluster(struct hunt *h, struct sim_options *o)
     o->segment_bytes = 1 << 18;
     o->log_bytes_max = 8 * o->segment_bytes;
     o->replay_us_max = 0;
+    o->paxos_grace_s = hunt_chance(h, 70) ? MINUTE_S : hunt_between(h, 0, 2);
     o->has_no_auto_repair = !h->is_wild || hunt_chance(h, 70);
     /* The last release without floors, and the last one whose purges do not wait for them. */
     if (h->cause->has_old_release)
@@ -62,13 +63,17 @@ static struct grace draw_grace(struct hunt *h)
 void deletions_options(struct sim *s)
 {
     struct hunt *h = &hunt;
-    *h = (struct hunt){.sim = s, .pair = deletion_pair_of(s->seed)};
+    uint64_t pass;
+    *h = (struct hunt){.sim = s, .pair = deletion_pair_of(s->seed, &pass)};
     h->source = sources[h->pair.source];
     h->cause = &purge_methods[h->pair.cause];
-    h->is_wild = s->seed / (DELETION_SOURCES * DELETION_CAUSES) % 2;
+    h->is_wild = pass % 2;
+    h->has_old_release = h->cause->has_old_release;
     h->has_paxos = h->source->needs_paxos || hunt_chance(h, 30);
     h->is_transactional = h->source->needs_transactions || (h->has_paxos && hunt_chance(h, 25));
     h->grace = h->first_grace = draw_grace(h);
+    if (plant_is_sought(PLANT_OLD_PURGE_TOO_SOON))
+        h->grace = h->first_grace = (struct grace){"timeout", MINUTE_S, 1};
     h->first_key = (uint32_t)hunt_between(h, 0, 99) * 10;
     rows_add(h, 0);
     snprintf(h->location, sizeof h->location, "%s/backups", s->directory);
@@ -114,14 +119,22 @@ static void try_purge(struct hunt *h)
         h->cause->purge(h, REPAIR_OF_BOTH);
 }
 
+/* Paxos floors must rise without the operator too. The nodes raise them every five minutes, and
+ * retry a failed repair within ten. */
 static void insist_on_purge(struct hunt *h)
 {
+    enum repair_scope scope = hunt_chance(h, 70) ? REPAIR_OF_BOTH : REPAIR_OF_TABLES;
     for (int i = 0; !is_purged(h); i++) {
         if (i == PURGE_TRIES)
             hunt_fail(h, "the tombstone is never purged");
         sim_trace(h->sim, "--- purge again");
-        h->cause->purge(h, REPAIR_OF_BOTH);
+        if (i > 0) {
+            operator_skip_time(h->sim, 11 * MINUTE_S);
+            operator_wait(h->sim, 20 * SECOND_US);
+        }
+        h->cause->purge(h, scope);
     }
+    steps_provoke(h);
 }
 
 static void finish_cause(struct hunt *h)
@@ -131,12 +144,23 @@ static void finish_cause(struct hunt *h)
     steps_take(h, 2);
 }
 
+/* The table's options then no longer show that the tombstone could be purged. */
+static void keep_tombstones_longer(struct hunt *h)
+{
+    if (hunt_chance(h, 50))
+        operator_skip_time(h->sim, hunt_between(h, 1, 2 * h->grace.seconds));
+    step_set_grace(h,
+                   (struct grace){hunt_chance(h, 50) ? "repair" : "disabled", 100 * DAY_S, HOUR_S});
+}
+
 static void release(struct hunt *h)
 {
     sim_trace(h->sim, "--- the old data arrives");
     h->source->release(h);
     h->is_released = true;
-    steps_take(h, 3);
+    steps_provoke(h);
+    h->sim->stalls_repairs = false;
+    steps_take(h, 2);
 }
 
 static enum outcome purge_and_release(struct hunt *h)
@@ -147,6 +171,8 @@ static enum outcome purge_and_release(struct hunt *h)
     bool may_finish = was_purged && !(h->cause->has_old_release && h->source->ends_with_restart);
     if (may_finish && hunt_chance(h, 80)) {
         finish_cause(h);
+        if (hunt_chance(h, 30))
+            keep_tombstones_longer(h);
         release(h);
     } else {
         release(h);
@@ -176,6 +202,8 @@ void deletions_run(struct sim *s)
     s->phase = SIM_RUN;
     create_table(h);
     sim_trace(s, "--- the old data is written");
+    /* An automatic Paxos repair would often settle the old data before the purge is tried. */
+    s->stalls_repairs = h->source->needs_paxos && (!h->is_wild || hunt_chance(h, 50));
     h->source->create(h);
     steps_take(h, 2);
     rows_delete(h, TARGET);

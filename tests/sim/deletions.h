@@ -25,8 +25,9 @@ struct deletion_pair {
     enum deletion_source source;
     enum deletion_cause cause;
 };
-/* Consecutive seeds go through all pairs, or through those that have the chosen names. */
-struct deletion_pair deletion_pair_of(uint64_t seed);
+/* Consecutive seeds go through all pairs, or through those that have the chosen names.
+ * *pass_out is the number of the pass through them. */
+struct deletion_pair deletion_pair_of(uint64_t seed, uint64_t *pass_out);
 /* Restricts all runs to a source or a cause. False if neither has that name. */
 bool deletion_pairs_choose(struct bytes name);
 const char *deletion_source_name(enum deletion_source source);

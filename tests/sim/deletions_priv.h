@@ -35,6 +35,11 @@ struct grace {
     int64_t seconds, delay_s;
 };
 
+static inline bool grace_follows_clock(struct grace g)
+{
+    return strcmp(g.mode, "timeout") == 0 || strcmp(g.mode, "immediate") == 0;
+}
+
 #define GRACE_FORMAT                                             \
     "gc_grace_seconds = %lld AND tombstone_gc = {'mode': '%s', " \
     "'propagation_delay_in_seconds': '%lld'}"
@@ -54,6 +59,7 @@ struct hunt {
     const struct purge_method *cause;
     /* Random steps may use up the old data before the purge. Otherwise they leave it alone. */
     bool is_wild;
+    bool has_old_release; /* the upgrade has not ended */
     bool has_paxos, is_transactional, is_released;
     struct grace grace, first_grace;
 
@@ -69,10 +75,9 @@ struct hunt {
     struct sim_node *holder;
     /* The old data was seen in a place that cannot be inspected during the purge. */
     bool was_seen;
-    uint64_t copied;      /* the rows that a snapshot, backup or SSTable may contain */
-    int64_t timestamp_us; /* of the target, if the client has chosen it */
+    uint64_t copied; /* the rows that a snapshot, backup or SSTable may contain */
     struct moment before_deletion;
-    enum { LATE_HINT, LATE_RETRY, LATE_RESTORE } late_write;
+    enum { LATE_HINT, LATE_RESTORE } late_write;
     struct sim_command base; /* a base backup that overlaps the purge */
     char location[128];
 };
@@ -99,7 +104,7 @@ struct old_source {
 struct purge_method {
     const char *mode; /* of tombstone_gc; NULL: drawn */
     bool is_early;    /* it purges within the table's grace period */
-    bool has_old_release;
+    bool has_old_release, needs_all_nodes;
     /* Tries to purge the target's tombstone on all replicas. It may be called again. */
     void (*purge)(struct hunt *h, enum repair_scope scope);
     /* Ends the state in which the purge was possible. May be NULL. */
@@ -126,7 +131,6 @@ struct row_write {
     enum write_form form;
     uint16_t level;
     struct sim_node *coordinator; /* NULL: any */
-    int64_t timestamp_us;         /* of FORM_PLAIN; 0: the coordinator's */
     /* The rule gets the row's marker, and stays in force after the write. */
     struct message_loss loss;
 };
@@ -165,6 +169,8 @@ uint32_t hunt_find_target(struct hunt *h, enum target_form form);
 
 /* Takes up to that many random steps. */
 void steps_take(struct hunt *h, uint32_t most);
+/* Takes random steps that make Paxos finish or repeat what it has for the target's partition. */
+void steps_provoke(struct hunt *h);
 /* Writes new rows, whose outcome may stay unknown. */
 void step_write(struct hunt *h);
 /* Repairs the target's range. */
@@ -172,8 +178,12 @@ void step_repair(struct hunt *h, enum repair_scope scope);
 /* Runs a command for the keyspace, which must succeed. */
 void step_nodetool(struct hunt *h, struct sim_node *n, const char *name);
 void step_set_grace(struct hunt *h, struct grace grace);
+/* Does not wait for the streaming. */
+void step_set_replication(struct hunt *h, uint32_t factor);
 void step_end_transactions(struct hunt *h);
 void step_hold_hints(struct hunt *h, bool holds);
+/* Stops a node whose data files will be lost. All other nodes must be up. */
+void step_stop_for_loss(struct hunt *h, struct sim_node *n);
 /* Restarts the node without its data files, and waits until it is rebuilt. */
 void step_lose_files(struct hunt *h, struct sim_node *n);
 

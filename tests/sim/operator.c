@@ -170,12 +170,21 @@ static void command_done(struct sim_command *c, uint32_t status, const char *ans
     snprintf(last_answer.text, sizeof last_answer.text, "%s", answer);
 }
 
-bool operator_command(struct sim_node *n, const char *name, json_t *args)
+bool operator_try_command(struct sim_node *n, const char *name, json_t *args, int64_t us)
 {
     struct sim_command c = {.node = n, .name = name, .done = command_done};
     for (sim_admin_post(&c, args); c.request; sim_step(n->sim))
-        if (n->sim->now_us - c.began_us > PATIENCE_US)
-            sim_fail(n->sim, "node %u: %s does not end", n->index, name);
+        if (n->sim->now_us - c.began_us > us) {
+            sim_admin_interrupt(&c);
+            return false;
+        }
+    return true;
+}
+
+bool operator_command(struct sim_node *n, const char *name, json_t *args)
+{
+    if (!operator_try_command(n, name, args, PATIENCE_US))
+        sim_fail(n->sim, "node %u: %s does not end", n->index, name);
     return last_answer.status == 200;
 }
 
@@ -197,7 +206,8 @@ bool operator_repair(struct sim_node *n, struct token token, enum repair_scope s
     o.ranges_count = sim_chance(&n->sim->work, 60);
     o.repair_paxos = scope != REPAIR_OF_TABLES;
     o.paxos_only = scope == REPAIR_OF_PAXOS;
-    sim_trace(n->sim, "operator: node %u repairs %s", n->index, names[scope]);
+    sim_trace(n->sim, "operator: node %u repairs %s %s", n->index, names[scope],
+              o.ranges_count ? "for one token" : "in its ranges");
     bool is_complete = sim_repair_run(n, &o);
     arena_free(&a);
     return is_complete;

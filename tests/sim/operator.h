@@ -31,10 +31,12 @@ bool operator_execute(struct sim_node *n, uint16_t level, const char *text, uint
 
 /* Runs an admin command, and takes over args. True if it succeeds. */
 bool operator_command(struct sim_node *n, const char *name, json_t *args);
+/* Runs a command, and interrupts it after that time. False if it had to. */
+bool operator_try_command(struct sim_node *n, const char *name, json_t *args, int64_t us);
 /* Returns the JSON of the last command's answer. */
 const char *operator_answer(void);
 
-/* Repairs a token that the node replicates, and sometimes all of its ranges. True if the repair completes. */
+/* Repairs one of the node's tokens, or sometimes all of its ranges. True if that completes. */
 enum repair_scope { REPAIR_OF_TABLES, REPAIR_OF_PAXOS, REPAIR_OF_BOTH };
 bool operator_repair(struct sim_node *n, struct token token, enum repair_scope scope);
 

@@ -9,6 +9,8 @@ void __wrap_round_state_limit(struct round_state *s, struct round_limits limits)
 {
     if (limits.floor_us && s->committed.ballot.us <= limits.floor_us)
         coverage_happen(MIX(FLOORS));
+    if (plant_is(PLANT_WRITTEN_BELOW_FLOOR))
+        limits.limits_purges = false;
     __real_round_state_limit(s, limits);
 }
 

@@ -92,6 +92,7 @@ struct sim_options {
     bool hints;       /* kept for replicas that miss a write; else only reads bring them level */
     bool holds_hints; /* an operator has paused their delivery until all is healed */
     bool has_no_auto_repair;
+    int64_t paxos_grace_s;
     bool descending; /* clustering order of the rows */
     bool has_queue;  /* one partition of the rows is a queue, too */
     /* Deletions are purged this soon after a repair with all replicas, or with MIX_ABSENCES by
@@ -625,6 +626,7 @@ struct sim {
     struct address seeds[2];
     bool holds_formats;  /* nodes that start with the new program get hold_new_formats */
     bool stalls_backups; /* a backup that begins waits for its location */
+    bool stalls_repairs; /* nodes cannot start repairs or streaming by themselves */
     void *models[MODELS_COUNT];
     struct sim_command nodetools[SIM_NODETOOLS];
     /* For the summary: what happened at all. */

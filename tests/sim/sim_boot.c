@@ -125,7 +125,7 @@ void sim_node_init(struct sim *s, uint32_t index)
         .native_port = 9042,
         .purge_period_us = 20000000,
         .repair_session_bytes = sim_has(s, MIX(RUNS)) ? (size_t)4096 << s->seed % 4 : 0,
-        .paxos_grace_s = (int64_t)(s->seed % 3),
+        .paxos_grace_s = o->paxos_grace_s,
         .job_threads = job_threads_of(s, s->seed + index),
         .auto_repair = often(o, &n->arena),
         .sync_mode = o->sync_mode,

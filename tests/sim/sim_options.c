@@ -423,6 +423,7 @@ void sim_options_draw(struct sim *s, const struct mix_wish *wish)
     draw_mishaps(s, &r);
     draw_log(s, &r);
     o->always_speculates = sim_chance(&r, 15);
+    o->paxos_grace_s = (int64_t)(s->seed % 3);
     plant_options(o);
     if (sim_has(s, MIX(PRESSURE)))
         pressure_options(s);

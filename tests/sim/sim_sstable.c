@@ -63,6 +63,7 @@ static void work(void *arg)
                    &(struct piece_head){.has_unsigned_times = true, .header = buf_bytes(&header)});
     put_partition(&w->pieces[0]);
     buf_free(&header);
+    w->least_timestamp = stored.timestamp_us;
     w->rows = w->pieces_count = 1;
     w->position = w->length = w->pieces[0].n;
 }

@@ -9,6 +9,7 @@
 #include "server/repairer/repairer.h"
 #include "tests/sim/operator.h"
 #include "tests/sim/tables.h"
+#include "tests/wrap.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -97,6 +98,15 @@ static struct sim_repair *start(struct sim_node *n, const struct repair_options 
     sim_thread_wake(t, s->now_us + 1);
     *why = err == OK ? NULL : arena_cstr(o->arena, fail.message);
     return err == OK && number ? r : NULL;
+}
+
+WRAPS(repairer_start);
+err_t __wrap_repairer_start(struct repairer *r, const struct repairer_command *c, uint32_t *number,
+                            struct uuid *id, struct bytes *skipped, struct fail *fail)
+{
+    if (sim_level_writer() && sim_level_writer()->sim->stalls_repairs)
+        return fail_set(fail, ERR_OVERLOADED, "too many repairs are running");
+    return __real_repairer_start(r, c, number, id, skipped, fail);
 }
 
 bool sim_repair_run(struct sim_node *n, const struct repair_options *o)
