@@ -228,7 +228,8 @@ static void begin(struct sim *s)
     for (uint32_t i = 0; sim_workload_at(s, i); i++)
         for (const struct sim_table_kind *k = sim_workload_at(s, i)->tables; k && k->name; k++)
             add_table(s, k);
-    /* Elsewhere the nodes make it when they first need it. */
+    /* Elsewhere the nodes make it when they first need it. Without its usual comment, purges do not
+     * wait for its floors, as before an upgrade. Only then can a decision become too old. */
     if (o->oracle && sim_has(s, MIX(CAS) | MIX(TRANSACTIONAL)))
         buf_printf(add_statement(m), "CREATE TABLE ks." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
 }
