@@ -140,6 +140,26 @@ def test_unusual_keys(lone):
         nodetool(node, 'rebuild_index', 'ks', 'u', 'odd')
 
 
+def test_pages_that_end_between_equal_keys(lone):
+    """The partitions 1 and 1.0 have one position, with a pointer for each expiry."""
+    node, c = lone
+    c.query('CREATE TABLE ks.u (k decimal PRIMARY KEY, v int)')
+    c.query(view('equal', 'v, k', 'on', 'u'))
+    await_directory(api(node), 'equal')
+    keys = ['0', '1', '1.0', '2', '3']
+    for ttl in 1000, 9000, 90000, 0:
+        for k in keys:
+            c.query(f'INSERT INTO ks.u (k, v) VALUES ({k}, 7) USING TTL {ttl}')
+        for order in 'ASC', 'DESC':
+            text = f'SELECT toJson(k) FROM ks.equal WHERE v = 7 ORDER BY k {order}'
+            for size in range(1, 10):
+                pages = [c.query(text, page_size=size)]
+                while position := pages[-1].paging_state:
+                    pages.append(c.query(text, page_size=size, paging_state=position))
+                found = sorted(k.decode() for page in pages for k, in page.rows)
+                assert found == keys, (ttl, order, size)
+
+
 @pytest.mark.sanitized
 def test_large_writes_and_builds(lone):
     node, c = lone

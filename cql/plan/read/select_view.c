@@ -492,7 +492,7 @@ err_t select_view_consume(struct select_run *r, struct bytes result, bool more, 
     bool goes_on;
     if (v->search.reading == VIEW_ENTRIES) {
         TRY(view_search_take(r, result, more));
-        *want_more = more && v->search.count == 0; /* a chunk may have only removed pointers */
+        *want_more = more && view_search_complete_count(&v->search) == 0;
         return OK;
     }
     TRY(select_consume(v->base, result, more, want_more));

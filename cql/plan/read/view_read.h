@@ -111,6 +111,9 @@ void view_search_init(struct select_run *r);
 err_t view_search_begin(struct select_run *r, bool *any) MUST_USE;
 /* Takes the entries that were found. */
 err_t view_search_take(struct select_run *r, struct bytes result, bool more) MUST_USE;
+/* Returns how many of the entries found can be used. If a directory has more pointers, the last
+ * position cannot: its next pointer may be one that does not identify its row. */
+size_t view_search_complete_count(const struct view_search *s);
 /* Takes the outcome of a search. Returns err if the view cannot be read in another way. */
 err_t view_search_end(struct select_run *r, err_t err) MUST_USE;
 /* Returns the command that reads all rows of the base table that the query can want, or NULL. */

@@ -246,6 +246,11 @@ err_t view_search_take(struct select_run *r, struct bytes result, bool more)
     return it.err;
 }
 
+size_t view_search_complete_count(const struct view_search *s)
+{
+    return s->count - (s->count && s->more && view_search_has_pointers(s));
+}
+
 err_t view_search_end(struct select_run *r, err_t err)
 {
     static const enum view_source after_failure[] = {[SOURCE_LOCAL] = SOURCE_NONE,
@@ -263,6 +268,7 @@ err_t view_search_end(struct select_run *r, err_t err)
     }
     if (s->source == SOURCE_TRIAL)
         s->source = SOURCE_LOCAL;
+    s->count = view_search_complete_count(s);
     if (s->count == 0) {
         s->until.n = 0;
         view_search_pass(r);
