@@ -149,7 +149,10 @@ bool moves_may_pass_over(const struct view *both, const member_number *members, 
 {
     struct replicas all;
     for (struct all_moves a = {.m.v = both}; next_of_all(&a, &all);) {
-        uint32_t late = find_members(&all, members, count) & moves_gaining(&all);
+        uint32_t absent = find_members(&all, members, count), late = absent & moves_gaining(&all);
+        if (all.replication != all.next_replication && !a.m.ks->is_system &&
+            (absent & moves_leaving(&all) & ~moves_dead(&all)))
+            return false;
         /* Of the system's own keyspaces anything will do. */
         if (late &&
             (a.m.ks->is_system ? (all.after & ~late) == 0 : !replicas_can_wait_for(&all, late)))

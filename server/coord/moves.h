@@ -45,7 +45,9 @@ uint32_t moves_lacking(const struct keyspace *ks, const struct replicas *all);
  * others come later. UINT16_MAX: there is none. */
 uint16_t moves_leader(const struct replicas *all);
 /* True if a plan may go on without these members (ascending), which gain ranges: the other replicas
- * of each are enough for quorums until they are back. both: as if it did not. */
+ * of each are enough for quorums until they are back. both: as if it did not. A change of
+ * replication never goes on without a replica that it removes, which may have the only copy of a
+ * write. */
 bool moves_may_pass_over(const struct view *both, const member_number *members, size_t count);
 /* True if the member, which is not declared dead, gives up some range. */
 bool moves_gives_up(const struct view *both, member_number member);

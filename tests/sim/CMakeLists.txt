@@ -27,7 +27,7 @@ set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq
     directories_hold pointer_is_superseded pointer_put_removal
     round_state_limit round_state_unsettled voter_complete leftover_rows_write
     horizons_set_votes horizon_waits_for_floor decision_is_below_floor proposal_is_newer_than
-    purge_may_uncover mutation_put_noted combined_command_of repairer_start)
+    purge_may_uncover mutation_put_noted combined_command_of repairer_start moves_may_pass_over)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})
 # For check_invariants.c.

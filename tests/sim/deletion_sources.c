@@ -1,5 +1,7 @@
 /* The sources of old data that a cluster keeps by itself: unfinished writes and absent nodes. */
+#include "server/coord/moves.h"
 #include "tests/sim/deletions_priv.h"
+#include "tests/wrap.h"
 
 /* Hints, batches and intents are looked for at least this often. */
 enum { RETRY_S = 12 };
@@ -191,13 +193,25 @@ static void set_replication(struct hunt *h, uint32_t factor)
     operator_await_changes(h->sim);
 }
 
+/* The profile's ring never changes, so ALTER KEYSPACE stands in for a bootstrap. Only a bootstrap
+ * goes on without a node that has to give up ranges. */
+static bool acts_as_bootstrap;
+
+WRAPS(moves_may_pass_over);
+bool __wrap_moves_may_pass_over(const struct view *both, const member_number *members, size_t count)
+{
+    return acts_as_bootstrap || __real_moves_may_pass_over(both, members, count);
+}
+
 /* A running node would empty the range at once. */
 static void give_up_range(struct hunt *h)
 {
     uint32_t staying = hunt_replicas(h, 0);
     set_replication(h, FACTOR + 1);
     write_and_stop(h, hunt_replicas(h, 0) & ~staying);
+    acts_as_bootstrap = true;
     set_replication(h, FACTOR);
+    acts_as_bootstrap = false;
     h->was_seen = false;
     start_holder(h);
 }

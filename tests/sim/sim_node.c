@@ -280,9 +280,13 @@ static void see_to_control(struct sim_thread *t)
     if (control_view(c)->features > t->node->sim->options.old_features &&
         t->node->sim->phase == SIM_RUN)
         coverage_reach(SITUATION_FEATURE_IN_FORCE);
-    /* What it alone has of the ranges that it gives up is lost. */
-    if (control_passes_members_over(c) && control_view(c)->features >= FEATURE_GIVERS)
-        sim_note_loss(t->node->sim, NULL, false);
+    /* What it alone has of the ranges that it gives up is lost, but never by ALTER KEYSPACE. */
+    if (control_passes_members_over(c) && control_view(c)->features >= FEATURE_GIVERS) {
+        const struct change *alter =
+            change_of_keyspaces(&metadata_current(control_metadata(c))->changes);
+        if (alter == NULL || !alter->is_planned)
+            sim_note_loss(t->node->sim, NULL, false);
+    }
     if (control_begin_running(c)) {
         control_serve(c, t->turn.now, true);
         turn_route(&t->turn, control_out(c));

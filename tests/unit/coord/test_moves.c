@@ -112,6 +112,27 @@ static void test_passed_over(void **state)
     }
 }
 
+/* A replica that ALTER KEYSPACE removes may have the only copy of a write at ONE. */
+static void test_removed_replica_is_waited_for(void **state)
+{
+    (void)state;
+    static const member_number absent[] = {3};
+    struct cluster c;
+    begin(&c, "SimpleStrategy replication_factor 3");
+    cluster_set_up(&c, 013);
+    assert_true(moves_gives_up(c.env.view, absent[0]));
+    assert_true(moves_may_pass_over(c.env.view, absent, 1));
+    struct keyspace *ks = schema_keyspace(c.schema, bytes_str("ks"));
+    ks->asked = ks->replication;
+    ks->asked.factor = 2;
+    c.next_tokens = c.tokens;
+    c.places = true;
+    cluster_set_up(&c, 013);
+    assert_true(moves_gives_up(c.env.view, absent[0]));
+    assert_false(moves_may_pass_over(c.env.view, absent, 1));
+    cluster_free(&c);
+}
+
 /* Of five replicas two are dead, and nobody comes for them: a write that the dead and one other
  * have acknowledged is on one of three, and would be missed when that one is down as others come.
  * So these are made equal. The same if only three are asked for from now on. */
@@ -165,10 +186,14 @@ static void test_down_or_full(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_down_or_full),        cmocka_unit_test(test_lacking),
-        cmocka_unit_test(test_lacking_beside_dead), cmocka_unit_test(test_lost_only_copies),
-        cmocka_unit_test(test_one_of_two_is_dead),  cmocka_unit_test(test_passed_over),
+        cmocka_unit_test(test_down_or_full),
+        cmocka_unit_test(test_lacking),
+        cmocka_unit_test(test_lacking_beside_dead),
+        cmocka_unit_test(test_lost_only_copies),
+        cmocka_unit_test(test_one_of_two_is_dead),
+        cmocka_unit_test(test_passed_over),
         cmocka_unit_test(test_fewer_and_dead),
+        cmocka_unit_test(test_removed_replica_is_waited_for),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
