@@ -114,7 +114,14 @@ static err_t place_later(struct control *c, struct schema *base, struct schema_c
                           *is = schema_keyspace(change->schema, name);
     size_t i = 0;
     if (was == NULL || is == NULL || replication_is_same(&was->replication, &is->replication) ||
-        schema_next_table(base, was, &i) == NULL || !can_move_data(c))
+        schema_next_table(base, was, &i) == NULL)
+        return OK;
+    if (!metadata_has_replica(s, &s->changes, &is->replication))
+        return fail_set(fail, ERR_CONFIG,
+                        "Keyspace %.*s has tables and would be left without a replica, which would "
+                        "delete all its rows. Nodes that are joining or leaving do not count",
+                        BYTES_FMT(name));
+    if (!can_move_data(c))
         return OK;
     int before = replication_factor_total(&was->replication),
         after = replication_factor_total(&is->replication);

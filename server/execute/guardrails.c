@@ -333,11 +333,37 @@ static err_t check_replication(struct request *r, const struct ast_keyspace *k)
         }
         for (size_t n = 0; n < text.n && text.p[n] >= '0' && text.p[n] <= '9' && n < 9; n++)
             factor = 10 * factor + text.p[n] - '0';
-        TRY(check_factor(r, k, factor));
+        if (factor || bytes_equal_str(key, "replication_factor")) /* 0 removes a datacenter */
+            TRY(check_factor(r, k, factor));
     }
     bool takes_default =
         p && p->entries_count == 1 && !schema_keyspace(r->host->schema, k->name.text);
     return takes_default ? check_factor(r, k, r->host->limits->default_rf) : OK;
+}
+
+static bool has_key(const struct ast_property *p, struct bytes key)
+{
+    for (size_t i = 0; i < p->entries_count; i++)
+        if (bytes_equal(p->entries[i].key.text, key))
+            return true;
+    return false;
+}
+
+/* A replication with only a class, or with 'replication_factor', omits no datacenter. */
+static err_t check_omitted_datacenters(struct request *r, const struct ast_keyspace *k)
+{
+    const struct ast_property *p = property(&k->with, "replication");
+    const struct keyspace *ks = schema_keyspace(r->host->schema, k->name.text);
+    const struct ring *ring = r->host->coord.view->ring;
+    if (ks == NULL || p == NULL || p->entries_count < 2 ||
+        has_key(p, bytes_str("replication_factor")))
+        return OK;
+    const struct replication *before = keyspace_shown_replication(ks);
+    for (uint32_t i = 0; i < ring->dcs_count; i++)
+        if ((before->factor || replication_factor_of_dc(before, ring->dcs[i].name)) &&
+            !has_key(p, ring->dcs[i].name))
+            return guardrails_flag(r, GUARD_OMITTED_DATACENTERS, ring->dcs[i].name);
+    return OK;
 }
 
 static err_t check_type(struct request *r, const char *kind, struct bytes name,
@@ -476,7 +502,9 @@ err_t guardrails_check(struct request *r, const struct statement *s, struct byte
         TRY(guardrails_bound(r, GUARD_KEYSPACES, a->keyspace.name.text,
                              (int64_t)keyspaces_count(r->host->schema) + 1));
         return check_replication(r, &a->keyspace);
-    case AST_ALTER_KEYSPACE: return check_replication(r, &a->keyspace);
+    case AST_ALTER_KEYSPACE:
+        TRY(check_omitted_datacenters(r, &a->keyspace));
+        return check_replication(r, &a->keyspace);
     case AST_CREATE_TABLE: return check_create_table(r, &a->create_table);
     case AST_ALTER_TABLE: return check_alter_table(r, &a->alter_table, keyspace);
     case AST_CREATE_TYPE: return check_create_type(r, &a->create_type);

@@ -2,6 +2,8 @@
 asked for comes into force when it is there."""
 
 import pytest
+from cassandra import InvalidRequest
+from cassandra.protocol import ConfigurationException
 
 import clusters
 from test_cluster_join import ROWS, Load, delete_and_forget, replicate
@@ -38,6 +40,66 @@ def test_more_replicas_need_no_repair(make_cluster):
                              "{'class': 'NetworkTopologyStrategy', 'dc1': 2}")
     assert 'repair' not in str(result.response_future.warnings)
     cluster.moved()
+
+
+def alter(session, factors, strategy='NetworkTopologyStrategy'):
+    """Returns the warnings."""
+    text = f"ALTER KEYSPACE ks WITH replication = {{'class': '{strategy}', {factors}}}"
+    return str(session.execute(text).response_future.warnings)
+
+
+def count_rows(session):
+    return session.execute(clusters.statement('SELECT count(*) FROM ks.t', 'ALL')).one()[0]
+
+
+def test_the_last_replica_stays(make_cluster):
+    cluster = make_cluster({'dc1': 2, 'dc2': 1}, 'num_tokens=4',
+                           'omitted_datacenters_enabled=false')
+    session = fill(cluster, dc1=1, dc2=1)
+    rows = count_rows(session)
+    for zero in '0', '00', '0/0':
+        with pytest.raises(ConfigurationException, match='without a replica'):
+            alter(session, f"'replication_factor': '{zero}'", 'SimpleStrategy')
+    with pytest.raises(ConfigurationException, match='without a replica'):
+        alter(session, "'dc1': '00', 'dc2': 0")
+    with pytest.raises(InvalidRequest, match='Omitting datacenter dc1, which has replicas'):
+        alter(session, "'dc2': 1")
+
+    # The only node of the pending replication dies.
+    first, _, last = cluster.nodes
+    host_id = cluster.session(last).execute('SELECT host_id FROM system.local').one()[0]
+    cluster.stop(last)
+    cluster.run('nodetool', first, 'setguardrailsconfig', '--',
+                'minimum_replication_factor_threshold', '1', '1')
+    assert '1 to 0 replicas in datacenter dc1' in alter(session, "'dc1': 0, 'dc2': 1")
+    for command in ('removenode', str(host_id)), ('removedatacenter', '--force', 'dc2'):
+        with pytest.raises(RuntimeError, match='alter the keyspace first'):
+            cluster.run('nodetool', first, *command)
+    alter(session, "'dc1': 1, 'dc2': 0")
+    cluster.run('nodetool', first, 'removedatacenter', 'dc2')
+    assert count_rows(session) == rows
+
+
+@pytest.mark.parametrize('is_down', [False, True])
+def test_writes_that_only_a_leaving_replica_has(make_cluster, is_down):
+    cluster = make_cluster({'dc1': 2, 'dc2': 1}, 'num_tokens=4', 'hinted_handoff_enabled=false',
+                           'auto_repair.enabled=false')
+    *staying, leaving = cluster.nodes
+    session = cluster.session(leaving)
+    cluster.keyspace(session, 'ks', dc1=2, dc2=1)
+    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY)')
+    cluster.stop(*staying)
+    for k in range(20):
+        session.execute(clusters.statement(f'INSERT INTO ks.t (k) VALUES ({k})', 'ONE'))
+    if is_down:
+        cluster.stop(leaving)
+    cluster.start(*staying)
+    session = cluster.session(staying[0])
+    assert 'datacenter dc2: all nodes there will delete' in alter(session, "'dc1': 1")
+    if is_down:
+        cluster.start(leaving)
+    cluster.moved()
+    assert count_rows(session) == 20
 
 
 def test_what_was_deleted_stays_away(make_cluster):

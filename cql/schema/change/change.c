@@ -184,6 +184,9 @@ err_t schema_alter_keyspace(const struct schema *s, struct bytes name, bool if_e
     }
     if (!ks->is_system)
         replication_warn(&next->arena, keyspace_shown_replication(ks), name, env);
+    size_t first = 0;
+    if (!ks->is_system && schema_next_table(s, before, &first))
+        replication_warn_removed(&next->arena, &before->replication, &ks->replication, name, env);
     if (!env->streams_to_new_replicas)
         warn_of_more_replicas(before, ks, env);
     change_done(s, next, SCHEMA_UPDATED, SCHEMA_TARGET_KEYSPACE, name, BYTES_NULL, change);

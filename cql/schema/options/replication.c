@@ -100,7 +100,7 @@ static bool has(const struct option_map *m, struct bytes key)
     return option_map_get(m, key).p != NULL;
 }
 
-static bool is_factor_or_class(struct bytes key)
+bool replication_is_factor_or_class(struct bytes key)
 {
     return bytes_equal_str(key, "replication_factor") || bytes_equal_str(key, "class");
 }
@@ -127,10 +127,11 @@ static void expand(struct arena *a, struct option_map *m, const struct option_ma
     }
     if (factor.p && previous)
         for (size_t i = 0; i < previous->count; i++)
-            if (!is_factor_or_class(previous->items[i].key) && !has(m, previous->items[i].key))
+            if (!replication_is_factor_or_class(previous->items[i].key) &&
+                !has(m, previous->items[i].key))
                 option_map_put(a, m, previous->items[i].key, previous->items[i].value);
     int32_t checked;
-    /* Cassandra swallows what is wrong with the factor here: nothing is expanded then. */
+    /* An invalid factor is reported last, so that Cassandra's errors come first. */
     if (factor.p && parse_factor(factor, &checked, NULL) == OK) {
         struct bytes text = arena_printf(a, "%d", checked);
         for (size_t i = 0; i < env->datacenters_count; i++)
@@ -142,7 +143,7 @@ static void expand(struct arena *a, struct option_map *m, const struct option_ma
             option_map_del(m, m->items[i].key);
 }
 
-static bool is_known_dc(const struct schema_env *env, struct bytes dc)
+bool replication_is_known_dc(const struct schema_env *env, struct bytes dc)
 {
     for (size_t i = 0; i < env->datacenters_count; i++)
         if (bytes_equal(env->datacenters[i], dc))
@@ -175,7 +176,7 @@ static err_t check_network_topology(const struct replication *r, struct bytes ke
         return fail_set(fail, ERR_CONFIG,
                         "Configuration for at least one datacenter must be present");
     for (size_t i = 0; i < r->dcs_count; i++)
-        if (!is_known_dc(env, r->dcs[i].dc))
+        if (!replication_is_known_dc(env, r->dcs[i].dc))
             return fail_set(fail, ERR_CONFIG,
                             "Unrecognized strategy option {%.*s} passed to NetworkTopologyStrategy "
                             "for keyspace %.*s",
@@ -186,7 +187,7 @@ static err_t check_network_topology(const struct replication *r, struct bytes ke
 static err_t check_simple(const struct option_map *m, struct bytes keyspace, struct fail *fail)
 {
     for (size_t i = 0; i < m->count; i++)
-        if (!is_factor_or_class(m->items[i].key))
+        if (!replication_is_factor_or_class(m->items[i].key))
             return fail_set(
                 fail, ERR_CONFIG,
                 "Unrecognized strategy option {%.*s} passed to SimpleStrategy for keyspace %.*s",
@@ -227,7 +228,13 @@ err_t replication_make(struct arena *a, const struct option_map *given,
                 "replication_factor should not appear as an option at construction time for "
                 "NetworkTopologyStrategy");
     TRY(replication_parse(a, out, fail));
-    return check_network_topology(out, keyspace, env, fail);
+    TRY(check_network_topology(out, keyspace, env, fail));
+    int32_t checked;
+    struct bytes factor = option_map_get_str(given, "replication_factor");
+    if (factor.p)
+        TRY(parse_factor(factor, &checked, fail));
+    replication_warn_ignored(a, given, previous, out, env);
+    return OK;
 }
 
 /* --- Votes ------------------------------------------------------------------------------------ */
@@ -276,49 +283,6 @@ void replication_keep_votes(struct arena *a, const struct replication *before,
             option_map_del(&votes, votes.items[i].key);
     err_t err = replication_set_votes(a, &votes, r, NULL);
     ensure(err == OK);
-}
-
-static int64_t votes_of(const struct replication_dc *dc)
-{
-    return (int64_t)dc->factor * (1 + dc->extra_votes);
-}
-
-static void warn(const struct schema_env *env, struct bytes text)
-{
-    if (env->warnings)
-        value_put(env->warnings, text);
-}
-
-void replication_warn(struct arena *a, const struct replication *r, struct bytes keyspace,
-                      const struct schema_env *env)
-{
-    static const char format[] =
-        "Your replication factor %d for keyspace %.*s is higher than the number of nodes %d";
-    if (r->class == REPLICATION_SIMPLE && r->factor > env->nodes_count && env->nodes_count > 0)
-        warn(env, arena_printf(a, format, r->factor, BYTES_FMT(keyspace), env->nodes_count));
-    int64_t votes = 0;
-    for (size_t i = 0; i < r->dcs_count; i++)
-        votes += votes_of(&r->dcs[i]);
-    for (size_t i = 0; r->votes.count && r->dcs_count > 1 && i < r->dcs_count; i++)
-        if (votes_of(&r->dcs[i]) > votes / 2)
-            warn(env,
-                 arena_printf(a,
-                              "Datacenter %.*s of keyspace %.*s is a quorum by itself: if it is "
-                              "lost, so are the writes that only its nodes have acknowledged",
-                              BYTES_FMT(r->dcs[i].dc), BYTES_FMT(keyspace)));
-    if (r->class != REPLICATION_NETWORK_TOPOLOGY || !env->datacenters_nodes)
-        return;
-    for (size_t i = 0; i < r->dcs_count; i++)
-        for (size_t j = 0; j < env->datacenters_count; j++) {
-            int nodes = env->datacenters_nodes[j];
-            if (!bytes_equal(env->datacenters[j], r->dcs[i].dc) || nodes == 0 ||
-                r->dcs[i].factor <= nodes)
-                continue;
-            struct bytes text =
-                arena_printf(a, format, r->dcs[i].factor, BYTES_FMT(keyspace), nodes);
-            warn(env, arena_printf(a, "%.*s for datacenter %.*s", BYTES_FMT(text),
-                                   BYTES_FMT(r->dcs[i].dc)));
-        }
 }
 
 int replication_factor_total(const struct replication *r)

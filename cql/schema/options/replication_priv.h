@@ -17,6 +17,17 @@ err_t replication_set_votes(struct arena *a, const struct option_map *votes, str
 /* Likewise, of an ALTER that does not name them: those of before, where replicas are. */
 void replication_keep_votes(struct arena *a, const struct replication *before,
                             struct replication *r);
+bool replication_is_factor_or_class(struct bytes key);
+bool replication_is_known_dc(const struct schema_env *env, struct bytes dc);
+
+/* Warns of the keys in `given` that had no effect on r, which has NetworkTopologyStrategy. */
+void replication_warn_ignored(struct arena *a, const struct option_map *given,
+                              const struct replication *previous, const struct replication *r,
+                              const struct schema_env *env);
+/* Warns of the copies that nodes will delete when `after` takes effect. */
+void replication_warn_removed(struct arena *a, const struct replication *before,
+                              const struct replication *after, struct bytes keyspace,
+                              const struct schema_env *env);
 /* Warns where a factor is higher than the number of nodes. a is for the call only. */
 void replication_warn(struct arena *a, const struct replication *r, struct bytes keyspace,
                       const struct schema_env *env);

@@ -315,6 +315,9 @@ struct metadata_supply {
 struct metadata_supply metadata_supply_without(const struct metadata_state *s,
                                                const struct replication *r,
                                                const struct metadata_member *gone);
+/* True if r places a replica on a member that is neither joining nor leaving according to q. */
+bool metadata_has_replica(const struct metadata_state *s, const struct changes *q,
+                          const struct replication *r);
 /* Returns ERR_INVALID if what a node would get with another replication of a keyspace does not fit
  * on its disk. bytes: what the keyspace takes on this node; where that is nothing it is not known
  * how large it is elsewhere, and nobody is refused. */

@@ -36,6 +36,16 @@ struct metadata_supply metadata_supply_without(const struct metadata_state *s,
     return out;
 }
 
+bool metadata_has_replica(const struct metadata_state *s, const struct changes *q,
+                          const struct replication *r)
+{
+    for (uint32_t i = 0; i < s->members_count; i++)
+        if (change_keeps_member(q, s->members[i].number) &&
+            (r->factor || replication_factor_of_dc(r, s->members[i].dc)))
+            return true;
+    return false;
+}
+
 /* --- What entries do -------------------------------------------------------------------------- */
 
 static err_t unfit(struct fail *fail, const char *what)
@@ -319,6 +329,22 @@ static bool is_anybody_left(const struct metadata_state *s, const struct changes
     return false;
 }
 
+/* A pending replication that is left without nodes would make the current replicas delete the only
+ * copies. */
+static err_t check_pending_replication(const struct metadata_state *s, const struct changes *q,
+                                       struct fail *fail)
+{
+    const struct keyspace *ks;
+    for (size_t i = 0; (ks = schema_next_keyspace(s->schema, &i));)
+        if (ks->asked.options.count && !metadata_has_replica(s, q, &ks->asked) &&
+            metadata_has_replica(s, q, &ks->replication))
+            return fail_set(fail, ERR_INVALID,
+                            "The pending replication of keyspace %.*s would have no node left, and "
+                            "all its rows would be deleted: alter the keyspace first",
+                            BYTES_FMT(ks->name));
+    return OK;
+}
+
 /* *done: the same was asked for before. */
 static err_t make_change(struct metadata *m, struct proposal *p, bool *done, struct fail *fail)
 {
@@ -343,6 +369,7 @@ static err_t make_change(struct metadata *m, struct proposal *p, bool *done, str
     if (!is_anybody_left(s, &q))
         return fail_set(fail, ERR_INVALID,
                         "All other nodes are also leaving or joining: no node would be left");
+    TRY(check_pending_replication(s, &q, fail));
     metadata_entry_change(&p->value, &p->change, NULL);
     return OK;
 }

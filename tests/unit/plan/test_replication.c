@@ -98,6 +98,12 @@ static void alter(const char *ks, const char *replication, const char *wanted)
     "the "                                                                                      \
     "data."
 
+#define KEEPS(dc, factor)                                                                      \
+    "; 'replication_factor' does not change datacenter " dc ", which keeps the factor " factor \
+    ": name it to change its factor"
+#define DELETE \
+    " will delete their copies, without a snapshot, once the other replicas have all rows"
+
 static void test_create(void **state)
 {
     (void)state;
@@ -147,13 +153,49 @@ static void test_alter(void **state)
     /* Between datacenters: what is there already is not changed by expansion; what is not named is
      * gone without it. */
     create(NTS ", 'us-east': 2", "us-east:2");
-    alter("k", NTS ", 'replication_factor': 1", "asia:1 eu-west:1 us-east:2" REPAIR);
-    alter("k", NTS ", 'replication_factor': 3, 'eu-west': 3", "asia:1 eu-west:3 us-east:2" REPAIR);
-    alter("k", NTS ", 'replication_factor': 3, 'us-east': 0", "asia:1 eu-west:3");
+    alter("k", NTS ", 'replication_factor': 1",
+          "asia:1 eu-west:1 us-east:2" KEEPS("us-east", "2") REPAIR);
+    alter("k", NTS ", 'replication_factor': 3, 'eu-west': 3",
+          "asia:1 eu-west:3 us-east:2" KEEPS("asia", "1") KEEPS("us-east", "2") REPAIR);
+    alter("k", NTS ", 'replication_factor': 3, 'us-east': 0",
+          "asia:1 eu-west:3" KEEPS("asia", "1"));
     alter("k", NTS ", 'us-east': 3", "us-east:3");
     alter("k", NTS, "asia:1 eu-west:1 us-east:3" REPAIR);
     /* And back. */
     alter("k", SIMPLE ", 'replication_factor': 3", "replication_factor:3");
+}
+
+static void test_no_key_is_ignored_in_silence(void **state)
+{
+    (void)state;
+    create(NTS ", 'asia': 1, 'replication_factor': 'foo'", "CONFIG: For input string: \"foo\"");
+    create(NTS ", 'asia': 1, 'mars': 0",
+           "asia:1; 'mars' has no effect, because there is no such datacenter");
+    alter("k", NTS ", 'replication_factor': 'foo'", "CONFIG: For input string: \"foo\"");
+    alter("k", NTS ", 'asia': 3, 'asia': 1", "SYNTAX: Multiple definition for property asia");
+    alter("k", NTS ", 'replication_factor': 0", "asia:1" KEEPS("asia", "1"));
+    alter("k", NTS ", 'replication_factor': 2, 'asia': 1, 'eu-west': 0, 'us-east': 0",
+          "asia:1; 'replication_factor' has no effect, because every datacenter is named");
+}
+
+static void test_removed_replicas(void **state)
+{
+    (void)state;
+    create(NTS ", 'asia': 2, 'us-east': 3",
+           "asia:2 us-east:3" WARN("2", "1") " for datacenter asia");
+    answer("CREATE TABLE k.t (k int PRIMARY KEY)", "k");
+    alter("k", NTS ", 'asia': 1, 'us-east': 3", "asia:1 us-east:3"); /* asia has one node */
+    alter(
+        "k", NTS ", 'us-east': 2",
+        "us-east:2; Keyspace k goes from 1 to 0 replicas in datacenter asia: all nodes there" DELETE
+        "; Keyspace k goes from 3 to 2 replicas in datacenter us-east: the nodes that lose "
+        "ranges" DELETE);
+    alter("k", SIMPLE ", 'replication_factor': 2",
+          "replication_factor:2; The new strategy may move replicas of keyspace k: nodes that lose "
+          "ranges" DELETE);
+    alter("k", SIMPLE ", 'replication_factor': 1",
+          "replication_factor:1; Keyspace k goes from 2 to 1 replicas in the cluster: the nodes "
+          "that lose ranges" DELETE);
 }
 
 /* Everybody who logs in reads it, in whichever datacenter. */
@@ -188,6 +230,8 @@ int main(void)
         T(test_create),
         T(test_refused),
         T(test_alter),
+        T(test_no_key_is_ignored_in_silence),
+        T(test_removed_replicas),
         T(test_system_keyspaces),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
