@@ -2,11 +2,9 @@
  * machine: the driver (server/parts/hinter.h) reads rows of system.hints, sends their mutations,
  * and takes out what this says has been delivered.
  *
- *   IDLE ──may_read()──▶ a batch is read, each hint of it sent ──all answered──▶ the ones up to the
- *   first that failed are taken out
+ *   IDLE ──may_read()──▶ a batch is read, each hint of it sent ──all answered──▶ the ones up to the first that failed are taken out
  *    ▲                      │ while it is on its way: the next                     │
- *    └──────────────────────┴──── pace; after a failure, when all are back: back-off, doubled each
- *    time ──┘
+ *    └──────────────────────┴──── pace; after a failure, when all are back: back-off, doubled each time ──┘
  *
  * Several batches travel at once, as many as the distance holds: their number grows by one with
  * each that arrives whole, so it doubles in a round trip, until the pace or HINTS_WINDOW_MAX holds

@@ -1,7 +1,6 @@
 /* A client's change to the schema: see control.h.
  *
- *   VERB_CHANGE ─▶ proposed ──decided──▶ applied by this node's shards ─▶ by every live member, or
- *   out of time ─▶ answered
+ *   VERB_CHANGE ─▶ proposed ──decided──▶ applied by this node's shards ─▶ by every live member, or out of time ─▶ answered
  *                     └──refused, no majority──▶ answered
  *
  * The statement is compiled against the state that it is decided on, again if another entry came

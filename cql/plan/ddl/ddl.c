@@ -342,15 +342,13 @@ static void warn_of_lost_hints(struct ddl *d, const struct ast_properties *with)
     struct old_data hint = {SOURCE_HINT, ANY_TOKEN, .created = {d->env->now.us - 1}};
     if (d->env->warnings && t && sets_expiry(with) &&
         purge_may_uncover(t, &hint, d->env->now) == PURGE_IMMEDIATE)
-        value_put(
-            d->env->warnings,
-            arena_printf(
-                d->arena,
-                "%.*s.%.*s accepts no hints and no replayed batches, because its tombstone_gc mode "
-                "is "
-                "immediate. A replica that misses a write gets it only by repair. If the data only "
-                "expires, set default_time_to_live and gc_grace_seconds above 0",
-                BYTES_FMT(t->keyspace), BYTES_FMT(t->name)));
+        value_put(d->env->warnings,
+                  arena_printf(d->arena,
+                               "%.*s.%.*s accepts no hints and no replayed batches, because its "
+                               "tombstone_gc mode is immediate. A replica that misses a write gets "
+                               "it only by repair. If the data only expires, set "
+                               "default_time_to_live and gc_grace_seconds above 0",
+                               BYTES_FMT(t->keyspace), BYTES_FMT(t->name)));
 }
 
 err_t plan_ddl(const struct ast_statement *st, const struct schema *schema, struct bytes keyspace,

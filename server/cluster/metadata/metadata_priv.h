@@ -1,14 +1,11 @@
 /* What the files of the metadata log share. How one change goes its way:
  *
- *   metadata_propose() / a peer's JOIN ─▶ queue ─▶ the first of it: a round of Paxos for epoch =
- *   newest + 1
+ *   metadata_propose() / a peer's JOIN ─▶ queue ─▶ the first of it: a round of Paxos for epoch = newest + 1
  *
- *     IDLE ──▶ LENT to a voter near the others, where this node is not ──decided there──▶ IDLE;
- *     else as below IDLE ──▶ PREPARE ──majority promised──▶ ACCEPT ──majority accepted──▶ decided:
- *     persisted, applied, told to all members ──▶ IDLE
+ *     IDLE ──▶ LENT to a voter near the others, where this node is not ──decided there──▶ IDLE;  else as below
+ *     IDLE ──▶ PREPARE ──majority promised──▶ ACCEPT ──majority accepted──▶ decided: persisted, applied, told to all members ──▶ IDLE
  *      ▲          │ no time, or others were faster │
- *      └─ PAUSE ◀─┴────────────────────────────────┘       a drawn time, longer each time; then
- *      again under a higher ballot
+ *      └─ PAUSE ◀─┴────────────────────────────────┘       a drawn time, longer each time; then again under a higher ballot
  *
  * PREPARE brings the value that a majority may have accepted before, if any: that one is put
  * through first, and the own change is made on top of it. A voter that has applied the entry
