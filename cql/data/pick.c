@@ -13,6 +13,8 @@ enum {
     PATH_END_AT = 9,
     /* A section does not begin where its key would need a longer path. */
     PATH_BYTES_MAX = 256,
+    /* A section is searched cell by cell, so one of small cells ends early. */
+    SECTION_CELLS_MAX = 192,
 };
 
 int cell_key_compare(const struct cell_key *a, const struct cell_key *b)
@@ -122,11 +124,12 @@ bool row_outline(struct bytes body, size_t section_bytes, struct buf *out)
     put_entry(out, &paths, &before);
     /* Where the section in hand begins; NULL: it is the header's. */
     const uint8_t *begin = NULL;
+    size_t cells = 0;
     for (const uint8_t *at = c.p; take_key(&c, &key); at = c.p, before = key) {
         c.bad = begin && cell_key_compare(&before, &key) >= 0;
         if (c.bad)
             break;
-        if (begin && (size_t)(c.p - begin) <= section_bytes)
+        if (begin && (size_t)(c.p - begin) <= section_bytes && ++cells < SECTION_CELLS_MAX)
             continue;
         struct cell_key between = key;
         between.path.n = 0;
@@ -137,6 +140,7 @@ bool row_outline(struct bytes body, size_t section_bytes, struct buf *out)
         end_entry(out, (size_t)(at - body.p));
         put_entry(out, &paths, &between);
         begin = at;
+        cells = 0;
     }
     end_entry(out, body.n);
     store_be32(out->p + start, (uint32_t)((out->n - start) / ENTRY_BYTES));

@@ -60,7 +60,7 @@ struct row_pick row_pick_of(struct cell_span *spans, size_t count);
  * spans, which is emptied first. Returns ERR_CORRUPT when the body is malformed. */
 err_t row_pick_like(struct bytes body, struct buf *spans, struct row_pick *out) MUST_USE;
 
-/* Appends the outline of a body, with sections of about section_bytes; a cell that is longer is one
+/* Appends the outline of a body, with sections of up to section_bytes; a cell that is longer is one
  * by itself. False, with nothing appended, if the bytes are not a body whose cells are in order. */
 bool row_outline(struct bytes body, size_t section_bytes, struct buf *out);
 
