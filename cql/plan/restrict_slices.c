@@ -179,14 +179,14 @@ static int compare_slices(const void *a, const void *b)
     return bytes_compare(((const struct slice *)a)->lower, ((const struct slice *)b)->lower);
 }
 
-/* The ranges of one bound. A null bound of a single column is lower than every value in the order
- * that rows have (sic: so it is in Cassandra, where a DESC column turns start and end around
- * first). */
+/* The ranges of one bound. In a SELECT, a null bound of a single column sorts before every row, as
+ * in Cassandra. A write refuses it, because it would delete the whole partition. */
 static err_t bound_ranges(const struct restriction *r, const struct restrict_bound *b,
-                          bool is_start, struct exec_env *env, struct ranges *out)
+                          bool is_write, struct exec_env *env, struct ranges *out)
 {
     struct arena *a = env->arena;
     struct bytes *values = arena_alloc(a, r->columns_count * sizeof *values);
+    bool is_start = b == &r->start;
     uint16_t count;
     TRY(restrict_tuple_eval(&b->value, env, values, &count));
     out->items = arena_alloc(a, (count + 1u) * sizeof *out->items);
@@ -202,7 +202,7 @@ static err_t bound_ranges(const struct restriction *r, const struct restrict_bou
                             BYTES_FMT(c->name));
         bool low = is_start != c->desc; /* the bound is the lower end of the encoded order */
         if (bytes_is_null(values[i])) {
-            if (b->tuple || b->refuses_null)
+            if (is_write || b->tuple || b->refuses_null)
                 return fail_set(env->fail, ERR_INVALID,
                                 "Invalid null value in condition for column %.*s",
                                 BYTES_FMT(c->name));
@@ -276,13 +276,14 @@ static err_t ranges_around(const struct restriction *r, struct exec_env *env, st
 }
 
 /* *out begins as the whole. */
-static err_t slice_ranges(const struct restriction *r, struct exec_env *env, struct ranges *out)
+static err_t slice_ranges(const struct restriction *r, bool is_write, struct exec_env *env,
+                          struct ranges *out)
 {
     struct ranges more;
     if (r->start.set)
-        TRY(bound_ranges(r, &r->start, true, env, out));
+        TRY(bound_ranges(r, &r->start, is_write, env, out));
     if (r->end.set) {
-        TRY(bound_ranges(r, &r->end, false, env, &more));
+        TRY(bound_ranges(r, &r->end, is_write, env, &more));
         *out = r->start.set ? intersect(out, &more, env->arena) : more;
     }
     if (r->excluded) {
@@ -336,7 +337,7 @@ err_t restrict_eval_slices(const struct restrictions *r, struct exec_env *env,
         if (restriction_filters(r->ck[i], i))
             break;
         if (r->ck[i]->kind == RESTRICTION_SLICE) {
-            TRY(slice_ranges(r->ck[i], env, &within));
+            TRY(slice_ranges(r->ck[i], r->statement != RESTRICT_SELECT, env, &within));
             break;
         }
         TRY(eval_alternatives(r->ck[i], env, false, &by));

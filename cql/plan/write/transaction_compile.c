@@ -76,6 +76,10 @@ static err_t compile_select(struct compile *c, const struct ast_statement *ast, 
         return refuse(c, ast,
                       "Partition key is present in IN clause and there is a LIMIT... this is "
                       "currently not supported");
+    /* A null bound would select arbitrary rows for the writes to depend on. */
+    for (uint16_t i = 0; i < part->table->ck_count; i++)
+        if (q->where->ck[i])
+            q->where->ck[i]->start.refuses_null = q->where->ck[i]->end.refuses_null = true;
     s->selects[s->selects_count++] = part;
     s->has_masks |= part->has_masks;
     return OK;
