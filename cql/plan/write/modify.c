@@ -501,8 +501,11 @@ static struct liveness compact_marker(const struct work *w, const struct modify_
         live += !(cells->items[i].flags & CELL_TOMBSTONE);
     if (cells->count == 0 || (live && w->ttl == 0))
         return LIVENESS_NONE;
+    /* A null wins over a value with the same timestamp, so its marker must win too. A change log
+     * would report an earlier marker as a separate change. */
+    bool yields = live && !t->options.changes.enabled && w->timestamp - 1 != TIMESTAMP_NONE;
     return (struct liveness){
-        .timestamp = w->timestamp,
+        .timestamp = w->timestamp - yields,
         .ttl = live ? w->ttl : 1,
         .local_deletion_s = w->env.now_s + (live ? w->ttl : 0),
     };
@@ -536,6 +539,8 @@ static err_t build_row(struct builder *b, struct work *w, struct bytes pk, struc
     TRY(modify_cells_eval(&b->cells, ops));
     if (__builtin_expect(m->constraints != NULL, 0))
         TRY(constraints_check_cells(m, ops, &b->cells));
+    if (__builtin_expect(w->nulls_yield, 0))
+        modify_cells_backdate_nulls(&b->cells);
     if (m->table->is_compact)
         marker = compact_marker(w, &b->cells);
     if (__builtin_expect(form.n > 0, 0))

@@ -558,6 +558,14 @@ err_t modify_cells_eval(struct modify_cells *l, const struct modify_ops *ops)
     return OK;
 }
 
+void modify_cells_backdate_nulls(struct modify_cells *l)
+{
+    for (size_t i = 0; i < l->count; i++)
+        l->items[i].timestamp -= (l->items[i].flags & CELL_TOMBSTONE) != 0;
+    if (l->count)
+        normalise(l);
+}
+
 size_t modify_cells_bytes(const struct modify_cells *l)
 {
     size_t bytes = 64;

@@ -128,6 +128,8 @@ struct modify_cells {
 /* Evaluates ops into cells, in order and without duplicates. Returns ERR_INVALID with Cassandra's
  * texts. */
 err_t modify_cells_eval(struct modify_cells *cells, const struct modify_ops *ops) MUST_USE;
+/* Dates the tombstones of single cells one microsecond back. */
+void modify_cells_backdate_nulls(struct modify_cells *cells);
 /* Appends a cell to those of the row. */
 void modify_cells_push(struct modify_cells *cells, const struct cell *cell);
 /* Appends a value whose path is a new time UUID. */
@@ -171,7 +173,8 @@ struct work {
     struct exec_env env; /* with the values of this part */
     int64_t timestamp;
     int32_t ttl;
-    bool is_timed; /* set in rounds only: the statement says its timestamp */
+    bool is_timed;    /* set in rounds only: the statement says its timestamp */
+    bool nulls_yield; /* its nulls lose to the values of other statements of its batch */
     struct bytes *keys;
     size_t keys_count;
     struct bytes *cks;      /* rows; NULL when no row is meant */

@@ -423,16 +423,15 @@ static err_t take_rows(struct touched *p, struct bytes result, struct arena *a)
 
 /* --- Mutations -------------------------------------------------------------------------------- */
 
-/* True if the statement deletes whole rows or collections and no single cells. */
-static bool deletes_at_large(const struct modify *m)
+/* True if a DELETE spares what its conditional batch or transaction writes. In Cassandra, those of
+ * partitions and ranges do, and in transactional tables all do. */
+static bool spares_writes(const struct modify *m)
 {
-    const struct modify_ops *both[] = {&m->regular, &m->statics};
-    for (size_t i = 0; i < 2; i++)
-        for (size_t k = 0; k < both[i]->count; k++)
-            if (both[i]->items[k].kind != MODIFY_OP_DELETE ||
-                !type_is_multicell(both[i]->items[k].column->type))
-                return false;
-    return m->kind == MODIFY_DELETE;
+    if (m->kind != MODIFY_DELETE)
+        return false;
+    bool is_range = m->where->ck_count == 0 || !restrict_names_rows(m->where);
+    return table_is_transactional(m->table) ||
+           (is_range && m->regular.count + m->statics.count == 0);
 }
 
 static err_t set_timestamp(const struct cas_run *r, const struct touched *p, struct work *w)
@@ -448,9 +447,10 @@ static err_t set_timestamp(const struct cas_run *r, const struct touched *p, str
     if (w->modify->table->options.changes.enabled && w->timestamp < INT64_MAX &&
         w->timestamp == p->newest + 1)
         w->timestamp++;
-    /* What is deleted does not cover what is written with it, as it does in a plain batch. */
     if (r->is_conditional || r->transaction)
-        w->timestamp -= deletes_at_large(w->modify);
+        w->timestamp -= spares_writes(w->modify);
+    w->nulls_yield = r->is_conditional && p->writes.works_count > 1 &&
+                     w->modify->kind != MODIFY_DELETE && table_is_transactional(w->modify->table);
     return OK;
 }
 
