@@ -268,7 +268,7 @@ static void time_out(struct request *r)
     r->answered = true;
     /* A read that waited for its turn has nothing out: nobody else would end it. */
     if (r->kind == REQUEST_SELECT && r->read)
-        r->refs = execute_select_is_out(r, coord_read_progress(r->read));
+        r->refs = execute_select_refs(r, coord_read_progress(r->read));
     if (r->kind == REQUEST_VIEW && coord_read_progress(r->read) == COORD_ENDED)
         r->refs = --r->reads_out;
     execute_finish(r);

@@ -92,7 +92,7 @@ static void send(struct request *r)
                                .needs_reply = true,
                                .deadline = r->deadline,
                                .epoch = h->coord.view->epoch};
-    r->refs = 1;
+    r->refs = 1 + r->reads_out;
     message_push(h->out, &c->head);
 }
 

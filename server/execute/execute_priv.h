@@ -175,10 +175,10 @@ void execute_select(struct request *r, const struct query_params *p);
 void execute_select_reply(struct request *r, struct message *m);
 /* Goes on when its read has moved on. */
 void execute_select_progress(struct request *r, enum coord_progress progress);
-/* True if a message of a SELECT is out, given the progress of its read. */
-static inline bool execute_select_is_out(const struct request *r, enum coord_progress progress)
+/* Counts the reads of a SELECT that have messages out, given the progress of the current one. */
+static inline uint32_t execute_select_refs(const struct request *r, enum coord_progress progress)
 {
-    return progress != COORD_ENDED || r->is_looking;
+    return (progress != COORD_ENDED || r->is_looking) + r->reads_out;
 }
 /* Notes when a read of r wants to be looked at, which may be sooner than the next tick. */
 void execute_read_due(struct request *r, const struct coord_read *read);

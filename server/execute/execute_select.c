@@ -1,4 +1,5 @@
 /* Runs a compiled SELECT: its checks, its read, paging, and the memory of its result. */
+#include "cql/plan/read/select_serial.h"
 #include "server/coord/outcome.h"
 #include "server/execute/checks.h"
 #include "server/execute/report.h"
@@ -120,6 +121,24 @@ static uint32_t sink_rows_wanted(void *ctx)
     return select_rows_wanted(((struct request *)ctx)->run);
 }
 
+/* The read gets a copy of the command, because it may still be out when the run moves on. */
+static void read_serial(struct request *r)
+{
+    struct read_command *c = arena_new(&r->arena, struct read_command);
+    *c = *select_command(r->run);
+    execute_select_read(r, c, select_position(r->run));
+}
+
+/* Begins the SERIAL read of the current partition. */
+static err_t begin_serial(struct request *r)
+{
+    const struct read_command *c = select_command(r->run);
+    if (execute_needs_barrier(r, c))
+        return execute_barrier(r, c);
+    read_serial(r);
+    return OK;
+}
+
 static err_t select_start(struct request *r, const struct query_params *p)
 {
     struct execute_host *h = r->host;
@@ -138,16 +157,14 @@ static err_t select_start(struct request *r, const struct query_params *p)
         return OK;
     if (__builtin_expect(guardrails_any(r) || h->denylist || s->table->options.rate_limit.reads, 0))
         TRY(checks_read(r, s, c, p->page_size));
+    if (c->keys_count > 1 && level_is_serial(r->consistency))
+        TRY(select_serial_begin(r->run));
     if (s->base) {
         TRY(execute_set_deadline(r, h->limits->range_timeout_us));
         TRY(execute_view_plan(r, &c, &position));
     }
     if (c == NULL)
         return OK;
-    if (c->keys_count > 1 && level_is_serial(r->consistency))
-        return fail_set(&r->fail, ERR_INVALID,
-                        "SERIAL/LOCAL_SERIAL consistency may only be requested for one partition "
-                        "at a time");
     if (c->is_range) {
         r->measured = LATENCY_RANGE;
         if (c->find && h->count_found && s->base == NULL)
@@ -169,8 +186,7 @@ static err_t select_start(struct request *r, const struct query_params *p)
         if (table_is_transactional(c->table))
             r->consistency = CL_SERIAL;
         select_search_nothing(r->run);
-        if (execute_needs_barrier(r, c))
-            return execute_barrier(r, c);
+        return begin_serial(r);
     }
     execute_select_read(r, c, position);
     return OK;
@@ -222,6 +238,46 @@ static bool pauses(struct request *r)
     return true;
 }
 
+/* Sets the read of a finished partition aside, so that nothing waits for its slow replicas. */
+static void retire_read(struct request *r)
+{
+    if (coord_read_progress(r->read) == COORD_ENDED) {
+        coord_read_end(r->read);
+    } else {
+        request_keep_read(r, r->read);
+        r->reads_out++;
+    }
+    r->read = NULL;
+    r->refs = r->reads_out + r->is_looking;
+    r->chunks_charged = 0;
+}
+
+static void read_next_partition(struct request *r)
+{
+    if (r->cas)
+        execute_cas_end(r);
+    err_t err = begin_serial(r);
+    if (err != OK) {
+        request_fail(r, err);
+        r->answered = true;
+        request_leave_caller(r);
+        execute_finish(r);
+    } else if (r->read) {
+        execute_select_progress(r, coord_read_progress(r->read));
+    }
+}
+
+/* Takes a late reply to the read of an earlier partition. */
+static void earlier_read_reply(struct request *r, struct message *m)
+{
+    if (request_read_reply(r, coord_read_of(m), m) != COORD_ENDED)
+        return;
+    r->reads_out--;
+    r->refs--;
+    if (r->answered)
+        execute_finish(r);
+}
+
 /* The read is decided; something of it may still be out. */
 static void select_answer(struct request *r)
 {
@@ -229,6 +285,12 @@ static void select_answer(struct request *r)
         if (r->is_paused)
             return;
         err_t err = coord_read_err(r->read, &r->fail);
+        if (__builtin_expect(r->is_whole, 0) && err == OK && select_serial_next(r->run)) {
+            retire_read(r);
+            if (!r->is_looking)
+                read_next_partition(r);
+            return;
+        }
         if (__builtin_expect(err != OK, 0) && coord_read_is_refused(r->read)) {
             if (r->caller && r->caller->throws) {
                 r->host->counters.overloaded++;
@@ -265,12 +327,12 @@ static void look_at_decided(struct request *r, enum coord_progress *progress)
         return;
     *progress = coord_read_told(r->read, &COORD_NOTHING_DECIDED, r->host->out);
     execute_charge_chunks(r);
-    r->refs = execute_select_is_out(r, *progress);
+    r->refs = execute_select_refs(r, *progress);
 }
 
 void execute_select_progress(struct request *r, enum coord_progress progress)
 {
-    r->refs = execute_select_is_out(r, progress);
+    r->refs = execute_select_refs(r, progress);
     if (__builtin_expect(r->is_whole, 0) && !r->is_looking && !r->answered &&
         coord_read_asks(r->read))
         look_at_decided(r, &progress);
@@ -341,7 +403,7 @@ static void look_reply(struct request *r, err_t err)
 {
     r->is_looking = false;
     if (r->answered) {
-        r->refs = coord_read_progress(r->read) != COORD_ENDED;
+        r->refs = execute_select_refs(r, coord_read_progress(r->read));
         execute_finish(r);
         return;
     }
@@ -354,7 +416,15 @@ static void look_reply(struct request *r, err_t err)
 /* All that was decided before a SERIAL read is where the read finds it. */
 static void barrier_reply(struct request *r, struct message *m)
 {
-    r->refs = 0;
+    r->refs = r->reads_out;
+    if (r->is_looking && r->read == NULL) { /* the read has finished without this reply */
+        r->is_looking = false;
+        if (r->answered)
+            execute_finish(r);
+        else
+            read_next_partition(r);
+        return;
+    }
     /* Full disks do not go away while a client waits. */
     bool is_told = m->err == ERR_READ_FAILURE && r->cas->fail.err == m->err && !r->answered;
     if (is_told)
@@ -373,10 +443,11 @@ static void barrier_reply(struct request *r, struct message *m)
     if (m->err != OK || r->answered) {
         if (!r->answered)
             execute_read_failure(r, m->err);
+        r->answered = true;
         execute_finish(r);
         return;
     }
-    execute_select_read(r, select_command(r->run), select_position(r->run));
+    read_serial(r);
     execute_select_progress(r, coord_read_progress(r->read));
 }
 
@@ -401,6 +472,10 @@ void execute_select_reply(struct request *r, struct message *m)
 {
     if (__builtin_expect(m->verb == VERB_CAS || m->verb == VERB_CHANGE, 0)) {
         barrier_reply(r, m);
+        return;
+    }
+    if (__builtin_expect(r->reads_out > 0, 0) && coord_read_of(m) != r->read) {
+        earlier_read_reply(r, m);
         return;
     }
     const struct message_read *read = message_as_read(m);

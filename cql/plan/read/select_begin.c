@@ -230,6 +230,7 @@ err_t select_begin(const struct statement *s, struct exec_env *env, const struct
     TRY(eval_limit(q->per_partition_limit, env, &r->per_partition));
     r->paged = o->page_size > 0 && !q->is_aggregate;
     r->page_left = r->paged ? (uint64_t)o->page_size : NO_LIMIT;
+    r->fits_one_page = r->limit_left <= r->page_left;
     r->page_end = r->paged && o->page_bytes ? r->rows_start + o->page_bytes : SIZE_MAX;
     init_buffers(r);
     row_view_init(&r->view, q, env->now_s, env->arena);

@@ -289,6 +289,9 @@ struct select_run { /* the scratch block is right behind it */
     struct bytes *slots;
     /* limits; UINT64_MAX: none */
     uint64_t limit_left, page_left, per_partition;
+    bool fits_one_page; /* it is not paged, or its LIMIT is at most the page size */
+    /* At SERIAL: the keys before the command's in this page, and all keys after it */
+    uint32_t keys_done, keys_after;
     size_t page_end; /* a page with so many bytes in rows is full; SIZE_MAX: only rows count */
     uint32_t emitted;
     bool paged, plainly; /* plainly: see take_row_plainly() */

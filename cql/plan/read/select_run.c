@@ -431,6 +431,8 @@ bool select_may_be_short(const struct select_run *r)
 
 bool select_end_here(struct select_run *r)
 {
+    if (r->partition_skip && r->keys_after) /* the next partition follows */
+        return true;
     bool can = r->partition_skip || (r->got_on && select_may_be_short(r));
     r->page_full |= can;
     return can;
@@ -508,7 +510,7 @@ static bool is_at_last_row(const struct select_run *r)
 {
     const struct read_command *c = &r->command;
     bool one_row = r->select->table->ck_count == 0 || !r->position.rows_begun;
-    return !c->is_range && (one_row || r->partition_skip) && c->keys_count &&
+    return !c->is_range && (one_row || r->partition_skip) && c->keys_count && r->keys_after == 0 &&
            bytes_equal(r->position.pk, c->keys[c->keys_count - 1]);
 }
 
