@@ -344,6 +344,12 @@ static bool has_element(const struct condition *c, struct bytes collection, stru
     return false;
 }
 
+bool condition_empty_is_null(const struct type *t)
+{
+    return type_is_numeric(t) || t->id == TYPE_BOOLEAN || t->id == TYPE_TIMESTAMP ||
+           t->id == TYPE_UUID || t->id == TYPE_TIMEUUID || t->id == TYPE_INET;
+}
+
 bool condition_order_fits(enum ast_operator op, int order)
 {
     switch (op) {

@@ -68,5 +68,8 @@ err_t condition_eval_element(const struct type *t, const struct term *element, s
 /* Returns the element that it names, or null. */
 struct bytes condition_element_of(const struct type *t, struct bytes collection,
                                   struct bytes element);
+/* True if transactions and constraints treat the empty value of the type as null, as those of
+ * Cassandra 6 do. */
+bool condition_empty_is_null(const struct type *t);
 
 #endif

@@ -1,5 +1,6 @@
 /* See constraint.h. Rules and texts are those of Cassandra 6.0. */
 #include "cql/plan/write/constraint.h"
+#include "cql/plan/write/condition.h"
 
 #include "cql/func/func.h"
 #include "cql/plan/mask.h"
@@ -344,6 +345,9 @@ static err_t check_value(const struct modify *m, const struct column *column, st
     for (const struct rule *r = m->constraints[column->index].rules; r; r = r->next) {
         if (bytes_is_null(v))
             return fail_set(env->fail, ERR_INVALID, UNSATISFIED " as it is null.",
+                            BYTES_FMT(column->name));
+        if (v.n == 0 && condition_empty_is_null(column->type))
+            return fail_set(env->fail, ERR_INVALID, UNSATISFIED " as it is empty.",
                             BYTES_FMT(column->name));
         TRY(check_rule(r, column, v, env));
     }

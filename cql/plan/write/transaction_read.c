@@ -244,11 +244,18 @@ static err_t eval_reference(const struct reference *x, const struct found *rows,
     return OK;
 }
 
+static bool counts_as_null(const struct reference *x, struct bytes v)
+{
+    bool is_column = x->column != REFERENCE_ROW && x->steps_count == 0;
+    return bytes_is_null(v) || (is_column && v.n == 0 && condition_empty_is_null(x->type));
+}
+
 static bool holds(const struct test *t, struct bytes have, struct bytes value)
 {
+    bool is_null = counts_as_null(t->reference, have);
     if (t->value == NULL)
-        return bytes_is_null(have) == (t->op == AST_OP_EQ);
-    return !bytes_is_null(have) && !bytes_is_null(value) &&
+        return is_null == (t->op == AST_OP_EQ);
+    return !is_null && !counts_as_null(t->reference, value) &&
            condition_order_fits(t->op, type_compare(t->reference->type, have, value));
 }
 
