@@ -29,12 +29,13 @@ static struct bytes value_of_day(struct arena *a, int64_t ms)
     return value_of_i32(a, (int32_t)(uint32_t)((uint64_t)days + DATE_EPOCH));
 }
 
-/* Milliseconds of a TIMESTAMP, DATE or TIMEUUID. */
+/* Milliseconds of a TIMESTAMP, DATE or TIMEUUID. As in Cassandra, a TIMEUUID is rounded down to
+ * microseconds, and then toward 1970. */
 static int64_t ms_of(const struct type *t, struct bytes v)
 {
     switch (t->id) {
     case TYPE_DATE: return date_ms(load_be32(v.p));
-    case TYPE_TIMEUUID: return uuid_time_ms(v);
+    case TYPE_TIMEUUID: return floor_div(uuid_ticks(v) - TICKS_OF_UNIX_EPOCH, 10) / 1000;
     default: return value_i64(v);
     }
 }

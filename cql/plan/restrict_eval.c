@@ -212,6 +212,19 @@ err_t restrict_product_check(size_t have, size_t factor, size_t bytes_each, cons
                     what, RESTRICT_PRODUCT_MAX, RESTRICT_PRODUCT_BYTES_MAX);
 }
 
+static err_t token_bound(const struct restrict_bound *b, struct exec_env *env, struct token *out)
+{
+    struct bytes v;
+    TRY(term_eval(b->value.terms[0], env, &v));
+    if (bytes_is_null(v) || bytes_is_unset(v))
+        return fail_set(env->fail, ERR_INVALID, "Invalid null token value");
+    if (v.n != 8)
+        return fail_set(env->fail, ERR_INVALID, "Invalid token value: 8 bytes expected, %zu given",
+                        v.n);
+    out->value = value_i64(v);
+    return OK;
+}
+
 static bool token_in_range(struct token t, const struct token_range *range)
 {
     if (range->start_inclusive ? t.value < range->start.value : t.value <= range->start.value)
@@ -227,6 +240,8 @@ static err_t filter_by_token(const struct restrictions *r, struct exec_env *env,
     bool any;
     size_t kept = 0;
     TRY(restrict_eval_tokens(r, env, &range, &any));
+    if (r->token->end.set) /* unlike in a scan, the minimum token is not the end of the ring */
+        TRY(token_bound(&r->token->end, env, &range.end));
     /* The empty key has the least token, which a range without a lower bound includes. */
     range.start_inclusive |= range.start.value == INT64_MIN;
     for (size_t i = 0; any && i < *count; i++)
@@ -236,7 +251,8 @@ static err_t filter_by_token(const struct restrictions *r, struct exec_env *env,
     return OK;
 }
 
-/* All combinations, in the order of the components' types. */
+/* All combinations, in the order of the components' types. In a view, a component keeps the
+ * descending order that it has in the base table. */
 static err_t eval_product(const struct restrictions *r, struct exec_env *env, struct bytes **keys,
                           size_t *count)
 {
@@ -257,7 +273,7 @@ static err_t eval_product(const struct restrictions *r, struct exec_env *env, st
     struct bytes *components = arena_array(env->arena, struct bytes, n);
     for (size_t k = 0; k < total; k++) {
         for (uint16_t i = 0; i < n; i++)
-            components[i] = values[i][at[i]];
+            components[i] = values[i][table_pk(r->table, i)->desc ? counts[i] - 1 - at[i] : at[i]];
         TRY(serialise_key(r->table, components, env, &(*keys)[k]));
         for (uint16_t i = n; i-- > 0;) {
             if (++at[i] < counts[i])
@@ -305,19 +321,6 @@ err_t restrict_eval_keys(const struct restrictions *r, struct exec_env *env, str
 }
 
 /* --- Tokens ----------------------------------------------------------------------------------- */
-
-static err_t token_bound(const struct restrict_bound *b, struct exec_env *env, struct token *out)
-{
-    struct bytes v;
-    TRY(term_eval(b->value.terms[0], env, &v));
-    if (bytes_is_null(v) || bytes_is_unset(v))
-        return fail_set(env->fail, ERR_INVALID, "Invalid null token value");
-    if (v.n != 8)
-        return fail_set(env->fail, ERR_INVALID, "Invalid token value: 8 bytes expected, %zu given",
-                        v.n);
-    out->value = value_i64(v);
-    return OK;
-}
 
 err_t restrict_eval_tokens(const struct restrictions *r, struct exec_env *env,
                            struct token_range *out, bool *any)

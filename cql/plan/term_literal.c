@@ -127,7 +127,7 @@ static err_t parse_tuple(struct compile *c, struct bytes text, const struct type
                          struct bytes *out)
 {
     struct buf value = buf_in(c->arena), field = buf_in(c->arena);
-    size_t count = 0, total = 1;
+    size_t count = 0, total = text.n > 0;
     for (size_t i = 0; i < text.n; i++)
         total += text.p[i] == ':' && (i == 0 || text.p[i - 1] != '\\');
     if (total > type->params_count)
@@ -147,7 +147,7 @@ static err_t parse_tuple(struct compile *c, struct bytes text, const struct type
             TRY(parse_text(c, f, type->params[count], &v));
         value_put(&value, v);
     }
-    *out = buf_bytes(&value);
+    *out = total ? buf_bytes(&value) : bytes_str("");
     return OK;
 }
 

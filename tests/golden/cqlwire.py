@@ -320,15 +320,16 @@ class Connection:
 
     def execute(self, prepared, values=None, names=None, cl='ONE', page_size=None,
                 paging_state=None, serial=None, timestamp=None, keyspace=None,
-                skip_metadata=False):
+                skip_metadata=False, now_in_seconds=None):
         body = string(prepared.query_id)
         if self.version >= 5:
             body += string(prepared.metadata_id)
         body += self.params(cl, values, names, page_size, paging_state, serial, timestamp, keyspace,
-                            skip_metadata)
+                            skip_metadata, now_in_seconds)
         return self.call(OP['EXECUTE'], body, prepared.columns)
 
-    def batch(self, entries, kind=0, cl='ONE', serial=None, timestamp=None, keyspace=None):
+    def batch(self, entries, kind=0, cl='ONE', serial=None, timestamp=None, keyspace=None,
+              now_in_seconds=None):
         """entries: (text or prepared Result, [values])."""
         body = struct.pack('>BH', kind, len(entries))
         for what, values in entries:
@@ -345,6 +346,9 @@ class Connection:
         if keyspace is not None:
             flags |= 0x80
             tail += string(keyspace)
+        if now_in_seconds is not None:
+            flags |= 0x100
+            tail += struct.pack('>i', now_in_seconds)
         body += struct.pack('>H', CL[cl]) + struct.pack('>I' if self.version >= 5 else '>B',
                                                         flags) + tail
         return self.call(OP['BATCH'], body)

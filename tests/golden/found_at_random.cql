@@ -52,3 +52,36 @@ INSERT INTO f (k, f, d) VALUES (2, 9.54e10, 1152921504606846976);
 INSERT INTO f (k, f, d) VALUES (3, 1e10, 0.1);
 SELECT JSON * FROM f;
 SELECT cast(f AS text), cast(d AS text), cast(f AS decimal), to_json(d) FROM f;
+
+-- Time UUIDs shortly before 1970.
+CREATE TABLE early (k timeuuid PRIMARY KEY);
+INSERT INTO early (k) VALUES (13813fff-1dd2-11b2-8080-808080808080);
+INSERT INTO early (k) VALUES (138118f1-1dd2-11b2-8080-808080808080);
+INSERT INTO early (k) VALUES (138118ef-1dd2-11b2-8080-808080808080);
+SELECT k, toTimestamp(k), toUnixTimestamp(k), cast(k AS timestamp), toDate(k) FROM early;
+
+-- A null and a value with a TTL at one timestamp leave no row in a COMPACT STORAGE table.
+CREATE TABLE tied (p int, c int, v int, PRIMARY KEY (p, c)) WITH COMPACT STORAGE;
+--@ batch null, int:1000
+BEGIN BATCH UPDATE tied SET v = ? WHERE p = 1 AND c = 1; UPDATE tied USING TTL ? SET v = 1 WHERE p = 1 AND c = 1; APPLY BATCH;
+SELECT * FROM tied;
+
+-- The order of a view's partitions, and the row that stands beside an aggregate.
+CREATE TABLE falling (p int, c int, v int, x tuple<text, int>, PRIMARY KEY (p, c)) WITH CLUSTERING ORDER BY (c DESC);
+CREATE MATERIALIZED VIEW falling_by_c AS SELECT * FROM falling WHERE p IS NOT NULL AND c IS NOT NULL PRIMARY KEY (c, p);
+UPDATE falling SET v = 1 WHERE p = 1 AND c IN (1, 2, 3);
+SELECT c FROM falling_by_c WHERE c IN (1, 2, 3);
+--@ page 1
+SELECT c FROM falling_by_c WHERE c IN (1, 2, 3) LIMIT 2;
+--@ cl SERIAL
+SELECT c FROM falling_by_c WHERE c IN (1, 2);
+SELECT JSON c, count(*) FROM falling_by_c;
+SELECT c + max(v) FROM falling_by_c;
+
+-- Beside a partition key, the minimum token is not the end of the ring.
+SELECT c FROM falling WHERE token(p) <= -9223372036854775808 AND p = 1;
+SELECT c FROM falling WHERE token(p) = -9223372036854775808 AND p = 1;
+
+-- The empty string is the empty tuple.
+UPDATE falling SET x = '' WHERE p = 2 AND c = 1;
+SELECT x FROM falling WHERE p = 2;

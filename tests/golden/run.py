@@ -330,9 +330,13 @@ class Runner:
             options['timestamp'] = int(s.get('timestamp'))
         if s.get('keyspace') and self.version >= 5:
             options['keyspace'] = s.get('keyspace')
+        if s.get('now'):
+            options['now_in_seconds'] = int(s.get('now'))
         page = int(s.get('page', 0)) or None
         try:
-            if s.get('prepare') is not None:
+            if s.get('batch') is not None:
+                self.pages(out, s, None, lambda _: self.batch(s, options))
+            elif s.get('prepare') is not None:
                 c = self.connection
                 ks = {k: v for k, v in options.items() if k == 'keyspace'}
                 prepared = c.prepare(s.text, **ks)
@@ -364,6 +368,15 @@ class Runner:
             out.append(f'broken: {type(e).__name__} {e}')
             self.open(True)
         return '\n'.join(line.rstrip() for line in out)
+
+    def batch(self, s, options):
+        """Sends the statements of a BEGIN BATCH as a BATCH message. Those with markers are
+        prepared."""
+        kind, body = re.fullmatch(r'BEGIN (\w*) ?BATCH (.*); APPLY BATCH', s.text).groups()
+        values = iter(parse_values(s.get('batch'))[0])
+        entries = [(self.connection.prepare(text) if '?' in text else text,
+                    [next(values) for _ in range(text.count('?'))]) for text in body.split('; ')]
+        return self.connection.batch(entries, ['', 'UNLOGGED', 'COUNTER'].index(kind), **options)
 
     @staticmethod
     def show_error(out, e):

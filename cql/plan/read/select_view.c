@@ -311,11 +311,22 @@ static size_t most_rows(const struct select_run *r)
     return most < SIZE_MAX ? (size_t)most : SIZE_MAX;
 }
 
+/* True if a selector uses a column outside an aggregate, and so shows the first row. */
+static bool shows_first_row(const struct selector *s)
+{
+    if (s == NULL || s->kind == SELECTOR_AGGREGATE)
+        return false;
+    for (size_t i = 0; i < s->args_count; i++)
+        if (shows_first_row(s->args[i]))
+            return true;
+    return s->column != NULL;
+}
+
 /* True if the order of the rows is all the same. */
 static bool has_no_order(const struct select *q)
 {
     for (size_t i = 0; i < q->selectors_count; i++)
-        if (!q->selectors[i]->has_aggregate)
+        if (!q->selectors[i]->has_aggregate || shows_first_row(q->selectors[i]))
             return false;
     return q->is_aggregate;
 }
