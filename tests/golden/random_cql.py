@@ -2,8 +2,8 @@
 columns and indexes of all types, and writes and reads that fit them, now and then with a mistake.
 Used by random_statements.py.
 
-Two servers that answer right answer the same: timestamps are given or grow, TTLs never tie, and
-what depends on the clock is masked.
+Two correct servers give the same responses: timestamps are given or grow, and what depends on the
+clock is either masked or fixed by the time that the request carries.
 """
 
 import collections
@@ -17,12 +17,14 @@ from run import Statement
 # A value in its three forms: in a statement, in JSON, and in the directives `bind` and `execute`.
 Value = collections.namedtuple('Value', 'cql json bind')
 Type = collections.namedtuple('Type', 'kind args')  # args: types, or (name, fields) of a UDT
+NULL = Value('null', 'null', 'null')
 Column = collections.namedtuple('Column', 'name type')
 
 INTS = {'tinyint': 8, 'smallint': 16, 'int': 32, 'bigint': 64}
 NATIVE = ('ascii bigint blob boolean date decimal double duration float inet int smallint text '
           'time timestamp timeuuid tinyint uuid varint').split()
-COMMON = 'int int int text text text bigint uuid timestamp boolean double decimal'.split()
+COMMON = 'int int int text text text bigint uuid timestamp boolean double decimal blob'.split()
+MAY_BE_EMPTY = 'bigint boolean decimal double float inet int timestamp uuid varint'.split()
 TIME_FUNCTIONS = 'to_date to_timestamp to_unix_timestamp toDate toTimestamp'.split()
 COLLECTION_FUNCTIONS = ('collection_count collection_min collection_max collection_sum '
                         'collection_avg map_keys map_values').split()
@@ -31,7 +33,8 @@ TEXTS = ['', 'a', 'b', 'ab', 'B', 'é', '日本', "it's", 'a b', '😀', 'say "x
 UUIDS = ['00000000-0000-0000-0000-000000000000', '11111111-1111-4111-8111-111111111111',
          'ffffffff-ffff-4fff-bfff-ffffffffffff', 'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11']
 TIMEUUIDS = ['50554d6e-29bb-11e5-b345-feff819cdc9f', '00000000-0000-1000-8080-808080808080',
-             'd2177dd0-eaa2-11de-a572-001b779c76e3', 'd2177dd0-eaa2-11de-a572-001b779c76e4']
+             'd2177dd0-eaa2-11de-a572-001b779c76e3', 'd2177dd0-eaa2-11de-a572-001b779c76e4',
+             '13813fff-1dd2-11b2-8080-808080808080', '12345678-1234-1123-9234-123456789abc']
 INETS = {'127.0.0.1': '7f000001', '10.0.0.255': '0a0000ff', '::1': '0' * 31 + '1',
          '2001:db8::ff': '20010db80000000000000000000000ff'}
 DATES = {'1970-01-01': 0, '1969-12-31': -1, '2024-02-29': 19782, '1582-10-15': -141427,
@@ -66,6 +69,11 @@ def quote(text):
     return "'" + text.replace("'", "''") + "'"
 
 
+def marker(bind):
+    """A bind marker with its value. Generator.statement() moves the value to a directive."""
+    return f'«{bind}»'
+
+
 def type_text(t, frozen=False):
     if t.kind in ('list', 'set', 'map', 'tuple', 'vector'):
         inside = ', '.join(x if isinstance(x, str) else type_text(x) for x in t.args)
@@ -77,6 +85,12 @@ def type_text(t, frozen=False):
     return f'frozen<{text}>' if frozen else text
 
 
+class Generated(Statement):
+    def __init__(self, text, directives):
+        super().__init__(re.sub('«.*?»', '?', text), directives, 0)
+        self.with_values = re.sub('[«»]', '', text)
+
+
 class Table:
     def __init__(self, name):
         self.name = name
@@ -84,7 +98,9 @@ class Table:
         self.descending = set()     # names of clustering columns
         self.frozen = set()         # names of columns
         self.indexed = {}           # column name: 'sai' or 'legacy'
-        self.counter = False
+        self.counter = self.compact = self.transactional = False
+        self.expires = False        # it has a default TTL
+        self.views = []             # Tables
         self.timed = False          # all writes name their timestamp, none has conditions
         self.hot = {}               # column name: values that most statements use
 
@@ -99,10 +115,16 @@ class Table:
 
 
 class Generator:
+    ABSENT_JSON = 'null', '""'
+
     def __init__(self, seed):
         self.random = random.Random(seed)
         self.types, self.tables = [], []
-        self.binds = None           # the values of the markers of the statement in the making
+        self.binds = False          # the statement in the making has markers
+        self.partition = None       # in a batch for one partition: its values, by column name
+        self.steps = 0
+        # The time that requests carry, so that TTLs expire without waiting; or None.
+        self.now = 2_100_000_000 if self.chance(0.4) else None
         self.erred = False          # the statement in the making has a mistake
         self.ttls = 0
         self.names = 0
@@ -140,7 +162,8 @@ class Generator:
         if kind == 'vector':
             return Type('vector', (Type('float', ()), str(self.random.randint(1, 3))))
         if kind == 'map':
-            return Type('map', (self.inner(depth, True), self.inner(depth, key)))
+            keys = self.inner(depth, True)
+            return Type('map', (keys, self.pick(keys, self.inner(depth, key))))
         if kind in ('list', 'set'):
             return Type(kind, (self.inner(depth, key or kind == 'set'),))
         return Type('tuple', tuple(self.inner(depth, key)
@@ -169,7 +192,7 @@ class Generator:
             return Value(f'{{{text}}}' if kind == 'set' else f'[{text}]',
                          f"[{', '.join(i.json for i in items)}]", bind)
         if kind == 'map':
-            items = {k.cql: (k, self.value(args[1]))
+            items = {k.bind: (k, self.value(args[1]))
                      for k in (self.value(args[0]) for _ in range(self.pick(0, 1, 2, 2)))}.values()
             return Value(f"{{{', '.join(f'{k.cql}: {v.cql}' for k, v in items)}}}",
                          f"{{{', '.join(f'{self.json_key(k.json)}: {v.json}' for k, v in items)}}}",
@@ -209,7 +232,7 @@ class Generator:
             text = text if kind == 'text' or text.isascii() else 'c'
             return Value(quote(text), json.dumps(text, ensure_ascii=False), f'text:{quote(text)}')
         if kind == 'blob':
-            text = self.pick('0x', '0x00', '0xff', '0x0102', '0xCAFE')
+            text = self.pick('0x', '0x00', '0xff', '0x0102', '0xCAFE', '0x' + 'ab' * 40)
             return Value(text, f'"{text}"', text)
         if kind == 'boolean':
             text = self.pick('true', 'false')
@@ -238,28 +261,57 @@ class Generator:
         if kind == 'decimal':
             # No two are equal but for their scale: which of those a row keeps is not defined.
             unscaled, scale = self.pick((0, 0), (1, 0), (15, 1), (-15, 1), (2, 0), (1, -10),
-                                        (12345678901234567890, 5), (1, 2))
+                                        (12345678901234567891, 5), (1, 2))
             text = f'{unscaled}e{-scale}' if scale < 0 else (
-                str(unscaled) if not scale else '123456789012345.67890' if scale == 5
+                str(unscaled) if not scale else '123456789012345.67891' if scale == 5
                 else f'{unscaled / 10**scale}')
             # As a string: in JSON a number with a point loses digits in Cassandra.
             data = struct.pack('>i', scale) + varint(unscaled)
             return Value(text, f'"{text}"', f'0x{data.hex()}')
-        text = self.pick('0.0', '1.5', '-1.5', '1.0', '2.25', '1', 'NaN', 'Infinity', '-Infinity',
+        text = self.pick('0.0', '1.5', '-1.5', '1.0', '2.25', '3', 'NaN', 'Infinity', '-Infinity',
                          '-0.0', '1e30', '0.1')
         return Value(text, text if text[-1].isdigit() else f'"{text}"', f"{kind}:{text}")
 
+    def value_or_empty(self, t):
+        if t.kind in MAY_BE_EMPTY and self.chance(0.03):
+            return Value(f'blob_as_{t.kind}(0x)', '""', '0x')
+        return self.value(t)
+
     def hot(self, table, column):
         """A value of a column, mostly one that other statements use as well."""
+        if self.partition and column.name in self.partition:
+            return self.partition[column.name]
+        is_key = [column] == table.partition
         if column.name not in table.hot:
-            count = 2 if column in table.partition else self.pick(4, 4, 20)
-            table.hot[column.name] = [self.value(column.type) for _ in range(count)]
-        value = (self.one(table.hot[column.name]) if self.chance(0.93)
-                 else self.value(column.type))
-        is_key = len(table.partition) == 1 and column in table.partition
-        return self.hot(table, column) if is_key and value.cql in ("''", '0x') else value
+            count = (2 if column in table.partition else
+                     max(2, 5 - len(table.clustering)) if column in table.clustering else
+                     self.pick(3, 8))
+            values = (self.value_or_empty(column.type) for _ in range(30))
+            table.hot[column.name] = [v for v in values
+                                      if not is_key or v.bind not in ("text:''", '0x')][:count]
+        return (self.one(table.hot[column.name]) if self.chance(0.97)
+                else self.value_or_empty(column.type))
 
-    def mistake(self, p=0.015):
+    def number(self, kind, *choices):
+        n = self.one(choices)
+        return self.put(Value(str(n), str(n), f'{kind}:{n}'))
+
+    def term(self, table, column):
+        """A value of a column, sometimes computed or with markers inside."""
+        kind, args = column.type
+        if kind == 'tuple' and self.chance(0.2):
+            return f"({', '.join(self.put(self.value(x)) for x in args)})"
+        if kind == 'udt' and self.chance(0.2):
+            fields = (f'{f.name}: {self.put(self.value(f.type))}' for f in self.some(args[1]))
+            return f"{{{', '.join(fields)}}}"
+        value = self.hot(table, column)
+        if self.chance(0.05):
+            return self.call(column.type, value)
+        if self.binds and column in table.values() and self.chance(0.1):
+            return marker(self.pick('null', 'unset'))
+        return self.put(value)
+
+    def mistake(self, p=0.005):
         """Whether to err here. A statement has one mistake at most: of two, either may be told."""
         if self.erred or not self.chance(p):
             return False
@@ -267,30 +319,37 @@ class Generator:
         return True
 
     def call(self, t, value):
-        """A function that makes a value of the type, or the value itself."""
-        if t.kind in INTS and value.cql.isdigit():
-            return self.pick(f"from_json('{value.cql}')", f'abs(({t.kind}) {value.cql})',
-                             f'({t.kind}) {value.cql} + ({t.kind}) 1')
-        if t.kind in ('text', 'date', 'timestamp', 'uuid', 'boolean', 'double', 'blob'):
-            return f'from_json({quote(value.json)})'
-        return value.cql
+        """A function that makes a value of the type."""
+        if self.chance(0.4) or t.kind not in NATIVE or t.kind == 'blob':
+            return f'from_json({self.text(value.json)})'
+        argument = f'({t.kind}) {self.put(value, 0.2)}'
+        forms = [f'blob_as_{t.kind}({t.kind}_as_blob({argument}))', argument]
+        if t.kind in NUMBERS:
+            forms += [f'abs({argument})', f'{argument} + ({t.kind}) 1']
+        elif t.kind in ('timestamp', 'date'):
+            forms += [f'to_timestamp(to_date({argument}))' if t.kind == 'timestamp' else
+                      f'to_date(to_timestamp({argument}))', f'{argument} - 1d']
+        elif t.kind == 'timeuuid':
+            forms += [f"{self.pick('min', 'max')}_timeuuid(to_timestamp({argument}))"]
+        return self.one(forms)
 
-    def put(self, value):
-        """A value as the statement's text has it: a literal, or a marker."""
-        if self.mistake():
-            # Of a blob in the place of a key's value Cassandra looks at nothing.
-            value = self.value(self.one(Type(x, ()) for x in NATIVE if x != 'blob'))
-        elif self.mistake(0.01):
-            value = Value('null', 'null', 'null')
-        if self.binds is None or value.bind is None or self.chance(0.15):
-            if value.cql.isdigit() and self.chance(0.03):
-                return f'(int) {value.cql}'
+    def text(self, text):
+        return self.put(Value(quote(text), None, f'text:{quote(text)}'))
+
+    def put(self, value, absent=0.04):
+        """A value as a literal or a marker. `absent` is the chance of null, unset or empty."""
+        if self.binds and self.mistake(absent):
+            return marker(self.pick('null', 'unset', '0x'))
+        if self.mistake(0.004):
+            return self.value(self.one(Type(x, ()) for x in ('int', 'uuid', 'boolean', 'date'))).cql
+        if self.mistake(absent / 8):
+            return 'null'
+        if not self.binds or value.bind is None or self.chance(0.15):
             return value.cql
-        self.binds.append('unset' if self.mistake(0.01) else value.bind)
-        return '?'
+        return marker(value.bind)
 
     def name(self, column):
-        return 'nosuch' if self.mistake(0.004) else column.name
+        return 'nosuch' if self.mistake(0.001) else column.name
 
     # ---- schema
 
@@ -302,7 +361,8 @@ class Generator:
             yield f"CREATE TYPE u{i} ({', '.join(f'{f.name} {type_text(f.type)}' for f in fields)})"
 
     def column_text(self, table, column):
-        return f'{column.name} {type_text(column.type, column.name in table.frozen)}'
+        static = ' static' * (column in table.static)
+        return f'{column.name} {type_text(column.type, column.name in table.frozen)}{static}'
 
     def key_column(self, name):
         return Column(name, self.type(1, True) if self.chance(0.2) else self.native(True))
@@ -310,8 +370,8 @@ class Generator:
     def create_table(self, name):
         t = Table(name)
         self.tables.append(t)
-        t.counter = self.chance(0.08)
-        t.timed = not t.counter and self.chance(0.5)
+        t.counter = self.chance(0.1)
+        t.timed = not t.counter and self.chance(0.35)
         t.partition = [self.key_column(f'p{i}') for i in range(self.pick(1, 1, 1, 2, 3))]
         t.clustering = [self.key_column(f'c{i}') for i in range(self.pick(0, 1, 1, 2, 2, 3))]
         t.frozen = {c.name for c in t.key() if c.type.kind not in NATIVE}
@@ -325,17 +385,51 @@ class Generator:
             1 if t.counter else 0, 5))]
         t.frozen |= {c.name for c in t.values() if c.type.kind not in (*NATIVE, 'counter')
                      and self.chance(0.4)}
-        columns = [self.column_text(t, c) + (' static' if c in t.static else '')
-                   for c in t.columns()]
+        if self.chance(0.06):
+            t.compact, t.static = True, []
+            t.regular = t.regular[:1] if t.clustering else t.regular or [Column('v0', kind())]
+            t.frozen |= {c.name for c in t.regular if c.type.args}
+        columns = [self.column_text(t, c) for c in t.columns()]
         key = ', '.join(c.name for c in t.partition)
         key = f'({key})' if len(t.partition) > 1 or self.chance(0.3) else key
         key = ', '.join([key, *(c.name for c in t.clustering)])
         text = f"CREATE TABLE {name} ({', '.join(columns)}, PRIMARY KEY ({key}))"
+        options = self.table_options(t)
+        return text + (f" WITH {' AND '.join(options)}" if options else '')
+
+    def table_options(self, t):
+        options = ['COMPACT STORAGE'] * t.compact
         if t.descending:
             order = ', '.join(f"{c.name} {'DESC' if c.name in t.descending else 'ASC'}"
                               for c in t.clustering)
-            text += f' WITH CLUSTERING ORDER BY ({order})'
-        return text
+            options.append(f'CLUSTERING ORDER BY ({order})')
+        if self.now and not t.counter and self.chance(0.2):
+            t.expires = True
+            options.append('default_time_to_live = 40')
+        return options
+
+    def create_view(self, t):
+        view = Table(f'{t.name}_view')
+        key = t.key() + self.some([c for c in t.regular if c.type.kind in COMMON], 0, 1)
+        self.random.shuffle(key)
+        split = self.random.randint(1, min(2, len(key)))
+        view.partition, view.clustering = key[:split], key[split:]
+        view.regular = [c for c in t.regular if c not in key and self.chance(0.8)]
+        view.hot, view.frozen = t.hot, t.frozen
+        view.descending = {c.name for c in view.clustering
+                           if c.type.kind in NATIVE and self.chance(0.3)}
+        t.views.append(view)
+        where = [f'{c.name} IS NOT NULL' for c in key]
+        where += [f'{c.name} >= {self.value(c.type).cql}' for c in t.clustering[:1]
+                  if c.type.kind in INTS and self.chance(0.4)]
+        primary = [f"({', '.join(c.name for c in view.partition)})",
+                   *(c.name for c in view.clustering)]
+        order = ', '.join(f"{c.name} {'DESC' if c.name in view.descending else 'ASC'}"
+                          for c in view.clustering)
+        return (f'CREATE MATERIALIZED VIEW {view.name} AS '
+                f"SELECT {', '.join(c.name for c in view.columns())} FROM {t.name} "
+                f"WHERE {' AND '.join(where)} PRIMARY KEY ({', '.join(primary)})"
+                + (f' WITH CLUSTERING ORDER BY ({order})' if order else ''))
 
     def create_index(self, t):
         column = self.one(t.columns())
@@ -344,13 +438,18 @@ class Generator:
             target = (f'full({target})' if target in t.frozen else
                       f"{self.pick('values', 'keys', 'entries')}({target})"
                       if column.type.kind == 'map' else self.pick(target, f'values({target})'))
-        how = self.pick('sai', 'sai', 'legacy')
+        # Vector indexes are approximate, so their results cannot be compared.
+        has_vector = 'vector' in type_text(column.type)
+        how = 'legacy' if has_vector else self.pick('sai', 'sai', 'legacy')
         t.indexed.setdefault(column.name, how)
         return f"CREATE INDEX ON {t.name} ({target})" + (" USING 'sai'" if how == 'sai' else '')
 
     def change_schema(self, t):
-        kind = self.pick('add', 'add', 'drop', 'rename', 'type', 'type', 'truncate', 'index',
-                         'describe')
+        kind = self.pick('add', 'add', 'drop', 'rename', 'type', 'type', 'truncate', 'describe')
+        if t.views or t.indexed or t.compact:   # most changes of these would be refused
+            kind = 'describe'
+        for table in self.tables:               # values name the fields of their types
+            table.hot.clear()
         if kind == 'type' and self.types:
             name, fields = self.one(self.types)
             if self.chance(0.3):
@@ -362,7 +461,7 @@ class Generator:
             self.names += 1
             fields.append(Column(f'f{self.names}x', self.native()))
             return f'ALTER TYPE {name} ADD {fields[-1].name} {fields[-1].type.kind}'
-        if kind == 'drop' and t.values():
+        if kind == 'drop' and len(t.regular) > 1:
             column = self.one(t.values())
             (t.static if column in t.static else t.regular).remove(column)
             return f'ALTER TABLE {t.name} DROP {column.name}'
@@ -377,30 +476,31 @@ class Generator:
             return f'ALTER TABLE {t.name} RENAME {old} TO {columns[i].name}'
         if kind == 'truncate':
             return f'TRUNCATE {t.name}'
-        if kind == 'index':
-            return self.create_index(t)
         if kind == 'describe':
             return f'DESCRIBE TABLE {t.name}'
         self.names += 1
         column = Column(f'n{self.names}', Type('counter', ()) if t.counter else self.type())
         static = bool(t.clustering) and self.chance(0.2)
         (t.static if static else t.regular).append(column)
-        return f"ALTER TABLE {t.name} ADD {self.column_text(t, column)}{' static' * static}"
+        return f"ALTER TABLE {t.name} ADD {self.column_text(t, column)}"
 
     # ---- writes
 
-    def using(self, t, ttl=True):
-        values = []
-        if t.timed:
-            values.append(('TIMESTAMP', 'bigint', self.random.randint(1, 12)))
-        if ttl and not t.counter and self.chance(0.12):
+    def timestamp(self):
+        """Timestamps grow slowly, so that they often tie or come out of order."""
+        return self.steps // 10 + self.random.randint(1, 12)
+
+    def using(self, t, ttl=True, timestamp=True):
+        parts = []
+        if t.timed and timestamp and self.chance(0.8):
+            parts.append(f"TIMESTAMP {self.number('bigint', self.timestamp())}")
+        if ttl and not t.counter and self.chance(0.25):
             self.ttls += 1
-            values.append(('TTL', 'int', 100000 + 7919 * self.ttls % 400000 * 1000))
-        self.random.shuffle(values)
-        erred, self.erred = self.erred, True    # an unset timestamp is the server's
-        parts = [f"{name} {self.put(Value(str(n), str(n), f'{kind}:{n}'))}"
-                 for name, kind, n in values]
-        self.erred = erred
+            seconds = [0, 100000 + 7919 * self.ttls % 40000 * 1000]
+            if self.now:    # Cassandra maintains views and indexes by its own clock
+                seconds = [0] if t.views or t.indexed else [0, 1, 3, 10, 30]
+            parts.append(f"TTL {self.number('int', *seconds)}")
+        self.random.shuffle(parts)
         return f" USING {' AND '.join(parts)}" if parts else ''
 
     def where_row(self, t, static=False):
@@ -408,50 +508,53 @@ class Generator:
         if self.mistake():
             columns = columns[:-1]
         parts = [f'{self.name(c)} = {self.put(self.hot(t, c))}' for c in columns]
-        if self.chance(0.08) and columns:
+        if self.chance(0.01 if self.partition else 0.08) and columns:
             i = self.random.randrange(len(columns))
             parts[i] = f'{columns[i].name} IN {self.items(t, columns[i])}'
         return ' AND '.join(parts)
 
     def items(self, t, column, most=3):
         """What follows IN."""
-        values = [self.hot(t, column) for _ in range(self.random.randint(1, most))]
-        if self.binds is not None and self.chance(0.4) and all(v.bind for v in values):
-            self.binds.append(f"[{', '.join(v.bind for v in values)}]")
-            return '?'
-        # Of null among them Cassandra makes different things.
-        erred, self.erred = self.erred, True
-        text = f"({', '.join(map(self.put, values))})"
-        self.erred = erred
-        return text
+        count = self.random.randint(0 if self.chance(0.1) else 1, most)
+        values = [self.hot(t, column) for _ in range(count)]
+        if self.binds and self.chance(0.4) and all(v.bind for v in values):
+            if self.mistake(0.08):
+                return marker(self.pick('null', 'unset', '0x', '[null]', '[0x]'))
+            return marker(f"[{', '.join(v.bind for v in values)}]")
+        return f"({', '.join(map(self.put, values))})"
 
-    def insert(self, t, batch=False):
+    def insert(self, t, conditional, timestamp):
         if t.counter:
-            return self.update(t, batch)
+            return self.update(t, conditional, timestamp)
         static = t.static and self.chance(0.15)
         columns = (t.partition if static else t.key()) + self.some(
-            t.static if static else t.values(), 0)
+            t.static if static else t.values(), self.pick(0, 1, 9))
         if self.mistake():
             columns = columns[1:]
-        if self.chance(0.15) and not static:
-            fields = ', '.join(f'{json.dumps(self.name(c))}: {self.hot(t, c).json}'
-                               for c in columns)
-            text = f"INSERT INTO {t.name} JSON {quote('{' + fields + '}')}"
+        if self.chance(0.15):
+            fields = ', '.join(
+                f'{json.dumps(self.name(c))}: '
+                + (self.one(self.ABSENT_JSON) if self.mistake(0.04) else self.hot(t, c).json)
+                for c in columns)
+            text = f"INSERT INTO {t.name} JSON {self.text('{' + fields + '}')}"
             text += self.pick('', '', ' DEFAULT UNSET', ' DEFAULT NULL')
         else:
             names = ', '.join(self.name(c) for c in columns)
             values = ', '.join('null' if c in t.values() and self.chance(0.05)
-                               else self.call(c.type, self.hot(t, c)) if self.chance(0.02)
-                               else self.put(self.hot(t, c)) for c in columns)
+                               else self.term(t, c) for c in columns)
             text = f'INSERT INTO {t.name} ({names}) VALUES ({values})'
-        if not t.timed and self.chance(0.15):
-            text += ' IF NOT EXISTS'
-        return text + self.using(t)
+        return text + ' IF NOT EXISTS' * conditional + self.using(t, timestamp=timestamp)
+
+    def element(self, c):
+        """An index of a list, an element of a set or a key of a map."""
+        if c.type.kind == 'list':
+            return self.number('int', 0, 0, 0, 1, 1, 2, -1)
+        return self.put(self.value(c.type.args[0]))
 
     def assignment(self, t, c):
         name, kind, args = self.name(c), c.type.kind, c.type.args
         if t.counter:
-            n = self.put(Value(*[f'{(n := self.random.randint(-3, 3))}'] * 2, f'bigint:{n}'))
+            n = self.number('bigint', *range(-3, 4), 2**63 - 1)
             return self.pick(f'{name} = {name} + {n}', f'{name} = {name} - {n}', f'{name} += {n}')
         if self.chance(0.05):
             return f'{name} = null'
@@ -464,142 +567,157 @@ class Generator:
                 keys = self.put(self.value(Type('set', (args[0],))))
                 return self.pick(f'{name} = {name} - {keys}', f'{name} -= {keys}')
             if kind != 'set' and how < 0.6:
-                key = self.put(self.value(Type('int', ()) if kind == 'list' else args[0]))
-                return f'{name}[{key}] = {self.put(self.value(args[-1]))}'
-            value = self.put(self.hot(t, c))
+                return f'{name}[{self.element(c)}] = {self.put(self.value(args[-1]), 0.2)}'
+            value = self.term(t, c)
             forms = [f'{name} = {name} + {value}', f'{name} += {value}']
             if kind != 'map':
                 forms += [f'{name} = {name} - {value}', f'{name} -= {value}']
             if kind == 'list':
                 forms.append(f'{name} = {value} + {name}')
             return self.one(forms)
-        if kind in NUMBERS and self.chance(0.05):
-            return f'{name} = {name} + 1'
-        return f'{name} = {self.put(self.hot(t, c))}'
+        return f'{name} = {self.term(t, c)}'
 
-    def condition(self, t):
-        if self.chance(0.35) or not t.values():
+    def comparison(self, t, c):
+        name, kind, args = c.name, c.type.kind, c.type.args
+        element = None
+        if kind in ('list', 'set', 'map') and self.chance(0.15):
+            if kind == 'map' and self.chance(0.5):
+                return f'{name} CONTAINS KEY {self.put(self.value(args[0]))}'
+            return f'{name} CONTAINS {self.put(self.value(args[-1]))}'
+        if kind in ('list', 'map') and self.chance(0.5):
+            name, element = f'{name}[{self.element(c)}]', args[-1]
+            if kind == 'map' and args[0] != args[1]:    # see the difference map-conditions
+                return f"{name} {self.pick('=', '!=')} null"
+        elif kind == 'udt' and self.chance(0.4):
+            field = self.one(args[1])
+            name, element = f'{name}.{field.name}', field.type
+
+        def value():
+            return self.put(self.value(element) if element else self.hot(t, c), 0.1)
+        if self.chance(0.15):
+            return f"{name} IN {f'({value()}, {value()})' if element else self.items(t, c)}"
+        if self.chance(0.2):
+            return f"{name} {self.pick('=', '!=')} {self.put(NULL)}"
+        return f"{name} {self.pick('=', '=', '!=', '!=', '!=', '<', '>', '<=', '>=')} {value()}"
+
+    def condition(self, t, static):
+        columns = t.static if static and self.chance(0.95) else t.values()
+        if self.chance(0.25) or not columns:
             return ' IF EXISTS'
-        parts = []
-        for c in self.some(t.values(), most=2):
-            name, kind, args = c.name, c.type.kind, c.type.args
-            element = None
-            if kind == 'list' and self.chance(0.4):
-                name, element = f"{name}[{self.put(Value('0', '0', 'int:0'))}]", args[0]
-            elif kind == 'map' and self.chance(0.4) and args[0] == args[1]:
-                # Cassandra compares a value as if it were a key.
-                name, element = f'{name}[{self.put(self.value(args[0]))}]', args[1]
-            elif kind == 'udt' and self.chance(0.4):
-                field = self.one(args[1])
-                name, element = f'{name}.{field.name}', field.type
+        return ' IF ' + ' AND '.join(self.comparison(t, self.one(columns))
+                                     for _ in range(self.pick(1, 1, 1, 2, 3)))
 
-            def value():
-                return self.put(self.value(element) if element else self.hot(t, c))
-            if self.chance(0.15):
-                parts.append(f'{name} IN ({value()}, {value()})')
-            elif self.chance(0.1):
-                parts.append(f'{name} = null')
-            else:
-                operators = ['=', '=', '!=', '<', '>', '<=', '>=']
-                if kind in ('list', 'set', 'map') and not element:
-                    operators = operators[:3]   # others fail by the order of a hash table
-                parts.append(f'{name} {self.one(operators)} {value()}')
-        return ' IF ' + ' AND '.join(parts)
-
-    def update(self, t, batch=False):
+    def update(self, t, conditional, timestamp):
         if not t.values():
-            return self.insert(t, batch) if not t.counter else f'TRUNCATE {t.name}'
-        static = bool(t.static) and self.chance(0.15)
-        columns = self.some(t.static if static else t.values(), most=2)
-        static = static or all(c in t.static for c in columns)
-        using = self.using(t)
+            return self.insert(t, conditional, timestamp)
+        columns = self.some(t.static if t.static and self.chance(0.15) else t.values(), most=3)
+        columns += [c for c in columns if c.type.args and self.chance(0.05)]
+        static = all(c in t.static for c in columns) and self.chance(0.9)
         sets = ', '.join(self.assignment(t, c) for c in columns)
-        text = f'UPDATE {t.name}{using} SET {sets} WHERE {self.where_row(t, static)}'
-        if not t.timed and not t.counter and self.chance(0.25):
-            text += self.condition(t)
-        return text
+        return (f'UPDATE {t.name}{self.using(t, timestamp=timestamp)} SET {sets} '
+                f'WHERE {self.where_row(t, static)}'
+                + (self.condition(t, static) if conditional else ''))
 
-    def delete(self, t, batch=False):
-        if t.counter:
-            return self.update(t, batch)
+    def delete(self, t, conditional, timestamp):
         what, where, static = '', None, False
+        # The difference deleted-counter can hide others, so only one table deletes counters.
+        if t.counter and (t is not self.tables[0] or self.chance(0.5)):
+            return self.update(t, conditional, timestamp)
         if t.values() and self.chance(0.45):
             parts = []
             columns = self.some(t.values(), most=2)
             for c in columns:
                 name, kind, args = c.name, c.type.kind, c.type.args
-                if kind == 'list' and self.chance(0.6):
-                    name += f"[{self.put(Value('0', '0', 'int:0'))}]"
-                elif kind in ('map', 'set') and self.chance(0.6):
-                    name += f'[{self.put(self.value(args[0]))}]'
-                elif kind == 'udt' and self.chance(0.6):
+                part = self.chance(0.03 if name in t.frozen else 0.6)
+                if kind in ('list', 'map', 'set') and part:
+                    name += f'[{self.element(c)}]'
+                elif kind == 'udt' and part:
                     name += f'.{self.one(args[1]).name}'
                 parts.append(name)
             what, static = ' ' + ', '.join(parts), all(c in t.static for c in columns)
-        using = self.using(t, ttl=self.chance(0.01))
-        if not what and t.clustering and self.chance(0.5):
-            where = self.where(t, self.random.randint(0, len(t.clustering)))
-        text = f'DELETE{what} FROM {t.name}{using} WHERE {where or self.where_row(t, static)}'
-        if not t.timed and self.chance(0.15):
-            text += self.condition(t)
-        return text
+        using = self.using(t, self.chance(0.01), timestamp)
+        if t.clustering and self.chance(0.02 if what else 0.2 if conditional else 0.6):
+            where, static = self.where(t, self.random.randint(0, len(t.clustering))), True
+        return (f'DELETE{what} FROM {t.name}{using} WHERE {where or self.where_row(t, static)}'
+                + (self.condition(t, static) if conditional else ''))
 
-    def write(self, t, batch=False):
-        return self.pick(self.insert, self.insert, self.insert, self.update, self.update,
-                         self.delete)(t, batch)
+    def write(self, t, conditions=0.3, timestamp=True):
+        """`conditions` is the chance of an IF, in tables that can have one."""
+        conditional = not t.timed and not t.counter and self.chance(conditions)
+        return self.pick(self.insert, self.update, self.delete)(t, conditional, timestamp)
+
+    def fix_partition(self, t):
+        """Makes the rest of the statement use one partition, and sometimes one row."""
+        self.partition = {c.name: self.hot(t, c) for c in self.pick(t.partition, t.key())}
 
     def batch(self, t):
-        same = [x for x in self.tables if x.timed == t.timed and x.counter == t.counter]
         kind = 'COUNTER ' if t.counter else self.pick('', '', 'UNLOGGED ')
-        # Conditions have rules for the whole batch: breaking one is a mistake.
-        self.erred = self.erred or not t.timed or self.chance(0.5)
-        lines = [self.write(t if self.chance(0.7) else self.one(same), True)
-                 for _ in range(self.random.randint(1, 4))]
-        using = ''
-        if t.timed and self.chance(0.3):
-            using = f' USING TIMESTAMP {self.random.randint(1, 12)}'
-            if self.chance(0.9):
-                lines = [self.strip_using(x) for x in lines]
+        if self.mistake(0.02):
+            kind = self.pick('', 'COUNTER ', 'UNLOGGED ')
+        timed = t.timed and self.chance(0.3)
+        using = f" USING TIMESTAMP {self.number('bigint', self.timestamp())}" if timed else ''
+        count = self.random.randint(1, 4)
+        if self.chance(0.6):
+            self.fix_partition(t)
+            lines = [self.write(t, p, not timed) for p in [0.8] + [0.1] * count]
+            self.random.shuffle(lines)
+        else:
+            same = [x for x in self.tables if (x.timed, x.counter, x.transactional)
+                    == (t.timed, t.counter, t.transactional)]
+            lines = [self.write(self.one(same), 0.02, not timed) for _ in range(count)]
         return f"BEGIN {kind}BATCH{using} {'; '.join(lines)}; APPLY BATCH"
-
-    @staticmethod
-    def strip_using(text):
-        return re.sub(r' USING (TIMESTAMP \d+ AND TTL \d+|TTL \d+ AND TIMESTAMP \d+|TIMESTAMP \d+)',
-                      '', text)
 
     # ---- reads
 
     def where(self, t, clustering):
         """Restrictions of the partition key and of the first clustering columns; the last of them
         may be a slice."""
-        if self.chance(0.07):
+        # Cassandra fails on an empty token range of a transactional table.
+        if not self.partition and not t.transactional and self.chance(0.05):
             names = ', '.join(c.name for c in t.partition)
             values = ', '.join(self.put(self.hot(t, c)) for c in t.partition)
-            value = self.pick(f'token({values})', f'token({values})', '0', str(-2**63))
+            value = self.pick(f'token({values})', self.number('bigint', 0, -2**63))
             return f"token({names}) {self.pick('>', '<=', '>=', '<', '=')} {value}"
-        parts = [f'{self.name(c)} IN {self.items(t, c)}' if self.chance(0.12)
-                 else f'{self.name(c)} = {self.put(self.hot(t, c))}' for c in t.partition]
+        parts = [f'{self.name(c)} IN {self.items(t, c)}' if not self.partition and self.chance(0.15)
+                 else f'{self.name(c)} = {self.term(t, c)}' for c in t.partition]
         columns = t.clustering[:clustering]
-        if len(columns) > 1 and self.chance(0.2):
-            names = ', '.join(c.name for c in columns)
-
-            def row():
-                return f"({', '.join(self.put(self.hot(t, c)) for c in columns)})"
-            parts.append(f'({names}) IN ({row()}, {row()})' if self.chance(0.3) else
-                         f"({names}) {self.pick('=', '>', '<', '>=', '<=')} {row()}")
-            return ' AND '.join(parts)
         for i, c in enumerate(columns):
-            if i == len(columns) - 1 and self.chance(0.5):
-                parts.append(f"{c.name} {self.pick('>', '>=')} {self.put(self.hot(t, c))}")
-                if self.chance(0.4):
-                    parts.append(f"{c.name} {self.pick('<', '<=')} {self.put(self.hot(t, c))}")
-                elif self.chance(0.5):
-                    parts[-1] = f"{c.name} {self.pick('<', '<=')} {self.put(self.hot(t, c))}"
+            if self.chance(0.15):
+                parts.append(self.tuple_relation(t, columns[i:]))
+                break
+            if i == len(columns) - 1 and self.chance(0.6):
+                parts.append(self.slice(t, c))
             elif self.chance(0.12):
                 parts.append(f'{c.name} IN {self.items(t, c)}')
             else:
-                parts.append(f'{c.name} = {self.put(self.hot(t, c))}')
+                parts.append(f'{c.name} = {self.term(t, c)}')
         return ' AND '.join(parts)
+
+    def bounds(self):
+        return self.some([self.pick('>', '>='), self.pick('<', '<=')])
+
+    def slice(self, t, c):
+        return ' AND '.join(f'{c.name} {operator} {self.put(self.hot(t, c), 0.2)}'
+                            for operator in self.bounds())
+
+    def tuple_relation(self, t, columns):
+        def row(some):
+            values = [self.hot(t, c) for c in some]
+            if not (self.binds and self.chance(0.4) and all(v.bind for v in values)):
+                return f"({', '.join(map(self.put, values))})"
+            if self.mistake(0.15):
+                return marker(self.pick('null', 'unset', '0x', '(null)', f'({values[0].bind})'))
+            return marker(f"({', '.join(v.bind for v in values)})")
+
+        def names(some):
+            return f"({', '.join(c.name for c in some)})"
+        if self.chance(0.25):
+            return f'{names(columns)} IN ({row(columns)}, {row(columns)})'
+        if self.chance(0.2):
+            return f'{names(columns)} = {row(columns)}'
+        shorter = columns[:self.random.randint(1, len(columns))]
+        return ' AND '.join(f'{names(some)} {operator} {row(some)}'
+                            for some, operator in zip((columns, shorter), self.bounds()))
 
     def relation(self, t, c):
         """A restriction of any column, such as indexes and filtering answer."""
@@ -616,8 +734,6 @@ class Generator:
             return f'{name} IN {self.items(t, c)}'
         if self.chance(0.02):
             return f'{name} IS NOT NULL'
-        if self.chance(0.03) and kind == 'text':
-            return f"{name} LIKE 'a%'"
         operator = self.pick('=', '=', '=', '>', '>=', '<', '<=')   # 5.0 refuses !=
         return f'{name} {operator} {self.put(self.hot(t, c))}'
 
@@ -655,7 +771,7 @@ class Generator:
             choices += [f'{self.one(COLLECTION_FUNCTIONS)}({name})',
                         f'{name}[0]']
             if args[0].kind in NATIVE:
-                keys = self.value(args[0]).cql, self.value(args[0]).cql
+                keys = self.put(self.value(args[0]), 0.2), self.put(self.value(args[0]), 0.2)
                 choices += [f'{name}[{keys[0]}]', f"{name}[{'..'.join(keys)}]"]
         elif kind == 'udt':
             choices += [f'{name}.{self.one(args[1]).name}'] * 3
@@ -668,7 +784,7 @@ class Generator:
                     f"token({', '.join(x.name for x in t.partition)})",
                     f'{kind}_as_blob({name})' if kind in NATIVE else name]
         text = self.one(choices)
-        if text.startswith('ttl('):
+        if text.startswith('ttl(') and not self.now:
             alias = f'ttl_{name}'
             mask.append(alias)
             return f'{text} AS {alias}'
@@ -721,43 +837,63 @@ class Generator:
                 c.name + (' DESC' if (c.name in t.descending) != turn else self.pick('', ' ASC'))
                 for c in columns)
         if self.chance(0.08):
-            text += f' PER PARTITION LIMIT {self.pick(1, 1, 2, 3, 0)}'
+            text += f" PER PARTITION LIMIT {self.number('int', 1, 1, 2, 3, 0)}"
         if self.chance(0.15):
-            n = str(self.pick(1, 2, 3, 5, 10, 10, 0))
-            text += f" LIMIT {self.put(Value(n, n, f'int:{n}'))}"
+            text += f" LIMIT {self.number('int', 1, 2, 3, 5, 10, 10, 0)}"
         if filtering:
             text += ' ALLOW FILTERING'
         if mask:
             directives.append(('mask', ' '.join(mask)))
-        if self.chance(0.3):
+        if 0.2 <= how < 0.65 and self.chance(0.2):
+            directives.append(('cl', self.pick('SERIAL', 'LOCAL_SERIAL')))
+        if self.chance(0.5):
             directives.append(('page', str(self.pick(1, 1, 2, 3, 5, 100))))
         return text
 
     # ---- a round
 
-    def statement(self):
-        """One statement of use, with its directives."""
-        directives = []
-        self.binds = [] if self.chance(0.3) else None
-        self.erred = False
-        t = self.one(self.tables)
+    def any_text(self, t, directives):
         what = self.random.random()
-        if what < 0.015:
-            self.binds = None
-            text = self.change_schema(t)
-        elif what < 0.42:
-            text = self.write(t)
-        elif what < 0.48:
-            text = self.batch(t)
-        else:
-            text = self.select(t, directives)
-        if not self.erred and self.chance(0.02):
-            text = self.mistyped(text)
-        if self.binds and text.count('?') == len(self.binds):
-            values = ', '.join(self.binds)
-            directives += ([('prepare', ''), ('execute', values)] if self.chance(0.5)
-                           else [('bind', values)])
-        return Statement(text, directives, 0)
+        if what < 0.002:
+            return self.change_schema(t)
+        if what < 0.1:
+            return self.insert(t, False, True)
+        if what < 0.42:
+            return self.write(t)
+        if what < 0.57:
+            return self.batch(t)
+        text = self.select(self.one([t, *t.views]), directives)
+        is_plain = not self.erred and not self.binds and not directives
+        return self.mistyped(text) if is_plain and self.chance(0.05) else text
+
+    def statement(self):
+        """The next statement, with its directives."""
+        self.binds, self.erred, self.partition = self.chance(0.5), False, None
+        self.steps += 1
+        t, directives = self.one(self.tables), []
+        text = self.any_text(t, directives)
+        values = ', '.join(re.findall('«(.*?)»', text))
+        if re.match(r'BEGIN \w* ?BATCH (?!USING)', text) and self.chance(0.4):
+            directives.append(('batch', values))
+        elif values:
+            directives += self.pick([('prepare', ''), ('execute', values)], [('bind', values)])
+        if t.timed:
+            directives.append(('timestamp', str(self.timestamp())))
+        if self.now:
+            self.now += self.chance(0.1)
+            directives.append(('now', str(self.now)))
+        return Generated(text, [*directives, ('cl', 'QUORUM')])
+
+    def dumps(self, t):
+        """The statements that read all data of a table and of its views."""
+        columns, mask = [c.name for c in t.columns()], []
+        for c in [] if t.counter else t.values():
+            columns += [f'writetime({c.name})'] * t.timed + [f'ttl({c.name})']
+            mask.append(f'ttl({c.name})')
+        directives = [('cl', 'QUORUM'),
+                      ('now', str(self.now)) if self.now else ('mask', ' '.join(mask))]
+        return [Statement(f"SELECT {', '.join(columns)} FROM {t.name}", directives, 0),
+                *(Statement(f'SELECT * FROM {v.name}', directives, 0) for v in t.views)]
 
     def mistyped(self, text):
         """The statement without one of its words or signs, or with one twice."""
@@ -769,10 +905,14 @@ class Generator:
     def schema(self):
         """The statements that make the types and tables."""
         out = [Statement(text, [], 0) for text in self.create_types()]
-        for i in range(self.random.randint(1, 3)):
+        for i in range(3):
             out.append(Statement(self.create_table(f't{i}'), [], 0))
         for t in self.tables:
-            if not t.counter and self.chance(0.4):
+            if t.counter or t.compact or t.transactional or t.expires:
+                continue
+            if not t.static and self.chance(0.35):
+                out.append(Statement(self.create_view(t), [], 0))
+            elif self.chance(0.4):
                 out += [Statement(self.create_index(t), [], 0)
                         for _ in range(self.random.randint(1, 3))]
         return out

@@ -1,70 +1,252 @@
 #!/usr/bin/env python3
-"""Runs random statements on a real Cassandra and on Helenus, and writes a small .cql for each kind
-of difference. See README.md beside this file.
+"""Runs random statements on a real Cassandra and on Helenus, compares each response and the data
+after each write, and shrinks each kind of difference to a small .cql file.
 
-    random_statements.py --seed 1 --statements 5000 --reference 127.0.0.1:9042 --host 127.0.0.1:9043
-                         --out DIR
+See README.md beside this file.
 """
 
 import argparse
+import collections
 import difflib
+import itertools
 import pathlib
 import random
 import re
 import sys
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).parent))
-from cqlwire import Connection, CqlError  # noqa: E402
+import intended  # noqa: E402
+from cqlwire import CqlError  # noqa: E402
 from random_cql import Generator  # noqa: E402
+from random_cql6 import Generator6  # noqa: E402
 from run import Runner, Statement, comparable  # noqa: E402
 
-WORDS = re.compile(r'\b[A-Z]{2,}\b|\b[a-z_A-Z0-9]+(?=\()|token|(?<=\w )[-+*/%](?= )|\[')
-# What differs knowingly: the advice against indexes of vectors, and the sign of what is no number.
-KNOWN = re.compile(r"warning: SAI ANN indexes.*\n(?:They don't .*\n(?: \* .*\n)*)?|"
-                   r"0x[0-9a-f]+ (?=\(nan)")
-LONGEST = 40        # lines of a difference that a file repeats
+WORDS = re.compile(r'\b[A-Z]{2,}\b|\b[a-z_A-Z0-9]+(?=\()')
+ERROR = re.compile(r'^(?:error|broken).*', re.M)
+REFUSAL = re.compile(r'error (Invalid|SyntaxError|FunctionFailure|ConfigError|ProtocolError)')
+ROUND = 600         # statements on one schema
+DIFF_LINES = 30     # lines of a difference that its file shows
+SHRINK_TRIES = 60
+
+# `shown_by` is the statement whose responses differ: the statement itself, or a read after it.
+Difference = collections.namedtuple('Difference', 'kind shown_by answers')
 
 
-class Pair:
-    """Two servers that get the same statements in a keyspace of their own."""
+def error_of(answer):
+    found = ERROR.search(answer)
+    return found[0] if found else ''
 
-    def __init__(self, addresses, keyspace):
-        self.runners = [Runner(host, port, 5, keyspace) for host, port in addresses]
 
-    def fresh(self):
-        """Begins anew, in another keyspace if Cassandra fails to drop the one that there is."""
-        try:
-            for r in self.runners:
-                r.reset_keyspace()
-        except CqlError:
-            for r in self.runners:
-                r.keyspace += 'x'
-                r.reset_keyspace()
-        for r in self.runners:
-            r.open(True)
+def template(text):
+    """The text without its values and the names of its columns."""
+    text = re.sub(r"'[^']*'|\"[^\"]*\"|\(.*\)|<.*>|0x[0-9a-f]+|-?\d+(\.\d+)?", '#', text)
+    return re.sub(r'\b[pcsvtuknrf]#x?', '@', text)[:90]
 
-    def run(self, statement):
-        return [plain(r.run(statement)) for r in self.runners]
 
-    def drop(self):
-        for r in self.runners:
-            if r.connection:
-                r.connection.close()
-            c = Connection(r.host, r.port, 5, timeout_s=60)
+def tables_of(statement):
+    return set(re.findall(r'\bt\d+', statement.text))
+
+
+def is_read(statement):
+    return not statement.text.startswith(('INSERT', 'UPDATE', 'DELETE', 'BEGIN', 'ALTER', 'TRUNC'))
+
+
+def text_of(statements):
+    return ''.join(''.join(f'--@ {name} {value}'.rstrip() + '\n' for name, value in s.directives)
+                   + s.text + ';\n' for s in statements)
+
+
+def with_values(statements):
+    return text_of(Statement(getattr(s, 'with_values', s.text), s.directives, 0)
+                   for s in statements)
+
+
+class ReferenceFailed(Exception):
+    """Cassandra can no longer read a table, so the round cannot go on."""
+
+
+class Comparison:
+    """Compares Cassandra at `reference` with the Helenus nodes at `hosts`, which take turns as the
+    coordinator. Addresses are (host, port)."""
+
+    def __init__(self, reference, hosts, out, messages=False):
+        self.reference, self.hosts, self.out, self.messages = reference, hosts, out, messages
+        self.counts = collections.Counter()
+        self.excused = collections.Counter()    # by the name of the intended difference
+        self.found = collections.Counter()      # by kind
+        self.runners, self.schema, self.writes = [], [], []
+        self.generator = self.seed = self.version = None
+
+    def run(self, seed, statements, first_round=0):
+        self.out.mkdir(parents=True, exist_ok=True)
+        for number in itertools.count(first_round):
+            if self.counts['statements'] >= statements:
+                return
+            self.begin_round(seed, number)
             try:
-                c.query(f'DROP KEYSPACE IF EXISTS {r.keyspace}')
-            except CqlError as e:
-                print(f'{r.host} keeps {r.keyspace}: {e}')
-            c.close()
+                for _ in range(ROUND):
+                    self.step(self.generator.statement())
+            except ReferenceFailed:
+                self.counts['abandoned rounds'] += 1
+            self.end_round()
 
+    def end_round(self):
+        # Cassandra does not drop transactional tables with their keyspace, and dropping them hangs
+        # once a transaction has failed while it was applied.
+        is_stuck = self.counts['abandoned rounds'] > 0
+        for r in self.runners[is_stuck:]:
+            for t in self.generator.tables:
+                if t.transactional:
+                    r.run(Statement(f'DROP TABLE {t.name}', [], 0))
+            r.run(Statement(f'DROP KEYSPACE {r.keyspace}', [], 0))
+        for r in self.runners:
+            r.connection.close()
 
-def plain(answer):
-    """An answer without what differs knowingly, and in errors without the order of hash tables."""
-    answer = KNOWN.sub('', comparable(answer))
-    if answer.startswith('error'):
-        answer = re.sub(r'(?<=[{(])[^{}()]*(?=[})])',
-                        lambda m: ', '.join(sorted(m[0].split(', '))), answer)
-    return answer
+    def summary(self):
+        return (f'{dict(self.counts)}; intended differences: {dict(self.excused)}; '
+                f'{self.found.total()} other differences of {len(self.found)} kinds')
+
+    def begin_round(self, seed, number):
+        self.seed, keyspace = f'{seed}.{number}', f'random_{seed}_{number}'
+        self.runners = [Runner(*address, 5, keyspace)
+                        for address in (self.reference, self.hosts[number % len(self.hosts)])]
+        factor = min(len(self.hosts), (3, 3, 2, 3, 1)[number % 5])
+        # Without durable writes, Cassandra truncates a table without flushing it.
+        for r, replicas, durable in zip(self.runners, (1, factor), (False, True)):
+            r.open(False)
+            r.connection.query(f'DROP KEYSPACE IF EXISTS {keyspace}')
+            r.connection.query(
+                f"CREATE KEYSPACE {keyspace} WITH replication = {{'class': 'SimpleStrategy', "
+                f"'replication_factor': {replicas}}} AND durable_writes = {durable}")
+            r.open(True)
+        [[release]] = self.runners[0].connection.query(
+            'SELECT release_version FROM system.local').rows
+        self.version = int(release.split(b'.')[0])
+        self.generator = (Generator6 if self.version >= 6 else Generator)(self.seed)
+        self.schema, self.writes = [], []
+        for s in self.generator.schema():
+            self.step(s)
+        self.wait_for_indexes()
+
+    def wait_for_indexes(self):
+        wanted = sum(s.text.startswith('CREATE INDEX') for s in self.schema)
+        for r in self.runners:
+            query = f'SELECT * FROM system."IndexInfo" WHERE table_name = \'{r.keyspace}\''
+            deadline = time.monotonic() + 30
+            while len(r.connection.query(query).rows) < wanted and time.monotonic() < deadline:
+                time.sleep(0.02)
+
+    def ask(self, statement):
+        return [intended.normalized(comparable(r.run(statement)), self.version)
+                for r in self.runners]
+
+    def has_same_bytes(self, dump):
+        """A quick check that spares rendering the rows."""
+        mask = dump.get('mask', '').split()
+        try:
+            results = [r.connection.query(dump.text, cl='QUORUM', now_in_seconds=self.generator.now)
+                       for r in self.runners]
+        except (CqlError, OSError):
+            return False
+        theirs, ours = ([[v is None if c[2] in mask else v for c, v in zip(x.columns, row)]
+                         for row in x.rows] for x in results)
+        return theirs == ours
+
+    def compare(self, s):
+        """Runs a statement. Returns both responses, and a Difference or None."""
+        answers = self.ask(s)
+        errors = [error_of(a) for a in answers]
+        words = ' '.join(sorted(set(WORDS.findall(s.text))))
+        kind = ' / '.join(map(template, errors)) if any(errors) else words
+        for t in self.generator.tables:
+            if is_read(s) or t.name not in tables_of(s):
+                continue
+            for dump in self.generator.dumps(t):
+                if not self.has_same_bytes(dump) and len(set(rows := self.ask(dump))) > 1:
+                    if error_of(rows[0]):
+                        raise ReferenceFailed
+                    return answers, Difference(f'data after {kind}', dump, rows)
+        both_refuse = errors[0] and REFUSAL.match(errors[1]) and not self.messages
+        if answers[0] == answers[1] or both_refuse:
+            return answers, None
+        return answers, Difference(kind, s, answers)
+
+    def excuse(self, s, answers, difference):
+        unpaged = None
+        if s.get('page'):
+            directives = [d for d in s.directives if d[0] not in ('page', 'cl')]
+            unpaged = self.ask(Statement(s.text, directives, 0))[0]
+        return intended.name_of(intended.Case(
+            self.version, with_values([s]), *answers, unpaged, difference.shown_by is not s,
+            text_of(self.concerning(s, self.schema)), with_values(self.concerning(s, self.writes))))
+
+    @staticmethod
+    def concerning(s, statements):
+        tables = tables_of(s)
+        return [x for x in statements if tables & (tables_of(x) or tables)]
+
+    def step(self, s):
+        answers, difference = self.compare(s)
+        is_refused = bool(error_of(answers[0]))
+        self.counts.update(statements=1, refused=int(is_refused))
+        if difference and (name := self.excuse(s, answers, difference)):
+            self.excused[name] += 1
+        elif difference:
+            self.found[difference.kind] += 1
+            if self.found[difference.kind] == 1:
+                self.report(s, difference)
+        if s.text.startswith(('CREATE', 'ALTER')):
+            self.schema += [s] * (not is_refused)
+        elif difference and not is_read(s):
+            self.truncate(tables_of(s))     # the data or its tombstones may differ from here on
+        elif not is_read(s) and not is_refused:
+            self.writes.append(s)
+
+    def truncate(self, tables):
+        for name in sorted(tables):
+            self.ask(Statement(f'TRUNCATE {name}', [], 0))
+        self.writes = [s for s in self.writes if not tables_of(s) <= tables]
+
+    def shrink(self, writes, last, kind):
+        """Returns few of the writes after which `last` still differs, and that difference. It is
+        None if a replay does not repeat it."""
+        tables = tables_of(last).union(*map(tables_of, writes))
+
+        def replay(some):
+            self.truncate(tables_of(last))
+            for s in some:
+                self.ask(s)
+            _, found = self.compare(last)
+            return found if found and found.kind == kind else None
+
+        for count in 0, 8, 32, len(writes):
+            if best := replay(recent := writes[max(0, len(writes) - count):]):
+                break
+        writes, size, tries = recent, len(recent), 0
+        while best and size > 1:
+            size, i = (size + 1) // 2, 0
+            while i < len(writes) and (tries := tries + 1) <= SHRINK_TRIES:
+                fewer = writes[:i] + writes[i + size:]
+                if found := replay(fewer):
+                    writes, best = fewer, found
+                else:
+                    i += size
+        self.truncate(tables)
+        return writes, best
+
+    def report(self, s, difference):
+        writes, shrunk = self.shrink(self.concerning(s, self.writes), s, difference.kind)
+        kind, shown_by, answers = shrunk or difference
+        tables = tables_of(s).union(*map(tables_of, writes))
+        statements = [*(x for x in self.schema if tables_of(x) <= tables), *writes, s,
+                      *[shown_by] * (shown_by is not s)]
+        diff = list(difflib.unified_diff(*(a.split('\n') for a in answers), 'Cassandra', 'Helenus',
+                                         lineterm='', n=0))
+        path = self.out / f'seed_{self.seed.replace(".", "_")}_{self.generator.steps}.cql'
+        path.write_text(f"-- {kind}{'' if shrunk else ' (a replay did not repeat it)'}\n"
+                        + text_of(statements) + ''.join(f'-- {x}\n' for x in diff[:DIFF_LINES]))
+        print(f'{path}: {kind}', flush=True)
 
 
 def address(text):
@@ -72,136 +254,25 @@ def address(text):
     return host, int(port or 9042)
 
 
-def own_error(answer):
-    """An error of the server's own, which says nothing about the language."""
-    return re.search(r'error (ServerError|ReadFailure|WriteFailure|ReadTimeout|WriteTimeout|'
-                     r'Overloaded) |Invalid value for the paging state|'
-                     r'a page of \d+ rows where|NullPointerException', answer)
-
-
-def template(line):
-    line = re.sub(r"'[^']*'|\"[^\"]*\"|0x[0-9a-f]+|-?\d+(\.\d+)?", '#', line)
-    return re.sub(r'\b([pcsvtuknrf])#?x?\b|\b[pcsvtuknrf]\d+x?\b', '@', line)
-
-
-def kind(statement, answers):
-    """Differences of one kind have the same text here: only the first of them is shown."""
-    firsts = []
-    for lines in zip(*(a.split('\n') for a in answers)):
-        if lines[0] != lines[1]:
-            firsts = [template(x) for x in lines]
-            break
-    if any('error' in x or 'warning' in x for x in firsts):
-        return ' / '.join(firsts)
-    return ' '.join(sorted(set(WORDS.findall(re.sub(r"'[^']*'", '', statement.text)))))
-
-
-def smallest(pair, statements, last, wanted):
-    """The statements without which the last one no longer differs in the same way, or None when it
-    does not differ again."""
-    tables = set(re.findall(r'\bt\d+\b', last.text))
-    statements = [s for s in statements
-                  if s.text.startswith(('CREATE TYPE', 'ALTER TYPE', 'BEGIN'))
-                  or tables & set(re.findall(r'\bt\d+\b', s.text))]
-    writes = next((i for i, s in enumerate(statements) if not s.text.startswith('CREATE')),
-                  len(statements))
-    schema, writes = statements[:writes], statements[writes:]
-    altered = any(s.text.startswith(('CREATE', 'ALTER')) for s in writes)
-    made = []
-
-    def differs(some):
-        if altered or not made:
-            pair.fresh()
-            for s in schema:
-                pair.run(s)
-            made.append(True)
-        else:
-            for t in tables:
-                pair.run(Statement(f'TRUNCATE {t}', [], 0))
-        for s in some:
-            pair.run(s)
-        answers = pair.run(last)
-        return answers[0] != answers[1] and kind(last, answers) == wanted
-
-    if differs([]):
-        return schema
-    if not differs(writes):
-        return None
-    size = len(writes)
-    while size > 1:
-        size = (size + 1) // 2
-        i = 0
-        while i < len(writes):
-            fewer = writes[:i] + writes[i + size:]
-            if differs(fewer):
-                writes = fewer
-            else:
-                i += size
-    return schema + writes
-
-
-def text_of(statements, last, answers):
-    lines = []
-    for s in [*statements, last]:
-        lines += [f'--@ {name} {value}'.rstrip() for name, value in s.directives]
-        lines.append(s.text + ';')
-    lines += ['-- ' + line for line in difflib.unified_diff(
-        *(a.split('\n') for a in answers), 'reference', 'tested', lineterm='', n=1)][:LONGEST]
-    return '\n'.join(lines) + '\n'
-
-
-def run_round(pair, seed, count, known, out):
-    """Runs one schema's statements; returns how many were compared."""
-    generator = Generator(seed)
-    pair.fresh()
-    history, compared, new = [], 0, []
-    setup = generator.schema()
-    while compared < count:
-        s = setup.pop(0) if setup else generator.statement()
-        answers = pair.run(s)
-        compared += 1
-        writes = not s.text.startswith(('SELECT', 'DESCRIBE'))
-        if answers[0] != answers[1]:
-            name = 'own error' if own_error(answers[0]) else kind(s, answers)
-            if name not in known and name != 'own error':
-                new.append((name, len(history), s, answers))
-            known[name] = known.get(name, 0) + 1
-            if writes:
-                break       # from here on the tables may differ
-        if writes and not answers[0].startswith('error'):
-            history.append(s)
-    for name, before, s, answers in new:
-        few = smallest(pair, history[:before], s, name)
-        note = '-- differs only after all that came before\n' if few is None else ''
-        path = out / f"{seed}.{len(list(out.glob('*.cql'))):03}.cql"
-        path.write_text(f'-- {name}\n{note}'
-                        + text_of(history[:before] if few is None else few, s, answers))
-        print(f'{path}: {name}', flush=True)
-    return compared
-
-
 def main():
     p = argparse.ArgumentParser(description=__doc__.split('\n\n')[0])
     p.add_argument('--seed', type=int, default=random.randrange(10**6))
-    p.add_argument('--statements', type=int, default=2000)
-    p.add_argument('--round', type=int, default=200, help='statements on one schema')
-    p.add_argument('--reference', default='127.0.0.1:9042', help='address of a real Cassandra')
-    p.add_argument('--host', required=True, help='address of the server to test')
+    p.add_argument('--statements', type=int, default=6000)
+    p.add_argument('--first-round', type=int, default=0, help='skip the rounds before this one')
+    p.add_argument('--reference', type=address, required=True, help='address of a real Cassandra')
+    p.add_argument('--host', type=address, nargs='+', required=True,
+                   help='addresses of all Helenus nodes')
+    p.add_argument('--messages', action='store_true',
+                   help='compare the errors of statements that both servers refuse')
     p.add_argument('--out', type=pathlib.Path, default=pathlib.Path('differences'),
-                   help='directory for a .cql file a difference')
+                   help='directory for the .cql files that show the differences')
     a = p.parse_args()
-    a.out.mkdir(parents=True, exist_ok=True)
-    pair = Pair([address(a.reference), address(a.host)], f'random_{a.seed}')
-    known, compared, number = {}, 0, 0
-    while compared < a.statements:
-        compared += run_round(pair, f'{a.seed}.{number}', min(a.round, a.statements - compared),
-                              known, a.out)
-        number += 1
-    pair.drop()
-    known.pop('own error', None)
-    print(f'seed {a.seed}: {compared} statements compared, {sum(known.values())} differ, '
-          f'in {len(known)} ways')
-    return bool(known)
+    comparison = Comparison(a.reference, a.host, a.out, a.messages)
+    try:
+        comparison.run(a.seed, a.statements, a.first_round)
+    finally:
+        print(f'seed {a.seed}: {comparison.summary()}')
+    return bool(comparison.found)
 
 
 if __name__ == '__main__':
