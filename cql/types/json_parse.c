@@ -357,6 +357,15 @@ static bool parse_value(struct parser *p, struct json *out)
     return ok;
 }
 
+/* Text after the document is ignored, as in Cassandra. But 1,5 must not be read as 1. */
+static bool ends_number(struct parser *p)
+{
+    const uint8_t *after = p->p;
+    skip_space(p);
+    return after == p->end || p->p > after ||
+           unexpected(p, ": Expected space separating root-level values");
+}
+
 bool json_parse(struct bytes text, struct arena *a, const struct json **out,
                 struct json_error *error)
 {
@@ -366,7 +375,7 @@ bool json_parse(struct bytes text, struct arena *a, const struct json **out,
     *out = root;
     skip_space(&p);
     if (p.p < p.end)
-        return parse_value(&p, root);
+        return parse_value(&p, root) && (root->kind != JSON_NUMBER || ends_number(&p));
     *error =
         (struct json_error){"com.fasterxml.jackson.databind.exc.MismatchedInputException",
                             bytes_str("No content to map due to end-of-input\n at " SOURCE "1]")};

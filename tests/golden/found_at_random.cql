@@ -85,3 +85,9 @@ SELECT c FROM falling WHERE token(p) = -9223372036854775808 AND p = 1;
 -- The empty string is the empty tuple.
 UPDATE falling SET x = '' WHERE p = 2 AND c = 1;
 SELECT x FROM falling WHERE p = 2;
+
+-- A JSON number must end at a space or at the end of the text.
+UPDATE falling SET v = from_json('1969-12-31') WHERE p = 2 AND c = 1;
+UPDATE falling SET v = from_json('1,5') WHERE p = 2 AND c = 1;
+UPDATE falling SET v = from_json('7 x') WHERE p = 2 AND c = 1;
+SELECT v FROM falling WHERE p = 2;
