@@ -17,6 +17,7 @@ def pages(c, text, size):
 
 
 @pytest.mark.slow
+@pytest.mark.sanitized
 def test_pages_cover_all_partitions_also_without_one_replica(make_cluster):
     cluster = make_cluster({'dc': 3}, 'read_request_timeout=60s')
     first, _, last = cluster.of('dc')
