@@ -792,12 +792,14 @@ static void test_a_member_is_passed_over(void **state)
 }
 
 /* One that would give up ranges is waited for ten times as long, and for ever where it may be all
- * of a quorum. */
+ * of a quorum. ALTER KEYSPACE always waits for it. */
 static void test_who_gives_up_ranges_is_passed_over(void **state)
 {
     (void)state;
     struct cluster *c = &cluster;
-    for (int factor = 1; factor < 4; factor += 2) {
+    for (int turn = 0; turn < 4; turn++) {
+        int factor = turn % 2 ? 3 : 1;
+        bool joins = turn >= 2, goes_on = joins && factor == 3;
         char text[200];
         begin_apart(c, 4, 20000);
         /* One knows no later feature: else the first table would bring this one into force. */
@@ -814,19 +816,24 @@ static void test_who_gives_up_ranges_is_passed_over(void **state)
             c->nodes[i].control->options.pass_over_us = 2000000;
         c->nodes[3].silent = true;
         UNTIL(c, !seen(c, 0, 3)->up, 20);
-        assert_int_equal(change(c, 0,
-                                factor == 1 ? "ALTER KEYSPACE k WITH replication = {'class': "
-                                              "'NetworkTopologyStrategy', 'dc1': 1}"
-                                            : "ALTER KEYSPACE k WITH replication = {'class': "
-                                              "'SimpleStrategy', 'replication_factor': 2}"),
-                         OK);
+        if (joins) {
+            start(c, 4);
+            UNTIL(c, metadata_current(m)->changes.count && c->nodes[4].control->view, 20);
+        } else {
+            assert_int_equal(change(c, 0,
+                                    factor == 1 ? "ALTER KEYSPACE k WITH replication = {'class': "
+                                                  "'NetworkTopologyStrategy', 'dc1': 1}"
+                                                : "ALTER KEYSPACE k WITH replication = {'class': "
+                                                  "'SimpleStrategy', 'replication_factor': 2}"),
+                             OK);
+        }
         for (int ms = 0; ms < 40000; ms += 5) {
             do_parts(c);
             step(c, 5000);
             assert_true(ms > 15000 || metadata_current(m)->changes.count);
         }
-        assert_int_equal(metadata_current(m)->changes.count, factor == 1);
-        assert_int_equal(metadata_current(m)->features >= FEATURE_GIVERS, factor == 3);
+        assert_int_equal(metadata_current(m)->changes.count, !goes_on);
+        assert_int_equal(metadata_current(m)->features >= FEATURE_GIVERS, goes_on);
         end(c);
     }
 }
