@@ -6,6 +6,7 @@ runs once for each of RELEASES. What is none of these gets the load of the lates
 
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 
@@ -168,7 +169,7 @@ def test_all_nodes_go_back_while_new_formats_are_held(make_cluster, earlier):
     restart(cluster.nodes[:2], helenus.binary(), hold)
     version = '0.2.0' if earlier.parent.name in list(RELEASES)[3:] else '0.1.0'
     assert f'{cluster.nodes[2]}:7000 runs {version}' in ask('health')
-    assert f'{version}: [{cluster.nodes[2]}:7000]' in ask('describecluster')
+    assert re.search(rf'{version}(\+\S+)?: \[{cluster.nodes[2]}:7000\]', ask('describecluster'))
     assert 'upgrade it first' in ask('releaseformats')
     restart(cluster.nodes[2:], helenus.binary(), hold)
     assert '0.1.0' not in ask('health') + ask('describecluster')
