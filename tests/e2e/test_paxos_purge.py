@@ -45,7 +45,9 @@ def stats(node):
 
 
 def votes(node):
+    """The metric also counts the tombstones of erased votes, which a flush may leave behind."""
     nodetool(node, 'flush')
+    nodetool(node, 'garbagecollect', 'ks')
     return total(metrics(node, 7199), 'helenus_table_rows', keyspace='ks', table='helenus_rounds')
 
 
