@@ -16,7 +16,6 @@ def pages(c, text, size):
             return
 
 
-@pytest.mark.slow
 @pytest.mark.sanitized
 def test_pages_cover_all_partitions_also_without_one_replica(make_cluster):
     cluster = make_cluster({'dc': 3}, 'read_request_timeout=60s')
