@@ -1,9 +1,9 @@
 /* See admin.h. */
 #include "server/admin/admin_priv.h"
 #include "server/admin/command_log.h"
-#include "server/admin/hour.h"
+#include "server/admin/dashboard/hour.h"
 #include "server/admin/login.h"
-#include "server/admin/mbean_server.h"
+#include "server/admin/metrics/mbean_server.h"
 #include "server/admin/node_states.h"
 #include "server/admin/relay.h"
 #include "server/admin/route_tools.h"

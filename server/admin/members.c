@@ -1,7 +1,7 @@
 /* See members.h. */
 #include "server/admin/members.h"
 
-#include "server/admin/hour.h"
+#include "server/admin/dashboard/hour.h"
 #include "server/coord/moves.h"
 
 #include <math.h>

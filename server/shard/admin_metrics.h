@@ -100,7 +100,7 @@ struct table_figures {
 };
 
 /* Writes what a shard counts, on its thread and in its turn. Somebody asks every ten seconds
- * (server/admin/hour.h), so that periods begin here. */
+ * (server/admin/dashboard/hour.h), so that periods begin here. */
 void shard_metrics_take(struct shard *s, struct shard_metrics *out);
 /* Adds up what shards count. What only one of them has (repair) is taken as it is. */
 void shard_metrics_add(struct shard_metrics *into, const struct shard_metrics *from);

@@ -1,7 +1,7 @@
 /* Planted bugs that each break one rule of server/parts/view-directories.md: see plant.c. */
 #include "cql/data/pointers.h"
 #include "cql/schema/change.h"
-#include "server/admin/directories.h"
+#include "server/admin/commands/directories.h"
 #include "server/parts/own_request.h"
 #include "server/paxos/proposal_pointers.h"
 #include "tests/sim/sim.h"

@@ -52,7 +52,7 @@ endfunction()
 # helenus_embed(<folder> <sources_out>): each *.html, *.css and *.js as the bytes of <name>_<extension>.
 function(helenus_embed folder sources_out)
     set(sources "")
-    file(GLOB files CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${folder}/*.html
+    file(GLOB_RECURSE files CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${folder}/*.html
         ${CMAKE_SOURCE_DIR}/${folder}/*.css ${CMAKE_SOURCE_DIR}/${folder}/*.js)
     foreach(source ${files})
         get_filename_component(file ${source} NAME)

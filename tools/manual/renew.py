@@ -164,9 +164,11 @@ These Cassandra commands are not supported. They print the reason and exit with 
 
 
 def metrics_page() -> str:
-    checks = [(code(name), text) for name, text in rows("server/admin/health.def", X="(n,h) #n,h")]
+    checks = [(code(name), text)
+              for name, text in rows("server/admin/health/health.def", X="(n,h) #n,h")]
     metrics = sorted((code(name), kind, text)
-                     for name, kind, text in rows("server/admin/metrics.def", X="(n,t,h) #n,#t,h"))
+                     for name, kind, text in rows("server/admin/metrics/metrics.def",
+                                                  X="(n,t,h) #n,#t,h"))
     return f"""# Metrics and health checks
 
 This page lists the health checks and the metrics of a node. [Monitoring](monitoring.md) explains

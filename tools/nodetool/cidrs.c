@@ -1,4 +1,5 @@
-/* The commands for CIDR groups. server/admin/route_cidrs.c describes the node's answers. */
+/* The commands for CIDR groups. server/admin/commands/route_cidrs.c describes the node's
+ * answers. */
 #include "cql/base/utf8.h"
 #include "tools/nodetool/commands.h"
 

@@ -272,7 +272,8 @@ static void info_tokens(struct nodetool *n, const json_t *answer)
     }
 }
 
-/* GET info: see server/admin/route_node.c. Memory: what of this process is in memory, of what the
+/* GET info: see server/admin/commands/route_node.c.
+ * Memory: what of this process is in memory, of what the
  * machine has; what of the files is mapped. There are no caches to tell of. */
 int command_info(struct nodetool *n)
 {
@@ -618,7 +619,7 @@ int command_getseeds(struct nodetool *n)
 /* --- health ----------------------------------------------------------------------------------- */
 
 /* GET health: {"status": "ok" | "warn" | "error", "items": [{"name", "status", "text", "action"}]}:
- * see server/admin/health.h. Exit status 1 when something is wrong. */
+ * see server/admin/health/health.h. Exit status 1 when something is wrong. */
 int command_health(struct nodetool *n)
 {
     json_t *a = nodetool_ask(n, NODETOOL_GET, "health", NULL), *v;

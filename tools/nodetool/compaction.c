@@ -50,7 +50,7 @@ static void put_runs(struct table *t, const json_t *a)
     table_cell(t, "%lld", (long long)json_int(a, "parked_reads"));
 }
 
-/* GET compactionstats: see server/admin/route_runs.c. */
+/* GET compactionstats: see server/admin/commands/route_runs.c. */
 int command_compactionstats(struct nodetool *n)
 {
     if (nodetool_without(n, "-V", "individual jobs are not listed"))
@@ -126,7 +126,8 @@ static void put_history(struct nodetool *n, const json_t *rows)
     table_print(&t, " ", n->out);
 }
 
-/* GET compactionhistory: see server/admin/route_runs.c. Nodes of older releases keep no history. */
+/* GET compactionhistory: see server/admin/commands/route_runs.c. Nodes of older releases keep no
+ * history. */
 int command_compactionhistory(struct nodetool *n)
 {
     json_t *a = nodetool_ask_if_known(n, NODETOOL_GET, "compactionhistory", NULL);

@@ -18,7 +18,7 @@ static void put_members(struct nodetool *n, const json_t *members, const char *k
     buf_put_str(n->out, count ? "\n" : "none\n");
 }
 
-/* GET metadata: see server/admin/route_metadata.c. */
+/* GET metadata: see server/admin/commands/route_metadata.c. */
 static int show(struct nodetool *n)
 {
     json_t *a = nodetool_ask(n, NODETOOL_GET, "metadata", NULL);

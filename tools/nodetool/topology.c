@@ -239,7 +239,7 @@ static int follow_step(struct nodetool *n, const json_t *answer, struct nodetool
     return n->status;
 }
 
-/* POST removedatacenter until it is done: see server/admin/route_datacenter.c. */
+/* POST removedatacenter until it is done: see server/admin/commands/route_datacenter.c. */
 int command_removedatacenter(struct nodetool *n)
 {
     const char *dc = nodetool_word(n, 0);

@@ -18,14 +18,14 @@ static const struct metric {
     const char *help;
 } metrics[] = {
 #define X(name, type, help) {#name, type, help},
-#include "server/admin/metrics.def"
+#include "server/admin/metrics/metrics.def"
 #undef X
 };
 static const struct {
     const char *name, *summary;
 } items[] = {
 #define X(name, summary) {#name, summary},
-#include "server/admin/health.def"
+#include "server/admin/health/health.def"
 #undef X
 };
 #define COUNT(a) (sizeof(a) / sizeof *(a))

@@ -1,7 +1,7 @@
 /* nodetool restoresnapshot: creates the tables that are missing, and has each shard write its part
  * of the snapshot back (struct snapshot_route). */
 #include "server/admin/admin_priv.h"
-#include "server/admin/directories.h"
+#include "server/admin/commands/directories.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/permissions.h"
 #include "server/backup/commands/restore_check.h"

@@ -1,5 +1,5 @@
 /* availability_of() against the coordinator's own check of every range, on random clusters. */
-#include "server/admin/availability.h"
+#include "server/admin/health/availability.h"
 
 #include "cql/schema/change.h"
 #include "server/coord/replicas.h"

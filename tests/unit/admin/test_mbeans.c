@@ -1,5 +1,5 @@
 /* Rates and percentiles of MBeans follow recent events. */
-#include "server/admin/mbeans.h"
+#include "server/admin/metrics/mbeans.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

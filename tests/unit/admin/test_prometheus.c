@@ -1,5 +1,5 @@
 // How the values of samples are written.
-#include "server/admin/prometheus.h"
+#include "server/admin/metrics/prometheus.h"
 
 #include <math.h>
 #include <setjmp.h>

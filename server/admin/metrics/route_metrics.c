@@ -1,0 +1,549 @@
+/* GET /metrics: what an operator's Prometheus collects. Names follow its conventions (base units,
+ * _total of counters); one family a question. */
+#include "cql/schema/rounds.h"
+#include "server/admin/dashboard/hour.h"
+#include "server/admin/health/health.h"
+#include "server/admin/metrics/cassandra_metrics.h"
+#include "server/admin/metrics/prometheus.h"
+#include "server/admin/metrics/snapshot.h"
+#include "server/admin/route_tools.h"
+#include "server/backup/commands/continuous.h"
+
+#include "cql/data/consistency.h"
+
+/* Writing the samples of more tables than this would delay gossip. */
+enum { TABLES_FEW = 100 };
+
+static const char *const latency_labels[] = {
+#define X(name, label, text) label,
+#include "server/coord/latencies.def"
+#undef X
+};
+
+static const char *const failure_labels[FAILURE_CLASSES] = {
+    [FAILED_UNAVAILABLE] = "unavailable", [FAILED_TIMEOUT] = "timeout",
+    [FAILED_FAILURE] = "failure",         [FAILED_OVERLOADED] = "overloaded",
+    [FAILED_INVALID] = "invalid",         [FAILED_OTHER] = "other",
+};
+
+static const char *const verb_labels[VERB_COUNT] = {
+#define X(name, text) [VERB_##name] = #name,
+#include "server/message/verbs.def"
+};
+
+/* A family with one sample. */
+static void put_one(struct prometheus *p, enum metric m, double value)
+{
+    prometheus_family(p, m);
+    prometheus_put(p, value, NULL);
+}
+
+static void put_latencies(struct prometheus *p, const struct coord_metrics *m)
+{
+    prometheus_family(p, METRIC_helenus_coordinator_latency_seconds);
+    for (int k = 0; k < COORDINATED; k++)
+        prometheus_put_histogram(p, &m->latency[k], "kind", latency_labels[k]);
+    prometheus_family(p, METRIC_helenus_replica_latency_seconds);
+    for (int k = COORDINATED; k < LATENCY_LOG; k++)
+        prometheus_put_histogram(p, &m->latency[k], "kind", latency_labels[k]);
+    prometheus_family(p, METRIC_helenus_commitlog_latency_seconds);
+    prometheus_put_histogram(p, &m->latency[LATENCY_LOG], NULL, NULL);
+}
+
+static double ratio(uint64_t part, uint64_t whole, double of_none)
+{
+    return whole ? (double)part / (double)whole : of_none;
+}
+
+static void put_requests(struct prometheus *p, const struct admin *a, const struct coord_metrics *m)
+{
+    prometheus_family(p, METRIC_helenus_requests_total);
+    for (int k = 0; k < COORDINATED; k++)
+        for (int cl = 0; cl < METRIC_LEVELS; cl++)
+            if (m->requests[k][cl])
+                prometheus_put(p, (double)m->requests[k][cl], "kind", latency_labels[k],
+                               "consistency", consistency_name((enum consistency)cl), NULL);
+    prometheus_family(p, METRIC_helenus_request_failures_total);
+    for (int k = 0; k < COORDINATED; k++)
+        for (int cl = 0; cl < METRIC_LEVELS; cl++)
+            for (int f = 0; f < FAILURE_CLASSES; f++)
+                if (m->failures[k][cl][f])
+                    prometheus_put(p, (double)m->failures[k][cl][f], "kind", latency_labels[k],
+                                   "consistency", consistency_name((enum consistency)cl), "error",
+                                   failure_labels[f], NULL);
+    struct hour_recent recent = hour_recent(a);
+    put_one(p, METRIC_helenus_quorum_success_ratio,
+            ratio(recent.quorum_requests - recent.quorum_failures, recent.quorum_requests, 1));
+    put_one(p, METRIC_helenus_read_repair_ratio, ratio(recent.digest_mismatches, recent.reads, 0));
+    put_one(p, METRIC_helenus_read_repairs_total, m->read_repairs);
+    put_one(p, METRIC_helenus_digest_mismatches_total, m->digest_mismatches);
+    put_one(p, METRIC_helenus_lost_writes_total, m->lost_writes);
+    put_one(p, METRIC_helenus_sloppy_answers_total, m->sloppy);
+    prometheus_family(p, METRIC_helenus_ideal_consistency_latency_seconds);
+    prometheus_put_histogram(p, &m->ideal_latency, NULL, NULL);
+    put_one(p, METRIC_helenus_ideal_consistency_missed_total, m->ideal_missed);
+    put_one(p, METRIC_helenus_speculative_retries_total, m->speculative_retries);
+}
+
+static void put_overload(struct prometheus *p, const struct snapshot *s)
+{
+    const struct coord_metrics *m = &s->shards.coord;
+    uint64_t late = 0;
+    for (uint32_t i = 0; i <= s->loops_count; i++)
+        late += s->threads[i].lane.late;
+    prometheus_family(p, METRIC_helenus_extra_reads_total);
+    prometheus_put(p, (double)m->speculative_retries, "why", "speculation", NULL);
+    prometheus_put(p, (double)m->replacements, "why", "replacement", NULL);
+    prometheus_put(p, (double)m->probes, "why", "probe", NULL);
+    put_one(p, METRIC_helenus_extra_reads_denied_total, (double)m->extra_denied);
+    prometheus_family(p, METRIC_helenus_refused_total);
+    prometheus_put(p, (double)m->refused_by_gate, "by", "gate", NULL);
+    prometheus_put(p, (double)m->refused_by_limit, "by", "limit", NULL);
+    prometheus_put(p, (double)m->refused_by_partition, "by", "partition", NULL);
+    prometheus_family(p, METRIC_helenus_late_total);
+    prometheus_put(p, (double)late, "where", "lane", NULL);
+    prometheus_put(p, (double)m->late, "where", "shard", NULL);
+    put_one(p, METRIC_helenus_parked_reads_total, (double)m->parked_reads);
+    prometheus_family(p, METRIC_helenus_wait_seconds);
+    prometheus_put_histogram(p, &m->waits, NULL, NULL);
+}
+
+static void put_clients(struct prometheus *p, const struct shard_metrics *s)
+{
+    put_one(p, METRIC_helenus_client_connections, (double)s->sessions);
+    put_one(p, METRIC_helenus_client_requests_in_flight, (double)s->requests_in_flight);
+    put_one(p, METRIC_helenus_client_requests_total, s->requests);
+    put_one(p, METRIC_helenus_client_errors_total, s->errors);
+    put_one(p, METRIC_helenus_client_overloaded_total, s->overloaded);
+    put_one(p, METRIC_helenus_client_connections_held, (double)s->sessions_held);
+    put_one(p, METRIC_helenus_client_held_total, s->sessions_held_total);
+    put_one(p, METRIC_helenus_client_memory_bytes, (double)(s->requests_bytes + s->sessions_bytes));
+    put_one(p, METRIC_helenus_prepared_statements, (double)s->prepared);
+}
+
+static struct bytes address_of_host(struct admin *a, struct bytes host_id, struct arena *arena)
+{
+    const struct view *v = control_view(a->control);
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        json_t *id = json_of_uuid(&v->members[i].host_id);
+        bool same = bytes_equal_str(host_id, json_string_value(id));
+        json_decref(id);
+        if (same) {
+            char text[ADDRESS_TEXT_MAX];
+            address_format(v->members[i].internode, text);
+            return arena_dup(arena, bytes_str(text));
+        }
+    }
+    return bytes_str("");
+}
+
+static void put_hints(struct prometheus *p, struct admin_request *r, const struct snapshot *s)
+{
+    static const char *const names[] = {"host_id", "address"};
+    const struct shard_metrics *x = &s->shards;
+    put_one(p, METRIC_helenus_hints_stored_total, x->hints_stored);
+    put_one(p, METRIC_helenus_hints_not_stored_total, x->coord.hints_failed);
+    put_one(p, METRIC_helenus_hints_delivered_total, x->hints.hints_delivered);
+    put_one(p, METRIC_helenus_hints_dropped_total, x->hints.hints_dropped);
+    put_one(p, METRIC_helenus_damaged_entries_dropped_total, x->own_entries_dropped);
+    put_one(p, METRIC_helenus_hint_deliveries_failed_total, x->hints.hints_failed);
+    prometheus_family(p, METRIC_helenus_hints_pending);
+    for (uint32_t i = 0; i < s->hints_count; i++)
+        prometheus_put_bytes(
+            p, (double)s->hints[i].count, names,
+            (struct bytes[]){s->hints[i].host_id,
+                             address_of_host(r->admin, s->hints[i].host_id, &r->arena)},
+            2);
+    prometheus_family(p, METRIC_helenus_hints_oldest_seconds);
+    for (uint32_t i = 0; i < s->hints_count; i++)
+        prometheus_put_bytes(
+            p, (double)(r->admin->now.wall.us - s->hints[i].oldest.us) / 1e6, names,
+            (struct bytes[]){s->hints[i].host_id,
+                             address_of_host(r->admin, s->hints[i].host_id, &r->arena)},
+            2);
+    put_one(p, METRIC_helenus_batches_stored_total, x->batches_stored);
+    put_one(p, METRIC_helenus_batches_replayed_total, x->hints.batches_replayed);
+    put_one(p, METRIC_helenus_view_pointers_removed_total, x->pointers_removed);
+}
+
+static void put_threads(struct prometheus *p, const struct snapshot *s)
+{
+    static const struct {
+        enum metric metric;
+        size_t offset;
+        bool of_lane;
+    } rows[] = {
+#define LANE(field) offsetof(struct thread_metrics, lane.field), true
+        {METRIC_helenus_internode_messages_sent_total, LANE(sent)},
+        {METRIC_helenus_internode_messages_received_total, LANE(received)},
+        {METRIC_helenus_internode_bytes_sent_total, LANE(bytes_sent)},
+        {METRIC_helenus_internode_bytes_received_total, LANE(bytes_received)},
+        {METRIC_helenus_internode_stale_total, LANE(stale)},
+        {METRIC_helenus_internode_queue_bytes, LANE(queued_bytes)},
+        {METRIC_helenus_internode_pending, LANE(pending)},
+        {METRIC_helenus_internode_serving, LANE(serving)},
+        {METRIC_helenus_internode_links, LANE(links)},
+        {METRIC_helenus_mailbox_messages_total, offsetof(struct thread_metrics, mailbox_total),
+         false},
+        {METRIC_helenus_mailbox_messages_max, offsetof(struct thread_metrics, mailbox_most), false},
+    };
+    char text[16];
+    for (size_t k = 0; k < sizeof rows / sizeof *rows; k++) {
+        prometheus_family(p, rows[k].metric);
+        for (uint32_t i = 0; i < s->threads_count; i++) {
+            uint64_t value;
+            if (rows[k].of_lane && i > s->loops_count)
+                break;
+            memcpy(&value, (const char *)&s->threads[i] + rows[k].offset, sizeof value);
+            prometheus_put(p, (double)value, "thread",
+                           snapshot_thread(s->loops_count, s->jobs, i, text), NULL);
+        }
+    }
+    prometheus_family(p, METRIC_helenus_dropped_messages_total);
+    for (int v = 0; v < VERB_COUNT; v++) {
+        uint64_t sum = 0;
+        for (uint32_t i = 0; i <= s->loops_count; i++)
+            sum += s->threads[i].lane.dropped[v];
+        if (sum || v == VERB_WRITE || v == VERB_READ || v == VERB_SCAN)
+            prometheus_put(p, (double)sum, "verb", verb_labels[v], NULL);
+    }
+}
+
+static void put_runs(struct prometheus *p, const struct run_stats *x)
+{
+    put_one(p, METRIC_helenus_runs, (double)x->count);
+    put_one(p, METRIC_helenus_runs_bytes, (double)x->bytes);
+    put_one(p, METRIC_helenus_pending_compactions, (double)x->pending);
+    prometheus_family(p, METRIC_helenus_compactions_total);
+    prometheus_put(p, (double)x->compactions, "kind", "compaction", NULL);
+    prometheus_put(p, (double)x->sweeps, "kind", "sweep", NULL);
+    put_one(p, METRIC_helenus_shards_throttled, (double)x->is_throttled);
+    put_one(p, METRIC_helenus_flushed_bytes_total, (double)x->flushed_bytes);
+    prometheus_family(p, METRIC_helenus_storage_written_bytes_total);
+    prometheus_put(p, (double)x->flush_written_bytes, "kind", "flush", NULL);
+    prometheus_put(p, (double)x->compaction_written_bytes, "kind", "compaction", NULL);
+    prometheus_put(p, (double)x->sweep_written_bytes, "kind", "sweep", NULL);
+}
+
+static void put_storage(struct prometheus *p, const struct snapshot *s)
+{
+    const struct store_stats *x = &s->shards.store;
+    prometheus_family(p, METRIC_helenus_memtable_bytes);
+    prometheus_put(p, (double)x->memtable_bytes, "state", "active", NULL);
+    prometheus_put(p, (double)x->frozen_bytes, "state", "flushing", NULL);
+    put_one(p, METRIC_helenus_vector_index_bytes, (double)x->vectors_bytes);
+    put_one(p, METRIC_helenus_level_bytes, (double)x->level_bytes);
+    put_runs(p, &x->runs);
+    put_one(p, METRIC_helenus_commitlog_bytes, (double)s->threads[s->loops_count + 1].log_bytes);
+    put_one(p, METRIC_helenus_flushes_total, x->flushes);
+    put_one(p, METRIC_helenus_writes_held, (double)s->shards.writes_held);
+    put_one(p, METRIC_helenus_scans_held, (double)s->shards.scans_held);
+    put_one(p, METRIC_helenus_scans_held_total, s->shards.scans_waited);
+    put_one(p, METRIC_helenus_rows_read_total, x->rows_read);
+    put_one(p, METRIC_helenus_tombstones_scanned_total, x->tombstones_read);
+    put_one(p, METRIC_helenus_corrupt_values_total, x->corrupt_values);
+    put_one(p, METRIC_helenus_disk_full, x->disk_full);
+    prometheus_family(p, METRIC_helenus_room_bytes);
+    prometheus_put(p, (double)x->room.free_bytes, "what", "free", NULL);
+    prometheus_put(p, (double)x->room.needed_bytes, "what", "needed", NULL);
+    prometheus_put(p, (double)x->room.unused_bytes, "what", "unused", NULL);
+    prometheus_put(p, (double)x->room.kept_bytes, "what", "kept", NULL);
+}
+
+static void put_tables(struct prometheus *p, const struct snapshot *s)
+{
+#define OF(field) offsetof(struct snapshot_table, field)
+    static const struct {
+        size_t offset;
+        enum metric metric;
+    } rows[] = {
+        {OF(store.reads), METRIC_helenus_table_reads_total},
+        {OF(store.writes), METRIC_helenus_table_writes_total},
+        {OF(store.rows_read), METRIC_helenus_table_rows_read_total},
+        {OF(store.rows_written), METRIC_helenus_table_rows_written_total},
+        {OF(store.tombstones_read), METRIC_helenus_table_tombstones_scanned_total},
+        {OF(store.atoms_purged), METRIC_helenus_table_tombstones_purged_total},
+        {OF(store.conflicts), METRIC_helenus_table_version_conflicts_total},
+        {OF(store.level_rows), METRIC_helenus_table_rows},
+        {OF(lost_writes), METRIC_helenus_table_lost_writes_total},
+        {OF(lost_timed), METRIC_helenus_table_lost_timed_writes_total},
+        {OF(disk_bytes), METRIC_helenus_table_bytes},
+        {OF(store.block_bytes), METRIC_helenus_table_packed_bytes},
+        {OF(store.entry_bytes), METRIC_helenus_table_unpacked_bytes},
+    };
+    static const char *const names[] = {"keyspace", "table"};
+    for (size_t k = 0; k < sizeof rows / sizeof *rows; k++) {
+        prometheus_family(p, rows[k].metric);
+        for (uint32_t i = 0; i < s->tables_count; i++) {
+            const struct snapshot_table *t = &s->tables[i];
+            uint64_t value;
+            memcpy(&value, (const char *)t + rows[k].offset, sizeof value);
+            prometheus_put_bytes(p, (double)value, names, (struct bytes[]){t->keyspace, t->name},
+                                 2);
+        }
+    }
+    prometheus_family(p, METRIC_helenus_paxos_state_bytes);
+    for (uint32_t i = 0; i < s->tables_count; i++)
+        if (bytes_equal_str(s->tables[i].name, ROUNDS_TABLE))
+            prometheus_put_bytes(p, (double)s->tables[i].disk_bytes, names, &s->tables[i].keyspace,
+                                 1);
+}
+
+/* Of the repairs that this node leads, an operator's and automatic ones. */
+static void put_repair_work(struct prometheus *p, const struct repairer_stats *x)
+{
+    const struct {
+        enum metric metric;
+        uint64_t value;
+    } counters[] = {
+        {METRIC_helenus_repair_sessions_total, x->sessions},
+        {METRIC_helenus_repair_sessions_failed_total, x->sessions_failed},
+        {METRIC_helenus_repair_commands_total, x->commands},
+        {METRIC_helenus_repair_commands_failed_total, x->commands_failed},
+        {METRIC_helenus_repair_bytes_compared_total, x->moved.bytes_compared},
+        {METRIC_helenus_repair_bytes_moved_total, x->moved.bytes_moved},
+        {METRIC_helenus_repair_rows_differing_total, x->moved.rows_differed},
+        {METRIC_helenus_repair_rows_moved_total, x->moved.rows_moved},
+        {METRIC_helenus_repair_rows_healed_total, x->moved.rows_healed},
+    };
+    for (size_t i = 0; i < sizeof counters / sizeof *counters; i++)
+        put_one(p, counters[i].metric, (double)counters[i].value);
+    put_one(p, METRIC_helenus_repair_sessions_active, x->sessions_active);
+}
+
+static void put_schedule(struct prometheus *p, const struct schedule_stats *x)
+{
+    put_one(p, METRIC_helenus_autorepair_enabled, x->enabled && !x->paused);
+    prometheus_family(p, METRIC_helenus_autorepair_ranges);
+    prometheus_put(p, (double)x->due, "state", "due", NULL);
+    prometheus_put(p, (double)x->overdue, "state", "overdue", NULL);
+    prometheus_put(p, (double)x->running, "state", "running", NULL);
+    prometheus_put(p, (double)x->backing_off, "state", "backing_off", NULL);
+    prometheus_put(p, (double)x->replica_down, "state", "replica_down", NULL);
+    prometheus_put(p, (double)x->disabled, "state", "disabled", NULL);
+    put_one(p, METRIC_helenus_autorepair_oldest_seconds, (double)x->oldest_age_s);
+}
+
+/* Returns a time from a table's ages. If it is null, returns since when the table is repaired. */
+static double time_or_birth(const json_t *ages, const char *key)
+{
+    const json_t *time = json_object_get(ages, key);
+    return (double)json_integer_value(json_is_integer(time) ? time
+                                                            : json_object_get(ages, "born_s"));
+}
+
+static void put_repair(struct prometheus *p, struct wall_us now, const json_t *ages)
+{
+    static const char *const names[] = {"keyspace", "table", "range"};
+    double now_s = (double)now.us / 1e6;
+    size_t i, k;
+    json_t *t, *range;
+    prometheus_family(p, METRIC_helenus_repair_last_success_timestamp_seconds);
+    json_array_foreach((json_t *)ages, i, t)
+    {
+        struct bytes labels[3] = {bytes_str(json_string_value(json_object_get(t, "keyspace"))),
+                                  bytes_str(json_string_value(json_object_get(t, "table")))};
+        json_array_foreach(json_object_get(t, "ranges"), k, range)
+        {
+            char text[64];
+            int n = snprintf(text, sizeof text, "(%lld,%lld]",
+                             (long long)json_integer_value(json_array_get(range, 0)),
+                             (long long)json_integer_value(json_array_get(range, 1)));
+            labels[2] = bytes_of(text, (size_t)n);
+            prometheus_put_bytes(p, (double)json_integer_value(json_array_get(range, 2)), names,
+                                 labels, 3);
+        }
+    }
+    prometheus_family(p, METRIC_helenus_repair_longest_unrepaired_seconds);
+    json_array_foreach((json_t *)ages, i, t)
+    {
+        prometheus_put(p, now_s - time_or_birth(t, "oldest_s"), "keyspace",
+                       json_string_value(json_object_get(t, "keyspace")), "table",
+                       json_string_value(json_object_get(t, "table")), NULL);
+    }
+    prometheus_family(p, METRIC_helenus_paxos_floor_age_seconds);
+    json_array_foreach((json_t *)ages, i, t)
+    {
+        if (json_object_get(t, "floor_s"))
+            prometheus_put(p, now_s - time_or_birth(t, "floor_s"), "keyspace",
+                           json_string_value(json_object_get(t, "keyspace")), NULL);
+    }
+}
+
+static void put_cluster(struct prometheus *p, struct admin *a)
+{
+    static const char *const names[] = {"address", "dc", "rack"};
+    const struct view *v = control_view(a->control);
+    uint32_t up = 0;
+    bool agree = true;
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        const struct member *m = &v->members[i];
+        up += m->up;
+        agree &= !m->up || i == v->self || uuid_equal(&m->schema_version, view_schema_version(v));
+    }
+    prometheus_family(p, METRIC_helenus_members);
+    prometheus_put(p, up, "state", "up", NULL);
+    prometheus_put(p, v->members_count - up, "state", "down", NULL);
+    prometheus_family(p, METRIC_helenus_member_up);
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        char text[ADDRESS_TEXT_MAX];
+        address_format(v->members[i].internode, text);
+        prometheus_put_bytes(
+            p, v->members[i].up, names,
+            (struct bytes[]){bytes_str(text), v->members[i].dc, v->members[i].rack}, 3);
+    }
+    prometheus_family(p, METRIC_helenus_clock_behind_seconds);
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        char text[ADDRESS_TEXT_MAX];
+        int64_t us;
+        address_format(v->members[i].internode, text);
+        if (i != v->self && common_time_behind_us(control_time(a->control), a->now.mono,
+                                                  v->members[i].internode, &us))
+            prometheus_put(p, (double)us / 1e6, "address", text, NULL);
+    }
+    put_one(p, METRIC_helenus_clock_offset_seconds,
+            (double)(control_time(a->control)->offset_us - control_time(a->control)->system_us) /
+                1e6);
+    put_one(p, METRIC_helenus_schema_epoch, (double)v->epoch);
+    put_one(p, METRIC_helenus_schema_agreement, agree);
+    put_one(p, METRIC_helenus_ready, control_is_ready(a->control));
+}
+
+static void put_troubles(struct prometheus *p, const struct control *c)
+{
+    const struct view *v = control_view(c);
+    prometheus_family(p, METRIC_helenus_node_state);
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        char text[ADDRESS_TEXT_MAX];
+        struct troubles t;
+        address_format(v->members[i].internode, text);
+        control_troubles_of(c, &v->members[i].host_id, &t);
+        for (enum trouble k = 0; k < TROUBLES_COUNT; k++)
+            prometheus_put(p, troubles_have(&t, k), "address", text, "state", trouble_name(k),
+                           NULL);
+    }
+    prometheus_family(p, METRIC_helenus_pulse_seconds);
+    for (uint32_t i = 0; i < control_pulses(c)->count; i++) {
+        char text[16];
+        uint32_t loops =
+            control_pulses(c)->loops_count; /* control, which follows them, gets no pulse */
+        prometheus_put(p, (double)pulses_wait_us(control_pulses(c), i) / 1e6, "thread",
+                       snapshot_thread(loops, control_pulses(c)->jobs, i + (i >= loops), text),
+                       NULL);
+    }
+}
+
+static void put_health(struct prometheus *p, const struct admin *a, const struct snapshot *s)
+{
+    static const char *const names[HEALTH_ITEMS] = {
+#define X(name, summary) [ITEM_##name] = #name,
+#include "server/admin/health/health.def"
+#undef X
+    };
+    enum health items[HEALTH_ITEMS] = {HEALTH_OK};
+    json_decref(health_judge(a, s, NULL, items));
+    prometheus_family(p, METRIC_helenus_health);
+    for (int i = 0; i < HEALTH_ITEMS; i++)
+        prometheus_put(p, items[i], "item", names[i], NULL);
+}
+
+static void put_backup(struct prometheus *p, struct admin_request *r)
+{
+    static const enum metric metrics[] = {METRIC_helenus_backup_restorable_age_seconds,
+                                          METRIC_helenus_backup_base_age_seconds,
+                                          METRIC_helenus_backup_base_interval_seconds};
+    int64_t now_ms = r->admin->now.wall.us / 1000, values_ms[3] = {0};
+    struct continuous_health h;
+    bool is_on = continuous_health(r->admin, &r->arena, &h);
+    if (is_on) {
+        values_ms[0] = now_ms - (h.base_ms ? h.restorable_ms : h.setting->since_ms);
+        values_ms[1] = now_ms - (h.base_ms ? h.base_ms : h.setting->since_ms);
+        values_ms[2] = h.setting->base_interval_s * 1000;
+    }
+    for (size_t i = 0; i < sizeof metrics / sizeof *metrics; i++) {
+        prometheus_family(p, metrics[i]);
+        if (is_on)
+            prometheus_put(p, (double)values_ms[i] / 1e3, NULL);
+    }
+}
+
+static void put_process(struct prometheus *p, struct admin *a, const struct admin_process *x)
+{
+    static const char *const names[] = {"version", "release_version", "cluster", "dc", "rack"};
+    const struct node *n = a->node;
+    prometheus_family(p, METRIC_helenus_info);
+    prometheus_put_bytes(p, 1, names,
+                         (struct bytes[]){n->product_version, n->release_version, n->cluster_name,
+                                          n->data_center, n->rack},
+                         5);
+    put_one(p, METRIC_process_cpu_seconds_total, x->cpu_s);
+    put_one(p, METRIC_process_resident_memory_bytes, (double)x->rss_bytes);
+    put_one(p, METRIC_process_virtual_memory_bytes, (double)x->virtual_bytes);
+    put_one(p, METRIC_process_open_fds, (double)x->fds);
+    put_one(p, METRIC_process_max_fds, (double)x->fds_max);
+    put_one(p, METRIC_process_start_time_seconds, x->started_s);
+    put_one(p, METRIC_helenus_disk_bytes, (double)x->disk_bytes);
+    put_one(p, METRIC_helenus_disk_free_bytes, (double)x->disk_free_bytes);
+}
+
+static void put_counted(struct prometheus *p, struct admin_request *r, const struct snapshot *s)
+{
+    put_latencies(p, &s->shards.coord);
+    put_requests(p, r->admin, &s->shards.coord);
+    put_overload(p, s);
+    put_clients(p, &s->shards);
+    put_hints(p, r, s);
+    put_threads(p, s);
+    put_storage(p, s);
+}
+
+/* Writes the part that grows with the number of tables. It may run on any thread. */
+static void put_tables_and_repair(void *arg)
+{
+    struct admin_request *r = arg;
+    const struct snapshot *s = r->state;
+    struct prometheus p = {.out = &r->body};
+    put_tables(&p, s);
+    put_repair_work(&p, &s->shards.repair);
+    put_schedule(&p, &s->shards.schedule);
+    put_repair(&p, s->taken, s->ages);
+}
+
+static void metrics_written(struct admin_request *r)
+{
+    const char *names = admin_text(r, "names");
+    if (names)
+        return cassandra_metrics_answer(r, r->state, cassandra_metrics_namings(names));
+    admin_answer_text(r, 200, PROMETHEUS_CONTENT_TYPE);
+}
+
+static void metrics_answer(struct admin_request *r)
+{
+    const struct snapshot *s = r->state;
+    struct prometheus p = {.out = &r->body};
+    put_process(&p, r->admin, &s->process);
+    put_cluster(&p, r->admin);
+    put_troubles(&p, r->admin->control);
+    put_health(&p, r->admin, s);
+    put_backup(&p, r);
+    if (s->threads_count == 0)
+        return admin_answer_text(r, 200, PROMETHEUS_CONTENT_TYPE);
+    put_counted(&p, r, s);
+    const struct admin_driver *d = r->admin->options.driver;
+    if (s->tables_count > TABLES_FEW && d && d->aside)
+        return admin_do_aside(r, put_tables_and_repair, r, metrics_written);
+    put_tables_and_repair(r);
+    metrics_written(r);
+}
+
+/* ?names= adds a naming of cassandra_metrics.h. Text, not JSON. */
+void route_metrics(struct admin_request *r)
+{
+    const char *names = admin_text(r, "names");
+    if (names && !cassandra_metrics_namings(names)) {
+        admin_refuse(r, 400, "names: jmx, instaclustr, criteo or cassandra is expected, not \"%s\"",
+                     names);
+        return;
+    }
+    snapshot_take_if_able(r, SNAPSHOT_TABLES | SNAPSHOT_HINTS | SNAPSHOT_REPAIR, metrics_answer);
+}
