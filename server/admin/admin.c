@@ -1,5 +1,6 @@
 /* See admin.h. */
 #include "server/admin/admin_priv.h"
+#include "server/admin/authorize.h"
 #include "server/admin/command_log.h"
 #include "server/admin/dashboard/hour.h"
 #include "server/admin/login.h"
@@ -15,19 +16,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-static const struct route {
-    const char *command;
-    enum admin_method method;
-    admin_route *function;
-} routes[] = {
-#define X(command, method, function) {command, ADMIN_METHOD_##method, function},
-#include "server/admin/routes.def"
-#undef X
-#define SWITCH(command, ...) {#command, ADMIN_METHOD_POST, route_##command},
-#define AMOUNT               SWITCH
-#include "server/shard/settings.def"
-};
 
 void admin_init(struct admin *a, const struct admin_options *o, struct now now)
 {
@@ -282,34 +270,32 @@ void admin_refuse_err(struct admin_request *r, err_t err, struct bytes message)
     refuse(r, status_of(err), message.n ? message : bytes_str(err_text(err)));
 }
 
-static void wrong_method(struct admin_request *r, const struct route *route, struct bytes command)
+static void run_command(struct admin_request *r)
 {
-    admin_refuse(r, 405, "%.*s needs %s", BYTES_FMT(command),
-                 route->method == ADMIN_METHOD_POST ? "POST" : "GET");
+    struct fail fail = {.arena = &r->arena};
+    command_log_begin(r);
+    if (admin_authorize(r, &fail) != OK)
+        admin_refuse_err(r, ERR_UNAUTHORIZED, fail.message);
+    else if (json_object_get(r->args, RELAY_ARGUMENT))
+        relay_begin(r);
+    else if (node_states_allow(r) && view_names_resolve(r))
+        r->command->function(r);
 }
 
 void admin_begin(struct admin_request *r, struct now now, struct bytes command)
 {
+    const struct admin_command *known = admin_command_named(command);
     r->admin->now = now;
-    const struct route *known = NULL;
-    command_log_begin(r, command);
+    r->command = known && known->method == r->method ? known : NULL;
     r->delivering++;
-    for (size_t i = 0; i < sizeof routes / sizeof *routes; i++) {
-        if (!bytes_equal_str(command, routes[i].command))
-            continue;
-        known = &routes[i];
-        if (known->method == r->method)
-            break;
-    }
-    if (known == NULL)
+    if (r->command)
+        run_command(r);
+    else if (known)
+        admin_refuse(r, 405, "%s needs %s", known->name,
+                     known->method == ADMIN_METHOD_POST ? "POST" : "GET");
+    else
         admin_refuse(r, 404, "unknown command \"%.*s\"", (int)(command.n < 64 ? command.n : 64),
                      (const char *)command.p);
-    else if (known->method != r->method)
-        wrong_method(r, known, command);
-    else if (json_object_get(r->args, RELAY_ARGUMENT))
-        relay_begin(r, known->command);
-    else if (node_states_allow(r, known->command) && view_names_resolve(r, known->command))
-        known->function(r);
     r->delivering--;
     ensure(r->answered || r->asked.missing);
     if (r->done == NULL && r->asked.missing == 0)

@@ -2,7 +2,7 @@
  * control's thread, so a route reads control's gossip, metadata and view directly; what the shards
  * know it asks for with VERB_ADMIN (server/shard/admin_call.h).
  *
- * How a command is added: a row in routes.def and its function in a file of its domain here. The
+ * How a command is added: a row in routes.def and its function in the folder commands. The
  * function either answers at once (admin_answer(), admin_refuse()), or asks (admin_ask_shards() and
  * its kin) and answers from what it gave as `then`, which may ask again:
  *
@@ -19,11 +19,11 @@
 #ifndef SERVER_ADMIN_ADMIN_H
 #define SERVER_ADMIN_ADMIN_H
 
+#include "server/admin/command.h"
 #include "server/control/control.h"
 #include "server/execute/log_files.h"
 #include "server/shard/admin_call.h"
 
-struct admin_request;
 struct snapshot_list;
 struct snapshot_manifest;
 struct snapshot_tables;
@@ -181,9 +181,6 @@ struct admin {
     bool is_stopping; /* see admin_stop() */
 };
 
-enum admin_method { ADMIN_METHOD_GET, ADMIN_METHOD_POST };
-typedef void admin_route(struct admin_request *r);
-
 /* Who has sent a request. It is zeroed for the node's own requests. */
 struct admin_caller {
     bool is_client;
@@ -213,8 +210,9 @@ struct admin_request {
     /* It comes from a role whose permissions are limited. */
     bool is_restricted;
     struct admin_caller caller;
-    /* NULL, or the command whose end has yet to be logged, and its arguments: see command_log.h. */
-    const struct logged_command *logged;
+    /* admin_begin() sets it, if the name and the method are right. */
+    const struct admin_command *command;
+    /* The arguments as they were logged, until the command's end is logged: see command_log.h. */
     struct bytes logged_text;
     /* The answer. */
     bool answered;

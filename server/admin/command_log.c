@@ -4,29 +4,15 @@
 #include "server/admin/route_tools.h"
 #include "server/execute/audit.h"
 
-static const struct logged_command {
-    const char *command, *type;
-    bool goes_on; /* after its answer, which therefore does not mean that it has finished */
-} commands[] = {
-    {"autorepair", "AUTO_REPAIR", false},
-    {"backup", "BACKUP", false},
-    {"clearbackup", "CLEAR_BACKUP", false},
-    {"clearsnapshot", "CLEAR_SNAPSHOT", false},
-    {"disablecontinuousbackup", "DISABLE_CONTINUOUS_BACKUP", false},
-    {"disablefullquerylog", "FULL_QUERY_LOG", false},
-    {"dropcidrgroup", "DROP_CIDR_GROUP", false},
-    {"enablefullquerylog", "FULL_QUERY_LOG", false},
-    {"import", "IMPORT", false},
-    {"repair", "REPAIR", true},
-    {"repair_cancel", "CANCEL_REPAIR", false},
-    {"resetfullquerylog", "FULL_QUERY_LOG", false},
-    {"restorebackup", "RESTORE_BACKUP", false},
-    {"restoresnapshot", "RESTORE_SNAPSHOT", false},
-    {"setautorepairconfig", "AUTO_REPAIR", false},
-    {"snapshot", "SNAPSHOT", false},
-    {"sstables", "IMPORT", false},
-    {"updatecidrgroup", "UPDATE_CIDR_GROUP", false},
-};
+static const char *audit_type_of(struct admin_request *r)
+{
+    if (r->command->audit_type)
+        return r->command->audit_type;
+    char *type = arena_cstr(&r->arena, bytes_str(r->command->name));
+    for (char *p = type; *p; p++)
+        *p = *p >= 'a' && *p <= 'z' ? (char)(*p - 'a' + 'A') : *p;
+    return type;
+}
 
 /* The line has a request of its own, because the command's may end before the shard replies. The
  * shards of a stopping node may take no more messages. */
@@ -39,6 +25,7 @@ static void send_to_shard(struct admin *a, struct audit_command line)
     *lent = line;
     lent->user = arena_dup(&r->arena, line.user);
     lent->address = arena_cstr(&r->arena, bytes_str(line.address));
+    lent->type = arena_cstr(&r->arena, bytes_str(line.type));
     lent->operation = arena_dup(&r->arena, line.operation);
     admin_ask_shard(r, 0, ADMIN_AUDIT, NULL, admin_request_free);
     r->answers[0].data = bytes_of(lent, sizeof *lent);
@@ -55,7 +42,7 @@ static void put_line(struct admin_request *r, const char *type, const char *cate
     const char *address = json_is_string(ip) ? json_string_value(ip) : "127.0.0.1";
     buf_printf(&text, "%.*s at %s: ", BYTES_FMT(user), address);
     size_t head_bytes = text.n;
-    buf_printf(&text, "%s %s: %.*s", r->logged->command, event, BYTES_FMT(detail));
+    buf_printf(&text, "%s %s: %.*s", r->command->name, event, BYTES_FMT(detail));
     send_to_shard(a, (struct audit_command){.user = user,
                                             .address = address,
                                             .port = c->address.port,
@@ -93,17 +80,12 @@ static struct bytes describe_arguments(struct admin_request *r)
     return buf_bytes(&text);
 }
 
-void command_log_begin(struct admin_request *r, struct bytes command)
+void command_log_begin(struct admin_request *r)
 {
-    if (r->logged || r->method != ADMIN_METHOD_POST)
-        return;
-    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
-        if (bytes_equal_str(command, commands[i].command))
-            r->logged = &commands[i];
-    if (r->logged == NULL)
+    if (r->method != ADMIN_METHOD_POST || r->command->not_logged)
         return;
     r->logged_text = describe_arguments(r);
-    put_line(r, r->logged->type, "OTHER", "started", r->logged_text);
+    put_line(r, audit_type_of(r), "OTHER", "started", r->logged_text);
 }
 
 void command_log_login_error(struct admin_request *r, struct bytes user, struct bytes why)
@@ -125,20 +107,20 @@ void command_log_hand_over(struct admin_request *from, struct admin_request *to)
 {
     to->caller = from->caller;
     to->caller.name = arena_dup(&to->arena, from->caller.name);
-    to->logged = from->logged;
+    to->command = from->command;
     to->logged_text = arena_dup(&to->arena, from->logged_text);
-    from->logged = NULL;
+    from->logged_text = BYTES_NULL;
 }
 
 void command_log_access(struct admin_request *r, const char *text)
 {
-    if (r->logged)
-        put_line(r, r->logged->type, "DCL", "restored", bytes_str(text));
+    if (r->logged_text.n)
+        put_line(r, audit_type_of(r), "DCL", "restored", bytes_str(text));
 }
 
 void command_log_fail(struct admin_request *r, err_t err, struct bytes why)
 {
-    if (r->logged == NULL)
+    if (r->logged_text.n == 0)
         return;
     struct bytes detail =
         arena_printf(&r->arena, "%.*s; %.*s", BYTES_FMT(r->logged_text), BYTES_FMT(why));
@@ -146,13 +128,13 @@ void command_log_fail(struct admin_request *r, err_t err, struct bytes why)
         put_line(r, "UNAUTHORIZED_ATTEMPT", "AUTH", "refused", detail);
     else
         put_line(r, "REQUEST_FAILURE", "ERROR", "failed", detail);
-    r->logged = NULL;
+    r->logged_text = BYTES_NULL;
 }
 
 /* The problem of an import is left out, because it may quote the file's data. */
 void command_log_answer(struct admin_request *r, uint32_t status, const json_t *answer)
 {
-    if (r->logged == NULL)
+    if (r->logged_text.n == 0)
         return;
     const char *error = text_at(answer, "error"), *problem = text_at(answer, "problem");
     if (error)
@@ -161,7 +143,7 @@ void command_log_answer(struct admin_request *r, uint32_t status, const json_t *
              number_at(answer, "shortfalls"))
         command_log_fail(r, ERR_SERVER, bytes_str("the result is incomplete"));
     else
-        put_line(r, r->logged->type, "OTHER", r->logged->goes_on ? "accepted" : "finished",
+        put_line(r, audit_type_of(r), "OTHER", r->command->goes_on ? "accepted" : "finished",
                  r->logged_text);
-    r->logged = NULL;
+    r->logged_text = BYTES_NULL;
 }

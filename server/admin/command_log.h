@@ -1,14 +1,14 @@
-/* Records the commands that copy, restore or delete saved data, control repairs or change CIDR
- * groups, in the server log and in the audit log: who has started one, with which arguments, and
- * how it has ended. The audit log belongs to the shards, so its lines go through shard 0. All
- * functions do nothing for other commands. */
+/* Records the commands that change something in the server log and in the audit log: who has
+ * started one, with which arguments, and how it has ended. The audit log belongs to the shards, so
+ * its lines go through shard 0. All functions do nothing for a GET, or for a command whose row in
+ * routes.def excuses it. */
 #ifndef SERVER_ADMIN_COMMAND_LOG_H
 #define SERVER_ADMIN_COMMAND_LOG_H
 
 #include "server/admin/admin.h"
 
-/* Logs the start, unless that has been done. */
-void command_log_begin(struct admin_request *r, struct bytes command);
+/* Logs the start. */
+void command_log_begin(struct admin_request *r);
 /* Moves the command to a request that outlives the client's, and copies the caller. */
 void command_log_hand_over(struct admin_request *from, struct admin_request *to);
 /* Logs a change of roles or permissions that the command has made. The text has no secret. */

@@ -4,7 +4,6 @@
 #include "cql/base/base64.h"
 #include "cql/base/hash.h"
 #include "server/admin/command_log.h"
-#include "server/execute/cidr_filter.h"
 
 struct asked {
     struct message_password m; /* first: a reply is found by it */
@@ -73,21 +72,6 @@ struct admin_request *admin_login_request(const struct message *m)
     return container_of(m, struct asked, m.head)->request;
 }
 
-static bool admits_address(struct admin_request *r, const struct access *a,
-                           const struct access_role *role)
-{
-    struct admin *admin = r->admin;
-    const struct admin_driver *d = admin->options.driver;
-    struct bytes ip = bytes_of(r->caller.address.ip, r->caller.address.ip_bytes);
-    struct cidr_check x = {&admin->node->access, a, role, cidr_of_ip(ip)};
-    if (!cidr_filter_is_violated(&x))
-        return true;
-    const char *line = cidr_filter_log_line(&x, admin->now.mono, &admin->cidr_log_due, &r->arena);
-    if (line && d && d->say)
-        d->say(admin->options.ctx, false, line);
-    return x.rules->cidr_mode != CIDR_ENFORCE;
-}
-
 #define REFUSE(r, status, ...) (admin_refuse(r, status, __VA_ARGS__), false)
 
 static bool refuse_login(struct admin_request *r, struct bytes role, struct bytes why)
@@ -97,15 +81,11 @@ static bool refuse_login(struct admin_request *r, struct bytes role, struct byte
 }
 
 /* The role may have changed while its password was checked: the newest state counts. */
-static bool check(struct admin_request *r, const struct message_password *m, struct bytes command)
+static bool check(struct admin_request *r, const struct message_password *m)
 {
     const struct execute_access *rules = &r->admin->node->access;
     const struct access *a = control_view(r->admin->control)->access;
     const struct access_role *role = access_role_named(a, m->role);
-    /* GRANT … ON MBEANS has this pattern, or ALL, which is its parent. */
-    const struct bytes all_of_cassandra = bytes_str("mbean/org.apache.cassandra.*:*");
-    enum permission needed =
-        r->method == ADMIN_METHOD_POST ? PERMISSION_EXECUTE : PERMISSION_SELECT;
     if (m->head.err != OK)
         return REFUSE(r, 503, "too many concurrent logins; %.*s has to retry later",
                       BYTES_FMT(m->role));
@@ -117,15 +97,6 @@ static bool check(struct admin_request *r, const struct message_password *m, str
             arena_printf(&r->arena, "%.*s is not permitted to log in", BYTES_FMT(m->role)));
     r->caller.role = role->id;
     r->caller.name = m->role;
-    command_log_begin(r, command);
-    if (!admits_address(r, a, role))
-        return REFUSE(r, 403, "%.*s does not have access from this IP address", BYTES_FMT(m->role));
-    if (!access_has_datacenter(a, role->id, rules->datacenter))
-        return REFUSE(r, 403, "%.*s does not have access to this datacenter", BYTES_FMT(m->role));
-    if (rules->authorizes && !access_permits(a, role->id, needed, all_of_cassandra))
-        return REFUSE(r, 403,
-                      "User %.*s has no %s permission on <all mbeans> or any of its parents",
-                      BYTES_FMT(m->role), permission_name(needed));
     r->is_restricted = rules->authorizes && !access_is_superuser(a, role->id);
     return true;
 }
@@ -135,5 +106,5 @@ struct bytes admin_login_reply(struct admin_request *r, const struct message *m)
     struct asked *asked = container_of(m, struct asked, m.head);
     r->logs_in = false;
     explicit_bzero((void *)asked->m.password.p, asked->m.password.n);
-    return check(r, &asked->m, asked->command) ? asked->command : BYTES_NULL;
+    return check(r, &asked->m) ? asked->command : BYTES_NULL;
 }

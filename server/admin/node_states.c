@@ -1,47 +1,17 @@
 /* See node_states.h. */
 #include "server/admin/node_states.h"
 
-/* A node can be in several states. The first one that forbids a command is given as the reason. */
-enum node_state { LEFT, DRAINED, NO_GOSSIP, OUTSIDE, JOINING, STARTING, LEAVING, MOVING, STATES };
-
-static const char *const reasons[STATES] = {
-    [LEFT] = "this node was decommissioned and is no longer a member of the cluster",
-    [DRAINED] = "this node is drained: restart it first",
-    [NO_GOSSIP] = "gossip is disabled on this node: run nodetool enablegossip first",
-    [OUTSIDE] = "this node has not joined the cluster yet: its server log shows why",
-    [JOINING] = "this node is still joining: wait for that, or run nodetool abortbootstrap",
-    [STARTING] = "this node is still starting: its server log shows what it waits for",
-    [LEAVING] = "this node is leaving the cluster: run nodetool abortdecommission first",
-    [MOVING] = "this node is moving to another token: wait for that, or run nodetool abortmove",
-};
-
-#define IN(state) (1u << (state))
-#define NO_MEMBER (IN(LEFT) | IN(OUTSIDE))
-/* The other nodes consider this one down, and it does not know which of them are up. */
-#define WITHDRAWN (IN(DRAINED) | IN(NO_GOSSIP))
-
-static const struct {
-    const char *command;
-    uint32_t refused_in;
-} rules[] = {
-    {"abortbootstrap", NO_MEMBER},
-    {"abortdecommission", NO_MEMBER},
-    {"abortmove", NO_MEMBER},
-    {"assassinate", NO_MEMBER | WITHDRAWN},
-    {"availability", NO_MEMBER | WITHDRAWN},
-    {"canstop", NO_MEMBER | WITHDRAWN | IN(STARTING)},
-    {"cleanup", NO_MEMBER | IN(JOINING)},
-    {"decommission", NO_MEMBER | WITHDRAWN | IN(JOINING) | IN(MOVING)},
-    {"forcecompact", NO_MEMBER | WITHDRAWN | IN(JOINING)},
-    {"forcecompact_finish", NO_MEMBER | WITHDRAWN | IN(JOINING)},
-    {"getendpoints", IN(OUTSIDE)},
-    {"metadata_recover", NO_MEMBER | WITHDRAWN},
-    {"move", NO_MEMBER | WITHDRAWN | IN(JOINING) | IN(LEAVING)},
-    {"removedatacenter", NO_MEMBER | WITHDRAWN | IN(JOINING) | IN(STARTING)},
-    {"removenode", NO_MEMBER | WITHDRAWN},
-    {"removenode_force", NO_MEMBER},
-    {"repair", NO_MEMBER | IN(DRAINED) | IN(JOINING)},
-    {"upgradesstables", NO_MEMBER},
+static const char *const reasons[NODE_STATES] = {
+    [NODE_STATE_LEFT] = "this node was decommissioned and is no longer a member of the cluster",
+    [NODE_STATE_DRAINED] = "this node is drained: restart it first",
+    [NODE_STATE_NO_GOSSIP] = "gossip is disabled on this node: run nodetool enablegossip first",
+    [NODE_STATE_OUTSIDE] = "this node has not joined the cluster yet: its server log shows why",
+    [NODE_STATE_JOINING] =
+        "this node is still joining: wait for that, or run nodetool abortbootstrap",
+    [NODE_STATE_STARTING] = "this node is still starting: its server log shows what it waits for",
+    [NODE_STATE_LEAVING] = "this node is leaving the cluster: run nodetool abortdecommission first",
+    [NODE_STATE_MOVING] =
+        "this node is moving to another token: wait for that, or run nodetool abortmove",
 };
 
 static bool is_in(const struct admin *a, enum node_state state)
@@ -51,26 +21,22 @@ static bool is_in(const struct admin *a, enum node_state state)
     member_number self = metadata_self(control_metadata(c));
     const struct change *own = s ? change_of_member(&s->changes, self) : NULL;
     switch (state) {
-    case LEFT: return control_has_left(c);
-    case DRAINED: return a->drained;
-    case NO_GOSSIP: return !gossip_is_enabled(control_gossip(c));
-    case OUTSIDE: return s == NULL || self == MEMBER_NONE;
-    case JOINING: return own && !change_counts_before(&s->changes, self);
-    case STARTING: return !control_is_ready(c);
-    case LEAVING: return own && own->kind == CHANGE_LEAVE;
-    case MOVING: return own && own->kind == CHANGE_MOVE;
+    case NODE_STATE_LEFT: return control_has_left(c);
+    case NODE_STATE_DRAINED: return a->drained;
+    case NODE_STATE_NO_GOSSIP: return !gossip_is_enabled(control_gossip(c));
+    case NODE_STATE_OUTSIDE: return s == NULL || self == MEMBER_NONE;
+    case NODE_STATE_JOINING: return own && !change_counts_before(&s->changes, self);
+    case NODE_STATE_STARTING: return !control_is_ready(c);
+    case NODE_STATE_LEAVING: return own && own->kind == CHANGE_LEAVE;
+    case NODE_STATE_MOVING: return own && own->kind == CHANGE_MOVE;
     default: return false;
     }
 }
 
-bool node_states_allow(struct admin_request *r, const char *command)
+bool node_states_allow(struct admin_request *r)
 {
-    uint32_t refused_in = 0;
-    for (size_t i = 0; i < sizeof rules / sizeof *rules; i++)
-        if (strcmp(rules[i].command, command) == 0)
-            refused_in = rules[i].refused_in;
-    for (enum node_state state = 0; state < STATES; state++)
-        if ((refused_in & IN(state)) && is_in(r->admin, state)) {
+    for (enum node_state state = 0; state < NODE_STATES; state++)
+        if ((r->command->refused_in & 1u << state) && is_in(r->admin, state)) {
             admin_refuse(r, 409, "%s", reasons[state]);
             return false;
         }

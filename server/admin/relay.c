@@ -6,32 +6,11 @@
 
 enum { NODES_AT_ONCE = 16, FAILURES_SHOWN = 3 };
 
-static void add_counts(json_t *sum, json_t *answer)
+void relay_add_counts(json_t *sum, json_t *answer)
 {
     const char *name;
     json_t *count;
     json_object_foreach(answer, name, count) add_number(sum, name, json_integer_value(count));
-}
-
-static const struct relayed {
-    const char *command;
-    enum admin_method method;
-    int timeout_s; /* for each node */
-    void (*merge)(json_t *sum, json_t *answer);
-} commands[] = {
-    {"autorepair", ADMIN_METHOD_POST, 10, add_counts},
-    {"forcecompact_finish", ADMIN_METHOD_POST, 3600, forcecompact_merge},
-    {"forcecompact_status", ADMIN_METHOD_GET, 3, add_counts},
-    {"maintenance", ADMIN_METHOD_GET, 3, maintenance_merge},
-    {"repair_cancel", ADMIN_METHOD_POST, 10, add_counts},
-};
-
-static const struct relayed *find_command(const char *name)
-{
-    for (size_t i = 0; name && i < sizeof commands / sizeof *commands; i++)
-        if (strcmp(commands[i].command, name) == 0)
-            return &commands[i];
-    return NULL;
 }
 
 static json_t *parse(const struct buf *text)
@@ -50,7 +29,6 @@ struct target {
 
 /* The state of a request, in its arena. */
 struct relay {
-    const struct relayed *command;
     struct buf text;
     struct target *targets;
     uint32_t targets_count, sent_count, done_count;
@@ -92,7 +70,7 @@ static void ask_next(struct admin_request *r)
                          .verb = VERB_RELAY,
                          .needs_reply = true,
                          .epoch = control_view(a->control)->epoch,
-                         .deadline = {a->now.mono.us + x->command->timeout_s * 1000000LL}};
+                         .deadline = {a->now.mono.us + r->command->relay.timeout_s * 1000000LL}};
     r->asked.missing++;
     message_push(&a->out, &t->message.head);
 }
@@ -112,7 +90,7 @@ struct admin_request *relay_take_reply(struct message_bytes *m)
         if (text_at(answer, "_note") && t->request->note.n == 0)
             buf_put_str(&t->request->note, text_at(answer, "_note"));
         json_object_del(answer, "_note");
-        x->command->merge(x->sum, answer);
+        t->request->command->relay.merge(x->sum, answer);
         x->done_count++;
     }
     json_decref(answer);
@@ -171,27 +149,26 @@ static const char *obstacle_of(const struct admin_request *r, const struct view 
     return !m->up ? "it is down" : m->features < FEATURE_RELAY ? "it runs an older version" : NULL;
 }
 
-static void put_request(const struct admin_request *r, const char *command, struct buf *out)
+static void put_request(const struct admin_request *r, struct buf *out)
 {
     json_t *args = json_copy(r->args);
     json_object_del(args, RELAY_ARGUMENT);
-    json_t *request = json_pack("{s:s,s:o,s:o}", "command", command, "args", args, "user",
+    json_t *request = json_pack("{s:s,s:o,s:o}", "command", r->command->name, "args", args, "user",
                                 json_of_text(r->caller.name));
     json_put(out, request, JSON_COMPACT);
     json_decref(request);
 }
 
-void relay_begin(struct admin_request *r, const char *command)
+void relay_begin(struct admin_request *r)
 {
     const struct view *v = control_view(r->admin->control);
     const char *run_on = admin_text(r, RELAY_ARGUMENT);
-    if (find_command(command) == NULL)
-        return admin_refuse(r, 400, "%s cannot be run on other nodes", command);
+    if (r->command->relay.merge == NULL)
+        return admin_refuse(r, 400, "%s cannot be run on other nodes", r->command->name);
     if (view_self(v) == NULL)
         return admin_refuse(r, 409, "this node is not a member of a cluster");
     struct relay *x = r->state = arena_new(&r->arena, struct relay);
-    *x = (struct relay){.command = find_command(command),
-                        .text = buf_in(&r->arena),
+    *x = (struct relay){.text = buf_in(&r->arena),
                         .targets = arena_array(&r->arena, struct target, v->members_count),
                         .sum = json_object(),
                         .missing = json_array()};
@@ -209,7 +186,7 @@ void relay_begin(struct admin_request *r, const char *command)
     }
     if (x->targets_count + json_array_size(x->missing) == 0)
         return admin_refuse(r, 400, RELAY_ARGUMENT ": \"all\" or a member's host ID is expected");
-    put_request(r, command, &x->text);
+    put_request(r, &x->text);
     for (int i = 0; i < NODES_AT_ONCE; i++)
         ask_next(r);
     if (x->sent_count == 0)
@@ -229,11 +206,11 @@ static void served(void *ctx, struct admin_request *r)
 void relay_serve(struct admin *a, struct message_bytes *m)
 {
     json_t *request = parse(&m->request), *args = json_object_get(request, "args");
-    const struct relayed *command = find_command(text_at(request, "command"));
-    const char *user = text_at(request, "user");
+    const char *name = text_at(request, "command"), *user = text_at(request, "user");
+    const struct admin_command *command = name ? admin_command_named(bytes_str(name)) : NULL;
     if (a->is_stopping) {
         message_reply(&a->out, &m->head, ERR_CANCELLED);
-    } else if (!command || !user || !json_is_object(args) ||
+    } else if (!command || !command->relay.merge || !user || !json_is_object(args) ||
                json_object_get(args, RELAY_ARGUMENT)) {
         message_reply(&a->out, &m->head, ERR_INVALID);
     } else {
@@ -245,7 +222,7 @@ void relay_serve(struct admin *a, struct message_bytes *m)
                                           .name = arena_dup(&r->arena, bytes_str(user))};
         r->done = served;
         r->ctx = m;
-        admin_begin(r, a->now, bytes_str(command->command));
+        admin_begin(r, a->now, bytes_str(name));
     }
     json_decref(request);
 }

@@ -1,8 +1,8 @@
 /* Runs a command of the admin interface on other nodes, and combines their answers. This is how the
  * repair console and `nodetool autorepair --cluster` reach the whole cluster.
  *
- * A request asks for it with the argument run_on, which is "all" or a host ID. Only the commands in
- * the table of relay.c take it. The node that gets the request checks the permissions; the others
+ * A request asks for it with the argument run_on, which is "all" or a host ID. The command's row in
+ * routes.def must allow that. The node that gets the request checks the permissions; the others
  * trust it, as they do for a write. Each node logs the command under the user's name.
  *
  * The answer has "nodes_count", the number of nodes that ran the command. A GET lists the others in
@@ -18,8 +18,10 @@
 
 #define RELAY_ARGUMENT "run_on"
 
+/* The merge function for answers that consist of counts. */
+void relay_add_counts(json_t *sum, json_t *answer);
 /* Takes the place of the command's route. */
-void relay_begin(struct admin_request *r, const char *command);
+void relay_begin(struct admin_request *r);
 /* Takes a node's reply, and returns the request that has waited for it. */
 struct admin_request *relay_take_reply(struct message_bytes *m);
 /* Runs the command that a node has sent, and replies when it is answered. */

@@ -9,7 +9,7 @@
 
 #include <stdio.h>
 
-#define X(command, method, function) admin_route function;
+#define X(command, method, function, ...) admin_route function;
 #include "server/admin/routes.def"
 #undef X
 #define SWITCH(command, ...) admin_route route_##command;

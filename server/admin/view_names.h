@@ -10,7 +10,7 @@
 
 /* Replaces the views in r->args, and says so in r->note. False if the request has been refused.
  * Unknown names are left for the route to refuse. */
-bool view_names_resolve(struct admin_request *r, const char *command);
+bool view_names_resolve(struct admin_request *r);
 /* Adds a sentence to r->note: the view is stored with its base table, "so <consequence>". */
 void view_names_note(struct admin_request *r, const struct mview *v, const char *consequence);
 /* Returns the message with which a command refuses a view, in the arena. */

@@ -1,6 +1,8 @@
 /* See permissions.h. */
 #include "server/backup/commands/permissions.h"
 
+#include "server/admin/authorize.h"
+
 /* Returns the saved table as it is now, or NULL if it has been dropped. Anyone who may create
  * tables can reuse a name, and with CREATE TABLE WITH ID even an id. Such a table differs in the
  * upper half of its incarnation, which TRUNCATE does not change. */
@@ -19,39 +21,17 @@ static const struct schema *schema_of(const struct admin_request *r)
     return control_view(r->admin->control)->schema;
 }
 
-/* why: NULL, or a clause that explains a need that is not obvious. */
-static err_t need(struct admin_request *r, enum permission p, struct bytes resource,
-                  const char *why, struct fail *fail)
-{
-    const struct admin *a = r->admin;
-    struct buf text = buf_in(&r->arena);
-    if (!a->node->access.authorizes || r->caller.role == ROLE_NOBODY ||
-        access_permits(control_view(a->control)->access, r->caller.role, p, resource))
-        return OK;
-    buf_printf(&text, "%sUser %.*s has no %s permission on ",
-               a->node->access.only_counts ? "authorizer (MONITOR) would refuse: " : "",
-               BYTES_FMT(r->caller.name), permission_name(p));
-    resource_print(resource, &text);
-    buf_printf(&text, " or any of its parents%s%s", why ? ", which is needed because " : "",
-               why ? why : "");
-    if (!a->node->access.only_counts)
-        return fail_set(fail, ERR_UNAUTHORIZED, "%.*s", BYTES_FMT(buf_bytes(&text)));
-    if (a->options.driver->say)
-        a->options.driver->say(a->options.ctx, false, arena_cstr(&r->arena, buf_bytes(&text)));
-    return OK;
-}
-
 static err_t need_to_read(struct admin_request *r, const struct table *t, struct fail *fail)
 {
     struct bytes resource = resource_data(&r->arena, t->keyspace, t->name);
-    TRY(need(r, PERMISSION_SELECT, resource, NULL, fail));
-    return t->has_masks ? need(r, PERMISSION_UNMASK, resource, NULL, fail) : OK;
+    TRY(admin_need(r, PERMISSION_SELECT, resource, NULL, fail));
+    return t->has_masks ? admin_need(r, PERMISSION_UNMASK, resource, NULL, fail) : OK;
 }
 
 static err_t need_to_read_all(struct admin_request *r, const char *why, struct fail *fail)
 {
-    TRY(need(r, PERMISSION_SELECT, bytes_str("data"), why, fail));
-    return need(r, PERMISSION_UNMASK, bytes_str("data"), why, fail);
+    TRY(admin_need(r, PERMISSION_SELECT, bytes_str("data"), why, fail));
+    return admin_need(r, PERMISSION_UNMASK, bytes_str("data"), why, fail);
 }
 
 static bool allow_unless(struct admin_request *r, err_t err, const struct fail *fail)
@@ -76,8 +56,8 @@ static err_t check_backup(struct admin_request *r, struct fail *fail)
         if (is_asked && backup_takes_table(t))
             TRY(need_to_read(r, t, fail));
     }
-    return need(r, PERMISSION_SELECT, bytes_str("data/system_auth/roles"),
-                "a backup contains all roles and their password hashes", fail);
+    return admin_need(r, PERMISSION_SELECT, bytes_str("data/system_auth/roles"),
+                      "a backup contains all roles and their password hashes", fail);
 }
 
 bool permissions_allow_backup(struct admin_request *r)
@@ -102,8 +82,8 @@ bool permissions_allow_snapshot(struct admin_request *r, const struct snapshot_t
 bool permissions_allow_import(struct admin_request *r, const struct table *into)
 {
     struct fail fail = {.arena = &r->arena};
-    err_t err = need(r, PERMISSION_MODIFY, resource_data(&r->arena, into->keyspace, into->name),
-                     NULL, &fail);
+    err_t err = admin_need(r, PERMISSION_MODIFY,
+                           resource_data(&r->arena, into->keyspace, into->name), NULL, &fail);
     if (err == OK)
         err = need_to_read_all(r, "the files on the node can be of any table", &fail);
     return allow_unless(r, err, &fail);
@@ -123,8 +103,9 @@ err_t permissions_check_restore(struct admin_request *r, const struct table *sav
             BYTES_FMT(saved->keyspace), BYTES_FMT(saved->name));
         TRY(need_to_read_all(r, (const char *)why.p, fail));
     }
-    return need(r, PERMISSION_MODIFY,
-                resource_data(&r->arena, keyspace, bytes_str(into + keyspace.n + 1)), NULL, fail);
+    return admin_need(r, PERMISSION_MODIFY,
+                      resource_data(&r->arena, keyspace, bytes_str(into + keyspace.n + 1)), NULL,
+                      fail);
 }
 
 /* The creator of a keyspace may create anything in it, and the creator of a table may alter it.
@@ -138,9 +119,9 @@ err_t permissions_check_statements(struct admin_request *r, const struct stateme
             continue;
         struct bytes keyspace = resource_keyspace(x->adds_to), table = resource_table(x->adds_to);
         if (table.p && schema_table(s->is, keyspace, table))
-            TRY(need(r, PERMISSION_ALTER, x->adds_to, NULL, fail));
+            TRY(admin_need(r, PERMISSION_ALTER, x->adds_to, NULL, fail));
         else if (!table.p && (!keyspace.p || schema_keyspace(s->is, keyspace)))
-            TRY(need(r, PERMISSION_CREATE, x->adds_to, NULL, fail));
+            TRY(admin_need(r, PERMISSION_CREATE, x->adds_to, NULL, fail));
     }
     return OK;
 }

@@ -12,19 +12,6 @@
  * threads. */
 enum { ROUNDS_MAX = 4 };
 
-static const struct {
-    const char *command;
-    enum admin_method method;
-} routes[] = {
-#define X(command, method, function) {command, ADMIN_METHOD_##method},
-#include "server/admin/routes.def"
-#undef X
-#define SWITCH(command, ...) {#command, ADMIN_METHOD_POST},
-#define AMOUNT               SWITCH
-#include "server/shard/settings.def"
-};
-enum { ROUTES = sizeof routes / sizeof *routes };
-
 static struct pretended p;
 
 /* Something of everything that any command wants: what is missing here is refused, and tests
@@ -96,14 +83,15 @@ static json_t *get(const char *command, json_t *args)
 static void test_every_command_is_answered_once(void **state)
 {
     (void)state;
-    for (int i = 0; i < ROUTES; i++) {
+    for (size_t i = 0; i < admin_commands_count; i++) {
         struct reply x;
         pretended_begin(&p);
-        ask(routes[i].command, routes[i].method, all_args(), &x);
+        ask(admin_commands[i].name, admin_commands[i].method, all_args(), &x);
         pretended_pump(&p);
-        uint32_t rounds_max = routes[i].method == ADMIN_METHOD_GET ? ROUNDS_MAX : UINT32_MAX;
+        uint32_t rounds_max =
+            admin_commands[i].method == ADMIN_METHOD_GET ? ROUNDS_MAX : UINT32_MAX;
         if (x.times != 1 || x.status >= 500 || p.rounds > rounds_max)
-            fail_msg("%s: answered %u times in %u rounds: %u %.*s", routes[i].command, x.times,
+            fail_msg("%s: answered %u times in %u rounds: %u %.*s", admin_commands[i].name, x.times,
                      p.rounds, x.status, (int)x.body.n, (const char *)x.body.p);
         if (strcmp(x.content_type, "application/json") == 0)
             json_decref(json_of_reply(&x));
@@ -112,17 +100,53 @@ static void test_every_command_is_answered_once(void **state)
     }
 }
 
+static struct buf logged;
+
+static void inform(void *ctx, const char *text)
+{
+    (void)ctx;
+    buf_printf(&logged, "%s\n", text);
+}
+
+static bool is_logged(const struct admin_command *c, const char *event)
+{
+    struct bytes line = arena_printf(&p.arena, ": %s %s: {", c->name, event);
+    return logged.n && memmem(logged.p, logged.n, line.p, line.n);
+}
+
+static void test_every_change_is_logged_or_excused(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < admin_commands_count; i++) {
+        const struct admin_command *c = &admin_commands[i];
+        struct reply x;
+        assert_ptr_equal(admin_command_named(bytes_str(c->name)), c);
+        assert_int_equal(c->relay.merge != NULL, c->relay.timeout_s > 0);
+        pretended_begin(&p);
+        p.driver.inform = inform;
+        ask(c->name, c->method, all_args(), &x);
+        pretended_pump(&p);
+        bool is_due = c->method == ADMIN_METHOD_POST && !(c->not_logged && *c->not_logged);
+        int ends = is_logged(c, "finished") + is_logged(c, "accepted") + is_logged(c, "failed");
+        if (is_logged(c, "started") != is_due || ends != is_due)
+            fail_msg("%s has logged: %.*s", c->name, BYTES_FMT(buf_bytes(&logged)));
+        buf_free(&x.body);
+        pretended_end(&p);
+        buf_free(&logged);
+    }
+}
+
 static void test_shards_that_fail(void **state)
 {
     (void)state;
-    for (int i = 0; i < ROUTES; i++) {
+    for (size_t i = 0; i < admin_commands_count; i++) {
         struct reply x;
         pretended_begin(&p);
         p.err = ERR_OVERLOADED;
-        ask(routes[i].command, routes[i].method, all_args(), &x);
+        ask(admin_commands[i].name, admin_commands[i].method, all_args(), &x);
         pretended_pump(&p);
         if (x.times != 1 || (p.questions && x.status != 503))
-            fail_msg("%s: answered %u times: %u", routes[i].command, x.times, x.status);
+            fail_msg("%s: answered %u times: %u", admin_commands[i].name, x.times, x.status);
         if (p.questions) {
             json_t *v = json_of_reply(&x);
             assert_non_null(
@@ -139,11 +163,12 @@ static void test_shards_that_fail(void **state)
 static void test_askers_that_hang_up(void **state)
 {
     (void)state;
-    for (int i = 0; i < ROUTES; i++) {
+    for (size_t i = 0; i < admin_commands_count; i++) {
         struct reply x;
         pretended_begin(&p);
         p.holds = true;
-        struct admin_request *r = ask(routes[i].command, routes[i].method, all_args(), &x);
+        struct admin_request *r =
+            ask(admin_commands[i].name, admin_commands[i].method, all_args(), &x);
         if (x.times == 0)
             admin_request_free(r);
         assert_int_equal(x.times, p.admin.out.head == NULL && p.aside.head == NULL);
@@ -152,7 +177,7 @@ static void test_askers_that_hang_up(void **state)
         admin_tick(&p.admin, p.now); /* a backup is woken to stop */
         pretended_pump(&p);
         if (!list_empty(&p.admin.requests))
-            fail_msg("%s is still running", routes[i].command);
+            fail_msg("%s is still running", admin_commands[i].name);
         buf_free(&x.body);
         pretended_end(&p);
     }
@@ -340,6 +365,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_command_is_answered_once),
+        cmocka_unit_test(test_every_change_is_logged_or_excused),
         cmocka_unit_test(test_shards_that_fail),
         cmocka_unit_test(test_askers_that_hang_up),
         cmocka_unit_test(test_what_is_wrong_is_said),
