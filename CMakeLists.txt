@@ -78,7 +78,8 @@ helenus_library(views      server/views      LAYERS shard)
 helenus_library(node       server/node       LAYERS control parts views internode)
 helenus_library(paxos      server/paxos      LAYERS node)
 helenus_library(repairer   server/repairer   LAYERS paxos)
-helenus_library(admin      server/admin      LAYERS node                    LIBRARIES llhttp
+helenus_library(http       server/http       LAYERS base                    LIBRARIES llhttp)
+helenus_library(admin      server/admin      LAYERS node http
     ALSO server/backup/commands server/backup/documents)
 helenus_library(os         server/os         LAYERS base)
 helenus_library(config     server/config     LAYERS repairer os             LIBRARIES yaml)

@@ -48,6 +48,7 @@ static void request_end(struct admin_request *r)
         control_hold_directories(r->admin->control, false);
     admin_gather_free(&r->asked);
     list_remove(&r->item);
+    r->admin->requests_bytes -= r->charged_bytes;
     json_decref(r->args);
     json_decref(r->kept);
     buf_free(&r->body);
@@ -298,7 +299,7 @@ void admin_begin(struct admin_request *r, struct now now, struct bytes command)
                      (const char *)command.p);
     r->delivering--;
     ensure(r->answered || r->asked.missing);
-    if (r->done == NULL && r->asked.missing == 0)
+    if (r->done == NULL && r->asked.missing == 0 && r->delivering == 0)
         request_end(r);
 }
 
@@ -427,19 +428,6 @@ void admin_lend(struct admin_request *r, struct bytes data)
         r->answers[i].data = data;
 }
 
-static void password_checked(struct admin *a, struct message *m)
-{
-    struct admin_request *r = admin_login_request(m);
-    r->asked.missing = 0;
-    if (r->done == NULL) {
-        request_end(r);
-        return;
-    }
-    struct bytes command = admin_login_reply(r, m);
-    if (!bytes_is_null(command))
-        admin_begin(r, a->now, command);
-}
-
 /* Once the sample that found the node at rest, or just started, has been freed itself. */
 static void rest(struct admin *a)
 {
@@ -468,7 +456,7 @@ void admin_message(struct admin *a, struct now now, struct message *m)
 {
     a->now = now;
     if (m->verb == VERB_PASSWORD)
-        password_checked(a, m);
+        resume(admin_login_request(m));
     else if (m->verb == VERB_BACKUP && m->is_reply)
         job_step_returned(container_of(m, struct message_bytes, head));
     else if (m->verb == VERB_BACKUP)

@@ -143,7 +143,8 @@ struct admin {
     struct message_queue out; /* VERB_ADMIN for the node's endpoints, which the driver carries */
     struct now now;
     struct mono_us started;
-    struct list requests; /* all that are not freed, answered or not */
+    struct list requests;  /* all that are not freed, answered or not */
+    size_t requests_bytes; /* the sum of their charged_bytes */
     /* NULL until the first request for MBeans. */
     struct mbean_server *mbeans;
     struct hour *hour;
@@ -205,8 +206,9 @@ struct admin_request {
     /* Is called once, when the request is answered. The callee frees it, now or later. */
     void (*done)(void *ctx, struct admin_request *r);
     void *ctx;
-    /* The password that came with it is being checked: see login.h. */
-    bool logs_in;
+    /* NULL, or the password that came with it is being checked: see login.h. */
+    struct admin_login *login;
+    size_t charged_bytes; /* see arguments.h */
     /* It comes from a role whose permissions are limited. */
     bool is_restricted;
     struct admin_caller caller;

@@ -44,7 +44,8 @@ VIEWS = SHARD + ["server/views"]
 NODE = CONTROL + PARTS + VIEWS + ["server/internode", "server/node"]
 PAXOS = NODE + ["server/paxos"]
 REPAIRER = PAXOS + ["server/repairer"]
-ADMIN = NODE + ["server/admin"]
+HTTP = BASE + ["server/http"]
+ADMIN = NODE + HTTP + ["server/admin"]
 OS = BASE + ["server/os"]
 CONFIG = REPAIRER + OS + ["server/config"]
 RUN = ADMIN + OS + ["server/repairer", "server/config", "server/run", "cql/tls", "cql/sstable"]
@@ -88,6 +89,7 @@ ALLOWED = {
     "server/node": NODE,
     "server/paxos": PAXOS,
     "server/repairer": REPAIRER,
+    "server/http": HTTP,
     "server/admin": ADMIN,
     "server/os": OS,
     "server/config": CONFIG,

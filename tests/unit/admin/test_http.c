@@ -3,6 +3,7 @@
 #include "tests/unit/admin/pretended.h"
 
 #include "cql/base/sha256.h"
+#include "server/admin/arguments.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -109,6 +110,61 @@ static void test_unsent_answers_are_bounded(void **state)
     for (int i = 0; i < PEERS; i++)
         close_peer(&peers[i]);
     assert_int_equal(p.server.unsent_bytes, of_others);
+    pretended_end(&p);
+}
+
+/* Returns a POST whose body has about so many JSON values. */
+static const char *post_of(const char *authorization, int values)
+{
+    struct buf body = buf_in(&p.arena);
+    for (int i = 0; i < values; i++)
+        buf_put_str(&body, i ? ",0" : "{\"b\":\"\\\"\",\"a\":[0");
+    return (const char *)arena_printf(
+               &p.arena,
+               "POST /api/v1/flush HTTP/1.1\r\n" HOST "Authorization: %s\r\n"
+               "Content-Type: application/json\r\nContent-Length: %zu\r\n\r\n%.*s]}",
+               authorization, body.n + 2, BYTES_FMT(buf_bytes(&body)))
+        .p;
+}
+
+/* Each client hangs up while its request waits for the shards. */
+static void test_waiting_requests_share_a_budget(void **state)
+{
+    (void)state;
+    pretended_begin(&p);
+    const char *large = post_of("Bearer " PRETENDED_TOKEN, ADMIN_JSON_VALUES_MAX - 10);
+    const char *small = post_of("Bearer " PRETENDED_TOKEN, 100);
+    assert_int_equal(status_of(post_of("Bearer " PRETENDED_TOKEN, ADMIN_JSON_VALUES_MAX), NULL),
+                     413);
+    p.holds = true;
+    for (int i = 0; i < 5; i++)
+        assert_int_equal(status_of(large, NULL), i < 3 ? 0 : 503);
+    int admitted = 0;
+    while (admitted < 5000 && status_of(small, NULL) == 0)
+        admitted++;
+    assert_in_range(admitted, 1000, 2000);
+    p.holds = false;
+    pretended_pump(&p);
+    assert_int_equal(p.admin.requests_bytes, 0);
+    assert_int_equal(status_of(large, NULL), 200);
+    pretended_end(&p);
+}
+
+static void test_nothing_is_parsed_before_the_login(void **state)
+{
+    (void)state;
+    struct peer x;
+    pretended_begin(&p);
+    p.node.access.authenticates = true;
+    p.node.access.passwords_count = 1;
+    open_peer(&x);
+    http_receive(x.http, p.now, bytes_str(post_of("Basic YTpi", 1000)));
+    assert_true(http_is_stranger(x.http));
+    assert_null(container_of(p.admin.requests.next, struct admin_request, item)->args);
+    admin_message(&p.admin, p.now, message_pop(&p.admin.out));
+    assert_memory_equal(http_output(x.http).p, "HTTP/1.1 401", 12);
+    assert_true(list_empty(&p.admin.requests));
+    close_peer(&x);
     pretended_end(&p);
 }
 
@@ -489,6 +545,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_unsent_answers_are_bounded),
+        cmocka_unit_test(test_waiting_requests_share_a_budget),
+        cmocka_unit_test(test_nothing_is_parsed_before_the_login),
         cmocka_unit_test(test_pieces_and_rows),
         cmocka_unit_test(test_a_slow_answer),
         cmocka_unit_test(test_who_may_ask),

@@ -1,16 +1,19 @@
 /* Reads the HTTP/1.x requests of one connection (RFC 9112) with llhttp, from bytes that arrive in
- * pieces of any size. It keeps the target, the body and the few headers that the admin interface
- * uses, and enforces the size limits of http.h. Trailers count as headers for the limits and are
+ * pieces of any size. It keeps the target, the body and the few headers of enum http_header,
+ * and enforces the size limits. Trailers count as headers for the limits and are
  * otherwise ignored, as are chunk extensions.
  *
  * Beyond the RFC's grammar, it accepts lines that end in a bare LF, except in the framing of
  * chunks, and bytes above 127 in the target. It refuses folded header lines. */
-#ifndef SERVER_ADMIN_HTTP_READER_H
-#define SERVER_ADMIN_HTTP_READER_H
+#ifndef SERVER_HTTP_READER_H
+#define SERVER_HTTP_READER_H
 
 #include "cql/base/buf.h"
 
-enum { HTTP_VALUE_BYTES_MAX = 512 }; /* of a header that is kept, with its NUL */
+enum {
+    HTTP_HEAD_BYTES_MAX = 16 << 10,
+    HTTP_VALUE_BYTES_MAX = 512, /* of a header that is kept, with its NUL */
+};
 
 enum http_method { METHOD_OTHER, METHOD_GET, METHOD_HEAD, METHOD_POST };
 
@@ -47,8 +50,8 @@ struct http_reader;
  * reader calls check_head(ctx) between the headers and the body of each request. That function may
  * edit the target and the headers. To refuse the request, it sets `refused` and `refusal` and
  * returns false. */
-struct http_reader *http_reader_new(struct http_message *message, bool (*check_head)(void *ctx),
-                                    void *ctx);
+struct http_reader *http_reader_new(struct http_message *message, size_t body_bytes_max,
+                                    bool (*check_head)(void *ctx), void *ctx);
 /* Frees the reader and the buffers of its message. */
 void http_reader_free(struct http_reader *r);
 /* Reads until a request is complete or refused, or until *in ends, and advances *in past the bytes

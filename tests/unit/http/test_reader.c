@@ -1,14 +1,14 @@
 /* The request parser: what it accepts and refuses, however the bytes are split. The results must be
  * the same with every version of llhttp. */
-#include "server/admin/http_reader.h"
-
-#include "server/admin/http.h"
+#include "server/http/reader.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 
 #include <cmocka.h>
+
+enum { BODY_BYTES_MAX = 256 << 10 };
 
 #define CHUNKED "POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n"
 
@@ -24,7 +24,7 @@ static bool accept_head(void *ctx)
 static void check(struct bytes in, size_t piece, const char *expected)
 {
     struct http_message m = {0};
-    struct http_reader *r = http_reader_new(&m, accept_head, NULL);
+    struct http_reader *r = http_reader_new(&m, BODY_BYTES_MAX, accept_head, NULL);
     struct buf got = {0};
     for (size_t at = 0; at < in.n && !m.refused; at += piece) {
         struct bytes b = bytes_of(in.p + at, in.n - at < piece ? in.n - at : piece);
@@ -58,6 +58,8 @@ static void test_requests(void **state)
         {CHUNKED "2\r\n\n\n\r\n0\r\nA: b\n\n", "[/|-|\n\n]"},
         {CHUNKED "2\n{}\n0\n\n", "400"},
         {"GET / HTTP/1.1\r\nHost: x\rA: b\r\n\r\n", "400"},
+        /* White space around a value. */
+        {"GET / HTTP/1.1\r\nHost: \t x y \t \r\n\r\n", "[/|x y|]"},
         /* UTF-8 without percent-encoding. */
         {"GET /\xc3\xa9?k=\xe2\x82\xac HTTP/1.1\r\nHost: \xc3\xa9\r\n\r\n",
          "[/\xc3\xa9?k=\xe2\x82\xac|\xc3\xa9|]"},
@@ -112,7 +114,7 @@ static void test_limits(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct buf in = {0};
         buf_put_str(&in, cases[i].start);
-        for (size_t k = 0; k <= HTTP_BODY_BYTES_MAX; k++)
+        for (size_t k = 0; k <= BODY_BYTES_MAX; k++)
             buf_put_str(&in, cases[i].repeated);
         check(buf_bytes(&in), 7, cases[i].expected);
         check(buf_bytes(&in), in.n, cases[i].expected);

@@ -1,9 +1,7 @@
-/* See http_reader.h. llhttp 8 and 9 differ in what they tolerate, and version 8 lacks most of the
+/* See reader.h. llhttp 8 and 9 differ in what they tolerate, and version 8 lacks most of the
  * lenient flags. So llhttp gets the input a line at a time, and feed_piece() makes the exceptions
  * for all versions. llhttp has no size limits of its own. */
-#include "server/admin/http_reader.h"
-
-#include "server/admin/http.h"
+#include "server/http/reader.h"
 
 #include <llhttp.h>
 #include <stdlib.h>
@@ -27,6 +25,7 @@ enum section {
 struct http_reader {
     llhttp_t parser;
     struct http_message *message;
+    size_t body_bytes_max;
     bool (*check_head)(void *ctx);
     void *ctx;
     enum section section;
@@ -148,6 +147,18 @@ static int on_value(llhttp_t *p, const char *at, size_t n)
     return count_head(r, n);
 }
 
+/* White space after a value is not part of it (RFC 9110, 5.5), but llhttp passes it on. */
+static void trim_values(struct http_message *m)
+{
+    for (int h = 0; h < HEADERS; h++) {
+        char *value = m->values[h];
+        size_t n = m->seen[h] ? strlen(value) : 0;
+        while (n && (value[n - 1] == ' ' || value[n - 1] == '\t'))
+            n--;
+        value[n] = 0;
+    }
+}
+
 static int on_head(llhttp_t *p)
 {
     struct http_reader *r = p->data;
@@ -156,6 +167,7 @@ static int on_head(llhttp_t *p)
                 : p->method == HTTP_HEAD ? METHOD_HEAD
                 : p->method == HTTP_POST ? METHOD_POST
                                          : METHOD_OTHER;
+    trim_values(m);
     m->version_major = p->http_major;
     m->version_minor = p->http_minor;
     m->content_length = p->flags & F_CONTENT_LENGTH ? p->content_length : 0;
@@ -188,7 +200,7 @@ static int on_chunk_complete(llhttp_t *p)
 static int on_body(llhttp_t *p, const char *at, size_t n)
 {
     struct http_reader *r = p->data;
-    if (r->message->body.n + n > HTTP_BODY_BYTES_MAX)
+    if (r->message->body.n + n > r->body_bytes_max)
         return refuse(r, 413, "the body is too long");
     buf_put(&r->message->body, at, n);
     r->framing_bytes = 0;
@@ -314,11 +326,12 @@ enum http_progress http_reader_feed(struct http_reader *r, struct bytes *in)
     return HTTP_READ_INCOMPLETE;
 }
 
-struct http_reader *http_reader_new(struct http_message *message, bool (*check_head)(void *ctx),
-                                    void *ctx)
+struct http_reader *http_reader_new(struct http_message *message, size_t body_bytes_max,
+                                    bool (*check_head)(void *ctx), void *ctx)
 {
     struct http_reader *r = xcalloc(1, sizeof *r);
     r->message = message;
+    r->body_bytes_max = body_bytes_max;
     r->check_head = check_head;
     r->ctx = ctx;
     llhttp_init(&r->parser, HTTP_REQUEST, &settings);
