@@ -34,6 +34,31 @@ make_targets()
 export -f make_targets
 export filter jobs ctests_left_out
 
+# keep_passes: from now on, a ctest is not repeated while its program is unchanged, and so are the
+# environment and all files other than C sources. See tools/cmake/run-test.
+keep_passes()
+{
+    local sum
+    sum=$({
+        env | grep -vE '^(_|OLDPWD|SHLVL)='
+        find CMakeLists.txt cql storage repair server client tools tests -name __pycache__ -prune \
+            -o -type f ! -name '*.[ch]' ! -name '*.def' -printf '%p %s %T@\n'
+    } | sort | cksum)
+    export HELENUS_PASSED=$PWD/build/passed/${sum%% *} HELENUS_UNSTEADY=$scratch/unsteady
+    [ -d "$HELENUS_PASSED" ] || rm -rf build/passed
+    mkdir -p "$HELENUS_PASSED"
+}
+
+# ctests_ahead: runs those ctests of the release build whose passes are kept. The tests
+# of threads and sockets have time limits, so they are not run at idle priority.
+ctests_ahead()
+{
+    [ -n "${HELENUS_PASSED-}" ] &&
+        ctest --test-dir build/release -j "$jobs" ${filter:+-R "$filter"} \
+            -E "^(structure|jdk|test_run|test_client_io)_|^sim_plants|${ctests_left_out:-^$}"
+}
+export -f ctests_ahead
+
 # build STEP PRESET TARGET...: a build that fails counts as a failure, one that succeeds as nothing.
 build()
 {

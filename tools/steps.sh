@@ -5,7 +5,8 @@
 #
 # A step tells its result through files, so it may run in the background. steps_begin sets `logs`
 # and `scratch`; the caller sets `python` and `filter`, and `strict=true` if a skipped or unsteady
-# test is a failure.
+# test is a failure. `unsteady_before` may name a file that lists the unsteady tests of earlier
+# runs; a test that is unsteady again is a failure.
 
 unsteady_max=5 # end-to-end tests that fail: more of them are no accident
 
@@ -17,6 +18,7 @@ steps_begin()
     mkdir -p "$logs" "$scratch/running"
     : >"$scratch/results"
     : >"$scratch/unsteady"
+    : >"$scratch/expected" # the tests that have failed as expected
     : >"$scratch/skipped" # lines of "COUNT REASON"
     trap steps_end EXIT
     trap 'exit 130' INT TERM
@@ -142,16 +144,18 @@ count()
 {
     local status=0 line
     logged "$@" || status=$?
-    line=$(grep -aE '[0-9]+ (passed|failed|error|skipped)' "$logs/$1.log" | tail -n 1)
+    line=$(grep -aE '[0-9]+ (passed|failed|error|skipped|xfailed)' "$logs/$1.log" | tail -n 1)
     n_passed=$(number_before passed "$line")
     n_failed=$(($(number_before failed "$line") + $(number_before errors? "$line")))
     sed -nE 's/^SKIPPED \[([0-9]+)\] /\1 /p' "$logs/$1.log" >>"$scratch/skipped"
+    sed -n 's/^XFAIL //p' "$logs/$1.log" >>"$scratch/expected"
     # pytest exits with 5 when a filter leaves nothing to run.
     if [ -n "$filter" ] && [ $status = 5 ] && [ $((n_passed + n_failed)) = 0 ]; then
         return
     fi
     if [ "$n_failed" = 0 ] &&
-        { [ $status != 0 ] || [ $((n_passed + $(number_before skipped "$line"))) = 0 ]; }; then
+        { [ $status != 0 ] ||
+            [ $((n_passed + $(number_before '(skipped|xfailed)' "$line"))) = 0 ]; }; then
         echo "exit status $status, and no test is said to have failed" >>"$logs/$1.log"
         n_failed=1
     fi
@@ -170,7 +174,7 @@ run_counting()
 run_pytest()
 {
     local step=$1 limit_s=$2 start=$SECONDS n_passed n_failed first_passed
-    local pytest=("$python" -m pytest -v -rfEs --tb=short --durations=20
+    local pytest=("$python" -m pytest -v -rfEsx --tb=short --durations=20
         -o console_output_style=count -o "cache_dir=$scratch/$step-cache" "$3")
     shift 3
     count "$step" "$limit_s" "${pytest[@]}" "$@" ${filter:+-k "$filter"}
@@ -215,10 +219,23 @@ stop_ahead()
     fi
 }
 
+# unsteady_failures: prints the unsteady tests that count as failures, and remembers all of them.
+unsteady_failures()
+{
+    local name
+    while read -r name; do
+        if ${strict:-false} || grep -qsxF "$name" "${unsteady_before:-/dev/null}"; then
+            echo "$name"
+        else
+            echo "$name" >>"${unsteady_before:-/dev/null}"
+        fi
+    done <"$scratch/unsteady"
+}
+
 # verdict: closes with "N passed, N failed, N skipped", and fails when any test did, or none ran.
 verdict()
 {
-    local step passed=0 failed=0 n_passed n_failed failures=() unsteady skipped=0 n reason
+    local step passed=0 failed=0 n_passed n_failed failures=() unsteady skipped=0 n reason expected
     while read -r step n_passed n_failed; do
         passed=$((passed + n_passed))
         failed=$((failed + n_failed))
@@ -233,10 +250,14 @@ verdict()
         echo "skipped $n: $reason"
         skipped=$((skipped + n))
     done <"$scratch/skipped"
-    if ${strict:-false} && [ -n "$unsteady" ]; then
+    sed 's/^/expected failure: /' "$scratch/expected"
+    expected=$(grep -c . "$scratch/expected" | grep -vx 0)
+    n=$(unsteady_failures | wc -l)
+    if [ "$n" -gt 0 ]; then
+        ${strict:-false} || echo "$n of the unsteady tests were so before: see $unsteady_before"
         failures+=("unsteady tests")
-        passed=$((passed - unsteady))
-        failed=$((failed + unsteady))
+        passed=$((passed - n))
+        failed=$((failed + n))
     fi
     if ${strict:-false} && [ $skipped -gt 0 ]; then
         failures+=("skipped tests")
@@ -249,6 +270,7 @@ verdict()
         echo "no test of this tier has '$filter' in its name"
         failed=1
     fi
-    echo "$passed passed, $failed failed, $skipped skipped${unsteady:+, $unsteady unsteady}"
+    printf '%s' "$passed passed, $failed failed, $skipped skipped"
+    echo "${unsteady:+, $unsteady unsteady}${expected:+, $expected xfailed}"
     [ "$failed" = 0 ]
 }

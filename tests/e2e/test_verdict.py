@@ -83,6 +83,37 @@ def test_a_strict_run_fails_on_a_second_try(run):
     assert lines[-2:] == ['failed: unsteady tests', '1 passed, 1 failed, 0 skipped, 1 unsteady']
 
 
+def test_a_test_that_is_unsteady_again_fails(run):
+    steps = 'unsteady_before=list; run_one it 60 true; echo "%s" >>"$scratch/unsteady"'
+    assert [run(steps % name)[0] for name in ('a[1]', 'a', 'a[1]')] == [0, 0, 1]
+
+
+@pytest.mark.slow
+def test_expected_failures_are_counted_and_named(run, tmp_path):
+    (tmp_path / 'test_known.py').write_text(SKIPPING.replace('pytest.skip', 'pytest.xfail'))
+    status, lines = run('run_one good 60 true; run_pytest some 60 test_known.py')
+    assert (status, lines[-1]) == (0, '1 passed, 0 failed, 0 skipped, 2 xfailed')
+    assert lines[-2].startswith('expected failure: test_known.py::test_skipped[2]')
+
+
+def test_a_ctest_is_repeated_until_it_passes_and_when_it_changes(tmp_path):
+    program = tmp_path / 'program'
+    program.write_text('#!/bin/sh\nprintf x >>runs; exit $1\n')
+    program.chmod(0o755)
+    os.utime(program, (1, 1))
+
+    def run_test(status, passed='.'):
+        done = subprocess.run([helenus.ROOT / 'tools/cmake/run-test', 'it', program, str(status)],
+                              cwd=tmp_path, env={**os.environ, 'HELENUS_PASSED': passed,
+                                                 'HELENUS_UNSTEADY': 'unsteady'})
+        return done.returncode, len((tmp_path / 'runs').read_text())
+    assert [run_test(status) for status in (3, 3, 0, 0)] == [(3, 1), (3, 2), (0, 3), (0, 3)]
+    assert (tmp_path / 'unsteady').read_text() == 'it\n'
+    assert run_test(1, passed='') == (1, 4)
+    program.touch()
+    assert run_test(1) == (1, 5)
+
+
 @pytest.mark.slow
 def test_what_fails_twice_has_failed(run):
     status, lines = run('run_pytest some 60 test_some.py')

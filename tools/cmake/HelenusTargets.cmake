@@ -99,7 +99,13 @@ function(helenus_program target main)
     target_compile_options(${target}-main PRIVATE ${HELENUS_LTO_COMPILE})
     add_executable(${target})
     target_link_libraries(${target} PRIVATE ${target}-main)
-    target_link_options(${target} PRIVATE ${HELENUS_LTO_LINK})
+    # ccache cannot keep a link. So beside tests, only the programs that are measured pay for one
+    # with optimisation.
+    if(NOT HELENUS_TESTS OR target MATCHES "^(helenusd|helenus-stress)$")
+        target_link_options(${target} PRIVATE ${HELENUS_LTO_LINK})
+    else()
+        target_link_options(${target} PRIVATE -fno-lto)
+    endif()
     set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
     if(HELENUS_TESTS)
         add_executable(${target}-plain EXCLUDE_FROM_ALL)
@@ -115,6 +121,12 @@ add_custom_target(plain)
 # the target of its name before it runs it; a test that is no program of its own gets one here.
 function(helenus_test name label)
     cmake_parse_arguments(PARSE_ARGV 2 arg "" "" "COMMAND;NEEDS")
+    list(GET arg_COMMAND 0 program)
+    if(TARGET ${program} AND NOT CMAKE_CROSSCOMPILING)
+        list(POP_FRONT arg_COMMAND)
+        list(PREPEND arg_COMMAND
+            ${CMAKE_SOURCE_DIR}/tools/cmake/run-test ${name} $<TARGET_FILE:${program}>)
+    endif()
     add_test(NAME ${name} COMMAND ${arg_COMMAND})
     set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 300
         ENVIRONMENT "${HELENUS_TEST_ENVIRONMENT}")
