@@ -185,6 +185,7 @@ struct admin {
 /* Who has sent a request. It is zeroed for the node's own requests. */
 struct admin_caller {
     bool is_client;
+    bool has_token; /* it has sent the admin token, or a proof of it */
     struct address address;
     /* ROLE_NOBODY and no name, unless the client has logged in. The name is in the request's
      * arena. */

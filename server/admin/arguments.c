@@ -6,7 +6,7 @@
 enum {
     ARGS_MAX = 256, /* of a query */
     /* Estimates: a request with its arena, and a JSON value without its text. */
-    REQUEST_BYTES = 4 << 10,
+    REQUEST_BYTES = 6 << 10,
     VALUE_BYTES = 200,
     SMALL_REQUEST_BYTES_MAX = 32 << 10,
 };
@@ -70,10 +70,9 @@ static size_t count_pairs(struct bytes query)
     return count;
 }
 
-static bool charge(struct admin_request *r, size_t bytes)
+static bool charge(struct admin_request *r, size_t bytes, bool may_fill_all)
 {
-    bool is_large = bytes > SMALL_REQUEST_BYTES_MAX;
-    size_t mib_max = is_large ? ADMIN_REQUESTS_MIB_MAX / 2 : ADMIN_REQUESTS_MIB_MAX;
+    size_t mib_max = may_fill_all ? ADMIN_REQUESTS_MIB_MAX : ADMIN_REQUESTS_MIB_MAX / 2;
     if (r->admin->requests_bytes + bytes > mib_max << 20) {
         admin_refuse(r, 503, "the waiting admin requests would exceed %zu MiB; try again later",
                      mib_max);
@@ -84,9 +83,9 @@ static bool charge(struct admin_request *r, size_t bytes)
     return true;
 }
 
-bool arguments_admit(struct admin_request *r)
+bool arguments_admit(struct admin_request *r, bool has_password)
 {
-    return charge(r, REQUEST_BYTES);
+    return charge(r, REQUEST_BYTES, !has_password);
 }
 
 /* --- Arguments -------------------------------------------------------------------------------- */
@@ -181,7 +180,8 @@ bool arguments_parse(struct admin_request *r, const struct http_message *m)
         admin_refuse(r, 413, "the body has more than %d JSON values", ADMIN_JSON_VALUES_MAX);
         return false;
     }
-    if (!charge(r, m->url.n + body.n + (values + count_pairs(query)) * VALUE_BYTES))
+    size_t bytes = m->url.n + body.n + (values + count_pairs(query)) * VALUE_BYTES;
+    if (!charge(r, bytes, bytes <= SMALL_REQUEST_BYTES_MAX))
         return false;
     r->args = json_object();
     if (put_query(r->args, query) &&

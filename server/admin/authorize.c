@@ -18,6 +18,19 @@ static bool admits_address(struct admin_request *r, const struct access *a,
     return x.rules->cidr_mode != CIDR_ENFORCE;
 }
 
+static err_t need_keys(struct admin_request *r, struct fail *fail)
+{
+    static const char why[] = "the answer tells which keys exist";
+    const char *keyspace = admin_text(r, "keyspace"), *table = admin_text(r, r->command->tables);
+    if (keyspace == NULL || table == NULL)
+        return OK; /* the route refuses it */
+    const struct table *t = schema_table(control_view(r->admin->control)->schema,
+                                         bytes_str(keyspace), bytes_str(table));
+    struct bytes resource = resource_data(&r->arena, bytes_str(keyspace), bytes_str(table));
+    TRY(admin_need(r, PERMISSION_SELECT, resource, why, fail));
+    return t && t->has_masked_keys ? admin_need(r, PERMISSION_UNMASK, resource, why, fail) : OK;
+}
+
 err_t admin_authorize(struct admin_request *r, struct fail *fail)
 {
     if (r->caller.role == ROLE_NOBODY)
@@ -39,7 +52,7 @@ err_t admin_authorize(struct admin_request *r, struct fail *fail)
         return fail_set(fail, ERR_UNAUTHORIZED,
                         "User %.*s has no %s permission on <all mbeans> or any of its parents",
                         BYTES_FMT(r->caller.name), permission_name(needed));
-    return OK;
+    return r->command && r->command->confirms_keys ? need_keys(r, fail) : OK;
 }
 
 err_t admin_need(struct admin_request *r, enum permission p, struct bytes resource, const char *why,

@@ -32,6 +32,12 @@ struct admin_command {
         enum view_treatment treatment;
     } view_if;
 
+    /* The answer tells whether the caller's keys exist in one table. So a role needs SELECT on that
+     * table, and UNMASK if its key is masked. */
+    bool confirms_keys;
+    /* The answer of this GET has keys, so credentials count even where reading needs none. */
+    bool shows_keys;
+
     /* A POST is written to the server log and the audit log, unless this says why not. */
     const char *not_logged;
     /* The type in the audit log. The default is the name in capitals. */

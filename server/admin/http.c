@@ -3,6 +3,7 @@
 
 #include "cql/base/sha256.h"
 #include "server/admin/arguments.h"
+#include "server/admin/authorize.h"
 #include "server/admin/login.h"
 
 #include <stdio.h>
@@ -36,6 +37,11 @@ static bool is_elsewhere(const struct client *c)
             memcmp(c->client.ip, c->dialled.ip, c->client.ip_bytes) != 0);
 }
 
+static bool takes_password(const struct client *c)
+{
+    return c->server->admin->node->access.authenticates && (c->http.secured || !is_elsewhere(c));
+}
+
 /* --- Answers ---------------------------------------------------------------------------------- */
 
 /* Browsers ask for name and password then. */
@@ -43,9 +49,8 @@ static const char *challenge(const struct client *c, uint32_t status)
 {
     if (status != 401)
         return "";
-    return c->server->admin->node->access.authenticates && (c->http.secured || !is_elsewhere(c))
-               ? "WWW-Authenticate: Basic realm=\"Helenus\", charset=\"UTF-8\"\r\n"
-               : "WWW-Authenticate: Bearer\r\n";
+    return takes_password(c) ? "WWW-Authenticate: Basic realm=\"Helenus\", charset=\"UTF-8\"\r\n"
+                             : "WWW-Authenticate: Bearer\r\n";
 }
 
 /* The policy lets the page load nothing but its own script and style, and nobody frame it. */
@@ -160,7 +165,8 @@ static bool is_proven(struct client *c, const char *proof)
     char expected[2 * SHA256_BYTES + 1], dialled[ADDRESS_TEXT_MAX];
     struct buf b = {0};
     address_format(c->dialled, dialled);
-    buf_printf(&b, "%s\n%s\nPOST\n", c->nonce, dialled);
+    buf_printf(&b, "%s\n%s\n%s\n", c->nonce, dialled,
+               c->http.message.method == METHOD_POST ? "POST" : "GET");
     buf_put_bytes(&b, buf_bytes(&c->http.message.url));
     buf_u8(&b, '\n');
     buf_put_bytes(&b, buf_bytes(&c->http.message.body));
@@ -310,13 +316,30 @@ static void logged_in(struct admin_request *r)
         admin_refuse(r, err == ERR_OVERLOADED ? 503 : 401, "%.*s", BYTES_FMT(fail.message));
 }
 
+static bool gains_by_login(const struct client *c)
+{
+    const struct admin_command *command = admin_command_named(arguments_command(&c->http.message));
+    return command && command->shows_keys && takes_password(c);
+}
+
+static void tried_login(struct admin_request *r)
+{
+    struct fail fail = {.arena = &r->arena};
+    if (admin_login_end(r, &fail) != OK || admin_authorize(r, &fail) != OK) {
+        r->caller = (struct admin_caller){.is_client = true, .address = r->caller.address};
+        buf_printf(&r->note, "Partition keys are shown as tokens: %.*s.", BYTES_FMT(fail.message));
+    }
+    run_command(r);
+}
+
 static void begin_request(struct http_connection *http)
 {
     struct client *c = client_of(http);
     if (is_probe(c))
         return answer_probe(c);
     const char *proof = credentials(c, HTTP_PROOF_SCHEME);
-    if (http->message.method == METHOD_POST && proof && !is_proven(c, proof))
+    bool knows_token = proof ? is_proven(c, proof) : has_token(c);
+    if (http->message.method == METHOD_POST && proof && !knows_token)
         return put_refusal(http, 401,
                            "the proof of the admin token is invalid: the token is different, or "
                            "the connection was forwarded; nodetool -pwf sends the token itself");
@@ -326,17 +349,21 @@ static void begin_request(struct http_connection *http)
     struct admin_request *r = c->request = admin_request_new(c->server->admin);
     r->admin->now = http->now;
     r->method = is_change(c) ? ADMIN_METHOD_POST : ADMIN_METHOD_GET;
-    r->caller = (struct admin_caller){.is_client = true, .address = c->client};
+    r->caller =
+        (struct admin_caller){.is_client = true, .has_token = knows_token, .address = c->client};
     r->nonce = arena_cstr(&r->arena, bytes_str(c->nonce));
     r->done = on_answer;
     r->ctx = c;
-    if (!arguments_admit(r))
-        return;
     const char *login = credentials(c, "Basic");
-    if (login == NULL || !needs_login(c))
+    if (!arguments_admit(r, login != NULL))
+        return;
+    if (login && needs_login(c)) {
+        if (!admin_login_begin(r, bytes_str(login), logged_in))
+            admin_refuse(r, 401, "a username and a password are expected");
+    } else if (!login || !gains_by_login(c) ||
+               !admin_login_begin(r, bytes_str(login), tried_login)) {
         run_command(r);
-    else if (!admin_login_begin(r, bytes_str(login), logged_in))
-        admin_refuse(r, 401, "a username and a password are expected");
+    }
 }
 
 struct http_connection *http_open(struct http_server *s, struct address dialled, struct now now,

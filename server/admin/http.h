@@ -15,12 +15,14 @@
  *                  proof that the client knows the token, which says nothing to somebody else who
  *                  listens there:
  *
- *                    Helenus-Proof HMAC-SHA256(token, nonce LF address LF "POST" LF target LF body)
+ *                    Helenus-Proof HMAC-SHA256(token, nonce LF address LF method LF target LF body)
  *
  *                  in hexadecimal digits. The nonce is the one that GET /api/v1/tokenfile has
  *                  answered with just before on the same connection, and good for one request; the
  *                  address is the one that the client has dialled, as address_format() writes it;
  *                  the target is path and query.
+ *
+ * Where a GET is free, wrong credentials are ignored. Right ones can make its answer show keys.
  *
  * Jolokia's clients read with POST too. Everything under /jolokia is therefore treated as a GET.
  *

@@ -8,6 +8,7 @@
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_settings.h"
 #include "server/shard/shard.h"
+#include "server/shard/shown_key.h"
 
 #include <stdlib.h>
 
@@ -42,21 +43,17 @@ static void watch_partitions(struct shard *s)
     store_watch_partitions(s->store, bounds);
 }
 
-/* "keyspace.table:key in shard 3"; the parts of a key are set apart by colons. Logs are shipped to
- * those who may not unmask, so a masked key is named by its token. */
+/* "keyspace.table:key in shard 3" */
 static struct bytes name_of(const struct shard *s, const struct table *t, struct bytes pk,
                             struct arena *a)
 {
-    struct bytes *parts = arena_array(a, struct bytes, t->pk_count);
+    struct bytes key = shown_key(s, ROLE_OWNER, t, pk, a);
     struct buf out = buf_in(a);
     buf_printf(&out, "%.*s.%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
-    if (t->has_masked_keys)
+    if (key.n)
+        buf_printf(&out, ":%.*s", BYTES_FMT(key));
+    else
         buf_printf(&out, " with token %lld", (long long)token_of_key(pk).value);
-    else if (pk_decode(pk, t->pk_count, parts))
-        for (uint16_t i = 0; i < t->pk_count; i++) {
-            buf_u8(&out, ':');
-            type_to_text(t->columns[i].type, parts[i], &out);
-        }
     buf_printf(&out, " in shard %u", s->id);
     return buf_bytes(&out);
 }
@@ -104,7 +101,7 @@ static bool admin(struct part *p, struct message_admin *m)
     struct shard *s = container_of(p, struct guards, part)->shard;
     struct guardrails *g;
     if (m->call == ADMIN_TOP_PARTITIONS) {
-        m->result = top_partitions_json(&container_of(p, struct guards, part)->top, s, &m->arena);
+        m->result = top_partitions_json(&container_of(p, struct guards, part)->top, s, m);
         message_reply(&s->out, &m->head, OK);
         return true;
     }

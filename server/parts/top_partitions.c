@@ -2,6 +2,7 @@
 #include "server/parts/top_partitions.h"
 
 #include "server/shard/shard.h"
+#include "server/shard/shown_key.h"
 
 #include <stdlib.h>
 
@@ -117,7 +118,7 @@ void top_partitions_note(struct top_partitions *top, const struct shard *s, cons
 }
 
 json_t *top_partitions_json(const struct top_partitions *top, const struct shard *s,
-                            struct arena *a)
+                            struct message_admin *question)
 {
     json_t *all = json_object();
     struct map_slot *slot;
@@ -128,13 +129,12 @@ json_t *top_partitions_json(const struct top_partitions *top, const struct shard
             const struct top_entry *e = container_of(it, const struct top_entry, item);
             const struct table *t = schema_live_table(s->host.schema, &x->id, e->incarnation);
             struct bytes pk = buf_bytes(&e->pk);
-            /* Hidden tables have the keys of other tables, which may be masked. */
             if (t && !t->is_hidden)
                 json_array_append_new(
                     json_member(json_of_table_in(all, t), top_names[e->kind], json_array),
-                    json_pack("{s:o,s:I,s:I}", "key", json_of_key(t, pk, token_of_key(pk), a),
-                              "value", (json_int_t)e->value, "measured_s",
-                              (json_int_t)e->measured_s));
+                    json_pack("{s:o,s:I,s:I}", "key",
+                              shown_key_json(s, question, t, pk, token_of_key(pk)), "value",
+                              (json_int_t)e->value, "measured_s", (json_int_t)e->measured_s));
         }
     }
     return all;

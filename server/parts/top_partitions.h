@@ -24,6 +24,6 @@ void top_partitions_prune(struct top_partitions *top, const struct shard *s);
 extern const char *const top_names[TOP_KINDS];
 /* Returns {"keyspace.table": {name of a list: [{"key", "value", "measured_s"}]}}, in no order. */
 json_t *top_partitions_json(const struct top_partitions *top, const struct shard *s,
-                            struct arena *a);
+                            struct message_admin *question);
 
 #endif

@@ -99,21 +99,6 @@ json_t *json_of_table_in(json_t *o, const struct table *t)
     return member;
 }
 
-json_t *json_of_key(const struct table *t, struct bytes pk, struct token token, struct arena *a)
-{
-    struct bytes *parts = arena_array(a, struct bytes, t->pk_count);
-    struct buf out = buf_in(a);
-    bool is_told = pk.n && !t->has_masked_keys && pk_decode(pk, t->pk_count, parts);
-    for (uint16_t i = 0; is_told && i < t->pk_count; i++) {
-        buf_put_str(&out, i ? ":" : "");
-        type_to_text(t->columns[i].type, parts[i], &out);
-    }
-    for (size_t i = 0; i < out.n; i++) /* a client's text goes to an operator's terminal */
-        out.p[i] = out.p[i] < ' ' ? '?' : out.p[i];
-    json_t *text = out.n ? json_stringn((const char *)out.p, out.n) : NULL;
-    return text ? text : json_sprintf("token(%lld)", (long long)token.value);
-}
-
 void admin_gather(struct gather *g, struct message_admin question, const uint16_t *to,
                   uint32_t count, struct message_queue *out)
 {

@@ -76,9 +76,6 @@ static inline json_t *json_of_address(struct address a)
 json_t *json_member(json_t *o, const char *key, json_t *(*make)(void));
 /* Does the same for the object under "keyspace.table". */
 json_t *json_of_table_in(json_t *o, const struct table *t);
-/* Returns a partition key as nodetool takes it, with colons between its parts. Returns "token(N)"
- * if the key is masked, empty or no text. */
-json_t *json_of_key(const struct table *t, struct bytes pk, struct token token, struct arena *a);
 
 /* Returns the table "keyspace.table", or NULL. name may be NULL. */
 static inline const struct table *admin_find_table(const struct schema *s, const char *name)

@@ -6,6 +6,7 @@
 #include "cql/types/type.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/shard.h"
+#include "server/shard/shown_key.h"
 
 #include <stdlib.h>
 
@@ -109,7 +110,7 @@ static json_t *top_of(struct sampler *x, enum sample_kind kind)
                 json_pack(
                     "{s:o,s:o,s:I,s:I}", "table",
                     json_sprintf("%.*s.%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name)), "key",
-                    json_of_key(t, bytes_of(c->key, c->key_bytes), c->token, &x->asked->arena),
+                    shown_key_json(x->shard, x->asked, t, bytes_of(c->key, c->key_bytes), c->token),
                     "value", (json_int_t)c->value, "error", (json_int_t)c->error));
     }
     return list;

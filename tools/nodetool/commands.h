@@ -6,7 +6,8 @@
 #include "tools/nodetool/json.h"
 #include "tools/nodetool/options.h"
 
-enum nodetool_method { NODETOOL_GET, NODETOOL_POST };
+/* NODETOOL_GET_KEYS is a GET that proves the admin token if this user can read it. */
+enum nodetool_method { NODETOOL_GET, NODETOOL_GET_KEYS, NODETOOL_POST };
 /* Exit statuses, which are Cassandra's. REFUSED is for a command or node that refuses, FAILED for
  * what goes wrong on the way. */
 enum { EXIT_FINE, EXIT_REFUSED, EXIT_FAILED };

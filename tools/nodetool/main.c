@@ -201,6 +201,8 @@ static err_t ask_node(struct nodetool *n, enum nodetool_method method, const cha
                      "%s is on another machine: a password is sent to it only with --ssl", c.host);
     if (err == OK && method == NODETOOL_POST && bytes_is_null(q.allowed))
         err = prove(n, &c, &q, &q.allowed, fail);
+    if (err == OK && method == NODETOOL_GET_KEYS && bytes_is_null(q.allowed) && c.is_local)
+        (void)prove(n, &c, &q, &q.allowed, &(struct fail){.arena = n->arena});
     if (method == NODETOOL_POST) { /* answered when all of it is done, which may take hours */
         c.answer_ms = n->meanwhile ? MEANWHILE_MS : INT32_MAX;
         c.on_silence = n->meanwhile ? on_silence : NULL;

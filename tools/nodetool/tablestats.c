@@ -389,7 +389,7 @@ int command_tablestats(struct nodetool *n)
     json_t *args = json_pack("{s:o}", "name", names);
     if (nodetool_has(n, "-i"))
         json_object_set_new(args, "not", json_string("true"));
-    json_t *a = nodetool_ask(n, NODETOOL_GET, "tablestats", args), *ks;
+    json_t *a = nodetool_ask(n, NODETOOL_GET_KEYS, "tablestats", args), *ks;
     if (a == NULL)
         return n->status;
     const json_t *keyspaces = json_object_get(a, "keyspaces");

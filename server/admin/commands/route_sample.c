@@ -1,5 +1,6 @@
 /* toppartitions: what the shards' samplers find (server/shard/sampler.h), together. */
 #include "server/admin/admin_priv.h"
+#include "server/admin/authorize.h"
 #include "server/admin/route_tools.h"
 #include "server/shard/sampler.h"
 
@@ -52,8 +53,9 @@ void route_toppartitions(struct admin_request *r)
     }
     keep(r, json_integer(top));
     admin_ask_shards(r, ADMIN_SAMPLE,
-                     json_pack("{s:I,s:I,s:I,s:s?,s:s?}", "ms", (json_int_t)ms, "capacity",
+                     json_pack("{s:I,s:I,s:I,s:s?,s:s?,s:I}", "ms", (json_int_t)ms, "capacity",
                                (json_int_t)capacity, "top", (json_int_t)top, "keyspace",
-                               admin_text(r, "keyspace"), "table", count ? tables[0] : NULL),
+                               admin_text(r, "keyspace"), "table", count ? tables[0] : NULL,
+                               "reader", admin_reader(r)),
                      sampled);
 }

@@ -2,6 +2,7 @@
 #include "cql/base/order.h"
 #include "cql/schema/rounds.h"
 #include "server/admin/admin_priv.h"
+#include "server/admin/authorize.h"
 #include "server/admin/metrics/snapshot.h"
 #include "server/admin/route_tools.h"
 #include "server/parts/top_partitions.h"
@@ -322,7 +323,8 @@ static void tablestats_aged(struct admin_request *r)
 {
     const struct snapshot *s = r->state;
     json_object_set(kept(r), "ages", s->ages);
-    admin_ask_shards(r, ADMIN_TOP_PARTITIONS, NULL, tablestats_listed);
+    admin_ask_shards(r, ADMIN_TOP_PARTITIONS, json_pack("{s:I}", "reader", admin_reader(r)),
+                     tablestats_listed);
 }
 
 /* ?name=keyspace or keyspace.table, …; not=: all but these: {"keyspaces": [{"name", "tables":
