@@ -24,6 +24,7 @@ struct unit {
     bool withdrawn; /* the operator has cancelled the forced session that runs */
     enum { GOES_ON, LATE, NO_PERMIT, UNWANTED } cancelled; /* why, of what runs */
     uint32_t permit;
+    int64_t missed_s; /* see schedule_unit_missed() */
     int64_t began_us, not_before_us;
     uint32_t failures, excluded; /* in a row */
     int64_t began_s, ended_s;
@@ -211,6 +212,17 @@ void schedule_unit_repaired(struct schedule *s, uint64_t key, int64_t repaired_s
     }
 }
 
+void schedule_unit_missed(struct schedule *s, uint64_t key, int64_t until_s)
+{
+    struct unit *u = unit_of(s, key);
+    if (u && u->missed_s != until_s) {
+        u->missed_s = until_s;
+        u->not_before_us = 0;
+        note_turn(s, u);
+        s->moved = true;
+    }
+}
+
 /* --- When ------------------------------------------------------------------------------------- */
 
 static bool is_up(const struct schedule *s, uint16_t number)
@@ -269,9 +281,16 @@ static int64_t lot(uint64_t key, int64_t salt)
     return (int64_t)((x ^ x >> 29) * 0x94d049bb133111ebull >> 48);
 }
 
+static bool has_missed(const struct unit *u)
+{
+    return u->missed_s && u->u.repaired_s <= u->missed_s;
+}
+
 static int64_t due_of(const struct schedule *s, const struct unit *u)
 {
     int64_t interval = interval_of(s, u);
+    if (has_missed(u))
+        return u->missed_s + 1;
     if (u->u.repaired_s == INT64_MIN)
         return u->u.born_s + (int64_t)((double)interval * (double)lot(u->u.key, 0) / 65536);
     return u->u.repaired_s + interval -
@@ -283,7 +302,7 @@ static int64_t turn_of(const struct schedule *s, const struct unit *u)
 {
     if (u->u.rank == SCHEDULE_NO_DUTY)
         return INT64_MAX;
-    return due_of(s, u) + interval_of(s, u) / RANK_PART * u->u.rank;
+    return due_of(s, u) + (has_missed(u) ? 0 : interval_of(s, u) / RANK_PART * u->u.rank);
 }
 
 static bool is_overdue(const struct schedule *s, const struct unit *u, int64_t now_s)
@@ -304,7 +323,8 @@ static void note_turn(struct schedule *s, struct unit *u)
 /* Of one whose turn it is. */
 static bool is_startable(const struct schedule *s, const struct unit *u, struct now now, bool open)
 {
-    return (open || u->forced) && u->not_before_us <= now.mono.us && all_up(s, u);
+    bool is_delayed = now.mono.us < s->started.us + s->o.start_delay_us && !has_missed(u);
+    return ((open && !is_delayed) || u->forced) && u->not_before_us <= now.mono.us && all_up(s, u);
 }
 
 /* Sorts as the units are to be begun. A later rank is less late, so that replicas of many late
@@ -315,6 +335,13 @@ static uint32_t urgency_of(const struct schedule *s, const struct unit *u, struc
     int64_t rank = u->u.rank == SCHEDULE_NO_DUTY ? 0 : u->u.rank * (interval / RANK_PART);
     if (u->forced)
         return 3u << 30;
+    if (has_missed(u)) { /* above all that is overdue; the longest unrepaired first */
+        int64_t age_s = now_s - base_of(u);
+        return (2u << 30) + 1000000001 +
+               (uint32_t)(age_s < 0         ? 0
+                          : age_s < 1 << 26 ? age_s
+                                            : 1 << 26);
+    }
     if (is_overdue(s, u, now_s)) {
         double over = (double)(now_s - rank - base_of(u)) * 1000 / (double)grace_of(u);
         return 2u << 30 | (uint32_t)(over < 0 ? 0 : over < 1e9 ? over : 1e9);
@@ -348,12 +375,6 @@ static struct unit *best_unit(const struct schedule *s, struct now now, bool ope
 }
 
 /* --- What to do ------------------------------------------------------------------------------- */
-
-static bool is_open(const struct schedule *s, struct now now)
-{
-    return now.mono.us >= s->started.us + s->o.start_delay_us &&
-           windows_open(&s->o.windows, now.wall);
-}
 
 static bool may_begin(const struct schedule *s)
 {
@@ -457,13 +478,14 @@ static int64_t next_look_us(const struct schedule *s, struct now now)
 static bool look_for_action(struct schedule *s, struct now now, struct schedule_action *out)
 {
     size_t startable = 0;
-    struct unit *best = may_begin(s) ? best_unit(s, now, is_open(s, now), &startable) : NULL;
+    struct unit *best =
+        may_begin(s) ? best_unit(s, now, windows_open(&s->o.windows, now.wall), &startable) : NULL;
     size_t room = s->o.sessions_max > s->running ? s->o.sessions_max - s->running : 0;
     size_t wanted = startable < room ? startable : room;
     drop_lost_wants(s, now);
     while (s->wants_count > wanted)
         drop_want(s, now, s->wants_count - 1);
-    bool paced = now.mono.us < s->paced_us && !(best && best->forced);
+    bool paced = now.mono.us < s->paced_us && !(best && (best->forced || has_missed(best)));
     if (best && !paced) {
         uint32_t urgency = urgency_of(s, best, now);
         for (uint32_t i = 0; i < s->wants_count; i++)
@@ -574,7 +596,9 @@ void schedule_went_on(struct schedule *s, struct now now, uint64_t key)
  * fresh then. */
 int64_t schedule_fresh_s(const struct schedule *s, struct now now, uint64_t key)
 {
-    return wall_s(now.wall) - interval_of(s, unit_of(s, key)) / 4;
+    const struct unit *u = unit_of(s, key);
+    int64_t fresh_s = wall_s(now.wall) - interval_of(s, u) / 4;
+    return has_missed(u) && u->missed_s > fresh_s ? u->missed_s : fresh_s;
 }
 
 static struct unit *not_begun(struct schedule *s, struct now now, uint64_t key)

@@ -10,10 +10,12 @@
  *            interval.
  *   duty     the first replica, in placement order, when it is due; the next one a sixteenth of the
  *            interval later, and so on: so any node may die or hang.
+ *   missed   what this node has missed writes of is its own duty, and due at once. It waits for
+ *            neither the delay after the start nor the time between two starts.
  *   possible when all replicas are up: a repair without one of them does not count
  *   (storage/horizon.h), so the unit waits for it.
- *   order    what somebody asked for, then what is overdue, most overdue first, then by priority,
- *            then by lateness.
+ *   order    what somebody asked for, then what was missed, then what is overdue, most overdue
+ *            first, then by priority, then by lateness.
  *   bounds   sessions of this node, permits of the cluster, time between two starts, windows of the
  *            week, the clients' latency.
  *   failure  again after a back-off, doubled each time; after retries_max of them at the longest
@@ -87,6 +89,8 @@ void schedule_unit_put(struct schedule *s, const struct schedule_unit *u);
 void schedule_units_end(struct schedule *s);
 /* A newer record of it, if it is one. */
 void schedule_unit_repaired(struct schedule *s, uint64_t key, int64_t repaired_s);
+/* The unit is due now unless it has been repaired after that second. 0 takes that back. */
+void schedule_unit_missed(struct schedule *s, uint64_t key, int64_t until_s);
 /* Is that a newer record than the one it knows. */
 bool schedule_is_news(const struct schedule *s, uint64_t key, int64_t repaired_s);
 /* All members, ascending, this node among them. */

@@ -251,7 +251,8 @@ static void copy_members(struct view *v, const struct view_input *in, const stru
     for (uint32_t i = 0; i < v->members_count; i++)
         copy_member(v, i, &in->members[order[i].at], local_dc);
     for (uint32_t i = 0; i < v->members_count; i++) {
-        v->has_behind |= v->members[i].lacks_hints || v->members[i].up_since.us;
+        v->has_behind |=
+            v->members[i].lacks_hints || v->members[i].missed_since_s || v->members[i].up_since.us;
         v->has_lagging |= member_lags(&v->members[i]);
         v->has_down |= !v->members[i].up;
         v->has_full_disks |= v->members[i].disk >= DISK_STUFFED;

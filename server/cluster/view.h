@@ -8,6 +8,7 @@
 #include "cql/access/access.h"
 #include "cql/base/map.h"
 #include "cql/base/time.h"
+#include "server/cluster/missed_writes.h"
 #include "server/cluster/ring/owed.h"
 #include "server/cluster/trouble.h"
 
@@ -109,6 +110,8 @@ struct member {
     bool is_dead, is_lost;
     /* It is down, and the changes under way go on without it: it gains nothing by them. */
     bool is_passed;
+    /* Since when it says that it may lack writes for which there are no hints; or 0. */
+    int64_t missed_since_s;
     /* When this node found that the member is down. 0: it is up, or nobody knows. */
     struct mono_us down_since;
     /* When this node found that it is back, or came back itself, if not long ago; else 0. */
@@ -128,7 +131,8 @@ static inline bool member_lags(const struct member *m)
 /* True if the member may lack acknowledged writes that its peers have. */
 static inline bool member_is_behind(const struct member *m, struct mono_us now)
 {
-    return m->lacks_hints || (m->up_since.us && now.us - m->up_since.us < MEMBER_BACK_US);
+    return m->lacks_hints || m->missed_since_s ||
+           (m->up_since.us && now.us - m->up_since.us < MEMBER_BACK_US);
 }
 
 /* How a keyspace is placed. */
@@ -191,6 +195,8 @@ struct view {
     struct view_changes changes;
     /* Ranges of which members are no replicas yet, though the ring says so. */
     struct owed_list missed;
+    /* What this node has missed, and has to repair. */
+    struct catch_up catch_up;
     /* While ranges are copied to nodes that get them: the view as it is to be when both sets of
      * replicas count, with those nodes among its members. Else NULL. A reference. */
     struct view *next;

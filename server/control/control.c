@@ -194,6 +194,7 @@ err_t control_init(struct control *c, const struct control_options *o, struct sc
     TRY(start_metadata(c, schema, fail));
     TRY(identity_load(c, fail));
     peers_load(c);
+    missed_load(c);
     start_gossip(c, now);
     c->messages = xcalloc((size_t)o->node->topology.shards + o->lanes, sizeof *c->messages);
     if (o->sends_pulses)
@@ -238,6 +239,7 @@ void control_free(struct control *c)
     buf_free(&c->asked.text);
     free(c->events);
     free(c->keeps);
+    missed_free(c);
     free(c->lacks);
     common_time_free(&c->time);
     free(c->peers);
@@ -519,6 +521,7 @@ static bool handle_gossip_events(struct control *c)
             identity_conflict(c, &e);
             continue;
         }
+        c->missed.has_news |= e.kind != GOSSIP_CHANGED || e.key == GOSSIP_MISSED;
         if (e.kind == GOSSIP_CHANGED && e.key == GOSSIP_EPOCH)
             hear_epoch(c, &e.host_id);
         else if (e.kind == GOSSIP_CHANGED && e.key == GOSSIP_MOVES)
@@ -756,8 +759,13 @@ void control_message(struct control *c, struct now now, struct message *m)
         lacks_take(c, container_of(m, struct message_lacks, head));
         message_free(m);
         break;
+    case VERB_CAUGHT_UP:
+        missed_repaired(c, &container_of(m, struct message_caught_up, head)->repaired);
+        message_free(m);
+        break;
     case VERB_KEEPS:
         keeps_take(c, container_of(m, struct message_keeps, head));
+        missed_take(c, container_of(m, struct message_keeps, head));
         message_reply(&c->out, m, OK);
         break;
     case VERB_ADMIN:
@@ -810,6 +818,7 @@ void control_tick(struct control *c, struct now now)
     }
     look_behind(c);
     peers_save(c);
+    missed_tick(c);
     moves_tick(c);
     control_settle(c);
 }

@@ -15,12 +15,21 @@ static bool keeps_for(const struct control *c, member_number member)
     return false;
 }
 
+bool keeps_none_for(const struct control *c, member_number member)
+{
+    for (uint32_t s = 0; s < c->node->topology.shards; s++)
+        if (!c->keeps[s].has_scanned)
+            return false;
+    return !keeps_for(c, member);
+}
+
 void keeps_take(struct control *c, const struct message_keeps *m)
 {
     struct buf value = {0};
     if (c->keeps == NULL)
         c->keeps = xcalloc(c->node->topology.shards, sizeof *c->keeps);
     c->keeps[m->head.from].count = m->count;
+    c->keeps[m->head.from].has_scanned = m->has_scanned;
     memcpy(c->keeps[m->head.from].members, m->members, sizeof m->members);
     for (uint32_t i = 0; c->view && i < c->view->members_count; i++)
         if (keeps_for(c, c->view->members[i].number))
@@ -56,6 +65,7 @@ static enum member_lacks lacks_of(struct bytes said)
 void keeps_note(const struct control *c, struct member *m)
 {
     m->keeps_hints = gossip_value(c->gossip, &m->host_id, GOSSIP_KEEPS).n > 0;
+    m->missed_since_s = missed_since_s(c, m);
     m->lacks = lacks_of(gossip_value(c->gossip, &m->host_id, GOSSIP_LACKS));
 }
 

@@ -85,6 +85,15 @@ struct control {
     struct message_keeps *keeps;
     /* … and with VERB_LACKS. */
     uint8_t *lacks;
+    /* control_missed.c */
+    struct {
+        struct catch_up own;
+        struct missed_list others; /* that their members have yet to take */
+        struct missed_list kept;   /* since when this node keeps hints for each member */
+        struct buf saved;
+        struct mono_us due;
+        bool has_news; /* from gossip */
+    } missed;
     struct list changes;
     int32_t directory_holds;
     /* Requests about the metadata log that are answered later. */
@@ -282,12 +291,26 @@ void room_free(struct control *c);
 
 /* Takes for whom a shard keeps hints. */
 void keeps_take(struct control *c, const struct message_keeps *m);
+/* True if all shards have said that they keep no hints for the member. */
+bool keeps_none_for(const struct control *c, member_number member);
 /* Takes what a shard of this node has lost, and tells the others. */
 void lacks_take(struct control *c, const struct message_lacks *m);
 /* Notes whether the member says that it keeps hints, and what it has lost. */
 void keeps_note(const struct control *c, struct member *m);
 /* Marks those of the members, which ascend by number, for which any of them keeps hints. */
 void keeps_mark(const struct control *c, struct member *members, size_t count);
+
+/* control_missed.c: writes that members have missed, and for which there are no hints. */
+void missed_load(struct control *c);
+void missed_free(struct control *c);
+void missed_tick(struct control *c);
+/* Is called after keeps_take(). */
+void missed_take(struct control *c, const struct message_keeps *m);
+void missed_repaired(struct control *c, const struct missed_writes *repaired);
+/* Returns what the member itself says. */
+int64_t missed_since_s(const struct control *c, const struct member *m);
+/* Puts this node's record into a new view, and looks for members that are gone. */
+void missed_note_view(struct control *c, const struct view *was, struct view *is);
 
 /* Returns the view as it would be if the planned changes of q were in the step BOTH, with one
  * reference; NULL: a range would have too many replicas. */

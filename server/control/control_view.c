@@ -370,6 +370,7 @@ void control_make_view(struct control *c)
     struct view *v = new_view(c, &a);
     arena_free(&a);
     make_events(c, c->view, v);
+    missed_note_view(c, c->view, v);
     moves_note(c, c->view, v);
     metadata_set_streams(c->metadata, streams_for(c, v->next ? v->next : v));
     if (c->told)

@@ -23,6 +23,7 @@
 #include "repair/local.h"
 #include "server/cluster/features.h"
 #include "server/coord/hint_limit.h"
+#include "server/coord/hint_lost.h"
 #include "server/coord/outcome.h"
 
 enum {
@@ -146,6 +147,15 @@ static void send_hint(struct spread_hint *x, struct message_queue *out)
     e->hints_in_progress++;
 }
 
+/* If the member is the only replica, no other one has the write either. */
+static void lose_hint(const struct spread *s, const struct part *p, member_number member)
+{
+    struct coord_env *e = s->o.env;
+    e->metrics.hints_failed += member != view_own_number(s->view);
+    if (p->all.count > 1)
+        hint_lost(e, member, &p->mutation->table->id, e->now.wall);
+}
+
 /* When a datacenter is lost, all that it had not answered becomes hints at once. A shard stores
  * some at a time and keeps the others in line, as clients' writes are to go on meanwhile. Their ids
  * are drawn as they are stored: a shard's hints ascend. */
@@ -155,12 +165,9 @@ static void store_hint(struct coord_write *w, struct part *p, uint16_t replica,
     struct spread *s = w->spread;
     struct coord_env *e = s->o.env;
     const struct member *to = member_of(p, replica);
-    if (local_hints_table(e->view->schema) == NULL || !spread_may_hint(s, p, to))
-        return;
-    if (!s->o.replay && hint_limit_is_reached(e, to->number)) {
-        e->metrics.hints_failed++;
-        return;
-    }
+    if (local_hints_table(e->view->schema) == NULL || !spread_may_hint(s, p, to) ||
+        (!s->o.replay && hint_limit_is_reached(e, to->number)))
+        return lose_hint(s, p, to->number);
     struct spread_hint *x = arena_new(s->o.arena, struct spread_hint);
     x->spread.write = w;
     x->target = to->host_id;
@@ -833,7 +840,7 @@ static void hint_reply(struct coord_write *w, struct spread_write *x, err_t err,
     next_hint(e, out);
     p->hints_out--;
     if (err != OK) {
-        e->metrics.hints_failed++;
+        lose_hint(w->spread, p, x->member);
     } else {
         e->hints_stored++;
         hint_limit_add(e, x->member, (int64_t)p->mutation->bytes.n);

@@ -362,12 +362,22 @@ struct message_lacks {
 };
 
 /* VERB_KEEPS: a shard tells control for which members it keeps hints that they should have had by
- * now. */
-enum { KEEPS_MAX = 32 };
+ * now, and which writes have no hint. */
+enum { KEEPS_MAX = 256 };
 struct message_keeps {
     struct message head;
     uint16_t count;
     member_number members[KEEPS_MAX];
+    bool has_scanned; /* that list is complete */
+    /* These are about the time since the last message. */
+    bool has_lost_hints; /* by damage, so their members are not known */
+    struct missed_list missed;
+};
+
+/* VERB_CAUGHT_UP: shard 0 tells control, one way, that a record of the view has been repaired. */
+struct message_caught_up {
+    struct message head;
+    struct missed_writes repaired;
 };
 
 /* Makes m a VERB_AWAIT to the sender's own shard, which gives it back once it has a view of that

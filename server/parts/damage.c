@@ -1,6 +1,7 @@
 /* See damage.h. */
 #include "server/parts/damage.h"
 
+#include "repair/local.h"
 #include "server/parts/counters.h"
 #include "server/shard/admin_metrics.h"
 #include "server/shard/shard.h"
@@ -112,6 +113,7 @@ static void step(struct damage *d, struct own_table *x, const struct table *t)
     if (dropped)
         say_dropped(s, t, dropped);
     d->dropped += dropped;
+    s->host.coord.has_damaged_hints |= dropped && t == local_hints_table(s->host.schema);
     if (x->is_walked) {
         d->due.us = s->host.now.mono.us + STEP_PAUSE_US;
         return;

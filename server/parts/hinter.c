@@ -6,6 +6,7 @@
 #include "repair/hints.h"
 #include "repair/local.h"
 #include "server/coord/hint_limit.h"
+#include "server/coord/hint_lost.h"
 #include "server/parts/hint_sizes.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_hints.h"
@@ -91,6 +92,7 @@ struct hinter {
     struct sender keeps_sender;
     struct message_keeps keeps;
     bool tells_keeps;
+    struct missed_list missed; /* since then */
 };
 
 static const struct part_calls hinter_calls;
@@ -104,6 +106,8 @@ void hinter_new(struct shard *s)
     h->sender.reply = reply;
     h->keeps_sender.reply = keeps_told;
     h->shard = s;
+    s->host.coord.missed = &h->missed;
+    s->host.coord.has_damaged_hints = store_is_rebuilding(s->store);
     h->pace = s->node->hints_pace;
     h->next_batch = MONO_NEVER;
     hint_sizes_init(&h->sizes, s);
@@ -141,6 +145,9 @@ static void hinter_free(struct part *p)
     }
     cursor_close(&h->scan);
     hint_sizes_free(&h->sizes);
+    h->shard->host.coord.missed = NULL;
+    free(h->missed.items);
+    free(h->keeps.missed.items);
     free(h);
 }
 
@@ -245,6 +252,21 @@ static bool is_for(const struct hinter *h, const struct target *t, const struct 
     return false;
 }
 
+/* A hint for a table that has been truncated since is no loss. */
+static void drop_hint(struct hinter *h, struct batch *b, uint32_t slot, struct bytes mutation)
+{
+    struct coord_env *e = env_of(h);
+    const struct member *to = view_member_by_id(e->view, &b->target->id);
+    struct mutation m;
+    hints_answer(&b->target->delivery, &b->hints, slot, HINT_DROPPED);
+    if (to == NULL)
+        return;
+    if (mutation_decode(mutation, &m) != OK)
+        hint_lost(e, to->number, NULL, e->now.wall);
+    else if (schema_live_table(e->view->schema, &m.table_id, m.incarnation))
+        hint_lost(e, to->number, &m.table_id, m.created);
+}
+
 /* Hints that are for all who are replicas now. */
 struct spread_hints {
     struct buf mutations; /* struct bytes each */
@@ -320,7 +342,7 @@ static err_t take_rows(struct hinter *h, struct batch *b, const struct member *t
     struct result_ops it = result_ops(result);
     *all = false;
     while (result_next_row(&it)) {
-        struct bytes mutation;
+        struct bytes mutation = BYTES_NULL;
         int64_t timestamp = INT64_MAX;
         struct mutation m;
         bool good = hint_of_row(hints, it.op.body, &mutation, &timestamp) == OK &&
@@ -330,11 +352,11 @@ static err_t take_rows(struct hinter *h, struct batch *b, const struct member *t
             return OK;
         uint32_t slot = hints_add(&b->hints, it.op.ck, timestamp, bytes);
         if (!good || hint_is_useless(e->view->schema, mutation, e->now.wall))
-            hints_answer(&t->delivery, &b->hints, slot, HINT_DROPPED);
+            drop_hint(h, b, slot, mutation);
         else if (to && is_for(h, t, &m))
             send_hint(h, b, to, slot, &m, mutation);
         else if (mutation_validate(mutation) != OK) /* the others would be lost with it */
-            hints_answer(&t->delivery, &b->hints, slot, HINT_DROPPED);
+            drop_hint(h, b, slot, mutation);
         else
             spread_later(others, slot, mutation);
     }
@@ -567,19 +589,25 @@ static void keeps_told(struct sender *sender, struct message *m)
     container_of(sender, struct hinter, keeps_sender)->tells_keeps = false;
 }
 
-/* Tells control when there are others than before for whom hints have waited for long. */
+/* Tells control when there are others than before for whom hints have waited for long, or when
+ * hints have been lost. */
 static void tell_keeps(struct hinter *h)
 {
-    const struct coord_env *e = env_of(h);
-    struct message_keeps now = {.count = 0};
+    struct coord_env *e = env_of(h);
+    struct message_keeps now = {
+        .has_scanned = h->scanned, .has_lost_hints = e->has_damaged_hints, .missed = h->missed};
     for (const struct target *t = h->targets; t && now.count < KEEPS_MAX; t = t->next) {
         const struct member *m = view_member_by_id(e->view, &t->id);
         if (m && e->now.mono.us - t->since.us >= BEHIND_US)
             now.members[now.count++] = m->number;
     }
-    if (h->tells_keeps || (now.count == h->keeps.count &&
+    if (h->tells_keeps || (now.missed.count == 0 && !now.has_lost_hints &&
+                           now.has_scanned == h->keeps.has_scanned && now.count == h->keeps.count &&
                            memcmp(now.members, h->keeps.members, sizeof now.members) == 0))
         return;
+    free(h->keeps.missed.items);
+    h->missed = (struct missed_list){0};
+    e->has_damaged_hints = false;
     h->keeps = now;
     h->keeps.head = (struct message){.sender = &h->keeps_sender,
                                      .from = h->shard->id,
@@ -644,6 +672,13 @@ static void hinter_view_changed(struct part *p)
     look_for_hints(container_of(p, struct hinter, part));
 }
 
+static void hinter_drain(struct part *p)
+{
+    struct hinter *h = container_of(p, struct hinter, part);
+    if (h->missed.count)
+        tell_keeps(h);
+}
+
 /* Hints that are on their way to others are not waited for. */
 static bool hinter_is_idle(const struct part *p)
 {
@@ -656,7 +691,10 @@ static void reply(struct sender *sender, struct message *m)
     struct hinter *h = container_of(sender, struct hinter, sender);
     struct hint_send *x = container_of(m, struct hint_send, message.head);
     struct batch *b = x->batch;
-    hints_answer(&b->target->delivery, &b->hints, x->slot, hint_outcome_of(m->err));
+    if (hint_outcome_of(m->err) == HINT_DROPPED)
+        drop_hint(h, b, x->slot, x->message.mutation);
+    else
+        hints_answer(&b->target->delivery, &b->hints, x->slot, hint_outcome_of(m->err));
     if (!hints_all_answered(&b->hints))
         return;
     end_batch(h, b);
@@ -715,6 +753,7 @@ static const struct part_calls hinter_calls = {.admin = hinter_admin,
                                                .view_changed = hinter_view_changed,
                                                .settings_changed = hinter_settings_changed,
                                                .metrics = hinter_metrics,
+                                               .drain = hinter_drain,
                                                .is_idle = hinter_is_idle,
                                                .tick = hinter_tick,
                                                .deadline = hinter_deadline,

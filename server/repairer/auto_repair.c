@@ -23,6 +23,7 @@ enum {
     LEASE_US = 60 * 1000 * 1000,        /* of a permit */
     RETRY_US = 10 * 1000 * 1000,        /* between two asks for one */
     REQUEST_US = 5 * 1000 * 1000,       /* of a permit's request */
+    MISSED_US = 500 * 1000,             /* between two looks at missed writes */
     RATE_LEAST = 64 * 1024,
     STATE_BYTES_MAX = 8192,
     /* So long the next plan waits, for each unit of the last one and each table that it saw. */
@@ -63,7 +64,7 @@ struct auto_repair {
     struct map by_key;  /* key → struct auto_repair_unit */
     struct run *runs;
     uint32_t asks_out;
-    struct mono_us refresh_due, latency_due;
+    struct mono_us refresh_due, latency_due, missed_due;
     struct client_latency latency;
 };
 
@@ -272,14 +273,14 @@ static int64_t frozen_of(const struct auto_repair *a, const struct auto_repair_u
 }
 
 /* Likewise of the unit, INT64_MIN also if its table is gone. A keyspace that was never repaired as
- * a whole may have been table by table. */
+ * a whole, or not since this node missed writes, may have been table by table. */
 static int64_t repaired_s(const struct auto_repair *a, const struct auto_repair_unit *u)
 {
     const struct schema *schema = env_of(a)->view->schema;
     const struct table *t = schema_table_by_id(schema, &u->table_id);
     const struct keyspace *ks = u->is_whole ? schema_keyspace(schema, u->keyspace) : NULL;
     int64_t least = t || ks ? frozen_of(a, u, t) : INT64_MIN;
-    if (ks == NULL || least != INT64_MIN)
+    if (ks == NULL || least > env_of(a)->view->catch_up.missed.until_s)
         return least;
     least = INT64_MAX;
     for (size_t i = 0; least != INT64_MIN && (t = schema_next_table(schema, ks, &i));) {
@@ -287,6 +288,11 @@ static int64_t repaired_s(const struct auto_repair *a, const struct auto_repair_
         least = frozen_s < least ? frozen_s : least;
     }
     return least == INT64_MAX ? INT64_MIN : least;
+}
+
+static int64_t plan_pause_us(const struct auto_repair *a)
+{
+    return (int64_t)(a->plan.count * PLAN_UNIT_US + a->plan.tables * PLAN_TABLE_US);
 }
 
 static void tell_members(struct auto_repair *a)
@@ -318,8 +324,7 @@ static void make_plan(struct auto_repair *a)
         schedule_unit_put(a->schedule, &a->plan.of_schedule[i]);
     }
     schedule_units_end(a->schedule);
-    a->plan_due.us = now_of(a).mono.us +
-                     (int64_t)(a->plan.count * PLAN_UNIT_US + a->plan.tables * PLAN_TABLE_US);
+    a->plan_due.us = now_of(a).mono.us + plan_pause_us(a);
 }
 
 /* What other nodes' sessions have left on record here. */
@@ -328,6 +333,39 @@ static void refresh(struct auto_repair *a)
     for (size_t i = 0; i < a->plan.count; i++)
         schedule_unit_repaired(a->schedule, a->plan.units[i].key, repaired_s(a, &a->plan.units[i]));
     a->refresh_due.us = now_of(a).mono.us + a->settings.check_interval_s * 1000000;
+}
+
+static bool may_have_missed(const struct view *v, const struct auto_repair_unit *u)
+{
+    const struct missed_writes *m = &v->catch_up.missed;
+    if (u->replicas_count < 2 || !(m->keyspaces & missed_keyspace(u->keyspace)))
+        return false;
+    const struct table *t = schema_table_by_id(v->schema, &u->table_id);
+    return u->is_whole || (t && table_catches_up(t));
+}
+
+/* Makes the units of the present round due, and tells control when none lacks writes any more. Any
+ * repair with all replicas counts, whoever has started it. */
+static void follow_missed(struct auto_repair *a)
+{
+    const struct view *v = env_of(a)->view;
+    bool is_repaired = true;
+    a->missed_due.us = now_of(a).mono.us + MISSED_US + plan_pause_us(a);
+    for (size_t i = 0; i < a->plan.count; i++) {
+        const struct auto_repair_unit *u = &a->plan.units[i];
+        if (!may_have_missed(v, u))
+            continue;
+        int64_t last_s = repaired_s(a, u);
+        is_repaired &= last_s > v->catch_up.missed.until_s;
+        schedule_unit_repaired(a->schedule, u->key, last_s);
+        schedule_unit_missed(a->schedule, u->key, v->catch_up.round_until_s);
+    }
+    if (!is_repaired)
+        return;
+    struct message_caught_up *m = xmalloc(sizeof *m);
+    *m = (struct message_caught_up){
+        {.from = a->shard->id, .to = ENDPOINT_CONTROL, .verb = VERB_CAUGHT_UP}, v->catch_up.missed};
+    message_push(&a->shard->out, &m->head);
 }
 
 static void become_member(struct auto_repair *a, const struct member *self)
@@ -593,6 +631,9 @@ static void tick(struct part *p)
         look_at_latency(a);
     if (now.us >= a->refresh_due.us)
         refresh(a);
+    if (env_of(a)->view->catch_up.missed.since_s && a->epoch == env_of(a)->view->epoch &&
+        !members_change(a) && now.us >= a->missed_due.us)
+        follow_missed(a);
     if (now.us >= schedule_deadline(a->schedule).us)
         pump(a);
 }

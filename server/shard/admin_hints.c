@@ -4,6 +4,7 @@
 #include "cql/types/value.h"
 #include "repair/local.h"
 #include "server/coord/hint_limit.h"
+#include "server/coord/hint_lost.h"
 #include "server/shard/admin_call.h"
 #include "storage/cursor.h"
 
@@ -52,6 +53,14 @@ static const char *host_text(struct bytes id, struct buf *text)
     return (const char *)text->p;
 }
 
+/* Returns 0 if the cursor's row is malformed. */
+static struct wall_us time_of_hint(const struct cursor *c)
+{
+    uint8_t id[LOCAL_ID_BYTES];
+    return hint_id_of_row(c->command.table, c->row.op.ck, id) == OK ? local_id_time(id)
+                                                                    : (struct wall_us){0};
+}
+
 /* --- Counting --------------------------------------------------------------------------------- */
 
 err_t admin_count_hints(struct shard *s, struct bytes host_id, uint32_t rows_max, bool reversed,
@@ -64,9 +73,7 @@ err_t admin_count_hints(struct shard *s, struct bytes host_id, uint32_t rows_max
     *out = (struct hints_count){0};
     bool has_row;
     while ((has_row = cursor_next(&c)) && out->hints < rows_max) {
-        uint8_t id[16];
-        bool is_hint = hint_id_of_row(c.command.table, c.row.op.ck, id) == OK;
-        out->last = is_hint ? local_id_time(id) : (struct wall_us){0};
+        out->last = time_of_hint(&c);
         if (out->hints++ == 0)
             out->first = out->last;
     }
@@ -142,8 +149,10 @@ void admin_truncate_hints(struct shard *s, struct message_admin *m)
         hint_put_removal_all(&b, c.command.table, &id, now.us, now);
         c.err = store_write(s->store, buf_bytes(&b), true, &seq);
         const struct member *target = view_member_by_id(s->host.coord.view, &id);
-        if (target && c.err == OK)
+        if (target && c.err == OK) {
             hint_limit_set(&s->host.coord, target->number, 0);
+            hint_lost(&s->host.coord, target->number, NULL, time_of_hint(&c));
+        }
         dropped++;
     }
     buf_free(&b);

@@ -98,8 +98,8 @@ static void judge_members(struct judge *j)
              json_sprintf("%s (%.*s, %.*s) has not answered for %s",
                           address_is_none(m->internode) ? "a node" : address, BYTES_FMT(m->dc),
                           BYTES_FMT(m->rack), since),
-             long_ago ? "Hints are no longer stored for this node. Start it and repair it, or "
-                        "replace it, before the shortest gc_grace_seconds has passed"
+             long_ago ? "Hints are no longer stored for this node. Start it, and automatic repair "
+                        "brings it up to date; or replace it"
                       : advice(j, m, silence_us, down_us));
     }
 }
@@ -444,16 +444,38 @@ static void judge_lost_writes(struct judge *j)
              "server-side timestamps");
 }
 
+static const char *catch_up_advice(const struct judge *j, const struct member *m)
+{
+    const struct schedule_stats *repair = &j->s->shards.schedule;
+    if (!m->up)
+        return "Start the node. Automatic repair then repairs it first";
+    if (m->missed_since_s == 0)
+        return "The node is being told. If it runs an older version, run nodetool repair on it; "
+               "this warning then stays until it is upgraded";
+    if (!repair->enabled || repair->paused)
+        return "Automatic repair is off or paused: run nodetool repair on that node. Reads prefer "
+               "other replicas in the meantime";
+    return "Automatic repair repairs it first, when all replicas are up and a repair window is "
+           "open; see nodetool autorepairstatus on that node. Reads prefer other replicas in the "
+           "meantime";
+}
+
 static void judge_hints_lost(struct judge *j)
 {
-    uint64_t n = j->s->shards.coord.hints_failed;
-    if (n)
+    const struct view *v = control_view(j->a->control);
+    for (const struct member *m = v->members; m < v->members + v->members_count; m++) {
+        char address[ADDRESS_TEXT_MAX], since[32];
+        int64_t since_s = control_missed_since_s(j->a->control, m),
+                age_s = wall_s(j->a->now.wall) - since_s;
+        if (since_s == 0)
+            continue;
+        address_format(m->internode, address);
         note(j, HEALTH_WARN, ITEM_hints_lost,
-             json_sprintf("%llu hints could not be stored since the node started: some replicas "
-                          "are missing these writes",
-                          (unsigned long long)n),
-             "Repair the tables (nodetool repair). The cause is max_hints_size_per_host, or a full "
-             "disk, which the server log shows");
+             json_sprintf("%s may have missed writes of the last %s, for which there are no hints",
+                          address,
+                          duration((age_s > 0 ? age_s : 1) * 1000000, since, sizeof since)),
+             catch_up_advice(j, m));
+    }
 }
 
 /* Of a datacenter with fewer nodes than it is to have replicas. */

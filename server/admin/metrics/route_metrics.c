@@ -392,6 +392,13 @@ static void put_cluster(struct prometheus *p, struct admin *a)
             p, v->members[i].up, names,
             (struct bytes[]){bytes_str(text), v->members[i].dc, v->members[i].rack}, 3);
     }
+    prometheus_family(p, METRIC_helenus_member_behind_since_seconds);
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        char text[ADDRESS_TEXT_MAX];
+        address_format(v->members[i].internode, text);
+        prometheus_put(p, (double)control_missed_since_s(a->control, &v->members[i]), "address",
+                       text, NULL);
+    }
     prometheus_family(p, METRIC_helenus_clock_behind_seconds);
     for (uint32_t i = 0; i < v->members_count; i++) {
         char text[ADDRESS_TEXT_MAX];

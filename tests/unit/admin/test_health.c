@@ -182,9 +182,10 @@ static void test_each_cause(void **state)
     p.metrics.store.damaged_files = 2;
     check("damaged_file", "error", "of 2 shards");
     p.metrics.store.damaged_files = 0;
-    p.metrics.coord.hints_failed = 3;
-    check("hints_lost", "warn", "hints could not be stored");
-    p.metrics.coord.hints_failed = 0;
+    struct member *self = control_view(p.control)->members;
+    self->missed_since_s = wall_s(p.now.wall) - 600;
+    check("hints_lost", "warn", "may have missed writes of the last 10 min");
+    self->missed_since_s = 0;
 
     p.tls_end_s = p.now.wall.us / 1000000 + 20 * 86400;
     check("certificate_ends", "warn", "expires in 20 days");

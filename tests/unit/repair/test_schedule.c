@@ -263,6 +263,45 @@ static void test_window(void **state)
     world_free(&w);
 }
 
+static void miss_unit(void *schedule, const struct schedule_shown *u)
+{
+    schedule_unit_missed(schedule, u->key, u->repaired_s);
+}
+
+/* A node that has just started repairs at once what it has missed, and only once. With a window,
+ * it waits for that. */
+static void test_missed(void **state)
+{
+    (void)state;
+    for (int has_window = 0; has_window < 2; has_window++) {
+        struct world w;
+        struct world_options o = options(6);
+        o.nodes = 3;
+        o.session_us_max = second_us;
+        o.schedule.pace_us = o.schedule.start_delay_us = hour_us;
+        if (has_window)
+            assert_int_equal(windows_parse(bytes_str("22:00-02:00"), &o.schedule.windows, NULL),
+                             OK);
+        world_init(&w, &o);
+        w.started = has_window ? note_hour : NULL;
+        while (has_window && windows_open(&o.schedule.windows, world_now(&w, 1).wall))
+            world_run(&w, 5 * hour_us);
+        int64_t now_s = wall_s(world_now(&w, 1).wall);
+        uint64_t before = w.stats.done;
+        for (int i = 0; i < o.units; i++)
+            for (int n = 1; n <= o.nodes; n++)
+                w.nodes[n].known[i] = w.units[i].repaired_s = now_s - 60;
+        world_tell_units(&w);
+        schedule_list(w.nodes[1].schedule, world_now(&w, 1), miss_unit, w.nodes[1].schedule);
+        world_run(&w, hour_us / 4);
+        assert_int_equal(w.stats.done - before, has_window ? 0 : o.units);
+        world_run(&w, 2 * day_us);
+        assert_int_equal(w.stats.done - before, o.units);
+        check_bounds(&w);
+        world_free(&w);
+    }
+}
+
 /* All were repaired at one time (by an operator): they do not come due at one time. */
 static void test_spread(void **state)
 {
@@ -492,12 +531,13 @@ static void test_latency(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_quiet),    cmocka_unit_test(test_trouble),
-        cmocka_unit_test(test_outage),   cmocka_unit_test(test_permit_deaths),
-        cmocka_unit_test(test_operator), cmocka_unit_test(test_window),
-        cmocka_unit_test(test_spread),   cmocka_unit_test(test_rank),
-        cmocka_unit_test(test_back_off), cmocka_unit_test(test_session_limit),
-        cmocka_unit_test(test_unneeded), cmocka_unit_test(test_latency),
+        cmocka_unit_test(test_quiet),         cmocka_unit_test(test_trouble),
+        cmocka_unit_test(test_outage),        cmocka_unit_test(test_permit_deaths),
+        cmocka_unit_test(test_operator),      cmocka_unit_test(test_window),
+        cmocka_unit_test(test_missed),        cmocka_unit_test(test_spread),
+        cmocka_unit_test(test_rank),          cmocka_unit_test(test_back_off),
+        cmocka_unit_test(test_session_limit), cmocka_unit_test(test_unneeded),
+        cmocka_unit_test(test_latency),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
