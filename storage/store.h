@@ -519,30 +519,26 @@ uint64_t store_spread_quantile(const struct store_spread *x, double q);
 
 /* What was done with one table in this shard since the start, but for what the level has. */
 struct store_table_stats {
-    /* Answers (chunks), and mutations, whoever sent them. */
-    uint64_t reads, writes;
-    /* Of clients. */
-    uint64_t rows_read, rows_written;
-    /* Dead rows, and rows with tombstones, that reads met. */
-    uint64_t tombstones_read;
-    /* As above, but of this period and the one before; and the most of one answer in these. */
+#define STORE_COUNTER(name, ...) uint64_t name;
+#include "storage/table_counters.def"
+    /* These count the reads of this period and the one before, and the most in one answer. */
     uint64_t recent_reads, recent_rows, recent_tombstones, rows_max, tombstones_max;
-    /* Tombstones, and what had expired. */
-    uint64_t atoms_purged;
-    /* Version conflicts: rows of clients that came older than what they met, with another value
-     * (row_conflicts()). Only what is not flushed yet is met, as where clients write at once. */
-    uint64_t conflicts;
     /* What the level has, as of the last flush or purge. */
     uint64_t level_rows, level_static_rows, level_partition_deletions, level_range_tombstones;
     /* Likewise: the bytes of its blocks, and of the keys and rows that are packed in them. */
     uint64_t block_bytes, entry_bytes;
-    /* Of each answer. */
-    struct store_spread rows, tombstones, runs_searched;
     struct run_stats runs;
 };
 /* Begins another period, for what is told as recent. */
 void store_begin_period(struct store *s);
 /* Returns zeros for a table that nothing was done with. It reads no page. */
 void store_table_stats(const struct store *s, const struct table *t, struct store_table_stats *out);
+
+/* How many rows, tombstones and runs each read of a table has met. */
+struct store_table_spreads {
+    struct store_spread rows, tombstones, runs_searched;
+};
+void store_table_spreads(const struct store *s, const struct table *t,
+                         struct store_table_spreads *out);
 
 #endif

@@ -20,7 +20,8 @@
 /* By the table's slot; NULL where nothing was counted. */
 struct table_counters {
     struct table_counter {
-        uint64_t reads, writes, rows_read, rows_written, tombstones_read, atoms_purged, conflicts;
+#define STORE_COUNTER(name, ...) uint64_t name;
+#include "storage/table_counters.def"
         uint64_t damaged_reads;
         /* How many stored blocks its last sweep or direct flush has changed. */
         uint64_t changed_blocks;

@@ -94,7 +94,7 @@ void store_count_read(struct store *s, const struct table *t, const struct read_
         c->now.tombstones_max = from->tombstones_read;
     spread_count(&c->rows, from->rows_read);
     spread_count(&c->tombstones, from->tombstones_read);
-    if (from->runs_searched) /* store_table_stats() derives the reads that searched none */
+    if (from->runs_searched) /* store_table_spreads() derives the reads that searched none */
         spread_count(&c->runs_searched, from->runs_searched);
 }
 
@@ -162,24 +162,13 @@ void store_table_stats(const struct store *s, const struct table *t, struct stor
     *out = (struct store_table_stats){0};
     const struct table_counter *c = t->slot < s->counters.cap ? s->counters.by_slot[t->slot] : NULL;
     if (c) {
-        out->reads = c->reads;
-        out->writes = c->writes;
-        out->rows_read = c->rows_read;
-        out->rows_written = c->rows_written;
-        out->tombstones_read = c->tombstones_read;
+#define STORE_COUNTER(name, ...) out->name = c->name;
+#include "storage/table_counters.def"
         out->recent_reads = c->reads - c->before.reads;
         out->recent_rows = c->rows_read - c->before.rows_read;
         out->recent_tombstones = c->tombstones_read - c->before.tombstones_read;
         out->rows_max = more(c->now.rows_max, c->before.rows_max);
         out->tombstones_max = more(c->now.tombstones_max, c->before.tombstones_max);
-        out->atoms_purged = c->atoms_purged;
-        out->conflicts = c->conflicts;
-        out->rows = c->rows;
-        out->tombstones = c->tombstones;
-        out->runs_searched = c->runs_searched;
-        out->runs_searched.counts[0] = out->reads;
-        for (uint32_t i = 1; i < SPREAD_BUCKETS; i++)
-            out->runs_searched.counts[0] -= out->runs_searched.counts[i];
     }
     const struct level_table *l = catalogue_record(&s->tables, t);
     if (l) {
@@ -191,4 +180,18 @@ void store_table_stats(const struct store *s, const struct table *t, struct stor
         out->entry_bytes = l->blocks.entry_bytes;
         out->runs = store_run_stats(s, t);
     }
+}
+
+void store_table_spreads(const struct store *s, const struct table *t,
+                         struct store_table_spreads *out)
+{
+    static const struct table_counter unused;
+    const struct table_counter *c = t->slot < s->counters.cap ? s->counters.by_slot[t->slot] : NULL;
+    c = c ? c : &unused;
+    out->rows = c->rows;
+    out->tombstones = c->tombstones;
+    out->runs_searched = c->runs_searched;
+    out->runs_searched.counts[0] = c->reads;
+    for (uint32_t i = 1; i < SPREAD_BUCKETS; i++)
+        out->runs_searched.counts[0] -= out->runs_searched.counts[i];
 }

@@ -78,9 +78,6 @@ json_t *json_of_histogram(const struct histogram *h);
 const struct keyspace *common_keyspace(const struct schema *s, const char **note);
 /* Returns what troubles a node, as {name: cause}. In route_cluster.c. */
 json_t *troubles_json(const struct control *c, const struct uuid *id);
-/* Returns a shard's answer to ADMIN_TABLE_STATS about one of the tables. In route_tables.c. */
-const struct table_figures *table_figures_of(const struct admin_request *r, uint32_t shard,
-                                             size_t table);
 /* Returns which part of what this node holds of a table, from 0 to 1, was repaired with all
  * replicas within its gc_grace_seconds; ages is the answer to ADMIN_REPAIR_AGES. With one replica
  * there is nothing to repair, and it is 1. In route_tables.c. */

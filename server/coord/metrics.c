@@ -18,27 +18,6 @@ void histogram_record(struct histogram *h, int64_t us, uint32_t count)
     h->sum_us += value * count;
 }
 
-struct bytes histogram_trimmed(const struct histogram *h)
-{
-    uint32_t used = 0;
-    for (uint64_t seen = 0; seen < h->count && used < HISTOGRAM_BUCKETS; used++)
-        seen += h->buckets[used];
-    return bytes_of(h, offsetof(struct histogram, buckets) + used * sizeof *h->buckets);
-}
-
-void histogram_add_trimmed(struct histogram *into, struct bytes from)
-{
-    struct histogram part;
-    if (from.n == 0)
-        return;
-    memcpy(&part, from.p, from.n);
-    size_t used = (from.n - offsetof(struct histogram, buckets)) / sizeof *part.buckets;
-    for (size_t i = 0; i < used; i++)
-        into->buckets[i] += part.buckets[i];
-    into->count += part.count;
-    into->sum_us += part.sum_us;
-}
-
 void histogram_add(struct histogram *into, const struct histogram *from)
 {
     if (from->count == 0)

@@ -43,10 +43,6 @@ uint64_t histogram_bucket_end_us(uint32_t bucket);
 void histogram_record(struct histogram *h, int64_t us, uint32_t count);
 /* Adds the counts of `from` to `into`. */
 void histogram_add(struct histogram *into, const struct histogram *from);
-/* Returns the bytes of a histogram without the empty buckets at its end, which are most of it. */
-struct bytes histogram_trimmed(const struct histogram *h);
-/* Adds such bytes, or a copy of them, to `into`. They may be empty. */
-void histogram_add_trimmed(struct histogram *into, struct bytes from);
 /* Returns what a share q (0 to 1) of all values does not exceed, as the middle of its bucket; 0
  * when there are none. */
 uint64_t histogram_quantile_us(const struct histogram *h, double q);

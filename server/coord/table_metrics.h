@@ -24,10 +24,9 @@ struct table_metrics {
     struct histogram *latencies[TABLE_LATENCIES];
     /* Their counts when this period began, and the one before. */
     uint64_t began[TABLE_LATENCIES], before[TABLE_LATENCIES];
-    uint64_t speculative_retries;
-    /* Requests that this node coordinated and that lost to something newer; and those of them whose
-     * clients gave the timestamp in the statement, which may be meant. */
-    uint64_t lost_writes, lost_timed;
+#define FIGURE(...)
+#define SHARD_COUNTER(name, ...) uint64_t name;
+#include "server/coord/table_figures.def"
     /* What a read of a key, and of a range, has lately cost replicas that were behind. */
     uint32_t work_us[2];
     /* What its reads have cost this shard since it is overloaded. */

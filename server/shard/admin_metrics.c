@@ -4,7 +4,6 @@
 #include "server/shard/admin_call.h"
 #include "server/shard/shard.h"
 #include "storage/horizon.h"
-#include "storage/sample.h"
 
 #include <stdio.h>
 
@@ -176,60 +175,5 @@ void admin_latency(struct shard *s, struct message_admin *m)
     for (int kind = 0; kind < COORDINATED; kind++)
         histogram_add(all, &s->host.coord.metrics.latency[kind]);
     m->data = bytes_of(all, sizeof *all);
-    message_reply(&s->out, &m->head, OK);
-}
-
-/* --- Tables ----------------------------------------------------------------------------------- */
-
-void table_stats_add(struct store_table_stats *into, const struct store_table_stats *from)
-{
-    into->reads += from->reads;
-    into->writes += from->writes;
-    into->rows_read += from->rows_read;
-    into->recent_reads += from->recent_reads;
-    into->recent_rows += from->recent_rows;
-    into->recent_tombstones += from->recent_tombstones;
-    into->rows_written += from->rows_written;
-    into->tombstones_read += from->tombstones_read;
-    into->atoms_purged += from->atoms_purged;
-    into->conflicts += from->conflicts;
-    into->level_rows += from->level_rows;
-    into->block_bytes += from->block_bytes;
-    into->entry_bytes += from->entry_bytes;
-    into->level_static_rows += from->level_static_rows;
-    into->level_partition_deletions += from->level_partition_deletions;
-    into->level_range_tombstones += from->level_range_tombstones;
-    for (size_t i = 0; i < SPREAD_BUCKETS; i++) {
-        into->rows.counts[i] += from->rows.counts[i];
-        into->tombstones.counts[i] += from->tombstones.counts[i];
-        into->runs_searched.counts[i] += from->runs_searched.counts[i];
-    }
-    add_runs(&into->runs, &from->runs);
-    if (from->rows_max > into->rows_max)
-        into->rows_max = from->rows_max;
-    if (from->tombstones_max > into->tombstones_max)
-        into->tombstones_max = from->tombstones_max;
-}
-
-/* data: the ids of tables → data: struct table_counts of each, which is zeroed if the table is
- * unknown. */
-void admin_tables(struct shard *s, struct message_admin *m)
-{
-    const struct uuid *ids = (const void *)m->data.p;
-    size_t count = m->data.n / sizeof *ids;
-    struct table_counts *all = arena_array(&m->arena, struct table_counts, count);
-    for (size_t i = 0; i < count; i++) {
-        const struct table *t = schema_table_by_id(s->host.schema, &ids[i]);
-        if (t == NULL || table_is_made(t))
-            continue;
-        store_table_stats(s->store, t, &all[i].store);
-        const struct table_metrics *x = table_metrics_find(&s->host.coord.tables, t->slot);
-        if (x) {
-            all[i].lost_writes = x->lost_writes;
-            all[i].lost_timed = x->lost_timed;
-        }
-        all[i].disk_bytes = store_table_bytes(s->store, t);
-    }
-    m->data = bytes_of(all, count * sizeof *all);
     message_reply(&s->out, &m->head, OK);
 }

@@ -7,8 +7,7 @@
 #include "repair/session.h"
 #include "server/coord/latency.h"
 #include "server/coord/metrics.h"
-#include "server/coord/table_metrics.h"
-#include "storage/sample.h"
+#include "storage/store.h"
 
 struct shard;
 
@@ -71,40 +70,10 @@ struct shard_metrics {
     struct rebuild_stats rebuild;
 };
 
-/* What a shard counts of one table. The answer to ADMIN_TABLES is an array of these. */
-struct table_counts {
-    struct store_table_stats store;
-    uint64_t disk_bytes;
-    uint64_t lost_writes, lost_timed; /* see struct table_metrics */
-};
-
-/* What Cassandra's MBeans need of one table besides its counts. The answer to ADMIN_TABLE_USAGE is
- * an array of these. */
-struct table_usage {
-    struct bytes latencies[TABLE_LATENCIES]; /* from histogram_trimmed() */
-    uint64_t memtable_bytes, memtable_cells, speculative_retries;
-};
-
-/* What a shard knows of one table. The answer to ADMIN_TABLE_STATS is message_admin.data, one of
- * these for each table asked for, in that order. */
-struct table_figures {
-    struct store_table_stats store;
-    /* Reads and writes as a replica, and the microseconds that all of them took. */
-    uint64_t reads, read_us, writes, write_us;
-    uint64_t speculative_retries;
-    /* The shard's, whose tables are flushed together. */
-    uint64_t flushes, flushes_active;
-    struct table_sample sample;
-    /* From histogram_trimmed(). They are empty without "histograms". */
-    struct bytes latencies[TABLE_LATENCIES];
-};
-
 /* Writes what a shard counts, on its thread and in its turn. Somebody asks every ten seconds
  * (server/admin/dashboard/hour.h), so that periods begin here. */
 void shard_metrics_take(struct shard *s, struct shard_metrics *out);
 /* Adds up what shards count. What only one of them has (repair) is taken as it is. */
 void shard_metrics_add(struct shard_metrics *into, const struct shard_metrics *from);
-/* Adds up what shards count of a table. Of what is the most of one answer, the most is kept. */
-void table_stats_add(struct store_table_stats *into, const struct store_table_stats *from);
 
 #endif

@@ -26,6 +26,7 @@ struct asked {
     const struct asked_table *table;
     struct buf keyspace, name; /* struct asked_answers has them; cap 0: null */
     struct message_queue waiting;
+    struct buf lent;
     struct gather answers;
     struct memtable *rows;
 };
@@ -106,6 +107,7 @@ static void asked_free(struct asked *x)
         memtable_free(x->rows);
     buf_free(&x->keyspace);
     buf_free(&x->name);
+    buf_free(&x->lent);
     free(x);
 }
 
@@ -635,25 +637,31 @@ static json_t *text_or_null(const struct buf *b)
     return b->cap ? json_stringn((const char *)b->p, b->n) : json_null();
 }
 
+static struct bytes bytes_or_null(const struct buf *b)
+{
+    return b->cap ? buf_bytes(b) : BYTES_NULL;
+}
+
 static void asked_begin(struct vtables *v, struct asked *x, struct message_read *r)
 {
     message_push(&x->waiting, &r->head);
     /* The answers under way serve this read too */
     if (x->answers.missing)
         return;
-    struct message_admin question = {
-        .head = {.sender = &v->asked_sender, .from = v->shard->id},
-        .call = x->table->call,
-        .owner = x,
-        .args = json_pack("{s:b,s:i,s:o,s:o}", "whole", 1, "what", x->table->what, "keyspace",
-                          text_or_null(&x->keyspace), "table", text_or_null(&x->name))};
+    x->lent.n = 0;
+    if (x->table->lend)
+        x->table->lend(v->shard->host.schema, bytes_or_null(&x->keyspace), bytes_or_null(&x->name),
+                       &x->lent);
+    struct message_admin question = {.head = {.sender = &v->asked_sender, .from = v->shard->id},
+                                     .call = x->table->call,
+                                     .owner = x,
+                                     .number = x->table->number,
+                                     .data = bytes_or_null(&x->lent),
+                                     .args = json_pack("{s:b,s:o,s:o}", "whole", 1, "keyspace",
+                                                       text_or_null(&x->keyspace), "table",
+                                                       text_or_null(&x->name))};
     admin_gather(&x->answers, question, x->table->all ? NULL : &x->table->to,
                  x->table->all ? v->node->topology.shards : 1, &v->shard->out);
-}
-
-static struct bytes bytes_or_null(const struct buf *b)
-{
-    return b->cap ? buf_bytes(b) : BYTES_NULL;
 }
 
 static void make_asked(struct vtables *v, struct asked *x)
@@ -670,7 +678,9 @@ static void make_asked(struct vtables *v, struct asked *x)
     struct asked_answers answers = {.keyspace = bytes_or_null(&x->keyspace),
                                     .name = bytes_or_null(&x->name),
                                     .results = results,
-                                    .data = data};
+                                    .data = data,
+                                    .replies = &x->answers,
+                                    .lent = buf_bytes(&x->lent)};
     for (const struct message_admin *m = all; m < all + x->answers.count; m++) {
         if (m->result)
             json_array_append(results, m->result);
@@ -809,7 +819,6 @@ static bool admin(struct part *p, struct message_admin *m)
 {
     struct shard *s = of_part(p)->shard;
     switch (m->call) {
-    case ADMIN_TABLE_NUMBERS: admin_table_numbers(s, m); return true;
     case ADMIN_ESTIMATES: admin_estimates(s, m); return true;
     case ADMIN_BUILT_INDEXES: admin_built_indexes(s, m); return true;
     case ADMIN_CLIENT_ROWS: admin_client_rows(s, m); return true;

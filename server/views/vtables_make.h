@@ -56,6 +56,9 @@ struct asked_answers {
     const json_t *results;
     const struct buf *data;
     size_t data_count;
+    /* The replies themselves, and the data that was lent with the question. */
+    const struct gather *replies;
+    struct bytes lent;
 };
 
 /* A made table whose rows others on the node know: they are asked for with VERB_ADMIN for each
@@ -69,8 +72,11 @@ struct asked_table {
     /* True if each row is about a table, which the first columns of its key name: then only those
      * are asked for that a read wants, by the arguments "keyspace" and "table". */
     bool of_tables;
-    /* The argument "what" of the call. */
+    /* Tells apart the tables that share a function. */
     int what;
+    /* The question's number, and an optional function that writes its data. */
+    uint64_t number;
+    void (*lend)(const struct schema *s, struct bytes keyspace, struct bytes name, struct buf *out);
     /* NULL: system_views. */
     const char *keyspace;
     /* Puts the rows that the answers tell of: one of these two. The first gets the JSON array
@@ -93,7 +99,6 @@ void vtables_add(struct shard *s, const struct asked_table *tables, size_t count
 void vtables_add_tables(struct shard *s);
 void vtables_add_node(struct shard *s);
 /* What a shard answers to those who make them. */
-admin_function admin_table_numbers, admin_estimates, admin_built_indexes, admin_queries,
-    admin_lost_writes;
+admin_function admin_estimates, admin_built_indexes, admin_queries, admin_lost_writes;
 
 #endif

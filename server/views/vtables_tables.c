@@ -4,6 +4,7 @@
 #include "cql/base/map.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/shard.h"
+#include "server/shard/table_figures.h"
 #include "server/views/vtables_make.h"
 #include "storage/sample.h"
 
@@ -11,7 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The argument "what" of ADMIN_TABLE_NUMBERS: an enum table_latency, or one of these. */
+/* What a table of system_views shows: an enum table_latency, or one of these. */
 enum { WHAT_ROWS = TABLE_LATENCIES, WHAT_TOMBSTONES, WHAT_DISK, WHAT_PARTITION, WHAT_RUN };
 
 /* --- A shard's answers ------------------------------------------------------------------------ */
@@ -36,114 +37,15 @@ static const struct table *next_wanted(const struct schema *s, struct bytes keys
     return schema_next_table(s, ks, i);
 }
 
-static void put_pairs(struct buf *out, const uint64_t *counts, size_t count)
-{
-    size_t some = 0;
-    for (size_t i = 0; i < count; i++)
-        some += counts[i] > 0;
-    buf_varint(out, some);
-    for (size_t i = 0; i < count; i++)
-        if (counts[i]) {
-            buf_varint(out, i);
-            buf_varint(out, counts[i]);
-        }
-}
-
-static uint64_t largest_partition(struct shard *s, const struct table *t, struct arena *a)
-{
-    struct sample_options o = {.partitions_max = 16,
-                               .entries_max = 256,
-                               .now_s = wall_s(s->host.now.wall),
-                               .owner = shard_owner(s)};
-    struct table_sample sample;
-    uint64_t most = 0;
-    if (store_sample(s->store, t, &o, a, &sample) != OK)
-        return 0;
-    for (uint32_t i = 0; i < sample.count; i++)
-        if (sample.list[i].bytes > most)
-            most = sample.list[i].bytes;
-    return most;
-}
-
-/* numbers = { id(16) rate(be64 of a double) pairs { number count } }, of tables that have any */
-static void put_numbers(struct shard *s, const struct table *t, int what, struct arena *a,
-                        struct buf *out)
-{
-    const struct tables_metrics *m = &s->host.coord.tables;
-    const struct table_metrics *x = table_metrics_find(m, t->slot);
-    struct store_table_stats stats;
-    size_t at = out->n;
-    double rate = 0;
-    if (what < TABLE_LATENCIES)
-        rate = table_latency_rate(m, t->slot, (enum table_latency)what, s->host.now.mono);
-    uint64_t bits;
-    memcpy(&bits, &rate, sizeof bits);
-    buf_put(out, t->id.b, sizeof t->id.b);
-    buf_be64(out, bits);
-    size_t empty = out->n + 1;
-    if (what < TABLE_LATENCIES) {
-        const struct histogram *h = x ? x->latencies[what] : NULL;
-        put_pairs(out, h ? h->buckets : NULL, h ? HISTOGRAM_BUCKETS : 0);
-    } else if (what == WHAT_ROWS || what == WHAT_TOMBSTONES) {
-        store_table_stats(s->store, t, &stats);
-        put_pairs(out, what == WHAT_ROWS ? stats.rows.counts : stats.tombstones.counts,
-                  SPREAD_BUCKETS);
-    } else {
-        uint64_t bytes = what == WHAT_DISK  ? store_table_bytes(s->store, t)
-                         : what == WHAT_RUN ? store_run_stats(s->store, t).bytes_max
-                                            : largest_partition(s, t, a);
-        put_pairs(out, &bytes, 1);
-    }
-    if (out->n == empty)
-        out->n = at;
-}
-
-/* args: {"what", "keyspace", "table": null or the only one} → data: as put_numbers() says */
-void admin_table_numbers(struct shard *s, struct message_admin *m)
-{
-    int what = (int)json_integer_value(json_object_get(m->args, "what"));
-    struct buf out = buf_in(&m->arena);
-    const struct table *t;
-    for (size_t i = 0;
-         (t = next_wanted(s->host.schema, argument(m, "keyspace"), argument(m, "table"), &i));)
-        if (!table_is_made(t))
-            put_numbers(s, t, what, &m->arena, &out);
-    m->data = buf_bytes(&out);
-    message_reply(&s->out, &m->head, OK);
-}
-
 /* --- Rows of system_views --------------------------------------------------------------------- */
 
-/* Sums over the shards. */
-struct numbers {
-    struct uuid id;
-    double rate;
-    uint64_t counts[HISTOGRAM_BUCKETS];
-};
-
-static void add_numbers(struct map *sums, struct arena *a, struct cur *c, bool most)
+static void lend_ids(const struct schema *s, struct bytes keyspace, struct bytes name,
+                     struct buf *out)
 {
-    struct uuid id;
-    struct bytes b = cur_take(c, sizeof id.b);
-    uint64_t bits = cur_be64(c), pairs = cur_varint(c);
-    if (!cur_ok(c))
-        return;
-    struct numbers *n = map_get(sums, b);
-    double rate;
-    if (n == NULL) {
-        n = arena_new(a, struct numbers);
-        memcpy(n->id.b, b.p, b.n);
-        map_put(sums, bytes_of(n->id.b, sizeof n->id.b), n);
-    }
-    memcpy(&rate, &bits, sizeof rate);
-    n->rate += rate;
-    while (pairs--) {
-        uint64_t number = cur_varint(c), count = cur_varint(c);
-        if (number < HISTOGRAM_BUCKETS)
-            n->counts[number] = !most                       ? n->counts[number] + count
-                                : count > n->counts[number] ? count
-                                                            : n->counts[number];
-    }
+    const struct table *t;
+    for (size_t i = 0; (t = next_wanted(s, keyspace, name, &i));)
+        if (!table_is_made(t) && !t->is_hidden)
+            buf_put(out, &t->id, sizeof t->id);
 }
 
 /* The middle of what counts in the bucket. */
@@ -156,58 +58,60 @@ static double value_of(int what, uint32_t bucket)
     return (begin + end) / 2 / 1000; /* ms */
 }
 
-static double quantile(const struct numbers *n, int what, uint64_t count, double q)
-{
-    return count ? value_of(what, bucket_of_quantile(n->counts, HISTOGRAM_BUCKETS, q)) : 0;
-}
-
 /* Three digits behind the point, as Cassandra shows these. */
 static void set_rounded(struct made_row *r, const char *column, double value)
 {
     set(r, column, value_of_double(r->a, round(value * 1000) / 1000));
 }
 
-static void put_row_of(struct maker *mk, const struct table *t, const struct table *of, int what,
-                       const struct numbers *n)
+static void set_distribution(struct made_row *r, int what, const struct table_figures *f)
 {
-    static const struct numbers none;
-    struct made_row r = row_new(t, &mk->arena);
+    static const struct {
+        const char *name, *name_ms;
+        double q;
+    } columns[] = {{"p50th", "p50th_ms", 0.5}, {"p99th", "p99th_ms", 0.99}, {"max", "max_ms", 1}};
+    bool is_latency = what < TABLE_LATENCIES;
+    uint32_t buckets = is_latency ? HISTOGRAM_BUCKETS : SPREAD_BUCKETS;
+    const uint64_t *counts = is_latency          ? f->latencies[what].buckets
+                             : what == WHAT_ROWS ? f->rows.counts
+                                                 : f->tombstones.counts;
     uint64_t count = 0;
-    if (n == NULL)
-        n = &none;
-    for (uint32_t i = 0; i < HISTOGRAM_BUCKETS; i++)
-        count += n->counts[i];
-    set(&r, "keyspace_name", of->keyspace);
-    set(&r, "table_name", of->name);
-    if (what == WHAT_DISK || what == WHAT_PARTITION || what == WHAT_RUN) {
-        /* Begun ones count. */
-        set(&r, "mebibytes", value_of_i64(r.a, (int64_t)((n->counts[0] + (1 << 20) - 1) >> 20)));
-    } else {
-        bool is_latency = what < TABLE_LATENCIES;
-        set(&r, "count", value_of_i64(r.a, (int64_t)count));
-        set_rounded(&r, is_latency ? "p50th_ms" : "p50th", quantile(n, what, count, 0.5));
-        set_rounded(&r, is_latency ? "p99th_ms" : "p99th", quantile(n, what, count, 0.99));
-        set_rounded(&r, is_latency ? "max_ms" : "max", quantile(n, what, count, 1));
-        set_rounded(&r, "per_second", n->rate);
-    }
-    vtables_put_row(mk, t, r.values);
+    for (uint32_t i = 0; i < buckets; i++)
+        count += counts[i];
+    set(r, "count", value_of_i64(r->a, (int64_t)count));
+    for (size_t i = 0; i < sizeof columns / sizeof *columns; i++)
+        set_rounded(r, is_latency ? columns[i].name_ms : columns[i].name,
+                    count ? value_of(what, bucket_of_quantile(counts, buckets, columns[i].q)) : 0);
+    set_rounded(r, "per_second", is_latency ? f->per_second[what] : 0);
+}
+
+/* The size is rounded up. */
+static void set_mebibytes(struct made_row *r, uint64_t bytes)
+{
+    set(r, "mebibytes", value_of_i64(r->a, (int64_t)((bytes + (1 << 20) - 1) >> 20)));
 }
 
 static void make_numbers(struct maker *mk, const struct table *t, const struct view *v,
                          const struct asked_table *x, const struct asked_answers *a)
 {
-    struct map sums = {0};
-    struct arena arena;
-    const struct table *of;
-    arena_init(&arena, 64 * 1024);
-    for (size_t i = 0; i < a->data_count; i++)
-        for (struct cur c = cur_of(buf_bytes(&a->data[i])); !cur_at_end(&c);)
-            add_numbers(&sums, &arena, &c, x->what == WHAT_PARTITION || x->what == WHAT_RUN);
-    for (size_t i = 0; (of = next_wanted(v->schema, a->keyspace, a->name, &i));)
-        if (!table_is_made(of) && !of->is_hidden)
-            put_row_of(mk, t, of, x->what, map_get(&sums, bytes_of(of->id.b, sizeof of->id.b)));
-    map_free(&sums);
-    arena_free(&arena);
+    const struct uuid *ids = (const void *)a->lent.p;
+    for (size_t i = 0; i < a->lent.n / sizeof *ids; i++) {
+        const struct table *of = schema_table_by_id(v->schema, &ids[i]);
+        if (of == NULL)
+            continue;
+        struct table_figures f;
+        table_figures_sum(a->replies, i, &mk->arena, &f);
+        struct made_row r = row_new(t, &mk->arena);
+        set(&r, "keyspace_name", of->keyspace);
+        set(&r, "table_name", of->name);
+        switch (x->what) {
+        case WHAT_DISK: set_mebibytes(&r, f.numbers[FIGURE_disk_bytes]); break;
+        case WHAT_RUN: set_mebibytes(&r, f.numbers[FIGURE_runs_bytes_max]); break;
+        case WHAT_PARTITION: set_mebibytes(&r, sampled_quantile(&f.partition_bytes, 1)); break;
+        default: set_distribution(&r, x->what, &f);
+        }
+        vtables_put_row(mk, t, r.values);
+    }
 }
 
 /* --- Estimates -------------------------------------------------------------------------------- */
@@ -499,11 +403,12 @@ static void make_index_info(struct maker *mk, const struct table *t, const struc
         }
 }
 
-#define NUMBERS(table, number)                                                      \
-    {                                                                               \
-        .name = table, .call = ADMIN_TABLE_NUMBERS, .all = true, .of_tables = true, \
-        .what = number, .make_of = make_numbers                                     \
+#define NUMBERS(table, shown, parts)                                                               \
+    {                                                                                              \
+        .name = table, .call = ADMIN_TABLE_FIGURES, .all = true, .of_tables = true, .what = shown, \
+        .number = parts, .lend = lend_ids, .make_of = make_numbers                                 \
     }
+#define LATENCY(table, kind) NUMBERS(table, kind, FIGURES_RATES | FIGURES_LATENCY << (kind))
 #define ESTIMATES(table)                                                           \
     {                                                                              \
         .name = table, .keyspace = "system", .call = ADMIN_ESTIMATES, .all = true, \
@@ -514,17 +419,17 @@ static const struct asked_table tables[] = {
     {"IndexInfo", ADMIN_BUILT_INDEXES, .all = true, .keyspace = "system", .make = make_index_info},
     ESTIMATES("size_estimates"),
     ESTIMATES("table_estimates"),
-    NUMBERS("local_read_latency", TABLE_READ),
-    NUMBERS("local_scan_latency", TABLE_SCAN),
-    NUMBERS("local_write_latency", TABLE_WRITE),
-    NUMBERS("coordinator_read_latency", TABLE_COORD_READ),
-    NUMBERS("coordinator_scan_latency", TABLE_COORD_SCAN),
-    NUMBERS("coordinator_write_latency", TABLE_COORD_WRITE),
-    NUMBERS("rows_per_read", WHAT_ROWS),
-    NUMBERS("tombstones_per_read", WHAT_TOMBSTONES),
-    NUMBERS("disk_usage", WHAT_DISK),
-    NUMBERS("max_partition_size", WHAT_PARTITION),
-    NUMBERS("max_sstable_size", WHAT_RUN),
+    LATENCY("local_read_latency", TABLE_READ),
+    LATENCY("local_scan_latency", TABLE_SCAN),
+    LATENCY("local_write_latency", TABLE_WRITE),
+    LATENCY("coordinator_read_latency", TABLE_COORD_READ),
+    LATENCY("coordinator_scan_latency", TABLE_COORD_SCAN),
+    LATENCY("coordinator_write_latency", TABLE_COORD_WRITE),
+    NUMBERS("rows_per_read", WHAT_ROWS, FIGURES_SPREADS),
+    NUMBERS("tombstones_per_read", WHAT_TOMBSTONES, FIGURES_SPREADS),
+    NUMBERS("disk_usage", WHAT_DISK, FIGURES_COUNTS),
+    NUMBERS("max_partition_size", WHAT_PARTITION, FIGURES_WIDE_SAMPLE | FIGURES_IF_READABLE),
+    NUMBERS("max_sstable_size", WHAT_RUN, FIGURES_COUNTS),
 };
 
 void vtables_add_tables(struct shard *s)

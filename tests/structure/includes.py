@@ -127,7 +127,7 @@ SHARE_PRIVATE = {"storage", "cql/plan", "cql/schema", "server/admin", "server/pa
 # watches nodes is made of what they tell, what changes an option is made of its row, and
 # completion offers levels, functions and the topics of HELP.
 ANYONE = {"cql/lang/keywords.def", "server/admin/metrics/metrics.def",
-          "server/admin/health/health.def",
+          "server/admin/health/health.def", "storage/table_counters.def",
           "server/config/options.def", "server/shard/settings.def", "cql/data/consistency.def",
           "cql/func/names.def", "client/shell/help.def", "client/shell/help_cql.def"}
 

@@ -29,8 +29,8 @@ static double percent_repaired(const struct admin *a, const struct snapshot *s)
     double all = 0, repaired = 0;
     for (uint32_t i = 0; i < s->tables_count; i++) {
         const struct snapshot_table *t = &s->tables[i];
-        all += (double)t->disk_bytes;
-        repaired += (double)t->disk_bytes *
+        all += (double)t->numbers[FIGURE_disk_bytes];
+        repaired += (double)t->numbers[FIGURE_disk_bytes] *
                     repaired_share(s->ages, t->keyspace, t->name, wall_s(a->now.wall));
     }
     return all > 0 ? 100 * repaired / all : 100;

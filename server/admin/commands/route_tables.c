@@ -1,14 +1,10 @@
 /* What tables hold, how they are used, where they lie. */
-#include "cql/base/order.h"
 #include "cql/schema/rounds.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/authorize.h"
 #include "server/admin/metrics/snapshot.h"
 #include "server/admin/route_tools.h"
 #include "server/parts/top_partitions.h"
-#include "server/shard/admin_metrics.h"
-
-#include <stdlib.h>
 
 static bool is_named(const struct table *t, const char *const *names, size_t count)
 {
@@ -59,53 +55,6 @@ static json_t *tables_asked(struct admin_request *r)
     return list;
 }
 
-const struct table_figures *table_figures_of(const struct admin_request *r, uint32_t shard,
-                                             size_t table)
-{
-    struct bytes data = r->answers[shard].data;
-    ensure((table + 1) * sizeof(struct table_figures) <= data.n);
-    return (const struct table_figures *)(const void *)data.p + table;
-}
-
-/* All shards' together, and the sizes of the partitions that they looked at. */
-struct totals {
-    struct table_figures sum;
-    uint64_t partitions_bytes, partition_bytes_min, partition_bytes_max;
-};
-
-static void add_sizes(struct totals *to, const struct table_sample *x)
-{
-    for (uint32_t i = 0; i < x->count; i++) {
-        uint64_t n = x->list[i].bytes;
-        to->partitions_bytes += n;
-        if (n > to->partition_bytes_max)
-            to->partition_bytes_max = n;
-        if (n < to->partition_bytes_min || to->partition_bytes_min == 0)
-            to->partition_bytes_min = n;
-    }
-}
-
-static void add_figures(struct totals *to, const struct table_figures *x)
-{
-    struct table_figures *sum = &to->sum;
-    table_stats_add(&sum->store, &x->store);
-    add_sizes(to, &x->sample);
-    sum->reads += x->reads;
-    sum->read_us += x->read_us;
-    sum->writes += x->writes;
-    sum->write_us += x->write_us;
-    sum->speculative_retries += x->speculative_retries;
-    sum->flushes += x->flushes;
-    sum->flushes_active += x->flushes_active;
-    sum->sample.disk_bytes += x->sample.disk_bytes;
-    sum->sample.partitions += x->sample.partitions;
-    sum->sample.memtable_cells += x->sample.memtable_cells;
-    sum->sample.memtable_bytes += x->sample.memtable_bytes;
-    sum->sample.cells += x->sample.cells;
-    sum->sample.tombstones_droppable += x->sample.tombstones_droppable;
-    sum->sample.count += x->sample.count;
-}
-
 static double ratio(uint64_t part, uint64_t whole)
 {
     return whole ? (double)part / (double)whole : 0;
@@ -151,41 +100,31 @@ static void put_number(json_t *o, const char *name, uint64_t value)
     json_object_set_new(o, name, json_integer((json_int_t)value));
 }
 
-static json_t *table_json(const struct admin_request *r, size_t table, const struct table *t,
+static json_t *table_json(struct admin_request *r, size_t table, const struct table *t,
                           double repaired, uint64_t snapshots)
 {
-    struct totals x = {0};
-    const struct table_figures *f = &x.sum;
-    for (uint32_t k = 0; k < r->answers_count; k++)
-        add_figures(&x, table_figures_of(r, k, table));
-    uint64_t space = f->sample.disk_bytes, good = (uint64_t)((double)space * repaired);
+    static const char *const keys[TABLE_FIGURES] = {
+#define FIGURE(name, part, combine, value, key, ...) key,
+#include "server/coord/table_figures.def"
+    };
+    struct table_figures f;
+    table_figures_sum(&r->asked, table, &r->arena, &f);
+    const uint64_t *n = f.numbers;
+    uint64_t space = n[FIGURE_disk_bytes], good = (uint64_t)((double)space * repaired), sampled = 0;
+    for (size_t i = 0; i < f.partition_bytes.count; i++)
+        sampled += f.partition_bytes.ascending[i];
     json_t *o = json_pack("{s:o}", "name", json_of(t->name));
-    put_number(o, "reads", f->reads);
-    put_number(o, "read_us", f->read_us);
-    put_number(o, "writes", f->writes);
-    put_number(o, "write_us", f->write_us);
-    put_number(o, "speculative_retries", f->speculative_retries);
-    put_number(o, "space_bytes", space);
+    put_number(o, "reads", f.latencies[TABLE_READ].count);
+    put_number(o, "read_us", f.latencies[TABLE_READ].sum_us);
+    put_number(o, "writes", f.latencies[TABLE_WRITE].count);
+    put_number(o, "write_us", f.latencies[TABLE_WRITE].sum_us);
+    for (size_t i = 0; i < TABLE_FIGURES; i++)
+        if (keys[i])
+            put_number(o, keys[i], n[i]);
     put_number(o, "snapshot_bytes", snapshots);
-    put_number(o, "partitions", f->sample.partitions);
-    put_number(o, "memtable_cells", f->sample.memtable_cells);
-    put_number(o, "memtable_bytes", f->sample.memtable_bytes);
-    put_number(o, "partition_bytes_min", x.partition_bytes_min);
-    put_number(o, "partition_bytes_max", x.partition_bytes_max);
-    put_number(o, "partition_bytes_mean", (uint64_t)ratio(x.partitions_bytes, f->sample.count));
-    put_number(o, "live_max", f->store.rows_max);
-    put_number(o, "tombstones_max", f->store.tombstones_max);
-    put_number(o, "level_rows", f->store.level_rows);
-    put_number(o, "packed_bytes", f->store.block_bytes);
-    put_number(o, "unpacked_bytes", f->store.entry_bytes);
-    put_number(o, "runs", f->store.runs.count);
-    put_number(o, "runs_bytes_max", f->store.runs.bytes_max);
-    put_number(o, "runs_filter_bytes", f->store.runs.filter_bytes);
-    put_number(o, "pending_compactions", f->store.runs.pending);
-    put_number(o, "purged", f->store.atoms_purged);
-    put_number(o, "conflicts", f->store.conflicts);
-    put_number(o, "flushes", f->flushes);
-    put_number(o, "pending_flushes", f->flushes_active);
+    put_number(o, "partition_bytes_min", sampled_quantile(&f.partition_bytes, 0));
+    put_number(o, "partition_bytes_max", sampled_quantile(&f.partition_bytes, 1));
+    put_number(o, "partition_bytes_mean", (uint64_t)ratio(sampled, f.partition_bytes.count));
     put_number(o, "bytes_repaired", good);
     put_number(o, "bytes_unrepaired", space - good);
     const struct {
@@ -193,9 +132,9 @@ static json_t *table_json(const struct admin_request *r, size_t table, const str
         double value;
     } reals[] = {
         {"percent_repaired", 100 * repaired},
-        {"live_mean", ratio(f->store.recent_rows, f->store.recent_reads)},
-        {"tombstones_mean", ratio(f->store.recent_tombstones, f->store.recent_reads)},
-        {"droppable_ratio", ratio(f->sample.tombstones_droppable, f->sample.cells)},
+        {"live_mean", ratio(n[FIGURE_recent_rows], n[FIGURE_recent_reads])},
+        {"tombstones_mean", ratio(n[FIGURE_recent_tombstones], n[FIGURE_recent_reads])},
+        {"droppable_ratio", ratio(n[FIGURE_sampled_droppable], n[FIGURE_sampled_cells])},
     };
     for (size_t i = 0; i < sizeof reals / sizeof *reals; i++)
         json_object_set_new(o, reals[i].name, json_real(reals[i].value));
@@ -207,6 +146,21 @@ static const struct table *table_asked(const struct admin_request *r, const json
 {
     return admin_find_table(control_view(r->admin->control)->schema,
                             json_string_value(json_array_get(names, i)));
+}
+
+/* Asks for the read and write latencies of the named tables, and for the given parts. */
+static void ask_for_figures(struct admin_request *r, const json_t *names, unsigned parts,
+                            admin_route *then)
+{
+    size_t count = json_array_size(names);
+    struct uuid *ids = arena_array(&r->arena, struct uuid, count);
+    for (size_t i = 0; i < count; i++) {
+        const struct table *t = table_asked(r, names, i);
+        if (t)
+            ids[i] = t->id;
+    }
+    parts |= FIGURES_LATENCY << TABLE_READ | FIGURES_LATENCY << TABLE_WRITE;
+    snapshot_ask_figures(r, bytes_of(ids, count * sizeof *ids), parts, then);
 }
 
 /* The shards are also asked about the table of rounds of each keyspace, behind those to be
@@ -228,12 +182,11 @@ static void ask_about_rounds(const struct admin_request *r, json_t *names)
 /* Adds the figures of that table of rounds to its keyspace. */
 static void put_paxos(struct admin_request *r, size_t table, json_t *keyspace)
 {
-    uint64_t bytes = 0;
+    struct table_figures f;
     size_t i;
     json_t *ages;
-    for (uint32_t k = 0; k < r->answers_count; k++)
-        bytes += table_figures_of(r, k, table)->sample.disk_bytes;
-    put_number(keyspace, "paxos_state_bytes", bytes);
+    table_figures_sum(&r->asked, table, &r->arena, &f);
+    put_number(keyspace, "paxos_state_bytes", f.numbers[FIGURE_disk_bytes]);
     json_array_foreach(json_object_get(kept(r), "ages"), i, ages)
     {
         const json_t *floor = json_object_get(ages, "floor_s");
@@ -314,9 +267,10 @@ static void tablestats_listed(struct admin_request *r)
                     json_object_get(lists, top_names[k]),
                     r->admin->node->top_partitions.count_max[k]);
         }
-    admin_ask_shards(r, ADMIN_TABLE_STATS,
-                     json_pack("{s:O}", "tables", json_object_get(kept(r), "names")),
-                     tablestats_answer);
+    ask_for_figures(r, json_object_get(kept(r), "names"),
+                    FIGURES_COUNTS | FIGURES_RECENT | FIGURES_FLUSHES | FIGURES_MEMTABLES |
+                        FIGURES_SAMPLE,
+                    tablestats_answer);
 }
 
 static void tablestats_aged(struct admin_request *r)
@@ -329,11 +283,8 @@ static void tablestats_aged(struct admin_request *r)
 
 /* ?name=keyspace or keyspace.table, …; not=: all but these: {"keyspaces": [{"name", "tables":
  * [{"name", "reads", "read_us": of all of them, "writes", "write_us",
- * "speculative_retries", "space_bytes": of the files, "partitions", "memtable_cells",
- * "memtable_bytes": estimates, "partition_bytes_min", "_max", "_mean": of those looked at,
- * "live_mean", "live_max": rows of an answer, "tombstones_mean", "tombstones_max": of the last five
- * minutes, "level_rows", "packed_bytes": of its blocks, "unpacked_bytes": of the rows in them,
- * "purged", "conflicts", "flushes", "pending_flushes": of the node, "percent_repaired",
+ * the keys of table_figures.def, "partition_bytes_min", "_max", "_mean": of those looked at,
+ * "live_mean": rows of an answer, "tombstones_mean": of the last five minutes, "percent_repaired",
  * "bytes_repaired", "bytes_unrepaired": with all replicas within gc_grace, "droppable_ratio":
  * tombstones that may be purged to cells, the lists of top_partitions.h with the largest first}],
  * "paxos_state_bytes": if it has Paxos state, "paxos_floor_age_seconds": if all of its ranges have
@@ -357,13 +308,11 @@ static const struct {
                  {"p99", 0.99}, {"min", 0},    {"max", 1}};
 enum { QUANTILES = sizeof quantiles / sizeof *quantiles };
 
-static json_t *json_of_values(uint64_t *values, size_t n)
+static json_t *json_of_values(const struct sampled_sizes *x)
 {
     json_t *o = json_object();
-    qsort(values, n, sizeof *values, order_u64);
     for (size_t p = 0; p < QUANTILES; p++)
-        put_number(o, quantiles[p].name,
-                   n ? values[(size_t)(quantiles[p].q * (double)(n - 1))] : 0);
+        put_number(o, quantiles[p].name, sampled_quantile(x, quantiles[p].q));
     return o;
 }
 
@@ -377,28 +326,14 @@ static json_t *json_of_spread(const struct store_spread *x)
 
 static json_t *histograms_json(struct admin_request *r, size_t table, const struct table *t)
 {
-    struct histogram *read = arena_new(&r->arena, struct histogram),
-                     *write = arena_new(&r->arena, struct histogram);
-    struct store_table_stats sum = {0};
-    size_t count = 0, n = 0;
-    for (uint32_t k = 0; k < r->answers_count; k++)
-        count += table_figures_of(r, k, table)->sample.count;
-    uint64_t *bytes = arena_array(&r->arena, uint64_t, count + 1),
-             *cells = arena_array(&r->arena, uint64_t, count + 1);
-    for (uint32_t k = 0; k < r->answers_count; k++) {
-        const struct table_figures *x = table_figures_of(r, k, table);
-        table_stats_add(&sum, &x->store);
-        histogram_add_trimmed(read, x->latencies[TABLE_READ]);
-        histogram_add_trimmed(write, x->latencies[TABLE_WRITE]);
-        for (uint32_t i = 0; i < x->sample.count; i++, n++) {
-            bytes[n] = x->sample.list[i].bytes;
-            cells[n] = x->sample.list[i].cells;
-        }
-    }
+    struct table_figures f;
+    table_figures_sum(&r->asked, table, &r->arena, &f);
     return json_pack("{s:o,s:o,s:o,s:o,s:o,s:o,s:o}", "keyspace", json_of(t->keyspace), "table",
-                     json_of(t->name), "read", json_of_histogram(read), "write",
-                     json_of_histogram(write), "partition_bytes", json_of_values(bytes, n), "cells",
-                     json_of_values(cells, n), "sstables", json_of_spread(&sum.runs_searched));
+                     json_of(t->name), "read", json_of_histogram(&f.latencies[TABLE_READ]), "write",
+                     json_of_histogram(&f.latencies[TABLE_WRITE]), "partition_bytes",
+                     json_of_values(&f.partition_bytes), "cells",
+                     json_of_values(&f.partition_cells), "sstables",
+                     json_of_spread(&f.runs_searched));
 }
 
 static void tablehistograms_answer(struct admin_request *r)
@@ -429,8 +364,7 @@ void route_tablehistograms(struct admin_request *r)
     if (names == NULL)
         return;
     keep(r, names);
-    admin_ask_shards(r, ADMIN_TABLE_STATS, json_pack("{s:O,s:b}", "tables", names, "histograms", 1),
-                     tablehistograms_answer);
+    ask_for_figures(r, names, FIGURES_SPREADS | FIGURES_LARGE_SAMPLE, tablehistograms_answer);
 }
 
 /* --- datapaths -------------------------------------------------------------------------------- */

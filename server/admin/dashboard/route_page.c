@@ -147,10 +147,10 @@ static json_t *tables_json(const struct snapshot *s)
     json_t *list = json_array();
     for (uint32_t i = 0; i < s->tables_count; i++) {
         const struct snapshot_table *t = &s->tables[i];
-        json_array_append_new(list,
-                              json_pack("[o,o,I,I,I]", json_of(t->keyspace), json_of(t->name),
-                                        (json_int_t)t->store.reads, (json_int_t)t->store.writes,
-                                        (json_int_t)t->disk_bytes));
+        json_array_append_new(list, json_pack("[o,o,I,I,I]", json_of(t->keyspace), json_of(t->name),
+                                              (json_int_t)t->numbers[FIGURE_reads],
+                                              (json_int_t)t->numbers[FIGURE_writes],
+                                              (json_int_t)t->numbers[FIGURE_disk_bytes]));
     }
     return list;
 }

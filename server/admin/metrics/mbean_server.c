@@ -5,7 +5,6 @@
 #include "server/admin/metrics/mbean_server.h"
 
 #include "cql/base/map.h"
-#include "cql/base/order.h"
 #include "server/admin/route_tools.h"
 #include "server/parts/top_partitions.h"
 
@@ -33,8 +32,9 @@ struct visit {
     const struct snapshot_table **tables; /* by keyspace */
     size_t tables_count, tables_done;
     json_t *largest; /* {"keyspace.table": bytes of its largest partition} */
-    struct mbean_tables *keyspace_sum, *node_sum;
+    struct table_figures *keyspace_sum, *node_sum;
     struct mbean_owner *sampled;
+    struct uuid sampled_id;
     uint32_t samples_count;
 };
 
@@ -60,7 +60,7 @@ static void update(struct admin_request *r, struct mbean_key key, struct mbean_s
     }
     source.snapshot = s->visit->snapshot;
     mbean_owner_update(o, &source, r->admin->now.mono);
-    if (key.owner == OF_TABLE && source.tables->disk_bytes && o->sample_due.us == 0)
+    if (key.owner == OF_TABLE && source.tables->numbers[FIGURE_disk_bytes] && o->sample_due.us == 0)
         o->sample_due = s->began;
     buf_put(&s->listed, &o, sizeof(struct mbean_owner *));
 }
@@ -90,33 +90,13 @@ static void answer(struct admin_request *r)
 
 /* --- Tables ----------------------------------------------------------------------------------- */
 
-static void add_shard(struct mbean_tables *to, const struct table_usage *x)
-{
-    for (int k = 0; k < TABLE_LATENCIES; k++)
-        histogram_add_trimmed(&to->latencies[k], x->latencies[k]);
-    to->memtable_bytes += x->memtable_bytes;
-    to->memtable_cells += x->memtable_cells;
-    to->speculative_retries += x->speculative_retries;
-}
-
-static void add_tables(struct mbean_tables *to, const struct mbean_tables *x)
-{
-    table_stats_add(&to->store, &x->store);
-    for (int k = 0; k < TABLE_LATENCIES; k++)
-        histogram_add(&to->latencies[k], &x->latencies[k]);
-    to->disk_bytes += x->disk_bytes;
-    to->memtable_bytes += x->memtable_bytes;
-    to->memtable_cells += x->memtable_cells;
-    to->speculative_retries += x->speculative_retries;
-}
-
 static const char *full_name(struct admin_request *r, struct mbean_key table)
 {
     return (const char *)arena_printf(&r->arena, "%s.%s", table.keyspace, table.scope).p;
 }
 
 /* Updates the next table, and its keyspace if it is the last table of that. */
-static void update_table(struct admin_request *r, struct visit *v, const struct mbean_tables *sum)
+static void update_table(struct admin_request *r, struct visit *v, const struct table_figures *sum)
 {
     const struct snapshot_table *t = v->tables[v->tables_done++];
     struct mbean_key key = {OF_TABLE, "", arena_cstr(&r->arena, t->keyspace),
@@ -128,13 +108,13 @@ static void update_table(struct admin_request *r, struct visit *v, const struct 
                                  .repaired_share = repaired,
                                  .partition_bytes_max =
                                      largest ? json_number_value(largest) : (double)NAN});
-    add_tables(v->keyspace_sum, sum);
+    table_figures_add(v->keyspace_sum, sum);
     if (v->tables_done < v->tables_count &&
         bytes_equal(v->tables[v->tables_done]->keyspace, t->keyspace))
         return;
     update(r, (struct mbean_key){OF_KEYSPACE, "", key.keyspace, ""},
            (struct mbean_source){.tables = v->keyspace_sum});
-    add_tables(v->node_sum, v->keyspace_sum);
+    table_figures_add(v->node_sum, v->keyspace_sum);
     memset(v->keyspace_sum, 0, sizeof *v->keyspace_sum);
 }
 
@@ -157,32 +137,21 @@ static void ask_for_sample(struct admin_request *r)
     if (v->sampled == NULL || v->samples_count++ == SAMPLES_MAX)
         return admin_do_aside(r, write_answer, s, answer);
     v->sampled->sample_due.us = r->admin->now.mono.us + SAMPLE_KEPT_US;
-    admin_ask_shards(r, ADMIN_TABLE_STATS,
-                     json_pack("{s:[s]}", "tables", full_name(r, v->sampled->key)), take_sample);
+    const struct table *t =
+        admin_find_table(control_view(r->admin->control)->schema, full_name(r, v->sampled->key));
+    v->sampled_id = t ? t->id : (struct uuid){0};
+    snapshot_ask_figures(r, bytes_of(&v->sampled_id, sizeof v->sampled_id), FIGURES_SAMPLE,
+                         take_sample);
 }
 
 static void take_sample(struct admin_request *r)
 {
     const struct visit *v = r->admin->mbeans->visit;
-    struct mbean_sample sum = {0};
-    size_t count = 0;
-    for (uint32_t k = 0; k < r->answers_count; k++) {
+    struct table_figures sum;
+    for (uint32_t k = 0; k < r->answers_count; k++)
         if (r->answers[k].head.err != OK) /* a bad disk must not hide the other figures */
             return ask_for_sample(r);
-        count += table_figures_of(r, k, 0)->sample.count;
-    }
-    sum.bytes.ascending = arena_array(&r->arena, uint64_t, count + 1);
-    sum.cells.ascending = arena_array(&r->arena, uint64_t, count + 1);
-    for (uint32_t k = 0; k < r->answers_count; k++) {
-        const struct table_sample *x = &table_figures_of(r, k, 0)->sample;
-        sum.partitions += x->partitions;
-        for (uint32_t i = 0; i < x->count; i++) {
-            sum.bytes.ascending[sum.bytes.count++] = x->list[i].bytes;
-            sum.cells.ascending[sum.cells.count++] = x->list[i].cells;
-        }
-    }
-    qsort(sum.bytes.ascending, count, sizeof(uint64_t), order_u64);
-    qsort(sum.cells.ascending, count, sizeof(uint64_t), order_u64);
+    table_figures_sum(&r->asked, 0, &r->arena, &sum);
     mbean_owner_update(v->sampled, &(struct mbean_source){.snapshot = v->snapshot, .sample = &sum},
                        v->sampled->updated);
     ask_for_sample(r);
@@ -206,8 +175,8 @@ static void ask_for_tables(struct admin_request *r)
     struct buf ids = buf_in(&r->arena);
     for (size_t i = v->tables_done; i < v->tables_count && i < v->tables_done + TABLES_AT_ONCE; i++)
         buf_put(&ids, &v->tables[i]->id, sizeof(struct uuid));
-    admin_ask_shards(r, ADMIN_TABLE_USAGE, NULL, take_tables);
-    admin_lend(r, buf_bytes(&ids));
+    snapshot_ask_figures(r, buf_bytes(&ids),
+                         FIGURES_SPREADS | FIGURES_MEMTABLES | FIGURES_LATENCIES, take_tables);
 }
 
 static void take_tables(struct admin_request *r)
@@ -216,10 +185,9 @@ static void take_tables(struct admin_request *r)
     if (admin_refuse_failed(r))
         return;
     for (size_t i = 0; i < TABLES_AT_ONCE && v->tables_done < v->tables_count; i++) {
-        const struct snapshot_table *t = v->tables[v->tables_done];
-        struct mbean_tables sum = {.store = t->store, .disk_bytes = t->disk_bytes};
-        for (uint32_t k = 0; k < r->answers_count; k++)
-            add_shard(&sum, (const struct table_usage *)(const void *)r->answers[k].data.p + i);
+        struct table_figures sum;
+        table_figures_sum(&r->asked, i, &r->arena, &sum);
+        table_numbers_add(sum.numbers, v->tables[v->tables_done]->numbers);
         update_table(r, v, &sum);
     }
     ask_for_tables(r);
@@ -235,8 +203,8 @@ static void list_tables(struct admin_request *r, struct visit *v)
 {
     const struct snapshot *s = v->snapshot;
     v->tables = arena_array(&r->arena, const struct snapshot_table *, s->tables_count);
-    v->keyspace_sum = arena_new(&r->arena, struct mbean_tables);
-    v->node_sum = arena_new(&r->arena, struct mbean_tables);
+    v->keyspace_sum = arena_new(&r->arena, struct table_figures);
+    v->node_sum = arena_new(&r->arena, struct table_figures);
     for (const struct snapshot_table *t = s->tables; t < s->tables + s->tables_count; t++)
         if (is_word(arena_cstr(&r->arena, t->keyspace)) && is_word(arena_cstr(&r->arena, t->name)))
             v->tables[v->tables_count++] = t;

@@ -142,11 +142,11 @@ static void set_spread(const struct update *u, size_t row, const struct store_sp
                      store_spread_value);
 }
 
-static void set_sizes(const struct update *u, size_t row, const struct mbean_sizes *x)
+static void set_sizes(const struct update *u, size_t row, const struct sampled_sizes *x)
 {
     double *v = set_number(u, row, x->count ? (double)x->count : (double)NAN)->values;
     for (int i = MBEAN_MIN; x->count && i <= MBEAN_MAX; i++)
-        v[i] = (double)x->ascending[(size_t)(quantiles[i - MBEAN_MIN] * (double)(x->count - 1))];
+        v[i] = (double)sampled_quantile(x, quantiles[i - MBEAN_MIN]);
 }
 
 static void set_endpoints(const struct update *u, size_t row, const struct view *v)
@@ -170,7 +170,7 @@ static double ratio(uint64_t part, uint64_t whole)
 void mbean_owner_update(struct mbean_owner *o, const struct mbean_source *s, struct mono_us now)
 {
     const struct shard_metrics *x = &s->snapshot->shards;
-    const struct mbean_tables *t = s->tables;
+    const struct table_figures *t = s->tables;
     double elapsed_s = (double)(now.us - o->updated.us) / 1e6;
     struct update u = {
         .owner = o,
@@ -186,7 +186,7 @@ void mbean_owner_update(struct mbean_owner *o, const struct mbean_source *s, str
         _Generic(figure,                                 \
             const struct histogram *: set_latency,       \
             const struct store_spread *: set_spread,     \
-            const struct mbean_sizes *: set_sizes,       \
+            const struct sampled_sizes *: set_sizes,     \
             const struct view *: set_endpoints,          \
             double: set_number,                          \
             default: set_integer)(&u, row, figure);      \

@@ -100,21 +100,6 @@ struct mbeans {
     size_t count;
 };
 
-/* The sum over all shards of one or more tables. */
-struct mbean_tables {
-    struct store_table_stats store;
-    struct histogram latencies[TABLE_LATENCIES];
-    uint64_t disk_bytes, memtable_bytes, memtable_cells, speculative_retries;
-};
-
-struct mbean_sample {
-    uint64_t partitions;
-    struct mbean_sizes {
-        uint64_t *ascending;
-        size_t count;
-    } bytes, cells;
-};
-
 /* What mbeans.def takes figures from. Only the snapshot is needed for all kinds of owners. */
 struct mbean_source {
     const struct snapshot *snapshot;
@@ -123,9 +108,9 @@ struct mbean_source {
     const struct histogram *latency;
     uint64_t failures[FAILURE_CLASSES];
     const struct snapshot_pool *pool;
-    const struct mbean_tables *tables;
+    const struct table_figures *tables;
     double repaired_share, partition_bytes_max;
-    const struct mbean_sample *sample; /* if not NULL, only the rows OF_SAMPLE are updated */
+    const struct table_figures *sample; /* if not NULL, only the rows OF_SAMPLE are updated */
 };
 
 /* Returns an owner whose counts were zero at the given time. The key is copied. */

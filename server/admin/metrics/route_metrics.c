@@ -252,41 +252,32 @@ static void put_storage(struct prometheus *p, const struct snapshot *s)
 
 static void put_tables(struct prometheus *p, const struct snapshot *s)
 {
-#define OF(field) offsetof(struct snapshot_table, field)
     static const struct {
-        size_t offset;
-        enum metric metric;
+        enum table_figure figure;
+        bool has_family;
+        enum metric family;
     } rows[] = {
-        {OF(store.reads), METRIC_helenus_table_reads_total},
-        {OF(store.writes), METRIC_helenus_table_writes_total},
-        {OF(store.rows_read), METRIC_helenus_table_rows_read_total},
-        {OF(store.rows_written), METRIC_helenus_table_rows_written_total},
-        {OF(store.tombstones_read), METRIC_helenus_table_tombstones_scanned_total},
-        {OF(store.atoms_purged), METRIC_helenus_table_tombstones_purged_total},
-        {OF(store.conflicts), METRIC_helenus_table_version_conflicts_total},
-        {OF(store.level_rows), METRIC_helenus_table_rows},
-        {OF(lost_writes), METRIC_helenus_table_lost_writes_total},
-        {OF(lost_timed), METRIC_helenus_table_lost_timed_writes_total},
-        {OF(disk_bytes), METRIC_helenus_table_bytes},
-        {OF(store.block_bytes), METRIC_helenus_table_packed_bytes},
-        {OF(store.entry_bytes), METRIC_helenus_table_unpacked_bytes},
+#define FIGURE(name, part, combine, value, key, ...) {.figure = FIGURE_##name, __VA_ARGS__},
+#define FAMILY(name, type, help)                     .has_family = true, .family = METRIC_##name
+#include "server/coord/table_figures.def"
+#undef FAMILY
     };
     static const char *const names[] = {"keyspace", "table"};
     for (size_t k = 0; k < sizeof rows / sizeof *rows; k++) {
-        prometheus_family(p, rows[k].metric);
+        if (!rows[k].has_family)
+            continue;
+        prometheus_family(p, rows[k].family);
         for (uint32_t i = 0; i < s->tables_count; i++) {
             const struct snapshot_table *t = &s->tables[i];
-            uint64_t value;
-            memcpy(&value, (const char *)t + rows[k].offset, sizeof value);
-            prometheus_put_bytes(p, (double)value, names, (struct bytes[]){t->keyspace, t->name},
-                                 2);
+            prometheus_put_bytes(p, (double)t->numbers[rows[k].figure], names,
+                                 (struct bytes[]){t->keyspace, t->name}, 2);
         }
     }
     prometheus_family(p, METRIC_helenus_paxos_state_bytes);
     for (uint32_t i = 0; i < s->tables_count; i++)
         if (bytes_equal_str(s->tables[i].name, ROUNDS_TABLE))
-            prometheus_put_bytes(p, (double)s->tables[i].disk_bytes, names, &s->tables[i].keyspace,
-                                 1);
+            prometheus_put_bytes(p, (double)s->tables[i].numbers[FIGURE_disk_bytes], names,
+                                 &s->tables[i].keyspace, 1);
 }
 
 /* Of the repairs that this node leads, an operator's and automatic ones. */

@@ -53,6 +53,15 @@ static void pass_ids(struct admin_request *r, unsigned step)
     go_on(r);
 }
 
+void snapshot_ask_figures(struct admin_request *r, struct bytes ids, unsigned parts,
+                          admin_route *then)
+{
+    admin_ask_shards(r, ADMIN_TABLE_FIGURES, NULL, then);
+    admin_lend(r, ids);
+    for (uint32_t i = 0; i < r->answers_count; i++)
+        r->answers[i].number = parts;
+}
+
 static void take_tables(struct admin_request *r)
 {
     struct snapshot *s = r->state;
@@ -69,13 +78,9 @@ static void take_tables(struct admin_request *r)
         sum->id = t->id;
         sum->keyspace = arena_dup(&r->arena, t->keyspace);
         sum->name = arena_dup(&r->arena, t->name);
-        for (uint32_t k = 0; k < r->answers_count; k++) {
-            const struct table_counts *one = (const void *)r->answers[k].data.p;
-            table_stats_add(&sum->store, &one[i].store);
-            sum->disk_bytes += one[i].disk_bytes;
-            sum->lost_writes += one[i].lost_writes;
-            sum->lost_timed += one[i].lost_timed;
-        }
+        struct table_figures figures;
+        table_figures_sum(&r->asked, i, &r->arena, &figures);
+        memcpy(sum->numbers, figures.numbers, sizeof sum->numbers);
     }
     pass_ids(r, SNAPSHOT_TABLES);
 }
@@ -137,8 +142,7 @@ static void go_on(struct admin_request *r)
 {
     struct taking *t = r->state;
     if (t->what & SNAPSHOT_TABLES) {
-        admin_ask_shards(r, ADMIN_TABLES, NULL, take_tables);
-        admin_lend(r, next_ids(t));
+        snapshot_ask_figures(r, next_ids(t), FIGURES_COUNTS, take_tables);
     } else if (t->what & SNAPSHOT_REPAIR) {
         admin_ask_shard(r, 0, ADMIN_REPAIR_AGES, NULL, take_ages);
         admin_lend(r, next_ids(t));

@@ -6,6 +6,7 @@
 #include "server/admin/admin.h"
 #include "server/node/turn.h"
 #include "server/shard/admin_metrics.h"
+#include "server/shard/table_figures.h"
 
 /* The hints that wait for one node. */
 struct snapshot_hints {
@@ -18,8 +19,7 @@ struct snapshot_hints {
 struct snapshot_table {
     struct uuid id;
     struct bytes keyspace, name;
-    struct store_table_stats store;
-    uint64_t disk_bytes, lost_writes, lost_timed;
+    uint64_t numbers[TABLE_FIGURES]; /* only those of FIGURES_COUNTS */
 };
 
 struct snapshot {
@@ -54,6 +54,10 @@ void snapshot_take(struct admin_request *r, unsigned what, admin_route *then);
 void snapshot_take_if_able(struct admin_request *r, unsigned what, admin_route *then);
 /* Takes a snapshot that has only `ages`. */
 void snapshot_take_ages(struct admin_request *r, admin_route *then);
+/* Asks all shards for parts of the figures of tables. The array of ids must live as long as r.
+ * then() passes r->asked to table_figures_sum(). */
+void snapshot_ask_figures(struct admin_request *r, struct bytes ids, unsigned parts,
+                          admin_route *then);
 /* Returns the name of a thread: "loop0", "control", "log", "jobs". It may lie in text. */
 const char *snapshot_thread(uint32_t loops_count, struct job_threads jobs, uint32_t i,
                             char text[THREAD_NAME_BYTES]);

@@ -10,6 +10,7 @@
 #include "server/backup/documents/snapshot_manifest.h"
 #include "server/node/turn.h"
 #include "server/shard/admin_metrics.h"
+#include "server/shard/table_figures.h"
 
 #include <stdlib.h>
 
@@ -35,7 +36,7 @@ struct pretended {
     const char *answers[ADMIN_CALLS]; /* JSON; NULL: {} */
     struct shard_metrics metrics;     /* of all shards together */
     struct thread_metrics thread;
-    struct table_figures figures; /* of each table on each shard */
+    struct figure_sources figures; /* of each table on each shard */
     /* What was asked. */
     uint32_t questions, rounds; /* rounds: how often something was asked and waited for */
     bool holds;                 /* nothing is answered for now */
@@ -289,16 +290,14 @@ UNUSED static void pretended_answer(struct pretended *p, struct message_admin *m
         *x = p->thread;
         x->shards = m->head.to == ENDPOINT_LANE ? &p->metrics : NULL; /* of the only loop */
         m->data = bytes_of(x, sizeof *x);
-    } else if (m->call == ADMIN_TABLES || m->call == ADMIN_TABLE_USAGE) {
+    } else if (m->call == ADMIN_TABLE_FIGURES) {
         size_t count = m->data.n / sizeof(struct uuid);
-        size_t bytes =
-            m->call == ADMIN_TABLES ? sizeof(struct table_counts) : sizeof(struct table_usage);
-        m->data = bytes_of(arena_zalloc(&m->arena, count, bytes), count * bytes);
-    } else if (m->call == ADMIN_TABLE_STATS) {
-        size_t count = json_array_size(json_object_get(m->args, "tables"));
-        struct table_figures *x = arena_array(&m->arena, struct table_figures, count + 1);
+        struct bytes *x = arena_array(&m->arena, struct bytes, count);
+        struct buf packed = buf_in(&m->arena);
+        if (p->figures.metrics)
+            table_figures_pack(&p->figures, (unsigned)m->number, &packed);
         for (size_t i = 0; i < count; i++)
-            x[i] = p->figures;
+            x[i] = buf_bytes(&packed);
         m->data = bytes_of(x, count * sizeof *x);
     } else {
         const char *text = p->answers[m->call] ? p->answers[m->call] : "{}";

@@ -238,17 +238,16 @@ static void test_figures_of_tables(void **state)
     struct sample_partition partitions[] = {{100, 3}, {200, 5}};
     struct histogram latencies = {0};
     histogram_record(&latencies, 50, 10);
+    struct table_metrics metrics = {.latencies[TABLE_READ] = &latencies};
     p.figures =
-        (struct table_figures){.store = {.recent_reads = 12, .recent_rows = 24, .rows_max = 7},
-                               .reads = 10,
-                               .read_us = 500,
-                               .sample = {.disk_bytes = 8192,
-                                          .partitions = 100,
-                                          .cells = 50,
-                                          .tombstones_droppable = 5,
-                                          .count = 2,
-                                          .list = partitions},
-                               .latencies[TABLE_READ] = histogram_trimmed(&latencies)};
+        (struct figure_sources){.store = {.recent_reads = 12, .recent_rows = 24, .rows_max = 7},
+                                .metrics = &metrics,
+                                .disk_bytes = 8192,
+                                .sample = {.partitions = 100,
+                                           .cells = 50,
+                                           .tombstones_droppable = 5,
+                                           .count = 2,
+                                           .list = partitions}};
     p.answers[ADMIN_REPAIR_AGES] =
         "[{\"keyspace\": \"system_traces\", \"table\": \"sessions\", \"gc_grace_s\": 1000, "
         "\"bins\": [1699999500, 1699998000, null, false]}]";
@@ -284,11 +283,31 @@ static void test_figures_of_tables(void **state)
 static void test_the_sum_of_shards_has_every_figure_of_a_table(void **state)
 {
     (void)state;
-    struct store_table_stats one, sum = {0};
-    for (size_t i = 0; i < sizeof one; i++)
-        ((uint8_t *)&one)[i] = (uint8_t)(i % 251);
-    table_stats_add(&sum, &one);
-    assert_memory_equal(&sum, &one, sizeof one);
+    enum { BY_SUM = 2, BY_MAX = 1 };
+    struct table_metrics metrics;
+    struct figure_sources sources, *x = &sources;
+    for (size_t i = 0; i < sizeof sources; i++)
+        ((uint8_t *)x)[i] = ((uint8_t *)&metrics)[i % sizeof metrics] = (uint8_t)(i % 251);
+    x->metrics = &metrics;
+    x->sample.count = 0;
+    for (unsigned parts = 1; parts < FIGURES_LATENCY; parts <<= 1) {
+        struct buf packed = {0};
+        struct table_figures sum;
+        table_figures_pack(x, parts, &packed);
+        struct bytes table = buf_bytes(&packed), data = bytes_of(&table, sizeof table);
+        struct message_admin shards[] = {{.data = data}, {.head.err = ERR_IO}, {.data = data}};
+        table_figures_sum(&(struct gather){.messages = shards, .count = 3}, 0, NULL, &sum);
+#define FIGURE(name, part, combine, value, ...)  \
+    assert_int_equal(sum.numbers[FIGURE_##name], \
+                     (parts & FIGURES_##part) ? (value)*BY_##combine : 0);
+#include "server/coord/table_figures.def"
+        for (size_t i = 0; parts == FIGURES_SPREADS && i < SPREAD_BUCKETS; i++) {
+            assert_int_equal(sum.rows.counts[i], 2 * x->spreads.rows.counts[i]);
+            assert_int_equal(sum.tombstones.counts[i], 2 * x->spreads.tombstones.counts[i]);
+            assert_int_equal(sum.runs_searched.counts[i], 2 * x->spreads.runs_searched.counts[i]);
+        }
+        buf_free(&packed);
+    }
 }
 
 static void test_figures_of_the_node(void **state)

@@ -619,13 +619,13 @@ static void test_reads_count_the_runs_that_they_search(void **state)
 {
     (void)state;
     struct bench *b = bench_new(RUNS_ALWAYS);
-    struct store_table_stats x;
+    struct store_table_spreads x;
     for (size_t keys = 1; keys <= 3; keys++)
         put_run(b, 0, keys, 2);
     restart(b);
     assert_rows(b, 3, 4, 1);
     assert_rows(b, 0, 3, 2);
-    store_table_stats(b->node.store, table_of(b), &x);
+    store_table_spreads(b->node.store, table_of(b), &x);
     for (uint64_t runs = 0; runs <= 3; runs++) {
         assert_int_equal(x.runs_searched.counts[runs], 1);
         assert_int_equal(store_spread_quantile(&x.runs_searched, (double)runs / 3), runs);
