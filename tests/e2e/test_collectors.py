@@ -188,8 +188,8 @@ def measure_scrape(cluster, path):
 
 @pytest.mark.alone
 @pytest.mark.unsanitized('it measures CPU time')
-@pytest.mark.parametrize(('nodes', 'shards'), [(3, 4), (3, 16), (1, 64)])
-def test_a_scrape_of_1000_tables(make_cluster, nodes, shards):
+@pytest.mark.parametrize(('nodes', 'shards', 'bound_s'), [(3, 4, 0.5), (3, 16, 0.8), (1, 64, 1)])
+def test_a_scrape_of_1000_tables(make_cluster, nodes, shards, bound_s):
     """Only a node with other replicas reports when each of its ranges was repaired."""
     cluster = make_cluster({'dc1': nodes}, f'shards={shards}', 'num_tokens=16')
     c = cluster.wire(cluster.nodes[0])
@@ -210,6 +210,6 @@ def test_a_scrape_of_1000_tables(make_cluster, nodes, shards):
               f'{read_s * 1e3:.0f} ms, and gossip {control_s * 1e3:.0f} ms')
         assert max(read_s, control_s) < 0.05
         most_s = max(most_s, used_s)
-    if shards > 4 and most_s >= 0.5:
-        pytest.xfail('the CPU time grows with tables times shards')
-    assert most_s < 0.5
+    assert most_s < bound_s
+    if most_s >= 0.5:
+        pytest.xfail('the goal is 0.5 s, but the CPU time grows with tables times shards')
