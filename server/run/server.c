@@ -773,10 +773,11 @@ static void probe_readahead(struct server *s)
     const char *shards = arena_cstr(&s->arena, arena_printf(&s->arena, "%s/shards", s->directory));
     if (kv_ahead_probe(shards))
         return;
+    const char *why = errno ? strerror(errno) : "the file system ignores it";
     log_info("start",
-             "%s: readahead into the page cache is not available, so a read from disk blocks its "
-             "event loop",
-             shards);
+             "%s: readahead into the page cache is not available (%s), so a read from disk "
+             "blocks its event loop",
+             shards, why);
     for (uint32_t i = 0; i < s->node.topology.shards; i++)
         s->machines.shards[i].cold.is_off = true;
 }

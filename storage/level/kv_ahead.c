@@ -3,6 +3,7 @@
 
 #include "storage/level/kv_priv.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <sys/mman.h>
@@ -199,6 +200,7 @@ static size_t bytes_in_memory(uint8_t *start, size_t bytes)
 static bool measure_limits(uint8_t *map)
 {
     uint8_t *second = map + REQUEST_BYTES_MAX;
+    errno = 0;
     advise(map, REQUEST_BYTES_MAX, MADV_WILLNEED);
     size_t granted = bytes_in_memory(map, REQUEST_BYTES_MAX);
     if (granted == 0) /* requests keep their full size, because they may fill ZFS's own cache */

@@ -18,7 +18,8 @@ void kv_ahead_share_memory(size_t bytes, uint32_t files);
  * cache, and makes kv_pages_ask() split its requests at that size. Also measures kv_pages_around().
  * Returns false if the file system reads nothing, as ZFS does, or if the measurement fails: nobody
  * should then wait for requested pages to arrive. It writes no data, and does not wait for the
- * disk. Call it before other threads use any file. */
+ * disk. Call it before other threads use any file. After false, errno is the error of the failed
+ * call, or 0 if none has failed. */
 bool kv_ahead_probe(const char *directory);
 /* Checks whether the file is larger than its share. Call it after opening, and after a commit. */
 void kv_ahead_look_at_size(struct kv_env *e);

@@ -8,6 +8,7 @@
 #include "storage/sample.h"
 #include "storage/store_priv.h"
 
+#include <errno.h>
 #include <sys/mman.h>
 #include <sys/statfs.h>
 #include <sys/syscall.h>
@@ -419,11 +420,14 @@ static void the_probe_notices_ignored_requests_and_leaves_no_file(void **state)
 {
     (void)state;
     request_bytes_max = 0;
+    errno = EIO;
     assert_false(kv_ahead_probe(directory));
+    assert_int_equal(errno, 0);
     assert_int_equal(rmdir(directory), 0);
     /* Without a file to measure with, nothing is assumed to arrive. */
     request_bytes_max = 256 << 10;
     assert_false(kv_ahead_probe(directory));
+    assert_int_equal(errno, ENOENT);
 }
 
 /* A sample or a repair walks with the cursor that reads use afterwards. */
