@@ -175,6 +175,35 @@ void print_json(struct buf *out, const json_t *v)
     buf_u8(out, '\n');
 }
 
+/* True if every YAML parser reads the text without quotes as the same string. */
+static bool is_plain_yaml(const char *text)
+{
+#define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+    static const char *const reserved[] = {"y",   "n",    "yes",   "no",  "on",
+                                           "off", "true", "false", "null"};
+    for (size_t i = 0; i < sizeof reserved / sizeof *reserved; i++)
+        if (bytes_equal_nocase(bytes_str(text), bytes_str(reserved[i])))
+            return false;
+    size_t n = strspn(text, LETTERS "0123456789_.- ");
+    return strspn(text, LETTERS) > 0 && text[n] == 0 && text[n - 1] != ' ';
+}
+
+static void put_yaml_key(struct buf *out, const char *key, int indent)
+{
+    /* YAML needs "?" before a key of more than 1,024 characters. An escape has six. */
+    bool is_long = strlen(key) > 1024 / 6;
+    buf_printf(out, "%*s%s", indent, "", is_long ? "? " : "");
+    if (is_plain_yaml(key)) {
+        buf_put_str(out, key);
+    } else {
+        json_t *quoted = json_string(key);
+        put_scalar(out, quoted);
+        json_decref(quoted);
+    }
+    if (is_long)
+        buf_printf(out, "\n%*s", indent, "");
+}
+
 static void put_yaml(struct buf *out, const json_t *v, int depth)
 {
     const char *key;
@@ -185,7 +214,8 @@ static void put_yaml(struct buf *out, const json_t *v, int depth)
         {
             bool nested = (json_is_object(e) && json_object_size(e)) ||
                           (json_is_array(e) && json_array_size(e));
-            buf_printf(out, "%*s%s:%s", 2 * depth, "", key, nested ? "\n" : " ");
+            put_yaml_key(out, key, 2 * depth);
+            buf_put_str(out, nested ? ":\n" : ": ");
             put_yaml(out, e, depth + 1);
         }
     } else if (json_is_array(v) && json_array_size(v)) {
@@ -210,7 +240,19 @@ static void put_yaml(struct buf *out, const json_t *v, int depth)
 
 void print_yaml(struct buf *out, const json_t *v)
 {
-    put_yaml(out, v, 0);
+    struct buf text = {0};
+    put_yaml(&text, v, 0);
+    /* JSON's strings may contain characters that YAML forbids or takes for line breaks. */
+    for (size_t i = 0, n; i < text.n; i += n) {
+        uint32_t c;
+        n = utf8_read(text.p + i, text.n - i, &c);
+        ensure(n > 0); /* Jansson writes only well-formed UTF-8. */
+        if ((c != '\n' && utf8_is_control(c)) || c == 0xFEFF || c == 0xFFFE || c == 0xFFFF)
+            buf_printf(out, "\\u%04X", c);
+        else
+            utf8_put(out, c);
+    }
+    buf_free(&text);
 }
 
 bool print_formatted(struct nodetool *n, const json_t *v)
