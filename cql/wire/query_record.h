@@ -12,6 +12,13 @@
 #define QUERY_LOG_FILES \
     "queries-[0-9][0-9]" QUERY_LOG_DIGITS "-" QUERY_LOG_DIGITS "." QUERY_LOG_DIGITS ".log"
 
+enum {
+    /* A node records no request with more bytes of texts and values. Each value counts one more. */
+    QUERY_RECORD_BYTES_MAX = 32 << 20,
+    /* Such a byte becomes at most six ("unset,"). The other fields of a batch fit in 1 MiB. */
+    QUERY_RECORD_LINE_BYTES_MAX = 6 * QUERY_RECORD_BYTES_MAX + (1 << 20),
+};
+
 /* The first three are BATCH messages, with the numbers of the protocol. */
 enum query_record_kind {
     QUERY_RECORD_LOGGED_BATCH,

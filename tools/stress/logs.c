@@ -22,8 +22,7 @@ struct log_file {
 struct log_reader {
     struct log_file *file; /* NULL: all have been read */
     FILE *stream;
-    char *buffer;
-    size_t buffer_bytes;
+    struct buf buffer;
     struct bytes line; /* the next one; null: it has not been read yet */
     int64_t time_us;   /* of that line */
 };
@@ -74,16 +73,30 @@ static err_t add_path(struct logs *l, struct log_reader *r, const char *path, st
     return err;
 }
 
+/* Reads a line into the buffer, without its LF or CR LF. Returns how many bytes it has consumed. */
+static int64_t fill_buffer(struct log_reader *r, size_t bytes_max)
+{
+    struct buf *b = &r->buffer;
+    int64_t n = 0;
+    int c;
+    for (b->n = 0; (c = getc_unlocked(r->stream)) != EOF && c != '\n'; n++)
+        if (b->n < bytes_max)
+            buf_u8(b, (uint8_t)c);
+    if (b->n && b->p[b->n - 1] == '\r')
+        b->n--;
+    return n + (c == '\n');
+}
+
 static err_t read_line(struct logs *l, struct log_reader *r)
 {
     while (r->file && bytes_is_null(r->line)) {
         struct log_file *f = r->file;
         if (r->stream == NULL && (r->stream = fopen(f->path, "re")) == NULL)
             return unreadable(l, f->path);
-        ssize_t n = f->bytes_left > 0 ? getline(&r->buffer, &r->buffer_bytes, r->stream) : 0;
-        if (n < 0 && !feof(r->stream))
+        int64_t n = f->bytes_left > 0 ? fill_buffer(r, l->line_bytes_max) : 0;
+        if (ferror(r->stream))
             return unreadable(l, f->path);
-        if (n <= 0) {
+        if (n == 0) {
             fclose(r->stream);
             r->stream = NULL;
             r->file = f->next;
@@ -92,8 +105,13 @@ static err_t read_line(struct logs *l, struct log_reader *r)
         f->lines++;
         f->bytes_left -= n;
         l->bytes_read += (uint64_t)n;
-        r->line = bytes_of(r->buffer, (size_t)n - (r->buffer[n - 1] == '\n'));
-        r->time_us = query_record_is_intact(r->line) ? strtoll(r->buffer, NULL, 10) : 0;
+        buf_u8(&r->buffer, 0);
+        const char *text = (const char *)r->buffer.p;
+        size_t length = r->buffer.n - 1;
+        if (strspn(text, " \t") == length)
+            continue;
+        r->line = bytes_of(text, length);
+        r->time_us = query_record_is_intact(r->line) ? strtoll(text, NULL, 10) : 0;
     }
     return OK;
 }
@@ -102,7 +120,8 @@ err_t logs_open(const char *const *paths, uint32_t count, struct logs *out, stru
 {
     struct map seen = {0};
     err_t err = OK;
-    *out = (struct logs){arena_array(fail->arena, struct log_reader, count), count, .fail = fail};
+    *out = (struct logs){arena_array(fail->arena, struct log_reader, count), count,
+                         .line_bytes_max = QUERY_RECORD_LINE_BYTES_MAX, .fail = fail};
     for (uint32_t i = 0; i < count && err == OK; i++)
         err = add_path(out, &out->readers[i], paths[i], &seen);
     map_free(&seen);
@@ -135,6 +154,6 @@ void logs_close(struct logs *l)
     for (uint32_t i = 0; i < l->count; i++) {
         if (l->readers[i].stream)
             fclose(l->readers[i].stream);
-        free(l->readers[i].buffer);
+        buf_free(&l->readers[i].buffer);
     }
 }

@@ -10,6 +10,7 @@ struct logs {
     uint32_t count;
     uint64_t bytes, bytes_read; /* a pipe counts only in the latter */
     uint64_t damaged;           /* lines that were skipped; the first few are reported on stderr */
+    size_t line_bytes_max;      /* Only this much of a line is kept, so a longer one is damaged. */
     struct fail *fail;
 };
 
