@@ -1,55 +1,55 @@
-/* See redact.h. Whether a password follows is judged by the first two words alone and not by quotes
- * or tokens, as whoever mistypes a statement about roles has put his password into it all the same.
- * In doubt the rest is hidden. */
+/* See redact.h. */
 #include "cql/lang/redact.h"
 
 #include "cql/base/buf.h"
 #include "cql/lang/grammar.h"
 #include "cql/lang/parse_priv.h"
 
-#include <strings.h>
-
-static const char *const data_verbs[] = {"SELECT", "INSERT",   "UPDATE", "DELETE",  "BEGIN",
-                                         "USE",    "TRUNCATE", "DESC",   "DESCRIBE"};
-/* What else CREATE, ALTER and DROP are about. */
-static const char *const schema_words[] = {"TABLE", "COLUMNFAMILY", "KEYSPACE",     "SCHEMA",
-                                           "TYPE",  "INDEX",        "MATERIALIZED", "CUSTOM",
-                                           "OR",    "FUNCTION",     "AGGREGATE",    "TRIGGER"};
-
-/* Cuts the next word off *text: letters behind white space. */
-static struct bytes next_word(struct bytes *text)
+/* Returns the offset after the first "password", or 0 if there is none. */
+static size_t end_of_keyword(struct bytes text)
 {
-    size_t start = 0, end;
-    while (start < text->n && (text->p[start] == ' ' || (uint8_t)(text->p[start] - '\t') < 5))
-        start++;
-    for (end = start; end < text->n && (uint8_t)((text->p[end] | 0x20) - 'a') < 26; end++)
-        ;
-    struct bytes word = bytes_of(text->p + start, end - start);
-    *text = bytes_skip(*text, end);
-    return word;
+    const struct bytes word = bytes_str("password");
+    for (size_t i = 0; i + word.n <= text.n; i++)
+        if ((text.p[i] | 0x20) == 'p' && bytes_equal_nocase(bytes_of(text.p + i, word.n), word))
+            return i + word.n;
+    return 0;
 }
 
-static bool is_one_of(struct bytes word, const char *const *words, size_t count)
+bool cql_mentions_password(struct bytes text)
 {
-    for (size_t i = 0; i < count; i++)
-        if (bytes_equal_nocase(word, bytes_str(words[i])))
-            return true;
-    return false;
+    return end_of_keyword(text) != 0;
 }
 
 struct bytes cql_redact(struct bytes text, struct arena *a)
 {
-    static const char password[] = "password";
-    const size_t n = sizeof password - 1;
-    struct bytes rest = text;
-    if (text.n < n ||
-        is_one_of(next_word(&rest), data_verbs, sizeof data_verbs / sizeof *data_verbs) ||
-        is_one_of(next_word(&rest), schema_words, sizeof schema_words / sizeof *schema_words))
+    size_t n = end_of_keyword(text);
+    return n ? arena_printf(a, "%.*s *******", (int)n, (const char *)text.p) : text;
+}
+
+static struct lexer lexer_of_copy(struct bytes text, struct arena *a)
+{
+    uint8_t *copy = arena_zalloc(a, text.n + LEXER_PADDING, 1);
+    if (text.n)
+        memcpy(copy, text.p, text.n);
+    return (struct lexer){.at = copy, .limit = copy + text.n};
+}
+
+struct bytes cql_redact_comments(struct bytes text, struct arena *a)
+{
+    if (!cql_mentions_password(text))
         return text;
-    for (size_t i = 0; i + n <= text.n; i++)
-        if (strncasecmp((const char *)text.p + i, password, n) == 0)
-            return arena_printf(a, "%.*s *******", (int)(i + n), (const char *)text.p);
-    return text;
+    struct lexer l = lexer_of_copy(text, a);
+    struct buf out = buf_in(a);
+    for (;;) {
+        const uint8_t *before = l.at;
+        struct bytes word;
+        bool has_word = lexer_next(&l, &word) > 0;
+        struct bytes gap = bytes_of(before, (size_t)((has_word ? word.p : l.limit) - before));
+        buf_put_bytes(&out, cql_mentions_password(gap) ? bytes_str(" /* ******* */ ") : gap);
+        if (!has_word)
+            return buf_bytes(&out);
+        buf_put(&out, word.p, (size_t)(l.at - word.p));
+    }
 }
 
 static bool is_constant(int token)
@@ -64,10 +64,7 @@ struct bytes cql_without_values(struct bytes text, size_t bytes_max, struct aren
 {
     enum { READ_BYTES_MAX = 8192, LISTED_MAX = 8 };
     size_t n = text.n < READ_BYTES_MAX ? text.n : READ_BYTES_MAX;
-    uint8_t *copy = arena_zalloc(a, n + LEXER_PADDING, 1);
-    if (n)
-        memcpy(copy, text.p, n);
-    struct lexer l = {.at = copy, .limit = copy + n};
+    struct lexer l = lexer_of_copy(bytes_of(text.p, n), a);
     struct buf out = buf_in(a);
     for (size_t listed = 0;;) {
         const uint8_t *before = l.at;

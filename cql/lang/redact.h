@@ -4,11 +4,17 @@
 
 #include "cql/base/arena.h"
 
-/* Returns text, or, when a password may follow in it, a copy in a that ends with "PASSWORD *******"
- * (so does Cassandra's audit log). The text may be anything: also a statement that cannot be parsed
- * is kept in traces and logs. Statements about data stay whole, whatever their columns are called.
- * Costs one pass. */
+/* True if the text has the word "password", in any case. The text may be anything. Quotes and
+ * tokens are ignored, because a mistyped statement contains its password all the same. */
+bool cql_mentions_password(struct bytes text);
+
+/* Returns text, or if it mentions a password, a copy in a that ends with "PASSWORD *******", as in
+ * Cassandra's audit log. */
 struct bytes cql_redact(struct bytes text, struct arena *a);
+
+/* Returns a valid statement with the same meaning, in which asterisks replace each sequence of
+ * comments that mentions a password. The result is text itself, or a copy in a. */
+struct bytes cql_redact_comments(struct bytes text, struct arena *a);
 
 /* Returns a statement, in a, with "?" for each of its constants, without its comments, and with one
  * blank where it has any. Of a list of values eight are shown. One that is longer than about

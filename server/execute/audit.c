@@ -2,14 +2,14 @@
 #include "server/execute/audit.h"
 
 #include "cql/base/utf8.h"
-#include "cql/lang/redact.h"
 #include "cql/types/type.h"
 #include "server/execute/execute_priv.h"
+#include "server/execute/logged_text.h"
 
 struct entry {
     const char *type, *category;
     struct bytes keyspace, scope, operation;
-    bool is_cut; /* the operation is a text that no statement came of, without its password */
+    bool hides_error; /* see struct logged_text */
 };
 
 static bool is_among(const struct bytes *list, size_t count, struct bytes name)
@@ -202,10 +202,18 @@ static struct ast_qualified_name subject_of(const struct ast_statement *s)
 #undef NAMED
 }
 
+static void set_text(struct request *r, struct entry *e, const struct statement *s,
+                     struct bytes text)
+{
+    struct logged_text logged = logged_text(s, text, &r->arena);
+    e->operation = logged.text;
+    e->hides_error = logged.hides_error;
+}
+
 static void set_statement(struct request *r, struct entry *e, const struct statement *s)
 {
     set_kind(e, s->ast->kind);
-    e->operation = cql_redact(s->ast->text, &r->arena);
+    set_text(r, e, s, s->ast->text);
     if (s->table) {
         e->keyspace = s->table->keyspace;
         e->scope = s->table->name;
@@ -229,7 +237,7 @@ static void set_error(struct request *r, struct entry *e)
         e->operation = bytes_str("LOGIN FAILURE");
     }
     /* What is wrong with a text may quote the password in it. */
-    struct bytes why = e->is_cut ? bytes_str("it cannot be read") : r->fail.message;
+    struct bytes why = e->hides_error ? bytes_str("it cannot be read") : r->fail.message;
     e->operation = arena_printf(&r->arena, "%.*s%s%.*s", BYTES_FMT(e->operation),
                                 e->operation.n ? "; " : "", BYTES_FMT(why));
 }
@@ -298,9 +306,7 @@ void audit_request(struct request *r, bool has_failed)
     } else if (r->kind == REQUEST_IMPORT) {
         e = import_entry(r->text);
     } else {
-        struct bytes text = r->prepare ? r->prepare->form.text : r->text;
-        e.operation = cql_redact(text, &r->arena);
-        e.is_cut = e.operation.p != text.p;
+        set_text(r, &e, NULL, r->prepare ? r->prepare->form.text : r->text);
     }
     if (has_failed) {
         set_error(r, &e);

@@ -93,6 +93,8 @@ static void prepare(struct request *r)
     struct prepared_form *f = &p->form;
     err_t err =
         statement_compile(f->text, h->schema, p->keyspace, h->zones, &r->statement, &r->fail);
+    if (r->trace && f->statement == NULL) /* This is the first attempt. */
+        trace_prepare(r, f->text, err);
     if (err != OK) {
         execute_fail(r, err);
         return;
@@ -120,8 +122,6 @@ static void prepare(struct request *r)
 
 void execute_prepare(struct request *r, const struct request_prepare *p)
 {
-    if (r->trace)
-        trace_prepare(r, p->text);
     r->kind = REQUEST_PREPARE;
     r->prepare = arena_new(&r->arena, struct preparation);
     r->prepare->form.text = p->text;

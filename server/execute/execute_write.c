@@ -333,7 +333,9 @@ static err_t batch_parts(struct request *r, const struct request_batch *b,
             TRY(execute_find_prepared(r, item->text_or_id, BYTES_NULL, &p));
             s = statement_ref(p->statement);
         } else {
+            r->text = item->text_or_id; /* The audit log needs the text that an error quotes. */
             TRY(statement_compile(item->text_or_id, h->schema, keyspace, h->zones, &s, &r->fail));
+            r->text = BYTES_NULL;
         }
         request_keep_statement(r, s);
         if (s->kind != STATEMENT_MODIFY)

@@ -3,10 +3,7 @@
 
 #include "cql/wire/query_record.h"
 #include "server/execute/execute_priv.h"
-
-/* Of the texts and values of one request. A small batch can name a long prepared statement many
- * times. */
-enum { RECORD_BYTES_MAX = 32 << 20 };
+#include "server/execute/logged_text.h"
 
 static struct recorded_statement *begin(struct request *r, enum query_record_kind kind,
                                         const struct query_params *p, uint16_t count)
@@ -52,27 +49,26 @@ void query_log_begin_batch(struct request *r, const struct request_batch *b)
 }
 
 /* Returns false if the statement may contain the hash of a password. */
-static bool set_text(struct recorded_statement *out, const struct statement *s)
+static bool set_text(struct request *r, struct recorded_statement *out, const struct statement *s)
 {
-    out->text = s->ast->text;
+    struct logged_text logged = logged_text(s, s->ast->text, &r->arena);
+    out->text = logged.text;
     out->keyspace = s->is_qualified ? BYTES_NULL : s->keyspace;
-    for (size_t i = 0; i < statement_tables_count(s); i++)
-        if (statement_table(s, i)->ks->is_access)
-            return false;
-    return s->table == NULL || !s->table->ks->is_access;
+    return logged.is_replayable;
 }
 
-static bool set_texts(const struct request *r, struct query_record *record)
+static bool set_texts(struct request *r, struct query_record *record)
 {
     if (!r->is_batch)
-        return set_text(record->statements, r->statement);
+        return set_text(r, record->statements, r->statement);
     const struct kept_statement *k = r->kept; /* the last statement comes first */
     for (uint16_t i = record->count; i-- > 0; k = k->next)
-        if (!set_text(&record->statements[i], k->statement))
+        if (!set_text(r, &record->statements[i], k->statement))
             return false;
     return true;
 }
 
+/* A small batch can name a long prepared statement many times. */
 static size_t bytes_in(const struct query_record *record)
 {
     size_t bytes = 0;
@@ -93,7 +89,7 @@ void query_log_succeeded(struct request *r)
         return;
     if (h->queries.n >= bytes_max && h->limits->query_log_blocks)
         h->write_queries(h);
-    if (h->queries.n >= bytes_max || bytes_in(r->logged) > RECORD_BYTES_MAX) {
+    if (h->queries.n >= bytes_max || bytes_in(r->logged) > QUERY_RECORD_BYTES_MAX) {
         h->queries_lost++;
         return;
     }

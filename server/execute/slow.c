@@ -4,6 +4,7 @@
  * makes way. */
 #include "cql/lang/redact.h"
 #include "server/execute/execute_priv.h"
+#include "server/execute/logged_text.h"
 
 #include <stdlib.h>
 
@@ -27,7 +28,8 @@ static struct slow_entry *entry_of(struct slow_log *log, struct request *r,
     for (struct slow_entry *e = log->entries; e < end; e++)
         if (e->count && e->serial == s->serial && e->in_batch == in_batch)
             return e;
-    struct bytes text = cql_without_values(s->ast->text, SLOW_TEXT_BYTES, &r->arena),
+    struct bytes text = cql_without_values(logged_text(s, s->ast->text, &r->arena).text,
+                                           SLOW_TEXT_BYTES, &r->arena),
                  keyspace = s->table ? s->table->keyspace : bytes_str("");
     for (struct slow_entry *e = log->entries; e < end; e++) {
         if (e->count && e->in_batch == in_batch && bytes_equal(buf_bytes(&e->text), text) &&

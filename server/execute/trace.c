@@ -3,6 +3,7 @@
 
 #include "cql/func/func.h"
 #include "cql/lang/redact.h"
+#include "server/execute/logged_text.h"
 
 enum { TRACE_BYTES = TRACE_MARKS_MAX * 64 + TRACE_PARTS_MAX * 512 + 2 * TRACE_TEXT_MAX };
 
@@ -93,7 +94,7 @@ static bool hides_values(const struct request *r, const struct statement *s)
 
 static struct bytes traced_text(struct request *r, const struct statement *s, struct bytes text)
 {
-    text = cql_redact(text, &r->arena);
+    text = logged_text(s, text, &r->arena).text;
     return hides_values(r, s) ? cql_without_values(text, TRACE_TEXT_MAX, &r->arena) : text;
 }
 
@@ -110,9 +111,10 @@ void trace_query(struct request *r, const struct request_query *q, err_t err)
         trace_step(r, STEP_PREPARE, 0, 0);
 }
 
-void trace_prepare(struct request *r, struct bytes text)
+void trace_prepare(struct request *r, struct bytes text, err_t err)
 {
-    struct trace_parameter p = {"query", BYTES_NULL, traced_text(r, NULL, text)};
+    struct trace_parameter p = {"query", BYTES_NULL,
+                                traced_text(r, err == OK ? r->statement : NULL, text)};
     trace_write_begin(r, "Preparing CQL3 query", &p, 1);
 }
 

@@ -39,7 +39,7 @@ struct trace {
 
 /* These write the session's row, which tells what is executed. */
 void trace_query(struct request *r, const struct request_query *q, err_t err); /* of compiling */
-void trace_prepare(struct request *r, struct bytes text);
+void trace_prepare(struct request *r, struct bytes text, err_t err);
 void trace_execute(struct request *r, const struct request_execute *x);
 void trace_batch(struct request *r, const struct request_batch *b);
 

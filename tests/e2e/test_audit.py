@@ -11,7 +11,9 @@ from cassandra.query import BatchStatement
 import access_cells
 import admin
 import clusters
+import cqlwire
 import helenus
+from test_snapshots import nodetool
 
 AUDITED = ('--authenticator', 'PasswordAuthenticator', '--audit-logging-options.enabled', 'true')
 
@@ -91,6 +93,46 @@ def test_lines(make_node):
     assert not any(x.get('ks', '').startswith('system') for x in everything)
     for session in (a, s):
         session.cluster.shutdown()
+
+
+def test_no_log_or_table_keeps_a_password(make_node):
+    node = make_node(*AUDITED, '--shards', '1').start()
+    c = node.connect(login=('cassandra', 'cassandra'))
+    c.query("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
+            "'replication_factor': 1}")
+    c.query('CREATE TABLE k.t (name text PRIMARY KEY, password text)')
+    nodetool(node, 'enablefullquerylog', '--path', str(node.directory / 'queries'))
+    nodetool(node, 'settraceprobability', '1')
+    role = "ROLE app WITH PASSWORD = 'hush_pw'"
+    data = "UPDATE k.t SET password = 'data' WHERE name = 'ann'"
+    refused = (f'USE k; CREATE {role}', f'DROP TABLE k.t; CREATE {role}', f'ALTER {role}',
+               f'CREATE OR REPLACE {role}', f'BEGIN BATCH CREATE {role}; APPLY BATCH',
+               'CREATE ROLE app WITH PASSWORD = "hush_pw"',
+               "CREATE ROLE app WITH HASHED PASSWORD = 'hush_pw'",
+               "UPDATE system_auth.roles SET password = 'hush_pw' WHERE role = 'app'",
+               """INSERT INTO system_auth.roles JSON '{"password": hush_pw}'""")
+    for send in c.query, lambda t: c.execute(c.prepare(t)), lambda t: c.batch([(t, [])]):
+        for text in refused:
+            with pytest.raises(cqlwire.CqlError):
+                send(text)
+        send(f'-- CREATE {role};\n{data}')
+    c.query(f'CREATE {role}')
+    nodetool(node, 'settraceprobability', '0')
+
+    def rows(table):
+        return str(c.query(f'SELECT * FROM {table}').rows)
+
+    # The application's own column stays whole, in the traces of QUERY, PREPARE and EXECUTE.
+    clusters.eventually(lambda: rows('system_traces.sessions').count('WHERE name') == 3)
+    clusters.eventually(lambda: 'WHERE name' in rows('system_traces.events'))
+    views = c.query('SELECT keyspace_name, table_name FROM system_virtual_schema.tables').rows
+    for table in ('system_traces.sessions', 'system_traces.events', 'system.prepared_statements',
+                  *(b'.'.join(view).decode() for view in views)):
+        assert 'hush_pw' not in rows(table), table
+    for log, count in ('audit', 4), ('queries', 3):
+        text = ''.join(file.read_text() for file in (node.directory / log).iterdir())
+        assert 'hush_pw' not in text and text.count(data) == count, text
+    assert 'hush_pw' not in node.log_text()
 
 
 def test_who_is_left_out(make_node):

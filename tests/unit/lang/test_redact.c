@@ -24,6 +24,9 @@ static void test_passwords_are_hidden(void **state)
         {"CRAETE ROLE bob WITH PASSWORD = 'secret'", "CRAETE ROLE bob WITH PASSWORD *******"},
         {"/* mine */ CREATE ROLE bob WITH PASSWORD = 'secret'",
          "/* mine */ CREATE ROLE bob WITH PASSWORD *******"},
+        {"USE k; ALTER ROLE bob WITH PASSWORD = 'secret'",
+         "USE k; ALTER ROLE bob WITH PASSWORD *******"},
+        {"CREATE ROLE bob", "CREATE ROLE bob"},
         {"password", "password *******"},
     };
     struct arena a;
@@ -46,15 +49,31 @@ static void test_data_stays(void **state)
         "BEGIN BATCH UPDATE ks.users SET password = 'x' WHERE name = 'bob'; APPLY BATCH",
         "CREATE TABLE ks.users (name text PRIMARY KEY, password text)",
         "ALTER TABLE ks.users ADD password text",
+        "UPDATE t SET \"--password\" = '/* password */' WHERE k = $$// password$$",
         "CREATE INDEX ON ks.users (password)",
     };
     struct arena a;
     arena_init(&a, 0);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct bytes text = bytes_str(cases[i]), kept = cql_redact(text, &a);
-        assert_ptr_equal(kept.p, text.p);
-        assert_int_equal(kept.n, text.n);
+        struct bytes kept = cql_redact_comments(bytes_str(cases[i]), &a);
+        assert_string_equal(arena_cstr(&a, kept), cases[i]);
     }
+    arena_free(&a);
+}
+
+static void test_comments_with_passwords_are_hidden(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"-- ALTER ROLE a WITH PASSWORD\n-- = 'secret';\nUSE k", " /* ******* */ USE k"},
+        {"USE/* mine */k;// password: secret\n", "USE/* mine */k; /* ******* */ "},
+        {"SELECT password/*Password secret*/FROM t", "SELECT password /* ******* */ FROM t"},
+    };
+    struct arena a;
+    arena_init(&a, 0);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        assert_string_equal(arena_cstr(&a, cql_redact_comments(bytes_str(cases[i][0]), &a)),
+                            cases[i][1]);
     arena_free(&a);
 }
 
@@ -100,6 +119,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_passwords_are_hidden),
         cmocka_unit_test(test_data_stays),
+        cmocka_unit_test(test_comments_with_passwords_are_hidden),
         cmocka_unit_test(test_values_are_hidden),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
