@@ -3,6 +3,7 @@
 
 #include "cql/base/utf8.h"
 #include "cql/data/consistency.h"
+#include "cql/lang/redact.h"
 
 #include <time.h>
 
@@ -181,6 +182,16 @@ static void keep_report(struct run *run, const struct response *r)
         buf_put_str(&run->reports, "\n\n");
 }
 
+/* A syntax error quotes the statement, and the errors of a script often go to a log. This keeps
+ * only the "line 1:20" with which most such messages begin. */
+static struct bytes only_position(struct bytes message, struct arena *a)
+{
+    const char *text = arena_cstr(a, message);
+    size_t n = strncmp(text, "line ", 5) == 0 ? 5 + strspn(text + 5, "0123456789:-") : 0;
+    return arena_printf(a, "%.*s%s(the details are hidden, because they may quote a password)",
+                        (int)n, text, n ? " " : "");
+}
+
 /* One page of answer; false when there is none (and the error is printed). */
 static bool next_page(struct run *run, struct response *r)
 {
@@ -205,6 +216,8 @@ static bool next_page(struct run *run, struct response *r)
     keep_report(run, r);
     if (r->opcode == OPCODE_ERROR) {
         struct buf message = buf_in(&s->arena);
+        if (r->error.err == ERR_SYNTAX && !s->input->tty && cql_mentions_password(run->text))
+            r->error.message = only_position(r->error.message, &s->arena);
         format_error_at(r, (const char *)arena_cstr(&s->arena, connect_host(s, &s->arena)),
                         &message);
         shell_error(s, "%.*s", BYTES_FMT(buf_bytes(&message)));

@@ -7,6 +7,7 @@
 #include "client/shell/files.h"
 #include "client/shell/shell_priv.h"
 #include "cql/base/utf8.h"
+#include "cql/lang/redact.h"
 #include "cql/types/zone.h"
 
 #include <errno.h>
@@ -216,6 +217,15 @@ static void history_save(struct shell *s)
     buf_free(&content);
 }
 
+/* Judges text that the splitter could not cut into statements. */
+static bool may_have_password(const struct splitter *t)
+{
+    for (size_t i = 0; i < t->tokens_count; i++)
+        if (bytes_equal_nocase(splitter_token(t, i), bytes_str("login")))
+            return true;
+    return cql_mentions_password(buf_bytes(&t->text));
+}
+
 /* Statements with a password are not kept; nor is text that cannot be cut into tokens, if it speaks
  * of one. */
 static void history_add(struct shell *s, const struct splitter *t, struct bytes text)
@@ -223,9 +233,8 @@ static void history_add(struct shell *s, const struct splitter *t, struct bytes 
     for (size_t i = 0; i < t->statements_count; i++)
         if (command_is_secret(t, &t->statements[i]))
             return;
-    for (size_t i = 0; t->bad && i + 8 <= text.n; i++)
-        if (bytes_equal_nocase(bytes_of(text.p + i, 8), bytes_str("password")))
-            return;
+    if (t->bad && may_have_password(t))
+        return;
     while (text.n > 0 && (text.p[text.n - 1] == '\n' || text.p[text.n - 1] == ' '))
         text.n--;
     if (text.n > 0)
@@ -335,8 +344,10 @@ static void print_bad(struct shell *s, const struct splitter *t)
     for (size_t line = 1; line < t->bad_line; line++)
         p = (const uint8_t *)memchr(p, '\n', (size_t)(end - p)) + 1;
     const uint8_t *nl = memchr(p, '\n', (size_t)(end - p));
-    shell_error(s, "  %.*s", (int)((nl != NULL ? nl : end) - p), p);
-    shell_error(s, " %*s^", (int)t->bad_char, "");
+    if (s->input->tty || !may_have_password(t)) {
+        shell_error(s, "  %.*s", (int)((nl != NULL ? nl : end) - p), p);
+        shell_error(s, " %*s^", (int)t->bad_char, "");
+    }
     s->input->line = next_line;
 }
 

@@ -139,6 +139,15 @@ def test_invisible_characters_are_named(shell, tmp_path):
                                                                    status=2).err
 
 
+@pytest.mark.parametrize(('script', 'position'), [
+    ('CREATE ROLE a WITH PASSWORD = "hush";', 'SyntaxException: line 1:'),
+    ('CREATE ROLE a WITH PASSWORD =\n`hush`;', 'line 2, char 1'),
+    ('LOGIN a `hush`;', 'line 1, char 9')])
+def test_syntax_errors_of_scripts_quote_no_password(shell, script, position):
+    errors = shell('-e', script, status=2).err
+    assert position in errors and 'hush' not in errors
+
+
 def test_scripts_get_no_suggestions(shell):
     assert 'Did you mean' not in shell('-e', 'SELECT * FORM system.local', status=2).err
 
