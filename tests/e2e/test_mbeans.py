@@ -105,6 +105,11 @@ def test_jolokia_reads(make_node):
     assert get(f'read/{WRITES}/Count') == get(f'?p=/read/{WRITES}/Co!unt') == 30
     assert get(f'read/{WRITES}/Count,DurationUnit') == {'Count': 30, 'DurationUnit': 'microseconds'}
     assert get(f'read/{WRITES}/Count,Other?ignoreErrors=true') == {'Count': 30}
+    everything = get(f'read/{WRITES}').keys()
+    assert get(f'read/{WRITES}/*').keys() == everything > {'Count', 'Mean'}
+    for names, wanted in ('Count,Mean', {'Count', 'Mean'}), ([None], everything), ([], everything):
+        answer = jolokia(url, body={'type': 'read', 'mbean': WRITES, 'attribute': names})
+        assert answer['value'].keys() == wanted
     assert get('read/*:name=W*Latency,scope=ca%3Fts,*/Max').keys() == {
         WRITES, WRITES.replace('Table', 'ColumnFamily')}
     assert get(f'search/{WRITES}') == [

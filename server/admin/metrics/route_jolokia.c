@@ -107,8 +107,9 @@ static json_t *request_of_path(const char *path, struct arena *a)
     json_t *request = json_pack("{s:s}", "type", *type ? type : "version");
     if (*path && !bytes_equal_nocase(bytes_str(type), bytes_str("list"))) {
         json_object_set_new(request, "mbean", json_string(next_element(&path, a)));
-        if (*path)
-            json_object_set_new(request, "attribute", attributes_of_text(next_element(&path, a)));
+        const char *names = next_element(&path, a);
+        if (*names && strcmp(names, "*") != 0) /* A star in a path stands for all attributes. */
+            json_object_set_new(request, "attribute", attributes_of_text(names));
     }
     if (*path)
         json_object_set_new(request, "path", json_string(path));
@@ -183,15 +184,15 @@ static void put_search(struct exchange *x)
 struct selection {
     bool has[MBEAN_ATTRIBUTES];
     unsigned kinds_with_any, kinds_with_all;
+    bool is_single; /* One name was given outside of a list, so the answer is its bare value. */
 };
 
-/* Selects the attributes with that name, or all of them if it is NULL. */
-static void select_named(struct selection *s, const json_t *name)
+/* Selects the attributes with that name, or all of them if it is null. */
+static void select_named(struct selection *s, struct bytes name)
 {
-    const char *text = json_string_value(name);
     unsigned kinds = 0;
     for (size_t i = 0; i < MBEAN_ATTRIBUTES; i++)
-        if (name == NULL || (text && !strcmp(text, mbean_attributes[i].name))) {
+        if (bytes_is_null(name) || bytes_equal_str(name, mbean_attributes[i].name)) {
             s->has[i] = true;
             kinds |= mbean_attributes[i].kinds;
         }
@@ -199,13 +200,31 @@ static void select_named(struct selection *s, const json_t *name)
     s->kinds_with_all &= kinds;
 }
 
+/* A value that is neither null nor a string is the name of no attribute. */
+static struct bytes name_in(const json_t *v)
+{
+    if (v == NULL || json_is_null(v))
+        return BYTES_NULL;
+    return bytes_str(json_is_string(v) ? json_string_value(v) : "");
+}
+
+/* The names are a list, or a string in which commas separate them. */
 static struct selection selection_of(const json_t *names)
 {
     struct selection s = {.kinds_with_all = ~0u};
+    const char *text = json_string_value(names);
+    if (text) {
+        s.is_single = strchr(text, ',') == NULL;
+        do {
+            struct bytes name = bytes_of(text, (size_t)(strchrnul(text, ',') - text));
+            select_named(&s, name);
+            text += name.n;
+        } while (*text++);
+    } else if (json_array_size(names) == 0) {
+        select_named(&s, json_is_array(names) ? BYTES_NULL : name_in(names));
+    }
     for (size_t i = 0; i < json_array_size(names); i++)
-        select_named(&s, json_array_get(names, i));
-    if (json_array_size(names) == 0)
-        select_named(&s, json_is_array(names) || json_is_null(names) ? NULL : names);
+        select_named(&s, name_in(json_array_get(names, i)));
     return s;
 }
 
@@ -251,7 +270,7 @@ static void put_read(struct exchange *x)
     if (!q.is_pattern) {
         has_any =
             q.row->kind & (option(x, "ignoreErrors", false) ? s.kinds_with_any : s.kinds_with_all);
-        put_attributes(x->out, &q, &s, json_is_string(names));
+        put_attributes(x->out, &q, &s, s.is_single);
     } else {
         buf_u8(x->out, '{');
         do {
