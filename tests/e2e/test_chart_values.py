@@ -92,7 +92,8 @@ def test_scripts_stay_text(render):
 
 
 def test_service_and_probes(render):
-    spec = {'type': 'LoadBalancer', 'loadBalancerSourceRanges': ['192.0.2.0/24']}
+    spec = {'type': 'LoadBalancer', 'loadBalancerSourceRanges': ['192.0.2.0/24'],
+            'externalTrafficPolicy': 'Local'}
     objects = render({'service': {**spec, 'annotations': {'a': 'b: "c"'}},
                       'readinessProbe': {'periodSeconds': 7}})
     service = objects['Service', 'db-helenus']
@@ -119,6 +120,7 @@ def test_network_policy(render):
     ({'enabled': False}, 'condition'), ({'nameOverride': 'a: b'}, 'nameOverride'),
     ({'initScripts': {'../a': ''}}, '../a'), ({'livenessProbe': {'period': 1}}, 'period'),
     ({'service': {'loadBalancerSourceRanges': ['192.0.2.0/24']}}, 'needs service.type'),
+    ({'service': {'externalTrafficPolicy': 'Local'}}, 'needs service.type'),
     ({'seeds': ['a'], 'networkPolicy': {'enabled': True}}, 'networkPolicy.peers')])
 def test_refusals(values, words):
     done = template(CHART, values)

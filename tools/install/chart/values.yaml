@@ -54,6 +54,9 @@ service:
   type: ""
   annotations: {}
   loadBalancerSourceRanges: []
+  # Cluster or Local, for a NodePort or a LoadBalancer. Only Local keeps the addresses of clients,
+  # which CIDR groups and the limit on failed logins need. Default: Cluster.
+  externalTrafficPolicy: ""
 
 # Each list has the format of `from` in a NetworkPolicy, but an empty one admits nobody.
 networkPolicy:

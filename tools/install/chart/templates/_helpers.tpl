@@ -49,6 +49,9 @@ helm.sh/chart: helenus-{{ .Chart.Version | replace "+" "_" }}
 {{- if and (hasKey . "enabled") (not .enabled) }}
 {{- fail "enabled=false needs a parent chart whose dependency has `condition: helenus.enabled`" }}
 {{- end }}
+{{- if and (.service).externalTrafficPolicy (not (has (.service).type (list "NodePort" "LoadBalancer"))) }}
+{{- fail "service.externalTrafficPolicy needs service.type=LoadBalancer or NodePort" }}
+{{- end }}
 {{- if and (.service).loadBalancerSourceRanges (ne (toString (.service).type) "LoadBalancer") }}
 {{- fail "service.loadBalancerSourceRanges needs service.type=LoadBalancer" }}
 {{- end }}

@@ -24,6 +24,9 @@ spec:
   {{- with (.Values.service).type }}
   type: {{ . }}
   {{- end }}
+  {{- with (.Values.service).externalTrafficPolicy }}
+  externalTrafficPolicy: {{ . }}
+  {{- end }}
   {{- with (.Values.service).loadBalancerSourceRanges }}
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}
