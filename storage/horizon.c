@@ -416,8 +416,7 @@ static int64_t paxos_limit(const struct horizons *h, const struct table *t, stru
 static int64_t within(const struct horizons *h, const struct table *t, struct token token,
                       int64_t horizon_s, int64_t now_s)
 {
-    struct token before = {token.value - (token.value != INT64_MIN)};
-    int64_t limit_s = paxos_limit(h, t, before, token, now_s);
+    int64_t limit_s = paxos_limit(h, t, token_before(token), token, now_s);
     return horizon_s < limit_s ? horizon_s : limit_s;
 }
 

@@ -16,6 +16,13 @@ struct token {
  * MurmurHash3 x64 128 (with signed bytes in the tail), and INT64_MAX for INT64_MIN. */
 struct token token_of_key(struct bytes pk);
 
+/* Returns the token at which the range (before, t] begins that contains only t. TOKEN_MIN has no
+ * token before it, and gives an empty range. */
+static inline struct token token_before(struct token t)
+{
+    return (struct token){t.value - (t.value != INT64_MIN)};
+}
+
 /* Returns the index of the first of the sorted tokens that is not below t; count if all are. */
 static inline uint32_t token_search(const struct token *tokens, uint32_t count, struct token t)
 {

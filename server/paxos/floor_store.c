@@ -93,8 +93,7 @@ err_t floor_store_limits(struct floor_store *f, const struct table *rounds, stru
 {
     const struct floors *x;
     TRY(floor_store_get(f, rounds, &x));
-    struct token before = {token.value - (token.value != INT64_MIN)};
-    int64_t floor_s = token_times_least(&x->times, before, token);
+    int64_t floor_s = token_times_least(&x->times, token_before(token), token);
     *out = (struct round_limits){x->fence_s * 1000000, floor_s > 0 ? floor_s * 1000000 : 0,
                                  floor_limits_purges(floor_s, rounds->purged.floored_s)};
     return OK;
