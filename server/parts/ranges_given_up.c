@@ -174,19 +174,10 @@ static bool is_part(enum part_of part, const struct placement *p, struct token t
  * only after it. */
 static struct token_set tokens_of(const struct placement *p, uint32_t self, enum part_of part)
 {
-    const struct ring *ring = p->ring;
     struct token_set out = {0};
-    struct token after, to;
-    for (uint32_t i = 0; ring->tokens_count && i <= ring->tokens_count; i++) {
-        if (!ring_piece(ring, i, &after, &to))
-            continue;
-        uint16_t count, r = 0;
-        const uint16_t *nodes = placement_replicas(p, to, &count);
-        while (r < count && nodes[r] != self)
-            r++;
-        if (r < count && is_part(part, p, to, r))
-            token_set_add(&out, after, to);
-    }
+    for (struct own_piece x = {0}; placement_next_own(p, self, &x);)
+        if (is_part(part, p, x.to, x.own_index))
+            token_set_add(&out, x.after, x.to);
     return out;
 }
 

@@ -83,16 +83,8 @@ static void find_ranges(struct own_ranges *own, const struct view *v, const stru
     own->placement = p;
     own->items = xrealloc(own->items, (p->ring->tokens_count + 1) * sizeof *own->items);
     own->count = 0;
-    for (uint32_t i = 0; i <= p->ring->tokens_count; i++) {
-        struct token after, to;
-        uint16_t count;
-        if (!ring_piece(p->ring, i, &after, &to))
-            continue;
-        const uint16_t *nodes = placement_replicas(p, to, &count);
-        for (uint16_t k = 0; k < count; k++)
-            if (nodes[k] == v->self)
-                own->items[own->count++] = (struct own_range){after, to, count > 1};
-    }
+    for (struct own_piece x = {0}; placement_next_own(p, v->self, &x);)
+        own->items[own->count++] = (struct own_range){x.after, x.to, x.replicas_count > 1};
 }
 
 static void put_ages(const struct shard *s, const struct own_ranges *own, const struct table *t,

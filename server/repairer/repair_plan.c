@@ -306,17 +306,9 @@ static double own_share(const struct view *v, struct bytes keyspace)
     const struct view_keyspace *k = view_keyspace(v, keyspace);
     if (k == NULL || k->placement == NULL)
         return 0;
-    const struct ring *ring = k->placement->ring;
     uint64_t tokens = 0;
-    for (uint32_t i = 0; i <= ring->tokens_count; i++) {
-        struct token after, to;
-        if (!ring_piece(ring, i, &after, &to))
-            continue;
-        uint16_t count;
-        const uint16_t *nodes = placement_replicas(k->placement, to, &count);
-        if (replicates(v, nodes, count))
-            tokens += (uint64_t)to.value - (uint64_t)after.value;
-    }
+    for (struct own_piece x = {0}; placement_next_own(k->placement, v->self, &x);)
+        tokens += (uint64_t)x.to.value - (uint64_t)x.after.value;
     return (double)tokens / (double)UINT64_MAX;
 }
 

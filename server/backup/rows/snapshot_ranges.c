@@ -6,25 +6,15 @@
 /* Adds the node's ranges to `tokens`, and returns their digest. */
 static uint64_t find_ranges(const struct placement *p, uint32_t self, struct token_set *tokens)
 {
-    const struct ring *ring = p->ring;
     struct buf text = {0};
-    struct token after, to;
     uint8_t digest[SHA256_BYTES];
-    for (uint32_t i = 0; ring->tokens_count && i <= ring->tokens_count; i++) {
-        if (!ring_piece(ring, i, &after, &to))
-            continue;
-        uint16_t count, own = 0;
-        const uint16_t *nodes = placement_replicas(p, to, &count);
-        while (own < count && nodes[own] != self)
-            own++;
-        if (own == count)
-            continue;
-        token_set_add(tokens, after, to);
-        buf_be64(&text, (uint64_t)after.value);
-        buf_be64(&text, (uint64_t)to.value);
-        buf_varint(&text, own);
-        for (uint16_t k = 0; k < count; k++)
-            buf_put(&text, &ring->nodes[nodes[k]].host_id, sizeof(struct uuid));
+    for (struct own_piece x = {0}; placement_next_own(p, self, &x);) {
+        token_set_add(tokens, x.after, x.to);
+        buf_be64(&text, (uint64_t)x.after.value);
+        buf_be64(&text, (uint64_t)x.to.value);
+        buf_varint(&text, x.own_index);
+        for (uint16_t k = 0; k < x.replicas_count; k++)
+            buf_put(&text, &p->ring->nodes[x.replicas[k]].host_id, sizeof(struct uuid));
     }
     sha256(buf_bytes(&text), digest);
     buf_free(&text);

@@ -252,3 +252,16 @@ void placement_unref(struct placement *p)
         free(p);
     }
 }
+
+bool placement_next_own(const struct placement *p, uint32_t node, struct own_piece *x)
+{
+    while (p->ring->tokens_count && x->next <= p->ring->tokens_count) {
+        if (!ring_piece(p->ring, x->next++, &x->after, &x->to))
+            continue;
+        x->replicas = placement_replicas(p, x->to, &x->replicas_count);
+        for (x->own_index = 0; x->own_index < x->replicas_count; x->own_index++)
+            if (x->replicas[x->own_index] == node)
+                return true;
+    }
+    return false;
+}

@@ -127,4 +127,14 @@ static inline struct placement_sets placement_sets(const struct placement *p, st
     return p->sets[ring_find(p->ring, t)];
 }
 
+/* A walk over the pieces of the ring (ring_piece()) of which a node is a replica, in either set:
+ *     for (struct own_piece x = {0}; placement_next_own(p, node, &x);) */
+struct own_piece {
+    struct token after, to;
+    const uint16_t *replicas;
+    uint16_t replicas_count, own_index; /* replicas[own_index] is the node */
+    uint32_t next;
+};
+bool placement_next_own(const struct placement *p, uint32_t node, struct own_piece *x);
+
 #endif
