@@ -538,7 +538,8 @@ static inline PURE const struct column *table_ck(const struct table *t, uint16_t
 
 /* Returns how many replicas each key has in all datacenters together; 1 for LocalStrategy. */
 int replication_factor_total(const struct replication *r);
-/* Returns how many replicas a datacenter has under NetworkTopologyStrategy; 0 if it has none. */
+/* Returns the most replicas of a key that a datacenter can have, or 0. SimpleStrategy can place all
+ * of them in any datacenter. */
 int32_t replication_factor_of_dc(const struct replication *r, struct bytes dc);
 /* True if the two place replicas alike. */
 bool replication_is_same(const struct replication *a, const struct replication *b);

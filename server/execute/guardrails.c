@@ -360,8 +360,7 @@ static err_t check_omitted_datacenters(struct request *r, const struct ast_keysp
         return OK;
     const struct replication *before = keyspace_shown_replication(ks);
     for (uint32_t i = 0; i < ring->dcs_count; i++)
-        if ((before->factor || replication_factor_of_dc(before, ring->dcs[i].name)) &&
-            !has_key(p, ring->dcs[i].name))
+        if (replication_factor_of_dc(before, ring->dcs[i].name) && !has_key(p, ring->dcs[i].name))
             return guardrails_flag(r, GUARD_OMITTED_DATACENTERS, ring->dcs[i].name);
     return OK;
 }

@@ -298,7 +298,7 @@ int32_t replication_factor_of_dc(const struct replication *r, struct bytes dc)
     for (size_t i = 0; i < r->dcs_count; i++)
         if (bytes_equal(r->dcs[i].dc, dc))
             return r->dcs[i].factor;
-    return 0;
+    return r->class == REPLICATION_SIMPLE ? r->factor : 0;
 }
 
 bool replication_is_same(const struct replication *a, const struct replication *b)

@@ -80,7 +80,7 @@ void replication_warn_ignored(struct arena *a, const struct option_map *given,
     for (size_t i = 0; i < given->count; i++) {
         struct bytes key = given->items[i].key;
         if (!replication_is_factor_or_class(key) && !replication_is_known_dc(env, key) &&
-            !(previous && replication_factor_of_dc(previous, key)))
+            !(previous && previous->dcs_count && replication_factor_of_dc(previous, key)))
             warn(env, arena_printf(a, "'%.*s' has no effect, because there is no such datacenter",
                                    BYTES_FMT(key)));
     }
@@ -89,8 +89,7 @@ void replication_warn_ignored(struct arena *a, const struct option_map *given,
 /* Returns the most copies of a row that datacenter i of env can hold. */
 static int copies_in_dc(const struct replication *r, const struct schema_env *env, size_t i)
 {
-    int factor = r->class == REPLICATION_SIMPLE ? r->factor
-                                                : replication_factor_of_dc(r, env->datacenters[i]);
+    int factor = replication_factor_of_dc(r, env->datacenters[i]);
     return factor < env->datacenters_nodes[i] ? factor : env->datacenters_nodes[i];
 }
 

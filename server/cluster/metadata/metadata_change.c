@@ -26,8 +26,7 @@ struct metadata_supply metadata_supply_without(const struct metadata_state *s,
                                                const struct metadata_member *gone)
 {
     bool per_dc = r->class == REPLICATION_NETWORK_TOPOLOGY;
-    struct metadata_supply out = {.factor =
-                                      per_dc ? replication_factor_of_dc(r, gone->dc) : r->factor};
+    struct metadata_supply out = {.factor = replication_factor_of_dc(r, gone->dc)};
     for (uint32_t i = 0; i < s->members_count; i++) {
         const struct metadata_member *m = &s->members[i];
         out.nodes += m->number != gone->number && change_keeps_member(&s->changes, m->number) &&
@@ -41,7 +40,7 @@ bool metadata_has_replica(const struct metadata_state *s, const struct changes *
 {
     for (uint32_t i = 0; i < s->members_count; i++)
         if (change_keeps_member(q, s->members[i].number) &&
-            (r->factor || replication_factor_of_dc(r, s->members[i].dc)))
+            replication_factor_of_dc(r, s->members[i].dc))
             return true;
     return false;
 }

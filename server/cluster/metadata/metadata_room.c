@@ -66,14 +66,6 @@ err_t metadata_check_room(struct metadata *m, const struct metadata_request *r, 
                     gib(bytes), gib(h->free_bytes));
 }
 
-static int32_t factor_in(const struct replication *r, struct bytes dc)
-{
-    for (size_t i = 0; i < r->dcs_count; i++)
-        if (bytes_equal(r->dcs[i].dc, dc))
-            return r->dcs[i].factor;
-    return r->class == REPLICATION_SIMPLE ? r->factor : 0;
-}
-
 /* True if so many nodes of a datacenter have all of some keyspace already: what of it goes with
  * another one comes to nobody, and how much that is nobody knows. The same goes for a keyspace
  * whose replication factor is being lowered there. */
@@ -81,9 +73,9 @@ static bool have_all(const struct metadata_state *s, struct bytes dc, uint64_t n
 {
     const struct keyspace *ks;
     for (size_t i = 0; (ks = schema_next_keyspace(s->schema, &i));)
-        if (!ks->is_system &&
-            (factor_in(&ks->replication, dc) > (int64_t)nodes ||
-             factor_in(&ks->replication, dc) > factor_in(keyspace_shown_replication(ks), dc)))
+        if (!ks->is_system && (replication_factor_of_dc(&ks->replication, dc) > (int64_t)nodes ||
+                               replication_factor_of_dc(&ks->replication, dc) >
+                                   replication_factor_of_dc(keyspace_shown_replication(ks), dc)))
             return true;
     return false;
 }
