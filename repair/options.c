@@ -232,7 +232,7 @@ static int table_compare(const void *a, const void *b)
 
 static void add_table(const struct table **list, size_t *n, const struct table *t)
 {
-    if (t && !t->is_virtual)
+    if (t && table_traits(t)->is_repaired)
         list[(*n)++] = t;
 }
 

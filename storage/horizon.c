@@ -376,7 +376,7 @@ static int64_t least_freeze_of(const struct map *tables, const struct uuid *id, 
 /* Returns the Paxos state that may write rows which the table's tombstones hide, or NULL. */
 static const struct votes *votes_of(const struct horizons *h, const struct table *t)
 {
-    return __builtin_expect(h->voting.count == 0, 1) || t->is_log
+    return __builtin_expect(h->voting.count == 0, 1) || t->kind == TABLE_KIND_CHANGE_LOG
                ? NULL
                : map_get(&h->voting, t->keyspace);
 }

@@ -179,13 +179,13 @@ static err_t serialise_key(const struct table *t, struct bytes *components, stru
 {
     uint16_t count = t->pk_count;
     size_t total = 0;
-    for (uint16_t i = 0; t->is_view && i < count; i++)
+    for (uint16_t i = 0; t->kind == TABLE_KIND_VIEW && i < count; i++)
         if (table_pk(t, i)->is_by_value)
             components[i] = key_canonical(table_pk(t, i)->type, components[i], env->arena);
     for (uint16_t i = 0; i < count; i++)
         total += components[i].n + (count > 1 ? 3 : 0);
     TRY(check_length(total, env));
-    if (__builtin_expect(t->is_log, 0))
+    if (__builtin_expect(t->kind == TABLE_KIND_CHANGE_LOG, 0))
         *out = stream_key_of_id(components[0], arena_alloc(env->arena, STREAM_ID_BYTES));
     else if (count == 1)
         *out = components[0];

@@ -102,7 +102,7 @@ err_t statement_find_table(struct compile *c, const struct ast_qualified_name *n
     if (ks == NULL)
         return fail_set(c->fail, ERR_INVALID, "keyspace %.*s does not exist", BYTES_FMT(ks_name));
     *out = schema_table(c->schema, ks->name, name->name.text);
-    if (*out && (*out)->is_hidden && !ks->is_system) /* it is not there for clients */
+    if (*out && !table_traits(*out)->is_visible)
         *out = NULL;
     const struct mview *v = *out ? NULL : schema_view(c->schema, ks->name, name->name.text);
     if (v)

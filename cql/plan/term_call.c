@@ -220,11 +220,11 @@ static err_t resolve(struct compile *c, const struct ast_term *t, const struct t
         TRY(user_function_find(c, &call, out));
     if (*out == NULL)
         TRY(func_find(&call, c->arena, out, c->fail));
-    if (*out && c->table && c->table->is_view && c->table->has_forms &&
+    if (*out && c->table && c->table->kind == TABLE_KIND_VIEW && c->table->has_forms &&
         bytes_equal_str((*out)->name, "token"))
         *out = token_of_view(*out, c->table, c->arena);
-    if (*out && c->table && c->table->is_log && !(*out)->is_users && (*out)->args_count == 1 &&
-        bytes_equal_str((*out)->name, "token"))
+    if (*out && c->table && c->table->kind == TABLE_KIND_CHANGE_LOG && !(*out)->is_users &&
+        (*out)->args_count == 1 && bytes_equal_str((*out)->name, "token"))
         *out = token_of_log(*out, c->arena);
     if (*out == NULL && t->kind == AST_TERM_CAST)
         return fail_set(c->fail, ERR_INVALID, "%.*s cannot be cast to %.*s",

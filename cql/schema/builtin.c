@@ -128,14 +128,17 @@ static void add_table(struct schema *s, struct keyspace *ks, const struct builti
     t->keyspace = ks->name;
     t->name = bytes_str(b->name);
     t->id = system_table_id(&s->arena, b);
-    t->is_virtual = b->compaction == VIRTUAL;
-    t->slot = ks->is_virtual || t->is_virtual ? 0 : (uint32_t)(b - builtin_tables) + 1;
+    if (ks->is_virtual || b->compaction == VIRTUAL)
+        t->kind = TABLE_KIND_VIRTUAL;
+    else
+        t->slot = (uint32_t)(b - builtin_tables) + 1;
     bool of_system = bytes_equal_str(ks->name, "system");
     bool is_ours = of_system && (bytes_equal_str(t->name, "hints") ||
                                  bytes_equal_str(t->name, "repaired_ranges"));
     t->is_hidden =
         is_ours || bytes_starts_with(t->name, bytes_str("scylla_")) || table_tells_streams(t);
-    t->is_stored = is_ours || (of_system && bytes_equal_str(t->name, "batches"));
+    if (is_ours || (of_system && bytes_equal_str(t->name, "batches")))
+        t->kind = TABLE_KIND_LOCAL;
     t->options = options_of(&s->arena, b);
     struct bytes columns = bytes_str(b->columns);
     while (columns.n)

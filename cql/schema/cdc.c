@@ -125,9 +125,13 @@ void cdc_mark_log(struct arena *a, struct table *log, bool has_masked_values)
     option_map_put(a, &log->options.extensions, bytes_str("cdc_log"), bytes_of(v, sizeof v));
 }
 
-void cdc_read_log(struct table *t)
+bool cdc_is_marked_log(const struct table *t)
 {
     struct bytes v = option_map_get_str(&t->options.extensions, "cdc_log");
-    t->is_log = v.n == 2 && v.p[0] == 1 && t->name.n > strlen(CDC_LOG_SUFFIX);
-    t->logs_masked = t->is_log && v.p[1];
+    return v.n == 2 && v.p[0] == 1 && t->name.n > strlen(CDC_LOG_SUFFIX);
+}
+
+bool cdc_logs_masked(const struct table *t)
+{
+    return cdc_is_marked_log(t) && option_map_get_str(&t->options.extensions, "cdc_log").p[1];
 }

@@ -44,18 +44,19 @@ static inline const struct table *cdc_log_of(const struct schema *s, const struc
 {
     struct uuid id = cdc_other_id(base->id);
     const struct table *log = schema_table_by_id(s, &id);
-    return log && log->is_log ? log : NULL;
+    return log && log->kind == TABLE_KIND_CHANGE_LOG ? log : NULL;
 }
 /* Returns the name of t, or that of its base table if t is a log. */
 static inline struct bytes cdc_base_name(const struct table *t)
 {
-    return bytes_of(t->name.p, t->name.n - (t->is_log ? strlen(CDC_LOG_SUFFIX) : 0));
+    return bytes_of(t->name.p,
+                    t->name.n - (t->kind == TABLE_KIND_CHANGE_LOG ? strlen(CDC_LOG_SUFFIX) : 0));
 }
 /* True of those two tables of system_distributed. They are made, not stored, and are listed in
  * system_schema once some table has the option. */
 static inline bool table_tells_streams(const struct table *t)
 {
-    return t->is_virtual && bytes_equal_str(t->keyspace, "system_distributed");
+    return t->kind == TABLE_KIND_VIRTUAL && bytes_equal_str(t->keyspace, "system_distributed");
 }
 /* True if a write to the table must read the rows that it changes. */
 static inline bool cdc_has_images(const struct table *t)

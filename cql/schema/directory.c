@@ -31,7 +31,7 @@ bool directories_are_held_by(const struct view_directories *d, uint16_t member)
 const struct table *directory_table(const struct schema *s, const struct view_directory *d)
 {
     const struct table *t = schema_table_by_id(s, &d->id);
-    return t && t->is_directory ? t : NULL;
+    return t && t->kind == TABLE_KIND_DIRECTORY ? t : NULL;
 }
 
 const char *directory_mode_name(enum directory_mode mode)

@@ -75,7 +75,8 @@ static int64_t by_immediate(const struct question *q)
     const struct table *t = q->table;
     if (t->options.tombstone_gc.mode != TOMBSTONE_GC_IMMEDIATE)
         return NEVER;
-    bool only_expires = t->is_log || (q->rule->trusts_ttl && t->options.default_time_to_live > 0);
+    bool only_expires = t->kind == TABLE_KIND_CHANGE_LOG ||
+                        (q->rule->trusts_ttl && t->options.default_time_to_live > 0);
     return only_expires ? less_grace(q, q->now_us) : q->now_us;
 }
 

@@ -38,7 +38,7 @@ static inline bool floor_limits_purges(int64_t floor_s, int64_t floored_s)
 
 static inline bool table_is_rounds(const struct table *t)
 {
-    return t->is_hidden && !t->is_system && bytes_equal_str(t->name, ROUNDS_TABLE);
+    return t->kind == TABLE_KIND_ROUNDS;
 }
 /* Returns that table of a keyspace, or NULL if there were no votes in it yet. */
 static inline const struct table *rounds_of(const struct schema *s, struct bytes keyspace)

@@ -577,26 +577,6 @@ void schema_seal_view(struct schema *s, const struct mview *from)
     put_part(s, r, &b, v->keyspace);
 }
 
-/* Is it made as ROUNDS_COLUMNS says: else a user had that name first. */
-static bool has_rounds(const struct table *t)
-{
-    static const struct {
-        const char *name;
-        enum type_id type;
-    } columns[] = {{"key", TYPE_BLOB},
-                   {"table_id", TYPE_UUID},
-                   {"accepted", TYPE_BLOB},
-                   {"committed", TYPE_BLOB},
-                   {"promised", TYPE_BLOB}};
-    size_t count = sizeof columns / sizeof *columns;
-    bool is =
-        t->columns_count == count && t->pk_count == 1 && t->ck_count == 1 && t->static_count == 0;
-    for (size_t i = 0; is && i < count; i++)
-        is = bytes_equal_str(t->columns[i].name, columns[i].name) &&
-             t->columns[i].type->id == columns[i].type;
-    return is;
-}
-
 void schema_derive_table(struct table *t, struct arena *a)
 {
     if (t->columns_count > 1)
@@ -638,12 +618,9 @@ void schema_derive_table(struct table *t, struct arena *a)
         ensure(index_read(t, &t->indexes[i]));
         t->has_directories |= t->indexes[i].directories.count > 0;
     }
-    t->is_directory = t->base == NULL && !t->is_view &&
-                      memmem(t->name.p, t->name.n, DIRECTORY_INFIX, strlen(DIRECTORY_INFIX));
-    t->is_hidden |= t->is_directory;
-    t->is_virtual |= t->ks->is_virtual;
     t->is_system = t->ks->is_system;
-    t->is_hidden |= !t->is_system && bytes_equal_str(t->name, ROUNDS_TABLE) && has_rounds(t);
+    t->kind = table_find_kind(t);
+    t->is_hidden |= !table_traits(t)->is_visible;
     t->options.tombstone_gc = tombstone_gc_read(&t->options.extensions);
     t->options.auto_repair = auto_repair_read(&t->options.extensions);
     t->options.lost_writes = lost_writes_read(&t->options.extensions);
@@ -653,7 +630,7 @@ void schema_derive_table(struct table *t, struct arena *a)
     siblings_read(t);
     t->options.compressed = compression_of_map(&t->options.compression);
     t->options.changes = cdc_option_read(&t->options.extensions);
-    cdc_read_log(t);
+    t->logs_masked = cdc_logs_masked(t);
     purge_records_read(t);
     t->options.speculative = retry_policy_read(t->options.speculative_retry);
 }
@@ -674,7 +651,7 @@ static struct table *make_entries(const struct table *t, const struct index *x, 
                         .columns = arena_array(a, struct column, 2),
                         .columns_count = 2,
                         .next_column_id = 3,
-                        .is_hidden = true,
+                        .kind = TABLE_KIND_ENTRIES,
                         .options = t->options,
                         .ks = t->ks,
                         .base = t};
@@ -743,7 +720,7 @@ void schema_seal_table(struct schema *s, const struct table *from)
         (t->lists_count > t->indexes_count ? SCHEMA_HAS_VIEW_ENTRIES : 0) |
         (t->options.sloppy_quorum ? SCHEMA_HAS_SLOPPY : 0) | (t->has_masks ? SCHEMA_HAS_MASKS : 0) |
         (!t->is_system && (t->has_forms || has_element_forms(t)) ? SCHEMA_HAS_FORMS : 0) |
-        (t->options.changes.is_given || t->is_log ? SCHEMA_HAS_CHANGES : 0) |
+        (t->options.changes.is_given || t->kind == TABLE_KIND_CHANGE_LOG ? SCHEMA_HAS_CHANGES : 0) |
         (t->is_system && t->incarnation ? SCHEMA_HAS_TRUNCATED : 0) |
         (t->options.rate_limit.reads || t->options.rate_limit.writes ? SCHEMA_HAS_RATE_LIMITS : 0) |
         (needs_directories(t) ? SCHEMA_HAS_DIRECTORIES : 0) |

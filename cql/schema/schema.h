@@ -15,6 +15,7 @@
 #include "cql/base/time.h"
 #include "cql/schema/shared_list.h"
 #include "cql/schema/table_index.h"
+#include "cql/schema/table_kind.h"
 #include "cql/types/type.h"
 
 struct uuid {
@@ -216,8 +217,9 @@ struct table {
     /* By name: see index.h. Behind the indexes, up to lists_count, stand the entries of views. */
     struct index *indexes;
     size_t indexes_count, lists_count;
+    enum table_kind kind;
     /* is_compact: see compact.h. */
-    bool is_counter, is_compact, is_virtual, is_system;
+    bool is_counter, is_compact, is_system;
     /* True if the row with the empty clustering key is the static row, as it is where COMPACT
      * STORAGE was dropped (compact.h). */
     bool statics_in_rows;
@@ -232,18 +234,13 @@ struct table {
     bool has_masks, has_masked_keys, has_user_masks;
     /* While has_masks: what paging states are sealed with (cql/plan/mask.h). */
     uint8_t seal_key[16];
-    /* True of a node's own table in which it stores rows (system.hints, system.batches). */
-    bool is_stored;
-    /* True of tables that Cassandra does not have: they are neither in system_schema nor
-     * described. */
+    /* True if the table is neither in system_schema nor described. That holds for the kinds that
+     * are not visible, and for the built-in tables that Cassandra does not have. */
     bool is_hidden;
-    /* True of what mview_table() makes. */
-    bool is_view;
-    /* True of the log of another table's changes (cdc.h); and if that has values which are masked
-     * there. */
-    bool is_log, logs_masked;
-    /* True of a view's directory (directory.h), and of a table whose views have any. */
-    bool is_directory, has_directories;
+    /* True of a change log (cdc.h) that has values which are masked in its base table. */
+    bool logs_masked;
+    /* True if any of the table's views has a directory (directory.h). */
+    bool has_directories;
     struct table_options options;
     struct purge_records purged;
     struct keyspace *ks;
@@ -254,6 +251,11 @@ struct table {
     /* Encoded optional fields of a newer version, which are kept as they are. */
     struct bytes extra;
 };
+
+static inline const struct table_traits *table_traits(const struct table *t)
+{
+    return &table_kinds[t->kind];
+}
 
 static inline bool table_is_transactional(const struct table *t)
 {
@@ -493,21 +495,23 @@ static inline const struct column *table_column_by_id(const struct table *t, uin
  * LocalStrategy (system, system_schema), or one of system_auth. */
 static inline bool table_is_local(const struct table *t)
 {
-    return t->is_virtual || t->ks->replication.class == REPLICATION_LOCAL || t->ks->is_access;
+    return t->kind == TABLE_KIND_VIRTUAL || t->ks->replication.class == REPLICATION_LOCAL ||
+           t->ks->is_access;
 }
 /* True if a node makes the table's rows out of what it knows instead of storing them, as it does of
  * its own tables but those with hints and batches. Nobody writes to such a table, and every shard
  * answers for it itself. */
 static inline bool table_is_made(const struct table *t)
 {
-    return table_is_local(t) && !t->is_stored;
+    return table_is_local(t) && t->kind != TABLE_KIND_LOCAL;
 }
 /* Returns for how long a tombstone of the table is kept at least, by its mode of tombstone_gc;
  * INT64_MAX: for ever. A write that is older could bring back what was deleted and purged. In a
  * log nothing is deleted, however soon what has expired goes. */
 static inline int64_t table_grace_us(const struct table *t)
 {
-    switch (t->is_log ? TOMBSTONE_GC_TIMEOUT : t->options.tombstone_gc.mode) {
+    switch (t->kind == TABLE_KIND_CHANGE_LOG ? TOMBSTONE_GC_TIMEOUT
+                                             : t->options.tombstone_gc.mode) {
     case TOMBSTONE_GC_DISABLED: return INT64_MAX;
     case TOMBSTONE_GC_IMMEDIATE: return 0;
     default: return (int64_t)t->options.gc_grace_seconds * 1000000;

@@ -51,6 +51,8 @@ void schema_seal_view(struct schema *s, const struct mview *v);
 /* Fills in all of a table that follows from the rest: the order of its columns, counts, options
  * that are read. */
 void schema_derive_table(struct table *t, struct arena *a);
+/* Returns the kind that t was given, or else the one that table_kinds.def finds for it. */
+enum table_kind table_find_kind(const struct table *t);
 /* The same of a sealed table of another snapshot, which the two then share. */
 void schema_put_table(struct schema *s, struct schema_record *r);
 /* Returns the range of a keyspace's records whose kinds are from ≤ kind < to. */
@@ -97,9 +99,10 @@ void transactional_mode_write(struct arena *a, struct option_map *extensions,
 const char *transactional_mode_name(unsigned mode);
 /* Returns the option cdc = {…} of extensions; it is zeroed where there is none. */
 struct cdc_option cdc_option_read(const struct option_map *extensions);
-/* Write into a table's extensions that it is a log, and read is_log and logs_masked of them. */
+/* Write into a table's extensions that it is a log, and read that back. */
 void cdc_mark_log(struct arena *a, struct table *log, bool has_masked_values);
-void cdc_read_log(struct table *t);
+bool cdc_is_marked_log(const struct table *t);
+bool cdc_logs_masked(const struct table *t);
 /* Marks the columns of t that keep siblings, as its extensions say. */
 void siblings_read(struct table *t);
 /* Appends their names, parted by commas. Returns false if there are none. */

@@ -76,7 +76,7 @@ struct table *mview_table(const struct schema *s, const struct mview *v, struct 
                         .next_column_id = base->next_column_id,
                         .dropped = base->dropped,
                         .dropped_count = base->dropped_count,
-                        .is_view = true,
+                        .kind = TABLE_KIND_VIEW,
                         .options = v->options,
                         .ks = base->ks};
     memcpy(t->seal_key, base->seal_key, sizeof t->seal_key);

@@ -222,9 +222,9 @@ static err_t convert(struct walk *w, struct bytes piece)
     const struct table *t = x->to->table;
     struct cur c = cur_of(piece);
     struct piece_head head;
-    if (t->is_system || t->is_virtual || t->is_hidden)
-        return fail_set(x->fail, ERR_INVALID, "%.*s.%.*s is a system table", BYTES_FMT(t->keyspace),
-                        BYTES_FMT(t->name));
+    if (!table_traits(t)->takes_imports)
+        return fail_set(x->fail, ERR_INVALID, "%.*s.%.*s is %s", BYTES_FMT(t->keyspace),
+                        BYTES_FMT(t->name), table_traits(t)->phrase);
     if (!read_head(&c, &head))
         return fail_set(x->fail, ERR_INVALID,
                         "its data was sent in a format that this node does not support");

@@ -212,9 +212,9 @@ static void note_outdated_tables(struct view *v, const struct schema *before)
         struct view_keyspace *k = is ? map_get(&v->keyspaces, is->keyspace) : NULL;
         /* A table that is new to this node may have been altered in an epoch that it skips. */
         bool is_new = is && (was == NULL || table_is_lost(was, is));
-        if (k &&
-            (is_new ? table_is_transactional(is) || is->options.changes.enabled || is->is_directory
-                    : table_is_outdated(was, is)))
+        if (k && (is_new ? table_is_transactional(is) || is->options.changes.enabled ||
+                               is->kind == TABLE_KIND_DIRECTORY
+                         : table_is_outdated(was, is)))
             k->tables_epoch = v->epoch;
     }
 }

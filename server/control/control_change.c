@@ -200,7 +200,7 @@ static uint32_t find_stale_quorum(const struct schema *before, const struct sche
         return 0;
     for (struct schema_changes c = schema_changes(before, after);
          schema_next_change(&c, &was, &is);)
-        if (was && !was->is_directory && (is == NULL || table_is_outdated(was, is)))
+        if (was && was->kind != TABLE_KIND_DIRECTORY && (is == NULL || table_is_outdated(was, is)))
             return least_quorum(&was->ks->replication);
     return 0;
 }

@@ -259,7 +259,7 @@ err_t coord_read_check(const struct coord_env *e, uint16_t cl, const struct tabl
     if (!is_local(e, t))
         return OK;
     /* Every node has all of a made table, whatever replicas its keyspace has. */
-    bool is_everywhere = __builtin_expect(t->is_virtual, 0) && !t->ks->is_virtual;
+    bool is_everywhere = __builtin_expect(t->kind == TABLE_KIND_VIRTUAL, 0) && !t->ks->is_virtual;
     return coord_check(is_everywhere && cl != CL_ANY ? CL_ONE : cl, t->ks, e->topology, false,
                        fail);
 }

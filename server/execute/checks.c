@@ -53,7 +53,7 @@ static err_t check_shape(struct request *r, const struct statement *s, const str
 err_t checks_read(struct request *r, const struct statement *s, const struct read_command *c,
                   int32_t page_size)
 {
-    if (guardrails_any(r) && guardrails_hold(r) && !s->table->is_virtual && !s->table->is_system)
+    if (guardrails_any(r) && guardrails_hold(r) && !s->table->is_system)
         TRY(check_shape(r, s, c, page_size));
     if (r->host->denylist)
         TRY(denylist_read(r, c));

@@ -97,7 +97,7 @@ static err_t check_read(const struct exec_guard *g, struct exec_env *env,
     const struct table *t = x->statement->table;
     struct arena *a = env->arena;
     bool fails;
-    if (!t->is_virtual && exceeds(answer, x->answer_bytes, &fails))
+    if (t->kind != TABLE_KIND_VIRTUAL && exceeds(answer, x->answer_bytes, &fails))
         TRY(tell(env, ERR_READ_SIZE, fails,
                  answer_text(t, c, fails ? answer->fail : answer->warn, fails, a)));
     if (exceeds(&all[CHECKED_TOMBSTONES], x->tombstones, &fails))

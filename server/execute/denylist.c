@@ -88,7 +88,7 @@ void denylist_settle(struct denylist *d)
 static const struct denied_table *find(const struct denylist *d, const struct table *t)
 {
     struct denied_table wanted = {.keyspace = t->keyspace, .name = t->name};
-    if (t->is_system || t->is_virtual)
+    if (t->is_system)
         return NULL;
     return d->count ? bsearch(&wanted, d->tables, d->count, sizeof wanted, by_name) : NULL;
 }

@@ -309,7 +309,7 @@ static size_t tables_count(const struct schema *s)
     size_t count = 0;
     const struct table *t;
     for (size_t i = 0; (t = schema_next_table(s, NULL, &i));)
-        count += is_users(t->ks) && !t->is_directory;
+        count += table_traits(t)->is_counted;
     return count;
 }
 

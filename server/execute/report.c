@@ -97,7 +97,7 @@ static void note(struct request *r, const struct message *m)
         const struct table *t = table_of(r, w, &written);
         /* Pointers, and change log rows that are written separately, have other replicas than the
          * write itself. */
-        if (w->kind != WRITE_REPAIR && t && (t->is_log || t->is_directory))
+        if (w->kind != WRITE_REPAIR && t && table_traits(t)->is_derived)
             return;
         if (w->kind == WRITE_LOCAL) { /* a hint, or a write to the batchlog */
             if (!t || !bytes_equal_str(t->name, "hints") || written.pk.n != sizeof p.target.b)

@@ -85,7 +85,7 @@ struct recording {
 
 static err_t check_table(const struct view *v, const struct table *t, struct fail *fail)
 {
-    if (t->is_system || t->is_hidden || t->is_log)
+    if (!table_traits(t)->takes_forced_purges)
         return fail_set(fail, ERR_INVALID, "forcecompact works only on tables that clients write");
     if (t->options.tombstone_gc.mode == TOMBSTONE_GC_DISABLED)
         return fail_set(fail, ERR_INVALID, "The table's tombstone_gc is disabled");

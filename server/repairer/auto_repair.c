@@ -763,7 +763,7 @@ bool auto_repair_stats(const struct auto_repair *a, struct schedule_stats *out)
 int64_t auto_repair_born_s(const struct auto_repair *a, const struct table *t)
 {
     int64_t created_s = auto_repair_created_s(&t->id);
-    if (a->schedule == NULL || t->is_virtual ||
+    if (a->schedule == NULL || !table_traits(t)->is_repaired ||
         (table_is_rounds(t) && replication_factor_total(&t->ks->replication) == 1 &&
          repair_plan_floors_obstacle(env_of(a)->view)))
         return wall_s(now_of(a).wall); /* nothing is scheduled for it */

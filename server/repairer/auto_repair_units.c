@@ -230,7 +230,7 @@ static void add_keyspace(struct planner *p, const struct keyspace *ks)
                                             .table = bytes_str("*")},
                   whole);
     for (size_t n = 0; (t = schema_next_table(p->v->schema, ks, &n));)
-        if (!t->is_virtual && (is_replicated || table_is_rounds(t)) &&
+        if (table_traits(t)->is_repaired && (is_replicated || table_is_rounds(t)) &&
             (!has_whole || is_more_urgent(t, &whole)))
             add_units(p, &sets,
                       (struct auto_repair_unit){.is_rounds = table_is_rounds(t),

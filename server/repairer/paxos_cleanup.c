@@ -93,7 +93,7 @@ static void view_changed(struct part *p)
     struct schema_changes changes = schema_changes(old, c->schema);
     while ((old->marks & SCHEMA_HAS_ROUNDS) && schema_next_change(&changes, &was, &is)) {
         const struct table *rounds = was ? rounds_of(old, was->keyspace) : NULL;
-        if (rounds && table_is_lost(was, is) && !was->is_log && !was->is_directory)
+        if (rounds && table_is_lost(was, is) && !table_traits(was)->is_derived)
             want_soon(c, rounds)->lost = c->shard->host.now.mono;
         if (rounds && is && !bytes_equal(is->purged.forced, was->purged.forced))
             want_soon(c, rounds);

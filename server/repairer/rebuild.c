@@ -294,7 +294,7 @@ static const struct table *const *tables_alone(struct rebuilder *r, size_t *coun
         if (!view_is_only_replica(r->view, ks))
             continue;
         for (size_t n = 0; (t = schema_next_table(s, ks, &n));)
-            if (!t->is_virtual)
+            if (table_traits(t)->is_repaired)
                 buf_put(&out, &t, sizeof t);
     }
     *count = out.n / sizeof(struct table *);

@@ -304,7 +304,8 @@ static bool is_gone(const struct command *c, size_t table)
  * unasked. */
 static bool is_needless(const struct command *c, size_t table)
 {
-    return (c->moves || c->is_whole || c->plan.tables[table]->is_directory) && is_gone(c, table);
+    return (c->moves || c->is_whole || table_traits(c->plan.tables[table])->may_vanish) &&
+           is_gone(c, table);
 }
 
 /* Of a table that is gone, or a replica that is down by now: why it cannot be begun. */
@@ -519,8 +520,8 @@ static bool comes_later(struct command *c, size_t unit, struct token after, err_
     struct mono_us now = now_of(c).mono;
     bool waits =
         c->moves ? move_waits(after, err) : err == ERR_OVERLAPS && (!c->automatic || c->is_whole);
-    waits |=
-        c->plan.tables[unit % c->plan.tables_count]->is_directory && move_waits(TOKEN_MIN, err);
+    waits |= table_traits(c->plan.tables[unit % c->plan.tables_count])->may_vanish &&
+             move_waits(TOKEN_MIN, err);
     if (err != ERR_OVERLAPS && !waits)
         c->went_on = now;
     int64_t waited_us = now.us - c->went_on.us;

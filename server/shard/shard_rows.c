@@ -56,7 +56,7 @@ static err_t write_of(struct shard *s, struct message_write *w, uint64_t *seq)
     loss.reason = LOSS_NONE;
     err_t err = store_write_as(s->store, mutation, how, seq, &loss);
     if (__builtin_expect(loss.reason != LOSS_NONE, 0) &&
-        !store_table_written(s->store)->is_directory)
+        store_table_written(s->store)->kind != TABLE_KIND_DIRECTORY)
         w->loss = write_loss_new(&loss, store_won(s->store));
     return err;
 }

@@ -250,9 +250,10 @@ static bool must_be_equal(const struct sim *s, const struct table *t, enum sim_m
     snprintf(name, sizeof name, "%.*s", BYTES_FMT(base));
     const struct sim_table *own = sim_table_named(s, name);
     if (by == BY_READS)
-        return t->options.transactional_mode != TRANSACTIONAL_FULL && !t->is_directory;
-    return by == BY_REPAIR ||
-           (own ? !(own->altered & (MIX(TRANSACTIONAL) | TABLE_LOG)) : !t->is_log);
+        return t->options.transactional_mode != TRANSACTIONAL_FULL &&
+               t->kind != TABLE_KIND_DIRECTORY;
+    return by == BY_REPAIR || (own ? !(own->altered & (MIX(TRANSACTIONAL) | TABLE_LOG))
+                                   : t->kind != TABLE_KIND_CHANGE_LOG);
 }
 
 void check_convergence_of(struct sim *s, const char *table)

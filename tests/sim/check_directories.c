@@ -39,7 +39,7 @@ static bool visit_rows(struct check *c, const struct table *of, int64_t now_s, r
             struct read_budget budget = {
                 .rows_max = 1000000, .bytes_max = 64 << 20, .scanned_max = 10000000};
             struct buf out = buf_in(&c->arena);
-            command.with_tombstones = t->is_directory;
+            command.with_tombstones = t->kind == TABLE_KIND_DIRECTORY;
             if (store_read(shard->store, &command, &(struct read_position){0}, &budget, &c->arena,
                            &out, &(bool){false}, &(uint64_t){0}) != OK)
                 return false;

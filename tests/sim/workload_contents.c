@@ -53,7 +53,7 @@ static bool next_table(struct sim *s)
     const struct table *t;
     do
         t = schema_next_table(schema_of(s), ks, &m->tables_at);
-    while (t && (t->is_log || t->is_hidden));
+    while (t && !table_traits(t)->is_written);
     if (t == NULL)
         return false;
     arena_reset(&m->arena);

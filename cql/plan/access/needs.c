@@ -74,7 +74,8 @@ static bool is_readable_by_all(const struct table *t)
 /* A view, and a log, shows what its base table holds. */
 static err_t need_table(const struct check *c, enum permission p, const struct table *t)
 {
-    const struct mview *v = t->is_view ? schema_view(c->schema, t->keyspace, t->name) : NULL;
+    const struct mview *v =
+        t->kind == TABLE_KIND_VIEW ? schema_view(c->schema, t->keyspace, t->name) : NULL;
     if (p == PERMISSION_SELECT && is_readable_by_all(t))
         return OK;
     return need(c, p, resource_data(c->arena, t->keyspace, v ? v->base : cdc_base_name(t)));
@@ -157,7 +158,7 @@ static void note_computed(const struct select *q, bool *queried)
 /* Hints and logged batches are writes of any table, as they were sent. */
 static bool holds_writes(const struct table *t)
 {
-    return t->is_stored &&
+    return t->kind == TABLE_KIND_LOCAL &&
            (bytes_equal_str(t->name, "hints") || bytes_equal_str(t->name, "batches"));
 }
 

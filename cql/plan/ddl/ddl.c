@@ -384,7 +384,7 @@ err_t plan_truncate_table(const struct ast_statement *st, const struct schema *s
     if (!ks)
         return fail_set(fail, ERR_INVALID, "keyspace %.*s does not exist", BYTES_FMT(keyspace));
     *out = schema_table(schema, keyspace, name);
-    if (*out && (*out)->is_hidden && !ks->is_system)
+    if (*out && !table_traits(*out)->is_visible)
         *out = NULL;
     if (!*out && schema_view(schema, keyspace, name))
         return fail_set(fail, ERR_INVALID,

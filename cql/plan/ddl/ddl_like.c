@@ -20,7 +20,7 @@ static err_t find_source(struct ddl *d, const struct ast_qualified_name *n,
                         "Cannot use CREATE TABLE LIKE on a materialized view '%.*s.%.*s'.",
                         BYTES_FMT(keyspace), BYTES_FMT(name));
     *out = schema_table(d->schema, keyspace, name);
-    if (*out && (*out)->is_log)
+    if (*out && (*out)->kind == TABLE_KIND_CHANGE_LOG)
         return fail_set(d->fail, ERR_INVALID,
                         "Cannot use CREATE TABLE LIKE on a CDC log '%.*s.%.*s'.",
                         BYTES_FMT(keyspace), BYTES_FMT(name));

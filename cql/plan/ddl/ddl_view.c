@@ -304,7 +304,7 @@ static err_t begin(struct making *m, bool *exists)
     if (schema_keyspace(d->schema, keyspace) == NULL)
         return fail_set(d->fail, ERR_INVALID, "Keyspace '%.*s' doesn't exist", BYTES_FMT(keyspace));
     m->base = schema_table(d->schema, keyspace, base);
-    if (m->base == NULL || (m->base->is_hidden && !m->base->is_system))
+    if (m->base == NULL || !table_traits(m->base)->is_visible)
         return fail_set(d->fail, ERR_INVALID, "Base table '%.*s' doesn't exist", BYTES_FMT(base));
     if (m->base->is_system)
         return fail_set(d->fail, ERR_INVALID, "System keyspace '%.*s' is not user-modifiable",

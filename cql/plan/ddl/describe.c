@@ -258,7 +258,7 @@ static void keyspace_with_parts(struct describe *d, const struct keyspace *ks)
     struct sorted tables = sorted_tables(d, ks);
     for (size_t i = 0; i < tables.count; i++) {
         const struct table *t = tables.items[i];
-        if (t->is_hidden || t->is_log)
+        if (t->is_hidden || table_traits(t)->is_derived)
             continue;
         put_table(d, t);
         put_views_of(d, t);

@@ -161,8 +161,8 @@ static err_t make_command(struct select_run *r)
         c->start = range.start;
         c->end = range.end;
         /* The least token is that of the empty key, which only views have. */
-        c->start_inclusive =
-            range.start_inclusive || (q->table->is_view && range.start.value == INT64_MIN);
+        c->start_inclusive = range.start_inclusive ||
+                             (q->table->kind == TABLE_KIND_VIEW && range.start.value == INT64_MIN);
         c->end_exclusive = range.end_exclusive;
     } else {
         struct bytes *keys;

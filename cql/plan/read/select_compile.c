@@ -387,7 +387,8 @@ static void find_needs(struct compile *c, struct select *q)
     if (q->group_selector && q->needed_ck < q->group_ck)
         q->needed_ck = q->group_ck;
     /* How keys were written is said in the row: row.h. */
-    q->needs_regular |= t->has_forms && (q->needed_ck || (t->is_view && q->needs_pk));
+    q->needs_regular |=
+        t->has_forms && (q->needed_ck || (t->kind == TABLE_KIND_VIEW && q->needs_pk));
     q->static_rows = t->static_count > 0 && w->ck_count == 0 && !w->restricts_regular;
 }
 
@@ -395,7 +396,8 @@ static void find_fast_paths(struct compile *c, struct select *q)
 {
     bool only_count = q->is_aggregate && !q->where->filters && !q->distinct;
     /* In a view, of the partition's key too; each row says it anew. */
-    bool plain = !q->is_aggregate && !q->groups && !(q->table->is_view && q->table->has_forms);
+    bool plain = !q->is_aggregate && !q->groups &&
+                 !(q->table->kind == TABLE_KIND_VIEW && q->table->has_forms);
     uint16_t *columns = arena_array(c->arena, uint16_t, q->selectors_count);
     for (size_t i = 0; i < q->selectors_count; i++) {
         only_count &= q->selectors[i]->kind == SELECTOR_COUNT_ROWS;
@@ -426,7 +428,7 @@ static err_t compile_where(struct compile *c, const struct ast_select *ast, bool
         .where = ast->where,
         .where_count = ast->where_count,
         .only_static = only_static,
-        .allow_filtering = ast->allow_filtering || q->table->is_virtual,
+        .allow_filtering = ast->allow_filtering || q->table->kind == TABLE_KIND_VIRTUAL,
         .ann = q->ann,
         .included = &ast->included_indexes,
         .excluded = &ast->excluded_indexes,
@@ -475,7 +477,8 @@ err_t select_compile(struct compile *c, const struct ast_statement *statement, s
         return fail_set(c->fail, ERR_INVALID,
                         "PER PARTITION LIMIT is not allowed with aggregate queries.");
     TRY(compile_ordering(c, q));
-    TRY(restrict_check_filtering(q->where, ast->allow_filtering || q->table->is_virtual, c->fail));
+    TRY(restrict_check_filtering(
+        q->where, ast->allow_filtering || q->table->kind == TABLE_KIND_VIRTUAL, c->fail));
     TRY(compile_limit(c, q, ast->limit, "[limit]", &q->limit));
     TRY(compile_limit(c, q, ast->per_partition_limit, "[per_partition_limit]",
                       &q->per_partition_limit));
@@ -485,7 +488,7 @@ err_t select_compile(struct compile *c, const struct ast_statement *statement, s
     TRY(masks_compile(c, q->table, &q->masks));
     find_fast_paths(c, q);
     s->has_masks = q->masks != NULL;
-    if (q->table->is_view)
+    if (q->table->kind == TABLE_KIND_VIEW)
         TRY(select_view_compile(c, s));
     find_level(q, s);
     return OK;

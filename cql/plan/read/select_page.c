@@ -39,7 +39,7 @@ static bool valid_clustering(const struct table *t, struct bytes ck)
 
 static bool valid_pk(const struct table *t, struct bytes pk)
 {
-    if ((pk.n == 0 && !t->is_view) || pk.n > MUTATION_PK_MAX)
+    if ((pk.n == 0 && t->kind != TABLE_KIND_VIEW) || pk.n > MUTATION_PK_MAX)
         return false;
     struct bytes small[16];
     /* Checked again when rows of it are decoded */

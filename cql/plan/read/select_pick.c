@@ -41,7 +41,7 @@ void select_pick_compile(struct compile *c, struct select *q)
         find_uses(q->selectors[i], &u);
     q->needs_times = u.of_times;
     /* How the keys were written is said by the newest cell, whichever that is. */
-    if (q->wildcard || t->has_forms || t->is_view)
+    if (q->wildcard || t->has_forms || t->kind == TABLE_KIND_VIEW)
         return;
     for (size_t i = 0; i < q->where->others_count; i++)
         u.whole[q->where->others[i]->columns[0]->index] = true;

@@ -92,7 +92,8 @@ static bool find_put(struct compile *c, const struct select *q, struct projected
 void select_project_compile(struct compile *c, struct select *q)
 {
     const struct table *t = q->table;
-    if (t->pk_count + t->ck_count > KEYS_MAX || t->is_log) /* whose key is not its value */
+    if (t->pk_count + t->ck_count > KEYS_MAX ||
+        t->kind == TABLE_KIND_CHANGE_LOG) /* whose key is not its value */
         return;
     struct projected *p = arena_new(c->arena, struct projected);
     p->ids_count = t->next_column_id;

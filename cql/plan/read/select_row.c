@@ -81,7 +81,7 @@ err_t row_view_partition(struct row_view *v, struct bytes pk)
     row_view_no_row(v);
     if (!v->select->needs_pk)
         return OK;
-    if (__builtin_expect(v->select->table->is_log, 0))
+    if (__builtin_expect(v->select->table->kind == TABLE_KIND_CHANGE_LOG, 0))
         pk = stream_id_of_key(pk, v->stream_id);
     return pk_decode(pk, v->select->table->pk_count, v->pk_values) ? OK : ERR_CORRUPT;
 }
@@ -134,9 +134,9 @@ static err_t take_forms(struct row_view *v, struct bytes body, struct arena *scr
     struct bytes forms;
     TRY(newest_forms(v, body, &forms));
     struct cur c = cur_of(forms);
-    if (t->is_view && q->needs_pk && !pk_decode(v->pk, t->pk_count, v->pk_values))
+    if (t->kind == TABLE_KIND_VIEW && q->needs_pk && !pk_decode(v->pk, t->pk_count, v->pk_values))
         return ERR_CORRUPT;
-    for (uint16_t i = 0; t->is_view && i < t->pk_count; i++)
+    for (uint16_t i = 0; t->kind == TABLE_KIND_VIEW && i < t->pk_count; i++)
         if (q->needs_pk)
             TRY(key_form_take(table_pk(t, i)->type, &c, scratch, &v->pk_values[i]));
         else

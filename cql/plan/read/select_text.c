@@ -36,7 +36,7 @@ static void put_where(const struct select_run *r, struct bytes key, struct buf *
     const struct ast_select *ast = &r->statement->ast->select;
     struct bytes *values = arena_array(r->env->arena, struct bytes, t->pk_count);
     uint8_t id[STREAM_ID_BYTES];
-    key = t->is_log ? stream_id_of_key(key, id) : key;
+    key = t->kind == TABLE_KIND_CHANGE_LOG ? stream_id_of_key(key, id) : key;
     bool has_key = !bytes_is_null(key) && pk_decode(key, t->pk_count, values);
     size_t count = 0;
     for (uint16_t i = 0; has_key && i < t->pk_count; i++) {

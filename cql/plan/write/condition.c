@@ -206,10 +206,10 @@ err_t conditions_check(struct compile *c, const struct modify *m)
     TRY(check_siblings(c, m));
     if (m->kind == MODIFY_DELETE)
         TRY(check_delete(c, m));
-    if (m->table->is_virtual && m->ttl)
+    if (m->table->kind == TABLE_KIND_VIRTUAL && m->ttl)
         return fail_set(c->fail, ERR_INVALID,
                         "Expiring columns are not supported by virtual tables");
-    if (m->table->is_virtual)
+    if (m->table->kind == TABLE_KIND_VIRTUAL)
         return fail_set(c->fail, ERR_INVALID,
                         "Conditional updates are not supported by virtual tables");
     return OK;

@@ -194,23 +194,25 @@ static err_t compile_delete(struct compile *c, const struct ast_delete *in, stru
 /* What Cassandra checks once a statement is whole. */
 static err_t check_statement(struct compile *c, const struct modify *m)
 {
-    if (m->table->is_view)
-        return fail_set(c->fail, ERR_INVALID, "Cannot directly modify a materialized view");
-    if (m->table->is_log)
+    if (m->table->kind == TABLE_KIND_CHANGE_LOG)
         return fail_set(c->fail, ERR_INVALID,
                         "Cannot directly modify a CDC log: writes to its table do");
+    /* Writes to system tables are refused later, with Cassandra's messages. */
+    if (!table_traits(m->table)->is_written && !m->table->is_system)
+        return fail_set(c->fail, ERR_INVALID, "Cannot directly modify %s",
+                        table_traits(m->table)->phrase);
     if (m->table->is_counter && m->timestamp)
         return fail_set(c->fail, ERR_INVALID,
                         "Cannot provide custom timestamp for counter updates");
     if (m->table->is_counter && m->ttl)
         return fail_set(c->fail, ERR_INVALID, "Cannot provide custom TTL for counter updates");
-    if (m->table->is_virtual && m->timestamp)
+    if (m->table->kind == TABLE_KIND_VIRTUAL && m->timestamp)
         return fail_set(c->fail, ERR_INVALID,
                         "Custom timestamp is not supported by virtual tables");
-    if (m->table->is_virtual && m->ttl)
+    if (m->table->kind == TABLE_KIND_VIRTUAL && m->ttl)
         return fail_set(c->fail, ERR_INVALID,
                         "Expiring columns are not supported by virtual tables");
-    if (m->table->is_virtual)
+    if (m->table->kind == TABLE_KIND_VIRTUAL)
         return fail_set(c->fail, ERR_INVALID, "Modification is not supported by table %.*s.%.*s",
                         BYTES_FMT(m->table->keyspace), BYTES_FMT(m->table->name));
     return OK;

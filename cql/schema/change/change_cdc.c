@@ -252,7 +252,7 @@ err_t cdc_follow_tables(const struct schema *before, const struct schema *after,
     *step = (struct schema_change){0};
     while (err == OK && schema_next_change(&changes, &was, &is)) {
         const struct table *log = cdc_log_of(after, is ? is : was);
-        if (was && was->is_log) {
+        if (was && was->kind == TABLE_KIND_CHANGE_LOG) {
             err = check_log(after, was, is, fail);
         } else if (log || (is && is->options.changes.enabled)) {
             next = next ? next : schema_clone(after);

@@ -706,7 +706,7 @@ err_t schema_truncate_table(const struct schema *s, const struct uuid *id, struc
     const struct table *t = schema_table_by_id(s, id);
     if (!t)
         return fail_set(fail, ERR_INVALID, "The table to truncate does not exist any more");
-    if (t->is_virtual)
+    if (t->kind == TABLE_KIND_VIRTUAL)
         return fail_set(fail, ERR_INVALID, "Truncation is not supported by table %.*s.%.*s",
                         BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
     struct schema *next = schema_clone(s);

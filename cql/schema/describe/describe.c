@@ -462,7 +462,7 @@ static void with_clause(const struct table *t, bool with_internals, struct buf *
         buf_put_str(out, "\n    AND ");
     }
     clustering_order(t, out);
-    if (t->is_virtual) {
+    if (t->kind == TABLE_KIND_VIRTUAL) {
         buf_put_str(out, "comment = ");
         describe_string(t->options.comment, out);
     } else {
@@ -495,13 +495,13 @@ static void alters_of_dropped(const struct table *t, struct buf *out)
 
 static void warning(const struct table *t, struct buf *out)
 {
-    if (t->is_virtual) {
+    if (t->kind == TABLE_KIND_VIRTUAL) {
         buf_put_str(out, "/*\nWarning: Table ");
         qualified_name(t->keyspace, t->name, out);
         buf_put_str(
             out,
             " is a virtual table and cannot be recreated with CQL.\nStructure, for reference:\n");
-    } else if (t->is_log) {
+    } else if (t->kind == TABLE_KIND_CHANGE_LOG) {
         buf_put_str(out, "/* Do NOT execute this statement: a CDC log is made by the option cdc of "
                          "its table.\n\n");
     } else if (t->is_compact) {
@@ -518,18 +518,18 @@ void describe_table(const struct table *t, bool with_internals, struct buf *out)
 {
     bool inline_key = t->pk_count == 1 && t->ck_count == 0 && !t->is_compact;
     warning(t, out);
-    buf_put_str(out, t->is_virtual ? "VIRTUAL TABLE " : "CREATE TABLE ");
+    buf_put_str(out, t->kind == TABLE_KIND_VIRTUAL ? "VIRTUAL TABLE " : "CREATE TABLE ");
     qualified_name(t->keyspace, t->name, out);
     buf_put_str(out, " (\n");
     column_definitions(t, with_internals, inline_key, out);
     if (!inline_key)
         primary_key(t, out);
     with_clause(t, with_internals, out);
-    if (t->is_virtual)
+    if (t->kind == TABLE_KIND_VIRTUAL)
         buf_put_str(out, "\n*/");
     if (with_internals)
         alters_of_dropped(t, out);
-    if ((t->is_compact && !t->is_virtual) || t->is_log)
+    if ((t->is_compact && t->kind != TABLE_KIND_VIRTUAL) || t->kind == TABLE_KIND_CHANGE_LOG)
         buf_put_str(out, "\n*/");
 }
 

@@ -518,7 +518,7 @@ static void labels(struct rows *r)
 
 static void log_row(struct rows *r, const struct table *t)
 {
-    if (!t->is_log)
+    if (t->kind != TABLE_KIND_CHANGE_LOG)
         return;
     begin(r);
     set(r, "keyspace_name", t->keyspace);

@@ -342,7 +342,7 @@ static err_t key_of_text(const struct table *t, const struct mview *mv, const ch
         }
         rest = bytes_skip(rest, n + (colon != NULL));
     }
-    if (t->is_log)
+    if (t->kind == TABLE_KIND_CHANGE_LOG)
         values[0] = stream_key_of_id(values[0], arena_alloc(a, STREAM_ID_BYTES));
     *parts = given == t->pk_count ? values : NULL;
     return OK;

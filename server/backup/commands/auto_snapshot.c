@@ -7,7 +7,6 @@
  * is cleared or expires. So DROP waits for a flush, however large the table is. The shards get no
  * new view of the cluster meanwhile, so that wait is limited. After it, the snapshot has what is on
  * disk and what the flushes under way still write. Every node does this for its own part. */
-#include "cql/schema/rounds.h"
 #include "server/admin/admin_priv.h"
 #include "server/backup/commands/route_snapshot.h"
 
@@ -91,8 +90,8 @@ static struct lost *lost_tables(struct admin_request *r, const struct schema *wa
     const struct table *t, *next;
     lost->truncated = names_in(&r->arena);
     while (schema_next_change(&c, &t, &next)) {
-        if (t == NULL || !table_is_lost(t, next) || t->is_system || table_is_rounds(t) ||
-            t->is_log || t->is_directory || !t->options.allow_auto_snapshot)
+        if (t == NULL || !table_is_lost(t, next) || !table_traits(t)->is_in_backups ||
+            !t->options.allow_auto_snapshot)
             continue;
         if (kept.items == NULL)
             kept = kept_manifests(r);

@@ -311,7 +311,7 @@ static void read_chunks(struct continuous *c)
     const struct table *t;
     io->bytes.n = 0;
     for (size_t i = 0; (t = schema_next_table(control_view(a->control)->schema, NULL, &i));)
-        if (!backup_takes_table(t))
+        if (!table_traits(t)->is_in_backups)
             buf_put(&io->bytes, t->id.b, sizeof t->id.b);
     io->send = (struct io_send){.cluster_id = c->setting->cluster_id,
                                 .log = {.round = {c->progress.from_ms, c->round_ms},

@@ -53,7 +53,7 @@ static err_t check_backup(struct admin_request *r, struct fail *fail)
         bool is_asked = count == 0;
         for (size_t k = 0; k < count && !is_asked; k++)
             is_asked = bytes_equal_str(t->keyspace, keyspaces[k]);
-        if (is_asked && backup_takes_table(t))
+        if (is_asked && table_traits(t)->is_in_backups)
             TRY(need_to_read(r, t, fail));
     }
     return admin_need(r, PERMISSION_SELECT, bytes_str("data/system_auth/roles"),
@@ -73,7 +73,7 @@ bool permissions_allow_snapshot(struct admin_request *r, const struct snapshot_t
     err_t err = OK;
     for (size_t i = 0; err == OK && i < tables->count; i++) {
         const struct table *t = admin_find_table(schema_of(r), tables->items[i].name);
-        if (backup_takes_table(t))
+        if (table_traits(t)->is_in_backups)
             err = need_to_read(r, t, &fail);
     }
     return allow_unless(r, err, &fail);

@@ -34,7 +34,7 @@ static const struct keyspace *find_keyspace(const struct restore_plan *p, struct
 static const struct table *find_table(const struct schema *s, const char *name)
 {
     const struct table *t = admin_find_table(s, name);
-    return t && backup_takes_table(t) ? t : NULL;
+    return t && table_traits(t)->is_in_backups ? t : NULL;
 }
 
 err_t restore_plan_open(struct restore_plan *p, const struct manifest *m, struct backup_io *io)

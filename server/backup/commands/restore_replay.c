@@ -36,7 +36,7 @@ err_t restore_replay_make_manifest(struct manifest *m, const struct cluster_stat
     TRY(schema_decode(state->schema, &s, fail));
     struct map of_base = index_tables(m);
     for (size_t i = 0; (t = schema_next_table(s, NULL, &i));) {
-        if (!backup_takes_table(t))
+        if (!table_traits(t)->is_in_backups)
             continue;
         struct manifest_table entry = {.table = backup_table_of(t, &m->arena),
                                        .incarnation = t->incarnation};

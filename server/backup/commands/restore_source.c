@@ -58,7 +58,7 @@ static void search_next(struct job *j)
         x->target = restore_target_name(j, s->manifest.tables[x->next++].table.name);
         const struct table *t =
             admin_find_table(control_view(j->admin->control)->schema, x->target);
-        if (t == NULL || !backup_takes_table(t))
+        if (t == NULL || !table_traits(t)->is_in_backups)
             continue;
         x->read = (struct backup_read){.table = t->id,
                                        .cl = j->cl == CL_ANY ? CL_ONE : (uint16_t)j->cl,

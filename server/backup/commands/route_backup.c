@@ -474,7 +474,7 @@ static void add_new_tables(struct job *j)
         map_put(&known, bytes_of(m->tables[i].table.id.b, sizeof(struct uuid)), m);
     for (size_t i = 0;
          (t = schema_next_table(control_view(j->admin->control)->schema, NULL, &i));) {
-        if (!backup_takes_table(t) || !takes_keyspace(m, t->keyspace) ||
+        if (!table_traits(t)->is_in_backups || !takes_keyspace(m, t->keyspace) ||
             map_get(&known, bytes_of(t->id.b, sizeof t->id.b)))
             continue;
         struct manifest_table added = {

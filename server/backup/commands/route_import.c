@@ -27,8 +27,8 @@ static const struct table *take_table(struct admin_request *r)
         admin_refuse(r, 400, "keyspace and table are required");
     else if (t == NULL)
         admin_refuse(r, 404, "Unknown keyspace/cf pair (%s.%s)", keyspace, name);
-    else if (t->is_system || t->is_virtual || t->is_hidden)
-        admin_refuse(r, 400, "%s.%s is a system table", keyspace, name);
+    else if (!table_traits(t)->takes_imports)
+        admin_refuse(r, 400, "%s.%s is %s", keyspace, name, table_traits(t)->phrase);
     else if (d == NULL || d->sstables == NULL)
         admin_refuse(r, 501, "this node cannot read SSTables");
     return r->answered || !permissions_allow_import(r, t) ? NULL : t;

@@ -52,7 +52,7 @@ static err_t plan_table(struct admin_request *r, const struct snapshot_manifest 
     }
     const struct table *t = admin_find_table(*was, name);
     bool exists = admin_find_table(x->statements.is, name) != NULL;
-    if (t == NULL || (!exists && (t->is_system || t->is_hidden)))
+    if (t == NULL || (!exists && !table_traits(t)->is_in_backups))
         return fail_set(fail, ERR_NOT_FOUND, "%s does not contain the definition of the table %s",
                         m->directory, name);
     TRY(restore_check_table(r, t, name, x->warnings, &x->shortfalls, fail));

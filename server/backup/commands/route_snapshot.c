@@ -6,7 +6,6 @@
 #include "server/backup/commands/route_snapshot.h"
 
 #include "cql/schema/describe/describe.h"
-#include "cql/schema/rounds.h"
 #include "cql/types/calendar.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
@@ -121,9 +120,9 @@ static bool check_names(struct admin_request *r)
             return false;
         }
         const struct table *t = admin_find_table(s, names[i]);
-        if (t->is_log || t->is_directory) {
+        if (!table_traits(t)->is_in_snapshots && !t->is_system) {
             admin_refuse(r, 400, "%s is %s, which a snapshot cannot contain", names[i],
-                         t->is_log ? "a change log" : "the directory of a view");
+                         table_traits(t)->phrase);
             return false;
         }
     }
@@ -161,8 +160,7 @@ static struct snapshot_tables tables_to_take(struct admin_request *r)
     struct buf all = buf_in(&r->arena);
     const struct table *t;
     for (size_t i = 0; (t = schema_next_table(s, NULL, &i));) {
-        if (table_is_local(t) || table_is_rounds(t) || t->is_log || t->is_directory ||
-            !is_asked(r, backup_table_of(t, &r->arena).name))
+        if (!table_traits(t)->is_in_snapshots || !is_asked(r, backup_table_of(t, &r->arena).name))
             continue;
         struct snapshot_table entry = snapshot_table_new(r, t);
         buf_put(&all, &entry, sizeof entry);

@@ -267,7 +267,7 @@ void statements_add_keyspace(struct statements *s, const struct keyspace *ks, st
             if (f->is_aggregate == aggregates)
                 add_function(s, s->is ? permissions_function_of_copy(s->is, f) : f, name);
     for (size_t i = 0; (t = schema_next_table(s->was, ks, &i));)
-        if (backup_takes_table(t))
+        if (table_traits(t)->is_in_backups)
             add_table_itself(s, t, name, t->name);
     for (size_t i = 0; (v = schema_next_view(s->was, ks, &i));)
         add_view(s, v, name);

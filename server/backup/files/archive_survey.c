@@ -247,7 +247,7 @@ static void add_change(struct surveying *s, const struct table *t, int64_t ms,
                        enum table_change_kind kind)
 {
     struct survey *v = s->survey;
-    if (!backup_takes_table(t))
+    if (!table_traits(t)->is_in_backups)
         return;
     struct table_change change = {backup_table_of(t, &v->arena).name, ms, kind};
     buf_put(&s->changes, &change, sizeof change);

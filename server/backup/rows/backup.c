@@ -69,7 +69,7 @@ void backup_read_free(struct backup_read *x)
 const struct table *backup_find_table(const struct schema *s, const struct backup_table *named)
 {
     const struct table *t = admin_find_table(s, named->name);
-    return t && uuid_equal(&t->id, &named->id) && backup_takes_table(t) ? t : NULL;
+    return t && uuid_equal(&t->id, &named->id) && table_traits(t)->is_in_backups ? t : NULL;
 }
 
 struct backup_table backup_table_of(const struct table *t, struct arena *a)

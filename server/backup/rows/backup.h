@@ -17,13 +17,6 @@ struct shard;
 /* Makes the part of a shard that answers these questions, and adds it. */
 void backup_new(struct shard *s);
 
-/* True of the tables whose rows a backup has. What replicas have voted on (cql/schema/rounds.h) is
- * of this cluster and of this moment, and so are the streams of a log of changes. */
-static inline bool backup_takes_table(const struct table *t)
-{
-    return !t->is_system && !t->is_virtual && !t->is_hidden && !t->is_log;
-}
-
 /* True if the keyspace has tables whose writes do not go through the commit log. */
 static inline bool backup_bypasses_log(const struct schema *s, const struct keyspace *ks)
 {

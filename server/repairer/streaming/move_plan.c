@@ -131,7 +131,7 @@ err_t move_plan_make(const struct view *v, struct bytes keyspace, enum move_kind
     struct buf tables = buf_in(a);
     const struct table *t;
     for (size_t i = 0; (t = schema_next_table(v->schema, out->ks, &i));)
-        if (!t->is_virtual)
+        if (table_traits(t)->is_repaired)
             buf_put(&tables, &t, sizeof t);
     out->tables = (const struct table **)(void *)tables.p;
     out->tables_count = tables.n / sizeof t;

@@ -32,7 +32,8 @@ static void world_init(struct world *w, uint64_t seed)
     prng_init(&w->random, seed);
     w->records = repair_records_table(w->schema);
     assert_non_null(w->records);
-    assert_true(w->records->is_stored && w->records->is_hidden && table_is_local(w->records));
+    assert_true(w->records->kind == TABLE_KIND_LOCAL && w->records->is_hidden &&
+                table_is_local(w->records));
     w->replicated.replication = (struct replication){.class = REPLICATION_SIMPLE, .factor = 3};
     const char *names[] = {"roles", "role_members"};
     for (int i = 0; i < TABLES; i++) {

@@ -37,7 +37,7 @@ static void test_every_builtin_table_is_there(void **state)
             assert_ptr_equal(t->ks, ks);
             assert_true(t->pk_count > 0);
             assert_ptr_equal(schema_table_by_id(s, &t->id), t);
-            assert_int_equal(t->slot == 0, t->is_virtual);
+            assert_int_equal(t->slot == 0, t->kind == TABLE_KIND_VIRTUAL);
             assert_true(t->slot < SCHEMA_SLOT_USER_FIRST);
             for (uint16_t k = 0; k < t->columns_count; k++) {
                 assert_ptr_equal(table_column_by_id(t, t->columns[k].id), &t->columns[k]);

@@ -169,7 +169,7 @@ static void a_table_that_only_expires_takes_late_writes(void **state)
     data.source = SOURCE_SNAPSHOT;
     expect(NONE, PURGE_IMMEDIATE);
     set_up(SOURCE_HINT, PURGE_IMMEDIATE);
-    table.is_log = true;
+    table.kind = TABLE_KIND_CHANGE_LOG;
     expect(G, PURGE_IMMEDIATE);
 }
 

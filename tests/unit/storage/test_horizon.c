@@ -126,7 +126,7 @@ static void test_floors(void **state)
     horizons_repaired(h, &t.id, (struct token){4}, some, 90000); /* only a part of the range */
     assert_true(horizon_waits_for_floor(h, &t, (struct token){4}, (struct token){6}, now_s));
     t.options.tombstone_gc.mode = TOMBSTONE_GC_IMMEDIATE;
-    t.is_log = true;
+    t.kind = TABLE_KIND_CHANGE_LOG;
     assert_int_equal(horizon_for_purge(h, &t, some, now_s), now_s);
     horizons_free(first);
     horizons_free(h);
