@@ -463,6 +463,21 @@ static void offer_keyspace_property(struct request *r, const struct bound *b)
     offer_list(r, replicated ? "durable_writes quorum" : "replication", false);
 }
 
+static void offer_own_options(struct request *r, bool is_view)
+{
+    enum { YES, NO, ONLY_DEFAULT };
+    static const struct {
+        const char *name;
+        int views;
+    } options[] = {
+#define OPTION(name, value, words, views, ...) {#name, views},
+#include "cql/schema/options/table_options.def"
+    };
+    for (size_t i = 0; i < sizeof options / sizeof options[0]; i++)
+        if (!is_view || options[i].views == YES)
+            offer_list(r, options[i].name, false);
+}
+
 static void offer_property_value(struct request *r, const struct bound *b)
 {
     static const struct {
@@ -480,13 +495,14 @@ static void offer_property_value(struct request *r, const struct bound *b)
         {"speculative_retry", NULL, "99p ALWAYS NEVER", NULL},
         {"additional_write_policy", NULL, "99p ALWAYS NEVER", NULL},
         {"memtable", NULL, "default", NULL},
-        {"lost_writes", NULL, "count log warn", NULL},
-        {"sloppy_quorum", "true false", NULL, NULL},
         {"directory", NULL, "auto off on", NULL},
-        {"transactional_mode", NULL, "full mixed_reads off", NULL},
-        {"per_partition_rate_limit", NULL, NULL, "{'max_"},
-        {"tombstone_gc", NULL, NULL, "{'mode': '"},
         {"quorum", NULL, NULL, "{"},
+#define OFFER_BOOLEAN(words)            words, NULL, NULL
+#define OFFER_ENUM(words)               NULL, words, NULL
+#define OFFER_MAP(words)                NULL, NULL, words
+#define OFFER_TEXT(words)               NULL, NULL, NULL
+#define OPTION(name, value, words, ...) {#name, OFFER_##value(words)},
+#include "cql/schema/options/table_options.def"
     };
     struct bytes property = current_property(r, b);
     for (size_t i = 0; i < sizeof values / sizeof values[0]; i++) {
@@ -498,6 +514,7 @@ static void offer_property_value(struct request *r, const struct bound *b)
             offer_list(r, values[i].strings, true);
         if (values[i].start)
             offer_text(r, values[i].start);
+        r->open |= !values[i].words && !values[i].strings && !values[i].start;
         return;
     }
     r->open = true;
@@ -574,20 +591,36 @@ static void offer_datacenters(struct request *r, const struct bound *b)
     }
 }
 
+/* Returns false if the property is not a map of table_options.def. */
+static bool offer_own_keys(struct request *r, const struct bound *b, struct bytes property)
+{
+    static const struct {
+        const char *property, *key;
+    } keys[] = {
+#define KEY(option, key, words) {#option, #key},
+#include "cql/schema/options/table_options.def"
+    };
+    bool found = false;
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++)
+        if (bytes_equal_str(property, keys[i].property)) {
+            offer_map_keys(r, b, keys[i].key);
+            found = true;
+        }
+    return found;
+}
+
 static void offer_map_key(struct request *r, const struct bound *b)
 {
     struct bytes property = current_property(r, b);
     bool classified;
     struct bytes class = map_get(r, b, "class", &classified);
+    if (offer_own_keys(r, b, property))
+        return;
     if (bytes_equal_str(property, "caching")) {
         offer_map_keys(r, b, "keys rows_per_partition");
     } else if (bytes_equal_str(property, "compression")) {
         offer_map_keys(r, b,
                        "chunk_length_in_kb class enabled max_compressed_length min_compress_ratio");
-    } else if (bytes_equal_str(property, "cdc")) {
-        offer_map_keys(r, b, "delta enabled postimage preimage ttl");
-    } else if (bytes_equal_str(property, "tombstone_gc")) {
-        offer_map_keys(r, b, "mode propagation_delay_in_seconds");
     } else if (bytes_equal_str(property, "quorum")) {
         offer_datacenters(r, b);
     } else if (!classified) {
@@ -617,19 +650,17 @@ static void offer_map_value(struct request *r, const struct bound *b)
         {"compression", "class",
          "DeflateCompressor LZ4Compressor NoopCompressor SnappyCompressor ZstdCompressor"},
         {"compression", "enabled", "false true"},
-        {"tombstone_gc", "mode", "disabled immediate repair timeout"},
-        {"cdc", "delta", "full keys"},
-        {"cdc", "enabled", "false true"},
-        {"cdc", "postimage", "false true"},
-        {"cdc", "preimage", "false full true"},
         {"caching", "keys", "ALL NONE"},
         {"caching", "rows_per_partition", "ALL NONE"},
+#define KEY(option, key, words) {#option, #key, words},
+#include "cql/schema/options/table_options.def"
     };
     struct bytes property = current_property(r, b), key = BYTES_NULL;
     if (b && b->slot == SLOT_map_key)
         key = token_value(r, b->token);
     for (size_t i = 0; i < sizeof values / sizeof values[0]; i++)
-        if (bytes_equal_str(property, values[i].property) && bytes_equal_str(key, values[i].key)) {
+        if (values[i].words && bytes_equal_str(property, values[i].property) &&
+            bytes_equal_str(key, values[i].key)) {
             offer_list(r, values[i].words, true);
             return;
         }
@@ -756,6 +787,8 @@ static void offer_schema_thing(struct request *r, enum slot slot)
 
 void offer_slot(struct request *r, enum slot slot, const struct bound *b)
 {
+    if (slot == SLOT_table_property || slot == SLOT_view_property)
+        offer_own_options(r, slot == SLOT_view_property);
     if (slot_words[slot]) {
         offer_list(r, slot_words[slot], slot == SLOT_index_class);
         return;

@@ -3,6 +3,7 @@
  * bytes and little-endian. */
 #include "cql/schema/cdc.h"
 
+#include "cql/schema/describe/describe.h"
 #include "cql/schema/options/options_priv.h"
 
 static const struct cdc_option defaults = {.is_given = true, .ttl_s = 86400};
@@ -47,7 +48,7 @@ static err_t take_pair(struct option_pair p, struct cdc_option *o, struct fail *
                            BYTES_FMT(p.key), BYTES_FMT(p.value));
 }
 
-struct option_map cdc_option_map(const struct cdc_option *o, struct arena *a)
+static struct option_map cdc_option_map(const struct cdc_option *o, struct arena *a)
 {
     static const char *const preimages[] = {"false", "true", "full"};
     struct option_map m = {0};
@@ -83,19 +84,30 @@ static struct bytes take_text(struct cur *c)
     return cur_take(c, __builtin_bswap32(cur_be32(c)));
 }
 
-struct cdc_option cdc_option_read(const struct option_map *extensions)
+void cdc_option_decode(struct bytes stored, struct table_options *options)
 {
     struct cdc_option o = defaults;
-    struct bytes kept = option_map_get_str(extensions, "cdc");
-    if (kept.n < 4)
-        return (struct cdc_option){0};
-    for (struct cur c = cur_of(bytes_skip(kept, 4)); !cur_at_end(&c);) {
+    options->changes = (struct cdc_option){0};
+    if (stored.n < 4)
+        return;
+    for (struct cur c = cur_of(bytes_skip(stored, 4)); !cur_at_end(&c);) {
         struct option_pair p = {.key = take_text(&c)};
         p.value = take_text(&c);
         if (!cur_ok(&c) || take_pair(p, &o, NULL) != OK)
-            return (struct cdc_option){0};
+            return;
     }
-    return o;
+    options->changes = o;
+}
+
+void cdc_option_print(const struct table *t, struct buf *out)
+{
+    struct arena a;
+    if (!t->options.changes.is_given)
+        return;
+    arena_init(&a, 0);
+    struct option_map m = cdc_option_map(&t->options.changes, &a);
+    describe_map(&m, out);
+    arena_free(&a);
 }
 
 err_t cdc_option_apply(struct arena *a, const struct schema_properties *p, bool is_new,

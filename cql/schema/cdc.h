@@ -72,7 +72,4 @@ static inline bool cdc_has_images(const struct table *t)
 err_t cdc_follow_tables(const struct schema *before, const struct schema *after,
                         struct schema_change *step, struct fail *fail) MUST_USE;
 
-/* Returns the option as DESCRIBE shows it, in a. */
-struct option_map cdc_option_map(const struct cdc_option *o, struct arena *a);
-
 #endif

@@ -73,7 +73,6 @@ void purged_note_alter(struct arena *a, const struct table *was, struct table *i
                        struct wall_us now)
 {
     int64_t until_s = table_lapsed_s(was, wall_s(now)) + ROUNDS_CLOCKS_S;
-    is->options.tombstone_gc = tombstone_gc_read(&is->options.extensions);
     if (table_grace_us(is) > table_grace_us(was) && until_s > was->purged.until_s)
         put_second(a, is, "purged_until", until_s);
     if (table_grace_us(is) < table_grace_us(was))

@@ -10,6 +10,7 @@
 #include "cql/schema/compact.h"
 #include "cql/schema/compression.h"
 #include "cql/schema/index.h"
+#include "cql/schema/own_options_priv.h"
 #include "cql/schema/purge_records.h"
 #include "cql/schema/rounds.h"
 #include "cql/schema/schema_priv.h"
@@ -621,15 +622,9 @@ void schema_derive_table(struct table *t, struct arena *a)
     t->is_system = t->ks->is_system;
     t->kind = table_find_kind(t);
     t->is_hidden |= !table_traits(t)->is_visible;
-    t->options.tombstone_gc = tombstone_gc_read(&t->options.extensions);
-    t->options.auto_repair = auto_repair_read(&t->options.extensions);
-    t->options.lost_writes = lost_writes_read(&t->options.extensions);
-    t->options.rate_limit = rate_limit_read(&t->options.extensions);
-    t->options.sloppy_quorum = sloppy_quorum_read(&t->options.extensions);
-    t->options.transactional_mode = transactional_mode_read(&t->options.extensions);
+    own_options_decode(&t->options);
     siblings_read(t);
     t->options.compressed = compression_of_map(&t->options.compression);
-    t->options.changes = cdc_option_read(&t->options.extensions);
     t->logs_masked = cdc_logs_masked(t);
     purge_records_read(t);
     t->options.speculative = retry_policy_read(t->options.speculative_retry);
@@ -713,23 +708,21 @@ void schema_seal_table(struct schema *s, const struct table *from)
         t->indexes[i].entries = make_entries(t, &t->indexes[i], &r->arena);
     r->key = (struct record_key){t->keyspace, RECORD_TABLE, t->name};
     r->item = t;
-    r->marks =
-        (t->statics_in_rows ? SCHEMA_HAS_STATICS_IN_ROWS : 0) |
-        (table_is_rounds(t) ? SCHEMA_HAS_ROUNDS : 0) | (t->has_siblings ? SCHEMA_HAS_SIBLINGS : 0) |
-        (t->is_counter ? SCHEMA_HAS_COUNTERS : 0) | (t->lists_count ? SCHEMA_HAS_INDEXES : 0) |
-        (t->lists_count > t->indexes_count ? SCHEMA_HAS_VIEW_ENTRIES : 0) |
-        (t->options.sloppy_quorum ? SCHEMA_HAS_SLOPPY : 0) | (t->has_masks ? SCHEMA_HAS_MASKS : 0) |
-        (!t->is_system && (t->has_forms || has_element_forms(t)) ? SCHEMA_HAS_FORMS : 0) |
-        (t->options.changes.is_given || t->kind == TABLE_KIND_CHANGE_LOG ? SCHEMA_HAS_CHANGES : 0) |
-        (t->is_system && t->incarnation ? SCHEMA_HAS_TRUNCATED : 0) |
-        (t->options.rate_limit.reads || t->options.rate_limit.writes ? SCHEMA_HAS_RATE_LIMITS : 0) |
-        (needs_directories(t) ? SCHEMA_HAS_DIRECTORIES : 0) |
-        (table_is_rounds(t) && !t->purged.floored_s ? SCHEMA_HAS_UNFLOORED : 0) |
-        (table_forced_count(t) ? SCHEMA_HAS_FORCED_PURGES : 0) |
-        (t->has_user_masks ? SCHEMA_HAS_USER_MASKS : 0) |
-        (table_is_transactional(t) ? SCHEMA_HAS_TRANSACTIONS : 0) |
-        (t->notes.count ? SCHEMA_HAS_NOTES : 0) | (has_classes(t) ? SCHEMA_HAS_CLASSES : 0) |
-        (has_class_order(t) ? SCHEMA_HAS_CLASS_ORDER : 0);
+    r->marks = (t->statics_in_rows ? SCHEMA_HAS_STATICS_IN_ROWS : 0) |
+               (table_is_rounds(t) ? SCHEMA_HAS_ROUNDS : 0) |
+               (t->is_counter ? SCHEMA_HAS_COUNTERS : 0) |
+               (t->lists_count ? SCHEMA_HAS_INDEXES : 0) |
+               (t->lists_count > t->indexes_count ? SCHEMA_HAS_VIEW_ENTRIES : 0) |
+               own_options_marks(&t->options) | (t->has_masks ? SCHEMA_HAS_MASKS : 0) |
+               (!t->is_system && (t->has_forms || has_element_forms(t)) ? SCHEMA_HAS_FORMS : 0) |
+               (t->kind == TABLE_KIND_CHANGE_LOG ? SCHEMA_HAS_CHANGES : 0) |
+               (t->is_system && t->incarnation ? SCHEMA_HAS_TRUNCATED : 0) |
+               (needs_directories(t) ? SCHEMA_HAS_DIRECTORIES : 0) |
+               (table_is_rounds(t) && !t->purged.floored_s ? SCHEMA_HAS_UNFLOORED : 0) |
+               (table_forced_count(t) ? SCHEMA_HAS_FORCED_PURGES : 0) |
+               (t->has_user_masks ? SCHEMA_HAS_USER_MASKS : 0) |
+               (t->notes.count ? SCHEMA_HAS_NOTES : 0) | (has_classes(t) ? SCHEMA_HAS_CLASSES : 0) |
+               (has_class_order(t) ? SCHEMA_HAS_CLASS_ORDER : 0);
     if (!t->is_system) {
         struct buf field = {0}, text = {0};
         schema_encode_table(t, &field);

@@ -77,37 +77,13 @@ struct table_options table_options_copy(struct arena *a, const struct table_opti
 /* Reads a policy of speculative_retry as table_options_apply() prints it. What is none is never. */
 struct retry_policy retry_policy_read(struct bytes text);
 
-/* Read tombstone_gc and auto_repair out of extensions, where an absent or unreadable one is the
- * default, and write them back. */
-struct tombstone_gc tombstone_gc_read(const struct option_map *extensions);
-struct auto_repair_option auto_repair_read(const struct option_map *extensions);
-void auto_repair_write(struct arena *a, struct option_map *extensions, struct auto_repair_option o);
-/* Read lost_writes out of extensions, and write it back. Returns NULL for no mode. */
-enum lost_writes lost_writes_read(const struct option_map *extensions);
-void lost_writes_write(struct arena *a, struct option_map *extensions, enum lost_writes mode);
-const char *lost_writes_name(unsigned mode);
-/* Read per_partition_rate_limit out of extensions, and write it back. */
-struct rate_limit rate_limit_read(const struct option_map *extensions);
-void rate_limit_write(struct arena *a, struct option_map *extensions, struct rate_limit limit);
-/* Read sloppy_quorum out of extensions, and write it back. */
-bool sloppy_quorum_read(const struct option_map *extensions);
-void sloppy_quorum_write(struct arena *a, struct option_map *extensions, bool is_sloppy);
-/* Read transactional_mode out of extensions, and write it back. Returns NULL for no mode. */
-enum transactional_mode transactional_mode_read(const struct option_map *extensions);
-void transactional_mode_write(struct arena *a, struct option_map *extensions,
-                              enum transactional_mode mode);
-const char *transactional_mode_name(unsigned mode);
-/* Returns the option cdc = {…} of extensions; it is zeroed where there is none. */
-struct cdc_option cdc_option_read(const struct option_map *extensions);
 /* Write into a table's extensions that it is a log, and read that back. */
 void cdc_mark_log(struct arena *a, struct table *log, bool has_masked_values);
 bool cdc_is_marked_log(const struct table *t);
 bool cdc_logs_masked(const struct table *t);
 /* Marks the columns of t that keep siblings, as its extensions say. */
 void siblings_read(struct table *t);
-/* Appends their names, parted by commas. Returns false if there are none. */
-bool siblings_print(const struct table *t, struct buf *out);
-const char *tombstone_gc_mode_name(enum tombstone_gc_mode mode);
+/* Stores the option tombstone_gc, or removes it if gc is the default. */
 void tombstone_gc_write(struct arena *a, struct option_map *extensions, struct tombstone_gc gc);
 
 void keyspace_set_local(struct arena *a, struct keyspace *ks);

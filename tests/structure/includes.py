@@ -125,11 +125,12 @@ BELONGS_TO = {"server/backup/commands": "server/admin", "server/backup/rows": "s
 SHARE_PRIVATE = {"storage", "cql/plan", "cql/schema", "server/admin", "server/parts"}
 # Lists that are data, not code: whoever prints names (DESCRIBE) quotes by the keywords, what
 # watches nodes is made of what they tell, what changes an option is made of its row, and
-# completion offers levels, functions and the topics of HELP.
+# completion offers levels, functions, table options and the topics of HELP.
 ANYONE = {"cql/lang/keywords.def", "server/admin/metrics/metrics.def",
           "server/admin/health/health.def", "storage/table_counters.def",
           "server/config/options.def", "server/shard/settings.def", "cql/data/consistency.def",
-          "cql/func/names.def", "client/shell/help.def", "client/shell/help_cql.def"}
+          "cql/func/names.def", "client/shell/help.def", "client/shell/help_cql.def",
+          "cql/schema/options/table_options.def"}
 
 # system header → the only files that may include it (regular expressions over paths)
 IO = r"^(server/(run|config|os|backup/files)/|client/io/|client/shell/|tools/)"

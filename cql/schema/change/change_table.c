@@ -217,7 +217,7 @@ static err_t check_counter_options(const struct table_options *o, struct fail *f
         return fail_set(fail, ERR_INVALID,
                         "Cannot set default_time_to_live on a table with counters");
     /* What is kept for a replica cannot be added up. */
-    if (sloppy_quorum_read(&o->extensions))
+    if (o->sloppy_quorum)
         return fail_set(fail, ERR_INVALID, "Cannot set sloppy_quorum on a table with counters");
     return OK;
 }
@@ -293,11 +293,11 @@ static void add_columns(struct schema *next, struct table *t, const struct schem
 static err_t check_transactional(const struct table *t, struct fail *fail)
 {
     const struct option_map *extensions = &t->options.extensions;
-    if (transactional_mode_read(extensions) == TRANSACTIONAL_OFF)
+    if (!table_is_transactional(t))
         return OK;
     const char *what = t->is_counter                                  ? "Counters"
                        : option_map_get_str(extensions, "siblings").p ? "Siblings"
-                       : sloppy_quorum_read(extensions)               ? "Sloppy quorums"
+                       : t->options.sloppy_quorum                     ? "Sloppy quorums"
                                                                       : NULL;
     if (what)
         return fail_set(fail, ERR_INVALID, "%s are not supported with Accord for table %.*s.%.*s",

@@ -20,21 +20,8 @@ static err_t view_id(const struct schema_properties *with, const struct schema_e
 /* Our own options that only the base table can have. */
 static err_t check_own_options(const struct schema_properties *with, struct fail *fail)
 {
-    static const char *const names[] = {"siblings", "lost_writes", "sloppy_quorum",
-                                        "per_partition_rate_limit"};
     const struct schema_property *cdc = properties_find(with, "cdc");
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-        if (properties_find(with, names[i]))
-            return fail_set(fail, ERR_CONFIG,
-                            "Option '%s' is one of tables: a materialized view has what its base "
-                            "table holds",
-                            names[i]);
-    const struct schema_property *mode = properties_find(with, "transactional_mode");
-    if (mode && !bytes_equal_nocase(mode->text, bytes_str("off")))
-        return fail_set(
-            fail, ERR_CONFIG,
-            "Option 'transactional_mode' is one of tables: a materialized view has what "
-            "its base table holds");
+    TRY(own_options_check_view(with, fail));
     if (cdc && cdc->is_map)
         return fail_set(fail, ERR_INVALID,
                         "Cannot enable CDC for a materialized view: follow its base table");

@@ -5,6 +5,7 @@
 #include "cql/schema/cdc.h"
 #include "cql/schema/compact.h"
 #include "cql/schema/notes.h"
+#include "cql/schema/own_options_priv.h"
 #include "cql/schema/purge_records.h"
 #include "cql/schema/schema_priv.h"
 #include "cql/types/number.h"
@@ -318,15 +319,8 @@ static void put_extensions(const struct option_map *m, struct buf *out)
     const char *separator = "";
     buf_put_str(out, "\n    AND extensions = {");
     for (size_t i = 0; i < m->count; i++) {
-        if (bytes_equal_str(m->items[i].key, "tombstone_gc") ||
-            bytes_equal_str(m->items[i].key, "auto_repair") ||
-            bytes_starts_with(m->items[i].key, bytes_str("cdc")) ||
-            bytes_equal_str(m->items[i].key, "lost_writes") ||
-            bytes_equal_str(m->items[i].key, "per_partition_rate_limit") ||
-            extension_is_purge_record(m->items[i].key) ||
-            bytes_equal_str(m->items[i].key, "siblings") ||
-            bytes_equal_str(m->items[i].key, "transactional_mode") ||
-            bytes_equal_str(m->items[i].key, "sloppy_quorum"))
+        if (own_option_exists(m->items[i].key) || bytes_equal_str(m->items[i].key, "cdc_log") ||
+            extension_is_purge_record(m->items[i].key))
             continue;
         buf_put_str(out, separator);
         describe_string(m->items[i].key, out);
@@ -338,57 +332,6 @@ static void put_extensions(const struct option_map *m, struct buf *out)
     buf_u8(out, '}');
 }
 
-static void put_tombstone_gc(const struct option_map *extensions, struct buf *out)
-{
-    if (!option_map_get_str(extensions, "tombstone_gc").p)
-        return;
-    struct tombstone_gc gc = tombstone_gc_read(extensions);
-    buf_printf(out, "\n    AND tombstone_gc = {'mode': '%s', 'propagation_delay_in_seconds': '%d'}",
-               tombstone_gc_mode_name(gc.mode), gc.propagation_delay_s);
-}
-
-static void put_rate_limit(struct rate_limit limit, struct buf *out)
-{
-    if (limit.reads == 0 && limit.writes == 0)
-        return;
-    buf_put_str(out, "\n    AND per_partition_rate_limit = {");
-    if (limit.reads)
-        buf_printf(out, "'max_reads_per_second': '%u'%s", limit.reads, limit.writes ? ", " : "");
-    if (limit.writes)
-        buf_printf(out, "'max_writes_per_second': '%u'", limit.writes);
-    buf_u8(out, '}');
-}
-
-static void put_auto_repair(const struct option_map *extensions, struct buf *out)
-{
-    if (!option_map_get_str(extensions, "auto_repair").p)
-        return;
-    struct auto_repair_option o = auto_repair_read(extensions);
-    buf_printf(out, "\n    AND auto_repair = {'enabled': '%s', 'priority': '%d'}",
-               o.enabled ? "true" : "false", o.priority);
-}
-
-static void put_cdc(const struct table_options *o, struct buf *out)
-{
-    struct arena a;
-    if (!o->changes.is_given) {
-        put_bool("cdc", o->cdc, out);
-        return;
-    }
-    arena_init(&a, 0);
-    struct option_map m = cdc_option_map(&o->changes, &a);
-    put_map("cdc", &m, out);
-    arena_free(&a);
-}
-
-static void put_siblings(const struct table *t, struct buf *out)
-{
-    struct buf names = {0};
-    if (siblings_print(t, &names))
-        put_text("siblings", buf_bytes(&names), out);
-    buf_free(&names);
-}
-
 /* In alphabetical order, but for memtable, as Cassandra prints them. */
 static void table_options(const struct table *t, bool is_view, struct buf *out)
 {
@@ -396,10 +339,12 @@ static void table_options(const struct table *t, bool is_view, struct buf *out)
     buf_put_str(out, "additional_write_policy = ");
     describe_string(o->additional_write_policy, out);
     put_bool("allow_auto_snapshot", o->allow_auto_snapshot, out);
-    put_auto_repair(&o->extensions, out);
+    own_options_describe(t, PLACE_AFTER_AUTO_SNAPSHOT, out);
     put_double("bloom_filter_fp_chance", o->bloom_filter_fp_chance, out);
     put_map("caching", &o->caching, out);
-    put_cdc(o, out);
+    own_options_describe(t, PLACE_AFTER_CACHING, out);
+    if (!o->changes.is_given)
+        put_bool("cdc", o->cdc, out);
     put_text("comment", o->comment, out);
     put_map("compaction", &o->compaction, out);
     put_map("compression", &o->compression, out);
@@ -410,23 +355,17 @@ static void table_options(const struct table *t, bool is_view, struct buf *out)
     put_extensions(&o->extensions, out);
     put_int("gc_grace_seconds", o->gc_grace_seconds, out);
     put_bool("incremental_backups", o->incremental_backups, out);
-    if (o->lost_writes != LOST_WRITES_WARN)
-        put_text("lost_writes", bytes_str(lost_writes_name(o->lost_writes)), out);
+    own_options_describe(t, PLACE_AFTER_BACKUPS, out);
     put_int("max_index_interval", o->max_index_interval, out);
     put_int("memtable_flush_period_in_ms", o->memtable_flush_period_in_ms, out);
     put_int("min_index_interval", o->min_index_interval, out);
-    put_rate_limit(o->rate_limit, out);
+    own_options_describe(t, PLACE_BEFORE_READ_REPAIR, out);
     put_text("read_repair", o->read_repair, out);
-    put_siblings(t, out);
-    if (o->sloppy_quorum)
-        put_bool("sloppy_quorum", true, out);
-    if (o->transactional_mode != TRANSACTIONAL_OFF) {
-        put_text("transactional_mode", bytes_str(transactional_mode_name(o->transactional_mode)),
-                 out);
+    own_options_describe(t, PLACE_AFTER_READ_REPAIR, out);
+    if (table_is_transactional(t))
         put_text("transactional_migration_from", bytes_str("none"), out);
-    }
     put_text("speculative_retry", o->speculative_retry, out);
-    put_tombstone_gc(&o->extensions, out);
+    own_options_describe(t, PLACE_LAST, out);
 }
 
 static void clustering_order(const struct table *t, struct buf *out)

@@ -410,157 +410,6 @@ static err_t policy_option(struct arena *a, const struct schema_properties *p, c
     return text.p ? policy_read(a, text, value, fail) : OK;
 }
 
-/* --- Our own: tombstone_gc -------------------------------------------------------------------- */
-
-static err_t tombstone_gc_option(struct arena *a, const struct schema_properties *p,
-                                 struct option_map *extensions, struct fail *fail)
-{
-    const struct option_map *m;
-    TRY(properties_map(p, "tombstone_gc", &m, fail));
-    if (!m)
-        return OK;
-    struct tombstone_gc gc = {TOMBSTONE_GC_REPAIR, 3600};
-    for (size_t i = 0; i < m->count; i++) {
-        struct bytes key = m->items[i].key, value = m->items[i].value;
-        if (bytes_equal_str(key, "mode")) {
-            int mode = TOMBSTONE_GC_REPAIR;
-            while (mode <= TOMBSTONE_GC_DISABLED &&
-                   !bytes_equal_nocase(
-                       value, bytes_str(tombstone_gc_mode_name((enum tombstone_gc_mode)mode))))
-                mode++;
-            if (mode > TOMBSTONE_GC_DISABLED)
-                return fail_set(fail, ERR_CONFIG,
-                                "Invalid value '%.*s' for tombstone_gc sub-option 'mode': only "
-                                "'timeout', 'repair', "
-                                "'immediate' and 'disabled' are allowed",
-                                BYTES_FMT(value));
-            gc.mode = (enum tombstone_gc_mode)mode;
-        } else if (bytes_equal_str(key, "propagation_delay_in_seconds")) {
-            if (!option_int(value, &gc.propagation_delay_s) || gc.propagation_delay_s < 0)
-                return fail_set(fail, ERR_CONFIG,
-                                "Invalid value '%.*s' for tombstone_gc sub-option "
-                                "'propagation_delay_in_seconds': it must be "
-                                "a number of seconds of 0 or more",
-                                BYTES_FMT(value));
-        } else {
-            return fail_set(fail, ERR_CONFIG,
-                            "Invalid tombstone_gc sub-option '%.*s': only 'mode' and "
-                            "'propagation_delay_in_seconds' are "
-                            "allowed",
-                            BYTES_FMT(key));
-        }
-    }
-    tombstone_gc_write(a, extensions, gc);
-    return OK;
-}
-
-/* --- Cassandra 5.1's: auto_repair ------------------------------------------------------------- */
-
-static err_t fail_auto_repair(struct bytes key, struct bytes value, const char *what,
-                              struct fail *fail)
-{
-    return fail_set(fail, ERR_CONFIG,
-                    "Invalid value '%.*s' for auto_repair sub-option '%.*s': %s is expected",
-                    BYTES_FMT(value), BYTES_FMT(key), what);
-}
-
-/* Of Cassandra's kinds of automatic repair there is one here, which does what its full and its
- * incremental one do: it is off where both are. What previews would tell is told by every
- * repair. */
-static err_t auto_repair_option(struct arena *a, const struct schema_properties *p,
-                                struct option_map *extensions, struct fail *fail)
-{
-    static const char *const names[] = {"enabled", "full_enabled", "incremental_enabled",
-                                        "preview_repaired_enabled"};
-    const struct option_map *m;
-    bool on[] = {true, true, true, true};
-    struct auto_repair_option o = {true, 0};
-    TRY(properties_map(p, "auto_repair", &m, fail));
-    if (!m)
-        return OK;
-    for (size_t i = 0; i < m->count; i++) {
-        struct bytes key = m->items[i].key, value = m->items[i].value;
-        size_t k = 0;
-        while (k < sizeof names / sizeof *names && !bytes_equal_str(key, names[k]))
-            k++;
-        if (k < sizeof names / sizeof *names) {
-            on[k] = bytes_equal_nocase(value, bytes_str("true"));
-            if (!on[k] && !bytes_equal_nocase(value, bytes_str("false")))
-                return fail_auto_repair(key, value, "true or false", fail);
-        } else if (!bytes_equal_str(key, "priority")) {
-            return fail_set(fail, ERR_CONFIG, "Unknown auto_repair sub-option '%.*s'",
-                            BYTES_FMT(key));
-        } else if (!option_int(value, &o.priority)) {
-            return fail_auto_repair(key, value, "an integer", fail);
-        }
-    }
-    o.enabled = on[0] && (on[1] || on[2]);
-    auto_repair_write(a, extensions, o);
-    return OK;
-}
-
-/* --- Our own lost_writes, and Cassandra 6's transactional_mode -------------------------------- */
-
-/* An option that names one of the `allowed` modes. *mode_out is -1 if it is not given. */
-static err_t mode_option(const struct schema_properties *p, const char *option,
-                         const char *(*name_of)(unsigned), const char *allowed, int *mode_out,
-                         struct fail *fail)
-{
-    struct bytes text;
-    *mode_out = -1;
-    TRY(properties_text(p, option, &text, fail));
-    for (unsigned mode = 0; text.p && name_of(mode); mode++)
-        if (bytes_equal_nocase(text, bytes_str(name_of(mode))))
-            *mode_out = (int)mode;
-    if (text.p && *mode_out < 0)
-        return fail_set(fail, ERR_CONFIG, "Invalid value %.*s for option '%s': only %s are allowed",
-                        BYTES_FMT(text), option, allowed);
-    return OK;
-}
-
-/* --- Our own: sloppy_quorum ------------------------------------------------------------------- */
-
-static err_t sloppy_quorum_option(struct arena *a, const struct schema_properties *p,
-                                  struct option_map *extensions, struct fail *fail)
-{
-    bool is_sloppy = false;
-    if (properties_find(p, "sloppy_quorum") == NULL)
-        return OK;
-    TRY(properties_bool(p, "sloppy_quorum", &is_sloppy, fail));
-    sloppy_quorum_write(a, extensions, is_sloppy);
-    return OK;
-}
-
-/* --- ScyllaDB's per_partition_rate_limit ------------------------------------------------------ */
-
-static err_t rate_limit_option(struct arena *a, const struct schema_properties *p,
-                               struct option_map *extensions, struct fail *fail)
-{
-    const struct option_map *m;
-    struct rate_limit limit = {0};
-    TRY(properties_map(p, "per_partition_rate_limit", &m, fail));
-    if (!m)
-        return OK;
-    for (size_t i = 0; i < m->count; i++) {
-        struct bytes key = m->items[i].key, value = m->items[i].value;
-        bool is_of_reads = bytes_equal_str(key, "max_reads_per_second");
-        int32_t most;
-        if (!is_of_reads && !bytes_equal_str(key, "max_writes_per_second"))
-            return fail_set(fail, ERR_CONFIG,
-                            "Invalid per_partition_rate_limit sub-option '%.*s': only "
-                            "'max_reads_per_second' and 'max_writes_per_second' are allowed",
-                            BYTES_FMT(key));
-        if (!option_int(value, &most) || most < 1 || most > RATE_LIMIT_MAX)
-            return fail_set(fail, ERR_CONFIG,
-                            "Invalid value '%.*s' for per_partition_rate_limit sub-option '%.*s': "
-                            "it must be a number from 1 to %d",
-                            BYTES_FMT(value), BYTES_FMT(key), RATE_LIMIT_MAX);
-        *(is_of_reads ? &limit.reads : &limit.writes) = (uint32_t)most;
-    }
-    rate_limit_write(a, extensions, limit);
-    return OK;
-}
-
 /* --- All together ----------------------------------------------------------------------------- */
 
 static err_t read_repair_option(const struct schema_properties *p, struct bytes *value,
@@ -619,20 +468,8 @@ err_t table_options_apply(struct arena *a, const struct schema_properties *p, bo
     TRY(policy_option(a, p, "speculative_retry", &o->speculative_retry, fail));
     TRY(policy_option(a, p, "additional_write_policy", &o->additional_write_policy, fail));
     TRY(double_option(p, "crc_check_chance", &o->crc_check_chance, fail));
-    TRY(cdc_option_apply(a, p, is_new, o, fail));
+    TRY(own_options_apply(a, p, is_new, o, fail));
     TRY(read_repair_option(p, &o->read_repair, fail));
-    TRY(tombstone_gc_option(a, p, &o->extensions, fail));
-    TRY(auto_repair_option(a, p, &o->extensions, fail));
-    int mode;
-    TRY(mode_option(p, "lost_writes", lost_writes_name, "'count', 'warn' and 'log'", &mode, fail));
-    if (mode >= 0)
-        lost_writes_write(a, &o->extensions, (enum lost_writes)mode);
-    TRY(rate_limit_option(a, p, &o->extensions, fail));
-    TRY(sloppy_quorum_option(a, p, &o->extensions, fail));
-    TRY(mode_option(p, "transactional_mode", transactional_mode_name,
-                    "'off', 'mixed_reads' and 'full'", &mode, fail));
-    if (mode >= 0)
-        transactional_mode_write(a, &o->extensions, (enum transactional_mode)mode);
     if (is_new && !has_bloom)
         o->bloom_filter_fp_chance = compaction_is_leveled(&o->compaction) ? 0.1 : 0.01;
     return OK;
@@ -657,18 +494,10 @@ static err_t check_names(const struct schema_properties *p, struct fail *fail)
                                         "speculative_retry",
                                         "additional_write_policy",
                                         "crc_check_chance",
-                                        "cdc",
                                         "read_repair",
-                                        "auto_repair",
-                                        "lost_writes",
-                                        "per_partition_rate_limit",
-                                        "siblings",
-                                        "sloppy_quorum",
-                                        "transactional_mode",
-                                        "id",
-                                        "tombstone_gc"};
+                                        "id"};
     for (size_t i = 0; i < p->count; i++) {
-        bool known = false;
+        bool known = own_option_exists(p->items[i].name);
         for (size_t j = 0; j < sizeof names / sizeof *names && !known; j++)
             known = bytes_equal_str(p->items[i].name, names[j]);
         if (!known)

@@ -3,6 +3,7 @@
 #define CQL_SCHEMA_OPTIONS_OPTIONS_PRIV_H
 
 #include "cql/schema/change.h"
+#include "cql/schema/own_options_priv.h"
 #include "cql/schema/schema_priv.h"
 
 /* Returns NULL if the property is not given. */
@@ -28,10 +29,15 @@ err_t table_options_check(const struct schema_properties *p, const struct table_
  * not there or cannot keep any, and where one would have to end that keeps some. */
 err_t siblings_apply(struct arena *a, const struct schema_properties *p, struct table *t,
                      struct fail *fail);
+/* Appends the names of the columns that keep siblings as one CQL string, if there are any. */
+void siblings_print(const struct table *t, struct buf *out);
 
 /* Takes the option cdc over into o: Cassandra's boolean, or ScyllaDB's map. */
 err_t cdc_option_apply(struct arena *a, const struct schema_properties *p, bool is_new,
                        struct table_options *o, struct fail *fail);
+/* Sets o->changes from the stored map, or zeroes it if that is absent or unreadable. */
+void cdc_option_decode(struct bytes stored, struct table_options *o);
+void cdc_option_print(const struct table *t, struct buf *out);
 
 /* Make of what is given what is kept: with the full name of the class, and thresholds filled in. */
 err_t compaction_read(struct arena *a, const struct option_map *given, struct option_map *out,

@@ -107,14 +107,16 @@ err_t siblings_apply(struct arena *a, const struct schema_properties *p, struct 
     return OK;
 }
 
-bool siblings_print(const struct table *t, struct buf *out)
+void siblings_print(const struct table *t, struct buf *out)
 {
-    size_t count = 0;
-    for (uint16_t i = 0; t->has_siblings && i < t->columns_count; i++) {
+    struct buf names = {0};
+    for (uint16_t i = 0; i < t->columns_count; i++) {
         if (!t->columns[i].keeps_siblings)
             continue;
-        buf_put_str(out, count++ ? ", " : "");
-        buf_put_bytes(out, t->columns[i].name);
+        buf_put_str(&names, names.n ? ", " : "");
+        buf_put_bytes(&names, t->columns[i].name);
     }
-    return count > 0;
+    if (t->has_siblings)
+        buf_put_quoted(out, '\'', buf_bytes(&names));
+    buf_free(&names);
 }

@@ -14,32 +14,29 @@ uint32_t metadata_schema_features(const struct schema *before, const struct sche
     static const struct {
         uint32_t mark, feature;
     } needs[] = {
-        /* By the features' numbers, as each comes with all before it. */
+#define OPTION(name, value, words, views, mark, feature, ...) {mark, FEATURE_##feature},
+#include "cql/schema/options/table_options.def"
         {SCHEMA_HAS_STATICS_IN_ROWS, FEATURE_DROPPED_COMPACT},
         {SCHEMA_HAS_ASKED, FEATURE_MOVES},
         {SCHEMA_HAS_FUNCTIONS, FEATURE_FUNCTIONS},
         {SCHEMA_HAS_VIEWS, FEATURE_VIEWS},
         {SCHEMA_HAS_ROUNDS, FEATURE_ROUNDS},
-        {SCHEMA_HAS_SIBLINGS, FEATURE_SIBLINGS},
         {SCHEMA_HAS_COUNTERS, FEATURE_COUNTERS},
         {SCHEMA_HAS_INDEXES, FEATURE_INDEXES},
-        {SCHEMA_HAS_SLOPPY, FEATURE_SLOPPY},
         {SCHEMA_HAS_VOTES, FEATURE_VOTES},
         {SCHEMA_HAS_VIEW_ENTRIES, FEATURE_SEARCHES},
         {SCHEMA_HAS_MASKS, FEATURE_MASKS},
         {SCHEMA_HAS_TRUNCATED, FEATURE_TRUNCATED},
         {SCHEMA_HAS_NOTES | SCHEMA_HAS_CLASSES, FEATURE_CQL6},
-        {SCHEMA_HAS_TRANSACTIONS, FEATURE_TRANSACTIONS},
-        {SCHEMA_HAS_CHANGES, FEATURE_CHANGES},
         {SCHEMA_HAS_CLASS_ORDER, FEATURE_CLASS_ORDER},
-        {SCHEMA_HAS_RATE_LIMITS, FEATURE_SHARES},
         {SCHEMA_HAS_USER_MASKS, FEATURE_USER_MASKS},
         {SCHEMA_HAS_DIRECTORIES, FEATURE_DIRECTORIES},
         {SCHEMA_HAS_FORCED_PURGES, FEATURE_FORCED_PURGES},
     };
+    /* A feature includes all that have lower numbers. */
     uint32_t needed = FEATURE_NONE;
     for (size_t i = 0; i < sizeof needs / sizeof *needs; i++)
-        if (marks & needs[i].mark)
+        if (marks & needs[i].mark && needs[i].feature > needed)
             needed = needs[i].feature;
     return needed;
 }
