@@ -117,9 +117,24 @@ uint32_t crc32c(uint32_t crc, const void *bytes, size_t n)
 #define X_0        0x80000000u
 #define X_8        0x00800000u
 
+#ifdef __x86_64__
+/* After the shift, the upper half of the product has the terms below x^32. The checksum instruction
+ * reduces the others. */
+__attribute__((target("sse4.2,pclmul"))) static uint32_t multiply_pclmul(uint32_t a, uint32_t b)
+{
+    __m128i wide = _mm_clmulepi64_si128(_mm_cvtsi64_si128(a), _mm_cvtsi64_si128(b), 0);
+    uint64_t product = (uint64_t)_mm_cvtsi128_si64(wide) << 1;
+    return (uint32_t)(product >> 32) ^ __builtin_ia32_crc32si(0, (uint32_t)product);
+}
+#endif
+
 /* a * b modulo the polynomial. */
 static uint32_t multiply(uint32_t a, uint32_t b)
 {
+#ifdef __x86_64__
+    if (__builtin_cpu_supports("pclmul") && __builtin_cpu_supports("sse4.2"))
+        return multiply_pclmul(a, b);
+#endif
     uint32_t product = 0;
     for (; a; a <<= 1) {
         product ^= b & (0 - (a >> 31));

@@ -317,6 +317,26 @@ struct schema_record *shared_next(struct shared_range *r)
     return next;
 }
 
+/* Returns how many records of the range are left in its present chunk. */
+static size_t left_in_chunk(const struct shared_range *r)
+{
+    size_t left = chunk_at(r)->count - r->at % SHARED_CHUNK_MAX;
+    return left < r->end - r->at ? left : r->end - r->at;
+}
+
+/* Both ranges are at the same record. Moves them to the last of the records that they share from
+ * there on in their present chunks. */
+static void skip_to_last_shared(struct shared_range *x, struct shared_range *y)
+{
+    struct schema_record *const *a = chunk_at(x)->records + x->at % SHARED_CHUNK_MAX;
+    struct schema_record *const *b = chunk_at(y)->records + y->at % SHARED_CHUNK_MAX;
+    size_t most = left_in_chunk(x) < left_in_chunk(y) ? left_in_chunk(x) : left_in_chunk(y), n = 1;
+    while (n < most && a[n] == b[n])
+        n++;
+    x->at += n - 1;
+    y->at += n - 1;
+}
+
 bool shared_next_change(struct shared_range *before, struct shared_range *after,
                         struct schema_record **was, struct schema_record **is)
 {
@@ -329,6 +349,8 @@ bool shared_next_change(struct shared_range *before, struct shared_range *after,
         struct schema_record *a = record_at(before), *b = record_at(after);
         if (a == NULL && b == NULL)
             return false;
+        if (a == b)
+            skip_to_last_shared(before, after);
         int order = !a ? 1 : !b ? -1 : a == b ? 0 : compare(a, &b->key);
         if (order <= 0)
             step(before);
