@@ -252,7 +252,9 @@ def measure_schema(node, connection):
     create(2 * CHANGES)
     for among, more in (("few", 0), ("1000", 1000)):
         create(more)
-        costs = node.counted(lambda: create(CHANGES))
+        # The lowest count leaves out the timers that add up the figures of all tables.
+        tries = [node.counted(lambda: create(CHANGES)) for _ in range(TRIES)]
+        costs = map(min, zip(*tries))
         for kind, cost in zip(("instructions", "allocations"), costs):
             counts[f"create_table_among_{among}_{kind}"] = round(cost / CHANGES, 2)
     return counts
