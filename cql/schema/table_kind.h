@@ -36,6 +36,9 @@ struct table_traits {
     bool is_repaired;
     /* The cluster creates and drops it by itself, which must not fail a repair. */
     bool may_vanish;
+    /* A replica that has missed writes to it is repaired at once. Paxos brings its own state up to
+     * date, and a repair itself writes to system tables. */
+    bool catches_up;
 };
 extern const struct table_traits table_kinds[TABLE_KINDS_END];
 

@@ -2,7 +2,6 @@
 #include "server/cluster/missed_writes.h"
 
 #include "cql/base/hash.h"
-#include "cql/schema/rounds.h"
 
 static int64_t earlier(int64_t a, int64_t b)
 {
@@ -16,7 +15,7 @@ static int64_t later(int64_t a, int64_t b)
 
 bool table_catches_up(const struct table *t)
 {
-    return !t->is_system && !table_is_rounds(t) && t->options.auto_repair.enabled;
+    return table_traits(t)->catches_up && t->options.auto_repair.enabled;
 }
 
 uint64_t missed_keyspace(struct bytes name)

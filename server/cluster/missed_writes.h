@@ -16,8 +16,7 @@ struct missed_writes {
 };
 #define MISSED_ALL_KEYSPACES UINT64_MAX
 
-/* True if writes that a replica misses of this table are recorded and repaired at once. Paxos brings
- * its own state up to date, and a repair itself writes to system tables. */
+/* True if writes that a replica misses of this table are recorded and repaired at once. */
 bool table_catches_up(const struct table *t);
 /* Returns the keyspace's bit, which is the same on all nodes and in all releases. */
 uint64_t missed_keyspace(struct bytes name);
