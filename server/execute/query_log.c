@@ -62,7 +62,14 @@ static bool set_texts(struct request *r, struct query_record *record)
     if (!r->is_batch)
         return set_text(r, record->statements, r->statement);
     const struct kept_statement *k = r->kept; /* the last statement comes first */
-    for (uint16_t i = record->count; i-- > 0; k = k->next)
+    size_t bytes = 0;
+    for (uint16_t i = record->count; i-- > 0; k = k->next) {
+        record->statements[i].text = k->statement->ast->text;
+        bytes += record->statements[i].text.n;
+    }
+    /* set_text() may copy each text. A record that is too large is dropped anyway. */
+    k = r->kept;
+    for (uint16_t i = record->count; bytes <= QUERY_RECORD_BYTES_MAX && i-- > 0; k = k->next)
         if (!set_text(r, &record->statements[i], k->statement))
             return false;
     return true;
