@@ -7,7 +7,7 @@ set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq
     move_plan_make move_plan_counts rebuild_tell horizons_stand store_write_as
     store_set_schema emptying_begin hint_put unit_found entries_merge shard_drops_late
     context_eval_selector modify_cells_push request_id_follow schema_patch_apply shard_syncs alive_stale_table batch_of_row kv_write_commit
-    replicas_have view_new schema_ask_replication
+    replicas_have view_new schema_ask_replication missed_add catch_up_tick
     link_clock_moment gate_judge gate_put store_read_whole shard_message window_answered latency_score_us latency_is_silent
     round_state_promise proposal_has common_time_judge
     joint_answer joint_attempt round_answer ask_put proposer_finish
@@ -66,6 +66,7 @@ simulate(sim_lookups --only --small --lookups --seeds 2)
 simulate(sim_floors --only --small --floors --cas --transactions --no-one-node --seeds 4)
 simulate(sim_token_moves --only --small --token-moves --rows --cas --counters --seeds 2)
 simulate(sim_forced_purges --only --small --forced-purges --seeds 2)
+simulate(sim_catch_up --only --small --catch-up --rows --cas --counters --no-kills --seeds 3)
 simulate(sim_cidrs --only --small --cidrs --seeds 3)
 simulate(sim_repair_console --only --small --rows --kills --repair-console --seeds 2)
 simulate(sim_cidr_drain --small --token-moves --cidrs --seed 115000185)

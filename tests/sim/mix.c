@@ -73,6 +73,7 @@ static mix_set needs_one(enum mix_feature f)
     switch (f) {
     case MIX_ALTERS: return TABLE_ALTERABLE;
     case MIX_MINORITY: return MIX(KILLS) | MIX(PAUSES) | MIX(PARTITIONS) | MIX(FULL_DISKS);
+    case MIX_CATCH_UP: return MIX(PARTITIONS) | MIX(PAUSES) | MIX(RESETS);
     case MIX_FLOORS: return MIX(CAS) | MIX(TRANSACTIONAL);
     case MIX_LEFT_OUT: return DEPARTURES;
     case MIX_CANCELS: return MIX(JOINS) | MIX(LEAVES) | MIX(REPLACEMENTS);
@@ -126,6 +127,8 @@ static mix_set excludes(enum mix_feature f)
         return (mix_of_kind(KIND_WORKLOAD) & ~(MIX(COUNTERS) | MIX(ALTERS))) | MIX(AUTO_REPAIR) |
                MIX(SHORT_GRACE) |
                (quiet & ~(MIX(KILLS) | MIX(RESETS) | MIX(PARTITIONS) | MIX(CLOGS)));
+    case MIX_CATCH_UP: /* it needs gossip; the others need hints, or replicas that stay behind */
+        return MIX(ONE_NODE) | MIX(ORACLE) | MIX(SLOPPY) | MIX(LOST_WRITES) | scenes;
     case MIX_JOINS: /* both take the nodes with the highest numbers */ return DEPARTURES;
     case MIX_MOVES: /* a repair would compare nodes that are no replicas any more when it ends */
         return MIX(REPAIRS) | MIX(FLOORS);

@@ -20,7 +20,7 @@ err_t __wrap_view_new(const struct view_input *in, struct view **out, struct fai
     struct member *members = (struct member *)(uintptr_t)in->members;
     for (size_t i = 0; plant_is(PLANT_BEHIND_IGNORED) && i < in->members_count; i++) {
         members[i].lacks_hints = members[i].lacks_lost_hints = false;
-        members[i].up_since.us = 0;
+        members[i].up_since.us = members[i].missed_since_s = 0;
     }
     for (size_t i = 0; plant_is(PLANT_STUCK_IS_DOWN) && i < in->members_count; i++)
         if (memcmp(&members[i].host_id, &in->self, sizeof in->self) != 0)
@@ -29,6 +29,22 @@ err_t __wrap_view_new(const struct view_input *in, struct view **out, struct fai
     if (plant_is(PLANT_MISSED_COUNTS))
         all.missed = (struct owed_list){0};
     return __real_view_new(&all, out, fail);
+}
+
+/* --- Missed writes are forgotten, or never repaired ------------------------------------------- */
+
+WRAPS(missed_add);
+void __wrap_missed_add(struct missed_list *l, const struct missed_writes *m)
+{
+    if (!plant_is(PLANT_MISS_FORGOTTEN))
+        __real_missed_add(l, m);
+}
+
+WRAPS(catch_up_tick);
+void __wrap_catch_up_tick(struct catch_up *c, int64_t now_s)
+{
+    if (!plant_is(PLANT_MISS_NEVER_DUE))
+        __real_catch_up_tick(c, now_s);
 }
 
 /* --- New votes count at once ------------------------------------------------------------------ */

@@ -44,7 +44,7 @@ static struct address address_at(const uint8_t *ip, uint16_t port)
     return a;
 }
 
-/* NULL: as without a configuration, which waits for longer than a run takes. */
+/* NULL: as without a configuration, which within a run repairs only missed writes. */
 static const struct auto_repair_settings *often(const struct sim_options *o, struct arena *a)
 {
     if (!(o->mix & MIX(AUTO_REPAIR)) && !o->has_no_auto_repair)

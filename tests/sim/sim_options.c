@@ -241,6 +241,9 @@ static void draw_nodes(struct sim *s, struct prng *r)
     o->read_repair = sim_chance(r, 80);
     o->hints = sim_chance(r, 75) ||
                sim_has(s, MIX(SLOPPY) | MIX(ABSENCES) | MIX(WRONG_CLOCK) | MIX(SPACE));
+    o->hints &= !sim_has(s, MIX(CATCH_UP));
+    /* A repair of missed writes would hide the faults of hints and of read repair. */
+    o->has_no_auto_repair = !sim_has(s, MIX(AUTO_REPAIR) | MIX(CATCH_UP));
     o->pass_over_us = sim_between(r, SECOND, 6 * SECOND);
     /* Where disks are fast and nothing stops, pulses would only take time. */
     o->pulses = sim_has(s, MIX(SLOW_DISKS) | MIX(STUCK));

@@ -168,6 +168,21 @@ static bool quiet_is_over(struct sim *s, bool has_changed)
     return !is_full && sim_cluster_has_settled(s);
 }
 
+/* With `catch-up`, the quiet period lasts while any node knows of a replica that is behind. */
+static bool is_catching_up(struct sim *s)
+{
+    for (uint32_t i = 0; sim_has(s, MIX(CATCH_UP)) && i < s->options.nodes_count; i++) {
+        const struct sim_node *n = &s->nodes[i];
+        const struct view *v = n->up && !n->ghost ? control_view(n->machines.control) : NULL;
+        for (uint32_t k = 0; v && k < v->members_count; k++)
+            if (control_missed_since_s(n->machines.control, &v->members[k])) {
+                coverage_happen(MIX(CATCH_UP));
+                return true;
+            }
+    }
+    return false;
+}
+
 static void begin_verify(struct sim *s, void *ctx, uint64_t n)
 {
     (void)ctx;
@@ -178,7 +193,7 @@ static void begin_verify(struct sim *s, void *ctx, uint64_t n)
     bool settles = s->options.going || s->now_us - s->gone_us < GONE_US ||
                    s->now_us - s->lacked_us < REBUILT_US;
     const struct sim_command *command = sim_nodetool_running(s);
-    bool is_busy = command || s->operations_left || !sim_clients_are_idle(s) ||
+    bool is_busy = is_catching_up(s) || command || s->operations_left || !sim_clients_are_idle(s) ||
                    sim_backups_are_busy(s) || sim_snapshots_are_busy(s) ||
                    !sim_directories_are_ready(s) ||
                    s->now_us - s->last_operation_us < LAST_OPERATION_US;
@@ -192,12 +207,14 @@ static void begin_verify(struct sim *s, void *ctx, uint64_t n)
         sim_fail(s, "node %u: %s does not end", command->node->index, command->name);
     if (!sim_directories_are_ready(s))
         sim_fail(s, "the directory of a view is never completed");
+    if (is_catching_up(s))
+        sim_fail(s, "a replica that has missed writes is never repaired");
     check_members(s);
     check_schema_agreement(s);
     /* Where no coordinator died with writes under way, and each could store its hints, they have
-     * brought everything everywhere. */
-    if (s->options.hints && s->counts.kills == 0 && !sim_has(s, MIX(FULL_DISKS) | MIX(SPACE)) &&
-        s->options.gc_grace_s == 0)
+     * brought everything everywhere. So has the repair of missed writes. */
+    if ((s->options.hints || sim_has(s, MIX(CATCH_UP))) && s->counts.kills == 0 &&
+        !sim_has(s, MIX(FULL_DISKS) | MIX(SPACE)) && s->options.gc_grace_s == 0)
         check_convergence(s, BY_HINTS);
     if (sim_has(s, MIX(REPAIRS)))
         sim_repair_all(s, verify);
