@@ -61,8 +61,8 @@ def kinds_among(tables):
 @pytest.mark.parametrize('kind', KINDS)
 def test_import(node, tmp_path, kind):
     table, _, refusal, _ = EXAMPLES[kind]
-    write.write(tmp_path / 'files', 1, one_row(2))
-    said = nodetool(node, 'import', *table.split('.'), tmp_path / 'files', status=int(bool(refusal)))
+    write.write(tmp_path / 't', 1, one_row(2))
+    said = nodetool(node, 'import', *table.split('.'), tmp_path / 't', status=int(bool(refusal)))
     if refusal:
         assert refusal in said
     else:

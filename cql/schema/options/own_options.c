@@ -243,7 +243,7 @@ static const struct own_option {
 /* --- Booleans and enums ----------------------------------------------------------------------- */
 
 /* The value of such an option is a *choice*: the position of one of its words. Choice 0 is not
- * stored. A true boolean is stored as the version alone, and an enum as the version and the choice. */
+ * stored. True is stored as the version alone, and an enum as the version and the choice. */
 static bool is_choice(const struct own_option *x)
 {
     return x->value == VALUE_BOOLEAN || x->value == VALUE_ENUM;
