@@ -52,6 +52,7 @@ struct control_options {
      * that is known by another one. `at` is none if there is no such address. */
     void (*note_route)(void *ctx, struct address known, struct address at);
     void *route_ctx;
+    bool ignores_missed_writes;
     /* hold_new_formats. */
     bool holds_features;
     /* The node wants so many tokens. The cluster chooses them, unless initial_tokens are given, for

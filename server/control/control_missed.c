@@ -179,6 +179,10 @@ static void review(struct control *c)
     if (c->missed.has_news || own->missed.until_s)
         take_announced(c, now_s);
     c->missed.has_news = false;
+    if (c->options.ignores_missed_writes) { /* Other nodes still get their acknowledgement. */
+        c->missed.others.count = 0;
+        catch_up_repaired(own, &own->missed);
+    }
     catch_up_tick(own, now_s);
     if (own->missed.since_s && !was_behind)
         buf_printf(&c->notes,

@@ -22,6 +22,7 @@ enum doubt {
     DOUBT_REPAIR_LATE,    /* its last repair succeeded after the request had stopped waiting */
     DOUBT_SILENT,         /* the dynamic snitch has not heard from it */
     DOUBT_BEHIND,         /* it may lack writes: member_is_behind() */
+    DOUBT_MISSED,         /* it is known to, and no hints will bring them */
     DOUBT_STUCK,          /* gossip reports it as stuck */
     DOUBT_READ_OVERDUE,   /* it still owes this request the response to an overdue read */
     DOUBT_REPAIR_OVERDUE, /* it is still holding up a repair */

@@ -166,7 +166,7 @@ static enum doubt doubt_of(const struct coord_env *e, const struct view *v, cons
     if (member_has(m, TROUBLE_STUCK))
         return DOUBT_STUCK;
     if (v->has_behind && member_is_behind(m, e->now.mono))
-        return DOUBT_BEHIND;
+        return m->missed_since_s ? DOUBT_MISSED : DOUBT_BEHIND;
     if (coord_goes_by_latency(e) && latency_is_silent(e->latency, m->number, e->now.mono))
         return DOUBT_SILENT;
     /* This node is not slow for itself: the request is here already. */

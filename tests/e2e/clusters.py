@@ -85,6 +85,9 @@ class Cluster:
                      str(program or helenus.binary())]
         for dc, nodes in datacenters.items():
             arguments += ['--dc', f'{dc}:{nodes}']
+        if 'hinted_handoff_enabled=false' in settings and program is None:
+            # Such a test wants replicas that differ, and reads each of them.
+            settings = ['ignore_missed_writes=true', *settings]
         for setting in settings:
             arguments += ['--set', setting]
         self.created = self.create(*arguments, *([] if start else ['--no-start']))

@@ -57,7 +57,7 @@ def median(values):
 
 @pytest.fixture
 def sides(make_machines):
-    m = make_machines(TWO, distance_ms=DISTANCE_MS)
+    m = make_machines(TWO, '--ignore-missed-writes', 'true', distance_ms=DISTANCE_MS)
     return m, [Side(m, i) for i in range(6)]
 
 

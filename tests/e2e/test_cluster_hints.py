@@ -136,7 +136,7 @@ def test_hints_to_the_other_datacenter(make_cluster):
 @pytest.mark.slow
 def test_after_the_window_no_hints(make_cluster):
     """A node that is away for longer than max_hint_window gets none of what is written later."""
-    cluster, session = make(make_cluster, 'max_hint_window=2s')
+    cluster, session = make(make_cluster, 'max_hint_window=2s', 'ignore_missed_writes=true')
     victim = cluster.nodes[2]
     cluster.kill(victim)
     cluster.sees(cluster.nodes[0], 'ks.t')

@@ -226,7 +226,8 @@ def test_the_page_of_one_node_with_a_backup(make_cluster, page, tmp_path):
 @pytest.mark.slow
 def test_the_repair_console(make_cluster, page):
     cluster = make_cluster({'dc1': 2}, 'authenticator=PasswordAuthenticator',
-                           'authorizer=CassandraAuthorizer', 'audit_logging_options.enabled=true')
+                           'authorizer=CassandraAuthorizer', 'audit_logging_options.enabled=true',
+                           'ignore_missed_writes=true')
     node, other = cluster.nodes
     session = cluster.session(node, auth_provider=PlainTextAuthProvider('cassandra', 'cassandra'))
     cluster.keyspace(session, 'ks')

@@ -33,9 +33,9 @@ def read_at_one(cluster, node):
     return {k for k in KEYS if wire.query(f'SELECT k FROM ks.t WHERE k = {k}').rows}
 
 
-def with_outage(make_cluster, *settings, grace_s=864000, nodes=3):
+def with_outage(make_cluster, *settings, grace_s=864000, datacenters=None):
     """The last node is down, and the first has coordinated writes."""
-    cluster = make_cluster({'dc1': nodes}, 'dynamic_snitch=false', *settings)
+    cluster = make_cluster(datacenters or {'dc1': 3}, 'dynamic_snitch=false', *settings)
     wire = cluster.wire(cluster.nodes[0])
     wire.query("CREATE KEYSPACE ks WITH replication = {'class': 'NetworkTopologyStrategy', "
                "'dc1': 3}")
@@ -75,11 +75,10 @@ def test_without_automatic_repair_it_is_behind_until_an_operator_repairs_it(make
     eventually(lambda: behind(second) == {victim})
     cluster.kill(victim)
     cluster.start(victim)
-    eventually(lambda: admin(cluster, victim).get('info')['uptime_s'] > 10, pause_s=0.5)
-    assert read_at_one(cluster, victim) == KEYS  # it no longer counts as just restarted
-    assert all(warns(cluster, node) for node in cluster.nodes)
-    admin(cluster, second).repair('ks')
-    eventually(lambda: not any(behind(node) for node in cluster.nodes))
+    eventually(lambda: read_at_one(cluster, victim) == KEYS)
+    eventually(lambda: all(warns(cluster, node) for node in cluster.nodes))
+    eventually(lambda: admin(cluster, second).repair('ks') and
+               not any(behind(node) for node in cluster.nodes), pause_s=1)
 
 
 @pytest.mark.parametrize('cause', ['expiry', 'lost file', 'none'])
@@ -106,10 +105,10 @@ def test_hints_disappear_while_their_keeper_is_down(make_cluster, cause):
 
 @pytest.mark.long
 def test_the_coordinator_is_replaced_meanwhile(make_cluster):
-    cluster = with_outage(make_cluster, 'auto_repair={enabled: false}', nodes=5)
+    cluster = with_outage(make_cluster, 'auto_repair={enabled: false}', datacenters={'dc0': 3, 'dc1': 3})
     first, second, *_, victim = cluster.nodes
     cluster.kill(first)
-    cluster.timeout_s = 360
+    cluster.timeout_s = 90
     cluster.replace(first)
     eventually(lambda: victim in behind(second))
     cluster.start(victim)

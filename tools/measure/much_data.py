@@ -22,6 +22,7 @@ RECORD_BYTES = 160  # of a row in the commit log, at least
 SETTINGS = [
     *course.PATIENT,
     "hinted_handoff_enabled=false",
+    "ignore_missed_writes=true",
     "auto_repair.enabled=false",
     "auto_snapshot=false",
     "stream_throughput_outbound=0B/s",
