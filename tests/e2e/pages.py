@@ -1,7 +1,9 @@
 """The examples in the pages of the manual, for tests that run them."""
 
 import re
+import shlex
 import subprocess
+import sys
 import textwrap
 
 import helenus
@@ -19,6 +21,14 @@ def blocks(text, start):
 def block(text, start):
     [only] = blocks(text, start)
     return only
+
+
+def python_with(pip_command, folder):
+    """Runs a page's `pip install` in a new virtual environment, and returns its Python."""
+    python = folder / 'venv/bin/python'
+    subprocess.run([sys.executable, '-m', 'venv', folder / 'venv'], check=True)
+    subprocess.run([python, '-m', *shlex.split(pip_command), '--quiet'], check=True)
+    return python
 
 
 def follow_cqlsh(session, cluster, home):

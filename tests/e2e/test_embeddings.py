@@ -1,14 +1,13 @@
 """Texts found by their meaning: embeddings of a real model in a vector column, and ORDER BY … ANN
-OF. Needs onnxruntime, tokenizers (0.x) and huggingface_hub, which fetches the model by its name."""
+OF. Needs onnxruntime, tokenizers and huggingface_hub, which fetches the model by its name."""
 
 import re
 import struct
 import subprocess
-import sys
 
 import pytest
 
-from pages import MANUAL, block
+from pages import MANUAL, block, python_with
 
 MODEL = 'Xenova/all-MiniLM-L6-v2'
 TEXTS = ('A cat sleeps on the warm windowsill.', 'The kitten chased a ball of wool.',
@@ -28,12 +27,12 @@ def embed():
     tokenizers = pytest.importorskip('tokenizers')
     hub = pytest.importorskip('huggingface_hub')
     import numpy
-    tokenizer = tokenizers.Tokenizer.from_file(hub.hf_hub_download(MODEL, 'tokenizer.json'))
+    tokenizer = tokenizers.Tokenizer.from_file(hub.hf_hub_download(MODEL, 'tokenizer.json')).compile()
     session = runtime.InferenceSession(hub.hf_hub_download(MODEL, 'onnx/model.onnx'))
 
     def one(text):
-        encoded = tokenizer.encode(text)
-        ids = numpy.array([encoded.ids[:sum(encoded.attention_mask)]], dtype=numpy.int64)
+        encoded = tokenizer.encode(text, padding=None)
+        ids = numpy.array([encoded.ids], dtype=numpy.int64)
         tokens = session.run(None, {'input_ids': ids, 'attention_mask': numpy.ones_like(ids),
                                     'token_type_ids': numpy.zeros_like(ids)})[0][0]
         mean = tokens.mean(axis=0)
@@ -68,14 +67,14 @@ def test_texts_by_meaning(node, embed):
 
 
 @pytest.mark.long
-def test_program_to_copy(node):
-    """The page's program, with another port."""
-    for module in ('cassandra', 'huggingface_hub', 'numpy', 'onnxruntime', 'tokenizers'):
-        pytest.importorskip(module)
+@pytest.mark.timeout(900)
+def test_program_to_copy(node, tmp_path):
+    """The page's program with another port, and with the packages that pip installs today."""
     program = block((MANUAL / 'vector-search.md').read_text(), '# pip install')
+    python = python_with(program.splitlines()[0].removeprefix('# '), tmp_path)
     node.start()
     program = program.replace("['127.0.0.1']", f"['127.0.0.1'], port={node.port}")
-    done = subprocess.run([sys.executable, '-c', program], capture_output=True, text=True)
+    done = subprocess.run([python, '-c', program], capture_output=True, text=True)
     print(done.stdout)
     assert done.returncode == 0, done.stderr
     first = re.findall(r'^\n.*\n[\d.]+  (.*)', done.stdout, re.M)
