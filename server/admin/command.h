@@ -42,6 +42,9 @@ struct admin_command {
     const char *not_logged;
     /* The type in the audit log. The default is the name in capitals. */
     const char *audit_type;
+    /* What the command deletes, such as "snapshots". Its success is then an event, which names
+     * what it was applied to. */
+    const char *deletes;
     /* The work may continue after the answer, which is logged as "accepted", not "finished". */
     bool goes_on;
 

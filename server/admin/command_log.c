@@ -1,6 +1,7 @@
 /* See command_log.h. */
 #include "server/admin/command_log.h"
 
+#include "server/admin/relay.h"
 #include "server/admin/route_tools.h"
 #include "server/execute/audit.h"
 
@@ -131,6 +132,26 @@ void command_log_fail(struct admin_request *r, err_t err, struct bytes why)
     r->logged_text = BYTES_NULL;
 }
 
+/* Reading the timeline needs no login, so the event has neither the user nor all arguments. The
+ * node that relays a command leaves the event to the nodes that run it. */
+static void log_deletion(struct admin_request *r)
+{
+    static const char *const shown[] = {"keyspace", "keyspaces", "table",
+                                        "tables",   "tag",       "endpoints"};
+    struct buf names = buf_in(&r->arena);
+    if (r->command->deletes == NULL || admin_text(r, RELAY_ARGUMENT))
+        return;
+    for (size_t i = 0; i < sizeof shown / sizeof *shown; i++) {
+        const char *const *values;
+        size_t count = admin_list(r, shown[i], &values);
+        for (size_t k = 0; k < count && names.n < EVENT_TEXT_BYTES; k++)
+            buf_printf(&names, "%s%s %s", k ? "" : "; ", k ? "," : shown[i], values[k]);
+    }
+    control_log(r->admin->control, EVENT_DELETION, EVENT_INFO,
+                "the command %s, which discards %s, has finished%.*s", r->command->name,
+                r->command->deletes, BYTES_FMT(buf_bytes(&names)));
+}
+
 /* The problem of an import is left out, because it may quote the file's data. */
 void command_log_answer(struct admin_request *r, uint32_t status, const json_t *answer)
 {
@@ -145,5 +166,7 @@ void command_log_answer(struct admin_request *r, uint32_t status, const json_t *
     else
         put_line(r, audit_type_of(r), "OTHER", r->command->goes_on ? "accepted" : "finished",
                  r->logged_text);
+    if (error == NULL)
+        log_deletion(r);
     r->logged_text = BYTES_NULL;
 }

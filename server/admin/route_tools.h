@@ -66,6 +66,8 @@ void purge_report_begin(struct admin_request *r);
 json_t *purge_report_end(struct admin_request *r);
 /* Merges one node's answer to route_maintenance() into that of several. */
 void maintenance_merge(json_t *sum, json_t *answer);
+/* Does the same for route_events(). */
+void events_merge(json_t *sum, json_t *answer);
 /* Does the same for forcecompact_finish. In route_purge.c. */
 void forcecompact_merge(json_t *sum, json_t *answer);
 /* Answers with what the shard that was asked says. In route_auto.c. */

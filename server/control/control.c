@@ -187,6 +187,7 @@ err_t control_init(struct control *c, const struct control_options *o, struct sc
     common_time_init(&c->time, now);
     list_init(&c->changes);
     list_init(&c->answers);
+    list_init(&c->hint_reports);
     list_init(&c->room_questions);
     prng_init(&c->random, o->seed);
     c->timeuuid.clock_seq_node = (prng_u64(&c->random) & 0x3fffffffffffffff) | 0x8000010000000000;
@@ -232,8 +233,8 @@ void control_free(struct control *c)
     if (c->view)
         view_unref(c->view);
     buf_free(&c->failed);
-    buf_free(&c->notes);
-    buf_free(&c->remarks);
+    event_log_free(&c->log);
+    hint_log_free(c);
     pulses_free(&c->pulses);
     buf_free(&c->recovered.text);
     buf_free(&c->asked.text);
@@ -587,7 +588,9 @@ static bool handle_metadata_events(struct control *c)
             buf_put_bytes(&c->failed, e.message);
             break;
         case METADATA_RECOVERED: control_note_outcome(&c->recovered, &e); break;
-        case METADATA_TOLD: buf_printf(&c->notes, "%.*s\n", BYTES_FMT(e.message)); break;
+        case METADATA_TOLD:
+            control_log(c, EVENT_CLUSTER, EVENT_WARN, "%.*s", BYTES_FMT(e.message));
+            break;
         }
     }
     return any;
@@ -763,7 +766,13 @@ void control_message(struct control *c, struct now now, struct message *m)
         missed_repaired(c, &container_of(m, struct message_caught_up, head)->repaired);
         message_free(m);
         break;
+    case VERB_EVENT: {
+        struct message_event *e = container_of(m, struct message_event, head);
+        event_log_add(&c->log, now, e->kind, e->level, e->text);
+        return message_free(m);
+    }
     case VERB_KEEPS:
+        hint_log_take(c, &container_of(m, struct message_keeps, head)->news.tallies);
         keeps_take(c, container_of(m, struct message_keeps, head));
         missed_take(c, container_of(m, struct message_keeps, head));
         message_reply(&c->out, m, OK);
@@ -819,6 +828,7 @@ void control_tick(struct control *c, struct now now)
     look_behind(c);
     peers_save(c);
     missed_tick(c);
+    events_tick(c);
     moves_tick(c);
     control_settle(c);
 }

@@ -20,6 +20,7 @@
 #include "server/cluster/gossip/gossip.h"
 #include "server/cluster/metadata/metadata.h"
 #include "server/control/common_time.h"
+#include "server/control/event_log.h"
 #include "server/control/pulse.h"
 #include "server/shard/node.h"
 
@@ -294,9 +295,10 @@ const struct control_outcome *control_recovered(const struct control *c);
 int64_t control_missed_since_s(const struct control *c, const struct member *m);
 /* The messages that the driver has to carry. */
 struct message_queue *control_out(struct control *c);
-/* Lines for the log: warnings, and others. The driver empties them. */
-struct buf *control_notes(struct control *c);
-struct buf *control_remarks(struct control *c);
+/* The node's events. The driver drains them into the server log. */
+struct event_log *control_event_log(struct control *c);
+void control_log(struct control *c, enum event_kind kind, enum event_level level, const char *fmt,
+                 ...) __attribute__((format(printf, 4, 5)));
 /* Random numbers for all that runs on control's thread. */
 struct prng *control_random(struct control *c);
 /* True if no view and no schema change is under way. */

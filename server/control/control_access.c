@@ -66,16 +66,6 @@ struct message_queue *control_out(struct control *c)
     return &c->out;
 }
 
-struct buf *control_notes(struct control *c)
-{
-    return &c->notes;
-}
-
-struct buf *control_remarks(struct control *c)
-{
-    return &c->remarks;
-}
-
 struct prng *control_random(struct control *c)
 {
     return &c->random;

@@ -80,12 +80,12 @@ static void maybe_supersede(struct control *c, const struct metadata_state *s,
     c->elsewhere.superseded_by = e->address;
     address_format(e->address, peer);
     address_format(c->node->internode, own);
-    buf_printf(&c->notes,
-               "this node stops serving: it is in a new cluster, while %s is a member of an "
-               "existing cluster of the same name. If this node has lost its disk, stop it, empty "
-               "its data directory (keep internode.key), and start it with "
-               "replace_address_first_boot: %s\n",
-               peer, own);
+    control_log(c, EVENT_CLUSTER, EVENT_WARN,
+                "this node stops serving: it is in a new cluster, while %s is a member of an "
+                "existing cluster of the same name. If this node has lost its disk, stop it, empty "
+                "its data directory (keep internode.key), and start it with "
+                "replace_address_first_boot: %s",
+                peer, own);
 }
 
 static void maybe_give_way(struct control *c, const struct metadata_state *s, struct address peer)

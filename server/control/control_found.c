@@ -189,24 +189,29 @@ static void tell_silence(struct control *c)
         return;
     c->silence_told = c->now.mono;
     if (c->options.seeds_count == 0 && c->options.lacks_seeds) {
-        buf_put_str(&c->notes, "this node waits to join the cluster: no name of a seed has an "
-                               "address yet. Check seeds, and the name server\n");
+        control_log(c, EVENT_CLUSTER, EVENT_WARN,
+                    "this node waits to join the cluster: no name of a seed has an "
+                    "address yet. Check seeds, and the name server");
         return;
     }
     if (is_founder(c) && c->options.seeds_count < 2) {
-        buf_put_str(&c->notes,
+        control_log(c, EVENT_CLUSTER, EVENT_WARN,
                     "this node waits to join the cluster: it is its only seed, and no member has "
-                    "connected to it yet. Start a member, or list running nodes as seeds\n");
+                    "connected to it yet. Start a member, or list running nodes as seeds");
         return;
     }
-    buf_put_str(&c->notes, "this node waits to join the cluster: none of its seeds answers (");
-    for (size_t i = 0, told = 0; i < c->options.seeds_count; i++) {
+    struct buf seeds = {0};
+    for (size_t i = 0; i < c->options.seeds_count; i++) {
         char address[ADDRESS_TEXT_MAX];
         address_format(c->options.seeds[i], address);
         if (!address_equal(c->options.seeds[i], c->node->internode))
-            buf_printf(&c->notes, "%s%s", told++ ? ", " : "", address);
+            buf_printf(&seeds, "%s%s", seeds.n ? ", " : "", address);
     }
-    buf_put_str(&c->notes, "). Start a seed, or list running nodes as seeds\n");
+    control_log(c, EVENT_CLUSTER, EVENT_WARN,
+                "this node waits to join the cluster: none of its seeds answers (%.*s). Start a "
+                "seed, or list running nodes as seeds",
+                BYTES_FMT(buf_bytes(&seeds)));
+    buf_free(&seeds);
 }
 
 static void ask_members(struct control *c)
@@ -233,9 +238,8 @@ void found_settle(struct control *c)
     }
     bool all = have_answered(c, &cluster);
     if (cluster) {
-        buf_put_str(
-            &c->notes,
-            "another seed has founded the cluster, or is about to: this node will join it\n");
+        control_log(c, EVENT_CLUSTER, EVENT_WARN,
+                    "another seed has founded the cluster, or is about to: this node will join it");
         join(c);
         return;
     }

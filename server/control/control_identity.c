@@ -62,10 +62,10 @@ static err_t maybe_clone(struct control *c, struct arena *a, struct fail *fail)
                         BYTES_FMT(name));
     }
     if (s)
-        buf_printf(&c->notes,
-                   "this copy of a node of the cluster \"%.*s\" now belongs to the new cluster "
-                   "\"%.*s\" (clone_as)\n",
-                   BYTES_FMT(s->cluster_name), BYTES_FMT(name));
+        control_log(c, EVENT_CLUSTER, EVENT_WARN,
+                    "this copy of a node of the cluster \"%.*s\" now belongs to the new cluster "
+                    "\"%.*s\" (clone_as)",
+                    BYTES_FMT(s->cluster_name), BYTES_FMT(name));
     err_t err = become_clone(c);
     return err == OK ? OK : fail_set(fail, err, "cannot write the node's state: %s", err_name(err));
 }
@@ -125,7 +125,8 @@ void identity_dialled(struct control *c, struct address peer)
     c->identity.is_checking = false;
     control_go_online(c, c->now);
     address_format(peer, text);
-    buf_printf(&c->remarks, "this node has a new address; it is no longer at %s\n", text);
+    control_log(c, EVENT_CLUSTER, EVENT_INFO, "this node has a new address; it is no longer at %s",
+                text);
 }
 
 bool identity_is_settled(struct control *c)
@@ -135,10 +136,10 @@ bool identity_is_settled(struct control *c)
     if (!address_is_none(rival) && !c->identity.told_rival) {
         c->identity.told_rival = true;
         address_format(rival, text);
-        buf_printf(&c->notes,
-                   "other nodes know this node's host id at %s: waiting until they mark that "
-                   "process as down\n",
-                   text);
+        control_log(c, EVENT_CLUSTER, EVENT_WARN,
+                    "other nodes know this node's host id at %s: waiting until they mark that "
+                    "process as down",
+                    text);
     }
     return !c->identity.is_checking && address_is_none(rival) && c->failed.n == 0;
 }
@@ -181,10 +182,10 @@ void identity_conflict(struct control *c, const struct gossip_event *e)
     }
     address_format(e->address, refused);
     address_format(gossip_address(c->gossip, &e->host_id), kept);
-    buf_printf(&c->notes,
-               "the process at %s uses the host id of the node at %s, and is ignored: is its data "
-               "directory a copy?\n",
-               refused, kept);
+    control_log(c, EVENT_CLUSTER, EVENT_WARN,
+                "the process at %s uses the host id of the node at %s, and is ignored: is its data "
+                "directory a copy?",
+                refused, kept);
 }
 
 /* A node at its own address, or one that serves, is not the newcomer. */

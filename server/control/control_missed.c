@@ -57,14 +57,19 @@ static void follow_kept(struct control *c, const struct message_keeps *m)
     for (uint32_t i = kept->count; i-- > 0;) {
         struct missed_writes lost = kept->items[i];
         lost.until_s = wall_s(c->now.wall);
-        lost.keyspaces = m->has_lost_hints ? MISSED_ALL_KEYSPACES : 0;
+        lost.keyspaces = m->news.has_damage ? MISSED_ALL_KEYSPACES : 0;
         if (keeps_none_for(c, lost.member)) {
             kept->items[i] = kept->items[--kept->count];
             lost.keyspaces |=
                 keyspaces_expired_after(c->view->schema, lost.until_s - lost.since_s + KEPT_LATE_S);
         }
-        if (lost.keyspaces)
-            missed_add(&c->missed.others, &lost);
+        const struct member *member = view_member(c->view, lost.member);
+        if (lost.keyspaces == 0 || member == NULL)
+            continue;
+        missed_add(&c->missed.others, &lost);
+        control_log(c, EVENT_HINTS, EVENT_WARN, "hints for %s may have %s",
+                    member_name(member).text,
+                    m->news.has_damage ? "been lost in a damaged file" : "expired");
     }
 }
 
@@ -185,10 +190,10 @@ static void review(struct control *c)
     }
     catch_up_tick(own, now_s);
     if (own->missed.since_s && !was_behind)
-        buf_printf(&c->notes,
-                   "this node may lack writes of the last %lld s, for which there are no hints; "
-                   "its repair is due in %lld s\n",
-                   (long long)(now_s - own->missed.since_s), (long long)(own->round_s - now_s));
+        control_log(c, EVENT_HINTS, EVENT_WARN,
+                    "this node may lack writes of the last %lld s, for which there are no hints; "
+                    "its repair is due in %lld s",
+                    (long long)(now_s - own->missed.since_s), (long long)(own->round_s - now_s));
     arena_init(&a, 0);
     save(c, &a);
     struct bytes records = encode_records(c, ANNOUNCED_BYTES_MAX, &a);
@@ -210,8 +215,8 @@ void missed_tick(struct control *c)
 
 void missed_take(struct control *c, const struct message_keeps *m)
 {
-    for (uint32_t i = 0; i < m->missed.count; i++)
-        missed_add(&c->missed.others, &m->missed.items[i]);
+    for (uint32_t i = 0; i < m->news.missed.count; i++)
+        missed_add(&c->missed.others, &m->news.missed.items[i]);
     follow_kept(c, m);
     review(c);
 }
@@ -221,7 +226,8 @@ void missed_repaired(struct control *c, const struct missed_writes *repaired)
     bool was_behind = c->missed.own.missed.since_s;
     catch_up_repaired(&c->missed.own, repaired);
     if (was_behind && c->missed.own.missed.since_s == 0)
-        buf_put_str(&c->remarks, "this node has been repaired, and no longer lacks writes\n");
+        control_log(c, EVENT_HINTS, EVENT_INFO,
+                    "this node has been repaired, and no longer lacks writes");
     review(c);
 }
 

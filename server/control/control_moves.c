@@ -128,7 +128,7 @@ static bool are_done(const struct control *c, bool but_leaving)
     return true;
 }
 
-static void note_passed(struct control *c, const struct view *v)
+void moves_note_passed(struct control *c, const struct view *v)
 {
     const struct metadata_state *s = metadata_current(c->metadata);
     for (uint8_t i = 0; s && i < s->changes.passed.count; i++) {
@@ -137,31 +137,18 @@ static void note_passed(struct control *c, const struct view *v)
         if (m == NULL || change_passes_over(&c->moves_passed, m->number))
             continue;
         address_format(gossip_address(c->gossip, &m->host_id), address);
-        buf_printf(&c->notes,
-                   "token ranges are being reassigned without %s, which is down: it will stream "
-                   "its new ranges when it is back\n",
-                   address);
+        control_log(c, EVENT_CLUSTER, EVENT_WARN,
+                    "token ranges are being reassigned without %s, which is down: it will stream "
+                    "its new ranges when it is back",
+                    address);
         if (moves_view(v) && moves_gives_up(moves_view(v), m->number))
-            buf_printf(
-                &c->notes,
+            control_log(
+                c, EVENT_CLUSTER, EVENT_WARN,
                 "%s loses ranges while it is down: writes to them that reached no other node are "
-                "lost. When it is back, run nodetool cleanup on it to free their space\n",
+                "lost. When it is back, run nodetool cleanup on it to free their space",
                 address);
     }
     c->moves_passed = s ? s->changes.passed : (struct change_passed){0};
-}
-
-void moves_note(struct control *c, const struct view *was, const struct view *is)
-{
-    note_passed(c, is);
-    uint8_t before = was ? was->changes.step : CHANGE_WAITING, now = is->changes.step;
-    if (before == now)
-        return;
-    buf_put_str(&c->notes,
-                now == CHANGE_COPY   ? "pending ranges: the new replicas are streaming their data\n"
-                : now == CHANGE_BOTH ? "pending ranges: old and new replicas are being "
-                                       "synchronized, and both count for consistency levels\n"
-                                     : "there are no pending ranges any more\n");
 }
 
 /* --- Steps ------------------------------------------------------------------------------------ */
@@ -285,7 +272,8 @@ static bool can_sync(struct control *c)
         char address[ADDRESS_TEXT_MAX];
         const char *action, *why = moves_why(absent, &action);
         address_format(absent->internode, address);
-        buf_printf(&c->notes, "the pending ranges wait for %s, %s. %s\n", address, why, action);
+        control_log(c, EVENT_CLUSTER, EVENT_WARN, "the pending ranges wait for %s, %s. %s", address,
+                    why, action);
         c->moves_waited = both->changes.step_epoch;
     }
     return false;
@@ -610,7 +598,7 @@ void moves_settle(struct control *c)
          changes_missing(c, metadata_current(c->metadata)->epoch + 1, false, 1) > 0))
         return;
     control_enter(c, STAGE_LEFT);
-    buf_put_str(&c->notes, "this node has left the cluster: it can be stopped\n");
+    control_log(c, EVENT_CLUSTER, EVENT_WARN, "this node has left the cluster: it can be stopped");
     gossip_shut_down(c->gossip, c->now);
 }
 

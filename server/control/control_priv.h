@@ -131,7 +131,10 @@ struct control {
     int64_t truncate_timeout_us;
     struct buf failed;
     uint64_t rolled_back_mark;
-    struct buf notes, remarks;
+    struct event_log log;
+    /* A bit for each member number: the last event about its liveness said that it is down. */
+    uint8_t logged_down[(UINT16_MAX + 1) / 8];
+    struct list hint_reports; /* control_hint_log.c */
     struct pulses pulses;
     /* This node's troubles as they were told last, when that was, and when each began. */
     struct troubles troubles;
@@ -241,8 +244,8 @@ void moves_tick(struct control *c);
 struct mono_us moves_deadline(const struct control *c);
 /* Has the next tick look whether a step can be taken: something was heard that may allow it. */
 void moves_look_soon(struct control *c);
-/* Tells the operator when a step was taken. */
-void moves_note(struct control *c, const struct view *was, const struct view *is);
+/* Tells the operator of members that a change goes on without. */
+void moves_note_passed(struct control *c, const struct view *v);
 /* Takes note that a shard has done its part of a step, and announces when the node has. */
 void moves_take(struct control *c, const struct message_moved *m);
 /* Takes the outcome of control_ask_statement(). False: m is the reply to something else. */
@@ -299,6 +302,21 @@ void lacks_take(struct control *c, const struct message_lacks *m);
 void keeps_note(const struct control *c, struct member *m);
 /* Marks those of the members, which ascend by number, for which any of them keeps hints. */
 void keeps_mark(const struct control *c, struct member *members, size_t count);
+
+/* control_events.c */
+struct member_name {
+    char text[200];
+};
+/* Returns how events name a member: "address (datacenter, rack)". */
+struct member_name member_name(const struct member *m);
+/* `was` is NULL for the first view. */
+void events_note_view(struct control *c, const struct view *was, const struct view *is);
+void events_tick(struct control *c);
+
+/* control_hint_log.c */
+void hint_log_take(struct control *c, const struct hint_tallies *l);
+void hint_log_tick(struct control *c);
+void hint_log_free(struct control *c);
 
 /* control_missed.c: writes that members have missed, and for which there are no hints. */
 void missed_load(struct control *c);

@@ -21,12 +21,13 @@ static void follow(struct control *c, enum trouble which, struct troubles *is)
     is->of[which].since_s = had ? was->of[which].since_s : wall_s(c->now.wall);
     if (has && !had) {
         c->troubles_began[which] = c->now.mono;
-        buf_printf(which == TROUBLE_SLOW ? &c->remarks : &c->notes, "this node is %s: %s\n",
-                   trouble_name(which), is->of[which].cause);
+        control_log(c, EVENT_CLUSTER, which == TROUBLE_SLOW ? EVENT_ROUTINE : EVENT_WARN,
+                    "this node is %s: %s", trouble_name(which), is->of[which].cause);
     }
     if (had && !has)
-        buf_printf(&c->remarks, "this node is no longer %s, after %.1f s\n", trouble_name(which),
-                   (double)(c->now.mono.us - c->troubles_began[which].us) / 1e6);
+        control_log(c, EVENT_CLUSTER, which == TROUBLE_SLOW ? EVENT_ROUTINE : EVENT_INFO,
+                    "this node is no longer %s, after %.1f s", trouble_name(which),
+                    (double)(c->now.mono.us - c->troubles_began[which].us) / 1e6);
 }
 
 static void tell_clock(const struct common_time *t, struct troubles *out)
@@ -105,11 +106,11 @@ void unreached_review(struct control *c)
             continue;
         address_format(m->internode, address);
         if (is)
-            buf_printf(&c->notes,
-                       "%s is not reachable: it is running, but connections to it fail\n", address);
+            control_log(c, EVENT_CLUSTER, EVENT_WARN,
+                        "%s is not reachable: it is running, but connections to it fail", address);
         else
-            buf_printf(&c->remarks, "%s is no longer in the state \"running but not reachable\"\n",
-                       address);
+            control_log(c, EVENT_CLUSTER, EVENT_INFO,
+                        "%s is no longer in the state \"running but not reachable\"", address);
     }
     if (value.n || said.n)
         gossip_announce(c->gossip, GOSSIP_UNREACHED, value.n ? buf_bytes(&value) : bytes_str(""));

@@ -371,7 +371,8 @@ void control_make_view(struct control *c)
     arena_free(&a);
     make_events(c, c->view, v);
     missed_note_view(c, c->view, v);
-    moves_note(c, c->view, v);
+    moves_note_passed(c, v);
+    events_note_view(c, c->view, v);
     metadata_set_streams(c->metadata, streams_for(c, v->next ? v->next : v));
     if (c->told)
         view_unref(c->told);

@@ -88,9 +88,8 @@ struct coord_env {
     struct spread_hint *hints_waiting, *hints_waiting_last;
     /* This shard's part of limits->hint_bytes, or NULL. */
     int64_t *hint_bytes;
-    /* Writes without a hint, of which control has not been told yet; or NULL. */
-    struct missed_list *missed;
-    bool has_damaged_hints; /* likewise: hints for unknown members are gone */
+    /* What control has not been told yet about hints; or NULL. */
+    struct hint_news *hint_news;
     /* How long keepers of batches, and nodes that pass a write on in a far datacenter, have lately
      * taken at the most: see spread_note_trip(). 0: not known. */
     int64_t keeper_us, forwarder_us;

@@ -23,7 +23,7 @@
 #include "repair/local.h"
 #include "server/cluster/features.h"
 #include "server/coord/hint_limit.h"
-#include "server/coord/hint_lost.h"
+#include "server/coord/hint_news.h"
 #include "server/coord/outcome.h"
 
 enum {
@@ -101,20 +101,31 @@ bool spread_avoids(const struct spread *s, const struct member *m)
 
 /* --- Hints ------------------------------------------------------------------------------------ */
 
-bool spread_may_hint(const struct spread *s, const struct part *p, const struct member *m)
+/* Returns FATE_STORED if the settings allow a hint, and else the reason against it. */
+static enum hint_fate hint_fate_of(const struct spread *s, const struct part *p,
+                                   const struct member *m)
 {
     const struct coord_limits *limits = s->o.env->limits;
-    if (m == view_self(s->view) || p->mutation->table->options.gc_grace_seconds <= 0)
-        return false;
+    if (m == view_self(s->view))
+        return FATE_NOT_WRITTEN;
+    if (p->mutation->table->options.gc_grace_seconds <= 0)
+        return FATE_NO_GRACE;
     if (s->o.replay)
-        return true;
+        return FATE_STORED;
     if (limits == NULL || !limits->hinted_handoff_enabled)
-        return false;
+        return FATE_DISABLED;
     for (size_t i = 0; i < limits->hints_disabled_dcs_count; i++)
         if (bytes_equal(limits->hints_disabled_dcs[i], m->dc))
-            return false;
+            return FATE_DC_DISABLED;
     return m->up || m->down_since.us == 0 ||
-           s->o.env->now.mono.us - m->down_since.us <= limits->max_hint_window_us;
+                   s->o.env->now.mono.us - m->down_since.us <= limits->max_hint_window_us
+               ? FATE_STORED
+               : FATE_WINDOW_OVER;
+}
+
+bool spread_may_hint(const struct spread *s, const struct part *p, const struct member *m)
+{
+    return hint_fate_of(s, p, m) == FATE_STORED;
 }
 
 static void send_hint(struct spread_hint *x, struct message_queue *out)
@@ -148,10 +159,14 @@ static void send_hint(struct spread_hint *x, struct message_queue *out)
 }
 
 /* If the member is the only replica, no other one has the write either. */
-static void lose_hint(const struct spread *s, const struct part *p, member_number member)
+static void lose_hint(const struct spread *s, const struct part *p, member_number member,
+                      enum hint_fate fate)
 {
     struct coord_env *e = s->o.env;
-    e->metrics.hints_failed += member != view_own_number(s->view);
+    if (member != view_own_number(s->view)) {
+        e->metrics.hints_failed++;
+        hint_count(e, member, fate);
+    }
     if (p->all.count > 1)
         hint_lost(e, member, &p->mutation->table->id, e->now.wall);
 }
@@ -165,9 +180,12 @@ static void store_hint(struct coord_write *w, struct part *p, uint16_t replica,
     struct spread *s = w->spread;
     struct coord_env *e = s->o.env;
     const struct member *to = member_of(p, replica);
-    if (local_hints_table(e->view->schema) == NULL || !spread_may_hint(s, p, to) ||
-        (!s->o.replay && hint_limit_is_reached(e, to->number)))
-        return lose_hint(s, p, to->number);
+    enum hint_fate fate =
+        local_hints_table(e->view->schema) ? hint_fate_of(s, p, to) : FATE_DISABLED;
+    if (fate == FATE_STORED && !s->o.replay && hint_limit_is_reached(e, to->number))
+        fate = FATE_LIMIT_REACHED;
+    if (fate != FATE_STORED)
+        return lose_hint(s, p, to->number, fate);
     struct spread_hint *x = arena_new(s->o.arena, struct spread_hint);
     x->spread.write = w;
     x->target = to->host_id;
@@ -840,10 +858,9 @@ static void hint_reply(struct coord_write *w, struct spread_write *x, err_t err,
     next_hint(e, out);
     p->hints_out--;
     if (err != OK) {
-        lose_hint(w->spread, p, x->member);
+        lose_hint(w->spread, p, x->member, FATE_NOT_WRITTEN);
     } else {
-        e->hints_stored++;
-        hint_limit_add(e, x->member, (int64_t)p->mutation->bytes.n);
+        hint_stored(e, x->member, p->mutation->bytes.n);
     }
     if (err == OK && replica != UINT16_MAX)
         p->hinted |= bit(replica);

@@ -15,6 +15,7 @@
 #include "cql/data/read.h"
 #include "cql/schema/change.h"
 #include "server/cluster/view.h"
+#include "server/message/hint_tally.h"
 #include "server/message/message_trace.h"
 
 enum verb {
@@ -362,16 +363,19 @@ struct message_lacks {
 };
 
 /* VERB_KEEPS: a shard tells control for which members it keeps hints that they should have had by
- * now, and which writes have no hint. */
+ * now, which writes have no hint, and what has become of hints. */
 enum { KEEPS_MAX = 256 };
 struct message_keeps {
     struct message head;
     uint16_t count;
     member_number members[KEEPS_MAX];
     bool has_scanned; /* that list is complete */
-    /* These are about the time since the last message. */
-    bool has_lost_hints; /* by damage, so their members are not known */
-    struct missed_list missed;
+    /* What has happened since the last message. */
+    struct hint_news {
+        bool has_damage; /* hints for unknown members are gone */
+        struct missed_list missed;
+        struct hint_tallies tallies;
+    } news;
 };
 
 /* VERB_CAUGHT_UP: shard 0 tells control, one way, that a record of the view has been repaired. */

@@ -113,7 +113,8 @@ static void step(struct damage *d, struct own_table *x, const struct table *t)
     if (dropped)
         say_dropped(s, t, dropped);
     d->dropped += dropped;
-    s->host.coord.has_damaged_hints |= dropped && t == local_hints_table(s->host.schema);
+    if (dropped && t == local_hints_table(s->host.schema) && s->host.coord.hint_news)
+        s->host.coord.hint_news->has_damage = true;
     if (x->is_walked) {
         d->due.us = s->host.now.mono.us + STEP_PAUSE_US;
         return;

@@ -6,7 +6,7 @@
 #include "repair/hints.h"
 #include "repair/local.h"
 #include "server/coord/hint_limit.h"
-#include "server/coord/hint_lost.h"
+#include "server/coord/hint_news.h"
 #include "server/parts/hint_sizes.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_hints.h"
@@ -24,6 +24,7 @@ enum {
     READ_BYTES_MAX = 128 * 1024,
     LOOK_US = 50 * 1000, /* between two looks at everything */
     IDLE_LOOK_US = 300 * 1000,
+    TALLIES_US = 1000 * 1000,    /* between two reports that have only counts */
     BEHIND_US = 5 * 1000 * 1000, /* who has not had its hints for so long is behind */
     PENDING_MAX = 5000,          /* hints counted for whoever asks how many wait */
     /* Of hints on their way from this shard. Beyond it a node has one batch at a time. */
@@ -64,6 +65,7 @@ struct batch {
 struct hint_send {
     struct batch *batch;
     uint32_t slot;
+    member_number member;
     struct message_write message;
 };
 
@@ -92,7 +94,8 @@ struct hinter {
     struct sender keeps_sender;
     struct message_keeps keeps;
     bool tells_keeps;
-    struct missed_list missed; /* since then */
+    struct hint_news news; /* since then */
+    struct mono_us tallies_due;
 };
 
 static const struct part_calls hinter_calls;
@@ -106,8 +109,8 @@ void hinter_new(struct shard *s)
     h->sender.reply = reply;
     h->keeps_sender.reply = keeps_told;
     h->shard = s;
-    s->host.coord.missed = &h->missed;
-    s->host.coord.has_damaged_hints = store_is_rebuilding(s->store);
+    s->host.coord.hint_news = &h->news;
+    h->news.has_damage = store_is_rebuilding(s->store);
     h->pace = s->node->hints_pace;
     h->next_batch = MONO_NEVER;
     hint_sizes_init(&h->sizes, s);
@@ -135,6 +138,12 @@ static void target_free(struct hinter *h, struct target *t)
     free(t);
 }
 
+static void news_free(struct hint_news *n)
+{
+    free(n->missed.items);
+    free(n->tallies.items);
+}
+
 static void hinter_free(struct part *p)
 {
     struct hinter *h = container_of(p, struct hinter, part);
@@ -145,9 +154,9 @@ static void hinter_free(struct part *p)
     }
     cursor_close(&h->scan);
     hint_sizes_free(&h->sizes);
-    h->shard->host.coord.missed = NULL;
-    free(h->missed.items);
-    free(h->keeps.missed.items);
+    h->shard->host.coord.hint_news = NULL;
+    news_free(&h->news);
+    news_free(&h->keeps.news);
     free(h);
 }
 
@@ -217,6 +226,7 @@ static void send_hint(struct hinter *h, struct batch *b, const struct member *to
     struct hint_send *x = arena_new(&b->arena, struct hint_send);
     x->batch = b;
     x->slot = slot;
+    x->member = to->number;
     const struct table *table = schema_table_by_id(e->view->schema, &m->table_id);
     x->message = (struct message_write){
         .head = {.sender = &h->sender,
@@ -253,7 +263,8 @@ static bool is_for(const struct hinter *h, const struct target *t, const struct 
 }
 
 /* A hint for a table that has been truncated since is no loss. */
-static void drop_hint(struct hinter *h, struct batch *b, uint32_t slot, struct bytes mutation)
+static void drop_hint(struct hinter *h, struct batch *b, uint32_t slot, struct bytes mutation,
+                      enum hint_fate fate)
 {
     struct coord_env *e = env_of(h);
     const struct member *to = view_member_by_id(e->view, &b->target->id);
@@ -265,6 +276,9 @@ static void drop_hint(struct hinter *h, struct batch *b, uint32_t slot, struct b
         hint_lost(e, to->number, NULL, e->now.wall);
     else if (schema_live_table(e->view->schema, &m.table_id, m.incarnation))
         hint_lost(e, to->number, &m.table_id, m.created);
+    else
+        fate = FATE_TABLE_GONE;
+    hint_count(e, to->number, fate);
 }
 
 /* Hints that are for all who are replicas now. */
@@ -352,11 +366,11 @@ static err_t take_rows(struct hinter *h, struct batch *b, const struct member *t
             return OK;
         uint32_t slot = hints_add(&b->hints, it.op.ck, timestamp, bytes);
         if (!good || hint_is_useless(e->view->schema, mutation, e->now.wall))
-            drop_hint(h, b, slot, mutation);
+            drop_hint(h, b, slot, mutation, good ? FATE_TOO_OLD : FATE_MALFORMED);
         else if (to && is_for(h, t, &m))
             send_hint(h, b, to, slot, &m, mutation);
         else if (mutation_validate(mutation) != OK) /* the others would be lost with it */
-            drop_hint(h, b, slot, mutation);
+            drop_hint(h, b, slot, mutation, FATE_MALFORMED);
         else
             spread_later(others, slot, mutation);
     }
@@ -590,24 +604,25 @@ static void keeps_told(struct sender *sender, struct message *m)
 }
 
 /* Tells control when there are others than before for whom hints have waited for long, or when
- * hints have been lost. */
+ * there is news. */
 static void tell_keeps(struct hinter *h)
 {
-    struct coord_env *e = env_of(h);
-    struct message_keeps now = {
-        .has_scanned = h->scanned, .has_lost_hints = e->has_damaged_hints, .missed = h->missed};
+    const struct coord_env *e = env_of(h);
+    struct message_keeps now = {.has_scanned = h->scanned, .news = h->news};
+    bool has_news = h->news.missed.count || h->news.has_damage ||
+                    (h->news.tallies.count && e->now.mono.us >= h->tallies_due.us);
     for (const struct target *t = h->targets; t && now.count < KEEPS_MAX; t = t->next) {
         const struct member *m = view_member_by_id(e->view, &t->id);
         if (m && e->now.mono.us - t->since.us >= BEHIND_US)
             now.members[now.count++] = m->number;
     }
-    if (h->tells_keeps || (now.missed.count == 0 && !now.has_lost_hints &&
-                           now.has_scanned == h->keeps.has_scanned && now.count == h->keeps.count &&
-                           memcmp(now.members, h->keeps.members, sizeof now.members) == 0))
+    if (h->tells_keeps ||
+        (!has_news && now.has_scanned == h->keeps.has_scanned && now.count == h->keeps.count &&
+         memcmp(now.members, h->keeps.members, sizeof now.members) == 0))
         return;
-    free(h->keeps.missed.items);
-    h->missed = (struct missed_list){0};
-    e->has_damaged_hints = false;
+    news_free(&h->keeps.news);
+    h->news = (struct hint_news){0};
+    h->tallies_due.us = e->now.mono.us + TALLIES_US;
     h->keeps = now;
     h->keeps.head = (struct message){.sender = &h->keeps_sender,
                                      .from = h->shard->id,
@@ -675,7 +690,7 @@ static void hinter_view_changed(struct part *p)
 static void hinter_drain(struct part *p)
 {
     struct hinter *h = container_of(p, struct hinter, part);
-    if (h->missed.count)
+    if (h->news.missed.count)
         tell_keeps(h);
 }
 
@@ -692,9 +707,11 @@ static void reply(struct sender *sender, struct message *m)
     struct hint_send *x = container_of(m, struct hint_send, message.head);
     struct batch *b = x->batch;
     if (hint_outcome_of(m->err) == HINT_DROPPED)
-        drop_hint(h, b, x->slot, x->message.mutation);
+        drop_hint(h, b, x->slot, x->message.mutation, FATE_REFUSED);
     else
         hints_answer(&b->target->delivery, &b->hints, x->slot, hint_outcome_of(m->err));
+    if (m->err == OK)
+        hint_count(env_of(h), x->member, FATE_DELIVERED);
     if (!hints_all_answered(&b->hints))
         return;
     end_batch(h, b);

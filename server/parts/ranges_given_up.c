@@ -8,6 +8,7 @@
 #include "server/cluster/features.h"
 #include "server/cluster/metadata/change.h"
 #include "server/coord/moves.h"
+#include "server/message/event.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/shard.h"
 #include "storage/jobs/emptying.h"
@@ -385,8 +386,24 @@ static void give_up_walk(struct ranges_given_up *g)
     forget_walk(g);
 }
 
+static void log_walk(struct ranges_given_up *g)
+{
+    const struct token_map *tokens = g->is_back ? &g->back : &g->given;
+    struct buf names = {0};
+    for (size_t i = 0; i < tokens->count; i++)
+        buf_printf(&names, "%s%.*s", i ? ", " : "", BYTES_FMT(tokens->entries[i].keyspace));
+    event_send(&g->shard->out, g->shard->id, EVENT_DELETION, EVENT_INFO,
+               "shard %u has deleted %llu partitions in ranges that this node has given up, of the "
+               "keyspaces %.*s",
+               (unsigned)g->shard->id, (unsigned long long)emptying_partitions(g->walk),
+               BYTES_FMT(buf_bytes(&names)));
+    buf_free(&names);
+}
+
 static void end_walk(struct ranges_given_up *g)
 {
+    if (emptying_partitions(g->walk))
+        log_walk(g);
     g->emptied = g->is_back;
     answer(g, &g->asked, OK, emptying_partitions(g->walk));
     forget_walk(g);

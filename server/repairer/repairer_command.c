@@ -282,11 +282,11 @@ static void command_end(struct command *c)
     r->stats.commands_failed += c->err != OK;
     if (!c->moves)
         history_command_ended(r->history, c, c->err != OK ? c->error : NULL);
-    if (c->over == NULL)
-        return;
     struct repair_command_info info;
     info_of(c, &info);
-    c->over(c->ctx, &info);
+    repairer_log_result(r, &info);
+    if (c->over)
+        c->over(c->ctx, &info);
 }
 
 /* --- Its sessions ----------------------------------------------------------------------------- */

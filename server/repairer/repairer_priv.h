@@ -157,6 +157,9 @@ void commands_drain(struct repairer *r);
 void commands_trim(struct repairer *r);
 void commands_free(struct repairer *r);
 
+/* repairer_log.c: logs the result of a command that has ended. */
+void repairer_log_result(struct repairer *r, const struct repair_command_info *info);
+
 /* repairer_history.c: writes what became of commands and sessions into system_distributed. As in
  * Cassandra, what cannot be written is lost. */
 struct repair_history *history_new(struct repairer *r);

@@ -305,19 +305,11 @@ static void note_alive(struct thread *t)
         log_warn("control", "cannot write %s/alive", s->config->directory);
 }
 
-/* What the node's cluster machines have to say. */
-static void log_notes(struct buf *notes, bool warns)
+static void write_event(void *ctx, const struct event *e)
 {
-    for (struct bytes left = buf_bytes(notes); left.n;) {
-        const uint8_t *end = memchr(left.p, '\n', left.n);
-        size_t n = end ? (size_t)(end - left.p) : left.n;
-        if (warns)
-            log_warn("cluster", "%.*s", (int)n, (const char *)left.p);
-        else
-            log_info("cluster", "%.*s", (int)n, (const char *)left.p);
-        left = bytes_skip(left, end ? n + 1 : n);
-    }
-    notes->n = 0;
+    (void)ctx;
+    log_line(e->level == EVENT_WARN ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, event_kind_name(e->kind),
+             "%s", e->text);
 }
 
 static void set_time(struct control *c)
@@ -330,8 +322,6 @@ static void set_time(struct control *c)
 static void end_turn_control(struct thread *t)
 {
     struct admin *a = &t->server->admin;
-    log_notes(control_remarks(t->server->machines.control), false);
-    log_notes(control_notes(t->server->machines.control), true);
     for (uint32_t i = 0; i < t->server->machines.loops_count; i++)
         connections_give_up(&t->server->threads[i],
                             pulses_give_up(control_pulses(t->server->machines.control), i));
@@ -345,6 +335,7 @@ static void end_turn_control(struct thread *t)
     note_alive(t);
     if (admin_deadline(a).us <= t->turn.now.mono.us)
         admin_tick(a, t->turn.now);
+    event_log_drain(control_event_log(t->server->machines.control), write_event, NULL);
     if (a->is_stopping && !admin_is_archiving(a)) {
         http_give_up();
         __atomic_store_n(&t->server->is_archived, true, __ATOMIC_RELEASE);

@@ -4,7 +4,7 @@
 #include "cql/types/value.h"
 #include "repair/local.h"
 #include "server/coord/hint_limit.h"
-#include "server/coord/hint_lost.h"
+#include "server/coord/hint_news.h"
 #include "server/shard/admin_call.h"
 #include "storage/cursor.h"
 

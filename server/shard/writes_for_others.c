@@ -2,7 +2,7 @@
 #include "server/shard/writes_for_others.h"
 
 #include "repair/local.h"
-#include "server/coord/hint_limit.h"
+#include "server/coord/hint_news.h"
 #include "server/shard/shard.h"
 
 err_t write_for_others(struct shard *s, const struct message_write *w, uint64_t *seq)
@@ -29,10 +29,8 @@ err_t write_for_others(struct shard *s, const struct message_write *w, uint64_t 
                             .ttl_s = t->options.gc_grace_seconds},
              &a);
     err_t err = store_write(s->store, buf_bytes(&row), true, seq);
-    if (err == OK) {
-        e->hints_stored++;
-        hint_limit_add(e, target->number, (int64_t)w->mutation.n);
-    }
+    if (err == OK)
+        hint_stored(e, target->number, w->mutation.n);
     buf_free(&row);
     arena_free(&a);
     return err;

@@ -111,7 +111,8 @@ static void take_inbox(struct sim_thread *t)
     for (uint64_t i = 0; i < most && t->inbox.head; i++, t->inbox_count--) {
         struct message *m = message_pop(&t->inbox);
         struct message_queue told = {0};
-        if ((m->verb == VERB_BEHIND || m->verb == VERB_LACKS) && s->options.oracle) {
+        if ((m->verb == VERB_BEHIND || m->verb == VERB_LACKS || m->verb == VERB_EVENT) &&
+            s->options.oracle) {
             /* News come by themselves */
             message_free(m);
         } else if (m->verb == VERB_KEEPS && !m->is_reply && s->options.oracle) {
@@ -258,17 +259,17 @@ static bool work(struct sim_thread *t)
     return true;
 }
 
+static void trace_event(void *node, const struct event *e)
+{
+    struct sim_node *n = node;
+    sim_trace(n->sim, "node %u says: %s", n->index, e->text);
+}
+
 /* Clients are let in at once when the node is ready, and its peers are told. */
 static void see_to_control(struct sim_thread *t)
 {
     struct control *c = t->node->machines.control;
-    if (control_notes(c)->n)
-        sim_trace(t->node->sim, "node %u says: %.*s", t->node->index, (int)control_notes(c)->n - 1,
-                  (const char *)control_notes(c)->p);
-    if (control_remarks(c)->n)
-        sim_trace(t->node->sim, "node %u says: %.*s", t->node->index,
-                  (int)control_remarks(c)->n - 1, (const char *)control_remarks(c)->p);
-    control_notes(c)->n = control_remarks(c)->n = 0;
+    event_log_drain(control_event_log(c), trace_event, t->node);
     if (t->node->sim->options.common_time && !t->node->ghost) {
         control_see_clocks(c, sim_system_now(t->node));
         t->node->time_offset_us = control_time(c)->offset_us;

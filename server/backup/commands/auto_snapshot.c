@@ -16,7 +16,8 @@ enum { KEPT_MAX = 256, WAIT_US = 10 * 1000 * 1000 };
 
 static void note(struct admin *a, const char *what, struct bytes why)
 {
-    buf_printf(control_notes(a->control), "auto_snapshot: %s: %.*s\n", what, BYTES_FMT(why));
+    control_log(a->control, EVENT_CLUSTER, EVENT_WARN, "auto_snapshot: %s: %.*s", what,
+                BYTES_FMT(why));
 }
 
 /* --- What is kept ----------------------------------------------------------------------------- */
@@ -50,6 +51,11 @@ static void let_oldest_go(struct admin_request *r)
             break;
         if (files(r)->remove(ctx_of(r), m->directory, &fail) != OK)
             note(r->admin, m->tag, fail.message);
+        else
+            control_log(
+                r->admin->control, EVENT_DELETION, EVENT_INFO,
+                "snapshot %s was deleted, because automatic snapshots held more than %d tables",
+                m->tag, KEPT_MAX);
         count -= m->tables.count;
     }
 }
@@ -146,9 +152,12 @@ static err_t write_snapshot(struct admin_request *r, const struct lost *lost, bo
     if (is_unflushed)
         note(a, m.tag, bytes_str(SNAPSHOT_UNFLUSHED_TEXT));
     TRY(files(r)->begin(ctx_of(r), m.tag, &(struct snapshot_tables){0}, &directory, fail));
-    return files(r)->end(ctx_of(r), directory, &m,
-                         snapshot_describe(a->keeping, &m.tables, &r->arena), buf_bytes(&schema),
-                         &whole, fail);
+    TRY(files(r)->end(ctx_of(r), directory, &m, snapshot_describe(a->keeping, &m.tables, &r->arena),
+                      buf_bytes(&schema), &whole, fail));
+    control_log(a->control, EVENT_DELETION, EVENT_INFO,
+                "the automatic snapshot %s keeps the rows of %s%s", m.tag, m.tables.items[0].name,
+                m.tables.count > 1 ? " and other tables" : "");
+    return OK;
 }
 
 /* Lists the shards of each table. Returns true if any has rows that should have been flushed. */

@@ -137,6 +137,9 @@ void admin_expire_snapshots(struct admin *a)
         any |= left_ms <= 0;
         if (left_ms <= 0 && d->snapshots->remove(a->options.ctx, m->directory, &fail) != OK)
             left_ms = RETRY_MS;
+        else if (left_ms <= 0)
+            control_log(a->control, EVENT_DELETION, EVENT_INFO,
+                        "snapshot %s has expired, and was deleted", m->tag);
         if (left_ms > 0 && left_ms < next_ms)
             next_ms = left_ms;
     }

@@ -1,0 +1,107 @@
+/* The timeline: the recent events of this node (server/control/event_log.h), or of all nodes. */
+#include "server/admin/route_tools.h"
+
+#include <stdlib.h>
+
+/* Equal texts of different nodes within this time are one event. */
+enum { SAME_EVENT_MS = 30 * 1000 };
+
+struct entry {
+    json_t *json; /* a reference, or NULL once it is folded into another entry */
+    const char *text;
+    int64_t at_ms;
+    bool is_new; /* it comes from the answer that is being merged */
+};
+
+static int newest_first(const void *x, const void *y)
+{
+    const struct entry *a = x, *b = y;
+    return (a->at_ms < b->at_ms) - (a->at_ms > b->at_ms);
+}
+
+static int by_text_and_time(const void *x, const void *y)
+{
+    int order = strcmp(((const struct entry *)x)->text, ((const struct entry *)y)->text);
+    return order ? order : newest_first(y, x);
+}
+
+static void add_entries(struct buf *entries, const json_t *answer, bool is_new)
+{
+    size_t i;
+    json_t *e;
+    json_array_foreach(json_object_get(answer, "events"), i, e)
+    {
+        if (text_at(e, "text") && text_at(e, "kind") && text_at(e, "level") &&
+            number_at(e, "at_ms") >= 0)
+            buf_put(
+                entries,
+                &(struct entry){json_incref(e), text_at(e, "text"), number_at(e, "at_ms"), is_new},
+                sizeof(struct entry));
+    }
+}
+
+/* One node's events are never folded into each other, or a flapping node would seem to be stable.
+ * The earliest report stands for all. */
+static void fold(struct entry *all, size_t count)
+{
+    qsort(all, count, sizeof *all, by_text_and_time);
+    for (struct entry *a = all, *b = a + 1; b < all + count; a++, b++) {
+        if (a->json == NULL || a->is_new == b->is_new || b->at_ms - a->at_ms > SAME_EVENT_MS ||
+            strcmp(a->text, b->text) != 0)
+            continue;
+        add_number(a->json, "nodes_count", number_at(b->json, "nodes_count"));
+        json_decref(b->json);
+        b->json = NULL;
+    }
+}
+
+/* Like a single node, the cluster keeps the newest events of each kind and level. */
+void events_merge(json_t *sum, json_t *answer)
+{
+    struct buf entries = {0};
+    json_t *events = json_array(), *counts = json_object();
+    add_entries(&entries, sum, false);
+    add_entries(&entries, answer, true);
+    struct entry *all = (void *)entries.p;
+    size_t count = entries.n / sizeof *all;
+    if (count) {
+        fold(all, count);
+        qsort(all, count, sizeof *all, newest_first);
+    }
+    for (size_t i = 0; i < count; i++) {
+        char stream[64];
+        if (all[i].json == NULL)
+            continue;
+        snprintf(stream, sizeof stream, "%s %s", text_at(all[i].json, "kind"),
+                 text_at(all[i].json, "level"));
+        add_number(counts, stream, 1);
+        if (number_at(counts, stream) <= EVENTS_KEPT)
+            json_array_append(events, all[i].json);
+        json_decref(all[i].json);
+    }
+    json_object_set_new(sum, "events", events);
+    json_decref(counts);
+    buf_free(&entries);
+}
+
+static void add_event(void *ctx, const struct event *e)
+{
+    struct admin_request *r = ctx;
+    json_array_append_new(
+        json_object_get(r->kept, "events"),
+        json_pack("{s:I,s:o,s:i,s:s,s:s,s:o}", "at_ms", (json_int_t)(e->at.us / 1000), "node",
+                  json_of_address(r->admin->node->internode), "nodes_count", 1, "level",
+                  e->level == EVENT_WARN ? "warn" : "info", "kind", event_kind_name(e->kind),
+                  "text", json_of_text(bytes_str(e->text))));
+}
+
+/* → {"events": [{"at_ms", "node": "ip:port" of the first that has logged it, "nodes_count": how
+ * many have, "level": "info" or "warn", "kind", "text"}]}, the newest first. */
+void route_events(struct admin_request *r)
+{
+    json_t *answer = json_object();
+    r->kept = json_pack("{s:[]}", "events");
+    event_log_visit(control_event_log(r->admin->control), add_event, r);
+    events_merge(answer, r->kept);
+    admin_answer(r, answer);
+}

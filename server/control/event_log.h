@@ -1,0 +1,49 @@
+/* A node's events (server/message/event.h), on their way to the server log and the dashboard's
+ * timeline. Each pair of a kind and a level has its own rate limit and its own memory, so that a
+ * flood of one sort hides no other. Nothing is stored on disk. Thread: control's. */
+#ifndef SERVER_CONTROL_EVENT_LOG_H
+#define SERVER_CONTROL_EVENT_LOG_H
+
+#include "server/message/event.h"
+
+enum {
+    /* So many events of one kind and level are logged at once, and then one in each period. A
+     * further event says how many were left out. */
+    EVENTS_BURST = 200,
+    EVENTS_PERIOD_US = 5 * 1000 * 1000,
+    /* The timeline has so many of each kind and level. */
+    EVENTS_KEPT = 50,
+};
+
+struct event {
+    struct wall_us at;
+    enum event_kind kind;
+    enum event_level level;
+    char text[];
+};
+
+/* Zeroed: empty. */
+struct event_log {
+    struct event_stream {
+        struct mono_us busy_until; /* each logged event adds a period */
+        uint64_t left_out;
+        struct event *kept[EVENTS_KEPT]; /* a ring; NULL where it is not filled yet */
+        uint32_t next;
+    } streams[EVENT_KINDS_COUNT][EVENT_LEVELS_COUNT];
+    struct buf unwritten; /* pointers to copies of events */
+};
+
+const char *event_kind_name(enum event_kind kind);
+void event_log_add(struct event_log *l, struct now now, enum event_kind kind,
+                   enum event_level level, const char *text);
+/* Reports the events that were left out, once the rate allows it. */
+void event_log_tick(struct event_log *l, struct now now);
+/* Calls write() for each event that was added since the last call, the oldest first. */
+void event_log_drain(struct event_log *l, void (*write)(void *ctx, const struct event *e),
+                     void *ctx);
+/* Calls visit() for each event of the timeline, in no particular order. */
+void event_log_visit(const struct event_log *l, void (*visit)(void *ctx, const struct event *e),
+                     void *ctx);
+void event_log_free(struct event_log *l);
+
+#endif

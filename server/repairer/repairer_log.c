@@ -1,0 +1,80 @@
+/* The line of the server log with which each repair command ends. */
+#include "server/message/event.h"
+#include "server/repairer/repairer_priv.h"
+
+enum { TABLES_SHOWN = 3, NODES_SHOWN = 6 };
+
+static void put_tables(const struct repair_command_info *info, struct buf *out)
+{
+    buf_put_bytes(out, info->keyspace);
+    if (info->plan->tables_count > TABLES_SHOWN)
+        return buf_printf(out, " (%zu tables)", info->plan->tables_count);
+    for (size_t i = 0; i < info->plan->tables_count; i++) {
+        const struct table *t = info->plan->tables[i];
+        buf_printf(out, "%s%.*s%s", i ? ", " : " (",
+                   BYTES_FMT(t->is_hidden ? bytes_str(table_traits(t)->name) : t->name),
+                   i + 1 == info->plan->tables_count ? ")" : "");
+    }
+}
+
+static void put_nodes(const struct repair_command_info *info, struct buf *out)
+{
+    const struct view *v = info->view;
+    const struct repair_plan *p = info->plan;
+    bool *takes_part = xcalloc(v->members_count + 1, sizeof *takes_part);
+    uint32_t count = 0;
+    for (const struct repair_group *g = p->groups; g < p->groups + p->groups_count; g++)
+        for (size_t i = 1; i < g->participants_count; i++) {
+            const struct member *m = view_member(v, g->participants[i]);
+            if (m >= v->members && m < v->members + v->members_count)
+                takes_part[m - v->members] = true;
+        }
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        char address[ADDRESS_TEXT_MAX];
+        if (!takes_part[i] || ++count > NODES_SHOWN)
+            continue;
+        address_format(v->members[i].internode, address);
+        buf_printf(out, "%s%s", count == 1 ? " with " : ", ", address);
+    }
+    if (count > NODES_SHOWN)
+        buf_printf(out, " and %u more", count - NODES_SHOWN);
+    free(takes_part);
+}
+
+void repairer_log_result(struct repairer *r, const struct repair_command_info *info)
+{
+    const struct repair_progress *done = &info->progress;
+    bool is_completed = info->state == REPAIR_COMMAND_COMPLETED;
+    bool is_unasked = info->automatic || info->moves;
+    struct buf text = {0};
+    buf_printf(&text, "%s #%u of ",
+               info->moves                                     ? "streaming"
+               : info->automatic                               ? "automatic repair"
+               : info->options->preview != REPAIR_PREVIEW_NONE ? "repair preview"
+                                                               : "repair",
+               info->number);
+    put_tables(info, &text);
+    put_nodes(info, &text);
+    buf_printf(&text, " %s after %.1f s: ",
+               is_completed                           ? "has finished"
+               : info->state == REPAIR_COMMAND_FAILED ? "has failed"
+                                                      : "was cancelled",
+               (double)(info->ended.mono.us - info->began.mono.us) / 1e6);
+    if (!is_completed)
+        buf_put_bytes(&text, info->error);
+    else if (done->rows_differed || done->rows_moved)
+        buf_printf(&text, "%llu rows differed, and %llu copies were sent (%llu bytes)",
+                   (unsigned long long)done->rows_differed, (unsigned long long)done->rows_moved,
+                   (unsigned long long)done->bytes_moved);
+    else
+        buf_put_str(&text, "no rows differed");
+    /* The scheduler tries again if another repair was in the way. */
+    bool is_routine =
+        is_unasked && (is_completed ? done->rows_moved == 0 : info->err == ERR_OVERLAPS);
+    event_send(&r->shard->out, r->shard->id, EVENT_REPAIR,
+               is_routine                             ? EVENT_ROUTINE
+               : info->state == REPAIR_COMMAND_FAILED ? EVENT_WARN
+                                                      : EVENT_INFO,
+               "%.*s", BYTES_FMT(buf_bytes(&text)));
+    buf_free(&text);
+}
