@@ -6,9 +6,11 @@
 
 #include "server/admin/admin.h"
 
-/* Checks the caller's address, its access to this datacenter, and its permissions for the method and for r->command, if that is set. */
+/* Checks the caller's address, its access to this datacenter, and its permissions for the method
+ * and for r->command, if that is set. */
 err_t admin_authorize(struct admin_request *r, struct fail *fail) MUST_USE;
-/* Returns the argument "reader" for a question whose answer has keys: see server/shard/shown_key.h. */
+/* Returns the argument "reader" for a question whose answer has keys: see
+ * server/shard/shown_key.h. */
 static inline json_int_t admin_reader(const struct admin_request *r)
 {
     return r->caller.has_token ? ROLE_OWNER : r->caller.role;

@@ -290,8 +290,8 @@ uint64_t control_rolled_back_mark(const struct control *c);
 /* The outcomes of control_ask() and the like, and of control_recover(). */
 const struct control_outcome *control_asked(const struct control *c);
 const struct control_outcome *control_recovered(const struct control *c);
-/* Returns since when a member may lack writes that have no hints, or 0. Unlike the view, it includes
- * what this node has not been able to tell the member yet. */
+/* Returns since when a member may lack writes that have no hints, or 0. Unlike the view, it
+ * includes what this node has not been able to tell the member yet. */
 int64_t control_missed_since_s(const struct control *c, const struct member *m);
 /* The messages that the driver has to carry. */
 struct message_queue *control_out(struct control *c);

@@ -1,4 +1,5 @@
-/* How a partition key appears outside CQL: in the server log, and in answers of the admin interface.
+/* How a partition key appears outside CQL: in the server log, and in answers of the admin
+ * interface.
  *
  * A key is data. It is shown only to a reader who may select from the table, and never if it is
  * masked, because logs and reports are passed on. The keys of hidden tables are made of other

@@ -27,7 +27,8 @@ def embed():
     tokenizers = pytest.importorskip('tokenizers')
     hub = pytest.importorskip('huggingface_hub')
     import numpy
-    tokenizer = tokenizers.Tokenizer.from_file(hub.hf_hub_download(MODEL, 'tokenizer.json')).compile()
+    path = hub.hf_hub_download(MODEL, 'tokenizer.json')
+    tokenizer = tokenizers.Tokenizer.from_file(path).compile()
     session = runtime.InferenceSession(hub.hf_hub_download(MODEL, 'onnx/model.onnx'))
 
     def one(text):

@@ -105,7 +105,8 @@ def test_hints_disappear_while_their_keeper_is_down(make_cluster, cause):
 
 @pytest.mark.long
 def test_the_coordinator_is_replaced_meanwhile(make_cluster):
-    cluster = with_outage(make_cluster, 'auto_repair={enabled: false}', datacenters={'dc0': 3, 'dc1': 3})
+    cluster = with_outage(make_cluster, 'auto_repair={enabled: false}',
+                          datacenters={'dc0': 3, 'dc1': 3})
     first, second, *_, victim = cluster.nodes
     cluster.kill(first)
     cluster.timeout_s = 90

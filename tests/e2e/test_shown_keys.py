@@ -121,7 +121,8 @@ def test_toppartitions(planted, role, expected):
             answer = pool.submit(ask, node, 'toppartitions', role, ms=300, top=100)
             while not answer.done():
                 use_tables(root)
-        return '"k.plain"' in answer.result() and '"k.masked"' in answer.result() and answer.result()
+        text = answer.result()
+        return '"k.plain"' in text and '"k.masked"' in text and text
     assert marks_in(clusters.eventually(sample)) == expected
 
 
