@@ -388,13 +388,17 @@ static void give_up_walk(struct ranges_given_up *g)
 
 static void log_walk(struct ranges_given_up *g)
 {
-    const struct token_map *tokens = g->is_back ? &g->back : &g->given;
+    size_t count;
+    const struct uuid *ids = emptying_table_ids(g->walk, &count);
     struct buf names = {0};
-    for (size_t i = 0; i < tokens->count; i++)
-        buf_printf(&names, "%s%.*s", i ? ", " : "", BYTES_FMT(tokens->entries[i].keyspace));
+    for (size_t i = 0; i < count && names.n < EVENT_TEXT_BYTES; i++) {
+        const struct table *t = schema_table_by_id(g->shard->host.schema, &ids[i]);
+        if (t && !t->is_hidden)
+            buf_printf(&names, "%s%.*s.%.*s", names.n ? ", " : ": ", BYTES_FMT(t->keyspace),
+                       BYTES_FMT(t->name));
+    }
     event_send(&g->shard->out, g->shard->id, EVENT_DELETION, EVENT_INFO,
-               "shard %u has deleted %llu partitions in ranges that this node has given up, of the "
-               "keyspaces %.*s",
+               "shard %u has deleted %llu partitions in ranges that this node has given up%.*s",
                (unsigned)g->shard->id, (unsigned long long)emptying_partitions(g->walk),
                BYTES_FMT(buf_bytes(&names)));
     buf_free(&names);

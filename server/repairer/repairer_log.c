@@ -11,8 +11,8 @@ static void put_tables(const struct repair_command_info *info, struct buf *out)
         return buf_printf(out, " (%zu tables)", info->plan->tables_count);
     for (size_t i = 0; i < info->plan->tables_count; i++) {
         const struct table *t = info->plan->tables[i];
-        buf_printf(out, "%s%.*s%s", i ? ", " : " (",
-                   BYTES_FMT(t->is_hidden ? bytes_str(table_traits(t)->name) : t->name),
+        struct bytes name = t->is_hidden ? bytes_str(table_traits(t)->name) : t->name;
+        buf_printf(out, "%s%.*s%s", i ? ", " : " (", BYTES_FMT(name),
                    i + 1 == info->plan->tables_count ? ")" : "");
     }
 }

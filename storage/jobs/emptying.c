@@ -30,6 +30,7 @@ struct emptying {
     /* One more than the leaf in which a cut has met damage; else 0. */
     uint32_t damaged_leaf;
     uint64_t partitions, purged;
+    struct buf table_ids; /* see emptying_table_ids() */
 };
 
 struct emptying *emptying_new(struct store *s)
@@ -46,6 +47,7 @@ void emptying_free(struct emptying *e)
         return;
     ensure(e->schema == NULL);
     buf_free(&e->pk);
+    buf_free(&e->table_ids);
     buf_free(&e->position.ck);
     free(e);
 }
@@ -76,6 +78,12 @@ err_t emptying_end(struct emptying *e)
 uint64_t emptying_partitions(const struct emptying *e)
 {
     return e->partitions + e->cut.partitions;
+}
+
+const struct uuid *emptying_table_ids(const struct emptying *e, size_t *count_out)
+{
+    *count_out = e->table_ids.n / sizeof(struct uuid);
+    return (const void *)e->table_ids.p;
 }
 
 /* --- What has to go --------------------------------------------------------------------------- */
@@ -310,6 +318,14 @@ static err_t empty_in(struct emptying *e, struct kv_txn *txn, struct level_table
     return err;
 }
 
+static void note_table(struct emptying *e, const struct table *t)
+{
+    size_t count;
+    const struct uuid *ids = emptying_table_ids(e, &count);
+    if (count == 0 || !uuid_equal(&ids[count - 1], &t->id))
+        buf_put(&e->table_ids, &t->id, sizeof t->id);
+}
+
 /* Goes on with the table in hand, and with those behind it while the transaction has room. */
 static err_t empty_tables(struct emptying *e, struct kv_txn *txn, uint64_t work_max, bool *done,
                           bool *changed)
@@ -322,7 +338,10 @@ static err_t empty_tables(struct emptying *e, struct kv_txn *txn, uint64_t work_
         *done = t == NULL;
         if (*done)
             break;
+        uint64_t before = emptying_partitions(e);
         TRY(empty_in(e, txn, t, table, tokens, work_max, &work, &table_done, changed));
+        if (emptying_partitions(e) > before)
+            note_table(e, table);
         if (!table_done)
             break;
         e->at++;

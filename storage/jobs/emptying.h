@@ -26,6 +26,8 @@ err_t emptying_step(struct emptying *e, int64_t budget_us, bool *done, struct fa
 err_t emptying_end(struct emptying *e) MUST_USE;
 /* Returns how many partitions have gone so far. */
 uint64_t emptying_partitions(const struct emptying *e);
+/* Returns the tables that those partitions were in. */
+const struct uuid *emptying_table_ids(const struct emptying *e, size_t *count_out);
 
 /* True if something of these tokens is stored. *in_memory: some of it is in a memtable, which is to
  * be flushed before it can go. What cannot be read counts as stored. */

@@ -52,8 +52,8 @@ def test_an_outage(make_cluster):
     insert(wire, range(40))
     admin(cluster, first).post('disablehintsfordc', datacenter='dc1')
     insert(wire, range(40, 47))
-    assert admin(cluster, first).repair('ks')['state'] == 'failed'
-    logged(cluster, first, rf'WARN .* repair: repair #1 of ks.* has failed .*{victim}')
+    assert admin(cluster, second).repair('ks')['state'] == 'failed'
+    logged(cluster, second, rf'WARN .* repair: repair #1 of ks.* has failed .*{victim}')
     cluster.start(victim)
     logged(cluster, first, f'INFO .* node: {named(victim)} is up again$')
     for verb, reason, count in (('stored', '', 40), ('delivered', '', 40),
@@ -63,13 +63,13 @@ def test_an_outage(make_cluster):
                    sum(map(int, logged(cluster, first, line))) == count, what=line)
         assert len(logged(cluster, first, line)) <= 3
     logged(cluster, victim, 'WARN .* hints: this node may lack writes')
-    admin(cluster, second).repair('ks')
-    logged(cluster, second, rf'repair #1 of ks \(t\) with .*{victim}.* finished .*: 7 rows differed')
+    admin(cluster, first).repair('ks')
+    logged(cluster, first, rf'repair #1 of ks \(t\) with .*{victim}.* finished .*: 7 rows differed')
 
     down, = timeline(cluster, victim, 'is down$')
     assert (down['kind'], down['level'], down['nodes_count']) == ('node', 'warn', 2)
     assert [e['node'] for e in timeline(cluster, victim, '^repair #1')] == [
-        f'{second}:7000', f'{first}:7000']
+        f'{first}:7000', f'{second}:7000']
 
 
 def test_deletions(make_cluster):
@@ -83,7 +83,7 @@ def test_deletions(make_cluster):
         wire.query(text)
         for node in cluster.nodes:
             assert len(logged(cluster, node, f'deletion: {line}$')) == 1
-        assert [e['nodes_count'] for e in timeline(cluster, last, line)] == [3]
+        assert [e['nodes_count'] for e in timeline(cluster, last, '^' + line)] == [3]
     tag, = logged(cluster, first, r'deletion: the automatic snapshot (\S+) keeps the rows of ks.t$')
     admin(cluster, first).post('clearsnapshot', tag=tag)
     assert timeline(cluster, last, f'clearsnapshot, which discards snapshots, .*; tag {tag}$')
@@ -102,10 +102,10 @@ def test_fewer_replicas_and_fewer_nodes(make_cluster):
         logged(cluster, first, 'INFO .* replication: ' + re.escape(line))
     for node in cluster.nodes:
         admin(cluster, node).post('cleanup')
-    line = r'deletion: shard \d+ has deleted (\d+) partitions .* ks$'
+    line = r'deletion: shard \d+ has deleted (\d+) partitions .*: ks.t$'
     eventually(lambda: sum(int(n) for node in cluster.nodes
                            for n in logged(cluster, node, line)) == 100)
     logged(cluster, first, f'node: {named(last)} has joined the cluster$')
-    cluster.decommission(last)
+    admin(cluster, last).post('decommission', force=True)
     logged(cluster, first, f'pending ranges for the decommission of {named(last)}: ')
     logged(cluster, first, f'node: {named(last)} has left the cluster$')
