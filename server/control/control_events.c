@@ -64,10 +64,10 @@ static void log_member(struct control *c, const struct member *was, const struct
                         : "has finished rebuilding its lost data file");
 }
 
-static bool is_full_member(const struct view *v, member_number number)
+/* The address of a new member can arrive after the news that it has joined. */
+static bool is_known_member(const struct member *m)
 {
-    const struct member *m = view_member(v, number);
-    return m && !m->is_joining;
+    return m && !m->is_joining && !address_is_none(m->internode);
 }
 
 static void log_members(struct control *c, const struct view *was, const struct view *is)
@@ -80,7 +80,9 @@ static void log_members(struct control *c, const struct view *was, const struct 
         const struct member *before = view_member(was, m->number);
         if (before)
             log_member(c, before, m);
-        if (!m->is_joining && !is_full_member(was, m->number))
+        /* Members with lower numbers were there before this node, which only learns of them. */
+        if (is_known_member(m) && !is_known_member(before) &&
+            m->number >= metadata_self(c->metadata))
             control_log(c, EVENT_NODE, EVENT_INFO, "%s has joined the cluster",
                         member_name(m).text);
     }

@@ -137,13 +137,13 @@ void moves_note_passed(struct control *c, const struct view *v)
         if (m == NULL || change_passes_over(&c->moves_passed, m->number))
             continue;
         address_format(gossip_address(c->gossip, &m->host_id), address);
-        control_log(c, EVENT_CLUSTER, EVENT_WARN,
+        control_log(c, EVENT_REPLICATION, EVENT_WARN,
                     "token ranges are being reassigned without %s, which is down: it will stream "
                     "its new ranges when it is back",
                     address);
         if (moves_view(v) && moves_gives_up(moves_view(v), m->number))
             control_log(
-                c, EVENT_CLUSTER, EVENT_WARN,
+                c, EVENT_REPLICATION, EVENT_WARN,
                 "%s loses ranges while it is down: writes to them that reached no other node are "
                 "lost. When it is back, run nodetool cleanup on it to free their space",
                 address);
@@ -272,8 +272,8 @@ static bool can_sync(struct control *c)
         char address[ADDRESS_TEXT_MAX];
         const char *action, *why = moves_why(absent, &action);
         address_format(absent->internode, address);
-        control_log(c, EVENT_CLUSTER, EVENT_WARN, "the pending ranges wait for %s, %s. %s", address,
-                    why, action);
+        control_log(c, EVENT_REPLICATION, EVENT_WARN, "the pending ranges wait for %s, %s. %s",
+                    address, why, action);
         c->moves_waited = both->changes.step_epoch;
     }
     return false;

@@ -63,7 +63,7 @@ void repairer_log_result(struct repairer *r, const struct repair_command_info *i
     if (!is_completed)
         buf_put_bytes(&text, info->error);
     else if (done->rows_differed || done->rows_moved)
-        buf_printf(&text, "%llu rows differed, and %llu copies were sent (%llu bytes)",
+        buf_printf(&text, "rows that differed: %llu; copies sent: %llu (%llu bytes)",
                    (unsigned long long)done->rows_differed, (unsigned long long)done->rows_moved,
                    (unsigned long long)done->bytes_moved);
     else

@@ -64,7 +64,7 @@ def test_an_outage(make_cluster):
         assert len(logged(cluster, first, line)) <= 3
     logged(cluster, victim, 'WARN .* hints: this node may lack writes')
     admin(cluster, first).repair('ks')
-    logged(cluster, first, rf'repair #1 of ks \(t\) with .*{victim}.* finished .*: 7 rows differed')
+    logged(cluster, first, rf'repair #1 of ks \(t\) with .*{victim}.* finished .* differed: 7;')
 
     down, = timeline(cluster, victim, 'is down$')
     assert (down['kind'], down['level'], down['nodes_count']) == ('node', 'warn', 2)

@@ -41,13 +41,13 @@ static void add_entries(struct buf *entries, const json_t *answer, bool is_new)
 }
 
 /* One node's events are never folded into each other, or a flapping node would seem to be stable.
- * The earliest report stands for all. */
+ * Nor are those in which nodes speak of themselves. The earliest report stands for all. */
 static void fold(struct entry *all, size_t count)
 {
     qsort(all, count, sizeof *all, by_text_and_time);
     for (struct entry *a = all, *b = a + 1; b < all + count; a++, b++) {
         if (a->json == NULL || a->is_new == b->is_new || b->at_ms - a->at_ms > SAME_EVENT_MS ||
-            strcmp(a->text, b->text) != 0)
+            strcmp(a->text, b->text) != 0 || strstr(a->text, "this node"))
             continue;
         add_number(a->json, "nodes_count", number_at(b->json, "nodes_count"));
         json_decref(b->json);

@@ -46,9 +46,9 @@ static void test_many_events_of_one_kind_leave_room_for_others(void **state)
     json_t *sum = json_object();
     const json_t *all = merge(sum, json_pack("[o]", event("node", "x is down", 1)));
     for (int node = 1; node <= 100; node++)
-        all = merge(sum, json_pack("[o]", event("repair", "failed", node * 100)));
+        all = merge(sum, json_pack("[o]", event("cluster", "this node is stuck", 100 + node)));
     assert_int_equal(json_array_size(all), EVENTS_KEPT + 1);
-    assert_int_equal(number_at(json_array_get(all, 0), "at_ms"), 100 * 100 * 1000);
+    assert_int_equal(number_at(json_array_get(all, 0), "at_ms"), 200 * 1000);
     assert_string_equal(text_at(json_array_get(all, EVENTS_KEPT), "text"), "x is down");
     json_decref(sum);
 }
