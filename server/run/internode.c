@@ -182,14 +182,16 @@ static ssize_t put(struct connection *c, struct bytes b)
     return send(c->fd, b.p, b.n, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-/* The end of a connection whose TLS has failed, with a reason for the log. */
+/* Closes a connection that has broken. A wrong key makes the TLS handshake fail with an error on
+ * both sides, whereas a peer that stops only closes its socket. */
 static void close_failed(struct connection *c)
 {
     if (c->stream && !stream_is_agreed(c->stream) && link_state(c->link) != LINK_CLOSED) {
         const char *why = stream_why(c->stream);
-        char text[200];
-        snprintf(text, sizeof text, "TLS failed: %s (do both nodes have the same internode.key?)",
-                 why ? why : "the peer closed the connection");
+        char text[200] = "the peer closed it before the handshake was complete";
+        if (why)
+            snprintf(text, sizeof text,
+                     "TLS failed: %s (do both nodes have the same internode.key?)", why);
         link_close(c->link, text);
     }
     connection_close(c, false);

@@ -65,6 +65,25 @@ def test_who_lacks_the_key_stays_out(make_cluster, tmp_path):
         assert all(len(cluster.peers_of(n)) == 1 for n in cluster.nodes)
         clusters.terminate(process)
         reader.join(10)
+    assert 'do both nodes have the same internode.key?' in cluster.log_text(cluster.nodes[0])
+
+
+@pytest.mark.parametrize('resets', [False, True])
+def test_a_peer_that_stops_is_not_blamed_on_the_key(make_node, resets):
+    """The seed ends the connection in the middle of the TLS handshake, as a node does that is
+    stopped or killed at that moment."""
+    founder = make_node('--shards', '1').start()
+    assert founder.terminate() == 0
+    with socket.create_server(('127.0.0.1', 0)) as seed:
+        seed.settimeout(30)
+        node = make_node('--shards', '1', '--seeds', f'127.0.0.1:{seed.getsockname()[1]}',
+                         '--internode-key-file', str(founder.directory / 'internode.key'))
+        node.start(wait=False)
+        with seed.accept()[0] as connection:
+            connection.recv(1 if resets else 65536)  # unread bytes make close() send a reset
+        clusters.eventually(lambda: 'the connection with' in node.log_text())
+    assert 'the peer closed it before the handshake was complete' in node.log_text()
+    assert 'internode.key?' not in node.log_text()
 
 
 @pytest.mark.parametrize('count', [3, pytest.param(6, marks=pytest.mark.long)])
