@@ -80,14 +80,18 @@ static int32_t answered_count(const struct metadata *m)
     return n;
 }
 
+static bool is_reached(struct metadata *m, uint8_t i)
+{
+    struct mono_us voted = metadata_host_get(m, &voter_at(m, i)->host_id)->voted;
+    return voted.us && m->now.mono.us - voted.us <= m->o.attempt_us;
+}
+
 /* Voters that can be reached: of the last round alone nothing might be known yet. */
 static int32_t reached_count(struct metadata *m)
 {
     int32_t n = 0;
-    for (uint8_t i = 0; i < m->state->voters_count; i++) {
-        struct mono_us voted = metadata_host_get(m, &voter_at(m, i)->host_id)->voted;
-        n += voted.us && m->now.mono.us - voted.us <= m->o.attempt_us;
-    }
+    for (uint8_t i = 0; i < m->state->voters_count; i++)
+        n += is_reached(m, i);
     return n;
 }
 
@@ -118,12 +122,48 @@ static void put_voter(struct metadata *m, uint8_t i, const char *before, struct 
     const struct host *h = metadata_host_get(m, &v->host_id);
     char address[ADDRESS_TEXT_MAX];
     address_format(h->last_address, address);
-    if (v->number == metadata_self(m))
-        buf_printf(out, "%sthis node", before);
-    else if (address_is_none(h->last_address))
+    if (address_is_none(h->last_address))
         buf_printf(out, "%s%u", before, v->number);
     else
         buf_printf(out, "%s%s", before, address);
+    if (v->number == metadata_self(m))
+        buf_put_str(out, " (this node)");
+}
+
+/* Writes "voter A", or "voters A, B and C". The list has indexes among the voters. */
+static void put_voters(struct metadata *m, const uint8_t *list, int count, struct buf *out)
+{
+    buf_put_str(out, count == 1 ? "voter" : "voters");
+    for (int i = 0; i < count; i++)
+        put_voter(m, list[i], i == 0 ? " " : i + 1 < count ? ", " : " and ", out);
+}
+
+/* Names the voters that are down. Those that are up but have not answered are named only if a
+ * majority is up, because they are otherwise not the cause. */
+static void put_missing_voters(struct metadata *m, struct buf *out)
+{
+    uint8_t down[METADATA_VOTERS_MAX], silent[METADATA_VOTERS_MAX];
+    int down_count = 0, silent_count = 0, all = m->state->voters_count;
+    for (uint8_t i = 0; i < all; i++) {
+        const struct metadata_member *v = voter_at(m, i);
+        if (is_reached(m, i))
+            continue;
+        if (v->number == metadata_self(m) || metadata_host_get(m, &v->host_id)->up)
+            silent[silent_count++] = i;
+        else
+            down[down_count++] = i;
+    }
+    buf_printf(out, ": it needs %d of %d metadata voter%s, but ", (int)majority(m), all,
+               all == 1 ? "" : "s");
+    if (down_count) {
+        put_voters(m, down, down_count, out);
+        buf_put_str(out, down_count == 1 ? " is down" : " are down");
+    }
+    if (all - down_count >= majority(m)) {
+        buf_put_str(out, down_count ? ", and " : "");
+        put_voters(m, silent, silent_count, out);
+        buf_put_str(out, " did not answer");
+    }
 }
 
 /* No majority, or no time. */
@@ -139,10 +179,7 @@ static void end_unmade(struct metadata *m, struct proposal *p)
     } else {
         buf_put_str(&b, p->offered ? "metadata change not known to be made"
                                    : "metadata change not possible");
-        buf_printf(&b, ": no majority of the voters");
-        for (uint8_t i = 0; i < m->state->voters_count; i++)
-            put_voter(m, i, i ? ", " : " ", &b);
-        buf_put_str(&b, " answered");
+        put_missing_voters(m, &b);
     }
     if (p->offered)
         buf_put_str(&b, "; its outcome is unknown: it may have been made, or may still be made");

@@ -369,8 +369,9 @@ static void test_minority(void **state)
     assert_int_equal(a->err, ERR_UNAVAILABLE);
     assert_int_equal(a->required, 3);
     assert_true(a->answered < 3);
-    assert_non_null(strstr(a->text, "not possible: no majority of the voters this node, 127.0.0."));
-    assert_non_null(strstr(a->text, ":7000 answered"));
+    assert_string_equal(a->text,
+                        "metadata change not possible: it needs 3 of 5 metadata voters, but voters "
+                        "127.0.0.3:7000, 127.0.0.2:7000 and 127.0.0.4:7000 did not answer");
     assert_true(a->ended - a->begun <= 10 * SECOND);
     assert_int_equal(wish(1, "majority")->outcome, WISH_OK);
     cluster_run(&w, SECOND / 10, NULL);
@@ -649,7 +650,9 @@ static void test_says_why_it_waits(void **state)
     machine_join(&w.machines[3]);
     cluster_run(&w, 60 * SECOND, NULL);
     assert_false(w.machines[3].joined);
-    assert_non_null(strstr(w.machines[3].told_text, "no majority of the voters"));
+    assert_non_null(strstr(w.machines[3].told_text,
+                           "it needs 2 of 3 metadata voters, but voters 127.0.0.3:7000 and "
+                           "127.0.0.2:7000 are down"));
     machine_start(&w.machines[1]);
     machine_start(&w.machines[2]);
     assert_true(cluster_run(&w, 60 * SECOND, cluster_is_settled));
