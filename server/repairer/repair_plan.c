@@ -411,6 +411,23 @@ static err_t plan_unreplicated(struct planner *p)
     return OK;
 }
 
+/* Explains a plan without groups, for which ranges_count ranges of this node were considered. */
+static const char *why_nothing(const struct planner *p, size_t ranges_count)
+{
+    const struct repair_options *o = p->o;
+    bool is_selective = o->dcs.count || o->hosts.count;
+    if (!placement_next_own(p->placement, p->v->self, &(struct own_piece){0}))
+        return "this node stores no replica of that keyspace";
+    if (ranges_count == 0)
+        return o->ranges_count ? "this node is not a replica of the range"
+                               : "this node is not the primary replica of any range";
+    if (o->force)
+        return is_selective ? "no other selected replica of this node's ranges is up"
+                            : "no other replica of this node's ranges is up";
+    return is_selective ? "the options select no other replica of this node's ranges"
+                        : "this node's ranges have no other replica";
+}
+
 err_t repair_plan_make(const struct view *v, struct bytes keyspace, const struct repair_options *o,
                        struct repair_plan *out, struct fail *fail)
 {
@@ -455,13 +472,8 @@ err_t repair_plan_make(const struct view *v, struct bytes keyspace, const struct
     if (o->ranges_count)
         out->ranges_shown = repair_ranges_shown(ranges, count);
     TRY(make_groups(&p, ranges, count));
-    if (o->ranges_count && count == 0)
-        out->skipped =
-            arena_printf(p.a, "Nothing to repair in %.*s: this node is not a replica of the range",
-                         BYTES_FMT(keyspace));
-    else if (out->groups_count == 0)
-        out->skipped = arena_printf(
-            p.a, "Nothing to repair in %.*s: no other replica of its ranges takes part",
-            BYTES_FMT(keyspace));
+    if (out->groups_count == 0)
+        out->skipped = arena_printf(p.a, "Nothing to repair in %.*s: %s", BYTES_FMT(keyspace),
+                                    why_nothing(&p, count));
     return OK;
 }

@@ -246,7 +246,7 @@ static void test_who_is_down(void **state)
         {"all", "dataCenters=us-east", "1+2+3- (min,max]", 12, 7u << 3},
         {"simple", "ranges=-2500:-2200", "1+5+6 (-2500,-2200]", 1, 1u << 2},
         {"simple", "forceRepair=true",
-         "Nothing to repair in simple: no other replica of its ranges takes part", 6, 0x3E},
+         "Nothing to repair in simple: no other replica of this node's ranges is up", 6, 0x3E},
     };
     check(cases, sizeof cases / sizeof *cases);
 }
@@ -297,7 +297,13 @@ static void test_unreplicated_ranges(void **state)
         {"abroad", "ranges=100:200",
          "INVALID: Nothing to repair for (100,200] in abroad - aborting", -1, 0},
         {"abroad", IGNORE " ranges=100:200",
-         "Nothing to repair in abroad: this node is not a replica of the range", 0, 0},
+         "Nothing to repair in abroad: this node stores no replica of that keyspace", 0, 0},
+        {"abroad", "", "Nothing to repair in abroad: this node stores no replica of that keyspace",
+         0, 0},
+        {"abroad", "primaryRange=true",
+         "Nothing to repair in abroad: this node stores no replica of that keyspace", 0, 0},
+        {"simple", IGNORE " ranges=1000:2000",
+         "Nothing to repair in simple: this node is not a replica of the range", 0, 0},
         {"simple", IGNORE " ranges=1000:2000,-1500:-1200", "1+2+6 (-1500,-1200]", 1, 0},
     };
     check(cases, sizeof cases / sizeof *cases);
