@@ -136,6 +136,17 @@ static bool is_clean(const char *text)
     return *text != 0;
 }
 
+/* As in Java, everything except "true" is false. */
+static bool is_true(const char *file, unsigned line, const char *name, const char *value)
+{
+    if (bytes_equal_nocase(bytes_str(value), bytes_str("true")))
+        return true;
+    if (!bytes_equal_nocase(bytes_str(value), bytes_str("false")))
+        log_warn("config", "%s:%u: %s is [%s], which counts as false: write only true or false",
+                 file, line, name, value);
+    return false;
+}
+
 static err_t take_value(const char *file, unsigned line, const char *name, const char *value,
                         struct rackdc *out, struct fail *fail)
 {
@@ -147,7 +158,7 @@ static err_t take_value(const char *file, unsigned line, const char *name, const
     else if (rack)
         out->rack = value;
     else if (!strcmp(name, "prefer_local"))
-        out->prefer_local = bytes_equal_nocase(bytes_str(value), bytes_str("true"));
+        out->prefer_local = is_true(file, line, name, value);
     else
         log_warn("config",
                  "%s:%u: this property has no effect; the known properties are dc, rack and "

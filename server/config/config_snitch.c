@@ -5,6 +5,7 @@
 #include "server/config/config_address.h"
 #include "server/config/config_rackdc.h"
 #include "server/config/config_values.h"
+#include "server/os/log.h"
 
 #define OPTION  "endpoint_snitch"
 #define PACKAGE "org.apache.cassandra.locator."
@@ -33,6 +34,26 @@ static err_t wrong(struct config_values *v, struct bytes text)
     return config_wrong(v, OPTION, arena_cstr(v->a, text));
 }
 
+/* A .properties file has neither quotes nor comments at the end of a line, so Java takes both as
+ * part of the name. Existing nodes may have such a name, which is why it is not refused. */
+static void warn_of_name(const struct config_values *v, const char *option, const char *name,
+                         const char *path)
+{
+    static const char *const quotes[] = {"\"", "'", "`", "\u201c", "\u2018"};
+    static const char *const comments[] = {"#", " !", " ;", " //"};
+    const char *what = NULL;
+    for (size_t i = 0; i < sizeof quotes / sizeof *quotes; i++)
+        what = bytes_starts_with(bytes_str(name), bytes_str(quotes[i])) ? "the quotes are" : what;
+    for (size_t i = 0; i < sizeof comments / sizeof *comments; i++)
+        what = strstr(name, comments[i]) ? "what looks like a comment is" : what;
+    if (what && !is_given(v, option))
+        log_warn("config",
+                 "%s: %s is [%s]: %s part of the name, which cannot be changed after the node has "
+                 "joined. Correct the file before the first start, or set %s to this name to keep "
+                 "it",
+                 path, option, name, what, option);
+}
+
 /* Reads the file of that name beside the configuration's. node: see rackdc_read(). */
 static err_t place_of_file(struct config_values *v, struct config *c, const char *name,
                            const struct address *node)
@@ -52,7 +73,12 @@ static err_t place_of_file(struct config_values *v, struct config *c, const char
                                      c->snitch, name, v->file ? "; " : "",
                                      BYTES_FMT(v->file ? v->fail->message : bytes_str(""))));
     TRY(err);
-    c->prefer_local |= place.prefer_local;
+    if (place.prefer_local && !c->prefer_local) {
+        c->prefer_local = true;
+        config_force(v, "prefer_local", "true", path);
+    }
+    warn_of_name(v, "data_center", place.dc, path);
+    warn_of_name(v, "rack", place.rack, path);
     take_place(v, place.dc, place.rack, path);
     return OK;
 }

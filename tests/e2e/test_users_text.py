@@ -79,6 +79,25 @@ def test_datacenter_from_properties(make_node, tmp_path, line):
     assert '"Zürich"' in metrics(node)
 
 
+@pytest.mark.parametrize('file, text, options, said', [
+    ('rackdc', 'dc=east\nrack=r1\nprefer_local=true', '', '\nprefer_local: true\n'),
+    ('rackdc', "dc=l'est\nrack=r1\nprefer_local=False", '', '\nprefer_local: false\n'),
+    ('rackdc', 'dc="east"\nrack=r1', '--data-center=east', '\ndata_center: east\n'),
+    ('rackdc', 'dc="east"\nrack=r1', '', 'data_center is ["east"]: the quotes are part'),
+    ('rackdc', 'dc=east\nrack=\'r1\'', '', "rack is ['r1']: the quotes are part"),
+    ('rackdc', 'dc=east  # primary\nrack=r1', '', 'data_center is [east  # primary]: what looks'),
+    ('rackdc', 'dc=a\nrack=b\nprefer_local=true # yes', '', 'prefer_local is [true # yes], which'),
+    ('topology', 'default=east:r1 ! all', '', 'rack is [r1 ! all]: what looks like a comment')])
+def test_properties_that_may_be_misread(tmp_path, file, text, options, said):
+    (tmp_path / f'cassandra-{file}.properties').write_text(text)
+    snitch = 'GossipingPropertyFileSnitch' if file == 'rackdc' else 'PropertyFileSnitch'
+    (tmp_path / 'c.yaml').write_text(f'endpoint_snitch: {snitch}\ndirectory: {tmp_path}/data\n')
+    printed = output(command('helenusd', '--config', tmp_path / 'c.yaml', '--print-config',
+                             *options.split()))
+    assert said in printed
+    assert printed.count('.properties:') == (' is [' in said)
+
+
 def test_names_that_are_not_utf8(make_node):
     node = make_node('--data-center', os.fsdecode(b'Z\xfcrich"\xc2\x9b')).start()
     assert '"Z\ufffdrich\\""' in metrics(node)

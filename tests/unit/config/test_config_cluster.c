@@ -217,6 +217,8 @@ static void test_snitches(void **state)
     assert_string_equal(config.data_center, "eu-west");
     assert_string_equal(config.rack, "RAC 1");
     assert_string_equal(setting("data_center"), "eu-west");
+    assert_true(config.prefer_local);
+    assert_string_equal(setting("prefer_local"), "true");
     assert_int_equal(load_file(gossiping, file, "--rack r9"), OK);
     assert_string_equal(config.data_center, "eu-west");
     assert_string_equal(config.rack, "r9");
