@@ -152,12 +152,12 @@ def test_cleanup(three_of_five):
     """It drops at once what ALTER KEYSPACE has taken from the node, which goes by itself else."""
     cluster, session = three_of_five
     members = cluster.nodes[:3]
-    assert 'whole keyspaces' in nodetool(members[0], 'cleanup', 'ks', 't', status=1)
+    assert 'ks.typo' in nodetool(members[0], 'cleanup', 'ks', 't', 'typo', status=1)
     assert nodetool(members[0], 'cleanup') == 'Dropped 0 partitions that belong to other nodes\n'
     replicate(session, 1)
     cluster.moved(members)
     for node in members:
-        assert re.match(r'Dropped \d+ partitions', nodetool(node, 'cleanup', 'ks'))
+        assert re.match(r'Dropped \d+ partitions', nodetool(node, 'cleanup', 'ks', 't'))
         assert 'Dropped 0 partitions' in nodetool(node, 'cleanup', 'ks')
     check_rows(session, [])
 

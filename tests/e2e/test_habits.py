@@ -44,6 +44,8 @@ def test_commands_of_scripts(make_node):
             "'min_threshold': 6}")
     for command, printed in (
             ('cleanup -j 2 ks', 'Dropped 0 .*\n'), ('garbagecollect --jobs 0 ks', '(?s)ks.t: .*'),
+            ('relocatesstables', ''),
+            ('relocatesstables ks t u', ''),
             ('scrub -j 2 -n ks', 'Checked 1 table.*\n'), ('rebuild -- datacenter1', ''),
             ('getcompactionthroughput', 'Current compaction throughput: 32 MB/s\n'),
             ('getconcurrentcompactors', 'Current concurrent compactors in the system is: \n2\n'),

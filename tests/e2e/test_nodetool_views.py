@@ -15,7 +15,7 @@ VIEW = ('CREATE MATERIALIZED VIEW ks.{} AS SELECT k, c, v FROM ks.t '
 EXPLANATION = 'ks.by_v is a materialized view of ks.t '
 
 ACCEPTED = (
-    'autorepair force ks by_v', 'compact ks by_v', 'datapaths ks.by_v',
+    'autorepair force ks by_v', 'cleanup ks by_v', 'compact ks by_v', 'datapaths ks.by_v',
     'disableautocompaction ks by_v', 'enableautocompaction ks by_v', 'flush ks by_v',
     'garbagecollect ks by_v', 'getcompactionthreshold ks by_v', 'getendpoints ks by_v text',
     'profileload ks by_v 1', 'recompress_sstables ks by_v', 'repair ks by_v', 'scrub ks by_v',
@@ -27,7 +27,7 @@ REFUSED = (
     'restoresnapshot -t s -kt ks.t,ks.by_v', 'scrub -s ks by_v', 'forcecompact ks by_v 1')
 # These do nothing, or refuse every table.
 INDIFFERENT = (
-    'cleanup ks by_v', 'getsstables ks by_v 1',
+    'getsstables ks by_v 1',
     'invalidatepermissionscache --keyspace ks --table by_v someone', 'relocatesstables ks by_v',
     'setcompactionthreshold ks by_v 4 32', 'sstablerepairedset ks by_v')
 # This command has a meaning of its own for the entries of a view.
@@ -70,6 +70,7 @@ def test_commands_apply_to_the_base_table(with_view):
         assert done.returncode == of_table.returncode and 'Unknown' not in done.stderr, done
     assert set(listed(node)) == {('a', 'ks', 't'), ('b', 'ks', 't')}
     assert 'Checked 1 table,' in nodetool(node, 'verify', '-f', 'ks', 'by_v', 't')
+    assert 'covers all tables of ks' in run(node, 'cleanup ks t').stderr
     assert 'ks.typo' in nodetool(node, 'flush', 'ks', 'by_v', 'typo', status=1)
     assert re.findall(r'Table: (\w+)', nodetool(node, 'tablestats', 'ks.by_v')) == ['t']
     assert 'Table: t\n' in nodetool(node, 'tablestats', '-i', 'ks.by_v')

@@ -231,15 +231,17 @@ static void cleaned(struct admin_request *r)
 }
 
 /* keyspace=: only this one → {"partitions": so many dropped} when the node holds nothing any more
- * that it is no replica of */
+ * that it is no replica of. tables=[…] are checked, but a node gives up a token range for all
+ * tables of a keyspace together. */
 void route_cleanup(struct admin_request *r)
 {
     const char *const *tables, *keyspace = admin_text(r, "keyspace");
     if (!request_check_tables(r))
         return;
     if (admin_list(r, "tables", &tables))
-        admin_refuse(r, 400, "cleanup works on whole keyspaces: do not specify tables");
-    else
-        admin_ask_shards(r, ADMIN_CLEANUP,
-                         keyspace ? json_pack("{s:s}", "keyspace", keyspace) : NULL, cleaned);
+        buf_printf(&r->note,
+                   "%sThe cleanup covers all tables of %s, because they share their token ranges.",
+                   r->note.n ? " " : "", keyspace);
+    admin_ask_shards(r, ADMIN_CLEANUP, keyspace ? json_pack("{s:s}", "keyspace", keyspace) : NULL,
+                     cleaned);
 }
