@@ -1,4 +1,5 @@
 /* Automatic repair for the admin interface: what it does, its settings, pausing and forcing. */
+#include "cql/schema/table_label.h"
 #include "server/repairer/auto_repair.h"
 #include "server/shard/shard.h"
 
@@ -28,6 +29,8 @@ static json_t *time_of(int64_t s)
 /* --- Status ----------------------------------------------------------------------------------- */
 
 struct listing {
+    const struct schema *schema;
+    struct arena *arena;
     json_t *units;
     struct bytes keyspace;
     bool whole, omitted;
@@ -51,18 +54,22 @@ static void list_unit(void *ctx, const struct auto_repair_unit *u, const struct 
         l->omitted = true;
         return;
     }
+    const struct keyspace *ks = schema_keyspace(l->schema, u->keyspace);
+    const struct table *t = schema_table_by_id(l->schema, &u->table_id);
     json_t *replicas = json_array();
     for (size_t i = 0; i < u->replicas_count; i++)
         json_array_append_new(replicas, json_integer(u->replicas[i]));
     json_t *o = json_pack(
-        "{s:o, s:o, s:s, s:b, s:b, s:o, s:o, s:I, s:o, s:o, s:i, s:I, s:I, s:s, s:i, s:o, s:o}",
-        "keyspace", json_of_text(u->keyspace), "table", json_of_text(u->table), "state",
-        schedule_state_name(x->state), "overdue", x->overdue, "forced", x->forced, "repaired_at",
-        time_of(x->repaired_s), "due_at", time_of(x->due_s), "unrepaired_s", (json_int_t)x->age_s,
-        "began_at", time_of(x->began_s), "ended_at", time_of(x->ended_s), "failures",
-        (int)x->failures, "sessions", (json_int_t)x->sessions, "sessions_failed",
-        (json_int_t)x->failed, "error", x->text, "priority", (int)x->priority, "replicas", replicas,
-        "ranges", ranges_of(u));
+        "{s:o, s:o, s:o*, s:b, s:s, s:b, s:b, s:o, s:o, s:I, s:o, s:o, s:i, s:I, s:I, s:s, s:i, "
+        "s:o, s:o}",
+        "keyspace", json_of_text(u->keyspace), "table", json_of_text(u->table), "label",
+        t && !table_traits(t)->is_visible ? json_of_text(table_label(t, l->arena)) : NULL, "system",
+        ks && ks->is_system, "state", schedule_state_name(x->state), "overdue", x->overdue,
+        "forced", x->forced, "repaired_at", time_of(x->repaired_s), "due_at", time_of(x->due_s),
+        "unrepaired_s", (json_int_t)x->age_s, "began_at", time_of(x->began_s), "ended_at",
+        time_of(x->ended_s), "failures", (int)x->failures, "sessions", (json_int_t)x->sessions,
+        "sessions_failed", (json_int_t)x->failed, "error", x->text, "priority", (int)x->priority,
+        "replicas", replicas, "ranges", ranges_of(u));
     if (o)
         json_array_append_new(l->units, o);
 }
@@ -118,12 +125,16 @@ static json_t *outlook_of(const struct auto_repair *a)
  * "units": [{"keyspace", "table", "state", "overdue", "forced", "repaired_at", "due_at",
  * "began_at", "ended_at" (unix seconds, or null), "unrepaired_s", "failures" (since the last
  * success), "sessions", "sessions_failed", "error", "priority", "replicas": [member numbers],
- * "ranges": ["(after,to]"]}], "omitted": true where there are more than 4096} */
+ * "ranges": ["(after,to]"], "system": true in a system keyspace, "label": table_label(), only if
+ * the table is hidden}], "omitted": true where there are more than 4096} */
 static void status(struct auto_repair *a, struct shard *s, struct message_admin *m)
 {
     struct schedule_stats x;
+    auto_repair_refresh(a);
     bool member = auto_repair_stats(a, &x);
-    struct listing l = {.units = json_array(),
+    struct listing l = {.schema = s->host.schema,
+                        .arena = &m->arena,
+                        .units = json_array(),
                         .keyspace = text_arg(m, "keyspace"),
                         .whole = json_is_true(json_object_get(m->args, "whole"))};
     const json_t *wanted = json_object_get(m->args, "units");

@@ -272,22 +272,21 @@ static int64_t frozen_of(const struct auto_repair *a, const struct auto_repair_u
     return least;
 }
 
-/* Likewise of the unit, INT64_MIN also if its table is gone. A keyspace that was never repaired as
- * a whole, or not since this node missed writes, may have been table by table. */
+/* Likewise of the unit, INT64_MIN also if its table is gone. A keyspace may have been repaired
+ * table by table since it was last repaired as a whole, as nodetool repair does it. */
 static int64_t repaired_s(const struct auto_repair *a, const struct auto_repair_unit *u)
 {
     const struct schema *schema = env_of(a)->view->schema;
     const struct table *t = schema_table_by_id(schema, &u->table_id);
     const struct keyspace *ks = u->is_whole ? schema_keyspace(schema, u->keyspace) : NULL;
-    int64_t least = t || ks ? frozen_of(a, u, t) : INT64_MIN;
-    if (ks == NULL || least > env_of(a)->view->catch_up.missed.until_s)
-        return least;
-    least = INT64_MAX;
-    for (size_t i = 0; least != INT64_MIN && (t = schema_next_table(schema, ks, &i));) {
+    int64_t recorded_s = t || ks ? frozen_of(a, u, t) : INT64_MIN, least = INT64_MAX;
+    for (size_t i = 0; ks && (t = schema_next_table(schema, ks, &i));) {
         int64_t frozen_s = frozen_of(a, u, t);
+        if (frozen_s <= recorded_s)
+            return recorded_s;
         least = frozen_s < least ? frozen_s : least;
     }
-    return least == INT64_MAX ? INT64_MIN : least;
+    return least == INT64_MAX ? recorded_s : least;
 }
 
 static int64_t plan_pause_us(const struct auto_repair *a)
@@ -327,8 +326,7 @@ static void make_plan(struct auto_repair *a)
     a->plan_due.us = now_of(a).mono.us + plan_pause_us(a);
 }
 
-/* What other nodes' sessions have left on record here. */
-static void refresh(struct auto_repair *a)
+void auto_repair_refresh(struct auto_repair *a)
 {
     for (size_t i = 0; i < a->plan.count; i++)
         schedule_unit_repaired(a->schedule, a->plan.units[i].key, repaired_s(a, &a->plan.units[i]));
@@ -630,7 +628,7 @@ static void tick(struct part *p)
     if (now.us >= a->latency_due.us)
         look_at_latency(a);
     if (now.us >= a->refresh_due.us)
-        refresh(a);
+        auto_repair_refresh(a);
     if (env_of(a)->view->catch_up.missed.since_s && a->epoch == env_of(a)->view->epoch &&
         !members_change(a) && now.us >= a->missed_due.us)
         follow_missed(a);

@@ -79,6 +79,9 @@ struct auto_repair_unit {
     member_number *replicas;
     size_t replicas_count;
 };
+/* Tells the schedule of the repairs that operators and other nodes have recorded here. This also
+ * happens by itself, once in each repair_check_interval. */
+void auto_repair_refresh(struct auto_repair *a);
 /* Says how automatic repair is doing. False while this node is no member: then only the settings
  * count. */
 bool auto_repair_stats(const struct auto_repair *a, struct schedule_stats *out);

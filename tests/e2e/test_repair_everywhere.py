@@ -1,6 +1,7 @@
 """Watching and controlling the repairs of a whole cluster through one node."""
 
 import base64
+import re
 
 from cassandra.auth import PlainTextAuthProvider
 
@@ -76,3 +77,29 @@ def test_a_role_of_one_datacenter(make_cluster):
                  port=7199)
     assert answer[0] == 503 and f'{far}: the role has no access' in str(answer)
     assert not admin.Admin(far, cluster.directory).get('autorepairstatus')['paused']
+
+
+def test_autorepairstatus_shows_a_repair_at_once(make_cluster):
+    cluster = make_cluster({'dc1': 2}, 'materialized_views_enabled=true')
+    first, second = cluster.nodes
+    session = cluster.session(first)
+    cluster.keyspace(session, 'z')
+    session.execute('CREATE TABLE z.t (k int PRIMARY KEY, v int)')
+    session.execute('CREATE MATERIALIZED VIEW z.by_v AS SELECT * FROM z.t WHERE k IS NOT NULL AND '
+                    "v IS NOT NULL PRIMARY KEY (v, k) WITH directory = 'on'")
+    session.execute('INSERT INTO z.t (k) VALUES (1) IF NOT EXISTS')
+
+    def plan(node, *keyspace):
+        return nodetool(node, 'autorepairstatus', *keyspace).split('\nPlan\n')[1].splitlines()[1:]
+    for node in cluster.nodes:
+        eventually(lambda node=node: len(plan(node, 'z')) == 3)
+    assert all('never' in row for row in plan(second, 'z'))
+    nodetool(first, 'repair', 'z')
+    for node in cluster.nodes:
+        rows = plan(node, 'z')
+        assert not any('never' in row for row in rows), rows
+        assert sorted(re.findall(r'^z +(t|\(.*\)) ', '\n'.join(rows), re.M)) == [
+            '(Paxos state)', '(view directory of by_v)', 't']
+        rows = plan(node)
+        assert rows[0].split()[:2] == ['z', 't'] and rows[3].startswith('system')
+    assert 'does not exist' in nodetool(first, 'autorepairstatus', 'nosuch', status=1)

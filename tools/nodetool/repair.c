@@ -311,13 +311,25 @@ static int64_t due_of(const json_t *unit)
     return json_is_integer(v) ? json_integer_value(v) : INT64_MAX;
 }
 
-static int by_due(const void *a, const void *b)
+/* Users' tables come first, then the hidden tables of their keyspaces, then system tables. */
+static int rank_of(const json_t *unit)
 {
-    int64_t x = due_of(*(json_t *const *)a), y = due_of(*(json_t *const *)b);
-    return (x > y) - (x < y);
+    return json_flag(unit, "system") ? 2 : json_object_get(unit, "label") != NULL;
 }
 
-/* What comes next is first. */
+static int by_rank_and_due(const void *a, const void *b)
+{
+    const json_t *first = *(json_t *const *)a, *second = *(json_t *const *)b;
+    int64_t x = due_of(first), y = due_of(second);
+    return rank_of(first) != rank_of(second) ? rank_of(first) - rank_of(second) : (x > y) - (x < y);
+}
+
+/* True if another node or an operator has repaired the unit after this node's last attempt. */
+static bool is_repaired_since(const json_t *unit)
+{
+    return json_int(unit, "repaired_at") > json_int(unit, "ended_at");
+}
+
 static void put_units(struct nodetool *n, const json_t *units, bool running)
 {
     struct table t = table_new(n->arena, running ? 5 : 7);
@@ -326,7 +338,7 @@ static void put_units(struct nodetool *n, const json_t *units, bool running)
     for (size_t i = 0; i < count; i++)
         sorted[i] = json_array_get(units, i);
     if (count > 1)
-        qsort(sorted, count, sizeof *sorted, by_due);
+        qsort(sorted, count, sizeof *sorted, by_rank_and_due);
     if (running)
         table_row(&t, "Keyspace", "Table", "Ranges", "State", "Began", NULL);
     else
@@ -337,14 +349,17 @@ static void put_units(struct nodetool *n, const json_t *units, bool running)
         if (runs != running)
             continue;
         table_cell(&t, "%s", json_text(u, "keyspace"));
-        table_cell(&t, "%s", json_text(u, "table"));
+        if (json_object_get(u, "label"))
+            table_cell(&t, "(%s)", json_text(u, "label"));
+        else
+            table_cell(&t, "%s", json_text(u, "table"));
         table_cell(&t, "%zu", json_array_size(json_object_get(u, "ranges")));
         table_cell(&t, "%s%s", json_text(u, "state"), json_flag(u, "overdue") ? ", overdue" : "");
         put_time(&t, u, running ? "began_at" : "repaired_at");
         if (running)
             continue;
         put_time(&t, u, "due_at");
-        table_cell(&t, "%s", json_text(u, "error"));
+        table_cell(&t, "%s", is_repaired_since(u) ? "" : json_text(u, "error"));
     }
     if (t.count > t.columns)
         table_print(&t, " ", n->out);
@@ -352,7 +367,7 @@ static void put_units(struct nodetool *n, const json_t *units, bool running)
         buf_put_str(n->out, "NONE\n");
 }
 
-/* GET autorepairstatus?units=true: see admin_auto_status(). */
+/* GET autorepairstatus?units=true&keyspace=: see admin_auto_status(). */
 int command_autorepairstatus(struct nodetool *n)
 {
     static const char *const counts[][2] = {{"due", "Due now"},
@@ -366,7 +381,8 @@ int command_autorepairstatus(struct nodetool *n)
     if (refuse_type(n))
         return n->status;
     json_t *a =
-        nodetool_ask(n, NODETOOL_GET, "autorepairstatus", json_pack("{s:s}", "units", "true"));
+        nodetool_ask(n, NODETOOL_GET, "autorepairstatus",
+                     json_pack("{s:s,s:s*}", "units", "true", "keyspace", nodetool_word(n, 0)));
     if (a == NULL)
         return n->status;
     const json_t *units = json_object_get(a, "units"),
@@ -379,6 +395,8 @@ int command_autorepairstatus(struct nodetool *n)
                : !json_flag(a, "in_window")      ? "outside its windows"
                : json_flag(a, "held_by_latency") ? "throttled because client latency is high"
                                                  : "running");
+    if (nodetool_word(n, 0))
+        buf_put_str(n->out, "The following counts are for all keyspaces.\n");
     for (size_t i = 0; i < sizeof counts / sizeof *counts; i++)
         buf_printf(n->out, "%s: %lld\n", counts[i][1], (long long)json_int(a, counts[i][0]));
     if (json_is_integer(oldest))
@@ -386,6 +404,9 @@ int command_autorepairstatus(struct nodetool *n)
                    (long long)json_integer_value(oldest));
     buf_put_str(n->out, "\nPlan\n");
     put_units(n, units, false);
+    if (json_flag(a, "omitted"))
+        buf_printf(n->out, "Only %zu rows are shown. system_views.auto_repair has all of them.\n",
+                   json_array_size(units));
     json_decref(a);
     return EXIT_FINE;
 }

@@ -1,5 +1,6 @@
 /* Automatic repair: what shard 0 answers (server/repairer/admin_auto.c, where the JSON is laid
  * out), as it is. */
+#include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
 
 void pass_on(struct admin_request *r)
@@ -11,6 +12,8 @@ void pass_on(struct admin_request *r)
 /* ?units=true&keyspace=: admin_auto_status(). */
 void route_autorepairstatus(struct admin_request *r)
 {
+    if (!request_check_tables(r))
+        return;
     json_t *args = json_copy(r->args);
     json_object_set_new(args, "units", json_boolean(admin_flag(r, "units")));
     admin_ask_shard(r, 0, ADMIN_AUTO_STATUS, args, pass_on);

@@ -343,6 +343,24 @@ static void test_many_tables(void **state)
     repair_world_stop(&r);
 }
 
+/* nodetool repair records each table, and not the keyspace as a whole. */
+static void test_many_tables_repaired_by_hand(void **state)
+{
+    (void)state;
+    struct repair_world r;
+    start_with_many_tables(&r, FEATURE_WHOLE_REPAIRS);
+    force_keyspace(&r, 1);
+    int64_t before_s = found(&r, 0, "*").repaired_s;
+    assert_true(before_s > 0);
+    repair_world_repair(&r, 1, "columnFamilies=t");
+    auto_repair_refresh(at(&r, 0));
+    assert_int_equal(found(&r, 0, "*").repaired_s, before_s);
+    repair_world_repair(&r, 1, "");
+    auto_repair_refresh(at(&r, 0));
+    assert_true(found(&r, 0, "*").repaired_s > before_s);
+    repair_world_stop(&r);
+}
+
 static uint64_t sessions_begun(struct repair_world *r)
 {
     uint64_t all = 0;
@@ -697,6 +715,7 @@ int main(void)
         cmocka_unit_test(test_force_on_all_nodes_and_cancel),
         cmocka_unit_test(test_down),
         cmocka_unit_test(test_many_tables),
+        cmocka_unit_test(test_many_tables_repaired_by_hand),
         cmocka_unit_test(test_many_tables_in_one_session),
         cmocka_unit_test(test_one_of_many_is_held),
         cmocka_unit_test(test_many_tables_with_older_nodes),
