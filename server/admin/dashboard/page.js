@@ -52,6 +52,7 @@ function count(n, what) {
 const sum = numbers => numbers.reduce((a, b) => a + b, 0);
 const percent = n => `${Math.round(n)}\u00a0%`;
 const whole = n => n.toLocaleString('en');
+const timeOfDay = ms => new Date(ms).toLocaleTimeString('en-GB'); // 24 hours, in the browser's time zone
 const shown = (value, text) => Number.isFinite(value) ? text(value) : '–';
 
 // What is selected stays as it is, so that it can be copied.
@@ -73,6 +74,11 @@ const clipped = text => make('span', { class: 'clipped', title: text }, text);
 const note = (text, style = '') => make('p', { class: `empty ${style}` }, text);
 const isSystemKeyspace = name => /^system(_|$)/.test(name);
 const choices = {}; // what the buttons have set
+
+// CQL does not know hidden tables, so the page shows their labels: "Paxos state", or in a text "ks (Paxos state)".
+const labelOf = name => last.o.labels[name];
+const tableName = (keyspace, name) => name === '*' ? 'all tables' : labelOf(`${keyspace}.${name}`) || name;
+const labelled = text => text.replace(/(\w+)\.[\w-]+/g, (name, keyspace) => labelOf(name) ? `${keyspace} (${labelOf(name)})` : name);
 
 function choice(name, value, label) {
   const button = make('button', { 'aria-pressed': choices[name] === value }, label);
@@ -118,8 +124,20 @@ function showHealth(health) {
   badge.className = `badge ${health.status}`;
   badge.textContent = { ok: 'healthy', warn: 'warning', error: 'error' }[health.status];
   $('health').hidden = health.items.length === 0;
-  const rank = i => ['error', 'warn', 'ok'].indexOf(i.status), [items, more] = fold('health', [...health.items].sort((a, b) => rank(a) - rank(b)), 4);
-  put('items', make('ul', {}, ...items.map(i => make('li', { class: i.status }, make('strong', {}, i.text), make('span', {}, i.action)))), toolbar(more));
+  const having = status => health.items.filter(i => i.status === status), notes = having('ok');
+  const [problems, more] = fold('health', [...having('error'), ...having('warn')], 4);
+  const item = i => make('li', { class: i.status }, make(i.status === 'ok' ? 'div' : 'strong', {}, labelled(i.text)), make('span', {}, labelled(i.action || '')));
+  put('items', make('ul', {}, ...problems.map(item)), toolbar(problems.length ? '' : 'No action is needed.', more, notes.length ? choice('notes', true, count(notes.length, 'note')) : ''),
+    make('ul', {}, ...(choices.notes ? notes : []).map(item)));
+}
+
+// --- Links to the sections
+
+// They are made of the sections' headings, so that the two cannot differ.
+$('sections').append(...[...document.querySelectorAll('main section[id]')].map(s => make('a', { href: `#${s.id}` }, s.dataset.link || s.querySelector('h2').firstChild.textContent.trim())));
+
+function showLinks() {
+  for (const link of $('sections').children) link.hidden = document.querySelector(link.hash).hidden;
 }
 
 // --- Totals
@@ -300,11 +318,35 @@ function pointedAt(title, at) {
   return at.reduce((best, t, i) => Math.abs(t - pointed.at_s) < Math.abs(at[best] - pointed.at_s) ? i : best, 0);
 }
 
+// Returns the top of a value axis: an even, round number, so that its half is a whole number too.
+function axisTop(most) {
+  const power = 10 ** Math.floor(Math.log10(Math.max(most, 1)));
+  return [2, 4, 6, 8, 10].map(n => n * power).concat(power > 1 ? [power, 3 * power] : []).sort((a, b) => a - b).find(top => top >= most);
+}
+
+// Returns a few round times of day in the span, each with its distance from the left edge as a fraction.
+function timeTicks(span, now) {
+  const step = [60, 120, 300, 600, 900].find(s => span / s <= 4), ticks = [];
+  for (let t = Math.floor(now / step) * step; t >= now - span; t -= step)
+    ticks.unshift({ left: 1 - (now - t) / span, text: timeOfDay(t * 1000).slice(0, 5) });
+  return ticks;
+}
+
+function timeAxis(ticks) {
+  return make('div', { class: 'times' }, ...ticks.map(({ left, text }) => {
+    const label = make('span', {}, text);
+    label.style.left = `${100 * left}%`;
+    return label;
+  }));
+}
+
 function chart(title, series, text, at, now) {
-  const span = spanOf(at, now), most = Math.max(...series.flatMap(s => s.values.filter(v => v !== null)), 0);
-  const place = { x: i => WIDTH - (now - at[i]) / span * WIDTH, y: v => HEIGHT - 2 - v / (most || 1) * (HEIGHT - 6) };
+  const span = spanOf(at, now), most = Math.max(...series.flatMap(s => s.values.filter(v => v !== null)), 0), top = axisTop(most), ticks = timeTicks(span, now);
+  const place = { x: i => WIDTH - (now - at[i]) / span * WIDTH, y: v => HEIGHT - 1 - v / top * (HEIGHT - 2) };
   const svg = draw('svg', { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: 'none', role: 'img', 'aria-label': title });
-  for (const y of [0.5, HEIGHT / 2, HEIGHT - 0.5]) svg.append(draw('line', { x1: 0, x2: WIDTH, y1: y, y2: y }));
+  const values = [top, top / 2, 0];
+  for (const y of values.map(place.y)) svg.append(draw('line', { x1: 0, x2: WIDTH, y1: y, y2: y }));
+  for (const x of ticks.map(t => t.left * WIDTH)) svg.append(draw('line', { x1: x, x2: x, y1: 0, y2: HEIGHT }));
   for (const s of series) svg.append(draw('path', { d: line(s.values, place), class: s.name }));
   const cursor = draw('line', { y1: 0, y2: HEIGHT, class: 'cursor' });
   svg.append(cursor);
@@ -313,7 +355,7 @@ function chart(title, series, text, at, now) {
     const i = pointedAt(title, at), here = pointed && pointed.title === title && at.length > 0;
     cursor.setAttribute('visibility', here ? 'visible' : 'hidden');
     if (here) for (const end of ['x1', 'x2']) cursor.setAttribute(end, place.x(i));
-    when.textContent = here ? new Date(at[i] * 1000).toLocaleTimeString() : most ? `max ${text(most)}` : '';
+    when.textContent = here ? timeOfDay(at[i] * 1000) : most ? `max ${text(most)}` : '';
     legend.replaceChildren(...series.map(s => make('span', {}, make('i', { class: s.name }), `${s.name} ${i < 0 || s.values[i] === null ? '–' : text(s.values[i])}`)));
   };
   svg.addEventListener('pointermove', e => {
@@ -323,7 +365,8 @@ function chart(title, series, text, at, now) {
   });
   svg.addEventListener('pointerleave', () => { pointed = null; point(); });
   point();
-  return make('div', { class: 'chart' }, make('h3', {}, title, when), svg, make('div', { class: 'axis' }, make('span', {}, `${duration(span)} ago`), make('span', {}, 'now')), legend);
+  return make('div', { class: 'chart' }, make('h3', {}, title, when),
+    make('div', { class: 'values' }, ...values.map(v => make('span', {}, text(v).replace(/\.0+(?!\d)/, '')))), svg, timeAxis(ticks), legend);
 }
 
 function showCharts(history, now) {
@@ -341,7 +384,7 @@ function showTables(tables) {
   const requests = t => t.reads_rate + t.writes_rate, ever = t => t.reads + t.writes, isSystem = t => /^system[._]/.test(t.key);
   const orders = { requests: (a, b) => requests(b) - requests(a) || isSystem(a) - isSystem(b) || ever(b) - ever(a), size: (a, b) => b.bytes - a.bytes };
   choices.order ||= 'requests';
-  showList('tables', [['table', t => t.key], ['reads', t => shown(t.reads_rate, rate), 'number'], ['writes', t => shown(t.writes_rate, rate), 'number'],
+  showList('tables', [['table', t => labelled(t.key)], ['reads', t => shown(t.reads_rate, rate), 'number'], ['writes', t => shown(t.writes_rate, rate), 'number'],
     ['total requests', t => whole(ever(t)), 'number'], ['on disk', t => size(t.bytes), 'number']],
   tables.filter(t => !isSystem(t) || requests(t) || t.bytes).sort(orders[choices.order]), 'No tables.', 'Sort by', choice('order', 'requests', 'requests'), choice('order', 'size', 'size'));
 }
@@ -407,7 +450,7 @@ function progressOf(x) {
 }
 
 function showRunning(operations) {
-  showList('running', [['operation', x => x.name], ['progress', progressOf]], operations, 'No operations are running.');
+  showList('running', [['operation', x => labelled(x.name)], ['progress', progressOf]], operations, 'No operations are running.');
 }
 
 // --- Backups
@@ -445,10 +488,10 @@ function heatOf(age, grace, isRepaired) {
 const HEAT_KEY = [['a0', 'under 25 % of gc_grace'], ['a1', '25–50 %'], ['a2', '50–75 %'], ['a3', '75–100 %'], ['late', 'overdue'], ['never', 'never repaired'], ['none', 'not reported']];
 const severity = style => ['none', 'a0', 'a1', 'a2', 'never', 'a3', 'late'].indexOf(style);
 
-function ringPart(part) {
+function ringPart(keyspace, part) {
   if (!part) return { style: 'none', text: 'no replica has reported' };
   const [table, age, grace, isRepaired] = part, [style, text] = heatOf(age, grace, isRepaired);
-  return { style, text: `${table}: ${text}` };
+  return { style, text: `${tableName(keyspace, table)}: ${text}` };
 }
 
 function repairRing({ name, parts, oldest: { at } }, now) {
@@ -459,10 +502,10 @@ function repairRing({ name, parts, oldest: { at } }, now) {
 }
 
 // A forced repair has the time 0, and does not wait for a window.
-function nextRepair(next, node, now) {
+function nextRepair(keyspace, next, node, now) {
   const obstacle = !node.enabled ? 'automatic repair is off' : node.paused ? 'paused' : next.at && !node.in_window ? 'waits for a repair window'
     : { replica_down: 'waits for a replica that is down', backing_off: 'waits to retry' }[next.state];
-  return `${next.table}, due ${next.at > now ? `in ${duration(next.at - now)}` : 'now'} on ${node.address}${obstacle ? ` (${obstacle})` : ''}`;
+  return `${tableName(keyspace, next.table)}, due ${next.at > now ? `in ${duration(next.at - now)}` : 'now'} on ${node.address}${obstacle ? ` (${obstacle})` : ''}`;
 }
 
 // A button that does what nodetool autorepair ACTION --cluster does.
@@ -475,19 +518,19 @@ function repairCard(k, nodes, now) {
   return make('article', { 'data-keyspace': keyspace }, repairRing(k, now), make('div', {}, make('h3', {}, keyspace), facts([
     forced && ['Requested', [`${count(forced, 'range')} left`, scheduleButton('Cancel all', 'cancel', { keyspace }, cancelled)]],
     ...running.map(x => ['Running', [...progressOf(x), commandButton('Cancel', 'repair_cancel', { id: x.id, run_on: x.host_id }, cancelled)]]),
-    ['Next', next ? nextRepair(next, nodeOf(next), now) : 'nothing is scheduled'],
-    failed && ['Failed', `${failed.table}, ${when(failed)}: ${failed.error}`, 'bad'],
-    manual && ['Manual', `${manual.state} ${when(manual)}${manual.state === 'failed' ? `: ${manual.error}` : ''}`, manual.state === 'failed' ? 'bad' : '']]),
+    ['Next', next ? nextRepair(keyspace, next, nodeOf(next), now) : 'nothing is scheduled'],
+    failed && ['Failed', `${tableName(keyspace, failed.table)}, ${when(failed)}: ${labelled(failed.error)}`, 'bad'],
+    manual && ['Manual', `${manual.state} ${when(manual)}${manual.state === 'failed' ? `: ${labelled(manual.error)}` : ''}`, manual.state === 'failed' ? 'bad' : '']]),
   toolbar(k.tables.length ? choice(`tables of ${keyspace}`, true, count(k.tables.length, 'table')) : '', more,
     nodes.some(n => n.enabled) ? scheduleButton('Repair all nodes', 'force', { keyspace, primary: true }, requested) : '',
     k.tables.length ? commandButton('Repair this node', 'repair', { keyspace, options: { incremental: true } }, requested) : '')));
 }
 
 function heatTable(tables, now) {
-  const rows = tables.map(t => make('tr', { 'data-table': `${t.keyspace}.${t.table}` }, make('td', {}, `${t.keyspace}.${t.table}`),
+  const rows = tables.map(t => make('tr', { 'data-table': `${t.keyspace}.${t.table}` }, make('td', {}, labelled(`${t.keyspace}.${t.table}`)),
     make('td', { class: 'number' }, duration(t.gc_grace_s)), ...t.bins.map((b, i) => {
       const [style, text] = b === false ? ['none', 'not replicated on this node'] : heatOf(now - (b ?? t.born_s), t.gc_grace_s, b !== null);
-      return make('td', { class: `cell ${style}` }, make('div', { title: `${t.keyspace}.${t.table}, part ${i + 1} of ${t.bins.length}: ${text}` }));
+      return make('td', { class: `cell ${style}` }, make('div', { title: labelled(`${t.keyspace}.${t.table}, part ${i + 1} of ${t.bins.length}: ${text}`) }));
     }), make('td', { 'data-label': 'oldest' }, t.oldest_s === null ? 'never' : `${duration(now - t.oldest_s)} ago`)));
   return make('div', { class: 'heat' }, make('table', {}, make('tr', { class: 'head' }, make('th', {}, 'table'), make('th', { class: 'number' }, 'gc_grace'),
     make('th', { colspan: tables[0].bins.length }, "this node's token ranges, from −2⁶³ to 2⁶³"), make('th', {}, 'oldest')), ...rows));
@@ -496,7 +539,7 @@ function heatTable(tables, now) {
 // Users' keyspaces come first, and among them those that have failed or need repair most.
 function repairedKeyspaces(o, { keyspaces }, operations) {
   const urgency = k => k.failed || k.manual?.state === 'failed' ? severity('late') : Math.max(...k.parts.map(p => severity(p.style)));
-  return Object.entries(keyspaces).map(([name, k]) => ({ ...k, name, parts: k.parts.map(ringPart), tables: o.repair.filter(t => t.keyspace === name), running: operations.filter(x => x.repairs === name) }))
+  return Object.entries(keyspaces).map(([name, k]) => ({ ...k, name, parts: k.parts.map(p => ringPart(name, p)), tables: o.repair.filter(t => t.keyspace === name), running: operations.filter(x => x.repairs === name) }))
     .sort((a, b) => isSystemKeyspace(a.name) - isSystemKeyspace(b.name) || urgency(b) - urgency(a) || a.name.localeCompare(b.name));
 }
 
@@ -596,6 +639,7 @@ function show() {
   const { o, activity, availability, backups, cluster, operations, tables, clients } = last;
   showNode(o);
   showHealth(o.health);
+  showLinks();
   showTotals(o.members);
   showRing(o.members, o.ownership);
   showCharts(o.history, o.now_s);

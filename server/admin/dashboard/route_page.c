@@ -1,4 +1,5 @@
 /* The page: its three files, built into the program, and what it shows. */
+#include "cql/schema/table_label.h"
 #include "server/admin/dashboard/hour.h"
 #include "server/admin/health/health.h"
 #include "server/admin/members.h"
@@ -100,25 +101,34 @@ static void add_ownership(struct admin_request *r, const struct keyspace *ks, js
                               json_pack("{s:o,s:o}", "keyspace", json_of(ks->name), "owns", owns));
 }
 
-/* One entry for each distinct replication among the user keyspaces. Without any, the entry is that
- * of the keyspace which `nodetool status` uses. */
+static bool is_stored_here(const struct view *v, const struct keyspace *ks)
+{
+    const struct view_keyspace *k = view_keyspace(v, ks->name);
+    return k && k->placement && placement_next_own(k->placement, v->self, &(struct own_piece){0});
+}
+
+/* One entry for each distinct replication among the user keyspaces. Those that this node stores
+ * come first, because the page opens on the first entry. Without any user keyspace, the entry is
+ * that of the keyspace which `nodetool status` uses. */
 static json_t *ownership_json(struct admin_request *r)
 {
     enum { REPLICATIONS_SHOWN = 8 };
-    const struct schema *schema = control_view(r->admin->control)->schema;
+    const struct view *v = control_view(r->admin->control);
+    const struct schema *schema = v->schema;
     const struct keyspace *shown[REPLICATIONS_SHOWN], *ks;
     const char *note;
     json_t *list = json_array();
     size_t count = 0;
-    for (size_t i = 0; count < REPLICATIONS_SHOWN && (ks = schema_next_keyspace(schema, &i));) {
-        bool skip = ks->is_system || ks->is_virtual;
-        for (size_t k = 0; k < count && !skip; k++)
-            skip = replication_is_same(&shown[k]->replication, &ks->replication);
-        if (skip)
-            continue;
-        shown[count++] = ks;
-        add_ownership(r, ks, list);
-    }
+    for (int pass = 0; pass < 2; pass++)
+        for (size_t i = 0; count < REPLICATIONS_SHOWN && (ks = schema_next_keyspace(schema, &i));) {
+            bool skip = ks->is_system || ks->is_virtual;
+            for (size_t k = 0; k < count && !skip; k++)
+                skip = replication_is_same(&shown[k]->replication, &ks->replication);
+            if (skip || (pass == 0 && !is_stored_here(v, ks)))
+                continue;
+            shown[count++] = ks;
+            add_ownership(r, ks, list);
+        }
     if (count == 0)
         add_ownership(r, common_keyspace(schema, &note), list);
     return list;
@@ -155,6 +165,22 @@ static json_t *tables_json(const struct snapshot *s)
     return list;
 }
 
+static json_t *labels_json(struct admin_request *r)
+{
+    const struct schema *schema = control_view(r->admin->control)->schema;
+    const struct table *t;
+    json_t *labels = json_object();
+    for (size_t i = 0; (t = schema_next_table(schema, NULL, &i));) {
+        if (table_traits(t)->is_visible)
+            continue;
+        struct bytes name =
+            arena_printf(&r->arena, "%.*s.%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+        json_object_set_new(labels, arena_cstr(&r->arena, name),
+                            json_of(table_label(t, &r->arena)));
+    }
+    return labels;
+}
+
 static json_t *hints_json(const struct admin *a, const struct snapshot *s)
 {
     json_t *list = json_array();
@@ -181,19 +207,19 @@ static void overview_answer(struct admin_request *r)
     const struct snapshot *s = r->state;
     const struct node *n = a->node;
     admin_answer(
-        r,
-        json_pack("{s:o,s:o,s:o,s:o,s:o,s:I,s:I,s:I,s:I,s:I,s:I,s:o,s:o,s:O,s:o,s:o,s:o,s:o,s:o}",
-                  "cluster", json_of(n->cluster_name), "address", json_of_ip(n->internode), "dc",
-                  json_of(n->data_center), "rack", json_of(n->rack), "version",
-                  json_of(n->product_version), "now_s", (json_int_t)wall_s(a->now.wall), "uptime_s",
-                  (json_int_t)((a->now.mono.us - a->started.us) / 1000000), "rss_bytes",
-                  (json_int_t)s->process.rss_bytes, "level_bytes",
-                  (json_int_t)store_stats_load(&s->shards.store), "disk_free_bytes",
-                  (json_int_t)s->process.disk_free_bytes, "connections",
-                  (json_int_t)s->shards.sessions, "members", members_json(r), "hints",
-                  hints_json(a, s), "repair", s->ages, "autorepair", autorepair_json(&s->shards),
-                  "health", health_judge(a, s, NULL, NULL), "history", hour_json(a), "tables",
-                  tables_json(s), "ownership", ownership_json(r)));
+        r, json_pack(
+               "{s:o,s:o,s:o,s:o,s:o,s:I,s:I,s:I,s:I,s:I,s:I,s:o,s:o,s:O,s:o,s:o,s:o,s:o,s:o,s:o}",
+               "cluster", json_of(n->cluster_name), "address", json_of_ip(n->internode), "dc",
+               json_of(n->data_center), "rack", json_of(n->rack), "version",
+               json_of(n->product_version), "now_s", (json_int_t)wall_s(a->now.wall), "uptime_s",
+               (json_int_t)((a->now.mono.us - a->started.us) / 1000000), "rss_bytes",
+               (json_int_t)s->process.rss_bytes, "level_bytes",
+               (json_int_t)store_stats_load(&s->shards.store), "disk_free_bytes",
+               (json_int_t)s->process.disk_free_bytes, "connections",
+               (json_int_t)s->shards.sessions, "members", members_json(r), "hints",
+               hints_json(a, s), "repair", s->ages, "autorepair", autorepair_json(&s->shards),
+               "health", health_judge(a, s, NULL, NULL), "history", hour_json(a), "tables",
+               tables_json(s), "ownership", ownership_json(r), "labels", labels_json(r)));
 }
 
 /* What the page shows: "members": [{"host_id", "address", "dc", "rack", "up", "self", "down_s",
@@ -205,7 +231,8 @@ static void overview_answer(struct admin_request *r)
  * "autorepair": {"enabled", "paused", "running", "overdue": ranges, "rows_moved"}, "health": as
  * health_judge(), "history": as hour_json(), "tables": [[keyspace, name, reads, writes: as a
  * replica, since the start, bytes on disk]], "ownership": [{"keyspace", "owns": [percent as in
- * `nodetool status KEYSPACE`, or null, for each member]}], and the node itself. */
+ * `nodetool status KEYSPACE`, or null, for each member]}], "labels": {"keyspace.table":
+ * table_label()} of the hidden tables, and the node itself. */
 void route_overview(struct admin_request *r)
 {
     snapshot_take(r, SNAPSHOT_TABLES | SNAPSHOT_HINTS | SNAPSHOT_REPAIR, overview_answer);
