@@ -4,6 +4,7 @@ canstop, which shares the replication panel's answer. Screenshots are left in py
 import base64
 import contextlib
 import random
+import re
 import shutil
 
 import pytest
@@ -46,11 +47,14 @@ class Page(webdriver.Chrome):
         self.find_element(By.ID, 'secret').send_keys(secret + '\n')
         self.awaits('#operator', outcome)
 
+    def resize(self, width):
+        self.execute_cdp_cmd('Emulation.setDeviceMetricsOverride', {
+            'width': width, 'height': 900, 'deviceScaleFactor': 1, 'mobile': False})
+        self.execute_script('show()')
+
     def check_layout(self, name):
         for width in 390, 1000, 1400, 1920:
-            self.execute_cdp_cmd('Emulation.setDeviceMetricsOverride', {
-                'width': width, 'height': 900, 'deviceScaleFactor': 1, 'mobile': False})
-            self.execute_script('show()')
+            self.resize(width)
             shot = self.execute_cdp_cmd('Page.captureScreenshot', {'captureBeyondViewport': True})
             name.with_name(f'{name.name}-{width}.png').write_bytes(base64.b64decode(shot['data']))
             assert self.execute_script("""return [...document.querySelectorAll('section *')]
@@ -106,6 +110,109 @@ def test_canstop_with_more_ranges_than_one_turn_takes(make_cluster):
     for factor in range(1, 23):
         cluster.keyspace(session, f'ks{factor}', dc1=factor)
     assert nodetool(node, 'canstop', status=1).count('Do not stop') == 22
+
+
+@pytest.mark.slow
+def test_the_page_of_two_datacenters(make_cluster, page, tmp_path):
+    cluster = make_cluster({'a': 1, 'b': 1}, 'materialized_views_enabled=true')
+    node, _ = cluster.nodes
+    session = cluster.session(node)
+    for factor in range(1, 10):  # more replications than the page offers
+        session.execute(f"CREATE KEYSPACE b{factor} WITH replication = "
+                        f"{{'class': 'NetworkTopologyStrategy', 'b': {factor}}}")
+    cluster.keyspace(session, 'ks')
+    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY, v int)')
+    session.execute('CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE k IS NOT NULL '
+                    "AND v IS NOT NULL PRIMARY KEY (v, k) WITH directory = 'on'")
+    session.execute('INSERT INTO ks.t (k) VALUES (1) IF NOT EXISTS')
+    page.visit(node)
+    assert page.texts('#ownership [aria-pressed=true]') == ['ks']
+    assert page.texts(f'tr[data-node="{node}"] [data-label=owns]') == ['100.0 %']
+
+    page.awaits('#tables', 'ks (Paxos state)')
+    page.awaits('#tables', 'ks (view directory of by_v)')
+    page.click('[data-keyspace=ks] button')
+    page.awaits('#repair .heat', 'ks (Paxos state)')
+    readable = page.texts('main')[0] + ' '.join(page.texts('main [title]', 'title'))
+    assert 'helenus_rounds' not in readable and '-directory-' not in readable
+
+    assert 'metadata voters' not in page.texts('#items')[0]
+    page.click('#items .tools button:last-child')
+    assert 'metadata voters' in page.texts('#items li.ok')[0]
+
+    values, times = page.execute_script("""const { history } = last.o;
+        history.at_s = [last.o.now_s - 900, last.o.now_s];
+        for (const kind of KINDS)
+          history[kind] = { rate: [0, 2700], p50_us: [90, 130], p99_us: [null, 1.5e6] };
+        history.failures = history.hints = [0, 0];
+        show();
+        return [[...document.querySelectorAll('#charts .values')]
+          .map(axis => [...axis.children].map(label => label.textContent.replace('\\xa0', ' '))),
+          $('charts').querySelector('.times').innerText]""")
+    assert values == [['3 k/s', '1.5 k/s', '0/s'], ['200 µs', '100 µs', '0 µs'],
+                      ['2 s', '1 s', '0 µs'], ['2/s', '1/s', '0/s']]
+    assert re.fullmatch(r'(\d\d:\d[05]\s*){3,4}', times)
+
+    page.check_layout(tmp_path / '2-datacenters')
+    page.resize(390)
+    assert len(page.texts('nav a')) == len(page.texts('main section:not([data-total])'))
+    for link in page.find_elements(By.CSS_SELECTOR, 'nav a'):
+        link.click()
+        top, links_end = page.execute_script("""return [
+            document.querySelector(`${location.hash} h2`).getBoundingClientRect().top,
+            $('sections').getBoundingClientRect().bottom]""")
+        assert 0 < links_end <= top < 880, link.text
+
+
+# Answers the request for events with window.answer, or fails it if that is null.
+MOCKED_EVENTS = """
+const real = ask;
+window.asked = 0;
+ask = async command => {
+  if (command !== 'events?run_on=all') return real(command);
+  asked++;
+  if (!answer) throw new Error('status 503');
+  return JSON.stringify(answer);
+};
+"""
+
+
+@pytest.mark.slow
+def test_the_timeline_of_events(make_cluster, page, tmp_path):
+    node, = make_cluster({'dc1': 1}).nodes
+    page.visit(node)
+    eventually(lambda: page.execute_script('return timeline.next_at < Infinity'))
+    page.execute_script('window.answer = null;' + MOCKED_EVENTS)
+
+    def answer_with(answer):
+        page.execute_script('answer = arguments[0]; timeline.next_at = 0; return refreshEvents()',
+                            answer)
+
+    def event(kind, text, nodes_count=1):
+        return {'at_ms': 1_700_000_000_000, 'node': '192.0.2.1:7000', 'nodes_count': nodes_count,
+                'level': 'warn' if 'down' in text else 'info', 'kind': kind, 'text': text}
+
+    def rows():
+        return list(zip(page.texts('#events [data-label=event]'),
+                        page.texts('#events [data-label="reported by"]')))
+    answer_with({'events': [event('node', 'X is up'), event('node', 'X is down', 3),
+                            *[event('repair', '<img src=x> ' + 'w' * 80)] * 20],
+                 'nodes_count': 3, 'missing': [{'address': '192.0.2.4', 'error': '<img src=x>'}]})
+    of_nodes = [('X is up', '192.0.2.1:7000'), ('X is down', '3 nodes')]
+    assert rows()[:2] == of_nodes and len(rows()) == 15 and len(page.texts('#events .warn')) == 1
+    assert page.texts('#missing-events') == ['No report from 192.0.2.4 (<img src=x>).']
+    page.check_layout(tmp_path / 'events')
+    page.click('#events table + .tools button')
+    assert len(rows()) == 22 and not page.texts('img')
+    assert page.texts('#events button')[:3] == ['all', 'node', 'repair']
+    page.click('#events button:nth-child(2)')
+    assert rows() == of_nodes
+
+    answer_with(None)
+    assert 'could not be updated: status 503' in page.texts('#events')[0] and rows() == of_nodes
+    assert page.execute_script("""timeline.next_at = asked = 0;
+        return refresh().then(refresh).then(refresh).then(() => asked)""") == 1
+    assert not page.texts('body.stale')
 
 
 # Turns the node's answers into those of a busy cluster of 60 nodes during an upgrade.
@@ -168,6 +275,8 @@ def test_the_page_of_a_cluster(make_cluster, page, tmp_path):
     assert texts('#replication [data-label="can be stopped"]') == ['any one node', 'none']
     page.awaits('#repair p', 'Automatic repair: on (5 nodes)')
     assert texts('#missing') == [f'No report from {other} (it is down).']
+    page.awaits('#events tr.warn', f'{other}:7000 (dc2, rack1) is down5 nodes')
+    assert texts('#missing-events') == texts('#missing')
     assert texts('#trips td:first-child') == ['dc1 \u2013 dc2', 'within dc1', 'within dc2']
     assert len(texts('[data-keyspace=ks] path.a0')) == 32
     page.click('[data-keyspace=ks] button')

@@ -553,10 +553,10 @@ function scheduleNote(nodes) {
   return line;
 }
 
-function missingNote({ missing, error }) {
-  const [first, more] = fold('missing', missing, 3);
+function missingNote({ missing, error }, id = 'missing') {
+  const [first, more] = fold(id, missing, 3);
   if (error) return note(`Not known: ${error}.`, 'attention');
-  return first.length ? make('p', { class: 'empty attention', id: 'missing' }, `No report from ${first.map(n => `${n.address} (${n.error})`).join(', ')}.`, more) : '';
+  return first.length ? make('p', { class: 'empty attention', id }, `No report from ${first.map(n => `${n.address} (${n.error})`).join(', ')}.`, more) : '';
 }
 
 function showRepair(o, cluster, operations) {
@@ -565,6 +565,43 @@ function showRepair(o, cluster, operations) {
   if (keyspaces.length === 0) return put('repair', missingNote(cluster) || note('No table has more than one replica.'));
   put('repair', scheduleNote(cluster.nodes), missingNote(cluster), make('div', { class: 'cards' }, ...keyspaces.map(k => repairCard(k, cluster.nodes, o.now_s))), toolbar(more), opened.length ? heatTable(opened, o.now_s) : '',
     make('div', { class: 'key heat' }, ...HEAT_KEY.map(([style, text]) => make('span', {}, make('span', { class: `cell ${style}` }, make('div')), text))));
+}
+
+// --- Events
+
+const EVENTS_PERIOD_MS = 10000, EVENTS_SHOWN = 15;
+const timeline = { rows: null, missing: [], error: null, next_at: 0 }; // rows is null until the first answer
+
+function eventTime(ms) {
+  const date = new Date(ms), isToday = date.toDateString() === new Date().toDateString();
+  return make('time', { title: date.toISOString() }, `${isToday ? '' : `${date.toLocaleDateString('en-GB', { day: 'numeric', month: 'short' })} `}${timeOfDay(ms)}`);
+}
+
+function showEvents() {
+  const { rows, missing, error } = timeline;
+  const failure = error ? note(`The events could not be ${rows ? 'updated' : 'loaded'}: ${error}.`, 'attention') : '';
+  if (!rows) return put('events', failure || note('Loading.'));
+  const kinds = [...new Set(rows.map(r => r.kind))].sort();
+  if (!kinds.includes(choices.kind)) choices.kind = 'all';
+  const [first, more] = fold('events', rows.filter(r => choices.kind === 'all' || r.kind === choices.kind), EVENTS_SHOWN);
+  const columns = [['time', r => eventTime(r.at_ms)], ['kind', r => r.kind], ['event', r => labelled(r.text)],
+    ['reported by', r => r.nodes_count > 1 ? make('span', { title: `first by ${r.node}` }, count(r.nodes_count, 'node')) : r.node]];
+  put('events', failure, missingNote({ missing }, 'missing-events'), toolbar(...(kinds.length > 1 ? ['all', ...kinds].map(k => choice('kind', k, k)) : [])),
+    rows.length ? table(columns, first, r => ({ class: r.level === 'warn' ? 'warn' : '' })) : note('No events have been reported.'), toolbar(more));
+}
+
+// The rest of the page neither waits for this request nor fails with it.
+async function refreshEvents() {
+  if (performance.now() < timeline.next_at) return;
+  timeline.next_at = Infinity;
+  try {
+    const { events, missing = [], error } = JSON.parse(await ask('events?run_on=all'));
+    Object.assign(timeline, error ? { error } : { rows: events, missing, error: null });
+  } catch (e) {
+    timeline.error = e.message;
+  }
+  timeline.next_at = performance.now() + EVENTS_PERIOD_MS;
+  showEvents();
 }
 
 // --- Commands
@@ -648,6 +685,7 @@ function show() {
   showClients(clients, sum(activity.shards.map(s => s.other_connections)));
   showRunning(operations);
   showReplication(o.members, availability);
+  showEvents();
   showRoundTrips(cluster.nodes);
   showBackups(backups, o.now_s);
   showHints(o);
@@ -675,6 +713,7 @@ async function refresh() {
       tables: addRates(tables, last?.tables, seconds, 'reads', 'writes'), clients: addRates(clientsOf(activity.shards), last?.clients, seconds, 'requests') };
     period = Math.max(period, sum(texts.map(t => t.length)) / BYTES_A_SECOND * 1000);
     show();
+    refreshEvents();
     document.body.classList.remove('stale');
     document.body.dataset.loaded = 'yes';
   } catch (e) {
