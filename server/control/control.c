@@ -233,7 +233,7 @@ void control_free(struct control *c)
     if (c->view)
         view_unref(c->view);
     buf_free(&c->failed);
-    event_log_free(&c->log);
+    node_events_free(&c->log);
     hint_log_free(c);
     pulses_free(&c->pulses);
     buf_free(&c->recovered.text);
@@ -768,7 +768,7 @@ void control_message(struct control *c, struct now now, struct message *m)
         break;
     case VERB_EVENT: {
         struct message_event *e = container_of(m, struct message_event, head);
-        event_log_add(&c->log, now, e->kind, e->level, e->text);
+        node_events_add(&c->log, now, e->kind, e->level, e->text);
         return message_free(m);
     }
     case VERB_KEEPS:

@@ -20,7 +20,7 @@
 #include "server/cluster/gossip/gossip.h"
 #include "server/cluster/metadata/metadata.h"
 #include "server/control/common_time.h"
-#include "server/control/event_log.h"
+#include "server/control/node_events.h"
 #include "server/control/pulse.h"
 #include "server/shard/node.h"
 
@@ -296,7 +296,7 @@ int64_t control_missed_since_s(const struct control *c, const struct member *m);
 /* The messages that the driver has to carry. */
 struct message_queue *control_out(struct control *c);
 /* The node's events. The driver drains them into the server log. */
-struct event_log *control_event_log(struct control *c);
+struct node_events *control_node_events(struct control *c);
 void control_log(struct control *c, enum event_kind kind, enum event_level level, const char *fmt,
                  ...) __attribute__((format(printf, 4, 5)));
 /* Random numbers for all that runs on control's thread. */

@@ -18,10 +18,10 @@ void control_log(struct control *c, enum event_kind kind, enum event_level level
     va_start(args, fmt);
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
-    event_log_add(&c->log, c->now, kind, level, text);
+    node_events_add(&c->log, c->now, kind, level, text);
 }
 
-struct event_log *control_event_log(struct control *c)
+struct node_events *control_node_events(struct control *c)
 {
     return &c->log;
 }
@@ -223,5 +223,5 @@ void events_tick(struct control *c)
         if (c->now.mono.us - v->members[i].down_since.us >= FIRST_CONTACT_US)
             log_liveness(c, &v->members[i]);
     hint_log_tick(c);
-    event_log_tick(&c->log, c->now);
+    node_events_tick(&c->log, c->now);
 }

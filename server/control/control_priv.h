@@ -131,7 +131,7 @@ struct control {
     int64_t truncate_timeout_us;
     struct buf failed;
     uint64_t rolled_back_mark;
-    struct event_log log;
+    struct node_events log;
     /* A bit for each member number: the last event about its liveness said that it is down. */
     uint8_t logged_down[(UINT16_MAX + 1) / 8];
     struct list hint_reports; /* control_hint_log.c */

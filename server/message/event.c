@@ -4,7 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-void event_send(struct message_queue *out, uint16_t from, enum event_kind kind,
+void send_event(struct message_queue *out, uint16_t from, enum event_kind kind,
                 enum event_level level, const char *fmt, ...)
 {
     struct message_event *m = xmalloc(sizeof *m);

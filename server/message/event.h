@@ -1,5 +1,5 @@
 /* Events: the lines of the server log from which an operator reconstructs an incident. Control
- * collects them (server/control/event_log.h), and shards send it theirs. */
+ * collects them (server/control/node_events.h), and shards send it theirs. */
 #ifndef SERVER_MESSAGE_EVENT_H
 #define SERVER_MESSAGE_EVENT_H
 
@@ -42,7 +42,7 @@ struct message_event {
 
 /* Sends an event from the endpoint `from`. Control limits the rate only after the message has
  * arrived, so this is not for what can happen with every request. */
-void event_send(struct message_queue *out, uint16_t from, enum event_kind kind,
+void send_event(struct message_queue *out, uint16_t from, enum event_kind kind,
                 enum event_level level, const char *fmt, ...) __attribute__((format(printf, 5, 6)));
 
 #endif

@@ -397,7 +397,7 @@ static void log_walk(struct ranges_given_up *g)
             buf_printf(&names, "%s%.*s.%.*s", names.n ? ", " : ": ", BYTES_FMT(t->keyspace),
                        BYTES_FMT(t->name));
     }
-    event_send(&g->shard->out, g->shard->id, EVENT_DELETION, EVENT_INFO,
+    send_event(&g->shard->out, g->shard->id, EVENT_DELETION, EVENT_INFO,
                "shard %u has deleted %llu partitions in ranges that this node has given up%.*s",
                (unsigned)g->shard->id, (unsigned long long)emptying_partitions(g->walk),
                BYTES_FMT(buf_bytes(&names)));

@@ -71,7 +71,7 @@ void repairer_log_result(struct repairer *r, const struct repair_command_info *i
     /* The scheduler tries again if another repair was in the way. */
     bool is_routine =
         is_unasked && (is_completed ? done->rows_moved == 0 : info->err == ERR_OVERLAPS);
-    event_send(&r->shard->out, r->shard->id, EVENT_REPAIR,
+    send_event(&r->shard->out, r->shard->id, EVENT_REPAIR,
                is_routine                             ? EVENT_ROUTINE
                : info->state == REPAIR_COMMAND_FAILED ? EVENT_WARN
                                                       : EVENT_INFO,

@@ -308,7 +308,7 @@ static void note_alive(struct thread *t)
 static void write_event(void *ctx, const struct event *e)
 {
     (void)ctx;
-    log_line(e->level == EVENT_WARN ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, event_kind_name(e->kind),
+    log_line(e->level == EVENT_WARN ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, name_of_event_kind(e->kind),
              "%s", e->text);
 }
 
@@ -335,7 +335,7 @@ static void end_turn_control(struct thread *t)
     note_alive(t);
     if (admin_deadline(a).us <= t->turn.now.mono.us)
         admin_tick(a, t->turn.now);
-    event_log_drain(control_event_log(t->server->machines.control), write_event, NULL);
+    node_events_drain(control_node_events(t->server->machines.control), write_event, NULL);
     if (a->is_stopping && !admin_is_archiving(a)) {
         http_give_up();
         __atomic_store_n(&t->server->is_archived, true, __ATOMIC_RELEASE);

@@ -269,7 +269,7 @@ static void trace_event(void *node, const struct event *e)
 static void see_to_control(struct sim_thread *t)
 {
     struct control *c = t->node->machines.control;
-    event_log_drain(control_event_log(c), trace_event, t->node);
+    node_events_drain(control_node_events(c), trace_event, t->node);
     if (t->node->sim->options.common_time && !t->node->ghost) {
         control_see_clocks(c, sim_system_now(t->node));
         t->node->time_offset_us = control_time(c)->offset_us;

@@ -1,4 +1,4 @@
-/* The timeline: the recent events of this node (server/control/event_log.h), or of all nodes. */
+/* The timeline: the recent events of this node (server/control/node_events.h), or of all nodes. */
 #include "server/admin/route_tools.h"
 
 #include <stdlib.h>
@@ -91,7 +91,7 @@ static void add_event(void *ctx, const struct event *e)
         json_object_get(r->kept, "events"),
         json_pack("{s:I,s:o,s:i,s:s,s:s,s:o}", "at_ms", (json_int_t)(e->at.us / 1000), "node",
                   json_of_address(r->admin->node->internode), "nodes_count", 1, "level",
-                  e->level == EVENT_WARN ? "warn" : "info", "kind", event_kind_name(e->kind),
+                  e->level == EVENT_WARN ? "warn" : "info", "kind", name_of_event_kind(e->kind),
                   "text", json_of_text(bytes_str(e->text))));
 }
 
@@ -101,7 +101,7 @@ void route_events(struct admin_request *r)
 {
     json_t *answer = json_object();
     r->kept = json_pack("{s:[]}", "events");
-    event_log_visit(control_event_log(r->admin->control), add_event, r);
+    node_events_visit(control_node_events(r->admin->control), add_event, r);
     events_merge(answer, r->kept);
     admin_answer(r, answer);
 }

@@ -1,10 +1,10 @@
-/* See event_log.h. */
-#include "server/control/event_log.h"
+/* See node_events.h. */
+#include "server/control/node_events.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-const char *event_kind_name(enum event_kind kind)
+const char *name_of_event_kind(enum event_kind kind)
 {
 #define X(kind, name) name,
     static const char *const names[] = {EVENT_KINDS(X)};
@@ -22,7 +22,7 @@ static struct event *event_new(struct wall_us at, enum event_kind kind, enum eve
     return e;
 }
 
-static void record(struct event_log *l, struct now now, enum event_kind kind,
+static void record(struct node_events *l, struct now now, enum event_kind kind,
                    enum event_level level, const char *text)
 {
     struct event_stream *s = &l->streams[kind][level];
@@ -42,8 +42,8 @@ static bool has_room(const struct event_stream *s, struct now now, int events)
     return s->busy_until.us - now.mono.us <= (int64_t)(EVENTS_BURST - events) * EVENTS_PERIOD_US;
 }
 
-void event_log_add(struct event_log *l, struct now now, enum event_kind kind,
-                   enum event_level level, const char *text)
+void node_events_add(struct node_events *l, struct now now, enum event_kind kind,
+                     enum event_level level, const char *text)
 {
     struct event_stream *s = &l->streams[kind][level];
     if (s->left_out || !has_room(s, now, 1))
@@ -54,7 +54,7 @@ void event_log_add(struct event_log *l, struct now now, enum event_kind kind,
 
 /* The report waits until some events fit behind it. A lasting flood would otherwise leave nothing
  * but reports. */
-void event_log_tick(struct event_log *l, struct now now)
+void node_events_tick(struct node_events *l, struct now now)
 {
     enum { RESUMED_EVENTS = 6 };
     for (enum event_kind kind = 0; kind < EVENT_KINDS_COUNT; kind++)
@@ -65,14 +65,14 @@ void event_log_tick(struct event_log *l, struct now now)
                 continue;
             snprintf(text, sizeof text,
                      "%s events that were not logged because of their rate: %llu",
-                     event_kind_name(kind), (unsigned long long)s->left_out);
+                     name_of_event_kind(kind), (unsigned long long)s->left_out);
             s->left_out = 0;
             record(l, now, kind, level, text);
         }
 }
 
-void event_log_drain(struct event_log *l, void (*write)(void *ctx, const struct event *e),
-                     void *ctx)
+void node_events_drain(struct node_events *l, void (*write)(void *ctx, const struct event *e),
+                       void *ctx)
 {
     struct event **all = (void *)l->unwritten.p;
     for (size_t i = 0; i < l->unwritten.n / sizeof *all; i++) {
@@ -83,8 +83,8 @@ void event_log_drain(struct event_log *l, void (*write)(void *ctx, const struct 
     l->unwritten.n = 0;
 }
 
-void event_log_visit(const struct event_log *l, void (*visit)(void *ctx, const struct event *e),
-                     void *ctx)
+void node_events_visit(const struct node_events *l, void (*visit)(void *ctx, const struct event *e),
+                       void *ctx)
 {
     for (enum event_kind kind = 0; kind < EVENT_KINDS_COUNT; kind++)
         for (enum event_level level = 0; level < EVENT_LEVELS_COUNT; level++)
@@ -92,9 +92,9 @@ void event_log_visit(const struct event_log *l, void (*visit)(void *ctx, const s
                 visit(ctx, l->streams[kind][level].kept[i]);
 }
 
-void event_log_free(struct event_log *l)
+void node_events_free(struct node_events *l)
 {
-    event_log_drain(l, NULL, NULL);
+    node_events_drain(l, NULL, NULL);
     buf_free(&l->unwritten);
     for (enum event_kind kind = 0; kind < EVENT_KINDS_COUNT; kind++)
         for (enum event_level level = 0; level < EVENT_LEVELS_COUNT; level++)

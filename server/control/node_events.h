@@ -1,8 +1,8 @@
 /* A node's events (server/message/event.h), on their way to the server log and the dashboard's
  * timeline. Each pair of a kind and a level has its own rate limit and its own memory, so that a
  * flood of one sort hides no other. Nothing is stored on disk. Thread: control's. */
-#ifndef SERVER_CONTROL_EVENT_LOG_H
-#define SERVER_CONTROL_EVENT_LOG_H
+#ifndef SERVER_CONTROL_NODE_EVENTS_H
+#define SERVER_CONTROL_NODE_EVENTS_H
 
 #include "server/message/event.h"
 
@@ -23,7 +23,7 @@ struct event {
 };
 
 /* Zeroed: empty. */
-struct event_log {
+struct node_events {
     struct event_stream {
         struct mono_us busy_until; /* each logged event adds a period */
         uint64_t left_out;
@@ -33,17 +33,17 @@ struct event_log {
     struct buf unwritten; /* pointers to copies of events */
 };
 
-const char *event_kind_name(enum event_kind kind);
-void event_log_add(struct event_log *l, struct now now, enum event_kind kind,
-                   enum event_level level, const char *text);
+const char *name_of_event_kind(enum event_kind kind);
+void node_events_add(struct node_events *l, struct now now, enum event_kind kind,
+                     enum event_level level, const char *text);
 /* Reports the events that were left out, once the rate allows it. */
-void event_log_tick(struct event_log *l, struct now now);
+void node_events_tick(struct node_events *l, struct now now);
 /* Calls write() for each event that was added since the last call, the oldest first. */
-void event_log_drain(struct event_log *l, void (*write)(void *ctx, const struct event *e),
-                     void *ctx);
+void node_events_drain(struct node_events *l, void (*write)(void *ctx, const struct event *e),
+                       void *ctx);
 /* Calls visit() for each event of the timeline, in no particular order. */
-void event_log_visit(const struct event_log *l, void (*visit)(void *ctx, const struct event *e),
-                     void *ctx);
-void event_log_free(struct event_log *l);
+void node_events_visit(const struct node_events *l, void (*visit)(void *ctx, const struct event *e),
+                       void *ctx);
+void node_events_free(struct node_events *l);
 
 #endif
