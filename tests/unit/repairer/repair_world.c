@@ -302,6 +302,10 @@ void repair_world_start(struct repair_world *r, int rf)
         r->nodes[i].remote = remote;
         r->nodes[i].remote_ctx = r;
         r->nodes[i].answered = answered;
+        /* Each control takes itself for member 1 of a cluster of one. If it heard that this member
+         * has missed writes, its new view would replace those of repair_world_views(). */
+        for (int s = 0; s < WORLD_SHARDS; s++)
+            r->nodes[i].shards[s].host.coord.hint_news = NULL;
     }
     client_open(&r->clients[0], &r->nodes[0], 1, 4);
     snprintf(text, sizeof text,
