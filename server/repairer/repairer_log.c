@@ -1,27 +1,28 @@
 /* The line of the server log with which each repair command ends. */
+#include "cql/schema/rounds.h"
+#include "cql/schema/table_label.h"
 #include "server/message/event.h"
 #include "server/repairer/repairer_priv.h"
 
 enum { TABLES_SHOWN = 3, NODES_SHOWN = 6 };
 
-static void put_tables(const struct repair_command_info *info, struct buf *out)
+static void put_tables(const struct repair_command_info *info, struct arena *a, struct buf *out)
 {
     buf_put_bytes(out, info->keyspace);
     if (info->plan->tables_count > TABLES_SHOWN)
         return buf_printf(out, " (%zu tables)", info->plan->tables_count);
     for (size_t i = 0; i < info->plan->tables_count; i++) {
-        const struct table *t = info->plan->tables[i];
-        struct bytes name = t->is_hidden ? bytes_str(table_traits(t)->name) : t->name;
+        struct bytes name = table_label(info->plan->tables[i], a);
         buf_printf(out, "%s%.*s%s", i ? ", " : " (", BYTES_FMT(name),
                    i + 1 == info->plan->tables_count ? ")" : "");
     }
 }
 
-static void put_nodes(const struct repair_command_info *info, struct buf *out)
+static void put_nodes(const struct repair_command_info *info, struct arena *a, struct buf *out)
 {
     const struct view *v = info->view;
     const struct repair_plan *p = info->plan;
-    bool *takes_part = xcalloc(v->members_count + 1, sizeof *takes_part);
+    bool *takes_part = arena_array(a, bool, v->members_count);
     uint32_t count = 0;
     for (const struct repair_group *g = p->groups; g < p->groups + p->groups_count; g++)
         for (size_t i = 1; i < g->participants_count; i++) {
@@ -38,23 +39,34 @@ static void put_nodes(const struct repair_command_info *info, struct buf *out)
     }
     if (count > NODES_SHOWN)
         buf_printf(out, " and %u more", count - NODES_SHOWN);
-    free(takes_part);
+}
+
+/* Paxos state differs whenever it is in use, and a repair that met another one is tried again. */
+static bool is_routine(const struct repair_command_info *info)
+{
+    if (!info->automatic && !info->moves)
+        return false;
+    if (info->state != REPAIR_COMMAND_COMPLETED)
+        return info->err == ERR_OVERLAPS;
+    return info->progress.rows_moved == 0 ||
+           (info->plan->tables_count == 1 && table_is_rounds(info->plan->tables[0]));
 }
 
 void repairer_log_result(struct repairer *r, const struct repair_command_info *info)
 {
     const struct repair_progress *done = &info->progress;
     bool is_completed = info->state == REPAIR_COMMAND_COMPLETED;
-    bool is_unasked = info->automatic || info->moves;
-    struct buf text = {0};
+    struct arena a;
+    arena_init(&a, 0);
+    struct buf text = buf_in(&a);
     buf_printf(&text, "%s #%u of ",
                info->moves                                     ? "streaming"
                : info->automatic                               ? "automatic repair"
                : info->options->preview != REPAIR_PREVIEW_NONE ? "repair preview"
                                                                : "repair",
                info->number);
-    put_tables(info, &text);
-    put_nodes(info, &text);
+    put_tables(info, &a, &text);
+    put_nodes(info, &a, &text);
     buf_printf(&text, " %s after %.1f s: ",
                is_completed                           ? "has finished"
                : info->state == REPAIR_COMMAND_FAILED ? "has failed"
@@ -68,13 +80,10 @@ void repairer_log_result(struct repairer *r, const struct repair_command_info *i
                    (unsigned long long)done->bytes_moved);
     else
         buf_put_str(&text, "no rows differed");
-    /* The scheduler tries again if another repair was in the way. */
-    bool is_routine =
-        is_unasked && (is_completed ? done->rows_moved == 0 : info->err == ERR_OVERLAPS);
     send_event(&r->shard->out, r->shard->id, EVENT_REPAIR,
-               is_routine                             ? EVENT_ROUTINE
+               is_routine(info)                       ? EVENT_ROUTINE
                : info->state == REPAIR_COMMAND_FAILED ? EVENT_WARN
                                                       : EVENT_INFO,
                "%.*s", BYTES_FMT(buf_bytes(&text)));
-    buf_free(&text);
+    arena_free(&a);
 }
