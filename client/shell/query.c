@@ -182,12 +182,14 @@ static void keep_report(struct run *run, const struct response *r)
         buf_put_str(&run->reports, "\n\n");
 }
 
-/* A syntax error quotes the statement, and the errors of a script often go to a log. This keeps
- * only the "line 1:20" with which most such messages begin. */
-static struct bytes only_position(struct bytes message, struct arena *a)
+/* The errors of a script often go to a log. Of a syntax error that quotes the statement, this keeps
+ * only the "line 1:20" with which it may begin. */
+static struct bytes without_quote(struct bytes message, struct arena *a)
 {
     const char *text = arena_cstr(a, message);
     size_t n = strncmp(text, "line ", 5) == 0 ? 5 + strspn(text + 5, "0123456789:-") : 0;
+    if (n == 0 && !bytes_starts_with(message, bytes_str("Failed parsing statement")))
+        return message;
     return arena_printf(a, "%.*s%s(the details are hidden, because they may quote a password)",
                         (int)n, text, n ? " " : "");
 }
@@ -217,7 +219,7 @@ static bool next_page(struct run *run, struct response *r)
     if (r->opcode == OPCODE_ERROR) {
         struct buf message = buf_in(&s->arena);
         if (r->error.err == ERR_SYNTAX && !s->input->tty && cql_mentions_password(run->text))
-            r->error.message = only_position(r->error.message, &s->arena);
+            r->error.message = without_quote(r->error.message, &s->arena);
         format_error_at(r, (const char *)arena_cstr(&s->arena, connect_host(s, &s->arena)),
                         &message);
         shell_error(s, "%.*s", BYTES_FMT(buf_bytes(&message)));
