@@ -24,7 +24,7 @@ enum {
     READ_BYTES_MAX = 128 * 1024,
     LOOK_US = 50 * 1000, /* between two looks at everything */
     IDLE_LOOK_US = 300 * 1000,
-    TALLIES_US = 1000 * 1000,    /* between two reports that have only counts */
+    NEWS_US = 500 * 1000,        /* between two reports of news, since all shards may have some */
     BEHIND_US = 5 * 1000 * 1000, /* who has not had its hints for so long is behind */
     PENDING_MAX = 5000,          /* hints counted for whoever asks how many wait */
     /* Of hints on their way from this shard. Beyond it a node has one batch at a time. */
@@ -95,7 +95,7 @@ struct hinter {
     struct message_keeps keeps;
     bool tells_keeps;
     struct hint_news news; /* since then */
-    struct mono_us tallies_due;
+    struct mono_us news_due;
 };
 
 static const struct part_calls hinter_calls;
@@ -609,8 +609,8 @@ static void tell_keeps(struct hinter *h)
 {
     const struct coord_env *e = env_of(h);
     struct message_keeps now = {.has_scanned = h->scanned, .news = h->news};
-    bool has_news = h->news.missed.count || h->news.has_damage ||
-                    (h->news.tallies.count && e->now.mono.us >= h->tallies_due.us);
+    bool has_news = (h->news.missed.count || h->news.has_damage || h->news.tallies.count) &&
+                    (e->now.mono.us >= h->news_due.us || h->shard->is_drained);
     for (const struct target *t = h->targets; t && now.count < KEEPS_MAX; t = t->next) {
         const struct member *m = view_member_by_id(e->view, &t->id);
         if (m && e->now.mono.us - t->since.us >= BEHIND_US)
@@ -622,7 +622,7 @@ static void tell_keeps(struct hinter *h)
         return;
     news_free(&h->keeps.news);
     h->news = (struct hint_news){0};
-    h->tallies_due.us = e->now.mono.us + TALLIES_US;
+    h->news_due.us = e->now.mono.us + NEWS_US;
     h->keeps = now;
     h->keeps.head = (struct message){.sender = &h->keeps_sender,
                                      .from = h->shard->id,
