@@ -99,8 +99,10 @@ def test_hints_disappear_while_their_keeper_is_down(make_cluster, cause):
         eventually(lambda: not announces_hints(cluster, first) and
                    not admin(cluster, first).get('listpendinghints')['hints'])
         assert not behind(first) and not behind(victim)
-    else:
+    elif cause == 'expiry':
         eventually(lambda: behind(second) == {victim})
+    else:  # The repairs that rebuild the file can end the record before a metric shows it.
+        eventually(lambda: 'may lack writes' in cluster.log_text(victim))
 
 
 @pytest.mark.long
