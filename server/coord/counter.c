@@ -125,7 +125,9 @@ static err_t choose_leader(const struct coord_write_options *o, const struct cou
     struct contacts nearest;
     replicas_of(o->env, p->mutation->table->ks, p->mutation->token, &all);
     uint32_t without = who_refused(p, &all);
-    TRY(level_check(o->cl == CL_ANY ? CL_ONE : o->cl, &all, replicas_up(&all), true, fail));
+    err_t err = level_check(o->cl == CL_ANY ? CL_ONE : o->cl, &all, replicas_up(&all), true, fail);
+    if (err != OK)
+        return outcome_in_keyspace(err, p->mutation->table->ks, fail);
     for (uint16_t i = 0; i < all.count; i++)
         if (all.nodes[i] == all.view->self && !(without >> i & 1)) {
             *out = view_self(all.view);

@@ -391,10 +391,11 @@ err_t coord_check(uint16_t cl, const struct keyspace *ks, const struct topology 
         int32_t needed = r->dcs[i].factor / 2 + 1;
         int32_t present = bytes_equal(r->dcs[i].dc, t->local_dc) ? here : 0;
         if (present < needed)
-            return outcome_unavailable(cl, r->dcs[i].dc, needed, present, fail);
+            return outcome_in_keyspace(outcome_unavailable(cl, r->dcs[i].dc, needed, present, fail),
+                                       ks, fail);
     }
     int32_t needed = level_block_for(cl, r, t->local_dc);
     if (is_per_dc(cl, r) || here >= needed || (here && level_is_serial(cl)))
         return OK;
-    return outcome_unavailable(cl, BYTES_NULL, needed, here, fail);
+    return outcome_in_keyspace(outcome_unavailable(cl, BYTES_NULL, needed, here, fail), ks, fail);
 }

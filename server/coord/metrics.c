@@ -119,4 +119,5 @@ void metrics_add(struct coord_metrics *into, const struct coord_metrics *from)
     into->ideal_missed += from->ideal_missed;
     into->sloppy += from->sloppy;
     into->hints_failed += from->hints_failed;
+    unavailable_add(&into->unavailable, &from->unavailable);
 }

@@ -16,6 +16,7 @@
 #include "cql/base/err.h"
 #include "cql/base/time.h"
 #include "cql/data/consistency.h"
+#include "server/coord/unavailable.h"
 
 enum {
     HISTOGRAM_FINE_BITS = 3,
@@ -102,6 +103,7 @@ struct coord_metrics {
         uint8_t kind;
         struct histogram *also;
     } notes[LATENCY_NOTES];
+    struct unavailable_table unavailable;
 };
 
 /* Counts an answered request of a client. One that failed before its level was known counts

@@ -166,6 +166,13 @@ err_t outcome_unavailable(uint16_t cl, struct bytes dc, int32_t required, int32_
                     consistency_name(cl), BYTES_FMT(dc));
 }
 
+err_t outcome_in_keyspace(err_t err, const struct keyspace *ks, struct fail *fail)
+{
+    if (fail && err == ERR_UNAVAILABLE)
+        fail->keyspace = ks->name;
+    return err;
+}
+
 /* --- Requests that end in other ways ---------------------------------------------------------- */
 
 err_t outcome_silence(uint16_t cl, const char *write_type, struct fail *fail)

@@ -532,7 +532,9 @@ static err_t check(struct spread *s, struct fail *fail)
         uint32_t up = replicas_up(&p->all);
         if (__builtin_expect(sloppy_applies(s, p), 0))
             up |= sloppy_choose(s, p, nodes);
-        TRY(level_check(s->o.cl, &p->all, up, true, fail));
+        err_t err = level_check(s->o.cl, &p->all, up, true, fail);
+        if (err != OK)
+            return outcome_in_keyspace(err, s->o.mutations[i].table->ks, fail);
     }
     return s->o.count > 1 && strcmp(s->o.type, "BATCH") == 0 ? batchlog_choose(s, fail) : OK;
 }

@@ -76,7 +76,8 @@ static err_t check_partition(struct request *r, const struct transaction_partiti
         return checks_refuse_table(r, t);
     TRY(check_kinds(r->cas, t->ks, &r->fail));
     replicas_of(&r->host->coord, t->ks, p->token, &all);
-    return check_replicas(r->cas, &all, &r->fail);
+    err_t err = check_replicas(r->cas, &all, &r->fail);
+    return err == OK ? OK : outcome_in_keyspace(err, t->ks, &r->fail);
 }
 
 /* --- The request ------------------------------------------------------------------------------ */

@@ -203,6 +203,17 @@ bool request_answer(struct request *r, const struct request_result *result)
     return true;
 }
 
+static void note_unavailable(struct request *r)
+{
+    struct execute_host *h = r->host;
+    const struct statement *s = r->is_batch && r->kept ? r->kept->statement : r->statement;
+    struct bytes keyspace = r->fail.keyspace;
+    if (keyspace.n == 0 && s && s->table)
+        keyspace = s->table->keyspace;
+    unavailable_note(&h->coord.metrics.unavailable, keyspace, &r->fail, h->coord.view->has_down,
+                     h->now.mono);
+}
+
 void request_fail(struct request *r, err_t err)
 {
     ensure(err != OK);
@@ -212,6 +223,9 @@ void request_fail(struct request *r, err_t err)
         return;
     r->host->counters.errors++;
     r->host->counters.logins_refused += err == ERR_BAD_CREDENTIALS;
-    if (r->measured != COORDINATED)
-        metrics_count_failure(&r->host->coord.metrics, r->measured, r->consistency, err);
+    if (r->measured == COORDINATED)
+        return;
+    metrics_count_failure(&r->host->coord.metrics, r->measured, r->consistency, err);
+    if (err == ERR_UNAVAILABLE)
+        note_unavailable(r);
 }

@@ -49,6 +49,7 @@ void shard_metrics_take(struct shard *s, struct shard_metrics *x)
         .flushes_active = file_job_is_writer(&s->flush),
         .purges_active = file_job_is_writer(&s->purge),
     };
+    unavailable_expire(&x->coord.unavailable, h->now.mono);
     for (uint32_t i = 0; i < s->writes_count; i++)
         x->writes_waiting += s->writes[(s->writes_first + i) % SHARD_WRITES].count;
     x->writes_held = gate_held_writes(s->gate, s->id);
