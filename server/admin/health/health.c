@@ -1,11 +1,9 @@
 /* See health.h. Each check says what is wrong in one line, and in another what to do about it. */
-#include "server/admin/health/health.h"
-
 #include "server/admin/dashboard/hour.h"
+#include "server/admin/health/health_priv.h"
 #include "server/admin/members.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/continuous.h"
-#include "server/coord/replicas.h"
 #include "server/parts/directory_steps.h"
 
 enum {
@@ -20,33 +18,6 @@ enum {
     HEARD_AFTER_US = 1000 * 1000,
     STALLED_US = 60 * 1000 * 1000,
 };
-
-struct judge {
-    const struct admin *a;
-    const struct snapshot *s;
-    json_t *errors, *warnings, *notes;
-    enum health *worst; /* of each item, or NULL */
-};
-
-static const char *const item_names[HEALTH_ITEMS] = {
-#define X(name, summary) [ITEM_##name] = #name,
-#include "server/admin/health/health.def"
-#undef X
-};
-static const char *const status_names[] = {"ok", "warn", "error"};
-
-static void note(struct judge *j, enum health h, enum health_item item, json_t *text,
-                 const char *action)
-{
-    if (j->worst && j->worst[item] < h)
-        j->worst[item] = h;
-    json_array_append_new(h == HEALTH_ERROR  ? j->errors
-                          : h == HEALTH_WARN ? j->warnings
-                                             : j->notes,
-                          json_pack("{s:s,s:s,s:o,s:s}", "name", item_names[item], "status",
-                                    status_names[h], "text", text ? text : json_string("?"),
-                                    "action", action));
-}
 
 static const char *duration(int64_t us, char *text, size_t n)
 {
@@ -478,70 +449,6 @@ static void judge_hints_lost(struct judge *j)
     }
 }
 
-/* Of a datacenter with fewer nodes than it is to have replicas. */
-static void judge_replication(struct judge *j, const struct keyspace *ks)
-{
-    const struct view *v = control_view(j->a->control);
-    for (size_t d = 0; d < ks->replication.dcs_count; d++) {
-        const struct replication_dc *dc = &ks->replication.dcs[d];
-        int32_t nodes = 0;
-        for (uint32_t i = 0; i < v->members_count; i++)
-            nodes += bytes_equal(v->members[i].dc, dc->dc);
-        if (nodes < dc->factor)
-            note(j, HEALTH_WARN, ITEM_replication_short,
-                 json_sprintf(
-                     "keyspace %.*s has replication factor %d in %.*s, which has only %d node%s",
-                     BYTES_FMT(ks->name), dc->factor, BYTES_FMT(dc->dc), nodes,
-                     nodes == 1 ? "" : "s"),
-                 "Add nodes to that datacenter, or lower the replication factor: consistency "
-                 "levels count replicas that do not exist");
-    }
-}
-
-/* While a node is down: ranges that a quorum of replicas serves only as long as no other fails. */
-static void judge_quorum(struct judge *j, const struct keyspace *ks)
-{
-    struct view *v = control_view(j->a->control);
-    const struct coord_env env = {.view = v, .topology = &j->a->node->topology};
-    uint32_t at_risk = 0, lost = 0;
-    for (uint32_t i = 0; i < v->ring->tokens_count; i++) {
-        struct replicas all;
-        replicas_of(&env, ks, v->ring->tokens[i].token, &all);
-        uint32_t up = replicas_up(&all);
-        bool reached = level_reached(CL_QUORUM, &all, up, false), risk = false;
-        for (uint16_t k = 0; reached && up != replicas_all(&all) && k < all.count; k++)
-            risk |= (up >> k & 1) && !level_reached(CL_QUORUM, &all, up & ~(1u << k), false);
-        at_risk += risk;
-        lost += !reached;
-    }
-    if (at_risk + lost)
-        note(j, lost ? HEALTH_ERROR : HEALTH_WARN, ITEM_quorum_at_risk,
-             lost ? json_sprintf("%u of %u ranges of keyspace %.*s have no quorum of replicas",
-                                 lost, v->ring->tokens_count, BYTES_FMT(ks->name))
-                  : json_sprintf("%u of %u ranges of keyspace %.*s will lose their quorum if one "
-                                 "more node fails",
-                                 at_risk, v->ring->tokens_count, BYTES_FMT(ks->name)),
-             "Start the nodes that are down before doing other maintenance. If a node is "
-             "permanently lost, replace it or run nodetool removenode; if a whole datacenter is, "
-             "run nodetool removedatacenter");
-}
-
-static void judge_keyspaces(struct judge *j)
-{
-    const struct view *v = control_view(j->a->control);
-    const struct keyspace *ks;
-    bool any_down = false;
-    for (uint32_t i = 0; i < v->members_count; i++)
-        any_down |= !v->members[i].up;
-    for (size_t i = 0; v->members_count > 1 && (ks = schema_next_keyspace(v->schema, &i));) {
-        if (ks->is_system)
-            continue;
-        judge_replication(j, ks);
-        if (any_down)
-            judge_quorum(j, ks);
-    }
-}
-
 static void judge_room(struct judge *j, const struct store_room *r)
 {
     char figures[64] = "", kept[64] = "";
@@ -787,7 +694,7 @@ json_t *health_judge(const struct admin *a, const struct snapshot *s, enum healt
     judge_hints(&j);
     judge_hints_lost(&j);
     judge_lost_writes(&j);
-    judge_keyspaces(&j);
+    health_judge_keyspaces(&j);
     judge_directories(&j);
     judge_schema(&j);
     judge_versions(&j);

@@ -11,7 +11,8 @@ enum { RANGES_PER_TURN = 20000 };
 struct group {
     struct group *next;
     const struct keyspace *ks;
-    json_t *shown; /* belongs to the answer */
+    json_t *shown;   /* belongs to the answer */
+    bool is_altered; /* one of its keyspaces waits for another replication */
 };
 
 struct inquiry {
@@ -50,6 +51,27 @@ static void add_needed(const struct view *v, struct availability found, json_t *
     }
 }
 
+/* A change that is under way may yet give the keyspaces more replicas, so nothing is said then. */
+static json_t *always_needed_json(const struct inquiry *q, const struct group *g,
+                                  struct availability found, struct arena *a)
+{
+    const struct view *v = q->view;
+    json_t *reasons = json_object();
+    if (g->is_altered || v->next || v->ring_after || v->missed.count)
+        return reasons;
+    for (const member_number *number = q->stopping; *number != MEMBER_NONE; number++) {
+        const struct member *m = view_member(v, *number);
+        char address[ADDRESS_TEXT_MAX];
+        struct buf why = buf_in(a);
+        if (!found.is_always_needed[m - v->members])
+            continue;
+        address_format(m->internode, address);
+        availability_put_replication(&why, v, &g->ks->replication, m->dc);
+        json_object_set_new(reasons, address, json_of(buf_bytes(&why)));
+    }
+    return reasons;
+}
+
 static void judge(const struct inquiry *q, const struct group *g, struct arena *a)
 {
     const struct view *v = q->view;
@@ -61,15 +83,16 @@ static void judge(const struct inquiry *q, const struct group *g, struct arena *
         int32_t factor =
             r->class == REPLICATION_SIMPLE ? r->factor : replication_factor_of_dc(r, dc);
         json_array_append_new(dcs, json_pack("{s:o,s:i,s:o}", "dc", json_of(dc), "factor", factor,
-                                             "levels", levels_json(found.unmet[i])));
+                                             "levels", levels_json(found.dcs[i].unmet)));
     }
     add_needed(v, found, needed);
     /* Replicas that are still streaming may begin to count while the node is stopped. */
     if (placement_in(v->next, g->ks))
         add_needed(v->next, availability_of(v->next, g->ks, q->stopping, a), needed);
     json_object_update_new(g->shown,
-                           json_pack("{s:b,s:o,s:o}", "simple", r->class == REPLICATION_SIMPLE,
-                                     "dcs", dcs, "needed", needed));
+                           json_pack("{s:b,s:o,s:o,s:o}", "simple", r->class == REPLICATION_SIMPLE,
+                                     "dcs", dcs, "needed", needed, "always_needed",
+                                     always_needed_json(q, g, found, a)));
 }
 
 static void judge_groups(struct admin_request *r)
@@ -101,6 +124,7 @@ static void add_keyspace(struct admin_request *r, const struct keyspace *ks)
         q->groups = g;
         json_array_append_new(json_object_get(kept(r), "groups"), g->shown);
     }
+    g->is_altered |= keyspace_shown_replication(ks) != &ks->replication;
     json_array_append_new(json_object_get(g->shown, "keyspaces"), json_of(ks->name));
 }
 
@@ -178,7 +202,9 @@ void route_availability(struct admin_request *r)
 }
 
 /* Likewise, if `nodes` (by default this one) were stopped. "stopping" lists them as "ip:port". They
- * can be stopped together if no group needs one of them. */
+ * can be stopped together if no group needs one of them. A group's "always_needed" is {"ip:port":
+ * reason} of those that it would need even if all nodes were healthy. The reason describes the
+ * replication, as availability_put_replication() does. */
 void route_canstop(struct admin_request *r)
 {
     char own[ADDRESS_TEXT_MAX];

@@ -69,23 +69,46 @@ static struct view *make_view(struct prng *random, uint32_t nodes, uint32_t vnod
     return v;
 }
 
-static void check_range(struct replicas all, member_number stopping, uint32_t *unmet,
-                        bool *is_needed)
+static void check_quorum(uint16_t cl, const struct replicas *all, struct quorum_ranges *q)
+{
+    uint32_t up = replicas_up(all);
+    bool has_down = false, can_be_lost = false;
+    for (uint16_t i = 0; i < all->count; i++) {
+        const struct member *m = &all->view->members[all->nodes[i]];
+        has_down |= !m->up && (cl == CL_QUORUM || bytes_equal(m->dc, all->local_dc));
+        can_be_lost |= level_check(cl, all, up & ~bit(i), false, NULL) != OK;
+    }
+    bool is_lost = level_check(cl, all, up, false, NULL) != OK;
+    q->lost += has_down && is_lost;
+    q->at_risk += has_down && !is_lost && can_be_lost;
+}
+
+static void check_range(struct replicas all, member_number stopping, struct availability *expected)
 {
     const struct view *v = all.view;
-    uint32_t left = replicas_up(&all);
-    for (uint32_t dc = 0; dc < DCS; dc++) {
-        all.local_dc = v->ring->dcs[dc].name;
-        for (uint16_t cl = CL_ONE; cl <= CL_LOCAL_ONE; cl++)
-            unmet[dc] |= level_check(cl, &all, left, false, NULL) == OK ? 0 : bit(cl);
+    uint32_t left = replicas_up(&all), running = replicas_all(&all);
+    check_quorum(CL_QUORUM, &all, &expected->quorum);
+    for (uint32_t d = 0; d < DCS; d++) {
+        struct dc_availability *dc = &expected->dcs[d];
+        all.local_dc = v->ring->dcs[d].name;
+        check_quorum(CL_LOCAL_QUORUM, &all, &dc->local_quorum);
+        for (uint16_t cl = CL_ONE; cl <= CL_LOCAL_ONE; cl++) {
+            dc->unmet |= level_check(cl, &all, left, false, NULL) == OK ? 0 : bit(cl);
+            dc->never_met |= level_check(cl, &all, running, false, NULL) == OK ? 0 : bit(cl);
+        }
     }
-    for (uint16_t i = 0; i < all.count; i++)
+    for (uint16_t i = 0; i < all.count; i++) {
+        if (v->members[all.nodes[i]].number == stopping)
+            running &= ~bit(i);
         if (v->members[all.nodes[i]].number == stopping || v->members[all.nodes[i]].lacks)
             left &= ~bit(i);
+    }
     for (uint16_t i = 0; i < all.count; i++) {
         all.local_dc = v->members[all.nodes[i]].dc;
-        is_needed[all.nodes[i]] |=
+        expected->is_needed[all.nodes[i]] |=
             level_check(CL_LOCAL_QUORUM, &all, left & ~bit(i), true, NULL) != OK;
+        expected->is_always_needed[all.nodes[i]] |=
+            level_check(CL_LOCAL_QUORUM, &all, running & ~bit(i), true, NULL) != OK;
     }
 }
 
@@ -94,8 +117,9 @@ static clock_t check_cluster(uint32_t seed, uint32_t nodes, uint32_t vnodes)
 {
     struct arena a;
     struct prng random;
-    uint32_t unmet[DCS] = {0};
-    bool is_needed[NODES_MAX] = {0};
+    struct availability expected = {.dcs = (struct dc_availability[DCS]){0},
+                                    .is_needed = (bool[NODES_MAX]){0},
+                                    .is_always_needed = (bool[NODES_MAX]){0}};
     arena_init(&a, 0);
     prng_init(&random, seed);
     struct view *v = make_view(&random, nodes, vnodes, seed % 2, &a);
@@ -107,11 +131,16 @@ static clock_t check_cluster(uint32_t seed, uint32_t nodes, uint32_t vnodes)
     for (uint32_t i = 0; i < v->ring->tokens_count; i++) {
         struct replicas all;
         replicas_in(v, ks, v->ring->tokens[i].token, &all);
-        check_range(all, *stopping, unmet, is_needed);
+        check_range(all, *stopping, &expected);
     }
-    for (uint32_t dc = 0; dc < DCS; dc++)
-        assert_int_equal(found.unmet[dc] & ~bit(CL_NODE_LOCAL), unmet[dc]);
-    assert_memory_equal(found.is_needed, is_needed, nodes);
+    for (uint32_t d = 0; d < DCS; d++) {
+        found.dcs[d].unmet &= ~bit(CL_NODE_LOCAL);
+        found.dcs[d].never_met &= ~bit(CL_NODE_LOCAL);
+    }
+    assert_memory_equal(found.dcs, expected.dcs, DCS * sizeof *found.dcs);
+    assert_memory_equal(&found.quorum, &expected.quorum, sizeof found.quorum);
+    assert_memory_equal(found.is_needed, expected.is_needed, nodes);
+    assert_memory_equal(found.is_always_needed, expected.is_always_needed, nodes);
     view_unref(v);
     arena_free(&a);
     return spent;

@@ -3,12 +3,14 @@
 #include "tests/unit/admin/pretended.h"
 #include "tests/wrap.h"
 
+#include "cql/schema/change.h"
 #include "server/cluster/view.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <time.h>
 
 #include <cmocka.h>
 
@@ -229,6 +231,195 @@ static void test_a_lost_datacenter(void **state)
     pretended_end(&p);
 }
 
+/* The factors are those of the datacenters a and b. If b is negative, the keyspace has
+ * SimpleStrategy with the factor a. */
+static struct schema *with_keyspace(struct schema *s, const char *name, int a, int b)
+{
+    const struct bytes dcs[] = {bytes_str("a"), bytes_str("b")};
+    char factors[2][12];
+    snprintf(factors[0], sizeof *factors, "%d", a);
+    snprintf(factors[1], sizeof *factors, "%d", b);
+    struct option_pair pairs[] = {
+        {bytes_str("class"), bytes_str(b < 0 ? "SimpleStrategy" : "NetworkTopologyStrategy")},
+        {b < 0 ? bytes_str("replication_factor") : dcs[0], bytes_str(factors[0])},
+        {dcs[1], bytes_str(factors[1])}};
+    struct schema_env env = {
+        .local_dc = dcs[0], .datacenters = dcs, .datacenters_count = 2, .nodes_count = 100};
+    struct schema_property property = {
+        .name = bytes_str("replication"), .is_map = true, .map = {pairs, b > 0 ? 3 : 2}};
+    struct schema_change change = {0};
+    assert_int_equal(schema_create_keyspace(s, bytes_str(name), false,
+                                            &(struct schema_properties){&property, 1}, &env,
+                                            &change, NULL),
+                     OK);
+    schema_unref(s);
+    return change.schema;
+}
+
+/* Each letter of `nodes` is the datacenter of a node, in capitals if the node is down. The first is
+ * this node. Takes over the schema. */
+static void show_cluster(const char *nodes, uint32_t vnodes, struct schema *schema)
+{
+    size_t count = strlen(nodes);
+    struct member *members = arena_array(&p.arena, struct member, count);
+    const struct token **tokens = arena_array(&p.arena, const struct token *, count);
+    uint32_t *counts = arena_array(&p.arena, uint32_t, count);
+    struct prng random;
+    struct view *v;
+    prng_init(&random, 1);
+    for (uint8_t i = 0; i < count; i++) {
+        struct token *own = arena_array(&p.arena, struct token, vnodes);
+        for (uint32_t k = 0; k < vnodes; k++)
+            own[k].value = (int64_t)prng_u64(&random);
+        tokens[i] = own;
+        counts[i] = vnodes;
+        members[i] = (struct member){.number = (member_number)(i + 1),
+                                     .host_id = {{9, i}},
+                                     .dc = bytes_str(strchr("aA", nodes[i]) ? "a" : "b"),
+                                     .rack = bytes_str("r"),
+                                     .up = strchr("ab", nodes[i])};
+    }
+    struct view_input in = {.schema = schema,
+                            .self = members[0].host_id,
+                            .members = members,
+                            .tokens = tokens,
+                            .tokens_count = counts,
+                            .members_count = count};
+    assert_int_equal(view_new(&in, &v, NULL), OK);
+    schema_unref(schema);
+    show(v);
+}
+
+/* Returns a line "status: text" for each item with that name. */
+static const char *reported(const char *name)
+{
+    json_t *answer = json_loads(get("health"), 0, NULL), *item;
+    struct buf lines = buf_in(&p.arena);
+    size_t i;
+    json_array_foreach(json_object_get(answer, "items"), i,
+                       item) if (strcmp(json_string_value(json_object_get(item, "name")), name) ==
+                                 0) buf_printf(&lines, "%s%s: %s", lines.n ? "\n" : "",
+                                               json_string_value(json_object_get(item, "status")),
+                                               json_string_value(json_object_get(item, "text")));
+    json_decref(answer);
+    buf_u8(&lines, 0);
+    return (const char *)lines.p;
+}
+
+static void test_quorums_and_replication(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *nodes;
+        int a, b;
+        const char *item, *expected;
+    } cases[] = {
+        {"aaabbb", 3, 3, "quorum_at_risk", ""},
+        {"aaabbB", 3, 3, "quorum_at_risk",
+         "warn: 24 of 24 ranges of keyspace k will lose their quorum if one more node fails "
+         "(LOCAL_QUORUM): 1 of the 3 nodes of datacenter b is down"},
+        {"aaabBB", 3, 3, "quorum_at_risk",
+         "error: 24 of 24 ranges of keyspace k have no quorum of replicas (LOCAL_QUORUM): 2 of the "
+         "3 nodes of datacenter b are down\n"
+         "warn: 24 of 24 ranges of keyspace k will lose their quorum if one more node fails "
+         "(QUORUM): 2 of the 6 nodes of the cluster are down"},
+        {"aAA", 3, 0, "quorum_at_risk",
+         "error: 12 of 12 ranges of keyspace k have no quorum of replicas (LOCAL_QUORUM): 2 of the "
+         "3 nodes of datacenter a are down"},
+        {"aaaaA", 5, 0, "quorum_at_risk", ""},
+        /* A datacenter without replicas is no problem. */
+        {"aaaBBB", 3, 0, "quorum_at_risk", ""},
+        {"aaabbb", 3, 0, "replication_short", ""},
+        /* Clients of SimpleStrategy over two datacenters can only rely on QUORUM. */
+        {"aaB", 3, -1, "quorum_at_risk",
+         "warn: 12 of 12 ranges of keyspace k will lose their quorum if one more node fails "
+         "(QUORUM): 1 of the 3 nodes of the cluster is down"},
+        {"aab", 3, -1, "replication_short",
+         "warn: LOCAL_QUORUM fails in datacenter b even with all nodes up: keyspace k has "
+         "SimpleStrategy with replication factor 3, which ignores datacenters and puts too few "
+         "replicas into b"},
+        {"aaa", 3, -1, "replication_short", ""},
+        {"aab", 2, 3, "replication_short",
+         "warn: keyspace k has replication factor 3 in b, which has only 1 node"},
+        {"a", 3, 0, "replication_short",
+         "ok: keyspace k has replication factor 3 in a, which has only 1 node"},
+    };
+    begin();
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        show_cluster(cases[i].nodes, 4,
+                     with_keyspace(schema_initial(), "k", cases[i].a, cases[i].b));
+        assert_string_equal(reported(cases[i].item), cases[i].expected);
+    }
+    show(NULL);
+    pretended_end(&p);
+}
+
+static void test_reasons_of_unavailable_requests(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *nodes;
+        int a, b;
+        uint16_t cl;
+        bool had_down;
+        const char *reason;
+    } cases[] = {
+        {"aAA", 3, 0, CL_QUORUM, true, "(replicas: 2 required, 1 alive): nodes are down"},
+        {"aaa", 3, 0, CL_QUORUM, true, "nodes were down, and all are up again"},
+        {"aaa", 3, 0, CL_QUORUM, false, "a replica was not ready"},
+        {"baA", 2, 0, CL_LOCAL_ONE, true, "no replicas in this node's datacenter, b"},
+        {"baa", 3, -1, CL_LOCAL_QUORUM, false, "puts too few replicas into b"},
+        {"a", 3, -1, CL_QUORUM, false, "factor 3, but the cluster has only 1 node"},
+        {"aaab", 3, 3, CL_ALL, false, "factor 3 in b, which has only 1 node"},
+        {"aaab", 3, 3, CL_EACH_QUORUM, false, "(replicas: 2 required in one datacenter)"},
+        {"aaa", 2, 0, CL_THREE, false, "the keyspace has only 2 replicas"},
+    };
+    begin();
+    struct unavailable_table *t = &p.metrics.coord.unavailable;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct fail why = {.consistency = cases[i].cl, .required = 2, .alive = 1};
+        show_cluster(cases[i].nodes, 4,
+                     with_keyspace(schema_initial(), "k", cases[i].a, cases[i].b));
+        *t = (struct unavailable_table){0};
+        for (int k = 0; k < 3; k++) {
+            assert_string_equal(reported("requests_unavailable"), "");
+            unavailable_note(t, bytes_str("k"), &why, cases[i].had_down, p.now.mono);
+        }
+        const char *text = reported("requests_unavailable");
+        if (!strstr(text, cases[i].reason) || !strstr(text, consistency_name(cases[i].cl)))
+            fail_msg("%s", text);
+    }
+    show(NULL);
+    pretended_end(&p);
+}
+
+/* 500 keyspaces have five different replications. */
+static void test_a_large_cluster(void **state)
+{
+    (void)state;
+    char nodes[101] = "", name[16];
+    struct schema *schema = schema_initial();
+    begin();
+    for (int i = 0; i < 100; i++)
+        nodes[i] = "ab"[i % 2];
+    for (int i = 0; i < 500; i++) {
+        snprintf(name, sizeof name, "k%d", i);
+        schema = with_keyspace(schema, name, 3, i % 5);
+    }
+    for (int down = 0; down < 2; down++) {
+        nodes[2] = down ? 'A' : 'a';
+        show_cluster(nodes, 256, schema_ref(schema));
+        clock_t began = clock();
+        const char *answer = get("health");
+        print_message("100 nodes with 256 tokens each, 500 keyspaces, %d down: %.1f ms\n", down,
+                      1000.0 * (double)(clock() - began) / CLOCKS_PER_SEC);
+        assert_int_equal(strstr(answer, "keyspace k499 will lose") != NULL, down);
+    }
+    schema_unref(schema);
+    show(NULL);
+    pretended_end(&p);
+}
+
 static void test_hints_and_repair(void **state)
 {
     (void)state;
@@ -360,6 +551,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_cause),
         cmocka_unit_test(test_a_lost_datacenter),
+        cmocka_unit_test(test_quorums_and_replication),
+        cmocka_unit_test(test_reasons_of_unavailable_requests),
+        cmocka_unit_test(test_a_large_cluster),
         cmocka_unit_test(test_hints_and_repair),
         cmocka_unit_test(test_clocks),
         cmocka_unit_test(test_ratios_of_recent_requests),
