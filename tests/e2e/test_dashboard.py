@@ -94,12 +94,16 @@ def test_canstop(make_cluster):
     assert 'does not identify a node' in nodetool(first, 'canstop', 'nosuch', status=1)
     assert 'does not exist' in nodetool(first, 'canstop', '-k', 'nosuch', status=1)
     cluster.keyspace(session, 'two', dc1=2)
-    assert 'keyspace two' in nodetool(first, 'canstop', status=1)
+    said = nodetool(first, 'canstop', status=1)
+    assert 'keyspace two' in said and 'it has replication factor 2 in dc1' in said
+    assert 'Waiting will not help' in said and ' -k' in said
+    assert 'stop fewer nodes' in nodetool(first, 'canstop', '-k', 'three', second, third, status=1)
     nodetool(first, 'canstop', '-k', 'three', '-k', 'system')
     nodetool(third, 'disablegossip')
     assert 'gossip is disabled' in nodetool(third, 'canstop', status=1)
     eventually(lambda: 'DN ' in nodetool(first, 'status'))
-    assert 'keyspace three' in nodetool(first, 'canstop', '-k', 'three', status=1)
+    said = nodetool(first, 'canstop', '-k', 'three', status=1)
+    assert 'keyspace three' in said and 'Waiting will not help' not in said
     nodetool(first, 'canstop', '-k', 'three', third)
 
 

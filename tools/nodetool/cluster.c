@@ -465,8 +465,10 @@ int command_failuredetector(struct nodetool *n)
     return EXIT_FINE;
 }
 
-/* Prints a line for each keyspace that needs the node. Returns true if there is any. */
-static bool put_dependent_keyspaces(struct nodetool *n, const json_t *groups, const char *address)
+/* Prints a line for each keyspace that needs the node. Returns true if there is any. Sets
+ * *is_always_needed if one of them would need the node even if all nodes were healthy. */
+static bool put_dependent_keyspaces(struct nodetool *n, const json_t *groups, const char *address,
+                                    bool *is_always_needed)
 {
     const json_t *group, *ks;
     bool is_needed = false;
@@ -475,11 +477,20 @@ static bool put_dependent_keyspaces(struct nodetool *n, const json_t *groups, co
     {
         if (json_at(group, "needed", address, NULL) == NULL)
             continue;
+        const json_t *reason = json_at(group, "always_needed", address, NULL);
         is_needed = true;
-        json_array_foreach(json_object_get(group, "keyspaces"), k, ks) buf_printf(
-            n->out,
-            "Do not stop %s: keyspace %s would have too few healthy replicas for LOCAL_QUORUM\n",
-            print_address(n, address), json_words(ks));
+        *is_always_needed |= reason != NULL;
+        json_array_foreach(json_object_get(group, "keyspaces"), k, ks)
+        {
+            buf_printf(n->out, "Do not stop %s: keyspace %s would have too few ",
+                       print_address(n, address), json_words(ks));
+            if (reason)
+                buf_printf(n->out,
+                           "replicas for LOCAL_QUORUM even if all nodes were healthy: it %s\n",
+                           json_words(reason));
+            else
+                buf_put_str(n->out, "healthy replicas for LOCAL_QUORUM\n");
+        }
     }
     return is_needed;
 }
@@ -505,12 +516,19 @@ int command_canstop(struct nodetool *n)
     if (a == NULL)
         return n->status;
     struct buf names = buf_in(n->arena);
-    bool is_needed = false;
+    bool is_needed = false, is_always_needed = false;
     json_array_foreach(json_object_get(a, "stopping"), i, node)
     {
-        is_needed |= put_dependent_keyspaces(n, json_object_get(a, "groups"), json_words(node));
+        is_needed |= put_dependent_keyspaces(n, json_object_get(a, "groups"), json_words(node),
+                                             &is_always_needed);
         buf_printf(&names, "%s%s", i ? ", " : "", print_address(n, json_words(node)));
     }
+    /* Scripts look for the words "Waiting will not help". */
+    if (is_always_needed)
+        buf_printf(n->out,
+                   "Waiting will not help: %schange the replication, or name the keyspaces that "
+                   "must stay available with -k\n",
+                   o->words_count > 1 ? "stop fewer nodes at once, " : "");
     if (!is_needed)
         buf_printf(n->out, "%.*s can be stopped without losing LOCAL_QUORUM\n",
                    BYTES_FMT(buf_bytes(&names)));
