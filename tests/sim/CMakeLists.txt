@@ -27,7 +27,8 @@ set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq
     directories_hold pointer_is_superseded pointer_put_removal
     round_state_limit round_state_unsettled voter_complete leftover_rows_write
     horizons_set_votes horizon_waits_for_floor decision_is_below_floor proposal_is_newer_than
-    purge_may_uncover mutation_put_noted combined_command_of repairer_start moves_may_pass_over)
+    purge_may_uncover mutation_put_noted combined_command_of repairer_start moves_may_pass_over
+    unavailable_add unavailable_expire control_missed_since_s)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})
 # For check_invariants.c.
@@ -86,6 +87,7 @@ if(NOT HELENUS_SANITIZE)
         purge-passes-floor old-purge-too-soon floor-not-raised written-below-floor
         old-proposal-carried late-without-tombstones old-proposal-finished old-hint-taken
         old-batch-taken old-log-replayed old-archive-replayed import-unwarned
-        lowered-grace-forgotten forced-purge-forgotten hint-not-noted restore-not-noted)
+        lowered-grace-forgotten forced-purge-forgotten hint-not-noted restore-not-noted
+        unavailable-unreported unavailable-kept behind-unreported)
     set_tests_properties(sim_plants PROPERTIES TIMEOUT 900)
 endif()

@@ -258,6 +258,9 @@ struct sim_node {
     int64_t lost_us;   /* see sim_note_loss() */
     /* When its last absence began that was longer than deletions are remembered; 0: never. */
     int64_t long_absence_us;
+    /* For check_health.c: when the last two requests began that failed here as Unavailable, and the
+     * earliest times of the next checks. */
+    int64_t unavailable_us[2], failures_check_us, behind_check_us;
     struct view *view;    /* with the oracle: the newest */
     struct sim_ring ring; /* … what the node has heard of, and when it hears the next */
     int64_t hears_at, shards_hear_at;
@@ -767,6 +770,15 @@ bool sim_level_is_met(const struct sim_options *o, uint16_t level, uint32_t loca
                       const uint32_t *lacking);
 /* Fails unless the answer is a success, or an error that something explains. */
 void check_liveness(struct sim *s, const struct sim_op *op, const struct sim_answer *a);
+
+/* --- Health: check_health.c --- */
+
+/* If requests keep failing as Unavailable, the health of their coordinator must report that. */
+void check_health_of_answer(struct sim *s, const struct sim_op *op, const struct sim_answer *a);
+/* The health of each node must report the replicas that it knows to have missed writes. */
+void check_health_of_replicas(struct sim *s);
+/* Runs the healed cluster until all nodes are healthy, and fails if that takes too long. */
+void check_health_recovers(struct sim *s);
 
 /* --- Checks of the nodes ---------------------------------------------------------------------- */
 

@@ -317,6 +317,7 @@ static void op_done(struct sim_client *c, const struct sim_answer *a)
     if (s->trace)
         trace_answer(c, a);
     check_liveness(s, op, a);
+    check_health_of_answer(s, op, a);
     if (s->phase == SIM_RUN && sim_answer_is_ok(a))
         note_coverage(s, op);
     if (op->is_final && !sim_answer_is_ok(a)) {

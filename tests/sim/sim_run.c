@@ -307,6 +307,7 @@ void sim_step(struct sim *s)
     if (s->events_count % (EVENTS_PER_CHECK * (1 + sim_large / 8)) == 0) {
         check_bounds(s);
         check_progress(s);
+        check_health_of_replicas(s);
     }
     if (sim_has(s, MIX(LOOKUPS)) && s->events_count % s->options.events_per_pointer_check == 0)
         check_directories(s);
@@ -323,6 +324,7 @@ static void run_workloads(struct sim *s)
     /* All was read at ALL, and what differed was mended */
     if (s->options.read_repair)
         check_convergence(s, BY_READS);
+    check_health_recovers(s);
 }
 
 uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s)
