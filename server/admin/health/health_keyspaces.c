@@ -192,7 +192,7 @@ static const char *explain(struct keyspaces *k, const struct unavailable_series 
     const struct keyspace *ks = schema_keyspace(v->schema, bytes_str(s->keyspace));
     const struct availability *found = ks && view_self(v) ? availability(k, ks) : NULL;
     if (found && found->dcs[v->ring->nodes[v->self].dc_index].never_met & bit(s->cl)) {
-        if (v->ring_after == NULL)
+        if (v->ring_after == NULL && v->missed.count == 0)
             return explain_replication(v, &ks->replication, s->cl, out);
         buf_put_str(out, "replicas are moving, and the old or the new ones are too few");
         return "Wait until the change has ended (nodetool netstats), or use another consistency "
