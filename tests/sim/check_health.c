@@ -106,12 +106,16 @@ void check_health_of_replicas(struct sim *s)
 static bool may_stay(const struct sim *s, enum health_item item)
 {
     const struct sim_options *o = &s->options;
+    bool has_skew = 2 * o->skew_us_max + o->dc_latency_us > 400000;
     switch (item) {
     /* Only a repair ends it. */
     case ITEM_hints_lost: return o->has_no_auto_repair;
-    /* Healing leaves the skew. Without common_time, control is not told that its clock leapt. */
+    /* Healing leaves the skew, and a clock that has jumped is trusted only if others agree. */
+    case ITEM_clock_wrong: return has_skew;
+    /* Without common_time, control is not told that its clock has leapt. In a large cluster, one
+     * delayed message may be a node's only reading of another clock for ten minutes. */
     case ITEM_clock_skew:
-        return 2 * o->skew_us_max + o->dc_latency_us > 400000 || (s->aged_us && !o->common_time);
+        return has_skew || (s->aged_us && !o->common_time) || o->nodes_count > MEMBERS_FEW;
     /* These stay until the next start. */
     case ITEM_stale_start: return sim_was_warned(s);
     case ITEM_damaged_values: return sim_has(s, MIX(DAMAGE));
