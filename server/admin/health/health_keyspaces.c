@@ -56,7 +56,7 @@ static const char *replication_advice(const struct view *v, const struct replica
 static void note_short(struct keyspaces *k, const struct keyspace *ks, json_t *text)
 {
     note(k->j, view_is_alone(k->v) ? HEALTH_OK : HEALTH_WARN, ITEM_replication_short, text,
-                replication_advice(k->v, &ks->replication));
+         replication_advice(k->v, &ks->replication));
 }
 
 static void judge_factors(struct keyspaces *k, const struct keyspace *ks)
@@ -120,13 +120,12 @@ static void note_quorum(struct keyspaces *k, const struct keyspace *ks, const st
                             : bytes_str("the cluster");
     note(
         k->j, severity(q), ITEM_quorum_at_risk,
-        json_sprintf("%u of %u ranges of keyspace %.*s %s (%s): %u of the %u nodes of %.*s %s down",
-                     q.lost ? q.lost : q.at_risk, ring->tokens_count, BYTES_FMT(ks->name),
-                     q.lost ? "have no quorum of replicas"
-                            : "will lose their quorum if one more node fails",
-                     dc ? "LOCAL_QUORUM" : "QUORUM", down,
-                     dc ? dc->nodes_count : k->v->members_count, BYTES_FMT(where),
-                     down == 1 ? "is" : "are"),
+        json_sprintf(
+            "%u of %u ranges of keyspace %.*s %s (%s): %u of the %u nodes of %.*s %s down",
+            q.lost ? q.lost : q.at_risk, ring->tokens_count, BYTES_FMT(ks->name),
+            q.lost ? "have no quorum of replicas" : "will lose their quorum if one more node fails",
+            dc ? "LOCAL_QUORUM" : "QUORUM", down, dc ? dc->nodes_count : k->v->members_count,
+            BYTES_FMT(where), down == 1 ? "is" : "are"),
         "Start the nodes that are down before doing other maintenance. If a node is permanently "
         "lost, replace it or run nodetool removenode; if a whole datacenter is, run nodetool "
         "removedatacenter");
@@ -220,7 +219,7 @@ static void note_series(struct keyspaces *k, const struct unavailable_series *s)
         buf_printf(&text, "(replicas: %d required, %d alive): ", s->required, s->alive);
     const char *action = explain(k, s, &text);
     note(k->j, HEALTH_WARN, ITEM_requests_unavailable,
-                json_sprintf("%.*s", BYTES_FMT(buf_bytes(&text))), action);
+         json_sprintf("%.*s", BYTES_FMT(buf_bytes(&text))), action);
 }
 
 /* This is only a warning, because any client can cause it by its choice of a consistency level. */
@@ -234,11 +233,10 @@ static void judge_requests(struct keyspaces *k)
             note_series(k, &t->series[i]);
     if (t->others.count)
         note(k->j, HEALTH_WARN, ITEM_requests_unavailable,
-                    json_sprintf("%llu other request%s failed as Unavailable on this node",
-                                 (unsigned long long)t->others.count,
-                                 t->others.count == 1 ? "" : "s"),
-                    "Check nodetool status. The dashboard's Replication table shows the "
-                    "consistency levels that each keyspace can meet");
+             json_sprintf("%llu other request%s failed as Unavailable on this node",
+                          (unsigned long long)t->others.count, t->others.count == 1 ? "" : "s"),
+             "Check nodetool status. The dashboard's Replication table shows the "
+             "consistency levels that each keyspace can meet");
 }
 
 void health_judge_keyspaces(struct judge *j)

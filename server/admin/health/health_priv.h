@@ -12,7 +12,7 @@ struct judge {
 };
 
 static const char *const item_names[HEALTH_ITEMS] = {
-#define X(name, summary) [ITEM_##name] = #name,
+#define X(name, summary) #name,
 #include "server/admin/health/health.def"
 #undef X
 };
@@ -20,7 +20,7 @@ static const char *const status_names[] = {"ok", "warn", "error"};
 
 /* Adds an item to the answer, and takes over `text`. */
 static inline void note(struct judge *j, enum health h, enum health_item item, json_t *text,
-                 const char *action)
+                        const char *action)
 {
     if (j->worst && j->worst[item] < h)
         j->worst[item] = h;
