@@ -107,6 +107,7 @@ static bool may_stay(const struct sim *s, enum health_item item)
 {
     const struct sim_options *o = &s->options;
     bool has_skew = 2 * o->skew_us_max + o->dc_latency_us > 400000;
+    bool has_leapt = s->aged_us || sim_has(s, MIX(WRONG_CLOCK));
     switch (item) {
     /* Only a repair ends it. */
     case ITEM_hints_lost: return o->has_no_auto_repair;
@@ -115,7 +116,7 @@ static bool may_stay(const struct sim *s, enum health_item item)
     /* Without common_time, control is not told that its clock has leapt. In a large cluster, one
      * delayed message may be a node's only reading of another clock for ten minutes. */
     case ITEM_clock_skew:
-        return has_skew || (s->aged_us && !o->common_time) || o->nodes_count > MEMBERS_FEW;
+        return has_skew || (has_leapt && !o->common_time) || o->nodes_count > MEMBERS_FEW;
     /* These stay until the next start. */
     case ITEM_stale_start: return sim_was_warned(s);
     case ITEM_damaged_values: return sim_has(s, MIX(DAMAGE));
@@ -140,11 +141,11 @@ static json_t *problem_of(struct sim_node *n)
     enum health items[HEALTH_ITEMS] = {HEALTH_OK};
     json_t *answer = health_of(n, items), *item, *found = NULL;
     size_t k;
-    json_array_foreach(json_object_get(answer, "items"), k, item)
-        for (enum health_item i = 0; found == NULL && i < HEALTH_ITEMS; i++)
-            if (items[i] != HEALTH_OK && !may_stay(n->sim, i) &&
-                strcmp(json_string_value(json_object_get(item, "name")), names[i]) == 0)
-                found = json_incref(item);
+    json_array_foreach(json_object_get(answer, "items"), k,
+                       item) for (enum health_item i = 0; found == NULL && i < HEALTH_ITEMS;
+                                  i++) if (items[i] != HEALTH_OK && !may_stay(n->sim, i) &&
+                                           strcmp(json_string_value(json_object_get(item, "name")),
+                                                  names[i]) == 0) found = json_incref(item);
     json_decref(answer);
     return found;
 }
