@@ -141,11 +141,13 @@ static json_t *problem_of(struct sim_node *n)
     enum health items[HEALTH_ITEMS] = {HEALTH_OK};
     json_t *answer = health_of(n, items), *item, *found = NULL;
     size_t k;
-    json_array_foreach(json_object_get(answer, "items"), k,
-                       item) for (enum health_item i = 0; found == NULL && i < HEALTH_ITEMS;
-                                  i++) if (items[i] != HEALTH_OK && !may_stay(n->sim, i) &&
-                                           strcmp(json_string_value(json_object_get(item, "name")),
-                                                  names[i]) == 0) found = json_incref(item);
+    json_array_foreach(json_object_get(answer, "items"), k, item)
+    {
+        for (enum health_item i = 0; found == NULL && i < HEALTH_ITEMS; i++)
+            if (items[i] != HEALTH_OK && !may_stay(n->sim, i) &&
+                strcmp(json_string_value(json_object_get(item, "name")), names[i]) == 0)
+                found = json_incref(item);
+    }
     json_decref(answer);
     return found;
 }

@@ -153,7 +153,7 @@ void availability_put_replication(struct buf *out, const struct view *v,
 {
     const struct ring_dc *found = ring_dc(v->ring, dc);
     bool is_simple = r->class == REPLICATION_SIMPLE;
-    int32_t factor = is_simple ? r->factor : replication_factor_of_dc(r, dc);
+    int32_t factor = replication_factor_of_dc(r, dc);
     uint32_t nodes = is_simple ? v->members_count : found ? found->nodes_count : 0;
     if (is_simple)
         buf_printf(out, "has SimpleStrategy with replication factor %d", factor);

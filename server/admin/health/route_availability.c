@@ -80,8 +80,7 @@ static void judge(const struct inquiry *q, const struct group *g, struct arena *
     json_t *dcs = json_array(), *needed = json_object();
     for (uint32_t i = 0; i < v->ring->dcs_count; i++) {
         struct bytes dc = v->ring->dcs[i].name;
-        int32_t factor =
-            r->class == REPLICATION_SIMPLE ? r->factor : replication_factor_of_dc(r, dc);
+        int32_t factor = replication_factor_of_dc(r, dc);
         json_array_append_new(dcs, json_pack("{s:o,s:i,s:o}", "dc", json_of(dc), "factor", factor,
                                              "levels", levels_json(found.dcs[i].unmet)));
     }
