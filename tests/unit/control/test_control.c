@@ -1010,6 +1010,18 @@ static void test_a_founder_says_so_at_once(void **state)
     end(&c);
 }
 
+static void put_event(void *out, const struct event *e)
+{
+    buf_printf(out, "%s\n", e->text);
+}
+
+/* Appends the new events, and returns the size of all. */
+static size_t take_events(struct control *c, struct buf *out)
+{
+    node_events_drain(control_node_events(c), put_event, out);
+    return out->n;
+}
+
 /* Its seed has left, or never was: it says so, and joins when there is one. */
 static void test_no_seed_answers(void **state)
 {
@@ -1018,14 +1030,16 @@ static void test_no_seed_answers(void **state)
     begin_with_two_seeds(&c);
     c.seeds_count = 1;
     start(&c, 1);
-    struct buf *notes = &c.nodes[1].control->notes;
-    UNTIL(&c, notes->n > 0, 7);
-    buf_u8(notes, 0);
-    assert_non_null(strstr((const char *)notes->p, "none of its seeds answers (127.0.0.1:"));
-    notes->n = 0;
+    struct buf notes = {0};
+    UNTIL(&c, take_events(c.nodes[1].control, &notes) > 0, 7);
+    buf_u8(&notes, 0);
+    assert_non_null(strstr((const char *)notes.p, "none of its seeds answers (127.0.0.1:"));
+    notes.n = 0;
     start(&c, 0);
     UNTIL(&c, all_ready(&c) && all_agree(&c), 20);
-    assert_null(memmem(notes->p, notes->n, "seeds", 5));
+    take_events(c.nodes[1].control, &notes);
+    assert_null(memmem(notes.p, notes.n, "seeds", 5));
+    buf_free(&notes);
     end(&c);
 }
 
