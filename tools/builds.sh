@@ -41,8 +41,9 @@ keep_passes()
     local sum
     sum=$({
         env | grep -vE '^(_|OLDPWD|SHLVL)='
-        find CMakeLists.txt cql storage repair server client tools tests -name __pycache__ -prune \
-            -o -type f ! -name '*.[ch]' ! -name '*.def' -printf '%p %s %T@\n'
+        find .clang-format CMakeLists.txt cql storage repair server client tools tests \
+            -name __pycache__ -prune -o -type f ! -name '*.[ch]' ! -name '*.def' \
+            -printf '%p %s %T@\n'
     } | sort | cksum)
     export HELENUS_PASSED=$PWD/build/passed/${sum%% *} HELENUS_UNSTEADY=$scratch/unsteady
     [ -d "$HELENUS_PASSED" ] || rm -rf build/passed
