@@ -5,6 +5,7 @@
 #define SERVER_COORD_HINT_NEWS_H
 
 #include "server/coord/hint_limit.h"
+#include "server/message/message.h"
 
 /* Counts a hint for the server log. */
 static inline void hint_count(struct coord_env *e, member_number member, enum hint_fate fate)
