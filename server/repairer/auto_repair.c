@@ -353,9 +353,9 @@ static void follow_missed(struct auto_repair *a)
         const struct auto_repair_unit *u = &a->plan.units[i];
         if (!may_have_missed(v, u))
             continue;
-        int64_t last_s = repaired_s(a, u);
-        is_repaired &= last_s > v->catch_up.missed.until_s;
-        schedule_unit_repaired(a->schedule, u->key, last_s);
+        schedule_unit_repaired(a->schedule, u->key, repaired_s(a, u));
+        /* The schedule decides, because it remembers the repairs from before a TRUNCATE. */
+        is_repaired &= !schedule_is_news(a->schedule, u->key, v->catch_up.missed.until_s + 1);
         schedule_unit_missed(a->schedule, u->key, v->catch_up.round_until_s);
     }
     if (!is_repaired)

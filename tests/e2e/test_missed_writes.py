@@ -116,3 +116,24 @@ def test_the_coordinator_is_replaced_meanwhile(make_cluster):
     eventually(lambda: victim in behind(second))
     cluster.start(victim)
     eventually(lambda: victim in behind(victim))
+
+
+def test_a_table_is_truncated_after_its_repair(make_cluster):
+    """TRUNCATE forgets the table's repairs, but the scheduler will not repeat them."""
+    cluster = with_outage(make_cluster, 'max_hint_window=0ms', 'auto_repair={enabled: false}')
+    first, _, victim = cluster.nodes
+    cluster.start(victim)
+    cluster.wire(first).query('CREATE TABLE ks.other (k int PRIMARY KEY)')
+    cluster.agree()
+    eventually(lambda: behind(victim) == {victim})
+    told_s = time.time()
+
+    def is_repaired():
+        admin(cluster, victim).repair('ks', ['t'])
+        units = admin(cluster, victim).get('autorepairstatus', units='true', keyspace='ks')['units']
+        return all((u['repaired_at'] or 0) > told_s for u in units if u['table'] == 't')
+    eventually(is_repaired, pause_s=0.5)
+    cluster.wire(first).query('TRUNCATE ks.t')
+    assert behind(victim) == {victim}
+    eventually(lambda: admin(cluster, victim).repair('ks', ['other']) and not behind(victim),
+               pause_s=0.5)
