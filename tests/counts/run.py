@@ -13,6 +13,7 @@ anew and says why. One that falls is worth recording too.
 The whole process is counted: event loop, parsing, storage, commit log, answer. No count includes
 start-up costs; see measured(). Python's standard library only; needs valgrind.
 """
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -411,17 +412,27 @@ def prove():
         sys.exit("the comparison does not find what it is for")
 
 
-def count(helenusd):
+def measure_one_node(helenusd, folder):
+    counts = {}
+    folder.mkdir()
+    for measure_some in (measure, measure_tables):
+        node = Node(helenusd, folder)
+        try:
+            counts.update(measure_some(node))
+        finally:
+            node.stop()
+    return counts
+
+
+def count(helenusd, jobs):
+    """valgrind runs a node's threads one at a time, so a second core can count other nodes."""
     folder = pathlib.Path(tempfile.mkdtemp(prefix="helenus-counts."))
     try:
-        counts = {}
-        for measure_some in (measure, measure_tables):
-            node = Node(helenusd, folder)
-            try:
-                counts.update(measure_some(node))
-            finally:
-                node.stop()
-        return counts | measure_runs(helenusd, folder / "runs") | measure_quorum(helenusd, folder)
+        with concurrent.futures.ProcessPoolExecutor(jobs) as pool:
+            parts = [pool.submit(measure_one_node, helenusd, folder / "one"),
+                     pool.submit(measure_runs, helenusd, folder / "runs"),
+                     pool.submit(measure_quorum, helenusd, folder)]
+            return {name: value for part in parts for name, value in part.result().items()}
     finally:
         shutil.rmtree(folder, ignore_errors=True)
 
@@ -447,7 +458,7 @@ def main():
     if sys.argv[1:] == ["--loops"]:
         print_by_loops(helenusd)
         return
-    counts = count(helenusd)
+    counts = count(helenusd, 1 if os.environ.get("UPDATE") else min(2, os.cpu_count()))
     path = HERE / "baseline.json"
     baseline = json.loads(path.read_text()) if path.exists() else {}
     if os.environ.get("UPDATE"):
@@ -458,7 +469,7 @@ def main():
         # Which writes go to the log together depends on how busy the machine is. What really grew
         # does so again.
         print("\nonce more:")
-        again = count(helenusd)
+        again = count(helenusd, 1)
         grown = compare({name: min(now, again[name]) for name, now in counts.items()}, baseline)
     if grown:
         sys.exit(f"{', '.join(grown)}: record on purpose with UPDATE=1, and say why in the commit")
