@@ -31,6 +31,7 @@ def replication(cluster, node, keyspace):
     return {dc: int(factor) for dc, factor in row[0].items() if dc != 'class'}
 
 
+@pytest.mark.slow
 def test_an_application_starts_without_most_voters(make_cluster):
     cluster = make_cluster({'east': 2, 'west': 1}, 'num_tokens=4',
                            'authenticator=PasswordAuthenticator')

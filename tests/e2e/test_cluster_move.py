@@ -51,6 +51,7 @@ def await_token(session, token, peer=None):
         lambda: set(session.execute(f'SELECT tokens FROM system.{table}').one()[0]) == {str(token)})
 
 
+@pytest.mark.slow
 def test_there_and_back(make_cluster):
     """The node gives up ranges, their rows change, and it regains them."""
     cluster = make_ring(make_cluster, [-6, -2, 2, 6])

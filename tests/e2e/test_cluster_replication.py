@@ -52,6 +52,7 @@ def count_rows(session):
     return session.execute(clusters.statement('SELECT count(*) FROM ks.t', 'ALL')).one()[0]
 
 
+@pytest.mark.slow
 def test_the_last_replica_stays(make_cluster):
     cluster = make_cluster({'dc1': 2, 'dc2': 1}, 'num_tokens=4',
                            'omitted_datacenters_enabled=false')
@@ -102,6 +103,7 @@ def test_writes_that_only_a_leaving_replica_has(make_cluster, is_down):
     assert count_rows(session) == 20
 
 
+@pytest.mark.slow
 def test_what_was_deleted_stays_away(make_cluster):
     """Nodes that were replicas, and are again, have forgotten what they held."""
     cluster = make_cluster({'dc1': 4}, 'num_tokens=8')

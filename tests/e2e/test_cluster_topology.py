@@ -237,6 +237,7 @@ def test_events_of_nodes(make_cluster):
     assert events.refused == []
 
 
+@pytest.mark.slow
 def test_a_decommission_is_not_announced_as_an_outage(make_cluster):
     cluster = make_cluster({'dc1': 1}, 'num_tokens=4')
     session = cluster.session(cluster.nodes[0])

@@ -37,6 +37,7 @@ def small_disk():
                 time.sleep(0.1)
 
 
+@pytest.mark.slow
 def test_full_disk(make_node, small_disk):
     node = make_node(directory_of_node=small_disk / 'node')
     node.log = pathlib.Path(tempfile.gettempdir()) / f'helenus-full-disk-{os.getpid()}.log'

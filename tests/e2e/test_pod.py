@@ -149,6 +149,7 @@ def surplus(pod, tmp_path):
 
 
 @pytest.mark.parametrize('status', [401, 403])
+@pytest.mark.slow
 def test_a_refused_token_does_not_stop_a_decommission(surplus, tmp_path, status):
     surplus.process.terminate()
     until(lambda: 'waiting until db-2 has left' in surplus.log())
@@ -179,6 +180,7 @@ def test_uninstalling_ends_a_decommission(surplus):
     assert 'the other nodes are down' in surplus.log()
 
 
+@pytest.mark.slow
 def test_scripts_run_once_and_in_order(pod, tmp_path):
     scripts = tmp_path / 'scripts'
     (scripts / '2').write_text('CREATE TABLE ks.t (k int PRIMARY KEY);')

@@ -95,6 +95,7 @@ def leave_behind(cluster, session, away, size):
 
 
 @pytest.mark.parametrize('size', SIZES)
+@pytest.mark.slow
 def test_a_node_that_was_away_is_brought_level(make_cluster, size):
     cluster = make_cluster(None, 'hinted_handoff_enabled=false', 'dynamic_snitch=false',
                            'auto_repair.enabled=false')

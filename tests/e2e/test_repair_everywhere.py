@@ -15,6 +15,7 @@ def report_of(cluster, **arguments):
     return admin.Admin(cluster.nodes[0], cluster.directory).get('maintenance', **arguments)
 
 
+@pytest.mark.slow
 def test_through_a_node_that_is_no_replica(make_cluster):
     cluster = make_cluster({'dc1': 1, 'dc2': 3})
     first, *others = cluster.nodes

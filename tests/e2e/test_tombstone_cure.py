@@ -66,6 +66,7 @@ class Hinted:
         eventually(lambda: not self.has_hints(), 60)
 
 
+@pytest.mark.slow
 def test_the_usual_cure(make_cluster):
     x = Hinted(make_cluster, 3600)
     kept = f'k.t: purged 0 tombstones\n  kept 300: %s.* repaired after {TIME}\n'
@@ -85,6 +86,7 @@ def test_the_usual_cure(make_cluster):
     assert rows_of(x.c, 1) == [999]
 
 
+@pytest.mark.slow
 def test_forcecompact(make_cluster):
     x = Hinted(make_cluster, 0)
     delete_rows(x.c, 3, 300)
@@ -145,6 +147,7 @@ def listed(node, name):
     return list(table[f'top_{name}_partitions'].items())
 
 
+@pytest.mark.slow
 def test_tablestats_lists_partitions(make_node):
     node = make_node('--shards', '2', '--min-tracked-partition-tombstone-count', '10',
                      '--max-top-tombstone-partition-count', '3')
@@ -220,6 +223,7 @@ def test_every_kind_of_tombstone_stops_counting(make_cluster):
                            for p in range(len(kinds)) for cl in ('ONE', 'ALL')))
 
 
+@pytest.mark.slow
 def test_forcecompact_fails_while_runs_bar_the_purge(make_node):
     """When a table has too many runs, a flush overtakes them and goes into the data file."""
     node = make_node('--shards', '1', '--sorted-runs-from-size', '0MiB',

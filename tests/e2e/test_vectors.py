@@ -122,6 +122,7 @@ def test_replicas_that_differ(make_cluster):
     points.check('QUORUM', 'WHERE w = 2')
 
 
+@pytest.mark.slow
 def test_rows_read_for_a_condition(make_node):
     """A common condition is checked on the nearest rows, and a rare one uses its own index. With
     one shard, the counts do not depend on the timing of threads."""
