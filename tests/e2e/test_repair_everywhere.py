@@ -3,6 +3,7 @@
 import base64
 import re
 
+import pytest
 from cassandra.auth import PlainTextAuthProvider
 
 import admin
