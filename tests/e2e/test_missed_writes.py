@@ -106,12 +106,13 @@ def test_hints_disappear_while_their_keeper_is_down(make_cluster, cause):
 
 
 @pytest.mark.long
+@pytest.mark.timeout(700)
 def test_the_coordinator_is_replaced_meanwhile(make_cluster):
     cluster = with_outage(make_cluster, 'auto_repair={enabled: false}',
                           datacenters={'dc0': 3, 'dc1': 3})
     first, second, *_, victim = cluster.nodes
     cluster.kill(first)
-    cluster.timeout_s = 90
+    cluster.timeout_s = 420  # A replacement waits five minutes for the node that is down.
     cluster.replace(first)
     eventually(lambda: victim in behind(second))
     cluster.start(victim)
