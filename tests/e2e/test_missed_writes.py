@@ -41,6 +41,12 @@ def with_outage(make_cluster, *settings, grace_s=864000, datacenters=None):
                "'dc1': 3}")
     wire.query("CREATE TABLE ks.t (k int PRIMARY KEY) WITH read_repair = 'NONE' AND "
                f"speculative_retry = 'NEVER' AND gc_grace_seconds = {grace_s}")
+    # Otherwise a replacement in dc0 would wait for the last node, which shares ranges with it.
+    for name in ('system_distributed', 'system_traces') if datacenters else ():
+        wire.query(f"ALTER KEYSPACE {name} WITH replication = {{'class': "
+                   "'NetworkTopologyStrategy', 'dc0': 3}")
+        eventually(lambda: 'replication_changes' not in
+                   str(admin(cluster, cluster.nodes[0]).get('health')))
     cluster.agree()
     cluster.stop(cluster.nodes[-1])
     eventually(lambda: 'node_unreachable' in str(admin(cluster, cluster.nodes[0]).get('health')))
@@ -106,16 +112,20 @@ def test_hints_disappear_while_their_keeper_is_down(make_cluster, cause):
 
 
 @pytest.mark.long
-@pytest.mark.timeout(700)
-def test_the_coordinator_is_replaced_meanwhile(make_cluster):
+@pytest.mark.parametrize('returns', ['before', 'after'])
+def test_the_coordinator_is_replaced_meanwhile(make_cluster, returns):
+    """The replica returns before or after the replacement, which discards its hints."""
     cluster = with_outage(make_cluster, 'auto_repair={enabled: false}',
                           datacenters={'dc0': 3, 'dc1': 3})
     first, second, *_, victim = cluster.nodes
+    eventually(lambda: announces_hints(cluster, second), pause_s=0.2)
     cluster.kill(first)
-    cluster.timeout_s = 420  # A replacement waits five minutes for the node that is down.
+    if returns == 'before':
+        cluster.start(victim)
     cluster.replace(first)
     eventually(lambda: victim in behind(second))
-    cluster.start(victim)
+    if returns == 'after':
+        cluster.start(victim)
     eventually(lambda: victim in behind(victim))
 
 
