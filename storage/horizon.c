@@ -8,7 +8,7 @@
 #include "storage/horizon.h"
 
 #include "cql/base/arena.h"
-#include "cql/schema/purged.h"
+#include "cql/schema/expiry.h"
 #include "cql/schema/rounds.h"
 
 #include <stdlib.h>
@@ -42,7 +42,8 @@ struct horizons {
     struct map floors;
     bool has_keyspaces; /* some of the ids are, or were, those of keyspaces */
     int64_t since_s;    /* INT64_MAX: they do not stand */
-    struct map voting;  /* by a keyspace's name: struct votes. Both are in `names` */
+    bool is_clock_unsure;
+    struct map voting; /* by a keyspace's name: struct votes. Both are in `names` */
     struct arena names;
     struct hold *holds;
     size_t holds_count, holds_cap;
@@ -127,6 +128,7 @@ struct horizons *horizons_copy(const struct horizons *h)
     for (size_t i = 0; (slot = map_next(&h->voting, &i));)
         put_votes(copy, slot->key, *(const struct votes *)slot->value);
     copy->since_s = h->since_s;
+    copy->is_clock_unsure = h->is_clock_unsure;
     copy->has_keyspaces = h->has_keyspaces;
     tables_copy(&h->tables, &copy->tables);
     tables_copy(&h->later, &copy->later);
@@ -265,6 +267,11 @@ void horizons_stand(struct horizons *h, int64_t since_s)
     }
 }
 
+void horizons_doubt_clock(struct horizons *h, bool is_unsure)
+{
+    h->is_clock_unsure = is_unsure;
+}
+
 static void tables_forget(struct map *tables, const struct schema *schema)
 {
     struct map_slot *slot;
@@ -329,8 +336,8 @@ static bool only_expires(const struct table *t)
 
 bool table_purges_by_time(const struct table *t)
 {
-    return t->options.tombstone_gc.mode != TOMBSTONE_GC_REPAIR || table_is_local(t) ||
-           only_expires(t) || replication_factor_total(&t->ks->replication) <= 1;
+    return !table_gc_goes_by_repair(t) || table_is_local(t) || only_expires(t) ||
+           replication_factor_total(&t->ks->replication) <= 1;
 }
 
 /* Of votes only witnesses of transactions are deleted, one for each, and one that comes back does
@@ -443,10 +450,24 @@ static int64_t horizon_of_token(const struct horizons *h, const struct table *t,
         t, least_freeze(h, &h->tables, t, (struct token){token.value - 1}, token));
 }
 
+/* Raises a horizon to what is outlived. That depends on nothing but the clock. */
+static int64_t or_outlived(const struct horizons *h, const struct table *t, int64_t horizon_s,
+                           int64_t now_s)
+{
+    int64_t outlived_s = table_outlived_s(t, now_s);
+    return outlived_s > horizon_s && !h->is_clock_unsure ? outlived_s : horizon_s;
+}
+
+static int64_t horizon_by_grace(const struct horizons *h, const struct table *t, struct token token,
+                                int64_t now_s)
+{
+    return within(h, t, token, horizon_of_token(h, t, token, now_s), now_s);
+}
+
 int64_t horizon_at(const struct horizons *h, const struct table *t, struct token token,
                    int64_t now_s)
 {
-    return within(h, t, token, horizon_of_token(h, t, token, now_s), now_s);
+    return or_outlived(h, t, horizon_by_grace(h, t, token, now_s), now_s);
 }
 
 static int64_t below_holds(const struct horizons *h, const struct table *t, struct token token,
@@ -461,12 +482,18 @@ static int64_t below_holds(const struct horizons *h, const struct table *t, stru
     return horizon_s;
 }
 
-int64_t horizon_for_purge(const struct horizons *h, const struct table *t, struct token token,
-                          int64_t now_s)
+/* True if a write from before the grace period, such as an old hint, may be in a memtable or run. */
+static bool awaits_merge(const struct table *t, int64_t merged_s)
 {
-    if (t->purged.shortened_s && now_s < t->purged.shortened_s)
-        return INT64_MIN; /* an old hint may still be in a memtable or a run */
-    return below_holds(h, t, token, horizon_at(h, t, token, now_s));
+    return merged_s == INT64_MIN || (t->purged.shortened_s && merged_s < t->purged.shortened_s);
+}
+
+int64_t horizon_for_purge(const struct horizons *h, const struct table *t, struct token token,
+                          int64_t merged_s, int64_t now_s)
+{
+    int64_t horizon_s =
+        awaits_merge(t, merged_s) ? INT64_MIN : horizon_by_grace(h, t, token, merged_s);
+    return below_holds(h, t, token, or_outlived(h, t, horizon_s, now_s));
 }
 
 int64_t horizon_forced(const struct horizons *h, const struct table *t, struct token token,
@@ -507,6 +534,13 @@ struct kept_cause horizon_why_kept(const struct horizons *h, const struct table 
     int64_t frozen_s = INT64_MIN;
     if (gc->mode == TOMBSTONE_GC_DISABLED)
         return (struct kept_cause){KEPT_DISABLED, 0};
+    if (t->purged.ttl.proven_s && table_outlived_s(t, now_s) < gone_s)
+        return kept_until(KEPT_TTL, gone_s, table_outlived_after_s(t));
+    if (t->purged.ttl.proven_s)
+        return (struct kept_cause){h->is_clock_unsure             ? KEPT_STANDING
+                                   : horizon_is_held(h, t, token) ? KEPT_HELD
+                                                                  : KEPT_RECENT,
+                                   0};
     if (goes_by_time(t) && horizon_by_clock(t, now_s) < gone_s)
         return kept_until(KEPT_GRACE, gone_s, -horizon_by_clock(t, 0));
     if (token.value > INT64_MIN)
@@ -533,7 +567,13 @@ int64_t horizon_of_range(const struct horizons *h, const struct table *t, struct
     }
     int64_t horizon_s = horizon_by_mode(h, t, least, now_s);
     int64_t limit_s = paxos_limit(h, t, after, to, now_s);
-    return horizon_s < limit_s ? horizon_s : limit_s;
+    return or_outlived(h, t, horizon_s < limit_s ? horizon_s : limit_s, now_s);
+}
+
+bool horizon_has_passed(const struct horizons *h, const struct table *t, struct token after,
+                        struct token to, int64_t merged_s, int64_t time_s)
+{
+    return !awaits_merge(t, merged_s) && horizon_of_range(h, t, after, to, merged_s, NULL) > time_s;
 }
 
 bool horizon_waits_for_floor(const struct horizons *h, const struct table *t, struct token after,

@@ -7,6 +7,7 @@
  *   repair                                 the earliest freeze of the last repair of the token's
  *                                          range with all replicas, less gc_grace_seconds and a
  *                                          margin for clocks (propagation_delay)
+ *   ttl                                    as in the mode repair, but see below
  *   timeout, and tables with one replica   now - gc_grace_seconds
  *   immediate                              now
  *
@@ -17,6 +18,9 @@
  * While the cluster changes its members no horizon moves (horizons_stand()): whoever copies a range
  * may hold rows whose tombstones it lacks. Nor is there one before a node that starts has compared
  * its clock with the others'.
+ *
+ * In the mode ttl, the horizon is at least what is *outlived* (cql/schema/expiry.h). Only holds and
+ * an unsure clock keep it below that.
  *
  * All times are wall seconds. Ranges are (after, to]. INT64_MIN as a horizon: nothing may be
  * purged. */
@@ -34,8 +38,8 @@ void horizons_free(struct horizons *h);
 /* Returns a copy that the caller frees. */
 struct horizons *horizons_copy(const struct horizons *h);
 
-/* True if the table's horizon follows the clock and not repairs: it has another mode than repair,
- * is local, of a keyspace with one replica, or of system_traces. */
+/* True if the table's horizon follows the clock and not repairs: it has another mode than repair
+ * or ttl, is local, of a keyspace with one replica, or of system_traces. */
 bool table_purges_by_time(const struct table *t);
 /* Records that a range of the table was repaired with all replicas, the first of which froze at
  * frozen_s. Where a later freeze is recorded it stays. */
@@ -50,6 +54,8 @@ bool horizon_is_of_keyspace(const struct schema *schema, const struct uuid *id);
  * that froze since are remembered, but nothing is purged by them yet. Tables of this node alone
  * go on. */
 void horizons_stand(struct horizons *h, int64_t since_s);
+/* While the clock is unsure, nothing counts as outlived. */
+void horizons_doubt_clock(struct horizons *h, bool is_unsure);
 /* Holds a range for a session that compares what is above horizon_s, until horizons_release(). */
 void horizons_hold(struct horizons *h, const struct uuid *session, const struct uuid *table_id,
                    struct token after, struct token to, int64_t horizon_s);
@@ -80,9 +86,10 @@ int64_t horizon_by_clock(const struct table *t, int64_t now_s);
  * told. */
 int64_t horizon_at(const struct horizons *h, const struct table *t, struct token token,
                    int64_t now_s);
-/* Returns the horizon with holds, for flush and purge. */
+/* Returns the horizon with holds, for flush and purge. All writes that had arrived by merged_s are
+ * in the level; INT64_MIN: that is known of no time. */
 int64_t horizon_for_purge(const struct horizons *h, const struct table *t, struct token token,
-                          int64_t now_s);
+                          int64_t merged_s, int64_t now_s);
 /* Returns the horizon of a forced purge (cql/schema/purge_records.h), lowered to the limits that
  * hold in every mode. It is meant for buckets of one second. */
 int64_t horizon_forced(const struct horizons *h, const struct table *t, struct token token,
@@ -96,6 +103,7 @@ enum kept_reason {
     KEPT_GRACE,        /* until a time */
     KEPT_GRACE_REPAIR, /* likewise, and for a repair that begins after that */
     KEPT_REPAIR,       /* only for such a repair */
+    KEPT_TTL,          /* until a time, by the TTL limit */
     KEPT_STANDING,     /* see horizons_stand() */
     KEPT_VOTES,        /* until a time, by Paxos state whose floors do not limit purges */
     KEPT_FLOOR,        /* until the Paxos floor has passed a time */
@@ -122,6 +130,10 @@ struct kept_cause horizon_why_limited(const struct horizons *h, const struct tab
  * was never repaired. */
 int64_t horizon_of_range(const struct horizons *h, const struct table *t, struct token after,
                          struct token to, int64_t now_s, int64_t *frozen_s);
+/* True if the horizon of the whole range is later than time_s. Unless the table has outlived atoms,
+ * all writes from before then are in the level, and no other can still arrive. */
+bool horizon_has_passed(const struct horizons *h, const struct table *t, struct token after,
+                        struct token to, int64_t merged_s, int64_t time_s);
 /* Returns that earliest freeze as it is recorded under the id of a table or a keyspace alone. */
 int64_t horizon_frozen_s(const struct horizons *h, const struct uuid *id, struct token after,
                          struct token to);

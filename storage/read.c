@@ -33,7 +33,7 @@ struct reader {
     /* Of an answer with tombstones: see struct read_budget. */
     size_t live_bytes;
     uint64_t unsure;
-    uint8_t bucket_shift;
+    struct bucket_rule buckets;
     size_t sources_count;
     struct row_reader row;
     struct plain_shape shape;
@@ -178,7 +178,7 @@ static err_t read_static(struct reader *r, bool *is_live)
         return OK;
     struct row_census c = {.is_live = true};
     if (r->cmd->with_tombstones)
-        TRY(row_take_census(body, r->cmd->now_s, read_lapsed_s(r->cmd), r->bucket_shift, &c));
+        TRY(row_take_census(body, r->cmd->now_s, read_lapsed_s(r->cmd), r->buckets, &c));
     *is_live = c.is_live;
     count_tombstones(r, c.counted, c.lapsed);
     begin_partition(r);
@@ -363,8 +363,7 @@ static err_t pass_ranges(struct reader *r, struct bytes ck, enum rows_end *end)
             continue;
         }
         r->ranges_bytes += t->lower.n + t->upper.n + RANGE_OP_BYTES;
-        if (bucket_is_purgeable(t->deletion.local_deletion_s, 0, r->bucket_shift,
-                                r->budget->horizon_s))
+        if (bucket_is_purgeable(t->deletion.local_deletion_s, 0, r->buckets, r->budget->horizon_s))
             count_unsure(r, 1);
         else
             r->scanned++;
@@ -376,7 +375,7 @@ static err_t weigh_row(struct reader *r, struct bytes ck, struct bytes body, boo
 {
     struct row_census c = {.gone_s = INT64_MIN};
     if (!bytes_is_null(body))
-        TRY(row_take_census(body, r->cmd->now_s, read_lapsed_s(r->cmd), r->bucket_shift, &c));
+        TRY(row_take_census(body, r->cmd->now_s, read_lapsed_s(r->cmd), r->buckets, &c));
     *is_live = c.is_live;
     count_tombstones(r, c.counted, c.lapsed);
     if (!c.is_live && c.gone_s <= r->budget->horizon_s)
@@ -784,7 +783,7 @@ err_t read_sources(struct read_sources *sources, const struct read_command *cmd,
     if (cmd->with_tombstones) {
         r.bytes_max = read_budget_bytes_in_all(budget);
         r.live_bytes = r.unsure = 0;
-        r.bucket_shift = bucket_shift_of_gc_grace(cmd->table->options.gc_grace_seconds);
+        r.buckets = table_buckets(cmd->table);
     }
     r.sources_count = 0;
     r.shape.n = r.shape.seen_n = 0;

@@ -58,6 +58,7 @@ err_t read_row_merge(struct row_reader *r, const struct bytes *bodies, size_t co
     if (!empty && (has_dropped || !cmd->with_tombstones) && !read_row_passes(cmd, &body)) {
         struct row_filter f = {.now_s = cmd->now_s,
                                .horizon_s = INT64_MIN,
+                               .buckets = table_buckets(cmd->table),
                                .live_only = !cmd->with_tombstones,
                                .dropped = &r->dead,
                                .lapsed = &r->lapsed,

@@ -24,11 +24,6 @@ void tree_position_free(struct tree_position *p)
 
 /* --- The snapshot ----------------------------------------------------------------------------- */
 
-static uint8_t shift_of(const struct table *t)
-{
-    return bucket_shift_of_gc_grace(t->options.gc_grace_seconds);
-}
-
 struct tree_view {
     struct level_view level;
     struct level_table table;
@@ -60,7 +55,8 @@ static err_t tree_view_begin(struct store *s, const struct table *t, struct tree
     v->level.map.passes_holes = true;
     v->records = NULL;
     v->leaves = 0;
-    if (!*has || v->table.tree_shift != shift_of(t) || v->table.tree_leaves == 0)
+    if (!*has || !bucket_rule_equal(v->table.tree_buckets, table_buckets(t)) ||
+        v->table.tree_leaves == 0)
         return OK;
     if (!s->tree_cursor)
         err = kv_cursor_new(s->reader, LEVEL_TREE_SLOT, &s->tree_cursor);
@@ -156,7 +152,7 @@ static void behind_token(struct tree_position *pos, struct token t)
 static err_t sum_entries(struct sum_task *s, struct token after, struct token to)
 {
     struct entry_scan scan = {0};
-    struct bucket_sums scratch = {.shift = shift_of(s->table)};
+    struct bucket_sums scratch = {.rule = table_buckets(s->table)};
     struct atom_partition partition = {0};
     struct scan_entry e;
     err_t err = OK;
@@ -184,7 +180,7 @@ static err_t sum_entries(struct sum_task *s, struct token after, struct token to
 /* Adds whole leaves, from the first to the one before end. */
 static err_t sum_leaves(struct sum_task *s, uint32_t first, uint32_t end)
 {
-    struct bucket_sums sums = {.shift = shift_of(s->table)};
+    struct bucket_sums sums = {.rule = table_buckets(s->table)};
     struct kv_cursor *c = s->view->records;
     uint32_t slot = s->table->slot, leaf;
     bool trusted;
@@ -277,7 +273,7 @@ err_t store_tree_entries(struct store *s, const struct table *t, struct token af
         return err;
     }
     struct entry_scan scan = {0};
-    struct bucket_sums scratch = {.shift = shift_of(t)};
+    struct bucket_sums scratch = {.rule = table_buckets(t)};
     struct atom_partition partition = {0};
     struct scan_entry e;
     struct tree_entry before;
@@ -316,6 +312,43 @@ err_t store_tree_entries(struct store *s, const struct table *t, struct token af
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
+/* --- Expiry ----------------------------------------------------------------------------------- */
+
+static enum tree_expiry expiry_of_leaves(const struct tree_view *v, const struct table *t,
+                                         uint32_t first, uint32_t end, int64_t *expiry_s)
+{
+    struct bucket_sums sums = {.rule = table_buckets(t)};
+    enum tree_expiry found = TREE_EXPIRES;
+    uint32_t leaf;
+    bool trusted;
+    err_t err = hash_tree_seek(v->records, t->slot, first, &leaf, &sums, &trusted);
+    while (err == OK && leaf < end && found == TREE_EXPIRES) {
+        int64_t last_s = sums.count ? sums.items[sums.count - 1].end_s : 0;
+        if (!trusted)
+            found = TREE_UNKNOWN;
+        else if (!tree_sum_is_zero(sums.undying) || last_s > INT64_MAX / 1000000)
+            found = TREE_UNDYING;
+        else if (last_s + sums.rule.credit_s > *expiry_s)
+            *expiry_s = last_s + sums.rule.credit_s;
+        err = hash_tree_next(v->records, t->slot, &leaf, &sums, &trusted);
+    }
+    bucket_sums_free(&sums);
+    return err == OK || err == ERR_NOT_FOUND ? found : TREE_UNKNOWN;
+}
+
+enum tree_expiry store_tree_expiry(struct store *s, const struct table *t, uint32_t first,
+                                   uint32_t end, int64_t *expiry_s)
+{
+    struct tree_view v;
+    bool has;
+    err_t err = tree_view_begin(s, t, &v, &has);
+    enum tree_expiry found = err != OK || (has && v.leaves < end) ? TREE_UNKNOWN
+                             : has ? expiry_of_leaves(&v, t, first, end, expiry_s)
+                                   : TREE_EXPIRES;
+    tree_view_end(s, err);
+    return found;
+}
+
 /* --- Rows ------------------------------------------------------------------------------------- */
 
 /* What is left of an entry as an operation; ERR_NOT_FOUND: nothing. */
@@ -329,20 +362,20 @@ static err_t put_entry(const struct table *t, enum level_kind kind, struct bytes
     /* Everything that expires has expired at that clock: the horizon alone decides. */
     struct row_filter behind = {.now_s = INT64_MAX,
                                 .horizon_s = horizon_s,
-                                .bucket_shift = shift_of(t),
+                                .buckets = table_buckets(t),
                                 .keep = t->dropped_count ? store_keep_cell : NULL,
                                 .ctx = t};
     switch (kind) {
     case LEVEL_HEADER:
         TRY(level_header_decode(payload, &h));
         if (deletion_is_none(h.deletion) ||
-            bucket_is_purgeable(h.deletion.local_deletion_s, 0, shift_of(t), horizon_s))
+            bucket_is_purgeable(h.deletion.local_deletion_s, 0, table_buckets(t), horizon_s))
             return ERR_NOT_FOUND;
         op_put_partition_deletion(out, h.deletion);
         return OK;
     case LEVEL_RANGE:
         TRY(level_range_decode(ck, payload, &r));
-        if (bucket_is_purgeable(r.deletion.local_deletion_s, 0, shift_of(t), horizon_s))
+        if (bucket_is_purgeable(r.deletion.local_deletion_s, 0, table_buckets(t), horizon_s))
             return ERR_NOT_FOUND;
         op_put_range_tombstone(out, r.lower, r.upper, r.deletion);
         return OK;

@@ -99,6 +99,20 @@ err_t store_tree_mutations(struct store *s, const struct table *t, struct token 
 err_t store_heal(struct store *s, const struct table *t, const struct tree_entry *keys,
                  size_t count) MUST_USE;
 
+/* --- Expiry --- */
+
+enum tree_expiry {
+    TREE_EXPIRES,
+    /* Some atom has no TTL. */
+    TREE_UNDYING,
+    /* The tree is being built, or a leaf is untrusted. */
+    TREE_UNKNOWN,
+};
+/* Finds out whether all atoms of the leaves [first, end) expire. If so, *expiry_s is raised to a
+ * second by which all of them have. */
+enum tree_expiry store_tree_expiry(struct store *s, const struct table *t, uint32_t first,
+                                   uint32_t end, int64_t *expiry_s);
+
 /* --- Checks: begin, steps, end --- */
 
 /* A walk over a table's entries that recomputes its leaves, and counts what cannot be read. Where a

@@ -35,15 +35,18 @@ static uint64_t count_cells(struct sampling *x, struct bytes body, int64_t horiz
         count_deletion(x, row.deletion.local_deletion_s, horizon_s);
     for (struct cell_iter it = row_cells(&row); cell_next(&it, &cell); cells++)
         if (!cell_is_live(&cell, x->options->now_s))
-            count_deletion(x, cell.local_deletion_s, horizon_s);
+            count_deletion(
+                x, bucket_deletion_s(cell.local_deletion_s, cell.ttl, table_buckets(x->table)),
+                horizon_s);
     return cells;
 }
 
 static void add_entry(struct sampling *x, const struct scan_entry *e, struct sample_partition *p)
 {
-    int64_t horizon_s = x->store->horizons ? horizon_for_purge(x->store->horizons, x->table,
-                                                               e->token, x->options->now_s)
-                                           : INT64_MIN;
+    int64_t horizon_s = x->store->horizons
+                            ? horizon_for_purge(x->store->horizons, x->table, e->token,
+                                                x->options->now_s, x->options->now_s)
+                            : INT64_MIN;
     x->entries++;
     p->bytes += e->ck.n + e->payload.n;
     if (e->state != SCAN_GOOD)

@@ -275,8 +275,6 @@ err_t store_mortal_put(const struct store *s, const struct mortal *more,
 void store_mortal_load(struct store *s);
 /* Notes that a sweep has purged so many of these bytes. */
 void store_remove_mortal(struct store *s, uint64_t bytes);
-/* Returns the wall second as of which the table's level may be purged now, or RUN_BARS_PURGE. */
-int64_t store_purge_time_s(const struct store *s, const struct table *t, int64_t now_s);
 
 /* What a read merges: memtables, newest first, and runs, over a level. Each may be NULL. */
 struct read_sources {

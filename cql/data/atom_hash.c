@@ -15,7 +15,7 @@ enum atom_kind { ATOM_MARKER = 1, ATOM_ROW_DELETION, ATOM_CELL, ATOM_DELETION };
 void bucket_sums_free(struct bucket_sums *s)
 {
     free(s->items);
-    *s = (struct bucket_sums){.shift = s->shift};
+    *s = (struct bucket_sums){.rule = s->rule};
 }
 
 struct tree_sum *bucket_sums_at(struct bucket_sums *s, int64_t end_s)
@@ -152,7 +152,7 @@ static inline void bucket_add(struct bucket_sums *s, const struct atom_entry *e,
         end += 16;
     }
     XXH128_hash_t h = XXH3_128bits(w, (size_t)(end - w));
-    struct tree_sum *sum = bucket_sums_at(s, bucket_end_s(local_deletion_s, ttl, s->shift));
+    struct tree_sum *sum = bucket_sums_at(s, bucket_end_s(local_deletion_s, ttl, s->rule));
     if (subtract)
         tree_sum_subtract(sum, (struct tree_sum){h.low64, h.high64});
     else

@@ -42,10 +42,10 @@ struct bucket_sum {
     int64_t end_s;
     struct tree_sum sum;
 };
-/* Sums of all buckets, in the order of their ends. Zeroed at first, but for shift, which is
- * bucket_shift_of_gc_grace() of the table. Freed with bucket_sums_free(). */
+/* Sums of all buckets, in the order of their ends. Zeroed at first, but for the rule, which is
+ * table_buckets() of the table. Freed with bucket_sums_free(). */
 struct bucket_sums {
-    uint8_t shift;
+    struct bucket_rule rule;
     /* True if something was added to undying. */
     bool any_undying;
     struct tree_sum undying;
@@ -53,7 +53,7 @@ struct bucket_sums {
     size_t count, cap;
 };
 void bucket_sums_free(struct bucket_sums *s);
-/* Empties the sums and keeps their memory and the shift. */
+/* Empties the sums and keeps their memory and the rule. */
 static inline void bucket_sums_clear(struct bucket_sums *s)
 {
     s->undying = (struct tree_sum){0};

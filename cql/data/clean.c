@@ -1,7 +1,6 @@
 /* What of a row a reader sees, and what a purge leaves. See reconcile.h. */
 #include "cql/data/reconcile.h"
 
-#include "cql/data/bucket.h"
 #include "cql/data/plain.h"
 #include "cql/data/row_priv.h"
 
@@ -13,7 +12,7 @@ static inline bool marker_is_live(struct liveness m, int64_t now_s)
 static bool is_purged(const struct row_filter *f, int64_t timestamp, int64_t local_deletion_s,
                       int32_t ttl_s)
 {
-    return bucket_is_purgeable(local_deletion_s, ttl_s, f->bucket_shift, f->horizon_s) &&
+    return bucket_is_purgeable(local_deletion_s, ttl_s, f->buckets, f->horizon_s) &&
            (f->kept_from_us == NULL || timestamp < *f->kept_from_us);
 }
 
@@ -26,19 +25,19 @@ static bool cell_stays(const struct cell *c, const struct row_filter *f)
     return !f->live_only && !is_purged(f, c->timestamp, c->local_deletion_s, c->ttl);
 }
 
-static void count_dropped(const struct row_filter *f, int64_t local_deletion_s)
+static void count_dropped(const struct row_filter *f, int64_t deletion_s)
 {
-    uint64_t *count = f->lapsed && local_deletion_s < f->lapsed_s ? f->lapsed : f->dropped;
+    uint64_t *count = f->lapsed && deletion_s < f->lapsed_s ? f->lapsed : f->dropped;
     if (count)
         ++*count;
 }
 
 /* Returns the latest deletion time of the marker and the tombstone of a dead row, or INT64_MIN. */
-static int64_t header_deletion_s(const struct row *r)
+static int64_t header_deletion_s(const struct row *r, struct bucket_rule buckets)
 {
     int64_t deleted_s = deletion_is_none(r->deletion) ? INT64_MIN : r->deletion.local_deletion_s;
-    return r->marker.ttl && r->marker.local_deletion_s > deleted_s ? r->marker.local_deletion_s
-                                                                   : deleted_s;
+    int64_t expired_s = bucket_deletion_s(r->marker.local_deletion_s, r->marker.ttl, buckets);
+    return r->marker.ttl && expired_s > deleted_s ? expired_s : deleted_s;
 }
 
 err_t row_clean(struct bytes body, const struct row_filter *f, struct buf *out, bool *out_empty)
@@ -56,7 +55,7 @@ err_t row_clean(struct bytes body, const struct row_filter *f, struct buf *out, 
     if (!marker_is_live(marker, f->now_s) &&
         (f->live_only || is_purged(f, marker.timestamp, marker.local_deletion_s, marker.ttl))) {
         if (marker.timestamp != TIMESTAMP_NONE && !f->live_only)
-            count_dropped(f, marker.local_deletion_s);
+            count_dropped(f, bucket_deletion_s(marker.local_deletion_s, marker.ttl, f->buckets));
         marker = LIVENESS_NONE;
     }
 
@@ -74,12 +73,12 @@ err_t row_clean(struct bytes body, const struct row_filter *f, struct buf *out, 
                 row_copy_put(&copy, &cell, start, &it);
             else if (!cell_is_live(&cell, f->now_s) &&
                      !(f->live_only && (cell.flags & CELL_COMPLEX_DELETION)))
-                count_dropped(f, cell.local_deletion_s);
+                count_dropped(f, bucket_deletion_s(cell.local_deletion_s, cell.ttl, f->buckets));
         }
     *out_empty = row_copy_end(&copy);
     if (*out_empty && f->live_only && f->dropped && *f->dropped == counted &&
-        header_deletion_s(&r) != INT64_MIN)
-        count_dropped(f, header_deletion_s(&r));
+        header_deletion_s(&r, f->buckets) != INT64_MIN)
+        count_dropped(f, header_deletion_s(&r, f->buckets));
     bool bad = copy.bad || it.cur.bad;
     if (bad)
         out->n = copy.builder.start;
@@ -124,29 +123,29 @@ err_t row_is_live(struct bytes body, int64_t now_s, bool *out)
 }
 
 static void count_dead(struct row_census *c, int64_t local_deletion_s, int32_t ttl_s,
-                       int64_t lapsed_s, uint8_t shift)
+                       int64_t lapsed_s, struct bucket_rule buckets)
 {
     int64_t gone_s = local_deletion_s == LOCAL_DELETION_NEVER
                          ? INT64_MAX
-                         : bucket_end_s(local_deletion_s, ttl_s, shift);
+                         : bucket_end_s(local_deletion_s, ttl_s, buckets);
     c->dead++;
-    c->lapsed += local_deletion_s < lapsed_s;
+    c->lapsed += bucket_deletion_s(local_deletion_s, ttl_s, buckets) < lapsed_s;
     if (gone_s > c->gone_s)
         c->gone_s = gone_s;
 }
 
-err_t row_take_census(struct bytes body, int64_t now_s, int64_t lapsed_s, uint8_t bucket_shift,
-                      struct row_census *out)
+err_t row_take_census(struct bytes body, int64_t now_s, int64_t lapsed_s,
+                      struct bucket_rule buckets, struct row_census *out)
 {
     struct row r;
     *out = (struct row_census){.gone_s = INT64_MIN};
     TRY(row_decode(body, &r));
     if (!deletion_is_none(r.deletion))
-        count_dead(out, r.deletion.local_deletion_s, 0, lapsed_s, bucket_shift);
+        count_dead(out, r.deletion.local_deletion_s, 0, lapsed_s, buckets);
     if (marker_is_live(r.marker, now_s))
         out->is_live = r.marker.timestamp > r.deletion.timestamp;
     else if (r.marker.timestamp != TIMESTAMP_NONE)
-        count_dead(out, r.marker.local_deletion_s, r.marker.ttl, lapsed_s, bucket_shift);
+        count_dead(out, r.marker.local_deletion_s, r.marker.ttl, lapsed_s, buckets);
     bool has_live_cell = false;
     struct cell_iter it = row_cells(&r);
     for (struct cell c; cell_next(&it, &c);) {
@@ -154,8 +153,9 @@ err_t row_take_census(struct bytes body, int64_t now_s, int64_t lapsed_s, uint8_
             has_live_cell = true;
             continue;
         }
-        count_dead(out, c.local_deletion_s, c.ttl, lapsed_s, bucket_shift);
-        out->counted += !(c.flags & CELL_COMPLEX_DELETION) && c.local_deletion_s >= lapsed_s;
+        count_dead(out, c.local_deletion_s, c.ttl, lapsed_s, buckets);
+        out->counted += !(c.flags & CELL_COMPLEX_DELETION) &&
+                        bucket_deletion_s(c.local_deletion_s, c.ttl, buckets) >= lapsed_s;
     }
     if (it.cur.bad)
         return ERR_CORRUPT;
@@ -164,7 +164,7 @@ err_t row_take_census(struct bytes body, int64_t now_s, int64_t lapsed_s, uint8_
         TRY(row_is_live(body, now_s, &out->is_live));
     else
         out->is_live |= has_live_cell;
-    if (!out->is_live && out->counted == 0 && header_deletion_s(&r) != INT64_MIN)
-        out->counted = header_deletion_s(&r) >= lapsed_s;
+    if (!out->is_live && out->counted == 0 && header_deletion_s(&r, buckets) != INT64_MIN)
+        out->counted = header_deletion_s(&r, buckets) >= lapsed_s;
     return OK;
 }

@@ -34,7 +34,7 @@ struct hasher {
     size_t gathered_n;
     uint8_t gathered[GATHERED_MAX];
     int64_t horizon_s;
-    uint8_t bucket_shift;
+    struct bucket_rule buckets;
     struct bytes pk, ck;
     bool pk_put, row_put, is_static;
 };
@@ -89,7 +89,7 @@ static void put_string(struct hasher *h, enum atom kind, struct bytes s)
 
 static bool counts(const struct hasher *h, int64_t local_deletion_s, int32_t ttl_s)
 {
-    return !bucket_is_purgeable(local_deletion_s, ttl_s, h->bucket_shift, h->horizon_s);
+    return !bucket_is_purgeable(local_deletion_s, ttl_s, h->buckets, h->horizon_s);
 }
 
 static void need_partition(struct hasher *h)
@@ -202,7 +202,7 @@ static void put_end(struct hasher *h, const struct read_position *end)
 }
 
 err_t result_digest(struct bytes result, const struct read_position *end, int64_t horizon_s,
-                    uint8_t bucket_shift, uint8_t out[DIGEST_BYTES])
+                    struct bucket_rule buckets, uint8_t out[DIGEST_BYTES])
 {
     XXH3_state_t state;
     XXH3_INITSTATE(&state);
@@ -211,7 +211,7 @@ err_t result_digest(struct bytes result, const struct read_position *end, int64_
     h.has_state = false;
     h.gathered_n = 0;
     h.horizon_s = horizon_s;
-    h.bucket_shift = bucket_shift;
+    h.buckets = buckets;
     struct result_iter it = result_iter(result);
     struct cur ops;
     while (result_next(&it, &h.pk, &ops)) {

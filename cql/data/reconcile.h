@@ -10,7 +10,7 @@
 #ifndef CQL_DATA_RECONCILE_H
 #define CQL_DATA_RECONCILE_H
 
-#include "cql/data/row.h"
+#include "cql/data/bucket.h"
 
 /* Returns > 0 if a wins, < 0 if b does, 0 if they are equal. Neither may be a
  * CELL_COMPLEX_DELETION, nor both live counter cells: their merge is neither of them. */
@@ -45,8 +45,8 @@ struct row_filter {
     int64_t horizon_s;
     /* NULL, or the timestamp from which on such atoms stay, whatever the horizon. */
     const int64_t *kept_from_us;
-    /* bucket_shift_of_gc_grace() of the table. */
-    uint8_t bucket_shift;
+    /* table_buckets() of the table. */
+    struct bucket_rule buckets;
     /* True: every tombstone, and every atom that has expired at now_s. */
     bool live_only;
     /* NULL, or raised by each tombstone and expired atom that is dropped; with live_only as
@@ -87,8 +87,8 @@ struct row_census {
     /* The horizon from which all of these may be purged (bucket.h); INT64_MIN: there are none. */
     int64_t gone_s;
 };
-err_t row_take_census(struct bytes body, int64_t now_s, int64_t lapsed_s, uint8_t bucket_shift,
-                      struct row_census *out) MUST_USE;
+err_t row_take_census(struct bytes body, int64_t now_s, int64_t lapsed_s,
+                      struct bucket_rule buckets, struct row_census *out) MUST_USE;
 
 /* A deletion of the clustering keys in [lower, upper). */
 struct range_tombstone {

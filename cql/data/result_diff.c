@@ -26,7 +26,7 @@ struct diff {
     const struct table *table;
     struct wall_us created;
     int64_t horizon_s;
-    uint8_t bucket_shift;
+    struct bucket_rule buckets;
     bool dies; /* something of own is covered in merged; only known where it matters */
     struct bytes pk;
     struct buf *out;
@@ -77,7 +77,7 @@ static struct buf *diff_begin(struct diff *d)
 /* May a replica have purged it. */
 static bool is_old(const struct diff *d, int64_t local_deletion_s, int32_t ttl_s)
 {
-    return bucket_is_purgeable(local_deletion_s, ttl_s, d->bucket_shift, d->horizon_s);
+    return bucket_is_purgeable(local_deletion_s, ttl_s, d->buckets, d->horizon_s);
 }
 
 static bool is_old_deletion(const struct diff *d, struct deletion x)
@@ -303,7 +303,7 @@ static void follow_forced_purge(struct diff *d)
     int64_t forced_s = table_forced_purge(d->table, token_of_key(d->pk).value).horizon_s;
     if (forced_s > d->horizon_s) {
         d->horizon_s = forced_s;
-        d->bucket_shift = 0;
+        d->buckets = (struct bucket_rule){0};
     }
 }
 
@@ -339,8 +339,8 @@ err_t result_diff_behind(const struct read_command *cmd, struct wall_us created,
 {
     struct diff d = {.table = cmd->table,
                      .created = created,
-                     .horizon_s = horizon_s,
-                     .bucket_shift = bucket_shift_of_gc_grace(cmd->table->options.gc_grace_seconds),
+                     .horizon_s = table_cap_horizon(cmd->table, horizon_s, cmd->now_s),
+                     .buckets = table_buckets(cmd->table),
                      .out = out,
                      .start = out->n};
     if (bytes_equal(merged, own))

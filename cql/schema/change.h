@@ -53,6 +53,8 @@ struct schema_env {
     bool views_enabled;
     /* All nodes know the entries of views. */
     bool views_have_entries;
+    /* All nodes know the credit of expiring atoms (expiry.h), so a new table gets it. */
+    bool gives_credit;
     /* dynamic_data_masking_enabled: columns may be masked. */
     bool masks_enabled;
     /* A fresh secret, for a table that gets its first mask. */

@@ -8,6 +8,7 @@
 #include "cql/schema/purge_records.h"
 
 #include "cql/base/order.h"
+#include "cql/schema/expiry.h"
 #include "cql/schema/rounds.h"
 #include "cql/schema/schema_priv.h"
 
@@ -21,8 +22,7 @@ static struct bytes numbers_of(const struct table *t, const char *extension)
     return v.n && v.p[0] == VERSION ? bytes_skip(v, 1) : BYTES_NULL;
 }
 
-/* The result can be converted to microseconds, whatever the bytes are. */
-static int64_t load_second(const uint8_t *p)
+int64_t purge_record_second(const uint8_t *p)
 {
     int64_t second = (int64_t)load_be64(p), most = INT64_MAX / 1000000;
     return second < 0 ? 0 : second > most ? most : second;
@@ -31,7 +31,7 @@ static int64_t load_second(const uint8_t *p)
 static int64_t get_second(const struct table *t, const char *extension)
 {
     struct bytes v = numbers_of(t, extension);
-    return v.n == 8 ? load_second(v.p) : 0;
+    return v.n == 8 ? purge_record_second(v.p) : 0;
 }
 
 static void put_second(struct arena *a, struct table *t, const char *extension, int64_t second)
@@ -47,6 +47,7 @@ void purge_records_read(struct table *t)
                                        .shortened_s = get_second(t, "purged_sooner"),
                                        .floored_s = get_second(t, "purged_floored"),
                                        .forced = numbers_of(t, "purged_tokens")};
+    expiry_read(t);
     if (table_is_rounds(t) && bytes_equal_str(t->options.comment, ROUNDS_COMMENT_FLOORED))
         t->purged.floored_s = 1;
     for (size_t i = 0; i < table_forced_count(t); i++) {
@@ -72,7 +73,7 @@ struct schema *schema_floor_purges(const struct schema *s, struct wall_us now)
 void purged_note_alter(struct arena *a, const struct table *was, struct table *is,
                        struct wall_us now)
 {
-    int64_t until_s = table_lapsed_s(was, wall_s(now)) + ROUNDS_CLOCKS_S;
+    int64_t until_s = table_grace_over_s(was, wall_s(now)) + ROUNDS_CLOCKS_S;
     if (table_grace_us(is) > table_grace_us(was) && until_s > was->purged.until_s)
         put_second(a, is, "purged_until", until_s);
     if (table_grace_us(is) < table_grace_us(was))
@@ -92,7 +93,7 @@ size_t table_forced_count(const struct table *t)
 static struct forced_purge forced_load(const uint8_t *p)
 {
     return (struct forced_purge){(int64_t)load_be64(p), (int64_t)load_be64(p + 8),
-                                 load_second(p + 16)};
+                                 purge_record_second(p + 16)};
 }
 
 struct forced_purge table_forced_at(const struct table *t, size_t i)
@@ -129,7 +130,7 @@ static err_t put_forced(struct buf *out, const struct table *t, const struct for
     memcpy(all, change->purges, count * sizeof *all);
     for (size_t i = 0; i < old; i++) {
         all[count] = table_forced_at(t, i);
-        count += all[count].fence_s >= table_lapsed_s(t, now_s) - ROUNDS_CLOCKS_S;
+        count += all[count].fence_s >= table_grace_over_s(t, now_s) - ROUNDS_CLOCKS_S;
     }
     qsort(all, count, sizeof *all, compare_forced);
     buf_u8(out, VERSION);

@@ -12,6 +12,8 @@
 
 /* Decodes the records into t->purged, which points into the table's extensions. */
 void purge_records_read(struct table *t);
+/* Reads a stored second. The result can be converted to microseconds, whatever the bytes are. */
+int64_t purge_record_second(const uint8_t *p);
 /* Makes a schema in which each table of rounds has purged.floored_s. Returns NULL if all have
  * it. */
 struct schema *schema_floor_purges(const struct schema *s, struct wall_us now);

@@ -53,14 +53,25 @@ static int64_t less_grace(const struct question *q, int64_t us)
     return us - (grace_s - grace_s * q->rule->grace_eighths_kept / 8) * SECOND;
 }
 
-static int64_t by_repair(const struct question *q)
+static int64_t after_repair(const struct question *q)
 {
     int64_t repaired_s = q->rule->trusts_repairs ? q->data->repaired_s : 0;
-    if (q->table->options.tombstone_gc.mode != TOMBSTONE_GC_REPAIR)
-        return NEVER;
     bool is_earlier = repaired_s > 0 && repaired_s < q->now_us / SECOND &&
                       replication_factor_total(&q->table->ks->replication) > 1;
     return less_grace(q, is_earlier ? repaired_s * SECOND : q->now_us);
+}
+
+static int64_t by_repair(const struct question *q)
+{
+    return q->table->options.tombstone_gc.mode == TOMBSTONE_GC_REPAIR ? after_repair(q) : NEVER;
+}
+
+/* An outlived atom hides only data that has expired or that table_takes_ttl() refuses. A copy of
+ * the table may have other data, but only if it is older than the limit's proof, and that takes
+ * longer than the grace period. So the risk is the same as in the mode repair. */
+static int64_t by_ttl(const struct question *q)
+{
+    return q->table->options.tombstone_gc.mode == TOMBSTONE_GC_TTL ? after_repair(q) : NEVER;
 }
 
 static int64_t by_timeout(const struct question *q)

@@ -9,9 +9,9 @@
 #include "cql/base/md5.h"
 #include "cql/schema/compact.h"
 #include "cql/schema/compression.h"
+#include "cql/schema/expiry.h"
 #include "cql/schema/index.h"
 #include "cql/schema/own_options_priv.h"
-#include "cql/schema/purge_records.h"
 #include "cql/schema/rounds.h"
 #include "cql/schema/schema_priv.h"
 #include "cql/types/custom.h"
@@ -719,6 +719,9 @@ void schema_seal_table(struct schema *s, const struct table *from)
                (t->is_system && t->incarnation ? SCHEMA_HAS_TRUNCATED : 0) |
                (needs_directories(t) ? SCHEMA_HAS_DIRECTORIES : 0) |
                (table_is_rounds(t) && !t->purged.floored_s ? SCHEMA_HAS_UNFLOORED : 0) |
+               (table_lacks_credit(t) ? SCHEMA_LACKS_CREDIT : 0) |
+               (t->purged.ttl.accepted_s ? SCHEMA_HAS_TTL_LIMITS : 0) |
+               (table_ttl_stage(t) != TTL_SETTLED ? SCHEMA_HAS_TTL_STEPS : 0) |
                (table_forced_count(t) ? SCHEMA_HAS_FORCED_PURGES : 0) |
                (t->has_user_masks ? SCHEMA_HAS_USER_MASKS : 0) |
                (t->notes.count ? SCHEMA_HAS_NOTES : 0) | (has_classes(t) ? SCHEMA_HAS_CLASSES : 0) |

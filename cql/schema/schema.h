@@ -90,11 +90,14 @@ enum tombstone_gc_mode {
     TOMBSTONE_GC_REPAIR,
     TOMBSTONE_GC_TIMEOUT,
     TOMBSTONE_GC_IMMEDIATE,
-    TOMBSTONE_GC_DISABLED
+    TOMBSTONE_GC_DISABLED,
+    TOMBSTONE_GC_TTL /* as repair, and see expiry.h */
 };
 struct tombstone_gc {
     enum tombstone_gc_mode mode;
     int32_t propagation_delay_s;
+    /* Of the mode ttl; 0: the table's default_time_to_live. */
+    int32_t max_ttl_s;
 };
 
 /* Says how the table is repaired by itself. It is an option of Cassandra 5.1's, and is kept in
@@ -179,6 +182,15 @@ struct table_options {
     bool sloppy_quorum;
 };
 
+/* How far the TTL limit of the tombstone_gc mode ttl is in force (expiry.h). A TTL of 0 means that
+ * there is no limit, and a time of 0 that it is not known yet. */
+struct ttl_record {
+    /* The longest TTL that new data may have, and the longest that any live data has. */
+    int32_t accepted_s, proven_s;
+    /* When all members had the limit, and when all data with a longer TTL will have expired. */
+    int64_t confirmed_s, until_s;
+};
+
 /* What a table records about its purges (purge_records.h). A time of 0 means none. */
 struct purge_records {
     /* Tombstones up to this second may have been purged while the grace period was shorter. It
@@ -192,6 +204,9 @@ struct purge_records {
     /* The encoded forced purges, and the latest of their fences. */
     struct bytes forced;
     int64_t last_fence_us;
+    /* See expiry.h. */
+    int32_t credit_s;
+    struct ttl_record ttl;
 };
 
 struct index;
@@ -366,6 +381,9 @@ struct keyspace {
 #define SCHEMA_HAS_SLOPPY          256u /* a table with sloppy_quorum */
 #define SCHEMA_HAS_VOTES           512u /* a keyspace whose datacenters have votes */
 #define SCHEMA_HAS_VIEW_ENTRIES    4096u      /* a table with entries of views */
+#define SCHEMA_LACKS_CREDIT        (1u << 15) /* see table_lacks_credit() */
+#define SCHEMA_HAS_TTL_LIMITS      (1u << 16) /* a table with a ttl_record */
+#define SCHEMA_HAS_TTL_STEPS       (1u << 17) /* such a table that is not TTL_SETTLED */
 #define SCHEMA_HAS_UNFLOORED       (1u << 18) /* a table of rounds without purged.floored_s */
 #define SCHEMA_HAS_FORCED_PURGES   (1u << 19) /* a table with forced purges: purge_records.h */
 #define SCHEMA_HAS_MASKS           (1u << 20) /* a table with masked columns */
@@ -505,6 +523,11 @@ static inline bool table_is_made(const struct table *t)
 {
     return table_is_local(t) && t->kind != TABLE_KIND_LOCAL;
 }
+static inline bool table_gc_goes_by_repair(const struct table *t)
+{
+    return t->options.tombstone_gc.mode == TOMBSTONE_GC_REPAIR ||
+           t->options.tombstone_gc.mode == TOMBSTONE_GC_TTL;
+}
 /* Returns for how long a tombstone of the table is kept at least, by its mode of tombstone_gc;
  * INT64_MAX: for ever. A write that is older could bring back what was deleted and purged. In a
  * log nothing is deleted, however soon what has expired goes. */
@@ -518,18 +541,9 @@ static inline int64_t table_grace_us(const struct table *t)
     }
 }
 /* Returns the deletion time before which the grace period of a tombstone is over at now_s. */
-static inline int64_t table_lapsed_s(const struct table *t, int64_t now_s)
+static inline int64_t table_grace_over_s(const struct table *t, int64_t now_s)
 {
     return now_s > 0 ? now_s - table_grace_us(t) / 1000000 : 0;
-}
-/* An import or a restore writes old tombstones, and the rows that these delete may be in a file
- * that is still to come. Returns the local deletion time to which a tombstone must be raised so
- * that it is not purged for TABLE_LOADED_DELETIONS_KEPT_S. */
-enum { TABLE_LOADED_DELETIONS_KEPT_S = 24 * 3600 };
-static inline int64_t table_least_deletion_s(const struct table *t, int64_t now_s)
-{
-    int64_t least = now_s + TABLE_LOADED_DELETIONS_KEPT_S - table_grace_us(t) / 1000000;
-    return least > 0 ? least : 0;
 }
 static inline PURE const struct column *table_pk(const struct table *t, uint16_t i)
 {

@@ -2,6 +2,7 @@
  * are matched in piece_columns.c, and rows made in piece_row.c. */
 #include "cql/sstable/piece_priv.h"
 
+#include "cql/schema/expiry.h"
 #include "cql/types/key_form.h"
 
 enum { VERSION = 1, BEHIND_ALL = 0xFF };

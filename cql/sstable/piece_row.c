@@ -4,6 +4,7 @@
 #include "cql/sstable/piece_priv.h"
 
 #include "cql/base/order.h"
+#include "cql/data/bucket.h"
 #include "cql/data/counter.h"
 #include "cql/sstable/counters.h"
 #include "cql/types/key_form.h"
@@ -104,6 +105,15 @@ struct deletion conversion_read_deletion(const struct conversion *x, struct cur 
 static bool is_long_expired(const struct conversion *x, int64_t seconds)
 {
     return seconds < x->least_deletion_s && seconds <= wall_s(x->to->now);
+}
+
+/* Checks the TTL of an atom that is no tombstone, and renews it as a deletion is renewed. */
+static err_t take_ttl(const struct conversion *x, int64_t expiry_s, int32_t *ttl_s)
+{
+    const struct table *t = x->to->table;
+    TRY(table_check_loaded(t, *ttl_s, expiry_s, wall_s(x->to->now), x->fail));
+    *ttl_s = bucket_renewed_ttl(expiry_s, *ttl_s, table_buckets(t), x->least_deletion_s);
+    return OK;
 }
 
 /* --- Cells ------------------------------------------------------------------------------------ */
@@ -217,7 +227,10 @@ static err_t convert_cell(struct row_reading *r, const struct column *c, int64_t
     else
         TRY(conversion_check(x, c, type, cell->value));
     add_form(x, cell);
-    return cell->timestamp > covered_us ? put_cell(r, cell) : OK;
+    if (cell->timestamp <= covered_us)
+        return OK;
+    TRY(take_ttl(x, cell->local_deletion_s, &cell->ttl));
+    return put_cell(r, cell);
 }
 
 /* --- Columns ---------------------------------------------------------------------------------- */
@@ -326,7 +339,7 @@ static struct liveness marker_of(struct row_reading *r)
     return m;
 }
 
-static void put_body(struct row_reading *r)
+static err_t put_body(struct row_reading *r)
 {
     struct conversion *x = r->x;
     struct liveness marker = marker_of(r);
@@ -334,13 +347,16 @@ static void put_body(struct row_reading *r)
     size_t count = x->spans.n / sizeof *spans;
     int64_t base = r->cells.base_timestamp;
     if (marker.timestamp == TIMESTAMP_NONE && deletion_is_none(r->deletion) && count == 0)
-        return;
+        return OK;
+    if (marker.timestamp != TIMESTAMP_NONE)
+        TRY(take_ttl(x, marker.local_deletion_s, &marker.ttl));
     row_begin(&r->cells, &x->body, base == TIMESTAMP_NONE ? r->deletion.timestamp : base, marker,
               r->deletion);
     if (!r->is_in_order)
         qsort(spans, count, sizeof *spans, compare_spans);
     for (size_t i = 0; i < count; i++)
         buf_put(&x->body, x->cells.p + spans[i].at, spans[i].n);
+    return OK;
 }
 
 err_t conversion_row(struct conversion *x, const struct layout_item *row)
@@ -363,6 +379,5 @@ err_t conversion_row(struct conversion *x, const struct layout_item *row)
                                 : convert_columns(&r, &x->layout.statics, x->statics));
     if (!cur_ok(&r.in) || !cur_at_end(&r.in))
         return ERR_CORRUPT;
-    put_body(&r);
-    return OK;
+    return put_body(&r);
 }

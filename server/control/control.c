@@ -1,5 +1,6 @@
 /* See control.h. */
 #include "server/control/control_priv.h"
+#include "server/shard/admin_call.h"
 
 #include <stdlib.h>
 
@@ -223,6 +224,7 @@ void control_free(struct control *c)
         return;
     change_free_own(c, &c->superuser); /* these two are the changes that no client waits for */
     change_free_own(c, &c->statement);
+    expiry_free(c);
     room_free(c);
     ensure(control_is_idle(c));
     list_for_each_safe(it, tmp, &c->answers) free(container_of(it, struct later, link));
@@ -732,6 +734,8 @@ void control_message(struct control *c, struct now now, struct message *m)
     case VERB_CHANGE:
         if (!m->is_reply)
             change_begin(c, container_of(m, struct message_change, head));
+        else if (container_of(m, struct message_change, head)->advances_ttl_limits)
+            change_free_own(c, &c->expiry.proposal);
         else if (!moves_statement_reply(c, m))
             superuser_reply(c, m);
         break;
@@ -778,7 +782,9 @@ void control_message(struct control *c, struct now now, struct message *m)
         message_reply(&c->out, m, OK);
         break;
     case VERB_ADMIN:
-        if (m->is_reply)
+        if (m->is_reply && container_of(m, struct message_admin, head)->call == ADMIN_EXPIRY)
+            expiry_take_answer(c);
+        else if (m->is_reply)
             room_reply(c, m);
         else
             control_admin(c, m);
@@ -828,6 +834,7 @@ void control_tick(struct control *c, struct now now)
     look_behind(c);
     peers_save(c);
     missed_tick(c);
+    expiry_tick(c);
     events_tick(c);
     moves_tick(c);
     control_settle(c);

@@ -22,6 +22,7 @@
 #include "server/control/common_time.h"
 #include "server/control/node_events.h"
 #include "server/control/pulse.h"
+#include "server/shard/admin_expiry.h"
 #include "server/shard/node.h"
 
 /* How a node takes others, and dials them. */
@@ -293,6 +294,8 @@ const struct control_outcome *control_recovered(const struct control *c);
 /* Returns since when a member may lack writes that have no hints, or 0. Unlike the view, it
  * includes what this node has not been able to tell the member yet. */
 int64_t control_missed_since_s(const struct control *c, const struct member *m);
+/* Returns what this node has found in its data of a table that is in the stage TTL_AWAITS_BOUND. */
+enum expiry_wait control_expiry_wait(const struct control *c, const struct table *t);
 /* The messages that the driver has to carry. */
 struct message_queue *control_out(struct control *c);
 /* The node's events. The driver drains them into the server log. */

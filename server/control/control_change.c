@@ -39,6 +39,9 @@ struct control_change {
     /* It drops or outdates a table, and so many members that have not heard of that may still
      * acknowledge writes to the old one at a quorum. 0: it does not. */
     uint32_t stale_quorum;
+    /* It raises the TTL limit of this table, and is answered when writes may use the new one. */
+    bool raises_limit;
+    struct uuid table_id;
 };
 
 static void trace(struct control *c, struct message_change *m, enum trace_step step, uint64_t a)
@@ -153,6 +156,7 @@ static err_t change_schema(struct control *c, struct message_change *m, const st
         .takes_any_pattern = m->is_restore,
         .views_enabled = c->options.views_enabled,
         .views_have_entries = metadata_can_use(c->metadata, FEATURE_SEARCHES),
+        .gives_credit = metadata_current(c->metadata)->features >= FEATURE_EXPIRY,
         .masks_enabled = c->options.masks_enabled};
     schema_env_from_view(c->view, m->arena, &env);
     uint8_t secret[SHA256_BYTES];
@@ -193,16 +197,65 @@ static uint32_t least_quorum(const struct replication *r)
     return (uint32_t)least / 2 + 1;
 }
 
-static uint32_t find_stale_quorum(const struct schema *before, const struct schema *after)
+/* True if a member holds rows that others may read: not if it joins, as it takes over no row that
+ * is gone, nor if it is declared dead. */
+static bool is_holder(const struct metadata_state *s, const struct metadata_member *m)
+{
+    const struct change *x = change_of_member(&s->changes, m->number);
+    return x == NULL || change_is_voluntary(x);
+}
+
+/* Returns ERR_UNAVAILABLE with that text if such a member is down. */
+static err_t check_all_up(struct control *c, const char *text, struct fail *fail)
+{
+    const struct metadata_state *state = metadata_current(c->metadata);
+    int32_t alive = 0, all = 0;
+    for (uint32_t i = 0; i < state->members_count; i++) {
+        const struct metadata_member *x = &state->members[i];
+        if (!is_holder(state, x))
+            continue;
+        all++;
+        alive += control_is_self(c, &x->host_id) || gossip_is_up(c->gossip, &x->host_id);
+    }
+    if (alive == all)
+        return OK;
+    fail_set(fail, ERR_UNAVAILABLE, "%s", text);
+    fail->consistency = CL_ALL;
+    fail->required = all;
+    fail->alive = alive;
+    return ERR_UNAVAILABLE;
+}
+
+/* Notes what the answer to a change must wait for or warn of. *after may be NULL, and is freed if
+ * the change is refused. */
+static err_t note_effects(struct control_change *x, const struct schema *before,
+                          struct schema **after)
 {
     const struct table *was, *is;
-    if (after == NULL)
-        return 0;
-    for (struct schema_changes c = schema_changes(before, after);
-         schema_next_change(&c, &was, &is);)
-        if (was && was->kind != TABLE_KIND_DIRECTORY && (is == NULL || table_is_outdated(was, is)))
-            return least_quorum(&was->ks->replication);
-    return 0;
+    x->stale_quorum = 0;
+    x->raises_limit = false;
+    if (*after == NULL)
+        return OK;
+    for (struct schema_changes c = schema_changes(before, *after);
+         x->stale_quorum == 0 && schema_next_change(&c, &was, &is);) {
+        if (was == NULL || was->kind == TABLE_KIND_DIRECTORY)
+            continue;
+        if (is == NULL || table_is_outdated(was, is))
+            x->stale_quorum = least_quorum(&was->ks->replication);
+        if (is && ttl_is_longer(ttl_limit_of(&is->options), ttl_limit_of(&was->options))) {
+            x->raises_limit = true;
+            x->table_id = is->id;
+        }
+    }
+    if (!x->raises_limit ||
+        check_all_up(x->control,
+                     "All nodes must be up to raise the TTL limit of a table, or to leave the "
+                     "tombstone_gc mode 'ttl'",
+                     &x->m->fail) == OK)
+        return OK;
+    schema_unref(*after);
+    *after = NULL;
+    return ERR_UNAVAILABLE;
 }
 
 /* metadata_proposal.change */
@@ -217,6 +270,10 @@ static err_t make_change(void *tag, struct schema *base, struct now now, struct 
     *out = NULL;
     if (m->forced)
         return schema_force_purges(base, m->forced, now.wall, out, &m->fail);
+    if (m->advances_ttl_limits) {
+        *out = expiry_advance(c);
+        return OK;
+    }
     if (m->step) {
         struct schema_env env = {.now = now.wall, .new_table_id = new_table_id(c)};
         if (m->step->action == DIRECTORY_BEGIN || m->step->action == DIRECTORY_RESTART)
@@ -226,7 +283,8 @@ static err_t make_change(void *tag, struct schema *base, struct now now, struct 
     struct statement *s;
     TRY(statement_compile(m->text, base, m->keyspace, NULL, &s, &m->fail));
     err_t err = m->truncate ? truncate_table(m, s, base, out) : change_schema(c, m, s, base, out);
-    x->stale_quorum = find_stale_quorum(base, *out);
+    if (err == OK)
+        err = note_effects(x, base, out);
     if (err != OK) { /* names that the failure tells may be the statement's */
         m->fail.keyspace = arena_dup(m->arena, m->fail.keyspace);
         m->fail.name = arena_dup(m->arena, m->fail.name);
@@ -285,7 +343,8 @@ static err_t make_by_role(void *tag, const struct metadata_state *base, struct n
         err = m->truncate ? truncate_table(m, s, base->schema, schema)
                           : change_schema(c, m, s, base->schema, schema);
     }
-    x->stale_quorum = find_stale_quorum(base->schema, *schema);
+    if (err == OK)
+        err = note_effects(x, base->schema, schema);
     if (err != OK) {
         m->fail.keyspace = arena_dup(m->arena, m->fail.keyspace);
         m->fail.name = arena_dup(m->arena, m->fail.name);
@@ -312,14 +371,6 @@ static err_t check_trust(struct control *c, struct message_change *m)
 }
 
 /* --- Agreement -------------------------------------------------------------------------------- */
-
-/* True if a member holds rows that others may read: not if it joins, as it takes over no row that
- * is gone, nor if it is declared dead. */
-static bool is_holder(const struct metadata_state *s, const struct metadata_member *m)
-{
-    const struct change *x = change_of_member(&s->changes, m->number);
-    return x == NULL || change_is_voluntary(x);
-}
 
 uint32_t changes_missing(const struct control *c, uint64_t epoch, bool all, uint32_t most)
 {
@@ -377,9 +428,31 @@ static void warn_of_stale_quorum(struct control *c, const struct control_change 
                                missing));
 }
 
+/* Returns true while a raised TTL limit is still to be confirmed. */
+static bool awaits_limit(struct control *c, struct control_change *x)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    const struct table *t = schema_table_by_id(s->schema, &x->table_id);
+    if (t == NULL || table_takes_ttl(t, ttl_limit_of(&t->options))) {
+        x->epoch = s->epoch;
+    } else if (c->now.mono.us < x->until.us) {
+        expiry_propose(c);
+        return true;
+    } else {
+        value_put(
+            &x->m->warnings,
+            arena_printf(x->m->arena,
+                         "Not all nodes have confirmed this change. Until they do, no write "
+                         "to %.*s.%.*s gets a TTL of more than %d seconds: see nodetool health",
+                         BYTES_FMT(t->keyspace), BYTES_FMT(t->name), t->purged.ttl.accepted_s));
+    }
+    x->raises_limit = false;
+    return false;
+}
+
 static bool settle(struct control *c, struct control_change *x)
 {
-    if (!x->decided || c->served_epoch < x->epoch)
+    if (!x->decided || (x->raises_limit && awaits_limit(c, x)) || c->served_epoch < x->epoch)
         return false;
     struct message_change *m = x->m;
     uint32_t n =
@@ -473,29 +546,6 @@ static bool answer_unconfirmed(struct control *c, struct control_change *x)
 
 /* --- Beginning and end ------------------------------------------------------------------------ */
 
-/* A member that is down would keep what was to go. */
-static err_t check_truncate(struct control *c, struct message_change *m)
-{
-    const struct metadata_state *state = metadata_current(c->metadata);
-    if (!m->truncate)
-        return OK;
-    int32_t alive = 0, all = 0;
-    for (uint32_t i = 0; i < state->members_count; i++) {
-        const struct metadata_member *x = &state->members[i];
-        if (!is_holder(state, x))
-            continue;
-        all++;
-        alive += control_is_self(c, &x->host_id) || gossip_is_up(c->gossip, &x->host_id);
-    }
-    if (alive == all)
-        return OK;
-    fail_set(&m->fail, ERR_UNAVAILABLE, "Cannot achieve consistency level ALL");
-    m->fail.consistency = CL_ALL;
-    m->fail.required = all;
-    m->fail.alive = alive;
-    return ERR_UNAVAILABLE;
-}
-
 /* Before readers use a directory, every node must write it. Before a directory is dropped, no node
  * may read it. Before the first one exists, every node must know the feature. */
 static bool is_too_early(const struct control *c, const struct message_change *m)
@@ -524,8 +574,8 @@ void change_begin(struct control *c, struct message_change *m)
         return;
     }
     err_t err = m->step && is_too_early(c, m) ? ERR_BUSY : check_trust(c, m);
-    if (err == OK)
-        err = check_truncate(c, m);
+    if (err == OK && m->truncate) /* a member that is down would keep what was to go */
+        err = check_all_up(c, "Cannot achieve consistency level ALL", &m->fail);
     if (err != OK) {
         message_reply(&c->out, &m->head, err);
         return;
@@ -564,6 +614,7 @@ void change_begin_own(struct control *c, struct own_change *own, struct bytes te
                                  .text = text,
                                  .arena = a,
                                  .about_roles = about_roles,
+                                 .advances_ttl_limits = own->advances_ttl_limits,
                                  .author = ROLE_OWNER,
                                  .fail = {.arena = a},
                                  .warnings = buf_in(a)};
@@ -610,6 +661,7 @@ void change_outcome(struct control *c, const struct metadata_event *e)
     x->decided = true;
     x->epoch = metadata_current(c->metadata)->epoch;
     x->until.us = c->now.mono.us + (m->truncate ? c->truncate_timeout_us : AGREEMENT_US);
-    if (m->step && m->step->action != DIRECTORY_HOLD) /* the next step waits for the others */
+    /* The next step waits for the others. */
+    if (m->advances_ttl_limits || (m->step && m->step->action != DIRECTORY_HOLD))
         x->until = c->now.mono;
 }

@@ -61,6 +61,7 @@ static json_t *gossip_text(enum gossip_key key, struct bytes b)
     case GOSSIP_PULSE: return text_of_troubles(b);
     case GOSSIP_UNREACHED:
     case GOSSIP_KEEPS: return json_sprintf("%zu members", b.n / 2);
+    case GOSSIP_EXPIRY:
     case GOSSIP_MISSED: return json_sprintf("%zu bytes", b.n);
     case GOSSIP_LACKS:
         return json_string(b.n == 0 || b.p[0] == LACKS_NOTHING ? "nothing"

@@ -3,7 +3,9 @@
 #define SERVER_CONTROL_CONTROL_PRIV_H
 
 #include "cql/base/list.h"
+#include "cql/schema/expiry.h"
 #include "server/control/control.h"
+#include "server/message/gather.h"
 
 struct control_change;
 enum { CONTROL_HEARD_MAX = 16, CONTROL_STRANGERS_MAX = 4 };
@@ -22,6 +24,27 @@ struct control_peer {
 };
 
 /* control.h describes the fields that have a function there. */
+/* The state of control_expiry.c. */
+struct control_expiry {
+    /* A struct expiry_look for each table that awaits a bound at that epoch. */
+    uint64_t epoch;
+    struct buf looks;
+    /* The shards are asked about this table and leaf. `wait` is what the leaves before it need. */
+    struct gather asked;
+    size_t at;
+    uint32_t leaf;
+    enum expiry_wait wait;
+    int32_t pause_s;
+    struct mono_us review_due, look_due;
+    struct own_change *proposal; /* or NULL */
+};
+struct expiry_look {
+    struct uuid table_id;
+    uint32_t slot;
+    enum expiry_wait wait;
+    int64_t expiry_s;
+};
+
 struct control {
     const struct node *node;
     struct control_options options;
@@ -47,6 +70,7 @@ struct control {
     /* A reference to the view before, as events name things of it. */
     struct view *told;
     uint64_t served_epoch;
+    struct control_expiry expiry;
     struct uuid announced_schema;
     /* The version of the schema that older programs compute, and the epoch that it was computed
      * at. */
@@ -168,6 +192,7 @@ void change_begin(struct control *c, struct message_change *m);
 struct own_change {
     struct arena arena;
     struct message_password password; /* only for the first superuser */
+    bool advances_ttl_limits;         /* instead of running a statement */
     struct message_change change;
 };
 struct own_change *change_new_own(void);
@@ -185,6 +210,17 @@ void changes_settle(struct control *c);
  * down count where all holders must. It counts no further than to `most`. */
 uint32_t changes_missing(const struct control *c, uint64_t epoch, bool all, uint32_t most);
 struct mono_us changes_deadline(const struct control *c);
+
+/* --- control_expiry.c: the TTL limits of tables ----------------------------------------------- */
+
+void expiry_tick(struct control *c);
+/* Is called with each reply to ADMIN_EXPIRY. */
+void expiry_take_answer(struct control *c);
+/* Returns the newest schema after the steps that can be taken now, or NULL if there are none. */
+struct schema *expiry_advance(struct control *c);
+/* Proposes these steps, unless it is doing so already. */
+void expiry_propose(struct control *c);
+void expiry_free(struct control *c);
 
 /* --- control_found.c: a node that knows no cluster -------------------------------------------- */
 

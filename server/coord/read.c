@@ -745,9 +745,8 @@ void coord_read_end(struct coord_read *r)
 
 err_t coord_read_digest(struct message_read *m)
 {
-    uint8_t shift = bucket_shift_of_gc_grace(m->command->table->options.gc_grace_seconds);
-    err_t err = result_digest(buf_bytes(&m->result), m->more ? &m->position : NULL,
-                              m->budget.horizon_s, shift, m->digest);
+    err_t err = read_digest(m->command, buf_bytes(&m->result), m->more ? &m->position : NULL,
+                            m->budget.horizon_s, m->digest);
     m->result.n = 0;
     return err;
 }

@@ -560,9 +560,8 @@ static size_t gather(const struct unit *u, struct replica_answer *answers, uint1
 
 static err_t digest_of(const struct unit *u, const struct contact *c, uint8_t *out)
 {
-    return result_digest(buf_bytes(&c->message.result),
-                         c->message.more ? &c->message.position : NULL, u->horizon_s,
-                         bucket_shift_of_gc_grace(u->command.table->options.gc_grace_seconds), out);
+    return read_digest(&u->command, buf_bytes(&c->message.result),
+                       c->message.more ? &c->message.position : NULL, u->horizon_s, out);
 }
 
 /* Which answer cannot be taken apart is found by looking at each; the others may do. */
@@ -573,7 +572,8 @@ static void blame(struct unit *u, const struct replica_answer *answers, const ui
     for (size_t i = 0; i < count; i++) {
         uint8_t digest[DIGEST_BYTES];
         struct resolution alone = {0};
-        err_t err = result_digest(answers[i].result, NULL, INT64_MIN, 0, digest);
+        err_t err =
+            result_digest(answers[i].result, NULL, INT64_MIN, (struct bucket_rule){0}, digest);
         if (err == OK)
             err = result_resolve(&u->command, &u->position, &answers[i], 1, &alone);
         buf_free(&alone.live);

@@ -246,6 +246,8 @@ struct message_change {
     const struct directory_step *step;
     /* NULL, or the forced purges to record instead of a statement. */
     const struct forced_change *forced;
+    /* The TTL limits of tables take their next steps instead (cql/schema/expiry.h). */
+    bool advances_ttl_limits;
     /* NULL, or the CIDR group to set or drop instead of a statement. It needs about_roles. */
     const struct cidr_group *cidr_group;
     /* Of ALTER KEYSPACE: its name, and what control has found that it takes on this node. */

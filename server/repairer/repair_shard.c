@@ -115,6 +115,13 @@ static const struct table *table_of(const struct repair_shard *r, const struct r
 }
 
 /* What cannot be read on this node is like nothing on any other. */
+/* An ALTER TABLE during the session must not have it leave out live data. */
+static int64_t cutoff_of(const struct repair_shard *r, const struct table *t,
+                         const struct repair_ask *a)
+{
+    return table_cap_horizon(t, a->horizon_s, wall_s(r->shard->host.now.wall));
+}
+
 static uint64_t salt_of(const struct repair_shard *r)
 {
     const struct uuid *id = &r->shard->node->host_id;
@@ -148,7 +155,7 @@ static err_t sums_chunk(struct repair_shard *r, const struct table *t, struct me
         while (++end < count &&
                repair_shard_owns(topology, r->shard->id, a->bounds[end], a->bounds[end + 1]))
             ;
-        TRY(store_tree_sums(r->shard->store, t, a->bounds, end, a->horizon_s, salt_of(r),
+        TRY(store_tree_sums(r->shard->store, t, a->bounds, end, cutoff_of(r, t, a), salt_of(r),
                             SUMS_WORK_MAX, &m->at, m->sums, more));
         if (*more)
             return OK;
@@ -244,9 +251,9 @@ static err_t range_chunk(struct repair_shard *r, const struct table *t, struct m
 {
     const struct repair_ask *a = m->ask;
     if (a->kind == ASK_ENTRIES)
-        return store_tree_entries(r->shard->store, t, x->after, x->to, a->horizon_s, bytes_max,
-                                  &m->at, &m->bytes, &m->more);
-    return store_tree_mutations(r->shard->store, t, x->after, x->to, a->horizon_s,
+        return store_tree_entries(r->shard->store, t, x->after, x->to, cutoff_of(r, t, a),
+                                  bytes_max, &m->at, &m->bytes, &m->more);
+    return store_tree_mutations(r->shard->store, t, x->after, x->to, cutoff_of(r, t, a),
                                 r->shard->host.now.wall, bytes_max, &m->at, &m->bytes, &m->done,
                                 &m->more);
 }
@@ -288,7 +295,8 @@ static err_t rows_chunk(struct repair_shard *r, const struct table *t, struct me
     const struct repair_ask *a = m->ask;
     size_t room = a->bytes_max > m->bytes.n ? a->bytes_max - m->bytes.n : 1, done = 0;
     TRY(store_tree_rows(r->shard->store, t, a->keys + m->done, a->keys_count - m->done,
-                        a->horizon_s, room < CHUNK_BYTES ? room : CHUNK_BYTES, &m->bytes, &done));
+                        cutoff_of(r, t, a), room < CHUNK_BYTES ? room : CHUNK_BYTES, &m->bytes,
+                        &done));
     m->done += done;
     *more = done > 0 && m->done < a->keys_count && m->bytes.n < a->bytes_max;
     return OK;

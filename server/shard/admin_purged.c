@@ -12,6 +12,7 @@ static const char *const reasons[KEPT_REASONS] = {[KEPT_DISABLED] = "disabled",
                                                   [KEPT_VOTES] = "transactions",
                                                   [KEPT_FLOOR] = "paxos_floor",
                                                   [KEPT_HELD] = "repair_running",
+                                                  [KEPT_TTL] = "ttl",
                                                   [KEPT_RUNS] = "runs",
                                                   [KEPT_RECENT] = "recent"};
 

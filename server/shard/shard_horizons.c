@@ -99,6 +99,7 @@ static void tell_store(struct shard *s, const struct view *v)
         store_allow_index_runs(s->store);
     if (v->features >= FEATURE_FILTERS)
         store_allow_filters(s->store);
+    horizons_doubt_clock(s->horizons, v->changes.time_is_unsure);
     horizons_stand(s->horizons, v->changes.since_epoch      ? v->changes.since_s
                                 : v->changes.time_is_unsure ? 0
                                                             : INT64_MAX);

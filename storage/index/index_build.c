@@ -102,7 +102,7 @@ static err_t step_task(const struct store *s, struct task *k, struct kv_txn *txn
     bool scans = k->build.phase == BUILD_SCAN;
     const struct table *t = scans ? entries->base : entries;
     struct level_table *record = catalogue_record(tables, t);
-    struct table_merge m = {.rules = {.table = t, .bucket_shift = flush_tree_shift(t)}};
+    struct table_merge m = {.rules = {.table = t, .buckets = table_buckets(t)}};
     k->is_done = record == NULL || k->build.phase == BUILD_DROP;
     if (record && k->is_done) {
         *changed = true;

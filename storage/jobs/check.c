@@ -125,8 +125,7 @@ bool store_tree_wanted(struct store *s, const struct table **out)
         const struct level_table *t = s->tables.by_slot[i];
         const struct table *table =
             t ? schema_live_base_table(s->schema, &t->id, t->incarnation, t->slot) : NULL;
-        if (table && (t->tree_leaves < TREE_LEAVES ||
-                      t->tree_shift != bucket_shift_of_gc_grace(table->options.gc_grace_seconds))) {
+        if (table && !level_table_has_tree(t, table)) {
             *out = table;
             return true;
         }
@@ -265,8 +264,8 @@ err_t store_heal(struct store *s, const struct table *t, const struct tree_entry
     err = level_writer_begin(&w, txn, &record, &setup);
     for (size_t i = 0; i < count && err == OK; i++)
         err = heal_one(&w, &keys[i]);
-    /* With another gc_grace than the tree was made with, it is to be built anew anyway. */
-    if (err == OK && record.tree_shift == bucket_shift_of_gc_grace(t->options.gc_grace_seconds))
+    /* With other buckets than the tree was made with, it is to be built anew anyway. */
+    if (err == OK && bucket_rule_equal(record.tree_buckets, table_buckets(t)))
         err = heal_leaves(&w, t, keys, count);
     err = level_writer_end(&w, err);
     store_reader_reset(s);

@@ -301,7 +301,7 @@ static err_t empty_in(struct emptying *e, struct kv_txn *txn, struct level_table
 {
     struct table_merge m = {.rules = {.table = table,
                                       .horizon_s = INT64_MAX,
-                                      .bucket_shift = flush_tree_shift(table),
+                                      .buckets = table_buckets(table),
                                       .purged = &e->purged,
                                       .drops_all = true}};
     /* First, so that no sweep fills the level again. */

@@ -131,11 +131,6 @@ bool store_tables_to_empty(const struct store *s)
     return false;
 }
 
-uint8_t flush_tree_shift(const struct table *t)
-{
-    return bucket_shift_of_gc_grace(t->options.gc_grace_seconds);
-}
-
 err_t store_table_empty(struct kv_txn *txn, struct level_table *t, const struct table *table)
 {
     TRY(kv_slot_empty(txn, t->kv_slot));
@@ -144,7 +139,7 @@ err_t store_table_empty(struct kv_txn *txn, struct level_table *t, const struct 
                               .kv_slot = t->kv_slot,
                               .id = t->id,
                               .incarnation = table->incarnation,
-                              .tree_shift = flush_tree_shift(table),
+                              .tree_buckets = table_buckets(table),
                               .tree_leaves = TREE_LEAVES};
     return level_table_put(txn, t);
 }
@@ -264,9 +259,10 @@ struct merge_rules flush_rules(const struct table *t, int64_t now_s,
 {
     return (struct merge_rules){.table = t,
                                 .now_s = now_s,
+                                .merged_s = now_s,
                                 .horizon_s = INT64_MIN,
                                 .purged = &table_counters_of(counters, t->slot)->atoms_purged,
-                                .bucket_shift = flush_tree_shift(t)};
+                                .buckets = table_buckets(t)};
 }
 
 /* Reads the next mutation that was copied; false at their end. *after: behind it. */

@@ -24,8 +24,6 @@ uint64_t walk_work_max(const struct catalogue *tables, int64_t budget_us);
 
 /* Returns the table if the schema still has what the level stores for this record, or NULL. */
 const struct table *flush_live_table(const struct schema *schema, const struct level_table *t);
-/* Returns log2 of the width of the buckets that the table's hash tree is to have. */
-uint8_t flush_tree_shift(const struct table *t);
 /* Returns a copy of the store's horizons, for a job to free. */
 struct horizons *flush_horizons(const struct store *s);
 /* Returns the rules of a merge into the table; horizon_s is set for each partition. */

@@ -95,7 +95,7 @@ static err_t purge_some(struct forced_job *j, struct table_merge *m, uint64_t wo
     if (!j->in_partition)
         TRY(take_partition(j, &m->w.view));
     struct level_partition p = {.token = j->token, .pk = buf_bytes(&j->pk)};
-    rules.bucket_shift = 0;
+    rules.buckets = (struct bucket_rule){0};
     rules.measures = true;
     bool is_barred = run_list_since_s(catalogue_runs(&j->tables, j->table)) == RUN_BARS_PURGE;
     if (!is_barred)

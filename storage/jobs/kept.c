@@ -26,7 +26,7 @@ void kept_add_partition(struct buf *list, const struct horizons *h, const struct
     if (left->tombstones > left->lapsed) {
         kept_add(list, t, horizon_why_kept(h, t, token, gone_s, false, now_s),
                  left->tombstones - left->lapsed);
-        gone_s = bucket_end_s(table_lapsed_s(t, now_s), 0, flush_tree_shift(t));
+        gone_s = bucket_end_s(table_lapsed_s(t, now_s), 0, table_buckets(t));
     }
     if (left->lapsed)
         kept_add(list, t, horizon_why_kept(h, t, token, gone_s, true, now_s), left->lapsed);

@@ -41,7 +41,7 @@ static err_t sum_some(struct leaf_check *c, struct level_writer *w, const struct
     err_t err;
     if (!c->in_leaf) {
         bucket_sums_clear(&c->sums);
-        c->sums.shift = bucket_shift_of_gc_grace(table->options.gc_grace_seconds);
+        c->sums.rule = table_buckets(table);
         c->leaf_entries = c->leaf_damaged = 0;
         c->in_leaf = true;
         entry_scan_begin(&scan, &w->view, tree_leaf_after(c->leaf), last);
@@ -129,13 +129,8 @@ err_t leaf_check_some(struct leaf_check *c, struct level_writer *w, const struct
                       uint64_t work_max)
 {
     uint64_t work = 0;
-    uint8_t shift = bucket_shift_of_gc_grace(table->options.gc_grace_seconds);
     struct kv_cursor *records;
-    if (w->table->tree_shift != shift) {
-        w->table->tree_shift = shift;
-        w->table->tree_leaves = 0;
-    }
-    TRY(kv_slot_create(w->view.map.txn, LEVEL_TREE_SLOT));
+    TRY(hash_tree_follow(w->view.map.txn, w->table, table_buckets(table), &c->puts));
     TRY(kv_cursor_new(w->view.map.txn, LEVEL_TREE_SLOT, &records));
     err_t err = OK;
     while (err == OK && c->leaf < c->to && work < work_max) {

@@ -84,8 +84,8 @@ static void measure_body(struct merge *m, struct bytes ck, struct bytes body, bo
     m->extent->bytes += ck.n + body.n;
     if (is_plain || row_is_plain(body, r->now_s))
         return;
-    if (row_take_census(body, r->now_s, table_lapsed_s(r->table, r->now_s), r->bucket_shift,
-                        &census) != OK)
+    if (row_take_census(body, r->now_s, table_lapsed_s(r->table, r->now_s), r->buckets, &census) !=
+        OK)
         met_damage(m);
     measure_dead(m, census);
 }
@@ -96,10 +96,9 @@ static void measure_deletion(struct merge *m, struct deletion d, uint32_t ends)
     if (m->extent == NULL || deletion_is_none(d))
         return;
     bool is_lapsed = d.local_deletion_s < table_lapsed_s(r->table, r->now_s);
-    measure_dead(
-        m, (struct row_census){.dead = ends,
-                               .lapsed = is_lapsed ? ends : 0,
-                               .gone_s = bucket_end_s(d.local_deletion_s, 0, r->bucket_shift)});
+    measure_dead(m, (struct row_census){.dead = ends,
+                                        .lapsed = is_lapsed ? ends : 0,
+                                        .gone_s = bucket_end_s(d.local_deletion_s, 0, r->buckets)});
 }
 
 static bool covers(struct deletion d, struct deletion other)
@@ -127,7 +126,7 @@ static bool is_purged(const struct merge *m, struct deletion d)
     const struct merge_rules *r = m->rules;
     int64_t us;
     return !deletion_is_none(d) &&
-           bucket_is_purgeable(d.local_deletion_s, 0, r->bucket_shift, r->horizon_s) &&
+           bucket_is_purgeable(d.local_deletion_s, 0, r->buckets, r->horizon_s) &&
            (kept_from(r, *m->covers_from_us, &us) == NULL || d.timestamp < us);
 }
 
@@ -201,10 +200,16 @@ static struct row_filter filter_of(const struct merge_rules *r)
 {
     return (struct row_filter){.now_s = r->now_s,
                                .horizon_s = r->horizon_s,
-                               .bucket_shift = r->bucket_shift,
+                               .buckets = r->buckets,
                                .dropped = r->purged,
                                .keep = r->table->dropped_count ? store_keep_cell : NULL,
                                .ctx = r->table};
+}
+
+static int64_t least_lag_s(const struct table *t)
+{
+    int64_t grace_s = t->options.gc_grace_seconds, outlived_s = table_outlived_after_s(t);
+    return grace_s < outlived_s ? grace_s : outlived_s;
 }
 
 /* Counts an entry that can be purged once the horizon has reached gone_s. The horizon is assumed to
@@ -212,8 +217,8 @@ static struct row_filter filter_of(const struct merge_rules *r)
 static void note_mortal(const struct merge *m, int64_t gone_s, size_t bytes)
 {
     const struct merge_rules *r = m->rules;
-    int64_t due_s, lag_s = r->horizon_s == INT64_MIN ? r->table->options.gc_grace_seconds
-                                                     : r->now_s - r->horizon_s;
+    int64_t due_s,
+        lag_s = r->horizon_s == INT64_MIN ? least_lag_s(r->table) : r->now_s - r->horizon_s;
     if (r->mortal && !__builtin_add_overflow(gone_s, lag_s, &due_s))
         mortal_add(r->mortal, due_s, m->prefix.n + 1u + bytes);
 }
@@ -221,22 +226,23 @@ static void note_mortal(const struct merge *m, int64_t gone_s, size_t bytes)
 /* Of a partition or a range. */
 static void note_mortal_deletion(const struct merge *m, struct deletion d, size_t key_bytes)
 {
-    note_mortal(m, bucket_end_s(d.local_deletion_s, 0, m->rules->bucket_shift),
+    note_mortal(m, bucket_end_s(d.local_deletion_s, 0, m->rules->buckets),
                 key_bytes + DELETION_BYTES);
 }
 
 static void note_mortal_row(const struct merge *m, struct bytes ck, struct bytes body)
 {
-    uint8_t shift = m->rules->bucket_shift;
+    struct bucket_rule buckets = m->rules->buckets;
     struct row row;
     struct row_census at_last;
     if (m->rules->mortal == NULL || row_is_plain(body, LOCAL_DELETION_NEVER) ||
         row_decode(body, &row) != OK)
         return;
     if (row.marker.ttl) /* its cells mostly expire with it */
-        note_mortal(m, bucket_end_s(row.marker.local_deletion_s, row.marker.ttl, shift),
+        note_mortal(m, bucket_end_s(row.marker.local_deletion_s, row.marker.ttl, buckets),
                     ck.n + body.n);
-    else if (row_take_census(body, LOCAL_DELETION_NEVER, 0, shift, &at_last) == OK && at_last.dead)
+    else if (row_take_census(body, LOCAL_DELETION_NEVER, 0, buckets, &at_last) == OK &&
+             at_last.dead)
         note_mortal(m, at_last.gone_s, ck.n + body.n);
 }
 

@@ -21,9 +21,11 @@
 struct merge_rules {
     const struct table *table;
     int64_t now_s;
+    /* For horizon_for_purge(). */
+    int64_t merged_s;
     /* Of the partition's token; INT64_MIN: nothing is purged. */
     int64_t horizon_s;
-    uint8_t bucket_shift;
+    struct bucket_rule buckets;
     /* The extent of each partition is to be counted: merge_position.extent. */
     bool measures;
     /* Raised by each tombstone and expired atom that is purged. */

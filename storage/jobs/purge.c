@@ -40,7 +40,7 @@ struct purge_job {
     struct horizons *horizons; /* likewise */
     struct table_counters counters;
     bool has_passed_tables, finished;
-    int64_t now_s;
+    int64_t wall_s, now_s;   /* the latter is purge_time_s() */
     struct catalogue tables; /* copies */
     /* Where it began: it goes to the last table, and from the first one on to there. */
     struct purge_place from;
@@ -196,6 +196,7 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
     if (j->index_work >= (s->purge->needs_upkeep ? INDEX_WORK_BUILD : INDEX_WORK_REFRESH))
         j->indexes = index_turn_begin(s, j->index_work);
     j->horizons = flush_horizons(s);
+    j->wall_s = wall_s(now.wall);
     j->now_s = purge_time_s(s, wall_s(now.wall));
     if (!all_is_merged(s) && !j->has_begun && s->merged_s <= wall_s(now.wall) - lag_s)
         store_flush_for_purge(s); /* one flush a walk, between its steps */
@@ -399,8 +400,8 @@ static bool is_round(const struct purge_job *j, struct token next)
 static err_t purge_table(struct purge_job *j, struct level_writer *w, const struct table *table,
                          uint64_t work_max, uint64_t *work, bool *table_done)
 {
-    struct merge_rules rules =
-        flush_rules(table, time_with_runs(&j->tables, table, j->now_s), &j->counters);
+    struct merge_rules rules = flush_rules(table, j->wall_s, &j->counters);
+    rules.merged_s = time_with_runs(&j->tables, table, j->now_s);
     rules.measures = true;
     kv_cursor_walks(w->view.map.kv);
     while (merge_has_room(w, *work, work_max)) {
@@ -420,8 +421,8 @@ static err_t purge_table(struct purge_job *j, struct level_writer *w, const stru
         }
         p.pk = buf_bytes(&j->pk);
         bool done;
-        if (rules.now_s != RUN_BARS_PURGE)
-            rules.horizon_s = horizon_for_purge(j->horizons, table, p.token, rules.now_s);
+        rules.horizon_s =
+            horizon_for_purge(j->horizons, table, p.token, rules.merged_s, rules.now_s);
         TRY(purge_partition(w, &rules, &p, &j->position, work_max, work, &done));
         if (done) {
             j->in_partition = false;
@@ -433,13 +434,8 @@ static err_t purge_table(struct purge_job *j, struct level_writer *w, const stru
     return OK;
 }
 
-static bool has_tree(const struct level_table *t, const struct table *table)
-{
-    return t->tree_leaves == TREE_LEAVES && t->tree_shift == flush_tree_shift(table);
-}
-
 /* Before it is purged a table gets a hash tree, if it is of a directory of before or its
- * gc_grace_seconds was changed. */
+ * buckets have changed. */
 static err_t build_tree(struct purge_job *j, struct level_writer *w, const struct table *table,
                         uint64_t work_max)
 {
@@ -447,7 +443,7 @@ static err_t build_tree(struct purge_job *j, struct level_writer *w, const struc
     uint64_t puts = c->puts, heals = __atomic_load_n(&j->store->heals, __ATOMIC_RELAXED);
     if (!c->in_leaf || heals != j->heals) {
         leaf_check_restart(c);
-        c->leaf = w->table->tree_shift == flush_tree_shift(table) ? w->table->tree_leaves : 0;
+        c->leaf = w->table->tree_leaves;
         j->heals = heals;
     }
     c->to =
@@ -462,8 +458,8 @@ static err_t purge_in(struct purge_job *j, struct kv_txn *txn, struct level_tabl
                       const struct table *table, uint64_t work_max, uint64_t *work,
                       bool *table_done)
 {
-    struct table_merge m = {.rules = {.table = table, .bucket_shift = flush_tree_shift(table)}};
-    bool builds = !has_tree(t, table);
+    struct table_merge m = {.rules = {.table = table, .buckets = table_buckets(table)}};
+    bool builds = !level_table_has_tree(t, table);
     err_t err = table_merge_begin(&m, j->store, txn, t);
     if (err == OK && builds)
         err = build_tree(j, &m.w, table, work_max);

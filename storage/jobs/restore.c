@@ -27,7 +27,8 @@ struct restore {
 };
 
 /* Writes what of the chunk is left, a partition at a time. */
-static err_t write_chunk(struct restore *r, const struct table *t, struct now now, uint64_t *seq)
+static err_t write_chunk(struct restore *r, const struct table *t, struct now now, uint64_t *seq,
+                         struct fail *fail)
 {
     struct result_iter it = result_iter(bytes_skip(buf_bytes(&r->chunk), r->written));
     struct bytes pk;
@@ -35,7 +36,7 @@ static err_t write_chunk(struct restore *r, const struct table *t, struct now no
     while (result_next(&it, &pk, &ops)) {
         uint64_t rows = 0;
         r->mutation.n = 0;
-        TRY(restore_map_put(&r->map, t, now.wall, pk, &ops, &r->mutation, &rows));
+        TRY(restore_map_put(&r->map, t, now.wall, pk, &ops, &r->mutation, &rows, fail));
         result_leave(&it, &ops);
         TRY(store_write_as(
             r->to, buf_bytes(&r->mutation),
@@ -84,12 +85,13 @@ static err_t begin_step(struct restore *r, struct now now, const struct table **
     return r->written == r->chunk.n && r->more ? read_chunk(r, now) : OK;
 }
 
-err_t store_restore_step(struct restore *r, struct now now, uint64_t *seq, bool *done)
+err_t store_restore_step(struct restore *r, struct now now, uint64_t *seq, bool *done,
+                         struct fail *fail)
 {
     const struct table *t;
     *done = false;
     TRY(begin_step(r, now, &t));
-    TRY(write_chunk(r, t, now, seq));
+    TRY(write_chunk(r, t, now, seq, fail));
     *done = !r->more;
     return OK;
 }

@@ -1,6 +1,7 @@
 /* See restore_map.h. */
 #include "storage/jobs/restore_map.h"
 
+#include "cql/data/bucket.h"
 #include "cql/schema/compact.h"
 #include "cql/schema/rounds.h"
 
@@ -102,10 +103,14 @@ static struct deletion renew_deletion(const struct restore_map *m, struct deleti
     return d;
 }
 
-static void renew_cell(const struct restore_map *m, int64_t now_s, struct cell *c)
+static void renew_cell(const struct restore_map *m, const struct table *t, int64_t now_s,
+                       struct cell *c)
 {
-    if (cell_is_live(c, now_s) || c->local_deletion_s >= m->least_deletion_s)
+    if (cell_is_live(c, now_s) || c->local_deletion_s >= m->least_deletion_s) {
+        c->ttl =
+            bucket_renewed_ttl(c->local_deletion_s, c->ttl, table_buckets(t), m->least_deletion_s);
         return;
+    }
     c->local_deletion_s = m->least_deletion_s;
     if (c->flags & CELL_EXPIRING) {
         c->flags = (c->flags & CELL_HAS_PATH) | CELL_TOMBSTONE;
@@ -114,7 +119,8 @@ static void renew_cell(const struct restore_map *m, int64_t now_s, struct cell *
 }
 
 /* The body with the ids of now, in m->body. */
-static err_t translate(struct restore_map *m, int64_t now_s, struct bytes body)
+static err_t translate(struct restore_map *m, const struct table *t, int64_t now_s,
+                       struct bytes body, struct fail *fail)
 {
     struct row row;
     struct cell c;
@@ -132,7 +138,9 @@ static err_t translate(struct restore_map *m, int64_t now_s, struct bytes body)
         c.column_id = id;
         if (m->drops_forms)
             c.flags &= (uint8_t)~CELL_FORM;
-        renew_cell(m, now_s, &c);
+        if (cell_is_live(&c, now_s))
+            TRY(table_check_loaded(t, c.ttl, c.local_deletion_s, now_s, fail));
+        renew_cell(m, t, now_s, &c);
         m->cells[count++] = c;
     }
     if (it.cur.bad)
@@ -143,10 +151,14 @@ static err_t translate(struct restore_map *m, int64_t now_s, struct bytes body)
     m->body.n = 0;
     if (m->drops_forms)
         row.marker.form = NULL;
+    if (row.marker.timestamp != TIMESTAMP_NONE)
+        TRY(table_check_loaded(t, row.marker.ttl, row.marker.local_deletion_s, now_s, fail));
     /* A marker has no tombstone. It expires as late as it can without being live on any node. */
     if (m->least_deletion_s && row.marker.ttl &&
         row.marker.local_deletion_s < now_s - ROUNDS_CLOCKS_S)
         row.marker.local_deletion_s = now_s - ROUNDS_CLOCKS_S;
+    row.marker.ttl = bucket_renewed_ttl(row.marker.local_deletion_s, row.marker.ttl,
+                                        table_buckets(t), m->least_deletion_s);
     row_begin(&b, &m->body, row.base_timestamp, row.marker, renew_deletion(m, row.deletion));
     for (size_t i = 0; i < count; i++)
         row_put_cell(&b, &m->cells[i]);
@@ -155,12 +167,14 @@ static err_t translate(struct restore_map *m, int64_t now_s, struct bytes body)
 
 /* --- Rows ------------------------------------------------------------------------------------- */
 
-static err_t put_op(struct restore_map *m, int64_t now_s, const struct op *op, struct buf *out)
+static err_t put_op(struct restore_map *m, const struct table *t, int64_t now_s,
+                    const struct op *op, struct buf *out, struct fail *fail)
 {
     struct bytes body = op->body;
     bool is_row = op->kind == OP_ROW || op->kind == OP_STATIC_ROW;
-    if (is_row && (!m->same_columns || m->drops_forms || m->least_deletion_s)) {
-        TRY(translate(m, now_s, body));
+    if (is_row &&
+        (!m->same_columns || m->drops_forms || m->least_deletion_s || !table_takes_ttl(t, 0))) {
+        TRY(translate(m, t, now_s, body, fail));
         body = buf_bytes(&m->body);
     }
     switch (op->kind) {
@@ -192,13 +206,14 @@ void restore_map_free(struct restore_map *m)
 }
 
 err_t restore_map_put(struct restore_map *m, const struct table *t, struct wall_us now,
-                      struct bytes pk, struct cur *ops, struct buf *out, uint64_t *rows)
+                      struct bytes pk, struct cur *ops, struct buf *out, uint64_t *rows,
+                      struct fail *fail)
 {
     struct op op;
     mutation_begin(out, t, now, pk);
     do {
         TRY(op_next(ops, &op));
-        TRY(put_op(m, wall_s(now), &op, out));
+        TRY(put_op(m, t, wall_s(now), &op, out, fail));
         *rows += op.kind == OP_ROW;
     } while (op.kind != OP_END);
     return OK;

@@ -17,8 +17,8 @@ struct restore_map {
     /* Set by who restores into a cluster of which some nodes do not know forms of keys
      * (cql/types/key_form.h): they are left out. */
     bool drops_forms;
-    /* Unless it is 0, tombstones get at least this local deletion time, and cells that have expired
-     * become such tombstones. They are then not purged before the rows that they delete arrive. */
+    /* Unless it is 0, tombstones and expiring atoms get at least this deletion time, and cells that
+     * have expired earlier become tombstones. They are then not purged before the rows that they delete arrive. */
     int64_t least_deletion_s;
     struct buf body;
     struct cell *cells;
@@ -33,8 +33,9 @@ err_t restore_map_init(struct restore_map *m, const struct table *was, const str
 void restore_map_free(struct restore_map *m);
 /* Appends the mutation of t that writes a partition of an answer, whose operations ops stands
  * before; it is behind OP_END then. *rows is raised by their number. Returns ERR_CORRUPT if they
- * are malformed. */
+ * are malformed, and ERR_INVALID with a message if t does not take the TTL of live data. */
 err_t restore_map_put(struct restore_map *m, const struct table *t, struct wall_us now,
-                      struct bytes pk, struct cur *ops, struct buf *out, uint64_t *rows) MUST_USE;
+                      struct bytes pk, struct cur *ops, struct buf *out, uint64_t *rows,
+                      struct fail *fail) MUST_USE;
 
 #endif

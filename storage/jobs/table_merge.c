@@ -10,7 +10,7 @@ err_t table_merge_record(struct catalogue *tables, const struct table *t, struct
         struct level_table fresh = {.slot = t->slot,
                                     .id = t->id,
                                     .incarnation = t->incarnation,
-                                    .tree_shift = flush_tree_shift(t),
+                                    .tree_buckets = table_buckets(t),
                                     .tree_leaves = TREE_LEAVES};
         if (!catalogue_find_room(tables, &fresh.kv_slot))
             return ERR_FULL;
@@ -29,7 +29,7 @@ err_t table_merge_begin(struct table_merge *m, const struct store *s, struct kv_
     m->tree = (struct hash_tree_writer){0};
     TRY(kv_slot_create(txn, stored->kv_slot));
     if (table->base == NULL) { /* an index has no hash tree */
-        TRY(hash_tree_begin(&m->tree, txn, stored, m->rules.bucket_shift));
+        TRY(hash_tree_begin(&m->tree, txn, stored, m->rules.buckets));
         m->w.tree = &m->tree;
     }
     return level_writer_begin(&m->w, txn, stored, &setup);
@@ -94,8 +94,8 @@ err_t merge_partitions(struct level_writer *w, struct merge_rules *rules,
         }
         bool is_merged;
         if (watch->horizons)
-            rules->horizon_s =
-                horizon_for_purge(watch->horizons, rules->table, p->token, rules->now_s);
+            rules->horizon_s = horizon_for_purge(watch->horizons, rules->table, p->token,
+                                                 rules->merged_s, rules->now_s);
         err = rules->table->base
                   ? entries_merge(w, watch, p, &walk->position, work_max, work, &is_merged)
                   : merge_partition(w, rules, p, &walk->position, work_max, work, watch->corrupt,

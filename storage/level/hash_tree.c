@@ -151,16 +151,43 @@ err_t hash_tree_next(struct kv_cursor *cursor, uint32_t table_slot, uint32_t *fo
 
 /* --- The writer ------------------------------------------------------------------------------- */
 
-err_t hash_tree_begin(struct hash_tree_writer *w, struct kv_txn *txn, struct level_table *table,
-                      uint8_t shift)
+/* Returns the first leaf of the tree that has a bucket, or tree_leaves. */
+static err_t find_first_mortal(struct kv_txn *txn, const struct level_table *table, uint32_t *leaf)
 {
-    if (table->tree_shift != shift || table->tree_leaves == 0) {
-        table->tree_shift = shift;
-        table->tree_leaves = 0;
-    }
+    struct kv_cursor *records;
+    struct bucket_sums sums = {0};
+    bool trusted;
+    TRY(kv_cursor_new(txn, LEVEL_TREE_SLOT, &records));
+    err_t err = hash_tree_seek(records, table->slot, 0, leaf, &sums, &trusted);
+    while (err == OK && sums.count == 0)
+        err = hash_tree_next(records, table->slot, leaf, &sums, &trusted);
+    if (err != OK || *leaf > table->tree_leaves)
+        *leaf = table->tree_leaves;
+    bucket_sums_free(&sums);
+    kv_cursor_free(records);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+err_t hash_tree_follow(struct kv_txn *txn, struct level_table *table, struct bucket_rule buckets,
+                       uint64_t *puts)
+{
+    uint32_t leaves;
+    TRY(kv_slot_create(txn, LEVEL_TREE_SLOT));
+    if (bucket_rule_equal(table->tree_buckets, buckets))
+        return OK;
+    TRY(find_first_mortal(txn, table, &leaves));
+    table->tree_buckets = buckets;
+    table->tree_leaves = leaves;
+    ++*puts;
+    return OK;
+}
+
+err_t hash_tree_begin(struct hash_tree_writer *w, struct kv_txn *txn, struct level_table *table,
+                      struct bucket_rule buckets)
+{
     *w = (struct hash_tree_writer){.txn = txn, .table = table};
-    w->delta.shift = w->stored.shift = shift;
-    return kv_slot_create(txn, LEVEL_TREE_SLOT);
+    w->delta.rule = w->stored.rule = buckets;
+    return hash_tree_follow(txn, table, buckets, &w->puts);
 }
 
 static err_t leave(struct hash_tree_writer *w)

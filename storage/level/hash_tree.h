@@ -2,7 +2,7 @@
  * them current in their own transactions. For each table and leaf of the token space there is one
  * record with the sums of its atoms' hashes (cql/data/atom_hash.h). FORMAT.md specifies the bytes.
  *
- * The table's record (struct level_table) says with which width of buckets its tree was made, and
+ * The table's record (struct level_table) says with which buckets its tree was made, and
  * how many leaves, from the first one on, are there: all, or fewer while it is being built. A leaf
  * of which something could not be subtracted, or that holds what cannot be read, is *untrusted*: it
  * differs from every other node's until a check has recomputed it.
@@ -15,7 +15,14 @@
 #include "storage/level/leaves.h"
 #include "storage/level/level.h"
 
-/* Replaces what out has, but for its shift, by the sums of a leaf's record. A leaf without a record
+/* True if the stored table has a whole tree, with the buckets that t asks for. */
+static inline bool level_table_has_tree(const struct level_table *stored, const struct table *t)
+{
+    return stored->tree_leaves == TREE_LEAVES &&
+           bucket_rule_equal(stored->tree_buckets, table_buckets(t));
+}
+
+/* Replaces what out has, but for its rule, by the sums of a leaf's record. A leaf without a record
  * gives empty sums and is trusted; one with a damaged record gives empty sums and is not. */
 err_t hash_tree_get(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf, struct bucket_sums *out,
                     bool *trusted) MUST_USE;
@@ -52,10 +59,14 @@ struct hash_tree_writer {
     struct bucket_sums delta, stored;
     struct atom_partition partition;
 };
-/* Begins to write the tree of a table. shift is the present width of the table's buckets: a tree
- * that was made with another counts as not there, and is built anew. */
+/* Has the table's record name these buckets. If the tree was made with others, it keeps only the
+ * leaves before the first one in which anything can be purged, and *puts is raised. The rest is to
+ * be built anew. */
+err_t hash_tree_follow(struct kv_txn *txn, struct level_table *table, struct bucket_rule buckets,
+                       uint64_t *puts) MUST_USE;
+/* Begins to write the tree of a table, after doing what hash_tree_follow() does. */
 err_t hash_tree_begin(struct hash_tree_writer *w, struct kv_txn *txn, struct level_table *table,
-                      uint8_t shift) MUST_USE;
+                      struct bucket_rule buckets) MUST_USE;
 /* Says of which partition the following changes are. It is cheap when partitions come in the order
  * of their tokens. */
 err_t hash_tree_partition(struct hash_tree_writer *w, struct token token, struct bytes pk) MUST_USE;

@@ -13,6 +13,7 @@
 #ifndef STORAGE_LEVEL_LEVEL_H
 #define STORAGE_LEVEL_LEVEL_H
 
+#include "cql/data/bucket.h"
 #include "cql/data/mutation.h"
 #include "cql/data/reconcile.h"
 #include "storage/level/entry_map.h"
@@ -84,8 +85,8 @@ struct level_table {
     uint64_t incarnation;
     /* deletions: of partitions. */
     uint64_t rows, statics, deletions, ranges, long_pks;
-    /* log2 of the width of its hash tree's buckets. */
-    uint8_t tree_shift;
+    /* With which its hash tree was made. */
+    struct bucket_rule tree_buckets;
     /* How many leaves the tree has, from the first one on; the others are not counted yet. */
     uint32_t tree_leaves;
     struct map_state blocks;

@@ -8,6 +8,7 @@
 
 /* Versions of a table's record: each has more behind what the one before has. */
 enum { RECORD_FIRST = 1, RECORD_WITH_TREE, RECORD_WITH_BLOCKS, RECORD_WITH_FILTER };
+enum { SHIFT_WITH_CREDIT = 0x80 };
 enum { BLOCKS_REPACK = 1, BLOCKS_DELETED = 2, BLOCKS_RENEW = 4, BLOCKS_EXTENTS = 8 };
 
 err_t level_writer_begin(struct level_writer *w, struct kv_txn *txn, struct level_table *t,
@@ -322,7 +323,9 @@ static err_t put_record(struct kv_txn *t, struct bytes key, const struct level_t
     buf_be64(&b, table->deletions);
     buf_be64(&b, table->ranges);
     buf_be64(&b, table->long_pks);
-    buf_u8(&b, table->tree_shift);
+    buf_u8(&b, table->tree_buckets.shift | (table->tree_buckets.credit_s ? SHIFT_WITH_CREDIT : 0));
+    if (table->tree_buckets.credit_s)
+        buf_be32(&b, (uint32_t)table->tree_buckets.credit_s);
     buf_be32(&b, table->tree_leaves);
     if (has_blocks)
         put_blocks(&table->blocks, &b);
@@ -377,7 +380,9 @@ err_t level_table_decode(struct bytes key, struct bytes value, struct level_tabl
     out->ranges = cur_be64(&c);
     out->long_pks = cur_be64(&c);
     if (version >= RECORD_WITH_TREE) {
-        out->tree_shift = cur_u8(&c);
+        uint8_t shift = cur_u8(&c);
+        out->tree_buckets.shift = shift & (SHIFT_WITH_CREDIT - 1);
+        out->tree_buckets.credit_s = shift & SHIFT_WITH_CREDIT ? (int32_t)cur_be32(&c) : 0;
         out->tree_leaves = cur_be32(&c);
     }
     if (version >= RECORD_WITH_BLOCKS)

@@ -308,7 +308,8 @@ static struct run_job *begin_sweep(struct store *s, struct sweep *w, bool may_wr
     run_place_copy(&j->place, &w->place);
     if (purges_too(j)) {
         j->horizons = flush_horizons(s);
-        j->purge_time_s = store_purge_time_s(s, t, s->runs.wall_s);
+        j->wall_s = s->runs.wall_s;
+        j->purge_time_s = store_purge_time_s(s, t, j->wall_s);
         j->purged_to = w->place.done;
     }
     return j;

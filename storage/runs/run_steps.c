@@ -106,7 +106,8 @@ static err_t purge_span(struct table_merge *m, struct merge_rules rules,
         p = (struct level_partition){.token = p.token, .pk = buf_bytes(&pk)};
         position.phase = MERGE_BEGIN;
         if (horizons)
-            rules.horizon_s = horizon_for_purge(horizons, rules.table, p.token, rules.now_s);
+            rules.horizon_s =
+                horizon_for_purge(horizons, rules.table, p.token, rules.merged_s, rules.now_s);
         is_done = merge_has_room(&m->w, *work, work_max);
         if (is_done)
             err = purge_partition(&m->w, &rules, &p, &position, work_max, work, &is_done);
@@ -138,11 +139,11 @@ static err_t purge_swept(struct run_job *j, struct table_merge *m, uint64_t work
     struct token_span span = {j->purged_to, j->place.done};
     struct merge_rules rules = m->rules;
     uint64_t rows = level_table_entries(t), before = *work;
-    if (j->horizons == NULL || j->purge_time_s == RUN_BARS_PURGE ||
-        span.after.value >= span.to.value)
+    if (j->horizons == NULL || span.after.value >= span.to.value)
         return OK;
     j->purged_to = span.to;
-    rules.now_s = j->purge_time_s;
+    rules.now_s = j->wall_s;
+    rules.merged_s = j->purge_time_s;
     rules.mortal = NULL;
     rules.purged = &j->purged_atoms;
     TRY(purge_span(m, rules, j->horizons, work_max, work, &span));
@@ -250,7 +251,7 @@ static err_t sweep(struct run_job *j, uint64_t work_max)
     uint64_t stretches = kv_written_stretches(j->store->env);
     struct table_merge m = {.rules = {.table = j->table,
                                       .horizon_s = INT64_MIN,
-                                      .bucket_shift = flush_tree_shift(j->table),
+                                      .buckets = table_buckets(j->table),
                                       .purged = &purged,
                                       .mortal = &j->mortal}};
     j->slices.list = catalogue_runs(&j->tables, j->table);

@@ -229,10 +229,11 @@ struct run_job {
     struct run_place place;
     /* About so many blocks of the level lie between two that get rows. */
     uint64_t block_gap;
-    /* NULL unless it purges too. It then has purged up to that token, as of that wall second. */
+    /* NULL unless it purges too. It then has purged up to that token. The times are for
+     * horizon_for_purge(). */
     struct horizons *horizons;
     struct token purged_to;
-    int64_t purge_time_s;
+    int64_t purge_time_s, wall_s;
     uint64_t purge_work, purged_rows, purged_atoms, purged_bytes;
     /* See run_job_set_others_horizon(). */
     int64_t others_horizon_s;

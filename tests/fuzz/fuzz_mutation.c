@@ -33,8 +33,10 @@ static void check_body(struct bytes body, bool valid)
         if (valid)
             require(bytes_equal(buf_bytes(&self), buf_bytes(&again)));
     }
-    struct row_filter f = {
-        .now_s = 100, .horizon_s = 50, .bucket_shift = body.n % 5, .live_only = body.n % 2};
+    struct row_filter f = {.now_s = 100,
+                           .horizon_s = 50,
+                           .buckets = {(int32_t)(body.n % 3) * 20, body.n % 5},
+                           .live_only = body.n % 2};
     err = row_clean(body, &f, &clean, &empty_clean);
     require(!valid || err == OK);
     require(row_is_live(body, 100, &live) != OK || err != OK || !f.live_only ||

@@ -65,8 +65,9 @@ static void write_all(struct pair *p, int64_t first_ts, bool is_old)
 static void digest_of(const struct read_budget *b, struct bytes result,
                       const struct read_position *end, uint8_t *out)
 {
-    assert_int_equal(
-        result_digest(result, end, b->horizon_s, bucket_shift_of_gc_grace(GRACE_S), out), OK);
+    assert_int_equal(result_digest(result, end, b->horizon_s,
+                                   (struct bucket_rule){.shift = 3 /* that of GRACE_S */}, out),
+                     OK);
 }
 
 /* Reads to the end. *merged: all chunks as one. *digests: those of each, one behind the other. */

@@ -323,7 +323,7 @@ static bool is_stronger(struct deletion a, struct deletion b)
 struct view {
     bool set, live_only;
     int64_t now_s, horizon_s;
-    uint8_t bucket_shift;
+    struct bucket_rule buckets;
 };
 
 // ttl: 0 where it does not expire. A bucket is told by trying all of them, not by arithmetic on
@@ -335,12 +335,12 @@ static bool stays(const struct view *v, bool tombstone, int32_t ttl, int64_t ldt
     if (!tombstone && (ttl == 0 || ldt > v->now_s))
         return true;
     int64_t width = 1;
-    for (int i = 0; i < v->bucket_shift; i++)
+    for (int i = 0; i < v->buckets.shift; i++)
         width *= 2;
     while (ttl / (2 * width) >= 32)
         width *= 2;
     int64_t end = width;
-    while (end <= ldt)
+    while (end <= ldt - (ttl < v->buckets.credit_s ? ttl : v->buckets.credit_s))
         end += width;
     return !v->live_only && end > v->horizon_s;
 }
@@ -509,7 +509,7 @@ static void print_row(struct bytes body, const char *what, struct bytes ck, cons
     if (v->set) {
         struct row_filter f = {.now_s = v->now_s,
                                .horizon_s = v->horizon_s,
-                               .bucket_shift = v->bucket_shift,
+                               .buckets = v->buckets,
                                .live_only = v->live_only};
         assert_int_equal(row_clean(body, &f, &clean, &empty), OK);
         assert_int_equal(row_is_live(body, v->now_s, &live), OK);
@@ -666,8 +666,11 @@ static void run_round(uint64_t seed, struct world *w)
     merge_all(w, results, groups, reversed);
 
     for (int what = 0; what < 3; what++) {
-        struct view v = {what > 0, what == 1, 9 + below(w, 6),
-                         what == 2 ? 3 + below(w, 14) : INT64_MIN, (uint8_t)below(w, 3)};
+        struct view v = {what > 0,
+                         what == 1,
+                         9 + below(w, 6),
+                         what == 2 ? 3 + below(w, 14) : INT64_MIN,
+                         {(int32_t)below(w, 4), (uint8_t)below(w, 3)}};
         struct buf expected = {0}, got = {0};
         naive_print(w, &v, reversed, &expected);
         result_print(buf_bytes(&results[0]), &v, &got);

@@ -143,19 +143,19 @@ static size_t digest_all(struct sim *s, const struct table *t, struct held *all,
 {
     uint8_t none[DIGEST_BYTES];
     int64_t horizon_s = horizon_of(s, t, all->token);
-    uint8_t shift = bucket_shift_of_gc_grace(t->options.gc_grace_seconds);
+    struct bucket_rule buckets = table_buckets(t);
     int64_t until_us = horizon_s > 0 ? resurrected_until_us(s) : 0;
     if (table_forced_purge(t, all->token.value).horizon_s > horizon_s) {
         horizon_s = table_forced_purge(t, all->token.value).horizon_s;
-        shift = 0;
+        buckets = (struct bucket_rule){0};
     }
     struct buf newer = {0};
     size_t kept = 0;
-    if (sim_true_digest(bytes_of("", 0), horizon_s, shift, none) != OK)
+    if (sim_true_digest(bytes_of("", 0), horizon_s, buckets, none) != OK)
         sim_fail(s, "no digest");
     for (size_t i = 0; i < count; i++) {
         struct bytes whole = until_us ? newer_than(t, &all[i], until_us, &newer) : all[i].whole;
-        if (sim_true_digest(whole, horizon_s, shift, all[i].digest) != OK)
+        if (sim_true_digest(whole, horizon_s, buckets, all[i].digest) != OK)
             sim_fail(s, "node %u: no digest", all[i].node);
         if (memcmp(all[i].digest, none, sizeof none) != 0)
             all[kept++] = all[i];

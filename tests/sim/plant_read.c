@@ -46,20 +46,21 @@ static void without_tombstones(struct bytes result, struct buf *out)
 
 WRAPS(result_digest);
 err_t __wrap_result_digest(struct bytes result, const struct read_position *end, int64_t horizon_s,
-                           uint8_t bucket_shift, uint8_t out[DIGEST_BYTES])
+                           struct bucket_rule buckets, uint8_t out[DIGEST_BYTES])
 {
     if (!plant_is(PLANT_DIGEST_WITHOUT_TOMBSTONES))
-        return __real_result_digest(result, end, horizon_s, bucket_shift, out);
+        return __real_result_digest(result, end, horizon_s, buckets, out);
     struct buf b = {0};
     without_tombstones(result, &b);
-    err_t err = __real_result_digest(buf_bytes(&b), end, horizon_s, bucket_shift, out);
+    err_t err = __real_result_digest(buf_bytes(&b), end, horizon_s, buckets, out);
     buf_free(&b);
     return err;
 }
 
-err_t sim_true_digest(struct bytes result, int64_t horizon_s, uint8_t bucket_shift, uint8_t *out)
+err_t sim_true_digest(struct bytes result, int64_t horizon_s, struct bucket_rule buckets,
+                      uint8_t *out)
 {
-    return __real_result_digest(result, NULL, horizon_s, bucket_shift, out);
+    return __real_result_digest(result, NULL, horizon_s, buckets, out);
 }
 
 /* --- Read repair writes with a new timestamp -------------------------------------------------- */

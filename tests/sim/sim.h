@@ -830,7 +830,7 @@ void plant_counter_reply(struct message *m);
 void plant_options(struct sim_options *o);
 /* The digest of an answer that no planted bug has touched, for checks, but for what may be purged.
  * out: DIGEST_BYTES. */
-err_t sim_true_digest(struct bytes result, int64_t horizon_s, uint8_t bucket_shift,
+err_t sim_true_digest(struct bytes result, int64_t horizon_s, struct bucket_rule buckets,
                       uint8_t *out) MUST_USE;
 /* Whose replicas a request has found for a token, for bugs that look at them later. */
 struct replicas;

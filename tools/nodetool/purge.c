@@ -13,6 +13,7 @@ static const struct {
      "within gc_grace_seconds; all can be purged once they are repaired after "},
     {"repair", "a replica may still lack them, but reads no longer count them; all can be purged "
                "with nodetool forcecompact, or once they are repaired after "},
+    {"ttl", "older values may not have expired yet; all can be purged after "},
     {"membership",
      "until replicas have stopped changing, and this node has compared its clock with the others"},
     {"transactions",

@@ -3,7 +3,7 @@
 #include "cql/plan/ddl/ddl_priv.h"
 #include "cql/plan/type_resolve.h"
 #include "cql/schema/cdc.h"
-#include "cql/schema/purged.h"
+#include "cql/schema/expiry.h"
 
 bool plan_is_ddl(enum ast_statement_kind kind)
 {
@@ -325,14 +325,30 @@ static void warn_of_short_ttl(struct ddl *d, const struct ast_properties *with)
         (mode != TOMBSTONE_GC_REPAIR && mode != TOMBSTONE_GC_TIMEOUT))
         return;
     value_put(d->env->warnings,
-              arena_printf(d->arena,
-                           "Expired values keep their whole size for gc_grace_seconds (%lld). With "
-                           "default_time_to_live = %lld and steady inserts, %.*s.%.*s will need at "
-                           "least %lld times the disk space of its live data. Lower "
-                           "gc_grace_seconds, or set tombstone_gc = {'mode': 'immediate'} if its "
-                           "data only expires and is never deleted",
-                           grace_s, ttl_s, BYTES_FMT(t->keyspace), BYTES_FMT(t->name),
-                           1 + grace_s / ttl_s));
+              arena_printf(
+                  d->arena,
+                  "Values keep their whole size for gc_grace_seconds (%lld), even if they expire "
+                  "sooner. With default_time_to_live = %lld and steady inserts, %.*s.%.*s "
+                  "will need at least %lld times the disk space of its live data. Set "
+                  "tombstone_gc = {'mode': 'ttl'} if no value needs a longer TTL, or "
+                  "lower gc_grace_seconds",
+                  grace_s, ttl_s, BYTES_FMT(t->keyspace), BYTES_FMT(t->name), grace_s / ttl_s));
+}
+
+static void warn_of_unproven_limit(struct ddl *d, const struct ast_properties *with)
+{
+    const struct schema_event *e = &d->change->event;
+    const struct table *t = schema_table(d->change->schema, e->keyspace, e->name);
+    if (d->env->warnings && t && sets_expiry(with) && ttl_limit_of(&t->options) &&
+        t->purged.ttl.proven_s == 0)
+        value_put(d->env->warnings,
+                  arena_printf(d->arena,
+                               "%.*s.%.*s refuses longer TTLs from now on, but is purged as in the "
+                               "mode 'repair' until its stored data is known to obey the limit. "
+                               "That takes a repair and at least twice its gc_grace_seconds (%d), "
+                               "so consider lowering that. nodetool health shows the progress",
+                               BYTES_FMT(t->keyspace), BYTES_FMT(t->name),
+                               t->options.gc_grace_seconds));
 }
 
 static void warn_of_lost_hints(struct ddl *d, const struct ast_properties *with)
@@ -346,8 +362,7 @@ static void warn_of_lost_hints(struct ddl *d, const struct ast_properties *with)
                   arena_printf(d->arena,
                                "%.*s.%.*s accepts no hints and no replayed batches, because its "
                                "tombstone_gc mode is immediate. A replica that misses a write gets "
-                               "it only by repair. If the data only expires, set "
-                               "default_time_to_live and gc_grace_seconds above 0",
+                               "it only by repair. If all its data has a TTL, use the mode 'ttl'",
                                BYTES_FMT(t->keyspace), BYTES_FMT(t->name)));
 }
 
@@ -366,6 +381,7 @@ err_t plan_ddl(const struct ast_statement *st, const struct schema *schema, stru
             st->kind == AST_CREATE_TABLE ? &st->create_table.with : &st->alter_table.with;
         warn_of_boolean_cdc(&d, with);
         warn_of_short_ttl(&d, with);
+        warn_of_unproven_limit(&d, with);
         warn_of_lost_hints(&d, with);
     }
     if (!(change->schema->marks & SCHEMA_HAS_CHANGES) && !(schema->marks & SCHEMA_HAS_CHANGES))

@@ -14,6 +14,7 @@
 
 #include "cql/base/order.h"
 #include "cql/schema/compact.h"
+#include "cql/schema/expiry.h"
 #include "cql/types/key.h"
 #include "cql/types/key_form.h"
 #include "cql/types/value.h"
@@ -159,7 +160,7 @@ static err_t eval_ttl(struct work *w)
 {
     struct exec_env *env = &w->env;
     struct bytes v;
-    w->ttl = w->modify->table->options.default_time_to_live;
+    w->ttl = table_default_ttl(w->modify->table);
     if (w->modify->kind == MODIFY_DELETE || w->modify->ttl == NULL)
         return OK;
     TRY(term_eval(w->modify->ttl, env, &v));
@@ -239,6 +240,8 @@ static err_t begin_work(struct modify_run *r, struct work *w)
         w->keys_count = 0;
     TRY(eval_timestamp(m->timestamp, env, &w->timestamp));
     TRY(eval_ttl(w));
+    if (!table_takes_ttl(m->table, w->ttl) && m->kind != MODIFY_DELETE)
+        TRY(table_refuse_ttl(m->table, w->ttl, env->fail));
     TRY(check_timestamp(env, w->timestamp));
     if (w->keys_count == 0)
         return OK;

@@ -1,5 +1,6 @@
 /* Changes to the directories of materialized views: see directory.h. */
 #include "cql/schema/change/change_priv.h"
+#include "cql/schema/expiry.h"
 #include "cql/schema/index.h"
 
 /* One step while it is applied. */
@@ -62,6 +63,7 @@ static err_t add(struct stepping *x, const struct table *base, const struct inde
     t->name = arena_printf(a, "%.*s" DIRECTORY_INFIX "%u", BYTES_FMT(view->name), t->slot);
     t->id = env->new_table_id;
     t->options = table_options_default(a);
+    expiry_follow_base(a, base, t);
     for (size_t i = 0; i < sizeof columns / sizeof *columns; i++)
         table_add_column(x->next, t,
                          (struct column){.name = bytes_str(columns[i].name),

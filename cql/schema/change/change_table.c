@@ -1,9 +1,9 @@
 /* Changes to tables. Source of rules and texts: Apache Cassandra 5.0's behaviour. */
 #include "cql/schema/change/change_priv.h"
 #include "cql/schema/compact.h"
+#include "cql/schema/expiry.h"
 #include "cql/schema/notes.h"
 #include "cql/schema/options/options_priv.h"
-#include "cql/schema/purge_records.h"
 #include "cql/schema/rounds.h"
 #include "cql/types/custom.h"
 
@@ -216,6 +216,9 @@ static err_t check_counter_options(const struct table_options *o, struct fail *f
     if (o->default_time_to_live > 0)
         return fail_set(fail, ERR_INVALID,
                         "Cannot set default_time_to_live on a table with counters");
+    if (o->tombstone_gc.mode == TOMBSTONE_GC_TTL)
+        return fail_set(fail, ERR_INVALID,
+                        "Cannot set the tombstone_gc mode 'ttl' on a table with counters");
     /* What is kept for a replica cannot be added up. */
     if (o->sloppy_quorum)
         return fail_set(fail, ERR_INVALID, "Cannot set sloppy_quorum on a table with counters");
@@ -350,6 +353,10 @@ static err_t create_table(const struct schema *s, struct schema *next,
     change_add_dense_value(next, t);
     TRY(siblings_apply(a, &def->with, t, fail));
     TRY(check_transactional(t, fail));
+    TRY(ttl_limit_check_options(&t->options, fail));
+    if (env->gives_credit)
+        expiry_give_credit(a, t);
+    ttl_note_options(next, NULL, t);
     schema_add_table(next, t);
     return OK;
 }
@@ -666,7 +673,12 @@ static err_t alter_options(struct schema *next, struct table *t,
     TRY(table_options_apply(&next->arena, with, false, &t->options, fail));
     TRY(siblings_apply(&next->arena, with, t, fail));
     TRY(check_transactional(t, fail));
-    return t->is_counter ? check_counter_options(&t->options, fail) : OK;
+    if (t->options.tombstone_gc.mode == TOMBSTONE_GC_TTL && t->kind != TABLE_KIND_USER)
+        return fail_set(fail, ERR_INVALID, "Cannot set the tombstone_gc mode 'ttl' on %s",
+                        table_traits(t)->phrase);
+    if (t->is_counter)
+        TRY(check_counter_options(&t->options, fail));
+    return ttl_limit_check_options(&t->options, fail);
 }
 
 err_t schema_alter_table_options(const struct schema *s, const struct table *t,
@@ -686,6 +698,7 @@ err_t schema_alter_table_options(const struct schema *s, const struct table *t,
         return err;
     }
     purged_note_alter(&next->arena, t, copy, now);
+    ttl_note_options(next, t, copy);
     table_updated(s, next, t, change);
     return OK;
 }

@@ -18,13 +18,18 @@ static err_t view_id(const struct schema_properties *with, const struct schema_e
 }
 
 /* Our own options that only the base table can have. */
-static err_t check_own_options(const struct schema_properties *with, struct fail *fail)
+static err_t check_own_options(const struct schema_properties *with, const struct table_options *o,
+                               struct fail *fail)
 {
     const struct schema_property *cdc = properties_find(with, "cdc");
     TRY(own_options_check_view(with, fail));
     if (cdc && cdc->is_map)
         return fail_set(fail, ERR_INVALID,
                         "Cannot enable CDC for a materialized view: follow its base table");
+    if (o->tombstone_gc.mode == TOMBSTONE_GC_TTL)
+        return fail_set(fail, ERR_INVALID,
+                        "Cannot set the tombstone_gc mode 'ttl' on a materialized view: it has the "
+                        "TTL limit of its base table");
     return OK;
 }
 
@@ -91,7 +96,7 @@ err_t schema_create_view(const struct schema *s, const struct mview *def,
     if (err == OK)
         err = table_options_check(with, &v->options, fail);
     if (err == OK)
-        err = check_own_options(with, fail);
+        err = check_own_options(with, &v->options, fail);
     if (err == OK && v->options.default_time_to_live)
         err = fail_set(fail, ERR_INVALID,
                        "Cannot set default_time_to_live for a materialized view. Data in a "
@@ -126,7 +131,7 @@ err_t schema_alter_view(const struct schema *s, const struct mview *was,
     if (err == OK)
         err = table_options_check(with, &fresh, fail);
     if (err == OK)
-        err = check_own_options(with, fail);
+        err = check_own_options(with, &fresh, fail);
     if (err == OK)
         err = table_options_apply(&next->arena, with, false, &v->options, fail);
     if (err == OK && v->options.gc_grace_seconds == 0)

@@ -12,7 +12,6 @@
 #include <stdlib.h>
 
 /* 20 years: Attributes.MAX_TTL. */
-#define TTL_MAX_S 630720000
 
 const struct schema_property *properties_find(const struct schema_properties *p, const char *name)
 {

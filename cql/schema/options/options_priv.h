@@ -6,6 +6,8 @@
 #include "cql/schema/own_options_priv.h"
 #include "cql/schema/schema_priv.h"
 
+#define TTL_MAX_S 630720000
+
 /* Returns NULL if the property is not given. */
 const struct schema_property *properties_find(const struct schema_properties *p, const char *name);
 /* Gives the property's text, which is null if it is absent. ERR_SYNTAX: it is a map. */

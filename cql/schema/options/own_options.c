@@ -3,16 +3,20 @@
 
 /* --- tombstone_gc ----------------------------------------------------------------------------- */
 
-static const char *const gc_modes[] = {"repair", "timeout", "immediate", "disabled"};
+static const char *const gc_modes[] = {"repair", "timeout", "immediate", "disabled", "ttl"};
 
-/* The version is followed by the mode, and by the delay as a big-endian int. */
+/* The version is followed by the mode, and by the delay as a big-endian int. The mode ttl has
+ * max_ttl_s behind that. */
 static void tombstone_gc_decode(struct bytes v, struct table_options *o)
 {
-    o->tombstone_gc = (struct tombstone_gc){TOMBSTONE_GC_REPAIR, 3600};
-    if (v.n == 6 && v.p[0] == 1 && v.p[1] <= TOMBSTONE_GC_DISABLED &&
-        load_be32(v.p + 2) <= INT32_MAX)
-        o->tombstone_gc =
-            (struct tombstone_gc){(enum tombstone_gc_mode)v.p[1], (int32_t)load_be32(v.p + 2)};
+    o->tombstone_gc = (struct tombstone_gc){TOMBSTONE_GC_REPAIR, 3600, 0};
+    if (v.n < 6 || v.p[0] != 1 || v.p[1] > TOMBSTONE_GC_TTL ||
+        v.n != (v.p[1] == TOMBSTONE_GC_TTL ? 10 : 6))
+        return;
+    uint32_t delay_s = load_be32(v.p + 2), max_ttl_s = v.n == 10 ? load_be32(v.p + 6) : 0;
+    if (delay_s <= INT32_MAX && max_ttl_s <= TTL_MAX_S)
+        o->tombstone_gc = (struct tombstone_gc){(enum tombstone_gc_mode)v.p[1], (int32_t)delay_s,
+                                                (int32_t)max_ttl_s};
 }
 
 void tombstone_gc_write(struct arena *a, struct option_map *extensions, struct tombstone_gc gc)
@@ -21,9 +25,11 @@ void tombstone_gc_write(struct arena *a, struct option_map *extensions, struct t
         option_map_del(extensions, bytes_str("tombstone_gc"));
         return;
     }
-    uint8_t v[6] = {1, (uint8_t)gc.mode};
+    uint8_t v[10] = {1, (uint8_t)gc.mode};
     store_be32(v + 2, (uint32_t)gc.propagation_delay_s);
-    option_map_put(a, extensions, bytes_str("tombstone_gc"), bytes_of(v, sizeof v));
+    store_be32(v + 6, (uint32_t)gc.max_ttl_s);
+    option_map_put(a, extensions, bytes_str("tombstone_gc"),
+                   bytes_of(v, gc.mode == TOMBSTONE_GC_TTL ? 10 : 6));
 }
 
 static err_t tombstone_gc_option(struct arena *a, const struct schema_properties *p, bool is_new,
@@ -34,18 +40,18 @@ static err_t tombstone_gc_option(struct arena *a, const struct schema_properties
     TRY(properties_map(p, "tombstone_gc", &m, fail));
     if (!m)
         return OK;
-    struct tombstone_gc gc = {TOMBSTONE_GC_REPAIR, 3600};
+    struct tombstone_gc gc = {TOMBSTONE_GC_REPAIR, 3600, 0};
     for (size_t i = 0; i < m->count; i++) {
         struct bytes key = m->items[i].key, value = m->items[i].value;
         if (bytes_equal_str(key, "mode")) {
             int mode = TOMBSTONE_GC_REPAIR;
-            while (mode <= TOMBSTONE_GC_DISABLED &&
+            while (mode <= TOMBSTONE_GC_TTL &&
                    !bytes_equal_nocase(value, bytes_str(gc_modes[mode])))
                 mode++;
-            if (mode > TOMBSTONE_GC_DISABLED)
+            if (mode > TOMBSTONE_GC_TTL)
                 return fail_set(fail, ERR_CONFIG,
                                 "Invalid value '%.*s' for tombstone_gc sub-option 'mode': only "
-                                "'timeout', 'repair', "
+                                "'timeout', 'repair', 'ttl', "
                                 "'immediate' and 'disabled' are allowed",
                                 BYTES_FMT(value));
             gc.mode = (enum tombstone_gc_mode)mode;
@@ -56,14 +62,22 @@ static err_t tombstone_gc_option(struct arena *a, const struct schema_properties
                                 "'propagation_delay_in_seconds': it must be "
                                 "a number of seconds of 0 or more",
                                 BYTES_FMT(value));
+        } else if (bytes_equal_str(key, "max_ttl_in_seconds")) {
+            if (!option_int(value, &gc.max_ttl_s) || gc.max_ttl_s < 1 || gc.max_ttl_s > TTL_MAX_S)
+                return fail_set(fail, ERR_CONFIG,
+                                "Invalid value '%.*s' for tombstone_gc sub-option "
+                                "'max_ttl_in_seconds': it must be a number from 1 to %d",
+                                BYTES_FMT(value), TTL_MAX_S);
         } else {
             return fail_set(fail, ERR_CONFIG,
-                            "Invalid tombstone_gc sub-option '%.*s': only 'mode' and "
-                            "'propagation_delay_in_seconds' are "
-                            "allowed",
+                            "Invalid tombstone_gc sub-option '%.*s': only 'mode', "
+                            "'max_ttl_in_seconds' and 'propagation_delay_in_seconds' are allowed",
                             BYTES_FMT(key));
         }
     }
+    if (gc.max_ttl_s && gc.mode != TOMBSTONE_GC_TTL)
+        return fail_set(fail, ERR_CONFIG,
+                        "The tombstone_gc sub-option 'max_ttl_in_seconds' needs the mode 'ttl'");
     tombstone_gc_write(a, &options->extensions, gc);
     return OK;
 }
@@ -71,7 +85,10 @@ static err_t tombstone_gc_option(struct arena *a, const struct schema_properties
 static void tombstone_gc_print(const struct table *t, struct buf *out)
 {
     struct tombstone_gc gc = t->options.tombstone_gc;
-    buf_printf(out, "{'mode': '%s', 'propagation_delay_in_seconds': '%d'}", gc_modes[gc.mode],
+    buf_u8(out, '{');
+    if (gc.max_ttl_s)
+        buf_printf(out, "'max_ttl_in_seconds': '%d', ", gc.max_ttl_s);
+    buf_printf(out, "'mode': '%s', 'propagation_delay_in_seconds': '%d'}", gc_modes[gc.mode],
                gc.propagation_delay_s);
 }
 

@@ -19,20 +19,6 @@ enum {
     STALLED_US = 60 * 1000 * 1000,
 };
 
-static const char *duration(int64_t us, char *text, size_t n)
-{
-    int64_t s = us / 1000000;
-    if (s < 120)
-        snprintf(text, n, "%lld s", (long long)s);
-    else if (s < 2 * 3600)
-        snprintf(text, n, "%lld min", (long long)s / 60);
-    else if (s < 2 * 86400)
-        snprintf(text, n, "%lld h", (long long)s / 3600);
-    else
-        snprintf(text, n, "%lld days", (long long)s / 86400);
-    return text;
-}
-
 /* A node runs if it was heard of lately, and clearly after this node found it down. */
 static const char *advice(const struct judge *j, const struct member *m, int64_t silence_us,
                           int64_t down_us)
@@ -696,6 +682,7 @@ json_t *health_judge(const struct admin *a, const struct snapshot *s, enum healt
     judge_lost_writes(&j);
     health_judge_keyspaces(&j);
     judge_directories(&j);
+    health_judge_ttl_limits(&j);
     judge_schema(&j);
     judge_versions(&j);
     judge_voters(&j);

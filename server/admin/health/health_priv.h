@@ -32,8 +32,25 @@ static inline void note(struct judge *j, enum health h, enum health_item item, j
                                     "action", action));
 }
 
+/* Writes a duration in its largest useful unit, and returns `text`. */
+static inline const char *duration(int64_t us, char *text, size_t n)
+{
+    int64_t s = us / 1000000;
+    if (s < 120)
+        snprintf(text, n, "%lld s", (long long)s);
+    else if (s < 2 * 3600)
+        snprintf(text, n, "%lld min", (long long)s / 60);
+    else if (s < 2 * 86400)
+        snprintf(text, n, "%lld h", (long long)s / 3600);
+    else
+        snprintf(text, n, "%lld days", (long long)s / 86400);
+    return text;
+}
+
 /* health_keyspaces.c: checks the replication and the quorums of all keyspaces, and the requests
  * that fail as Unavailable. */
 void health_judge_keyspaces(struct judge *j);
+/* health_expiry.c: says for what the TTL limits of tables wait. */
+void health_judge_ttl_limits(struct judge *j);
 
 #endif

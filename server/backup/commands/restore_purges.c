@@ -1,6 +1,7 @@
 /* See restore_purges.h. */
 #include "server/backup/commands/restore_purges.h"
 
+#include "cql/schema/expiry.h"
 #include "cql/schema/rounds.h"
 #include "cql/types/value.h"
 

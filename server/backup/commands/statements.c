@@ -3,6 +3,7 @@
 
 #include "cql/schema/cdc.h"
 #include "cql/schema/describe/describe.h"
+#include "cql/schema/expiry.h"
 #include "cql/schema/index.h"
 #include "cql/schema/notes.h"
 #include "server/backup/commands/permissions.h"
@@ -234,6 +235,11 @@ static void add_table_itself(struct statements *s, const struct table *t, struct
     bool exists = s->is && schema_table(s->is, keyspace, name);
     copy.keyspace = keyspace;
     copy.name = name;
+    if (s->is && table_ttl_stage(t) != TTL_SETTLED) { /* it may have data above its TTL limit */
+        copy.options.tombstone_gc.max_ttl_s = t->purged.ttl.proven_s;
+        if (t->purged.ttl.proven_s == 0 && table_gc_goes_by_repair(t))
+            copy.options.tombstone_gc.mode = TOMBSTONE_GC_REPAIR;
+    }
     if (s->is && !exists)
         add_masks(s, t, &copy);
     if (t->is_compact)

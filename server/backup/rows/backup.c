@@ -384,7 +384,8 @@ static err_t map_partitions(struct task *t, const struct coord_mutation **out, s
     while (*count < BATCH_MUTATIONS && it.cur.p - start < BATCH_BYTES &&
            result_next(&it, &pk, &ops)) {
         struct buf m = buf_in(&t->batch);
-        TRY(restore_map_put(&t->map, t->table, t->b->shard->host.now.wall, pk, &ops, &m, &t->rows));
+        TRY(restore_map_put(&t->map, t->table, t->b->shard->host.now.wall, pk, &ops, &m, &t->rows,
+                            &t->ask->fail));
         result_leave(&it, &ops);
         TRY(mutation_validate(buf_bytes(&m)));
         all[(*count)++] = (struct coord_mutation){t->table, token_of_key(pk), buf_bytes(&m)};
@@ -413,9 +414,10 @@ static err_t make_batch(struct task *t, struct coord_write_options *o)
     if (t->source->map == NULL)
         return convert_piece(t, o);
     err_t err = map_partitions(t, &o->mutations, &o->count);
-    return err == OK ? OK
-                     : fail_set(&t->ask->fail, err, "A backup file of %.*s.%.*s is damaged",
-                                BYTES_FMT(t->table->keyspace), BYTES_FMT(t->table->name));
+    return err != ERR_CORRUPT
+               ? err
+               : fail_set(&t->ask->fail, err, "A backup file of %.*s.%.*s is damaged",
+                          BYTES_FMT(t->table->keyspace), BYTES_FMT(t->table->name));
 }
 
 static void end_write(struct task *t, err_t err)

@@ -230,6 +230,8 @@ void upkeep_chunk_sent(struct upkeep *u, err_t err)
     x->rows += x->write.rows_count;
     if (u->shard->is_drained)
         err = ERR_CANCELLED;
+    else if (err == ERR_INVALID)
+        fail_set(&ask_of(u)->fail, err, "%.*s", BYTES_FMT(why));
     else if (err != OK)
         fail_set(&ask_of(u)->fail, err,
                  "the rows of %s cannot be sent to their replicas: %.*s. Run the command again "
@@ -260,9 +262,9 @@ void upkeep_restore_some(struct upkeep *u)
         upkeep_answer(u, OK, u->restore_seq);
         return;
     }
-    err_t err = must_send(u)
-                    ? send_chunk(u, &done)
-                    : store_restore_step(u->restore, u->shard->host.now, &u->restore_seq, &done);
+    err_t err = must_send(u) ? send_chunk(u, &done)
+                             : store_restore_step(u->restore, u->shard->host.now, &u->restore_seq,
+                                                  &done, &ask_of(u)->fail);
     if (err == ERR_OVERLOADED)
         u->restore_full = true;
     else if (err != OK)

@@ -1,7 +1,7 @@
 /* The gate for what only newer programs can read: see features.h. */
 #include "server/cluster/metadata/metadata_priv.h"
 
-#include "cql/schema/purge_records.h"
+#include "cql/schema/expiry.h"
 
 static const char too_old[] = "this cluster uses features that need a newer version of Helenus "
                               "than this node runs: upgrade the node";
@@ -32,6 +32,7 @@ uint32_t metadata_schema_features(const struct schema *before, const struct sche
         {SCHEMA_HAS_USER_MASKS, FEATURE_USER_MASKS},
         {SCHEMA_HAS_DIRECTORIES, FEATURE_DIRECTORIES},
         {SCHEMA_HAS_FORCED_PURGES, FEATURE_FORCED_PURGES},
+        {SCHEMA_HAS_TTL_LIMITS, FEATURE_EXPIRY},
     };
     /* A feature includes all that have lower numbers. */
     uint32_t needed = FEATURE_NONE;
@@ -80,9 +81,9 @@ uint32_t metadata_features_for(struct metadata *m, const struct schema *s)
             needed = wants[i].feature;
     /* Any user's table may need these, without a change of the schema that says so. */
     static const uint32_t of_any[] = {
-        FEATURE_BLOCKS,      FEATURE_ROUND_TIME, FEATURE_LOG_BUNDLES,   FEATURE_RUNS,
-        FEATURE_EXTENTS,     FEATURE_DUMPS,      FEATURE_INDEX_RUNS,    FEATURE_FILTERS,
-        FEATURE_DIRECTORIES, FEATURE_FLOORS,     FEATURE_FLOORED_PURGES};
+        FEATURE_BLOCKS,      FEATURE_ROUND_TIME, FEATURE_LOG_BUNDLES,    FEATURE_RUNS,
+        FEATURE_EXTENTS,     FEATURE_DUMPS,      FEATURE_INDEX_RUNS,     FEATURE_FILTERS,
+        FEATURE_DIRECTORIES, FEATURE_FLOORS,     FEATURE_FLOORED_PURGES, FEATURE_EXPIRY};
     for (size_t i = 0; i < sizeof of_any / sizeof *of_any; i++)
         if (s->next_slot > SCHEMA_SLOT_USER_FIRST && needed < of_any[i] &&
             metadata_all_know(m, of_any[i]) && metadata_can_use(m, of_any[i]))
@@ -179,11 +180,22 @@ static err_t floor_purges(void *tag, struct schema *base, struct now now, struct
     return OK;
 }
 
-void metadata_features_tick(struct metadata *m)
+static err_t give_credit(void *tag, struct schema *base, struct now now, struct schema **out)
 {
-    if (m->state == NULL || !(m->state->schema->marks & SCHEMA_HAS_UNFLOORED) || m->queue_count ||
-        !metadata_is_first_voter(m))
-        return;
+    (void)tag, (void)now;
+    *out = schema_give_credit(base);
+    return OK;
+}
+
+static void propose_credit(struct metadata *m)
+{
+    struct proposal *p = metadata_proposal_new(m, METADATA_SCHEMA);
+    p->schema.change = give_credit;
+    metadata_proposal_add(m, p);
+}
+
+static void propose_floors(struct metadata *m)
+{
     bool is_in_force = m->state->features >= FEATURE_FLOORED_PURGES;
     if (!is_in_force && (!metadata_all_know(m, FEATURE_FLOORED_PURGES) ||
                          !metadata_can_use(m, FEATURE_FLOORED_PURGES)))
@@ -193,6 +205,18 @@ void metadata_features_tick(struct metadata *m)
     p->schema.change = floor_purges;
     p->change.id = FEATURE_FLOORED_PURGES;
     metadata_proposal_add(m, p);
+}
+
+void metadata_features_tick(struct metadata *m)
+{
+    uint32_t marks = m->state ? m->state->schema->marks : 0;
+    if (!(marks & (SCHEMA_HAS_UNFLOORED | SCHEMA_LACKS_CREDIT)) || m->queue_count ||
+        !metadata_is_first_voter(m))
+        return;
+    if (marks & SCHEMA_HAS_UNFLOORED)
+        propose_floors(m);
+    else if (m->state->features >= FEATURE_EXPIRY)
+        propose_credit(m);
 }
 
 /* --- What this node can follow ---------------------------------------------------------------- */

@@ -117,9 +117,7 @@ static void fill_in(const struct run *r, struct message_read *m)
 {
     if (m->digest_wanted)
         assert_int_equal(
-            result_digest(BYTES_NULL, NULL, m->horizon_s,
-                          bucket_shift_of_gc_grace(r->c.table->options.gc_grace_seconds),
-                          m->digest),
+            result_digest(BYTES_NULL, NULL, m->horizon_s, table_buckets(r->c.table), m->digest),
             OK);
 }
 

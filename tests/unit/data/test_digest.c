@@ -15,7 +15,7 @@
 static void digest_of(struct bytes result, const struct read_position *end, int64_t purge,
                       uint8_t *out)
 {
-    assert_int_equal(result_digest(result, end, purge, 0, out), OK);
+    assert_int_equal(result_digest(result, end, purge, (struct bucket_rule){.shift = 0}, out), OK);
 }
 
 static void equal_where_the_content_is(void **state)
@@ -96,9 +96,11 @@ static void leaves_out_what_may_be_purged(void **state)
     digest_of(buf_bytes(&kept), NULL, 40, x);
     assert_memory_not_equal(x, y, DIGEST_BYTES);
     // By whole buckets, here of 16 s.
-    assert_int_equal(result_digest(buf_bytes(&kept), NULL, 47, 4, x), OK);
+    assert_int_equal(result_digest(buf_bytes(&kept), NULL, 47, (struct bucket_rule){.shift = 4}, x),
+                     OK);
     assert_memory_not_equal(x, y, DIGEST_BYTES);
-    assert_int_equal(result_digest(buf_bytes(&kept), NULL, 48, 4, x), OK);
+    assert_int_equal(result_digest(buf_bytes(&kept), NULL, 48, (struct bucket_rule){.shift = 4}, x),
+                     OK);
     assert_memory_equal(x, y, DIGEST_BYTES);
     buf_free(&kept);
     buf_free(&purged);
@@ -151,7 +153,8 @@ static void refuses_what_is_malformed(void **state)
             whole &= !it.cur.bad;
             uint8_t *copy = malloc(n ? n : 1); // the sanitizer sees a step too far
             memcpy(copy, all.p, n);
-            err_t err = result_digest(bytes_of(copy, n), NULL, INT64_MIN, 0, digest);
+            err_t err = result_digest(bytes_of(copy, n), NULL, INT64_MIN,
+                                      (struct bucket_rule){.shift = 0}, digest);
             assert_int_equal(err, whole ? OK : ERR_CORRUPT);
             free(copy);
         }

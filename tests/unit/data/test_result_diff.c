@@ -89,10 +89,13 @@ static void applied_it_makes_replicas_equal(void **state)
         assert_false(out.more);
         bool lacking[HISTORY_REPLICAS] = {0};
         uint8_t digests[2][DIGEST_BYTES];
-        assert_int_equal(result_digest(buf_bytes(&merged), NULL, INT64_MIN, 0, digests[0]), OK);
+        assert_int_equal(
+            result_digest(buf_bytes(&merged), NULL, INT64_MIN, (struct bucket_rule){0}, digests[0]),
+            OK);
         for (uint32_t i = 0; i < h.replicas_count; i++) {
-            assert_int_equal(
-                result_digest(buf_bytes(&h.replicas[i]), NULL, INT64_MIN, 0, digests[1]), OK);
+            assert_int_equal(result_digest(buf_bytes(&h.replicas[i]), NULL, INT64_MIN,
+                                           (struct bucket_rule){0}, digests[1]),
+                             OK);
             lacking[i] = memcmp(digests[0], digests[1], DIGEST_BYTES) != 0;
         }
         bool told[HISTORY_REPLICAS] = {0};
@@ -129,7 +132,7 @@ static void applied_it_makes_replicas_equal(void **state)
 
 static bool stays(struct deletion d, int64_t horizon_s)
 {
-    return !bucket_is_purgeable(d.local_deletion_s, 0, 0, horizon_s);
+    return !bucket_is_purgeable(d.local_deletion_s, 0, (struct bucket_rule){0}, horizon_s);
 }
 
 // What a purge leaves of a replica.
@@ -212,8 +215,9 @@ static void behind_a_horizon_only_what_matters_is_sent(void **state)
                              OK);
             expect_same(seed, buf_bytes(&alone.live), buf_bytes(&out.live));
             buf_free(&alone.live);
-            assert_int_equal(
-                result_digest(buf_bytes(&h.replicas[i]), NULL, horizon_s, 0, digests[i > 0]), OK);
+            assert_int_equal(result_digest(buf_bytes(&h.replicas[i]), NULL, horizon_s,
+                                           (struct bucket_rule){0}, digests[i > 0]),
+                             OK);
             if (memcmp(digests[0], digests[i > 0], DIGEST_BYTES) != 0)
                 fail_msg("seed %lu: replica %u differs behind the horizon", (unsigned long)seed, i);
         }

@@ -275,11 +275,6 @@ void cluster_random_fill(struct cluster *w, size_t mutations, uint32_t percent)
 
 /* --- What a shard is asked -------------------------------------------------------------------- */
 
-static uint8_t shift_of(const struct cluster *w)
-{
-    return bucket_shift_of_gc_grace(w->table->options.gc_grace_seconds);
-}
-
 static bool damaged(const struct cluster_replica *r, struct bytes pk, uint8_t kind, struct bytes ck)
 {
     for (size_t i = 0; i < r->damage_count; i++) {
@@ -306,7 +301,7 @@ static uint8_t kind_of(const struct op *op, struct bytes *ck)
 static bool op_sum(const struct cluster *w, struct bytes pk, const struct op *op, int64_t horizon_s,
                    struct tree_sum *out)
 {
-    struct bucket_sums sums = {.shift = shift_of(w)};
+    struct bucket_sums sums = {.rule = table_buckets(w->table)};
     struct bytes ck;
     uint8_t kind = kind_of(op, &ck);
     struct atom_partition p = atom_partition_of(&w->table->id, pk);
@@ -519,7 +514,8 @@ struct fetch {
 static void clean_body(struct cluster *w, struct bytes body, int64_t horizon_s, struct buf *out,
                        bool *empty)
 {
-    struct row_filter f = {.now_s = now_s(w), .horizon_s = horizon_s, .bucket_shift = shift_of(w)};
+    struct row_filter f = {
+        .now_s = now_s(w), .horizon_s = horizon_s, .buckets = table_buckets(w->table)};
     assert_int_equal(row_clean(body, &f, out, empty), OK);
 }
 
@@ -788,8 +784,8 @@ void cluster_purge(struct cluster *w, size_t replica, int64_t horizon_s)
                     op_put_row(&slice, op.ck, buf_bytes(&body));
                 else if (!empty)
                     op_put_static_row(&slice, buf_bytes(&body));
-            } else if (!bucket_is_purgeable(op.deletion.local_deletion_s, 0, shift_of(w),
-                                            horizon_s)) {
+            } else if (!bucket_is_purgeable(op.deletion.local_deletion_s, 0,
+                                            table_buckets(w->table), horizon_s)) {
                 if (op.kind == OP_RANGE_TOMBSTONE)
                     op_put_range_tombstone(&slice, op.lower, op.upper, op.deletion);
                 else

@@ -921,8 +921,8 @@ static void test_refused_once_is_refused_again(void **state)
 static bool is_held(const struct repair_world *r, const struct shard *s)
 {
     const struct table *t = schema_table(r->views[1]->schema, bytes_str("k"), bytes_str("t"));
-    return horizon_for_purge(s->horizons, t, (struct token){0}, wall_s(s->host.now.wall)) ==
-           INT64_MIN;
+    return horizon_for_purge(s->horizons, t, (struct token){0}, wall_s(s->host.now.wall),
+                             wall_s(s->host.now.wall)) == INT64_MIN;
 }
 
 /* A shard that is behind for long, as when it empties a range that its node has again, purges again

@@ -33,6 +33,12 @@ static struct table table_of(struct keyspace *ks, enum tombstone_gc_mode mode)
 
 static const struct token some = {5};
 
+static int64_t for_purge(const struct horizons *h, const struct table *t, struct token token,
+                         int64_t now_s)
+{
+    return horizon_for_purge(h, t, token, now_s, now_s);
+}
+
 static void test_modes(void **state)
 {
     (void)state;
@@ -88,7 +94,7 @@ static void test_votes(void **state)
         horizons_set_votes(h, t.keyspace, &(struct table){0});
         struct horizons *copy = horizons_copy(h);
         assert_true(horizon_at(copy, &t, some, now_s) == limit_s);
-        assert_true(horizon_for_purge(copy, &t, some, now_s) == limit_s);
+        assert_true(for_purge(copy, &t, some, now_s) == limit_s);
         assert_true(horizon_of_range(copy, &t, TOKEN_MIN, TOKEN_MAX, now_s, NULL) == limit_s);
         horizons_free(copy);
         horizons_set_votes(h, t.keyspace, NULL);
@@ -111,12 +117,11 @@ static void test_floors(void **state)
     struct horizons *h = horizons_copy(first);
     /* Without a floor of this version, purges stay where they were at the upgrade. */
     const int64_t old_s = 50000 - ROUNDS_AGAIN_S - ROUNDS_CLOCKS_S;
-    assert_int_equal(horizon_for_purge(h, &t, (struct token){4}, now_s), old_s);
+    assert_int_equal(for_purge(h, &t, (struct token){4}, now_s), old_s);
     assert_int_equal(horizon_of_range(h, &t, some, TOKEN_MAX, now_s, NULL), old_s);
-    assert_int_equal(horizon_for_purge(h, &t, some, now_s), 70000 - margin_s);
+    assert_int_equal(for_purge(h, &t, some, now_s), 70000 - margin_s);
     assert_int_equal(horizon_forced(h, &t, some, now_s, now_s), 70000 - margin_s);
-    assert_int_equal(horizon_for_purge(h, &t, (struct token){6}, now_s),
-                     now_s - ROUNDS_LATE_S - margin_s);
+    assert_int_equal(for_purge(h, &t, (struct token){6}, now_s), now_s - ROUNDS_LATE_S - margin_s);
     struct kept_cause why = horizon_why_kept(h, &t, some, 80000, true, now_s);
     assert_true(why.reason == KEPT_FLOOR && why.until_s == 80000 + margin_s);
     assert_true(horizon_waits_for_floor(h, &t, (struct token){4}, some, now_s));
@@ -127,7 +132,7 @@ static void test_floors(void **state)
     assert_true(horizon_waits_for_floor(h, &t, (struct token){4}, (struct token){6}, now_s));
     t.options.tombstone_gc.mode = TOMBSTONE_GC_IMMEDIATE;
     t.kind = TABLE_KIND_CHANGE_LOG;
-    assert_int_equal(horizon_for_purge(h, &t, some, now_s), now_s);
+    assert_int_equal(for_purge(h, &t, some, now_s), now_s);
     horizons_free(first);
     horizons_free(h);
 }
@@ -147,17 +152,17 @@ static void test_holds(void **state)
     } cases[] = {{0, free_s}, {1, 300}, {8, 300}, {9, 200}, {20, 200}, {21, free_s}};
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct token at = {cases[i].token};
-        assert_true(horizon_for_purge(h, &t, at, 1000) == cases[i].horizon_s);
+        assert_true(for_purge(h, &t, at, 1000) == cases[i].horizon_s);
         assert_true(horizon_at(h, &t, at, 1000) == free_s);
     }
     /* A cut-off above the horizon lets nothing go that the horizon does not. */
-    assert_true(horizon_for_purge(h, &t, (struct token){9}, 210) == 110);
+    assert_true(for_purge(h, &t, (struct token){9}, 210) == 110);
     struct horizons *copy = horizons_copy(h);
     horizons_release(h, &two);
-    assert_true(horizon_for_purge(h, &t, (struct token){9}, 1000) == 300);
-    assert_true(horizon_for_purge(copy, &t, (struct token){9}, 1000) == 200);
+    assert_true(for_purge(h, &t, (struct token){9}, 1000) == 300);
+    assert_true(for_purge(copy, &t, (struct token){9}, 1000) == 200);
     horizons_release(h, &one);
-    assert_true(horizon_for_purge(h, &t, (struct token){9}, 1000) == free_s);
+    assert_true(for_purge(h, &t, (struct token){9}, 1000) == free_s);
     horizons_free(copy);
     horizons_free(h);
 }
@@ -257,17 +262,16 @@ static void test_standing(void **state)
     struct horizons *copy = horizons_copy(h);
     struct horizons *both[] = {h, copy};
     for (int i = 0; i < 2; i++) {
-        assert_true(horizon_for_purge(both[i], &by_repair, some, 80000) ==
-                    50000 - GRACE_S - DELAY_S);
+        assert_true(for_purge(both[i], &by_repair, some, 80000) == 50000 - GRACE_S - DELAY_S);
         assert_true(horizon_of_range(both[i], &by_repair, TOKEN_MIN, TOKEN_MAX, 80000, &frozen_s) ==
                     50000 - GRACE_S - DELAY_S);
         assert_true(frozen_s == 70000);
-        assert_true(horizon_for_purge(both[i], &by_time, some, 80000) == 60000 - GRACE_S);
-        assert_true(horizon_for_purge(both[i], &own, some, 80000) == 80000 - GRACE_S);
+        assert_true(for_purge(both[i], &by_time, some, 80000) == 60000 - GRACE_S);
+        assert_true(for_purge(both[i], &own, some, 80000) == 80000 - GRACE_S);
     }
     horizons_stand(h, INT64_MAX);
-    assert_true(horizon_for_purge(h, &by_repair, some, 80000) == 70000 - GRACE_S - DELAY_S);
-    assert_true(horizon_for_purge(h, &by_time, some, 80000) == 80000 - GRACE_S);
+    assert_true(for_purge(h, &by_repair, some, 80000) == 70000 - GRACE_S - DELAY_S);
+    assert_true(for_purge(h, &by_time, some, 80000) == 80000 - GRACE_S);
     horizons_free(h);
     horizons_free(copy);
 }

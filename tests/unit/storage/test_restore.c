@@ -135,7 +135,7 @@ static void restore(struct node *n, struct restore_source from, struct schema *w
              &f, "begin");
     int full = 0;
     for (bool done = false; !done;) {
-        err_t err = store_restore_step(r, n->now, &seq, &done);
+        err_t err = store_restore_step(r, n->now, &seq, &done, NULL);
         if (err == ERR_OVERLOADED && ++full) {
             node_flush(n);
             continue;
