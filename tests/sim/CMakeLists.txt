@@ -28,7 +28,9 @@ set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq
     round_state_limit round_state_unsettled voter_complete leftover_rows_write
     horizons_set_votes horizon_waits_for_floor decision_is_below_floor proposal_is_newer_than
     purge_may_uncover mutation_put_noted combined_command_of repairer_start moves_may_pass_over
-    unavailable_add unavailable_expire control_missed_since_s)
+    unavailable_add unavailable_expire control_missed_since_s
+    expiry_read table_cap_horizon table_refuse_ttl schema_advance_ttl_limits store_tree_expiry
+    horizon_has_passed)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})
 # For check_invariants.c.

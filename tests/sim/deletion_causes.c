@@ -41,6 +41,48 @@ static void purge_after_grace(struct hunt *h, enum repair_scope scope)
     collect_garbage(h);
 }
 
+static void overwrite_target(struct hunt *h)
+{
+    int64_t most_s = h->grace.default_ttl_s ? h->grace.default_ttl_s : 3 * h->grace.seconds;
+    rows_overwrite(h, TARGET, hunt_between(h, 1, hunt_chance(h, 50) ? most_s : most_s / 8));
+}
+
+static void overwrite_or_delete_target(struct hunt *h)
+{
+    if (hunt_chance(h, 50))
+        overwrite_target(h);
+    else
+        rows_delete(h, TARGET);
+}
+
+/* The overwrite is kept for the longer of its TTL and the grace period, and not for their sum. */
+static void purge_after_expiry(struct hunt *h, enum repair_scope scope)
+{
+    int64_t ttl_s = (h->sets.overwritten_until_us[TARGET] - h->deleted_us) / SECOND_US;
+    wait_for_age(h, ttl_s);
+    if (hunt_chance(h, 50))
+        collect_garbage(h);
+    wait_for_age(h, (ttl_s > h->grace.seconds ? ttl_s : h->grace.seconds) + ttl_s / 32 +
+                        NODES_APART_S + h->grace.delay_s);
+    purge_after_grace(h, scope);
+}
+
+/* No repair is needed, and no source holds the purge back. A copy that cannot be inspected has
+ * expired when it arrives, so it counts as seen. */
+static void purge_after_limit(struct hunt *h, enum repair_scope scope)
+{
+    int64_t limit_s = h->grace.default_ttl_s;
+    (void)scope;
+    wait_for_age(h,
+                 limit_s + limit_s / 32 + h->grace.seconds / 32 + NODES_APART_S + h->grace.delay_s);
+    steps_take(h, 1);
+    collect_garbage(h);
+    h->was_seen |= h->source->exists == NULL;
+    if (hunt_find_target(h, AS_TOMBSTONE) & hunt_replicas(h, 0) && !h->is_wild &&
+        !h->is_transactional && !h->is_released)
+        hunt_fail(h, "the tombstone is kept although the TTL limit has passed");
+}
+
 static void purge_with_lowered_grace(struct hunt *h, enum repair_scope scope)
 {
     struct grace lower = h->first_grace;

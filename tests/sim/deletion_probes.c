@@ -60,13 +60,14 @@ static const struct table *table_for(const struct schema *schema, enum target_fo
     }
 }
 
+/* An overwrite with a TTL counts as one. */
 static bool is_tombstone(const struct op *op)
 {
     struct row row;
     if (op->kind != OP_ROW)
         return op->kind == OP_PARTITION_DELETION || op->kind == OP_RANGE_TOMBSTONE;
     ensure(row_decode(op->body, &row) == OK);
-    return !deletion_is_none(row.deletion);
+    return !deletion_is_none(row.deletion) || has_marker(op->body, bytes_str(OVERWRITTEN));
 }
 
 /* The deletion of the target is the only one in its partition. */

@@ -24,7 +24,8 @@ void step_repair(struct hunt *h, enum repair_scope scope)
 void step_set_grace(struct hunt *h, struct grace grace)
 {
     struct sim_node *absent = NULL;
-    if (h->is_wild && !hunt_nodes_down(h) && hunt_chance(h, 40))
+    /* A TTL limit can be raised only while all nodes are up. */
+    if (h->is_wild && !hunt_nodes_down(h) && !h->grace.default_ttl_s && hunt_chance(h, 40))
         operator_stop(absent = hunt_draw_node(h, ALL_NODES));
     h->grace = grace;
     if (grace_follows_clock(grace))

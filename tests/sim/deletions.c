@@ -1,7 +1,7 @@
 /* One history of the profile `deletions`. Random steps (deletion_steps.c) come between these:
  *
  * 1. The source writes the target, and keeps a copy of it.
- * 2. A client deletes the target.
+ * 2. A client deletes the target, or overwrites it with a value that expires.
  * 3. The cause tries to purge the tombstone.
  * 4. The source lets its copy arrive, and the cause ends, in either order.
  * 5. Everything is repaired and read.
@@ -57,6 +57,8 @@ static struct grace draw_grace(struct hunt *h)
         g.mode = hunt_chance(h, 75) ? "repair" : "timeout";
     g.seconds = seconds[hunt_between(h, h->cause->is_early ? 2 : 0, 3)];
     g.delay_s = hunt_chance(h, 60) ? hunt_between(h, 1, 5) : HOUR_S;
+    if (strcmp(g.mode, "ttl") == 0)
+        g.default_ttl_s = hunt_chance(h, 85) ? g.seconds / hunt_between(h, 4, 10) : 2 * g.seconds;
     return g;
 }
 
@@ -73,7 +75,7 @@ void deletions_options(struct sim *s)
     h->is_transactional = h->source->needs_transactions || (h->has_paxos && hunt_chance(h, 25));
     h->grace = h->first_grace = draw_grace(h);
     if (plant_is_sought(PLANT_OLD_PURGE_TOO_SOON))
-        h->grace = h->first_grace = (struct grace){"timeout", MINUTE_S, 1};
+        h->grace = h->first_grace = (struct grace){"timeout", MINUTE_S, 1, 0};
     h->first_key = (uint32_t)hunt_between(h, 0, 99) * 10;
     rows_add(h, 0);
     snprintf(h->location, sizeof h->location, "%s/backups", s->directory);
@@ -147,10 +149,12 @@ static void finish_cause(struct hunt *h)
 /* The table's options then no longer show that the tombstone could be purged. */
 static void keep_tombstones_longer(struct hunt *h)
 {
+    if (h->grace.default_ttl_s && hunt_nodes_down(h)) /* leaving the mode ttl needs all nodes */
+        return;
     if (hunt_chance(h, 50))
         operator_skip_time(h->sim, hunt_between(h, 1, 2 * h->grace.seconds));
-    step_set_grace(h,
-                   (struct grace){hunt_chance(h, 50) ? "repair" : "disabled", 100 * DAY_S, HOUR_S});
+    step_set_grace(
+        h, (struct grace){hunt_chance(h, 50) ? "repair" : "disabled", 100 * DAY_S, HOUR_S, 0});
 }
 
 static void release(struct hunt *h)
@@ -201,12 +205,17 @@ void deletions_run(struct sim *s)
               deletion_cause_name(h->pair.cause));
     s->phase = SIM_RUN;
     create_table(h);
+    if (h->cause->prepare)
+        h->cause->prepare(h);
     sim_trace(s, "--- the old data is written");
     /* An automatic Paxos repair would often settle the old data before the purge is tried. */
     s->stalls_repairs = h->source->needs_paxos && (!h->is_wild || hunt_chance(h, 50));
     h->source->create(h);
     steps_take(h, 2);
-    rows_delete(h, TARGET);
+    if (h->cause->hide)
+        h->cause->hide(h);
+    else
+        rows_delete(h, TARGET);
     h->deleted_us = sim_true_wall_us(s);
     if (h->source->after_deletion)
         h->source->after_deletion(h);

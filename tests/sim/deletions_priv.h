@@ -10,6 +10,7 @@
 enum { ROWS_MAX = 64, PARTITIONS = 3, FACTOR = 3, MINUTE_S = 60, HOUR_S = 3600, DAY_S = 86400 };
 /* The *target* is the row that the source keeps. It is in partition 0. */
 enum { TARGET = 0 };
+#define OVERWRITTEN "<overwritten>"
 #define ROW(number) (UINT64_C(1) << (number))
 #define ALL_NODES   UINT32_MAX
 
@@ -27,12 +28,16 @@ struct row_sets {
     uint64_t present;    /* it was acknowledged, or the row was read at ALL */
     uint64_t deleted;    /* a deletion was acknowledged */
     uint64_t may_return; /* the manual allows it to reappear */
+    /* True wall times, or 0: when a row may expire, and until when a row that was "deleted" by an
+     * overwrite with a TTL may still be read. */
+    int64_t expires_us[ROWS_MAX], overwritten_until_us[ROWS_MAX];
 };
 
 /* The options of the table that decide when tombstones are purged. */
 struct grace {
     const char *mode;
     int64_t seconds, delay_s;
+    int64_t default_ttl_s; /* in the mode ttl also the limit */
 };
 
 static inline bool grace_follows_clock(struct grace g)
@@ -42,8 +47,9 @@ static inline bool grace_follows_clock(struct grace g)
 
 #define GRACE_FORMAT                                             \
     "gc_grace_seconds = %lld AND tombstone_gc = {'mode': '%s', " \
-    "'propagation_delay_in_seconds': '%lld'}"
-#define GRACE_FMT(g)       (long long)(g).seconds, (g).mode, (long long)(g).delay_s
+    "'propagation_delay_in_seconds': '%lld'} AND default_time_to_live = %lld"
+#define GRACE_FMT(g) \
+    (long long)(g).seconds, (g).mode, (long long)(g).delay_s, (long long)(g).default_ttl_s
 #define REPLICATION_FORMAT "replication = {'class': 'NetworkTopologyStrategy', 'dc1': %u}"
 
 /* A time to which a continuous backup is restored, and the model at that time. */
@@ -67,6 +73,7 @@ struct hunt {
     struct hunted_row rows[ROWS_MAX];
     uint32_t rows_count;
     struct row_sets sets;
+    int64_t statement_began_us;
     int64_t deleted_us;        /* the wall time after the deletion of the target */
     uint64_t missed_deletions; /* rows whose deletion some replica may have missed */
     bool has_single_copies;    /* a decision may be written on only one replica */
@@ -105,6 +112,10 @@ struct purge_method {
     const char *mode; /* of tombstone_gc; NULL: drawn */
     bool is_early;    /* it purges within the table's grace period */
     bool has_old_release, needs_all_nodes;
+    /* Runs before the source, and leaves the table's options as they were. May be NULL. */
+    void (*prepare)(struct hunt *h);
+    /* Hides the target. NULL: a DELETE does. */
+    void (*hide)(struct hunt *h);
     /* Tries to purge the target's tombstone on all replicas. It may be called again. */
     void (*purge)(struct hunt *h, enum repair_scope scope);
     /* Ends the state in which the purge was possible. May be NULL. */
@@ -125,12 +136,15 @@ static inline int64_t hunt_between(struct hunt *h, int64_t least, int64_t most)
 /* --- deletion_rows.c: statements, and the model that checks their results --- */
 
 enum write_form { FORM_PLAIN, FORM_BATCH, FORM_LWT, FORM_TRANSACTION };
+enum { NO_TTL = -1 };
 struct row_write {
     uint32_t row;
     /* Each form but the first also writes further rows. */
     enum write_form form;
     uint16_t level;
     struct sim_node *coordinator; /* NULL: any */
+    /* 0: the table's default. NO_TTL: USING TTL 0. */
+    int64_t ttl_s;
     /* The rule gets the row's marker, and stays in force after the write. */
     struct message_loss loss;
 };
@@ -139,6 +153,8 @@ uint32_t rows_add(struct hunt *h, uint32_t partition);
 void rows_write(struct hunt *h, struct row_write w);
 /* Deletes the row, a range with it, or its partition, on all replicas that are up. */
 void rows_delete(struct hunt *h, uint32_t row);
+/* Writes another value with that TTL over the row, which counts as deleted once that has expired. */
+void rows_overwrite(struct hunt *h, uint32_t row, int64_t ttl_s);
 /* Reads a partition at ALL or SERIAL, and checks the result. The read may fail. */
 void rows_read(struct hunt *h, uint32_t partition, uint16_t level);
 /* Scans a table at ALL, checks the result against the sets, and returns it. */
@@ -186,6 +202,13 @@ void step_hold_hints(struct hunt *h, bool holds);
 void step_stop_for_loss(struct hunt *h, struct sim_node *n);
 /* Restarts the node without its data files, and waits until it is rebuilt. */
 void step_lose_files(struct hunt *h, struct sim_node *n);
+
+/* --- deletion_expiry.c: histories of expiring rows, in a partition other than the target's --- */
+
+/* Rebuilds all replicas while a row whose TTL is longer than the grace period lives. */
+void expiry_rebuild_replicas(struct hunt *h);
+/* Changes the limit of a table in the mode ttl, or tries to exceed it, around a missed deletion. */
+void expiry_try_limit(struct hunt *h);
 
 /* --- deletion_copies.c --- */
 

@@ -66,7 +66,7 @@ void operator_await_changes(struct sim *s)
     operator_await_agreement(s);
 }
 
-void operator_skip_time(struct sim *s, int64_t seconds)
+void operator_jump_time(struct sim *s, int64_t seconds)
 {
     sim_trace(s, "operator: %lld s pass", (long long)seconds);
     s->aged_us += seconds * SECOND_US;
@@ -77,6 +77,11 @@ void operator_skip_time(struct sim *s, int64_t seconds)
             sim_thread_wake_soon(&n->threads[k]);
     }
     operator_wait(s, SECOND_US);
+}
+
+void operator_skip_time(struct sim *s, int64_t seconds)
+{
+    operator_jump_time(s, seconds);
     operator_await_agreement(s);
 }
 

@@ -18,6 +18,8 @@ void operator_await_changes(struct sim *s);
 /* Advances both clocks of all nodes without running the time in between, as if all machines had
  * been suspended. */
 void operator_skip_time(struct sim *s, int64_t seconds);
+/* Does the same without waiting for agreement, which nodes that are cut off cannot reach. */
+void operator_jump_time(struct sim *s, int64_t seconds);
 
 /* These do nothing if the node is already down, or up. A start keeps the node's release. */
 void operator_stop(struct sim_node *n);

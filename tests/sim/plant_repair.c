@@ -10,9 +10,14 @@
 
 WRAPS(horizon_for_purge);
 int64_t __wrap_horizon_for_purge(const struct horizons *h, const struct table *t,
-                                 struct token token, int64_t now_s)
+                                 struct token token, int64_t merged_s, int64_t now_s)
 {
-    return plant_is(PLANT_PURGE_EARLY) ? now_s : __real_horizon_for_purge(h, t, token, now_s);
+    if (plant_is(PLANT_EXPIRED_BY_CLOCK) && !t->is_system)
+        return now_s - t->options.gc_grace_seconds;
+    if (plant_is(PLANT_OUTLIVED_BY_OWN_TTL) && t->purged.ttl.proven_s)
+        return now_s - t->options.tombstone_gc.propagation_delay_s;
+    return plant_is(PLANT_PURGE_EARLY) ? merged_s
+                                       : __real_horizon_for_purge(h, t, token, merged_s, now_s);
 }
 
 /* --- A purge leaves the hash tree as it was --------------------------------------------------- */
