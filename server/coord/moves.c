@@ -27,6 +27,17 @@ void moves_begin(struct moves *m, const struct view *both, const struct keyspace
     m->votes = m->placement && has_other_votes(k->replication, k->next_replication);
 }
 
+/* Traces are short-lived diagnostics, so no change waits for them. A range of them is streamed only
+ * if every replica that is not declared dead is up and has its rows. The other system keyspaces are
+ * waited for: system_distributed has the partition denylist, which must not be lost. */
+static bool is_left_behind(const struct keyspace *ks, const struct replicas *all)
+{
+    if (!bytes_equal_str(ks->name, "system_traces"))
+        return false;
+    uint32_t unable = (replicas_all(all) & ~replicas_up(all)) | moves_lacking(ks, all);
+    return (unable & ~moves_dead(all)) != 0;
+}
+
 bool moves_next(struct moves *m, struct replicas *all, struct token *after, struct token *to)
 {
     if (m->placement == NULL)
@@ -40,7 +51,8 @@ bool moves_next(struct moves *m, struct replicas *all, struct token *after, stru
             continue;
         struct coord_env e = {.view = (struct view *)(uintptr_t)m->v};
         replicas_of(&e, m->ks, *to, all);
-        return true;
+        if (!is_left_behind(m->ks, all))
+            return true;
     }
     return false;
 }

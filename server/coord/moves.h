@@ -20,7 +20,8 @@ struct moves {
     uint32_t next;
 };
 void moves_begin(struct moves *m, const struct view *both, const struct keyspace *ks);
-/* *all: the replicas of (after, to]. */
+/* *all: the replicas of (after, to]. The walk omits the ranges of system_traces that a change would
+ * have to wait for. */
 bool moves_next(struct moves *m, struct replicas *all, struct token *after, struct token *to);
 
 /* The replicas that only come with the plan, and those that go with it. */

@@ -41,12 +41,6 @@ def with_outage(make_cluster, *settings, grace_s=864000, datacenters=None):
                "'dc1': 3}")
     wire.query("CREATE TABLE ks.t (k int PRIMARY KEY) WITH read_repair = 'NONE' AND "
                f"speculative_retry = 'NEVER' AND gc_grace_seconds = {grace_s}")
-    # Otherwise a replacement in dc0 would wait for the last node, which shares ranges with it.
-    for name in ('system_distributed', 'system_traces') if datacenters else ():
-        wire.query(f"ALTER KEYSPACE {name} WITH replication = {{'class': "
-                   "'NetworkTopologyStrategy', 'dc0': 3}")
-        eventually(lambda: 'replication_changes' not in
-                   str(admin(cluster, cluster.nodes[0]).get('health')))
     cluster.agree()
     cluster.stop(cluster.nodes[-1])
     eventually(lambda: 'node_unreachable' in str(admin(cluster, cluster.nodes[0]).get('health')))

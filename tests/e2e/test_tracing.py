@@ -12,6 +12,7 @@ import pytest
 from cassandra import ConsistencyLevel
 
 import clusters
+from test_nodetool import nodetool
 
 CQLSH = pathlib.Path(sys.executable).with_name('cqlsh')
 
@@ -257,3 +258,14 @@ def test_a_digest_mismatch(make_cluster):
         trace = session.execute(read, trace=True).response_future.get_query_trace(
             20, query_cl=ConsistencyLevel.ALL)
         assert str(activities(trace)).count('Digest mismatch') == mismatches
+
+
+@pytest.mark.slow
+def test_traces_do_not_hold_up_a_replacement(make_cluster):
+    """The dead node and the one that is down are the only replicas of some ranges of traces."""
+    cluster = make_cluster({'dc1': 5}, 'num_tokens=16')
+    first, *_, down, dead = cluster.nodes
+    cluster.kill(down, dead)
+    clusters.eventually(lambda: nodetool(first, 'status').count('\nDN ') == 2, pause_s=0.2)
+    cluster.replace(dead)
+    clusters.eventually(lambda: f'\nUN  {dead} ' in nodetool(first, 'status'), pause_s=0.2)
