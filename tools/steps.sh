@@ -14,6 +14,7 @@ unsteady_max=5 # end-to-end tests that fail: more of them are no accident
 steps_begin()
 {
     logs=$1
+    memory_scratch=
     scratch=$(mktemp -d "${TMPDIR:-/tmp}/helenus-test.XXXXXX")
     mkdir -p "$logs" "$scratch/running"
     : >"$scratch/results"
@@ -40,7 +41,19 @@ steps_end()
 {
     # shellcheck disable=SC2046
     kill $(descendants $$) 2>/dev/null
-    rm -rf "$scratch"
+    rm -rf "$scratch" ${memory_scratch:+"$memory_scratch"}
+}
+
+# keep_data_in_memory: from now on, nodes keep their data in /dev/shm if it has 4 GiB free. On a
+# disk, most tests spend much of their time waiting for fdatasync().
+keep_data_in_memory()
+{
+    local free_kib
+    free_kib=$(df -k --output=avail /dev/shm 2>/dev/null | tail -n 1)
+    if ((${free_kib:-0} >= 4 << 20)) &&
+        memory_scratch=$(mktemp -d /dev/shm/helenus-test.XXXXXX); then
+        export HELENUS_MEMORY_DIRECTORY=$memory_scratch
+    fi
 }
 
 clock()

@@ -18,6 +18,7 @@ def pytest_configure(config):
     config.addinivalue_line('markers', 'alone: has a tight time limit; no test runs beside it')
     config.addinivalue_line('markers', 'slow: takes many seconds; tools/test --tier rest')
     config.addinivalue_line('markers', 'long: takes minutes; tools/test --tier long')
+    config.addinivalue_line('markers', 'on_disk: make_node never keeps its data in memory')
     config.addinivalue_line('markers', 'arm64: needs qemu-user; tools/test --part arm64')
     config.addinivalue_line('markers', 'sanitized: tools/test --tier rest runs it under ASan too, '
                                        'unless it is slow')
@@ -57,11 +58,12 @@ def still_alive(request):
 
 
 @pytest.fixture
-def make_node():
+def make_node(request):
     """Makes stopped nodes, each in a directory of its own; ended and removed afterwards."""
     if os.environ.get('HELENUS_E2E_HOST'):
         pytest.skip('needs a process of its own')
-    directory = pathlib.Path(tempfile.mkdtemp(prefix='helenus-e2e.', dir=helenus.scratch_root()))
+    root = helenus.scratch_root(on_disk=bool(request.node.get_closest_marker('on_disk')))
+    directory = pathlib.Path(tempfile.mkdtemp(prefix='helenus-e2e.', dir=root))
     nodes = []
 
     def make(*options, directory_of_node=None, **named):

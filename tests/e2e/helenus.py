@@ -283,9 +283,11 @@ def shard_aware_option(program):
     return '--native-shard-aware-transport-port' in help_text(program)
 
 
-def scratch_root():
-    """Where nodes keep their data: $TMPDIR, or /tmp."""
-    return pathlib.Path(tempfile.gettempdir())
+def scratch_root(on_disk=False):
+    """Where nodes keep their data: $HELENUS_MEMORY_DIRECTORY if it is set and no disk is needed,
+    otherwise $TMPDIR or /tmp."""
+    in_memory = not on_disk and os.environ.get('HELENUS_MEMORY_DIRECTORY')
+    return pathlib.Path(in_memory or tempfile.gettempdir())
 
 
 @contextlib.contextmanager

@@ -261,7 +261,7 @@ def test_three_nodes_come_back(make_cluster, tmp_path, archive):
         data = cluster.directory / node / 'data'
         if data.exists():
             data.rmdir()
-        (tmp_path / str(number)).rename(data)
+        shutil.move(tmp_path / str(number), data)
     first, second, third = cluster.nodes
     answers = json.loads((tmp_path / 'answers.json').read_text())
     assert sum(len(a['rows']) for a in answers) > 300

@@ -1,5 +1,7 @@
 """What release 7ad5839f has deleted and purged (directories/record_purges.py) stays deleted."""
 
+import shutil
+
 import pytest
 
 import helenus
@@ -16,7 +18,9 @@ def test_deleted_rows_stay_deleted(make_cluster, tmp_path, holds):
     cluster = make_cluster({'dc1': 3}, 'num_tokens=4', 'shards=2', 'auto_repair.enabled=false',
                            f'hold_new_formats={holds}', start=False)
     for number, node in enumerate(cluster.nodes, 1):
-        (tmp_path / 'data' / str(number)).rename(cluster.directory / node / 'data')
+        data = cluster.directory / node / 'data'
+        data.rmdir()
+        shutil.move(tmp_path / 'data' / str(number), data)
     cluster.start()
     first = cluster.nodes[0]
     eventually(lambda: 'completed successfully' in cluster.run(

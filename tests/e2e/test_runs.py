@@ -361,6 +361,7 @@ def test_searches_use_runs_and_are_parked(make_node):
     eventually(parks_for_a_new_run, 60)
 
 
+@pytest.mark.on_disk
 def test_no_read_is_parked_if_the_file_system_ignores_readahead(make_node, tmp_path):
     node, wire, table = filled(make_node)
     if subprocess.check_output(['stat', '-f', '-c', '%T', node.directory]).strip() == b'tmpfs':

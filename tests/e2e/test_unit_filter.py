@@ -23,6 +23,7 @@ def test_a_denied_call_is_fatal_even_if_its_error_is_ignored(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.on_disk
 def test_a_node_makes_no_call_that_the_unit_denies(make_node, tmp_path):
     node = make_node('--shards', '2', '--sorted-runs-from-size', '0MiB')
     command = FILTERED + node.command()
