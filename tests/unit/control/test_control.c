@@ -763,7 +763,7 @@ static void test_a_member_is_passed_over(void **state)
         c->nodes[4].silent = true;
         UNTIL(c, !seen(c, 0, 4)->up, 20);
         control_ask(c->nodes[0].control, c->now, METADATA_CHANGE,
-                    &(struct change){.kind = CHANGE_LEAVE, .member = seen(c, 0, 3)->number});
+                    &(struct change){.kind = CHANGE_LEAVE, .member = seen(c, 0, 2)->number});
         carry(c, 0);
         for (int ms = 0; ms < 20000; ms++) {
             do_parts(c);
