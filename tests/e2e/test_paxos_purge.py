@@ -23,9 +23,9 @@ MANUAL = 'auto_repair.enabled=false'
 SMALL = 'num_tokens=2', 'shards=2', 'commitlog_segment_size=1MiB', 'disk_reserve=0MiB'
 
 
-def load(cluster, table, count, condition='IF NOT EXISTS', mark=KEPT):
+def load(cluster, table, count, condition='IF NOT EXISTS', mark=KEPT, options=''):
     session, rng = cluster.session(cluster.nodes[0]), random.Random(1)
-    session.execute(f'CREATE TABLE {table} (k int PRIMARY KEY, v blob)')
+    session.execute(f'CREATE TABLE {table} (k int PRIMARY KEY, v blob) {options}')
     cluster.agree()
     insert = session.prepare(f'INSERT INTO {table} (k, v) VALUES (?, ?) {condition}')
     insert.consistency_level = ConsistencyLevel.ALL
@@ -56,8 +56,10 @@ def test_repair_frees_the_space(make_cluster):
     cluster = make(make_cluster, 3, AT_ONCE, MANUAL)
     node = cluster.nodes[0]
     assert 'no Paxos state' in nodetool(node, 'repair', '--paxos-only', 'ks')
-    load(cluster, 'ks.plain', 600, '')
-    load(cluster, 'ks.voted', 600)
+    # Otherwise the nodes raise the floor by themselves, for the tombstones of a repaired table.
+    no_purges = "WITH tombstone_gc = {'mode': 'disabled'}"
+    load(cluster, 'ks.plain', 600, '', options=no_purges)
+    load(cluster, 'ks.voted', 600, options=no_purges)
     wait_until_purgeable()
     nodetool(node, 'repair', '--skip-paxos', 'ks')
     assert votes(node) == 600
