@@ -87,7 +87,7 @@ def content(session):
             sorted((r.k, r.c, hash(r.v)) for r in session.execute('SELECT k, c, v FROM ks.big')))
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_into_a_cluster_of_another_size(make_cluster, tmp_path):
     # A backup reads what it meets, however many tombstones that are.
     three = make_cluster({'dc1': 3}, 'tombstone_failure_threshold=80')

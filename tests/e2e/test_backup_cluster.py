@@ -32,6 +32,7 @@ def finish(node, process):
     return said
 
 
+@pytest.mark.long
 def test_a_node_dies_meanwhile(make_cluster, tmp_path):
     cluster = make_cluster({'dc1': 3})
     node, directory = cluster.nodes[0], str(tmp_path)
@@ -106,6 +107,7 @@ def test_a_resumed_backup_has_no_truncated_rows(loaded, make_cluster, tmp_path):
     assert '1 tables, 0 rows' in nodetool(node, 'backup', '--resume', directory)
 
 
+@pytest.mark.long
 def test_an_interrupted_restore_goes_on(loaded, tmp_path):
     cluster, node, session = loaded
     directory, before = str(tmp_path), digest(session, 'ks.t')

@@ -21,6 +21,7 @@ def proxy(mock):  # noqa: F811
         yield server
 
 
+@pytest.mark.long
 def test_a_table_is_split_by_token_range(make, mock, proxy):  # noqa: F811
     _, node, session = make(proxy.url, 'loops=2', megabytes=100)
     puts, enough, waits = [], threading.Event(), []

@@ -320,7 +320,7 @@ def test_a_base_follows_the_removal_of_an_only_replica(make_cluster, tmp_path):
     clusters.eventually(lambda: len(bases(node, str(tmp_path))) > 1, 60, 'a new base', 0.2)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_one_unavailable_keyspace(make_cluster, tmp_path):
     cluster = make_cluster({'dc1': 3}, OFTEN)
     node, place = cluster.nodes[0], str(tmp_path / 'backups')

@@ -81,7 +81,7 @@ def make(make_cluster, tmp_path):
     return made
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_store_that_fails_now_and_then(make, store, proxy):
     cluster, node, session = make(proxy.url, nodes=3, megabytes=12)
     prefix = f'größe {next(prefixes)}/a&b+c=<d>'
@@ -112,7 +112,7 @@ def test_a_store_that_fails_now_and_then(make, store, proxy):
     assert store.keys(f'{prefix}/') == []
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_reused_files_are_checked_in_turn(make, store, proxy):
     cluster, node, session = make(proxy.url)
     cluster.keyspace(session, 'other')
@@ -152,7 +152,7 @@ def test_a_refusal_is_not_damage(make, proxy):
         assert 'damaged' not in said.lower() and 'remove it' not in said
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_more_objects_than_one_request_takes(make, store, proxy):
     _, node, _ = make(proxy.url)
     prefix, noise = f'many{next(prefixes)}', random.Random(1)

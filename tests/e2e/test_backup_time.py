@@ -217,6 +217,7 @@ def test_bases_come_and_go(single, tmp_path):
     assert not [p for p in tmp_path.glob('archive/*/logs/*/*')]
 
 
+@pytest.mark.long
 def test_an_unreachable_store(single, tmp_path):
     """The store is also the only one of these tests that is encrypted, and in S3."""
     (tmp_path / 'credentials').write_text(CREDENTIALS)

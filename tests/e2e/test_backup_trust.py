@@ -74,7 +74,7 @@ def test_damage_is_named_and_mended(one, tmp_path):
     assert 'there is no backup a' in nodetool(node, 'verifybackup', '-t', 'a', directory, status=1)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_large_table_has_lists(one, tmp_path):
     node, session = one
     load(session, 'ks.t', 48)

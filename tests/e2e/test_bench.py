@@ -44,7 +44,7 @@ def processes_of(path):
     return found
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_quick(tmp_path):
     done = subprocess.run(command(tmp_path, '--quick'), capture_output=True, text=True, timeout=300)
     assert done.returncode == 0, done.stdout + done.stderr

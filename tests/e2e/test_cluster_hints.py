@@ -120,7 +120,7 @@ def test_any_is_a_hint_when_no_replica_lives(make_cluster):
                         'the delivery of hints', pause_s=0.2)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_hints_to_the_other_datacenter(make_cluster):
     cluster, session = make(make_cluster, datacenters=clusters.TWO_DATACENTERS)
     victims = cluster.of('eu-west')

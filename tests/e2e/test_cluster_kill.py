@@ -133,7 +133,7 @@ def test_quorum_survives_kills(make_cluster):
     run(make_cluster({'dc1': 3}), 'QUORUM', rounds=6, seed=1)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_quorum_survives_kills_in_two_datacenters(cluster):
     run(cluster, 'QUORUM', rounds=4, seed=2, at_once=2)
 

@@ -46,7 +46,7 @@ def outcomes(futures):
                                         ('SELECT k FROM t WHERE v = 0 ALLOW FILTERING', 10),
                                         (f'SELECT k FROM t WHERE k IN '
                                          f'({", ".join(map(str, range(60)))})', 30)])
-@pytest.mark.slow
+@pytest.mark.long
 def test_many_at_once(shared, factor, what, rows):
     s = shared[1]
     text = what.replace('FROM t', f'FROM r{factor}.t')
@@ -82,7 +82,7 @@ def test_large_rows_make_short_pages(shared, factor):
     assert len(list(s.execute(f'SELECT k, count(v) FROM {table} GROUP BY k'))) == keys
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_more_than_fits(make_cluster):
     """Uploads of four times what requests may take, and schema changes, all at once: they wait, on
     the connections that they came by."""

@@ -151,7 +151,7 @@ def test_a_failed_condition_on_statics_shows_the_first_row(make_cluster):
     assert answer.rows == [[b'\0', int4(2), None, int4(8), None]]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_one_order_while_replicas_go_and_come(make_cluster):
     """Three replicas vote, one alone judges without votes, and three vote again."""
     cluster = make(make_cluster)
@@ -379,7 +379,7 @@ def test_many_clients_on_one_partition(make_cluster):
     assert sorted(numbers) == [n * 100 + i for n in range(64) for i in range(5)]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_leader_that_stops_costs_little(make_cluster):
     """The node that leads for all is frozen, and later killed: others go on, and nothing that was
     acknowledged is lost or there twice."""
@@ -562,7 +562,7 @@ def votes_bytes(node):
     return total(metrics(node, 7199), 'helenus_table_bytes', keyspace='ks', table='helenus_rounds')
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_nothing_is_kept_of_keys_that_never_were(make_cluster):
     """However often they are looked for, and also when the nodes have begun anew."""
     cluster = make(make_cluster)
@@ -589,7 +589,7 @@ def test_nothing_is_kept_of_keys_that_never_were(make_cluster):
         cluster.start()
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_large_updates_reach_a_replica_that_missed_one(make_cluster):
     """It gets two at once, each nearly as large as a write may be half, of a partition with a long
     key."""

@@ -93,7 +93,7 @@ def test_datacenters_are_cut_apart(make_machines):
     clusters.eventually(converged, 60, 'all nodes having all', pause_s=0.3)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_one_way_cut(make_machines):
     """What one node sends to another is lost, and not the other way: no acknowledged quorum write
     is missed by a quorum read meanwhile."""

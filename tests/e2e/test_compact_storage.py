@@ -160,7 +160,7 @@ def write_twins(c, rng, numbers, compact, level='ONE'):
 
 
 @pytest.mark.parametrize('seed', range(3))
-@pytest.mark.slow
+@pytest.mark.long
 def test_dropped_columns_are_static(make_node, seed):
     """Whatever part of the data lies in memtable, log and level, and whenever it was written."""
     rng = random.Random(seed)

@@ -130,7 +130,7 @@ LOSSY = {3, 11, 13, 16, 22}
 
 
 @pytest.mark.parametrize('options', OPTIONS)
-@pytest.mark.slow
+@pytest.mark.long
 def test_what_is_written_is_what_cqlsh_writes(shell, all_types, options):
     command = f'COPY {all_types} TO STDOUT {options}'
     mine, theirs = shell(command), real(shell, command)

@@ -71,7 +71,7 @@ def test_conditional_updates(cqlsh, keyspace):
                            '[applied]', '-----------', 'True']
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_errors(cqlsh, keyspace):
     assert 'SyntaxException' in cqlsh('-e', 'SELEC * FROM t', status=2)
     assert 'table nosuch does not exist' in cqlsh('-k', keyspace, '-e', 'SELECT * FROM nosuch',
@@ -94,7 +94,7 @@ def test_file_and_stdin(cqlsh, keyspace, tmp_path):
     assert '(4 rows)' in out
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_describe(cqlsh, keyspace):
     cqlsh('-k', keyspace, '-e', 'CREATE TYPE addr (street text, zip int); CREATE TABLE t (p int, '
                                 'c text, a frozen<addr>, '
@@ -127,7 +127,7 @@ def test_describe(cqlsh, keyspace):
     assert cqlsh('-e', f'DESCRIBE KEYSPACE {keyspace}') == text
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_paging_and_tracing_off(cqlsh, keyspace):
     inserts = ''.join(f'INSERT INTO {keyspace}.t (k) VALUES ({i});' for i in range(250))
     cqlsh(text=f'CREATE TABLE {keyspace}.t (k int PRIMARY KEY);' + inserts)
@@ -141,7 +141,7 @@ def test_protocol_versions(cqlsh, version):
                                                   'SHOW VERSION')
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_copy_of_every_type(cqlsh, keyspace, tmp_path):
     """Of each that cqlsh's COPY FROM can read (a duration and a user type it cannot)."""
     cqlsh('-k', keyspace, '-e', 'CREATE TABLE t (k int PRIMARY KEY, a ascii, b bigint, c blob, '

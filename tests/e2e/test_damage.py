@@ -286,7 +286,7 @@ def damages(usual):
     return int(os.environ.get('HELENUS_DAMAGES', usual))
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_random_damage_of_a_lone_node(make_node):
     damage_alone(make_node, SEED, damages(30))
 

@@ -73,6 +73,7 @@ def test_an_only_replica_loses_the_rows_that_the_log_names(make_node, count):
     assert lost == {t for t in before if int(named[1]) < t < int(named[2])}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize('count', SIZES)
 def test_only_the_rows_of_the_leaf_are_streamed(make_cluster, count):
     cluster = make_cluster({'dc1': 2}, 'shards=1', 'auto_repair.enabled=false')

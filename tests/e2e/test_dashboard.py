@@ -181,7 +181,7 @@ ask = async command => {
 """
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_timeline_of_events(make_cluster, page, tmp_path):
     node, = make_cluster({'dc1': 1}).nodes
     page.visit(node)
@@ -256,7 +256,7 @@ return refresh();
 """
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_page_of_a_cluster(make_cluster, page, tmp_path):
     cluster = make_cluster({'dc1': 3, 'dc2': 3}, 'slow_query_log_timeout=1ms')
     address, second, *_, other = cluster.nodes

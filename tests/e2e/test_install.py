@@ -251,7 +251,7 @@ def image(build, tmp_path_factory):
     shutil.rmtree(directory, ignore_errors=True)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_image_for_s3(build, tmp_path):
     subprocess.run([helenus.ROOT / 'tools/image', '--s3', '--programs', build / 'bin', '--output',
                     tmp_path / 'image.tar'], check=True, capture_output=True)

@@ -189,7 +189,7 @@ def test_an_old_directory_goes_on(make_node, tmp_path):
 
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize('by', ['hints', 'repair', 'reads'])
-@pytest.mark.slow
+@pytest.mark.long
 def test_replicas_show_the_same(make_cluster, by):
     """Each of three replicas got its own writes first, of the same rows with other digits."""
     cluster = make_cluster({'dc1': 3}, 'dynamic_snitch=false', 'auto_repair.enabled=false',

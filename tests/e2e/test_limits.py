@@ -78,7 +78,7 @@ def test_ten_thousand_idle_connections(make_node):
 
 
 @pytest.mark.parametrize('version, large', [(4, 1000), (4, 300_000), (5, 300_000)])
-@pytest.mark.slow
+@pytest.mark.long
 def test_reader_that_is_always_behind(make_node, version, large):
     """Its output is never empty, and yet what it was sent is let go. Large answers, which go out
     as they were made, keep their place among small ones."""
@@ -224,7 +224,7 @@ def test_large_writes_follow_the_frame_size(make_node):
         assert 'native_transport_max_frame_size' in e.value.message
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_scans_do_not_hold_a_large_row_of_every_shard(make_node):
     """16 scans would hold 16 rows of 1 MB each, although a page has only a few."""
     node = make_node('--shards=16', '--native-transport-max-request-data-in-flight=32MiB')

@@ -244,7 +244,7 @@ def fill(session, count):
     execute_concurrent_with_args(session, add, [(i, i) for i in range(count)])
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_killed_and_started_again(pair, sessions, ks):
     """Neither counters nor elements of lists come twice, whoever dies."""
     source, _ = sessions

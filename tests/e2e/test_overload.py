@@ -57,7 +57,7 @@ def plain(node):
 
 
 @pytest.mark.parametrize('command', ['read', 'overwrite'])
-@pytest.mark.slow
+@pytest.mark.long
 def test_ten_times_what_it_can_serve(make_node, command):
     limit = 32 * MIB
     node = make_node('--native-transport-max-request-data-in-flight', f'{limit // MIB}MiB',

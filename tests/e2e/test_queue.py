@@ -86,7 +86,7 @@ def best_ms(cluster, queue, level):
 
 
 @pytest.mark.parametrize('queue', ENDS)
-@pytest.mark.slow
+@pytest.mark.long
 def test_one_trip(queues, queue):
     for level, replicas in (('LOCAL_QUORUM', 2), ('QUORUM', 4), ('EACH_QUORUM', 4)):
         reads, mismatches = costs(queues)

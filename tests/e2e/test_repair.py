@@ -216,7 +216,7 @@ def test_preview_and_refusals(make_cluster):
                                                                              refused['command']]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_repair_whose_participant_dies(make_cluster):
     cluster = make_cluster({'dc1': 3}, 'hinted_handoff_enabled=false', 'dynamic_snitch=false',
                            'auto_repair.enabled=false', 'stream_throughput_outbound=1MiB/s')
@@ -374,7 +374,7 @@ class Reader(threading.Thread):
 @pytest.mark.parametrize('damage, shards', [
     pytest.param(spoil_pages, '0*[1-9]', marks=pytest.mark.long), (cut_file, '0*[1-9]'),
     (spoil_pages, '000')])
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_damaged_file_is_rebuilt_by_itself(make_cluster, damage, shards):
     # Nothing here but the rebuilding repairs: not even the scheduler.
     cluster = make_cluster({'dc1': 3}, 'hinted_handoff_enabled=false', 'dynamic_snitch=false',

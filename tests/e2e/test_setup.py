@@ -188,7 +188,7 @@ def configure(build, *options, **folders):
     return done.returncode, ' '.join(done.stderr.split())
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_cmake_names_wrong_versions_and_then_takes_libraries_under_other_prefixes(tmp_path):
     build, one, other = tmp_path / 'build', tmp_path / 'one', tmp_path / 'other'
     folders = {'CMAKE_PREFIX_PATH': one, 'PKG_CONFIG_PATH': other / 'lib/pkgconfig'}

@@ -91,7 +91,7 @@ def test_each_test_has_an_empty_keyspace(suite):
 
 
 @pytest.mark.parametrize('options', [(), ('-n', '2')], ids=['alone', 'side by side'])
-@pytest.mark.slow
+@pytest.mark.long
 def test_each_test_finds_the_schema_as_it_was_loaded(suite, options):
     passes(suite(SCHEMA_TESTS, *options, ini='helenus_schema = schema.cql\n'), 4)
     assert not list(suite.directory.glob('helenus-test.*'))

@@ -97,7 +97,7 @@ def test_a_stop_waits_while_shards_flush(make_node, tmp_path):
     table.check(node.start().connect())
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize('sync', ['group', 'periodic'])
 def test_sixteen_loops_flush_merge_and_copy_at_once(make_node, sync):

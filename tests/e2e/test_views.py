@@ -225,7 +225,7 @@ def test_a_view_in_a_cluster(make_cluster):
         assert [row.k for row in rows] == [k for k in range(50) if k % 2 == (v == 1)]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_pages_of_large_rows(make_node):
     """A page that is full ends early: of a view, an index, a scan, the nearest vectors."""
     node = make_node(*ON).start()
