@@ -140,6 +140,7 @@ def test_a_member_that_was_moved_does_not_take_its_place_back(make_cluster, copy
     clusters.eventually(lambda: peers(cluster, stays) == {moved.address}, 60, 'its new address')
 
 
+@pytest.mark.slow
 @pytest.mark.sanitized
 def test_clones_form_a_cluster_of_their_own(make_cluster, copy_of):
     cluster = make_cluster({'dc1': 3})

@@ -162,6 +162,7 @@ def test_cleanup(three_of_five):
     check_rows(session, [])
 
 
+@pytest.mark.slow
 def test_what_a_join_waits_for(three_of_five):
     """A node that gives up ranges is down: all that tells of the cluster says who waits for whom."""
     cluster, session = three_of_five

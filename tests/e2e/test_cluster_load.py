@@ -53,6 +53,7 @@ def test_many_at_once(shared, factor, what, rows):
     assert outcomes([s.execute_async(text) for _ in range(600)]) == {rows: 600}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize('factor', [1, 3])
 def test_large_rows_make_short_pages(shared, factor):
     """20 MB at the drivers' usual page size: in pages of a few MB each, and nothing is lost."""

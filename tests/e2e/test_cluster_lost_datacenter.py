@@ -75,6 +75,7 @@ def test_an_application_starts_without_most_voters(make_cluster):
         connect('app').query(start[2])
 
 
+@pytest.mark.slow
 def test_the_datacenter_with_most_voters_is_removed(make_cluster):
     cluster = make_cluster({'east': 3, 'west': 2}, 'num_tokens=4')
     fill(cluster)

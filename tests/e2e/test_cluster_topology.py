@@ -155,6 +155,7 @@ def test_an_evenly_spread_ring(make_cluster):
         range(300))
 
 
+@pytest.mark.slow
 def test_requests_go_to_a_replica_nearby(cluster):
     """TokenAware over DCAwareRoundRobin: the coordinator is a replica of the driver's datacenter;
     with that dead, one of the other's."""

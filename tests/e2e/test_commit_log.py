@@ -114,6 +114,7 @@ def test_a_damaged_bundle_loses_its_writes_and_no_others(make_node):
     assert keys_of(node.start()) == set(range(1000)) - lost
 
 
+@pytest.mark.slow
 def test_a_segment_that_expands_hugely_is_replayed(make_node):
     """The replay has several parts in each segment, which its threads apply."""
     node = make_node('--shards', '2', '--loops', '2', '--disk-reserve', '0MiB').start()

@@ -135,6 +135,7 @@ def test_paging_and_tracing_off(cqlsh, keyspace):
     assert '(250 rows)' in cqlsh('-e', f'PAGING OFF; SELECT * FROM {keyspace}.t')
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize('version', ['3', '4', '5'])
 def test_protocol_versions(cqlsh, version):
     assert f'Native protocol v{version}' in cqlsh('--protocol-version', version, '-e',

@@ -82,6 +82,7 @@ def insert_once(c, v):
                    cl='QUORUM').rows[0][0] == b'\1'
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize('loss', ['hole', 'log', pytest.param('file', marks=pytest.mark.long)])
 def test_a_replica_that_lost_votes_does_not_vote(make_cluster, loss):
     """Two of three decide. One of them loses its vote and the other is down: with the third it

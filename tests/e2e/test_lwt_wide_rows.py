@@ -34,6 +34,7 @@ def random_statement(rng, p):
     return ''.join(str(rng.randrange(2)) if x == '#' else x for x in text)
 
 
+@pytest.mark.slow
 @pytest.mark.sanitized
 @pytest.mark.parametrize('replicas', [1, 2])
 def test_answers_are_those_of_whole_rows(make_cluster, replicas):

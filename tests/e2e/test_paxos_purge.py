@@ -51,6 +51,7 @@ def votes(node):
     return total(metrics(node, 7199), 'helenus_table_rows', keyspace='ks', table='helenus_rounds')
 
 
+@pytest.mark.slow
 @pytest.mark.sanitized
 def test_repair_frees_the_space(make_cluster):
     cluster = make(make_cluster, 3, AT_ONCE, MANUAL)

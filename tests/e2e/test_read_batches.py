@@ -33,6 +33,7 @@ def read(session, query, level):
     return [tuple(row) for row in session.execute(statement(query, level))]
 
 
+@pytest.mark.slow
 def test_one_request_for_each_node(nodes):
     cluster, session = nodes
     rows = write(session, 'ALL', str)

@@ -240,6 +240,7 @@ def test_a_cluster(cluster):
     assert set(sources('SELECT v FROM ks.t', 'ALL')) == set(cluster.nodes)
 
 
+@pytest.mark.slow
 def test_a_digest_mismatch(make_cluster):
     cluster = make_cluster({'dc1': 2}, 'num_tokens=4', 'hinted_handoff_enabled=false',
                            'auto_repair.enabled=false')

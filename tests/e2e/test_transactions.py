@@ -250,6 +250,7 @@ def follow_the_page(cluster, tmp_path):
     assert done.stdout == block(page, 'moved'), done.stderr
 
 
+@pytest.mark.slow
 def test_two_datacenters(make_cluster, tmp_path):
     cluster = make_cluster({'us-east': 2, 'eu-west': 1})
     (first, second), far = cluster.of('us-east'), cluster.of('eu-west')[0]

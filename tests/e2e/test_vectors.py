@@ -99,6 +99,7 @@ def test_as_sorted_rows(make_node):
         c.query('DROP TABLE k.t')
 
 
+@pytest.mark.slow
 def test_replicas_that_differ(make_cluster):
     cluster = make_cluster({'dc1': 3}, 'hinted_handoff_enabled=false', 'dynamic_snitch=false')
     nodes = cluster.of('dc1')

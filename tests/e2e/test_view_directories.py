@@ -196,6 +196,7 @@ def test_restored_rows_are_found(lone, tmp_path):
         assert directories(node) != before
 
 
+@pytest.mark.slow
 def test_a_rebuild_erases_old_keys(lone):
     node, c = lone
     secret = 'zq7-Xk3@w9Jv.example'

@@ -93,6 +93,7 @@ def test_each_alert_fires(tmp_path):
     assert 'SUCCESS' in promtool('test', 'rules', path)
 
 
+@pytest.mark.slow
 def test_each_query_of_the_dashboard_is_one(tmp_path):
     found = queries()
     assert len(found) > 80
