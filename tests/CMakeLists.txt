@@ -41,6 +41,8 @@ foreach(function entries_merge entries_put entries_filter_key index_build_advanc
     target_link_options(test_storage_index_rules PRIVATE -Wl,--wrap=${function})
 endforeach()
 helenus_tests(tests/fault test_fault fault storage plan)
+# ctest starts the costliest tests first, so that none of them runs alone at the end.
+set_tests_properties(test_fault_fault_store PROPERTIES COST 100)
 add_subdirectory(sim)
 # The Java interpreter against answers recorded from the JDK.
 add_executable(jdk_answer jdk/answer.c ${CMAKE_SOURCE_DIR}/server/run/zone_files.c)

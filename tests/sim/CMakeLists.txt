@@ -74,9 +74,10 @@ simulate(sim_cidr_drain --small --token-moves --cidrs --seed 115000185)
 simulate(sim_held_formats --only --upgrade --ddl --access --seeds 3)
 simulate(sim_deletions --deletions --cause forcecompact --seeds 12)
 if(NOT HELENUS_SANITIZE)
-    # Ten passes through all pairs of a source of old data and a cause of a purge.
-    simulate(sim_deletion_pairs --deletions --all-pairs --seeds 720)
-    simulate(sim_more --seed 9 --seeds 22)
+    # Five passes through all pairs of a source of old data and a cause of a purge. The long tier
+    # runs more seeds of this test and of the next.
+    simulate(sim_deletion_pairs --deletions --all-pairs --seeds 360)
+    simulate(sim_more --seed 9 --seeds 4)
     simulate(sim_large --large 20 --seeds 2)
     # Cheap bugs of different checks. Most seeds find them, and each may take 500.
     helenus_test(sim_plants sim NEEDS helenus-sim COMMAND ${Python3_EXECUTABLE}
@@ -90,4 +91,5 @@ if(NOT HELENUS_SANITIZE)
         lowered-grace-forgotten forced-purge-forgotten hint-not-noted restore-not-noted
         unavailable-unreported unavailable-kept behind-unreported)
     set_tests_properties(sim_plants PROPERTIES TIMEOUT 900)
+    set_tests_properties(sim_deletion_pairs sim_plants PROPERTIES COST 100)
 endif()
