@@ -12,7 +12,7 @@
 #ifndef STORAGE_LEVEL_ENTRY_MAP_H
 #define STORAGE_LEVEL_ENTRY_MAP_H
 
-#include "storage/blocks/block.h"
+#include "storage/blocks/piece.h"
 #include "storage/level/kv_ahead.h"
 
 /* No entry's key is less. Before it stand the map's own values, each under ten zeros, a zero, a

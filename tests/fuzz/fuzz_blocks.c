@@ -2,7 +2,7 @@
  * refused or unpacked without harm. And entries made of the input come back as they were, however
  * they are packed. */
 #include "cql/base/hash.h"
-#include "storage/blocks/block.h"
+#include "storage/blocks/piece.h"
 
 #include <stdlib.h>
 
