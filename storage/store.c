@@ -68,6 +68,7 @@ static err_t read_format(struct store *s, struct fail *fail)
     uint32_t version = err == OK && v.n >= 4 ? load_be32(v.p) : LEVEL_FORMAT_VALUES;
     s->has_blocks = version >= LEVEL_FORMAT_BLOCKS;
     s->has_extents = version >= LEVEL_FORMAT_EXTENTS;
+    s->has_columns = version >= LEVEL_FORMAT_COLUMNS;
     if (version < LEVEL_FORMAT_VALUES || version > LEVEL_FORMAT_NEWEST)
         err = fail_set(fail, ERR_CONFIG, "%s has format version %u, this program reads %d to %d",
                        s->options.directory, version, LEVEL_FORMAT_VALUES, LEVEL_FORMAT_NEWEST);

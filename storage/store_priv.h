@@ -88,7 +88,7 @@ struct store {
 
     /* Atomic: true if blocks are written, and so may be met; and the same for extents and for new
      * filters. */
-    bool has_blocks, has_extents, has_filters;
+    bool has_blocks, has_extents, has_filters, has_columns;
     /* True if the file is larger than its share of the page cache. Only then do filters pay. */
     bool exceeds_cache;
     /* A sum that changes with each new hole, and is 0 without any; and when it was seen to. */

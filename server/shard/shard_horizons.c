@@ -99,6 +99,8 @@ static void tell_store(struct shard *s, const struct view *v)
         store_allow_index_runs(s->store);
     if (v->features >= FEATURE_FILTERS)
         store_allow_filters(s->store);
+    if (v->features >= FEATURE_COLUMNS)
+        store_allow_columns(s->store);
     horizons_stand(s->horizons, v->changes.since_epoch      ? v->changes.since_s
                                 : v->changes.time_is_unsure ? 0
                                                             : INT64_MAX);

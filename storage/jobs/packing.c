@@ -13,6 +13,7 @@ struct level_setup store_setup(const struct store *s, const struct table *t)
     struct level_setup setup = {.hash_seed = s->hash_seed,
                                 .has_blocks = __atomic_load_n(&s->has_blocks, __ATOMIC_RELAXED),
                                 .has_extents = __atomic_load_n(&s->has_extents, __ATOMIC_RELAXED),
+                                .has_columns = __atomic_load_n(&s->has_columns, __ATOMIC_RELAXED),
                                 .piece_bytes = s->options.piece_bytes,
                                 .index = t->base ? index_of_entries(t) : NULL};
     struct table_compression c = compression_of(t);
@@ -90,6 +91,11 @@ void store_allow_filters(struct store *s)
         return;
     __atomic_store_n(&s->has_filters, true, __ATOMIC_RELAXED);
     store_upkeep_look(s);
+}
+
+void store_allow_columns(struct store *s)
+{
+    __atomic_store_n(&s->has_columns, true, __ATOMIC_RELAXED);
 }
 
 void store_renew(struct store *s, enum store_renewal renewal)

@@ -27,6 +27,9 @@ struct map_state {
     uint64_t block_bytes, entry_bytes;
     /* True once it has had an extent (entry_map_extents.c). */
     bool has_extents;
+    /* True once a writer with makes_columns has stored a piece. Older releases must then refuse
+     * the table. */
+    bool has_columns;
     /* Ids of the dictionary for new pieces, and of the one before while pieces have it; 0: none. */
     uint32_t dictionary, old_dictionary;
     /* True while some entries may be packed in another way; and how many of 255 parts are done. */
@@ -81,6 +84,8 @@ struct entry_map {
     bool passes_holes;
     /* True if a writer stores large values of cells as extents. */
     bool makes_extents;
+    /* True if a writer may store the pieces that only files of version 7 have. */
+    bool makes_columns;
 };
 
 /* Each of the three stands where it was led last, in whatever table of the memory. A walk begins

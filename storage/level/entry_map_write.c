@@ -542,6 +542,7 @@ static err_t write_all(struct writing *w)
     if (s->has_extents)
         TRY(collect_extents(w));
     s->has_extents |= w->extents.kept.count > 0;
+    s->has_columns |= m->makes_columns && s->packing.way != PACK_NONE;
     const struct change *c = ITEMS(w->changes, struct change);
     for (size_t i = 0; i < COUNT(w->changes, struct change); i++)
         TRY(bytes_is_null(c[i].value) ? kv_del(m->txn, m->slot, c[i].key)
@@ -566,6 +567,7 @@ err_t entry_map_finish(const struct entry_map *m)
     y->is_finished = true;
     w.extents = (struct extent_writer){.map = m, .changes = &w.changes};
     w.maker.put_extent = m->makes_extents ? extent_put : NULL;
+    w.maker.makes_columns = m->makes_columns;
     w.maker.ctx = &w.extents;
     sort_open(&w, y);
     err_t err = w.open_count ? write_all(&w) : OK;

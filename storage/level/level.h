@@ -252,6 +252,8 @@ struct level_setup {
     uint64_t hash_seed;
     /* True if the file may have blocks; and extents. */
     bool has_blocks, has_extents;
+    /* True if it may have the pieces of LEVEL_FORMAT_COLUMNS. */
+    bool has_columns;
     /* PACK_NONE: as the table was written so far. */
     struct packing packing;
     size_t piece_bytes;
@@ -336,7 +338,8 @@ enum {
     LEVEL_FORMAT_EXTENTS,
     LEVEL_FORMAT_INDEX_RUNS,
     LEVEL_FORMAT_FILTERS,
-    LEVEL_FORMAT_NEWEST = LEVEL_FORMAT_FILTERS
+    LEVEL_FORMAT_COLUMNS,
+    LEVEL_FORMAT_NEWEST = LEVEL_FORMAT_COLUMNS
 };
 /* Sets the version to `to`, if it is between least and most. */
 err_t level_format_change(struct kv_txn *t, uint32_t least, uint32_t most, uint32_t to) MUST_USE;

@@ -7,7 +7,15 @@
 #include <stdlib.h>
 
 /* Versions of a table's record: each has more behind what the one before has. */
-enum { RECORD_FIRST = 1, RECORD_WITH_TREE, RECORD_WITH_BLOCKS, RECORD_WITH_FILTER };
+enum {
+    RECORD_FIRST = 1,
+    RECORD_WITH_TREE,
+    RECORD_WITH_BLOCKS,
+    RECORD_WITH_FILTER,
+    /* This one has the fields of the one before, with or without a filter. A dump has no version of
+ * its own, so this is what makes older releases refuse it. */
+    RECORD_WITH_COLUMNS
+};
 enum { BLOCKS_REPACK = 1, BLOCKS_DELETED = 2, BLOCKS_RENEW = 4, BLOCKS_EXTENTS = 8 };
 
 err_t level_writer_begin(struct level_writer *w, struct kv_txn *txn, struct level_table *t,
@@ -20,7 +28,8 @@ err_t level_writer_begin(struct level_writer *w, struct kv_txn *txn, struct leve
                                   .map = {.txn = txn,
                                           .slot = t->kv_slot,
                                           .has_blocks = setup->has_blocks,
-                                          .makes_extents = setup->has_extents},
+                                          .makes_extents = setup->has_extents,
+                                          .makes_columns = setup->has_columns},
                                   .hash_seed = setup->hash_seed};
     return entry_map_begin(&w->view.map, &t->blocks, setup->packing, setup->piece_bytes);
 }
@@ -279,13 +288,13 @@ static void put_filter(const struct level_filter *f, struct buf *b)
     buf_varint(b, f->added_keys);
 }
 
-static void take_filter(struct cur *c, struct level_filter *f)
+static void take_filter(struct cur *c, bool is_optional, struct level_filter *f)
 {
     f->state = cur_u8(c);
     f->progress = cur_u8(c);
     f->keys = cur_varint(c);
     f->added_keys = cur_varint(c);
-    c->bad |= f->state == FILTER_NONE || f->state > FILTER_OUTDATED;
+    c->bad |= (f->state == FILTER_NONE && !is_optional) || f->state > FILTER_OUTDATED;
 }
 
 err_t level_format_change(struct kv_txn *t, uint32_t least, uint32_t most, uint32_t to)
@@ -302,18 +311,26 @@ err_t level_format_change(struct kv_txn *t, uint32_t least, uint32_t most, uint3
     return level_meta_put(t, bytes_str(LEVEL_KEY_FORMAT), bytes_of(format, sizeof format));
 }
 
+/* Returns the oldest version of a record that can describe the table. */
+static uint8_t record_version(const struct level_table *table)
+{
+    if (table->blocks.has_columns)
+        return RECORD_WITH_COLUMNS;
+    if (table->filter.state != FILTER_NONE)
+        return RECORD_WITH_FILTER;
+    return table->blocks.packing.way != PACK_NONE ? RECORD_WITH_BLOCKS : RECORD_WITH_TREE;
+}
+
 static err_t put_record(struct kv_txn *t, struct bytes key, const struct level_table *table)
 {
     struct buf b = {0};
-    bool has_blocks = table->blocks.packing.way != PACK_NONE;
-    bool has_filter = table->filter.state != FILTER_NONE; /* it has blocks then */
-    if (has_blocks)
-        TRY(level_format_raise(t, has_filter                  ? LEVEL_FORMAT_FILTERS
-                                  : table->blocks.has_extents ? LEVEL_FORMAT_EXTENTS
-                                                              : LEVEL_FORMAT_BLOCKS));
-    buf_u8(&b, has_filter   ? RECORD_WITH_FILTER
-               : has_blocks ? RECORD_WITH_BLOCKS
-                            : RECORD_WITH_TREE);
+    uint8_t version = record_version(table);
+    if (version >= RECORD_WITH_BLOCKS)
+        TRY(level_format_raise(t, version == RECORD_WITH_COLUMNS  ? LEVEL_FORMAT_COLUMNS
+                                  : version == RECORD_WITH_FILTER ? LEVEL_FORMAT_FILTERS
+                                  : table->blocks.has_extents     ? LEVEL_FORMAT_EXTENTS
+                                                                  : LEVEL_FORMAT_BLOCKS));
+    buf_u8(&b, version);
     buf_be32(&b, table->kv_slot);
     buf_put(&b, table->id.b, 16);
     buf_be64(&b, table->incarnation);
@@ -324,9 +341,9 @@ static err_t put_record(struct kv_txn *t, struct bytes key, const struct level_t
     buf_be64(&b, table->long_pks);
     buf_u8(&b, table->tree_shift);
     buf_be32(&b, table->tree_leaves);
-    if (has_blocks)
+    if (version >= RECORD_WITH_BLOCKS)
         put_blocks(&table->blocks, &b);
-    if (has_filter)
+    if (version >= RECORD_WITH_FILTER)
         put_filter(&table->filter, &b);
     err_t err = level_meta_put(t, key, buf_bytes(&b));
     buf_free(&b);
@@ -383,9 +400,10 @@ err_t level_table_decode(struct bytes key, struct bytes value, struct level_tabl
     if (version >= RECORD_WITH_BLOCKS)
         take_blocks(&c, &out->blocks);
     if (version >= RECORD_WITH_FILTER)
-        take_filter(&c, &out->filter);
+        take_filter(&c, version == RECORD_WITH_COLUMNS, &out->filter);
+    out->blocks.has_columns = version == RECORD_WITH_COLUMNS;
     return cur_ok(&c) && cur_at_end(&c) && version >= RECORD_FIRST &&
-                   version <= RECORD_WITH_FILTER && level_is_slot_of_table(out->kv_slot) &&
+                   version <= RECORD_WITH_COLUMNS && level_is_slot_of_table(out->kv_slot) &&
                    out->tree_leaves <= TREE_LEAVES
                ? OK
                : ERR_CORRUPT;

@@ -266,7 +266,7 @@ def record_of(payload):
     if version >= 3:
         way = WAYS[c.take(4)[0]]
         blocks = way, *[c.varint() for _ in range(12)][:3]
-    if version == 4:  # the state of its Bloom filter
+    if version >= 4:  # the state of its Bloom filter
         c.take(2), c.varint(), c.varint()
     assert not c.left()
     return Record(database, table_id, rows, statics, deletions, ranges, *blocks)

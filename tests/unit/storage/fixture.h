@@ -35,20 +35,25 @@ struct form {
     size_t piece_bytes;
     /* It writes blocks once it was opened so often. */
     unsigned blocks_from;
+    /* The same for the pieces of version 7, once it writes blocks. */
+    unsigned columns_from;
 };
-#define FORM_VALUES ((struct form){"LZ4Compressor", 0, UINT32_MAX})
-#define FORM_PLAIN  ((struct form){"NoopCompressor", 0, 0})
-#define FORM_BLOCKS ((struct form){"LZ4Compressor", 0, 0})
+#define FORM_VALUES         ((struct form){"LZ4Compressor", 0, UINT32_MAX, 0})
+#define FORM_PLAIN          ((struct form){"NoopCompressor", 0, 0, 0})
+#define FORM_BLOCKS         ((struct form){"LZ4Compressor", 0, 0, 0})
+#define FORM_BEFORE_COLUMNS ((struct form){"LZ4Compressor", 0, 0, UINT32_MAX})
 
 /* Each way of packing in turn, half of the time with pieces so small that every boundary is met; a
- * file that gets blocks at its second start; and one that gets none. */
+ * file that gets blocks at its second start; and one that gets none. Some files get columns only at
+ * their third start. */
 UNUSED static struct form form_of_seed(uint64_t seed)
 {
     static const char *const compressors[] = {"LZ4Compressor", "ZstdCompressor", "NoopCompressor"};
     return (struct form){compressors[seed / 2 % 3], seed % 2 ? 64 : 0,
                          seed % 7 == 5   ? 2
                          : seed % 7 == 6 ? UINT32_MAX
-                                         : 0};
+                                         : 0,
+                         seed % 5 == 3 ? 3 : 0};
 }
 
 struct node {
@@ -126,6 +131,8 @@ UNUSED static void node_open(struct node *n)
     if (!n->is_upgrading) {
         store_allow_index_runs(n->store);
         store_allow_filters(n->store);
+        if (n->opened >= n->form.blocks_from && n->opened >= n->form.columns_from)
+            store_allow_columns(n->store);
     }
     for (size_t i = 0; i < n->log_count; i++)
         check_ok(store_replay(n->store, n->log[i].seq, buf_bytes(&n->log[i].mutation)), NULL,

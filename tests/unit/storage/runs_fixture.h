@@ -140,19 +140,24 @@ static int by_token(const void *a, const void *b)
 }
 
 /* All rows are in the level, with timestamp 1. */
-UNUSED static struct bench *bench_new(struct run_policy policy)
+UNUSED static struct bench *bench_new_as(struct run_policy policy, struct form form)
 {
     struct bench *b = calloc(1, sizeof *b);
     assert_non_null(b);
     for (size_t i = 0; i < KEYS; i++)
         snprintf(b->keys[i], sizeof b->keys[i], "k%zu", i);
     qsort(b->keys, KEYS, sizeof *b->keys, by_token);
-    node_init(&b->node, 64 << 20);
+    node_init_as(&b->node, 64 << 20, form);
     node_table(&b->node, "t", "gc_grace_seconds", "100");
     node_allow_runs(&b->node, policy);
     put_run(b, 0, KEYS, 1);
     assert_int_equal(runs_of(b).count, 0);
     return b;
+}
+
+UNUSED static struct bench *bench_new(struct run_policy policy)
+{
+    return bench_new_as(policy, FORM_BLOCKS);
 }
 
 /* Only the header has all of a long key, so a hole there leaves rows without a name. */

@@ -347,7 +347,7 @@ static void delete_more(struct node *n, const struct table *t)
     buf_free(&ops);
 }
 
-#define FORM_SMALL_BLOCKS ((struct form){"NoopCompressor", 64, 0})
+#define FORM_SMALL_BLOCKS ((struct form){"NoopCompressor", 64, 0, 0})
 
 /* What happens between the damage and its repair. */
 enum { CHECKS = 1, WRITES = 2, DELETES = 4 };

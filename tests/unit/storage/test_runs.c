@@ -107,12 +107,28 @@ static uint32_t format_of(struct bench *b)
 static void test_format_follows_runs(void **state)
 {
     (void)state;
-    struct bench *b = bench_new(RUNS_ALWAYS);
+    struct bench *b = bench_new_as(RUNS_ALWAYS, FORM_BEFORE_COLUMNS);
     assert_int_equal(format_of(b), 2);
     put_run(b, 0, 3, 2);
     assert_int_equal(format_of(b), 3);
     node_sweep(&b->node);
     assert_int_equal(format_of(b), 2);
+    bench_free(b);
+}
+
+/* Only the version of the level tells an older release that a run has pieces which it cannot read. */
+static void test_format_follows_columns_in_runs(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new_as(RUNS_ALWAYS, FORM_BEFORE_COLUMNS);
+    store_allow_columns(b->node.store);
+    assert_int_equal(format_of(b), LEVEL_FORMAT_BLOCKS);
+    store_allow_columns(b->node.store);
+    put_run(b, 0, 3, 2);
+    assert_int_equal(runs_of(b).count, 1);
+    assert_int_equal(format_of(b), LEVEL_FORMAT_COLUMNS);
+    node_sweep(&b->node);
+    assert_int_equal(format_of(b), LEVEL_FORMAT_COLUMNS);
     bench_free(b);
 }
 
@@ -640,6 +656,7 @@ int main(void)
         cmocka_unit_test(test_dense_rows_go_into_the_level),
         cmocka_unit_test(test_old_runs_are_swept),
         cmocka_unit_test(test_format_follows_runs),
+        cmocka_unit_test(test_format_follows_columns_in_runs),
         cmocka_unit_test(test_the_stores_of_a_node_share_its_maps),
         cmocka_unit_test(test_crash_after_each_step),
         cmocka_unit_test(test_a_flush_during_a_sweep_stays),
