@@ -23,19 +23,21 @@ static int32_t not_negative(int32_t ttl_s)
 static int32_t credit_of(const struct table *t)
 {
     int64_t credit_s = t->options.gc_grace_seconds - purge_skew_s(t);
-    return t->options.tombstone_gc.mode != TOMBSTONE_GC_IMMEDIATE && credit_s > 0 ? (int32_t)credit_s : 0;
+    return t->options.tombstone_gc.mode != TOMBSTONE_GC_IMMEDIATE && credit_s > 0
+               ? (int32_t)credit_s
+               : 0;
 }
 
 void expiry_read(struct table *t)
 {
     struct bytes v = option_map_get_str(&t->options.extensions, TTL_KEY);
-    t->purged.credit_s = option_map_get_str(&t->options.extensions, CREDIT_KEY).n ? credit_of(t) : 0;
+    t->purged.credit_s =
+        option_map_get_str(&t->options.extensions, CREDIT_KEY).n ? credit_of(t) : 0;
     if (v.n == TTL_RECORD_BYTES && v.p[0] == VERSION)
-        t->purged.ttl = (struct ttl_record){
-            .accepted_s = not_negative((int32_t)load_be32(v.p + 1)),
-            .proven_s = not_negative((int32_t)load_be32(v.p + 5)),
-            .confirmed_s = purge_record_second(v.p + 9),
-            .until_s = purge_record_second(v.p + 17)};
+        t->purged.ttl = (struct ttl_record){.accepted_s = not_negative((int32_t)load_be32(v.p + 1)),
+                                            .proven_s = not_negative((int32_t)load_be32(v.p + 5)),
+                                            .confirmed_s = purge_record_second(v.p + 9),
+                                            .until_s = purge_record_second(v.p + 17)};
 }
 
 /* --- The credit ------------------------------------------------------------------------------- */
@@ -167,14 +169,16 @@ enum ttl_stage table_ttl_stage(const struct table *t)
 void ttl_note_options(struct schema *next, const struct table *was, struct table *is)
 {
     int32_t limit_s = ttl_limit_of(&is->options);
-    struct ttl_record r = was ? was->purged.ttl : (struct ttl_record){.accepted_s = limit_s, .proven_s = limit_s};
+    struct ttl_record r =
+        was ? was->purged.ttl : (struct ttl_record){.accepted_s = limit_s, .proven_s = limit_s};
     /* The look at the stored data waits for the grace period that all members have had. */
     if (was && limit_s == ttl_limit_of(&was->options) &&
         (table_ttl_stage(was) != TTL_AWAITS_BOUND || table_grace_us(is) == table_grace_us(was)))
         return;
     set_record(next, is,
-               (struct ttl_record){.accepted_s = ttl_is_longer(r.accepted_s, limit_s) ? limit_s : r.accepted_s,
-                                   .proven_s = ttl_is_longer(limit_s, r.proven_s) ? limit_s : r.proven_s});
+               (struct ttl_record){
+                   .accepted_s = ttl_is_longer(r.accepted_s, limit_s) ? limit_s : r.accepted_s,
+                   .proven_s = ttl_is_longer(limit_s, r.proven_s) ? limit_s : r.proven_s});
 }
 
 static const struct ttl_bound *bound_of(const struct ttl_facts *f, const struct table *t)
@@ -204,7 +208,8 @@ static bool advance(const struct table *t, const struct ttl_facts *f, int64_t no
         return f->members_have_schema;
     case TTL_AWAITS_BOUND:
         if ((bound = bound_of(f, t)) != NULL)
-            r->until_s = (bound->expiry_s > r->confirmed_s ? bound->expiry_s : r->confirmed_s) + delay_s;
+            r->until_s =
+                (bound->expiry_s > r->confirmed_s ? bound->expiry_s : r->confirmed_s) + delay_s;
         return bound != NULL;
     case TTL_AWAITS_EXPIRY:
         *r = (struct ttl_record){.accepted_s = limit_s, .proven_s = limit_s};

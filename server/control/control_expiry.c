@@ -74,7 +74,8 @@ static void ask(struct control *c)
     json_t *name = json_sprintf("%.*s.%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
     struct message_admin question = {.head.from = ENDPOINT_CONTROL,
                                      .call = ADMIN_EXPIRY,
-                                     .args = json_pack("{s:o,s:i}", "table", name, "leaf", e->leaf)};
+                                     .args =
+                                         json_pack("{s:o,s:i}", "table", name, "leaf", e->leaf)};
     admin_gather(&e->asked, question, NULL, c->node->topology.shards, &c->out);
 }
 
@@ -89,7 +90,8 @@ void expiry_take_answer(struct control *c)
         e->wait = EXPIRY_BOUNDED;
         x->expiry_s = 0;
     }
-    for (const struct message_admin *m = e->asked.messages, *end = m + e->asked.count; m < end; m++) {
+    for (const struct message_admin *m = e->asked.messages, *end = m + e->asked.count; m < end;
+         m++) {
         enum expiry_wait its =
             m->result ? (enum expiry_wait)number_at(m->result, "wait") : EXPIRY_AWAITS_TREE;
         int64_t expiry_s = number_at(m->result, "expiry_s");

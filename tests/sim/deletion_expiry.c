@@ -153,7 +153,9 @@ static void enter_with_late_write(struct hunt *h)
     repair_all(h);
     for_all_nodes(h, "garbagecollect");
     step_hold_hints(h, true);
-    rows_write(h, (struct row_write){.row = row, .level = CL_ONE, .ttl_s = NO_TTL,
+    rows_write(h, (struct row_write){.row = row,
+                                     .level = CL_ONE,
+                                     .ttl_s = NO_TTL,
                                      .loss.nodes = h->is_transactional ? 0 : ALL_NODES});
     lost_messages_end();
     step_set_grace(h, h->first_grace);
@@ -174,10 +176,13 @@ static void raise_while_cut_off(struct hunt *h)
     uint32_t row = rows_add(h, PARTITION);
     struct sim_op alter = {0}, deletion = {0};
     sim_op_say(&alter, "ALTER TABLE ks.t WITH " GRACE_FORMAT, GRACE_FMT(raised));
-    sim_op_say(&deletion, "DELETE FROM ks.t WHERE p = %u AND c = %u", h->first_key + PARTITION, row);
+    sim_op_say(&deletion, "DELETE FROM ks.t WHERE p = %u AND c = %u", h->first_key + PARTITION,
+               row);
     sim_cut_off(apart, 3600 * SECOND_US);
     operator_execute(other, CL_ONE, alter.text, NULL);
-    rows_write(h, (struct row_write){.row = row, .coordinator = other, .level = CL_QUORUM,
+    rows_write(h, (struct row_write){.row = row,
+                                     .coordinator = other,
+                                     .level = CL_QUORUM,
                                      .ttl_s = hunt_chance(h, 50) ? raised.default_ttl_s : 0});
     h->sets.present &= ~ROW(row);
     if (operator_execute(apart, CL_ONE, deletion.text, NULL))

@@ -32,8 +32,8 @@ static void judge_bound(struct judge *j, const struct table *t)
         break;
     case EXPIRY_AWAITS_REPAIR:
         if (repairable_s > wall_s(j->a->now.wall))
-            say(j, HEALTH_OK, t, "it waits for gc_grace_seconds, and then for a repair", repairable_s,
-                "Lower the table's gc_grace_seconds to shorten the wait");
+            say(j, HEALTH_OK, t, "it waits for gc_grace_seconds, and then for a repair",
+                repairable_s, "Lower the table's gc_grace_seconds to shorten the wait");
         else
             say(j, HEALTH_OK, t, "it waits for a repair of this node's ranges", 0,
                 "Wait for the automatic repair, or run nodetool repair on this node");
