@@ -329,6 +329,8 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
 /* Returns the wall second by which all writes to the table that had arrived are in the level, or
  * INT64_MIN if that is known of no time. */
 int64_t store_purge_time_s(const struct store *s, const struct table *t, int64_t now_s);
+/* Asks for a flush, so that this time advances. */
+void store_flush_for_purge(struct store *s);
 /* *done: the walk is at its end, and the next begin starts a new one. */
 err_t purge_job_step(struct purge_job *j, int64_t budget_us, bool *done,
                      struct fail *fail) MUST_USE;

@@ -258,8 +258,6 @@ bool store_copied_has(const struct store *s, const struct table *t, const struct
 
 struct flush_state *flush_state_new(void);
 void flush_state_free(struct flush_state *f);
-/* Asks for a flush, without which the purge could drop little. */
-void store_flush_for_purge(struct store *s);
 
 struct purge_state *purge_state_new(void);
 void purge_state_free(struct purge_state *p);

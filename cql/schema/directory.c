@@ -34,6 +34,19 @@ const struct table *directory_table(const struct schema *s, const struct view_di
     return t && t->kind == TABLE_KIND_DIRECTORY ? t : NULL;
 }
 
+const struct table *table_next_directory(const struct schema *s, const struct table *base,
+                                         size_t *i)
+{
+    const struct table *t = NULL;
+    for (; t == NULL && *i < (base->lists_count - base->indexes_count) * DIRECTORIES_MAX; ++*i) {
+        const struct view_directories *d =
+            &base->indexes[base->indexes_count + *i / DIRECTORIES_MAX].directories;
+        if (*i % DIRECTORIES_MAX < d->count)
+            t = directory_table(s, &d->items[*i % DIRECTORIES_MAX]);
+    }
+    return t;
+}
+
 const char *directory_mode_name(enum directory_mode mode)
 {
     static const char *const names[] = {NULL, "auto", "on", "off"};

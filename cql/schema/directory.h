@@ -53,6 +53,10 @@ static inline uint16_t directories_holder(const struct view_directories *d, size
 /* Returns the table of a directory. It is NULL only in a schema that was damaged. */
 const struct table *directory_table(const struct schema *s, const struct view_directory *d);
 
+/* Returns the next directory of any of a table's views, or NULL. *i is 0 at first. */
+const struct table *table_next_directory(const struct schema *s, const struct table *base,
+                                         size_t *i);
+
 /* Returns "auto", "on" or "off"; NULL for DIRECTORY_UNSET. */
 const char *directory_mode_name(enum directory_mode mode);
 /* Returns the reason why a view cannot have a directory, or NULL if it can. */

@@ -5,7 +5,6 @@
 #include "cql/schema/expiry.h"
 
 #include "cql/schema/directory.h"
-#include "cql/schema/index.h"
 #include "cql/schema/schema_priv.h"
 
 #define CREDIT_KEY "purged_credit"
@@ -126,6 +125,7 @@ static void put_record(struct arena *a, struct table *t, struct ttl_record r)
     store_be32(v + 5, (uint32_t)r.proven_s);
     store_be64(v + 9, (uint64_t)r.confirmed_s);
     store_be64(v + 17, (uint64_t)r.until_s);
+    t->purged.ttl = r;
     if (r.accepted_s)
         option_map_put(a, &t->options.extensions, bytes_str(TTL_KEY), bytes_of(v, sizeof v));
     else
@@ -143,17 +143,18 @@ void expiry_follow_base(struct arena *a, const struct table *base, struct table 
 
 static void set_record(struct schema *next, struct table *t, struct ttl_record r)
 {
-    bool is_proven_as_before = r.proven_s == t->purged.ttl.proven_s;
+    bool concerns_directories = r.proven_s != t->purged.ttl.proven_s;
+    const struct table *d;
     put_record(&next->arena, t, r);
-    t->purged.ttl = r;
-    for (size_t i = t->indexes_count; i < t->lists_count && !is_proven_as_before; i++) {
-        const struct view_directories *d = &t->indexes[i].directories;
-        for (uint8_t k = 0; k < d->count; k++) {
-            const struct table *directory = directory_table(next, &d->items[k]);
-            if (directory)
-                expiry_follow_base(&next->arena, t, schema_edit_table(next, directory));
-        }
-    }
+    for (size_t i = 0; concerns_directories && (d = table_next_directory(next, t, &i));)
+        expiry_follow_base(&next->arena, t, schema_edit_table(next, d));
+}
+
+void ttl_note_truncate(struct arena *a, struct table *t)
+{
+    put_record(a, t,
+               (struct ttl_record){.accepted_s = t->purged.ttl.accepted_s,
+                                   .proven_s = ttl_limit_of(&t->options)});
 }
 
 enum ttl_stage table_ttl_stage(const struct table *t)

@@ -17,7 +17,7 @@
  *
  * If the table had a limit before, the bound follows from that. Otherwise every member looks at its
  * data, once it has been repaired after the grace period. server/control/control_expiry.c takes
- * these steps. A new table needs none. */
+ * these steps. A new table needs none, and TRUNCATE does without the last two. */
 #ifndef CQL_SCHEMA_EXPIRY_H
 #define CQL_SCHEMA_EXPIRY_H
 
@@ -114,6 +114,8 @@ enum ttl_stage table_ttl_stage(const struct table *t);
 void expiry_read(struct table *t);
 /* Records the limit of `is`, which is being edited in `next`. `was` is NULL for a new table. */
 void ttl_note_options(struct schema *next, const struct table *was, struct table *is);
+/* Notes that a table, which is being edited, loses all its data. */
+void ttl_note_truncate(struct arena *a, struct table *t);
 /* Gives a directory, which is being edited, the credit and the limit of its base table. */
 void expiry_follow_base(struct arena *a, const struct table *base, struct table *directory);
 

@@ -6,18 +6,28 @@
 #include "storage/horizon.h"
 #include "storage/repair_view.h"
 
-/* True if all writes from before the limit are in the level, in all of this node's ranges. */
-static bool has_all_older_writes(const struct shard *s, const struct table *t)
+static bool has_passed(const struct shard *s, const struct table *t, int64_t merged_s)
 {
     const struct view *v = s->host.coord.view;
     const struct view_keyspace *placed = view_keyspace(v, t->keyspace);
-    int64_t merged_s = store_purge_time_s(s->store, t, wall_s(s->host.now.wall));
     if (placed == NULL || placed->placement == NULL)
         return false;
     for (struct own_piece x = {0}; placement_next_own(placed->placement, v->self, &x);)
         if (!horizon_has_passed(s->horizons, t, x.after, x.to, merged_s, t->purged.ttl.confirmed_s))
             return false;
     return true;
+}
+
+/* True if all writes from before the limit are in the level, in all of this node's ranges. If only
+ * a flush is missing for that, it is requested. */
+static bool has_all_older_writes(struct shard *s, const struct table *t)
+{
+    int64_t now_s = wall_s(s->host.now.wall);
+    if (has_passed(s, t, store_purge_time_s(s->store, t, now_s)))
+        return true;
+    if (has_passed(s, t, now_s))
+        store_flush_for_purge(s->store);
+    return false;
 }
 
 /* Values without a TTL are reported at once, because the user must do something about them. */

@@ -261,7 +261,7 @@ def record_of(payload):
     version, database, table_id = c.number(1), c.number(4), c.take(16)
     _, rows, statics, deletions, ranges, _ = struct.unpack('>6Q', c.take(48))
     if version >= 2:
-        c.take(5)
+        c.take(8 if c.take(1)[0] & 0x80 else 4)  # the tree's buckets and leaves
     blocks = None, 0, 0, 0
     if version >= 3:
         way = WAYS[c.take(4)[0]]

@@ -75,10 +75,11 @@ simulate(sim_repair_console --only --small --rows --kills --repair-console --see
 simulate(sim_cidr_drain --small --token-moves --cidrs --seed 115000185)
 simulate(sim_held_formats --only --upgrade --ddl --access --seeds 3)
 simulate(sim_deletions --deletions --cause forcecompact --seeds 12)
+simulate(sim_ttl_limits --deletions --cause ttl_limit --seeds 12)
 if(NOT HELENUS_SANITIZE)
     # Five passes through all pairs of a source of old data and a cause of a purge. The long tier
     # runs more seeds of this test and of the next.
-    simulate(sim_deletion_pairs --deletions --all-pairs --seeds 360)
+    simulate(sim_deletion_pairs --deletions --all-pairs --seeds 480)
     simulate(sim_more --seed 9 --seeds 4)
     simulate(sim_large --large 20 --seeds 2)
     # Cheap bugs of different checks. Most seeds find them, and each may take 500.
@@ -91,6 +92,8 @@ if(NOT HELENUS_SANITIZE)
         old-proposal-carried late-without-tombstones old-proposal-finished old-hint-taken
         old-batch-taken old-log-replayed old-archive-replayed import-unwarned
         lowered-grace-forgotten forced-purge-forgotten hint-not-noted restore-not-noted
+        credit-too-long expired-by-clock outlived-by-own-ttl long-ttl-taken raise-unconfirmed
+        limit-without-look bound-without-credit look-too-soon
         unavailable-unreported unavailable-kept behind-unreported)
     set_tests_properties(sim_plants PROPERTIES TIMEOUT 900)
     set_tests_properties(sim_deletion_pairs sim_plants PROPERTIES COST 100)

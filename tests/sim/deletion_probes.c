@@ -99,7 +99,7 @@ static bool shard_has_target(const struct hunt *h, const struct shard *shard, en
     struct read_budget budget = {.rows_max = 1000, .bytes_max = 1 << 20, .scanned_max = UINT32_MAX};
     struct cursor c = {0};
     bool is_found = false;
-    all.with_tombstones = form == AS_TOMBSTONE;
+    all.with_tombstones = form == AS_TOMBSTONE || form == AS_ROW; /* it may have expired */
     for (cursor_aim(&c, shard->store, all, budget, CURSOR_ALL); cursor_next_chunk(&c);)
         for (struct result_ops at = result_ops(buf_bytes(&c.chunk)); result_next_op(&at);)
             is_found |= is_target(h, t, &at, form);

@@ -132,6 +132,7 @@ void rows_overwrite(struct hunt *h, uint32_t row, int64_t ttl_s)
     sim_op_say(&op, "INSERT INTO ks.t (p, c, v) VALUES (%u, %u, '" OVERWRITTEN "') USING TTL %lld",
                h->first_key + partition, row, (long long)ttl_s);
     h->sets.written |= ROW(row);
+    h->overwritten |= ROW(row);
     hide(h, partition, ROW(row), op.text);
     h->sets.overwritten_until_us[row] =
         sim_true_wall_us(h->sim) + ttl_s * SECOND_US + EXPIRY_SLACK_US;
@@ -200,7 +201,7 @@ void rows_read(struct hunt *h, uint32_t partition, uint16_t level)
     if (!operator_execute(hunt_draw_node(h, ALL_NODES), level, op.text, &found))
         return;
     check(h, &h->sets, op.text, found, rows_of(h, partition));
-    h->sets.present |= level == CL_ALL ? found : 0;
+    h->sets.present |= level == CL_ALL ? found & ~h->overwritten : 0;
 }
 
 uint64_t rows_check_table(struct hunt *h, const char *table, const struct row_sets *sets)
@@ -232,6 +233,6 @@ void rows_verify(struct hunt *h)
     bool may_drop_intents = h->cause->has_old_release && !h->is_transactional;
     for (uint32_t i = 0; i < h->rows_count; i++) {
         uint64_t scope = may_drop_intents ? rows_of(h, h->rows[i].partition) : UINT64_MAX;
-        check_atomic(h, h->rows[i].group & scope, found);
+        check_atomic(h, h->rows[i].group & scope, found & ~h->overwritten);
     }
 }

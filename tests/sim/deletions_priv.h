@@ -76,6 +76,7 @@ struct hunt {
     int64_t statement_began_us;
     int64_t deleted_us;        /* the wall time after the deletion of the target */
     uint64_t missed_deletions; /* rows whose deletion some replica may have missed */
+    uint64_t overwritten;      /* rows that can be read although their first write has failed */
     bool has_single_copies;    /* a decision may be written on only one replica */
 
     /* The node that has the old data, where that is one node. */

@@ -26,13 +26,11 @@ void change_drop_directories(const struct schema *s, struct schema *next, const 
 void change_truncate_directories(const struct schema *s, struct schema *next,
                                  const struct table *base)
 {
-    for (size_t i = base->indexes_count; i < base->lists_count; i++) {
-        const struct view_directories *d = &base->indexes[i].directories;
-        for (uint8_t k = 0; k < d->count; k++) {
-            const struct table *t = directory_table(s, &d->items[k]);
-            if (t)
-                schema_edit_table(next, t)->incarnation++;
-        }
+    const struct table *t;
+    for (size_t i = 0; (t = table_next_directory(s, base, &i));) {
+        struct table *edited = schema_edit_table(next, t);
+        edited->incarnation++;
+        expiry_follow_base(&next->arena, base, edited);
     }
 }
 

@@ -723,8 +723,10 @@ err_t schema_truncate_table(const struct schema *s, const struct uuid *id, struc
         return fail_set(fail, ERR_INVALID, "Truncation is not supported by table %.*s.%.*s",
                         BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
     struct schema *next = schema_clone(s);
-    schema_edit_table(next, t)->incarnation++;
-    change_truncate_directories(s, next, t);
+    struct table *edited = schema_edit_table(next, t);
+    edited->incarnation++;
+    ttl_note_truncate(&next->arena, edited);
+    change_truncate_directories(s, next, edited);
     schema_finish(next);
     *out = next;
     return OK;

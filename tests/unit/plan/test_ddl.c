@@ -159,11 +159,11 @@ static unsigned check_described(struct fixture *f, const char *keyspace, const c
 }
 
 /* Cassandra has no such warning. */
-#define OUR_TTL_WARNING(table, ttl, grace, times)                                              \
-    "\nWARN Expired values keep their whole size for gc_grace_seconds (" #grace "). With "     \
-    "default_time_to_live = " #ttl " and steady inserts, " table " will need at least " #times \
-    " times the disk space of its live data. Lower gc_grace_seconds, or set tombstone_gc = "   \
-    "{'mode': 'immediate'} if its data only expires and is never deleted"
+#define OUR_TTL_WARNING(table, ttl, grace, times)                                                 \
+    "\nWARN Values keep their whole size for gc_grace_seconds (" #grace "), even if they expire " \
+    "sooner. With default_time_to_live = " #ttl " and steady inserts, " table " will need at "    \
+    "least " #times " times the disk space of its live data. Set tombstone_gc = {'mode': 'ttl'} " \
+    "if no value needs a longer TTL, or lower gc_grace_seconds"
 
 static void test_as_cassandra_answers(void **state)
 {
@@ -194,27 +194,49 @@ static void test_our_own_answers(void **state)
         {"CREATE TABLE o.u (k int PRIMARY KEY) WITH id = 6ab09bec-e68e-48d9-a5f8-97e6fb4c9b47",
          "ERR 2300 Invalid table id: it is that of o.t"},
         {"CREATE TABLE o.e (k int PRIMARY KEY) WITH default_time_to_live = 86400",
-         "CHANGE CREATED TABLE o e" OUR_TTL_WARNING("o.e", 86400, 864000, 11)},
+         "CHANGE CREATED TABLE o e" OUR_TTL_WARNING("o.e", 86400, 864000, 10)},
         {"ALTER TABLE o.e ADD v int", "CHANGE UPDATED TABLE o e"},
         {"ALTER TABLE o.e WITH comment = 'x'", "CHANGE UPDATED TABLE o e"},
         {"ALTER TABLE o.e WITH gc_grace_seconds = 259199", "CHANGE UPDATED TABLE o e"},
         {"ALTER TABLE o.e WITH gc_grace_seconds = 259200",
-         "CHANGE UPDATED TABLE o e" OUR_TTL_WARNING("o.e", 86400, 259200, 4)},
+         "CHANGE UPDATED TABLE o e" OUR_TTL_WARNING("o.e", 86400, 259200, 3)},
         {"ALTER TABLE o.e WITH tombstone_gc = {'mode': 'immediate'}", "CHANGE UPDATED TABLE o e"},
         {"ALTER TABLE o.e WITH tombstone_gc = {'mode': 'timeout'}",
-         "CHANGE UPDATED TABLE o e" OUR_TTL_WARNING("o.e", 86400, 259200, 4)},
+         "CHANGE UPDATED TABLE o e" OUR_TTL_WARNING("o.e", 86400, 259200, 3)},
         {"ALTER TABLE o.e WITH default_time_to_live = 0", "CHANGE UPDATED TABLE o e"},
+        {"ALTER TABLE o.e WITH tombstone_gc = {'mode': 'ttl'}",
+         "ERR 2200 The tombstone_gc mode 'ttl' needs a default_time_to_live, or the sub-option "
+         "'max_ttl_in_seconds'"},
+        {"ALTER TABLE o.e WITH tombstone_gc = {'max_ttl_in_seconds': 5}",
+         "ERR 2300 The tombstone_gc sub-option 'max_ttl_in_seconds' needs the mode 'ttl'"},
+        {"ALTER TABLE o.e WITH tombstone_gc = {'mode': 'ttl', 'max_ttl_in_seconds': 0}",
+         "ERR 2300 Invalid value '0' for tombstone_gc sub-option 'max_ttl_in_seconds': it must be "
+         "a number from 1 to 630720000"},
+        {"ALTER TABLE o.e WITH tombstone_gc = {'mode': 'ttl', 'max_ttl_in_seconds': 5}",
+         "CHANGE UPDATED TABLE o e\nWARN o.e refuses longer TTLs from now on, but is purged as in "
+         "the mode 'repair' until its stored data is known to obey the limit. That takes a repair "
+         "and at least twice its gc_grace_seconds (259200), so consider lowering that. nodetool "
+         "health shows the progress"},
+        {"ALTER TABLE o.e WITH default_time_to_live = 6",
+         "ERR 2200 default_time_to_live (6) is longer than the tombstone_gc sub-option "
+         "'max_ttl_in_seconds' (5)"},
+        {"CREATE TABLE o.s (k int PRIMARY KEY) WITH default_time_to_live = 60 AND tombstone_gc = "
+         "{'mode': 'TTL'}",
+         "CHANGE CREATED TABLE o s"},
+        {"CREATE TABLE o.n (k int PRIMARY KEY, n counter) WITH tombstone_gc = {'mode': 'ttl', "
+         "'max_ttl_in_seconds': 5}",
+         "ERR 2200 Cannot set the tombstone_gc mode 'ttl' on a table with counters"},
         {"ALTER TABLE o.t WITH read_repair = 'x'",
          "ERR 2300 Invalid value x for option 'read_repair': only 'BLOCKING' and 'NONE' are "
          "allowed"},
         {"ALTER TABLE o.t WITH tombstone_gc = {'mode': 'immediate'}",
          "CHANGE UPDATED TABLE o t\nWARN o.t accepts no hints and no replayed batches, because its "
          "tombstone_gc mode is immediate. A replica that misses a write gets it only by repair. If "
-         "the data only expires, set default_time_to_live and gc_grace_seconds above 0"},
+         "all its data has a TTL, use the mode 'ttl'"},
         {"ALTER TABLE o.t WITH tombstone_gc = {'mode': 'immediate'}", "VOID"},
         {"ALTER TABLE o.t WITH tombstone_gc = {'mode': 'never'}",
          "ERR 2300 Invalid value 'never' for tombstone_gc sub-option 'mode': only 'timeout', "
-         "'repair', 'immediate' and "
+         "'repair', 'ttl', 'immediate' and "
          "'disabled' are allowed"},
         {"ALTER TABLE o.t WITH auto_repair = {'enabled': 'false', 'priority': '3'}",
          "CHANGE UPDATED TABLE o t"},

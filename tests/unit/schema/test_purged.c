@@ -22,21 +22,21 @@ static const char *const source_names[] = {
 enum { ANY = -1, NONE = -2, G = GRACE_S, R = RECORD_S, A = ROUNDS_AGAIN_S, C = ROUNDS_CLOCKS_S };
 // clang-format off
 static const int64_t safe_ages[SOURCES_END][PURGE_CAUSES_END] = {
-    //                         disabled repair timeout    immediate lowered forced older release
-    [SOURCE_NEW] =            {ANY,     ANY,   ANY,       ANY,      ANY,    R,     ANY},
-    [SOURCE_REPLICA] =        {ANY,     ANY,   ANY,       ANY,      ANY,    ANY,   ANY},
-    [SOURCE_HINT] =           {ANY,     G,     G,         NONE,     R + C,  R,     ANY},
-    [SOURCE_BATCH] =          {ANY,     G,     G,         NONE,     R + C,  R,     ANY},
-    [SOURCE_COMMIT_LOG] =     {ANY,     G,     G,         NONE,     R + C,  R,     ANY},
-    [SOURCE_PROPOSAL] =       {ANY,     G,     G,         A,        R,      R,     R + A},
-    [SOURCE_INTENT] =         {ANY,     G,     G,         A,        R,      R,     R + A},
-    [SOURCE_DECISION] =       {ANY,     G,     G,         A,        R,      R,     R + A},
-    [SOURCE_ARCHIVED_LOG] =   {ANY,     G,     G,         NONE,     R + C,  R,     ANY},
-    [SOURCE_SNAPSHOT] =       {ANY,     G,     G,         NONE,     R + C,  R,     ANY},
-    [SOURCE_BACKUP] =         {ANY,     G,     G,         NONE,     R + C,  R,     ANY},
-    [SOURCE_IMPORT] =         {ANY,     G,     G,         NONE,     R + C,  R,     ANY},
-    [SOURCE_RETURNING_NODE] = {ANY,     ANY,   G / 8 * 7, ANY,      ANY,    ANY,   ANY},
-    [SOURCE_RANGE_GIVEN_UP] = {ANY,     G,     G,         NONE,     R + C,  R,     ANY},
+    //                         disabled repair timeout    immediate ttl  lowered forced older release
+    [SOURCE_NEW] =            {ANY,     ANY,   ANY,       ANY,      ANY, ANY,    R,     ANY},
+    [SOURCE_REPLICA] =        {ANY,     ANY,   ANY,       ANY,      ANY, ANY,    ANY,   ANY},
+    [SOURCE_HINT] =           {ANY,     G,     G,         NONE,     G,   R + C,  R,     ANY},
+    [SOURCE_BATCH] =          {ANY,     G,     G,         NONE,     G,   R + C,  R,     ANY},
+    [SOURCE_COMMIT_LOG] =     {ANY,     G,     G,         NONE,     G,   R + C,  R,     ANY},
+    [SOURCE_PROPOSAL] =       {ANY,     G,     G,         A,        G,   R,      R,     R + A},
+    [SOURCE_INTENT] =         {ANY,     G,     G,         A,        G,   R,      R,     R + A},
+    [SOURCE_DECISION] =       {ANY,     G,     G,         A,        G,   R,      R,     R + A},
+    [SOURCE_ARCHIVED_LOG] =   {ANY,     G,     G,         NONE,     G,   R + C,  R,     ANY},
+    [SOURCE_SNAPSHOT] =       {ANY,     G,     G,         NONE,     G,   R + C,  R,     ANY},
+    [SOURCE_BACKUP] =         {ANY,     G,     G,         NONE,     G,   R + C,  R,     ANY},
+    [SOURCE_IMPORT] =         {ANY,     G,     G,         NONE,     G,   R + C,  R,     ANY},
+    [SOURCE_RETURNING_NODE] = {ANY,     ANY,   G / 8 * 7, ANY,      ANY, ANY,    ANY,   ANY},
+    [SOURCE_RANGE_GIVEN_UP] = {ANY,     G,     G,         NONE,     G,   R + C,  R,     ANY},
 };
 // clang-format on
 
@@ -51,6 +51,7 @@ static void add_cause(enum purge_cause cause)
     case PURGE_REPAIR: table.options.tombstone_gc.mode = TOMBSTONE_GC_REPAIR; break;
     case PURGE_TIMEOUT: table.options.tombstone_gc.mode = TOMBSTONE_GC_TIMEOUT; break;
     case PURGE_IMMEDIATE: table.options.tombstone_gc.mode = TOMBSTONE_GC_IMMEDIATE; break;
+    case PURGE_TTL: table.options.tombstone_gc.mode = TOMBSTONE_GC_TTL; break;
     case PURGE_LOWERED: table.purged.until_s = NOW_S - RECORD_S; break;
     case PURGE_FORCED:
         store_be64(forced, TOKEN);

@@ -28,7 +28,7 @@ static struct table table_of(struct keyspace *ks, enum tombstone_gc_mode mode)
     return (struct table){
         .id = {{7}},
         .ks = ks,
-        .options = {.gc_grace_seconds = GRACE_S, .tombstone_gc = {mode, DELAY_S}}};
+        .options = {.gc_grace_seconds = GRACE_S, .tombstone_gc = {mode, DELAY_S, 0}}};
 }
 
 static const struct token some = {5};
@@ -37,6 +37,40 @@ static int64_t for_purge(const struct horizons *h, const struct table *t, struct
                          int64_t now_s)
 {
     return horizon_for_purge(h, t, token, now_s, now_s);
+}
+
+/* What is outlived waits for no repair, run, Paxos floor or change of the ring. */
+static void test_outlived(void **state)
+{
+    (void)state;
+    enum { LIMIT_S = 30, NOW_S = 100000, OUTLIVED_S = NOW_S - LIMIT_S - DELAY_S };
+    struct horizons *h = horizons_new();
+    struct table t = table_of(&replicated, TOMBSTONE_GC_TTL), rounds = {.purged.floored_s = 1};
+    struct uuid session = {{1}};
+    t.keyspace = bytes_str("ks");
+    assert_true(horizon_at(h, &t, some, NOW_S) == INT64_MIN); /* the limit is not proven */
+    t.purged.ttl.proven_s = LIMIT_S;
+    horizons_set_votes(h, t.keyspace, &rounds);
+    horizons_stand(h, 50000);
+    assert_int_equal(horizon_at(h, &t, some, NOW_S), OUTLIVED_S);
+    assert_int_equal(horizon_of_range(h, &t, TOKEN_MIN, TOKEN_MAX, NOW_S, NULL), OUTLIVED_S);
+    assert_int_equal(horizon_for_purge(h, &t, some, INT64_MIN, NOW_S), OUTLIVED_S);
+    struct kept_cause why = horizon_why_kept(h, &t, some, OUTLIVED_S + 1, false, NOW_S);
+    assert_true(why.reason == KEPT_TTL && why.until_s == NOW_S + 1);
+
+    horizons_hold(h, &session, &t.id, TOKEN_MIN, TOKEN_MAX, 70000);
+    assert_int_equal(for_purge(h, &t, some, NOW_S), 70000);
+    horizons_release(h, &session);
+    horizons_doubt_clock(h, true);
+    assert_true(for_purge(h, &t, some, NOW_S) == INT64_MIN);
+    horizons_free(h);
+
+    /* With a limit above the grace period, a repair lets tombstones go sooner. */
+    h = horizons_new();
+    t.purged.ttl.proven_s = 10 * GRACE_S;
+    horizons_repaired(h, &t.id, TOKEN_MIN, TOKEN_MAX, NOW_S);
+    assert_int_equal(horizon_at(h, &t, some, NOW_S), NOW_S - GRACE_S - DELAY_S);
+    horizons_free(h);
 }
 
 static void test_modes(void **state)
@@ -313,7 +347,7 @@ int main(void)
         cmocka_unit_test(test_modes),     cmocka_unit_test(test_holds),
         cmocka_unit_test(test_intervals), cmocka_unit_test(test_bounded),
         cmocka_unit_test(test_forget),    cmocka_unit_test(test_standing),
-        cmocka_unit_test(test_reasons),
+        cmocka_unit_test(test_reasons),   cmocka_unit_test(test_outlived),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
