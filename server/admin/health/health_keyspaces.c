@@ -59,12 +59,17 @@ static void note_short(struct keyspaces *k, const struct keyspace *ks, json_t *t
          replication_advice(k->v, &ks->replication));
 }
 
+static bool lacks_nodes(const struct view *v, const struct replication_dc *wanted)
+{
+    const struct ring_dc *dc = ring_dc(v->ring, wanted->dc);
+    return (dc ? (int32_t)dc->nodes_count : 0) < wanted->factor;
+}
+
 static void judge_factors(struct keyspaces *k, const struct keyspace *ks)
 {
     for (size_t d = 0; d < ks->replication.dcs_count; d++) {
         const struct replication_dc *wanted = &ks->replication.dcs[d];
-        const struct ring_dc *dc = ring_dc(k->v->ring, wanted->dc);
-        if ((dc ? (int32_t)dc->nodes_count : 0) >= wanted->factor)
+        if (!lacks_nodes(k->v, wanted))
             continue;
         struct bytes why = replication_text(k, ks, wanted->dc);
         note_short(k, ks, json_sprintf("keyspace %.*s %.*s", BYTES_FMT(ks->name), BYTES_FMT(why)));
@@ -154,11 +159,9 @@ static void judge_quorums(struct keyspaces *k, const struct keyspace *ks)
 /* Returns the datacenter that has fewer nodes than its replication factor, or else this node's. */
 static struct bytes short_datacenter(const struct view *v, const struct replication *r)
 {
-    for (size_t d = 0; d < r->dcs_count; d++) {
-        const struct ring_dc *dc = ring_dc(v->ring, r->dcs[d].dc);
-        if ((dc ? (int32_t)dc->nodes_count : 0) < r->dcs[d].factor)
+    for (size_t d = 0; d < r->dcs_count; d++)
+        if (lacks_nodes(v, &r->dcs[d]))
             return r->dcs[d].dc;
-    }
     return view_self(v)->dc;
 }
 
