@@ -229,7 +229,11 @@ struct schema *schema_advance_ttl_limits(const struct schema *s, const struct tt
         if (!advance(t, facts, wall_s(now), &r))
             continue;
         next = next ? next : schema_clone(s);
-        set_record(next, schema_edit_table(next, t), r);
+        struct table *edited = schema_edit_table(next, t);
+        /* Another propagation delay may have been in force with the old limit, so none counts. */
+        if (r.accepted_s != t->purged.ttl.accepted_s)
+            purged_note_outlived(&next->arena, edited, wall_s(now) - t->purged.ttl.accepted_s);
+        set_record(next, edited, r);
     }
     if (next)
         schema_finish(next);

@@ -3,6 +3,7 @@
  *
  *   purged_until    until_s of struct purge_records
  *   purged_sooner   shortened_s
+ *   purged_by_ttl   outlived_s
  *   purged_floored  floored_s
  *   purged_tokens   token, horizon and fence of each forced purge */
 #include "cql/schema/purge_records.h"
@@ -45,6 +46,7 @@ void purge_records_read(struct table *t)
 {
     t->purged = (struct purge_records){.until_s = get_second(t, "purged_until"),
                                        .shortened_s = get_second(t, "purged_sooner"),
+                                       .outlived_s = get_second(t, "purged_by_ttl"),
                                        .floored_s = get_second(t, "purged_floored"),
                                        .forced = numbers_of(t, "purged_tokens")};
     expiry_read(t);
@@ -78,6 +80,12 @@ void purged_note_alter(struct arena *a, const struct table *was, struct table *i
         put_second(a, is, "purged_until", until_s);
     if (table_grace_us(is) < table_grace_us(was))
         put_second(a, is, "purged_sooner", wall_s(now));
+}
+
+void purged_note_outlived(struct arena *a, struct table *t, int64_t second)
+{
+    if (second > t->purged.outlived_s)
+        put_second(a, t, "purged_by_ttl", second);
 }
 
 bool extension_is_purge_record(struct bytes name)

@@ -24,6 +24,8 @@ static const struct source_rule {
     bool trusts_repairs;
     /* Nothing can be deleted from a transactional partition while the data is on its way. */
     bool blocks_transactions;
+    /* The data may not have obeyed an earlier TTL limit of the table. */
+    bool is_foreign;
     /* The data counts as too old this much before the grace period ends. */
     int grace_eighths_kept;
 } rules[SOURCES_END] = {
@@ -66,9 +68,8 @@ static int64_t by_repair(const struct question *q)
     return q->table->options.tombstone_gc.mode == TOMBSTONE_GC_REPAIR ? after_repair(q) : NEVER;
 }
 
-/* An outlived atom hides only data that has expired or that table_takes_ttl() refuses. A copy of
- * the table may have other data, but only if it is older than the limit's proof, and that takes
- * longer than the grace period. So the risk is the same as in the mode repair. */
+/* An outlived atom hides only data that has expired or that table_takes_ttl() refuses. So while the
+ * limit stands, the risk is the same as in the mode repair. */
 static int64_t by_ttl(const struct question *q)
 {
     return q->table->options.tombstone_gc.mode == TOMBSTONE_GC_TTL ? after_repair(q) : NEVER;
@@ -96,7 +97,9 @@ static int64_t by_lowered(const struct question *q)
 {
     int64_t until_s = q->table->purged.until_s;
     int64_t margin_s = q->rule->guard == GUARD_FLOOR ? 0 : ROUNDS_CLOCKS_S;
-    return until_s ? (until_s - margin_s) * SECOND : NEVER;
+    int64_t until_us = until_s ? (until_s - margin_s) * SECOND : NEVER;
+    int64_t outlived_us = q->rule->is_foreign ? q->table->purged.outlived_s * SECOND : 0;
+    return outlived_us && outlived_us > until_us ? outlived_us : until_us;
 }
 
 static int64_t by_force(const struct question *q)

@@ -199,6 +199,8 @@ struct purge_records {
     /* When the grace period was last shortened. Until then, replicas have accepted older writes
      * than it allows. */
     int64_t shortened_s;
+    /* Tombstones up to this second may have been purged by a TTL limit that was raised since. */
+    int64_t outlived_s;
     /* Of a table of rounds: since when the purges of its keyspace wait for the Paxos floors. */
     int64_t floored_s;
     /* The encoded forced purges, and the latest of their fences. */

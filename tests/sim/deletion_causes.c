@@ -73,6 +73,8 @@ static void purge_after_limit(struct hunt *h, enum repair_scope scope)
 {
     int64_t limit_s = h->grace.default_ttl_s;
     (void)scope;
+    if (limit_s > h->grace.seconds) /* the deletion time of an overwrite may be after its write */
+        limit_s += limit_s - h->grace.seconds;
     wait_for_age(h,
                  limit_s + limit_s / 32 + h->grace.seconds / 32 + NODES_APART_S + h->grace.delay_s);
     steps_take(h, 1);

@@ -6,11 +6,13 @@
 #include "tests/sim/sim.h"
 #include "tests/wrap.h"
 
-/* An atom's grace period begins with its write, even if it lives for longer than that. */
+/* With too long a credit, an atom's grace period begins with its write even if it lives longer. */
 WRAPS(expiry_read);
 void __wrap_expiry_read(struct table *t)
 {
     __real_expiry_read(t);
+    if (plant_is(PLANT_OLD_LIMIT_FORGOTTEN))
+        t->purged.outlived_s = 0;
     if (t->purged.credit_s && plant_is(PLANT_CREDIT_TOO_LONG))
         t->purged.credit_s = INT32_MAX;
 }

@@ -35,15 +35,19 @@ static struct schema *with_limit(const struct schema *s, const char *start, int3
                                  int64_t now_s)
 {
     char text[200];
-    snprintf(text, sizeof text, "%s WITH default_time_to_live = %d AND tombstone_gc = {'mode': '%s'}",
-             start, limit_s, limit_s ? "ttl" : "repair");
+    snprintf(text, sizeof text,
+             "%s WITH default_time_to_live = %d AND tombstone_gc = {'mode': '%s'}", start, limit_s,
+             limit_s ? "ttl" : "repair");
     return execute(s, text, now_s);
 }
 
 static struct schema *create(int32_t limit_s)
 {
     struct schema *first = schema_initial();
-    struct schema *keyspace = execute(first, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}", NOW_S);
+    struct schema *keyspace = execute(
+        first,
+        "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+        NOW_S);
     struct schema *s = with_limit(keyspace, "CREATE TABLE k.t (p int PRIMARY KEY)", limit_s, NOW_S);
     schema_unref(first);
     schema_unref(keyspace);
@@ -80,7 +84,8 @@ static void a_renewed_atom_keeps_its_expiry(void **state)
             for (int64_t least_s = 80; least_s < 104; least_s++) {
                 int32_t renewed_s = bucket_renewed_ttl(100, ttl_s, rule, least_s);
                 assert_in_range(renewed_s, 1, ttl_s);
-                assert_true(bucket_deletion_s(100, renewed_s, rule) >= (least_s < 99 ? least_s : 99));
+                assert_true(bucket_deletion_s(100, renewed_s, rule) >=
+                            (least_s < 99 ? least_s : 99));
                 if (bucket_deletion_s(100, ttl_s, rule) >= least_s)
                     assert_int_equal(renewed_s, ttl_s);
             }
@@ -89,7 +94,16 @@ static void a_renewed_atom_keeps_its_expiry(void **state)
 /* --- The limit -------------------------------------------------------------------------------- */
 
 static const int32_t limits[] = {0, 100000, 200000, 300000};
-enum { LIMITS = 4, STEP_CONFIRM = LIMITS, STEP_LOOK, STEP_HOUR, STEP_DAYS, STEP_TRUNCATE, STEPS, DEPTH = 4 };
+enum {
+    LIMITS = 4,
+    STEP_CONFIRM = LIMITS,
+    STEP_LOOK,
+    STEP_HOUR,
+    STEP_DAYS,
+    STEP_TRUNCATE,
+    STEPS,
+    DEPTH = 4
+};
 
 /* Each member may have any schema since the last one that all are known to have. */
 struct world {
@@ -127,7 +141,8 @@ static struct schema *take_step(struct world *w, int step)
         return with_limit(w->schema, "ALTER TABLE k.t", limits[step], w->now_s);
     if (step == STEP_TRUNCATE) { /* only members that have it can write to the table afterwards */
         struct schema *next;
-        assert_int_equal(schema_truncate_table(w->schema, &table_in(w->schema)->id, &next, NULL), OK);
+        assert_int_equal(schema_truncate_table(w->schema, &table_in(w->schema)->id, &next, NULL),
+                         OK);
         memset(w->may_write, 0, sizeof w->may_write);
         memset(w->expiry_s, 0, sizeof w->expiry_s);
         return next;

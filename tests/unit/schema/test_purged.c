@@ -148,6 +148,17 @@ static void paxos_is_safe_from_purges_that_wait_for_floors(void **state)
     expect(R + G, PURGE_TIMEOUT);
 }
 
+static void a_raised_ttl_limit_counts_for_copies(void **state)
+{
+    (void)state;
+    for (enum data_source s = SOURCE_UNNAMED + 1; s < SOURCES_END; s++) {
+        set_up(s, PURGE_NONE);
+        table.purged.outlived_s = NOW_S - R;
+        expect(s == SOURCE_SNAPSHOT || s == SOURCE_BACKUP || s == SOURCE_IMPORT ? R : ANY,
+               PURGE_LOWERED);
+    }
+}
+
 static void the_only_replica_keeps_its_own_data(void **state)
 {
     (void)state;
@@ -194,6 +205,7 @@ int main(void)
         cmocka_unit_test(every_pair_has_its_limit),
         cmocka_unit_test(records_count_in_every_mode),
         cmocka_unit_test(paxos_is_safe_from_purges_that_wait_for_floors),
+        cmocka_unit_test(a_raised_ttl_limit_counts_for_copies),
         cmocka_unit_test(the_only_replica_keeps_its_own_data),
         cmocka_unit_test(a_table_that_only_expires_takes_late_writes),
         cmocka_unit_test(an_open_proposal_is_not_dropped_needlessly),
