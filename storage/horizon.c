@@ -482,7 +482,8 @@ static int64_t below_holds(const struct horizons *h, const struct table *t, stru
     return horizon_s;
 }
 
-/* True if a write from before the grace period, such as an old hint, may be in a memtable or run. */
+/* True if a write from before the grace period, such as an old hint, may be in a memtable or
+ * run. */
 static bool awaits_merge(const struct table *t, int64_t merged_s)
 {
     return merged_s == INT64_MIN || (t->purged.shortened_s && merged_s < t->purged.shortened_s);

@@ -29,7 +29,8 @@ struct row_reader {
 };
 
 /* Returns the deletion time before which a read does not count tombstones against its limits. As in
- * Cassandra, these are the ones beyond their grace period, and here also outlived ones. The entries of an index have none. */
+ * Cassandra, these are the ones beyond their grace period, and here also outlived ones. The entries
+ * of an index have none. */
 static inline int64_t read_lapsed_s(const struct read_command *cmd)
 {
     return cmd->table->base ? INT64_MIN : table_lapsed_s(cmd->table, cmd->now_s);

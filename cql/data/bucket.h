@@ -78,8 +78,8 @@ static inline bool bucket_is_purgeable(int64_t local_deletion_s, int32_t ttl_s,
 }
 
 /* Returns the TTL that an expiring atom must have so that its deletion time is not before least_s,
- * or is as late as it can be. Clients see only the expiry, which stays the same. Where two copies of
- * an atom meet, the one with the shorter TTL wins (reconcile.h). */
+ * or is as late as it can be. Clients see only the expiry, which stays the same. Where two copies
+ * of an atom meet, the one with the shorter TTL wins (reconcile.h). */
 static inline int32_t bucket_renewed_ttl(int64_t local_deletion_s, int32_t ttl_s,
                                          struct bucket_rule rule, int64_t least_s)
 {

@@ -66,7 +66,8 @@ struct schema *schema_give_credit(const struct schema *s)
     return next;
 }
 
-/* A live atom's deletion time is later than now less the credit, and later than now less its TTL. */
+/* A live atom's deletion time is later than now less the credit, and later than now less its
+ * TTL. */
 int64_t table_cap_horizon(const struct table *t, int64_t horizon_s, int64_t now_s)
 {
     int32_t lived_s = t->purged.credit_s, proven_s = t->purged.ttl.proven_s;

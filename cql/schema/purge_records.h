@@ -3,8 +3,9 @@
  * refuse it (purged.h). The records are in the schema, and so reach every present and future
  * replica.
  *
- * The causes are that the grace period or a TTL limit was shorter for a while, or that `nodetool forcecompact` has
- * purged single partitions (server/parts/forced_purges.h). All times are wall seconds. */
+ * The causes are that the grace period or a TTL limit was shorter for a while, or that `nodetool
+ * forcecompact` has purged single partitions (server/parts/forced_purges.h). All times are wall
+ * seconds. */
 #ifndef CQL_SCHEMA_PURGE_RECORDS_H
 #define CQL_SCHEMA_PURGE_RECORDS_H
 
@@ -20,7 +21,8 @@ struct schema *schema_floor_purges(const struct schema *s, struct wall_us now);
 /* Records it in `is` if ALTER TABLE has given it another grace period than `was`. */
 void purged_note_alter(struct arena *a, const struct table *was, struct table *is,
                        struct wall_us now);
-/* Records in a table that is being edited that a TTL limit has let tombstones go up to that second. */
+/* Records in a table that is being edited that a TTL limit has let tombstones go up to that
+ * second. */
 void purged_note_outlived(struct arena *a, struct table *t, int64_t second);
 
 /* True for the names under which a table's extensions hold these records. Clients do not see

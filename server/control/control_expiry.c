@@ -1,8 +1,8 @@
 /* Brings the TTL limits of tables into force, in the steps of cql/schema/expiry.h.
  *
  * Each node asks its shards about the tables that await a bound, and announces the bounds that it
- * has found. They count only for the epoch at which it has looked, so a change of the ring or of the
- * schema has all members look again. The first voter proposes the steps.
+ * has found. They count only for the epoch at which it has looked, so a change of the ring or of
+ * the schema has all members look again. The first voter proposes the steps.
  *
  *   GOSSIP_EXPIRY = epoch(8), { slot of a table(4), expiry_s(8) } */
 #include "server/control/control_priv.h"

@@ -18,7 +18,8 @@ struct restore_map {
      * (cql/types/key_form.h): they are left out. */
     bool drops_forms;
     /* Unless it is 0, tombstones and expiring atoms get at least this deletion time, and cells that
-     * have expired earlier become tombstones. They are then not purged before the rows that they delete arrive. */
+     * have expired earlier become tombstones. They are then not purged before the rows that they
+     * delete arrive. */
     int64_t least_deletion_s;
     struct buf body;
     struct cell *cells;

@@ -1,6 +1,7 @@
 """How soon expired data goes, and the tombstone_gc mode ttl: tools/manual/time-series.md."""
 
 import re
+import subprocess
 import time
 
 import pytest
@@ -10,6 +11,7 @@ import cqlwire
 from clusters import eventually
 from sstables import write
 from sstables.importing import numbers
+from test_nodetool import program
 from test_snapshots import nodetool
 from test_sstables_old import expiring_key
 from test_tombstones import KEYSPACE
@@ -170,11 +172,14 @@ def test_restores_obey_the_limit(make_node, tmp_path):
     nodetool(node, 'backup', str(tmp_path / 'backups'), 'k')
     c.query('TRUNCATE k.t')
     assert 'TTL limit' not in nodetool(node, 'health')
-    restore = 'restorebackup', str(tmp_path / 'backups'), 'k.t'
-    for words in ('restoresnapshot', '-t', 's'), restore:
+    restores = ('restoresnapshot', '-t', 's'), ('restorebackup', str(tmp_path / 'backups'), 'k.t')
+    for words in restores:
         assert 'max_ttl_in_seconds' in nodetool(node, *words, status=1)
     assert rows(c) == []
-    c.query('DROP TABLE k.t')
-    nodetool(node, *restore)
-    assert rows(c) == [1]
-    assert b"'mode': 'repair'" in bytes(c.query('DESC k.t').rows[0][-1])
+    for words in restores:
+        c.query('DROP TABLE k.t')
+        done = subprocess.run([program(), '-p', str(node.admin_port), *words], check=True,
+                              capture_output=True, text=True)
+        assert 'with its earlier tombstone_gc' in done.stdout + done.stderr
+        assert rows(c) == [1]
+        assert b"'mode': 'repair'" in bytes(c.query('DESC k.t').rows[0][-1])

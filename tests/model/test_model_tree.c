@@ -132,6 +132,11 @@ static void change_schema(struct world *w)
         node_use_schema(&w->node, truncated);
         return;
     }
+    struct schema *upgraded = prng_below(&w->random, 3) ? NULL : schema_give_credit(w->node.schema);
+    if (upgraded) {
+        node_use_schema(&w->node, upgraded);
+        return;
+    }
     static const char *seconds[] = {"20", "150", "300", "864000"};
     struct schema_property property = {.name = bytes_str("gc_grace_seconds"),
                                        .text = bytes_str(seconds[prng_below(&w->random, 4)])};

@@ -136,7 +136,8 @@ static void lower_limit(struct hunt *h)
     step_set_grace(h, h->first_grace);
     if (hunt_chance(h, 70))
         help_limit(h, h->grace.seconds + h->grace.delay_s + h->grace.seconds / 32);
-    /* This is when a row with a long TTL seems to be within the limit, if the credit is overlooked. */
+    /* This is when a row with a long TTL seems to be within the limit, if the credit is
+     * overlooked. */
     if (ttl_s != NO_TTL && hunt_chance(h, 70))
         operator_skip_time(h->sim, ttl_s - 2 * h->grace.seconds + ttl_s / 32);
     operator_wait(h->sim, 4 * SECOND_US);

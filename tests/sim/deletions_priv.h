@@ -154,7 +154,8 @@ uint32_t rows_add(struct hunt *h, uint32_t partition);
 void rows_write(struct hunt *h, struct row_write w);
 /* Deletes the row, a range with it, or its partition, on all replicas that are up. */
 void rows_delete(struct hunt *h, uint32_t row);
-/* Writes another value with that TTL over the row, which counts as deleted once that has expired. */
+/* Writes another value with that TTL over the row, which counts as deleted once that has
+ * expired. */
 void rows_overwrite(struct hunt *h, uint32_t row, int64_t ttl_s);
 /* Reads a partition at ALL or SERIAL, and checks the result. The read may fail. */
 void rows_read(struct hunt *h, uint32_t partition, uint16_t level);

@@ -3,7 +3,6 @@
 
 #include "cql/base/ascii.h"
 #include "cql/schema/describe/describe.h"
-#include "cql/schema/expiry.h"
 #include "server/admin/route_tools.h"
 #include "server/admin/view_names.h"
 #include "server/backup/commands/permissions.h"
@@ -207,21 +206,6 @@ static void choose(struct restore_plan *p, struct job *j, const char *text, cons
         statements_add_views(&p->statements, t, to.keyspace);
 }
 
-/* statements.c creates such a table with the limit that was in force. */
-static void warn_of_ttl_limits(const struct restore_plan *p, struct job *j)
-{
-    for (size_t i = 0; i < p->count; i++) {
-        const struct restore_target *x = &p->targets[i];
-        if (x->was && x->was->purged.ttl.proven_s != ttl_limit_of(&x->was->options) &&
-            admin_find_table(p->statements.is, x->table.name) == NULL)
-            job_warn(
-                j,
-                "%s is created with its earlier tombstone_gc, because its TTL limit was not in "
-                "force yet. Set the option again with ALTER TABLE",
-                x->table.name);
-    }
-}
-
 static void add_access(struct restore_plan *p, struct job *j)
 {
     bool with_roles = admin_flag(j->request, "roles");
@@ -258,11 +242,11 @@ void restore_plan_make(struct restore_plan *p, struct job *j, json_t *created)
                             .was = p->was,
                             .is = control_view(j->admin->control)->schema,
                             .replication = replication ? parse_replication(j, replication) : NULL,
+                            .warnings = j->warnings,
                             .created = created};
     names_for_each (name, wanted)
         choose(p, j, name, into);
     choose_tables(p, j);
-    warn_of_ttl_limits(p, j);
     add_access(p, j);
     struct fail fail = {.arena = j->arena};
     if (j->err == OK && check_plan(p, j, &fail) != OK)

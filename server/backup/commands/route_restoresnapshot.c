@@ -405,6 +405,7 @@ void route_restoresnapshot(struct admin_request *r)
                             .tables = json_array(),
                             .made = json_array(),
                             .warnings = json_array()};
+    x->statements.warnings = x->warnings;
     r->state = x;
     r->clean_up = restoring_free;
     if (!find_wanted(r, tag))

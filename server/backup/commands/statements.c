@@ -226,6 +226,21 @@ static void add_index(struct statements *s, const struct table *t, struct index 
                exists ? BYTES_NULL : resource_data(s->arena, t->keyspace, t->name));
 }
 
+/* While a TTL limit is not in force, the table may have data that a new table would refuse. */
+static void use_proven_limit(struct statements *s, struct table *t)
+{
+    if (t->purged.ttl.proven_s == ttl_limit_of(&t->options))
+        return;
+    t->options.tombstone_gc.max_ttl_s = t->purged.ttl.proven_s;
+    if (t->purged.ttl.proven_s == 0)
+        t->options.tombstone_gc.mode = TOMBSTONE_GC_REPAIR;
+    json_array_append_new(
+        s->warnings, json_sprintf("%.*s.%.*s is created with its earlier tombstone_gc, because "
+                                  "its TTL limit was not in force yet. Set the option again "
+                                  "with ALTER TABLE",
+                                  BYTES_FMT(t->keyspace), BYTES_FMT(t->name)));
+}
+
 static void add_table_itself(struct statements *s, const struct table *t, struct bytes keyspace,
                              struct bytes name)
 {
@@ -235,13 +250,10 @@ static void add_table_itself(struct statements *s, const struct table *t, struct
     bool exists = s->is && schema_table(s->is, keyspace, name);
     copy.keyspace = keyspace;
     copy.name = name;
-    if (s->is && table_ttl_stage(t) != TTL_SETTLED) { /* it may have data above its TTL limit */
-        copy.options.tombstone_gc.max_ttl_s = t->purged.ttl.proven_s;
-        if (t->purged.ttl.proven_s == 0 && table_gc_goes_by_repair(t))
-            copy.options.tombstone_gc.mode = TOMBSTONE_GC_REPAIR;
-    }
-    if (s->is && !exists)
+    if (s->is && !exists) {
+        use_proven_limit(s, &copy);
         add_masks(s, t, &copy);
+    }
     if (t->is_compact)
         describe_compact_table(&copy, &text);
     else

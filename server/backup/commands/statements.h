@@ -28,6 +28,9 @@ struct statements {
     bool are_views_optional;
     /* Null, or the name of a role that exists, but is restored as if it were missing. */
     struct bytes replaced_role;
+    /* An array that gets a text for each table that is not created as it was. It is needed if
+     * `is` is set. */
+    json_t *warnings;
     /* An object. Its keys are the resources (cql/access/resource.h) of the backup that the
      * statements create, and its values are their new names as GRANT takes them. What is in it
      * from the beginning counts as created even if it exists. */

@@ -494,7 +494,8 @@ static err_t change(void *tag, struct schema *base, struct now now, struct schem
         .name = bytes_str("replication"), .is_map = true, .map = {pairs, 2}};
     struct schema_properties with = {&p, 1};
     struct bytes dc = bytes_str("dc1");
-    struct schema_env env = {.datacenters = &dc, .datacenters_count = 1, .nodes_count = 9};
+    struct schema_env env = {
+        .datacenters = &dc, .datacenters_count = 1, .nodes_count = 9, .gives_credit = true};
     struct schema_change c = {0};
     struct fail fail = {.arena = a};
     struct bytes name = bytes_str(wish->name);

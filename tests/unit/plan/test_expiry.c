@@ -114,7 +114,8 @@ struct world {
     int64_t expiry_s[LIMITS];
 };
 
-/* Clients write all that any member accepts. Data without a TTL lives until a look says otherwise. */
+/* Clients write all that any member accepts. Data without a TTL lives until a look says
+ * otherwise. */
 static void write_and_check(struct world *w)
 {
     const struct table *t = table_in(w->schema);

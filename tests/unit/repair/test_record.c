@@ -39,7 +39,7 @@ static void world_init(struct world *w, uint64_t seed)
     for (int i = 0; i < TABLES; i++) {
         w->tables[i] = schema_table(w->schema, bytes_str("system_auth"), bytes_str(names[i]));
         w->tables[i]->options.gc_grace_seconds = 0;
-        w->tables[i]->options.tombstone_gc = (struct tombstone_gc){TOMBSTONE_GC_REPAIR, 0};
+        w->tables[i]->options.tombstone_gc = (struct tombstone_gc){TOMBSTONE_GC_REPAIR, 0, 0};
         for (int k = 0; k <= TOKENS; k++)
             w->frozen[i][k] = INT64_MIN;
     }

@@ -386,8 +386,8 @@ static void test_forms_are_dropped(void **state)
         struct cell cell;
         map.drops_forms = drops;
         out.n = 0;
-        check_ok(restore_map_put(&map, t, n.now.wall, bytes_str("p"), &ops, &out, &rows), NULL,
-                 "put");
+        check_ok(restore_map_put(&map, t, n.now.wall, bytes_str("p"), &ops, &out, &rows, NULL),
+                 NULL, "put");
         assert_int_equal(mutation_validate(buf_bytes(&out)), OK);
         assert_int_equal(mutation_decode(buf_bytes(&out), &m), OK);
         ops = cur_of(m.ops);
@@ -406,11 +406,60 @@ static void test_forms_are_dropped(void **state)
     node_free(&n);
 }
 
+/* A value that expires during a restore may hide rows that are still to come. */
+static void test_expiring_atoms_are_renewed(void **state)
+{
+    (void)state;
+    enum { TTL_S = 5000, LEFT_S = 10 };
+    struct node n;
+    struct restore_map map;
+    struct row_builder b;
+    struct buf partition = {0}, body = {0}, out = {0};
+    uint64_t rows = 0;
+    node_init(&n, 1 << 20);
+    node_table(&n, "t", NULL, NULL);
+    node_use_schema(&n, schema_give_credit(n.schema));
+    const struct table *t = node_find(&n, "t");
+    int64_t now_s = wall_s(n.now.wall), expiry_s = now_s + LEFT_S;
+    row_begin(&b, &body, 10, (struct liveness){10, TTL_S, expiry_s, NULL}, DELETION_NONE);
+    row_put_cell(&b, &(struct cell){.column_id = column_id(t, "v1"),
+                                    .flags = CELL_EXPIRING,
+                                    .timestamp = 10,
+                                    .ttl = TTL_S,
+                                    .local_deletion_s = expiry_s,
+                                    .value = bytes_str("one")});
+    op_put_row(&partition, bytes_str("c"), buf_bytes(&body));
+    op_put_end(&partition);
+    check_ok(restore_map_init(&map, t, t, NULL), NULL, "map");
+    map.least_deletion_s = now_s;
+    struct cur ops = cur_of(buf_bytes(&partition));
+    check_ok(restore_map_put(&map, t, n.now.wall, bytes_str("p"), &ops, &out, &rows, NULL), NULL,
+             "put");
+
+    struct mutation m;
+    struct op op;
+    struct row_census census;
+    assert_int_equal(mutation_decode(buf_bytes(&out), &m), OK);
+    ops = cur_of(m.ops);
+    assert_int_equal(op_next(&ops, &op), OK);
+    assert_true(row_is_plain(op.body, expiry_s - 1));
+    assert_int_equal(row_take_census(op.body, expiry_s, now_s, table_buckets(t), &census), OK);
+    assert_true(census.dead == 2 && census.lapsed == 0);
+    restore_map_free(&map);
+    buf_free(&partition);
+    buf_free(&body);
+    buf_free(&out);
+    node_free(&n);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_restore),   cmocka_unit_test(test_kept),
-        cmocka_unit_test(test_dump),      cmocka_unit_test(test_damaged_rows_fail_a_snapshot),
-        cmocka_unit_test(test_other_key), cmocka_unit_test(test_forms_are_dropped)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_expiring_atoms_are_renewed),
+                                       cmocka_unit_test(test_restore),
+                                       cmocka_unit_test(test_kept),
+                                       cmocka_unit_test(test_dump),
+                                       cmocka_unit_test(test_damaged_rows_fail_a_snapshot),
+                                       cmocka_unit_test(test_other_key),
+                                       cmocka_unit_test(test_forms_are_dropped)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
