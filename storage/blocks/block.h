@@ -1,5 +1,5 @@
-/* The bytes of a block, a value of LMDB (piece.h has its pieces). FORMAT.md specifies them. Nothing that
- * is read is believed: what makes no sense is refused as a wrong checksum is. Pure.
+/* The bytes of a block, a value of LMDB; piece.h has those of its pieces. FORMAT.md specifies them.
+ * Nothing that is read is believed: what makes no sense is refused as a wrong checksum is. Pure.
  *
  * Each piece has a bound: a key that is not less than its own ones, and less than those of the next
  * piece. Piece and bound stay together in whatever block, and the block stands under its last

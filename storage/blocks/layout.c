@@ -2,16 +2,7 @@
 #include "storage/blocks/layout.h"
 
 enum {
-    PLANE_ROWS_MIN = 8,
-    /* A read of one row pays for all of its piece: planes have a row for so many of its bytes. */
-    PLANE_ROW_BYTES = 32,
     WIDTH_MAX = 255,
-    /* Rows that tell how much of a payload is worth planes. */
-    WIDTH_SAMPLE = 16,
-    /* So many bytes at the end of payloads of one length are in the planes, whatever they are. */
-    NUMBER_BYTES = 12,
-    /* Keys begin with a token: who shares so much is of the same partition. */
-    TOKEN_BYTES = 8,
     PLACES_MAX = ENTRY_KEY_MAX + WIDTH_MAX,
     STRIDE_MIN = 4,
     STRIDE_MAX = 32,
@@ -39,7 +30,15 @@ static size_t row_bytes(const struct block_entry *e, size_t i)
     return 3 + e[i].key_n - shared + e[i].payload_n;
 }
 
-static struct layout choose_rows(const struct block_entry *e, size_t count, size_t bytes)
+size_t layout_rows_bytes(const struct block_entry *e, size_t count)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < count; i++)
+        bytes += row_bytes(e, i);
+    return bytes;
+}
+
+struct layout layout_choose(const struct block_entry *e, size_t count, size_t bytes)
 {
     struct layout l = {0}, all = {0};
     for (; all.count < count && all.rows_bytes <= bytes + bytes / 3; all.count++) {
@@ -52,110 +51,9 @@ static struct layout choose_rows(const struct block_entry *e, size_t count, size
     return l.count ? l : (struct layout){.count = 1, .rows_bytes = row_bytes(e, 0)};
 }
 
-/* Returns how many of the entries can be in planes together. A long partition has its own. */
-static size_t count_alike(const struct block_entry *e, size_t count, size_t piece_bytes)
-{
-    size_t n = 1, bytes = e->payload_n, rows = piece_bytes / PLANE_ROW_BYTES;
-    size_t bytes_max = 2 * piece_bytes + PLANE_ROWS_MIN * NUMBER_BYTES;
-    bool is_one_partition = true;
-    rows = rows < PLANE_ROWS_MIN ? PLANE_ROWS_MIN : rows < PLANE_ROWS_MAX ? rows : PLANE_ROWS_MAX;
-    if (count > rows + rows / 4 || count > PLANE_ROWS_MAX)
-        count = rows;
-    for (; n < count && e[n].key_n == e->key_n && e[n].state == ENTRY_GOOD; n++) {
-        bool is_other = memcmp(e[n].key, e->key, TOKEN_BYTES) != 0;
-        bytes += e[n].payload_n;
-        if (bytes > bytes_max || (is_other && is_one_partition && n >= PLANE_ROWS_MIN))
-            break;
-        is_one_partition &= !is_other;
-    }
-    return n;
-}
-
-/* Planes go on while a quarter of the bytes are in most rows as in the one before, as in cells of
- * numbers. What follows is text, which differences would only spoil. */
-static size_t find_width(const struct block_entry *e, size_t count)
-{
-    size_t least = e->payload_n, most = least;
-    size_t sample = count < WIDTH_SAMPLE ? count : WIDTH_SAMPLE;
-    for (size_t i = 1; i < count; i++) {
-        least = e[i].payload_n < least ? e[i].payload_n : least;
-        most = e[i].payload_n > most ? e[i].payload_n : most;
-    }
-    size_t width = 0;
-    for (int at = 0, score = 0, best = 0; (size_t)at < least && at < WIDTH_MAX; at++) {
-        size_t same = 0;
-        for (size_t i = 1; i < sample; i++)
-            same += e[i].payload[at] == e[i - 1].payload[at];
-        score += 2 * same >= sample ? 3 : -1;
-        if (score > best) {
-            best = score;
-            width = (size_t)at + 1;
-        }
-    }
-    return least == most && most <= WIDTH_MAX && most - width <= NUMBER_BYTES ? most : width;
-}
-
-static void note_differences(uint8_t *differs, const uint8_t *a, const uint8_t *b, size_t n)
-{
-    size_t i = 0;
-    for (; i + 8 <= n; i += 8) {
-        uint64_t x, y, z;
-        memcpy(&x, a + i, 8);
-        memcpy(&y, b + i, 8);
-        memcpy(&z, differs + i, 8);
-        z |= x ^ y;
-        memcpy(differs + i, &z, 8);
-    }
-    for (; i < n; i++)
-        differs[i] |= a[i] ^ b[i];
-}
-
-/* Sets differs[i] where place i, of key and payload, is not the same in all. Returns how many such
- * places there are. */
-static size_t find_planes(const struct block_entry *e, size_t count, size_t width, uint8_t *differs)
-{
-    size_t planes = 0;
-    memset(differs, 0, e->key_n + width);
-    for (size_t i = 1; i < count; i++) {
-        note_differences(differs, e->key, e[i].key, e->key_n);
-        note_differences(differs + e->key_n, e->payload, e[i].payload, width);
-    }
-    for (size_t i = 0; i < e->key_n + width; i++)
-        planes += differs[i] != 0;
-    return planes;
-}
-
-static bool choose_planes(const struct block_entry *e, size_t count, size_t bytes,
-                          struct layout *out)
-{
-    uint8_t differs[PLACES_MAX];
-    if (e->state != ENTRY_GOOD || e->key_n < TOKEN_BYTES)
-        return false;
-    size_t n = count_alike(e, count, bytes);
-    if (n < PLANE_ROWS_MIN)
-        return false;
-    struct layout l = {.in_planes = true, .width = find_width(e, n)};
-    size_t planes = find_planes(e, n, l.width, differs), laid = 0;
-    size_t most = n == count ? bytes + bytes / 3 : bytes;
-    for (; l.count < n && laid < most; l.count++) {
-        laid += planes + 1 + e[l.count].payload_n - l.width;
-        l.rows_bytes += row_bytes(e, l.count);
-    }
-    *out = l;
-    return l.count >= PLANE_ROWS_MIN && laid + e->key_n + l.width <= l.rows_bytes;
-}
-
-struct layout layout_choose(const struct block_entry *e, size_t count, size_t bytes,
-                            bool may_be_planes)
-{
-    struct layout l;
-    return may_be_planes && choose_planes(e, count, bytes, &l) ? l : choose_rows(e, count, bytes);
-}
-
 /* --- Rows ------------------------------------------------------------------------------------- */
 
-static void put_rows(const struct block_entry *e, size_t count, struct bytes before,
-                     struct buf *out)
+void layout_put(const struct block_entry *e, size_t count, struct bytes before, struct buf *out)
 {
     for (const struct block_entry *end = e + count; e < end; before = entry_key(e++)) {
         size_t shared = layout_shared(before, entry_key(e));
@@ -198,44 +96,7 @@ static bool take_rows(const struct layout_reader *r, struct bytes laid)
     return cur_ok(&c) && cur_at_end(&c) && left == 0;
 }
 
-/* --- Planes ----------------------------------------------------------------------------------- */
-
-static void put_plane(const struct block_entry *e, size_t count, size_t place, uint8_t *to)
-{
-    if (place < e->key_n) {
-        for (size_t i = 1; i < count; i++)
-            *to++ = e[i].key[place] - e[i - 1].key[place];
-        return;
-    }
-    place -= e->key_n;
-    for (size_t i = 1; i < count; i++)
-        *to++ = e[i].payload[place] - e[i - 1].payload[place];
-}
-
-static void put_planes(const struct block_entry *e, size_t count, size_t width, struct bytes bound,
-                       struct buf *out)
-{
-    uint8_t differs[PLACES_MAX];
-    size_t places = e->key_n + width, shared = layout_shared(bound, entry_key(e));
-    bool has_rests = false;
-    find_planes(e, count, width, differs);
-    for (size_t i = 0; i < count; i++)
-        has_rests |= e[i].payload_n > width;
-    buf_varint(out, shared);
-    buf_lstr(out, bytes_skip(entry_key(e), shared));
-    buf_varint(out, width << 1 | has_rests);
-    buf_put(out, e->payload, width);
-    uint8_t *bits = memset(buf_extend(out, (places + 7) / 8), 0, (places + 7) / 8);
-    for (size_t i = 0; i < places; i++)
-        bits[i / 8] |= (uint8_t)((differs[i] != 0) << i % 8);
-    for (size_t i = 0; i < places; i++)
-        if (differs[i])
-            put_plane(e, count, i, buf_extend(out, count - 1));
-    for (size_t i = 0; i < count && has_rests; i++)
-        buf_varint(out, e[i].payload_n - width);
-    for (size_t i = 0; i < count && has_rests; i++)
-        buf_put(out, e[i].payload + width, e[i].payload_n - width);
-}
+/* --- Planes, which are only read -------------------------------------------------------------- */
 
 /* Makes each row, its payload behind its key, as a copy of the first one with its own rest. */
 static bool take_rests(const struct layout_reader *r, struct bytes first, size_t key_n,
@@ -308,15 +169,6 @@ static bool take_planes(const struct layout_reader *r, struct bytes laid)
             rows[i + 1][place] = value += plane[i];
     }
     return true;
-}
-
-void layout_put(const struct layout *l, const struct block_entry *e, struct bytes bound,
-                struct buf *out)
-{
-    if (l->in_planes)
-        put_planes(e, l->count, l->width, bound, out);
-    else
-        put_rows(e, l->count, bound, out);
 }
 
 bool layout_take(const struct layout_reader *r, bool in_planes, struct bytes laid)

@@ -1,5 +1,6 @@
 /* How consecutive entries are laid out as bytes, before these are compressed: as rows with
- * shortened keys, or in planes. FORMAT.md specifies both. Pure. */
+ * shortened keys, or in columns (columns.h). Files of versions before 7 may also have planes, which
+ * are read but never written. FORMAT.md specifies all three. Pure. */
 #ifndef STORAGE_BLOCKS_LAYOUT_H
 #define STORAGE_BLOCKS_LAYOUT_H
 
@@ -13,6 +14,8 @@ enum entry_state {
     ENTRY_MARKED,
     /* A large one that nobody has looked at: in the place of the payload stands its piece. */
     ENTRY_PACKED,
+    /* It is in columns, and its payload has not been made yet: see piece_make_payload(). */
+    ENTRY_PENDING,
 };
 
 struct block_entry {
@@ -41,17 +44,18 @@ struct layout {
     size_t count;
     /* What they take as rows, about. */
     size_t rows_bytes;
-    bool in_planes;
-    /* So many first bytes of each payload are in the planes. */
-    size_t width;
+    /* This is empty for rows. For columns, columns_put_entries() writes the numbers below, and then
+     * these fields. */
+    struct bytes fields;
+    size_t prefix_n, key_width, payload_width;
 };
-/* Takes at least one of the entries, and as many as give about `bytes`; all, if few would be
- * left. */
-struct layout layout_choose(const struct block_entry *e, size_t count, size_t bytes,
-                            bool may_be_planes);
-/* Appends the entries. Keys are shortened by what they share with bound. */
-void layout_put(const struct layout *l, const struct block_entry *e, struct bytes bound,
-                struct buf *out);
+/* Returns about how many bytes the entries take as rows. */
+size_t layout_rows_bytes(const struct block_entry *e, size_t count);
+/* Takes at least one of the entries as rows, and as many as give about `bytes`; all, if few would
+ * be left. */
+struct layout layout_choose(const struct block_entry *e, size_t count, size_t bytes);
+/* Appends the entries as rows. The first key is shortened by what it shares with `before`. */
+void layout_put(const struct block_entry *e, size_t count, struct bytes before, struct buf *out);
 
 /* Where entries are taken to. They point into what was laid out, and into `made`. */
 struct layout_reader {

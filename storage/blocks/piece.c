@@ -13,7 +13,13 @@ enum {
     HAS_STRIDE = 16,
     IN_SECTIONS = 32,
     HAS_EXTENTS = 64,
-    FEW_PLANE_ROWS = 32,
+    IN_COLUMNS = 128,
+    /* A piece in planes or columns with fewer entries than this is small. */
+    FEW_ROWS = 32,
+    /* A piece costs about this many bytes besides its content: its checksum, flags and head. */
+    PIECE_COST_BYTES = 16,
+    /* A reader that walks through a piece in columns gets this many more payloads at a time. */
+    PAYLOADS_AHEAD = 27,
     /* After so many pieces that did not shrink, only each of so many is tried. */
     MISSES_MAX = 4,
     TRIED_EACH = 16,
@@ -42,6 +48,8 @@ void piece_maker_free(struct piece_maker *m)
     buf_free(&m->shuffled);
     buf_free(&m->other);
     buf_free(&m->extents);
+    buf_free(&m->fields);
+    buf_free(&m->trial);
 }
 
 bool piece_is_large(const struct piece_maker *m, const struct block_entry *e)
@@ -62,14 +70,6 @@ static void note_result(struct piece_maker *m, bool is_packed, size_t bytes)
         m->misses = is_packed ? 0 : m->misses + 1;
 }
 
-struct layout piece_choose(const struct piece_maker *m, const struct block_entry *e, size_t count)
-{
-    /* What is not packed gains nothing by size, and a read checks less. Who asks for Zstd wants a
-     * small disk more than a cheap read. */
-    size_t bytes = m->packer.packing.way == PACK_ZSTD ? 2 * m->bytes : m->bytes;
-    return layout_choose(e, count, tries(m) ? bytes : m->bytes / 2, tries(m));
-}
-
 /* Appends what follows the checksum, unless the content would be more than bytes_max. */
 static bool put_packed(struct piece_maker *m, struct bytes laid, uint8_t flags, uint8_t stride,
                        size_t bytes_max, struct buf *out)
@@ -88,22 +88,15 @@ static bool put_packed(struct piece_maker *m, struct bytes laid, uint8_t flags, 
     return false;
 }
 
-/* Packs what is worth it: an eighth must go, or a quarter with planes, which take longer to read.
- * plain_bytes: what it takes otherwise. */
+/* Packs rows, a large entry (l is NULL) or a section, if an eighth goes. plain_bytes: what it takes
+ * otherwise. */
 static bool try_packing(struct piece_maker *m, const struct layout *l, struct bytes laid,
                         size_t plain_bytes, struct buf *out)
 {
-    bool in_planes = l && l->in_planes;
-    size_t at = out->n, most = plain_bytes - plain_bytes / (in_planes ? 4 : 8);
-    bool is_packed =
-        put_packed(m, laid, in_planes ? IN_PLANES : 0, 0, most < laid.n ? most : laid.n, out);
-    if (in_planes && !is_packed && laid.n <= most) {
-        buf_u8(out, PACK_PLAIN | IN_PLANES);
-        buf_put_bytes(out, laid);
-        return true;
-    }
-    bool is_wide = l && !in_planes && laid.n >= STRIDE_ENTRY_BYTES * l->count;
-    uint8_t stride = is_wide || (!l && laid.n <= STRIDE_BYTES_MAX) ? layout_find_stride(laid) : 0;
+    size_t at = out->n, most = plain_bytes - plain_bytes / 8;
+    bool is_packed = put_packed(m, laid, 0, 0, most < laid.n ? most : laid.n, out);
+    bool is_wide = l ? laid.n >= STRIDE_ENTRY_BYTES * l->count : laid.n <= STRIDE_BYTES_MAX;
+    uint8_t stride = is_wide ? layout_find_stride(laid) : 0;
     if (stride == 0)
         return is_packed;
     m->shuffled.n = m->other.n = 0;
@@ -114,6 +107,91 @@ static bool try_packing(struct piece_maker *m, const struct layout *l, struct by
     out->n = at;
     buf_put_bytes(out, buf_bytes(&m->other));
     return true;
+}
+
+/* Appends what follows the checksum of a piece of entries. Returns false if it is no smaller than
+ * plain rows. */
+static bool put_entries(struct piece_maker *m, const struct layout *l, const struct block_entry *e,
+                        struct bytes bound, struct buf *out)
+{
+    m->laid.n = 0;
+    if (l->fields.n) {
+        columns_put_entries(l, e, bound, &m->laid);
+        if (!put_packed(m, buf_bytes(&m->laid), IN_COLUMNS, 0, m->laid.n - m->laid.n / 8, out)) {
+            buf_u8(out, PACK_PLAIN | IN_COLUMNS);
+            buf_put_bytes(out, buf_bytes(&m->laid));
+        }
+        return true;
+    }
+    if (tries(m) && l->count > 0) {
+        layout_put(e, l->count, bound, &m->laid);
+        if (try_packing(m, l, buf_bytes(&m->laid), l->rows_bytes, out))
+            return true;
+    }
+    buf_u8(out, PACK_PLAIN);
+    layout_put(e, l->count, bound, out);
+    return false;
+}
+
+/* Does the same for one large entry. */
+static bool put_large(struct piece_maker *m, struct bytes payload, struct buf *out)
+{
+    if (tries(m) && try_packing(m, NULL, payload, payload.n, out))
+        return true;
+    buf_u8(out, PACK_PLAIN);
+    buf_put_bytes(out, payload);
+    return false;
+}
+
+/* Packs a piece on trial, and returns its bytes for 1,024 bytes of plain rows. */
+static size_t packed_ratio(struct piece_maker *m, const struct layout *l,
+                           const struct block_entry *e)
+{
+    m->trial.n = 0;
+    put_entries(m, l, e, entry_key(&e[l->count - 1]), &m->trial);
+    return (m->trial.n + PIECE_COST_BYTES) * 1024 / l->rows_bytes;
+}
+
+/* Columns take longer to read than rows, so they must save a quarter of plain rows and an eighth of
+ * compressed ones. Wide rows make a large piece, which must save half. A trial packs both forms, so
+ * its result is trusted for the next pieces that are like this one. */
+static bool are_columns_better(struct piece_maker *m, const struct layout *columns,
+                               const struct block_entry *e, size_t bytes)
+{
+    size_t ratio = columns->fields.n * 1024 / columns->rows_bytes;
+    if (m->column_hits % TRIED_EACH && ratio <= m->column_ratio + m->column_ratio / 8)
+        return true;
+    size_t packed = packed_ratio(m, columns, e);
+    if (packed > 1024 * 3 / 4)
+        return false;
+    struct layout rows = layout_choose(e, columns->count, bytes);
+    m->column_ratio = ratio;
+    size_t as_rows = packed_ratio(m, &rows, e);
+    return packed <= as_rows - as_rows / (columns_are_wide(columns, bytes) ? 2 : 8);
+}
+
+/* While nothing shrinks, tries() is already false for most pieces. */
+static bool tries_columns(const struct piece_maker *m)
+{
+    return m->column_misses < MISSES_MAX || m->column_misses % TRIED_EACH == 0 ||
+           m->misses >= MISSES_MAX;
+}
+
+struct layout piece_choose(struct piece_maker *m, const struct block_entry *e, size_t count)
+{
+    /* What is not packed gains nothing by size, and a read checks less. Who asks for Zstd wants a
+     * small disk more than a cheap read. */
+    size_t bytes = m->packer.packing.way == PACK_ZSTD ? 2 * m->bytes : m->bytes;
+    if (!tries(m))
+        return layout_choose(e, count, m->bytes / 2);
+    if (!m->makes_columns || !columns_may_take(e, count, bytes))
+        return layout_choose(e, count, bytes);
+    struct layout l =
+        tries_columns(m) ? columns_choose(e, count, bytes, &m->fields) : (struct layout){0};
+    bool is_hit = l.count && are_columns_better(m, &l, e, bytes);
+    m->column_hits = is_hit ? m->column_hits + 1 : 0;
+    m->column_misses = is_hit ? 0 : m->column_misses + 1;
+    return is_hit ? l : layout_choose(e, count, bytes);
 }
 
 /* Appends a section: what follows the checksum of a piece if that is shorter, else its bytes. */
@@ -216,33 +294,25 @@ void piece_put(struct piece_maker *m, const struct layout *l, const struct block
                struct bytes bound, struct buf *out)
 {
     size_t at = out->n;
-    bool is_packed = false;
     if (l == NULL && put_in_sections(m, entry_payload(e), bound, out))
         return;
     buf_be32(out, 0);
-    if (tries(m) && (l == NULL || l->count > 0)) {
-        m->laid.n = 0;
-        if (l)
-            layout_put(l, e, bound, &m->laid);
-        is_packed = try_packing(m, l, l ? buf_bytes(&m->laid) : entry_payload(e),
-                                l ? l->rows_bytes : e->payload_n, out);
-    }
-    if (!is_packed) {
-        buf_u8(out, PACK_PLAIN);
-        if (l)
-            layout_put(&(struct layout){.count = l->count}, e, bound, out);
-        else
-            buf_put_bytes(out, entry_payload(e));
-    }
+    bool is_packed = l ? put_entries(m, l, e, bound, out) : put_large(m, entry_payload(e), out);
     note_result(m, is_packed, out->n - at);
     store_be32(out->p + at, block_checksum(bound, out->p + at, out->n - at));
 }
 
 bool piece_is_small(const struct piece_maker *m, const struct block_piece *p)
 {
-    if (p->kind != PIECE_ENTRIES || p->stored.n > m->bytes / 4)
+    if (p->kind != PIECE_ENTRIES || p->stored.n < PIECE_HEAD_BYTES)
         return false;
-    return p->stored.p[4] & IN_PLANES ? p->count < FEW_PLANE_ROWS : p->bytes < m->bytes / 2;
+    if (p->stored.p[4] & IN_COLUMNS && p->count < COLUMN_ROWS_MIN)
+        return true;
+    if (p->stored.n > m->bytes / 4)
+        return false;
+    if (p->stored.p[4] & (IN_PLANES | IN_COLUMNS))
+        return p->count < FEW_ROWS && p->bytes < 4 * m->bytes;
+    return p->bytes < m->bytes / 2;
 }
 
 /* --- Unpacking -------------------------------------------------------------------------------- */
@@ -252,7 +322,8 @@ static bool peek(struct bytes bytes, struct packed *out)
 {
     struct cur c = cur_of(bytes);
     uint8_t flags = cur_u8(&c);
-    *out = (struct packed){.way = flags & WAY_MASK, .in_planes = flags & IN_PLANES};
+    *out = (struct packed){
+        .way = flags & WAY_MASK, .in_planes = flags & IN_PLANES, .in_columns = flags & IN_COLUMNS};
     if (flags & HAS_DICTIONARY)
         out->dictionary_id = cur_be32(&c);
     if (flags & HAS_STRIDE)
@@ -267,8 +338,10 @@ static bool peek(struct bytes bytes, struct packed *out)
         c.bad |= out->places.n == 0;
     }
     out->content = cur_take(&c, cur_left(&c));
-    return cur_ok(&c) && out->way != PACK_NONE &&
-           flags < 2 * (flags & IN_SECTIONS ? HAS_EXTENTS : IN_SECTIONS);
+    unsigned excluded = out->in_columns       ? IN_PLANES | HAS_STRIDE | IN_SECTIONS | HAS_EXTENTS
+                        : flags & IN_SECTIONS ? 0
+                                              : HAS_EXTENTS;
+    return cur_ok(&c) && out->way != PACK_NONE && !(flags & excluded);
 }
 
 bool piece_peek(struct bytes stored, struct packed *out)
@@ -422,9 +495,22 @@ err_t piece_pick(const struct packed *p, struct unpacker *with, struct dictionar
     return piece_unpack(p, with, d, scratch) ? row_pick(scratch->laid, pick, out) : ERR_CORRUPT;
 }
 
+static bool take_columns(size_t count, struct bytes bound, struct unpacked *out)
+{
+    if (count > COLUMN_ROWS_MAX)
+        return false;
+    unpacked_reserve(out, count + 1);
+    if (!columns_take_keys(out->laid, bound, out->entries, count, &out->made, &out->pending))
+        return false;
+    out->count = count;
+    return true;
+}
+
 bool piece_take(const struct packed *p, const struct block_piece *head, struct bytes bound,
                 struct unpacked *out)
 {
+    if (p->in_columns)
+        return take_columns(head->count, bound, out);
     /* An entry takes three bytes or a row of planes, and no more than two keys come of nothing. */
     if (p->outline.n || head->count > out->laid.n / 3 + PLANE_ROWS_MAX ||
         head->bytes > out->laid.n + (size_t)head->count * 2 * ENTRY_KEY_MAX)
@@ -440,4 +526,21 @@ bool piece_take(const struct packed *p, const struct block_piece *head, struct b
         return false;
     out->count = head->count;
     return true;
+}
+
+bool piece_make_payload(struct unpacked *u, size_t index, bool is_walking)
+{
+    size_t left = u->count - index - 1;
+    /* A read with a limit of one looks at a second row. Wide rows cost too much for that guess. */
+    size_t ahead = is_walking ? PAYLOADS_AHEAD : u->count > 2 * COLUMN_ROWS_MIN;
+    size_t before = index > 0 && u->entries[index - 1].state == ENTRY_PENDING ? ahead : 0;
+    size_t behind = left > 0 && u->entries[index + 1].state == ENTRY_PENDING ? ahead : 0;
+    return columns_take_payloads(&u->pending, before < index ? index - before : 0,
+                                 index + 1 + (behind < left ? behind : left), u->entries);
+}
+
+bool piece_make_payloads(struct unpacked *u)
+{
+    return u->count == 0 || u->entries->state != ENTRY_PENDING ||
+           columns_take_payloads(&u->pending, 0, u->count, u->entries);
 }

@@ -5,6 +5,7 @@
 
 #include "cql/data/pick.h"
 #include "storage/blocks/block.h"
+#include "storage/blocks/columns.h"
 #include "storage/blocks/packing.h"
 
 enum { PIECE_BYTES_DEFAULT = 2048 };
@@ -23,13 +24,19 @@ struct piece_maker {
     void *ctx;
     /* How many pieces in a row did not shrink. */
     uint32_t misses;
-    struct buf laid, shuffled, other, extents;
+    /* How many pieces in a row were better in rows than in columns, and how many in a row were
+     * given columns. */
+    uint32_t column_misses, column_hits;
+    /* The bytes of fields for 1,024 bytes of rows, when columns last proved to be better. */
+    size_t column_ratio;
+    struct buf laid, shuffled, other, extents, fields, trial;
 };
 void piece_maker_free(struct piece_maker *m);
 /* True if the entry is to be a piece by itself. */
 bool piece_is_large(const struct piece_maker *m, const struct block_entry *e);
-/* Says which of the entries, none of which is large, make the next piece. */
-struct layout piece_choose(const struct piece_maker *m, const struct block_entry *e, size_t count);
+/* Says which of the entries, none of which is large, make the next piece, and how they are laid
+ * out. The result is valid until the next call. */
+struct layout piece_choose(struct piece_maker *m, const struct block_entry *e, size_t count);
 /* Appends a piece of these entries; l is NULL for one large entry. */
 void piece_put(struct piece_maker *m, const struct layout *l, const struct block_entry *e,
                struct bytes bound, struct buf *out);
@@ -38,7 +45,7 @@ bool piece_is_small(const struct piece_maker *m, const struct block_piece *p);
 
 struct packed {
     enum pack_way way;
-    bool in_planes;
+    bool in_planes, in_columns;
     uint8_t stride;
     /* 0: none. */
     uint32_t dictionary_id;
@@ -58,7 +65,7 @@ bool piece_check(struct bytes stored, struct bytes bound, struct packed *out);
 
 /* Memory in which a piece is unpacked, again and again. Zeroed at first. */
 struct unpacked {
-    /* What still has its stride; what is laid out; the keys of entries, and rows of planes. */
+    /* What still has its stride; what is laid out; the keys, and rows of planes or columns. */
     struct buf packed, plain, made;
     /* What the compressor got: of such bytes dictionaries are trained. */
     struct bytes sample;
@@ -66,6 +73,8 @@ struct unpacked {
     struct bytes laid;
     struct block_entry *entries;
     size_t count, cap;
+    /* The source of the payloads of entries that are ENTRY_PENDING. */
+    struct column_payloads pending;
 };
 void unpacked_free(struct unpacked *u);
 /* Makes room for so many entries in all. */
@@ -78,8 +87,16 @@ bool piece_unpack(const struct packed *p, struct unpacker *with, struct dictiona
  * that may have them are read. Returns ERR_CORRUPT. */
 err_t piece_pick(const struct packed *p, struct unpacker *with, struct dictionary *d,
                  const struct row_pick *pick, struct unpacked *scratch, struct buf *out) MUST_USE;
-/* Sets the entries after piece_unpack(), of PIECE_ENTRIES. False: the piece is damaged. */
+/* Sets the entries after piece_unpack(), of PIECE_ENTRIES. Those of a piece in columns get only
+ * their keys, and are ENTRY_PENDING. False: the piece is damaged. */
 bool piece_take(const struct packed *p, const struct block_piece *head, struct bytes bound,
                 struct unpacked *out);
+/* Makes the payload of a pending entry, and of those that the reader is likely to want next.
+ * is_walking: it has come to this entry from the one beside it. The stored piece must still be in
+ * place. Returns false if it is damaged. */
+bool piece_make_payload(struct unpacked *u, size_t index, bool is_walking);
+/* Makes the payloads of all entries right after piece_take(). Returns false if the piece is
+ * damaged. */
+bool piece_make_payloads(struct unpacked *u);
 
 #endif

@@ -124,7 +124,11 @@ err_t map_unpack(const struct entry_map *m, const struct block_piece *p, struct 
     if (p->kind == PIECE_ENTRIES) {
         struct extent_reader r = {m, bound, OK};
         TRY(unpack(&r, p->stored, &packed, out));
-        return piece_take(&packed, p, bound, out) ? OK : ERR_CORRUPT;
+        /* A writer moves entries about, so it needs all payloads at once. */
+        bool is_writer = m->memory->state != NULL;
+        return piece_take(&packed, p, bound, out) && (!is_writer || piece_make_payloads(out))
+                   ? OK
+                   : ERR_CORRUPT;
     }
     unpacked_reserve(out, 1);
     out->count = 1;
@@ -402,6 +406,7 @@ err_t map_locate(const struct entry_map *m, struct cursor *c, struct bytes key)
 {
     if (!is_here(m, c, key))
         TRY(find_piece(m, c, key));
+    c->is_walking = false;
     c->at = count_below(c->piece->unpacked.entries, c->piece->unpacked.count, key);
     return OK;
 }
@@ -459,12 +464,14 @@ err_t entry_map_next(const struct entry_map *m, enum map_cursor which, struct by
     if (c->piece == NULL)
         return ERR_NOT_FOUND;
     c->at++;
+    c->is_walking = true;
     return forward(m, c, out);
 }
 
 err_t entry_map_prev(const struct entry_map *m, enum map_cursor which, struct bytes *out)
 {
     struct cursor *c = &m->memory->cursors[which];
+    c->is_walking = true;
     return c->piece ? backward(m, c, out) : ERR_NOT_FOUND;
 }
 
@@ -523,6 +530,11 @@ err_t entry_map_payload(const struct entry_map *m, enum map_cursor which, struct
     *out = entry_payload(e);
     if (__builtin_expect(e->state == ENTRY_GOOD, 1))
         return OK;
+    if (e->state == ENTRY_PENDING) {
+        bool is_made = piece_make_payload(&c->piece->unpacked, c->at, c->is_walking);
+        *out = entry_payload(e);
+        return is_made ? OK : of_payload(m, e, ERR_CORRUPT);
+    }
     return of_payload(m, e, e->state == ENTRY_MARKED ? ERR_CORRUPT : large_payload(m, c, e, out));
 }
 

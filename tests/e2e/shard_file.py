@@ -18,9 +18,12 @@ META, TREES = 0, 4095
 BLOCK, PAGE_BYTES, PIECES_MAX = 2, 4080, 48
 OWN = bytes(11)
 WAYS = {1: 'plain', 2: 'lz4', 3: 'zstd'}
-PLANES, DICTIONARY, STRIDE, SECTIONS, EXTENTS = 4, 8, 16, 32, 64
+PLANES, DICTIONARY, STRIDE, SECTIONS, EXTENTS, COLUMNS = 4, 8, 16, 32, 64, 128
 HEADER, STATIC_ROW, RANGE_TOMBSTONE, ROW = 1, 2, 3, 4
 KEY_BYTES_MAX = 511
+ARRAYS = 'from zero', 'from the least', 'from a line', 'from the predecessor'
+COLUMN_FORMS = {'columns', *ARRAYS, 'factor', 'palette', 'integer', 'varint', 'copy', 'double',
+                'float', 'text', 'palette of texts', 'constant', 'some entries', 'next lead'}
 
 Record = collections.namedtuple(
     'Record', 'database id rows statics deletions ranges way block_bytes entry_bytes dictionary')
@@ -76,6 +79,10 @@ class Cursor:
             if byte < 128:
                 return value
 
+    def zigzag(self):
+        value = self.varint()
+        return value >> 1 ^ -(value & 1)
+
     def lstr(self):
         return self.take(self.varint())
 
@@ -126,6 +133,95 @@ def of_planes(c, bound, count, forms):
     lengths = [c.varint() if has_rests else 0 for _ in range(count)]
     for front, length in zip(map(bytes, zip(*planes)), lengths):
         yield front[:len(key)], front[len(key):] + c.take(length)
+
+
+def of_bits(c, count, width):
+    bits = int.from_bytes(c.take((count * width + 7) // 8), 'little')
+    return [bits >> i * width & (1 << width) - 1 for i in range(count)]
+
+
+def of_array(c, count, forms):
+    head, factor = c.number(1), 1
+    if head == 255:
+        forms.add('factor')
+        factor, head = c.zigzag(), c.number(1)
+    elif head >= 232:
+        forms.add('palette')
+        palette = of_array(c, head - 231, forms)
+        return [palette[i] for i in of_bits(c, count, (len(palette) - 1).bit_length())]
+    form, width = divmod(head, 58)
+    forms.add(ARRAYS[form])
+    base, step = c.zigzag() if form >= 1 else 0, c.zigzag() if form >= 2 else 0
+    packed = [factor * p for p in of_bits(c, count, 64 if width == 57 else width)]
+    if form == 3:
+        return [(base + s) % 2**64 for s in itertools.accumulate(step + p for p in packed)]
+    return [(base + step * i + p) % 2**64 for i, p in enumerate(packed)]
+
+
+def of_texts(c, kind, count, forms):
+    def text():
+        begin, content = c.at, c.lstr()
+        return c.data[begin:c.at] if kind & 1 else content
+    forms.add('palette of texts' if kind & 2 else 'text')
+    size = c.number(1) if kind & 2 else count
+    indexes = of_array(c, count, forms) if kind & 2 else range(count)
+    texts = [text() for _ in range(size)]
+    return [texts[i] for i in indexes]
+
+
+def of_field(c, kind, strings, forms):
+    """What a field appends to each of the strings, which have its lead already."""
+    width, count = kind % 8 + 1, len(strings)
+    if kind == 36:
+        forms.add('constant')
+        return [c.lstr()] * count
+    if kind >= 32:
+        return of_texts(c, kind, count, forms)
+    if 16 <= kind < 24:
+        forms.add('copy')
+        distance = c.varint()
+        return [s[-distance:][:width] for s in strings]
+    numbers = of_array(c, count, forms)
+    forms.add('integer' if kind < 8 else 'varint' if kind < 16 else
+              'double' if kind < 28 else 'float')
+    if kind < 8:
+        return [n.to_bytes(8)[-width:] for n in numbers]
+    if kind < 16:
+        return [bytes(n >> 7 * i & 127 | 128 * (i < width - 1) for i in range(width))
+                for n in numbers]
+    return [struct.pack('>d' if kind < 28 else '>f', float(n - (n >> 63 << 64)) / 10 ** (kind % 4))
+            for n in numbers]
+
+
+def of_fields(c, start, count, forms):
+    everyone = selected = [bytearray(start) for _ in range(count)]
+    last_lead = b''
+    while (head := c.number(1)) != 39:
+        if head == 38:
+            selected = everyone
+        elif head == 37:
+            forms.add('some entries')
+            selected = list(itertools.compress(everyone, of_bits(c, count, 1)))
+        else:
+            lead = c.lstr() if head & 64 else b''
+            if head & 128:
+                forms.add('next lead')
+                lead = bytes([last_lead[0] + 1 & 255]) + last_lead[1:]
+            last_lead = lead if len(lead) > 1 else last_lead
+            for s in selected:
+                s += lead
+            for s, more in zip(selected, of_field(c, head & 63, selected, forms)):
+                s += more
+    return list(map(bytes, everyone))
+
+
+def of_columns(c, bound, count, forms):
+    forms.add('columns')
+    prefix, key_width, width = bound[:c.varint()] + c.lstr(), c.varint(), c.varint()
+    assert 1 <= count <= 160 and key_width <= 511 and count * (key_width + width) <= 65536
+    keys, payloads = of_fields(c, prefix, count, forms), of_fields(c, b'', count, forms)
+    assert max(map(len, keys)) <= key_width and max(map(len, payloads)) <= width
+    return zip(keys, payloads)
 
 
 class Table:
@@ -219,7 +315,9 @@ class Table:
             self.forms.add('large')
             return [(bound, laid)]
         c = Cursor(laid)
-        if flags & PLANES:
+        if flags & COLUMNS:
+            entries = list(of_columns(c, bound, count, self.forms))
+        elif flags & PLANES:
             entries = list(of_planes(c, bound, count, self.forms))
         else:
             self.forms.add('rows')

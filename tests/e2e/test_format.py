@@ -34,9 +34,10 @@ def tables():
         'plain': (OFF, texts(100, 10), {'plain', 'rows'}),
         'lz4': (LZ4, texts(100, 30, words[:10]), {'lz4', 'rows'}),
         'zstd': (ZSTD, texts(100, 30, words[:10]), {'zstd', 'rows'}),
-        'numbers': (LZ4, series(lambda i: struct.pack('>q', i * 1000)), {'planes without rests'}),
-        'states': (LZ4, series(lambda i: r.choice([b'ok', b'warning'])), {'planes with rests'}),
-        'doubles': (LZ4, doubles, {'stride'}),
+        'numbers': (LZ4, series(lambda i: struct.pack('>q', i * 1000)), {'columns', 'integer'}),
+        'states': (LZ4, series(lambda i: r.choice([b'ok', b'warning'])), {'palette of texts'}),
+        'doubles': (LZ4, doubles, {'double', 'next lead'}),
+        'one_row': (LZ4, doubles[:1], {'stride'}),
         'large': (LZ4, texts(3, 1000), {'large'}),
         'sections': (LZ4, texts(3, 3000), {'sections', 'lz4'}),
         'extents': (LZ4, [(b'%d' % i, b'', [b'small', text, r.randbytes(70000)])
@@ -100,7 +101,7 @@ def test_a_file_is_read_by_its_description(make_node):
     [path] = node.directory.glob('shards/*/data.mdb')
     assert not shard_file.without_checksum(path.parent)
     with shard_file.ShardFile(path.parent) as f:
-        assert struct.unpack('>IIQ', f.payloads(shard_file.META)[b'format'])[:2] == (4, 0)
+        assert struct.unpack('>IIQ', f.payloads(shard_file.META)[b'format'])[:2] == (7, 0)
         leaves, records = f.payloads(shard_file.TREES), f.records()
         assert all(len(key) == 6 and len(leaf) % 24 == 17 for key, leaf in leaves.items())
         slots = {record.id: slot for slot, record in records.items()}

@@ -116,7 +116,7 @@ static void test_format_follows_runs(void **state)
     bench_free(b);
 }
 
-/* Only the version of the level tells an older release that a run has pieces which it cannot read. */
+/* Only the version of the level tells an older release that it cannot read a run. */
 static void test_format_follows_columns_in_runs(void **state)
 {
     (void)state;
