@@ -14,6 +14,22 @@
 
 enum { KEY_BYTES = 12, ENTRIES_MAX = 300, LAID_BYTES_MAX = 1 << 20 };
 
+/* Makes the payloads of a piece in columns: first that of one entry, as a read does, and then all.
+ * Both ways must give that entry the same bytes. */
+static bool make_payloads(struct unpacked *u)
+{
+    if (u->count == 0 || u->entries->state != ENTRY_PENDING)
+        return true;
+    size_t index = u->laid.n % u->count;
+    const struct block_entry *e = &u->entries[index];
+    bool has_one = columns_take_payloads(&u->pending, index, index + 1, u->entries);
+    uint32_t sum = crc32c(0, e->payload, e->payload_n);
+    if (!columns_take_payloads(&u->pending, 0, u->count, u->entries))
+        return false;
+    REQUIRE(has_one && sum == crc32c(0, e->payload, e->payload_n));
+    return true;
+}
+
 /* Returns a sum of all that was unpacked, so that each byte is looked at. */
 static uint32_t unpack(const struct block *b, size_t i, struct dictionary *d, struct unpacked *u)
 {
@@ -24,7 +40,7 @@ static uint32_t unpack(const struct block *b, size_t i, struct dictionary *d, st
     u->count = 0;
     if (piece_peek(b->pieces[i].stored, &p) && p.laid_bytes <= LAID_BYTES_MAX &&
         piece_unpack(&p, &with, p.dictionary_id ? d : NULL, u) &&
-        piece_take(&p, &b->pieces[i], block_bound(b, i, space), u))
+        piece_take(&p, &b->pieces[i], block_bound(b, i, space), u) && make_payloads(u))
         for (const struct block_entry *e = u->entries; e < u->entries + u->count; e++)
             sum = crc32c(crc32c(sum, e->key, e->key_n), e->payload, e->payload_n);
     unpacker_free(&with);
@@ -57,7 +73,8 @@ static void pack_and_read(struct cur *c, struct dictionary *d)
     uint8_t how = cur_u8(c), width = cur_u8(c), change = cur_u8(c);
     size_t at = cur_be16(c), count = 0;
     struct piece_maker m = {.packer.packing.way = (uint8_t)(PACK_PLAIN + how % 3),
-                            .bytes = how & 4 ? 64 : PIECE_BYTES_DEFAULT};
+                            .bytes = how & 4 ? 64 : PIECE_BYTES_DEFAULT,
+                            .makes_columns = how & 32};
     if (how & 8) {
         m.dictionary_id = d->id;
         m.packer.dictionary = buf_bytes(&d->bytes);
@@ -71,6 +88,11 @@ static void pack_and_read(struct cur *c, struct dictionary *d)
     if (count == 0)
         return;
     struct layout l = piece_choose(&m, entries, count);
+    /* The maker rarely finds that arbitrary bytes are better in columns, so they are forced. */
+    struct buf fields = {0};
+    struct layout columns = columns_choose(entries, how & 64 ? count : 0, m.bytes, &fields);
+    if (columns.count && m.packer.packing.way != PACK_PLAIN)
+        l = columns;
     struct buf stored = {0}, value = {0};
     struct block_piece p = {.own = entry_key(&entries[l.count - 1]), .count = (uint32_t)l.count};
     struct block b;
@@ -90,6 +112,7 @@ static void pack_and_read(struct cur *c, struct dictionary *d)
     read_block(p.own, buf_bytes(&value), d);
     unpacked_free(&u);
     piece_maker_free(&m);
+    buf_free(&fields);
     buf_free(&stored);
     buf_free(&value);
 }

@@ -1,5 +1,6 @@
 /* A table's map of entries against a sorted array: puts and deletes in any order, in each way of
  * packing, while that way and the dictionary change; and with a byte of the file spoiled. */
+#include "tests/model/column_reads.h"
 #include "tests/unit/storage/fixture.h"
 
 enum { SLOT = 1, KEYS = 3000, KEY_BYTES_MAX = 80 };
@@ -11,6 +12,7 @@ struct world {
     struct map_state state;
     struct packing packing;
     size_t piece_bytes;
+    bool makes_columns;
     /* By key. */
     struct buf payloads[KEYS];
     bool is_there[KEYS];
@@ -43,6 +45,13 @@ static void make_payload(struct world *w, size_t i, struct buf *out)
     uint64_t kind = prng_below(&w->random, 200);
     size_t n = kind < 3 ? 3000 + prng_below(&w->random, 9000) : prng_below(&w->random, 300);
     out->n = 0;
+    if (i >= KEYS * 3 / 4 && kind > 0) { /* rows of a number, which some lack */
+        struct row_builder b;
+        row_begin(&b, out, (int64_t)(i * 1000 + n), LIVENESS_NONE, DELETION_NONE);
+        if (kind % 9)
+            row_put_cell(&b, &(struct cell){1, .value = bytes_of(&kind, sizeof kind)});
+        return;
+    }
     if (i >= KEYS / 2 && kind > 0) { /* a time series */
         buf_printf(out, "at %06zu is %d%s", i * 10, (int)(kind % 7), kind % 9 ? "" : " or so");
         return;
@@ -61,8 +70,10 @@ static void begin_writing(struct world *w)
 {
     struct kv_txn *txn;
     CHECK(w, kv_write_begin(w->env, &txn) == OK && kv_slot_create(txn, SLOT) == OK);
-    w->map =
-        (struct entry_map){.txn = txn, .slot = SLOT, .has_blocks = w->packing.way != PACK_NONE};
+    w->map = (struct entry_map){.txn = txn,
+                                .slot = SLOT,
+                                .has_blocks = w->packing.way != PACK_NONE,
+                                .makes_columns = w->makes_columns};
     CHECK(w, entry_map_begin(&w->map, &w->state, w->packing, w->piece_bytes) == OK);
 }
 
@@ -209,6 +220,7 @@ static struct world *world_new(uint64_t seed, enum pack_way way)
     assert_int_equal(kv_open(&o, &w->env, &fail), OK);
     prng_init(&w->random, w->seed = seed);
     w->packing.way = (uint8_t)way;
+    w->makes_columns = true;
     w->piece_bytes = seed % 2 ? 64 : PIECE_BYTES_DEFAULT;
     return w;
 }
@@ -236,6 +248,7 @@ static void test_random(void **state)
         struct world *w = world_new(seed, (enum pack_way)(seed / 2 % 4));
         for (int round = 0; round < 30; round++) {
             uint64_t what = prng_below(&w->random, 20);
+            w->makes_columns = seed % 3 || round >= 10;
             if (what == 0 && round > 5)
                 w->packing = ways[prng_below(&w->random, 4)];
             if (what < 4 && map_state_wants_upkeep(&w->state, w->packing))
@@ -251,6 +264,7 @@ static void test_random(void **state)
         check_all(w);
         world_free(w);
     }
+    assert_true(column_reads > 1000);
 }
 
 /* --- Dictionaries ----------------------------------------------------------------------------- */

@@ -8,6 +8,7 @@
 #include "tests/model/random_rows.h"
 
 #include "cql/data/reconcile.h"
+#include "tests/model/column_reads.h"
 
 #include <time.h>
 
@@ -287,6 +288,27 @@ static bool has_runs(const struct world *w)
 static void flush_some(struct world *w, bool to_end);
 static void crash(struct world *w);
 
+/* Replaces ops with rows of one shape for the short keys, which are then worth columns. */
+static void series_ops(struct prng *r, const struct table *t, int64_t ts, int64_t now_s,
+                       struct buf *ops)
+{
+    int32_t ttl = prng_below(r, 2) ? 1 + (int32_t)prng_below(r, 50) : 0;
+    int64_t expiry_s = ttl ? now_s + ttl : LOCAL_DELETION_NEVER;
+    struct buf body = {0};
+    ops->n = 0;
+    for (size_t i = 0; i < CKS; i++, body.n = 0) {
+        struct row_builder b;
+        char value[] = {'v', (char)('0' + prng_below(r, 10))};
+        if (cks[i].n > 4)
+            continue;
+        row_begin(&b, &body, ts, (struct liveness){ts, ttl, expiry_s, NULL}, DELETION_NONE);
+        row_put_cell(&b, &(struct cell){column_id(t, "v1"), ttl ? CELL_EXPIRING : 0, ttl, ts,
+                                        expiry_s, .value = bytes_of(value, sizeof value)});
+        op_put_row(ops, cks[i], buf_bytes(&body));
+    }
+    buf_free(&body);
+}
+
 static void write_one(struct world *w)
 {
     bool is_copied = prng_below(&w->random, 5) == 0;
@@ -301,7 +323,7 @@ static void write_one(struct world *w)
         ts -= (int64_t)prng_below(&w->random, 8000000);
     struct bytes pk =
         pks[prng_below(&w->random, 3) ? prng_below(&w->random, 4) : prng_below(&w->random, PKS)];
-    random_ops(&w->random, t, ts, now_s, &ops);
+    (prng_below(&w->random, 10) ? random_ops : series_ops)(&w->random, t, ts, now_s, &ops);
     if (ops.n) {
         err_t err = node_put(&w->node, t, pk, &ops, is_copied);
         if (err != ERR_OVERLOADED) {
@@ -652,6 +674,7 @@ static void test_random(void **state)
             run(seed);
         }
         assert_true(seeds < 30 || (compactions > 30 && sweeps > 30));
+        assert_true(seeds < 30 || column_reads > 1000);
     }
     arena_free(&keys_arena);
 }

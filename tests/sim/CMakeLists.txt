@@ -33,7 +33,7 @@ file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})
 # For check_invariants.c.
 list(APPEND wraps coord_read_reply coord_read_tick shard_end_turn control_message control_tick
-    voter_serve ask_put_reply)
+    voter_serve ask_put_reply columns_take_payloads)
 target_link_libraries(helenus-sim PRIVATE run connection helenus_quick_link)
 foreach(name ${wraps})
     target_link_options(helenus-sim PRIVATE -Wl,--wrap=${name})
