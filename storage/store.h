@@ -407,6 +407,8 @@ enum store_renewal { RENEW_NOTHING, RENEW_DICTIONARIES, RENEW_BLOCKS };
 void store_renew(struct store *s, enum store_renewal renewal);
 /* Has the walk's next steps pack all rows of the table anew. */
 void store_pack_anew(struct store *s, const struct table *t);
+/* Does that if the table may have pieces from before store_allow_columns(). */
+void store_convert(struct store *s, const struct table *t);
 /* Returns about how many bytes of the table are still to be packed; 0: all is as it should be. */
 uint64_t store_bytes_to_pack(struct store *s, const struct table *t);
 

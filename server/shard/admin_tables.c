@@ -16,7 +16,7 @@ void admin_keyspace_bytes(struct shard *s, struct message_admin *m)
 
 /* args: {"tables": ["keyspace.table"], "anew": all their rows are to be packed again} → {"bytes":
  * of them with their indexes, "bytes_left": to be packed, "without_blocks": 1 while the shard does
- * not know yet that it may} */
+ * not know yet that it may}. Tables with pieces of an older format are packed again in any case. */
 void admin_pack(struct shard *s, struct message_admin *m)
 {
     uint64_t bytes = 0, left = 0;
@@ -30,6 +30,8 @@ void admin_pack(struct shard *s, struct message_admin *m)
             const struct table *part = k ? t->indexes[k - 1].entries : t;
             if (json_is_true(json_object_get(m->args, "anew")))
                 store_pack_anew(s->store, part);
+            else
+                store_convert(s->store, part);
             bytes += store_table_bytes(s->store, part);
             left += store_bytes_to_pack(s->store, part);
         }

@@ -108,13 +108,27 @@ void store_pack_anew(struct store *s, const struct table *t)
     buf_be32(&s->purge->asks.slots, t->slot);
 }
 
+/* True if the table may have been asked for, and its record does not show that yet. */
+static bool is_asked(const struct store *s, const struct table *table)
+{
+    for (size_t at = 0; at < s->purge->asks.slots.n; at += 4)
+        if (load_be32(s->purge->asks.slots.p + at) == table->slot)
+            return true;
+    return s->purge->anew_out;
+}
+
+void store_convert(struct store *s, const struct table *table)
+{
+    const struct level_table *t = catalogue_record(&s->tables, table);
+    if (s->has_columns && t && t->blocks.block_bytes && !t->blocks.is_converted &&
+        !is_asked(s, table))
+        store_pack_anew(s, table);
+}
+
 uint64_t store_bytes_to_pack(struct store *s, const struct table *table)
 {
     const struct level_table *t = catalogue_record(&s->tables, table);
-    bool is_asked = false;
-    for (size_t at = 0; at < s->purge->asks.slots.n; at += 4)
-        is_asked |= load_be32(s->purge->asks.slots.p + at) == table->slot;
-    if (t == NULL || !(is_asked || s->purge->anew_out || store_wants_upkeep(s, t, table)))
+    if (t == NULL || !(is_asked(s, table) || store_wants_upkeep(s, t, table)))
         return 0;
     uint64_t bytes = store_table_bytes(s, table);
     return bytes - (t->blocks.repacks ? bytes / 256 * t->blocks.repacked : 0) + 1;

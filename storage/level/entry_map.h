@@ -30,6 +30,8 @@ struct map_state {
     /* True once a writer with makes_columns has stored a piece. Older releases must then refuse
      * the table. */
     bool has_columns;
+    /* True if all pieces are from such writers, or will be when the repacking has ended. */
+    bool is_converted;
     /* Ids of the dictionary for new pieces, and of the one before while pieces have it; 0: none. */
     uint32_t dictionary, old_dictionary;
     /* True while some entries may be packed in another way; and how many of 255 parts are done. */
@@ -107,7 +109,8 @@ struct bytes entry_map_key(const struct entry_map *m, enum map_cursor c);
  * Who wants no greater ones saves unpacking it. */
 struct bytes entry_map_piece_end(const struct entry_map *m, enum map_cursor c);
 /* Returns how many entries follow in the same piece and are less than limit, and where they are.
- * Who takes some from there has the cursor pass them before he moves it. */
+ * Who takes some from there has the cursor pass them before he moves it. Only those that are
+ * ENTRY_GOOD have their payloads. */
 size_t entry_map_run(const struct entry_map *m, enum map_cursor c, struct bytes limit,
                      const struct block_entry **out);
 void entry_map_pass(const struct entry_map *m, enum map_cursor c, size_t count);

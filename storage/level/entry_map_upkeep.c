@@ -222,6 +222,7 @@ err_t entry_map_repack(const struct entry_map *m)
 {
     m->memory->state->repacks = true;
     m->memory->state->repacked = 0;
+    m->memory->state->is_converted = m->makes_columns;
     return place_put(m, BYTES_NULL);
 }
 

@@ -534,6 +534,7 @@ static err_t write_all(struct writing *w)
     const struct entry_map *m = w->map;
     struct map_state *s = w->state;
     TRY(find_dictionary(w));
+    s->is_converted |= m->makes_columns && s->block_bytes == 0;
     while (next_open(w))
         if (s->packing.way == PACK_NONE)
             write_values(w, next_open(w));

@@ -13,10 +13,16 @@ enum {
     RECORD_WITH_BLOCKS,
     RECORD_WITH_FILTER,
     /* This one has the fields of the one before, with or without a filter. A dump has no version of
- * its own, so this is what makes older releases refuse it. */
+     * its own, so this is what makes older releases refuse it. */
     RECORD_WITH_COLUMNS
 };
-enum { BLOCKS_REPACK = 1, BLOCKS_DELETED = 2, BLOCKS_RENEW = 4, BLOCKS_EXTENTS = 8 };
+enum {
+    BLOCKS_REPACK = 1,
+    BLOCKS_DELETED = 2,
+    BLOCKS_RENEW = 4,
+    BLOCKS_EXTENTS = 8,
+    BLOCKS_CONVERTED = 16
+};
 
 err_t level_writer_begin(struct level_writer *w, struct kv_txn *txn, struct level_table *t,
                          const struct level_setup *setup)
@@ -245,7 +251,8 @@ static void put_blocks(const struct map_state *s, struct buf *b)
     buf_u8(b, s->packing.way);
     buf_u8(b, (uint8_t)s->packing.level);
     buf_u8(b, (s->repacks ? BLOCKS_REPACK : 0) | (s->has_deleted ? BLOCKS_DELETED : 0) |
-                  (s->renews ? BLOCKS_RENEW : 0) | (s->has_extents ? BLOCKS_EXTENTS : 0));
+                  (s->renews ? BLOCKS_RENEW : 0) | (s->has_extents ? BLOCKS_EXTENTS : 0) |
+                  (s->is_converted ? BLOCKS_CONVERTED : 0));
     buf_u8(b, s->repacked);
     const uint64_t numbers[] = {
         s->block_bytes,   s->entry_bytes, s->dictionary, s->old_dictionary, (uint64_t)s->trained_s,
@@ -264,6 +271,7 @@ static void take_blocks(struct cur *c, struct map_state *s)
     s->has_deleted = flags & BLOCKS_DELETED;
     s->renews = flags & BLOCKS_RENEW;
     s->has_extents = flags & BLOCKS_EXTENTS;
+    s->is_converted = flags & BLOCKS_CONVERTED;
     s->repacked = cur_u8(c);
     s->block_bytes = cur_varint(c);
     s->entry_bytes = cur_varint(c);
