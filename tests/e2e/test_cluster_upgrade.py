@@ -18,7 +18,7 @@ import helenus
 import ledger
 import mixed
 from admin import Admin
-from directories import record_cluster
+from directories import record_cluster, record_pieces
 from test_backup import digest, load as load_table
 from test_backup_time import OFTEN, moment, turn_on
 from test_nodetool import nodetool, program as nodetool_program
@@ -38,7 +38,8 @@ RELEASES = {
 }
 WITH_BACKUPS = '1c597a3c582c55bac01c0ab9a46a232a60c471e9'  # the first with continuous ones
 RELEASES[WITH_BACKUPS] = list(RELEASES.values())[-1]
-RELEASES['7ad5839f6eaa8b0656bc6ee7ff72d06395a59e8f'] = RELEASES[WITH_BACKUPS]
+WITH_PLANES = '7ad5839f6eaa8b0656bc6ee7ff72d06395a59e8f'  # the last that writes them
+RELEASES[WITH_PLANES] = RELEASES[WITH_BACKUPS]
 WANTED = [os.environ['HELENUS_UPGRADE_FROM']] if 'HELENUS_UPGRADE_FROM' in os.environ else RELEASES
 
 
@@ -186,6 +187,41 @@ def test_all_nodes_go_back_while_new_formats_are_held(make_cluster, earlier):
     with pytest.raises(RuntimeError, match='format'):
         restart([first], earlier)
     cluster.expected_dead.add(first)
+
+
+@pytest.mark.parametrize('earlier', [WITH_PLANES], ids=[WITH_PLANES[:8]], indirect=True)
+def test_replicas_repair_however_their_rows_are_packed(make_cluster, earlier):
+    cluster = make_cluster({'dc1': 2}, 'hinted_handoff_enabled=false', 'auto_repair.enabled=false',
+                           program=earlier)
+    old, new = cluster.nodes
+
+    def ask(node, *words):
+        return ask_earlier(cluster, node, *words)
+
+    record_pieces.create(cluster.wire(old), 2)
+    cluster.agree()
+    cluster.stop(new)
+    record_pieces.write(cluster.wire(old), lambda number: number % 50)
+    ask(old, 'flush')
+    cluster.use(helenus.binary())
+    cluster.start(new)
+    cluster.sees(new, 'ks.points')
+    cluster.sees(old, 'ks.points')
+    ask(new, 'repair', '-full', 'ks')
+    ask(new, 'flush')
+
+    # The first node is upgraded and keeps its planes. The second gets further rows, and columns.
+    cluster.stop(old)
+    record_pieces.write(cluster.wire(new), lambda number: number % 50 == 0)
+    cluster.start(old)
+    cluster.sees(new, 'ks.points')
+    ask(new, 'releaseformats')
+    clusters.eventually(lambda: 'Packed' in ask(new, 'recompress_sstables', 'ks'))
+    ask(old, 'repair', '-full', 'ks')
+    for node, other in (old, new), (new, old):
+        cluster.stop(other)
+        record_pieces.check(cluster.wire(node))
+        cluster.start(other)
 
 
 @pytest.mark.parametrize('earlier', [WITH_BACKUPS], ids=[WITH_BACKUPS[:8]], indirect=True)
