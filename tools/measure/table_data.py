@@ -42,6 +42,7 @@ class Table:
     batch: int  # rows that come together
     requests: list[Request]
     options: tuple[str, ...] = ()
+    is_series: bool = False
 
 
 def read_packages(installed_only: bool) -> list[Package]:
@@ -121,6 +122,7 @@ def metrics(r: Random, count: int) -> Table:
             Request("filter of 5,000", f"SELECT at {of_one} AND {too_high}", 4, 0, key),
         ],
         ("default_time_to_live = 2592000",),
+        is_series=True,
     )
 
 
@@ -148,6 +150,7 @@ def sensors(r: Random, count: int) -> Table:
         50,
         [Request("the newest 20", newest, 64, 20, lambda r: [r.choice(devices)])],
         ("CLUSTERING ORDER BY (at DESC)",),
+        is_series=True,
     )
 
 
@@ -300,7 +303,7 @@ def tables(rows: int, packages: list[Package]) -> list[Table]:
         messages(Random(3), max(1, len(some) // 200), packages),
         documents(Random(4), some),
         catalogue(Random(5), some),
-        features(Random(6), scaled(20_000)),
+        features(Random(6), scaled(100_000)),
         random_values(Random(7), rows),
         followers(Random(8), scaled(10_000)),
         files(Random(9), scaled(200)),

@@ -33,6 +33,10 @@ DEFAULT, ZSTD, CASSANDRA = "Helenus", "Helenus, Zstd", "Cassandra"
 RANDOM, SERIES = "random", "metrics"
 MADE_UP = RANDOM, "followers", "files"  # their bytes say nothing of applications
 RANDOM_BYTES_MAX = 170
+# A shard trains a dictionary once it has half a megabyte of a table. The texts that are at hand
+# would not fill the default 16 shards so far.
+ONE_SHARD = ["--shards", "1"]
+TWCS = "compaction = {'class': 'TimeWindowCompactionStrategy'}"
 STILL_S = 3  # for so long Cassandra's folder must not change
 
 
@@ -41,6 +45,9 @@ class Store:
 
     def __init__(self, title: str, server: Server, options: tuple[str, ...] = ()) -> None:
         self.title, self.server, self.options = title, server, options
+
+    def options_of(self, table: Table) -> tuple[str, ...]:
+        return table.options + self.options
 
     def begin(self) -> None:
         """Before each table."""
@@ -78,6 +85,7 @@ class HelenusStore(Store):
     def begin(self) -> None:
         """A new node, so that all hash trees in its files are the table's."""
         self.server.stop(delete=True)
+        self.server.settings = ONE_SHARD
         self.server.admin_port = process.free_port()
         self.server.launch()
 
@@ -101,6 +109,9 @@ class HelenusStore(Store):
 
 
 class CassandraStore(Store):
+    def options_of(self, table: Table) -> tuple[str, ...]:
+        return super().options_of(table) + ((TWCS,) if table.is_series else ())
+
     def begin(self) -> None:
         if not self.server.alive():
             self.server.start()
@@ -160,7 +171,7 @@ class Tables:
     # --- Measuring ----------------------------------------------------------------------------
 
     def load(self, store: Store, table: Table, rows: list[bytes]) -> dict[str, Any]:
-        name, options = f"{KEYSPACE}.{table.name}", " AND ".join(table.options + store.options)
+        name, options = f"{KEYSPACE}.{table.name}", " AND ".join(store.options_of(table))
         marks = ", ".join("?" for _ in table.columns.split(","))
         insert = f"INSERT INTO {name} ({table.columns}) VALUES ({marks}) USING TIMESTAMP ?"
         batches = -(-len(rows) // table.batch)
@@ -256,7 +267,7 @@ class Tables:
         goals = [Goal("bytes a row of random values", random_bytes, RANDOM_BYTES_MAX)]
         if CASSANDRA not in self.titles:
             return goals
-        for title, mean, most in (DEFAULT, 1.0, 1.5), (ZSTD, 0.75, 1.0):
+        for title, mean, most in (DEFAULT, 0.55, 1.5), (ZSTD, 0.5, 1.0):
             ratios = self.ratios(title)
             worst = max(ratios, key=lambda table: ratios[table])
             goals += [
@@ -264,7 +275,7 @@ class Tables:
                 Goal(f"{title}: the highest ratio, of {worst}", ratios[worst], most),
             ]
         goals += [
-            Goal(f"{DEFAULT}: {t}", self.ratios(DEFAULT)[t], 0.8) for t in (SERIES, "sensors")
+            Goal(f"{DEFAULT}: {t}", self.ratios(DEFAULT)[t], 0.4) for t in (SERIES, "sensors")
         ]
         ours, theirs = (self.of(t)[SERIES]["written_bytes_per_row"] for t in (DEFAULT, CASSANDRA))
         return [*goals, Goal(f"{DEFAULT}: written to disk for {SERIES}", ours / theirs, 1.0)]
