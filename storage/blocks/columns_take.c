@@ -144,7 +144,7 @@ join_numbers(struct joiner *j, enum field_kind family, unsigned detail, const st
         return false;
     const struct lead bytes = *lead;
     uint8_t *const *at = j->at;
-#pragma GCC unroll 2
+#pragma GCC unroll 4
     for (size_t i = 0, count = j->part.count; i < count; i++) {
         uint8_t *to = at[i];
         memcpy(to + lead_at, bytes.b, sizeof bytes.b);
@@ -324,6 +324,7 @@ bool columns_take_keys(struct bytes laid, struct bytes bound, struct block_entry
                  key_width);
     if (!join_constant(&j, bytes_of(prefix, shared + own.n)) || !join_fields(&j))
         return false;
+#pragma GCC unroll 4
     for (size_t i = 0, written = j.written; i < count; i++, slot += key_width + SLACK)
         entries[i] = (struct block_entry){slot, slot, 0, (uint16_t)(j.ends[i] + written - slot),
                                           ENTRY_PENDING};
@@ -341,9 +342,11 @@ bool columns_take_payloads(const struct column_payloads *p, size_t first, size_t
         return false;
     size_t slot_bytes = p->width + SLACK, written = j.written;
     const uint8_t *slot = p->slots + first * slot_bytes;
-    for (size_t i = first; i < end; i++, slot += slot_bytes) {
+    entries += first;
+#pragma GCC unroll 4
+    for (size_t i = 0; i < end - first; i++, slot += slot_bytes) {
+        entries[i].payload_n = (uint32_t)(j.ends[i] + written - slot);
         entries[i].payload = slot;
-        entries[i].payload_n = (uint32_t)(j.ends[i - first] + written - slot);
         entries[i].state = ENTRY_GOOD;
     }
     return true;

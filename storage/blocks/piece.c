@@ -18,8 +18,10 @@ enum {
     FEW_ROWS = 32,
     /* A piece costs about this many bytes besides its content: its checksum, flags and head. */
     PIECE_COST_BYTES = 16,
-    /* A reader that walks through a piece in columns gets this many more payloads at a time. */
+    /* A reader that walks through columns gets this many more payloads at a time, this
+     * many times. After that it gets whole pieces. */
     PAYLOADS_AHEAD = 27,
+    SHORT_TURNS = 4,
     /* After so many pieces that did not shrink, only each of so many is tried. */
     MISSES_MAX = 4,
     TRIED_EACH = 16,
@@ -528,11 +530,13 @@ bool piece_take(const struct packed *p, const struct block_piece *head, struct b
     return true;
 }
 
-bool piece_make_payload(struct unpacked *u, size_t index, bool is_walking)
+bool piece_make_payload(struct unpacked *u, size_t index, size_t turn)
 {
     size_t left = u->count - index - 1;
     /* A read with a limit of one looks at a second row. Wide rows cost too much for that guess. */
-    size_t ahead = is_walking ? PAYLOADS_AHEAD : u->count > 2 * COLUMN_ROWS_MIN;
+    size_t ahead = turn == 0             ? u->count > 2 * COLUMN_ROWS_MIN
+                   : turn <= SHORT_TURNS ? PAYLOADS_AHEAD
+                                         : u->count;
     size_t before = index > 0 && u->entries[index - 1].state == ENTRY_PENDING ? ahead : 0;
     size_t behind = left > 0 && u->entries[index + 1].state == ENTRY_PENDING ? ahead : 0;
     return columns_take_payloads(&u->pending, before < index ? index - before : 0,

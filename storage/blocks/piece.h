@@ -91,10 +91,10 @@ err_t piece_pick(const struct packed *p, struct unpacker *with, struct dictionar
  * their keys, and are ENTRY_PENDING. False: the piece is damaged. */
 bool piece_take(const struct packed *p, const struct block_piece *head, struct bytes bound,
                 struct unpacked *out);
-/* Makes the payload of a pending entry, and of those that the reader is likely to want next.
- * is_walking: it has come to this entry from the one beside it. The stored piece must still be in
- * place. Returns false if it is damaged. */
-bool piece_make_payload(struct unpacked *u, size_t index, bool is_walking);
+/* Makes the payload of a pending entry, and of those that the reader is likely to want next. `turn`
+ * counts the reader's earlier calls since its last seek, and the more there were, the more is made.
+ * The stored piece must still be in place. Returns false if it is damaged. */
+bool piece_make_payload(struct unpacked *u, size_t index, size_t turn);
 /* Makes the payloads of all entries right after piece_take(). Returns false if the piece is
  * damaged. */
 bool piece_make_payloads(struct unpacked *u);

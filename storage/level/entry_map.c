@@ -406,7 +406,7 @@ err_t map_locate(const struct entry_map *m, struct cursor *c, struct bytes key)
 {
     if (!is_here(m, c, key))
         TRY(find_piece(m, c, key));
-    c->is_walking = false;
+    c->payload_turns = 0;
     c->at = count_below(c->piece->unpacked.entries, c->piece->unpacked.count, key);
     return OK;
 }
@@ -464,14 +464,12 @@ err_t entry_map_next(const struct entry_map *m, enum map_cursor which, struct by
     if (c->piece == NULL)
         return ERR_NOT_FOUND;
     c->at++;
-    c->is_walking = true;
     return forward(m, c, out);
 }
 
 err_t entry_map_prev(const struct entry_map *m, enum map_cursor which, struct bytes *out)
 {
     struct cursor *c = &m->memory->cursors[which];
-    c->is_walking = true;
     return c->piece ? backward(m, c, out) : ERR_NOT_FOUND;
 }
 
@@ -531,7 +529,7 @@ err_t entry_map_payload(const struct entry_map *m, enum map_cursor which, struct
     if (__builtin_expect(e->state == ENTRY_GOOD, 1))
         return OK;
     if (e->state == ENTRY_PENDING) {
-        bool is_made = piece_make_payload(&c->piece->unpacked, c->at, c->is_walking);
+        bool is_made = piece_make_payload(&c->piece->unpacked, c->at, c->payload_turns++);
         *out = entry_payload(e);
         return is_made ? OK : of_payload(m, e, ERR_CORRUPT);
     }

@@ -35,8 +35,8 @@ struct cursor {
     /* NULL: it stands nowhere. In the tail the block has no pieces. */
     struct piece *piece;
     size_t at, piece_at;
-    /* True if it has moved on since its last seek. */
-    bool is_walking;
+    /* How often it has had pending payloads made since its last seek. */
+    size_t payload_turns;
     /* What it returned last, and before that. */
     struct piece *given[2];
     /* The last two large entries that it unpacked. */

@@ -359,7 +359,7 @@ static size_t pack_sample(enum sample sample, bool makes_columns, size_t *in_col
                     piece_unpack(&p, &(struct unpacker){0}, NULL, &u) &&
                     piece_take(&p, &head, head.own, &u));
         for (size_t i = 0; i < l.count; i++) {
-            assert_true(u.entries[i].state == ENTRY_GOOD || piece_make_payload(&u, i, i > 0));
+            assert_true(u.entries[i].state == ENTRY_GOOD || piece_make_payload(&u, i, i));
             check_entry(&u.entries[i], &e[i], sample);
         }
         assert_false(p.in_planes);
