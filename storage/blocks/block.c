@@ -2,12 +2,17 @@
 #include "storage/blocks/block.h"
 
 #include "storage/blocks/block_priv.h"
+#include "storage/blocks/times.h"
 
 enum {
     /* The byte behind a value's checksum. */
     IS_GOOD = 0,
     IS_MARKED = 1,
+    /* The three forms of a block: the times of its pieces are unknown, they are in each head, or
+     * all atoms are undying. */
     IS_BLOCK = 2,
+    IS_BLOCK_WITH_TIMES = 3,
+    IS_UNDYING_BLOCK = 4,
     BLOCK_HEAD_AT = VALUE_HEAD_BYTES + 2,
     /* Below a piece's count, in the head. */
     HEAD_LARGE = 1,
@@ -36,7 +41,7 @@ err_t value_decode(struct bytes key, struct bytes value, struct bytes *payload)
 
 bool value_is_block(struct bytes value)
 {
-    return value.n >= VALUE_HEAD_BYTES && value.p[4] == IS_BLOCK;
+    return value.n >= VALUE_HEAD_BYTES && value.p[4] >= IS_BLOCK && value.p[4] <= IS_UNDYING_BLOCK;
 }
 
 /* --- Blocks ----------------------------------------------------------------------------------- */
@@ -50,10 +55,13 @@ static inline uint64_t take_number(struct cur *c)
     return (c->p[-2] & 0x7Fu) | (uint64_t)c->p[-1] << 7;
 }
 
-static bool parse_piece(struct cur *head, struct cur *rest, struct bytes key, struct block_piece *p)
+static bool parse_piece(struct cur *head, struct cur *rest, struct bytes key, uint8_t form,
+                        struct block_piece *p)
 {
     uint64_t stored = take_number(head), count = take_number(head), bytes = take_number(head);
     uint64_t hole = count & HEAD_HOLE ? cur_varint(head) : 0;
+    struct bytes times =
+        form == IS_BLOCK_WITH_TIMES ? cur_lstr(head) : bytes_of(TIMES_UNDYING.p, form != IS_BLOCK);
     bool is_last = stored == cur_left(rest), is_large = count & HEAD_LARGE;
     uint64_t shared = is_last ? key.n : cur_varint(head);
     *p = (struct block_piece){.own = is_last ? bytes_str("") : cur_lstr(head),
@@ -62,7 +70,8 @@ static bool parse_piece(struct cur *head, struct cur *rest, struct bytes key, st
                               .kind = is_large ? PIECE_LARGE : PIECE_ENTRIES,
                               .count = (uint32_t)(count >> 2),
                               .bytes = (uint32_t)bytes,
-                              .hole = (uint32_t)hole};
+                              .hole = (uint32_t)hole,
+                              .times = times};
     return cur_ok(head) && cur_ok(rest) && stored >= PIECE_HEAD_BYTES && shared <= key.n &&
            shared + p->own.n <= ENTRY_KEY_MAX && (!is_large || p->count == 1);
 }
@@ -71,9 +80,9 @@ bool block_parse(struct bytes key, struct bytes value, struct block *out)
 {
     out->key = key;
     out->count = 0;
-    if (value.n < VALUE_HEAD_BYTES || value.p[4] > IS_BLOCK || key.n > ENTRY_KEY_MAX)
+    if (value.n < VALUE_HEAD_BYTES || value.p[4] > IS_UNDYING_BLOCK || key.n > ENTRY_KEY_MAX)
         return false;
-    if (value.p[4] != IS_BLOCK) {
+    if (value.p[4] < IS_BLOCK) {
         out->pieces[out->count++] =
             (struct block_piece){.stored = bytes_skip(value, VALUE_HEAD_BYTES),
                                  .own = bytes_str(""),
@@ -90,14 +99,14 @@ bool block_parse(struct bytes key, struct bytes value, struct block *out)
     struct cur head = cur_of(head_bytes);
     while (!cur_at_end(&rest))
         if (out->count == BLOCK_PIECES_MAX ||
-            !parse_piece(&head, &rest, key, &out->pieces[out->count++]))
+            !parse_piece(&head, &rest, key, value.p[4], &out->pieces[out->count++]))
             return false;
     return out->count > 0 && cur_at_end(&head);
 }
 
 uint32_t value_version(struct bytes value)
 {
-    if (value.n < BLOCK_HEAD_AT || value.p[4] != IS_BLOCK)
+    if (value.n < BLOCK_HEAD_AT || !value_is_block(value))
         return value.n < 4 ? 0 : load_be32(value.p);
     uint32_t version = load_be32(value.p);
     struct cur rest = cur_of(bytes_skip(value, VALUE_HEAD_BYTES));
@@ -112,6 +121,8 @@ uint32_t value_version(struct bytes value)
         take_number(&head);
         if (count & HEAD_HOLE)
             cur_skip_varint(&head);
+        if (value.p[4] == IS_BLOCK_WITH_TIMES)
+            cur_lstr(&head);
         cur_skip_varint(&head);
         cur_lstr(&head);
     }
@@ -149,9 +160,21 @@ static uint64_t count_in_head(const struct block_piece *p)
            (p->kind == PIECE_LARGE ? HEAD_LARGE : 0);
 }
 
+static uint8_t form_of(const struct block_piece *pieces, size_t count)
+{
+    bool is_undying = times_are_undying(pieces[0].times);
+    for (size_t i = 0; i < count; i++)
+        if (is_undying ? !times_are_undying(pieces[i].times) : pieces[i].times.n > 0)
+            return IS_BLOCK_WITH_TIMES;
+    return is_undying ? IS_UNDYING_BLOCK : IS_BLOCK;
+}
+
 size_t block_bytes(const struct block_piece *pieces, size_t count)
 {
     size_t n = BLOCK_HEAD_AT;
+    if (form_of(pieces, count) == IS_BLOCK_WITH_TIMES)
+        for (size_t i = 0; i < count; i++)
+            n += varint_bytes(pieces[i].times.n) + pieces[i].times.n;
     for (const struct block_piece *p = pieces, *last = p + count - 1; p <= last; p++) {
         n += p->stored.n + varint_bytes(p->stored.n) + varint_bytes(count_in_head(p)) +
              varint_bytes(p->bytes) + (p->hole ? varint_bytes(p->hole) : 0);
@@ -165,13 +188,16 @@ void block_put(const struct block_piece *pieces, size_t count, struct buf *out)
 {
     const struct block_piece *last = pieces + count - 1;
     size_t at = out->n;
-    buf_extend(out, BLOCK_HEAD_AT)[4] = IS_BLOCK;
+    uint8_t form = form_of(pieces, count);
+    buf_extend(out, BLOCK_HEAD_AT)[4] = form;
     for (const struct block_piece *p = pieces; p <= last; p++) {
         buf_varint(out, p->stored.n);
         buf_varint(out, count_in_head(p));
         buf_varint(out, p->bytes);
         if (p->hole)
             buf_varint(out, p->hole);
+        if (form == IS_BLOCK_WITH_TIMES)
+            buf_lstr(out, p->times);
         if (p == last)
             break;
         size_t shared = layout_shared(p->own, last->own);

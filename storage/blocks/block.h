@@ -52,6 +52,8 @@ struct block_piece {
     /* Not 0: entries were lost between the bound before and this one, at the table's damage of
      * this number. */
     uint32_t hole;
+    /* The stored times of its atoms (times.h). They are empty if they are unknown. */
+    struct bytes times;
 };
 
 struct block {

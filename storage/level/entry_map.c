@@ -1,6 +1,8 @@
 /* Cursors over the entries of a table's blocks. See entry_map.h. */
 #include "storage/level/entry_map_priv.h"
 
+#include "storage/level/entry_times.h"
+
 #include <stdlib.h>
 
 _Static_assert(KV_KEY_MAX == ENTRY_KEY_MAX, "the key of any entry can be that of a block");
@@ -256,6 +258,7 @@ static err_t load(const struct entry_map *m, struct cursor *c, const struct bloc
     p->bound_n = (uint16_t)bound.n;
     p->block_key = c->block.key;
     p->hole = head->hole;
+    p->is_undying = times_are_undying(head->times);
     err_t err = map_unpack(m, head, bound, &p->unpacked);
     /* Perhaps only the page with its dictionary is damaged, and a patch will bring that back. */
     if (err == ERR_CORRUPT && kv_has_met_damage(m->txn))
@@ -486,6 +489,12 @@ struct bytes entry_map_piece_end(const struct entry_map *m, enum map_cursor whic
     return is_last ? piece_bound(c->piece) : BYTES_NULL;
 }
 
+struct bytes entry_map_times(const struct entry_map *m, enum map_cursor which)
+{
+    const struct cursor *c = &m->memory->cursors[which];
+    return c->piece->is_open || c->piece->hole ? BYTES_NULL : c->block.pieces[c->piece_at].times;
+}
+
 size_t entry_map_run(const struct entry_map *m, enum map_cursor which, struct bytes limit,
                      const struct block_entry **out)
 {
@@ -655,7 +664,7 @@ static err_t find_place(const struct entry_map *m, struct bytes key, bool *is_th
     err_t err = map_locate(m, c, key);
     if (err == ERR_NOT_FOUND) {
         c->piece = y->tail = xcalloc(1, sizeof *y->tail);
-        y->tail->is_open = true;
+        y->tail->is_open = y->tail->is_undying = true;
         c->at = 0;
     } else {
         TRY(err);
@@ -663,6 +672,13 @@ static err_t find_place(const struct entry_map *m, struct bytes key, bool *is_th
     const struct unpacked *u = &c->piece->unpacked;
     *is_there = c->at < u->count && bytes_equal(entry_key(&u->entries[c->at]), key);
     return OK;
+}
+
+static bool is_undying(const struct block_entry *e)
+{
+    struct piece_times times = {0};
+    entry_add_times(e, &times);
+    return !times.has_mortal && !times.is_unknown;
 }
 
 err_t entry_map_put(const struct entry_map *m, struct bytes key, struct bytes payload,
@@ -685,6 +701,7 @@ err_t entry_map_put(const struct entry_map *m, struct bytes key, struct bytes pa
     u->entries[c->at] =
         (struct block_entry){copy, copy + key.n, (uint32_t)payload.n, (uint16_t)key.n,
                              is_marked ? ENTRY_MARKED : ENTRY_GOOD};
+    c->piece->is_undying = c->piece->is_undying && is_undying(&u->entries[c->at]);
     return OK;
 }
 

@@ -106,6 +106,9 @@ struct bytes entry_map_key(const struct entry_map *m, enum map_cursor c);
 /* If the next entry is in another piece, returns a key that it is greater than; else BYTES_NULL.
  * Who wants no greater ones saves unpacking it. */
 struct bytes entry_map_piece_end(const struct entry_map *m, enum map_cursor c);
+/* Returns the stored times of the piece that it stands in (storage/blocks/times.h). They are empty
+ * if the piece is a hole, or the writer has changed it. */
+struct bytes entry_map_times(const struct entry_map *m, enum map_cursor c);
 /* Returns how many entries follow in the same piece and are less than limit, and where they are.
  * Who takes some from there has the cursor pass them before he moves it. */
 size_t entry_map_run(const struct entry_map *m, enum map_cursor c, struct bytes limit,

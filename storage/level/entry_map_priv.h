@@ -3,6 +3,7 @@
 #define STORAGE_LEVEL_ENTRY_MAP_PRIV_H
 
 #include "cql/base/map.h"
+#include "storage/blocks/times.h"
 #include "storage/level/entry_map.h"
 
 /* Of the map's own values: see MAP_FIRST_KEY. */
@@ -19,6 +20,8 @@ struct piece {
     uint32_t hole;
     /* True once a writer has changed it; then it is that writer's to the end. */
     bool is_open;
+    /* True if its atoms are known to be undying. The writer then need not look at them again. */
+    bool is_undying;
     /* The key of its block, as LMDB has it. */
     struct bytes block_key;
     uint16_t bound_n;

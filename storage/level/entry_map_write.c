@@ -9,6 +9,7 @@
  *
  * All is laid out before the first put, as it points into LMDB's pages. */
 #include "storage/level/entry_map_priv.h"
+#include "storage/level/entry_times.h"
 #include "storage/level/kv_priv.h"
 
 #include <stdlib.h>
@@ -39,6 +40,8 @@ struct writing {
     /* The keys of the large entries that were changed or deleted, and the bounds of the blocks
      * whose heads were damaged (struct bytes). */
     struct buf owners, lost_bounds;
+    /* The times (struct bytes) of the large entries whose pieces are open, by their keys. */
+    struct map large_times;
 
     /* The run: its old keys and values (struct change), how many of them are blocks, its new pieces
      * with whole bounds (struct block_piece), and at which of these each new block begins. */
@@ -48,6 +51,8 @@ struct writing {
      * those that were unpacked for it (struct unpacked). */
     struct buf loose, spent;
     bool has_loose;
+    /* True if all of those entries are known to be undying. */
+    bool is_undying;
     struct bytes bound;
     uint32_t hole;
 };
@@ -80,6 +85,8 @@ static size_t last_begin(const struct writing *w)
 static size_t room(const struct writing *w)
 {
     size_t begin = last_begin(w), used = bytes_between(w, begin, pieces_count(w)) + HEAD_BYTES;
+    if (w->pieces.n) /* the next piece will have such times too */
+        used += ITEMS(w->pieces, struct block_piece)[pieces_count(w) - 1].times.n;
     return used < BLOCK_BYTES && pieces_count(w) - begin < BLOCK_PIECES_MAX ? BLOCK_BYTES - used
                                                                             : 0;
 }
@@ -115,6 +122,21 @@ static struct bytes bound_between(struct bytes last, struct bytes next)
     return n < next.n ? bytes_of(next.p, n) : last;
 }
 
+/* Returns the stored times of loose entries. It uses w->scratch. */
+static struct bytes times_of(struct writing *w, const struct block_entry *e, size_t count)
+{
+    struct piece_times times = {0};
+    if (!w->map->makes_columns || w->hole)
+        return BYTES_NULL;
+    if (w->is_undying)
+        return TIMES_UNDYING;
+    for (size_t i = 0; i < count && !times.is_unknown; i++)
+        entry_add_times(&e[i], &times);
+    w->scratch.n = 0;
+    times_put(&times, &w->scratch);
+    return arena_dup(w->arena, buf_bytes(&w->scratch));
+}
+
 /* Makes a piece of the first of `count` entries, with these bytes in w->scratch. */
 static struct block_piece pack(struct writing *w, const struct layout *l,
                                const struct block_entry *e, size_t count)
@@ -123,6 +145,7 @@ static struct block_piece pack(struct writing *w, const struct layout *l,
     struct block_piece p = {.kind = l ? PIECE_ENTRIES : PIECE_LARGE,
                             .count = (uint32_t)n,
                             .hole = w->hole,
+                            .times = times_of(w, e, n),
                             .own = !l ? entry_key(e)
                                    : n < count
                                        ? bound_between(entry_key(&e[n - 1]), entry_key(&e[n]))
@@ -187,13 +210,15 @@ static void pack_large(struct writing *w, const struct block_entry *e)
         keep_piece(w, pack(w, NULL, e, 1));
         return;
     }
+    const struct bytes *times = map_get(&w->large_times, entry_key(e));
     piece_peek(entry_payload(e), &packed);
     add_piece(w, &(struct block_piece){.stored = entry_payload(e),
                                        .own = arena_dup(w->arena, entry_key(e)),
                                        .kind = PIECE_LARGE,
                                        .count = 1,
                                        .bytes = (uint32_t)(e->key_n + packed.laid_bytes),
-                                       .hole = w->hole});
+                                       .hole = w->hole,
+                                       .times = times ? *times : BYTES_NULL});
 }
 
 static void pack_loose(struct writing *w)
@@ -231,10 +256,11 @@ static uint32_t open_hole(const struct writing *w, uint32_t hole)
 }
 
 static void add_loose(struct writing *w, const struct unpacked *u, struct bytes bound,
-                      uint32_t hole)
+                      uint32_t hole, bool is_undying)
 {
     if (w->has_loose && w->hole != hole)
         pack_loose(w);
+    w->is_undying = is_undying && (w->is_undying || !w->has_loose);
     buf_put(&w->loose, u->entries, u->count * sizeof *u->entries);
     w->has_loose = true;
     w->bound = bound;
@@ -249,7 +275,7 @@ static bool loosen(struct writing *w, const struct block_piece *p)
         unpacked_free(&u);
         return false;
     }
-    add_loose(w, &u, p->own, open_hole(w, p->hole));
+    add_loose(w, &u, p->own, open_hole(w, p->hole), times_are_undying(p->times));
     buf_put(&w->spent, &u, sizeof u);
     return true;
 }
@@ -264,7 +290,7 @@ static void take_open(struct writing *w, const struct piece *p, struct bytes bou
             w->begins.n -= count - 1 == last_begin(w) ? sizeof(size_t) : 0;
         }
     }
-    add_loose(w, &p->unpacked, bound, open_hole(w, p->hole));
+    add_loose(w, &p->unpacked, bound, open_hole(w, p->hole), p->is_undying);
     w->open_at++;
 }
 
@@ -295,6 +321,16 @@ static void note_owner(struct writing *w, const struct block_piece *p, const str
         buf_put(&w->owners, &p->own, sizeof p->own);
 }
 
+/* A large entry that stays as it is is not unpacked, so it keeps the times that it had. */
+static void note_large_times(struct writing *w, const struct block_piece *p)
+{
+    if (p->kind != PIECE_LARGE)
+        return;
+    struct bytes *times = arena_new(w->arena, struct bytes);
+    *times = p->times;
+    map_put(&w->large_times, p->own, times);
+}
+
 static void take_block(struct writing *w, const struct block *b, struct bytes value)
 {
     uint8_t space[KV_KEY_MAX];
@@ -311,6 +347,7 @@ static void take_block(struct writing *w, const struct block *b, struct bytes va
         w->state->entry_bytes = map_less(w->state->entry_bytes, p.bytes);
         if (open && open->address == p.stored.p) {
             note_owner(w, &p, &open->unpacked);
+            note_large_times(w, &p);
             take_open(w, open, p.own);
         } else {
             take_stored(w, &p);
@@ -575,6 +612,7 @@ err_t entry_map_finish(const struct entry_map *m)
         unpacked_free(&ITEMS(w.spent, struct unpacked)[i]);
     piece_maker_free(&w.maker);
     map_free(&w.extents.kept);
+    map_free(&w.large_times);
     struct buf *all[] = {&w.changes, &w.scratch, &w.taken,  &w.pieces,     &w.begins,
                          &w.loose,   &w.spent,   &w.owners, &w.lost_bounds};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)

@@ -15,7 +15,8 @@ ZSTD_CONTEXT = c_void_p(zstd.ZSTD_createDCtx())
 MDB_RDONLY, MDB_NOLOCK, MDB_NEXT, MDB_NOTFOUND = 0x20000, 0x400000, 8, -30798
 
 META, TREES = 0, 4095
-BLOCK, PAGE_BYTES, PIECES_MAX = 2, 4080, 48
+BLOCK, BLOCK_WITH_TIMES = 2, 3
+PAGE_BYTES, PIECES_MAX = 4080, 48
 OWN = bytes(11)
 WAYS = {1: 'plain', 2: 'lz4', 3: 'zstd'}
 PLANES, DICTIONARY, STRIDE, SECTIONS, EXTENTS = 4, 8, 16, 32, 64
@@ -136,7 +137,7 @@ class Table:
         self.block_bytes = self.entry_bytes = 0
         self.extents = {}
         for key, value in values:
-            if value[4] == BLOCK:
+            if value[4] >= BLOCK:
                 self.block(key, value)
             elif not key.startswith(OWN):
                 self.forms.add('values')
@@ -159,6 +160,8 @@ class Table:
         while pieces.left():
             piece, what, lengths = pieces.take(heads.varint()), heads.varint(), heads.varint()
             assert not what & 2, 'a hole'
+            if value[4] == BLOCK_WITH_TIMES:
+                heads.lstr()
             bound = key[:heads.varint()] + heads.lstr() if pieces.left() else key
             entries = self.piece(bound, piece, what >> 2, what & 1)
             assert len(entries) == what >> 2 and all(before < k <= bound for k, _ in entries)
@@ -389,16 +392,19 @@ def pages(data):
 
 def version_of(value):
     version = int.from_bytes(value[:4])
-    if value[4] == BLOCK:
+    if value[4] >= BLOCK:
         rest = Cursor(value[5:])
         heads = Cursor(rest.take(rest.number(2)))
         while rest.left():
             piece = rest.take(heads.varint())
             version = (version * 0x9E3779B1 + int.from_bytes(piece[:4])) % 2**32
             is_hole = heads.varint() & 2
-            for _ in range(1 + bool(is_hole) + bool(rest.left())):
+            for _ in range(1 + bool(is_hole)):
                 heads.varint()
+            if value[4] == BLOCK_WITH_TIMES:
+                heads.lstr()
             if rest.left():
+                heads.varint()
                 heads.lstr()
     return version
 

@@ -2,7 +2,9 @@
  * refused or unpacked without harm. And entries made of the input come back as they were, however
  * they are packed. */
 #include "cql/base/hash.h"
+#include "cql/data/bucket.h"
 #include "storage/blocks/piece.h"
+#include "storage/blocks/times.h"
 
 #include <stdlib.h>
 
@@ -31,6 +33,13 @@ static uint32_t unpack(const struct block *b, size_t i, struct dictionary *d, st
     return sum;
 }
 
+static void read_times(struct bytes stored)
+{
+    struct piece_times t = times_take(stored);
+    struct second_range ends = times_bucket_ends(&t, &(struct bucket_rule){864000, 12});
+    REQUIRE(times_include(&t, &t) && ends.least_s <= ends.greatest_s);
+}
+
 static void read_block(struct bytes key, struct bytes input, struct dictionary *d)
 {
     struct buf value = {0};
@@ -42,8 +51,10 @@ static void read_block(struct bytes key, struct bytes input, struct dictionary *
         store_be32(value.p, crc32c(crc32c(0, key.p, key.n), value.p + 4, head - 4));
     if (block_parse(key, buf_bytes(&value), &b)) {
         REQUIRE(block_find(&b, key) < b.count);
-        for (size_t i = 0; i < b.count; i++)
+        for (size_t i = 0; i < b.count; i++) {
+            read_times(b.pieces[i].times);
             unpack(&b, i, d, &u);
+        }
     }
     unpacked_free(&u);
     buf_free(&value);
@@ -173,6 +184,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct cur c = cur_of(bytes_of(data, size));
     buf_put_str(&d.bytes, "words that rows have in common, and that pieces refer to");
     read_block(bytes_str("a key of a block"), bytes_of(data, size), &d);
+    read_times(bytes_of(data, size));
     pack_and_read(&c, &d);
     c = cur_of(bytes_of(data, size));
     pick_sections(&c);
