@@ -125,6 +125,8 @@ struct check_result {
     uint64_t entries, damaged, leaves, leaves_wrong, bytes;
     /* Of the damaged ones: those of holes (store_has_holes()), anywhere in the table. */
     uint64_t lost;
+    /* The number of pieces whose heads contradict the times of their entries. */
+    uint64_t heads_wrong;
 };
 /* Begins a check of (after, to]; leaves that the range cuts are checked whole. Returns NULL while a
  * flush, purge or check runs. No flush or purge begins before the end. */

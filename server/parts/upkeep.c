@@ -175,7 +175,7 @@ static void upkeep_drain(struct part *p)
  *   COMPACT  → {"bytes_after"} of the shard's file
  *   CHECK    {"table": "keyspace.table", "heal": put right what can be, "drop_damaged": entries
  *            that cannot be read} → {"entries", "damaged", "leaves", "leaves_wrong", "bytes",
- *            "dropped"}
+ *            "dropped", "heads_wrong"}
  *   COPY, RESTORE: see server/backup/rows/snapshot_rows.h */
 static void queue_ask(struct upkeep *u, struct message_admin *m)
 {

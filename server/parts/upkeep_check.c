@@ -42,10 +42,10 @@ static void answer_check(struct upkeep *u, err_t err)
 {
     const struct check_result *r = &u->check.result;
     ask_of(u)->result =
-        json_pack("{s:I,s:I,s:I,s:I,s:I,s:I}", "entries", (json_int_t)r->entries, "damaged",
+        json_pack("{s:I,s:I,s:I,s:I,s:I,s:I,s:I}", "entries", (json_int_t)r->entries, "damaged",
                   (json_int_t)r->damaged, "leaves", (json_int_t)r->leaves, "leaves_wrong",
                   (json_int_t)r->leaves_wrong, "bytes", (json_int_t)r->bytes, "dropped",
-                  (json_int_t)u->dropped);
+                  (json_int_t)u->dropped, "heads_wrong", (json_int_t)r->heads_wrong);
     upkeep_answer(u, err == ERR_NOT_FOUND && !checked_table(u) ? OK : err, 0);
 }
 

@@ -474,6 +474,7 @@ static void check_ended(struct file_job *j, err_t job_err)
     m->result.damaged += part.damaged - counted;
     m->result.leaves += part.leaves;
     m->result.leaves_wrong += part.leaves_wrong;
+    m->result.heads_wrong += part.heads_wrong;
     m->result.bytes += part.bytes;
     int64_t took_us = s->host.now.mono.us - r->check_began.us;
     if (took_us < CHECK_US_MIN && m->leaves < 1u << TREE_LEAF_BITS)

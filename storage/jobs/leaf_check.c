@@ -1,6 +1,8 @@
 /* See leaf_check.h. */
 #include "storage/jobs/leaf_check.h"
 
+#include "storage/level/entry_times.h"
+
 void leaf_check_free(struct leaf_check *c)
 {
     buf_free(&c->pk);
@@ -30,6 +32,16 @@ static void remember(struct leaf_check *c, const struct scan_entry *e)
     buf_put_bytes(&c->ck, e->ck);
 }
 
+/* A piece whose head has wrong times is packed again. */
+static err_t check_times(struct leaf_check *c, struct level_writer *w)
+{
+    bool is_wrong;
+    TRY(entry_check_times(&w->view.map, MAP_ROWS, &is_wrong));
+    c->result.heads_wrong += is_wrong;
+    c->puts += is_wrong;
+    return OK;
+}
+
 /* Sums entries of the leaf in hand; *done: all of them. */
 static err_t sum_some(struct leaf_check *c, struct level_writer *w, const struct table *table,
                       uint64_t work_max, uint64_t *work, bool *done)
@@ -56,6 +68,8 @@ static err_t sum_some(struct leaf_check *c, struct level_writer *w, const struct
             partition = atom_partition_of(&table->id, e.pk);
         bool good =
             e.state == SCAN_GOOD && scan_entry_sum(&e, &partition, NULL, NULL, &c->sums) == OK;
+        if (good && (err = check_times(c, w)) != OK)
+            break;
         c->leaf_entries++;
         c->leaf_damaged += !good;
         c->result.entries++;

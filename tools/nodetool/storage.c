@@ -105,7 +105,7 @@ int command_cleanup(struct nodetool *n)
 static int64_t put_checked(struct nodetool *n, const json_t *t, bool healed)
 {
     int64_t damaged = json_int(t, "damaged"), wrong = json_int(t, "leaves_wrong"),
-            dropped = json_int(t, "dropped");
+            dropped = json_int(t, "dropped"), heads = json_int(t, "heads_wrong");
     if (damaged)
         buf_printf(n->out, "%s: %lld of %lld entries cannot be read\n", json_text(t, "name"),
                    (long long)damaged, (long long)json_int(t, "entries"));
@@ -116,15 +116,19 @@ static int64_t put_checked(struct nodetool *n, const json_t *t, bool healed)
         buf_printf(n->out, "%s: %lld of %lld hashes in the Merkle tree %s wrong%s\n",
                    json_text(t, "name"), (long long)wrong, (long long)json_int(t, "leaves"),
                    healed ? "were" : "are", healed ? ", and have been corrected" : "");
+    if (heads)
+        buf_printf(n->out, "%s: %lld block headers %s wrong expiry times%s\n", json_text(t, "name"),
+                   (long long)heads, healed ? "had" : "have",
+                   healed ? ", and have been corrected" : "");
     return damaged - dropped;
 }
 
 /* POST verify, scrub {"keyspace", "tables"} → {"tables": [{"name", "entries", "damaged", "leaves",
- * "leaves_wrong", "bytes", "dropped"}]} */
+ * "leaves_wrong", "bytes", "dropped", "heads_wrong"}]} */
 static int check_tables(struct nodetool *n, const char *command, bool heal, json_t *args)
 {
     json_t *a = nodetool_ask(n, NODETOOL_POST, command, args), *v;
-    int64_t damaged = 0, wrong = 0, entries = 0;
+    int64_t damaged = 0, wrong = 0, heads = 0, entries = 0;
     double bytes = 0;
     size_t i, count;
     if (a == NULL)
@@ -133,6 +137,7 @@ static int check_tables(struct nodetool *n, const char *command, bool heal, json
     {
         damaged += put_checked(n, v, heal);
         wrong += json_int(v, "leaves_wrong");
+        heads += json_int(v, "heads_wrong");
         entries += json_int(v, "entries");
         bytes += json_number(v, "bytes");
     }
@@ -140,7 +145,7 @@ static int check_tables(struct nodetool *n, const char *command, bool heal, json
     buf_printf(n->out, "Checked %zu table%s, %lld entries, ", count, count == 1 ? "" : "s",
                (long long)entries);
     print_size(n->out, bytes);
-    buf_put_str(n->out, damaged || (wrong && !heal) ? "\n" : ": no errors found\n");
+    buf_put_str(n->out, damaged || ((wrong || heads) && !heal) ? "\n" : ": no errors found\n");
     json_decref(a);
     if (damaged)
         return nodetool_error(n,
@@ -148,6 +153,8 @@ static int check_tables(struct nodetool *n, const char *command, bool heal, json
                               "replicas; if there are none, 'nodetool scrub -s' drops them");
     if (wrong && !heal)
         return nodetool_error(n, "a Merkle tree is wrong: 'nodetool scrub' corrects it");
+    if (heads && !heal)
+        return nodetool_error(n, "a block header is wrong: 'nodetool scrub' corrects it");
     return n->status;
 }
 

@@ -19,8 +19,8 @@ static void check_next(struct admin_request *r);
 
 static void checked(struct admin_request *r)
 {
-    static const char *const counts[] = {"entries",      "damaged", "leaves",
-                                         "leaves_wrong", "bytes",   "dropped"};
+    static const char *const counts[] = {"entries", "damaged", "leaves",     "leaves_wrong",
+                                         "bytes",   "dropped", "heads_wrong"};
     struct checking *c = r->state;
     json_t *o = json_object();
     if (admin_refuse_failed(r)) {
@@ -76,8 +76,8 @@ static void check(struct admin_request *r, bool heal)
 }
 
 /* {"tables": [{"name": "keyspace.table", "entries", "damaged": of them, which cannot be read,
- * "leaves": of the hash tree, "leaves_wrong": of them, "bytes"}]}. Arguments: keyspace, tables; all
- * without. Changes nothing. */
+ * "leaves": of the hash tree, "leaves_wrong": of them, "bytes", "heads_wrong": of blocks' pieces}]}.
+ * Arguments: keyspace, tables; all without. Changes nothing. */
 void route_verify(struct admin_request *r)
 {
     check(r, false);
