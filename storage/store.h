@@ -398,7 +398,7 @@ void store_allow_filters(struct store *s);
 /* Likewise lets it write the pieces that only files of version 7 have, in the level and in runs. */
 void store_allow_columns(struct store *s);
 /* True if a walk is to begin now, and not to pause: an index is to be built, rows are to be packed
- * in another way, damage was met, or a third of what is stored can be purged. Where only the
+ * in another way, damage was met, or an eighth of what is stored can be purged. Where only the
  * memtable keeps that from being purged, it makes store_flush_wanted() true instead. */
 bool store_wants_walk(struct store *s, struct now now);
 /* What may still hold bits of purged rows. Each includes the one before. */

@@ -3,6 +3,7 @@
 
 #include "cql/data/bucket.h"
 #include "storage/level/hash_tree.h"
+#include "storage/level/skip.h"
 #include "storage/store_priv.h"
 
 #include <stdlib.h>
@@ -399,6 +400,25 @@ static bool is_wanted(const struct merge *m, struct bytes ck, bool is_damaged)
     return m->walk_all || !deletion_is_none(mem_range_at(m, ck));
 }
 
+/* If nothing can be purged in the piece of the row that was found, it replaces that row by the last
+ * key that can be skipped. */
+static err_t skip_kept(struct merge *m, const struct level_iter *it, struct walked *w)
+{
+    struct skip kept = {
+        .kind = SKIP_KEPT, .buckets = m->rules->buckets, .horizon_s = m->rules->horizon_s};
+    uint8_t space[KV_KEY_MAX];
+    struct bytes next;
+    TRY(skip_rows(it, TOP, &kept, space, &next));
+    if (bytes_is_null(next) || bytes_compare(next, buf_bytes(&w->ck)) <= 0)
+        return OK;
+    m->work += kept.pieces;
+    w->is_wanted = w->has_body = false;
+    w->goes_on = w->has_row = !bytes_equal(next, TOP);
+    w->ck.n = 0;
+    buf_put(&w->ck, next.p, next.n - 1); /* next is that key and a zero */
+    return OK;
+}
+
 /* Goes to the first stored row from lower on that is behind the position. The position moves to it
  * even if it is not wanted.
  * ERR_CORRUPT: a damaged chunk keeps the search from finding its place. */
@@ -427,9 +447,10 @@ static err_t seek_walked(struct merge *m, const struct merge_position *pos, stru
         buf_put_bytes(&w->ck, e.ck);
         if (w->has_body)
             buf_put_bytes(&w->body, e.payload);
+        err = m->rules->skips && w->has_body ? skip_kept(m, &it, w) : OK;
     }
     level_iter_end(&it);
-    return w->goes_on || err == ERR_NOT_FOUND ? OK : err;
+    return err == ERR_NOT_FOUND ? OK : err;
 }
 
 /* Goes to the next stored row that a new tombstone may cover, by one search in the list and one in

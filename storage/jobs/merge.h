@@ -35,6 +35,9 @@ struct merge_rules {
     /* True for purge_partition() alone: all of the partition goes, whatever it is, but for what is
      * damaged. horizon_s is INT64_MAX then. */
     bool drops_all;
+    /* True for purge_partition() alone: it skips the rows of pieces in which the horizon lets
+     * nothing go. These are not measured, and keep the cells of dropped columns. */
+    bool skips;
 };
 
 enum merge_phase { MERGE_BEGIN, MERGE_ROWS, MERGE_STORED_RANGES, MERGE_NEW_RANGES, MERGE_END };

@@ -1,9 +1,11 @@
 /* The purge: a slow walk over the level, one LMDB transaction a step (store.h has the contract,
  * merge.h the purge of a partition). On its way it makes what tables lack: entries of indexes,
- * hash trees, and blocks as they should be (chores.h). Some walks end with a scrub (scrub.h). */
+ * hash trees, and blocks as they should be (chores.h). Some walks end with a scrub (scrub.h). When
+ * much has expired, the walk is interrupted by an early pass (early_purge.h). */
 #include "storage/jobs/flush_priv.h"
 
 #include "storage/jobs/chores.h"
+#include "storage/jobs/early_purge.h"
 #include "storage/jobs/kept.h"
 #include "storage/jobs/large.h"
 #include "storage/jobs/leaf_check.h"
@@ -33,6 +35,9 @@ enum { PLACE_KEPT_US = 300 * 1000000, PLACE_BYTES = 16 };
 
 /* Less that may have expired is not worth a walk before its time. */
 enum { MORTAL_BYTES_MIN = 4 << 20 };
+/* An early pass begins when one of so many parts of the level can be purged. In a file whose pieces
+ * have no times it has to read everything, so it waits longer. */
+enum { MORTAL_PARTS = 8, MORTAL_PARTS_WITHOUT_TIMES = 3 };
 
 struct purge_job {
     struct store *store;
@@ -66,6 +71,11 @@ struct purge_job {
     struct chores_asks asks;
     enum store_renewal renewal; /* of each table, when it is purged */
     struct scrub scrub;
+    /* The purge time at which the walk began. */
+    int64_t begun_s;
+    /* True while the early pass has the steps. */
+    bool is_early;
+    struct early_purge early;
 };
 
 /* Where the process before was, if it told; a place that makes no sense is none. */
@@ -139,13 +149,14 @@ int64_t store_purge_time_s(const struct store *s, const struct table *t, int64_t
 static bool much_has_expired(const struct store *s, int64_t now_s)
 {
     uint64_t bytes = mortal_due_bytes(&s->purge->mortal, now_s);
+    uint64_t parts = s->has_blocks && s->has_columns ? MORTAL_PARTS : MORTAL_PARTS_WITHOUT_TIMES;
     return bytes >= MORTAL_BYTES_MIN &&
-           bytes >= (s->has_blocks ? s->purge->stored_bytes : kv_bytes(s->env)) / 3;
+           bytes >= (s->has_blocks ? s->purge->stored_bytes : kv_bytes(s->env)) / parts;
 }
 
 bool store_wants_walk(struct store *s, struct now now)
 {
-    if (chores_are_wanted(s) || store_indexes_want_walk(s) || s->purge->walks_for_mortal)
+    if (chores_are_wanted(s) || store_indexes_want_walk(s) || s->purge->is_early)
         return true;
     if (s->purge->awaits_indexes)
         return store_index_work(s) != INDEX_WORK_WAITING;
@@ -156,6 +167,15 @@ bool store_wants_walk(struct store *s, struct now now)
     if (!s->frozen) /* it has expired since the last flush */
         store_flush_for_purge(s);
     return false;
+}
+
+static void begin_early_pass(struct store *s, struct purge_job *j)
+{
+    if (j->is_early || s->purge->is_rewound || !much_has_expired(s, j->now_s))
+        return;
+    mortal_remove_due(&s->purge->mortal, j->now_s);
+    early_purge_enter(&j->early, 0);
+    s->purge->is_early = j->is_early = true;
 }
 
 struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag_s)
@@ -175,8 +195,7 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
         j->renewal = s->purge->renewal;
         s->purge->renewal = RENEW_NOTHING;
         s->purge->at = j->from;
-        s->purge->walks_for_mortal = much_has_expired(s, purge_time_s(s, wall_s(now.wall)));
-        mortal_remove_due(&s->purge->mortal, purge_time_s(s, wall_s(now.wall)));
+        j->begun_s = purge_time_s(s, wall_s(now.wall));
         if (now.mono.us < s->purge->scrub_due.us)
             j->scrub.part = SCRUB_DONE;
         else
@@ -198,6 +217,7 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
     j->horizons = flush_horizons(s);
     j->wall_s = wall_s(now.wall);
     j->now_s = purge_time_s(s, wall_s(now.wall));
+    begin_early_pass(s, j);
     if (!all_is_merged(s) && !j->has_begun && s->merged_s <= wall_s(now.wall) - lag_s)
         store_flush_for_purge(s); /* one flush a walk, between its steps */
     catalogue_copy(&j->tables, &s->tables);
@@ -219,7 +239,7 @@ bool purge_job_keeps_turn(const struct purge_job *j)
 
 bool purge_job_is_waiting(const struct purge_job *j)
 {
-    return j->store->purge->awaits_indexes && j->index_work == INDEX_WORK_WAITING;
+    return j->store->purge->awaits_indexes && j->index_work == INDEX_WORK_WAITING && !j->is_early;
 }
 
 static void purge_job_free(struct purge_job *j)
@@ -230,6 +250,7 @@ static void purge_job_free(struct purge_job *j)
     large_cut(&j->large, 0);
     catalogue_free(&j->tables);
     leaf_check_free(&j->build);
+    early_purge_free(&j->early);
     buf_free(&j->kept);
     buf_free(&j->pk);
     buf_free(&j->position.ck);
@@ -297,12 +318,11 @@ static void await_indexes(struct store *s, struct purge_job *j)
     if (j->renewal != RENEW_NOTHING || j->walk % walks == 0)
         store_refresh_indexes(s, NULL, j->renewal);
     s->purge->awaits_indexes = true;
-    s->purge->walks_for_mortal = false;
 }
 
 static void end_walk(struct store *s)
 {
-    s->purge->awaits_indexes = false;
+    s->purge->awaits_indexes = s->purge->is_early = s->purge->is_rewound = false;
     purge_job_free(s->purge->job);
     s->purge->job = NULL;
 }
@@ -323,6 +343,7 @@ err_t store_purge_end(struct store *s, struct purge_job *j)
     leaf_check_restart(&j->build);
     chores_give_back(s, &j->asks);
     s->purge->at = (struct purge_place){.slot = j->at, .token = token_at(j)};
+    s->purge->is_early = j->is_early;
     /* Counts as committed, whatever the last step did. */
     err_t err = store_tables_load(s);
     index_turn_end(j->indexes);
@@ -330,6 +351,7 @@ err_t store_purge_end(struct store *s, struct purge_job *j)
     if (j->has_passed_tables && !s->purge->awaits_indexes)
         await_indexes(s, j);
     if (j->finished) {
+        mortal_remove_due(&s->purge->mortal, j->begun_s);
         s->purge->place.walk = j->walk;
         s->purge->numbers.last_completed = s->purge->numbers.last_begun;
         s->purge->kept.n = 0;
@@ -349,6 +371,7 @@ void store_purge_rewind(struct store *s)
         s->purge->scrub_due.us = 0; /* the next walk takes over the daily scrub */
     s->purge->place = (struct purge_place){.walk = walk, .token = TOKEN_MIN};
     end_walk(s);
+    s->purge->is_rewound = true;
 }
 
 struct walk_numbers store_walk_numbers(const struct store *s)
@@ -397,11 +420,17 @@ static bool is_round(const struct purge_job *j, struct token next)
            (j->at > j->from.slot || (j->at == j->from.slot && next.value >= j->from.token.value));
 }
 
-static err_t purge_table(struct purge_job *j, struct level_writer *w, const struct table *table,
-                         uint64_t work_max, uint64_t *work, bool *table_done)
+static struct merge_rules rules_of(struct purge_job *j, const struct table *table)
 {
     struct merge_rules rules = flush_rules(table, j->wall_s, &j->counters);
     rules.merged_s = time_with_runs(&j->tables, table, j->now_s);
+    return rules;
+}
+
+static err_t purge_table(struct purge_job *j, struct level_writer *w, const struct table *table,
+                         uint64_t work_max, uint64_t *work, bool *table_done)
+{
+    struct merge_rules rules = rules_of(j, table);
     rules.measures = true;
     kv_cursor_walks(w->view.map.kv);
     while (merge_has_room(w, *work, work_max)) {
@@ -463,15 +492,25 @@ static err_t purge_in(struct purge_job *j, struct kv_txn *txn, struct level_tabl
     err_t err = table_merge_begin(&m, j->store, txn, t);
     if (err == OK && builds)
         err = build_tree(j, &m.w, table, work_max);
+    else if (err == OK && j->is_early)
+        err = early_purge_table(&j->early, &m.w, rules_of(j, table), j->horizons, work_max, work,
+                                table_done);
     else if (err == OK)
         err = purge_table(j, &m.w, table, work_max, work, table_done);
     chores_take_damage(&j->asks, m.w.view.map.memory);
     TRY(table_merge_end(&m, txn, err));
     j->changed += m.w.puts + m.tree.puts;
-    if (!*table_done || !chores_purged(t, table, j->renewal, j->now_s))
+    if (!*table_done || j->is_early || !chores_purged(t, table, j->renewal, j->now_s))
         return OK;
     j->changed++;
     return level_table_put(txn, t);
+}
+
+/* Returns the table of a record if the purge is to visit it, or NULL. */
+static const struct table *table_to_purge(const struct purge_job *j, const struct level_table *t)
+{
+    const struct table *table = t ? flush_live_table(j->schema, t) : NULL;
+    return table && table->incarnation == t->incarnation && table->base == NULL ? table : NULL;
 }
 
 /* The table to go on with, from the one in hand on; NULL: there is none in this part of the
@@ -479,9 +518,8 @@ static err_t purge_in(struct purge_job *j, struct kv_txn *txn, struct level_tabl
 static const struct table *next_table(struct purge_job *j, struct level_table **stored)
 {
     for (; j->at < j->tables.cap && !is_round(j, TOKEN_MIN); j->at++) {
-        struct level_table *t = *stored = j->tables.by_slot[j->at];
-        const struct table *table = t ? flush_live_table(j->schema, t) : NULL;
-        if (table && table->incarnation == t->incarnation && table->base == NULL)
+        const struct table *table = table_to_purge(j, *stored = j->tables.by_slot[j->at]);
+        if (table)
             return table;
     }
     return NULL;
@@ -503,6 +541,24 @@ static err_t purge_tables(struct purge_job *j, struct kv_txn *txn, uint64_t work
         if (j->changed != before)
             j->asks.looked_at = 0;
     }
+    return OK;
+}
+
+/* Continues the early pass while the transaction has room. */
+static err_t purge_early(struct purge_job *j, struct kv_txn *txn, uint64_t work_max)
+{
+    for (uint64_t work = 0; work < work_max && j->early.slot < j->tables.cap;) {
+        struct level_table *t = j->tables.by_slot[j->early.slot];
+        const struct table *table = table_to_purge(j, t);
+        bool table_done = table == NULL;
+        if (table)
+            TRY(purge_in(j, txn, t, table, work_max, &work, &table_done));
+        if (!table_done)
+            break;
+        work += table ? TABLE_WORK : 0;
+        early_purge_enter(&j->early, j->early.slot + 1);
+    }
+    j->is_early = j->early.slot < j->tables.cap;
     return OK;
 }
 
@@ -542,13 +598,13 @@ static err_t purge_step(struct purge_job *j, uint64_t work_max, bool *done)
         j->walk++;
         table = next_table(j, &t);
     }
-    if (table == NULL)
+    if (table == NULL && !j->is_early)
         return finish_walk(j, done);
     j->has_begun = true;
     struct kv_txn *txn;
     TRY(kv_write_begin(j->store->env, &txn));
     uint64_t before = j->changed;
-    err_t err = purge_tables(j, txn, work_max);
+    err_t err = j->is_early ? purge_early(j, txn, work_max) : purge_tables(j, txn, work_max);
     bool keeps_place = j->now.us - j->place_kept.us >= PLACE_KEPT_US;
     if (err == OK && keeps_place)
         err = place_keep(j, txn);

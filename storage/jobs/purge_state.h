@@ -24,11 +24,13 @@ struct purge_state {
     struct chores_asks asks;
     bool anew_out;
     enum store_renewal renewal;
-    /* What flushes have written for later walks to purge; true while a walk is under way that began
+    /* What flushes have written for later walks to purge; true while an early pass is under way
      * for that; and the bytes of all entries. */
     struct mortal mortal;
-    bool walks_for_mortal;
+    bool is_early;
     uint64_t stored_bytes;
+    /* True from store_purge_rewind() until the end of the next walk, which has no early pass. */
+    bool is_rewound;
     /* See store_walk_awaits_indexes(). It changes only between turns. */
     bool awaits_indexes;
     struct walk_numbers numbers;

@@ -275,7 +275,7 @@ static bool files_are_known(const struct run_list *l)
 }
 
 /* A sweep that rewrites the level anyway saves the walk from doing so again. It must look at all
- * rows for that, and stops if they yield too little. Its first tokens tell, as tokens are
+ * rows that it cannot skip, and stops if they yield too little. Its first tokens tell, as tokens are
  * hashes. */
 static bool purges_too(const struct run_job *j)
 {

@@ -145,6 +145,7 @@ static err_t purge_swept(struct run_job *j, struct table_merge *m, uint64_t work
     rules.now_s = j->wall_s;
     rules.merged_s = j->purge_time_s;
     rules.mortal = NULL;
+    rules.skips = true;
     rules.purged = &j->purged_atoms;
     TRY(purge_span(m, rules, j->horizons, work_max, work, &span));
     j->purge_work += *work - before;

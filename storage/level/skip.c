@@ -1,0 +1,131 @@
+/* See skip.h. */
+#include "storage/level/skip.h"
+
+#include "storage/level/entry_map_priv.h"
+#include "storage/level/level_priv.h"
+
+static bool passes(const struct skip *s, struct bytes stored_times)
+{
+    struct piece_times t = times_take(stored_times);
+    struct second_range ends = times_bucket_ends(&t, &s->buckets);
+    if (s->kind == SKIP_KEPT)
+        return ends.least_s > s->horizon_s;
+    return ends.greatest_s != INT64_MAX && ends.greatest_s <= s->horizon_s &&
+           t.expiry.greatest_s <= s->now_s;
+}
+
+/* A walk over the heads of pieces. */
+struct heads {
+    const struct entry_map *map;
+    bool reversed;
+    /* True once LMDB's cursor stands on the block. */
+    bool is_placed;
+    size_t at;
+    struct block block;
+};
+
+/* Returns ERR_NOT_FOUND behind the last piece. */
+static err_t next_head(struct heads *h)
+{
+    const struct entry_map *m = h->map;
+    struct bytes key, value;
+    if (h->reversed ? h->at > 0 : h->at + 1 < h->block.count) {
+        h->at = h->reversed ? h->at - 1 : h->at + 1;
+        return OK;
+    }
+    m->memory->kv_at = NULL;
+    if (!h->is_placed) {
+        TRY(kv_seek(m->kv, h->block.key, &key, &value));
+        if (key.p != h->block.key.p)
+            return ERR_CORRUPT; /* LMDB's keys are out of order */
+    }
+    h->is_placed = true;
+    TRY(h->reversed ? kv_prev(m->kv, &key, &value) : kv_next(m->kv, &key, &value));
+    if (bytes_compare(key, MAP_FIRST_KEY) < 0)
+        return ERR_NOT_FOUND;
+    TRY(kv_reader_may_touch(m->txn, value));
+    map_parse(m, key, value, &h->block);
+    h->at = h->reversed ? h->block.count - 1 : 0;
+    return OK;
+}
+
+static bool passes_head(const struct heads *h, const struct skip *s)
+{
+    const struct block_piece *p = &h->block.pieces[h->at];
+    const struct map *open = &h->map->memory->open;
+    return p->hole == 0 && passes(s, p->times) &&
+           !(open->count && map_get(open, bytes_of(&p->stored.p, sizeof p->stored.p)));
+}
+
+/* Passes the cursor's piece, and those that follow until `limit` is reached. The keys that were
+ * passed are not greater than *edge. If reversed, they are greater. */
+static err_t find_edge(const struct entry_map *m, bool reversed, struct bytes limit, struct skip *s,
+                       uint8_t space[KV_KEY_MAX], struct bytes *edge)
+{
+    const struct cursor *c = &m->memory->cursors[MAP_ROWS];
+    struct heads h = {.map = m, .reversed = reversed, .at = c->piece_at, .block = c->block};
+    for (uint32_t passed = 1;; passed++) {
+        s->pieces = passed > 2 ? passed - 2 : 0;
+        if (!reversed) {
+            *edge = block_bound(&h.block, h.at, space);
+            if (bytes_compare(*edge, limit) >= 0)
+                return OK;
+        }
+        err_t err = next_head(&h);
+        if (reversed)
+            *edge = err == OK ? block_bound(&h.block, h.at, space) : bytes_str("");
+        if (err != OK)
+            return err == ERR_NOT_FOUND ? OK : err;
+        if ((reversed && bytes_compare(*edge, limit) < 0) || passed == SKIP_PIECES_MAX ||
+            !passes_head(&h, s))
+            return OK;
+    }
+}
+
+err_t skip_rows(const struct level_iter *it, struct bytes limit, struct skip *skip,
+                uint8_t space[KV_KEY_MAX], struct bytes *out)
+{
+    const struct entry_map *m = &it->view->map;
+    size_t ck_at = it->prefix->n + 1u, ck_max = level_ck_inline_max(it->prefix);
+    struct level_key limit_key;
+    struct bytes edge;
+    ensure(it->cursor == MAP_ROWS);
+    *out = BYTES_NULL;
+    skip->pieces = 0;
+    if (!passes(skip, entry_map_times(m, MAP_ROWS)))
+        return OK;
+    level_key_make(&limit_key, it->prefix, it->kind, limit);
+    TRY(find_edge(m, it->reversed, level_key_bytes(&limit_key), skip, space, &edge));
+    if (!bytes_starts_with(edge, bytes_of(limit_key.b, ck_at))) {
+        *out = limit; /* the edge is beyond the partition's rows */
+        return OK;
+    }
+    /* The end of a chunk's key is not part of a clustering key. Without it the edge is lower, which
+     * is safe only in an ascending walk. */
+    size_t n = edge.n - ck_at;
+    if (n > ck_max && it->reversed)
+        return OK;
+    n = n < ck_max ? n : ck_max;
+    space[ck_at + n] = 0;
+    *out = bytes_of(space + ck_at, n + 1);
+    if (it->reversed == (bytes_compare(*out, limit) <= 0))
+        *out = limit;
+    return OK;
+}
+
+err_t skip_partitions(const struct level_view *v, const struct level_partition *p,
+                      struct skip *skip, struct token *out)
+{
+    uint8_t space[KV_KEY_MAX], token[8] = {0}, last[8];
+    struct bytes edge;
+    *out = p->token;
+    skip->pieces = 0;
+    if (!p->at_cursor || !passes(skip, entry_map_times(&v->map, MAP_ROWS)))
+        return OK;
+    token_store(TOKEN_MAX, last);
+    TRY(find_edge(&v->map, false, bytes_of(last, sizeof last), skip, space, &edge));
+    memcpy(token, edge.p, edge.n < sizeof token ? edge.n : sizeof token);
+    if (token_load(token).value > p->token.value)
+        *out = token_load(token);
+    return OK;
+}
