@@ -8,6 +8,7 @@
 #include "cql/data/bucket.h"
 #include "cql/data/plain.h"
 #include "storage/read_ranges.h"
+#include "storage/read_skip.h"
 #include "storage/store_priv.h"
 
 enum { RANGE_OP_BYTES = 16 };
@@ -37,6 +38,7 @@ struct reader {
     size_t sources_count;
     struct row_reader row;
     struct plain_shape shape;
+    struct read_skip skip;
     /* True if no tombstones are wanted, and partitions are read from end to end. */
     bool whole;
 
@@ -397,6 +399,21 @@ static bool ends_blindly(const struct reader *r)
            cmd->table->ck_count > 0;
 }
 
+/* A dead row was read, so the level may stand in a dead piece. A skipped piece counts as one row,
+ * but only at the next dead row: a chunk that ended here would not get past the skipped rows. */
+static __attribute__((noinline)) err_t skip_dead(struct reader *r)
+{
+    if (r->cmd->with_tombstones)
+        count_unsure(r, r->skip.pieces);
+    else
+        r->scanned += r->skip.pieces;
+    r->skip.pieces = 0;
+    if (used_up(r))
+        return OK;
+    return read_skip_dead(&r->skip, r->sources, r->sources_count, r->token, r->budget->horizon_s,
+                          r->arena, &r->last_ck);
+}
+
 /* Reads the rows of one slice. */
 static err_t read_slice(struct reader *r, struct slice slice, bool *limit_reached,
                         enum rows_end *end)
@@ -429,12 +446,14 @@ static err_t read_slice(struct reader *r, struct slice slice, bool *limit_reache
             TRY(weigh_row(r, ck, body, &is_live));
         else
             r->scanned++;
-        if (bytes_is_null(body))
+        if (!bytes_is_null(body)) {
+            begin_partition(r);
+            op_put_row(r->out, ck, body);
+        }
+        if (bytes_is_null(body) || !is_live) {
+            TRY(skip_dead(r));
             continue;
-        begin_partition(r);
-        op_put_row(r->out, ck, body);
-        if (!is_live)
-            continue;
+        }
         r->rows++;
         r->live_rows++;
         r->from->rows_read++;
@@ -785,6 +804,7 @@ err_t read_sources(struct read_sources *sources, const struct read_command *cmd,
         r.live_bytes = r.unsure = 0;
         r.buckets = table_buckets(cmd->table);
     }
+    r.skip = (struct read_skip){.store = sources->store};
     r.sources_count = 0;
     r.shape.n = r.shape.seen_n = 0;
     r.row = (struct row_reader){.cmd = cmd, .scratch = sources->scratch};

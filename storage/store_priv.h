@@ -283,6 +283,8 @@ struct read_sources {
     size_t runs_count;
     const struct level_view *level;
     struct read_scratch *scratch;
+    /* NULL, or the store by whose horizons the level's dead pieces are skipped (read_skip.h). */
+    const struct store *store;
     /* Raised by what the read meets. Rows that the deletion of a partition or a range covers are no
      * tombstones, as in Cassandra. */
     uint64_t rows_read, tombstones_read, covered_read, runs_searched;

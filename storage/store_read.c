@@ -192,7 +192,7 @@ err_t store_read(struct store *s, const struct read_command *cmd, struct read_po
     struct level_view view;
     if (__builtin_expect(s->rebuilding || s->lost_count, 0) && store_lacks(s, cmd->table))
         return ERR_CORRUPT;
-    struct read_sources sources = {0};
+    struct read_sources sources = {.store = s};
     size_t begin = out->n;
     if (__builtin_expect(cmd->find != NULL, 0) && cmd->table->base) {
         TRY(store_check_view(s, cmd, budget->leaves_cold));

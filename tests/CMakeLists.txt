@@ -35,6 +35,8 @@ target_link_libraries(test_internode_lane PRIVATE plan)
 target_link_libraries(test_shard_cold_reads PRIVATE paxos)
 helenus_tests(tests/unit/nodetool test_nodetool unit nodetool_lib)
 helenus_tests(tests/model test_model model storage plan coord)
+target_link_options(test_model_model_skip PRIVATE
+    -Wl,--wrap=horizon_for_purge,--wrap=mortal_due_bytes)
 foreach(function entries_merge entries_put entries_filter_key index_build_advance index_flush_begin
         index_scan_some level_filter_finish run_flush_list store_holds store_indexes_load
         store_runs_for_read)

@@ -8,6 +8,7 @@
 #include "tests/model/random_rows.h"
 
 #include "cql/data/reconcile.h"
+#include "storage/horizon.h"
 
 #include <time.h>
 
@@ -270,6 +271,7 @@ struct world {
     struct node node;
     struct model model;
     struct prng random;
+    struct horizons *horizons;
     struct flush_job *job;   /* under way */
     struct run_job *run_job; /* likewise */
     uint64_t checks;
@@ -447,6 +449,9 @@ static void check_read(struct world *w)
     const char *name = names[prng_below(r, 2)];
     struct slice slices[3];
     struct bytes keys[PKS];
+    /* A store needs both to skip dead pieces. */
+    store_set_horizons(w->node.store, w->horizons);
+    store_tell_time(w->node.store, w->node.now);
     struct read_command cmd = {
         .table = node_find(&w->node, name), .now_s = wall_s(w->node.now.wall), .slices = slices};
     random_slices(r, slices, &cmd.slices_count);
@@ -595,7 +600,7 @@ static struct run_policy draw_policy(struct prng *r)
 
 static void run(uint64_t seed)
 {
-    struct world w = {0};
+    struct world w = {.horizons = horizons_new()};
     prng_init(&w.random, seed);
     node_init_as(&w.node, seed % 3 == 0 ? 64 << 10 : 8 << 20, form_of_seed(seed));
     node_table(&w.node, "kept", NULL, NULL);
@@ -633,6 +638,7 @@ static void run(uint64_t seed)
     assert_true(w.checks > 10);
     model_free(&w.model);
     node_free(&w.node);
+    horizons_free(w.horizons);
 }
 
 static void test_random(void **state)
