@@ -209,7 +209,7 @@ static struct row_filter filter_of(const struct merge_rules *r)
 
 static int64_t least_lag_s(const struct table *t)
 {
-    int64_t grace_s = t->options.gc_grace_seconds, outlived_s = table_outlived_after_s(t);
+    int64_t grace_s = table_grace_us(t) / 1000000, outlived_s = table_outlived_after_s(t);
     return grace_s < outlived_s ? grace_s : outlived_s;
 }
 

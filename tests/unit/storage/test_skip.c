@@ -190,6 +190,64 @@ static void test_an_early_pass_interrupts_the_walk(void **state)
     end(&w);
 }
 
+/* Gives the world a new table with that mode of tombstone_gc, and the default grace period. */
+static void use_table_in_mode(struct world *w, const char *mode)
+{
+    struct fail f = {.arena = &w->node.arena};
+    struct schema_env env = {.nodes_count = 1, .gives_credit = true, .new_table_id = {{0xCD}}};
+    const struct type *blob = type_native(TYPE_BLOB);
+    struct bytes pk = bytes_str("p"), ck = bytes_str("c");
+    struct schema_column_def columns[] = {
+        {pk, blob, false}, {ck, blob, false}, {bytes_str("v1"), blob, false}};
+    struct option_pair gc = {bytes_str("mode"), bytes_str(mode)};
+    struct schema_property properties[] = {
+        {.name = bytes_str("tombstone_gc"), .is_map = true, .map = {.items = &gc, .count = 1}},
+        {.name = bytes_str("default_time_to_live"), .text = bytes_str("100000")}};
+    struct schema_table_def def = {.keyspace = bytes_str("ks"),
+                                   .name = bytes_str("series"),
+                                   .columns = columns,
+                                   .columns_count = 3,
+                                   .pk = &pk,
+                                   .pk_count = 1,
+                                   .ck = &ck,
+                                   .ck_count = 1,
+                                   .with = {properties, 2}};
+    struct schema_change change = {0};
+    check_ok(schema_create_table(w->node.schema, &def, &env, &change, &f), &f, "table");
+    node_use_schema(&w->node, change.schema);
+    w->table = node_find(&w->node, "series");
+}
+
+/* Neither mode waits for the grace period. */
+static void test_swept_rows_start_an_early_pass(void **state)
+{
+    (void)state;
+    for (int is_ttl = 0; is_ttl < 2; is_ttl++) {
+        struct world w;
+        start(&w, NULL, NULL);
+        use_table_in_mode(&w, is_ttl ? "ttl" : "immediate");
+        node_allow_runs(&w.node, RUNS_ALWAYS);
+        write_rows(&w, 0, 0, 1, LONG_TTL_S, 3000);
+        node_flush(&w.node);
+        write_rows(&w, 0, 1, ROWS, LONG_TTL_S, 3000);
+        node_flush(&w.node);
+        assert_int_equal(store_run_stats(w.node.store, w.table).count, 1);
+        node_sweep(&w.node);
+        pass_seconds(&w, LONG_TTL_S - 1);
+        node_purge(&w.node);
+        assert_false(store_wants_walk(w.node.store, w.node.now));
+
+        pass_seconds(&w, LONG_TTL_S / 10);
+        if (is_ttl) /* in this mode a run does not hold the purge back */
+            write_rows(&w, 0, ROWS, ROWS + 1, LONG_TTL_S, 3000);
+        node_flush(&w.node);
+        while (store_wants_walk(w.node.store, w.node.now))
+            step(&w);
+        assert_int_equal(store_walk_size(w.node.store).entries, 0);
+        end(&w);
+    }
+}
+
 /* Makes the first block say that its atoms are undying, with a checksum that is right. */
 static void forge_head(struct node *n)
 {
@@ -247,6 +305,7 @@ int main(void)
         cmocka_unit_test(test_a_dead_row_still_hides_an_older_write),
         cmocka_unit_test(test_reads_do_not_skip_a_damaged_head),
         cmocka_unit_test(test_an_early_pass_interrupts_the_walk),
+        cmocka_unit_test(test_swept_rows_start_an_early_pass),
         cmocka_unit_test(test_a_check_corrects_wrong_heads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
