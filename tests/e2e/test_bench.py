@@ -88,7 +88,8 @@ def test_scaled_down_in_small(tmp_path):
     results = json.loads((tmp_path / 'result.json').read_text())['results']
     assert [r['workload'] for r in results] == [
         'reads', 'missing', 'overwrites', 'inserts', 'lwt', 'lwt-upd', 'series', 'index',
-        'index-upd', 'view', 'view-upd', 'ttl']
+        'index-upd', 'view', 'view-upd', 'ttl', 'ttl-disk']
+    assert 0 < results[-1]['mean_ratio'] <= results[-1]['peak_ratio']
     whole = [r for r in results if r['workload'] in ('overwrites', 'inserts', 'series')]
     assert [r['rows'] for r in whole] == [150_000, 50_000, 50_000]
     assert all(r['written_bytes_per_row'] > 50 for r in whole)

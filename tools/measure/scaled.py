@@ -3,8 +3,11 @@ times its memtables and six times its memory, on a disk of 3,000 IOPS and 125 MB
 
 from __future__ import annotations
 
+import contextlib
+import os
 import pathlib
 import re
+import statistics
 import sys
 import time
 from typing import TYPE_CHECKING, Any
@@ -24,8 +27,11 @@ MEMORY_OF_ROW, ROWS_OF_MEMTABLE_MIB = 24, 1_750_000
 MEMORY_MIN = 192 << 20  # a node with 16 shards needs more than half of this for itself
 JVM_BYTES = 512 << 20  # beside the heap
 PARTITIONS_OF_SERIES = 40_000
+POINTS_MAX = 10_000_000  # more than a phase can add to a series
+LIFETIMES = 6  # how many TTLs fit into --minutes
+SAMPLES_OF_LIFETIME = 100
 OF_PLAIN_TABLE = ("reads", "missing", "overwrites", "inserts", "lwt")
-WORKLOADS = (*OF_PLAIN_TABLE, "series", "index", "view", "ttl")
+WORKLOADS = (*OF_PLAIN_TABLE, "series", "index", "view", "ttl", "ttl-disk")
 SCHEMAS = {
     "index": f"CREATE INDEX ON {KEYSPACE}.data (v0) USING 'sai'",
     "view": f"CREATE MATERIALIZED VIEW {KEYSPACE}.by_value AS SELECT * FROM {KEYSPACE}.data "
@@ -45,6 +51,33 @@ def wait_for_compactions(server: Server) -> None:
         if re.search(r"pending tasks:? +0\b", server.tool("nodetool", "compactionstats")):
             return
         time.sleep(5)
+
+
+def options_of_expiring(server: Server, ttl_s: int) -> str:
+    """Helenus gets the defaults of a table with a TTL of a week, scaled down to ttl_s. Cassandra
+    gets the options with which it drops expired files soonest."""
+    if isinstance(server, Cassandra):
+        return (
+            f"default_time_to_live = {ttl_s} AND gc_grace_seconds = 0 AND compaction = "
+            "{'class': 'TimeWindowCompactionStrategy', 'compaction_window_unit': 'MINUTES', "
+            "'compaction_window_size': 1, 'expired_sstable_check_frequency_seconds': 1}"
+        )
+    delay_s = max(1, ttl_s // (7 * 24))
+    return (
+        f"default_time_to_live = {ttl_s} AND gc_grace_seconds = {ttl_s * 10 // 7} AND "
+        f"tombstone_gc = {{'mode': 'ttl', 'propagation_delay_in_seconds': '{delay_s}'}}"
+    )
+
+
+def file_bytes(server: Server) -> int:
+    """Returns the disk space of the files that hold rows. The commit log does not count."""
+    rows = f"data/{KEYSPACE}" if isinstance(server, Cassandra) else "shards"
+    blocks = 0
+    for folder, _, names in os.walk(server.directory / rows):
+        for name in names:
+            with contextlib.suppress(FileNotFoundError):
+                blocks += os.stat(os.path.join(folder, name)).st_blocks
+    return 512 * blocks
 
 
 class ScaledDown:
@@ -92,6 +125,9 @@ class ScaledDown:
         wait_for_compactions(server)
         server.stop()
         memory.evict(server.directory)  # cached pages would not count against its memory
+        return self.start_limited(server)
+
+    def start_limited(self, server: Server) -> disk.Group:
         group = self.limit(server)
         server.restart(group, max(1, self.rows // ROWS_OF_MEMTABLE_MIB))
         self.bench.warm_up(server, "writes", "write", *HOT)
@@ -200,22 +236,54 @@ class ScaledDown:
         old = (*text, *self.old_rows())
         self.write(server, group, title, f"{kind}-upd", *old, command="overwrite")
 
+    def lifetime_s(self) -> int:
+        return max(1, round(float(self.bench.options.minutes) * 60 / LIFETIMES))
+
+    def shape_of_expiring(self) -> tuple[object, ...]:
+        partitions = min(PARTITIONS_OF_SERIES, self.rows // 2)
+        return "--keys", partitions, "--rows", POINTS_MAX, "--distribution"
+
+    def watch_expiring(self, server: Server, title: str) -> None:
+        """Compares the files of a steady series with those of as many points that were just loaded.
+        The first two lifetimes are not counted, because the files grow until the first purges."""
+        ttl_s, shape = self.lifetime_s(), (*self.shape_of_expiring(), "series")
+        self.prepare(server, title, *shape, "--with", options_of_expiring(server, 7 * 24 * 3600))
+        point_bytes = file_bytes(server) / self.rows
+        self.end(server)
+        self.start_limited(server)
+        say(f"{title}: ttl-disk.")
+        table = (*shape, "--with", options_of_expiring(server, ttl_s))
+        pace = ("--rate", self.rows // ttl_s, "--duration", f"{LIFETIMES * ttl_s}s")
+        load = self.bench.begin(server, "write", 128, *PATIENT, *table, *pace)
+        time.sleep(2 * ttl_s)
+        sizes = [file_bytes(server)]
+        while load.process.poll() is None:
+            time.sleep(ttl_s / SAMPLES_OF_LIFETIME)
+            sizes.append(file_bytes(server))
+        found = self.bench.end(load)
+        live_bytes = point_bytes * found["operations_per_s"] * ttl_s
+        self.record(
+            {
+                "server": title,
+                "workload": "ttl-disk",
+                "errors": found["errors"],
+                "per_s": found["operations_per_s"],
+                "live_bytes": live_bytes,
+                "mean_ratio": statistics.mean(sizes) / live_bytes,
+                "peak_ratio": max(sizes) / live_bytes,
+            }
+        )
+        self.end(server)
+
     def write_expiring(self, server: Server, title: str) -> None:
         """The first lifetime is not counted, so that points expire as fast as they arrive."""
-        ttl_s = max(1, round(self.bench.options.minutes * 60 / 6))
-        partitions = min(PARTITIONS_OF_SERIES, self.rows // 2)
-        options = (
-            f"default_time_to_live = {ttl_s} AND gc_grace_seconds = 0 AND compaction = "
-            "{'class': 'TimeWindowCompactionStrategy', 'compaction_window_unit': 'MINUTES', "
-            "'compaction_window_size': 1, 'expired_sstable_check_frequency_seconds': 60}"
-        )
-        points = 10_000_000  # more than a phase can add to a series
-        shape = ("--keys", partitions, "--rows", points, "--distribution")
+        ttl_s, shape = self.lifetime_s(), self.shape_of_expiring()
+        options = options_of_expiring(server, ttl_s)
         group = self.prepare(server, title, *shape, "series", "--with", options)
-        first = (f"series:{points}", "--duration", f"{ttl_s}s")
+        first = (f"series:{POINTS_MAX}", "--duration", f"{ttl_s}s")
         self.bench.stress(server, "write", 128, *PATIENT, *shape, *first)
         wait_for_compactions(server)
-        self.write(server, group, title, "ttl", *shape, f"series:{2 * points}")
+        self.write(server, group, title, "ttl", *shape, f"series:{2 * POINTS_MAX}")
         self.end(server)
 
     def measure(self, server: Server, title: str, *table: object) -> None:
@@ -257,9 +325,12 @@ class ScaledDown:
                 options = f"compaction = {{'class': '{strategy}'}}"
                 if self.bench.options.strategy in (None, name):
                     self.measure(server, f"Cassandra, {name}", "--with", options)
-        for server in self.bench.servers if "ttl" in self.wanted else ():
-            is_cassandra = isinstance(server, Cassandra)
-            self.write_expiring(server, "Cassandra, TWCS" if is_cassandra else server.title)
+        for server in self.bench.servers:
+            title = "Cassandra, TWCS" if isinstance(server, Cassandra) else server.title
+            if "ttl" in self.wanted:
+                self.write_expiring(server, title)
+            if "ttl-disk" in self.wanted:
+                self.watch_expiring(server, title)
         return "\n".join(line for r in self.bench.results for line in lines_of(r))
 
 
@@ -270,6 +341,11 @@ def lines_of(r: dict[str, Any]) -> list[str]:
             f"{head} cold reads and {number(r['requests_per_s'])} I/Os a second; p99 of cached "
             f"reads {r['alone_p99_us'] / 1000:.1f} ms alone, {r['beside_p99_us'] / 1000:.1f} ms "
             "beside them"
+        ]
+    if r["workload"] == "ttl-disk":
+        return [
+            f"{head} rows a second, {r['errors']:,} errors; {r['live_bytes'] / 1e6:,.0f} MB live; "
+            f"files / live data {r['mean_ratio']:.2f} on average, {r['peak_ratio']:.2f} at the peak"
         ]
     if r["workload"] == "missing":
         return [
