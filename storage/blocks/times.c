@@ -78,10 +78,11 @@ struct piece_times times_take(struct bytes stored)
     uint8_t first = stored.n ? cur_u8(&c) : 0;
     int scale = first >> SCALE_AT & SCALE_MASK;
     struct piece_times t = {.has_undying = first & HAS_UNDYING, .has_mortal = first & HAS_MORTAL};
-    bool is_known = t.has_mortal ? take_range(&c, scale, 0, &t.written) &&
-                                       take_range(&c, scale, t.written.least_s >> scale, &t.expiry) &&
-                                       t.written.greatest_s <= t.expiry.greatest_s
-                                 : t.has_undying;
+    bool is_known = t.has_mortal
+                        ? take_range(&c, scale, 0, &t.written) &&
+                              take_range(&c, scale, t.written.least_s >> scale, &t.expiry) &&
+                              t.written.greatest_s <= t.expiry.greatest_s
+                        : t.has_undying;
     return is_known ? t : (struct piece_times){.is_unknown = true};
 }
 

@@ -51,8 +51,8 @@ err_t early_purge_table(struct early_purge *e, struct level_writer *w, struct me
     rules.skips = true;
     kv_cursor_walks(w->view.map.kv);
     while (merge_has_room(w, *work, work_max)) {
-        err_t err = e->state == EARLY_IN_PARTITION ? OK
-                                                   : advance(e, &w->view, &rules, horizons, work);
+        err_t err =
+            e->state == EARLY_IN_PARTITION ? OK : advance(e, &w->view, &rules, horizons, work);
         *table_done = err == ERR_NOT_FOUND;
         if (err != OK)
             return *table_done ? OK : err;
