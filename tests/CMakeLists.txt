@@ -38,6 +38,8 @@ helenus_tests(tests/model test_model model storage plan coord)
 foreach(test map store)
     target_link_options(test_model_model_${test} PRIVATE -Wl,--wrap=columns_take_payloads)
 endforeach()
+target_link_options(test_model_model_skip PRIVATE
+    -Wl,--wrap=horizon_for_purge,--wrap=mortal_due_bytes)
 foreach(function entries_merge entries_put entries_filter_key index_build_advance index_flush_begin
         index_scan_some level_filter_finish run_flush_list store_holds store_indexes_load
         store_runs_for_read)
