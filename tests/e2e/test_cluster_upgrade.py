@@ -9,6 +9,7 @@ import pathlib
 import re
 import shutil
 import subprocess
+import time
 
 import pytest
 from cassandra.policies import RetryPolicy
@@ -17,6 +18,7 @@ import clusters
 import helenus
 import ledger
 import mixed
+import test_expiry as expiry
 from admin import Admin
 from directories import record_cluster, record_pieces
 from test_backup import digest, load as load_table
@@ -222,6 +224,39 @@ def test_replicas_repair_however_their_rows_are_packed(make_cluster, earlier):
         cluster.stop(other)
         record_pieces.check(cluster.wire(node))
         cluster.start(other)
+
+
+@pytest.mark.parametrize('earlier', [WITH_PLANES], ids=[WITH_PLANES[:8]], indirect=True)
+def test_expired_rows_of_an_earlier_release_go_sooner(make_cluster, earlier):
+    cluster = make_cluster({'dc1': 2}, 'auto_repair.enabled=false', program=earlier)
+    a, b = cluster.nodes
+    ttl_s = 40
+
+    def ask(node, *words):
+        return ask_earlier(cluster, node, *words)
+
+    def upgrade(node):
+        cluster.stop(node)
+        cluster.start(node)
+        cluster.sees(node, 'k.t')
+
+    c = expiry.create(cluster.wire(a), expiry.options('repair', ttl_s, grace=ttl_s), factor=2)
+    c.query(f'{expiry.INSERT % 0} USING TTL 9000', cl='ALL')
+    c.batch([(expiry.INSERT % i, []) for i in range(1, 101)], cl='ALL')
+    expired_s = time.time() + ttl_s
+    ask(a, 'repair', 'k')
+    cluster.use(helenus.binary())
+    upgrade(b)
+    c = cluster.wire(b)
+    expiry.refused(c, "ALTER TABLE k.t WITH tombstone_gc = {'mode': 'ttl'}", 'upgrade it first')
+    upgrade(a)
+    ask(b, 'releaseformats')
+    clusters.eventually(lambda: time.time() > expired_s + 3, ttl_s + 10)
+    ask(b, 'repair', 'k')
+    for node in a, b:
+        assert expiry.purged(ask(node, 'garbagecollect')) == 200
+        ask(node, 'verify', 'k')
+    assert time.time() < expired_s + ttl_s and expiry.rows(c, 'ALL') == [0]
 
 
 @pytest.mark.parametrize('earlier', [WITH_BACKUPS], ids=[WITH_BACKUPS[:8]], indirect=True)
