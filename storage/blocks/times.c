@@ -71,7 +71,7 @@ static bool take_range(struct cur *c, int scale, int64_t from, struct second_ran
     return true;
 }
 
-/* The highest bit of the first byte, and whatever follows the ranges, are left to later versions. */
+/* The highest bit of the first byte, and whatever follows the ranges, are reserved. */
 struct piece_times times_take(struct bytes stored)
 {
     struct cur c = cur_of(stored);

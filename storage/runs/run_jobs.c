@@ -275,8 +275,8 @@ static bool files_are_known(const struct run_list *l)
 }
 
 /* A sweep that rewrites the level anyway saves the walk from doing so again. It must look at all
- * rows that it cannot skip, and stops if they yield too little. Its first tokens tell, as tokens are
- * hashes. */
+ * rows that it cannot skip, and stops if they yield too little. Its first tokens tell, as tokens
+ * are hashes. */
 static bool purges_too(const struct run_job *j)
 {
     enum { TRIAL_WORK = 4096, WORK_PER_ROW_MAX = 128 };

@@ -76,7 +76,7 @@ static void check(struct admin_request *r, bool heal)
 }
 
 /* {"tables": [{"name": "keyspace.table", "entries", "damaged": of them, which cannot be read,
- * "leaves": of the hash tree, "leaves_wrong": of them, "bytes", "heads_wrong": of blocks' pieces}]}.
+ * "leaves": of the hash tree, "leaves_wrong": of them, "bytes", "heads_wrong": of pieces}]}.
  * Arguments: keyspace, tables; all without. Changes nothing. */
 void route_verify(struct admin_request *r)
 {
