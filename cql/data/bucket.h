@@ -11,9 +11,10 @@
  * table's *credit* (cql/schema/expiry.h). It is then kept for the longer of its TTL and the grace
  * period, and not for their sum.
  *
- * A bucket's width is a power of two seconds: 1/64 of the table's gc_grace_seconds, for what
- * expires 1/32 of its TTL where that is more, so that a leaf has few buckets whatever is stored in
- * it. The bucket depends on nothing but the atom and the table's struct bucket_rule. */
+ * A bucket's width is a power of two seconds: 1/64 of the time for which the table keeps
+ * tombstones, and for what expires 1/32 of its TTL where that is more. A leaf therefore has few
+ * buckets whatever is stored in it. The bucket depends on nothing but the atom and the table's
+ * struct bucket_rule. */
 #ifndef CQL_DATA_BUCKET_H
 #define CQL_DATA_BUCKET_H
 
@@ -32,7 +33,8 @@ struct bucket_rule {
 
 static inline struct bucket_rule table_buckets(const struct table *t)
 {
-    int shift = 31 - __builtin_clz((uint32_t)t->options.gc_grace_seconds / 64 | 1);
+    int32_t kept_s = t->purged.kept_s ? t->purged.kept_s : t->options.gc_grace_seconds;
+    int shift = 31 - __builtin_clz((uint32_t)kept_s / 64 | 1);
     return (struct bucket_rule){t->purged.credit_s,
                                 (uint8_t)(shift < BUCKET_SHIFT_MAX ? shift : BUCKET_SHIFT_MAX)};
 }

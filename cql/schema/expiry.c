@@ -27,16 +27,29 @@ static int32_t credit_of(const struct table *t)
                : 0;
 }
 
+/* Tombstones of the mode immediate may wait for a walk or a Paxos floor. They would need too many
+ * buckets of one second, so they count as kept for some minutes. */
+static int32_t kept_of(const struct table *t)
+{
+    enum { IMMEDIATE_KEPT_S = 1024 };
+    int32_t kept_s = t->options.tombstone_gc.mode == TOMBSTONE_GC_IMMEDIATE
+                         ? IMMEDIATE_KEPT_S
+                         : t->purged.ttl.proven_s;
+    return kept_s < t->options.gc_grace_seconds ? kept_s : 0;
+}
+
 void expiry_read(struct table *t)
 {
     struct bytes v = option_map_get_str(&t->options.extensions, TTL_KEY);
-    t->purged.credit_s =
-        option_map_get_str(&t->options.extensions, CREDIT_KEY).n ? credit_of(t) : 0;
     if (v.n == TTL_RECORD_BYTES && v.p[0] == VERSION)
         t->purged.ttl = (struct ttl_record){.accepted_s = not_negative((int32_t)load_be32(v.p + 1)),
                                             .proven_s = not_negative((int32_t)load_be32(v.p + 5)),
                                             .confirmed_s = purge_record_second(v.p + 9),
                                             .until_s = purge_record_second(v.p + 17)};
+    if (option_map_get_str(&t->options.extensions, CREDIT_KEY).n) {
+        t->purged.credit_s = credit_of(t);
+        t->purged.kept_s = kept_of(t);
+    }
 }
 
 /* --- The credit ------------------------------------------------------------------------------- */

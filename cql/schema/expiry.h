@@ -110,7 +110,7 @@ enum ttl_stage {
 };
 enum ttl_stage table_ttl_stage(const struct table *t);
 
-/* Sets t->purged.credit_s and t->purged.ttl from the table's extensions. */
+/* Sets credit_s, kept_s and ttl of t->purged from the table's extensions. */
 void expiry_read(struct table *t);
 /* Records the limit of `is`, which is being edited in `next`. `was` is NULL for a new table. */
 void ttl_note_options(struct schema *next, const struct table *was, struct table *is);

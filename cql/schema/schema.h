@@ -208,6 +208,8 @@ struct purge_records {
     int64_t last_fence_us;
     /* See expiry.h. */
     int32_t credit_s;
+    /* 0, or how long the mode keeps tombstones if that is less than gc_grace_seconds. */
+    int32_t kept_s;
     struct ttl_record ttl;
 };
 

@@ -76,6 +76,25 @@ static void an_atom_is_kept_for_the_longer_of_ttl_and_grace(void **state)
     schema_unref(with);
 }
 
+static void buckets_follow_the_time_for_which_the_mode_keeps_tombstones(void **state)
+{
+    (void)state;
+    struct schema *limited = create(3600), *plain = create(0);
+    struct schema *immediate =
+        execute(plain, "ALTER TABLE k.t WITH tombstone_gc = {'mode': 'immediate'}", NOW_S);
+    const struct {
+        struct schema *schema;
+        int width_s;
+    } cases[] = {{plain, 4096}, {limited, 32}, {immediate, 16}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct schema *upgraded = schema_give_credit(cases[i].schema);
+        assert_int_equal(1 << table_buckets(table_in(cases[i].schema)).shift, 4096);
+        assert_int_equal(1 << table_buckets(table_in(upgraded)).shift, cases[i].width_s);
+        schema_unref(upgraded);
+        schema_unref(cases[i].schema);
+    }
+}
+
 static void a_renewed_atom_keeps_its_expiry(void **state)
 {
     (void)state;
@@ -199,6 +218,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_atom_is_kept_for_the_longer_of_ttl_and_grace),
+        cmocka_unit_test(buckets_follow_the_time_for_which_the_mode_keeps_tombstones),
         cmocka_unit_test(a_renewed_atom_keeps_its_expiry),
         cmocka_unit_test(no_member_purges_by_a_limit_that_live_data_exceeds),
     };
