@@ -84,6 +84,7 @@ class ScaledDown:
     def __init__(self, bench: Bench) -> None:
         self.bench, self.rows = bench, int(bench.options.rows)
         self.wanted = bench.options.workloads
+        self.shards = 0  # the default
         self.apart = bench.server_cpus, bench.client_cpus
         bench.client_cpus = bench.server_cpus = bench.all_cpus
 
@@ -113,7 +114,7 @@ class ScaledDown:
         say(f"{title}: loading {self.rows:,} rows.")
         self.end(server)
         self.limit(server).remove()  # to fail now, and not after the load
-        server.restart(None, 2048 if server.kind == "helenus" else 256)
+        server.restart(None, 2048 if server.kind == "helenus" else 256, self.shards)
         if schema:
             self.bench.stress(server, "write", 1, "--operations", 1, *PATIENT, *load)
             connection = cqlwire.Connection("127.0.0.1", server.port, version=4)
@@ -129,7 +130,7 @@ class ScaledDown:
 
     def start_limited(self, server: Server) -> disk.Group:
         group = self.limit(server)
-        server.restart(group, max(1, self.rows // ROWS_OF_MEMTABLE_MIB))
+        server.restart(group, max(1, self.rows // ROWS_OF_MEMTABLE_MIB), self.shards)
         self.bench.warm_up(server, "writes", "write", *HOT)
         return group
 
@@ -247,6 +248,7 @@ class ScaledDown:
         """Compares the files of a steady series with those of as many points that were just loaded.
         The first two lifetimes are not counted, because the files grow until the first purges."""
         ttl_s, shape = self.lifetime_s(), (*self.shape_of_expiring(), "series")
+        self.shards = 1  # each has a few MiB of slack, which a large node would not notice
         self.prepare(server, title, *shape, "--with", options_of_expiring(server, 7 * 24 * 3600))
         point_bytes = file_bytes(server) / self.rows
         self.end(server)
@@ -273,6 +275,7 @@ class ScaledDown:
                 "peak_ratio": max(sizes) / live_bytes,
             }
         )
+        self.shards = 0
         self.end(server)
 
     def write_expiring(self, server: Server, title: str) -> None:

@@ -81,8 +81,9 @@ class Server:
         """Everything written so far goes to the files, so that reads find it there."""
         raise NotImplementedError
 
-    def restart(self, group: memory.Group | None, memtable_mib: int) -> None:
-        """Starts a stopped server on the data that it has, in that control group."""
+    def restart(self, group: memory.Group | None, memtable_mib: int, shards: int = 0) -> None:
+        """Starts a stopped server on the data that it has, in that control group. Helenus
+        gets that many shards, unless it is 0."""
         raise NotImplementedError
 
     def stop(self, delete: bool = False) -> None:
@@ -188,9 +189,10 @@ class Helenus(Server):
         self.stop()
         self.launch()
 
-    def restart(self, group: memory.Group | None, memtable_mib: int) -> None:
+    def restart(self, group: memory.Group | None, memtable_mib: int, shards: int = 0) -> None:
         self.group, self.settings = group, ["--memtable-heap-space", f"{memtable_mib}MiB"]
         self.settings += ["--materialized-views-enabled", "true"]
+        self.settings += ["--shards", str(shards)] if shards else []
         self.launch()
 
     def stop(self, delete: bool = False) -> None:
@@ -356,7 +358,7 @@ class Cassandra(Server):
     def settle(self) -> None:
         self.tool("nodetool", "flush", KEYSPACE)
 
-    def restart(self, group: memory.Group | None, memtable_mib: int) -> None:
+    def restart(self, group: memory.Group | None, memtable_mib: int, shards: int = 0) -> None:
         """Compaction gets all that the disk can do, as in Helenus."""
         self.group = group
         pathlib.Path(self.environment["EXTRA_YAML"]).write_text(
