@@ -142,8 +142,8 @@ def test_goals_of_tables():
     def missed(default=(), zstd=(), written=100):
         results = [{'workload': table, 'server': server, 'bytes_per_row': sizes.get(table, usual),
                     'written_bytes_per_row': 100 if server == 'Cassandra' else written}
-                   for server, usual, sizes in (('Helenus', 80, dict(default)),
-                                                ('Helenus, Zstd', 70, dict(zstd)),
+                   for server, usual, sizes in (('Helenus', 35, dict(default)),
+                                                ('Helenus, Zstd', 45, dict(zstd)),
                                                 ('Cassandra', 100, {}))
                    for table in ('metrics', 'sensors', 'documents', 'features', 'random')]
         servers = [types.SimpleNamespace(kind=kind) for kind in ('helenus', 'cassandra')]
@@ -154,7 +154,7 @@ def test_goals_of_tables():
     assert missed({'random': 171}) == ['bytes a row of random values']
     assert missed({'features': 151}) == ['Helenus: the highest ratio, of features']
     assert missed({'features': 140, 'documents': 140}) == ['Helenus: geometric mean']
-    assert missed({'sensors': 81}) == ['Helenus: sensors']
+    assert missed({'sensors': 41}) == ['Helenus: sensors']
     assert missed(zstd={'metrics': 99}) == ['Helenus, Zstd: geometric mean']
     assert missed(written=101) == ['Helenus: written to disk for metrics']
 

@@ -459,7 +459,7 @@ class Runner:
 def comparable(text):
     """Without the lines that are only for the reader, the warning that a function will not run,
     that of a short TTL, and Cassandra 6's against preparing a transaction."""
-    left_out = 'but calls of it fail', 'Expired values keep their whole size', 'should be avoided'
+    left_out = 'but calls of it fail', 'Values keep their whole size', 'should be avoided'
     return '\n'.join(x for x in text.split('\n') if not x.startswith('# ') and not (
         x.startswith('warning: ') and any(part in x for part in left_out)))
 

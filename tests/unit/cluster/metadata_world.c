@@ -457,7 +457,8 @@ void machine_recover(struct machine *x, bool force)
 static err_t add_table(struct cluster *w, struct schema **s, struct bytes ks, bool needs_feature)
 {
     struct bytes dc = bytes_str("dc1"), pk = bytes_str("k");
-    struct schema_env env = {.datacenters = &dc, .datacenters_count = 1, .nodes_count = 1};
+    struct schema_env env = {
+        .datacenters = &dc, .datacenters_count = 1, .nodes_count = 1, .gives_credit = true};
     env.new_table_id.b[0] = 1;
     struct schema_column_def columns[] = {{pk, type_native(TYPE_INT), false},
                                           {bytes_str("v"), type_native(TYPE_INT), false}};
@@ -494,8 +495,7 @@ static err_t change(void *tag, struct schema *base, struct now now, struct schem
         .name = bytes_str("replication"), .is_map = true, .map = {pairs, 2}};
     struct schema_properties with = {&p, 1};
     struct bytes dc = bytes_str("dc1");
-    struct schema_env env = {
-        .datacenters = &dc, .datacenters_count = 1, .nodes_count = 9, .gives_credit = true};
+    struct schema_env env = {.datacenters = &dc, .datacenters_count = 1, .nodes_count = 9};
     struct schema_change c = {0};
     struct fail fail = {.arena = a};
     struct bytes name = bytes_str(wish->name);
