@@ -5,6 +5,7 @@ import pathlib
 import re
 import subprocess
 import tarfile
+import time
 
 import helenus
 from sstables import record, write
@@ -34,14 +35,28 @@ def nodetool(node, *words, status=0):
     return run('nodetool', '-h', node.host, '-p', node.admin_port, *words, status=status)
 
 
+def aged(ttls, seconds):
+    """Returns a recorded TTL, or a list of them, as it is so many seconds later."""
+    def less(ttl):
+        return f'{int(ttl, 16) - seconds:08x}'
+    if ttls is None or len(ttls) == 8:
+        return ttls and less(ttls)
+    return ttls[:8] + re.sub('f{8}|00000004(.{8})', lambda m: m[0][:8] + (less(m[1]) if m[1] else ''),
+                             ttls[8:])
+
+
 def compare(connection, files, pattern):
-    """Asks what Cassandra was asked about the tables "keyspace.table" that match."""
+    """Asks what Cassandra was asked about the tables "keyspace.table" that match. It asks about the
+    present, because an import postpones the expiry of a row that expired long ago."""
     answers = json.loads((files / 'answers.json').read_text())
     asked = [q for q in answers if re.search(f' FROM ({pattern})( |$)', q.replace('"', ''))]
     assert asked
     for query in asked:
-        rows, wanted = record.ask(connection, query, answers[query]['at']), answers[query]['rows']
-        assert rows == wanted and wanted, query
+        now, at = int(time.time()), answers[query]['at']
+        is_ttl = [c[2].lower().startswith('ttl(') for c in connection.query(query).columns]
+        wanted = [[aged(v, now - at) if ttl else v for v, ttl in zip(row, is_ttl, strict=True)]
+                  for row in answers[query]['rows']]
+        assert record.ask(connection, query, now) == wanted and wanted, query
 
 
 def plain_table(node, options=''):
