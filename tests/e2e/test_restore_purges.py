@@ -1,5 +1,6 @@
 """Restores and imports after tombstones have been purged early."""
 
+import re
 import time
 
 import pytest
@@ -60,7 +61,8 @@ def test_a_copy_from_before_a_purge_warns(single, tmp_path, purge, cause):  # no
     assert warnings('after') == warnings('before') == [False, False, False]
     save('again')
     schemas = {p.parent.name: p.read_bytes() for p in cluster.directory.rglob('snapshots/*/schema')}
-    assert b'purged_' in schemas['after'] and b'purged_' not in schemas['again']
+    record = re.compile(b'purged_(?!credit)')
+    assert record.search(schemas['after']) and not record.search(schemas['again'])
 
 
 def test_a_purge_during_a_restore_warns(single, tmp_path):  # noqa: F811

@@ -73,13 +73,14 @@ static void purge_after_limit(struct hunt *h, enum repair_scope scope)
 {
     int64_t limit_s = h->grace.default_ttl_s;
     (void)scope;
+    /* By the time of the purge the old copy is outlived too, and its node no longer shows it. */
+    h->was_seen |= h->source->exists == NULL || h->source->exists(h);
     if (limit_s > h->grace.seconds) /* the deletion time of an overwrite may be after its write */
         limit_s += limit_s - h->grace.seconds;
     wait_for_age(h,
                  limit_s + limit_s / 32 + h->grace.seconds / 32 + NODES_APART_S + h->grace.delay_s);
     steps_take(h, 1);
     collect_garbage(h);
-    h->was_seen |= h->source->exists == NULL;
     if (hunt_find_target(h, AS_TOMBSTONE) & hunt_replicas(h, 0) && !h->is_wild &&
         !h->is_transactional && !h->is_released)
         hunt_fail(h, "the tombstone is kept although the TTL limit has passed");
