@@ -60,7 +60,8 @@ def with_faults(make_cluster, tmp_path, count, *settings):
     """A cluster, and the faults of its last node."""
     cluster = make_cluster({'dc1': count}, 'num_tokens=4', *settings, start=False)
     faults = Faults(tmp_path)
-    cluster.start(*cluster.nodes[:-1])
+    if count > 1:  # start() without nodes would start all of them
+        cluster.start(*cluster.nodes[:-1])
     cluster.start(cluster.nodes[-1], env=faults.environment)
     for node in cluster.nodes:
         wait_until_seen('UN', node, *cluster.nodes)
@@ -106,6 +107,7 @@ def test_compactionstats_lists_the_build_of_a_new_index(make_cluster, tmp_path):
     with faults.stuck(cluster.pid(node), 'jobs'):
         session.execute_async('CREATE INDEX ON indexed.t (v)')
         eventually(lambda: 'Secondary index build' in nodetool(node, 'compactionstats'), 10)
+        eventually(lambda: faults.get('thread_has_stopped'))
 
 
 def test_compactionstats_does_not_wait_for_the_jobs(make_cluster, tmp_path):
