@@ -30,18 +30,25 @@ bool missed_covers(const struct missed_writes *a, const struct missed_writes *b)
 
 void missed_merge(struct missed_writes *into, const struct missed_writes *m)
 {
-    if (into->since_s == 0)
+    if (into->since_us == 0)
         *into = *m;
     into->keyspaces |= m->keyspaces;
-    into->since_s = earlier(into->since_s, m->since_s);
+    into->since_us = earlier(into->since_us, m->since_us);
     into->until_s = later(into->until_s, m->until_s);
+}
+
+void missed_end_by(struct missed_writes *m, int64_t last_s)
+{
+    m->until_s = earlier(m->until_s, last_s);
+    if (m->since_us / 1000000 > m->until_s)
+        m->since_us = m->until_s * 1000000;
 }
 
 void missed_put(struct buf *out, const struct missed_writes *m)
 {
     buf_be16(out, m->member);
     buf_be64(out, m->keyspaces);
-    buf_be32(out, (uint32_t)m->since_s);
+    buf_be64(out, (uint64_t)m->since_us);
     buf_be32(out, (uint32_t)m->until_s);
 }
 
@@ -49,9 +56,9 @@ bool missed_read(struct cur *in, struct missed_writes *out)
 {
     out->member = cur_be16(in);
     out->keyspaces = cur_be64(in);
-    out->since_s = cur_be32(in);
+    out->since_us = (int64_t)cur_be64(in);
     out->until_s = cur_be32(in);
-    return cur_ok(in) && out->since_s <= out->until_s;
+    return cur_ok(in) && out->since_us >= 0 && out->since_us / 1000000 <= out->until_s;
 }
 
 struct missed_writes *missed_find(const struct missed_list *l, uint16_t member)
@@ -75,15 +82,15 @@ void missed_add(struct missed_list *l, const struct missed_writes *m)
 
 static bool has_planned_round(const struct catch_up *c)
 {
-    return c->missed.since_s && c->round_until_s < c->missed.until_s;
+    return c->missed.since_us && c->round_until_s < c->missed.until_s;
 }
 
 void catch_up_take(struct catch_up *c, const struct missed_writes *m, int64_t now_s)
 {
-    struct missed_writes past = {m->member, m->keyspaces, earlier(m->since_s, now_s),
-                                 earlier(m->until_s, now_s)};
+    struct missed_writes past = *m;
     bool was_planned = has_planned_round(c);
-    if (past.since_s == 0 || missed_covers(&c->missed, &past))
+    missed_end_by(&past, now_s);
+    if (past.since_us == 0 || missed_covers(&c->missed, &past))
         return;
     missed_merge(&c->missed, &past);
     if (was_planned || !has_planned_round(c))
@@ -98,8 +105,7 @@ void catch_up_take(struct catch_up *c, const struct missed_writes *m, int64_t no
 
 void catch_up_tick(struct catch_up *c, int64_t now_s)
 {
-    c->missed.since_s = earlier(c->missed.since_s, now_s);
-    c->missed.until_s = earlier(c->missed.until_s, now_s);
+    missed_end_by(&c->missed, now_s);
     c->round_until_s = earlier(c->round_until_s, now_s);
     c->round_s = earlier(c->round_s, now_s + c->pause_s);
     if (has_planned_round(c) && now_s >= c->round_s)
@@ -109,5 +115,5 @@ void catch_up_tick(struct catch_up *c, int64_t now_s)
 void catch_up_repaired(struct catch_up *c, const struct missed_writes *repaired)
 {
     if (missed_covers(repaired, &c->missed))
-        c->missed.since_s = c->round_until_s = 0;
+        c->missed.since_us = c->round_until_s = 0;
 }

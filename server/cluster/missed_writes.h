@@ -1,6 +1,6 @@
 /* Writes that a replica may lack and that no hint will bring. One record of fixed size stands for
  * any number of them. server/control/missed-writes.md follows a record from the coordinator to the
- * repair that ends it. All times are wall seconds. */
+ * repair that ends it. All times are those of the wall clock. */
 #ifndef SERVER_CLUSTER_MISSED_WRITES_H
 #define SERVER_CLUSTER_MISSED_WRITES_H
 
@@ -11,8 +11,8 @@ struct missed_writes {
     uint16_t member;
     /* A set of missed_keyspace() bits. Keyspaces that share a bit are repaired together. */
     uint64_t keyspaces;
-    /* When the first and the last write were missed. since_s is 0 once they have been repaired. */
-    int64_t since_s, until_s;
+    /* When the first and the last write were missed. since_us is 0 once they have been repaired. */
+    int64_t since_us, until_s;
 };
 #define MISSED_ALL_KEYSPACES UINT64_MAX
 
@@ -24,6 +24,8 @@ uint64_t missed_keyspace(struct bytes name);
 bool missed_covers(const struct missed_writes *a, const struct missed_writes *b);
 /* Extends `into` to cover `m`. If `into` has been repaired, it is replaced. */
 void missed_merge(struct missed_writes *into, const struct missed_writes *m);
+/* Corrects the times that are later than last_s, which a wrong clock has given. */
+void missed_end_by(struct missed_writes *m, int64_t last_s);
 void missed_put(struct buf *out, const struct missed_writes *m);
 /* Returns false at the end of the bytes, or if they are malformed. */
 bool missed_read(struct cur *in, struct missed_writes *out);

@@ -112,6 +112,8 @@ struct member {
     bool is_passed;
     /* Since when it says that it may lack writes for which there are no hints; or 0. */
     int64_t missed_since_s;
+    /* The time of the first such write, by what it says or by this node's record of it; or 0. */
+    struct wall_us first_missed;
     /* When this node found that the member is down. 0: it is up, or nobody knows. */
     struct mono_us down_since;
     /* When this node found that it is back, or came back itself, if not long ago; else 0. */

@@ -65,7 +65,7 @@ static enum member_lacks lacks_of(struct bytes said)
 void keeps_note(const struct control *c, struct member *m)
 {
     m->keeps_hints = gossip_value(c->gossip, &m->host_id, GOSSIP_KEEPS).n > 0;
-    m->missed_since_s = missed_since_s(c, m);
+    missed_note_member(c, m);
     m->lacks = lacks_of(gossip_value(c->gossip, &m->host_id, GOSSIP_LACKS));
 }
 

@@ -10,7 +10,7 @@
 #define KEY "control/missed"
 
 enum {
-    FORMAT_VERSION = 1,
+    FORMAT_VERSION = 2,
     REVIEW_US = 500 * 1000,
     ANNOUNCED_BYTES_MAX = GOSSIP_VALUE_MAX / 2,
     /* A hint can be this old when its shard first reports it. */
@@ -20,8 +20,12 @@ enum {
 static void add_now(struct control *c, struct missed_list *l, member_number member,
                     uint64_t keyspaces)
 {
-    int64_t now_s = wall_s(c->now.wall);
-    missed_add(l, &(struct missed_writes){member, keyspaces, now_s, now_s});
+    missed_add(l, &(struct missed_writes){member, keyspaces, c->now.wall.us, wall_s(c->now.wall)});
+}
+
+static int64_t since_s(const struct missed_writes *x)
+{
+    return wall_s((struct wall_us){x->since_us});
 }
 
 /* Sets *own to the member's own record, and returns a cursor at its records about others. */
@@ -60,8 +64,8 @@ static void follow_kept(struct control *c, const struct message_keeps *m)
         lost.keyspaces = m->news.has_damage ? MISSED_ALL_KEYSPACES : 0;
         if (keeps_none_for(c, lost.member)) {
             kept->items[i] = kept->items[--kept->count];
-            lost.keyspaces |=
-                keyspaces_expired_after(c->view->schema, lost.until_s - lost.since_s + KEPT_LATE_S);
+            lost.keyspaces |= keyspaces_expired_after(c->view->schema,
+                                                      lost.until_s - since_s(&lost) + KEPT_LATE_S);
         }
         const struct member *member = view_member(c->view, lost.member);
         if (lost.keyspaces == 0 || member == NULL)
@@ -106,8 +110,7 @@ static void drop_taken(struct control *c, int64_t now_s)
     for (uint32_t i = l->count; i-- > 0;) {
         struct missed_writes *x = &l->items[i], own = {0};
         const struct member *m = view_member(c->view, x->member);
-        x->until_s = x->until_s < now_s ? x->until_s : now_s;
-        x->since_s = x->since_s < x->until_s ? x->since_s : x->until_s;
+        missed_end_by(x, now_s);
         if (m == view_self(c->view))
             catch_up_take(&c->missed.own, x, now_s);
         else if (m)
@@ -123,7 +126,7 @@ static void take_announced(struct control *c, int64_t now_s)
     struct missed_writes all = {0}, x;
     for (uint32_t i = 0; i < v->members_count; i++)
         for (struct cur in = announced_by(c, &v->members[i], &x); missed_read(&in, &x);)
-            if (x.member == view_self(v)->number && x.since_s)
+            if (x.member == view_self(v)->number && x.since_us)
                 missed_merge(&all, &x);
     catch_up_take(&c->missed.own, &all, now_s);
 }
@@ -134,7 +137,7 @@ static void put_others(const struct control *c, bool are_up, size_t bytes_max, s
 {
     for (uint32_t i = 0; i < c->missed.others.count && out->n < bytes_max; i++) {
         struct missed_writes x = c->missed.others.items[i];
-        x.until_s = are_up ? x.until_s : x.since_s;
+        x.until_s = are_up ? x.until_s : since_s(&x);
         if (view_member(c->view, x.member)->up == are_up)
             missed_put(out, &x);
     }
@@ -176,7 +179,7 @@ static void review(struct control *c)
     struct catch_up *own = &c->missed.own;
     struct arena a;
     int64_t now_s = wall_s(c->now.wall);
-    bool was_behind = own->missed.since_s;
+    bool was_behind = own->missed.since_us;
     c->missed.due.us = c->now.mono.us + REVIEW_US;
     if (c->view == NULL || view_self(c->view) == NULL)
         return;
@@ -189,11 +192,11 @@ static void review(struct control *c)
         catch_up_repaired(own, &own->missed);
     }
     catch_up_tick(own, now_s);
-    if (own->missed.since_s && !was_behind)
+    if (own->missed.since_us && !was_behind)
         control_log(c, EVENT_HINTS, EVENT_WARN,
                     "this node may lack writes of the last %lld s, for which there are no hints; "
                     "its repair is due in %lld s",
-                    (long long)(now_s - own->missed.since_s), (long long)(own->round_s - now_s));
+                    (long long)(now_s - since_s(&own->missed)), (long long)(own->round_s - now_s));
     arena_init(&a, 0);
     save(c, &a);
     struct bytes records = encode_records(c, ANNOUNCED_BYTES_MAX, &a);
@@ -223,26 +226,30 @@ void missed_take(struct control *c, const struct message_keeps *m)
 
 void missed_repaired(struct control *c, const struct missed_writes *repaired)
 {
-    bool was_behind = c->missed.own.missed.since_s;
+    bool was_behind = c->missed.own.missed.since_us;
     catch_up_repaired(&c->missed.own, repaired);
-    if (was_behind && c->missed.own.missed.since_s == 0)
+    if (was_behind && c->missed.own.missed.since_us == 0)
         control_log(c, EVENT_HINTS, EVENT_INFO,
                     "this node has been repaired, and no longer lacks writes");
     review(c);
 }
 
-int64_t missed_since_s(const struct control *c, const struct member *m)
+void missed_note_member(const struct control *c, struct member *m)
 {
     struct missed_writes own = c->missed.own.missed;
+    const struct missed_writes *untold = missed_find(&c->missed.others, m->number);
     if (!control_is_self(c, &m->host_id))
         announced_by(c, m, &own);
-    return own.since_s;
+    m->missed_since_s = since_s(&own);
+    if (untold)
+        missed_merge(&own, untold);
+    m->first_missed.us = own.since_us;
 }
 
 int64_t control_missed_since_s(const struct control *c, const struct member *m)
 {
     const struct missed_writes *x = missed_find(&c->missed.others, m->number);
-    return m->missed_since_s || x == NULL ? m->missed_since_s : x->since_s;
+    return m->missed_since_s || x == NULL ? m->missed_since_s : since_s(x);
 }
 
 void missed_load(struct control *c)

@@ -361,8 +361,8 @@ void missed_tick(struct control *c);
 /* Is called after keeps_take(). */
 void missed_take(struct control *c, const struct message_keeps *m);
 void missed_repaired(struct control *c, const struct missed_writes *repaired);
-/* Returns what the member itself says. */
-int64_t missed_since_s(const struct control *c, const struct member *m);
+/* Sets what a new view says about the writes that the member has missed. */
+void missed_note_member(const struct control *c, struct member *m);
 /* Puts this node's record into a new view, and looks for members that are gone. */
 void missed_note_view(struct control *c, const struct view *was, struct view *is);
 

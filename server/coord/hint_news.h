@@ -32,7 +32,7 @@ static inline void hint_lost(struct coord_env *e, member_number member, const st
                &(struct missed_writes){
                    .member = member,
                    .keyspaces = t ? missed_keyspace(t->keyspace) : MISSED_ALL_KEYSPACES,
-                   .since_s = wall_s(wall_s(written) > 0 ? written : e->now.wall),
+                   .since_us = wall_s(written) > 0 ? written.us : e->now.wall.us,
                    .until_s = wall_s(e->now.wall)});
 }
 

@@ -167,8 +167,9 @@ static void lose_hint(const struct spread *s, const struct part *p, member_numbe
         e->metrics.hints_failed++;
         hint_count(e, member, fate);
     }
-    if (p->all.count > 1)
-        hint_lost(e, member, &p->mutation->table->id, e->now.wall);
+    struct mutation m;
+    if (p->all.count > 1 && mutation_decode(p->mutation->bytes, &m) == OK)
+        hint_lost(e, member, &p->mutation->table->id, m.created);
 }
 
 /* When a datacenter is lost, all that it had not answered becomes hints at once. A shard stores

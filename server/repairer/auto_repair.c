@@ -629,7 +629,7 @@ static void tick(struct part *p)
         look_at_latency(a);
     if (now.us >= a->refresh_due.us)
         auto_repair_refresh(a);
-    if (env_of(a)->view->catch_up.missed.since_s && a->epoch == env_of(a)->view->epoch &&
+    if (env_of(a)->view->catch_up.missed.since_us && a->epoch == env_of(a)->view->epoch &&
         !members_change(a) && now.us >= a->missed_due.us)
         follow_missed(a);
     if (now.us >= schedule_deadline(a->schedule).us)

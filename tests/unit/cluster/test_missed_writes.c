@@ -11,7 +11,7 @@ enum { START_S = 1700000000, DAY_S = 86400 };
 
 static void miss(struct catch_up *c, uint64_t keyspaces, int64_t at_s, int64_t now_s)
 {
-    catch_up_take(c, &(struct missed_writes){1, keyspaces, at_s, at_s}, now_s);
+    catch_up_take(c, &(struct missed_writes){1, keyspaces, at_s * 1000000, at_s}, now_s);
 }
 
 static void test_a_record_ends_only_if_all_of_it_is_repaired(void **state)
@@ -23,11 +23,11 @@ static void test_a_record_ends_only_if_all_of_it_is_repaired(void **state)
         struct missed_writes checked = c.missed;
         miss(&c, 2, START_S + later_s, START_S + 5);
         catch_up_repaired(&c, &checked);
-        assert_int_equal(c.missed.since_s, START_S);
+        assert_int_equal(c.missed.since_us, START_S * INT64_C(1000000));
     }
     catch_up_repaired(&c, &c.missed);
     miss(&c, 1, START_S, START_S + 50); /* a dead coordinator still announces it */
-    assert_int_equal(c.missed.since_s, 0);
+    assert_int_equal(c.missed.since_us, 0);
     miss(&c, 4, START_S + 60, START_S + 60);
     assert_int_equal(c.missed.keyspaces, 4);
 }
@@ -50,7 +50,7 @@ static void test_rounds_become_rare_and_end(void **state)
             catch_up_repaired(&c, &c.missed);
         }
         assert_in_range(rounds, 6, 16);
-        assert_int_equal(c.missed.since_s, 0);
+        assert_int_equal(c.missed.since_us, 0);
         miss(&c, 1, START_S + 2 * DAY_S, START_S + 2 * DAY_S);
         assert_int_equal(c.round_s, START_S + 2 * DAY_S + CATCH_UP_DELAY_S);
     }
@@ -73,8 +73,8 @@ static void test_format(void **state)
     struct buf b = {0};
     struct missed_writes m = {2, missed_keyspace(bytes_str("123456789")), 4, 5};
     missed_put(&b, &m);
-    assert_int_equal(b.n, 18);
-    assert_memory_equal(b.p, "\0\2\0\0\0\0\0\0\0\10\0\0\0\4\0\0\0\5", b.n);
+    assert_int_equal(b.n, 22);
+    assert_memory_equal(b.p, "\0\2\0\0\0\0\0\0\0\10\0\0\0\0\0\0\0\4\0\0\0\5", b.n);
     for (size_t n = 0; n <= b.n; n++) {
         struct cur in = cur_of(bytes_of(b.p, n));
         assert_int_equal(missed_read(&in, &m), n == b.n);
