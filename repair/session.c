@@ -130,6 +130,7 @@ void repair_session_free(struct repair_session *s)
     spans_free(&s->below);
     spans_free(&s->leaves);
     spans_free(&s->suspects);
+    spans_free(&s->unsettled);
     token_times_free(&s->floors.times);
     buf_free(&s->floors_sent);
     free(s->slots);
@@ -154,6 +155,7 @@ static const char *const phase_names[] = {
     [PHASE_LEAVES] = "streaming ranges that are missing entirely",
     [PHASE_FLUSH_AGAIN] = "flushing writes that were in flight",
     [PHASE_SUMS_AGAIN] = "comparing Merkle trees again",
+    [PHASE_OLDER] = "comparing older writes",
     [PHASE_PARTS] = "comparing parts of leaves",
     [PHASE_ROWS] = "comparing rows",
     [PHASE_FLUSH_ROWS] = "flushing repaired rows",
@@ -173,14 +175,17 @@ void repair_session_progress(const struct repair_session *s, struct repair_progr
     static const uint8_t begins[] = {
         [PHASE_PREPARE] = 0, [PHASE_FLUSH] = 2,   [PHASE_HOLD] = 5,         [PHASE_TABLES] = 7,
         [PHASE_SUMS] = 10,   [PHASE_LEAVES] = 15, [PHASE_FLUSH_AGAIN] = 20, [PHASE_SUMS_AGAIN] = 25,
-        [PHASE_PARTS] = 27,  [PHASE_ROWS] = 30,   [PHASE_FLUSH_ROWS] = 95,  [PHASE_HEAL] = 96,
-        [PHASE_CHECK] = 97,  [PHASE_SETTLE] = 97, [PHASE_CONFIRM] = 98,     [PHASE_RAISE] = 98,
-        [PHASE_ERASE] = 98,  [PHASE_END] = 99,    [PHASE_OVER] = 100};
+        [PHASE_OLDER] = 26,  [PHASE_PARTS] = 27,  [PHASE_ROWS] = 30,        [PHASE_FLUSH_ROWS] = 95,
+        [PHASE_HEAL] = 96,   [PHASE_CHECK] = 97,  [PHASE_SETTLE] = 97,      [PHASE_CONFIRM] = 98,
+        [PHASE_RAISE] = 98,  [PHASE_ERASE] = 98,  [PHASE_END] = 99,         [PHASE_OVER] = 100};
     out->percent = begins[s->phase];
     if (s->phase == PHASE_LEAVES)
         out->percent = (uint16_t)(15 + 5 * s->empty_next / s->empty.count);
     if (s->phase == PHASE_ROWS && s->leaves.count)
-        out->percent = (uint16_t)(30 + 65 * s->leaf_next / s->leaves.count);
+        out->percent = (uint16_t)(30 + 65 * recent_progress(s, (double)s->leaf_next /
+                                                                   (double)s->leaves.count));
+    if (s->phase < PHASE_ROWS && s->passes_done)
+        out->percent = (uint16_t)(30 + 65 * recent_progress(s, 0));
 }
 
 void repair_session_outcome(const struct repair_session *s, struct repair_outcome *out)
@@ -469,7 +474,7 @@ static void begin_sums(struct repair_session *s, enum phase phase, struct spans 
     struct spans list = *of;
     *of = (struct spans){0};
     s->phase = phase;
-    sums_begin(s, &list, phase == PHASE_SUMS_AGAIN);
+    sums_begin(s, &list, phase == PHASE_SUMS_AGAIN || phase == PHASE_OLDER);
     spans_free(&list);
 }
 
@@ -477,6 +482,26 @@ static void begin_rows(struct repair_session *s)
 {
     s->phase = PHASE_ROWS;
     entries_begin(s);
+}
+
+/* The first pass over recent entries expects few of them, which are not worth a look at parts. */
+static void begin_parts_or_rows(struct repair_session *s)
+{
+    bool divides = s->leaf_parts > 1 && (s->since_us == 0 || s->passes_done > 0);
+    s->span_entries = s->o.leaf_entries / (divides ? s->leaf_parts : 1);
+    if (divides)
+        begin_sums(s, PHASE_PARTS, &s->leaves);
+    else
+        begin_rows(s);
+}
+
+static void begin_pass(struct repair_session *s)
+{
+    recent_begin_pass(s);
+    if (s->since_us)
+        begin_sums(s, PHASE_OLDER, &s->leaves);
+    else
+        begin_parts_or_rows(s);
 }
 
 /* In bulk first, as the flush behind it is needed for the others anyway. */
@@ -534,22 +559,25 @@ void repair_session_advance(struct repair_session *s)
         }
         break;
     case PHASE_SUMS_AGAIN:
-        s->progress.leaves_differed = s->leaves.count;
+        if (s->passes_done == 0)
+            s->progress.leaves_differed = s->leaves.count;
         if (s->leaves.count == 0)
             floors_settle_or_end(s);
-        else if (s->leaf_parts > 1)
-            begin_sums(s, PHASE_PARTS, &s->leaves);
         else
-            begin_rows(s);
+            begin_pass(s);
+        break;
+    case PHASE_OLDER:
+        recent_take_older(s);
+        begin_parts_or_rows(s);
         break;
     case PHASE_PARTS:
-        sums_suspect(s);
-        if (s->leaves.count)
-            begin_rows(s);
-        else
-            check_or_end(s);
+        if (s->since_us == 0)
+            sums_suspect(s);
+        begin_rows(s);
         break;
-    case PHASE_ROWS: repair_session_begin_phase(s, PHASE_FLUSH_ROWS); break;
+    case PHASE_ROWS:
+        repair_session_begin_phase(s, recent_end_pass(s) ? PHASE_FLUSH_AGAIN : PHASE_FLUSH_ROWS);
+        break;
     case PHASE_FLUSH_ROWS: s->phase = PHASE_HEAL; break;
     case PHASE_HEAL:
         if (entries_done(s))
@@ -589,7 +617,8 @@ static void pump(struct repair_session *s, struct now now)
 {
     for (enum phase before = PHASE_OVER; before != s->phase;) {
         before = s->phase;
-        if (s->phase == PHASE_SUMS || s->phase == PHASE_SUMS_AGAIN || s->phase == PHASE_PARTS) {
+        if (s->phase == PHASE_SUMS || s->phase == PHASE_SUMS_AGAIN || s->phase == PHASE_OLDER ||
+            s->phase == PHASE_PARTS) {
             sums_pump(s);
         } else if (s->phase == PHASE_LEAVES) {
             leaves_pump(s, now);

@@ -17,6 +17,9 @@
  *                   ROWS of those from the participants that have them ──▶ merged ──▶ WRITE to those that have something else
  *                                                                                 ──▶ HEAL those that were damaged
  *
+ * If the driver knows since when the participants may differ, the leaves are first compared only in
+ * their recent entries: see session_recent.c.
+ *
  * Data that one of two participants has, and of which this node has nothing, is streamed in bulk
  * (LEAVES) before the second flush.
  *
@@ -41,6 +44,8 @@
 #include "repair/wire.h"
 
 struct repair_session;
+
+enum { REPAIR_HINTS_MAX = 2 };
 
 struct repair_session_options {
     struct uuid id, parent;
@@ -67,6 +72,9 @@ struct repair_session_options {
     /* Every participant recomputes its leaves from what is stored, before sums are asked for */
     bool full;
     uint32_t leaf_entries; /* about how many entries a leaf has; 0: few, or not known */
+    /* Write timestamps since which the participants may differ, the latest first; 0 ends the list.
+     * They only affect the cost. With any, all participants must know FEATURE_RECENT. */
+    int64_t since_us[REPAIR_HINTS_MAX];
     /* There are two participants, and the other one knows LEAVES: what only that one has is copied
      * in bulk */
     bool in_bulk;

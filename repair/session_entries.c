@@ -55,6 +55,8 @@ static void lane_begin(struct repair_session *s, struct lane *l)
     size_t max = s->leaves.count / s->lanes_count + 1;
     if (max > LANE_LEAVES)
         max = LANE_LEAVES;
+    if (max * s->span_entries > LANE_ENTRIES)
+        max = s->span_entries < LANE_ENTRIES ? LANE_ENTRIES / s->span_entries : 1;
     size_t left = s->leaves.count - s->leaf_next, end = s->leaf_next + (left < max ? left : max);
     *l = (struct lane){.used = true,
                        .leaf = s->leaf_next,
@@ -87,12 +89,14 @@ static void stream_ask(struct repair_session *s, struct lane *l, size_t part)
         keep(&st->ck, &st->last.ck);
     }
     st->out = true;
-    repair_session_send(s, OWNER_ENTRIES, part, (uint32_t)(l - s->lanes),
-                        &(struct repair_message){.kind = REPAIR_ENTRIES,
-                                                 .ranges = s->leaves.items + l->leaf,
-                                                 .ranges_count = l->leaf_end - l->leaf,
-                                                 .position = buf_bytes(&st->position),
-                                                 .bytes_max = s->chunk_bytes});
+    repair_session_send(
+        s, OWNER_ENTRIES, part, (uint32_t)(l - s->lanes),
+        &(struct repair_message){.kind = s->since_us ? REPAIR_RECENT_ENTRIES : REPAIR_ENTRIES,
+                                 .since_us = s->since_us,
+                                 .ranges = s->leaves.items + l->leaf,
+                                 .ranges_count = l->leaf_end - l->leaf,
+                                 .position = buf_bytes(&st->position),
+                                 .bytes_max = s->chunk_bytes});
 }
 
 void entries_reply(struct repair_session *s, uint32_t lane, size_t part, struct bytes body)
@@ -124,7 +128,7 @@ static bool stream_next(struct repair_session *s, struct lane *l, size_t part)
     bool bad = st->it.cur.bad;
     if (st->has) {
         bad |= st->cur.token.value <= l->after.value || st->cur.token.value > l->to.value;
-        bad |= st->cur.pk.n == 0;
+        bad |= st->cur.pk.n == 0 || (st->cur.damaged && s->since_us);
         bad |= st->any && tree_entry_compare(&st->last, &st->cur) >= 0;
         st->last = st->cur;
         st->any = true;
@@ -194,7 +198,7 @@ static bool lane_differs(const struct repair_session *s, const struct lane *l,
 static void lane_leaves(struct repair_session *s, struct lane *l, const struct token *t)
 {
     while (l->leaf < l->leaf_end && (!t || s->leaves.items[l->leaf].to.value < t->value)) {
-        if (!l->leaf_differs) {
+        if (!l->leaf_differs && s->since_us == 0) {
             struct repair_range *leaf = &s->leaves.items[l->leaf];
             struct spans *list = &s->suspects;
             struct repair_range *last = list->count ? &list->items[list->count - 1] : NULL;

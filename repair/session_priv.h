@@ -1,7 +1,8 @@
 /* The inside of a repair session, for its own files: session.c (phases, requests, the outcome),
  * session_sums.c (which leaves differ), session_leaves.c (those that are empty here, copied in
  * bulk), session_entries.c (which entries of them), session_rows.c
- * (their rows, merged and written), session_floors.c (Paxos floors). */
+ * (their rows, merged and written), session_recent.c (passes over recent entries), session_floors.c
+ * (Paxos floors). */
 #ifndef REPAIR_SESSION_PRIV_H
 #define REPAIR_SESSION_PRIV_H
 
@@ -19,6 +20,7 @@ enum phase {
     PHASE_LEAVES,
     PHASE_FLUSH_AGAIN,
     PHASE_SUMS_AGAIN,
+    PHASE_OLDER,
     PHASE_PARTS,
     PHASE_ROWS,
     PHASE_FLUSH_ROWS, /* what was written is durable, and damage may be taken for healed */
@@ -83,9 +85,9 @@ struct spans {
 
 struct sums_batch {
     bool used;
-    struct token *bounds;
-    size_t count;          /* of sums */
-    bool *gaps;            /* sums that only lie between others */
+    size_t count; /* of sums */
+    /* One for each sum. It is empty for a sum that only lies between others. */
+    struct repair_range *ranges;
     struct tree_sum *sums; /* of participant i: at i * count */
     uint64_t got;          /* a bit a participant */
 };
@@ -165,6 +167,9 @@ enum {
     FAN_OUT = 64,
     LANES_MAX = 32,
     LANE_LEAVES = 256,
+    /* Each shard lists from the first leaf of a lane that it has. If those are large, all but one
+     * shard's list is thrown away. */
+    LANE_ENTRIES = 16 * 1024,
     WORKS_MAX = 512,
     WORK_KEYS_MAX = 512,
     HEALS_WINDOW = 8,
@@ -205,6 +210,12 @@ struct repair_session {
         phase_first; /* phase_first: the ranges themselves, not yet parts of them */
     struct sums_batch batches[SUMS_WINDOW];
     size_t sums_out;
+    /* The number of passes over recent entries that have ended, and the timestamp of the one under
+     * way. That is 0 while all entries are compared. */
+    size_t passes_done;
+    int64_t since_us;
+    /* The leaves of that pass whose older entries differ too. */
+    struct spans unsettled;
     /* Ranges of which only the other participant has something. They are copied in bulk, unless it
      * is found that some of it cannot be read there. */
     struct spans empty;
@@ -216,7 +227,8 @@ struct repair_session {
     struct leaves_lane leaves_lanes[LEAVES_LANES_MAX];
     size_t leaves_lanes_count;
     /* Rows. */
-    size_t leaf_next; /* of leaves, not given to a lane yet */
+    size_t leaf_next;      /* of leaves, not given to a lane yet */
+    uint32_t span_entries; /* about how many entries each of `leaves` has */
     struct lane lanes[LANES_MAX];
     size_t lanes_count;
     struct work works[WORKS_MAX];
@@ -267,6 +279,16 @@ void sums_suspect(struct repair_session *s);
 void sums_pump(struct repair_session *s);
 void sums_reply(struct repair_session *s, uint32_t batch, size_t part, struct bytes body);
 void sums_free(struct repair_session *s);
+
+/* session_recent.c */
+/* Sets s->since_us for the next pass over s->leaves. */
+void recent_begin_pass(struct repair_session *s);
+/* Ends PHASE_OLDER. s->leaves then has all leaves of the pass again. */
+void recent_take_older(struct repair_session *s);
+/* Ends the pass. Returns true if another one must follow, whose leaves are then in s->leaves. */
+bool recent_end_pass(struct repair_session *s);
+/* Returns the progress, from 0 to 1, of all passes, when `done` of the current one is. */
+double recent_progress(const struct repair_session *s, double done);
 
 /* session_floors.c */
 /* The replicas are equal now: begins SETTLE if the floors are to rise, else END. */

@@ -120,42 +120,53 @@ static bool may_bridge(const struct repair_session *s, struct token after, struc
     return r && to.value <= r->to.value;
 }
 
-static void ask_for_sums(struct repair_session *s, uint32_t index)
+/* Puts the next parts into out, with the gaps between them, and returns their number. Only a
+ * request for whole sums needs ranges that touch. */
+static size_t take_parts(struct repair_session *s, struct repair_range *out)
 {
-    struct sums_batch *b = &s->batches[index];
-    struct token bounds[REPAIR_SUMS_MAX + 1];
-    bool gaps[REPAIR_SUMS_MAX] = {false};
     struct repair_range part;
     size_t count = 0;
     while (count < REPAIR_SUMS_MAX && next_part(s, &part, is_whole(s))) {
-        if (count && part.after.value != bounds[count].value) {
-            if (count + 1 == REPAIR_SUMS_MAX || !may_bridge(s, bounds[count], part.after))
+        if (count && s->since_us == 0 && part.after.value != out[count - 1].to.value) {
+            if (count + 1 == REPAIR_SUMS_MAX || !may_bridge(s, out[count - 1].to, part.after))
                 break;
-            gaps[count++] = true;
+            out[count++] = (struct repair_range){part.after, part.after};
         }
-        bounds[count] = part.after;
-        bounds[++count] = part.to;
+        out[count++] = part;
         take_part(s, &part);
     }
+    return count;
+}
+
+static void ask_for_sums(struct repair_session *s, uint32_t index)
+{
+    struct sums_batch *b = &s->batches[index];
+    struct repair_range ranges[REPAIR_SUMS_MAX];
+    struct token bounds[REPAIR_SUMS_MAX + 1];
+    size_t count = take_parts(s, ranges);
     *b = (struct sums_batch){.used = true, .count = count};
-    b->bounds = xmalloc((count + 1) * sizeof *b->bounds);
-    b->gaps = xmalloc(count * sizeof *b->gaps);
+    b->ranges = memcpy(xmalloc(count * sizeof *ranges), ranges, count * sizeof *ranges);
     b->sums = xcalloc(count * s->parts_count, sizeof *b->sums);
-    memcpy(b->bounds, bounds, (count + 1) * sizeof *bounds);
-    memcpy(b->gaps, gaps, count * sizeof *gaps);
     s->sums_out += count;
+    bounds[0] = b->ranges[0].after;
+    for (size_t i = 0; i < count; i++)
+        bounds[i + 1] = ranges[i].to;
+    struct repair_message m = {.kind = s->since_us == 0          ? REPAIR_SUMS
+                                       : s->phase == PHASE_OLDER ? REPAIR_OLDER_SUMS
+                                                                 : REPAIR_RECENT_SUMS,
+                               .bounds = bounds,
+                               .bounds_count = count + 1,
+                               .ranges = ranges,
+                               .ranges_count = count,
+                               .since_us = s->since_us};
     for (size_t i = 0; i < s->parts_count; i++)
-        repair_session_send(s, OWNER_SUMS, i, index,
-                            &(struct repair_message){.kind = REPAIR_SUMS,
-                                                     .bounds = b->bounds,
-                                                     .bounds_count = count + 1});
+        repair_session_send(s, OWNER_SUMS, i, index, &m);
 }
 
 static void batch_free(struct repair_session *s, struct sums_batch *b)
 {
     s->sums_out -= b->count;
-    free(b->bounds);
-    free(b->gaps);
+    free(b->ranges);
     free(b->sums);
     *b = (struct sums_batch){0};
 }
@@ -224,14 +235,14 @@ void sums_suspect(struct repair_session *s)
 static void compare(struct repair_session *s, struct sums_batch *b)
 {
     for (size_t i = 0; i < b->count; i++) {
+        struct token after = b->ranges[i].after, to = b->ranges[i].to;
         bool same = true;
-        if (b->gaps[i])
+        if (after.value == to.value)
             continue;
         for (size_t p = 1; p < s->parts_count; p++)
             same &= tree_sum_equal(b->sums[i], b->sums[p * b->count + i]);
         if (same)
             continue;
-        struct token after = b->bounds[i], to = b->bounds[i + 1];
         /* A leaf alone may only lack what is in flight: see the second flush. */
         if (s->in_bulk && s->phase == PHASE_SUMS && tree_sum_is_zero(b->sums[i]) &&
             !is_leaf(after, to)) {

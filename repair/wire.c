@@ -129,6 +129,14 @@ void repair_message_put(struct buf *out, const struct repair_message *m)
         break;
     case REPAIR_SUMS: put_bounds(out, m->bounds, m->bounds_count); break;
     case REPAIR_TAKE: buf_put_bytes(out, m->mutations); break;
+    case REPAIR_OLDER_SUMS:
+    case REPAIR_RECENT_SUMS:
+        buf_varint(out, (uint64_t)m->since_us);
+        put_ranges(out, m->ranges, m->ranges_count);
+        break;
+    case REPAIR_RECENT_ENTRIES:
+        buf_varint(out, (uint64_t)m->since_us);
+        __attribute__((fallthrough));
     case REPAIR_LEAVES:
     case REPAIR_ENTRIES:
         buf_varint(out, m->bytes_max);
@@ -236,6 +244,12 @@ static void cur_entries(struct cur *c, struct arena *a, struct repair_message *m
     cur_ranges(c, a, m);
 }
 
+static void cur_since(struct cur *c, struct repair_message *m)
+{
+    m->since_us = (int64_t)cur_varint(c);
+    c->bad |= m->since_us <= 0;
+}
+
 err_t repair_message_decode(struct bytes b, struct arena *a, struct repair_message *out)
 {
     struct cur c = cur_of(b);
@@ -254,6 +268,13 @@ err_t repair_message_decode(struct bytes b, struct arena *a, struct repair_messa
         out->bounds = cur_bounds(&c, a, REPAIR_SUMS_MAX + 1, false, &out->bounds_count);
         break;
     case REPAIR_TAKE: out->mutations = cur_take(&c, cur_left(&c)); break;
+    case REPAIR_OLDER_SUMS:
+    case REPAIR_RECENT_SUMS:
+        cur_since(&c, out);
+        cur_ranges(&c, a, out);
+        c.bad |= out->ranges_count > REPAIR_SUMS_MAX;
+        break;
+    case REPAIR_RECENT_ENTRIES: cur_since(&c, out); __attribute__((fallthrough));
     case REPAIR_LEAVES:
     case REPAIR_ENTRIES: cur_entries(&c, a, out); break;
     case REPAIR_ROWS: out->bytes_max = cur_varint(&c); __attribute__((fallthrough));

@@ -44,6 +44,13 @@
  *            FEATURE_WHOLE_REPAIRS), frozen_s zigzag → nothing: records the fact where it counts,
  *            lets go of everything
  *
+ * Only to participants that know FEATURE_RECENT. `since` is a positive timestamp, as a varint:
+ *
+ *   OLDER_SUMS      since, ranges → 16 bytes each: the sum of a range less its recent entries
+ *                   (storage/repair_view.h)
+ *   RECENT_SUMS     since, ranges → 16 bytes each: the sum of those entries
+ *   RECENT_ENTRIES  since, then as ENTRIES → as ENTRIES, but only those entries
+ *
  * Only for a table of rounds, once FEATURE_FLOORS is in force:
  *
  *   FLOORS   floors (floors.h), or nothing → the participant's wall second zigzag, floors: stores
@@ -65,7 +72,10 @@ enum repair_kind {
     REPAIR_TABLES, /* likewise: FEATURE_MANY_TABLES */
     REPAIR_FLOORS,
     REPAIR_SETTLE,
-    REPAIR_ERASE
+    REPAIR_ERASE,
+    REPAIR_OLDER_SUMS,
+    REPAIR_RECENT_SUMS,
+    REPAIR_RECENT_ENTRIES
 };
 
 enum {
@@ -125,6 +135,7 @@ struct repair_message {
     const struct repair_table *tables; /* TABLES: at least one */
     size_t tables_count;
     struct bytes floors; /* FLOORS */
+    int64_t since_us;    /* OLDER_SUMS, RECENT_SUMS, RECENT_ENTRIES */
 };
 void repair_message_put(struct buf *out, const struct repair_message *m);
 /* ERR_CORRUPT when anything is malformed, out of order or over a limit above. */

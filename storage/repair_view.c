@@ -6,6 +6,7 @@
 
 #include "cql/data/reconcile.h"
 #include "storage/level/entry_scan.h"
+#include "storage/level/entry_times.h"
 #include "storage/level/hash_tree.h"
 #include "storage/store_priv.h"
 
@@ -14,6 +15,9 @@
 
 /* A call that finds nothing to tell still ends. */
 enum { SCANNED_MAX = 65536 };
+/* A search for recent entries mostly finds nothing, so it ends sooner. It counts each entry, each
+ * piece that it skips, and so much for each range. */
+enum { RECENT_SCANNED_MAX = 4096, RANGE_WORK = 32 };
 
 void tree_position_free(struct tree_position *p)
 {
@@ -103,6 +107,27 @@ static void scan_from(struct entry_scan *scan, const struct level_view *v,
         entry_scan_begin(scan, v, after, to);
 }
 
+static bool is_wanted(const struct entry_scan *scan, const struct scan_entry *e)
+{
+    return scan->since_us == 0 ||
+           (e->state == SCAN_GOOD && entry_stamp(e->kind, e->payload) >= scan->since_us);
+}
+
+/* The hash of the partition that a scan is in. It is made when it is first needed. */
+struct lazy_partition {
+    bool is_made;
+    struct atom_partition hash;
+};
+
+static const struct atom_partition *partition_of(struct lazy_partition *p, const struct table *t,
+                                                 const struct scan_entry *e)
+{
+    if (!p->is_made)
+        p->hash = atom_partition_of(&t->id, e->pk);
+    p->is_made = true;
+    return &p->hash;
+}
+
 /* --- Sums ------------------------------------------------------------------------------------- */
 
 /* What cannot be read: nobody else has this. */
@@ -136,7 +161,7 @@ static bool entry_sum(struct scan_entry *e, const struct atom_partition *p, cons
 struct sum_task {
     const struct tree_view *view;
     const struct table *table;
-    int64_t horizon_s;
+    int64_t horizon_s, since_us;
     uint64_t salt, work, work_max;
     struct tree_position *pos;
 };
@@ -153,21 +178,23 @@ static err_t sum_entries(struct sum_task *s, struct token after, struct token to
 {
     struct entry_scan scan = {0};
     struct bucket_sums scratch = {.rule = table_buckets(s->table)};
-    struct atom_partition partition = {0};
+    struct lazy_partition partition = {0};
     struct scan_entry e;
     err_t err = OK;
     scan_from(&scan, &s->view->level, s->pos, after, to);
+    scan.since_us = s->since_us;
     while ((err = entry_scan_next(&scan, &e)) == OK) {
         struct tree_sum sum;
-        if (e.new_partition)
-            partition = atom_partition_of(&s->table->id, e.pk);
-        if (entry_sum(&e, &partition, s->table, true, s->horizon_s, s->salt, &scratch, &sum))
+        partition.is_made &= !e.new_partition;
+        if (is_wanted(&scan, &e) && entry_sum(&e, partition_of(&partition, s->table, &e), s->table,
+                                              true, s->horizon_s, s->salt, &scratch, &sum))
             tree_sum_add(&s->pos->sum, sum);
-        if (++s->work >= s->work_max) {
+        if (++s->work + scan.skipped >= s->work_max) {
             position_set(s->pos, &e);
             break;
         }
     }
+    s->work += scan.skipped;
     entry_scan_end(&scan);
     bucket_sums_free(&scratch);
     if (err == ERR_NOT_FOUND) {
@@ -203,7 +230,7 @@ static err_t sum_leaves(struct sum_task *s, uint32_t first, uint32_t end)
 static err_t sum_range(struct sum_task *s, struct token after, struct token to, bool *done)
 {
     struct tree_position *pos = s->pos;
-    uint32_t leaves = s->view->leaves;
+    uint32_t leaves = s->since_us ? 0 : s->view->leaves;
     if (!pos->begun)
         behind_token(pos, after);
     while (pos->token.value < to.value || pos->kind != BEHIND_TOKEN) {
@@ -231,8 +258,9 @@ static err_t sum_range(struct sum_task *s, struct token after, struct token to, 
 }
 
 err_t store_tree_sums(struct store *s, const struct table *t, const struct token *bounds,
-                      size_t count, int64_t horizon_s, uint64_t salt, uint64_t work_max,
-                      struct tree_position *pos, struct tree_sum *sums, bool *more)
+                      size_t count, int64_t horizon_s, int64_t since_us, uint64_t salt,
+                      uint64_t work_max, struct tree_position *pos, struct tree_sum *sums,
+                      bool *more)
 {
     struct tree_view v;
     bool has, done = true;
@@ -241,6 +269,7 @@ err_t store_tree_sums(struct store *s, const struct table *t, const struct token
     struct sum_task task = {.view = &v,
                             .table = t,
                             .horizon_s = horizon_s,
+                            .since_us = since_us,
                             .salt = salt,
                             .work_max = work_max,
                             .pos = pos};
@@ -261,7 +290,7 @@ err_t store_tree_sums(struct store *s, const struct table *t, const struct token
 /* --- Entries ---------------------------------------------------------------------------------- */
 
 err_t store_tree_entries(struct store *s, const struct table *t, struct token after,
-                         struct token to, int64_t horizon_s, size_t bytes_max,
+                         struct token to, int64_t horizon_s, int64_t since_us, size_t bytes_max,
                          struct tree_position *pos, struct buf *out, bool *more)
 {
     struct tree_view v;
@@ -274,19 +303,23 @@ err_t store_tree_entries(struct store *s, const struct table *t, struct token af
     }
     struct entry_scan scan = {0};
     struct bucket_sums scratch = {.rule = table_buckets(t)};
-    struct atom_partition partition = {0};
+    struct lazy_partition partition = {0};
     struct scan_entry e;
     struct tree_entry before;
     struct buf before_pk = {0}; /* e.pk is the scan's, until the next partition */
     bool begun = false;
     size_t start = out->n;
     scan_from(&scan, &v.level, pos, after, to);
-    for (uint64_t work = 1; (err = entry_scan_next(&scan, &e)) == OK; work++) {
+    scan.since_us = since_us;
+    uint64_t work_max = since_us ? RECENT_SCANNED_MAX : SCANNED_MAX;
+    pos->work += RANGE_WORK;
+    while ((err = entry_scan_next(&scan, &e)) == OK) {
         struct tree_sum sum;
-        if (e.new_partition)
-            partition = atom_partition_of(&t->id, e.pk);
-        if (e.state != SCAN_NAMELESS &&
-            entry_sum(&e, &partition, t, false, horizon_s, 0, &scratch, &sum)) {
+        partition.is_made &= !e.new_partition;
+        if (e.state != SCAN_NAMELESS && is_wanted(&scan, &e) &&
+            entry_sum(&e, partition_of(&partition, t, &e), t, false, horizon_s, 0, &scratch,
+                      &sum) &&
+            is_wanted(&scan, &e)) { /* it may have turned out to be damaged */
             struct tree_entry put = {.token = e.token,
                                      .pk = e.pk,
                                      .kind = (uint8_t)e.kind,
@@ -299,12 +332,13 @@ err_t store_tree_entries(struct store *s, const struct table *t, struct token af
             before = (struct tree_entry){.pk = buf_bytes(&before_pk)};
             begun = true;
         }
-        if (out->n - start >= bytes_max || work >= SCANNED_MAX) {
+        if (out->n - start >= bytes_max || ++pos->work + scan.skipped >= work_max) {
             position_set(pos, &e);
             *more = true;
             break;
         }
     }
+    pos->work = *more ? 0 : pos->work + scan.skipped;
     entry_scan_end(&scan);
     bucket_sums_free(&scratch);
     buf_free(&before_pk);

@@ -12,6 +12,8 @@
 enum {
     SUMS_WORK_MAX = 256,           /* entries a turn, of … */
     SUMS_RUNS_MAX = 64,            /* … so many runs of ranges */
+    RECENT_WORK_MAX = 1024,        /* entries and skipped pieces in a step, of … */
+    RECENT_STEPS_MAX = 16,         /* … so many in a turn */
     SMALL_ENTRIES_MAX = 16 * 1024, /* of a table in a shard that is summed among others */
     CHUNK_BYTES = 32 * 1024,       /* of entries or rows at once */
     TAKE_ROWS = 128,               /* written in a turn */
@@ -131,7 +133,11 @@ static uint64_t salt_of(const struct repair_shard *r)
 bool repair_shard_owns(const struct topology *t, uint16_t shard, struct token after,
                        struct token to)
 {
-    struct token first;
+    struct token first = {after.value + (after.value < to.value)};
+    /* Most ranges are single leaves, over which the shards only ascend. */
+    if (((uint64_t)first.value ^ (uint64_t)to.value) >> (63 - t->ignore_msb) >> 1 == 0 &&
+        after.value < to.value)
+        return topology_shard(t, first) <= shard && shard <= topology_shard(t, to);
     return token_shard_next(after, shard, t->shards, t->ignore_msb, &first) &&
            first.value <= to.value;
 }
@@ -155,13 +161,42 @@ static err_t sums_chunk(struct repair_shard *r, const struct table *t, struct me
         while (++end < count &&
                repair_shard_owns(topology, r->shard->id, a->bounds[end], a->bounds[end + 1]))
             ;
-        TRY(store_tree_sums(r->shard->store, t, a->bounds, end, cutoff_of(r, t, a), salt_of(r),
+        TRY(store_tree_sums(r->shard->store, t, a->bounds, end, cutoff_of(r, t, a), 0, salt_of(r),
                             SUMS_WORK_MAX, &m->at, m->sums, more));
         if (*more)
             return OK;
         m->at.range = end; /* also where nothing is stored */
     }
     *more = m->at.range < count;
+    return OK;
+}
+
+/* Each range takes two steps, which m->done counts. An older sum is the whole sum, from the first
+ * step, less the recent one from the second. */
+static err_t recent_sums_chunk(struct repair_shard *r, const struct table *t,
+                               struct message_repair *m, bool *more)
+{
+    const struct repair_ask *a = m->ask;
+    for (int steps = 0; m->done < 2 * a->ranges_count && steps < RECENT_STEPS_MAX; m->done++) {
+        const struct repair_range *x = &a->ranges[m->done / 2];
+        bool is_whole = m->done % 2 == 0;
+        struct tree_sum sum = {0};
+        if ((is_whole && a->kind == ASK_RECENT_SUMS) ||
+            !repair_shard_owns(&r->shard->node->topology, r->shard->id, x->after, x->to))
+            continue;
+        steps++;
+        m->at.range = 0;
+        TRY(store_tree_sums(r->shard->store, t, (struct token[]){x->after, x->to}, 1,
+                            cutoff_of(r, t, a), is_whole ? 0 : a->since_us, salt_of(r),
+                            RECENT_WORK_MAX, &m->at, &sum, more));
+        if (*more)
+            return OK;
+        if (is_whole || a->kind == ASK_RECENT_SUMS)
+            tree_sum_add(&m->sums[m->done / 2], sum);
+        else
+            tree_sum_subtract(&m->sums[m->done / 2], sum);
+    }
+    *more = m->done < 2 * a->ranges_count;
     return OK;
 }
 
@@ -188,8 +223,8 @@ static err_t sum_next_range(struct repair_shard *r, const struct table *t, struc
     int64_t horizon_s =
         horizon_of_range(s->horizons, t, x->after, x->to, wall_s(s->host.now.wall), NULL);
     m->at.range = 0;
-    return store_tree_sums(s->store, t, (struct token[]){x->after, x->to}, 1, horizon_s, salt_of(r),
-                           SUMS_WORK_MAX, &m->at, &m->sums[m->done], more);
+    return store_tree_sums(s->store, t, (struct token[]){x->after, x->to}, 1, horizon_s, 0,
+                           salt_of(r), SUMS_WORK_MAX, &m->at, &m->sums[m->done], more);
 }
 
 /* A large table would hold up the answer for all others, and then mostly be summed once more. */
@@ -252,7 +287,7 @@ static err_t range_chunk(struct repair_shard *r, const struct table *t, struct m
     const struct repair_ask *a = m->ask;
     if (a->kind == ASK_ENTRIES)
         return store_tree_entries(r->shard->store, t, x->after, x->to, cutoff_of(r, t, a),
-                                  bytes_max, &m->at, &m->bytes, &m->more);
+                                  a->since_us, bytes_max, &m->at, &m->bytes, &m->more);
     return store_tree_mutations(r->shard->store, t, x->after, x->to, cutoff_of(r, t, a),
                                 r->shard->host.now.wall, bytes_max, &m->at, &m->bytes, &m->done,
                                 &m->more);
@@ -316,6 +351,8 @@ static size_t work_on(struct repair_shard *r, struct message_repair *m)
         err = ERR_NOT_FOUND;
     else if (m->ask->kind == ASK_SUMS)
         err = sums_chunk(r, t, m, &more);
+    else if (m->ask->kind == ASK_OLDER_SUMS || m->ask->kind == ASK_RECENT_SUMS)
+        err = recent_sums_chunk(r, t, m, &more);
     else if (m->ask->kind == ASK_TABLES)
         err = tables_chunk(r, m, &more);
     else if (m->ask->kind == ASK_ENTRIES || m->ask->kind == ASK_LEAVES)
@@ -593,6 +630,8 @@ static void take_ask(struct repair_shard *r, struct message *m)
     case ASK_CHECK: ask_check(r, x); return;
     case ASK_TAKE: message_push(&r->takes, m); return;
     case ASK_SUMS:
+    case ASK_OLDER_SUMS:
+    case ASK_RECENT_SUMS:
     case ASK_TABLES:
     case ASK_ENTRIES:
     case ASK_LEAVES:

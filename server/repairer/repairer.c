@@ -359,6 +359,8 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
                        repair_plan_floors_obstacle(command_view(c)) == NULL;
     so.floor_age_s = command_floor_age_s(c);
     record_whole(c, piece->is_part, &so);
+    if (!so.full && repairer_group_knows(command_view(c), g, FEATURE_RECENT))
+        repairer_choose_hints(r, command_equal_until(c), &so);
     x->machine = repair_session_new(&so);
     x->due = true;
     list_push_back(&r->sessions, &x->item);

@@ -78,6 +78,7 @@ struct command {
     bool is_whole;
     int64_t frozen_s;
     int64_t bytes_per_s, fresh_s, floor_age_s, floor_s;
+    struct wall_us equal_until;
     enum repair_command_state state;
     err_t err;
     char error[ERROR_BYTES_MAX];
@@ -109,6 +110,11 @@ const struct view *command_view(const struct command *c)
 enum move_kind command_move(const struct command *c)
 {
     return c->move;
+}
+
+struct wall_us command_equal_until(const struct command *c)
+{
+    return c->equal_until;
 }
 
 int64_t command_floor_age_s(const struct command *c)
@@ -721,6 +727,7 @@ static struct command *command_new(struct repairer *r, const struct repairer_com
     c->bytes_per_s = q->bytes_per_s;
     c->has_own_pace = q->has_own_pace;
     c->fresh_s = q->fresh_s;
+    c->equal_until = q->equal_until;
     c->floor_age_s = q->floor_age_s;
     c->floor_s = INT64_MAX;
     c->over = q->over;

@@ -136,6 +136,7 @@ const struct repair_options *command_options(const struct command *c);
 const struct view *command_view(const struct command *c);
 enum move_kind command_move(const struct command *c);
 int64_t command_floor_age_s(const struct command *c);
+struct wall_us command_equal_until(const struct command *c);
 /* True if the command's sessions are recorded as one. Then *frozen_s is the earliest freeze of
  * those that have ended, and *is_last says whether all others have, and well. */
 bool command_is_whole(const struct command *c, bool *is_last, int64_t *frozen_s);
@@ -156,6 +157,10 @@ void commands_drain(struct repairer *r);
 /* Forgets the oldest commands that have ended, but for REPAIR_COMMANDS_KEPT. */
 void commands_trim(struct repairer *r);
 void commands_free(struct repairer *r);
+
+/* repairer_recent.c: sets o->since_us. equal_until is that of the session's command. */
+void repairer_choose_hints(const struct repairer *r, struct wall_us equal_until,
+                           struct repair_session_options *o);
 
 /* repairer_log.c: logs the result of a command that has ended. */
 void repairer_log_result(struct repairer *r, const struct repair_command_info *info);

@@ -56,12 +56,14 @@ static inline uint64_t take_number(struct cur *c)
 }
 
 static bool parse_piece(struct cur *head, struct cur *rest, struct bytes key, uint8_t form,
-                        struct block_piece *p)
+                        uint32_t *newest, struct block_piece *p)
 {
     uint64_t stored = take_number(head), count = take_number(head), bytes = take_number(head);
     uint64_t hole = count & HEAD_HOLE ? cur_varint(head) : 0;
     struct bytes times =
         form == IS_BLOCK_WITH_TIMES ? cur_lstr(head) : bytes_of(TIMES_UNDYING.p, form != IS_BLOCK);
+    uint32_t step = form == IS_BLOCK ? 0 : (uint32_t)take_number(head);
+    *newest += step >> 1 ^ -(step & 1);
     bool is_last = stored == cur_left(rest), is_large = count & HEAD_LARGE;
     uint64_t shared = is_last ? key.n : cur_varint(head);
     *p = (struct block_piece){.own = is_last ? bytes_str("") : cur_lstr(head),
@@ -71,7 +73,8 @@ static bool parse_piece(struct cur *head, struct cur *rest, struct bytes key, ui
                               .count = (uint32_t)(count >> 2),
                               .bytes = (uint32_t)bytes,
                               .hole = (uint32_t)hole,
-                              .times = times};
+                              .times = times,
+                              .newest = *newest};
     return cur_ok(head) && cur_ok(rest) && stored >= PIECE_HEAD_BYTES && shared <= key.n &&
            shared + p->own.n <= ENTRY_KEY_MAX && (!is_large || p->count == 1);
 }
@@ -97,9 +100,10 @@ bool block_parse(struct bytes key, struct bytes value, struct block *out)
         load_be32(value.p) != block_checksum(key, value.p, BLOCK_HEAD_AT + head_bytes.n))
         return false;
     struct cur head = cur_of(head_bytes);
+    uint32_t newest = 0;
     while (!cur_at_end(&rest))
         if (out->count == BLOCK_PIECES_MAX ||
-            !parse_piece(&head, &rest, key, value.p[4], &out->pieces[out->count++]))
+            !parse_piece(&head, &rest, key, value.p[4], &newest, &out->pieces[out->count++]))
             return false;
     return out->count > 0 && cur_at_end(&head);
 }
@@ -123,6 +127,8 @@ uint32_t value_version(struct bytes value)
             cur_skip_varint(&head);
         if (value.p[4] == IS_BLOCK_WITH_TIMES)
             cur_lstr(&head);
+        if (value.p[4] != IS_BLOCK)
+            take_number(&head);
         cur_skip_varint(&head);
         cur_lstr(&head);
     }
@@ -160,6 +166,13 @@ static uint64_t count_in_head(const struct block_piece *p)
            (p->kind == PIECE_LARGE ? HEAD_LARGE : 0);
 }
 
+/* Returns the zigzag of the difference between a piece's `newest` and that of the piece before. */
+static uint32_t newest_in_head(const struct block_piece *pieces, const struct block_piece *p)
+{
+    uint32_t step = p->newest - (p > pieces ? p[-1].newest : 0);
+    return step << 1 ^ -(step >> 31);
+}
+
 static uint8_t form_of(const struct block_piece *pieces, size_t count)
 {
     bool is_undying = times_are_undying(pieces[0].times);
@@ -172,10 +185,10 @@ static uint8_t form_of(const struct block_piece *pieces, size_t count)
 size_t block_bytes(const struct block_piece *pieces, size_t count)
 {
     size_t n = BLOCK_HEAD_AT;
-    if (form_of(pieces, count) == IS_BLOCK_WITH_TIMES)
-        for (size_t i = 0; i < count; i++)
-            n += varint_bytes(pieces[i].times.n) + pieces[i].times.n;
+    uint8_t form = form_of(pieces, count);
     for (const struct block_piece *p = pieces, *last = p + count - 1; p <= last; p++) {
+        n += form == IS_BLOCK_WITH_TIMES ? varint_bytes(p->times.n) + p->times.n : 0;
+        n += form != IS_BLOCK ? varint_bytes(newest_in_head(pieces, p)) : 0;
         n += p->stored.n + varint_bytes(p->stored.n) + varint_bytes(count_in_head(p)) +
              varint_bytes(p->bytes) + (p->hole ? varint_bytes(p->hole) : 0);
         size_t shared = layout_shared(p->own, last->own), own = p->own.n - shared;
@@ -198,6 +211,8 @@ void block_put(const struct block_piece *pieces, size_t count, struct buf *out)
             buf_varint(out, p->hole);
         if (form == IS_BLOCK_WITH_TIMES)
             buf_lstr(out, p->times);
+        if (form != IS_BLOCK)
+            buf_varint(out, newest_in_head(pieces, p));
         if (p == last)
             break;
         size_t shared = layout_shared(p->own, last->own);

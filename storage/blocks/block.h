@@ -54,6 +54,8 @@ struct block_piece {
     uint32_t hole;
     /* The stored times of its atoms (times.h). They are empty if they are unknown. */
     struct bytes times;
+    /* stamp_unit() of its newest entry, or 0 if that is unknown. */
+    uint32_t newest;
 };
 
 struct block {

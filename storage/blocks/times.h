@@ -44,6 +44,14 @@ static inline bool times_are_undying(struct bytes stored)
     return stored.n == 1 && stored.p[0] == 1;
 }
 
+/* Returns the number, from 1 on, under which a head records a write timestamp. A unit is about a
+ * second long, and a later timestamp never has a lower one. */
+static inline uint32_t stamp_unit(int64_t timestamp)
+{
+    int64_t unit = timestamp < 0 ? 1 : (timestamp >> 20) + 1;
+    return unit < UINT32_MAX ? (uint32_t)unit : UINT32_MAX;
+}
+
 /* Returns bounds of the ends of the atoms' buckets (cql/data/bucket.h). An undying atom counts as
  * INT64_MAX, and unknown times have the widest range. */
 struct second_range times_bucket_ends(const struct piece_times *t, const struct bucket_rule *rule);

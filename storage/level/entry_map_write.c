@@ -22,7 +22,7 @@ enum {
     ROOM_MIN = 160,
     CUT_ROOM_MIN = 400,
     /* What a piece adds to the head, about. */
-    HEAD_BYTES = 12,
+    HEAD_BYTES = 14,
 };
 
 struct writing {
@@ -40,8 +40,8 @@ struct writing {
     /* The keys of the large entries that were changed or deleted, and the bounds of the blocks
      * whose heads were damaged (struct bytes). */
     struct buf owners, lost_bounds;
-    /* The times (struct bytes) of the large entries whose pieces are open, by their keys. */
-    struct map large_times;
+    /* The heads (struct block_piece) of the large entries whose pieces are open, by their keys. */
+    struct map large_heads;
 
     /* The run: its old keys and values (struct change), how many of them are blocks, its new pieces
      * with whole bounds (struct block_piece), and at which of these each new block begins. */
@@ -150,6 +150,7 @@ static struct block_piece pack(struct writing *w, const struct layout *l,
                                    : n < count
                                        ? bound_between(entry_key(&e[n - 1]), entry_key(&e[n]))
                                        : w->bound};
+    p.newest = p.times.n ? entries_newest(e, n) : 0;
     for (size_t i = 0; i < n; i++)
         p.bytes += e[i].key_n + e[i].payload_n;
     w->scratch.n = 0;
@@ -210,7 +211,7 @@ static void pack_large(struct writing *w, const struct block_entry *e)
         keep_piece(w, pack(w, NULL, e, 1));
         return;
     }
-    const struct bytes *times = map_get(&w->large_times, entry_key(e));
+    const struct block_piece *was = map_get(&w->large_heads, entry_key(e));
     piece_peek(entry_payload(e), &packed);
     add_piece(w, &(struct block_piece){.stored = entry_payload(e),
                                        .own = arena_dup(w->arena, entry_key(e)),
@@ -218,7 +219,8 @@ static void pack_large(struct writing *w, const struct block_entry *e)
                                        .count = 1,
                                        .bytes = (uint32_t)(e->key_n + packed.laid_bytes),
                                        .hole = w->hole,
-                                       .times = times ? *times : BYTES_NULL});
+                                       .times = was ? was->times : BYTES_NULL,
+                                       .newest = was ? was->newest : 0});
 }
 
 static void pack_loose(struct writing *w)
@@ -322,13 +324,13 @@ static void note_owner(struct writing *w, const struct block_piece *p, const str
 }
 
 /* A large entry that stays as it is is not unpacked, so it keeps the times that it had. */
-static void note_large_times(struct writing *w, const struct block_piece *p)
+static void note_large_head(struct writing *w, const struct block_piece *p)
 {
     if (p->kind != PIECE_LARGE)
         return;
-    struct bytes *times = arena_new(w->arena, struct bytes);
-    *times = p->times;
-    map_put(&w->large_times, p->own, times);
+    struct block_piece *head = arena_new(w->arena, struct block_piece);
+    *head = *p;
+    map_put(&w->large_heads, p->own, head);
 }
 
 static void take_block(struct writing *w, const struct block *b, struct bytes value)
@@ -347,7 +349,7 @@ static void take_block(struct writing *w, const struct block *b, struct bytes va
         w->state->entry_bytes = map_less(w->state->entry_bytes, p.bytes);
         if (open && open->address == p.stored.p) {
             note_owner(w, &p, &open->unpacked);
-            note_large_times(w, &p);
+            note_large_head(w, &p);
             take_open(w, open, p.own);
         } else {
             take_stored(w, &p);
@@ -613,7 +615,7 @@ err_t entry_map_finish(const struct entry_map *m)
         unpacked_free(&ITEMS(w.spent, struct unpacked)[i]);
     piece_maker_free(&w.maker);
     map_free(&w.extents.kept);
-    map_free(&w.large_times);
+    map_free(&w.large_heads);
     struct buf *all[] = {&w.changes, &w.scratch, &w.taken,  &w.pieces,     &w.begins,
                          &w.loose,   &w.spent,   &w.owners, &w.lost_bounds};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)

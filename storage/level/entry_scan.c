@@ -2,6 +2,7 @@
 #include "storage/level/entry_scan.h"
 
 #include "cql/data/atom_hash.h"
+#include "storage/level/skip.h"
 
 #include <stdlib.h>
 
@@ -54,14 +55,55 @@ static err_t seek(struct entry_scan *s, struct bytes at, struct bytes *key)
     return entry_map_seek(&s->view->map, MAP_ROWS, at, key);
 }
 
+/* Returns the least key above `bound`, or `bound` itself if that would be too long. */
+static struct bytes key_behind(struct bytes bound, uint8_t space[KV_KEY_MAX])
+{
+    size_t n = bound.n < KV_KEY_MAX ? bound.n + 1 : bound.n;
+    memmove(space, bound.p, bound.n);
+    memset(space + bound.n, 0, n - bound.n);
+    return bytes_of(space, n);
+}
+
+/* Moves *at behind the old pieces that begin there. ERR_NOT_FOUND: they reach the walk's end. */
+static err_t skip_old_pieces(struct entry_scan *s, uint8_t space[KV_KEY_MAX], struct bytes *at)
+{
+    uint8_t end[8];
+    struct bytes edge, limit = bytes_of(end, s->to.value < INT64_MAX ? sizeof end : 0);
+    token_store((struct token){s->to.value + (limit.n > 0)}, end);
+    TRY(skip_older(&s->view->map, *at, limit, s->since_us, space, &edge, &s->skipped));
+    if (edge.p == NULL)
+        return OK;
+    if (limit.n && bytes_compare(edge, limit) >= 0)
+        return ERR_NOT_FOUND;
+    *at = key_behind(edge, space);
+    return OK;
+}
+
+/* Partitions with long keys are not stored in their order, so no skip begins in one. */
+static err_t next_key(struct entry_scan *s, struct bytes *key)
+{
+    const struct entry_map *m = &s->view->map;
+    uint8_t from[KV_KEY_MAX], space[KV_KEY_MAX];
+    struct bytes end =
+        s->since_us && !s->prefix.is_long ? entry_map_piece_end(m, MAP_ROWS) : BYTES_NULL;
+    if (end.p == NULL)
+        return entry_map_next(m, MAP_ROWS, key);
+    struct bytes at = key_behind(end, from);
+    TRY(skip_old_pieces(s, space, &at));
+    return at.p == from ? entry_map_next(m, MAP_ROWS, key) : seek(s, at, key);
+}
+
 /* What stands first behind a token. ERR_NOT_FOUND: nothing. */
 static err_t seek_behind(struct entry_scan *s, struct token t, struct bytes *key)
 {
-    uint8_t at[8];
+    uint8_t token[8], space[KV_KEY_MAX];
+    struct bytes at = bytes_of(token, sizeof token);
     if (t.value == INT64_MAX)
         return ERR_NOT_FOUND;
-    token_store((struct token){t.value + 1}, at);
-    return seek(s, bytes_of(at, sizeof at), key);
+    token_store((struct token){t.value + 1}, token);
+    if (s->since_us)
+        TRY(skip_old_pieces(s, space, &at));
+    return seek(s, at, key);
 }
 
 static err_t nameless(struct entry_scan *s, struct token t, struct scan_entry *out)
@@ -183,7 +225,7 @@ static err_t advance(struct entry_scan *s, struct bytes *key, struct scan_entry 
         TRY(seek_behind(s, s->token, key));
         return enter_here(s, key, out, told);
     } else {
-        err = entry_map_next(&s->view->map, MAP_ROWS, key);
+        err = next_key(s, key);
     }
     s->begun = true;
     if ((err != OK && err != ERR_NOT_FOUND) || *told)

@@ -33,6 +33,10 @@ struct scan_entry {
 struct entry_scan {
     const struct level_view *view;
     struct token to;
+    /* Unless this is 0, the walk may skip pieces whose entries all have earlier stamps. The caller
+     * sets it after the walk is begun, and reads how many pieces were skipped. */
+    int64_t since_us;
+    uint64_t skipped;
     bool begun, done, in_partition, fresh;
     /* Of the partition in hand, or the last one. */
     struct token token;

@@ -73,6 +73,35 @@ void entry_add_times(const struct block_entry *e, struct piece_times *t)
         t->is_unknown = true;
 }
 
+int64_t entry_stamp(enum level_kind kind, struct bytes payload)
+{
+    struct level_header h;
+    struct range_tombstone r;
+    if (kind == LEVEL_HEADER)
+        return level_header_decode(payload, &h) == OK ? h.deletion.timestamp : INT64_MAX;
+    if (kind == LEVEL_RANGE)
+        return level_range_decode(BYTES_NULL, payload, &r) == OK ? r.deletion.timestamp : INT64_MAX;
+    struct cur c = cur_of(payload);
+    cur_u8(&c);
+    int64_t base_timestamp = cur_zigzag(&c);
+    return cur_ok(&c) ? base_timestamp : INT64_MAX;
+}
+
+uint32_t entries_newest(const struct block_entry *e, size_t count)
+{
+    int64_t newest = INT64_MIN;
+    struct level_prefix prefix;
+    for (size_t i = 0; i < count; i++) {
+        struct bytes key = entry_key(&e[i]);
+        if (e[i].state != ENTRY_GOOD || !level_prefix_of_key(key, &prefix) ||
+            level_rest_is_chunk(&prefix, bytes_skip(key, prefix.n + 1u)))
+            return 0;
+        int64_t stamp = entry_stamp((enum level_kind)key.p[prefix.n], entry_payload(&e[i]));
+        newest = stamp > newest ? stamp : newest;
+    }
+    return stamp_unit(newest);
+}
+
 err_t entry_check_times(const struct entry_map *m, enum map_cursor c, bool *is_wrong)
 {
     struct piece_times head = times_take(entry_map_times(m, c)), own = {0};
@@ -81,10 +110,11 @@ err_t entry_check_times(const struct entry_map *m, enum map_cursor c, bool *is_w
     if (head.is_unknown)
         return OK;
     TRY(entry_map_payload(m, c, &payload));
-    entry_add_times(
-        &(struct block_entry){key.p, payload.p, (uint32_t)payload.n, (uint16_t)key.n, ENTRY_GOOD},
-        &own);
-    *is_wrong = !times_include(&head, &own);
+    struct block_entry e = {key.p, payload.p, (uint32_t)payload.n, (uint16_t)key.n, ENTRY_GOOD};
+    const struct cursor *at = &m->memory->cursors[c];
+    uint32_t newest = at->block.pieces[at->piece_at].newest;
+    entry_add_times(&e, &own);
+    *is_wrong = !times_include(&head, &own) || (newest && newest < entries_newest(&e, 1));
     if (!*is_wrong)
         return OK;
     m->memory->cursors[c].piece->is_undying = false;

@@ -24,6 +24,13 @@ struct heads {
     struct block block;
 };
 
+static err_t enter_block(struct heads *h, struct bytes key, struct bytes value)
+{
+    TRY(kv_reader_may_touch(h->map->txn, value));
+    map_parse(h->map, key, value, &h->block);
+    return OK;
+}
+
 /* Returns ERR_NOT_FOUND behind the last piece. */
 static err_t next_head(struct heads *h)
 {
@@ -43,8 +50,7 @@ static err_t next_head(struct heads *h)
     TRY(h->reversed ? kv_prev(m->kv, &key, &value) : kv_next(m->kv, &key, &value));
     if (bytes_compare(key, MAP_FIRST_KEY) < 0)
         return ERR_NOT_FOUND;
-    TRY(kv_reader_may_touch(m->txn, value));
-    map_parse(m, key, value, &h->block);
+    TRY(enter_block(h, key, value));
     h->at = h->reversed ? h->block.count - 1 : 0;
     return OK;
 }
@@ -128,4 +134,37 @@ err_t skip_partitions(const struct level_view *v, const struct level_partition *
     if (token_load(token).value > p->token.value)
         *out = token_load(token);
     return OK;
+}
+
+/* Goes to the piece in which a key belongs. Returns ERR_NOT_FOUND behind the last one. */
+static err_t find_head(struct heads *h, const struct entry_map *m, struct bytes from)
+{
+    struct bytes key, value;
+    from = bytes_compare(from, MAP_FIRST_KEY) < 0 ? MAP_FIRST_KEY : from;
+    h->map = m;
+    h->reversed = false;
+    h->is_placed = true;
+    m->memory->kv_at = NULL;
+    TRY(kv_seek(m->kv, from, &key, &value));
+    TRY(enter_block(h, key, value));
+    h->at = block_find(&h->block, from);
+    return OK;
+}
+
+err_t skip_older(const struct entry_map *m, struct bytes from, struct bytes limit, int64_t since_us,
+                 uint8_t space[KV_KEY_MAX], struct bytes *edge, uint64_t *pieces)
+{
+    struct heads h;
+    err_t err = find_head(&h, m, from);
+    *edge = BYTES_NULL;
+    for (uint32_t passed = 1; err == OK; passed++, err = next_head(&h)) {
+        const struct block_piece *p = &h.block.pieces[h.at];
+        if (p->hole || p->newest == 0 || p->newest >= stamp_unit(since_us))
+            break;
+        *edge = block_bound(&h.block, h.at, space);
+        ++*pieces;
+        if (passed == SKIP_PIECES_MAX || (limit.n && bytes_compare(*edge, limit) >= 0))
+            break;
+    }
+    return err == ERR_NOT_FOUND ? OK : err;
 }

@@ -258,6 +258,8 @@ class Table:
             assert not what & 2, 'a hole'
             if value[4] == BLOCK_WITH_TIMES:
                 heads.lstr()
+            if value[4] >= BLOCK_WITH_TIMES:
+                heads.varint()  # newest
             bound = key[:heads.varint()] + heads.lstr() if pieces.left() else key
             entries = self.piece(bound, piece, what >> 2, what & 1)
             assert len(entries) == what >> 2 and all(before < k <= bound for k, _ in entries)
@@ -501,6 +503,8 @@ def version_of(value):
                 heads.varint()
             if value[4] == BLOCK_WITH_TIMES:
                 heads.lstr()
+            if value[4] >= BLOCK_WITH_TIMES:
+                heads.varint()  # newest
             if rest.left():
                 heads.varint()
                 heads.lstr()

@@ -34,18 +34,20 @@ static void prepare(void)
 
 static struct repair_session *session_new(uint8_t flags)
 {
-    return repair_session_new(&(struct repair_session_options){.id = {{1}},
-                                                               .schema = schema,
-                                                               .table = table,
-                                                               .ranges = ranges,
-                                                               .ranges_count = 2,
-                                                               .participants = participants,
-                                                               .participants_count = 2,
-                                                               .all_replicas = flags & 1,
-                                                               .preview = flags & 2,
-                                                               .full = flags & 4,
-                                                               .memory_max = 100000,
-                                                               .request_us = 1000000});
+    return repair_session_new(
+        &(struct repair_session_options){.id = {{1}},
+                                         .schema = schema,
+                                         .table = table,
+                                         .ranges = ranges,
+                                         .ranges_count = 2,
+                                         .participants = participants,
+                                         .participants_count = 2,
+                                         .all_replicas = flags & 1,
+                                         .preview = flags & 2,
+                                         .full = flags & 4,
+                                         .since_us = {flags & 8, flags >> 2 & 4},
+                                         .memory_max = 100000,
+                                         .request_us = 1000000});
 }
 
 static struct bytes take(struct cur *in)
@@ -79,8 +81,8 @@ static void answer(const struct repair_ask *ask, struct cur *in, struct buf *rep
 {
     struct tree_sum sums[REPAIR_SUMS_MAX] = {0};
     struct repair_answer a = {.err = OK, .sums = sums};
-    if (ask->kind == ASK_SUMS)
-        for (size_t i = 0; i + 1 < ask->bounds_count; i++)
+    if (ask->kind != ASK_TABLES)
+        for (size_t i = 0; i < repair_ask_sums(ask); i++)
             sums[i].low = cur_u8(in) & 3;
     if (ask->kind == ASK_ENTRIES) {
         a.more = cur_u8(in) & 1;

@@ -30,7 +30,7 @@ set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq
     purge_may_uncover mutation_put_noted combined_command_of repairer_start moves_may_pass_over
     unavailable_add unavailable_expire control_missed_since_s
     expiry_read table_cap_horizon table_refuse_ttl schema_advance_ttl_limits store_tree_expiry
-    horizon_has_passed)
+    horizon_has_passed recent_end_pass)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})
 # For check_invariants.c.
@@ -87,7 +87,7 @@ if(NOT HELENUS_SANITIZE)
         ${CMAKE_CURRENT_SOURCE_DIR}/plants.py $<TARGET_FILE:helenus-sim> --jobs 1
         ack-before-sync acknowledged-one-short hint-dropped no-fence promise-forgotten
         counter-sent-again entries-kept no-speculation parked-read-without-timer
-        snapshot-before-flush
+        snapshot-before-flush only-recent-writes-repaired
         purge-passes-floor old-purge-too-soon floor-not-raised written-below-floor
         old-proposal-carried late-without-tombstones old-proposal-finished old-hint-taken
         old-batch-taken old-log-replayed old-archive-replayed import-unwarned

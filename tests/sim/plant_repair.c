@@ -1,4 +1,5 @@
 /* More planted bugs, of repair and of what it lets go: see plant.c. */
+#include "cql/base/hash.h"
 #include "cql/data/reconcile.h"
 #include "repair/session.h"
 #include "storage/horizon.h"
@@ -43,7 +44,20 @@ struct repair_session *__wrap_repair_session_new(const struct repair_session_opt
     struct repair_session_options less = *o;
     if (plant_is(PLANT_RANGE_OFF_BY_ONE) && less.ranges_count > 1)
         less.ranges_count--;
+    /* No bug: every other session gets hints that are too late, as if clients backdated writes. */
+    uint32_t draw = crc32c(0, o->id.b, sizeof o->id.b);
+    for (int i = 0; i < REPAIR_HINTS_MAX && draw % 2; i++)
+        less.since_us[i] += less.since_us[i] ? INT64_C(1000000) << draw / 2 % 12 : 0;
     return __real_repair_session_new(&less);
+}
+
+/* --- A session ends after its first pass over recent writes ----------------------------------- */
+
+bool recent_end_pass(struct repair_session *s);
+WRAPS(recent_end_pass);
+bool __wrap_recent_end_pass(struct repair_session *s)
+{
+    return !plant_is(PLANT_HINT_BELIEVED) && __real_recent_end_pass(s);
 }
 
 /* --- The first row of each copy in bulk is left out ------------------------------------------- */

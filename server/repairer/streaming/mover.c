@@ -30,6 +30,8 @@ struct mover {
     bool told;          /* control knows that it is done */
     struct mono_us due, pass_began;
     int64_t pass_us; /* how long the last pass took; 0: there was none */
+    /* When the current pass began, and the last one that has copied everything; or 0. */
+    struct wall_us pass_began_at, copied_until;
     uint64_t bytes;
     struct move_progress progress; /* without the command that runs */
     struct mono_us say_due;
@@ -66,6 +68,7 @@ static void begin_pass(struct mover *m)
     m->view = view_ref(m->shard->host.coord.view);
     m->next = 0;
     m->pass_began = m->say_due = now_of(m).mono;
+    m->pass_began_at = now_of(m).wall;
     move_progress_begin(&m->progress, m->view, m->kind);
 }
 
@@ -80,6 +83,7 @@ static void take_step(struct mover *m)
     m->kind = c->step == CHANGE_COPY ? MOVE_COPY : c->step == CHANGE_BOTH ? MOVE_SYNC : MOVE_NONE;
     m->told = false;
     m->pass_us = 0;
+    m->copied_until.us = m->kind == MOVE_SYNC ? m->copied_until.us : 0;
     m->due = now_of(m).mono;
     m->is_late = m->running != 0;
     if (m->running)
@@ -118,6 +122,7 @@ static void end_pass(struct mover *m)
     int64_t us = now_of(m).mono.us - m->pass_began.us, before = m->pass_us;
     forget_view(m);
     m->pass_us = us + 1;
+    m->copied_until = m->pass_began_at;
     if (m->kind == MOVE_COPY && us > SHORT_PASS_US && (before == 0 || us < before / 2))
         begin_pass(m);
 }
@@ -153,6 +158,7 @@ static void move_keyspace(struct mover *m, struct bytes keyspace)
                                  .options = &o,
                                  .automatic = true,
                                  .move = m->kind,
+                                 .equal_until = m->copied_until,
                                  .over = over,
                                  .ctx = m};
     struct fail fail = {.arena = &arena};

@@ -12,6 +12,7 @@ import pathlib
 import random
 import struct
 import sys
+import time
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent)]
@@ -76,7 +77,9 @@ def record(directory):
     node = helenus.Node(directory, OPTIONS).start()
     connection = node.connect()
     create(connection, 1)
-    write(connection)
+    write(connection, lambda number: number % 2)
+    time.sleep(1)  # so that the expiry times of a piece differ
+    write(connection, lambda number: number % 2 == 0)
     assert node.terminate() == 0
 
 

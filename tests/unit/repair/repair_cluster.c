@@ -3,6 +3,7 @@
 #include "cql/data/atom_hash.h"
 #include "cql/data/reconcile.h"
 #include "cql/schema/change.h"
+#include "storage/level/entry_times.h"
 #include "tests/unit/data/mutation_result.h"
 
 #include <setjmp.h>
@@ -264,7 +265,21 @@ void cluster_random_write(struct cluster *w, uint32_t percent, bool flushed)
         }
     if (w->track)
         expect_also(w, bytes_str(pk), buf_bytes(&ops));
+    if (w->keeps_writes) {
+        buf_lstr(&w->kept, bytes_str(pk));
+        buf_lstr(&w->kept, buf_bytes(&ops));
+    }
     buf_free(&ops);
+}
+
+void cluster_deliver_kept(struct cluster *w)
+{
+    for (struct cur c = cur_of(buf_bytes(&w->kept)); !cur_at_end(&c);) {
+        struct bytes pk = cur_lstr(&c), ops = cur_lstr(&c);
+        for (size_t i = 0; i < w->replicas_count; i++)
+            cluster_put(w, i, pk, ops, true);
+    }
+    buf_free(&w->kept);
 }
 
 void cluster_random_fill(struct cluster *w, size_t mutations, uint32_t percent)
@@ -451,7 +466,42 @@ static struct tree_sum range_sum(struct cluster *w, struct cluster_replica *r, s
     return sum;
 }
 
+static bool is_recent(const struct tree_entry *e, const struct op *op, int64_t since_us)
+{
+    if (e->damaged)
+        return false;
+    return since_us <= (e->kind == LEVEL_HEADER || e->kind == LEVEL_RANGE
+                            ? op->deletion.timestamp
+                            : entry_stamp((enum level_kind)e->kind, op->body));
+}
+
+struct recent_sum {
+    int64_t since_us;
+    struct tree_sum sum;
+};
+
+static void add_recent(void *ctx, const struct tree_entry *e, const struct op *op,
+                       struct tree_sum sum)
+{
+    struct recent_sum *r = ctx;
+    if (is_recent(e, op, r->since_us))
+        tree_sum_add(&r->sum, sum);
+}
+
+static struct tree_sum split_sum(struct cluster *w, struct cluster_replica *r,
+                                 const struct repair_ask *ask, struct repair_range x)
+{
+    struct recent_sum recent = {.since_us = ask->since_us};
+    visit_range(w, r, x.after, x.to, ask->horizon_s, add_recent, &recent);
+    if (ask->kind == ASK_RECENT_SUMS)
+        return recent.sum;
+    struct tree_sum older = range_sum(w, r, x.after, x.to, ask->horizon_s);
+    tree_sum_subtract(&older, recent.sum);
+    return w->ignores_older_entries ? (struct tree_sum){0} : older;
+}
+
 struct listing {
+    int64_t since_us;
     struct buf *out;
     size_t bytes_max;
     struct tree_entry last, from;
@@ -463,8 +513,9 @@ static void list_entry(void *ctx, const struct tree_entry *e, const struct op *o
                        struct tree_sum sum)
 {
     struct listing *l = ctx;
-    (void)op;
     (void)sum;
+    if (l->since_us && !is_recent(e, op, l->since_us))
+        return;
     if (l->more || (l->has_from && tree_entry_compare(e, &l->from) <= 0))
         return;
     if (l->any && l->out->n >= l->bytes_max) {
@@ -480,7 +531,8 @@ static void list_entry(void *ctx, const struct tree_entry *e, const struct op *o
 static void ask_entries(struct cluster *w, struct cluster_replica *r, const struct repair_ask *ask,
                         struct repair_answer *a, struct buf *out, struct buf *position)
 {
-    struct listing l = {.out = out, .bytes_max = ask->bytes_max, .position = position};
+    struct listing l = {
+        .since_us = ask->since_us, .out = out, .bytes_max = ask->bytes_max, .position = position};
     struct token after = ask->after;
     if (ask->position.n) {
         struct tree_entry_iter it = {.cur = cur_of(ask->position)};
@@ -674,6 +726,12 @@ static void ask(struct cluster *w, struct cluster_replica *r, const struct repai
     case ASK_SUMS:
         for (size_t i = 0; i + 1 < ask->bounds_count; i++)
             sums[i] = range_sum(w, r, ask->bounds[i], ask->bounds[i + 1], ask->horizon_s);
+        a->sums = sums;
+        break;
+    case ASK_OLDER_SUMS:
+    case ASK_RECENT_SUMS:
+        for (size_t i = 0; i < ask->ranges_count; i++)
+            sums[i] = split_sum(w, r, ask, ask->ranges[i]);
         a->sums = sums;
         break;
     case ASK_ENTRIES: ask_entries(w, r, ask, a, bytes, position); break;
@@ -1224,6 +1282,9 @@ struct repair_session_options cluster_options(struct cluster *w)
     store_be64(o.id.b, prng_u64(&w->random));
     store_be64(o.parent.b, prng_u64(&w->random));
     o.leaf_entries = o.id.b[0] % 4 * 40u;
+    /* Up to two hints, among the timestamps of random writes. */
+    for (int i = 0; i < o.id.b[1] % 3; i++)
+        o.since_us[i] = (i ? o.since_us[0] : w->now.wall.us) - o.id.b[2 + i] % 40;
     return o;
 }
 

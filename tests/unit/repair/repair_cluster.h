@@ -39,7 +39,7 @@ struct cluster_replica {
     uint8_t *leaf_wrong; /* the stored sum is off by that */
     int64_t sums_horizon_s, horizon_s, frozen_fact_s;
     size_t holds;                               /* not released yet */
-    uint64_t checks, flushes, heals, asked[16]; /* by enum repair_ask_kind */
+    uint64_t checks, flushes, heals, asked[32]; /* by enum repair_ask_kind */
 };
 
 struct cluster_session {
@@ -74,12 +74,15 @@ struct cluster {
     uint64_t steps_max;
     struct buf expected; /* the merge of all that was written anywhere */
     bool track;          /* keep it */
+    /* While this is set, random writes are also kept for cluster_deliver_kept(). */
+    bool keeps_writes;
+    struct buf kept;
     /* Hooks; NULL: none. */
     void (*mangle)(struct cluster *w, size_t replica, enum repair_ask_kind kind, struct buf *reply);
     void (*on_message)(struct cluster *w);
     void (*on_ask)(struct cluster *w, size_t replica, const struct repair_ask *ask);
     /* Bugs to be found. */
-    bool forgets_last_token, sends_no_tombstones;
+    bool forgets_last_token, sends_no_tombstones, ignores_older_entries;
 };
 
 void cluster_init(struct cluster *w, uint64_t seed, size_t replicas);
@@ -91,7 +94,9 @@ void cluster_put(struct cluster *w, size_t replica, struct bytes pk, struct byte
 /* A random change to some replicas (each with the chance of `percent`). */
 void cluster_random_write(struct cluster *w, uint32_t percent, bool flushed);
 void cluster_random_fill(struct cluster *w, size_t mutations, uint32_t percent);
-/* The same, of new keys in bulk: then cluster_sort(). */
+/* Writes the kept writes to all replicas. */
+void cluster_deliver_kept(struct cluster *w);
+/* Writes new keys in bulk: then cluster_sort(). */
 void cluster_fill(struct cluster *w, size_t replica, struct bytes pk, struct bytes ops);
 void cluster_sort(struct cluster *w);
 void cluster_flush(struct cluster *w, size_t replica);

@@ -785,6 +785,7 @@ static void a_thousand_rows_cost_few_round_trips(void **state)
     int64_t begun = w.now.mono.us;
     struct repair_session_options o = cluster_options(&w);
     o.leaf_entries = 0;
+    o.since_us[0] = 1; /* all rows are recent */
     o.memory_max = 16 << 20;
     struct repair_outcome out = cluster_repair(&w, &o);
     assert_int_equal(out.err, OK);

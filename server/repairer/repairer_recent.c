@@ -1,0 +1,59 @@
+/* Chooses the timestamps since which a session compares recent writes (repair/session_recent.c).
+ * A wrong choice costs time, and nothing else. */
+#include "server/repairer/repairer_priv.h"
+
+#include "storage/horizon.h"
+
+enum {
+    /* Writes that are in flight during a session are at most about so old when it begins. */
+    IN_FLIGHT_US = 10 * 1000 * 1000,
+    /* Clients' clocks differ from ours, so a time is moved back by this part of its age. */
+    MARGIN_PART = 32,
+};
+
+/* Returns the earlier of two times, of which 0 is none. */
+static int64_t earlier(int64_t a, int64_t b)
+{
+    return a == 0 || (b && b < a) ? b : a;
+}
+
+static int64_t with_margin(int64_t us, int64_t now_us)
+{
+    us = us < now_us ? us - (now_us - us) / MARGIN_PART : now_us;
+    return us > 0 ? us : 1;
+}
+
+/* Returns the time of the first write that some participant is known to lack, or 0. */
+static int64_t first_missed_us(const struct view *v, const struct repair_session_options *o)
+{
+    int64_t us = 0;
+    for (size_t i = 0; i < o->participants_count; i++) {
+        const struct member *m = view_member(v, o->participants[i]);
+        us = earlier(us, m ? m->first_missed.us : 0);
+    }
+    return us;
+}
+
+/* Returns the time up to which all ranges were repaired with all replicas, or 0. */
+static int64_t repaired_us(const struct repairer *r, const struct repair_session_options *o)
+{
+    int64_t now_s = wall_s(repairer_env(r)->now.wall), least_s = now_s, frozen_s;
+    for (size_t i = 0; i < o->ranges_count; i++) {
+        (void)horizon_of_range(r->shard->horizons, o->table, o->ranges[i].after, o->ranges[i].to,
+                               now_s, &frozen_s);
+        least_s = frozen_s < least_s ? frozen_s : least_s;
+    }
+    return least_s > 0 ? least_s * 1000000 : 0;
+}
+
+void repairer_choose_hints(const struct repairer *r, struct wall_us equal_until,
+                           struct repair_session_options *o)
+{
+    const struct coord_env *e = repairer_env(r);
+    int64_t now_us = e->now.wall.us, repaired = repaired_us(r, o);
+    int64_t known = earlier(first_missed_us(e->view, o), equal_until.us);
+    int64_t likely = known ? known : now_us - IN_FLIGHT_US;
+    /* What was missed before the last repair has been delivered by it. */
+    o->since_us[0] = with_margin(likely > repaired ? likely : repaired, now_us);
+    o->since_us[1] = repaired && repaired < likely ? with_margin(repaired, now_us) : 0;
+}
