@@ -17,7 +17,7 @@ from measure.said import Failure, number, say
 from measure.servers import KEYSPACE, Cassandra, Server
 
 if TYPE_CHECKING:
-    from measure.run import Bench
+    from measure.run import Bench, Load
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests/golden"))
 import cqlwire  # type: ignore[import-not-found]  # noqa: E402
@@ -70,11 +70,12 @@ def options_of_expiring(server: Server, ttl_s: int) -> str:
 
 
 def file_bytes(server: Server) -> int:
-    """Returns the disk space of the files that hold rows. The commit log does not count."""
+    """Returns the disk space of the files that hold rows. The commit log does not count, nor does
+    the copy that compacts a shard's file."""
     rows = f"data/{KEYSPACE}" if isinstance(server, Cassandra) else "shards"
     blocks = 0
     for folder, _, names in os.walk(server.directory / rows):
-        for name in names:
+        for name in names if os.path.basename(folder) != "compact" else ():
             with contextlib.suppress(FileNotFoundError):
                 blocks += os.stat(os.path.join(folder, name)).st_blocks
     return 512 * blocks
@@ -84,7 +85,6 @@ class ScaledDown:
     def __init__(self, bench: Bench) -> None:
         self.bench, self.rows = bench, int(bench.options.rows)
         self.wanted = bench.options.workloads
-        self.shards = 0  # the default
         self.apart = bench.server_cpus, bench.client_cpus
         bench.client_cpus = bench.server_cpus = bench.all_cpus
 
@@ -114,7 +114,7 @@ class ScaledDown:
         say(f"{title}: loading {self.rows:,} rows.")
         self.end(server)
         self.limit(server).remove()  # to fail now, and not after the load
-        server.restart(None, 2048 if server.kind == "helenus" else 256, self.shards)
+        server.restart(None, 2048 if server.kind == "helenus" else 256)
         if schema:
             self.bench.stress(server, "write", 1, "--operations", 1, *PATIENT, *load)
             connection = cqlwire.Connection("127.0.0.1", server.port, version=4)
@@ -130,7 +130,7 @@ class ScaledDown:
 
     def start_limited(self, server: Server) -> disk.Group:
         group = self.limit(server)
-        server.restart(group, max(1, self.rows // ROWS_OF_MEMTABLE_MIB), self.shards)
+        server.restart(group, max(1, self.rows // ROWS_OF_MEMTABLE_MIB))
         self.bench.warm_up(server, "writes", "write", *HOT)
         return group
 
@@ -244,19 +244,24 @@ class ScaledDown:
         partitions = min(PARTITIONS_OF_SERIES, self.rows // 2)
         return "--keys", partitions, "--rows", POINTS_MAX, "--distribution"
 
-    def watch_expiring(self, server: Server, title: str) -> None:
-        """Compares the files of a steady series with those of as many points that were just loaded.
-        The first two lifetimes are not counted, because the files grow until the first purges."""
-        ttl_s, shape = self.lifetime_s(), (*self.shape_of_expiring(), "series")
-        self.shards = 1  # each has a few MiB of slack, which a large node would not notice
-        self.prepare(server, title, *shape, "--with", options_of_expiring(server, 7 * 24 * 3600))
-        point_bytes = file_bytes(server) / self.rows
+    def write_paced(self, server: Server, ttl_s: int, for_s: int) -> Load:
+        """Begins to write a new table, as many points in each lifetime as there are --rows."""
         self.end(server)
-        self.start_limited(server)
+        server.restart(self.limit(server), max(1, self.rows // ROWS_OF_MEMTABLE_MIB), shards=1)
+        table = (*self.shape_of_expiring(), "series", "--with", options_of_expiring(server, ttl_s))
+        pace = ("--rate", self.rows // self.lifetime_s(), "--duration", f"{for_s}s")
+        return self.bench.begin(server, "write", 128, *PATIENT, *table, *pace)
+
+    def watch_expiring(self, server: Server, title: str) -> None:
+        """Compares the files of a steady series with those of a series in which nothing expires.
+        The first two lifetimes are not counted, because the files grow until the first purges."""
         say(f"{title}: ttl-disk.")
-        table = (*shape, "--with", options_of_expiring(server, ttl_s))
-        pace = ("--rate", self.rows // ttl_s, "--duration", f"{LIFETIMES * ttl_s}s")
-        load = self.bench.begin(server, "write", 128, *PATIENT, *table, *pace)
+        ttl_s = self.lifetime_s()
+        found = self.bench.end(self.write_paced(server, 7 * 24 * 3600, ttl_s))
+        server.settle()
+        wait_for_compactions(server)
+        point_bytes = file_bytes(server) / found["operations"]
+        load = self.write_paced(server, ttl_s, (LIFETIMES - 1) * ttl_s)
         time.sleep(2 * ttl_s)
         sizes = [file_bytes(server)]
         while load.process.poll() is None:
@@ -275,7 +280,6 @@ class ScaledDown:
                 "peak_ratio": max(sizes) / live_bytes,
             }
         )
-        self.shards = 0
         self.end(server)
 
     def write_expiring(self, server: Server, title: str) -> None:
