@@ -1,4 +1,4 @@
-"""What much_data.py and limits.py share: nodes that are started, killed and started again, and
+"""What the standalone programs share: nodes that are started, killed and started again, and
 steps of work, of each of which the nodes' time, memory, messages and bytes are counted."""
 
 from __future__ import annotations
@@ -42,6 +42,11 @@ class Spent:
     cpu_s: float = 0
     messages: int = 0
     written_bytes: int = 0
+
+    @staticmethod
+    def of_process(pid: int, messages: int = 0) -> Spent:
+        io = pathlib.Path(f"/proc/{pid}/io").read_text().split()
+        return Spent(process.cpu_seconds(pid), messages, int(io[io.index("wchar:") + 1]))
 
     def plus(self, other: Spent, sign: int = 1) -> Spent:
         mine, theirs = dataclasses.astuple(self), dataclasses.astuple(other)
@@ -150,13 +155,8 @@ class Node:
         self.check()
         if self.process is None:
             return self.before
-        io = pathlib.Path(f"/proc/{self.process.pid}/io").read_text().split()
-        now = Spent(
-            process.cpu_seconds(self.process.pid),
-            self.metric("mailbox_messages_total"),
-            int(io[io.index("wchar:") + 1]),
-        )
-        return self.before.plus(now)
+        messages = self.metric("mailbox_messages_total")
+        return self.before.plus(Spent.of_process(self.process.pid, messages))
 
     def own_bytes(self) -> int:
         """Memory that the system cannot take back, as it can pages of files."""
@@ -297,7 +297,7 @@ class Course:
         watcher.start()
         try:
             yield step
-            step.wall_s = time.monotonic() - begun
+            step.wall_s = step.wall_s or time.monotonic() - begun
         finally:
             ended.set()
             watcher.join()
