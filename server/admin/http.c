@@ -283,15 +283,27 @@ static void on_answer(void *ctx, struct admin_request *r)
     admin_request_free(r);
 }
 
+static bool is_ready(const struct control *control)
+{
+    struct control_peers_count peers = control_count_peers(control);
+    return control_takes_clients(control) && (peers.up > 0 || peers.down == 0);
+}
+
 /* A node that answers is alive. It is ready if it takes clients and has found its cluster. */
 static void answer_probe(struct client *c)
 {
-    const struct control *control = c->server->admin->control;
-    struct control_peers_count peers = control_count_peers(control);
+    const struct http_server *s = c->server;
     bool is_good = bytes_equal_str(buf_bytes(&c->http.message.url), "/live") ||
-                   (control_takes_clients(control) && (peers.up > 0 || peers.down == 0));
-    http_respond(&c->http, is_good ? 200 : 503, "text/plain",
-                 bytes_str(is_good ? "ok\n" : "not ready\n"));
+                   (s->admin && is_ready(s->admin->control));
+    struct buf text = {0};
+    buf_put_str(&text, is_good ? "ok" : "not ready");
+    if (!is_good && s->put_start_step) {
+        buf_put_str(&text, ": ");
+        s->put_start_step(&text);
+    }
+    buf_put_str(&text, "\n");
+    http_respond(&c->http, is_good ? 200 : 503, "text/plain", buf_bytes(&text));
+    buf_free(&text);
 }
 
 static bool needs_login(const struct client *c)

@@ -27,7 +27,7 @@
  * Jolokia's clients read with POST too. Everything under /jolokia is therefore treated as a GET.
  *
  * GET /live and GET /ready are for probes. They are answered without any of these checks, and tell
- * nothing but their status.
+ * nothing but their status and the step of a start that is under way.
  *
  * The arguments of a request are parsed only after its login, within the limits of arguments.h. */
 #ifndef SERVER_ADMIN_HTTP_H
@@ -63,6 +63,9 @@ struct http_server {
     bool asks_readers;
     /* It serves nothing but the probes, and needs no other field than `admin`. */
     bool has_only_probes;
+    /* Is set, instead of `admin`, while a server of probes answers for a node that is starting. It
+     * appends what the node is doing. */
+    void (*put_start_step)(struct buf *out);
     uint64_t nonces; /* how many were given out */
     size_t unsent_bytes;
 };

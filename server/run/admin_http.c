@@ -12,6 +12,7 @@
 #include "server/os/log.h"
 #include "server/os/whole_file.h"
 #include "server/run/listener.h"
+#include "server/run/start_step.h"
 #include "server/run/stream.h"
 
 #include <errno.h>
@@ -419,9 +420,12 @@ static err_t open_tls(struct admin_http *h, const struct config *c, struct fail 
     return c->tls.implied ? OK : err;
 }
 
-err_t admin_http_open(const struct config *c, struct admin *admin, const struct now *now,
-                      void (*flush)(void *ctx), void *ctx, struct arena *arena,
-                      struct admin_http **out, struct fail *fail)
+static void flush_nothing(void *ctx)
+{
+    (void)ctx;
+}
+
+err_t admin_http_new(const struct config *c, struct admin_http **out, struct fail *fail)
 {
     *out = NULL;
     if (c->admin_port == 0 && c->probe_port == 0)
@@ -430,42 +434,63 @@ err_t admin_http_open(const struct config *c, struct admin *admin, const struct 
     for (size_t i = 0; i < PORTS; i++)
         h->ports[i] = (struct admin_port){
             {.component = "admin", .accepts_max = ACCEPT_MAX, .take = accept_client, .fd = -1}, h};
-    h->now = now;
-    h->flush = flush;
-    h->ctx = ctx;
-    h->server.admin = admin;
-    h->server.token = h->token;
-    h->server.port = c->admin_port;
+    h->flush = flush_nothing;
+    h->probes = (struct http_server){.has_only_probes = true, .put_start_step = start_step_put};
     list_init(&h->connections);
-    name_hosts(h, c, arena);
-    h->server.asks_readers = c->access.authenticates && !c->allow_open_access;
     err_t err = open_tls(h, c, fail);
-    h->probes = (struct http_server){.admin = admin, .has_only_probes = true};
-    if (err == OK && c->probe_port)
-        listen_for_probes(h, c);
-    if (err == OK && c->admin_port)
-        err = listen_for_admin(h, c, fail);
-    if (err == OK && c->admin_port)
-        err = draw_token(h, c->directory, arena, fail);
     if (err != OK) {
         admin_http_free(h);
         return err;
     }
+    if (c->probe_port)
+        listen_for_probes(h, c);
     *out = h;
     return OK;
 }
 
-void admin_http_start(struct admin_http *h, struct ev_loop *ev)
+err_t admin_http_open(struct admin_http *h, const struct config *c, struct admin *admin,
+                      void (*flush)(void *ctx), void *ctx, struct arena *arena, struct fail *fail)
+{
+    h->flush = flush;
+    h->ctx = ctx;
+    h->probes.admin = h->server.admin = admin;
+    h->probes.put_start_step = NULL;
+    h->server.token = h->token;
+    h->server.port = c->admin_port;
+    name_hosts(h, c, arena);
+    h->server.asks_readers = c->access.authenticates && !c->allow_open_access;
+    if (c->admin_port == 0)
+        return OK;
+    TRY(listen_for_admin(h, c, fail));
+    return draw_token(h, c->directory, arena, fail);
+}
+
+void admin_http_start(struct admin_http *h, struct ev_loop *ev, const struct now *now)
 {
     h->ev = ev;
+    h->now = now;
     for (size_t i = 0; i < PORTS; i++)
         if (h->ports[i].listener.fd >= 0)
             listener_start(&h->ports[i].listener, ev);
+    list_for_each(it, &h->connections) watch(container_of(it, struct admin_connection, item));
     ev_timer_init(&h->token_timer, write_token_again, 1, 1);
     if (h->token_waits)
         ev_timer_start(ev, &h->token_timer);
-    if (h->tls)
+    if (h->tls && h->server.admin) /* only the last loop watches the files */
         tls_files_watch(h->tls, ev);
+}
+
+void admin_http_leave_loop(struct admin_http *h)
+{
+    list_for_each_safe(it, tmp, &h->connections)
+    {
+        struct admin_connection *c = container_of(it, struct admin_connection, item);
+        ev_io_stop(h->ev, &c->io);
+        ev_timer_stop(h->ev, &c->timer);
+        if (c->lingers)
+            connection_end(c);
+    }
+    listener_stop(&h->ports[PORT_PROBES].listener);
 }
 
 err_t admin_http_reload_tls(struct admin_http *h, struct fail *fail)

@@ -8,14 +8,21 @@
 struct ev_loop;
 struct admin_http;
 
-/* Writes the token file and listens; nothing is watched yet. *out is NULL when the interface and
- * the probes are off. *now is the thread's clock, and read at each event; flush(ctx) is called when
- * the admin machine may have messages. ERR_CONFIG and ERR_IO with a message. */
-err_t admin_http_open(const struct config *c, struct admin *a, const struct now *now,
+/* Listens on the probes' port; nothing is watched yet. Until admin_http_open(), the probes say that
+ * the node is starting. *out is NULL when the interface and the probes are off. ERR_CONFIG with a
+ * message if the TLS files cannot be used. */
+err_t admin_http_new(const struct config *c, struct admin_http **out, struct fail *fail) MUST_USE;
+/* Writes the token file and listens on the admin port. No loop may be serving h. flush(ctx) is
+ * called when the admin machine may have messages. ERR_IO with a message. */
+err_t admin_http_open(struct admin_http *h, const struct config *c, struct admin *a,
                       void (*flush)(void *ctx), void *ctx, struct arena *arena,
-                      struct admin_http **out, struct fail *fail) MUST_USE;
-/* Serves on that loop. It is called before the loop runs, or on its thread. */
-void admin_http_start(struct admin_http *h, struct ev_loop *ev);
+                      struct fail *fail) MUST_USE;
+/* Serves on that loop. *now is the clock of its thread, and is read at each event. It is called
+ * before the loop runs, or on its thread. */
+void admin_http_start(struct admin_http *h, struct ev_loop *ev, const struct now *now);
+/* Before admin_http_open(): takes the sockets off their loop and keeps them open, so that
+ * admin_http_start() can continue on another loop. */
+void admin_http_leave_loop(struct admin_http *h);
 /* Does what tls_files_reload() does, on the loop's thread; h may be NULL. */
 err_t admin_http_reload_tls(struct admin_http *h, struct fail *fail) MUST_USE;
 /* Ends all connections and stops listening. It is called on the loop's thread, or when that does

@@ -30,6 +30,8 @@
 #include "server/run/rolled_back.h"
 #include "server/run/seed_watch.h"
 #include "server/run/shard_fault.h"
+#include "server/run/start_probes.h"
+#include "server/run/start_step.h"
 #include "server/run/zone_files.h"
 #include "storage/level/kv_ahead.h"
 #include "storage/log/disk.h"
@@ -289,6 +291,7 @@ static void tell_progress(struct replay_progress p)
     char text[100];
     struct mono_us now = thread_clocks().mono;
     snprintf(text, sizeof text, "replayed %zu of %zu segments of the commit log", p.done, p.all);
+    start_step_set(text);
     notify_status(text);
     if (told.us == 0)
         told = now;
@@ -336,6 +339,7 @@ static err_t open_log(struct server *s, const struct directory *d, struct store 
     struct replay_result replayed;
     TRY(lost_log_check(&lost, fail));
     disk_real_init(&s->disk);
+    start_step_set("replaying the commit log");
     err_t err = boot_log(&s->machines, stores, lost.view->schema, &s->disk, &o,
                          &(struct replay_threads){begin_shares, end_shares}, &replayed, fail);
     if (err != OK && replayed.losses == NULL)
@@ -625,10 +629,10 @@ static err_t open_admin(struct server *s, struct fail *fail)
     admin_init(&s->admin, &o, thread_clocks());
     s->machines.admin = &s->admin_sender;
     control_set_listener(control, (struct control_listener){before_schema, snapshots_of, s});
-    TRY(admin_http_open(s->config, &s->admin, &t->turn.now, send_questions, s, &s->arena,
-                        &s->admin_http, fail));
-    if (s->admin_http)
-        admin_http_start(s->admin_http, t->ev);
+    if (s->admin_http == NULL)
+        return OK;
+    TRY(admin_http_open(s->admin_http, s->config, &s->admin, send_questions, s, &s->arena, fail));
+    admin_http_start(s->admin_http, t->ev, &t->turn.now);
     return OK;
 }
 
@@ -680,9 +684,6 @@ static void tune_malloc(bool opens_stores)
 static err_t open_all(struct server *s, struct directory *d, struct store **stores,
                       struct fail *fail)
 {
-    TRY(directory_open(s->config->directory, s->config->shards, s->config->shards_ignore_msb, d,
-                       fail));
-    s->lock_fd = d->lock_fd;
     TRY(lost_files_check(d, s->config->recover_lost_files, thread_clocks(), fail));
     s->directory = absolute(&s->arena, d->path);
     struct machines *m = &s->machines;
@@ -789,7 +790,13 @@ err_t server_start(struct server *s, const struct config *c, struct fail *fail)
     struct directory d;
     struct store **stores = arena_array(&s->arena, struct store *, 4096);
     TRY(open_tls(s, fail));
-    TRY(open_all(s, &d, stores, fail));
+    TRY(directory_open(c->directory, c->shards, c->shards_ignore_msb, &d, fail));
+    s->lock_fd = d.lock_fd;
+    TRY(admin_http_new(c, &s->admin_http, fail));
+    struct start_probes *probes = c->probe_port ? start_probes_begin(s->admin_http) : NULL;
+    err_t err = open_all(s, &d, stores, fail);
+    start_probes_end(probes);
+    TRY(err);
     request_log_start_audit(&c->audit, s->directory);
     for (uint32_t i = 0; i < s->node.topology.shards; i++)
         s->machines.shards[i].host.write_queries = request_log_write_queries;

@@ -1,5 +1,7 @@
 """The process: options, configuration errors, start, stop, one owner of a directory."""
 
+import contextlib
+import http.client
 import os
 import pathlib
 import re
@@ -278,6 +280,47 @@ def test_sd_notify(make_node, tmp_path):
         assert b'READY=1' in s.recv(4096)
         node.terminate()
         assert b'STOPPING=1' in s.recv(4096)
+
+
+def test_probes_during_the_replay(make_node, tmp_path):
+    """The replay reports its progress to systemd's socket, and waits there while that is full."""
+    port, path = helenus.free_port(), str(tmp_path / 'notify')
+    node = make_node('--probe-port', str(port)).start()
+    c = node.connect(4)
+    c.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
+            "'replication_factor': 1}")
+    c.query('CREATE TABLE ks.t (k int PRIMARY KEY)')
+    c.query('INSERT INTO ks.t (k) VALUES (1)')
+    c.close()
+    node.kill()
+
+    def ask(connection, route):
+        connection.request('GET', route)
+        answer = connection.getresponse()
+        return answer.status, answer.read().decode()
+
+    def connect():
+        connection = http.client.HTTPConnection(node.host, port, timeout=30)
+        connection.connect()
+        return connection
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(path)
+        with contextlib.suppress(BlockingIOError):
+            while True:  # a new socket each time, so that the receiver's limit is the one reached
+                with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as other:
+                    other.sendto(b'.', socket.MSG_DONTWAIT, path)
+        node.start(wait=False, env={'NOTIFY_SOCKET': path})
+        early = eventually(connect)
+        eventually(lambda: ask(early, '/ready') == (
+            503, 'not ready: replayed 1 of 1 segments of the commit log\n'))
+        assert ask(early, '/live') == (200, 'ok\n')
+        with contextlib.closing(connect()) as other:
+            assert ask(other, '/health')[0] == 404
+    with contextlib.closing(early):  # the connection outlasts the start
+        while (answer := ask(early, '/ready'))[0] != 200:
+            assert answer[0] == 503
+    assert answer == (200, 'ok\n')
+    assert node.connect(4).query('SELECT k FROM ks.t').rows
 
 
 @pytest.mark.parametrize('sig', [signal.SIGTERM, signal.SIGINT])
