@@ -381,6 +381,14 @@ static void maybe_give_up(struct control *c)
 
 /* --- What the machines say -------------------------------------------------------------------- */
 
+static void address_message(const struct control *c, struct message_bytes *m, struct address to)
+{
+    const struct uuid *id = gossip_shares_with(c->gossip, to);
+    m->to_address = to;
+    if (id)
+        m->shares_with = *id;
+}
+
 struct message_bytes *control_gossip_message(const struct control *c, struct address to)
 {
     struct message_bytes *m = xcalloc(1, sizeof *m);
@@ -389,7 +397,7 @@ struct message_bytes *control_gossip_message(const struct control *c, struct add
                                .node = NODE_BY_ADDRESS,
                                .verb = VERB_GOSSIP,
                                .deadline = {c->now.mono.us + METADATA_REQUEST_US}};
-    m->to_address = to;
+    address_message(c, m, to);
     return m;
 }
 
@@ -418,7 +426,7 @@ static void send_questions(struct control *c)
                                            .verb = VERB_METADATA,
                                            .needs_reply = true,
                                            .deadline = s.deadline};
-        q->message.to_address = s.to;
+        address_message(c, &q->message, s.to);
         buf_put_bytes(&q->message.request, s.request);
         message_push(&c->out, &q->message.head);
     }

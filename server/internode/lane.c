@@ -122,12 +122,10 @@ void lane_touch_output(struct lane *l, struct peer *p)
         list_push_back(&l->outputs, &p->output);
 }
 
-static void dial(struct lane *l, struct now now, struct peer *p)
+static void dial(struct lane *l, struct peer *p)
 {
     if (link_state(p->link) != LINK_IDLE || l->shut)
         return;
-    link_dial(p->link, now);
-    note_deadline(l, p);
     p->probe = false;
     if (list_empty(&p->dial))
         list_push_back(&l->dials, &p->dial);
@@ -322,13 +320,13 @@ struct buf *lane_begin_message(struct lane *l, struct peer *p, struct mono_us de
     return link_begin_message(p->link, deadline, bytes_expected);
 }
 
-void lane_request_queued(struct lane *l, struct now now, struct peer *p)
+void lane_request_queued(struct lane *l, struct peer *p)
 {
     l->stats.sent++;
     if (link_state(p->link) == LINK_OPEN)
         lane_touch_output(l, p);
     else
-        dial(l, now, p);
+        dial(l, p);
 }
 
 static err_t send_on(struct lane *l, struct now now, struct peer *p, struct message *m)
@@ -364,7 +362,7 @@ static err_t send_on(struct lane *l, struct now now, struct peer *p, struct mess
             pending_remove(&l->pending, forward_ids[i]);
         return ERR_INVALID;
     }
-    lane_request_queued(l, now, p);
+    lane_request_queued(l, p);
     return OK;
 }
 
@@ -394,13 +392,32 @@ static err_t not_there(const struct lane *l, const struct message *m)
     return has_left ? ERR_STALE_EPOCH : ERR_LOST;
 }
 
+/* Prefers an open link that this node has dialled, then the newest that the peer shares. */
+static struct peer *peer_for(struct lane *l, const struct message_bytes *m)
+{
+    static const struct uuid none;
+    struct peer *ours = find_peer(l, m->to_address);
+    if (uuid_equal(&m->shares_with, &none) || (ours && link_state(ours->link) == LINK_OPEN))
+        return peer_at(l, m->to_address);
+    for (struct list *it = l->peers.prev; it != &l->peers; it = it->prev) {
+        struct peer *p = container_of(it, struct peer, all);
+        struct uuid id = link_peer_id(p->link);
+        if (p->has_gossiped && !p->is_retired && link_state(p->link) == LINK_OPEN &&
+            uuid_equal(&id, &m->shares_with) && address_equal(link_peer(p->link), m->to_address)) {
+            p->is_used = true;
+            return p;
+        }
+    }
+    return peer_at(l, m->to_address);
+}
+
 void lane_send(struct lane *l, struct now now, struct message *m, struct message_queue *out)
 {
     ensure(m->node != 0 && !m->is_reply);
     struct message_write *w =
         m->verb == VERB_WRITE ? container_of(m, struct message_write, head) : NULL;
     struct peer *p = m->node == NODE_BY_ADDRESS
-                         ? peer_at(l, container_of(m, struct message_bytes, head)->to_address)
+                         ? peer_for(l, container_of(m, struct message_bytes, head))
                          : lane_peer_of_member(l, m->node);
     err_t err;
     if (w) {
@@ -511,18 +528,24 @@ static bool take_message(struct lane *l, struct now now, struct peer *p, struct 
     if (!cur_ok(&c) || verb == VERB_COUNT)
         return false;
     l->stats.received++;
-    /* Only who dialled asks. */
+    /* Only who dialled asks, except for gossip and metadata on a shared link. */
+    bool is_mutual = (verb == VERB_GOSSIP || verb == VERB_METADATA) && link_is_shared(p->link);
+    bool may_ask = p->accepted || (is_mutual && (kind == WIRE_REQUEST || kind == WIRE_ONE_WAY));
+    /* The peer must not keep a retired link busy, because its key may have been dropped. */
+    if (!p->accepted && may_ask && p->is_retired)
+        return true;
     switch (kind) {
     case WIRE_REQUEST:
     case WIRE_TRACED_REQUEST:
     case WIRE_LIMITED_REQUEST:
-    case WIRE_BATCH_REQUEST:
-        return p->accepted && serve_request(l, now, p, verb, epoch, kind, &c, out);
-    case WIRE_ONE_WAY: return p->accepted && serve_one_way(l, p, verb, &c, out);
+    case WIRE_BATCH_REQUEST: return may_ask && serve_request(l, now, p, verb, epoch, kind, &c, out);
+    case WIRE_ONE_WAY:
+        p->has_gossiped = p->accepted && is_mutual;
+        return may_ask && serve_one_way(l, p, verb, &c, out);
     case WIRE_REPLY:
     case WIRE_TRACED_REPLY:
     case WIRE_MARKED_REPLY:
-        return !p->accepted && take_reply(l, now, p, verb, epoch, kind, &c, out);
+        return (!p->accepted || is_mutual) && take_reply(l, now, p, verb, epoch, kind, &c, out);
     default: return false;
     }
 }
@@ -546,14 +569,25 @@ static void note_dialled(struct lane *l, struct peer *p, enum dial_outcome outco
     p->dialled = (struct lane_dialled){link_peer(p->link), outcome, link_peer_id(p->link)};
 }
 
+/* If links wait to be dialled, the deadline brings the driver back for the next one. */
+static void end_opening(struct lane *l, struct now now, struct peer *p)
+{
+    if (!p->is_opening)
+        return;
+    p->is_opening = false;
+    if (l->opening_count-- == LANE_OPENING_MAX && !list_empty(&l->dials))
+        l->links_due = earlier(l->links_due, now.mono);
+}
+
 /* The handshake is done, or has failed. */
-static void state_changed(struct lane *l, struct peer *p)
+static void state_changed(struct lane *l, struct now now, struct peer *p)
 {
     lane_touch_output(l, p);
     if (link_state(p->link) != LINK_OPEN)
         return;
     if (!p->accepted) {
         p->ends_well = true;
+        end_opening(l, now, p);
         note_dialled(l, p, DIAL_OPENED);
         return;
     }
@@ -604,7 +638,7 @@ bool lane_receive(struct lane *l, struct now now, struct link *link, struct byte
         if (link_receive(link, now, &in) != OK)
             return false;
         if (link_state(link) != before)
-            state_changed(l, p);
+            state_changed(l, now, p);
         struct bytes message;
         while (link_next_message(link, &message)) {
             if (!take_message(l, now, p, message, out)) {
@@ -626,14 +660,17 @@ bool lane_wants_input(const struct lane *l, const struct link *link)
 
 /* --- The driver's side ------------------------------------------------------------------------ */
 
-struct link *lane_next_dial(struct lane *l)
+struct link *lane_next_dial(struct lane *l, struct now now)
 {
-    while (!list_empty(&l->dials)) {
+    while (!list_empty(&l->dials) && l->opening_count < LANE_OPENING_MAX && !l->shut) {
         struct peer *p = container_of(l->dials.next, struct peer, dial);
         list_remove(&p->dial);
-        if (link_state(p->link) != LINK_DIAL)
+        if (link_state(p->link) != LINK_IDLE)
             continue;
-        p->taken = true;
+        link_dial(p->link, now);
+        note_deadline(l, p);
+        p->taken = p->is_opening = true;
+        l->opening_count++;
         return p->link;
     }
     return NULL;
@@ -664,14 +701,14 @@ void lane_connected(struct lane *l, struct now now, struct link *link)
 
 /* A peer's connection has gone: if its process has, dialling it says so at once, which is sooner
  * than its silence does. Control's lane asks. */
-static void probe_later(struct lane *l, struct now now, struct peer *p)
+static void probe_later(struct lane *l, struct peer *p)
 {
     if (!l->o.is_control || p == NULL || l->shut)
         return;
     if (link_state(p->link) == LINK_WAIT)
         p->probe = true;
     else
-        dial(l, now, p);
+        dial(l, p);
 }
 
 /* In a large cluster control has no connection of its own with most members, by which it would
@@ -693,11 +730,14 @@ void lane_broke(struct lane *l, struct now now, struct link *link, bool refused,
     struct peer *p = link_owner(link);
     bool was_open = link_state(link) == LINK_OPEN;
     struct peer *ours = p->accepted || p->is_retired ? find_peer(l, link_peer(link)) : p;
+    if (p->is_used && !l->shut) /* it may have been the only link with that node */
+        ours = peer_at(l, link_peer(link));
     if (!address_is_none(link_elsewhere(link).address) &&
         (p->accepted || !l->elsewhere.has_dialled))
         l->elsewhere = link_elsewhere(link);
     p->driver = NULL;
     p->taken = false;
+    end_opening(l, now, p);
     p->clock = (struct link_clock){0};
     list_remove(&p->output);
     list_remove(&p->dial);
@@ -707,6 +747,7 @@ void lane_broke(struct lane *l, struct now now, struct link *link, bool refused,
     if (p->accepted || p->is_retired) {
         peer_free(l, p);
     } else {
+        serve_orphan(l, p);
         note_deadline(l, p);
         tell_broken(l, p, out);
         if (link_refusal(link) == LINK_REFUSED_TWIN)
@@ -716,10 +757,10 @@ void lane_broke(struct lane *l, struct now now, struct link *link, bool refused,
         p->ends_well = false;
     }
     if (was_open)
-        probe_later(l, now, ours);
+        probe_later(l, ours);
 }
 
-void lane_retire(struct lane *l, struct now now, struct link *link)
+void lane_retire(struct lane *l, struct link *link)
 {
     struct peer *p = link_owner(link);
     bool is_replaced = !p->accepted && !p->is_retired;
@@ -731,7 +772,7 @@ void lane_retire(struct lane *l, struct now now, struct link *link)
         memset(l->by_number, 0, l->by_number_count * sizeof *l->by_number);
     struct peer *next = peer_at(l, link_peer(link));
     if (next)
-        dial(l, now, next);
+        dial(l, next);
 }
 
 bool lane_is_done_with(const struct link *link)
@@ -790,7 +831,7 @@ void lane_tick(struct lane *l, struct now now, struct message_queue *out)
         if (link_state(p->link) == LINK_CLOSED && !was_closed)
             close_link(l, now, p, NULL, out);
         else if (p->probe)
-            dial(l, now, p);
+            dial(l, p);
     }
     list_for_each(it, &l->peers) note_deadline(l, container_of(it, struct peer, all));
 }
@@ -858,13 +899,24 @@ static bool is_another(const struct peer *p)
     return !uuid_equal(&id, &p->member->host_id);
 }
 
+/* What is sent to a node that is down may be stuck in the connection (see review_peer()), so this
+ * node does not use a link that it has opened before it speaks there again. */
+static void review_accepted(struct lane *l, struct peer *p, const struct view *before)
+{
+    look_who_dialled(l, p);
+    const struct member *m = view_member(l->view, p->dialler);
+    if (m && !m->up && was_up(before, m))
+        p->has_gossiped = p->is_used = false;
+}
+
 /* A link as the new view has it. */
 static void review_peer(struct lane *l, struct now now, struct peer *p, const struct view *before,
                         struct message_queue *out)
 {
     const struct member *m = p->member;
     enum link_state state = link_state(p->link);
-    if (m == NULL && state == LINK_IDLE && !p->taken && !p->probe && !p->dialled.outcome) {
+    bool is_waiting = !list_empty(&p->dial);
+    if (m == NULL && state == LINK_IDLE && !is_waiting && !p->probe && !p->dialled.outcome) {
         peer_free(l, p);
         return;
     }
@@ -876,7 +928,7 @@ static void review_peer(struct lane *l, struct now now, struct peer *p, const st
     /* What was sent to a node that is down would be sent again and again by the system, ever more
      * seldom, and hold up what comes when it is back. Gossip dials anew to find out that it is. */
     if (!m->up && was_up(before, m) &&
-        (state == LINK_OPEN || state == LINK_HELLO || state == LINK_DIAL))
+        (state == LINK_OPEN || state == LINK_HELLO || state == LINK_DIAL || is_waiting))
         close_link(l, now, p, "the node is down", out);
     else if (!l->o.is_control && state == LINK_OPEN && is_another(p))
         close_link(l, now, p, "a different node now has this address", out);
@@ -894,21 +946,22 @@ static void find_members(struct lane *l)
     }
 }
 
-/* Event loops have nothing to send while a new cluster has no tables, and it may be large by the
+/* No client waits for a connection while a new cluster has no tables, and it may be large by the
  * time that it has some. */
-static bool dials_all(const struct lane *l, const struct view *v)
+static bool dials_all(const struct view *v)
 {
-    return v && v->members_count <= MEMBERS_FEW &&
-           (l->o.is_control || metadata_schema_holds_data(v->schema));
+    return v && v->members_count <= MEMBERS_FEW && metadata_schema_holds_data(v->schema);
 }
 
 /* Members that have come up are dialled at once: connecting takes three times as long as a request
  * that finds a connection. Of a large cluster only those are that were talked to before. */
-static void meet(struct lane *l, struct now now, const struct view *before)
+static void meet(struct lane *l, const struct view *before)
 {
     const struct view *v = l->view;
-    bool to_all = dials_all(l, v);
-    before = to_all && !dials_all(l, before) ? NULL : before;
+    bool to_all = dials_all(v);
+    if (l->o.is_control && v->members_count > MEMBERS_FEW) /* gossip limits its own connections */
+        return;
+    before = to_all && !dials_all(before) ? NULL : before;
     for (uint32_t i = 0; to_all && i < v->members_count; i++)
         if (i != v->self && v->members[i].up && !was_up(before, &v->members[i]))
             peer_at(l, v->members[i].internode);
@@ -916,7 +969,7 @@ static void meet(struct lane *l, struct now now, const struct view *before)
     {
         struct peer *p = container_of(it, struct peer, all);
         if (p->member && p->member->up && !was_up(before, p->member))
-            dial(l, now, p);
+            dial(l, p);
     }
 }
 
@@ -934,12 +987,12 @@ void lane_set_view(struct lane *l, struct now now, struct view *v, struct messag
     {
         struct peer *p = container_of(it, struct peer, all);
         if (p->accepted)
-            look_who_dialled(l, p);
+            review_accepted(l, p, before);
         else
             review_peer(l, now, p, before, out);
     }
     if (!l->shut)
-        meet(l, now, before);
+        meet(l, before);
     if (before)
         view_unref(before);
     serve_held(l, now, out);

@@ -28,7 +28,8 @@
  * and a refusal is told as ERR_TIMED_OUT.
  *
  * A request comes by the link that its sender dialled, the reply goes back on the same; any other
- * direction closes the link.
+ * direction closes the link. Only gossip and metadata may go in both directions, and only on a link
+ * that is shared (link_is_shared(), message_bytes.shares_with).
  *
  * One lane a loop, and one for control: ENDPOINT_LANE + index. One thread. A machine: the driver
  * makes connections as lane_next_dial() asks. Messages with `to` = the lane's endpoint are handed
@@ -42,6 +43,7 @@
 #include "server/message/message.h"
 
 enum { LANE_RECEIVED_MIN = 2 * LINK_REQUEST_MAX + 4 * LINK_FRAME_MAX };
+enum { LANE_OPENING_MAX = 32 };
 enum lane_compress { LANE_COMPRESS_DC, LANE_COMPRESS_NONE, LANE_COMPRESS_ALL };
 
 struct lane_options {
@@ -110,8 +112,10 @@ void lane_shut(struct lane *l, struct now now, struct message_queue *out);
 
 /* Returns the next link that wants to be dialled, or NULL. The driver makes a socket to
  * link_peer(), hangs it on the link with lane_set_driver(), and calls lane_connected() or
- * lane_broke(). There may be such links after lane_send() and lane_message(). */
-struct link *lane_next_dial(struct lane *l);
+ * lane_broke(). There may be such links after lane_send() and lane_message(). While
+ * LANE_OPENING_MAX are not open yet, the others wait in order. Their time to connect begins when
+ * they are returned, so that waiting is not taken for a failure of the peer. */
+struct link *lane_next_dial(struct lane *l, struct now now);
 /* Makes the link of a peer that has dialled; link_hello_lane() says which lane it wants. Returns
  * NULL if there are too many. */
 struct link *lane_accept(struct lane *l, struct now now);
@@ -131,7 +135,7 @@ bool lane_receive(struct lane *l, struct now now, struct link *link, struct byte
 bool lane_wants_input(const struct lane *l, const struct link *link);
 /* Lets a link that has a connection come to its end without cutting a request. If it was dialled,
  * what is sent from now on goes by a new one; else it wants no more input. */
-void lane_retire(struct lane *l, struct now now, struct link *link);
+void lane_retire(struct lane *l, struct link *link);
 /* True if such a link has had, or sent, its last answer: the driver is to close the connection. */
 bool lane_is_done_with(const struct link *link);
 /* Hangs on a link what the driver knows of it. */

@@ -71,7 +71,7 @@ static bool send_batch(struct lane *l, struct now now, struct peer *p, const str
             pending_remove(&l->pending, ids[i]);
         return false;
     }
-    lane_request_queued(l, now, p);
+    lane_request_queued(l, p);
     return true;
 }
 

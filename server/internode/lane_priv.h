@@ -22,6 +22,9 @@ struct peer {
     struct address key;
     /* The peer dialled. */
     bool accepted;
+    /* Of an accepted link that is shared, since the peer was last down: gossip has come on it, and
+     * this node has sent on it instead of dialling. */
+    bool has_gossiped, is_used;
     /* Who dialled is no member, or is declared dead: only questions of membership are answered. */
     bool is_stranger;
     member_number dialler; /* who has dialled, as it was found last */
@@ -33,6 +36,8 @@ struct peer {
     struct mono_us behind_until;
     /* The driver was told to dial it, or brought it. */
     bool taken;
+    /* It counts in lane.opening_count: the driver has begun to dial it, and it is not open yet. */
+    bool is_opening;
     /* What lane_next_dialled() is to tell of it. */
     struct lane_dialled dialled;
     /* The end of its connection says nothing of the peer: it was open, or is not wanted any
@@ -110,7 +115,7 @@ struct lane {
     uint32_t by_number_count;
     struct elsewhere elsewhere; /* see lane_next_elsewhere() */
     bool has_tables;            /* the view has users' tables; kept by control's lane only */
-    uint32_t accepted_count, dialled_count;
+    uint32_t accepted_count, dialled_count, opening_count;
     /* No link's deadline, and no held request's, is before these. */
     struct mono_us links_due, held_due;
     struct pending pending;
@@ -143,7 +148,7 @@ struct peer *lane_peer_of_member(struct lane *l, member_number number);
 void lane_put_batch_head(struct lane *l, struct now now, const struct peer *p, struct buf *b,
                          const struct message *m, uint64_t id);
 /* Counts a request that was appended to the link, and has the driver send it or connect. */
-void lane_request_queued(struct lane *l, struct now now, struct peer *p);
+void lane_request_queued(struct lane *l, struct peer *p);
 /* Tells control that a peer has a later epoch. */
 void lane_tell_behind(struct lane *l, struct now now, struct peer *p, uint64_t epoch,
                       struct message_queue *out);

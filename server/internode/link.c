@@ -14,6 +14,7 @@ enum {
     HELLO_LZ4 = 1,
     HELLO_TLS = 2,
     HELLO_MISSES_MEMBER = 4,
+    HELLO_SHARED = 8,
     ANSWER_HEAD = 8,
     BODY_MAX = 2048,
     TEXT_MAX = 512,
@@ -27,7 +28,7 @@ struct link {
     enum link_state state;
     bool accepted, full, compress_wanted, compress;
     bool expects, expects_lane, refuses_clear;
-    bool misses_member;
+    bool misses_member, is_shared;
     enum link_refused refusal; /* of the last handshake of a dialled link */
     struct elsewhere elsewhere;
     uint16_t expected_lane;
@@ -65,6 +66,7 @@ struct link *link_new(const struct link_options *o, struct address peer)
 {
     struct link *l = make(o);
     l->peer = peer;
+    l->is_shared = o->lane == LINK_LANE_CONTROL;
     return l;
 }
 
@@ -124,6 +126,10 @@ struct uuid link_peer_id(const struct link *l)
 member_number link_peer_number(const struct link *l)
 {
     return l->peer_number;
+}
+bool link_is_shared(const struct link *l)
+{
+    return l->is_shared;
 }
 void link_set_compress(struct link *l, bool compress)
 {
@@ -229,7 +235,8 @@ void link_connected(struct link *l, struct now now)
     if (l->due.us < now.mono.us + l->o.handshake_us)
         l->due.us = now.mono.us + l->o.handshake_us;
     l->compress = l->compress_wanted;
-    put_head(l, (l->compress ? HELLO_LZ4 : 0) | (l->misses_member ? HELLO_MISSES_MEMBER : 0));
+    put_head(l, (l->compress ? HELLO_LZ4 : 0) | (l->misses_member ? HELLO_MISSES_MEMBER : 0) |
+                    (l->is_shared ? HELLO_SHARED : 0));
     buf_be16(&l->hello, l->o.lane);
     buf_be16(&l->hello, 0);
     buf_lstr(&l->hello, self->cluster_name);
@@ -462,6 +469,7 @@ static err_t receive_hello(struct link *l, struct bytes *in)
         return OK;
     }
     l->compress = l->in.p[5] & HELLO_LZ4;
+    l->is_shared = l->o.lane == LINK_LANE_CONTROL && l->in.p[5] & HELLO_SHARED;
     l->peer = peer.address;
     l->peer_id = peer.host_id;
     l->peer_number = peer.number;

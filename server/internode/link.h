@@ -1,10 +1,10 @@
 /* One connection between two nodes, as bytes in and bytes out. The side that dialled asks, the
- * other answers; a node that wants to ask back dials its own. Every thread of a node that talks to
+ * other answers; a node that wants to ask back dials its own, unless the link is shared. Every thread of a node that talks to
  * a peer has its own link, so no lock stands between them and a long scan's answer never holds up a
  * heartbeat.
  *
  *   hello     from the dialler: magic "HELN" be32, version u8 (1), flags u8 (1: wants LZ4;
- *             4: see link_set_misses_member(), which older programs ignore),
+ *             4: see link_set_misses_member(); 8: see link_is_shared(). Older programs ignore both),
  *             lane be16 (which of the acceptor's lanes it is for), length be16, body,
  *             crc32c be32 over all before
  *     body    cluster name lstr, cluster id 16 (zeros: none yet), host id 16, generation be32,
@@ -116,6 +116,9 @@ struct address link_peer(const struct link *l);
 /* Say who is at the other end: zeros, and MEMBER_NONE, before the handshake. */
 struct uuid link_peer_id(const struct link *l);
 member_number link_peer_number(const struct link *l);
+/* True if the accepting side may send gossip and metadata requests too. Control's lane offers that
+ * in each hello. An older program does not, and would close the link. */
+bool link_is_shared(const struct link *l);
 
 /* Has the dialling side ask for LZ4 from the next handshake on. */
 void link_set_compress(struct link *l, bool compress);

@@ -290,6 +290,9 @@ struct message_slice {
 struct message_bytes {
     struct message head;
     struct address to_address; /* with NODE_BY_ADDRESS */
+    /* With VERB_GOSSIP and VERB_METADATA: a connection that this host has opened from to_address
+     * may carry the message. With zeros, only one that this node has opened may. */
+    struct uuid shares_with;
     /* These two the receiving lane sets: where the sender listens, and which member asks for a
      * repair. */
     struct address from_address;

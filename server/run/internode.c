@@ -106,6 +106,8 @@ struct internode *internode_new(const struct internode_options *o)
     list_init(&n->connections);
     newcomers_init(&n->newcomers, o->newcomers_max);
     ev_timer_init(&n->timer, on_timer, 0, 0);
+    /* A thread that was kept from running looks at its sockets before it gives up on them. */
+    ev_set_priority(&n->timer, -1);
     n->timer.data = n;
     return n;
 }
@@ -530,7 +532,7 @@ static void retire(struct connection *c)
 {
     struct internode *n = c->n;
     c->is_retired = n->has_retired = true;
-    lane_retire(n->lane, now_of(n), c->link);
+    lane_retire(n->lane, c->link);
     if (!lane_wants_input(n->lane, c->link))
         watch(c, &c->in, false);
 }
@@ -579,7 +581,7 @@ void internode_end_turn(struct internode *n)
 {
     struct link *link;
     look_at_peers(n);
-    while ((link = lane_next_dial(n->lane)))
+    while ((link = lane_next_dial(n->lane, now_of(n))))
         dial(n, link);
     while ((link = lane_next_output(n->lane)))
         if (lane_driver(link))
@@ -597,6 +599,4 @@ void internode_stop(struct internode *n)
     deliver(n, &q);
     list_for_each_safe(it, tmp, &n->connections)
         connection_close(container_of(it, struct connection, item), false);
-    while (lane_next_dial(n->lane)) {
-    }
 }

@@ -15,7 +15,9 @@
 #include <unistd.h>
 
 enum { ACCEPT_MAX = 64 };
-static const double hello_s = 2.0;
+/* Long enough for a peer that is short of CPU time, which would mark this node down if it were cut
+ * off. The number of silent connections is limited by newcomers.h. */
+static const double hello_s = 30.0;
 
 struct internode_listener {
     struct listener listener;

@@ -249,7 +249,7 @@ static void begin(struct test *t, uint8_t how)
     }
     t->answer_late = how & LATE;
     ask(t);
-    t->sides[0].link = lane_next_dial(t->sides[0].lane);
+    t->sides[0].link = lane_next_dial(t->sides[0].lane, now);
     t->sides[1].link = lane_accept(t->sides[1].lane, now);
     require(t->sides[0].link && t->sides[1].link);
     lane_connected(t->sides[0].lane, now, t->sides[0].link);

@@ -264,7 +264,7 @@ void sim_lane_end_turn(struct sim_thread *t)
     if (t->turn.lane == NULL)
         return;
     struct link *link;
-    while ((link = lane_next_dial(t->turn.lane)))
+    while ((link = lane_next_dial(t->turn.lane, sim_node_now(t->node))))
         if (!t->node->ghost)
             dial(t, link);
     while ((link = lane_next_output(t->turn.lane))) {

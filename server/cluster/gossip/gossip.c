@@ -220,6 +220,7 @@ static void miss(struct gossip *g, struct node *n)
         n->unreached_at = g->now.mono;
     n->unreached = n->address;
     n->heartbeat_unreached = 0;
+    n->asked_at.us = 0;
     n->is_one_way = n->arrivals.any && !node_is_shutdown(n) &&
                     n->arrivals.alive.us > n->unreached_at.us + ONE_WAY_AFTER_US &&
                     arrivals_silence_us(&n->arrivals, g->now.mono) < ONE_WAY_HEARD_US;
@@ -239,8 +240,10 @@ void gossip_doubt(struct gossip *g, struct now now, struct address peer)
 {
     g->now = now;
     struct node *n = node_up_at(g, peer);
-    if (n && n != g->self && !g->quiet)
-        say_probe(g, n);
+    if (n == NULL || n == g->self || g->quiet)
+        return;
+    n->must_dial = true;
+    say_probe(g, n);
 }
 
 void gossip_reached(struct gossip *g, struct now now, struct address peer,
@@ -252,6 +255,10 @@ void gossip_reached(struct gossip *g, struct now now, struct address peer,
         bool has_answered = uuid_equal(&n->host_id, host_id);
         if (n != g->self && !has_answered && address_equal(n->address, peer))
             miss(g, n);
+        if (has_answered && address_equal(n->address, peer)) {
+            n->must_dial = false;
+            contact_made(g, n);
+        }
         if (!has_answered || !address_equal(n->unreached, peer))
             continue;
         n->unreached = (struct address){0};
@@ -335,7 +342,7 @@ static void send_probes(struct gossip *g)
     for (size_t i = 0; i < g->nodes_count; i++) {
         struct node *n = g->nodes[i];
         n->probe_due &= !(n->up && gossip_is_large(g));
-        if (n->probe_due)
+        if (n->probe_due && contact_may_ask(g, n))
             say_probe(g, n);
     }
 }
@@ -357,8 +364,10 @@ err_t gossip_receive(struct gossip *g, struct now now, struct address from, stru
     if (m.kind == GOSSIP_ACK && m.digests_count)
         say_states(g, from, &m);
     struct node *n = node_find(g, &m.sender.host_id);
-    if (n && n->generation == m.sender.generation)
+    if (n && n->generation == m.sender.generation) {
         node_hear(g, n, m.sender.heartbeat, 0, true);
+        contact_made(g, n);
+    }
     if (n && is_new && n->up && !gossip_is_large(g)) /* there it is news like any other */
         spread(g, n);
     if (g->has_farewell) /* requests to it would fail in a moment */
@@ -419,8 +428,10 @@ static void ask_seeds(struct gossip *g)
 }
 
 /* Begins an exchange. n: who lives there, or NULL if that is not known. */
-static void exchange(struct gossip *g, struct address to, const struct node *n)
+static void exchange(struct gossip *g, struct address to, struct node *n)
 {
+    if (n && !contact_may_ask(g, n))
+        return;
     struct bytes features = n ? node_value(n, GOSSIP_FEATURES) : BYTES_NULL;
     if (gossip_is_large(g) && features.n == 2 && load_be16(features.p) >= FEATURE_BRIEFS)
         brief_say(g, to, false);
@@ -443,6 +454,9 @@ static void speak(struct gossip *g)
     size_t seeds_count = g->options.seeds_count;
     if (c.live)
         exchange(g, c.live->address, c.live);
+    struct node *next = gossip_is_large(g) ? near_approach(g) : NULL;
+    if (next)
+        exchange(g, next->address, next);
     if (c.dead && prng_below(&g->random, c.live_count + 1) < c.dead_count)
         exchange(g, c.dead->address, c.dead);
     if (c.live == NULL)
@@ -482,7 +496,8 @@ static void probe(struct gossip *g)
     size_t left = gossip_is_large(g) ? GOSSIP_PROBES_LARGE_MAX : GOSSIP_PROBES_MAX;
     for (size_t i = 0; i < g->nodes_count && left; i++) {
         struct node *n = g->nodes[(start + i) % g->nodes_count];
-        if (n == g->self || n->forgotten || !is_to_be_asked(g, n) || node_is_shutdown(n))
+        if (n == g->self || n->forgotten || !is_to_be_asked(g, n) || node_is_shutdown(n) ||
+            !contact_may_ask(g, n))
             continue;
         say_probe(g, n);
         left--;
@@ -611,6 +626,12 @@ const struct uuid *gossip_host_at(const struct gossip *g, struct address a)
 {
     const struct node *n = node_up_at(g, a);
     return n ? &n->host_id : NULL;
+}
+
+const struct uuid *gossip_shares_with(const struct gossip *g, struct address a)
+{
+    const struct node *n = gossip_is_large(g) ? node_up_at(g, a) : NULL;
+    return n && !n->must_dial ? &n->host_id : NULL;
 }
 
 size_t gossip_nodes_count(const struct gossip *g)

@@ -156,6 +156,11 @@ uint64_t gossip_value_version(const struct gossip *g, const struct uuid *host_id
 struct address gossip_address(const struct gossip *g, const struct uuid *host_id);
 /* Returns the host id of the node that is up at that address, or NULL. */
 const struct uuid *gossip_host_at(const struct gossip *g, struct address a);
+/* Returns the same if messages for that node may go on a connection that it has opened. NULL says
+ * that this node must connect itself, to find out whether it can: in a small cluster, after
+ * gossip_doubt(), and with a node whose start it has learned of from that node and not from others.
+ * A connection that the peer has opened never counts as gossip_reached(). */
+const struct uuid *gossip_shares_with(const struct gossip *g, struct address a);
 /* What nodetool's gossipinfo and failuredetector show of a node. */
 struct gossip_node {
     struct uuid host_id;

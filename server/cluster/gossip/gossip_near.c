@@ -1,8 +1,9 @@
 /* Whom a node of a large cluster talks to. A connection costs a handshake and memory at both ends,
  * so each node has a few neighbours: the living nodes that a hash of the two puts nearest to it.
  * They stay while others come and go, and mostly have it as a neighbour too. Some are of its own
- * datacenter, which so stays in touch when it is cut off. While nodes come in a crowd the nearest
- * would be others in each round: then only those count that it has talked with already.
+ * datacenter, which so stays in touch when it is cut off. A node approaches new neighbours one at a
+ * time, and the nearest of its contacts (gossip_contacts.c) stand in for them meanwhile. While
+ * nodes come in a crowd it approaches none, because the nearest would be others in each round.
  *
  * What a node announces goes from neighbour to neighbour at once, as news: each passes it on once,
  * to a few. Who is left out has it with its next rounds. */
@@ -15,6 +16,7 @@ enum {
     /* A crowd is more new nodes, each within CROWD_US of the last; it is over when none comes. */
     CROWD_NODES = 8,
     CROWD_US = 1500 * 1000,
+    APPROACH_US = 1000 * 1000, /* between two new neighbours */
 };
 
 /* The nearest nodes so far, the nearest first. */
@@ -56,19 +58,39 @@ bool gossip_is_crowded(const struct gossip *g)
     return g->new_count > CROWD_NODES && g->now.mono.us - g->new_at.us < CROWD_US;
 }
 
-size_t near_find(const struct gossip *g, struct node *out[GOSSIP_NEAR_MAX])
+static size_t find_nearest(const struct gossip *g, bool of_contacts,
+                           struct node *out[GOSSIP_NEAR_MAX])
 {
     struct nearest local = {0}, far = {0};
-    bool is_crowded = gossip_is_crowded(g);
     for (size_t i = 0; i < g->nodes_count; i++) {
         struct node *n = g->nodes[i];
-        if (n != g->self && n->up && (is_crowded ? n->confirmed : !node_is_doubtful(g, n)) &&
+        if (n != g->self && n->up && (n->is_contact || !of_contacts) && !node_is_doubtful(g, n) &&
             !address_is_none(n->address))
             consider(n->dc_mark == g->self->dc_mark ? &local : &far, n,
                      gossip_mix(n->place ^ g->self->place));
     }
     size_t locals = take(&local, 0, NEAR_LOCAL, out, 0);
     return take(&local, locals, GOSSIP_NEAR_MAX, out, take(&far, 0, GOSSIP_NEAR_MAX, out, locals));
+}
+
+size_t near_find(const struct gossip *g, struct node *out[GOSSIP_NEAR_MAX])
+{
+    return find_nearest(g, true, out);
+}
+
+struct node *near_approach(struct gossip *g)
+{
+    if (gossip_is_crowded(g) || g->now.mono.us < g->approach_at.us)
+        return NULL;
+    struct node *near[GOSSIP_NEAR_MAX], *chosen = NULL;
+    size_t count = find_nearest(g, false, near);
+    /* One that has not answered must not keep the others waiting. */
+    for (size_t i = 0; i < count; i++)
+        if (!near[i]->is_contact && (chosen == NULL || near[i]->asked_at.us < chosen->asked_at.us))
+            chosen = near[i];
+    if (chosen)
+        g->approach_at.us = g->now.mono.us + APPROACH_US;
+    return chosen;
 }
 
 void near_note_news(struct gossip *g, struct node *n, uint64_t since)

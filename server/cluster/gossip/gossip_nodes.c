@@ -63,6 +63,7 @@ static void clear_values(struct gossip *g, struct node *n)
     n->version = n->changed = n->heartbeat = n->heartbeat_down = n->heartbeat_unreached = 0;
     n->falls = n->dc_mark = 0;
     n->is_one_way = n->has_news = false;
+    n->asked_at.us = 0;
     arrivals_free(&n->arrivals);
 }
 
@@ -200,7 +201,7 @@ void node_put_digest(const struct node *n, struct buf *out)
 
 void node_mark_down(struct gossip *g, struct node *n)
 {
-    n->up = n->trusted = false;
+    n->up = n->trusted = n->is_contact = false;
     n->heartbeat_down = n->heartbeat;
     n->down_at = g->now.mono;
     gossip_event(g, GOSSIP_DOWN, n, 0);
@@ -420,6 +421,8 @@ bool node_take_state(struct gossip *g, const struct gossip_message *in,
     if (n == NULL && (n = node_add(g, &s->host_id)) == NULL)
         return true;
     uint32_t had_keys = begins ? begin_generation(g, n, s->generation) : 0;
+    if (begins)
+        n->must_dial = uuid_equal(&in->sender.host_id, &n->host_id);
     uint64_t changed = n->changed;
     /* What an ACK brings is mostly old to the others. */
     if (take_values(g, n, s, had_keys) && in->kind == GOSSIP_STATES && gossip_is_large(g))

@@ -60,6 +60,10 @@ struct node {
     struct mono_us unreached_at;
     uint64_t heartbeat_unreached;
     bool is_one_way;
+    bool must_dial; /* until it is reached: see gossip_shares_with() */
+    /* See gossip_contacts.c. asked_at is 0 unless its first answer is awaited. */
+    bool is_contact;
+    struct mono_us asked_at;
     /* How often it went down in this generation, each time within 10 min of the last, and when. */
     uint32_t falls;
     struct mono_us fell_at, steady_at;
@@ -118,6 +122,8 @@ struct gossip {
     bool has_news, has_farewell;    /* some node; and it has said that it stops */
     struct mono_us news_at;         /* they are not passed on before */
     uint32_t round_turn, news_turn; /* neighbours take turns */
+    /* No new neighbour is approached before the first, and no new contact before the second. */
+    struct mono_us approach_at, contacts_only_until;
     /* When a node was last heard of for the first time, and how many were shortly before. */
     struct mono_us new_at;
     uint32_t new_count;
@@ -220,12 +226,18 @@ void say_states(struct gossip *g, struct address to, const struct gossip_message
 /* Asks for what these digests say is lacking: an ACK without states. */
 void say_request(struct gossip *g, struct address to, struct bytes digests, size_t digests_count);
 
-/* --- gossip_near.c, gossip_brief.c: large clusters -------------------------------------------- */
+/* --- gossip_contacts.c, gossip_near.c, gossip_brief.c: large clusters ------------------------- */
 
+/* True if this node may begin an exchange with n now, which the caller must then do. */
+bool contact_may_ask(struct gossip *g, struct node *n);
+/* Notes that a message has come from n, or that a connection to it was made. */
+void contact_made(struct gossip *g, struct node *n);
 /* Notes that a node is heard of for the first time. */
 void near_note_new(struct gossip *g);
 /* Finds this node's neighbours, and returns how many there are. */
 size_t near_find(const struct gossip *g, struct node *out[GOSSIP_NEAR_MAX]);
+/* Returns a node that should be a neighbour and is no contact yet, if one is due. Else NULL. */
+struct node *near_approach(struct gossip *g);
 /* Notes that what n has changed after that version is to be passed on. */
 void near_note_news(struct gossip *g, struct node *n, uint64_t since);
 /* Passes the news on, to some neighbours or to all. */

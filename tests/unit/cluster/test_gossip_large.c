@@ -21,14 +21,18 @@ struct machine {
     struct gossip *g;
     uint64_t sent_bytes;
     bool *has_dialled;
+    int64_t *opens_us; // when the handshake with each other node ends; 0: none has begun
 };
 
-// What is sent arrives with the next step.
+// What is sent arrives with the next step, or when the handshake of the two nodes has ended.
 struct crowd {
     int count, cut_dc; // -1: none is cut off
     struct machine *machines;
     struct now now;
     struct buf letters;
+    int64_t handshake_us;
+    int handshakes;
+    bool loses_all;
     uint32_t generation;
     int downs, downs_within; // of all; of nodes on the same side of the cut
 };
@@ -84,6 +88,10 @@ static void drain(struct crowd *c, int i)
         buf_put(&c->letters, &l, sizeof l);
         m->sent_bytes += s.message.n;
         m->has_dialled[l.to] = true;
+        if (m->opens_us[l.to] == 0) {
+            m->opens_us[l.to] = c->machines[l.to].opens_us[i] = c->now.mono.us + c->handshake_us;
+            c->handshakes++;
+        }
     }
     while (gossip_next_event(m->g, &e)) {
         c->downs += e.kind == GOSSIP_DOWN;
@@ -94,7 +102,11 @@ static void drain(struct crowd *c, int i)
 static void deliver(struct crowd *c, struct letter *l)
 {
     struct gossip *g = c->machines[l->to].g;
-    if (g && !are_cut(c, l->from, l->to))
+    if (c->now.mono.us < c->machines[l->from].opens_us[l->to]) {
+        buf_put(&c->letters, l, sizeof *l);
+        return;
+    }
+    if (g && !are_cut(c, l->from, l->to) && !c->loses_all)
         assert_int_equal(gossip_receive(g, c->now, address_of(l->from), buf_bytes(&l->message)),
                          OK);
     buf_free(&l->message);
@@ -164,8 +176,10 @@ static void begin(struct crowd *c, int count)
                         .cut_dc = -1,
                         .now = {{SECOND}, {1700000000ll * SECOND}},
                         .machines = calloc((size_t)count, sizeof *c->machines)};
-    for (int i = 0; i < count; i++)
+    for (int i = 0; i < count; i++) {
         c->machines[i].has_dialled = calloc((size_t)count, sizeof(bool));
+        c->machines[i].opens_us = calloc((size_t)count, sizeof(int64_t));
+    }
     for (int i = 0; i < count; i++) {
         start(c, i);
         run(c, STEP_US);
@@ -179,6 +193,7 @@ static void end(struct crowd *c)
     for (int i = 0; i < c->count; i++) {
         gossip_free(c->machines[i].g);
         free(c->machines[i].has_dialled);
+        free(c->machines[i].opens_us);
     }
     for (size_t at = 0; at < c->letters.n; at += sizeof(struct letter))
         buf_free(&((struct letter *)(void *)(c->letters.p + at))->message);
@@ -276,12 +291,69 @@ static void test_datacenter_cut_off(void **state)
     end(&c);
 }
 
+// Heartbeats are so late that all nodes doubt and convict each other, and handshakes are slow.
+static void test_starved(void **state)
+{
+    (void)state;
+    struct crowd c;
+    begin(&c, size(80));
+    run(&c, 5 * SECOND);
+    c.handshakes = 0;
+    c.handshake_us = 3 * SECOND;
+    c.loses_all = true;
+    run(&c, 11 * SECOND);
+    assert_int_equal(c.downs, c.count * (c.count - 1));
+    c.loses_all = false;
+    WITHIN(&c, 10 * SECOND, all_up(&c));
+    printf("%d handshakes a node\n", c.handshakes / c.count);
+    assert_in_range(c.handshakes, 1, 6 * c.count);
+    end(&c);
+}
+
+static bool shares(const struct crowd *c, int i, int with)
+{
+    const struct uuid *id = gossip_shares_with(c->machines[i].g, address_of(with)),
+                      wanted = id_of(with);
+    assert_true(id == NULL || uuid_equal(id, &wanted));
+    return id != NULL;
+}
+
+// A node uses the connections of others, but only one of its own shows that they can be reached.
+static void test_who_must_be_dialled(void **state)
+{
+    (void)state;
+    struct crowd c;
+    begin(&c, MEMBERS_FEW);
+    assert_false(shares(&c, 5, 3));
+    end(&c);
+
+    begin(&c, 30);
+    struct uuid id = id_of(29);
+    assert_false(shares(&c, 0, 29)); // the seed has learned of it from itself
+    gossip_reached(c.machines[0].g, c.now, address_of(29), &id);
+    assert_true(shares(&c, 0, 29));
+
+    assert_true(shares(&c, 20, 29));
+    gossip_doubt(c.machines[20].g, c.now, address_of(29));
+    run(&c, SECOND);
+    assert_false(shares(&c, 20, 29));
+    gossip_unreached(c.machines[20].g, c.now, address_of(29));
+    run(&c, 5 * SECOND); // its messages still arrive
+    assert_false(gossip_is_up(c.machines[20].g, &id));
+    assert_false(shares(&c, 20, 29));
+    gossip_reached(c.machines[20].g, c.now, address_of(29), &id);
+    WITHIN(&c, SECOND, shares(&c, 20, 29));
+    end(&c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_cost),
         cmocka_unit_test(test_lives),
         cmocka_unit_test(test_datacenter_cut_off),
+        cmocka_unit_test(test_starved),
+        cmocka_unit_test(test_who_must_be_dialled),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

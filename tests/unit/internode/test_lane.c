@@ -293,6 +293,112 @@ static void test_refused(void **state)
     world_end(&w);
 }
 
+static size_t links_of(const struct world *w, int node)
+{
+    struct lane_stats stats;
+    lane_stats(w->nodes[node].lane, &stats);
+    return stats.links;
+}
+
+/* Node 0 has connected to node 1 and gossiped. */
+static void begin_shared(struct world *w)
+{
+    world_init(w, 3, 3, &(struct lane_options){.is_control = true});
+    world_set_views(w, 5, 7, ALL);
+    world_gossip(w, 0, 1, "gossip");
+    world_run(w, 1000);
+}
+
+/* Node 1 asks at the address of node 0, and would take a connection of that node. */
+static void ask_back(struct world *w, const struct uuid *shares_with)
+{
+    struct ask a;
+    ask_metadata(w, &a, 0, "question", SECOND);
+    a.head.node = NODE_BY_ADDRESS;
+    a.bytes.to_address = world_address(0);
+    a.bytes.shares_with = *shares_with;
+    world_send(w, 1, &a);
+    world_run(w, 1000);
+    assert_int_equal(a.back, 1);
+    assert_int_equal(a.head.err, OK);
+    ask_free(&a);
+}
+
+static void test_shared_link(void **state)
+{
+    (void)state;
+    struct world w;
+    begin_shared(&w);
+    struct message_bytes *m = calloc(1, sizeof *m);
+    *m = (struct message_bytes){.head = {.verb = VERB_GOSSIP, .node = NODE_BY_ADDRESS},
+                                .to_address = world_address(0),
+                                .shares_with = w.nodes[0].self.host_id};
+    buf_put_str(&m->request, "gossip");
+    lane_send(w.nodes[1].lane, w.now, &m->head, &w.nodes[1].in);
+    ask_back(&w, &w.nodes[0].self.host_id);
+    assert_int_equal(w.nodes[0].gossip, 1);
+    assert_true(address_equal(w.nodes[0].gossip_from, world_address(1)));
+    assert_int_equal(links_of(&w, 1), 1);
+    assert_int_equal(w.nodes[1].dialled.outcome, DIAL_NONE); /* it proves no way there */
+    /* The end of the only link with a node makes the lane find out whether the node is gone. */
+    w.nodes[0].dead = true;
+    world_break_all(&w);
+    world_run(&w, 1000);
+    assert_int_equal(w.nodes[1].refused_count, 1);
+    w.nodes[0].dead = false;
+    world_end(&w);
+}
+
+static void test_link_is_not_shared(void **state)
+{
+    (void)state;
+    enum { UNASKED, OTHER_HOST, WAS_DOWN, RETIRED, CASES };
+    for (int why = 0; why < CASES; why++) {
+        struct world w;
+        begin_shared(&w);
+        struct uuid id =
+            why == UNASKED ? (struct uuid){0} : w.nodes[why == OTHER_HOST ? 2 : 0].self.host_id;
+        if (why == WAS_DOWN)
+            world_set_view(&w, 1, 5, 7, ALL & ~1u);
+        if (why == RETIRED)
+            lane_retire(w.nodes[1].lane,
+                        container_of(w.pipes.next, struct world_pipe, item)->ends[1]);
+        ask_back(&w, &id);
+        assert_int_equal(w.nodes[1].dialled.outcome, DIAL_OPENED);
+        world_end(&w);
+    }
+}
+
+/* A link that has waited for its turn has the whole time to connect. */
+static void test_opening_is_bounded(void **state)
+{
+    (void)state;
+    enum { PEERS = 2 * LANE_OPENING_MAX + 1 };
+    struct world w;
+    world_init(&w, 3, 1, &(struct lane_options){.is_control = true});
+    struct lane *l = w.nodes[0].lane;
+    for (int i = 0; i < PEERS; i++)
+        world_gossip(&w, 0, 1 + i, "gossip");
+    for (int done = 0; done < PEERS;) {
+        int count = 0;
+        for (struct link *link; (link = lane_next_dial(l, w.now)); count++)
+            assert_true(address_equal(link_peer(link), world_address(1 + done + count)));
+        assert_int_equal(count, done + 1 == PEERS ? 1 : LANE_OPENING_MAX);
+        w.now.mono.us += 2 * SECOND - 1;
+        lane_tick(l, w.now, &w.nodes[0].in);
+        assert_null(lane_next_output(l));
+        w.now.mono.us++;
+        lane_tick(l, w.now, &w.nodes[0].in);
+        for (struct link *link; (link = lane_next_output(l));)
+            lane_broke(l, w.now, link, false, &w.nodes[0].in);
+        for (struct lane_dialled d; lane_next_dialled(l, &d); count--, done++)
+            assert_int_equal(d.outcome, DIAL_FAILED);
+        assert_int_equal(count, 0);
+        assert_int_equal(lane_deadline(l).us <= w.now.mono.us, done < PEERS);
+    }
+    world_end(&w);
+}
+
 /* A member that gossip calls up again is dialled at once; one that dials us, too. */
 static void test_wait_ends(void **state)
 {
@@ -1026,6 +1132,9 @@ int main(void)
         cmocka_unit_test(test_verbs),
         cmocka_unit_test(test_broken_link),
         cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_shared_link),
+        cmocka_unit_test(test_link_is_not_shared),
+        cmocka_unit_test(test_opening_is_bounded),
         cmocka_unit_test(test_wait_ends),
         cmocka_unit_test(test_unknown_member),
         cmocka_unit_test(test_overloaded),

@@ -146,6 +146,28 @@ static void test_welcome(void **state)
     }
 }
 
+/* The hello of an older program's control lacks the flag, as that of a loop does. */
+static void test_shared(void **state)
+{
+    (void)state;
+    for (int offers = 0; offers < 2; offers++) {
+        struct pair p = {.a_self = identity("c", 1, 1), .b_self = identity("c", 1, 2)};
+        struct link_options oa = options(&p.a_self), ob = options(&p.b_self);
+        ob.lane = LINK_LANE_CONTROL;
+        oa.lane = offers ? LINK_LANE_CONTROL : 0;
+        p.a = link_new(&oa, p.b_self.address);
+        p.b = link_accept(&ob, start, false);
+        link_dial(p.a, start);
+        link_connected(p.a, start);
+        struct bytes hello = link_output(p.a, start);
+        assert_int_equal(link_receive(p.b, start, &hello), OK);
+        assert_int_equal(link_state(p.b), LINK_OPEN);
+        assert_int_equal(link_is_shared(p.a), offers);
+        assert_int_equal(link_is_shared(p.b), offers);
+        pair_free(&p);
+    }
+}
+
 static void test_hello_names_the_lane(void **state)
 {
     (void)state;
@@ -659,14 +681,23 @@ static void test_tls_has_more_time(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_welcome),           cmocka_unit_test(test_hello_names_the_lane),
-        cmocka_unit_test(test_refusals),          cmocka_unit_test(test_refuses_version),
-        cmocka_unit_test(test_expects_a_node),    cmocka_unit_test(test_handshake_flips),
-        cmocka_unit_test(test_handshake_in_time), cmocka_unit_test(test_frames),
-        cmocka_unit_test(test_wrong_guess),       cmocka_unit_test(test_frame_flips),
-        cmocka_unit_test(test_malformed_frames),  cmocka_unit_test(test_expired_in_the_queue),
-        cmocka_unit_test(test_too_long),          cmocka_unit_test(test_slow_reader),
-        cmocka_unit_test(test_backoff),           cmocka_unit_test(test_broken_in_the_middle),
+        cmocka_unit_test(test_welcome),
+        cmocka_unit_test(test_hello_names_the_lane),
+        cmocka_unit_test(test_shared),
+        cmocka_unit_test(test_refusals),
+        cmocka_unit_test(test_refuses_version),
+        cmocka_unit_test(test_expects_a_node),
+        cmocka_unit_test(test_handshake_flips),
+        cmocka_unit_test(test_handshake_in_time),
+        cmocka_unit_test(test_frames),
+        cmocka_unit_test(test_wrong_guess),
+        cmocka_unit_test(test_frame_flips),
+        cmocka_unit_test(test_malformed_frames),
+        cmocka_unit_test(test_expired_in_the_queue),
+        cmocka_unit_test(test_too_long),
+        cmocka_unit_test(test_slow_reader),
+        cmocka_unit_test(test_backoff),
+        cmocka_unit_test(test_broken_in_the_middle),
         cmocka_unit_test(test_tls_has_more_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -489,7 +489,7 @@ static void drive_node(struct world *w, int i)
         assert_true(lane_deadline(n->lane).us > w->now.mono.us);
     }
     deliver(w, n);
-    for (struct link *l; (l = lane_next_dial(n->lane));)
+    for (struct link *l; (l = lane_next_dial(n->lane, w->now));)
         dial(w, i, l);
     for (struct link *l; (l = lane_next_output(n->lane));) {
         struct world_pipe *p = lane_driver(l);
