@@ -132,14 +132,16 @@ static err_t check_self(struct metadata *m, const struct metadata_state *next, s
 static void become(struct metadata *m, struct metadata_state *next)
 {
     bool was_member = m->state != NULL;
+    bool has_grown = !was_member || next->members_count > m->state->members_count;
     metadata_state_unref(m->state);
     m->state = next;
+    if (has_grown)
+        metadata_marks_join(m);
     if (m->acceptor.epoch <= next->epoch)
         metadata_acceptor_forget(m);
     metadata_event_add(m, METADATA_APPLIED);
     if (!was_member) {
         m->joining.is_active = false;
-        metadata_marks_join(m);
         metadata_event_add(m, METADATA_JOINED);
     }
 }

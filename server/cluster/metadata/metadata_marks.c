@@ -54,19 +54,30 @@ static void send(struct metadata *m, struct host *h, uint64_t mark)
     h->mark_asked |= mark == 0;
 }
 
-/* Where many join at once, those after a new member are others in a moment. */
+/* True for a new node whose holders change as others join, so that its requests may open
+ * connections in vain. A node that may have been rolled back cannot wait. */
+static bool can_wait(const struct metadata *m)
+{
+    return m->state->members_count > HOLDERS_MAX + 1 && m->marks.is_checked && m->marks.loaded == 0;
+}
+
+/* Where many join at once, those after a member are others in a moment. */
 void metadata_marks_join(struct metadata *m)
 {
-    if (m->state->members_count > MEMBERS_FEW)
+    if (can_wait(m))
         m->marks.asks_from = metadata_after_us(m, MARK_US);
 }
 
 void metadata_marks_ask(struct metadata *m)
 {
     struct host *h;
-    for (uint32_t k = 0; metadata_is_due(m, m->marks.asks_from) && (h = holder_at(m, k)); k++)
-        if (h->up && !h->mark_heard && !h->mark_asked && !address_is_none(h->address))
-            send(m, h, 0);
+    for (uint32_t k = 0; metadata_is_due(m, m->marks.asks_from) && (h = holder_at(m, k)); k++) {
+        if (!h->up || h->mark_heard || h->mark_asked || address_is_none(h->address))
+            continue;
+        send(m, h, 0);
+        if (can_wait(m))
+            m->marks.asks_from = metadata_after_us(m, MARK_US / HOLDERS_MAX);
+    }
 }
 
 /* --- Marks ----------------------------------------------------------------------------------- */

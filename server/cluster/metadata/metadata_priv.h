@@ -516,7 +516,7 @@ err_t metadata_marks_load(struct metadata *m, struct bytes own, struct bytes oth
 err_t metadata_marks_erase(struct metadata *m) MUST_USE;
 void metadata_marks_tick(struct metadata *m);
 struct mono_us metadata_marks_deadline(const struct metadata *m);
-/* This node has just become a member. */
+/* This node, or another one, has just become a member. */
 void metadata_marks_join(struct metadata *m);
 /* Somebody is up: it may have to be asked. */
 void metadata_marks_ask(struct metadata *m);
