@@ -52,7 +52,7 @@ static void judge(struct asked *k)
 {
     struct probe *p = k->probe;
     if (!p->ready && knows_peers(p) && (p->reaches_all || !p->peers_wanted) &&
-        p->heard >= p->heard_wanted) {
+        p->peers + 1 >= p->members_wanted) {
         p->ready = true;
         p->ready_us = probe_clock_us() - p->since_us;
     }
@@ -71,7 +71,6 @@ static void take_gossip(struct probe *p, struct response *r)
     struct bytes status;
     while (r->metadata.columns_count == 1 && row_next(&r->rows, 1, &status))
         count += bytes_equal_str(status, "NORMAL");
-    p->heard = r->rows_count;
     p->reaches_all = count > p->peers_wanted;
 }
 
@@ -142,8 +141,7 @@ static void go_on(struct waiter *w, struct asked *k)
     if (k->probe->gone || k->connecting || k->outstanding)
         return;
     if (k->c && connection_state(net_machine(k->c)) == CONNECTION_READY) {
-        if ((k->probe->peers_wanted >= PROBE_FEW || k->probe->heard_wanted) &&
-            knows_peers(k->probe)) {
+        if (k->probe->peers_wanted >= PROBE_FEW && knows_peers(k->probe)) {
             /* A scan would have each node dial all others. */
             put_question(k, TAG_GOSSIP, "SELECT status FROM system_views.gossip_info", CL_ONE);
         } else if (k->probe->peers_wanted && knows_peers(k->probe)) {
@@ -174,7 +172,7 @@ static uint64_t progress_of(const struct waiter *w)
     uint64_t sum = 0;
     for (size_t i = 0; i < w->count; i++) {
         const struct probe *p = w->asked[i].probe;
-        sum += (uint64_t)p->answers + p->peers + p->heard + p->ready + p->written;
+        sum += (uint64_t)p->answers + p->peers + p->ready + p->written;
     }
     return sum;
 }
@@ -229,7 +227,7 @@ bool probe_wait(struct probe *probes, size_t count, double timeout_s, const _Ato
         w.asked[i] = (struct asked){.probe = &probes[i], .waiter = &w};
     struct ev_loop *loop = net_loop(w.net);
     ev_timer_init(&w.timer, on_timer, 0,
-                  count > ASKED_MAX || (count && probes->heard_wanted) ? PAUSE_MANY_S : PAUSE_S);
+                  count > ASKED_MAX || (count && probes->members_wanted) ? PAUSE_MANY_S : PAUSE_S);
     w.timer.data = &w;
     ev_timer_start(loop, &w.timer);
     ev_run(loop, 0);

@@ -17,13 +17,13 @@ struct probe {
     struct process_id process; /* when it is gone there is nothing to wait for */
     /* Rows of system.peers_v2 without which it is not ready; not 0: it must reach them all, too */
     uint32_t peers_wanted;
-    uint32_t heard_wanted; /* likewise rows of system_views.gossip_info */
-    int64_t since_us;      /* monotonic: what ready_us counts from */
+    uint32_t members_wanted; /* nodes that it must know, itself included, without reaching them */
+    int64_t since_us;        /* monotonic: what ready_us counts from */
 
     bool ready, gone;
     bool answers;     /* CQL at all */
     bool reaches_all; /* a read at ALL succeeds on it; of more than a few: it has all as NORMAL */
-    uint32_t peers, tokens, heard;
+    uint32_t peers, tokens;
     uint64_t written; /* process_progress() */
     int64_t ready_us;
 };

@@ -235,7 +235,7 @@ static void await_wave(struct starting *s, uint32_t started)
 {
     struct probe first = s->probes[0];
     first.peers_wanted = 0;
-    first.heard_wanted = started > WAVE_NODES ? started - WAVE_NODES / 2 : 1;
+    first.members_wanted = started > WAVE_NODES ? started - WAVE_NODES / 2 : 1;
     (void)!probe_wait(&first, 1, WAVE_S_MAX, s->c->cancelled);
 }
 
