@@ -4,7 +4,7 @@
  * once, whatever comes.
  *
  * The first byte: 1 as messages in frames, 2 to the side that asked, 4 no handshake first, 8 shards
- * answer late, 16 LZ4; the second: size of the reads. */
+ * answer late, 16 LZ4, 32 control's lanes, whose link is shared; the second: size of the reads. */
 #include "cql/base/list.h"
 #include "server/cluster/features.h"
 #include "server/internode/lane.h"
@@ -15,7 +15,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
 enum { ASKED = 5, ENDPOINT_TEST = 100 };
-enum { FRAMED = 1, TO_ASKER = 2, NO_HANDSHAKE = 4, LATE = 8, LZ4 = 16 };
+enum { FRAMED = 1, TO_ASKER = 2, NO_HANDSHAKE = 4, LATE = 8, LZ4 = 16, CONTROL = 32 };
 
 static void require(bool x)
 {
@@ -236,6 +236,7 @@ static void begin(struct test *t, uint8_t how)
 {
     for (int i = 0; i < 2; i++) {
         struct lane_options o = {.endpoint = ENDPOINT_LANE,
+                                 .is_control = how & CONTROL,
                                  .topology = &topology,
                                  .self = &selves[i],
                                  .queue_bytes_max = 1 << 20,
