@@ -1,10 +1,11 @@
 /* One connection between two nodes, as bytes in and bytes out. The side that dialled asks, the
- * other answers; a node that wants to ask back dials its own, unless the link is shared. Every thread of a node that talks to
- * a peer has its own link, so no lock stands between them and a long scan's answer never holds up a
- * heartbeat.
+ * other answers; a node that wants to ask back dials its own, unless the link is shared. Every
+ * thread of a node that talks to a peer has its own link, so no lock stands between them and a long
+ * scan's answer never holds up a heartbeat.
  *
  *   hello     from the dialler: magic "HELN" be32, version u8 (1), flags u8 (1: wants LZ4;
- *             4: see link_set_misses_member(); 8: see link_is_shared(). Older programs ignore both),
+ *             4: see link_set_misses_member(); 8: see link_is_shared(); older programs
+ *             ignore these two),
  *             lane be16 (which of the acceptor's lanes it is for), length be16, body,
  *             crc32c be32 over all before
  *     body    cluster name lstr, cluster id 16 (zeros: none yet), host id 16, generation be32,

@@ -13,7 +13,8 @@
 
 enum {
     AWAITED_MAX = 3,
-    AWAITED_US = 8 * 1000 * 1000, /* then a node that hangs no longer keeps others from being asked */
+    /* After this time, a node that hangs no longer keeps others from being asked. */
+    AWAITED_US = 8 * 1000 * 1000,
     PAUSE_FACTOR = 4,
     PAUSE_US_MAX = 10 * 1000 * 1000,
 };
