@@ -410,21 +410,25 @@ static bool is_seed(const struct gossip *g, struct address a)
     return false;
 }
 
-static void ask_some(struct gossip *g, const struct address *all, size_t count)
+static void ask_some(struct gossip *g, const struct address *all, size_t count, size_t count_max)
 {
     size_t start = count ? prng_below(&g->random, count) : 0;
-    for (size_t i = 0; i < count && i < GOSSIP_SEEDS_MAX; i++) {
+    for (size_t i = 0; i < count && i < count_max; i++) {
         struct address a = all[(start + i) % count];
         say_syn(g, a);
         say_state(g, a, g->self);
     }
 }
 
-/* Seeds may be gone for good when all nodes start again. */
-static void ask_seeds(struct gossip *g)
+/* Seeds may be gone for good when all nodes start again. The others of a large cluster are asked
+ * only in rounds, or nodes that start together would connect to most of them before one answers. */
+static void ask_seeds(struct gossip *g, bool is_round)
 {
-    ask_some(g, g->options.seeds, g->options.seeds_count);
-    ask_some(g, g->options.last, g->options.last_count);
+    ask_some(g, g->options.seeds, g->options.seeds_count, GOSSIP_SEEDS_MAX);
+    if (g->options.last_count < MEMBERS_FEW)
+        ask_some(g, g->options.last, g->options.last_count, GOSSIP_SEEDS_MAX);
+    else if (is_round)
+        ask_some(g, g->options.last, g->options.last_count, GOSSIP_PROBES_LARGE_MAX);
 }
 
 /* Begins an exchange. n: who lives there, or NULL if that is not known. */
@@ -460,7 +464,7 @@ static void speak(struct gossip *g)
     if (c.dead && prng_below(&g->random, c.live_count + 1) < c.dead_count)
         exchange(g, c.dead->address, c.dead);
     if (c.live == NULL)
-        ask_seeds(g);
+        ask_seeds(g, true);
     else if (seeds_count && (!is_seed(g, c.live->address) || c.live_count < seeds_count) &&
              prng_below(&g->random, c.live_count + c.dead_count) < seeds_count)
         ask_a_seed(g);
@@ -532,7 +536,7 @@ void gossip_tick(struct gossip *g, struct now now)
         g->round_at.us = now.mono.us + g->options.interval_us;
         do_round(g, may_convict);
     } else if (ask_due) {
-        ask_seeds(g);
+        ask_seeds(g, false);
     }
     if (round_due || ask_due)
         g->ask_at.us = now.mono.us + g->options.interval_us / ASKS_PER_INTERVAL;

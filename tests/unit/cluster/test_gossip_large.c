@@ -310,6 +310,33 @@ static void test_starved(void **state)
     end(&c);
 }
 
+// While nobody answers, a node that has started again asks its former peers a few at a time.
+static void test_former_peers(void **state)
+{
+    (void)state;
+    struct address last[99];
+    for (int i = 0; i < 99; i++)
+        last[i] = address_of(1 + i);
+    struct now now = {{SECOND}, {1700000000ll * SECOND}};
+    struct gossip *g = gossip_new(&(struct gossip_options){.host_id = id_of(0),
+                                                           .generation = 1,
+                                                           .address = address_of(0),
+                                                           .last = last,
+                                                           .last_count = 99,
+                                                           .interval_us = 500 * MS,
+                                                           .phi_threshold = 8,
+                                                           .silent_us_max = 10 * SECOND},
+                                  now);
+    int sent = 0;
+    for (; now.mono.us < 3 * SECOND; now.mono.us += STEP_US) {
+        gossip_tick(g, now);
+        for (struct gossip_send s; gossip_next_send(g, &s);)
+            sent++;
+    }
+    assert_int_equal(sent, 4 * 2 * 2); // rounds, peers, messages
+    gossip_free(g);
+}
+
 static bool shares(const struct crowd *c, int i, int with)
 {
     const struct uuid *id = gossip_shares_with(c->machines[i].g, address_of(with)),
@@ -353,6 +380,7 @@ int main(void)
         cmocka_unit_test(test_lives),
         cmocka_unit_test(test_datacenter_cut_off),
         cmocka_unit_test(test_starved),
+        cmocka_unit_test(test_former_peers),
         cmocka_unit_test(test_who_must_be_dialled),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
