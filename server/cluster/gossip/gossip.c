@@ -220,6 +220,7 @@ static void miss(struct gossip *g, struct node *n)
         n->unreached_at = g->now.mono;
     n->unreached = n->address;
     n->heartbeat_unreached = 0;
+    n->asked_at.us = 0;
     n->is_one_way = n->arrivals.any && !node_is_shutdown(n) &&
                     n->arrivals.alive.us > n->unreached_at.us + ONE_WAY_AFTER_US &&
                     arrivals_silence_us(&n->arrivals, g->now.mono) < ONE_WAY_HEARD_US;
@@ -239,8 +240,10 @@ void gossip_doubt(struct gossip *g, struct now now, struct address peer)
 {
     g->now = now;
     struct node *n = node_up_at(g, peer);
-    if (n && n != g->self && !g->quiet)
-        say_probe(g, n);
+    if (n == NULL || n == g->self || g->quiet)
+        return;
+    n->must_dial = true;
+    say_probe(g, n);
 }
 
 void gossip_reached(struct gossip *g, struct now now, struct address peer,
@@ -252,6 +255,10 @@ void gossip_reached(struct gossip *g, struct now now, struct address peer,
         bool has_answered = uuid_equal(&n->host_id, host_id);
         if (n != g->self && !has_answered && address_equal(n->address, peer))
             miss(g, n);
+        if (has_answered && address_equal(n->address, peer)) {
+            n->must_dial = false;
+            contact_made(g, n);
+        }
         if (!has_answered || !address_equal(n->unreached, peer))
             continue;
         n->unreached = (struct address){0};
@@ -335,7 +342,7 @@ static void send_probes(struct gossip *g)
     for (size_t i = 0; i < g->nodes_count; i++) {
         struct node *n = g->nodes[i];
         n->probe_due &= !(n->up && gossip_is_large(g));
-        if (n->probe_due)
+        if (n->probe_due && contact_may_ask(g, n))
             say_probe(g, n);
     }
 }
@@ -357,8 +364,10 @@ err_t gossip_receive(struct gossip *g, struct now now, struct address from, stru
     if (m.kind == GOSSIP_ACK && m.digests_count)
         say_states(g, from, &m);
     struct node *n = node_find(g, &m.sender.host_id);
-    if (n && n->generation == m.sender.generation)
+    if (n && n->generation == m.sender.generation) {
         node_hear(g, n, m.sender.heartbeat, 0, true);
+        contact_made(g, n);
+    }
     if (n && is_new && n->up && !gossip_is_large(g)) /* there it is news like any other */
         spread(g, n);
     if (g->has_farewell) /* requests to it would fail in a moment */
@@ -401,26 +410,32 @@ static bool is_seed(const struct gossip *g, struct address a)
     return false;
 }
 
-static void ask_some(struct gossip *g, const struct address *all, size_t count)
+static void ask_some(struct gossip *g, const struct address *all, size_t count, size_t count_max)
 {
     size_t start = count ? prng_below(&g->random, count) : 0;
-    for (size_t i = 0; i < count && i < GOSSIP_SEEDS_MAX; i++) {
+    for (size_t i = 0; i < count && i < count_max; i++) {
         struct address a = all[(start + i) % count];
         say_syn(g, a);
         say_state(g, a, g->self);
     }
 }
 
-/* Seeds may be gone for good when all nodes start again. */
-static void ask_seeds(struct gossip *g)
+/* Seeds may be gone for good when all nodes start again. The others of a large cluster are asked
+ * only in rounds, or nodes that start together would connect to most of them before one answers. */
+static void ask_seeds(struct gossip *g, bool is_round)
 {
-    ask_some(g, g->options.seeds, g->options.seeds_count);
-    ask_some(g, g->options.last, g->options.last_count);
+    ask_some(g, g->options.seeds, g->options.seeds_count, GOSSIP_SEEDS_MAX);
+    if (g->options.last_count < MEMBERS_FEW)
+        ask_some(g, g->options.last, g->options.last_count, GOSSIP_SEEDS_MAX);
+    else if (is_round)
+        ask_some(g, g->options.last, g->options.last_count, GOSSIP_PROBES_LARGE_MAX);
 }
 
 /* Begins an exchange. n: who lives there, or NULL if that is not known. */
-static void exchange(struct gossip *g, struct address to, const struct node *n)
+static void exchange(struct gossip *g, struct address to, struct node *n)
 {
+    if (n && !contact_may_ask(g, n))
+        return;
     struct bytes features = n ? node_value(n, GOSSIP_FEATURES) : BYTES_NULL;
     if (gossip_is_large(g) && features.n == 2 && load_be16(features.p) >= FEATURE_BRIEFS)
         brief_say(g, to, false);
@@ -443,10 +458,13 @@ static void speak(struct gossip *g)
     size_t seeds_count = g->options.seeds_count;
     if (c.live)
         exchange(g, c.live->address, c.live);
+    struct node *next = gossip_is_large(g) ? near_approach(g) : NULL;
+    if (next)
+        exchange(g, next->address, next);
     if (c.dead && prng_below(&g->random, c.live_count + 1) < c.dead_count)
         exchange(g, c.dead->address, c.dead);
     if (c.live == NULL)
-        ask_seeds(g);
+        ask_seeds(g, true);
     else if (seeds_count && (!is_seed(g, c.live->address) || c.live_count < seeds_count) &&
              prng_below(&g->random, c.live_count + c.dead_count) < seeds_count)
         ask_a_seed(g);
@@ -482,7 +500,8 @@ static void probe(struct gossip *g)
     size_t left = gossip_is_large(g) ? GOSSIP_PROBES_LARGE_MAX : GOSSIP_PROBES_MAX;
     for (size_t i = 0; i < g->nodes_count && left; i++) {
         struct node *n = g->nodes[(start + i) % g->nodes_count];
-        if (n == g->self || n->forgotten || !is_to_be_asked(g, n) || node_is_shutdown(n))
+        if (n == g->self || n->forgotten || !is_to_be_asked(g, n) || node_is_shutdown(n) ||
+            !contact_may_ask(g, n))
             continue;
         say_probe(g, n);
         left--;
@@ -517,7 +536,7 @@ void gossip_tick(struct gossip *g, struct now now)
         g->round_at.us = now.mono.us + g->options.interval_us;
         do_round(g, may_convict);
     } else if (ask_due) {
-        ask_seeds(g);
+        ask_seeds(g, false);
     }
     if (round_due || ask_due)
         g->ask_at.us = now.mono.us + g->options.interval_us / ASKS_PER_INTERVAL;
@@ -611,6 +630,12 @@ const struct uuid *gossip_host_at(const struct gossip *g, struct address a)
 {
     const struct node *n = node_up_at(g, a);
     return n ? &n->host_id : NULL;
+}
+
+const struct uuid *gossip_shares_with(const struct gossip *g, struct address a)
+{
+    const struct node *n = gossip_is_large(g) ? node_up_at(g, a) : NULL;
+    return n && !n->must_dial ? &n->host_id : NULL;
 }
 
 size_t gossip_nodes_count(const struct gossip *g)
