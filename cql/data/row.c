@@ -17,7 +17,7 @@ static inline void timestamp_put(struct buf *b, int64_t base, int64_t timestamp)
 /* Local deletion times are not negative; a hostile one is. */
 static inline int64_t seconds_get(struct cur *c)
 {
-    uint64_t v = cur_varint(c);
+    uint64_t v = cur_wide_varint(c);
     if (__builtin_expect(v > INT64_MAX, 0)) {
         c->bad = true;
         c->p = c->end;
@@ -28,7 +28,7 @@ static inline int64_t seconds_get(struct cur *c)
 
 static inline int32_t ttl_get(struct cur *c)
 {
-    uint64_t v = cur_varint(c);
+    uint64_t v = cur_wide_varint(c);
     if (__builtin_expect(v - 1 >= INT32_MAX, 0)) { /* 0 would mean "does not expire" */
         c->bad = true;
         c->p = c->end;
