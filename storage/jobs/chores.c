@@ -103,6 +103,7 @@ bool chores_purged(struct level_table *t, const struct table *table, enum store_
     bool repacks = renewal == RENEW_BLOCKS && s->block_bytes > 0;
     s->renews |= renews;
     s->repacks |= repacks;
+    s->repacks_for_dictionary &= !repacks;
     s->repacked = repacks ? 0 : s->repacked;
     /* The bounds of a filter's pieces are keys, which may have been purged. */
     bool refilters = renewal == RENEW_BLOCKS && t->filter.state != FILTER_NONE;

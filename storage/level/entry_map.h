@@ -37,6 +37,8 @@ struct map_state {
     /* True while some entries may be packed in another way; and how many of 255 parts are done. */
     bool repacks;
     uint8_t repacked;
+    /* True if that is only for a new dictionary, so that pieces which have it may stay. */
+    bool repacks_for_dictionary;
     /* When a dictionary was last trained, with or without gain: the wall second, block_bytes, and
      * the fewest block_bytes for 1,000 entry_bytes since. */
     int64_t trained_s;

@@ -137,28 +137,34 @@ static err_t take_samples(const struct entry_map *m, struct samples *s)
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-/* Returns what the samples that are tried take with a dictionary. */
-static size_t try_dictionary(const struct entry_map *m, const struct samples *s, struct bytes words)
+/* Returns what the samples that are tried take with a dictionary. With as_stored, a sample that
+ * shrinks by less than an eighth counts whole, because such a piece is stored uncompressed. */
+static size_t try_dictionary(const struct entry_map *m, const struct samples *s, struct bytes words,
+                             bool as_stored)
 {
     struct packer p = {.packing = m->state->packing, .dictionary = words};
     struct buf packed = {0};
     struct cur c = cur_of(buf_bytes(&s->bytes[1]));
     size_t bytes = 0;
     for (const size_t *n = (const void *)s->sizes[1].p; !cur_at_end(&c); n++, packed.n = 0)
-        bytes += packer_pack(&p, cur_take(&c, *n), *n, &packed) ? packed.n : *n;
+        bytes += packer_pack(&p, cur_take(&c, *n), *n - (as_stored ? *n / 8 : 0), &packed)
+                     ? packed.n
+                     : *n;
     packer_free(&p);
     buf_free(&packed);
     return bytes;
 }
 
 /* True if the samples have enough in common for training to be worth its time: packed as one they
- * take a twelfth less than each alone. */
+ * take a twelfth less than each alone, and shrink by the eighth that a piece must save. */
 static bool have_much_in_common(const struct entry_map *m, const struct samples *s)
 {
     struct packer p = {.packing = m->state->packing};
     struct buf packed = {0};
-    size_t alone = try_dictionary(m, s, bytes_str(""));
-    bool do_so = packer_pack(&p, buf_bytes(&s->bytes[1]), alone - alone / 12, &packed);
+    size_t alone = try_dictionary(m, s, bytes_str(""), false);
+    size_t most = alone - alone / 12, of_piece = s->bytes[1].n - s->bytes[1].n / 8;
+    bool do_so =
+        packer_pack(&p, buf_bytes(&s->bytes[1]), most < of_piece ? most : of_piece, &packed);
     packer_free(&p);
     buf_free(&packed);
     return do_so;
@@ -178,8 +184,8 @@ static err_t find_better(const struct entry_map *m, struct buf *out)
     if (err == OK && s.count >= TRIED_EACH && have_much_in_common(m, &s) &&
         dictionary_train(buf_bytes(&s.bytes[0]), (const void *)s.sizes[0].p,
                          s.sizes[0].n / sizeof(size_t), out)) {
-        size_t before = try_dictionary(m, &s, in_use),
-               after = try_dictionary(m, &s, buf_bytes(out));
+        size_t before = try_dictionary(m, &s, in_use, true),
+               after = try_dictionary(m, &s, buf_bytes(out), true);
         /* Blocks with a dictionary that is to go are as small as they would be with the new one. */
         size_t as_now = state->dictionary && state->renews ? after : before;
         if (after + before / 20 >= before ||
@@ -222,6 +228,7 @@ err_t entry_map_repack(const struct entry_map *m)
 {
     m->memory->state->repacks = true;
     m->memory->state->repacked = 0;
+    m->memory->state->repacks_for_dictionary = false;
     m->memory->state->is_converted = m->makes_columns;
     return place_put(m, BYTES_NULL);
 }
@@ -249,7 +256,10 @@ static err_t train(const struct entry_map *m, int64_t now_s)
         return OK;
     s->old_dictionary = s->dictionary;
     s->dictionary = id;
-    return entry_map_repack(m);
+    bool has_other_cause = s->repacks;
+    err = entry_map_repack(m);
+    s->repacks_for_dictionary = id && !has_other_cause;
+    return err;
 }
 
 /* --- The walk --------------------------------------------------------------------------------- */
@@ -266,6 +276,15 @@ static err_t open_large(const struct entry_map *m, struct block_entry *e)
     return err == ERR_CORRUPT ? OK : err;
 }
 
+/* While a table grows fast, most pieces ahead of the walk were written after it began. */
+static bool may_stay(const struct entry_map *m, const struct cursor *c)
+{
+    const struct block_piece *head = &c->block.pieces[c->piece_at];
+    struct packed packed;
+    return m->state->repacks_for_dictionary && head->kind == PIECE_ENTRIES && head->times.n &&
+           piece_peek(head->stored, &packed) && packed.dictionary_id == m->state->dictionary;
+}
+
 /* Opens the pieces behind the place, and returns the bound of the last one. ERR_NOT_FOUND: there is
  * none behind that. */
 static err_t open_some(const struct entry_map *m, struct bytes *place, size_t bytes_max)
@@ -276,14 +295,15 @@ static err_t open_some(const struct entry_map *m, struct bytes *place, size_t by
         TRY(map_step(m, c, 1));
     for (size_t bytes = 0; bytes < bytes_max;) {
         struct unpacked *u = &c->piece->unpacked;
-        map_open(m, c);
+        if (!may_stay(m, c))
+            map_open(m, c);
         for (size_t i = 0; i < u->count; i++) {
             if (u->entries[i].state == ENTRY_PACKED)
                 TRY(open_large(m, &u->entries[i]));
             bytes += u->entries[i].key_n + u->entries[i].payload_n;
         }
         bytes += sizeof *c->piece;
-        *place = piece_bound(c->piece);
+        *place = arena_dup(&m->memory->arena, piece_bound(c->piece));
         TRY(map_step(m, c, 1));
     }
     return OK;
@@ -314,7 +334,7 @@ static err_t repack_some(const struct entry_map *m, size_t bytes_max)
     if (s->old_dictionary)
         TRY(dictionary_put(m, s->old_dictionary, BYTES_NULL));
     s->old_dictionary = 0;
-    s->repacks = false;
+    s->repacks = s->repacks_for_dictionary = false;
     return place_put(m, BYTES_NULL);
 }
 

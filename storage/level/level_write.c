@@ -22,7 +22,8 @@ enum {
     BLOCKS_DELETED = 2,
     BLOCKS_RENEW = 4,
     BLOCKS_EXTENTS = 8,
-    BLOCKS_CONVERTED = 16
+    BLOCKS_CONVERTED = 16,
+    BLOCKS_FOR_DICTIONARY = 32
 };
 
 err_t level_writer_begin(struct level_writer *w, struct kv_txn *txn, struct level_table *t,
@@ -253,7 +254,8 @@ static void put_blocks(const struct map_state *s, struct buf *b)
     buf_u8(b, (uint8_t)s->packing.level);
     buf_u8(b, (s->repacks ? BLOCKS_REPACK : 0) | (s->has_deleted ? BLOCKS_DELETED : 0) |
                   (s->renews ? BLOCKS_RENEW : 0) | (s->has_extents ? BLOCKS_EXTENTS : 0) |
-                  (s->is_converted ? BLOCKS_CONVERTED : 0));
+                  (s->is_converted ? BLOCKS_CONVERTED : 0) |
+                  (s->repacks_for_dictionary ? BLOCKS_FOR_DICTIONARY : 0));
     buf_u8(b, s->repacked);
     const uint64_t numbers[] = {
         s->block_bytes,   s->entry_bytes, s->dictionary, s->old_dictionary, (uint64_t)s->trained_s,
@@ -273,6 +275,7 @@ static void take_blocks(struct cur *c, struct map_state *s)
     s->renews = flags & BLOCKS_RENEW;
     s->has_extents = flags & BLOCKS_EXTENTS;
     s->is_converted = flags & BLOCKS_CONVERTED;
+    s->repacks_for_dictionary = flags & BLOCKS_FOR_DICTIONARY;
     s->repacked = cur_u8(c);
     s->block_bytes = cur_varint(c);
     s->entry_bytes = cur_varint(c);
