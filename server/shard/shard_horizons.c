@@ -2,6 +2,7 @@
 #include "cql/schema/rounds.h"
 #include "repair/record.h"
 #include "server/cluster/features.h"
+#include "server/cluster/metadata/change.h"
 #include "server/shard/shard_priv.h"
 #include "storage/cursor.h"
 #include "storage/horizon.h"
@@ -85,6 +86,13 @@ static void forget_records(struct shard *s, const struct schema *schema)
     horizons_forget(s->horizons, schema);
 }
 
+/* A joining node is not read from, and would build its Bloom filters again at each doubling. */
+static bool is_being_filled(const struct view *v)
+{
+    const struct member *self = view_self(v);
+    return self == NULL || (self->is_joining && v->changes.step != CHANGE_BOTH);
+}
+
 /* Tells the store what a view means for it. While members change nothing is forgotten that a node
  * may lack which copies ranges. Nor is anything by a clock that may be years ahead. */
 static void tell_store(struct shard *s, const struct view *v)
@@ -97,7 +105,7 @@ static void tell_store(struct shard *s, const struct view *v)
         store_allow_extents(s->store);
     if (v->features >= FEATURE_INDEX_RUNS)
         store_allow_index_runs(s->store);
-    if (v->features >= FEATURE_FILTERS)
+    if (v->features >= FEATURE_FILTERS && !is_being_filled(v))
         store_allow_filters(s->store);
     if (v->features >= FEATURE_COLUMNS)
         store_allow_columns(s->store);
