@@ -3,14 +3,15 @@
  * it moves itself is bounded by the same rate. So are an operator's repairs, unless
  * stream_throughput_outbound is set.
  *
- * The floor is what costs a core a few hundredths of its time: to go slower would spare nobody. */
+ * A change of members must end, so its floor is Cassandra's default rate, at which a TiB takes 12
+ * hours. The floor of repairs is what costs a core a few hundredths of its time. */
 #include "cql/base/rate.h"
 #include "server/cluster/metadata/change.h"
 #include "server/repairer/repairer_priv.h"
 
 enum {
-    RATE_FIRST = 8 << 20, /* until it is known what clients take it for */
-    RATE_LEAST = 1 << 20,
+    RATE_LEAST = 24 << 20,
+    REPAIR_RATE_LEAST = 1 << 20,
     AT_ONCE = 4,          /* answers that are made, … */
     ANSWER_BYTES = 256,   /* … each of which takes as long as so many bytes */
     REST_US = 3000 * 1000 /* shorter than who asks waits */
@@ -18,7 +19,7 @@ enum {
 
 void repairer_pace_init(struct repairer *r)
 {
-    r->pace = (struct pace){.least = RATE_LEAST, .factor = PACE_FACTOR};
+    r->pace = (struct pace){.least = REPAIR_RATE_LEAST, .factor = PACE_FACTOR};
 }
 
 void repairer_pace_view_changed(struct repairer *r)
@@ -26,8 +27,10 @@ void repairer_pace_view_changed(struct repairer *r)
     const struct view *v = repairer_env(r)->view;
     const struct member *self = view_self(v);
     bool moves = v->changes.step != CHANGE_WAITING;
+    r->pace.least = moves ? RATE_LEAST : REPAIR_RATE_LEAST;
+    /* It begins at the floor, until it is known what that does to clients. */
     if (moves && !r->members_change && self && self->takes_clients)
-        r->pace.rate = RATE_FIRST;
+        r->pace.rate = RATE_LEAST;
     r->members_change = moves;
 }
 
