@@ -2,6 +2,7 @@
 #include "server/admin/members.h"
 
 #include "server/admin/dashboard/hour.h"
+#include "server/admin/join_time.h"
 #include "server/coord/moves.h"
 
 #include <math.h>
@@ -144,6 +145,16 @@ struct shown_member *members_shown(const struct control *c, struct arena *a,
     return all;
 }
 
+const struct shown_member *member_self(const struct control *c, struct arena *a)
+{
+    uint32_t count;
+    const struct shown_member *all = members_shown(c, a, NULL, &count);
+    for (uint32_t i = 0; i < count; i++)
+        if (all[i].m.number == metadata_self(control_metadata(c)))
+            return &all[i];
+    return NULL;
+}
+
 const char *member_state(const struct shown_member *m)
 {
     return m->joins ? "JOINING" : m->leaves ? "LEAVING" : m->moves ? "MOVING" : "NORMAL";
@@ -246,12 +257,26 @@ static double data_kib_of(const struct control *c, const struct uuid *host_id)
     return value;
 }
 
-/* A member that replaces another gets that one's data. Any other gets its tokens' share of the data
- * of its datacenter. */
+/* True if the datacenter has too few nodes for the replicas of some keyspace with tables. */
+static bool lacks_replicas(const struct schema *schema, struct bytes dc, int32_t nodes)
+{
+    const struct keyspace *ks;
+    for (size_t i = 0; (ks = schema_next_keyspace(schema, &i));) {
+        size_t first = 0;
+        if (!ks->is_system && replication_factor_of_dc(&ks->replication, dc) > nodes &&
+            schema_next_table(schema, ks, &first))
+            return true;
+    }
+    return false;
+}
+
+/* A member that replaces another gets that one's data. One that becomes a further replica gets as
+ * much as the others have. Any other gets its tokens' share of the data of its datacenter. */
 static double expected_kib(const struct control *c, const struct metadata_state *s,
                            const struct shown_member *m, const struct change *x)
 {
     double load = 0, tokens = 0;
+    int32_t nodes = 0;
     for (uint32_t i = 0; i < s->members_count; i++) {
         const struct metadata_member *peer = &s->members[i];
         if (peer->number == change_goes(x))
@@ -259,23 +284,43 @@ static double expected_kib(const struct control *c, const struct metadata_state 
         if (!bytes_equal(peer->dc, m->m.dc))
             continue;
         tokens += peer->tokens_count;
-        if (change_counts_before(&s->changes, peer->number))
-            load += data_kib_of(c, &peer->host_id);
+        if (!change_counts_before(&s->changes, peer->number))
+            continue;
+        load += data_kib_of(c, &peer->host_id);
+        nodes++;
     }
+    if (nodes && lacks_replicas(control_view(c)->schema, m->m.dc, nodes))
+        return load / nodes;
     return tokens > 0 ? load * m->tokens_count / tokens : 0;
 }
 
-/* Streamed bytes are no measure, because rows are stored compressed. */
-double member_fraction_done(const struct control *c, const struct shown_member *m)
+double member_expected_kib(const struct control *c, const struct shown_member *m)
 {
     if (!m->joins)
         return -1;
     const struct metadata_state *s = metadata_current(control_metadata(c));
     const struct change *x = change_of_member(&s->changes, m->m.number);
-    if (!x->is_planned || s->changes.step != CHANGE_COPY)
-        return -1;
-    double expected = expected_kib(c, s, m, x), stored = data_kib_of(c, &m->m.host_id);
-    return expected > 0 && stored >= 0 ? fmin(stored / expected, 0.99) : -1;
+    return x->is_planned && s->changes.step == CHANGE_COPY ? expected_kib(c, s, m, x) : -1;
+}
+
+/* Streamed bytes are no measure, because some rows travel uncompressed. */
+double member_fraction_done(const struct control *c, const struct shown_member *m)
+{
+    double expected = member_expected_kib(c, m);
+    double stored = expected > 0 ? data_kib_of(c, &m->m.host_id) : -1;
+    return stored >= 0 ? fmin(stored / expected, 0.99) : -1;
+}
+
+bool member_time_left(const struct control *c, const struct shown_member *m, struct buf *out)
+{
+    double fraction = member_fraction_done(c, m);
+    if (fraction < 0)
+        return false;
+    json_t *vitals = hour_vitals_of(c, &m->m.host_id);
+    json_t *left_s = json_object_get(vitals, "join_left_s");
+    join_time_print(fraction, json_is_integer(left_s) ? json_integer_value(left_s) : -1, out);
+    json_decref(vitals);
+    return true;
 }
 
 static void put_progress(const struct control *c, const struct shown_member *m, struct buf *out)

@@ -25,6 +25,9 @@ struct shown_member {
 struct shown_member *members_shown(const struct control *c, struct arena *a,
                                    const struct placement *p, uint32_t *count);
 
+/* Returns this node among them, or NULL if it is no member yet. */
+const struct shown_member *member_self(const struct control *c, struct arena *a);
+
 /* True if member_progress() has something to say about the member. */
 static inline bool member_is_changing(const struct shown_member *m)
 {
@@ -49,6 +52,11 @@ bool places_progress(struct control *c, struct buf *out, const char **action);
 /* Estimates how much of its data a joining member has stored, from 0 to 1. The result is negative
  * if the member is not streaming, or if a size is not known. */
 double member_fraction_done(const struct control *c, const struct shown_member *m);
+/* Returns how many KiB a joining member will store when it has streamed its ranges. The result is
+ * negative if the member is not streaming, and NaN if a size is not known. */
+double member_expected_kib(const struct control *c, const struct shown_member *m);
+/* Appends that fraction and the time left (join_time.h). Returns false if there is no fraction. */
+bool member_time_left(const struct control *c, const struct shown_member *m, struct buf *out);
 
 /* True if the datacenter has several nodes, and none of them is up. */
 bool members_all_down(const struct view *v, struct bytes dc);

@@ -55,7 +55,7 @@ static void put_moves(struct nodetool *n, const json_t *moves)
  * [{"session", "keyspace", "rows", "bytes"}], "moves": null or {"operation", "id", "peers":
  * [{"address", "files", "files_done", "bytes", "bytes_total"}]}, "read_repair": {"attempted",
  * "blocking", "background"}, "pools": [{"name", "active": null, "pending", "completed",
- * "dropped"}]} */
+ * "dropped"}], "joins": [{"address", "text"}]} */
 int command_netstats(struct nodetool *n)
 {
     json_t *a = nodetool_ask(n, NODETOOL_GET, "netstats", NULL), *v;
@@ -73,6 +73,9 @@ int command_netstats(struct nodetool *n)
             buf_put_str(n->out, "New replication");
         buf_printf(n->out, " %s\n    %s\n", json_text(v, "text"), json_text(v, "action"));
     }
+    json_array_foreach(json_object_get(a, "joins"), i, v)
+        buf_printf(n->out, "/%s is joining and %s\n", print_address(n, json_text(v, "address")),
+                   json_text(v, "text"));
     if (json_is_object(moves))
         put_moves(n, moves);
     else if (json_array_size(streams) == 0)

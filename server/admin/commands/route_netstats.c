@@ -36,18 +36,6 @@ static json_t *running_repairs(const json_t *repairs)
     return streams;
 }
 
-/* This node among the members; NULL: it is none yet. */
-static const struct shown_member *find_self(struct admin_request *r)
-{
-    const struct control *c = r->admin->control;
-    uint32_t count;
-    const struct shown_member *all = members_shown(c, &r->arena, NULL, &count);
-    for (uint32_t i = 0; i < count; i++)
-        if (all[i].m.number == metadata_self(control_metadata(c)))
-            return &all[i];
-    return NULL;
-}
-
 /* Cassandra's word for why ranges come to this node. */
 static const char *operation(struct admin_request *r, const struct shown_member *self)
 {
@@ -113,6 +101,21 @@ static json_t *waits(struct admin_request *r)
     return list;
 }
 
+static json_t *joins(struct admin_request *r)
+{
+    json_t *list = json_array();
+    uint32_t count;
+    const struct shown_member *all = members_shown(r->admin->control, &r->arena, NULL, &count);
+    for (uint32_t i = 0; i < count; i++) {
+        struct buf text = buf_in(&r->arena);
+        if (all[i].m.up && member_time_left(r->admin->control, &all[i], &text))
+            json_array_append_new(list, json_pack("{s:o,s:o}", "address",
+                                                  json_of_address(all[i].m.internode), "text",
+                                                  json_of(buf_bytes(&text))));
+    }
+    return list;
+}
+
 static const char *mode(const struct admin *a, const struct shown_member *self)
 {
     return a->drained                      ? "DRAINED"
@@ -129,16 +132,16 @@ static void netstats_answer(struct admin_request *r)
     const struct snapshot *s = r->state;
     if (admin_refuse_failed(r))
         return;
-    const struct shown_member *self = find_self(r);
+    const struct shown_member *self = member_self(r->admin->control, &r->arena);
     json_int_t mismatches = (json_int_t)s->shards.coord.digest_mismatches;
     uint32_t loops = s->loops_count; /* each has a lane, and control one more */
-    admin_answer(r, json_pack("{s:s,s:o,s:{s:I,s:I,s:i},s:O,s:o,s:[o,o,o]}", "mode",
-                              mode(r->admin, self), "waits", waits(r), "read_repair", "attempted",
-                              mismatches, "blocking", mismatches, "background", 0, "streams",
-                              kept(r), "moves", moves(r, r->answers[0].result, self), "pools",
-                              lane_pool(s, "Large messages", 0, 0),
-                              lane_pool(s, "Small messages", 0, loops),
-                              lane_pool(s, "Gossip messages", loops, loops + 1)));
+    admin_answer(
+        r, json_pack("{s:s,s:o,s:o,s:{s:I,s:I,s:i},s:O,s:o,s:[o,o,o]}", "mode",
+                     mode(r->admin, self), "waits", waits(r), "joins", joins(r), "read_repair",
+                     "attempted", mismatches, "blocking", mismatches, "background", 0, "streams",
+                     kept(r), "moves", moves(r, r->answers[0].result, self), "pools",
+                     lane_pool(s, "Large messages", 0, 0), lane_pool(s, "Small messages", 0, loops),
+                     lane_pool(s, "Gossip messages", loops, loops + 1)));
 }
 
 static void netstats_listed(struct admin_request *r)
@@ -157,6 +160,7 @@ static void netstats_counted(struct admin_request *r)
 /* {"mode": "NORMAL", "JOINING", "LEAVING", "MOVING", "DECOMMISSIONED", "STARTING" or "DRAINED",
  * "waits": [{"address": of who joins, leaves or has missed ranges, "ip:port", or null: keyspaces
  * get another replication, "text": for whom that waits, "action": what an operator can do}],
+ * "joins": [{"address": of a joining node that streams, "text": how far it is, and the time left}],
  * "streams": [{"session", "keyspace", "rows", "bytes"}] of repairs that run, "moves": null, or of
  * ranges that come to this node {"operation": "Bootstrap", …, "id", "kind": "copy" or "sync",
  * "peers": [{"address": "ip:port", "files": tables of ranges, "files_done", "bytes", "bytes_total":

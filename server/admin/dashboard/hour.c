@@ -2,8 +2,12 @@
 #include "server/admin/dashboard/hour.h"
 
 #include "cql/data/consistency.h"
+#include "server/admin/join_time.h"
+#include "server/admin/members.h"
 
 #include <stdlib.h>
+
+enum { JOIN_LOG_US = 60 * 1000 * 1000 };
 
 struct sample {
     int64_t at_s;
@@ -22,6 +26,8 @@ struct hour {
     double cpu_before_s;
     struct mono_us taken;
     bool begun;
+    struct join_time join;
+    struct mono_us join_log_due;
 };
 
 struct hour *hour_new(void)
@@ -108,6 +114,29 @@ static json_t *rounded(double value)
     return json_real((double)(int64_t)(value * 100 + 0.5) / 100);
 }
 
+/* While this node joins, it adds the time left to its vitals, and logs it once a minute. */
+static void add_join_time(struct admin *a, double stored_kib, json_t *vitals)
+{
+    struct hour *h = a->hour;
+    struct arena arena;
+    arena_init(&arena, 0);
+    const struct shown_member *self = control_is_ready(a->control) || !control_view(a->control)
+                                          ? NULL
+                                          : member_self(a->control, &arena);
+    double expected_kib = self ? member_expected_kib(a->control, self) : -1;
+    int64_t left_s = join_time_left_s(&h->join, a->now.mono, stored_kib, expected_kib);
+    if (left_s >= 0)
+        add_number(vitals, "join_left_s", left_s);
+    if (left_s >= 0 && a->now.mono.us >= h->join_log_due.us) {
+        struct buf text = buf_in(&arena);
+        join_time_print(stored_kib / expected_kib, left_s, &text);
+        control_log(a->control, EVENT_CLUSTER, EVENT_ROUTINE, "this node is joining and %s",
+                    arena_cstr(&arena, buf_bytes(&text)));
+        h->join_log_due.us = a->now.mono.us + JOIN_LOG_US;
+    }
+    arena_free(&arena);
+}
+
 /* Takes `rates`, an object. */
 static void tell_vitals(struct admin *a, const struct snapshot *s, json_t *rates)
 {
@@ -119,7 +148,9 @@ static void tell_vitals(struct admin *a, const struct snapshot *s, json_t *rates
                                             (json_int_t)(s->process.rss_bytes >> 20), "disk_bytes",
                                             (json_int_t)s->process.disk_bytes));
     const struct store_stats *x = &s->shards.store;
-    add_number(rates, "data_kib", (json_int_t)((x->room.used_bytes + x->runs.bytes) >> 10));
+    json_int_t data_kib = (json_int_t)((x->room.used_bytes + x->runs.bytes) >> 10);
+    add_number(rates, "data_kib", data_kib);
+    add_join_time(a, (double)data_kib, rates);
     size_t n = json_dumpb(rates, text, sizeof text, JSON_COMPACT | JSON_REAL_PRECISION(9));
     if (n && n <= sizeof text)
         gossip_announce(control_gossip(a->control), GOSSIP_VITALS, bytes_of(text, n));

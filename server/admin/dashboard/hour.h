@@ -11,7 +11,7 @@ struct hour *hour_new(void);
 void hour_free(struct hour *h);
 /* Adds what has happened since the last call, as a sample, and tells the other nodes of it by
  * GOSSIP_VITALS: {"admin_address", "admin_port", "cores", "connections", "rss_mib", "disk_bytes",
- * "data_kib": its stored data without free pages},
+ * "data_kib": its stored data without free pages, "join_left_s": only while it joins},
  * and from the second call on {"reads", "writes", "failures": a second, "p99_us": of all requests,
  * "cpu_percent": of one core}. All are rounded, so that a node at rest has nothing new to tell. */
 void hour_add(struct admin *a, const struct snapshot *s);
