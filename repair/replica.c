@@ -384,6 +384,7 @@ static enum repair_step content(struct member *x, const struct repair_message *m
     ask->keys = m->keys_list;
     ask->keys_count = m->keys_count;
     ask->mutations = m->mutations;
+    ask->receiver = m->receiver;
     return REPLICA_ASK;
 }
 

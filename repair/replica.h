@@ -31,8 +31,8 @@ enum repair_ask_kind {
     ASK_TABLES,   /* likewise, one for each of `tables` */
     ASK_ENTRIES,  /* store_tree_entries(): merged by the driver in tree_entry_compare() order */
     ASK_ROWS,     /* store_tree_rows() */
-    ASK_LEAVES,   /* store_tree_mutations(), of one shard after another */
-    ASK_TAKE,     /* write the mutations of the shard's tokens */
+    ASK_LEAVES,   /* store_tree_stream(), of one shard after another */
+    ASK_TAKE,     /* write the items of the shard's tokens */
     ASK_HEAL,     /* store_heal() */
     ASK_REPAIRED, /* record the fact durably, horizons_repaired() */
     ASK_RELEASE,  /* horizons_release() */
@@ -60,6 +60,7 @@ struct repair_ask {
     struct token token;
     const struct tree_entry *keys;
     size_t keys_count;
+    struct stream_receiver receiver; /* LEAVES */
     /* TAKE: in the request, as long as that lives */
     struct bytes mutations;
     struct bytes floors; /* FLOORS: likewise */

@@ -70,6 +70,8 @@ struct repair_session_options {
     /* There are two participants, and the other one knows LEAVES: what only that one has is copied
      * in bulk */
     bool in_bulk;
+    /* The shards of this node, if the other one knows FEATURE_STREAMED_PIECES. Otherwise zero. */
+    struct stream_receiver receiver;
     /* A participant that refuses rows for want of space only gives; the outcome names it. Not with
      * all_replicas. */
     bool spares_full;

@@ -7,9 +7,12 @@
  * is merged with, as by any write. */
 #include "repair/session_priv.h"
 
+#include "storage/stream_piece.h"
+
 enum {
-    LEAVES_BYTES = 32 << 10, /* of an answer */
-    TAKES_MAX = 2,           /* of a lane, not written yet */
+    LEAVES_BYTES = 128 << 10, /* of an answer */
+    TAKES_MAX = 2,            /* of a lane, not written yet */
+    LANES_MIN = 2,            /* so that one shard works while another's answer travels */
 };
 
 static bool lane_is_done(const struct leaves_lane *l)
@@ -55,8 +58,8 @@ void leaves_begin(struct repair_session *s)
     s->leaves_lanes_count = s->o.memory_max / ((1 + TAKES_MAX) * LEAVES_BYTES);
     if (s->leaves_lanes_count > LEAVES_LANES_MAX)
         s->leaves_lanes_count = LEAVES_LANES_MAX;
-    if (s->leaves_lanes_count == 0)
-        s->leaves_lanes_count = 1;
+    if (s->leaves_lanes_count < LANES_MIN)
+        s->leaves_lanes_count = LANES_MIN;
     s->empty_next = 0;
     group_begin(s);
     for (size_t i = 0; i < LEAVES_LANES_MAX; i++)
@@ -87,6 +90,7 @@ static void lane_pump(struct repair_session *s, struct now now, size_t lane)
                                                  .ranges = s->empty.items + s->empty_first,
                                                  .ranges_count = s->empty_next - s->empty_first,
                                                  .position = buf_bytes(&l->position),
+                                                 .receiver = s->o.receiver,
                                                  .bytes_max = LEAVES_BYTES});
 }
 
@@ -105,30 +109,37 @@ void leaves_pump(struct repair_session *s, struct now now)
     lane_pump(s, now, 0);
 }
 
-/* The ranges ascend. */
-static bool is_within(const struct repair_session *s, struct token t)
+/* True if one range has both tokens. The ranges ascend. */
+static bool is_within(const struct repair_session *s, struct token first, struct token last)
 {
     size_t low = s->empty_first, high = s->empty_next;
     while (low < high) {
         size_t mid = (low + high) / 2;
-        if (s->empty.items[mid].to.value < t.value)
+        if (s->empty.items[mid].to.value < last.value)
             low = mid + 1;
         else
             high = mid;
     }
-    return low < s->empty_next && s->empty.items[low].after.value < t.value;
+    return low < s->empty_next && s->empty.items[low].after.value < first.value;
 }
 
-/* Are these mutations of the table and the ranges. Who writes them looks at the rest. */
-static bool are_asked_for(const struct repair_session *s, struct bytes mutations)
+static bool is_asked_for(const struct repair_session *s, struct bytes item)
 {
-    struct cur c = cur_of(mutations);
-    while (!cur_at_end(&c)) {
-        struct mutation m;
-        struct bytes one = cur_take(&c, cur_be32(&c));
-        if (!cur_ok(&c) || mutation_decode(one, &m) != OK ||
-            !uuid_equal(&m.table_id, &s->o.table->id) || m.incarnation != s->o.table->incarnation ||
-            !is_within(s, m.token))
+    struct stream_piece p;
+    struct mutation m;
+    if (item_is_piece(item))
+        return s->o.receiver.shards && stream_piece_decode(item, &p) == OK &&
+               is_within(s, p.first, p.last);
+    return mutation_decode(item, &m) == OK && uuid_equal(&m.table_id, &s->o.table->id) &&
+           m.incarnation == s->o.table->incarnation && is_within(s, m.token, m.token);
+}
+
+/* True if the items are of the table and the ranges. The shard that writes them checks the rest. */
+static bool are_asked_for(const struct repair_session *s, struct bytes items)
+{
+    for (struct cur c = cur_of(items); !cur_at_end(&c);) {
+        struct bytes item = cur_take(&c, cur_be32(&c));
+        if (!cur_ok(&c) || !is_asked_for(s, item))
             return false;
     }
     return true;

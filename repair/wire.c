@@ -100,6 +100,17 @@ static void cur_ranges(struct cur *c, struct arena *a, struct repair_message *m)
 enum { FLAG_FULL = 1, FLAG_PREVIEW = 2, FLAG_ALL = 4, FLAG_OTHERS = 8, FLAG_GRID = 16 };
 enum { FLAG_WELL = 1, FLAG_WHOLE = 2 };
 
+static void put_leaves(struct buf *out, const struct repair_message *m)
+{
+    buf_varint(out, m->bytes_max);
+    buf_lstr(out, m->position);
+    put_ranges(out, m->ranges, m->ranges_count);
+    if (m->receiver.shards == 0)
+        return;
+    buf_be16(out, m->receiver.shards);
+    buf_u8(out, m->receiver.ignore_msb);
+}
+
 void repair_message_put(struct buf *out, const struct repair_message *m)
 {
     buf_u8(out, (uint8_t)m->kind);
@@ -129,7 +140,7 @@ void repair_message_put(struct buf *out, const struct repair_message *m)
         break;
     case REPAIR_SUMS: put_bounds(out, m->bounds, m->bounds_count); break;
     case REPAIR_TAKE: buf_put_bytes(out, m->mutations); break;
-    case REPAIR_LEAVES:
+    case REPAIR_LEAVES: put_leaves(out, m); break;
     case REPAIR_ENTRIES:
         buf_varint(out, m->bytes_max);
         buf_lstr(out, m->position);
@@ -236,6 +247,19 @@ static void cur_entries(struct cur *c, struct arena *a, struct repair_message *m
     cur_ranges(c, a, m);
 }
 
+static void cur_leaves(struct cur *c, struct arena *a, struct repair_message *m)
+{
+    m->bytes_max = cur_varint(c);
+    m->position = cur_lstr(c);
+    c->bad |= m->position.n > REPAIR_POSITION_MAX;
+    cur_ranges(c, a, m);
+    if (cur_at_end(c))
+        return;
+    m->receiver.shards = cur_be16(c);
+    m->receiver.ignore_msb = cur_u8(c);
+    c->bad |= m->receiver.shards == 0 || m->receiver.ignore_msb >= 64;
+}
+
 err_t repair_message_decode(struct bytes b, struct arena *a, struct repair_message *out)
 {
     struct cur c = cur_of(b);
@@ -254,7 +278,7 @@ err_t repair_message_decode(struct bytes b, struct arena *a, struct repair_messa
         out->bounds = cur_bounds(&c, a, REPAIR_SUMS_MAX + 1, false, &out->bounds_count);
         break;
     case REPAIR_TAKE: out->mutations = cur_take(&c, cur_left(&c)); break;
-    case REPAIR_LEAVES:
+    case REPAIR_LEAVES: cur_leaves(&c, a, out); break;
     case REPAIR_ENTRIES: cur_entries(&c, a, out); break;
     case REPAIR_ROWS: out->bytes_max = cur_varint(&c); __attribute__((fallthrough));
     case REPAIR_HEAL: cur_keys(&c, a, out); break;

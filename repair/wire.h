@@ -32,11 +32,13 @@
  *            (tree_entry_put())
  *   ROWS     bytes varint, pk lstr, keys (tree_entry_put()) → how many are answered varint,
  *            operations, one each (OP_END: no such entry)
- *   LEAVES   as ENTRIES → more u8, position lstr, rows varint, mutations, each behind its length
- *            (be32): all that is stored there. ERR_CORRUPT: some of it cannot be read, ask for
+ *   LEAVES   bytes varint, position lstr, ranges, [shards be16, ignore_msb u8] → more u8, position
+ *            lstr, rows varint, items (storage/stream_piece.h): all that is stored there. The items
+ *            are mutations, and also pieces if the request has the asker's shards
+ *            (FEATURE_STREAMED_PIECES). ERR_CORRUPT: some of it cannot be read, ask for
  *            ENTRIES. A position begins with the number of a part, be16: what one shard has of all
  *            ranges; nothing behind it: the begin of the first part from there on that has some
- *   TAKE     such mutations → nothing: writes them there
+ *   TAKE     such items → nothing: writes them there
  *   HEAL     pk lstr, keys → nothing
  *   CHECK    round varint, ranges → nothing; ERR_BUSY until their leaves are recomputed
  *   END      flags u8 (1: all went well; 2: so did the sessions of all other tables of the
@@ -122,6 +124,7 @@ struct repair_message {
     const struct tree_entry *keys_list; /* decoded; encoding takes `keys` */
     size_t keys_count;
     struct bytes mutations;            /* TAKE */
+    struct stream_receiver receiver;   /* LEAVES */
     const struct repair_table *tables; /* TABLES: at least one */
     size_t tables_count;
     struct bytes floors; /* FLOORS */

@@ -5,8 +5,8 @@
 #include "storage/repair_view.h"
 
 #include "cql/data/reconcile.h"
-#include "storage/level/entry_scan.h"
 #include "storage/level/hash_tree.h"
+#include "storage/repair_view_priv.h"
 #include "storage/store_priv.h"
 
 #define XXH_INLINE_ALL
@@ -24,15 +24,7 @@ void tree_position_free(struct tree_position *p)
 
 /* --- The snapshot ----------------------------------------------------------------------------- */
 
-struct tree_view {
-    struct level_view level;
-    struct level_table table;
-    struct kv_cursor *records; /* of the hash tree; NULL: there is none */
-    uint32_t leaves;           /* that the tree has */
-};
-
-/* *has: something of the table is stored. tree_view_end() in any case. */
-static err_t tree_view_begin(struct store *s, const struct table *t, struct tree_view *v, bool *has)
+err_t tree_view_begin(struct store *s, const struct table *t, struct tree_view *v, bool *has)
 {
     struct level_view shared;
     *has = false;
@@ -68,39 +60,11 @@ static err_t tree_view_begin(struct store *s, const struct table *t, struct tree
     return OK;
 }
 
-static void tree_view_end(struct store *s, err_t err)
+void tree_view_end(struct store *s, err_t err)
 {
     /* As after a read: a job that writes must not wait for this snapshot's pages. */
     if (s->has_writer || err != OK)
         store_reader_reset(s);
-}
-
-/* --- Positions -------------------------------------------------------------------------------- */
-
-enum { BEHIND_TOKEN = 0 }; /* for a kind: all of the token's is done */
-
-static void position_set(struct tree_position *pos, const struct scan_entry *e)
-{
-    pos->begun = true;
-    pos->token = e->token;
-    pos->kind = e->state == SCAN_NAMELESS ? BEHIND_TOKEN : (uint8_t)e->kind;
-    pos->pk.n = pos->ck.n = 0;
-    if (e->state == SCAN_NAMELESS)
-        return;
-    buf_put_bytes(&pos->pk, e->pk);
-    buf_put_bytes(&pos->ck, e->ck);
-}
-
-static void scan_from(struct entry_scan *scan, const struct level_view *v,
-                      const struct tree_position *pos, struct token after, struct token to)
-{
-    if (pos->begun && pos->kind == BEHIND_TOKEN)
-        entry_scan_begin(scan, v, pos->token, to);
-    else if (pos->begun)
-        entry_scan_resume(scan, v, pos->token, buf_bytes(&pos->pk), (enum level_kind)pos->kind,
-                          buf_bytes(&pos->ck), to);
-    else
-        entry_scan_begin(scan, v, after, to);
 }
 
 /* --- Sums ------------------------------------------------------------------------------------- */
@@ -351,10 +315,8 @@ enum tree_expiry store_tree_expiry(struct store *s, const struct table *t, uint3
 
 /* --- Rows ------------------------------------------------------------------------------------- */
 
-/* What is left of an entry as an operation; ERR_NOT_FOUND: nothing. */
-static err_t put_entry(const struct table *t, enum level_kind kind, struct bytes ck,
-                       struct bytes payload, int64_t horizon_s, struct buf *scratch,
-                       struct buf *out)
+err_t tree_put_op(const struct table *t, enum level_kind kind, struct bytes ck,
+                  struct bytes payload, int64_t horizon_s, struct buf *scratch, struct buf *out)
 {
     struct level_header h;
     struct range_tombstone r;
@@ -403,7 +365,7 @@ static err_t put_row(const struct level_view *v, const struct level_prefix *p,
 {
     struct bytes payload;
     TRY(level_get(v, p, (enum level_kind)key->kind, key->ck, &payload));
-    return put_entry(t, (enum level_kind)key->kind, key->ck, payload, horizon_s, scratch, out);
+    return tree_put_op(t, (enum level_kind)key->kind, key->ck, payload, horizon_s, scratch, out);
 }
 
 err_t store_tree_rows(struct store *s, const struct table *t, const struct tree_entry *keys,
@@ -437,79 +399,6 @@ err_t store_tree_rows(struct store *s, const struct table *t, const struct tree_
     buf_free(&scratch);
     tree_view_end(s, err);
     return err;
-}
-
-/* --- All of it -------------------------------------------------------------------------------- */
-
-/* The mutation that is being written, from its length on. */
-struct open_mutation {
-    size_t start, head_end; /* start 0: there is none */
-    struct buf *out;
-};
-
-/* Ends it; one without an operation is taken back. */
-static void close_mutation(struct open_mutation *m)
-{
-    if (m->head_end && m->out->n == m->head_end)
-        m->out->n = m->start;
-    else if (m->head_end)
-        store_be32(m->out->p + m->start, (uint32_t)(m->out->n - m->start - 4));
-    m->head_end = 0;
-}
-
-static void open_mutation(struct open_mutation *m, const struct table *t, struct wall_us created,
-                          struct bytes pk)
-{
-    close_mutation(m);
-    m->start = m->out->n;
-    buf_be32(m->out, 0);
-    mutation_begin(m->out, t, created, pk);
-    m->head_end = m->out->n;
-}
-
-err_t store_tree_mutations(struct store *s, const struct table *t, struct token after,
-                           struct token to, int64_t horizon_s, struct wall_us created,
-                           size_t bytes_max, struct tree_position *pos, struct buf *out,
-                           size_t *rows, bool *more)
-{
-    struct tree_view v;
-    bool has;
-    *more = false;
-    err_t err = tree_view_begin(s, t, &v, &has);
-    if (err != OK || !has) {
-        tree_view_end(s, err);
-        return err;
-    }
-    struct entry_scan scan = {0};
-    struct scan_entry e;
-    struct buf scratch = {0};
-    struct open_mutation m = {.out = out};
-    v.level.map.passes_holes = false;
-    size_t start = out->n;
-    scan_from(&scan, &v.level, pos, after, to);
-    for (uint64_t work = 1; (err = entry_scan_next(&scan, &e)) == OK; work++) {
-        if (e.state != SCAN_GOOD) {
-            err = ERR_CORRUPT;
-            break;
-        }
-        if (e.new_partition)
-            open_mutation(&m, t, created, e.pk);
-        err = put_entry(t, e.kind, e.ck, e.payload, horizon_s, &scratch, out);
-        if (err != OK && err != ERR_NOT_FOUND)
-            break;
-        *rows += err == OK;
-        err = OK;
-        if (out->n - start >= bytes_max || work >= SCANNED_MAX) {
-            position_set(pos, &e);
-            *more = true;
-            break;
-        }
-    }
-    close_mutation(&m);
-    entry_scan_end(&scan);
-    buf_free(&scratch);
-    tree_view_end(s, err);
-    return err == ERR_NOT_FOUND ? OK : err;
 }
 
 /* --- Entries as bytes ----------------------------------------------------------------------- */

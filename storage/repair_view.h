@@ -85,14 +85,20 @@ err_t store_tree_rows(struct store *s, const struct table *t, const struct tree_
                       size_t count, int64_t horizon_s, size_t bytes_max, struct buf *out,
                       size_t *done) MUST_USE;
 
-/* Appends what is stored in (after, to], from *pos on, as mutations, each behind its length (be32),
- * until bytes_max is reached; *more says that there are others, and *rows is how many entries they
- * have. What store_tree_rows() leaves out is left out. It is for a replica that has nothing there,
- * and an end of that when something cannot be read: ERR_CORRUPT. */
-err_t store_tree_mutations(struct store *s, const struct table *t, struct token after,
-                           struct token to, int64_t horizon_s, struct wall_us created,
-                           size_t bytes_max, struct tree_position *pos, struct buf *out,
-                           size_t *rows, bool *more) MUST_USE;
+/* How the receiver of a stream divides the tokens among its shards (token_shard()). If shards is 0,
+ * it takes only mutations. */
+struct stream_receiver {
+    uint16_t shards;
+    uint8_t ignore_msb;
+};
+/* Appends what is stored in (after, to], from *pos on, as the items of a stream (stream_piece.h),
+ * until bytes_max is reached. *more says that there are others, and *rows is raised by the entries
+ * that they have. Atoms that may be purged are left out. It is for a replica that has nothing
+ * there. Returns ERR_CORRUPT if something cannot be read. */
+err_t store_tree_stream(struct store *s, const struct table *t, struct token after, struct token to,
+                        int64_t horizon_s, struct wall_us created, struct stream_receiver receiver,
+                        size_t bytes_max, struct tree_position *pos, struct buf *out, size_t *rows,
+                        bool *more) MUST_USE;
 
 /* Takes the mark of damage off entries whose good versions were written from other replicas, and
  * are synced. What the damaged values had collected since stays. Runs one transaction. */

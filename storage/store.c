@@ -1,6 +1,8 @@
 /* A store is opened and closed, and follows the schema. store.h says how it is used. */
 #include "storage/store_priv.h"
 
+#include "storage/jobs/copied.h"
+
 #include <stdlib.h>
 
 enum {
@@ -274,13 +276,18 @@ bool store_memtable_holds(const struct memtable *m, const struct table *t)
     return m && memtable_table_find(m, t->slot, &x) && x.incarnation == t->incarnation;
 }
 
+static bool may_have_tokens(const struct copied_item *x, const struct token_set *tokens)
+{
+    struct token_span next;
+    return token_set_has(tokens, x->first) ||
+           (token_set_next(tokens, x->first, &next) && next.after.value < x->last.value);
+}
+
 static bool copied_has(struct bytes copied, const struct table *t, const struct token_set *tokens)
 {
-    struct mutation m;
-    for (struct cur c = cur_of(copied); !cur_at_end(&c);)
-        if (mutation_decode(cur_take(&c, cur_be32(&c)), &m) == OK &&
-            uuid_equal(&m.table_id, &t->id) && m.incarnation == t->incarnation &&
-            (tokens == NULL || token_set_has(tokens, m.token)))
+    for (struct copied_item x = {0}; copied_item_at(copied, x.end, &x);)
+        if (uuid_equal(&x.table_id, &t->id) && x.incarnation == t->incarnation &&
+            (tokens == NULL || may_have_tokens(&x, tokens)))
             return true;
     return false;
 }

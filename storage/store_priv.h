@@ -110,7 +110,7 @@ struct store {
     /* True while a job has its turn to write the level. Each read then renews the reader. */
     bool has_writer;
 
-    /* Mutations of store_write_copied(), each behind its length (be32), and those that the running
+    /* The streamed items that wait for a flush (jobs/copied.h), and those that the running
      * flush writes, which it owns. */
     struct buf copied;
     struct bytes copying;
@@ -332,5 +332,10 @@ void store_vectors_write(struct store *s, const struct table *t, const struct mu
 /* False for cells that no reader will ever see, as their column was dropped after them: a keep of
  * struct row_filter, with the table as ctx. Newer ones stay, as the column may be added again. */
 bool store_keep_cell(const void *table, uint32_t column_id, int64_t timestamp);
+
+/* Decide whether a streamed item may join `copied`, with the errors of store_write(), and count one
+ * that has. */
+err_t store_admit_copied(struct store *s, struct bytes item) MUST_USE;
+void store_count_copied(struct store *s, const struct table *t);
 
 #endif

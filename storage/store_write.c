@@ -195,6 +195,19 @@ bool store_is_short_of_room(const struct store *s)
                                  (t->is_on && t->credit_bytes < t->credit_bytes_max / 2));
 }
 
+err_t store_admit_copied(struct store *s, struct bytes item)
+{
+    return admit(s, item, WRITE_CLASS_STREAMED,
+                 s->copied.n + s->copying.n >= 2 * s->options.copied_bytes);
+}
+
+void store_count_copied(struct store *s, const struct table *t)
+{
+    table_counters_of(&s->counters, t->slot)->writes++;
+    s->writes++;
+    s->copied_writes++;
+}
+
 /* What searches know of a table in memory follows its memtable, and so does what a deletion has to
  * look at: such mutations go there. */
 err_t store_write_copied(struct store *s, struct bytes mutation)
@@ -211,11 +224,8 @@ err_t store_write_copied(struct store *s, struct bytes mutation)
                                                      copy_is_logged(s->schema, t),
                                                      .source = SOURCE_REPLICA},
                               &seq, NULL);
-    TRY(admit(s, mutation, WRITE_CLASS_STREAMED,
-              s->copied.n + s->copying.n >= 2 * s->options.copied_bytes));
-    table_counters_of(&s->counters, t->slot)->writes++;
-    s->writes++;
-    s->copied_writes++;
+    TRY(store_admit_copied(s, mutation));
+    store_count_copied(s, t);
     buf_be32(&s->copied, (uint32_t)mutation.n);
     buf_put_bytes(&s->copied, mutation);
     return OK;

@@ -19,6 +19,8 @@ foreach(library base types func schema data access lang wire plan storage repair
     helenus_tests(tests/unit/${library} test_${library} unit ${library})
 endforeach()
 target_link_options(test_storage_store PRIVATE -Wl,--wrap=kv_write_commit)
+target_link_options(test_storage_stream PRIVATE
+    -Wl,--wrap=level_adopt,--wrap=map_locate,--wrap=kv_write_commit)
 target_link_options(test_storage_patching PRIVATE -Wl,--wrap=pwrite)
 target_link_options(test_run_shard_fault PRIVATE -Wl,--wrap=pread)
 target_link_options(test_admin_health PRIVATE -Wl,--wrap=control_view,--wrap=control_is_ready)

@@ -6,6 +6,7 @@
 #include "server/repairer/rebuild.h"
 #include "server/shard/shard.h"
 #include "storage/horizon.h"
+#include "storage/stream_take.h"
 
 #include <stdlib.h>
 
@@ -14,7 +15,9 @@ enum {
     SUMS_RUNS_MAX = 64,            /* … so many runs of ranges */
     SMALL_ENTRIES_MAX = 16 * 1024, /* of a table in a shard that is summed among others */
     CHUNK_BYTES = 32 * 1024,       /* of entries or rows at once */
+    STREAM_BYTES = 128 * 1024,     /* of a stream's items, which cost less for each byte */
     TAKE_ROWS = 128,               /* written in a turn */
+    PIECE_ROWS = 4,                /* of a piece, which count as one of those */
     TAKE_RETRY_US = 2 * 1000,      /* while there is no room */
     TURN_BYTES = 8 * 1024,         /* … a turn, about: small answers come together */
     ANSWER_BYTES = 256,            /* that one takes as long as */
@@ -30,6 +33,7 @@ struct repair_shard {
     struct message_queue work;  /* SUMS, TABLES, ENTRIES, ROWS, LEAVES: in turn */
     struct message_queue takes; /* TAKE: in turn, as there is room for their rows */
     struct mono_us takes_due;
+    struct piece_taker taker;
     struct message_queue checks; /* CHECK: the first one is under way */
     struct file_job job;
     struct check_job *check; /* while the job is out */
@@ -64,6 +68,7 @@ static void free_part(struct part *p)
 {
     struct repair_shard *r = of_part(p);
     ensure(r->work.head == NULL && r->takes.head == NULL && r->checks.head == NULL);
+    piece_taker_free(&r->taker);
     free(r);
 }
 
@@ -253,16 +258,17 @@ static err_t range_chunk(struct repair_shard *r, const struct table *t, struct m
     if (a->kind == ASK_ENTRIES)
         return store_tree_entries(r->shard->store, t, x->after, x->to, cutoff_of(r, t, a),
                                   bytes_max, &m->at, &m->bytes, &m->more);
-    return store_tree_mutations(r->shard->store, t, x->after, x->to, cutoff_of(r, t, a),
-                                r->shard->host.now.wall, bytes_max, &m->at, &m->bytes, &m->done,
-                                &m->more);
+    return store_tree_stream(r->shard->store, t, x->after, x->to, cutoff_of(r, t, a),
+                             r->shard->host.now.wall, a->receiver, bytes_max, &m->at, &m->bytes,
+                             &m->done, &m->more);
 }
 
 /* A chunk is an answer: a list of entries is one call's. Who wants more asks again. */
 static err_t entries_chunk(struct repair_shard *r, const struct table *t, struct message_repair *m)
 {
     const struct repair_ask *a = m->ask;
-    size_t max = a->bytes_max < CHUNK_BYTES ? a->bytes_max : CHUNK_BYTES;
+    size_t most = a->kind == ASK_LEAVES ? STREAM_BYTES : CHUNK_BYTES;
+    size_t max = a->bytes_max < most ? a->bytes_max : most;
     tree_position_free(&m->at); /* of an attempt that was parked */
     m->bytes.n = m->done = 0;
     TRY(position_load(a, &m->at));
@@ -345,6 +351,30 @@ static void work(struct repair_shard *r)
 
 /* --- Rows that are taken ---------------------------------------------------------------------- */
 
+static err_t take_mutation(struct shard *s, const struct table *t, struct bytes mutation)
+{
+    struct mutation x;
+    TRY(mutation_validate(mutation));
+    if (mutation_decode(mutation, &x) != OK || !uuid_equal(&x.table_id, &t->id))
+        return ERR_CORRUPT;
+    TRY(shard_note_copy(s, mutation));
+    return store_write_copied(s->store, mutation);
+}
+
+/* After ERR_OVERLOADED the whole piece is taken again, which changes nothing for the rows that were
+ * written. *rows is raised by its work, in mutations. */
+static err_t take_piece(struct repair_shard *r, const struct table *t, struct bytes item,
+                        size_t *rows)
+{
+    struct shard *s = r->shard;
+    struct token_owner owner = {s->id, s->node->topology.shards, s->node->topology.ignore_msb};
+    TRY(store_take_piece(s->store, t, item, &owner, s->host.now.wall, &r->taker));
+    *rows += r->taker.reader.piece.count / PIECE_ROWS;
+    for (struct cur c = cur_of(buf_bytes(&r->taker.mutations)); !cur_at_end(&c); ++*rows)
+        TRY(take_mutation(s, t, cur_take(&c, cur_be32(&c))));
+    return OK;
+}
+
 /* Writes the next of them that are this shard's. *more: there are others, or no room now. */
 static err_t take_chunk(struct repair_shard *r, struct message_repair *m, size_t *rows, bool *more)
 {
@@ -358,20 +388,16 @@ static err_t take_chunk(struct repair_shard *r, struct message_repair *m, size_t
         return ERR_STALE_EPOCH;
     *more = true;
     for (; !cur_at_end(&c); m->done = (size_t)(c.p - a->mutations.p)) {
-        struct mutation x;
+        struct token token;
         struct bytes one = cur_take(&c, cur_be32(&c));
-        if (!cur_ok(&c) || mutation_decode(one, &x) != OK)
+        if (!cur_ok(&c) || item_token(one, &token) != OK)
             return ERR_CORRUPT;
-        if (topology_shard(&s->node->topology, x.token) != s->id)
+        if (topology_shard(&s->node->topology, token) != s->id)
             continue;
-        if (*rows == TAKE_ROWS)
+        if (*rows >= TAKE_ROWS)
             return OK;
         ++*rows;
-        TRY(mutation_validate(one));
-        if (!uuid_equal(&x.table_id, &a->table_id))
-            return ERR_CORRUPT;
-        TRY(shard_note_copy(s, one));
-        err_t err = store_write_copied(s->store, one);
+        err_t err = item_is_piece(one) ? take_piece(r, t, one, rows) : take_mutation(s, t, one);
         if (err == ERR_OVERLOADED) {
             *rows = TAKE_ROWS;
             r->takes_due.us = s->host.now.mono.us + TAKE_RETRY_US;
@@ -395,6 +421,8 @@ static void take_copied_rows(struct repair_shard *r)
             return;
         message_pop(&r->takes);
         answer(r, m, err);
+        if (r->takes.head == NULL)
+            piece_taker_free(&r->taker);
     }
 }
 

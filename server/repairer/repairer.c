@@ -358,6 +358,9 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
     so.raises_floors = o->repair_paxos && g->all_replicas && command_move(c) == MOVE_NONE &&
                        repair_plan_floors_obstacle(command_view(c)) == NULL;
     so.floor_age_s = command_floor_age_s(c);
+    if (repairer_group_knows(command_view(c), g, FEATURE_STREAMED_PIECES))
+        so.receiver = (struct stream_receiver){r->shard->node->topology.shards,
+                                               r->shard->node->topology.ignore_msb};
     record_whole(c, piece->is_part, &so);
     x->machine = repair_session_new(&so);
     x->due = true;

@@ -8,6 +8,7 @@
 #include "server/repairer/repairer_priv.h"
 
 #include "repair/floors.h"
+#include "storage/stream_piece.h"
 
 #include <stdlib.h>
 
@@ -98,11 +99,11 @@ static void take_turn(struct merged_ask *g, const struct topology *t)
  * whoever looks at it. */
 static void find_takers(struct merged_ask *g, const struct topology *t)
 {
-    struct mutation m;
+    struct token token;
     g->takes = arena_array(&g->arena, bool, t->shards);
     for (struct cur c = cur_of(g->ask.mutations); !cur_at_end(&c);) {
-        bool good = mutation_decode(cur_take(&c, cur_be32(&c)), &m) == OK;
-        g->takes[good ? topology_shard(t, m.token) : 0] = true;
+        bool good = item_token(cur_take(&c, cur_be32(&c)), &token) == OK;
+        g->takes[good ? topology_shard(t, token) : 0] = true;
     }
 }
 

@@ -304,6 +304,15 @@ void piece_put(struct piece_maker *m, const struct layout *l, const struct block
     store_be32(out->p + at, block_checksum(bound, out->p + at, out->n - at));
 }
 
+void piece_put_plain(struct bytes laid, bool in_columns, struct bytes bound, struct buf *out)
+{
+    size_t at = out->n;
+    buf_be32(out, 0);
+    buf_u8(out, PACK_PLAIN | (in_columns ? IN_COLUMNS : 0));
+    buf_put_bytes(out, laid);
+    store_be32(out->p + at, block_checksum(bound, out->p + at, out->n - at));
+}
+
 bool piece_is_small(const struct piece_maker *m, const struct block_piece *p)
 {
     if (p->kind != PIECE_ENTRIES || p->stored.n < PIECE_HEAD_BYTES)

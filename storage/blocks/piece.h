@@ -40,6 +40,8 @@ struct layout piece_choose(struct piece_maker *m, const struct block_entry *e, s
 /* Appends a piece of these entries; l is NULL for one large entry. */
 void piece_put(struct piece_maker *m, const struct layout *l, const struct block_entry *e,
                struct bytes bound, struct buf *out);
+/* Appends an uncompressed piece of entries that are laid out already, as rows or in columns. */
+void piece_put_plain(struct bytes laid, bool in_columns, struct bytes bound, struct buf *out);
 /* True if the piece should be joined with its neighbour when that is packed anew. */
 bool piece_is_small(const struct piece_maker *m, const struct block_piece *p);
 

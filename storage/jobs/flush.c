@@ -19,6 +19,7 @@
 #include "storage/jobs/flush_priv.h"
 
 #include "cql/data/bucket.h"
+#include "storage/jobs/copied.h"
 #include "storage/jobs/flush_state.h"
 #include "storage/jobs/patching.h"
 #include "storage/jobs/table_merge.h"
@@ -46,7 +47,9 @@ enum flush_phase {
 
 struct progress {
     enum flush_phase phase;
-    size_t copied_at; /* bytes of the job's `copied` that are done */
+    /* The pass over the job's `copied` that is under way, and the bytes that each has done. */
+    enum copied_pass copied_pass;
+    size_t copied_at[COPIED_PASSES];
     size_t tables_at; /* iteration of the memtable's tables: the next */
     bool in_table;
     struct memtable_table table;
@@ -265,33 +268,6 @@ struct merge_rules flush_rules(const struct table *t, int64_t now_s,
                                 .buckets = table_buckets(t)};
 }
 
-/* Reads the next mutation that was copied; false at their end. *after: behind it. */
-static bool next_copied(const struct flush_job *j, size_t at, struct mutation *out, size_t *after)
-{
-    struct cur c = cur_of(bytes_skip(buf_bytes(&j->copied), at));
-    if (cur_at_end(&c))
-        return false;
-    struct bytes one = cur_take(&c, cur_be32(&c));
-    ensure(cur_ok(&c) && mutation_decode(one, out) == OK); /* store_write_copied() has seen it */
-    *after = j->copied.n - cur_left(&c);
-    return true;
-}
-
-/* Those of the same table that follow each other. */
-static err_t merge_mutations(struct flush_job *j, struct progress *p, struct level_writer *w,
-                             struct merge_rules *rules, uint64_t work_max, uint64_t *work)
-{
-    struct mutation m;
-    size_t after;
-    while (merge_has_room(w, *work, work_max) && next_copied(j, p->copied_at, &m, &after) &&
-           uuid_equal(&m.table_id, &rules->table->id) &&
-           m.incarnation == rules->table->incarnation) {
-        TRY(merge_copied(w, rules, &m, work, &j->corrupt_values));
-        p->copied_at = after;
-    }
-    return OK;
-}
-
 static err_t merge_memtable(struct flush_job *j, struct progress *p, struct table_merge *m,
                             bool purges, uint64_t work_max, uint64_t *work)
 {
@@ -321,8 +297,10 @@ static err_t merge_table(struct flush_job *j, struct progress *p, struct kv_txn 
     m.rules.mortal = &j->mortal;
     err_t err = table_merge_begin(&m, j->store, txn, stored);
     if (err == OK)
-        err = p->phase == FLUSH_COPIED ? merge_mutations(j, p, &m.w, &m.rules, work_max, work)
-                                       : merge_memtable(j, p, &m, !has_runs, work_max, work);
+        err = p->phase == FLUSH_COPIED
+                  ? copied_write(&j->copied, p->copied_pass, &p->copied_at[p->copied_pass], &m.w,
+                                 &m.rules, work_max, work, &j->corrupt_values)
+                  : merge_memtable(j, p, &m, !has_runs, work_max, work);
     return table_merge_end(&m, txn, err);
 }
 
@@ -356,9 +334,9 @@ static err_t merge_some(struct flush_job *j, struct progress *p, struct kv_txn *
 }
 
 /* Does the schema still have the table, and its rows of then. */
-static const struct table *table_of_copied(const struct flush_job *j, const struct mutation *m)
+static const struct table *table_of_copied(const struct flush_job *j, const struct copied_item *x)
 {
-    const struct table *t = schema_live_table(j->schema, &m->table_id, m->incarnation);
+    const struct table *t = schema_live_table(j->schema, &x->table_id, x->incarnation);
     return t && t->base == NULL ? t : NULL;
 }
 
@@ -366,17 +344,19 @@ static err_t copied_some(struct flush_job *j, struct progress *p, struct kv_txn 
                          uint64_t work_max)
 {
     uint64_t work = 0;
-    struct mutation m;
-    size_t after;
-    while (next_copied(j, p->copied_at, &m, &after)) {
-        const struct table *table = table_of_copied(j, &m);
-        size_t before = p->copied_at;
-        if (table)
-            TRY(merge_table(j, p, txn, table, work_max, &work));
-        else
-            p->copied_at = after;
-        if (p->copied_at == before || work >= work_max)
-            return OK;
+    struct copied_item item;
+    for (; p->copied_pass < COPIED_PASSES; p->copied_pass++) {
+        size_t *at = &p->copied_at[p->copied_pass];
+        while (copied_next(buf_bytes(&j->copied), p->copied_pass, at, &item)) {
+            const struct table *table = table_of_copied(j, &item);
+            size_t before = *at;
+            if (table)
+                TRY(merge_table(j, p, txn, table, work_max, &work));
+            else
+                *at = item.end;
+            if (*at == before || (work >= work_max && *at < j->copied.n))
+                return OK;
+        }
     }
     p->phase = j->memtable ? FLUSH_ROWS : FLUSH_DONE;
     return OK;
@@ -592,9 +572,9 @@ struct flush_job *store_flush_begin(struct store *s, struct now now)
 /* An index that was made since they came may have been searched without these rows. */
 static void forget_vectors(struct store *s, const struct flush_job *j)
 {
-    struct mutation m;
-    for (size_t at = 0; s->vectors.count && next_copied(j, at, &m, &at);) {
-        const struct table *t = schema_table_by_id(s->schema, &m.table_id);
+    struct copied_item x = {0};
+    while (s->vectors.count && copied_item_at(buf_bytes(&j->copied), x.end, &x)) {
+        const struct table *t = schema_table_by_id(s->schema, &x.table_id);
         for (size_t i = 0; t && i < t->lists_count; i++)
             vectors_forget(&s->vectors, t->indexes[i].slot);
     }
@@ -603,7 +583,7 @@ static void forget_vectors(struct store *s, const struct flush_job *j)
 /* What a job that failed has not written goes before what came meanwhile. */
 static void copied_end(struct store *s, struct flush_job *j)
 {
-    struct bytes left = bytes_skip(buf_bytes(&j->copied), j->progress.copied_at);
+    struct bytes left = bytes_skip(buf_bytes(&j->copied), j->progress.copied_at[COPIED_MERGE]);
     forget_vectors(s, j);
     s->copying = BYTES_NULL;
     if (left.n) {

@@ -213,15 +213,17 @@ static int64_t least_lag_s(const struct table *t)
     return grace_s < outlived_s ? grace_s : outlived_s;
 }
 
-/* Counts an entry that can be purged once the horizon has reached gone_s. The horizon is assumed to
- * stay as far behind the clock as it is now. */
-static void note_mortal(const struct merge *m, int64_t gone_s, size_t bytes)
+void merge_note_mortal(const struct merge_rules *r, int64_t gone_s, uint64_t bytes)
 {
-    const struct merge_rules *r = m->rules;
     int64_t due_s,
         lag_s = r->horizon_s == INT64_MIN ? least_lag_s(r->table) : r->now_s - r->horizon_s;
     if (r->mortal && !__builtin_add_overflow(gone_s, lag_s, &due_s))
-        mortal_add(r->mortal, due_s, m->prefix.n + 1u + bytes);
+        mortal_add(r->mortal, due_s, bytes);
+}
+
+static void note_mortal(const struct merge *m, int64_t gone_s, size_t bytes)
+{
+    merge_note_mortal(m->rules, gone_s, m->prefix.n + 1u + bytes);
 }
 
 /* Of a partition or a range. */
@@ -231,20 +233,28 @@ static void note_mortal_deletion(const struct merge *m, struct deletion d, size_
                 key_bytes + DELETION_BYTES);
 }
 
-static void note_mortal_row(const struct merge *m, struct bytes ck, struct bytes body)
+bool merge_row_is_mortal(struct bytes body, struct bucket_rule buckets, int64_t *gone_s)
 {
-    struct bucket_rule buckets = m->rules->buckets;
     struct row row;
     struct row_census at_last;
-    if (m->rules->mortal == NULL || row_is_plain(body, LOCAL_DELETION_NEVER) ||
-        row_decode(body, &row) != OK)
-        return;
-    if (row.marker.ttl) /* its cells mostly expire with it */
-        note_mortal(m, bucket_end_s(row.marker.local_deletion_s, row.marker.ttl, buckets),
-                    ck.n + body.n);
-    else if (row_take_census(body, LOCAL_DELETION_NEVER, 0, buckets, &at_last) == OK &&
-             at_last.dead)
-        note_mortal(m, at_last.gone_s, ck.n + body.n);
+    if (row_decode(body, &row) != OK)
+        return false;
+    if (row.marker.ttl) { /* its cells mostly expire with it */
+        *gone_s = bucket_end_s(row.marker.local_deletion_s, row.marker.ttl, buckets);
+        return true;
+    }
+    if (row_is_plain(body, LOCAL_DELETION_NEVER) ||
+        row_take_census(body, LOCAL_DELETION_NEVER, 0, buckets, &at_last) != OK)
+        return false;
+    *gone_s = at_last.gone_s;
+    return at_last.dead > 0;
+}
+
+static void note_mortal_row(const struct merge *m, struct bytes ck, struct bytes body)
+{
+    int64_t gone_s;
+    if (m->rules->mortal && merge_row_is_mortal(body, m->rules->buckets, &gone_s))
+        note_mortal(m, gone_s, ck.n + body.n);
 }
 
 /* Writes what is left of a stored and a new body under a covering deletion. The stored one (NULL

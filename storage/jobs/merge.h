@@ -79,6 +79,12 @@ err_t merge_partition(struct level_writer *w, const struct merge_rules *rules,
 err_t merge_copied(struct level_writer *w, const struct merge_rules *rules,
                    const struct mutation *x, uint64_t *work, uint64_t *corrupt_count) MUST_USE;
 
+/* True if the estimate of mortal.h counts a row. *gone_s is the horizon at which it can go. */
+bool merge_row_is_mortal(struct bytes body, struct bucket_rule buckets, int64_t *gone_s);
+/* Counts bytes that can be purged once the horizon has reached gone_s. The horizon is assumed to
+ * stay as far behind the clock as it is now. */
+void merge_note_mortal(const struct merge_rules *r, int64_t gone_s, uint64_t bytes);
+
 /* Finds the first partition behind (token, pk), or if pk is null, the first one from the token on.
  * A partition whose long key was lost to damage is nameless: out->pk is null. */
 err_t purge_find_any(const struct level_view *v, struct token token, struct bytes pk,

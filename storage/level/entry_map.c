@@ -55,6 +55,7 @@ void map_memory_free(struct map_memory *m)
     for (size_t i = 0; (open = map_next(&m->open, &i));)
         piece_free(open->value);
     piece_free(m->tail);
+    buf_free(&m->adopted);
     buf_free(&m->kept[0]);
     buf_free(&m->kept[1]);
     map_free(&m->open);
@@ -666,8 +667,7 @@ void map_open(const struct entry_map *m, struct cursor *c)
         map_count_bytes(m, c->block.pieces[c->piece_at].bytes / 16);
 }
 
-/* Leads MAP_GETS to the key's place. *is_there: an entry has the key. */
-static err_t find_place(const struct entry_map *m, struct bytes key, bool *is_there)
+err_t map_find_place(const struct entry_map *m, struct bytes key, bool *is_there)
 {
     struct map_memory *y = m->memory;
     struct cursor *c = &y->cursors[MAP_GETS];
@@ -699,7 +699,7 @@ err_t entry_map_put(const struct entry_map *m, struct bytes key, struct bytes pa
     uint8_t *copy = memcpy(arena_alloc(&m->memory->arena, key.n + payload.n), key.p, key.n);
     if (payload.n)
         memcpy(copy + key.n, payload.p, payload.n);
-    TRY(find_place(m, key, &is_there));
+    TRY(map_find_place(m, key, &is_there));
     map_open(m, c);
     map_count_bytes(m, key.n + payload.n);
     struct unpacked *u = &c->piece->unpacked;
@@ -737,7 +737,7 @@ err_t entry_map_del(const struct entry_map *m, struct bytes key)
 {
     struct cursor *c = &m->memory->cursors[MAP_GETS];
     bool is_there;
-    TRY(find_place(m, key, &is_there));
+    TRY(map_find_place(m, key, &is_there));
     if (!is_there)
         return ERR_NOT_FOUND;
     remove_entries(m, c, 1);

@@ -33,6 +33,19 @@ static inline struct bytes piece_bound(const struct piece *p)
     return bytes_of(p->bound, p->bound_n);
 }
 
+/* A piece that a writer has adopted (whole_piece.h). */
+struct adopted {
+    /* `own` is its whole bound. */
+    struct block_piece head;
+    struct bytes first_key;
+    /* The first stored key behind it, or null. */
+    struct bytes next_key;
+    /* The open piece to which its first key belongs. */
+    const struct piece *host;
+    /* True if its entries are to be packed again. */
+    bool repacks;
+};
+
 struct cursor {
     uint32_t slot;
     /* NULL: it stands nowhere. In the tail the block has no pieces. */
@@ -81,6 +94,8 @@ struct map_memory {
     /* The open pieces by their addresses, and that of keys behind all blocks, if there is one. */
     struct map open;
     struct piece *tail;
+    /* The adopted pieces (struct adopted), in ascending order. */
+    struct buf adopted;
     /* Keys and payloads that were put; bytes of them that do not count as a page yet. */
     struct arena arena;
     size_t uncounted;
@@ -107,6 +122,9 @@ err_t map_unpack_large(const struct entry_map *m, const struct block_entry *e,
 err_t map_locate(const struct entry_map *m, struct cursor *c, struct bytes key) MUST_USE;
 /* Leads it into the next piece (1) or the one before (-1). */
 err_t map_step(const struct entry_map *m, struct cursor *c, int step) MUST_USE;
+/* Leads MAP_GETS of a writer to the key's place, which may be in a new tail. *is_there: an entry
+ * has the key. */
+err_t map_find_place(const struct entry_map *m, struct bytes key, bool *is_there) MUST_USE;
 /* Makes the cursor's piece one that the writer changes. */
 void map_open(const struct entry_map *m, struct cursor *c);
 /* Counts bytes that the writer holds, as pages of its transaction. */

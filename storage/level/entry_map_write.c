@@ -35,6 +35,8 @@ struct writing {
     /* The open pieces in order, and the first one that is not taken yet. */
     struct piece **open;
     size_t open_count, open_at;
+    /* How many of the adopted pieces are taken. */
+    size_t adopted_at;
     struct buf changes, scratch;
     struct extent_writer extents;
     /* The keys of the large entries that were changed or deleted, and the bounds of the blocks
@@ -280,6 +282,39 @@ static bool loosen(struct writing *w, const struct block_piece *p)
     return true;
 }
 
+static const struct adopted *next_adopted(const struct writing *w, const struct piece *host)
+{
+    const struct buf *all = &w->map->memory->adopted;
+    if (w->adopted_at == COUNT(*all, struct adopted))
+        return NULL;
+    const struct adopted *a = ITEMS(*all, struct adopted) + w->adopted_at;
+    return a->host == host ? a : NULL;
+}
+
+/* Takes the pieces that were adopted within an open one, and those of its entries that stand before
+ * them. Returns its other entries. */
+static struct unpacked take_adopted(struct writing *w, const struct piece *host)
+{
+    struct unpacked rest = {.entries = host->unpacked.entries, .count = host->unpacked.count};
+    for (const struct adopted *a; (a = next_adopted(w, host)); w->adopted_at++) {
+        struct unpacked before = {.entries = rest.entries};
+        while (before.count < rest.count &&
+               bytes_compare(entry_key(&rest.entries[before.count]), a->first_key) < 0)
+            before.count++;
+        if (before.count) {
+            struct bytes last = entry_key(&rest.entries[before.count - 1]);
+            add_loose(w, &before, bound_between(last, a->first_key), 0, host->is_undying);
+            rest.entries += before.count;
+            rest.count -= before.count;
+        }
+        if (a->repacks && loosen(w, &a->head))
+            continue;
+        pack_loose(w);
+        add_piece(w, &a->head);
+    }
+    return rest;
+}
+
 static void take_open(struct writing *w, const struct piece *p, struct bytes bound)
 {
     size_t count = pieces_count(w);
@@ -290,7 +325,10 @@ static void take_open(struct writing *w, const struct piece *p, struct bytes bou
             w->begins.n -= count - 1 == last_begin(w) ? sizeof(size_t) : 0;
         }
     }
-    add_loose(w, &p->unpacked, bound, open_hole(w, p->hole), p->is_undying);
+    bool is_host = next_adopted(w, p) != NULL;
+    struct unpacked rest = take_adopted(w, p);
+    if (rest.count || !is_host)
+        add_loose(w, &rest, bound, open_hole(w, p->hole), p->is_undying);
     w->open_at++;
 }
 
@@ -417,8 +455,10 @@ static err_t take_run(struct writing *w, err_t err, struct bytes key, struct byt
     const struct piece *tail = next_open(w);
     if (tail && tail->address)
         return ERR_CORRUPT; /* LMDB's keys are out of order */
-    if (tail)
-        take_open(w, tail, entry_key(&tail->unpacked.entries[tail->unpacked.count - 1]));
+    if (tail) {
+        const struct unpacked *u = &tail->unpacked;
+        take_open(w, tail, u->count ? entry_key(&u->entries[u->count - 1]) : BYTES_NULL);
+    }
     return OK;
 }
 
@@ -532,7 +572,9 @@ static void sort_open(struct writing *w, const struct map_memory *y)
     for (size_t i = 0; (open = map_next(&y->open, &i));)
         w->open[w->open_count++] = open->value;
     qsort(w->open, w->open_count, sizeof *w->open, compare_pieces);
-    if (y->tail && y->tail->unpacked.count)
+    size_t adopted = COUNT(y->adopted, struct adopted);
+    if (y->tail && (y->tail->unpacked.count ||
+                    (adopted && ITEMS(y->adopted, struct adopted)[adopted - 1].host == y->tail)))
         w->open[w->open_count++] = y->tail;
 }
 

@@ -208,16 +208,22 @@ static err_t leave(struct hash_tree_writer *w)
     return hash_tree_put(w->txn, w->table->slot, w->leaf, &w->stored, trusted && !untrusted);
 }
 
-err_t hash_tree_partition(struct hash_tree_writer *w, struct token token, struct bytes pk)
+static err_t enter(struct hash_tree_writer *w, struct token token)
 {
-    if (!w)
-        return OK;
     uint32_t leaf = tree_leaf(token);
     if (!w->has_leaf || leaf != w->leaf)
         TRY(leave(w));
     w->leaf = leaf;
     w->has_leaf = true;
     w->active = leaf < w->table->tree_leaves;
+    return OK;
+}
+
+err_t hash_tree_partition(struct hash_tree_writer *w, struct token token, struct bytes pk)
+{
+    if (!w)
+        return OK;
+    TRY(enter(w, token));
     if (w->active)
         w->partition = atom_partition_of(&w->table->id, pk);
     return OK;
@@ -242,6 +248,16 @@ void hash_tree_deletion(struct hash_tree_writer *w, enum level_kind kind, struct
     struct atom_entry e = atom_entry_of(&w->partition, (uint8_t)kind, ck);
     w->changed = true;
     atom_sum_deletion(&w->delta, &e, d, upper, subtract);
+}
+
+err_t hash_tree_add(struct hash_tree_writer *w, struct token token, struct bucket_sum sum)
+{
+    TRY(enter(w, token));
+    if (!w->active)
+        return OK;
+    w->changed = true;
+    tree_sum_add(bucket_sums_at(&w->delta, sum.end_s), sum.sum);
+    return OK;
 }
 
 void hash_tree_distrust(struct hash_tree_writer *w)

@@ -76,6 +76,8 @@ void hash_tree_body(struct hash_tree_writer *w, enum level_kind kind, struct byt
 /* Does the same for a partition's deletion, with ck and upper null, or a range tombstone. */
 void hash_tree_deletion(struct hash_tree_writer *w, enum level_kind kind, struct bytes ck,
                         struct deletion d, struct bytes upper, bool subtract);
+/* Adds the sum of some atoms of one bucket to the token's leaf, which becomes the one in hand. */
+err_t hash_tree_add(struct hash_tree_writer *w, struct token token, struct bucket_sum sum) MUST_USE;
 /* Notes that something in the leaf in hand cannot be read. */
 void hash_tree_distrust(struct hash_tree_writer *w);
 /* Notes that the leaf in hand has no entries any more, whatever its record says. */

@@ -18,6 +18,7 @@ import clusters
 import helenus
 import ledger
 import mixed
+import test_cluster_stream as stream
 import test_expiry as expiry
 from admin import Admin
 from directories import record_cluster, record_pieces
@@ -224,6 +225,23 @@ def test_replicas_repair_however_their_rows_are_packed(make_cluster, earlier):
         cluster.stop(other)
         record_pieces.check(cluster.wire(node))
         cluster.start(other)
+
+
+@pytest.mark.parametrize('earlier', [WITH_PLANES], ids=[WITH_PLANES[:8]], indirect=True)
+@pytest.mark.parametrize('joiner', ['new', 'old'])
+def test_both_versions_stream_to_each_other(make_cluster, earlier, joiner):
+    cluster, first, second = stream.start_first(make_cluster, program=earlier)
+    stream.fill(cluster.wire(first))
+    expected = stream.answers(cluster, first)
+    cluster.use(helenus.binary())
+    if joiner == 'old':
+        cluster.stop(first)
+        stream.configure(cluster, first, 'hold_new_formats: true')
+        cluster.start(first)
+        cluster.use(earlier)
+    cluster.start(second)
+    cluster.stop(first)
+    assert stream.answers(cluster, second) == expected
 
 
 @pytest.mark.parametrize('earlier', [WITH_PLANES], ids=[WITH_PLANES[:8]], indirect=True)

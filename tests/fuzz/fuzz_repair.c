@@ -44,6 +44,8 @@ static struct repair_session *session_new(uint8_t flags)
                                                                .all_replicas = flags & 1,
                                                                .preview = flags & 2,
                                                                .full = flags & 4,
+                                                               .in_bulk = flags & 8,
+                                                               .receiver.shards = flags >> 4 & 1,
                                                                .memory_max = 100000,
                                                                .request_us = 1000000});
 }

@@ -1,6 +1,6 @@
 # The simulator. Planted bugs (plant.c), and some faults and checks, stand in front of the functions named here: the
 # linker sees to that, and only in this program.
-set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq commitlog_trim store_replay store_state_put range_list_add
+set(wraps store_tree_stream coord_write_reply commitlog_sync store_synced_seq commitlog_trim store_replay store_state_put range_list_add
     row_merge hint_is_useless hint_outcome_of coord_write_is_settled level_reached replicas_in view_refuses lane_send
     result_digest result_diff_behind result_resolve store_read
     horizon_for_purge merge_partition purge_partition repair_session_new store_tree_rows atom_sum_body
@@ -30,7 +30,7 @@ set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq
     purge_may_uncover mutation_put_noted combined_command_of repairer_start moves_may_pass_over
     unavailable_add unavailable_expire control_missed_since_s
     expiry_read table_cap_horizon table_refuse_ttl schema_advance_ttl_limits store_tree_expiry
-    horizon_has_passed)
+    horizon_has_passed level_adopt)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})
 # For check_invariants.c.

@@ -48,15 +48,15 @@ struct repair_session *__wrap_repair_session_new(const struct repair_session_opt
 
 /* --- The first row of each copy in bulk is left out ------------------------------------------- */
 
-WRAPS(store_tree_mutations);
-err_t __wrap_store_tree_mutations(struct store *s, const struct table *t, struct token after,
-                                  struct token to, int64_t horizon_s, struct wall_us created,
-                                  size_t bytes_max, struct tree_position *pos, struct buf *out,
-                                  size_t *rows, bool *more)
+WRAPS(store_tree_stream);
+err_t __wrap_store_tree_stream(struct store *s, const struct table *t, struct token after,
+                               struct token to, int64_t horizon_s, struct wall_us created,
+                               struct stream_receiver receiver, size_t bytes_max,
+                               struct tree_position *pos, struct buf *out, size_t *rows, bool *more)
 {
     size_t start = out->n;
-    err_t err = __real_store_tree_mutations(s, t, after, to, horizon_s, created, bytes_max, pos,
-                                            out, rows, more);
+    err_t err = __real_store_tree_stream(s, t, after, to, horizon_s, created, receiver, bytes_max,
+                                         pos, out, rows, more);
     if (plant_is(PLANT_COPIED_IN_PART) && err == OK && out->n > start) {
         size_t first = 4 + load_be32(out->p + start);
         memmove(out->p + start, out->p + start + first, out->n - start - first);

@@ -220,8 +220,9 @@ static void test_mutations(void **state)
         size_t rows = 0, entries = 0, damaged;
         for (bool more = true; more;) {
             out.n = 0;
-            check_ok(store_tree_mutations(n.store, t, TOKEN_MIN, TOKEN_MAX, horizon_s, n.now.wall,
-                                          bytes_max, &pos, &out, &rows, &more),
+            check_ok(store_tree_stream(n.store, t, TOKEN_MIN, TOKEN_MAX, horizon_s, n.now.wall,
+                                       (struct stream_receiver){0}, bytes_max, &pos, &out, &rows,
+                                       &more),
                      NULL, "mutations");
             for (struct cur c = cur_of(buf_bytes(&out)); !cur_at_end(&c);) {
                 struct bytes one = cur_take(&c, cur_be32(&c));
@@ -433,8 +434,9 @@ static void test_mutations_of_damage(void **state)
         struct buf out = {0};
         size_t rows = 0;
         bool more;
-        assert_int_equal(store_tree_mutations(n.store, t, TOKEN_MIN, TOKEN_MAX, INT64_MIN,
-                                              n.now.wall, SIZE_MAX, &pos, &out, &rows, &more),
+        assert_int_equal(store_tree_stream(n.store, t, TOKEN_MIN, TOKEN_MAX, INT64_MIN, n.now.wall,
+                                           (struct stream_receiver){.shards = 1}, SIZE_MAX, &pos,
+                                           &out, &rows, &more),
                          ERR_CORRUPT);
         tree_position_free(&pos);
         buf_free(&out);
