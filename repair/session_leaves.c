@@ -11,8 +11,10 @@
 
 enum {
     LEAVES_BYTES = 128 << 10, /* of an answer */
-    TAKES_MAX = 2,            /* of a lane, not written yet */
-    LANES_MIN = 2,            /* so that one shard works while another's answer travels */
+    SLOW_BYTES = 32 << 10,    /* of an answer, if the rate allows few of the larger ones */
+    SLOW_RATE = 32 * LEAVES_BYTES,
+    TAKES_MAX = 2, /* of a lane, not written yet */
+    LANES_MIN = 2, /* so that one shard works while another's answer travels */
 };
 
 static bool lane_is_done(const struct leaves_lane *l)
@@ -84,6 +86,7 @@ static void lane_pump(struct repair_session *s, struct now now, size_t lane)
         s->throttle_waits = true;
         return;
     }
+    bool is_slow = s->bytes_per_s > 0 && s->bytes_per_s < SLOW_RATE;
     l->asks = true;
     repair_session_send(s, OWNER_LEAVES, 1, (uint32_t)lane,
                         &(struct repair_message){.kind = REPAIR_LEAVES,
@@ -91,7 +94,7 @@ static void lane_pump(struct repair_session *s, struct now now, size_t lane)
                                                  .ranges_count = s->empty_next - s->empty_first,
                                                  .position = buf_bytes(&l->position),
                                                  .receiver = s->o.receiver,
-                                                 .bytes_max = LEAVES_BYTES});
+                                                 .bytes_max = is_slow ? SLOW_BYTES : LEAVES_BYTES});
 }
 
 void leaves_pump(struct repair_session *s, struct now now)

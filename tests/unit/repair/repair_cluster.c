@@ -610,8 +610,10 @@ static void bulk_entry(void *ctx, const struct tree_entry *e, const struct op *o
 static void ask_leaves(struct cluster *w, struct cluster_replica *r, const struct repair_ask *ask,
                        struct repair_answer *a, struct buf *out, struct buf *position)
 {
+    enum { ANSWER_BYTES = 32 << 10 }; /* so that small tables take several answers */
+    size_t bytes_max = ask->bytes_max < ANSWER_BYTES ? ask->bytes_max : ANSWER_BYTES;
     struct bulk b = {
-        .w = w, .horizon_s = ask->horizon_s, .a = a, .bytes_max = ask->bytes_max, .out = out};
+        .w = w, .horizon_s = ask->horizon_s, .a = a, .bytes_max = bytes_max, .out = out};
     struct cur c = cur_of(ask->position);
     b.part = c.p == c.end ? 0 : cur_be16(&c);
     b.part += b.part == EMPTY_PART;
