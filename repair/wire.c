@@ -141,6 +141,14 @@ void repair_message_put(struct buf *out, const struct repair_message *m)
     case REPAIR_SUMS: put_bounds(out, m->bounds, m->bounds_count); break;
     case REPAIR_TAKE: buf_put_bytes(out, m->mutations); break;
     case REPAIR_LEAVES: put_leaves(out, m); break;
+    case REPAIR_OLDER_SUMS:
+    case REPAIR_RECENT_SUMS:
+        buf_varint(out, (uint64_t)m->since_us);
+        put_ranges(out, m->ranges, m->ranges_count);
+        break;
+    case REPAIR_RECENT_ENTRIES:
+        buf_varint(out, (uint64_t)m->since_us);
+        __attribute__((fallthrough));
     case REPAIR_ENTRIES:
         buf_varint(out, m->bytes_max);
         buf_lstr(out, m->position);
@@ -260,6 +268,12 @@ static void cur_leaves(struct cur *c, struct arena *a, struct repair_message *m)
     c->bad |= m->receiver.shards == 0 || m->receiver.ignore_msb >= 64;
 }
 
+static void cur_since(struct cur *c, struct repair_message *m)
+{
+    m->since_us = (int64_t)cur_varint(c);
+    c->bad |= m->since_us <= 0;
+}
+
 err_t repair_message_decode(struct bytes b, struct arena *a, struct repair_message *out)
 {
     struct cur c = cur_of(b);
@@ -279,6 +293,13 @@ err_t repair_message_decode(struct bytes b, struct arena *a, struct repair_messa
         break;
     case REPAIR_TAKE: out->mutations = cur_take(&c, cur_left(&c)); break;
     case REPAIR_LEAVES: cur_leaves(&c, a, out); break;
+    case REPAIR_OLDER_SUMS:
+    case REPAIR_RECENT_SUMS:
+        cur_since(&c, out);
+        cur_ranges(&c, a, out);
+        c.bad |= out->ranges_count > REPAIR_SUMS_MAX;
+        break;
+    case REPAIR_RECENT_ENTRIES: cur_since(&c, out); __attribute__((fallthrough));
     case REPAIR_ENTRIES: cur_entries(&c, a, out); break;
     case REPAIR_ROWS: out->bytes_max = cur_varint(&c); __attribute__((fallthrough));
     case REPAIR_HEAL: cur_keys(&c, a, out); break;

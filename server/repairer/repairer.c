@@ -362,6 +362,8 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
         so.receiver = (struct stream_receiver){r->shard->node->topology.shards,
                                                r->shard->node->topology.ignore_msb};
     record_whole(c, piece->is_part, &so);
+    if (!so.full && repairer_group_knows(command_view(c), g, FEATURE_RECENT))
+        repairer_choose_hints(r, command_equal_until(c), &so);
     x->machine = repair_session_new(&so);
     x->due = true;
     list_push_back(&r->sessions, &x->item);

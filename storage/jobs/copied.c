@@ -26,6 +26,8 @@ struct piece_facts {
     struct bucket_rule buckets;
     size_t dropped_count;
     uint32_t statics;
+    /* For the head of the piece. */
+    uint32_t newest;
 };
 
 /* The atoms of one bucket, in the leaf of a token. */
@@ -95,6 +97,8 @@ static void add_entries(struct summary *s, const struct block_entry *entries, si
         ensure(atom_sum_body(&s->leaf, &atom, entry_payload(e), false,
                              s->facts.dropped_count ? note_cell : NULL, s) == OK);
         entry_add_times(e, &s->times);
+        uint32_t unit = stamp_unit(entry_stamp((enum level_kind)k.kind, entry_payload(e)));
+        s->facts.newest = unit > s->facts.newest ? unit : s->facts.newest;
         s->facts.statics += k.kind == LEVEL_STATIC;
     }
     end_leaf(s);
@@ -203,6 +207,7 @@ static void piece_decode(struct bytes item, struct waiting_piece *out)
                                           .tokens = tokens,
                                           .statics = out->facts.statics};
     out->offered.head.times = times;
+    out->offered.head.newest = out->facts.newest;
 }
 
 /* --- Writing ---------------------------------------------------------------------------------- */

@@ -18,7 +18,7 @@ bool whole_piece_at(const struct entry_map *m, enum map_cursor c, struct whole_p
 
 /* A valid piece of rows and static rows whose keys are not long. It names no dictionary. */
 struct offered_piece {
-    /* `own` is its whole bound, and `times` are true. */
+    /* `own` is its whole bound, and `times` and `newest` are true. */
     struct block_piece head;
     /* If the table is packed in another way, the writer packs the entries again. */
     struct packing packing;

@@ -43,6 +43,7 @@ err_t __wrap_kv_write_commit(struct kv_txn *txn)
 WRAPS(level_adopt);
 err_t __wrap_level_adopt(struct level_writer *w, const struct offered_piece *p, bool *is_adopted)
 {
+    assert_true(p->head.times.n && p->head.newest); /* a check does not miss unknown ones */
     is_adopting = true;
     err_t err = __real_level_adopt(w, p, is_adopted);
     is_adopting = false;
@@ -161,12 +162,12 @@ static void assert_same(struct node *n, struct node *m, int64_t horizon_s)
         struct store *s = both[i]->store;
         struct tree_position pos = {0}, at = {0};
         for (bool more = true; more;)
-            check_ok(store_tree_entries(s, table_of(both[i]), TOKEN_MIN, TOKEN_MAX, horizon_s,
+            check_ok(store_tree_entries(s, table_of(both[i]), TOKEN_MIN, TOKEN_MAX, horizon_s, 0,
                                         SIZE_MAX, &pos, &entries[i], &more),
                      NULL, "entries");
         for (bool more = true; more;)
             check_ok(store_tree_sums(s, table_of(both[i]), (struct token[]){TOKEN_MIN, TOKEN_MAX},
-                                     1, horizon_s, 0, UINT64_MAX, &at, &sums[i], &more),
+                                     1, horizon_s, 0, 0, UINT64_MAX, &at, &sums[i], &more),
                      NULL, "sums");
         tree_position_free(&pos);
         tree_position_free(&at);
