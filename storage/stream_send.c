@@ -128,19 +128,32 @@ static err_t send_from(struct sending *s, struct scan_entry *e)
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
+/* Returns ERR_NOT_FOUND at the end of the range. */
+static err_t send_range(struct sending *s, struct level_view *v, struct token after,
+                        size_t bytes_max, struct tree_position *pos, bool *more)
+{
+    struct entry_scan scan = {0};
+    struct scan_entry e;
+    size_t start = s->out->n;
+    err_t err = OK;
+    v->map.passes_holes = false;
+    scan_from(&scan, v, pos, after, s->to);
+    while (!*more && (err = entry_scan_next(&scan, &e)) == OK && (err = send_from(s, &e)) == OK)
+        *more = s->out->n - start >= bytes_max || s->work >= WORK_MAX;
+    if (*more)
+        position_set(pos, &e);
+    close_mutation(&s->mutation);
+    entry_scan_end(&scan);
+    buf_free(&s->scratch);
+    return err;
+}
+
 err_t store_tree_stream(struct store *s, const struct table *t, struct token after, struct token to,
                         int64_t horizon_s, struct wall_us created, struct stream_receiver receiver,
                         size_t bytes_max, struct tree_position *pos, struct buf *out, size_t *rows,
                         bool *more)
 {
     struct tree_view v;
-    bool has;
-    *more = false;
-    err_t err = tree_view_begin(s, t, &v, &has);
-    if (err != OK || !has) {
-        tree_view_end(s, err);
-        return err;
-    }
     struct sending sending = {.table = t,
                               .map = &v.level.map,
                               .to = to,
@@ -149,20 +162,12 @@ err_t store_tree_stream(struct store *s, const struct table *t, struct token aft
                               .receiver = receiver,
                               .mutation.out = out,
                               .out = out};
-    struct entry_scan scan = {0};
-    struct scan_entry e;
-    size_t start = out->n;
-    v.level.map.passes_holes = false;
-    scan_from(&scan, &v.level, pos, after, to);
-    while (!*more && (err = entry_scan_next(&scan, &e)) == OK &&
-           (err = send_from(&sending, &e)) == OK)
-        *more = out->n - start >= bytes_max || sending.work >= WORK_MAX;
+    bool has;
+    err_t err = tree_view_begin(s, t, &v, &has);
+    *more = false;
+    if (err == OK && has)
+        err = send_range(&sending, &v.level, after, bytes_max, pos, more);
     *rows += sending.rows;
-    if (*more)
-        position_set(pos, &e);
-    close_mutation(&sending.mutation);
-    entry_scan_end(&scan);
-    buf_free(&sending.scratch);
     tree_view_end(s, err);
     return err == ERR_NOT_FOUND ? OK : err;
 }
