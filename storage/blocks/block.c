@@ -56,14 +56,12 @@ static inline uint64_t take_number(struct cur *c)
 }
 
 static bool parse_piece(struct cur *head, struct cur *rest, struct bytes key, uint8_t form,
-                        uint32_t *newest, struct block_piece *p)
+                        struct block_piece *p)
 {
     uint64_t stored = take_number(head), count = take_number(head), bytes = take_number(head);
     uint64_t hole = count & HEAD_HOLE ? cur_varint(head) : 0;
     struct bytes times =
         form == IS_BLOCK_WITH_TIMES ? cur_lstr(head) : bytes_of(TIMES_UNDYING.p, form != IS_BLOCK);
-    uint32_t step = form == IS_BLOCK ? 0 : (uint32_t)take_number(head);
-    *newest += step >> 1 ^ -(step & 1);
     bool is_last = stored == cur_left(rest), is_large = count & HEAD_LARGE;
     uint64_t shared = is_last ? key.n : cur_varint(head);
     *p = (struct block_piece){.own = is_last ? bytes_str("") : cur_lstr(head),
@@ -73,8 +71,7 @@ static bool parse_piece(struct cur *head, struct cur *rest, struct bytes key, ui
                               .count = (uint32_t)(count >> 2),
                               .bytes = (uint32_t)bytes,
                               .hole = (uint32_t)hole,
-                              .times = times,
-                              .newest = *newest};
+                              .times = times};
     return cur_ok(head) && cur_ok(rest) && stored >= PIECE_HEAD_BYTES && shared <= key.n &&
            shared + p->own.n <= ENTRY_KEY_MAX && (!is_large || p->count == 1);
 }
@@ -83,6 +80,7 @@ bool block_parse(struct bytes key, struct bytes value, struct block *out)
 {
     out->key = key;
     out->count = 0;
+    out->newest = BYTES_NULL;
     if (value.n < VALUE_HEAD_BYTES || value.p[4] > IS_UNDYING_BLOCK || key.n > ENTRY_KEY_MAX)
         return false;
     if (value.p[4] < IS_BLOCK) {
@@ -100,12 +98,23 @@ bool block_parse(struct bytes key, struct bytes value, struct block *out)
         load_be32(value.p) != block_checksum(key, value.p, BLOCK_HEAD_AT + head_bytes.n))
         return false;
     struct cur head = cur_of(head_bytes);
-    uint32_t newest = 0;
     while (!cur_at_end(&rest))
         if (out->count == BLOCK_PIECES_MAX ||
-            !parse_piece(&head, &rest, key, value.p[4], &newest, &out->pieces[out->count++]))
+            !parse_piece(&head, &rest, key, value.p[4], &out->pieces[out->count++]))
             return false;
-    return out->count > 0 && cur_at_end(&head);
+    out->newest = bytes_of(head.p, cur_left(&head));
+    return out->count > 0 && (value.p[4] != IS_BLOCK || cur_at_end(&head));
+}
+
+void block_parse_newest(struct block *b)
+{
+    struct cur c = cur_of(b->newest);
+    uint32_t newest = 0;
+    for (size_t i = 0; i < b->count && !cur_at_end(&c); i++) {
+        uint32_t step = (uint32_t)take_number(&c);
+        newest += step >> 1 ^ -(step & 1);
+        b->pieces[i].newest = cur_ok(&c) ? newest : 0;
+    }
 }
 
 uint32_t value_version(struct bytes value)
@@ -127,8 +136,6 @@ uint32_t value_version(struct bytes value)
             cur_skip_varint(&head);
         if (value.p[4] == IS_BLOCK_WITH_TIMES)
             cur_lstr(&head);
-        if (value.p[4] != IS_BLOCK)
-            take_number(&head);
         cur_skip_varint(&head);
         cur_lstr(&head);
     }
@@ -211,14 +218,14 @@ void block_put(const struct block_piece *pieces, size_t count, struct buf *out)
             buf_varint(out, p->hole);
         if (form == IS_BLOCK_WITH_TIMES)
             buf_lstr(out, p->times);
-        if (form != IS_BLOCK)
-            buf_varint(out, newest_in_head(pieces, p));
         if (p == last)
             break;
         size_t shared = layout_shared(p->own, last->own);
         buf_varint(out, shared);
         buf_lstr(out, bytes_skip(p->own, shared));
     }
+    for (const struct block_piece *p = pieces; form != IS_BLOCK && p <= last; p++)
+        buf_varint(out, newest_in_head(pieces, p));
     store_be16(out->p + at + VALUE_HEAD_BYTES, (uint16_t)(out->n - at - BLOCK_HEAD_AT));
     store_be32(out->p + at, block_checksum(last->own, out->p + at, out->n - at));
     for (const struct block_piece *p = pieces; p <= last; p++)

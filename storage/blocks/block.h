@@ -54,18 +54,21 @@ struct block_piece {
     uint32_t hole;
     /* The stored times of its atoms (times.h). They are empty if they are unknown. */
     struct bytes times;
-    /* stamp_unit() of its newest entry, or 0 if that is unknown. */
+    /* stamp_unit() of its newest entry, or 0 if that is unknown: see block_parse_newest(). */
     uint32_t newest;
 };
 
 struct block {
     struct bytes key;
     size_t count;
+    struct bytes newest;
     struct block_piece pieces[BLOCK_PIECES_MAX];
 };
 /* Takes a block apart, or a value of one entry. False: its head is damaged. *out points into key
  * and value. */
 bool block_parse(struct bytes key, struct bytes value, struct block *out);
+/* Sets `newest` of its pieces, which reads do not need. */
+void block_parse_newest(struct block *b);
 /* Returns the first piece whose bound is not less than key, or else the last one. */
 size_t block_find(const struct block *b, struct bytes key);
 /* Returns a piece's bound, which is in `space`. */

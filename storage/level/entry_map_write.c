@@ -449,6 +449,7 @@ static err_t take_run(struct writing *w, err_t err, struct bytes key, struct byt
             continue;
         }
         neighbours = is_changed ? 0 : neighbours + 1;
+        block_parse_newest(&b);
         take_block(w, &b, value);
     }
     if (err != ERR_NOT_FOUND)

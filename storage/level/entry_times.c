@@ -111,7 +111,8 @@ err_t entry_check_times(const struct entry_map *m, enum map_cursor c, bool *is_w
         return OK;
     TRY(entry_map_payload(m, c, &payload));
     struct block_entry e = {key.p, payload.p, (uint32_t)payload.n, (uint16_t)key.n, ENTRY_GOOD};
-    const struct cursor *at = &m->memory->cursors[c];
+    struct cursor *at = &m->memory->cursors[c];
+    block_parse_newest(&at->block);
     uint32_t newest = at->block.pieces[at->piece_at].newest;
     entry_add_times(&e, &own);
     *is_wrong = !times_include(&head, &own) || (newest && newest < entries_newest(&e, 1));

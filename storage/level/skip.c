@@ -28,6 +28,7 @@ static err_t enter_block(struct heads *h, struct bytes key, struct bytes value)
 {
     TRY(kv_reader_may_touch(h->map->txn, value));
     map_parse(h->map, key, value, &h->block);
+    block_parse_newest(&h->block);
     return OK;
 }
 

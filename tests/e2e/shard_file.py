@@ -258,8 +258,6 @@ class Table:
             assert not what & 2, 'a hole'
             if value[4] == BLOCK_WITH_TIMES:
                 heads.lstr()
-            if value[4] >= BLOCK_WITH_TIMES:
-                heads.varint()  # newest
             bound = key[:heads.varint()] + heads.lstr() if pieces.left() else key
             entries = self.piece(bound, piece, what >> 2, what & 1)
             assert len(entries) == what >> 2 and all(before < k <= bound for k, _ in entries)
@@ -267,6 +265,8 @@ class Table:
             self.entries += entries
             self.entry_bytes += lengths
             count, before = count + 1, bound
+        for _ in range(count if value[4] >= BLOCK_WITH_TIMES else 0):
+            heads.varint()  # newest
         assert not heads.left() and count <= PIECES_MAX and (count == 1 or len(value) <= PAGE_BYTES)
         self.block_bytes += len(value)
 
@@ -503,8 +503,6 @@ def version_of(value):
                 heads.varint()
             if value[4] == BLOCK_WITH_TIMES:
                 heads.lstr()
-            if value[4] >= BLOCK_WITH_TIMES:
-                heads.varint()  # newest
             if rest.left():
                 heads.varint()
                 heads.lstr()

@@ -66,6 +66,7 @@ static void read_block(struct bytes key, struct bytes input, struct dictionary *
     if (head <= value.n)
         store_be32(value.p, crc32c(crc32c(0, key.p, key.n), value.p + 4, head - 4));
     if (block_parse(key, buf_bytes(&value), &b)) {
+        block_parse_newest(&b);
         REQUIRE(block_find(&b, key) < b.count);
         for (size_t i = 0; i < b.count; i++) {
             read_times(b.pieces[i].times);
