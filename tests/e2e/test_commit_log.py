@@ -132,15 +132,19 @@ def test_a_segment_that_expands_hugely_is_replayed(make_node):
 
 
 def test_bundles_wait_for_their_feature(make_node, tmp_path):
-    """Until the schema is changed, the earlier version could still open the directory."""
+    """Until then, the earlier version could still open the directory. The formats must be held,
+    because a node with Paxos state does not wait for a schema change."""
     data = extracted(pathlib.Path(__file__).parent / 'directories/v3.tar.gz', tmp_path) / 'data'
-    node = make_node('--cluster-name', 'recorded', directory_of_node=data)
+    node = make_node('--cluster-name', 'recorded', '--hold-new-formats', 'true',
+                     directory_of_node=data)
     insert = "UPDATE packed.orders SET note = '%s' WHERE k = 77 AND c = %d"
     c = node.start().connect()
     for i in range(5):
         c.query(insert % ('x' * 2000, i))
     assert {version(p) for p in segments(data)} == {1}
-    c.query("ALTER TABLE packed.accounts WITH comment = 'upgraded'")
+    node.kill()
+    node = make_node('--cluster-name', 'recorded', directory_of_node=data)
+    node.start().connect().query("ALTER TABLE packed.accounts WITH comment = 'upgraded'")
     node.kill()
     c = node.start().connect()  # in a new segment
     for i in range(5):
