@@ -273,7 +273,7 @@ def test_expired_rows_of_an_earlier_release_go_sooner(make_cluster, earlier):
     ask(b, 'repair', 'k')
     for node in a, b:
         assert expiry.purged(ask(node, 'garbagecollect')) == 200
-        ask(node, 'verify', 'k')
+        ask(node, 'verify', '-f', 'k')
     assert time.time() < expired_s + ttl_s and expiry.rows(c, 'ALL') == [0]
 
 
