@@ -80,7 +80,7 @@ bool block_parse(struct bytes key, struct bytes value, struct block *out)
 {
     out->key = key;
     out->count = 0;
-    out->newest = BYTES_NULL;
+    out->newest = bytes_str("");
     if (value.n < VALUE_HEAD_BYTES || value.p[4] > IS_UNDYING_BLOCK || key.n > ENTRY_KEY_MAX)
         return false;
     if (value.p[4] < IS_BLOCK) {

@@ -74,8 +74,10 @@ static bool take_range(struct cur *c, int scale, int64_t from, struct second_ran
 /* The highest bit of the first byte, and whatever follows the ranges, are reserved. */
 struct piece_times times_take(struct bytes stored)
 {
+    if (stored.n == 0)
+        return (struct piece_times){.is_unknown = true};
     struct cur c = cur_of(stored);
-    uint8_t first = stored.n ? cur_u8(&c) : 0;
+    uint8_t first = cur_u8(&c);
     int scale = first >> SCALE_AT & SCALE_MASK;
     struct piece_times t = {.has_undying = first & HAS_UNDYING, .has_mortal = first & HAS_MORTAL};
     bool is_known = t.has_mortal

@@ -79,7 +79,7 @@ void map_parse(const struct entry_map *m, struct bytes key, struct bytes value, 
         return;
     out->key = bytes_of(key.p, key.n < KV_KEY_MAX ? key.n : KV_KEY_MAX);
     out->count = 1;
-    out->newest = BYTES_NULL;
+    out->newest = bytes_str("");
     out->pieces[0] =
         (struct block_piece){.stored = bytes_of(key.p, 0),
                              .own = bytes_str(""),

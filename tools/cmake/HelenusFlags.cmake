@@ -41,7 +41,8 @@ target_link_options(helenus_flags INTERFACE -Wl,--as-needed -Wl,-z,relro,-z,now)
 if(HELENUS_SANITIZE)
     # gcc's flow analysis sees paths that only the instrumentation adds: that one warning is off.
     target_compile_options(helenus_flags INTERFACE
-        -fsanitize=${HELENUS_SANITIZE} -fno-sanitize-recover=all -Wno-maybe-uninitialized)
+        -fsanitize=${HELENUS_SANITIZE} -fno-sanitize-recover=all
+        $<$<C_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
     target_link_options(helenus_flags INTERFACE -fsanitize=${HELENUS_SANITIZE})
     # As clang has it. The shared one spends a tenth of a test looking for its thread's data. Some
     # distributions have only that.

@@ -74,7 +74,7 @@ struct table_options table_options_default(struct arena *a)
         .gc_grace_seconds = 864000,
         .min_index_interval = 128,
         .max_index_interval = 2048,
-        .tombstone_gc = {TOMBSTONE_GC_REPAIR, 3600},
+        .tombstone_gc = {.mode = TOMBSTONE_GC_REPAIR, .propagation_delay_s = 3600},
         .auto_repair = {true, 0},
     };
     option_map_put_str(a, &o.caching, "keys", "ALL");
