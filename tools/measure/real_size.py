@@ -45,6 +45,7 @@ class Table:
     value_bytes: int
     is_series: bool
     rounds: int = 0  # that are written
+    loaded: int = 0  # of those, before the clients began. No replica misses these.
 
     def shape(self, rounds: int) -> tuple[object, ...]:
         """The options of helenus-stress for a table with so many rounds."""
@@ -66,7 +67,7 @@ class Table:
 
     def read(self, node: Node) -> dict[str, Any]:
         how = ("-n", READS_PER_S * WINDOW_S, "--rate", READS_PER_S, "--seed", self.rounds)
-        return node.stress("read", *self.shape(self.rounds), *how, "--verify")
+        return node.stress("read", *self.shape(self.loaded), *how, "--verify")
 
 
 class CassandraNode(Node):
@@ -162,6 +163,7 @@ def move(c: Course, table: Table, title: str, size: int, is_cassandra: bool) -> 
     with c.step(f"{title}: load", rounds * ROUND):
         table.write(first, rounds, *MANY)
         first.nodetool("flush")
+    table.loaded = rounds
     with under_load(c, table, first, f"{title}: the clients alone"):
         time.sleep(6 * WINDOW_S - 1)
     if is_cassandra:
