@@ -100,11 +100,16 @@ static void cur_ranges(struct cur *c, struct arena *a, struct repair_message *m)
 enum { FLAG_FULL = 1, FLAG_PREVIEW = 2, FLAG_ALL = 4, FLAG_OTHERS = 8, FLAG_GRID = 16 };
 enum { FLAG_WELL = 1, FLAG_WHOLE = 2 };
 
-static void put_leaves(struct buf *out, const struct repair_message *m)
+static void put_entries(struct buf *out, const struct repair_message *m)
 {
     buf_varint(out, m->bytes_max);
     buf_lstr(out, m->position);
     put_ranges(out, m->ranges, m->ranges_count);
+}
+
+static void put_leaves(struct buf *out, const struct repair_message *m)
+{
+    put_entries(out, m);
     if (m->receiver.shards == 0)
         return;
     buf_be16(out, m->receiver.shards);
@@ -149,11 +154,7 @@ void repair_message_put(struct buf *out, const struct repair_message *m)
     case REPAIR_RECENT_ENTRIES:
         buf_varint(out, (uint64_t)m->since_us);
         __attribute__((fallthrough));
-    case REPAIR_ENTRIES:
-        buf_varint(out, m->bytes_max);
-        buf_lstr(out, m->position);
-        put_ranges(out, m->ranges, m->ranges_count);
-        break;
+    case REPAIR_ENTRIES: put_entries(out, m); break;
     case REPAIR_ROWS: buf_varint(out, m->bytes_max); __attribute__((fallthrough));
     case REPAIR_HEAL:
         buf_lstr(out, m->pk);
@@ -257,10 +258,7 @@ static void cur_entries(struct cur *c, struct arena *a, struct repair_message *m
 
 static void cur_leaves(struct cur *c, struct arena *a, struct repair_message *m)
 {
-    m->bytes_max = cur_varint(c);
-    m->position = cur_lstr(c);
-    c->bad |= m->position.n > REPAIR_POSITION_MAX;
-    cur_ranges(c, a, m);
+    cur_entries(c, a, m);
     if (cur_at_end(c))
         return;
     m->receiver.shards = cur_be16(c);
