@@ -28,7 +28,6 @@ static err_t enter_block(struct heads *h, struct bytes key, struct bytes value)
 {
     TRY(kv_reader_may_touch(h->map->txn, value));
     map_parse(h->map, key, value, &h->block);
-    block_parse_newest(&h->block);
     return OK;
 }
 
@@ -160,6 +159,8 @@ err_t skip_older(const struct entry_map *m, struct bytes from, struct bytes limi
     *edge = BYTES_NULL;
     for (uint32_t passed = 1; err == OK; passed++, err = next_head(&h)) {
         const struct block_piece *p = &h.block.pieces[h.at];
+        if (passed == 1 || h.at == 0)
+            block_parse_newest(&h.block);
         if (p->hole || p->newest == 0 || p->newest >= stamp_unit(since_us))
             break;
         *edge = block_bound(&h.block, h.at, space);
