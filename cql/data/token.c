@@ -104,6 +104,19 @@ bool token_shard_next(struct token t, uint32_t shard, uint32_t shards, uint32_t 
     return token_shard(*out, shards, ignore_msb) == shard;
 }
 
+bool token_owns_any(const struct token_owner *o, struct token after, struct token to)
+{
+    if (after.value >= to.value)
+        return false;
+    struct token first = {after.value + 1};
+    /* Within one period the shards only ascend, which saves a division. */
+    if ((biased(first) ^ biased(to)) >> (63 - o->ignore_msb) >> 1 == 0)
+        return token_shard(first, o->shards, o->ignore_msb) <= o->shard &&
+               o->shard <= token_shard(to, o->shards, o->ignore_msb);
+    return token_shard_next(after, o->shard, o->shards, o->ignore_msb, &first) &&
+           first.value <= to.value;
+}
+
 /* Of the points up to x, which is biased. */
 static double owned_up_to(const struct token_owner *o, uint64_t x)
 {

@@ -49,6 +49,8 @@ bool token_shard_next(struct token t, uint32_t shard, uint32_t shards, uint32_t 
 struct token_owner {
     uint32_t shard, shards, ignore_msb;
 };
+/* True if the owner, whose shards is not 0, has a token with after < token <= to. */
+bool token_owns_any(const struct token_owner *o, struct token after, struct token to);
 /* Returns about how many tokens with after < token <= to belong to the owner. */
 double token_owned(const struct token_owner *o, struct token after, struct token to);
 

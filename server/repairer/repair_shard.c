@@ -138,13 +138,7 @@ static uint64_t salt_of(const struct repair_shard *r)
 bool repair_shard_owns(const struct topology *t, uint16_t shard, struct token after,
                        struct token to)
 {
-    struct token first = {after.value + (after.value < to.value)};
-    /* Most ranges are single leaves, over which the shards only ascend. */
-    if (((uint64_t)first.value ^ (uint64_t)to.value) >> (63 - t->ignore_msb) >> 1 == 0 &&
-        after.value < to.value)
-        return topology_shard(t, first) <= shard && shard <= topology_shard(t, to);
-    return token_shard_next(after, shard, t->shards, t->ignore_msb, &first) &&
-           first.value <= to.value;
+    return token_owns_any(&(struct token_owner){shard, t->shards, t->ignore_msb}, after, to);
 }
 
 /* Mostly a few ranges in a row are this shard's: the others are not looked for. */
