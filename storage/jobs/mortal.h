@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { MORTAL_GROUPS_MAX = 16 };
+enum { MORTAL_GROUPS_MAX = 32 };
 
 /* A zeroed struct is empty. */
 struct mortal {

@@ -71,7 +71,7 @@ struct purge_job {
     struct chores_asks asks;
     enum store_renewal renewal; /* of each table, when it is purged */
     struct scrub scrub;
-    /* The purge time at which the walk began. */
+    /* The time as of which the walk began to purge all tables. */
     int64_t begun_s;
     /* True while the early pass has the steps. */
     bool is_early;
@@ -144,14 +144,42 @@ int64_t store_purge_time_s(const struct store *s, const struct table *t, int64_t
     return time_with_runs(&s->tables, t, purge_time_s(s, now_s));
 }
 
-/* True if so much can be purged at that time that a walk is worth it. A file without blocks does
- * not count its entries' bytes. */
-static bool much_has_expired(const struct store *s, int64_t now_s)
+/* Returns the expired bytes that are worth an early pass. A file without blocks does not count its
+ * entries' bytes. */
+static uint64_t bytes_worth_pass(const struct store *s)
 {
-    uint64_t bytes = mortal_due_bytes(&s->purge->mortal, now_s);
     uint64_t parts = s->has_blocks && s->has_columns ? MORTAL_PARTS : MORTAL_PARTS_WITHOUT_TIMES;
-    return bytes >= MORTAL_BYTES_MIN &&
-           bytes >= (s->has_blocks ? s->purge->stored_bytes : kv_bytes(s->env)) / parts;
+    uint64_t bytes = (s->has_blocks ? s->purge->stored_bytes : kv_bytes(s->env)) / parts;
+    return bytes > MORTAL_BYTES_MIN ? bytes : MORTAL_BYTES_MIN;
+}
+
+/* The threshold is below that of an early pass, so that the sweep comes first and saves the pass if
+ * it rewrites the level anyway. */
+bool store_expiry_wants_sweep(const struct store *s, const struct run_list *l, int64_t now_s)
+{
+    const struct mortal *m = &s->purge->mortal;
+    return mortal_due_bytes(m, now_s) >=
+           mortal_due_bytes(m, run_list_since_s(l)) + bytes_worth_pass(s) / 3 * 2;
+}
+
+/* Returns the time as of which a pass at time_s would purge all tables. The estimate does not know
+ * to which table its bytes belong. Runs do not count if they are paused, since they may stay
+ * forever, nor in the mode ttl, where they do not delay the purge of expired rows. */
+static int64_t early_time_s(const struct store *s, int64_t time_s)
+{
+    for (size_t i = 0; i < s->tables.runs.count; i++) {
+        const struct table *t = store_table_of_runs(s, &s->tables.runs.items[i]);
+        if (t && t->base == NULL && !store_runs_are_paused(s, t) &&
+            table_outlived_after_s(t) == INT64_MAX)
+            time_s = time_with_runs(&s->tables, t, time_s);
+    }
+    return time_s;
+}
+
+/* True if an early pass as of that time would purge enough. */
+static bool much_has_expired(const struct store *s, int64_t time_s)
+{
+    return mortal_due_bytes(&s->purge->mortal, early_time_s(s, time_s)) >= bytes_worth_pass(s);
 }
 
 bool store_wants_walk(struct store *s, struct now now)
@@ -173,7 +201,7 @@ static void begin_early_pass(struct store *s, struct purge_job *j)
 {
     if (j->is_early || s->purge->is_rewound || !much_has_expired(s, j->now_s))
         return;
-    mortal_remove_due(&s->purge->mortal, j->now_s);
+    mortal_remove_due(&s->purge->mortal, early_time_s(s, j->now_s));
     early_purge_enter(&j->early, 0);
     s->purge->is_early = j->is_early = true;
 }
@@ -195,7 +223,7 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
         j->renewal = s->purge->renewal;
         s->purge->renewal = RENEW_NOTHING;
         s->purge->at = j->from;
-        j->begun_s = purge_time_s(s, wall_s(now.wall));
+        j->begun_s = early_time_s(s, purge_time_s(s, wall_s(now.wall)));
         if (now.mono.us < s->purge->scrub_due.us)
             j->scrub.part = SCRUB_DONE;
         else

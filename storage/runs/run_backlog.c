@@ -92,7 +92,9 @@ enum sweep_need runs_sweep_need(const struct store *s, const struct table *t,
     uint64_t backlog = backlog_of(s, t, l);
     if (s->runs.lacks_room || store_has_pressure(s, DISK_IS_SHORT) || backlog >= BACKLOG_THROTTLED)
         return SWEEP_OVERDUE;
-    if (!is_old(s, l, now_s) && !is_ragged && !rows_are_dense(s, t, bytes, partitions))
+    bool has_expired = t->base == NULL && store_expiry_wants_sweep(s, l, now_s);
+    if (!is_old(s, l, now_s) && !is_ragged && !has_expired &&
+        !rows_are_dense(s, t, bytes, partitions))
         return SWEEP_NOT_DUE;
     return backlog >= BACKLOG_HURRY ? SWEEP_LATE : SWEEP_DUE;
 }

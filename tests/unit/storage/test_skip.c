@@ -248,6 +248,41 @@ static void test_swept_rows_start_an_early_pass(void **state)
     }
 }
 
+/* Without a sweep, the run would stay for days, and in most modes so would the expired rows. */
+static void test_expiry_starts_a_sweep(void **state)
+{
+    (void)state;
+    for (int is_ttl = 0; is_ttl < 2; is_ttl++) {
+        struct world w;
+        start(&w, NULL, NULL);
+        use_table_in_mode(&w, is_ttl ? "ttl" : "immediate");
+        write_rows(&w, 0, 0, ROWS, LONG_TTL_S, 3000);
+        node_flush(&w.node);
+        node_allow_runs(&w.node, RUNS_ALWAYS);
+        node_purge(&w.node);
+        pass_seconds(&w, LONG_TTL_S / 2);
+        write_rows(&w, 0, ROWS, ROWS + 1, LONG_TTL_S, 3000);
+        node_flush(&w.node);
+        assert_false(node_run_job(&w.node));
+        assert_int_equal(store_run_stats(w.node.store, w.table).count, 1);
+
+        pass_seconds(&w, LONG_TTL_S * 3 / 4);
+        /* A pass that can purge nothing would use up the estimate. */
+        assert_int_equal(store_wants_walk(w.node.store, w.node.now), is_ttl);
+        while (node_run_job(&w.node))
+            ;
+        assert_int_equal(store_run_stats(w.node.store, w.table).count, 0);
+        while (store_wants_walk(w.node.store, w.node.now))
+            step(&w);
+        assert_int_equal(store_walk_size(w.node.store).entries, 1);
+
+        write_rows(&w, 0, ROWS + 1, ROWS + 2, LONG_TTL_S, 3000);
+        node_flush(&w.node);
+        assert_false(node_run_job(&w.node));
+        end(&w);
+    }
+}
+
 /* Makes the first block say that its atoms are undying, with a checksum that is right. */
 static void forge_head(struct node *n)
 {
@@ -306,6 +341,7 @@ int main(void)
         cmocka_unit_test(test_reads_do_not_skip_a_damaged_head),
         cmocka_unit_test(test_an_early_pass_interrupts_the_walk),
         cmocka_unit_test(test_swept_rows_start_an_early_pass),
+        cmocka_unit_test(test_expiry_starts_a_sweep),
         cmocka_unit_test(test_a_check_corrects_wrong_heads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
