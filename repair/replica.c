@@ -353,8 +353,7 @@ static enum repair_step content(struct member *x, const struct repair_message *m
                                                 [REPAIR_LEAVES] = ASK_LEAVES,
                                                 [REPAIR_TAKE] = ASK_TAKE,
                                                 [REPAIR_TABLES] = ASK_TABLES,
-                                                [REPAIR_OLDER_SUMS] = ASK_OLDER_SUMS,
-                                                [REPAIR_RECENT_SUMS] = ASK_RECENT_SUMS,
+                                                [REPAIR_RANGE_SUMS] = ASK_RANGE_SUMS,
                                                 [REPAIR_RECENT_ENTRIES] = ASK_ENTRIES};
     bool within = true;
     bool writes = m->kind == REPAIR_HEAL || m->kind == REPAIR_TAKE;
@@ -383,7 +382,7 @@ static enum repair_step content(struct member *x, const struct repair_message *m
         ask->after = m->ranges[0].after;
         ask->to = m->ranges[m->ranges_count - 1].to;
     }
-    ask->since_us = m->since_us;
+    ask->recent = m->recent;
     ask->position = m->position;
     ask->bytes_max = m->bytes_max;
     ask->pk = m->pk;
@@ -434,8 +433,7 @@ void repair_replica_answer(const struct repair_ask *ask, const struct repair_ans
     switch (ask->kind) {
     case ASK_HOLD: repair_put_prepared(reply, a->lacks, a->grid_bits); break;
     case ASK_SUMS:
-    case ASK_OLDER_SUMS:
-    case ASK_RECENT_SUMS:
+    case ASK_RANGE_SUMS:
     case ASK_TABLES: repair_put_sums(reply, a->sums, repair_ask_sums(ask)); break;
     case ASK_ENTRIES: repair_put_entries(reply, a->more, a->position, a->bytes); break;
     case ASK_FLOORS: buf_put_bytes(reply, a->bytes); break;

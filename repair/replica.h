@@ -39,8 +39,7 @@ enum repair_ask_kind {
     ASK_FLOORS,   /* these three are the requests of wire.h: see server/paxos/settler.h */
     ASK_SETTLE,
     ASK_ERASE,
-    ASK_OLDER_SUMS, /* these two have a sum for each of `ranges` */
-    ASK_RECENT_SUMS
+    ASK_RANGE_SUMS /* store_tree_sums() of each of `ranges` */
 };
 struct repair_ask {
     enum repair_ask_kind kind;
@@ -65,9 +64,9 @@ struct repair_ask {
     struct stream_receiver receiver; /* LEAVES */
     /* TAKE: in the request, as long as that lives */
     struct bytes mutations;
-    struct bytes floors; /* FLOORS: likewise */
-    int64_t floor_s;     /* SETTLE */
-    int64_t since_us;    /* OLDER_SUMS, RECENT_SUMS, and ENTRIES unless it is 0 */
+    struct bytes floors;   /* FLOORS: likewise */
+    int64_t floor_s;       /* SETTLE */
+    struct recency recent; /* ENTRIES */
     int64_t horizon_s, frozen_s;
     bool all_replicas;
     /* REPAIRED: the fact is one of the table's whole keyspace, which has this id. */
@@ -82,7 +81,7 @@ static inline bool repair_ask_is_for_paxos(const struct repair_ask *a)
 /* Returns how many sums answer it. */
 static inline size_t repair_ask_sums(const struct repair_ask *a)
 {
-    if (a->kind == ASK_OLDER_SUMS || a->kind == ASK_RECENT_SUMS)
+    if (a->kind == ASK_RANGE_SUMS)
         return a->ranges_count;
     return a->kind == ASK_SUMS ? a->bounds_count - 1 : a->tables_count;
 }

@@ -105,7 +105,7 @@ struct repair_session *repair_session_new(const struct repair_session_options *o
     for (size_t i = 0; i < s->parts_count; i++)
         s->parts[i] = (struct part){.member = o->participants[i], .horizon_s = INT64_MIN};
     budget(s);
-    size_t each = 4 + SUMS_WINDOW + LANES_MAX + WORKS_MAX;
+    size_t each = 4 + SUMS_WINDOW + 2 * LANES_MAX + WORKS_MAX;
     s->slots_count = each * s->parts_count + HEALS_WINDOW;
     s->slots = xmalloc(s->slots_count * sizeof *s->slots);
     for (size_t i = 0; i < s->o.ranges_count; i++)
@@ -155,7 +155,6 @@ static const char *const phase_names[] = {
     [PHASE_LEAVES] = "streaming ranges that are missing entirely",
     [PHASE_FLUSH_AGAIN] = "flushing writes that were in flight",
     [PHASE_SUMS_AGAIN] = "comparing Merkle trees again",
-    [PHASE_OLDER] = "comparing older writes",
     [PHASE_PARTS] = "comparing parts of leaves",
     [PHASE_ROWS] = "comparing rows",
     [PHASE_FLUSH_ROWS] = "flushing repaired rows",
@@ -175,9 +174,9 @@ void repair_session_progress(const struct repair_session *s, struct repair_progr
     static const uint8_t begins[] = {
         [PHASE_PREPARE] = 0, [PHASE_FLUSH] = 2,   [PHASE_HOLD] = 5,         [PHASE_TABLES] = 7,
         [PHASE_SUMS] = 10,   [PHASE_LEAVES] = 15, [PHASE_FLUSH_AGAIN] = 20, [PHASE_SUMS_AGAIN] = 25,
-        [PHASE_OLDER] = 26,  [PHASE_PARTS] = 27,  [PHASE_ROWS] = 30,        [PHASE_FLUSH_ROWS] = 95,
-        [PHASE_HEAL] = 96,   [PHASE_CHECK] = 97,  [PHASE_SETTLE] = 97,      [PHASE_CONFIRM] = 98,
-        [PHASE_RAISE] = 98,  [PHASE_ERASE] = 98,  [PHASE_END] = 99,         [PHASE_OVER] = 100};
+        [PHASE_PARTS] = 27,  [PHASE_ROWS] = 30,   [PHASE_FLUSH_ROWS] = 95,  [PHASE_HEAL] = 96,
+        [PHASE_CHECK] = 97,  [PHASE_SETTLE] = 97, [PHASE_CONFIRM] = 98,     [PHASE_RAISE] = 98,
+        [PHASE_ERASE] = 98,  [PHASE_END] = 99,    [PHASE_OVER] = 100};
     out->percent = begins[s->phase];
     if (s->phase == PHASE_LEAVES)
         out->percent = (uint16_t)(15 + 5 * s->empty_next / s->empty.count);
@@ -474,7 +473,7 @@ static void begin_sums(struct repair_session *s, enum phase phase, struct spans 
     struct spans list = *of;
     *of = (struct spans){0};
     s->phase = phase;
-    sums_begin(s, &list, phase == PHASE_SUMS_AGAIN || phase == PHASE_OLDER);
+    sums_begin(s, &list, phase == PHASE_SUMS_AGAIN);
     spans_free(&list);
 }
 
@@ -484,24 +483,16 @@ static void begin_rows(struct repair_session *s)
     entries_begin(s);
 }
 
-/* The first pass over recent entries expects few of them, which are not worth a look at parts. */
-static void begin_parts_or_rows(struct repair_session *s)
+/* Recent entries are few, and not worth a look at parts. */
+static void begin_pass(struct repair_session *s)
 {
-    bool divides = s->leaf_parts > 1 && (s->since_us == 0 || s->passes_done > 0);
+    recent_begin_pass(s);
+    bool divides = s->leaf_parts > 1 && s->recent.since_us == 0;
     s->span_entries = s->o.leaf_entries / (divides ? s->leaf_parts : 1);
     if (divides)
         begin_sums(s, PHASE_PARTS, &s->leaves);
     else
         begin_rows(s);
-}
-
-static void begin_pass(struct repair_session *s)
-{
-    recent_begin_pass(s);
-    if (s->since_us)
-        begin_sums(s, PHASE_OLDER, &s->leaves);
-    else
-        begin_parts_or_rows(s);
 }
 
 /* In bulk first, as the flush behind it is needed for the others anyway. */
@@ -566,13 +557,8 @@ void repair_session_advance(struct repair_session *s)
         else
             begin_pass(s);
         break;
-    case PHASE_OLDER:
-        recent_take_older(s);
-        begin_parts_or_rows(s);
-        break;
     case PHASE_PARTS:
-        if (s->since_us == 0)
-            sums_suspect(s);
+        sums_suspect(s);
         begin_rows(s);
         break;
     case PHASE_ROWS:
@@ -617,8 +603,7 @@ static void pump(struct repair_session *s, struct now now)
 {
     for (enum phase before = PHASE_OVER; before != s->phase;) {
         before = s->phase;
-        if (s->phase == PHASE_SUMS || s->phase == PHASE_SUMS_AGAIN || s->phase == PHASE_OLDER ||
-            s->phase == PHASE_PARTS) {
+        if (s->phase == PHASE_SUMS || s->phase == PHASE_SUMS_AGAIN || s->phase == PHASE_PARTS) {
             sums_pump(s);
         } else if (s->phase == PHASE_LEAVES) {
             leaves_pump(s, now);
@@ -820,6 +805,7 @@ void repair_session_reply(struct repair_session *s, struct now now, uint32_t ind
     }
     switch (owner) {
     case OWNER_SUMS: sums_reply(s, of, part, body); break;
+    case OWNER_LANE_SUMS: recent_sums_reply(s, of, part, body); break;
     case OWNER_ENTRIES: entries_reply(s, of, part, body); break;
     case OWNER_ROWS: rows_reply(s, now, of, part, body); break;
     case OWNER_WRITE: write_reply(s, of, part); break;

@@ -73,6 +73,7 @@ struct repair_session_options {
     bool full;
     uint32_t leaf_entries; /* about how many entries a leaf has; 0: few, or not known */
     /* Write timestamps since which the participants may differ, the latest first; 0 ends the list.
+     * The search for the first one leaps (struct recency), so it is worth repeating as the second.
      * They only affect the cost. With any, all participants must know FEATURE_RECENT. */
     int64_t since_us[REPAIR_HINTS_MAX];
     /* There are two participants, and the other one knows LEAVES: what only that one has is copied

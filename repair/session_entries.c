@@ -22,6 +22,7 @@ static void lane_free(struct repair_session *s, struct lane *l)
     for (size_t p = 0; l->streams && p < s->parts_count; p++)
         stream_free(&l->streams[p]);
     free(l->streams);
+    free(l->unlisted);
     *l = (struct lane){.pk = l->pk, .carry = l->carry};
 }
 
@@ -70,6 +71,8 @@ static void lane_begin(struct repair_session *s, struct lane *l)
     for (size_t p = 0; p < s->parts_count; p++)
         l->streams[p].more = true;
     s->leaf_next = end;
+    if (s->recent.since_us)
+        recent_ask_sums(s, l);
 }
 
 /* --- One participant's entries ---------------------------------------------------------------- */
@@ -89,14 +92,14 @@ static void stream_ask(struct repair_session *s, struct lane *l, size_t part)
         keep(&st->ck, &st->last.ck);
     }
     st->out = true;
-    repair_session_send(
-        s, OWNER_ENTRIES, part, (uint32_t)(l - s->lanes),
-        &(struct repair_message){.kind = s->since_us ? REPAIR_RECENT_ENTRIES : REPAIR_ENTRIES,
-                                 .since_us = s->since_us,
-                                 .ranges = s->leaves.items + l->leaf,
-                                 .ranges_count = l->leaf_end - l->leaf,
-                                 .position = buf_bytes(&st->position),
-                                 .bytes_max = s->chunk_bytes});
+    repair_session_send(s, OWNER_ENTRIES, part, (uint32_t)(l - s->lanes),
+                        &(struct repair_message){.kind = s->recent.since_us ? REPAIR_RECENT_ENTRIES
+                                                                            : REPAIR_ENTRIES,
+                                                 .recent = s->recent,
+                                                 .ranges = s->leaves.items + l->leaf,
+                                                 .ranges_count = l->leaf_end - l->leaf,
+                                                 .position = buf_bytes(&st->position),
+                                                 .bytes_max = s->chunk_bytes});
 }
 
 void entries_reply(struct repair_session *s, uint32_t lane, size_t part, struct bytes body)
@@ -128,7 +131,7 @@ static bool stream_next(struct repair_session *s, struct lane *l, size_t part)
     bool bad = st->it.cur.bad;
     if (st->has) {
         bad |= st->cur.token.value <= l->after.value || st->cur.token.value > l->to.value;
-        bad |= st->cur.pk.n == 0 || (st->cur.damaged && s->since_us);
+        bad |= st->cur.pk.n == 0 || (st->cur.damaged && s->recent.since_us);
         bad |= st->any && tree_entry_compare(&st->last, &st->cur) >= 0;
         st->last = st->cur;
         st->any = true;
@@ -143,7 +146,7 @@ static bool stream_next(struct repair_session *s, struct lane *l, size_t part)
 /* Every participant stands on an entry or is at its end; else it is asked, or an answer was bad. */
 static bool lane_ready(struct repair_session *s, struct lane *l)
 {
-    bool ready = true;
+    bool ready = l->sums_out == 0;
     for (size_t p = 0; p < s->parts_count; p++) {
         struct stream *st = &l->streams[p];
         if (st->has)
@@ -198,7 +201,9 @@ static bool lane_differs(const struct repair_session *s, const struct lane *l,
 static void lane_leaves(struct repair_session *s, struct lane *l, const struct token *t)
 {
     while (l->leaf < l->leaf_end && (!t || s->leaves.items[l->leaf].to.value < t->value)) {
-        if (!l->leaf_differs && s->since_us == 0) {
+        if (s->recent.since_us) {
+            recent_end_leaf(s, l);
+        } else if (!l->leaf_differs) {
             struct repair_range *leaf = &s->leaves.items[l->leaf];
             struct spans *list = &s->suspects;
             struct repair_range *last = list->count ? &list->items[list->count - 1] : NULL;
@@ -258,9 +263,14 @@ static void lane_pump(struct repair_session *s, struct lane *l)
             return;
         }
         struct tree_entry done = *least;
-        for (size_t p = 0; p < s->parts_count; p++)
-            if (l->streams[p].has && tree_entry_compare(&l->streams[p].cur, &done) == 0)
-                l->streams[p].has = false;
+        for (size_t p = 0; p < s->parts_count; p++) {
+            struct stream *st = &l->streams[p];
+            if (!st->has || tree_entry_compare(&st->cur, &done) != 0)
+                continue;
+            st->has = false;
+            if (s->recent.since_us)
+                recent_note_listed(s, l, p, st->cur.hash);
+        }
         repair_session_spend(s, 1);
     }
 }

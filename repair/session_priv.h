@@ -20,7 +20,6 @@ enum phase {
     PHASE_LEAVES,
     PHASE_FLUSH_AGAIN,
     PHASE_SUMS_AGAIN,
-    PHASE_OLDER,
     PHASE_PARTS,
     PHASE_ROWS,
     PHASE_FLUSH_ROWS, /* what was written is durable, and damage may be taken for healed */
@@ -38,6 +37,7 @@ enum slot_owner {
     OWNER_PHASE, /* the step of the phase, of every participant */
     OWNER_ALIVE,
     OWNER_SUMS,
+    OWNER_LANE_SUMS,
     OWNER_ENTRIES,
     OWNER_ROWS,
     OWNER_WRITE,
@@ -106,6 +106,10 @@ struct lane {
     bool leaf_differs;
     struct token after, to;
     struct stream *streams;
+    /* In a pass over recent entries: for each leaf from first_leaf on and each participant, the low
+     * half of the leaf's sum less the hashes that were listed. sums_out replies are missing. */
+    uint64_t *unlisted;
+    size_t first_leaf, sums_out;
     uint32_t filling;  /* work that is filled, or NONE */
     bool waits;        /* there was no room for a work, … */
     uint64_t waits_at; /* … when works_moved was this */
@@ -210,11 +214,11 @@ struct repair_session {
         phase_first; /* phase_first: the ranges themselves, not yet parts of them */
     struct sums_batch batches[SUMS_WINDOW];
     size_t sums_out;
-    /* The number of passes over recent entries that have ended, and the timestamp of the one under
-     * way. That is 0 while all entries are compared. */
+    /* The number of passes over recent entries that have ended, and what the one under way
+     * compares. */
     size_t passes_done;
-    int64_t since_us;
-    /* The leaves of that pass whose older entries differ too. */
+    struct recency recent;
+    /* The leaves of that pass that also differ in entries which were not listed. */
     struct spans unsettled;
     /* Ranges of which only the other participant has something. They are copied in bulk, unless it
      * is found that some of it cannot be read there. */
@@ -269,6 +273,7 @@ void repair_session_advance(struct repair_session *s);
 /* Counts work done in this turn. */
 void repair_session_spend(struct repair_session *s, uint32_t entries);
 void spans_add(struct spans *l, struct token after, struct token to);
+void spans_sort(struct spans *l);
 void spans_free(struct spans *l);
 
 /* session_sums.c. `leaves`: of single leaves, none is divided further. */
@@ -281,10 +286,15 @@ void sums_reply(struct repair_session *s, uint32_t batch, size_t part, struct by
 void sums_free(struct repair_session *s);
 
 /* session_recent.c */
-/* Sets s->since_us for the next pass over s->leaves. */
+/* Sets s->recent for the next pass over s->leaves. */
 void recent_begin_pass(struct repair_session *s);
-/* Ends PHASE_OLDER. s->leaves then has all leaves of the pass again. */
-void recent_take_older(struct repair_session *s);
+/* Asks for the sums of a new lane's leaves, and takes one participant's. */
+void recent_ask_sums(struct repair_session *s, struct lane *l);
+void recent_sums_reply(struct repair_session *s, uint32_t lane, size_t part, struct bytes body);
+/* Notes an entry that a participant has listed in the lane's current leaf. */
+void recent_note_listed(const struct repair_session *s, struct lane *l, size_t part, uint64_t hash);
+/* Ends the lane's current leaf, and keeps it for the next pass if it may still differ. */
+void recent_end_leaf(struct repair_session *s, const struct lane *l);
 /* Ends the pass. Returns true if another one must follow, whose leaves are then in s->leaves. */
 bool recent_end_pass(struct repair_session *s);
 /* Returns the progress, from 0 to 1, of all passes, when `done` of the current one is. */

@@ -3,14 +3,17 @@
  * get one pass for each timestamp in the session's options, and only those that still differ get a
  * last pass over all their entries.
  *
- * A pass first compares each leaf's sum less its recent entries (PHASE_OLDER). It then lists and
- * repairs the recent entries of all its leaves. A leaf whose older sums were equal is done, even if
- * clients keep writing to it. The others are flushed and compared again, because a missed overwrite
- * or deletion also makes the older sums differ.
+ * A pass lists and repairs the recent entries of its leaves. It subtracts their hashes from each
+ * participant's sum of the leaf. If the remainders are equal, the participants agree in all that
+ * they did not list, and the leaf is done, even if clients keep writing to it. This holds whichever
+ * entries a participant lists, so neither timestamps nor leaps can hide a difference. The other
+ * leaves are flushed and compared again, because a missed overwrite or deletion also makes the
+ * remainders differ.
  *
- * The order matters. An entry can become recent at any moment, but never the reverse. So an entry
- * that the older sums leave out is listed afterwards, whatever its timestamps are. */
+ * So does a flush between the sum and the list. Therefore a lane asks for both at once. */
 #include "repair/session_priv.h"
+
+#include <stdlib.h>
 
 static size_t hints_count(const struct repair_session *s)
 {
@@ -22,30 +25,66 @@ static size_t hints_count(const struct repair_session *s)
 
 void recent_begin_pass(struct repair_session *s)
 {
-    s->since_us = s->passes_done < hints_count(s) ? s->o.since_us[s->passes_done] : 0;
+    if (s->passes_done < hints_count(s))
+        s->recent = (struct recency){s->o.since_us[s->passes_done], .leaps = s->passes_done == 0};
 }
 
-static void exchange(struct spans *a, struct spans *b)
+static uint64_t *unlisted_of(const struct repair_session *s, const struct lane *l, size_t leaf)
 {
-    struct spans was = *a;
-    *a = *b;
-    *b = was;
+    return l->unlisted + (leaf - l->first_leaf) * s->parts_count;
 }
 
-void recent_take_older(struct repair_session *s)
+void recent_ask_sums(struct repair_session *s, struct lane *l)
 {
-    exchange(&s->unsettled, &s->leaves);
-    exchange(&s->leaves, &s->level);
+    struct repair_message m = {.kind = REPAIR_RANGE_SUMS,
+                               .ranges = s->leaves.items + l->leaf,
+                               .ranges_count = l->leaf_end - l->leaf};
+    l->unlisted = xcalloc(m.ranges_count * s->parts_count, sizeof *l->unlisted);
+    l->first_leaf = l->leaf;
+    for (; l->sums_out < s->parts_count; l->sums_out++)
+        repair_session_send(s, OWNER_LANE_SUMS, l->sums_out, (uint32_t)(l - s->lanes), &m);
+}
+
+void recent_sums_reply(struct repair_session *s, uint32_t lane, size_t part, struct bytes body)
+{
+    struct lane *l = &s->lanes[lane];
+    struct tree_sum sums[LANE_LEAVES];
+    s->progress.bytes_compared += body.n;
+    if (repair_sums_decode(body, sums, l->leaf_end - l->first_leaf) != OK) {
+        repair_session_fail(s, part, ERR_CORRUPT, "sent malformed hashes");
+        return;
+    }
+    for (size_t leaf = l->first_leaf; leaf < l->leaf_end; leaf++)
+        unlisted_of(s, l, leaf)[part] = sums[leaf - l->first_leaf].low;
+    l->sums_out--;
+}
+
+void recent_note_listed(const struct repair_session *s, struct lane *l, size_t part, uint64_t hash)
+{
+    unlisted_of(s, l, l->leaf)[part] -= hash;
+}
+
+void recent_end_leaf(struct repair_session *s, const struct lane *l)
+{
+    const uint64_t *unlisted = unlisted_of(s, l, l->leaf);
+    const struct repair_range *leaf = &s->leaves.items[l->leaf];
+    size_t equal = 1;
+    while (equal < s->parts_count && unlisted[equal] == unlisted[0])
+        equal++;
+    if (equal < s->parts_count)
+        spans_add(&s->unsettled, leaf->after, leaf->to);
 }
 
 bool recent_end_pass(struct repair_session *s)
 {
     if (s->unsettled.count == 0)
         return false;
-    exchange(&s->leaves, &s->unsettled);
-    s->unsettled.count = 0;
+    spans_free(&s->leaves);
+    s->leaves = s->unsettled;
+    s->unsettled = (struct spans){0};
+    spans_sort(&s->leaves);
     s->passes_done++;
-    s->since_us = 0;
+    s->recent = ALL_ENTRIES;
     return true;
 }
 
@@ -53,5 +92,5 @@ bool recent_end_pass(struct repair_session *s)
 double recent_progress(const struct repair_session *s, double done)
 {
     double left = 1.0 / (1u << s->passes_done);
-    return 1 - left + left * done / (s->since_us ? 2 : 1);
+    return 1 - left + left * done / (s->recent.since_us ? 2 : 1);
 }

@@ -33,6 +33,12 @@ static int span_compare(const void *a, const void *b)
     return (x->after.value > y->after.value) - (x->after.value < y->after.value);
 }
 
+void spans_sort(struct spans *l)
+{
+    if (l->count)
+        qsort(l->items, l->count, sizeof *l->items, span_compare);
+}
+
 static uint32_t leaf_of_first(struct token after)
 {
     return tree_leaf((struct token){after.value + 1});
@@ -120,14 +126,13 @@ static bool may_bridge(const struct repair_session *s, struct token after, struc
     return r && to.value <= r->to.value;
 }
 
-/* Puts the next parts into out, with the gaps between them, and returns their number. Only a
- * request for whole sums needs ranges that touch. */
+/* Puts the next parts into out, with the gaps between them, and returns their number. */
 static size_t take_parts(struct repair_session *s, struct repair_range *out)
 {
     struct repair_range part;
     size_t count = 0;
     while (count < REPAIR_SUMS_MAX && next_part(s, &part, is_whole(s))) {
-        if (count && s->since_us == 0 && part.after.value != out[count - 1].to.value) {
+        if (count && part.after.value != out[count - 1].to.value) {
             if (count + 1 == REPAIR_SUMS_MAX || !may_bridge(s, out[count - 1].to, part.after))
                 break;
             out[count++] = (struct repair_range){part.after, part.after};
@@ -151,14 +156,7 @@ static void ask_for_sums(struct repair_session *s, uint32_t index)
     bounds[0] = b->ranges[0].after;
     for (size_t i = 0; i < count; i++)
         bounds[i + 1] = ranges[i].to;
-    struct repair_message m = {.kind = s->since_us == 0          ? REPAIR_SUMS
-                                       : s->phase == PHASE_OLDER ? REPAIR_OLDER_SUMS
-                                                                 : REPAIR_RECENT_SUMS,
-                               .bounds = bounds,
-                               .bounds_count = count + 1,
-                               .ranges = ranges,
-                               .ranges_count = count,
-                               .since_us = s->since_us};
+    struct repair_message m = {.kind = REPAIR_SUMS, .bounds = bounds, .bounds_count = count + 1};
     for (size_t i = 0; i < s->parts_count; i++)
         repair_session_send(s, OWNER_SUMS, i, index, &m);
 }
@@ -208,15 +206,13 @@ void sums_pump(struct repair_session *s)
         s->below = s->level;
         s->below.count = 0;
         s->level = below;
-        qsort(s->level.items, s->level.count, sizeof *s->level.items, span_compare);
+        spans_sort(&s->level);
         s->level_at = 0;
         s->sub_begun = false;
         s->phase_first = false;
     }
-    if (s->empty.count)
-        qsort(s->empty.items, s->empty.count, sizeof *s->empty.items, span_compare);
-    if (s->leaves.count)
-        qsort(s->leaves.items, s->leaves.count, sizeof *s->leaves.items, span_compare);
+    spans_sort(&s->empty);
+    spans_sort(&s->leaves);
     repair_session_advance(s);
 }
 

@@ -146,13 +146,10 @@ void repair_message_put(struct buf *out, const struct repair_message *m)
     case REPAIR_SUMS: put_bounds(out, m->bounds, m->bounds_count); break;
     case REPAIR_TAKE: buf_put_bytes(out, m->mutations); break;
     case REPAIR_LEAVES: put_leaves(out, m); break;
-    case REPAIR_OLDER_SUMS:
-    case REPAIR_RECENT_SUMS:
-        buf_varint(out, (uint64_t)m->since_us);
-        put_ranges(out, m->ranges, m->ranges_count);
-        break;
+    case REPAIR_RANGE_SUMS: put_ranges(out, m->ranges, m->ranges_count); break;
     case REPAIR_RECENT_ENTRIES:
-        buf_varint(out, (uint64_t)m->since_us);
+        buf_varint(out, (uint64_t)m->recent.since_us);
+        buf_u8(out, m->recent.leaps);
         __attribute__((fallthrough));
     case REPAIR_ENTRIES: put_entries(out, m); break;
     case REPAIR_ROWS: buf_varint(out, m->bytes_max); __attribute__((fallthrough));
@@ -266,10 +263,12 @@ static void cur_leaves(struct cur *c, struct arena *a, struct repair_message *m)
     c->bad |= m->receiver.shards == 0 || m->receiver.ignore_msb >= 64;
 }
 
-static void cur_since(struct cur *c, struct repair_message *m)
+static void cur_recency(struct cur *c, struct repair_message *m)
 {
-    m->since_us = (int64_t)cur_varint(c);
-    c->bad |= m->since_us <= 0;
+    int64_t since_us = (int64_t)cur_varint(c);
+    uint8_t leaps = cur_u8(c);
+    c->bad |= since_us <= 0 || leaps > 1;
+    m->recent = (struct recency){since_us, leaps};
 }
 
 err_t repair_message_decode(struct bytes b, struct arena *a, struct repair_message *out)
@@ -291,13 +290,11 @@ err_t repair_message_decode(struct bytes b, struct arena *a, struct repair_messa
         break;
     case REPAIR_TAKE: out->mutations = cur_take(&c, cur_left(&c)); break;
     case REPAIR_LEAVES: cur_leaves(&c, a, out); break;
-    case REPAIR_OLDER_SUMS:
-    case REPAIR_RECENT_SUMS:
-        cur_since(&c, out);
+    case REPAIR_RANGE_SUMS:
         cur_ranges(&c, a, out);
         c.bad |= out->ranges_count > REPAIR_SUMS_MAX;
         break;
-    case REPAIR_RECENT_ENTRIES: cur_since(&c, out); __attribute__((fallthrough));
+    case REPAIR_RECENT_ENTRIES: cur_recency(&c, out); __attribute__((fallthrough));
     case REPAIR_ENTRIES: cur_entries(&c, a, out); break;
     case REPAIR_ROWS: out->bytes_max = cur_varint(&c); __attribute__((fallthrough));
     case REPAIR_HEAL: cur_keys(&c, a, out); break;

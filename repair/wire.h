@@ -48,10 +48,9 @@
  *
  * Only to participants that know FEATURE_RECENT. `since` is a positive timestamp, as a varint:
  *
- *   OLDER_SUMS      since, ranges → 16 bytes each: the sum of a range less its recent entries
- *                   (storage/repair_view.h)
- *   RECENT_SUMS     since, ranges → 16 bytes each: the sum of those entries
- *   RECENT_ENTRIES  since, then as ENTRIES → as ENTRIES, but only those entries
+ *   RANGE_SUMS      ranges → 16 bytes each
+ *   RECENT_ENTRIES  since, leaps u8, then as ENTRIES → as ENTRIES, but only recent entries, with
+ *                   hashes that add up (storage/repair_view.h)
  *
  * Only for a table of rounds, once FEATURE_FLOORS is in force:
  *
@@ -75,8 +74,7 @@ enum repair_kind {
     REPAIR_FLOORS,
     REPAIR_SETTLE,
     REPAIR_ERASE,
-    REPAIR_OLDER_SUMS,
-    REPAIR_RECENT_SUMS,
+    REPAIR_RANGE_SUMS,
     REPAIR_RECENT_ENTRIES
 };
 
@@ -137,8 +135,8 @@ struct repair_message {
     struct stream_receiver receiver;   /* LEAVES */
     const struct repair_table *tables; /* TABLES: at least one */
     size_t tables_count;
-    struct bytes floors; /* FLOORS */
-    int64_t since_us;    /* OLDER_SUMS, RECENT_SUMS, RECENT_ENTRIES */
+    struct bytes floors;   /* FLOORS */
+    struct recency recent; /* RECENT_ENTRIES */
 };
 void repair_message_put(struct buf *out, const struct repair_message *m);
 /* ERR_CORRUPT when anything is malformed, out of order or over a limit above. */

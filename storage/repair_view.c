@@ -75,8 +75,8 @@ void tree_view_end(struct store *s, err_t err)
 
 static bool is_wanted(const struct entry_scan *scan, const struct scan_entry *e)
 {
-    return scan->since_us == 0 ||
-           (e->state == SCAN_GOOD && entry_stamp(e->kind, e->payload) >= scan->since_us);
+    int64_t since_us = scan->recent.since_us;
+    return since_us == 0 || (e->state == SCAN_GOOD && entry_stamp(e->kind, e->payload) >= since_us);
 }
 
 /* The hash of the partition that a scan is in. It is made when it is first needed. */
@@ -127,7 +127,7 @@ static bool entry_sum(struct scan_entry *e, const struct atom_partition *p, cons
 struct sum_task {
     const struct tree_view *view;
     const struct table *table;
-    int64_t horizon_s, since_us;
+    int64_t horizon_s;
     uint64_t salt, work, work_max;
     struct tree_position *pos;
 };
@@ -148,19 +148,17 @@ static err_t sum_entries(struct sum_task *s, struct token after, struct token to
     struct scan_entry e;
     err_t err = OK;
     scan_from(&scan, &s->view->level, s->pos, after, to);
-    scan.since_us = s->since_us;
     while ((err = entry_scan_next(&scan, &e)) == OK) {
         struct tree_sum sum;
         partition.is_made &= !e.new_partition;
-        if (is_wanted(&scan, &e) && entry_sum(&e, partition_of(&partition, s->table, &e), s->table,
-                                              true, s->horizon_s, s->salt, &scratch, &sum))
+        if (entry_sum(&e, partition_of(&partition, s->table, &e), s->table, true, s->horizon_s,
+                      s->salt, &scratch, &sum))
             tree_sum_add(&s->pos->sum, sum);
-        if (++s->work + scan.skipped >= s->work_max) {
+        if (++s->work >= s->work_max) {
             position_set(s->pos, &e);
             break;
         }
     }
-    s->work += scan.skipped;
     entry_scan_end(&scan);
     bucket_sums_free(&scratch);
     if (err == ERR_NOT_FOUND) {
@@ -196,7 +194,7 @@ static err_t sum_leaves(struct sum_task *s, uint32_t first, uint32_t end)
 static err_t sum_range(struct sum_task *s, struct token after, struct token to, bool *done)
 {
     struct tree_position *pos = s->pos;
-    uint32_t leaves = s->since_us ? 0 : s->view->leaves;
+    uint32_t leaves = s->view->leaves;
     if (!pos->begun)
         behind_token(pos, after);
     while (pos->token.value < to.value || pos->kind != BEHIND_TOKEN) {
@@ -224,9 +222,8 @@ static err_t sum_range(struct sum_task *s, struct token after, struct token to, 
 }
 
 err_t store_tree_sums(struct store *s, const struct table *t, const struct token *bounds,
-                      size_t count, int64_t horizon_s, int64_t since_us, uint64_t salt,
-                      uint64_t work_max, struct tree_position *pos, struct tree_sum *sums,
-                      bool *more)
+                      size_t count, int64_t horizon_s, uint64_t salt, uint64_t work_max,
+                      struct tree_position *pos, struct tree_sum *sums, bool *more)
 {
     struct tree_view v;
     bool has, done = true;
@@ -235,7 +232,6 @@ err_t store_tree_sums(struct store *s, const struct table *t, const struct token
     struct sum_task task = {.view = &v,
                             .table = t,
                             .horizon_s = horizon_s,
-                            .since_us = since_us,
                             .salt = salt,
                             .work_max = work_max,
                             .pos = pos};
@@ -256,8 +252,8 @@ err_t store_tree_sums(struct store *s, const struct table *t, const struct token
 /* --- Entries ---------------------------------------------------------------------------------- */
 
 err_t store_tree_entries(struct store *s, const struct table *t, struct token after,
-                         struct token to, int64_t horizon_s, int64_t since_us, size_t bytes_max,
-                         struct tree_position *pos, struct buf *out, bool *more)
+                         struct token to, int64_t horizon_s, struct recency recent,
+                         size_t bytes_max, struct tree_position *pos, struct buf *out, bool *more)
 {
     struct tree_view v;
     bool has;
@@ -276,8 +272,8 @@ err_t store_tree_entries(struct store *s, const struct table *t, struct token af
     bool begun = false;
     size_t start = out->n;
     scan_from(&scan, &v.level, pos, after, to);
-    scan.since_us = since_us;
-    uint64_t work_max = since_us ? RECENT_SCANNED_MAX : SCANNED_MAX;
+    scan.recent = recent;
+    uint64_t work_max = recent.since_us ? RECENT_SCANNED_MAX : SCANNED_MAX;
     pos->work += RANGE_WORK;
     while ((err = entry_scan_next(&scan, &e)) == OK) {
         struct tree_sum sum;
@@ -291,15 +287,15 @@ err_t store_tree_entries(struct store *s, const struct table *t, struct token af
                                      .kind = (uint8_t)e.kind,
                                      .damaged = e.state == SCAN_DAMAGED,
                                      .ck = e.ck,
-                                     .hash = sum.low ^ sum.high};
+                                     .hash = recent.since_us ? sum.low : sum.low ^ sum.high};
             tree_entry_put(out, begun ? &before : NULL, &put);
             before_pk.n = 0;
             buf_put_bytes(&before_pk, e.pk);
             before = (struct tree_entry){.pk = buf_bytes(&before_pk)};
             begun = true;
         }
+        position_set(pos, &e);
         if (out->n - start >= bytes_max || ++pos->work + scan.skipped >= work_max) {
-            position_set(pos, &e);
             *more = true;
             break;
         }

@@ -8,9 +8,6 @@
  * matter, and those of several shards add up. Flush and purge subtract what they read and add what
  * they write, in the same transaction.
  *
- * An entry is *recent* if its stamp (storage/level/entry_times.h) is since_us or later. Functions
- * with that argument look only at recent entries that can be read, unless it is 0.
- *
  * horizon_s everywhere: only undying atoms and buckets that end after it count. Ranges of tokens
  * are (after, to] with after < to; TOKEN_MIN as `after` is before all. Everything is for the
  * shard's thread, except the steps of the job, which any one thread may run. All functions may
@@ -19,6 +16,7 @@
 #define STORAGE_REPAIR_VIEW_H
 
 #include "cql/data/atom_hash.h"
+#include "storage/blocks/times.h"
 #include "storage/level/leaves.h"
 #include "storage/store.h"
 
@@ -46,9 +44,8 @@ void tree_position_free(struct tree_position *p);
  * error: it counts as something that no other replica has, which is made of salt, this node's own
  * number. */
 err_t store_tree_sums(struct store *s, const struct table *t, const struct token *bounds,
-                      size_t count, int64_t horizon_s, int64_t since_us, uint64_t salt,
-                      uint64_t work_max, struct tree_position *pos, struct tree_sum *sums,
-                      bool *more) MUST_USE;
+                      size_t count, int64_t horizon_s, uint64_t salt, uint64_t work_max,
+                      struct tree_position *pos, struct tree_sum *sums, bool *more) MUST_USE;
 
 /* One entry of the level, by key, with the hash of its atoms that count. */
 struct tree_entry {
@@ -64,10 +61,14 @@ struct tree_entry {
 };
 /* Appends the entries of (after, to] in the order of tree_entry_compare(), as tree_entry_put()
  * does, until bytes_max is reached; *more says that there are others. Entries without atoms that
- * count are left out. */
+ * count are left out. After ERR_WOULD_BLOCK, *pos is behind what was appended.
+ *
+ * A list of recent entries has only those that can be read. Their hashes are the low halves of
+ * their sums, so they can be subtracted from a sum of store_tree_sums(). */
 err_t store_tree_entries(struct store *s, const struct table *t, struct token after,
-                         struct token to, int64_t horizon_s, int64_t since_us, size_t bytes_max,
-                         struct tree_position *pos, struct buf *out, bool *more) MUST_USE;
+                         struct token to, int64_t horizon_s, struct recency recent,
+                         size_t bytes_max, struct tree_position *pos, struct buf *out,
+                         bool *more) MUST_USE;
 /* Orders entries by (token, pk, kind, ck): < 0, 0, > 0. */
 int tree_entry_compare(const struct tree_entry *a, const struct tree_entry *b);
 /* Appends an entry as bytes, which say only what differs from the one before; `before` is NULL at

@@ -13,8 +13,6 @@
 enum {
     SUMS_WORK_MAX = 256,           /* entries a turn, of … */
     SUMS_RUNS_MAX = 64,            /* … so many runs of ranges */
-    RECENT_WORK_MAX = 1024,        /* entries and skipped pieces in a step, of … */
-    RECENT_STEPS_MAX = 16,         /* … so many in a turn */
     SMALL_ENTRIES_MAX = 16 * 1024, /* of a table in a shard that is summed among others */
     CHUNK_BYTES = 32 * 1024,       /* of entries or rows at once */
     STREAM_BYTES = 128 * 1024,     /* of a stream's items, which cost less for each byte */
@@ -160,7 +158,7 @@ static err_t sums_chunk(struct repair_shard *r, const struct table *t, struct me
         while (++end < count &&
                repair_shard_owns(topology, r->shard->id, a->bounds[end], a->bounds[end + 1]))
             ;
-        TRY(store_tree_sums(r->shard->store, t, a->bounds, end, cutoff_of(r, t, a), 0, salt_of(r),
+        TRY(store_tree_sums(r->shard->store, t, a->bounds, end, cutoff_of(r, t, a), salt_of(r),
                             SUMS_WORK_MAX, &m->at, m->sums, more));
         if (*more)
             return OK;
@@ -170,32 +168,23 @@ static err_t sums_chunk(struct repair_shard *r, const struct table *t, struct me
     return OK;
 }
 
-/* Each range takes two steps, which m->done counts. An older sum is the whole sum, from the first
- * step, less the recent one from the second. */
-static err_t recent_sums_chunk(struct repair_shard *r, const struct table *t,
-                               struct message_repair *m, bool *more)
+static err_t range_sums_chunk(struct repair_shard *r, const struct table *t,
+                              struct message_repair *m, bool *more)
 {
     const struct repair_ask *a = m->ask;
-    for (int steps = 0; m->done < 2 * a->ranges_count && steps < RECENT_STEPS_MAX; m->done++) {
-        const struct repair_range *x = &a->ranges[m->done / 2];
-        bool is_whole = m->done % 2 == 0;
-        struct tree_sum sum = {0};
-        if ((is_whole && a->kind == ASK_RECENT_SUMS) ||
-            !repair_shard_owns(&r->shard->node->topology, r->shard->id, x->after, x->to))
+    for (int runs = 0; m->range < a->ranges_count && runs < SUMS_RUNS_MAX; m->range++) {
+        const struct repair_range *x = &a->ranges[m->range];
+        if (!repair_shard_owns(&r->shard->node->topology, r->shard->id, x->after, x->to))
             continue;
-        steps++;
+        runs++;
         m->at.range = 0;
         TRY(store_tree_sums(r->shard->store, t, (struct token[]){x->after, x->to}, 1,
-                            cutoff_of(r, t, a), is_whole ? 0 : a->since_us, salt_of(r),
-                            RECENT_WORK_MAX, &m->at, &sum, more));
+                            cutoff_of(r, t, a), salt_of(r), SUMS_WORK_MAX, &m->at,
+                            &m->sums[m->range], more));
         if (*more)
             return OK;
-        if (is_whole || a->kind == ASK_RECENT_SUMS)
-            tree_sum_add(&m->sums[m->done / 2], sum);
-        else
-            tree_sum_subtract(&m->sums[m->done / 2], sum);
     }
-    *more = m->done < 2 * a->ranges_count;
+    *more = m->range < a->ranges_count;
     return OK;
 }
 
@@ -222,8 +211,8 @@ static err_t sum_next_range(struct repair_shard *r, const struct table *t, struc
     int64_t horizon_s =
         horizon_of_range(s->horizons, t, x->after, x->to, wall_s(s->host.now.wall), NULL);
     m->at.range = 0;
-    return store_tree_sums(s->store, t, (struct token[]){x->after, x->to}, 1, horizon_s, 0,
-                           salt_of(r), SUMS_WORK_MAX, &m->at, &m->sums[m->done], more);
+    return store_tree_sums(s->store, t, (struct token[]){x->after, x->to}, 1, horizon_s, salt_of(r),
+                           SUMS_WORK_MAX, &m->at, &m->sums[m->done], more);
 }
 
 /* A large table would hold up the answer for all others, and then mostly be summed once more. */
@@ -286,30 +275,33 @@ static err_t range_chunk(struct repair_shard *r, const struct table *t, struct m
     const struct repair_ask *a = m->ask;
     if (a->kind == ASK_ENTRIES)
         return store_tree_entries(r->shard->store, t, x->after, x->to, cutoff_of(r, t, a),
-                                  a->since_us, bytes_max, &m->at, &m->bytes, &m->more);
+                                  a->recent, bytes_max, &m->at, &m->bytes, &m->more);
     return store_tree_stream(r->shard->store, t, x->after, x->to, cutoff_of(r, t, a),
                              r->shard->host.now.wall, a->receiver, bytes_max, &m->at, &m->bytes,
                              &m->done, &m->more);
 }
 
-/* A chunk is an answer: a list of entries is one call's. Who wants more asks again. */
+/* Makes one answer; who wants more asks again. After a wait for the disk, a list of entries
+ * continues, and a stream begins again. */
 static err_t entries_chunk(struct repair_shard *r, const struct table *t, struct message_repair *m)
 {
     const struct repair_ask *a = m->ask;
     size_t most = a->kind == ASK_LEAVES ? STREAM_BYTES : CHUNK_BYTES;
     size_t max = a->bytes_max < most ? a->bytes_max : most;
-    tree_position_free(&m->at); /* of an attempt that was parked */
-    m->bytes.n = m->done = 0;
-    TRY(position_load(a, &m->at));
-    for (size_t i = 0; i < a->ranges_count; i++) {
-        const struct repair_range *x = &a->ranges[i];
+    if (a->kind == ASK_LEAVES || !(m->range || m->at.begun)) {
+        tree_position_free(&m->at);
+        m->bytes.n = m->done = m->range = 0;
+        TRY(position_load(a, &m->at));
+    }
+    for (; m->range < a->ranges_count; m->range++) {
+        const struct repair_range *x = &a->ranges[m->range];
         if (is_done(&m->at, x) ||
             !repair_shard_owns(&r->shard->node->topology, r->shard->id, x->after, x->to))
             continue;
         if (m->at.token.value <= x->after.value)
             m->at.begun = false; /* it goes on behind a gap */
         TRY(range_chunk(r, t, m, x, max > m->bytes.n ? max - m->bytes.n : 1));
-        if (!m->more && m->bytes.n >= max && i + 1 < a->ranges_count) {
+        if (!m->more && m->bytes.n >= max && m->range + 1 < a->ranges_count) {
             m->more = m->at.begun = true;
             m->at.token = x->to;
             m->at.kind = 0;
@@ -351,8 +343,8 @@ static size_t work_on(struct repair_shard *r, struct message_repair *m)
         err = ERR_NOT_FOUND;
     else if (m->ask->kind == ASK_SUMS)
         err = sums_chunk(r, t, m, &more);
-    else if (m->ask->kind == ASK_OLDER_SUMS || m->ask->kind == ASK_RECENT_SUMS)
-        err = recent_sums_chunk(r, t, m, &more);
+    else if (m->ask->kind == ASK_RANGE_SUMS)
+        err = range_sums_chunk(r, t, m, &more);
     else if (m->ask->kind == ASK_TABLES)
         err = tables_chunk(r, m, &more);
     else if (m->ask->kind == ASK_ENTRIES || m->ask->kind == ASK_LEAVES)
@@ -362,7 +354,7 @@ static size_t work_on(struct repair_shard *r, struct message_repair *m)
     store_leave_cold(s->store, false);
     size_t bytes = m->sums ? TURN_BYTES : ANSWER_BYTES + m->bytes.n - before;
     if (err == ERR_WOULD_BLOCK) {
-        m->bytes.n = before;
+        m->bytes.n = m->ask->kind == ASK_ENTRIES ? m->bytes.n : before;
         cold_reads_park(s, &m->head);
     } else if (err == OK && more) {
         message_push(&r->work, &m->head); /* in turn, so that no long one holds up the short */
@@ -652,8 +644,7 @@ static void take_ask(struct repair_shard *r, struct message *m)
     case ASK_CHECK: ask_check(r, x); return;
     case ASK_TAKE: message_push(&r->takes, m); return;
     case ASK_SUMS:
-    case ASK_OLDER_SUMS:
-    case ASK_RECENT_SUMS:
+    case ASK_RANGE_SUMS:
     case ASK_TABLES:
     case ASK_ENTRIES:
     case ASK_LEAVES:

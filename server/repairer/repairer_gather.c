@@ -116,8 +116,7 @@ static bool concerns(const struct topology *t, const struct merged_ask *g, uint1
     case ASK_HEAL: return topology_shard(t, ask->token) == shard;
     case ASK_LEAVES: return g->turn < t->shards && shard_of_turn(t, ask, g->turn) == shard;
     case ASK_SETTLE:
-    case ASK_OLDER_SUMS:
-    case ASK_RECENT_SUMS:
+    case ASK_RANGE_SUMS:
     case ASK_ENTRIES: return owns_some(t, ask, shard);
     case ASK_TAKE: return g->takes[shard];
     case ASK_SUMS:
@@ -284,8 +283,7 @@ static void merge(struct merged_ask *g, struct repair_answer *a)
             a->lacks |= g->parts[i].lacks;
         return;
     case ASK_SUMS:
-    case ASK_OLDER_SUMS:
-    case ASK_RECENT_SUMS:
+    case ASK_RANGE_SUMS:
     case ASK_TABLES: add_sums(g, a); return;
     case ASK_ENTRIES: a->err = merge_entries(g, a); return;
     case ASK_FLOORS: a->err = merge_floors(g, a); return;

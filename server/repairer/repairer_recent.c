@@ -55,5 +55,5 @@ void repairer_choose_hints(const struct repairer *r, struct wall_us equal_until,
     int64_t likely = known ? known : now_us - IN_FLIGHT_US;
     /* What was missed before the last repair has been delivered by it. */
     o->since_us[0] = with_margin(likely > repaired ? likely : repaired, now_us);
-    o->since_us[1] = repaired && repaired < likely ? with_margin(repaired, now_us) : 0;
+    o->since_us[1] = with_margin(repaired ? repaired : likely, now_us);
 }

@@ -52,6 +52,15 @@ static inline uint32_t stamp_unit(int64_t timestamp)
     return unit < UINT32_MAX ? (uint32_t)unit : UINT32_MAX;
 }
 
+/* Which entries a search for recent ones wants. */
+struct recency {
+    /* Those whose stamps (storage/level/entry_times.h) are this or later. If it is 0, all. */
+    int64_t since_us;
+    /* True if it may miss some in the middle of a large partition, to avoid reading that. */
+    bool leaps;
+};
+#define ALL_ENTRIES ((struct recency){0})
+
 /* Returns bounds of the ends of the atoms' buckets (cql/data/bucket.h). An undying atom counts as
  * INT64_MAX, and unknown times have the widest range. */
 struct second_range times_bucket_ends(const struct piece_times *t, const struct bucket_rule *rule);

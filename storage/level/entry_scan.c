@@ -70,7 +70,7 @@ static err_t skip_old_pieces(struct entry_scan *s, uint8_t space[KV_KEY_MAX], st
     uint8_t end[8];
     struct bytes edge, limit = bytes_of(end, s->to.value < INT64_MAX ? sizeof end : 0);
     token_store((struct token){s->to.value + (limit.n > 0)}, end);
-    TRY(skip_older(&s->view->map, *at, limit, s->since_us, space, &edge, &s->skipped));
+    TRY(skip_older(&s->view->map, *at, limit, s->recent, space, &edge, &s->skipped));
     if (edge.p == NULL)
         return OK;
     if (limit.n && bytes_compare(edge, limit) >= 0)
@@ -85,7 +85,7 @@ static err_t next_key(struct entry_scan *s, struct bytes *key)
     const struct entry_map *m = &s->view->map;
     uint8_t from[KV_KEY_MAX], space[KV_KEY_MAX];
     struct bytes end =
-        s->since_us && !s->prefix.is_long ? entry_map_piece_end(m, MAP_ROWS) : BYTES_NULL;
+        s->recent.since_us && !s->prefix.is_long ? entry_map_piece_end(m, MAP_ROWS) : BYTES_NULL;
     if (end.p == NULL)
         return entry_map_next(m, MAP_ROWS, key);
     struct bytes at = key_behind(end, from);
@@ -101,7 +101,7 @@ static err_t seek_behind(struct entry_scan *s, struct token t, struct bytes *key
     if (t.value == INT64_MAX)
         return ERR_NOT_FOUND;
     token_store((struct token){t.value + 1}, token);
-    if (s->since_us)
+    if (s->recent.since_us)
         TRY(skip_old_pieces(s, space, &at));
     return seek(s, at, key);
 }

@@ -7,6 +7,7 @@
 #ifndef STORAGE_LEVEL_ENTRY_SCAN_H
 #define STORAGE_LEVEL_ENTRY_SCAN_H
 
+#include "storage/blocks/times.h"
 #include "storage/level/level_priv.h"
 
 enum scan_state {
@@ -33,9 +34,9 @@ struct scan_entry {
 struct entry_scan {
     const struct level_view *view;
     struct token to;
-    /* Unless this is 0, the walk may skip pieces whose entries all have earlier stamps. The caller
-     * sets it after the walk is begun, and reads how many pieces were skipped. */
-    int64_t since_us;
+    /* The walk may skip pieces that have no recent entries. The caller sets this after the walk is
+     * begun, and reads how many pieces were skipped. */
+    struct recency recent;
     uint64_t skipped;
     bool begun, done, in_partition, fresh;
     /* Of the partition in hand, or the last one. */

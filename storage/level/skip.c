@@ -4,6 +4,10 @@
 #include "storage/level/entry_map_priv.h"
 #include "storage/level/level_priv.h"
 
+/* A leap follows so many old pieces of one partition, which are read ahead in any case. Its steps
+ * are limited, because they take time in the shard's turn. */
+enum { LEAP_AFTER_PIECES = 32, LEAP_STEP_MAX = 1 << 15 };
+
 static bool passes(const struct skip *s, struct bytes stored_times)
 {
     struct piece_times t = times_take(stored_times);
@@ -151,18 +155,66 @@ static err_t find_head(struct heads *h, const struct entry_map *m, struct bytes 
     return OK;
 }
 
-err_t skip_older(const struct entry_map *m, struct bytes from, struct bytes limit, int64_t since_us,
-                 uint8_t space[KV_KEY_MAX], struct bytes *edge, uint64_t *pieces)
+static bool is_old(const struct block_piece *p, int64_t since_us)
+{
+    return p->hole == 0 && p->newest != 0 && p->newest < stamp_unit(since_us);
+}
+
+/* Returns the start that a block's key shares with all rows of its partition. That is empty if the
+ * key is not a row's, or if the partition's key is long. */
+static struct bytes rows_prefix(struct bytes key)
+{
+    struct level_prefix p;
+    bool is_row = level_prefix_of_key(key, &p) && !p.is_long && key.p[p.n] == LEVEL_ROW;
+    return bytes_of(key.p, is_row ? p.n + 1u : 0);
+}
+
+/* Moves to the last piece of an old block near the end of these rows, in steps that double. It
+ * stays in its block if it finds none. The blocks between are not read. */
+static err_t leap(struct heads *h, struct bytes rows, int64_t since_us, uint64_t *pieces)
+{
+    struct bytes from = h->block.key, key, value;
+    uint8_t end[KV_KEY_MAX];
+    memcpy(end, rows.p, rows.n);
+    end[rows.n - 1]++;
+    TRY(kv_seek_before(h->map->kv, bytes_of(end, rows.n), &key, &value));
+    for (uint32_t step = 1;; step *= 2) {
+        if (bytes_compare(key, from) < 0)
+            return ERR_CORRUPT; /* LMDB's keys are out of order */
+        TRY(enter_block(h, key, value));
+        block_parse_newest(&h->block);
+        h->at = h->block.count - 1;
+        ++*pieces;
+        if (key.p == from.p || step > LEAP_STEP_MAX || is_old(&h->block.pieces[h->at], since_us))
+            return OK;
+        for (uint32_t i = 0; i < step && key.p != from.p; i++)
+            TRY(kv_prev(h->map->kv, &key, &value));
+    }
+}
+
+err_t skip_older(const struct entry_map *m, struct bytes from, struct bytes limit,
+                 struct recency recent, uint8_t space[KV_KEY_MAX], struct bytes *edge,
+                 uint64_t *pieces)
 {
     struct heads h;
+    struct bytes rows = BYTES_NULL;
+    size_t old_pieces = 0; /* of those rows */
     err_t err = find_head(&h, m, from);
     *edge = BYTES_NULL;
     for (uint32_t passed = 1; err == OK; passed++, err = next_head(&h)) {
-        const struct block_piece *p = &h.block.pieces[h.at];
         if (passed == 1 || h.at == 0)
             block_parse_newest(&h.block);
-        if (p->hole || p->newest == 0 || p->newest >= stamp_unit(since_us))
+        if (!is_old(&h.block.pieces[h.at], recent.since_us))
             break;
+        if (recent.leaps && h.at + 1 == h.block.count) {
+            bool is_same = rows.n && bytes_starts_with(h.block.key, rows);
+            old_pieces = is_same ? old_pieces + h.block.count : 0;
+            rows = is_same ? rows : rows_prefix(h.block.key);
+        }
+        if (old_pieces >= LEAP_AFTER_PIECES) {
+            TRY(leap(&h, rows, recent.since_us, pieces));
+            old_pieces = 0;
+        }
         *edge = block_bound(&h.block, h.at, space);
         ++*pieces;
         if (passed == SKIP_PIECES_MAX || (limit.n && bytes_compare(*edge, limit) >= 0))

@@ -6,6 +6,7 @@
 #ifndef STORAGE_LEVEL_SKIP_H
 #define STORAGE_LEVEL_SKIP_H
 
+#include "storage/blocks/times.h"
 #include "storage/level/level.h"
 
 /* One skip passes at most so many pieces. */
@@ -35,11 +36,15 @@ err_t skip_rows(const struct level_iter *it, struct bytes limit, struct skip *sk
 err_t skip_partitions(const struct level_view *v, const struct level_partition *p,
                       struct skip *skip, struct token *out) MUST_USE;
 
-/* Skips the pieces whose entries all have stamps (entry_times.h) before since_us, from the piece on
- * in which `from` belongs. It is for a reader, and needs no cursor. It stops at the first bound
- * that reaches `limit`, unless that is empty. *edge is the last bound that was passed, in space, or
- * null. *pieces is raised by their number. */
-err_t skip_older(const struct entry_map *m, struct bytes from, struct bytes limit, int64_t since_us,
-                 uint8_t space[KV_KEY_MAX], struct bytes *edge, uint64_t *pieces) MUST_USE;
+/* Skips the pieces that have no recent entries, from the piece on in which `from` belongs. It is
+ * for a reader, and needs no cursor. It stops at the first bound that reaches `limit`, unless that
+ * is empty. *edge is the last bound that was passed, in space, or null. *pieces is raised by the
+ * number of pieces that were looked at.
+ *
+ * A series has its recent rows at one end. So after many old pieces of one partition, a *leap*
+ * searches backward from the partition's end for an old block, and continues there. */
+err_t skip_older(const struct entry_map *m, struct bytes from, struct bytes limit,
+                 struct recency recent, uint8_t space[KV_KEY_MAX], struct bytes *edge,
+                 uint64_t *pieces) MUST_USE;
 
 #endif

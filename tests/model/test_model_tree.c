@@ -18,9 +18,9 @@ static struct tree_sum sum_of(struct node *n, const struct table *t, const struc
     struct tree_sum sums[4 * PKS] = {0}, all = {0};
     assert_true(count < 4 * PKS);
     for (bool more = true; more;)
-        check_ok(store_tree_sums(n->store, t, bounds, count, horizon_s, 0, 1, work_max, &pos, sums,
-                                 &more),
-                 NULL, "sums");
+        check_ok(
+            store_tree_sums(n->store, t, bounds, count, horizon_s, 1, work_max, &pos, sums, &more),
+            NULL, "sums");
     tree_position_free(&pos);
     for (size_t i = 0; i < count; i++)
         tree_sum_add(&all, sums[i]);

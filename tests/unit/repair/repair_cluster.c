@@ -475,33 +475,9 @@ static bool is_recent(const struct tree_entry *e, const struct op *op, int64_t s
                             : entry_stamp((enum level_kind)e->kind, op->body));
 }
 
-struct recent_sum {
-    int64_t since_us;
-    struct tree_sum sum;
-};
-
-static void add_recent(void *ctx, const struct tree_entry *e, const struct op *op,
-                       struct tree_sum sum)
-{
-    struct recent_sum *r = ctx;
-    if (is_recent(e, op, r->since_us))
-        tree_sum_add(&r->sum, sum);
-}
-
-static struct tree_sum split_sum(struct cluster *w, struct cluster_replica *r,
-                                 const struct repair_ask *ask, struct repair_range x)
-{
-    struct recent_sum recent = {.since_us = ask->since_us};
-    visit_range(w, r, x.after, x.to, ask->horizon_s, add_recent, &recent);
-    if (ask->kind == ASK_RECENT_SUMS)
-        return recent.sum;
-    struct tree_sum older = range_sum(w, r, x.after, x.to, ask->horizon_s);
-    tree_sum_subtract(&older, recent.sum);
-    return w->ignores_older_entries ? (struct tree_sum){0} : older;
-}
-
 struct listing {
     int64_t since_us;
+    struct prng *misses; /* if set, it leaves out entries at random */
     struct buf *out;
     size_t bytes_max;
     struct tree_entry last, from;
@@ -515,6 +491,8 @@ static void list_entry(void *ctx, const struct tree_entry *e, const struct op *o
     struct listing *l = ctx;
     (void)sum;
     if (l->since_us && !is_recent(e, op, l->since_us))
+        return;
+    if (l->misses && prng_below(l->misses, 4) == 0)
         return;
     if (l->more || (l->has_from && tree_entry_compare(e, &l->from) <= 0))
         return;
@@ -531,8 +509,11 @@ static void list_entry(void *ctx, const struct tree_entry *e, const struct op *o
 static void ask_entries(struct cluster *w, struct cluster_replica *r, const struct repair_ask *ask,
                         struct repair_answer *a, struct buf *out, struct buf *position)
 {
-    struct listing l = {
-        .since_us = ask->since_us, .out = out, .bytes_max = ask->bytes_max, .position = position};
+    struct listing l = {.since_us = ask->recent.since_us,
+                        .misses = ask->recent.leaps && w->leaps_miss ? &w->random : NULL,
+                        .out = out,
+                        .bytes_max = ask->bytes_max,
+                        .position = position};
     struct token after = ask->after;
     if (ask->position.n) {
         struct tree_entry_iter it = {.cur = cur_of(ask->position)};
@@ -730,10 +711,9 @@ static void ask(struct cluster *w, struct cluster_replica *r, const struct repai
             sums[i] = range_sum(w, r, ask->bounds[i], ask->bounds[i + 1], ask->horizon_s);
         a->sums = sums;
         break;
-    case ASK_OLDER_SUMS:
-    case ASK_RECENT_SUMS:
+    case ASK_RANGE_SUMS:
         for (size_t i = 0; i < ask->ranges_count; i++)
-            sums[i] = split_sum(w, r, ask, ask->ranges[i]);
+            sums[i] = range_sum(w, r, ask->ranges[i].after, ask->ranges[i].to, ask->horizon_s);
         a->sums = sums;
         break;
     case ASK_ENTRIES: ask_entries(w, r, ask, a, bytes, position); break;

@@ -81,8 +81,10 @@ struct cluster {
     void (*mangle)(struct cluster *w, size_t replica, enum repair_ask_kind kind, struct buf *reply);
     void (*on_message)(struct cluster *w);
     void (*on_ask)(struct cluster *w, size_t replica, const struct repair_ask *ask);
+    /* True if a list that may leap misses a quarter of the recent entries. */
+    bool leaps_miss;
     /* Bugs to be found. */
-    bool forgets_last_token, sends_no_tombstones, ignores_older_entries;
+    bool forgets_last_token, sends_no_tombstones;
 };
 
 void cluster_init(struct cluster *w, uint64_t seed, size_t replicas);

@@ -28,14 +28,15 @@ static void put(struct cluster *w, unsigned replicas, int series, int row, int64
     buf_free(&body);
 }
 
-static uint64_t whole_lists;
+static uint64_t whole_lists, second_lists;
 static int next_row;
 static bool is_loaded;
 
 /* Under load, some write is in flight in every series whenever a replica is asked. */
 static void on_ask(struct cluster *w, size_t replica, const struct repair_ask *ask)
 {
-    whole_lists += ask->kind == ASK_ENTRIES && ask->since_us == 0;
+    whole_lists += ask->kind == ASK_ENTRIES && ask->recent.since_us == 0;
+    second_lists += ask->kind == ASK_ENTRIES && ask->recent.since_us == REPAIRED_US;
     for (int s = 0; is_loaded && ask->kind == ASK_SUMS && s < SERIES; s++)
         put(w, 1u << replica, s, next_row++, MISSED_US + 1);
 }
@@ -45,7 +46,7 @@ static void start(struct cluster *w)
     cluster_init(w, 1, 3);
     w->track = is_loaded = false;
     w->on_ask = on_ask;
-    whole_lists = 0;
+    whole_lists = second_lists = 0;
     next_row = 2 * OLD_ROWS;
     for (int i = 0; i < SERIES * OLD_ROWS; i++)
         put(w, ALL, i % SERIES, i / SERIES, OLD_US);
@@ -83,7 +84,7 @@ static void a_leaf_is_listed_whole_only_if_an_older_write_is_missing(void **stat
         cluster_expect_equal(&w);
         assert_int_equal(p.rows_moved, 1);
         assert_int_equal(p.leaves_differed, 1);
-        assert_int_equal(w.replicas[0].asked[ASK_OLDER_SUMS], passes < 2 ? passes : 2);
+        assert_int_equal(second_lists > 0, passes >= 2);
         assert_int_equal(whole_lists > 0, passes == 3);
         cluster_free(&w);
     }
@@ -98,8 +99,19 @@ static void leaves_that_never_agree_under_load_are_not_listed_whole(void **state
     put(&w, 3, 0, 0, MISSED_US);
     assert_int_equal(repair(&w, 0).leaves_differed, SERIES);
     assert_int_equal(whole_lists, 0);
-    assert_int_equal(w.replicas[0].asked[ASK_OLDER_SUMS], 2);
+    assert_true(second_lists > 0);
     cluster_free(&w);
+}
+
+static bool believes_hints;
+
+struct lane;
+void __real_recent_end_leaf(struct repair_session *s, const struct lane *l);
+void __wrap_recent_end_leaf(struct repair_session *s, const struct lane *l);
+void __wrap_recent_end_leaf(struct repair_session *s, const struct lane *l)
+{
+    if (!believes_hints)
+        __real_recent_end_leaf(s, l);
 }
 
 static void write_often(struct cluster *w)
@@ -118,7 +130,8 @@ static bool delivers_all(uint64_t seed, bool is_planted)
     struct repair_session_options o = cluster_options(&w);
     o.since_us[0] = w.now.wall.us - (int64_t)(seed % 50);
     o.since_us[1] = seed % 2 ? o.since_us[0] - 10 : 0;
-    w.ignores_older_entries = is_planted;
+    believes_hints = is_planted;
+    w.leaps_miss = seed % 4 < 2;
     w.keeps_writes = true;
     w.on_message = write_often;
     assert_int_equal(cluster_repair(&w, &o).err, OK);

@@ -75,7 +75,7 @@ static struct tree_sum sum_of(struct node *n, const struct table *t, struct toke
     struct token bounds[2] = {after, to};
     for (bool more = true; more;)
         check_ok(
-            store_tree_sums(n->store, t, bounds, 1, INT64_MIN, 0, 7, UINT64_MAX, &pos, &sum, &more),
+            store_tree_sums(n->store, t, bounds, 1, INT64_MIN, 7, UINT64_MAX, &pos, &sum, &more),
             NULL, "sums");
     tree_position_free(&pos);
     return sum;

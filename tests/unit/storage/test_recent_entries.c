@@ -1,4 +1,4 @@
-/* Sums and lists of recent entries. A store whose pieces record their newest stamp must give what
+/* Lists of recent entries. A store whose pieces record their newest stamp must give what
  * one without such heads gives, and must do less work for it. */
 #include "tests/unit/storage/fixture.h"
 
@@ -69,30 +69,26 @@ static void write_random(struct twins *w, int64_t timestamp)
 }
 
 struct found {
-    struct tree_sum sum;
-    uint64_t count, hashes, calls;
+    uint64_t count, sum, hashes, calls;
 };
 
-static struct found find(struct twins *w, int i, const struct token range[2], int64_t since_us,
+static struct found find(struct twins *w, int i, const struct token range[2], struct recency recent,
                          size_t step)
 {
     struct found f = {0};
     struct tree_position pos = {0};
     struct store *s = w->nodes[i].store;
-    for (bool more = true; more; f.calls++)
-        check_ok(store_tree_sums(s, w->tables[i], range, 1, INT64_MIN, since_us, 7, step, &pos,
-                                 &f.sum, &more),
-                 NULL, "sums");
-    tree_position_free(&pos);
-    for (bool more = true; more;) {
+    for (bool more = true; more; f.calls++) {
         struct buf chunk = {0};
         struct tree_entry e;
-        check_ok(store_tree_entries(s, w->tables[i], range[0], range[1], INT64_MIN, since_us, step,
+        check_ok(store_tree_entries(s, w->tables[i], range[0], range[1], INT64_MIN, recent, step,
                                     &pos, &chunk, &more),
                  NULL, "entries");
         struct tree_entry_iter it = {.cur = cur_of(buf_bytes(&chunk))};
-        for (; tree_entry_next(&it, &e); f.count++)
+        for (; tree_entry_next(&it, &e); f.count++) {
+            f.sum += e.hash;
             f.hashes = 31 * f.hashes + e.hash;
+        }
         assert_false(it.cur.bad);
         buf_free(&chunk);
     }
@@ -101,6 +97,17 @@ static struct found find(struct twins *w, int i, const struct token range[2], in
 }
 
 static const struct token all[2] = {TOKEN_MIN, TOKEN_MAX};
+
+static struct tree_sum sum_of_all(struct twins *w)
+{
+    struct tree_sum sum = {0};
+    struct tree_position pos = {0};
+    check_ok(store_tree_sums(w->nodes[0].store, w->tables[0], all, 1, INT64_MIN, 7, UINT64_MAX,
+                             &pos, &sum, &(bool){0}),
+             NULL, "sums");
+    tree_position_free(&pos);
+    return sum;
+}
 
 static void test_skips_change_no_result(void **state)
 {
@@ -112,43 +119,84 @@ static void test_skips_change_no_result(void **state)
             for (int n = hour ? 200 >> hour : 2000; n > 0; n--)
                 write_random(&w, OLD_US + (hour - (n % 10 == 0)) * HOUR_US + n);
         assert_int_equal(node_check(&w.nodes[0], w.tables[0]).heads_wrong, 0);
-        assert_true(tree_sum_equal(find(&w, 0, all, 1, 100).sum, find(&w, 0, all, 0, 100).sum));
+        assert_int_equal(find(&w, 0, all, (struct recency){.since_us = 1}, 100).sum,
+                         sum_of_all(&w).low);
         for (int i = 0; i < 40; i++) {
             int64_t after = (int64_t)(prng_u64(&w.random) | UINT64_C(1) << 63);
             struct token part[2] = {{after}, {after + (INT64_MAX >> i % 4)}};
-            int64_t since_us = OLD_US + i % 5 * HOUR_US + i / 5;
+            struct recency recent = {.since_us = OLD_US + i % 5 * HOUR_US + i / 5};
             size_t step = 1 + prng_below(&w.random, 300);
-            struct found a = find(&w, 0, i % 3 ? part : all, since_us, step);
-            struct found b = find(&w, 1, i % 3 ? part : all, since_us, 1000);
-            assert_true(tree_sum_equal(a.sum, b.sum) && a.count == b.count && a.hashes == b.hashes);
+            struct found a = find(&w, 0, i % 3 ? part : all, recent, step);
+            struct found b = find(&w, 1, i % 3 ? part : all, recent, 1000);
+            assert_true(a.count == b.count && a.hashes == b.hashes);
             assert_true(i % 3 || a.count > 0);
         }
         end(&w);
     }
 }
 
-static void test_old_pieces_of_a_series_are_not_unpacked(void **state)
+enum { SERIES = 3, ROWS = 30000 };
+
+/* Row n of each series is written at hour n, or in the opposite order. */
+static void write_series(struct twins *w, bool descends)
 {
-    (void)state;
-    enum { SERIES = 3, ROWS = 10000, RECENT = 100 };
-    struct twins w;
-    start(&w, 0, 0);
     for (uint32_t series = 0; series < SERIES; series++) {
         uint8_t key[700];
         struct buf ops = {0};
         for (uint32_t row = 0; row < ROWS; row++)
-            op_simple_row(&ops, w.tables[0], key_of(row, false, key), OLD_US + row * HOUR_US,
-                          bytes_str("value"));
-        write_ops(&w, key_of(series, false, key), &ops);
+            op_simple_row(&ops, w->tables[0], key_of(row, false, key),
+                          OLD_US + (descends ? ROWS - 1 - row : row) * HOUR_US, bytes_str("value"));
+        write_ops(w, key_of(series, false, key), &ops);
     }
-    flush(&w);
-    int64_t since_us = OLD_US + (ROWS - RECENT) * HOUR_US;
-    struct found skipping = find(&w, 0, all, since_us, 300),
-                 whole = find(&w, 1, all, since_us, 300);
-    assert_int_equal(skipping.count, SERIES * RECENT);
-    assert_int_equal(whole.count, SERIES * RECENT);
-    assert_in_range(skipping.calls, 1, whole.calls / 15);
+    flush(w);
+}
+
+/* Returns how many entries and pieces a search looks at, if that takes only one call. */
+static uint64_t work_of_search(struct twins *w, struct recency recent)
+{
+    struct tree_position pos = {0};
+    struct buf out = {0};
+    bool more;
+    check_ok(store_tree_entries(w->nodes[0].store, w->tables[0], TOKEN_MIN, TOKEN_MAX, INT64_MIN,
+                                recent, SIZE_MAX, &pos, &out, &more),
+             NULL, "entries");
+    uint64_t work = more ? UINT64_MAX : pos.work;
+    tree_position_free(&pos);
+    buf_free(&out);
+    return work;
+}
+
+static void test_old_pieces_of_a_series_are_not_unpacked(void **state)
+{
+    (void)state;
+    struct twins w;
+    struct recency recent = {.since_us = OLD_US + (ROWS - 100) * HOUR_US};
+    start(&w, 0, 0);
+    write_series(&w, false);
+    assert_int_equal(find(&w, 0, all, recent, 300).count, SERIES * 100);
+    assert_in_range(work_of_search(&w, recent), 1, SERIES * ROWS / 20);
     end(&w);
+}
+
+static void test_leaps_find_the_recent_ends_of_series(void **state)
+{
+    (void)state;
+    for (int descends = 0; descends < 2; descends++) {
+        struct twins w;
+        start(&w, 0, 256);
+        write_series(&w, descends);
+        for (int64_t rows = 0; rows <= ROWS; rows = 3 * rows + 1) {
+            struct recency recent = {OLD_US + (ROWS - rows) * HOUR_US, .leaps = true};
+            struct found f = find(&w, 0, all, recent, 1 + (size_t)rows);
+            assert_int_equal(f.count, SERIES * rows);
+            assert_int_equal(f.hashes, find(&w, 1, all, recent, 1000).hashes);
+            if (rows < 50)
+                assert_in_range(work_of_search(&w, recent), 1, SERIES * 250);
+        }
+        struct recency exact = {.since_us = OLD_US + ROWS * HOUR_US};
+        assert_true(work_of_search(&w, exact) > SERIES * 1000);
+        end(&w);
+    }
 }
 
 int main(void)
@@ -156,6 +204,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_skips_change_no_result),
         cmocka_unit_test(test_old_pieces_of_a_series_are_not_unpacked),
+        cmocka_unit_test(test_leaps_find_the_recent_ends_of_series),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

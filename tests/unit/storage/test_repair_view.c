@@ -12,9 +12,8 @@ static struct tree_sum sum_of(struct node *n, const struct table *t, struct toke
     struct tree_sum sum = {0};
     struct token bounds[2] = {after, to};
     for (bool more = true; more;)
-        check_ok(
-            store_tree_sums(n->store, t, bounds, 1, horizon_s, 0, 7, work_max, &pos, &sum, &more),
-            NULL, "sums");
+        check_ok(store_tree_sums(n->store, t, bounds, 1, horizon_s, 7, work_max, &pos, &sum, &more),
+                 NULL, "sums");
     tree_position_free(&pos);
     return sum;
 }
@@ -29,8 +28,8 @@ static void entries_of(struct node *n, const struct table *t, int64_t horizon_s,
 {
     struct tree_position pos = {0};
     for (bool more = true; more;)
-        check_ok(store_tree_entries(n->store, t, TOKEN_MIN, TOKEN_MAX, horizon_s, 0, bytes_max,
-                                    &pos, out, &more),
+        check_ok(store_tree_entries(n->store, t, TOKEN_MIN, TOKEN_MAX, horizon_s, ALL_ENTRIES,
+                                    bytes_max, &pos, out, &more),
                  NULL, "entries");
     tree_position_free(&pos);
 }
@@ -90,8 +89,8 @@ static void test_pieces(void **state)
     struct tree_sum sums[3] = {0};
     struct tree_position pos = {0};
     for (bool more = true; more;)
-        check_ok(store_tree_sums(n.store, t, bounds, 3, INT64_MIN, 0, 7, 10, &pos, sums, &more),
-                 NULL, "sums");
+        check_ok(store_tree_sums(n.store, t, bounds, 3, INT64_MIN, 7, 10, &pos, sums, &more), NULL,
+                 "sums");
     tree_position_free(&pos);
     tree_sum_add(&sums[0], sums[1]);
     tree_sum_add(&sums[0], sums[2]);

@@ -288,7 +288,7 @@ static struct tree_sum sum_of(struct bench *b, struct token after, struct token 
     struct tree_sum sum = {0};
     for (bool more = true; more;)
         check_ok(store_tree_sums(b->node.store, table_of(b), (struct token[]){after, to}, 1,
-                                 INT64_MIN, 0, 0, 1000, &at, &sum, &more),
+                                 INT64_MIN, 0, 1000, &at, &sum, &more),
                  NULL, "sums");
     tree_position_free(&at);
     return sum;
