@@ -122,6 +122,7 @@ bool jobs_step(struct jobs *j, struct now now)
     if (now.mono.us < j->rest.us && !urgent)
         return false;
     j->began = now.mono;
+    j->is_hurried = urgent;
     struct message *m = take_next(j);
     struct file_job *job = container_of(m, struct file_job, head);
     const struct job_rules *rules = &job_rules[job->calls->class];

@@ -22,6 +22,8 @@ struct jobs {
     /* Syncs of the log, which go before all else. */
     struct message_queue syncs;
     bool last_had_priority;
+    /* True if some job was urgent when the last step began. */
+    bool is_hurried;
     /* When the last step began; MONO_NEVER once its rest was taken. */
     struct mono_us began;
     /* The share of the time that is for such steps: see job_pace.h. */

@@ -1,6 +1,7 @@
 /* Threads and turns: see thread.h. */
 #include "server/run/thread.h"
 
+#include "cql/base/give_way.h"
 #include "server/backup/files/s3/http_client.h"
 #include "server/os/log.h"
 #include "server/os/monotonic.h"
@@ -25,6 +26,8 @@
 #include <unistd.h>
 
 enum { FIRST_READINGS = 16, READINGS = 3 };
+/* See yield_briefly(). */
+enum { LOOP_YIELD_PERCENT = 1, JOB_YIELD_PERCENT = 100 };
 
 /* The node's time less the monotonic clock, as control decides it; 0 before the first reading. */
 static _Atomic int64_t time_offset_us;
@@ -456,7 +459,7 @@ static void on_prepare(struct ev_loop *ev, ev_prepare *w, int events)
     arm_timer(t);
     fill_mailboxes(t);
     if (!done && turn_has_cold_reads_left(&t->turn))
-        yield_briefly(&t->no_yield_until_us);
+        yield_briefly(&t->no_yield_until_us, LOOP_YIELD_PERCENT);
     /* Work left: poll without waiting. */
     if (!done)
         ev_idle_start(ev, &t->idle);
@@ -538,6 +541,14 @@ static void name_thread(const struct thread *t)
     pthread_setname_np(pthread_self(), name);
 }
 
+/* An urgent job keeps its fair share of the core, because writes would wait for it otherwise. */
+static void yield_in_job(void *ctx)
+{
+    struct thread *t = ctx;
+    if (!turn_jobs(&t->turn)->is_hurried)
+        yield_briefly(&t->no_yield_until_us, JOB_YIELD_PERCENT);
+}
+
 static void *thread_main(void *arg)
 {
     struct thread *t = arg;
@@ -547,6 +558,8 @@ static void *thread_main(void *arg)
     sigfillset(&all);
     pthread_sigmask(SIG_BLOCK, &all, NULL);
     shard_fault_watch_thread(turn_jobs(&t->turn) ? SHARD_FAULT_LOOP_MS : 0);
+    if (turn_jobs(&t->turn))
+        give_way_of_thread = (struct give_way){.yield = yield_in_job, .ctx = t};
     ev_run(t->ev, 0);
     return NULL;
 }

@@ -1,6 +1,7 @@
 /* See merge.h. */
 #include "storage/jobs/merge.h"
 
+#include "cql/base/give_way.h"
 #include "cql/data/bucket.h"
 #include "storage/level/hash_tree.h"
 #include "storage/level/skip.h"
@@ -23,6 +24,7 @@ static const struct deletion of_all = {INT64_MAX, 0};
 
 bool merge_has_room(const struct level_writer *w, uint64_t work, uint64_t work_max)
 {
+    give_way(1);
     return work + w->put_bytes / WORK_BYTES < work_max &&
            kv_write_pages(w->view.map.txn) < TXN_PAGES_MAX;
 }

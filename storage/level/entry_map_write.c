@@ -8,6 +8,7 @@
  * there leaves room for the next time.
  *
  * All is laid out before the first put, as it points into LMDB's pages. */
+#include "cql/base/give_way.h"
 #include "storage/level/entry_map_priv.h"
 #include "storage/level/entry_times.h"
 #include "storage/level/kv_priv.h"
@@ -155,6 +156,7 @@ static struct block_piece pack(struct writing *w, const struct layout *l,
     p.newest = p.times.n ? entries_newest(e, n) : 0;
     for (size_t i = 0; i < n; i++)
         p.bytes += e[i].key_n + e[i].payload_n;
+    give_way(2 + (uint32_t)n / 2);
     w->scratch.n = 0;
     piece_put(&w->maker, l, e, p.own, &w->scratch);
     p.stored = buf_bytes(&w->scratch);
@@ -627,9 +629,11 @@ static err_t write_all(struct writing *w)
     s->has_extents |= w->extents.kept.count > 0;
     s->has_columns |= m->makes_columns && s->packing.way != PACK_NONE;
     const struct change *c = ITEMS(w->changes, struct change);
-    for (size_t i = 0; i < COUNT(w->changes, struct change); i++)
+    for (size_t i = 0; i < COUNT(w->changes, struct change); i++) {
+        give_way(2);
         TRY(bytes_is_null(c[i].value) ? kv_del(m->txn, m->slot, c[i].key)
                                       : kv_put(m->txn, m->slot, c[i].key, c[i].value));
+    }
     s->damages += m->memory->made_holes;
     if (s->entry_bytes && s->block_bytes * 1000 / s->entry_bytes < s->best_ratio)
         s->best_ratio = (uint16_t)(s->block_bytes * 1000 / s->entry_bytes);

@@ -1,6 +1,7 @@
 /* See level_filter.h, and storage/FORMAT.md for the bytes. */
 #include "storage/level/level_filter.h"
 
+#include "cql/base/give_way.h"
 #include "cql/base/hash.h"
 #include "cql/data/terms.h"
 #include "storage/level/bloom.h"
@@ -170,6 +171,7 @@ static err_t scan_keys(struct level_writer *w, struct bytes after, size_t bytes_
     err_t err = seek_behind(w, after, &entry);
     for (; err == OK && (left-- > 0 || *count == 0);
          err = entry_map_next(&w->view.map, MAP_ROWS, &entry)) {
+        give_way(1);
         if (entry.n < ENTRY_AT)
             continue;
         struct bytes key = key_of(w, entry.p, bytes_skip(entry, ENTRY_AT));

@@ -1,16 +1,20 @@
 #!/usr/bin/env python3
-"""What the commit log costs: its bytes for a row, and the start after a crash.
+"""What the commit log costs: its bytes for a row, the start after a crash, and the slowest writes.
 
     tools/measure/commit_log.py --only bytes
     tools/measure/commit_log.py --only start
+    tools/measure/commit_log.py --only tail
 
 For a start, a node is written to until it begins to flush, which is when it has the most to replay.
 It is then killed, and started again with nothing in the page cache. figures.md has the figures."""
 
 import contextlib
+import mmap
+import os
 import pathlib
 import re
 import sys
+import time
 import types
 from collections.abc import Callable, Iterator
 from random import Random
@@ -22,6 +26,7 @@ from measure.course import Course, Node  # noqa: E402
 from measure.pipeline import Pipeline, encoded  # noqa: E402
 
 MANY = ("--connections", 2, "--in-flight", 256)
+TAIL_S = 20
 ROUND = 500_000  # writes, between two looks for a flush
 KEYSPACE = (
     "CREATE KEYSPACE e WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}"
@@ -133,8 +138,49 @@ STARTS: dict[str, Callable[[Course, str], None]] = {
 }
 
 
+def percentiles(p50_us: float, p99_us: float, p99_9_us: float) -> str:
+    return f"p50 {p50_us / 1000:.2f}, p99 {p99_us / 1000:.2f}, p99.9 {p99_9_us / 1000:.2f} ms"
+
+
+def tail_of_disk(c: Course) -> None:
+    """Writes and syncs as the commit log does: directly, into a file that has its blocks."""
+    path, size, block = c.directory / "syncs", 32 << 20, mmap.mmap(-1, 8192)
+    path.write_bytes(bytes(size))
+    file, took_us = os.open(path, os.O_WRONLY | os.O_DIRECT), list[float]()
+    os.fsync(file)
+    with c.step("the disk's write and sync alone", 0) as step:
+        end = time.monotonic() + TAIL_S
+        while (begun := time.monotonic()) < end:
+            os.pwrite(file, block, len(took_us) * len(block) % size)
+            os.fdatasync(file)
+            took_us.append((time.monotonic() - begun) * 1e6)
+        took_us.sort()
+        step.work = len(took_us)
+        step.note = percentiles(*(took_us[int(step.work * p)] for p in (0.5, 0.99, 0.999)))
+    os.close(file)
+
+
+def tail_of_writes(c: Course, name: str, keys: int) -> None:
+    """All threads of the node share one core, and the client has the others."""
+    cpus = os.sched_getaffinity(0)
+    os.sched_setaffinity(0, {min(cpus)})
+    with new_node(c, "memtable_heap_space=128MiB") as node:
+        os.sched_setaffinity(0, cpus - {min(cpus)} or cpus)
+        node.stress("write", "--keys", keys, *MANY)
+        load = ("--keys", keys, "--connections", 1, "--in-flight", 32, "--duration", f"{TAIL_S}s")
+        with c.step(name, 0) as step:
+            found = node.stress("overwrite", *load)
+            step.work = found["operations"]
+            step.note = percentiles(*(found["latency_us"][p] for p in ("p50", "p99", "p99_9")))
+    os.sched_setaffinity(0, cpus)
+
+
 def work(c: Course) -> None:
     only = c.options.only
+    if only in (None, "tail"):
+        tail_of_disk(c)
+        tail_of_writes(c, "overwrites that need no flush", 1000)
+        tail_of_writes(c, "overwrites during constant flushes", 1_000_000)
     if only in (None, "bytes"):
         all_bytes(c)
     for name, measure in STARTS.items():
@@ -144,5 +190,6 @@ def work(c: Course) -> None:
 
 if __name__ == "__main__":
     parser = course.parser(__doc__)
-    parser.add_argument("--only", choices=["bytes", "start", *STARTS], metavar="bytes|start|STEP")
+    parts = ["bytes", "start", "tail"]
+    parser.add_argument("--only", choices=[*parts, *STARTS], metavar="|".join([*parts, "STEP"]))
     course.run(parser.parse_args(), work)

@@ -27,31 +27,34 @@ int sched_yield(void)
 }
 
 /* Returns how many turns yield if other threads keep the core for so long. */
-static int yields_beside(int64_t us)
+static int yields_beside(int64_t us, int64_t lost_percent)
 {
     int64_t paused_until_us = 0;
     others_us = us;
     yields = 0;
     for (int i = 0; i < TURNS; i++, now_us += TURN_US)
-        yield_briefly(&paused_until_us);
+        yield_briefly(&paused_until_us, lost_percent);
     return yields;
 }
 
 static void short_work_runs_after_every_turn(void **state)
 {
     (void)state;
-    assert_int_equal(yields_beside(50), TURNS);
+    assert_int_equal(yields_beside(50, 1), TURNS);
 }
 
-static void a_busy_thread_gains_about_one_percent(void **state)
+static void a_busy_thread_gains_only_the_given_share(void **state)
 {
     (void)state;
-    assert_in_range(yields_beside(4000) * 4000, TURNS * TURN_US / 110, TURNS * TURN_US / 90);
+    for (int64_t percent = 1; percent <= 100; percent *= 10) {
+        int64_t share_us = percent * TURNS * TURN_US / 100;
+        assert_in_range(yields_beside(4000, percent) * 4000, share_us * 9 / 10, share_us * 11 / 10);
+    }
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(short_work_runs_after_every_turn),
-                                       cmocka_unit_test(a_busy_thread_gains_about_one_percent)};
+                                       cmocka_unit_test(a_busy_thread_gains_only_the_given_share)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,6 +2,7 @@
  * costs what there are tables; of rows that one deletion covers no more than their flush would. */
 #include "tests/unit/storage/fixture.h"
 
+#include "cql/base/give_way.h"
 #include "storage/jobs/emptying.h"
 #include "storage/store_priv.h"
 
@@ -137,6 +138,34 @@ static void test_rows_under_a_deletion(void **state)
     node_free(&n);
 }
 
+static void count_yield(void *ctx)
+{
+    ++*(size_t *)ctx;
+}
+
+/* Whether its rows are in one partition or in many. */
+static void test_a_flush_gives_way(void **state)
+{
+    (void)state;
+    enum { ROWS = 10000 };
+    for (uint32_t partitions = 1; partitions <= ROWS; partitions *= ROWS) {
+        struct node n;
+        size_t yields = 0;
+        node_init(&n, 64 << 20);
+        const struct table *t = node_table(&n, "t", NULL, NULL);
+        for (uint32_t row = 0; row < ROWS; row++) {
+            uint32_t pk = row % partitions;
+            put_simple(&n, t, bytes_of(&pk, sizeof pk), bytes_of(&row, sizeof row), 1,
+                       bytes_str("v"));
+        }
+        give_way_of_thread = (struct give_way){.yield = count_yield, .ctx = &yields};
+        node_flush(&n);
+        give_way_of_thread = (struct give_way){0};
+        assert_in_range(yields, ROWS / GIVE_WAY_UNITS, 5 * ROWS / GIVE_WAY_UNITS);
+        node_free(&n);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -144,6 +173,7 @@ int main(void)
         cmocka_unit_test(test_emptying_of_many_tables),
         cmocka_unit_test(test_drop_of_many_tables),
         cmocka_unit_test(test_rows_under_a_deletion),
+        cmocka_unit_test(test_a_flush_gives_way),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
