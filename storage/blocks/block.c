@@ -117,6 +117,19 @@ void block_parse_newest(struct block *b)
     }
 }
 
+static uint32_t add_to_version(uint32_t version, const uint8_t *piece)
+{
+    return version * 0x9E3779B1u + load_be32(piece);
+}
+
+uint32_t block_version(struct bytes value, const struct block *b)
+{
+    uint32_t version = load_be32(value.p);
+    for (size_t i = 0; i < b->count; i++)
+        version = add_to_version(version, b->pieces[i].stored.p);
+    return version;
+}
+
 uint32_t value_version(struct bytes value)
 {
     if (value.n < BLOCK_HEAD_AT || !value_is_block(value))
@@ -125,7 +138,7 @@ uint32_t value_version(struct bytes value)
     struct cur rest = cur_of(bytes_skip(value, VALUE_HEAD_BYTES));
     struct cur head = cur_of(cur_take(&rest, cur_be16(&rest)));
     while (cur_ok(&head) && cur_ok(&rest) && cur_left(&rest) >= PIECE_HEAD_BYTES) {
-        version = version * 0x9E3779B1u + load_be32(rest.p);
+        version = add_to_version(version, rest.p);
         uint64_t stored = take_number(&head);
         if (stored >= cur_left(&rest))
             break;

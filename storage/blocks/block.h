@@ -67,6 +67,8 @@ struct block {
 /* Takes a block apart, or a value of one entry. False: its head is damaged. *out points into key
  * and value. */
 bool block_parse(struct bytes key, struct bytes value, struct block *out);
+/* Returns value_version() of a block that has been parsed into b. */
+uint32_t block_version(struct bytes value, const struct block *b);
 /* Sets `newest` of its pieces, which reads do not need. */
 void block_parse_newest(struct block *b);
 /* Returns the first piece whose bound is not less than key, or else the last one. */

@@ -73,9 +73,22 @@ const struct map_damage *map_memory_damage(struct map_memory *m)
 
 /* --- Pieces ----------------------------------------------------------------------------------- */
 
+/* A block of one page is parsed first, because its version then needs no second walk over its head.
+ * Larger values are checked first, which reads their pages ahead. */
+static bool parse_checked(const struct entry_map *m, struct bytes key, struct bytes value,
+                          struct block *out)
+{
+    if (value.n > BLOCK_BYTES || !value_is_block(value))
+        return block_parse(key, kv_checked(m->txn, m->slot, key, value), out);
+    if (!block_parse(key, value, out))
+        return false;
+    uint32_t version = block_version(value, out);
+    return kv_checked_as(m->txn, m->slot, key, value, &version).n > 0;
+}
+
 void map_parse(const struct entry_map *m, struct bytes key, struct bytes value, struct block *out)
 {
-    if (block_parse(key, kv_checked(m->txn, m->slot, key, value), out))
+    if (parse_checked(m, key, value, out))
         return;
     out->key = bytes_of(key.p, key.n < KV_KEY_MAX ? key.n : KV_KEY_MAX);
     out->count = 1;

@@ -352,7 +352,8 @@ err_t kv_get(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes *va
     return OK;
 }
 
-struct bytes kv_checked(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes value)
+struct bytes kv_checked_as(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes value,
+                           const uint32_t *version)
 {
     struct kv_file *f = &t->env->file;
     struct bytes committed;
@@ -363,7 +364,7 @@ struct bytes kv_checked(struct kv_txn *t, uint32_t slot, struct bytes key, struc
         return value;
     if (__builtin_expect(value.n > f->page_bytes, 0))
         kv_ahead_whole_value(t, value);
-    if (kv_value_is_current(f, page, value, KV_TREE_SLOT))
+    if (kv_version_is_current(f, page, value, version))
         return value;
     /* A very large transaction writes some of its pages before it commits. */
     err_t err = t->is_writer ? kv_get_committed(t, slot, key, &committed) : ERR_CORRUPT;

@@ -231,8 +231,15 @@ size_t kv_slots_bytes(struct kv_txn *t);
 
 /* Returns a value that a cursor has returned, if it is the version that was written last. If its
  * page was lost or overwritten, returns zero bytes, which no valid value has. Cursors do not touch
- * a value, so each must pass through here before it is read. */
-struct bytes kv_checked(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes value);
+ * a value, so each must pass through here before it is trusted. version is its value_version(), or
+ * NULL if the caller does not know that. */
+struct bytes kv_checked_as(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes value,
+                           const uint32_t *version);
+static inline struct bytes kv_checked(struct kv_txn *t, uint32_t slot, struct bytes key,
+                                      struct bytes value)
+{
+    return kv_checked_as(t, slot, key, value, NULL);
+}
 /* Returns a value as kv_checked() does; or ERR_NOT_FOUND, also when the slot does not exist. */
 err_t kv_get(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes *value) MUST_USE;
 /* Adds or replaces an entry. ERR_DISK_FULL: the map is full. ERR_FULL: the transaction is too big;

@@ -136,8 +136,8 @@ const uint8_t *kv_page_check_now(struct kv_file *f, uint64_t number, enum kv_pag
     return page;
 }
 
-bool kv_value_is_current(struct kv_file *f, uint64_t number, struct bytes value,
-                         enum kv_tree_kind kind)
+static bool is_current(struct kv_file *f, uint64_t number, struct bytes value,
+                       enum kv_tree_kind kind, const uint32_t *version)
 {
     const uint8_t *page = value.p - KV_PAGE_HEAD;
     uint32_t expected = kv_sums_get(&f->sums, number);
@@ -147,7 +147,8 @@ bool kv_value_is_current(struct kv_file *f, uint64_t number, struct bytes value,
     if (kind == KV_TREE_FREE &&
         __atomic_load_n(&f->checked[number / 64], __ATOMIC_RELAXED) >> number % 64 & 1)
         return true;
-    uint32_t sum = kv_value_sum(value, kind), pages = kv_u32(page + KV_AT_OVERFLOW_PAGES);
+    uint32_t pages = kv_u32(page + KV_AT_OVERFLOW_PAGES);
+    uint32_t sum = version ? kv_version_sum(pages, *version) : kv_value_sum(value, kind);
     if (expected == KV_SUM_UNKNOWN && pages >= kv_value_pages(f, value.n) &&
         is_in_file(f, number, pages))
         kv_sums_adopt(&f->sums, number, sum);
@@ -156,6 +157,18 @@ bool kv_value_is_current(struct kv_file *f, uint64_t number, struct bytes value,
     if (kind == KV_TREE_FREE)
         mark_checked(f, number);
     return true;
+}
+
+bool kv_value_is_current(struct kv_file *f, uint64_t number, struct bytes value,
+                         enum kv_tree_kind kind)
+{
+    return is_current(f, number, value, kind, NULL);
+}
+
+bool kv_version_is_current(struct kv_file *f, uint64_t number, struct bytes value,
+                           const uint32_t *version)
+{
+    return is_current(f, number, value, KV_TREE_SLOT, version);
 }
 
 void kv_page_forget(struct kv_file *f, uint64_t number)

@@ -147,6 +147,9 @@ static inline const uint8_t *kv_page_checked(struct kv_file *f, uint64_t number,
 /* True if a value that begins in that overflow page is the version that was written last. */
 bool kv_value_is_current(struct kv_file *f, uint64_t number, struct bytes value,
                          enum kv_tree_kind kind);
+/* Does the same for a slot's value. version is its value_version(), or NULL. */
+bool kv_version_is_current(struct kv_file *f, uint64_t number, struct bytes value,
+                           const uint32_t *version);
 
 /* Has one page, or all, checked again before the next use. */
 void kv_page_forget(struct kv_file *f, uint64_t number);
