@@ -272,7 +272,7 @@ err_t store_mortal_put(const struct store *s, const struct mortal *more,
                        struct kv_txn *txn) MUST_USE;
 void store_mortal_load(struct store *s);
 /* Notes that a sweep has purged so many of these bytes. */
-void store_remove_mortal(struct store *s, uint64_t bytes);
+void store_remove_mortal(struct store *s, uint64_t bytes, int64_t now_s);
 /* True if much has expired since the oldest write of these runs arrived. A sweep then moves their
  * rows into the space of the expired ones, which the file would keep in any case. */
 bool store_expiry_wants_sweep(const struct store *s, const struct run_list *l, int64_t now_s);

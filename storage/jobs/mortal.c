@@ -62,9 +62,11 @@ void mortal_remove_due(struct mortal *m, int64_t now_s)
     remove_groups(m, 0, count);
 }
 
-void mortal_remove(struct mortal *m, uint64_t bytes)
+void mortal_remove(struct mortal *m, uint64_t bytes, int64_t now_s)
 {
+    uint64_t due_bytes = mortal_due_bytes(m, now_s);
     size_t count = 0;
+    bytes = bytes < due_bytes ? bytes : due_bytes;
     while (count < m->count && m->groups[count].bytes <= bytes)
         bytes -= m->groups[count++].bytes;
     remove_groups(m, 0, count);

@@ -27,7 +27,8 @@ void mortal_add_all(struct mortal *m, const struct mortal *more);
 uint64_t mortal_due_bytes(const struct mortal *m, int64_t now_s);
 /* Removes the bytes that are due at now_s. */
 void mortal_remove_due(struct mortal *m, int64_t now_s);
-/* Removes so many of the bytes that are due first. */
-void mortal_remove(struct mortal *m, uint64_t bytes);
+/* Removes so many of the bytes that are due first, but none that are not due at now_s. A pass may
+ * have removed them already, and all later estimates would then be too low. */
+void mortal_remove(struct mortal *m, uint64_t bytes, int64_t now_s);
 
 #endif

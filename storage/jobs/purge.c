@@ -329,9 +329,9 @@ void store_mortal_load(struct store *s)
     arena_free(&a);
 }
 
-void store_remove_mortal(struct store *s, uint64_t bytes)
+void store_remove_mortal(struct store *s, uint64_t bytes, int64_t now_s)
 {
-    mortal_remove(&s->purge->mortal, bytes);
+    mortal_remove(&s->purge->mortal, bytes, now_s);
 }
 
 bool store_walk_awaits_indexes(const struct store *s)

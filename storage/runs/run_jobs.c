@@ -412,7 +412,7 @@ static void end_sweep(struct store *s, struct run_job *j, err_t err, struct run_
     w->purge_work += j->purge_work;
     w->purged_rows += j->purged_rows;
     table_counters_of(&s->counters, j->table->slot)->atoms_purged += j->purged_atoms;
-    store_remove_mortal(s, j->purged_bytes);
+    store_remove_mortal(s, j->purged_bytes, s->runs.wall_s);
     w->changed_blocks += j->changed_blocks;
     w->written_bytes += j->written_bytes;
     if (l && run_list_is_live_in(l, w->last, &w->tokens))

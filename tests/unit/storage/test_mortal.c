@@ -23,6 +23,20 @@ static void test_few_times_are_exact(void **state)
     assert_int_equal(mortal_due_bytes(&m, 30), 1);
 }
 
+/* A sweep may purge bytes that an early pass has taken out of the estimate. */
+static void test_later_bytes_are_never_removed(void **state)
+{
+    (void)state;
+    struct mortal m = {0};
+    for (int64_t due_s = 10; due_s <= 30; due_s += 10)
+        mortal_add(&m, due_s, 100);
+    mortal_remove(&m, 150, 20);
+    assert_int_equal(mortal_due_bytes(&m, 20), 50);
+    mortal_remove(&m, 150, 20);
+    assert_int_equal(mortal_due_bytes(&m, 20), 0);
+    assert_int_equal(mortal_due_bytes(&m, 30), 100);
+}
+
 /* One byte for each second, in order and scattered, beside one that is due in the far future. */
 static void test_many_times_are_never_early(void **state)
 {
@@ -43,6 +57,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_few_times_are_exact),
+        cmocka_unit_test(test_later_bytes_are_never_removed),
         cmocka_unit_test(test_many_times_are_never_early),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
