@@ -154,12 +154,14 @@ static uint64_t bytes_worth_pass(const struct store *s)
 }
 
 /* The threshold is below that of an early pass, so that the sweep comes first and saves the pass if
- * it rewrites the level anyway. */
+ * it rewrites the level anyway. If the pass came first, it has removed its bytes from the
+ * estimate. */
 bool store_expiry_wants_sweep(const struct store *s, const struct run_list *l, int64_t now_s)
 {
     const struct mortal *m = &s->purge->mortal;
-    return mortal_due_bytes(m, now_s) >=
-           mortal_due_bytes(m, run_list_since_s(l)) + bytes_worth_pass(s) / 3 * 2;
+    int64_t since_s = run_list_since_s(l), early_s = s->purge->early_s;
+    return (l->runs[0].made_s < early_s && early_s <= now_s) ||
+           mortal_due_bytes(m, now_s) >= mortal_due_bytes(m, since_s) + bytes_worth_pass(s) / 3 * 2;
 }
 
 /* Returns the time as of which a pass at time_s would purge all tables. The estimate does not know
@@ -201,6 +203,7 @@ static void begin_early_pass(struct store *s, struct purge_job *j)
 {
     if (j->is_early || s->purge->is_rewound || !much_has_expired(s, j->now_s))
         return;
+    s->purge->early_s = j->wall_s;
     mortal_remove_due(&s->purge->mortal, early_time_s(s, j->now_s));
     early_purge_enter(&j->early, 0);
     s->purge->is_early = j->is_early = true;

@@ -29,6 +29,8 @@ struct purge_state {
     struct mortal mortal;
     bool is_early;
     uint64_t stored_bytes;
+    /* The wall second at which the last early pass began, or 0. */
+    int64_t early_s;
     /* True from store_purge_rewind() until the end of the next walk, which has no early pass. */
     bool is_rewound;
     /* See store_walk_awaits_indexes(). It changes only between turns. */

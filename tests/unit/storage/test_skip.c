@@ -252,7 +252,8 @@ static void test_swept_rows_start_an_early_pass(void **state)
 static void test_expiry_starts_a_sweep(void **state)
 {
     (void)state;
-    for (int is_ttl = 0; is_ttl < 2; is_ttl++) {
+    for (int i = 0; i < 4; i++) {
+        bool is_ttl = i & 1, passes_first = i & 2;
         struct world w;
         start(&w, NULL, NULL);
         use_table_in_mode(&w, is_ttl ? "ttl" : "immediate");
@@ -269,6 +270,8 @@ static void test_expiry_starts_a_sweep(void **state)
         pass_seconds(&w, LONG_TTL_S * 3 / 4);
         /* A pass that can purge nothing would use up the estimate. */
         assert_int_equal(store_wants_walk(w.node.store, w.node.now), is_ttl);
+        while (passes_first && store_wants_walk(w.node.store, w.node.now))
+            step(&w);
         while (node_run_job(&w.node))
             ;
         assert_int_equal(store_run_stats(w.node.store, w.table).count, 0);
