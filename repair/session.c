@@ -486,6 +486,8 @@ static void begin_rows(struct repair_session *s)
 /* Recent entries are few, and not worth a look at parts. */
 static void begin_pass(struct repair_session *s)
 {
+    if (s->passes_done == 0)
+        s->progress.leaves_differed = s->leaves.count;
     recent_begin_pass(s);
     bool divides = s->leaf_parts > 1 && s->recent.since_us == 0;
     s->span_entries = s->o.leaf_entries / (divides ? s->leaf_parts : 1);
@@ -495,12 +497,16 @@ static void begin_pass(struct repair_session *s)
         begin_rows(s);
 }
 
-/* In bulk first, as the flush behind it is needed for the others anyway. */
+/* In bulk first, as the flush behind it is needed for the others anyway. That flush lets the leaves
+ * drop out that differ only by writes in flight. It can cost a sweep, which is not worth it if the
+ * leaves are known to differ. */
 static void copy_or_go_on(struct repair_session *s)
 {
     if (s->empty.count) {
         s->phase = PHASE_LEAVES;
         leaves_begin(s);
+    } else if (s->leaves.count && s->o.is_behind && !s->o.preview) {
+        begin_pass(s);
     } else if (s->leaves.count) {
         repair_session_begin_phase(s, PHASE_FLUSH_AGAIN);
     } else {
@@ -550,8 +556,6 @@ void repair_session_advance(struct repair_session *s)
         }
         break;
     case PHASE_SUMS_AGAIN:
-        if (s->passes_done == 0)
-            s->progress.leaves_differed = s->leaves.count;
         if (s->leaves.count == 0)
             floors_settle_or_end(s);
         else

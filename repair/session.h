@@ -76,6 +76,8 @@ struct repair_session_options {
      * The search for the first one leaps (struct recency), so it is worth repeating as the second.
      * They only affect the cost. With any, all participants must know FEATURE_RECENT. */
     int64_t since_us[REPAIR_HINTS_MAX];
+    /* True if a participant is known to lack writes since the first of them. */
+    bool is_behind;
     /* There are two participants, and the other one knows LEAVES: what only that one has is copied
      * in bulk */
     bool in_bulk;

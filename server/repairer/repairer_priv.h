@@ -158,7 +158,7 @@ void commands_drain(struct repairer *r);
 void commands_trim(struct repairer *r);
 void commands_free(struct repairer *r);
 
-/* repairer_recent.c: sets o->since_us. equal_until is that of the session's command. */
+/* repairer_recent.c: sets the hints in *o. equal_until is that of the session's command. */
 void repairer_choose_hints(const struct repairer *r, struct wall_us equal_until,
                            struct repair_session_options *o);
 

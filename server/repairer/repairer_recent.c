@@ -53,6 +53,7 @@ void repairer_choose_hints(const struct repairer *r, struct wall_us equal_until,
     int64_t now_us = e->now.wall.us, repaired = repaired_us(r, o);
     int64_t known = earlier(first_missed_us(e->view, o), equal_until.us);
     int64_t likely = known ? known : now_us - IN_FLIGHT_US;
+    o->is_behind = known != 0;
     /* What was missed before the last repair has been delivered by it. */
     o->since_us[0] = with_margin(likely > repaired ? likely : repaired, now_us);
     o->since_us[1] = with_margin(repaired ? repaired : likely, now_us);
