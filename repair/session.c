@@ -15,6 +15,7 @@
 enum {
     ALIVE_US = 15000000, /* a quarter of a lease */
     ATTEMPTS_MAX = 3,
+    PASSES_MAX = 32,
     LANE_BYTES_MIN = 64 << 10,
     CHUNK_MIN = 4 << 10,
     /* of a leaf's part: they cost about as much to send as the sums that spare them */
@@ -497,6 +498,18 @@ static void begin_pass(struct repair_session *s)
         begin_rows(s);
 }
 
+/* Ends a pass. Returns false if it was the last one, and the caller is to go on. */
+static bool repeats_pass(struct repair_session *s)
+{
+    if (!recent_end_pass(s))
+        return false;
+    if (s->passes_done < PASSES_MAX)
+        repair_session_begin_phase(s, PHASE_FLUSH_AGAIN);
+    else
+        repair_session_fail(s, SIZE_MAX, ERR_BUSY, "range tombstones kept changing");
+    return true;
+}
+
 /* In bulk first, as the flush behind it is needed for the others anyway. That flush lets the leaves
  * drop out that differ only by writes in flight. It can cost a sweep, which is not worth it if the
  * leaves are known to differ. */
@@ -557,7 +570,7 @@ void repair_session_advance(struct repair_session *s)
         break;
     case PHASE_SUMS_AGAIN:
         if (s->leaves.count == 0)
-            floors_settle_or_end(s);
+            check_or_end(s);
         else
             begin_pass(s);
         break;
@@ -566,14 +579,15 @@ void repair_session_advance(struct repair_session *s)
         begin_rows(s);
         break;
     case PHASE_ROWS:
-        repair_session_begin_phase(s, recent_end_pass(s) ? PHASE_FLUSH_AGAIN : PHASE_FLUSH_ROWS);
+        if (s->heals_count || !repeats_pass(s))
+            repair_session_begin_phase(s, PHASE_FLUSH_ROWS);
         break;
     case PHASE_FLUSH_ROWS: s->phase = PHASE_HEAL; break;
     case PHASE_HEAL:
-        if (entries_done(s))
-            check_or_end(s);
-        else
+        if (!entries_done(s))
             s->phase = PHASE_ROWS;
+        else if (!repeats_pass(s))
+            check_or_end(s);
         break;
     case PHASE_CHECK:
         s->suspects_at += suspects_now(s);

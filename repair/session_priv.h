@@ -124,6 +124,8 @@ struct work_key {
     struct bytes ck;
     /* of each participant: whose version is the same as its own; or the above */
     const int8_t *from;
+    /* Of a range tombstone: the hash that each participant has listed. */
+    const uint64_t *hashes;
 };
 
 struct row_source {
@@ -214,11 +216,11 @@ struct repair_session {
         phase_first; /* phase_first: the ranges themselves, not yet parts of them */
     struct sums_batch batches[SUMS_WINDOW];
     size_t sums_out;
-    /* The number of passes over recent entries that have ended, and what the one under way
+    /* The number of passes that have ended, and what the one under way
      * compares. */
     size_t passes_done;
     struct recency recent;
-    /* The leaves of that pass that also differ in entries which were not listed. */
+    /* The leaves of that pass that may still differ afterwards. */
     struct spans unsettled;
     /* Ranges of which only the other participant has something. They are copied in bulk, unless it
      * is found that some of it cannot be read there. */
@@ -295,6 +297,8 @@ void recent_sums_reply(struct repair_session *s, uint32_t lane, size_t part, str
 void recent_note_listed(const struct repair_session *s, struct lane *l, size_t part, uint64_t hash);
 /* Ends the lane's current leaf, and keeps it for the next pass if it may still differ. */
 void recent_end_leaf(struct repair_session *s, const struct lane *l);
+/* Has the next pass compare the leaf of that token again. Any pass may call it. */
+void recent_repeat_leaf(struct repair_session *s, struct token token);
 /* Ends the pass. Returns true if another one must follow, whose leaves are then in s->leaves. */
 bool recent_end_pass(struct repair_session *s);
 /* Returns the progress, from 0 to 1, of all passes, when `done` of the current one is. */

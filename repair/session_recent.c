@@ -10,7 +10,10 @@
  * leaves are flushed and compared again, because a missed overwrite or deletion also makes the
  * remainders differ.
  *
- * So does a flush between the sum and the list. Therefore a lane asks for both at once. */
+ * So does a flush between the sum and the list. Therefore a lane asks for both at once.
+ *
+ * The pass over all entries is repeated for the leaves in which a range tombstone has changed while
+ * it was repaired. */
 #include "repair/session_priv.h"
 
 #include <stdlib.h>
@@ -75,14 +78,30 @@ void recent_end_leaf(struct repair_session *s, const struct lane *l)
         spans_add(&s->unsettled, leaf->after, leaf->to);
 }
 
+void recent_repeat_leaf(struct repair_session *s, struct token token)
+{
+    size_t low = 0, high = s->leaves.count - 1;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        if (s->leaves.items[middle].to.value < token.value)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    spans_add(&s->unsettled, s->leaves.items[low].after, s->leaves.items[low].to);
+}
+
 bool recent_end_pass(struct repair_session *s)
 {
     if (s->unsettled.count == 0)
         return false;
-    spans_free(&s->leaves);
-    s->leaves = s->unsettled;
-    s->unsettled = (struct spans){0};
-    spans_sort(&s->leaves);
+    spans_sort(&s->unsettled);
+    s->leaves.count = 0;
+    for (const struct repair_range *x = s->unsettled.items, *end = x + s->unsettled.count; x < end;
+         x++)
+        if (x + 1 == end || x[1].to.value != x->to.value)
+            spans_add(&s->leaves, x->after, x->to);
+    s->unsettled.count = 0;
     s->passes_done++;
     s->recent = ALL_ENTRIES;
     return true;
@@ -91,6 +110,6 @@ bool recent_end_pass(struct repair_session *s)
 /* Each pass but the last takes half of what is left. */
 double recent_progress(const struct repair_session *s, double done)
 {
-    double left = 1.0 / (1u << s->passes_done);
+    double left = 1.0 / (double)(UINT64_C(1) << s->passes_done);
     return 1 - left + left * done / (s->recent.since_us ? 2 : 1);
 }

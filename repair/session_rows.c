@@ -117,8 +117,12 @@ void work_add(struct repair_session *s, uint32_t work, uint8_t kind, struct byte
     }
     int8_t *own = arena_alloc(&w->arena, s->parts_count);
     memcpy(own, from, s->parts_count);
-    w->keys[w->count++] = (struct work_key){kind, arena_dup(&w->arena, ck), own};
-    w->bytes += sizeof *w->keys + s->parts_count + ck.n;
+    size_t hashes_count = kind == LEVEL_RANGE ? s->parts_count : 0;
+    uint64_t *hashes = hashes_count ? arena_array(&w->arena, uint64_t, hashes_count) : NULL;
+    for (size_t p = 0; p < hashes_count; p++)
+        hashes[p] = s->lanes[w->lane].streams[p].cur.hash;
+    w->keys[w->count++] = (struct work_key){kind, arena_dup(&w->arena, ck), own, hashes};
+    w->bytes += sizeof *w->keys + s->parts_count + ck.n + hashes_count * sizeof *hashes;
 }
 
 bool work_is_full(const struct work *w)
@@ -278,6 +282,24 @@ static bool key_ready(struct repair_session *s, struct now now, struct work *w, 
     return ready;
 }
 
+/* A range tombstone is stored under its lower bound. If a newer one cuts it after it was listed,
+ * its remainder has a key that was not listed. Any other entry keeps its key. */
+static bool was_cut(const struct repair_session *s, const struct work *w, size_t part,
+                    const struct op *op)
+{
+    const struct work_key *key = &w->keys[w->at];
+    if (key->kind != LEVEL_RANGE || op->kind == OP_END)
+        return key->kind == LEVEL_RANGE;
+    struct atom_partition partition = atom_partition_of(&s->o.table->id, w->pk);
+    struct atom_entry entry = atom_entry_of(&partition, LEVEL_RANGE, key->ck);
+    struct bucket_sums sums = {.rule = table_buckets(s->o.table)};
+    struct tree_sum sum = {0};
+    atom_sum_deletion(&sums, &entry, op->deletion, op->upper, false);
+    (void)bucket_sums_total(&sums, INT64_MIN, &sum);
+    bucket_sums_free(&sums);
+    return tree_entry_hash(sum, s->recent) != key->hashes[part];
+}
+
 /* Puts what each participant has of the key under way to its slice. */
 static void key_take(struct repair_session *s, struct work *w)
 {
@@ -290,6 +312,8 @@ static void key_take(struct repair_session *s, struct work *w)
         const uint8_t *from = src->cur.p;
         ensure(op_next(&src->cur, &op) == OK); /* rows_valid() has seen it */
         src->have--;
+        if (was_cut(s, w, p, &op))
+            recent_repeat_leaf(s, w->token);
         for (size_t q = 0; q < s->parts_count && op.kind != OP_END; q++)
             if (key->from[q] == (int)p)
                 buf_put(&w->sources[q].slice, from, (size_t)(src->cur.p - from));

@@ -287,7 +287,7 @@ err_t store_tree_entries(struct store *s, const struct table *t, struct token af
                                      .kind = (uint8_t)e.kind,
                                      .damaged = e.state == SCAN_DAMAGED,
                                      .ck = e.ck,
-                                     .hash = recent.since_us ? sum.low : sum.low ^ sum.high};
+                                     .hash = tree_entry_hash(sum, recent)};
             tree_entry_put(out, begun ? &before : NULL, &put);
             before_pk.n = 0;
             buf_put_bytes(&before_pk, e.pk);

@@ -59,12 +59,16 @@ struct tree_entry {
     struct bytes ck;
     uint64_t hash;
 };
+/* Returns the hash with which an entry of that sum is listed. Those of recent entries can be
+ * subtracted from the low half of a sum of store_tree_sums(). */
+static inline uint64_t tree_entry_hash(struct tree_sum sum, struct recency recent)
+{
+    return recent.since_us ? sum.low : sum.low ^ sum.high;
+}
 /* Appends the entries of (after, to] in the order of tree_entry_compare(), as tree_entry_put()
  * does, until bytes_max is reached; *more says that there are others. Entries without atoms that
- * count are left out. After ERR_WOULD_BLOCK, *pos is behind what was appended.
- *
- * A list of recent entries has only those that can be read. Their hashes are the low halves of
- * their sums, so they can be subtracted from a sum of store_tree_sums(). */
+ * count are left out, and a list of recent entries has only those that can be read. After
+ * ERR_WOULD_BLOCK, *pos is behind what was appended. */
 err_t store_tree_entries(struct store *s, const struct table *t, struct token after,
                          struct token to, int64_t horizon_s, struct recency recent,
                          size_t bytes_max, struct tree_position *pos, struct buf *out,

@@ -388,7 +388,7 @@ static void visit_partition(struct cluster *w, struct cluster_replica *r, size_t
         visit_damaged(r, p->pk, has_last ? &last : NULL, &e, to, ctx);
         e.damaged = damaged(r, p->pk, e.kind, e.ck);
         bool any = op_sum(w, p->pk, &op, horizon_s, &sum);
-        e.hash = sum.low;
+        e.hash = tree_entry_hash(sum, ALL_ENTRIES);
         if (e.damaged) {
             e.hash = 0;
             sum = (struct tree_sum){.low = 1000 + r->member, .high = r->member};
@@ -489,9 +489,11 @@ static void list_entry(void *ctx, const struct tree_entry *e, const struct op *o
                        struct tree_sum sum)
 {
     struct listing *l = ctx;
-    (void)sum;
+    struct tree_entry recent = *e;
     if (l->since_us && !is_recent(e, op, l->since_us))
         return;
+    recent.hash = sum.low;
+    e = l->since_us ? &recent : e;
     if (l->misses && prng_below(l->misses, 4) == 0)
         return;
     if (l->more || (l->has_from && tree_entry_compare(e, &l->from) <= 0))

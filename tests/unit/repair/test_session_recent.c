@@ -103,6 +103,63 @@ static void leaves_that_never_agree_under_load_are_not_listed_whole(void **state
     cluster_free(&w);
 }
 
+static void a_replica_that_is_behind_saves_a_flush(void **state)
+{
+    (void)state;
+    for (int is_behind = 0; is_behind < 2; is_behind++) {
+        struct cluster w;
+        start(&w);
+        put(&w, 3, 0, OLD_ROWS, MISSED_US);
+        struct repair_session_options o = cluster_options(&w);
+        o.since_us[0] = MISSED_US;
+        o.is_behind = is_behind;
+        assert_int_equal(cluster_repair(&w, &o).err, OK);
+        cluster_expect_equal(&w);
+        assert_int_equal(w.replicas[0].flushes, 2 - is_behind);
+        cluster_free(&w);
+    }
+}
+
+static void delete_range(struct cluster *w, const char *lower, const char *upper, int64_t timestamp)
+{
+    struct buf ops = {0};
+    op_put_range_tombstone(&ops, bytes_str(lower), bytes_str(upper),
+                           (struct deletion){timestamp, wall_s(w->now.wall)});
+    cluster_put(w, 0, bytes_str("cut"), buf_bytes(&ops), true);
+    buf_free(&ops);
+}
+
+static const char *const *cut;
+
+static void cut_before_rows(struct cluster *w, size_t replica, const struct repair_ask *ask)
+{
+    if (cut && replica == 0 && ask->kind == ASK_ROWS) {
+        delete_range(w, cut[0], cut[1], MISSED_US + 1);
+        cut = NULL;
+    }
+}
+
+/* A newer tombstone is flushed between the list and the request for the listed one. */
+static void the_remainder_of_a_cut_range_tombstone_is_delivered(void **state)
+{
+    (void)state;
+    static const char *const cuts[][2] = {{"a", "d"}, {"c", "d"}, {"d", "e"}};
+    for (size_t i = 0; i < 2 * sizeof cuts / sizeof *cuts; i++) {
+        struct cluster w;
+        start(&w);
+        delete_range(&w, "c", "x", MISSED_US);
+        cut = cuts[i / 2];
+        w.on_ask = cut_before_rows;
+        struct repair_session_options o = cluster_options(&w);
+        o.since_us[0] = i % 2 ? MISSED_US : 0;
+        o.since_us[1] = 0;
+        assert_int_equal(cluster_repair(&w, &o).err, OK);
+        assert_null(cut);
+        cluster_expect_equal(&w);
+        cluster_free(&w);
+    }
+}
+
 static bool believes_hints;
 
 struct lane;
@@ -130,6 +187,7 @@ static bool delivers_all(uint64_t seed, bool is_planted)
     struct repair_session_options o = cluster_options(&w);
     o.since_us[0] = w.now.wall.us - (int64_t)(seed % 50);
     o.since_us[1] = seed % 2 ? o.since_us[0] - 10 : 0;
+    o.is_behind = seed % 5 < 2;
     believes_hints = is_planted;
     w.leaps_miss = seed % 4 < 2;
     w.keeps_writes = true;
@@ -157,6 +215,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_leaf_is_listed_whole_only_if_an_older_write_is_missing),
         cmocka_unit_test(leaves_that_never_agree_under_load_are_not_listed_whole),
+        cmocka_unit_test(a_replica_that_is_behind_saves_a_flush),
+        cmocka_unit_test(the_remainder_of_a_cut_range_tombstone_is_delivered),
         cmocka_unit_test(no_hint_and_no_later_write_hides_a_difference),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

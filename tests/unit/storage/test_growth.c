@@ -169,10 +169,8 @@ static void test_a_flush_gives_way(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_purge_of_many_tables),
-        cmocka_unit_test(test_emptying_of_many_tables),
-        cmocka_unit_test(test_drop_of_many_tables),
-        cmocka_unit_test(test_rows_under_a_deletion),
+        cmocka_unit_test(test_purge_of_many_tables), cmocka_unit_test(test_emptying_of_many_tables),
+        cmocka_unit_test(test_drop_of_many_tables),  cmocka_unit_test(test_rows_under_a_deletion),
         cmocka_unit_test(test_a_flush_gives_way),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
