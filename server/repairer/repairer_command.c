@@ -238,6 +238,8 @@ static void info_of(const struct command *c, struct repair_command_info *out)
     for (size_t i = 0; i < c->plan.groups_count; i++)
         all = all && c->plan.groups[i].all_replicas;
     out->all_replicas = all && c->options.preview == REPAIR_PREVIEW_NONE;
+    /* A large table counts by the part of the ring that its ended sessions have passed. */
+    double ended = (double)c->ended;
     list_for_each(it, &c->repairer->sessions)
     {
         const struct repair_run *x = container_of(it, const struct repair_run, item);
@@ -246,9 +248,10 @@ static void info_of(const struct command *c, struct repair_command_info *out)
             continue;
         repair_session_progress(x->machine, &p);
         progress_add(&out->progress, &p);
+        ended += repair_ranges_share(&(struct repair_range){TOKEN_MIN, x->after}, 1);
     }
     out->progress.percent =
-        (uint16_t)(out->sessions_count ? 100 * out->sessions_ended / out->sessions_count : 100);
+        (uint16_t)(out->sessions_count ? 100 * ended / (double)out->sessions_count : 100);
 }
 
 /* The first thing that went wrong is what it is said to have failed with. */

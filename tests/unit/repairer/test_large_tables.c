@@ -103,6 +103,25 @@ static void test_streaming_repeats_only_the_piece_that_failed(void **state)
     }
 }
 
+static void test_progress_rises_with_the_pieces(void **state)
+{
+    (void)state;
+    struct repair_world r;
+    struct repair_end e;
+    char text[256];
+    err_t err;
+    start(&r, FEATURE_SESSION_GRID, false);
+    r.nodes[EMPTY].shards[0].stream_bytes_per_s = SESSION_BYTES;
+    uint32_t number = repair_world_begin(&r, EMPTY, "columnFamilies=t", text, sizeof text, &err);
+    for (int ms = 0; sessions_of(&r) <= 1 + PIECES / 2; ms += 10) {
+        assert_true(ms < 60000);
+        repair_world_advance(&r, 10 * 1000);
+    }
+    assert_true(repair_world_info(&r, EMPTY, number, &e));
+    assert_in_range(e.info.progress.percent, 40, 70);
+    finish(&r, number);
+}
+
 static void test_a_malformed_grid_is_refused(void **state)
 {
     (void)state;
@@ -122,6 +141,7 @@ int main(void)
         cmocka_unit_test(test_older_nodes_are_not_asked),
         cmocka_unit_test(test_the_coordinator_can_disable_it),
         cmocka_unit_test(test_streaming_repeats_only_the_piece_that_failed),
+        cmocka_unit_test(test_progress_rises_with_the_pieces),
         cmocka_unit_test(test_a_malformed_grid_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
