@@ -11,7 +11,7 @@ enum { YIELD_BRIEF_US = 500, YIELD_PAUSE_US_MAX = 10 * 1000 * 1000 };
 
 /* A CPU-bound thread, such as a compaction, would take a whole time slice at every yield. After a
  * long yield this therefore does nothing for a while, so that such yields take at most lost_percent
- * of the caller's remaining time. *paused_until_us is 0 at first. */
+ * of the caller's time. *paused_until_us is 0 at first. */
 static inline void yield_briefly(int64_t *paused_until_us, int64_t lost_percent)
 {
     int64_t began_us = monotonic_us();

@@ -27,7 +27,7 @@
 
 enum { FIRST_READINGS = 16, READINGS = 3 };
 /* See yield_briefly(). */
-enum { LOOP_YIELD_PERCENT = 1, JOB_YIELD_PERCENT = 100 };
+enum { LOOP_YIELD_PERCENT = 1, JOB_YIELD_PERCENT = 50 };
 
 /* The node's time less the monotonic clock, as control decides it; 0 before the first reading. */
 static _Atomic int64_t time_offset_us;

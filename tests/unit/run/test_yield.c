@@ -46,8 +46,8 @@ static void short_work_runs_after_every_turn(void **state)
 static void a_busy_thread_gains_only_the_given_share(void **state)
 {
     (void)state;
-    for (int64_t percent = 1; percent <= 100; percent *= 10) {
-        int64_t share_us = percent * TURNS * TURN_US / 100;
+    for (int64_t percent = 1; percent <= 50; percent *= 7) {
+        int64_t share_us = percent * TURNS * TURN_US / (100 - percent);
         assert_in_range(yields_beside(4000, percent) * 4000, share_us * 9 / 10, share_us * 11 / 10);
     }
 }
