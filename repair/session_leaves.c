@@ -115,15 +115,9 @@ void leaves_pump(struct repair_session *s, struct now now)
 /* True if one range has both tokens. The ranges ascend. */
 static bool is_within(const struct repair_session *s, struct token first, struct token last)
 {
-    size_t low = s->empty_first, high = s->empty_next;
-    while (low < high) {
-        size_t mid = (low + high) / 2;
-        if (s->empty.items[mid].to.value < last.value)
-            low = mid + 1;
-        else
-            high = mid;
-    }
-    return low < s->empty_next && s->empty.items[low].after.value < first.value;
+    const struct repair_range *ranges = s->empty.items + s->empty_first;
+    size_t count = s->empty_next - s->empty_first, at = ranges_find(ranges, count, last);
+    return at < count && ranges[at].after.value < first.value;
 }
 
 static bool is_asked_for(const struct repair_session *s, struct bytes item)

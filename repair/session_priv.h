@@ -275,6 +275,8 @@ void repair_session_advance(struct repair_session *s);
 /* Counts work done in this turn. */
 void repair_session_spend(struct repair_session *s, uint32_t entries);
 void spans_add(struct spans *l, struct token after, struct token to);
+/* Returns the first of the ascending ranges that ends at or behind the token, or count. */
+size_t ranges_find(const struct repair_range *ranges, size_t count, struct token token);
 void spans_sort(struct spans *l);
 void spans_free(struct spans *l);
 

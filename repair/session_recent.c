@@ -80,15 +80,9 @@ void recent_end_leaf(struct repair_session *s, const struct lane *l)
 
 void recent_repeat_leaf(struct repair_session *s, struct token token)
 {
-    size_t low = 0, high = s->leaves.count - 1;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        if (s->leaves.items[middle].to.value < token.value)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    spans_add(&s->unsettled, s->leaves.items[low].after, s->leaves.items[low].to);
+    size_t at = ranges_find(s->leaves.items, s->leaves.count, token);
+    ensure(at < s->leaves.count); /* a lane takes no entry behind its leaves */
+    spans_add(&s->unsettled, s->leaves.items[at].after, s->leaves.items[at].to);
 }
 
 bool recent_end_pass(struct repair_session *s)

@@ -33,6 +33,19 @@ static int span_compare(const void *a, const void *b)
     return (x->after.value > y->after.value) - (x->after.value < y->after.value);
 }
 
+size_t ranges_find(const struct repair_range *ranges, size_t count, struct token token)
+{
+    size_t low = 0, high = count;
+    while (low < high) {
+        size_t mid = (low + high) / 2;
+        if (ranges[mid].to.value < token.value)
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    return low;
+}
+
 void spans_sort(struct spans *l)
 {
     if (l->count)
@@ -104,16 +117,9 @@ static bool is_leaf_end(struct token t)
 /* The session's range that has the token behind `after`, or NULL. */
 static const struct repair_range *range_of(const struct repair_session *s, struct token after)
 {
-    size_t low = 0, high = s->o.ranges_count;
-    while (low < high) {
-        size_t mid = (low + high) / 2;
-        if (s->o.ranges[mid].to.value <= after.value)
-            low = mid + 1;
-        else
-            high = mid;
-    }
-    const struct repair_range *r = &s->o.ranges[low];
-    return low < s->o.ranges_count && r->after.value <= after.value ? r : NULL;
+    size_t at = ranges_find(s->o.ranges, s->o.ranges_count, (struct token){after.value + 1});
+    const struct repair_range *r = &s->o.ranges[at];
+    return at < s->o.ranges_count && r->after.value <= after.value ? r : NULL;
 }
 
 /* True if a request may go on over what lies between two parts: whole leaves, whose sums are
