@@ -216,8 +216,7 @@ struct repair_session {
         phase_first; /* phase_first: the ranges themselves, not yet parts of them */
     struct sums_batch batches[SUMS_WINDOW];
     size_t sums_out;
-    /* The number of passes that have ended, and what the one under way
-     * compares. */
+    /* The number of passes that have ended, and what the one under way compares. */
     size_t passes_done;
     struct recency recent;
     /* The leaves of that pass that may still differ afterwards. */

@@ -4,6 +4,7 @@
  * the two may be of different commits. */
 #include "storage/repair_view.h"
 
+#include "cql/base/order.h"
 #include "cql/data/reconcile.h"
 #include "storage/level/entry_times.h"
 #include "storage/level/hash_tree.h"
@@ -73,9 +74,9 @@ void tree_view_end(struct store *s, err_t err)
 
 /* --- Scans ----------------------------------------------------------------------------------- */
 
-static bool is_wanted(const struct entry_scan *scan, const struct scan_entry *e)
+static bool is_wanted(struct recency recent, const struct scan_entry *e)
 {
-    int64_t since_us = scan->recent.since_us;
+    int64_t since_us = recent.since_us;
     return since_us == 0 || (e->state == SCAN_GOOD && entry_stamp(e->kind, e->payload) >= since_us);
 }
 
@@ -251,59 +252,110 @@ err_t store_tree_sums(struct store *s, const struct table *t, const struct token
 
 /* --- Entries ---------------------------------------------------------------------------------- */
 
+struct entry_list {
+    const struct table *table;
+    int64_t horizon_s;
+    struct recency recent;
+    struct bucket_sums scratch;
+    struct lazy_partition partition;
+    struct buf last_pk; /* of the last entry in out; empty: there is none */
+    struct buf *out;
+};
+
+/* Returns false if the entry is left out of the list. */
+static bool list_hash(struct entry_list *l, struct scan_entry *e, uint64_t *hash)
+{
+    struct tree_sum sum;
+    l->partition.is_made &= !e->new_partition;
+    bool is_listed = e->state != SCAN_NAMELESS && is_wanted(l->recent, e) &&
+                     entry_sum(e, partition_of(&l->partition, l->table, e), l->table, false,
+                               l->horizon_s, 0, &l->scratch, &sum) &&
+                     is_wanted(l->recent, e); /* it may have turned out to be damaged */
+    *hash = is_listed && e->state == SCAN_GOOD ? tree_entry_hash(sum, l->recent) : 0;
+    return is_listed;
+}
+
+static void list_put(struct entry_list *l, const struct scan_entry *e, uint64_t hash)
+{
+    struct tree_entry before = {.pk = buf_bytes(&l->last_pk)};
+    tree_entry_put(l->out, before.pk.n ? &before : NULL,
+                   &(struct tree_entry){.token = e->token,
+                                        .pk = e->pk,
+                                        .kind = (uint8_t)e->kind,
+                                        .damaged = e->state == SCAN_DAMAGED,
+                                        .ck = e->ck,
+                                        .hash = hash});
+    l->last_pk.n = 0;
+    buf_put_bytes(&l->last_pk, e->pk);
+}
+
+/* Lists the entry that reports a change of the range tombstone at *pos. See the header. */
+static err_t list_change(struct entry_list *l, const struct level_view *v, uint64_t salt,
+                         struct tree_position *pos)
+{
+    if (!pos->begun || pos->kind != LEVEL_RANGE || l->recent.since_us || pos->hash == salt)
+        return OK;
+    struct scan_entry e = {.state = SCAN_GOOD,
+                           .token = pos->token,
+                           .pk = buf_bytes(&pos->pk),
+                           .kind = LEVEL_RANGE,
+                           .ck = buf_bytes(&pos->ck)};
+    struct level_prefix prefix;
+    uint64_t hash = 0;
+    bool found;
+    err_t err = level_prefix_find(v, e.token, e.pk, &prefix, &found);
+    if (err == OK && !found) /* it is another shard's partition */
+        return OK;
+    if (err == OK && (err = level_get(v, &prefix, LEVEL_RANGE, e.ck, &e.payload)) == OK)
+        (void)list_hash(l, &e, &hash);
+    if (err != OK && err != ERR_NOT_FOUND) /* damage makes the sums differ until it is healed */
+        return err == ERR_CORRUPT ? OK : err;
+    if (hash == pos->hash)
+        return OK;
+    buf_u8(&pos->ck, 0);
+    e.state = SCAN_GOOD;
+    e.ck = buf_bytes(&pos->ck);
+    list_put(l, &e, pos->hash = salt);
+    return OK;
+}
+
+/* Returns ERR_NOT_FOUND at the end of the range. */
+static err_t list_range(struct entry_list *l, struct entry_scan *scan, size_t end_bytes,
+                        struct tree_position *pos)
+{
+    uint64_t work_max = l->recent.since_us ? RECENT_SCANNED_MAX : SCANNED_MAX;
+    do {
+        struct scan_entry e;
+        TRY(entry_scan_next(scan, &e));
+        if (list_hash(l, &e, &pos->hash))
+            list_put(l, &e, pos->hash);
+        position_set(pos, &e); /* e does not outlive a wait for the disk */
+    } while (l->out->n < end_bytes && ++pos->work + scan->skipped < work_max);
+    return OK;
+}
+
 err_t store_tree_entries(struct store *s, const struct table *t, struct token after,
-                         struct token to, int64_t horizon_s, struct recency recent,
+                         struct token to, int64_t horizon_s, struct recency recent, uint64_t salt,
                          size_t bytes_max, struct tree_position *pos, struct buf *out, bool *more)
 {
+    struct entry_list list = {t, horizon_s, recent, {.rule = table_buckets(t)}, .out = out};
+    size_t end_bytes = out->n + min_u64(bytes_max, SIZE_MAX - out->n);
     struct tree_view v;
     bool has;
     *more = false;
     err_t err = tree_view_begin(s, t, &v, &has);
-    if (err != OK || !has) {
-        tree_view_end(s, err);
-        return err;
+    if (err == OK && has && (err = list_change(&list, &v.level, salt, pos)) == OK) {
+        struct entry_scan scan = {0};
+        scan_from(&scan, &v.level, pos, after, to);
+        scan.recent = recent;
+        pos->work += RANGE_WORK;
+        err = list_range(&list, &scan, end_bytes, pos);
+        *more = err == OK;
+        pos->work = *more ? 0 : pos->work + scan.skipped;
+        entry_scan_end(&scan);
     }
-    struct entry_scan scan = {0};
-    struct bucket_sums scratch = {.rule = table_buckets(t)};
-    struct lazy_partition partition = {0};
-    struct scan_entry e;
-    struct tree_entry before;
-    struct buf before_pk = {0}; /* e.pk is the scan's, until the next partition */
-    bool begun = false;
-    size_t start = out->n;
-    scan_from(&scan, &v.level, pos, after, to);
-    scan.recent = recent;
-    uint64_t work_max = recent.since_us ? RECENT_SCANNED_MAX : SCANNED_MAX;
-    pos->work += RANGE_WORK;
-    while ((err = entry_scan_next(&scan, &e)) == OK) {
-        struct tree_sum sum;
-        partition.is_made &= !e.new_partition;
-        if (e.state != SCAN_NAMELESS && is_wanted(&scan, &e) &&
-            entry_sum(&e, partition_of(&partition, t, &e), t, false, horizon_s, 0, &scratch,
-                      &sum) &&
-            is_wanted(&scan, &e)) { /* it may have turned out to be damaged */
-            struct tree_entry put = {.token = e.token,
-                                     .pk = e.pk,
-                                     .kind = (uint8_t)e.kind,
-                                     .damaged = e.state == SCAN_DAMAGED,
-                                     .ck = e.ck,
-                                     .hash = tree_entry_hash(sum, recent)};
-            tree_entry_put(out, begun ? &before : NULL, &put);
-            before_pk.n = 0;
-            buf_put_bytes(&before_pk, e.pk);
-            before = (struct tree_entry){.pk = buf_bytes(&before_pk)};
-            begun = true;
-        }
-        position_set(pos, &e);
-        if (out->n - start >= bytes_max || ++pos->work + scan.skipped >= work_max) {
-            *more = true;
-            break;
-        }
-    }
-    pos->work = *more ? 0 : pos->work + scan.skipped;
-    entry_scan_end(&scan);
-    bucket_sums_free(&scratch);
-    buf_free(&before_pk);
+    bucket_sums_free(&list.scratch);
+    buf_free(&list.last_pk);
     tree_view_end(s, err);
     return err == ERR_NOT_FOUND ? OK : err;
 }

@@ -32,6 +32,8 @@ struct tree_position {
     struct token token;
     struct buf pk, ck;
     uint8_t kind;
+    /* Of entries: the hash with which that entry was listed, or 0. */
+    uint64_t hash;
     /* Of entries: how much has been scanned since a call last set *more. */
     uint64_t work;
 };
@@ -68,9 +70,14 @@ static inline uint64_t tree_entry_hash(struct tree_sum sum, struct recency recen
 /* Appends the entries of (after, to] in the order of tree_entry_compare(), as tree_entry_put()
  * does, until bytes_max is reached; *more says that there are others. Entries without atoms that
  * count are left out, and a list of recent entries has only those that can be read. After
- * ERR_WOULD_BLOCK, *pos is behind what was appended. */
+ * ERR_WOULD_BLOCK, *pos is behind what was appended.
+ *
+ * Equal range tombstones that touch are stored as one, so a flush between two calls can merge one
+ * that is still to be listed into the one at *pos. If that one has changed, a list of all entries
+ * therefore continues with a range tombstone that is not stored, and whose hash is salt. The
+ * session cannot fetch it, and compares the leaf again. */
 err_t store_tree_entries(struct store *s, const struct table *t, struct token after,
-                         struct token to, int64_t horizon_s, struct recency recent,
+                         struct token to, int64_t horizon_s, struct recency recent, uint64_t salt,
                          size_t bytes_max, struct tree_position *pos, struct buf *out,
                          bool *more) MUST_USE;
 /* Orders entries by (token, pk, kind, ck): < 0, 0, > 0. */

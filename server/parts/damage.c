@@ -57,7 +57,7 @@ err_t damage_drop_some(struct shard *s, const struct table *t, struct tree_posit
     *more = true;
     if (store_has_holes(s->store, t))
         return close_holes(s, t, dropped);
-    err_t err = store_tree_entries(s->store, t, TOKEN_MIN, TOKEN_MAX, INT64_MIN, ALL_ENTRIES,
+    err_t err = store_tree_entries(s->store, t, TOKEN_MIN, TOKEN_MAX, INT64_MIN, ALL_ENTRIES, 1,
                                    CHUNK_BYTES, at, &chunk, more);
     if (err == OK)
         err = drop_entries(s, t, buf_bytes(&chunk), dropped);

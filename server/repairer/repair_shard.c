@@ -82,14 +82,14 @@ static void answer(struct repair_shard *r, struct message_repair *m, err_t err)
 /* --- Positions -------------------------------------------------------------------------------- */
 
 /* Where entries go on, as bytes: token be64, kind u8 (255: behind all of the token), pk lstr, ck
- * lstr. Empty: from the start. */
-static void position_put(struct buf *out, struct token token, struct bytes pk, uint8_t kind,
-                         struct bytes ck)
+ * lstr, the listed hash be64. Empty: from the start. */
+void repair_shard_position(struct buf *out, const struct tree_entry *e)
 {
-    buf_be64(out, (uint64_t)token.value);
-    buf_u8(out, kind);
-    buf_lstr(out, pk);
-    buf_lstr(out, ck);
+    buf_be64(out, (uint64_t)e->token.value);
+    buf_u8(out, e->kind);
+    buf_lstr(out, e->pk);
+    buf_lstr(out, e->ck);
+    buf_be64(out, e->hash);
 }
 
 /* *out must be freed (tree_position_free()) in any case. */
@@ -102,6 +102,7 @@ static err_t position_get(struct bytes b, struct tree_position *out)
     out->token.value = (int64_t)cur_be64(&c);
     out->kind = cur_u8(&c);
     struct bytes pk = cur_lstr(&c), ck = cur_lstr(&c);
+    out->hash = cur_be64(&c);
     if (!cur_ok(&c) || !cur_at_end(&c) || pk.n > MUTATION_PK_MAX || ck.n > MUTATION_CK_MAX ||
         (out->kind != UINT8_MAX && token_of_key(pk).value != out->token.value))
         return ERR_CORRUPT;
@@ -168,19 +169,30 @@ static err_t sums_chunk(struct repair_shard *r, const struct table *t, struct me
     return OK;
 }
 
+static bool owns_range(const struct repair_shard *r, const struct repair_range *x)
+{
+    return repair_shard_owns(&r->shard->node->topology, r->shard->id, x->after, x->to);
+}
+
+/* Adds the next range to a sum, or a part of that range. */
+static err_t sum_next_range(struct repair_shard *r, const struct table *t, struct message_repair *m,
+                            int64_t horizon_s, struct tree_sum *sum, bool *more)
+{
+    const struct repair_range *x = &m->ask->ranges[m->range];
+    m->at.range = 0;
+    return store_tree_sums(r->shard->store, t, (struct token[]){x->after, x->to}, 1, horizon_s,
+                           salt_of(r), SUMS_WORK_MAX, &m->at, sum, more);
+}
+
 static err_t range_sums_chunk(struct repair_shard *r, const struct table *t,
                               struct message_repair *m, bool *more)
 {
     const struct repair_ask *a = m->ask;
     for (int runs = 0; m->range < a->ranges_count && runs < SUMS_RUNS_MAX; m->range++) {
-        const struct repair_range *x = &a->ranges[m->range];
-        if (!repair_shard_owns(&r->shard->node->topology, r->shard->id, x->after, x->to))
+        if (!owns_range(r, &a->ranges[m->range]))
             continue;
         runs++;
-        m->at.range = 0;
-        TRY(store_tree_sums(r->shard->store, t, (struct token[]){x->after, x->to}, 1,
-                            cutoff_of(r, t, a), salt_of(r), SUMS_WORK_MAX, &m->at,
-                            &m->sums[m->range], more));
+        TRY(sum_next_range(r, t, m, cutoff_of(r, t, a), &m->sums[m->range], more));
         if (*more)
             return OK;
     }
@@ -199,20 +211,17 @@ static bool is_small(const struct repair_shard *r, const struct table *t)
            !store_has_runs(r->shard->store, t);
 }
 
-/* Adds the next range of a table to its sum, or a part of it. */
-static err_t sum_next_range(struct repair_shard *r, const struct table *t, struct message_repair *m,
-                            bool *more)
+static err_t sum_range_of_table(struct repair_shard *r, const struct table *t,
+                                struct message_repair *m, bool *more)
 {
     const struct shard *s = r->shard;
     const struct repair_range *x = &m->ask->ranges[m->range];
     *more = false;
-    if (!repair_shard_owns(&s->node->topology, s->id, x->after, x->to))
+    if (!owns_range(r, x))
         return OK;
     int64_t horizon_s =
         horizon_of_range(s->horizons, t, x->after, x->to, wall_s(s->host.now.wall), NULL);
-    m->at.range = 0;
-    return store_tree_sums(s->store, t, (struct token[]){x->after, x->to}, 1, horizon_s, salt_of(r),
-                           SUMS_WORK_MAX, &m->at, &m->sums[m->done], more);
+    return sum_next_range(r, t, m, horizon_s, &m->sums[m->done], more);
 }
 
 /* A large table would hold up the answer for all others, and then mostly be summed once more. */
@@ -224,7 +233,7 @@ static err_t tables_chunk(struct repair_shard *r, struct message_repair *m, bool
         const struct table *t =
             schema_live_table(r->shard->host.schema, &next->id, next->incarnation);
         if (t && (m->range || m->at.begun || is_small(r, t))) {
-            TRY(sum_next_range(r, t, m, more));
+            TRY(sum_range_of_table(r, t, m, more));
             if (*more)
                 return OK;
             if (++m->range < a->ranges_count)
@@ -251,16 +260,15 @@ static err_t position_load(const struct repair_ask *a, struct tree_position *at)
     return OK;
 }
 
-void repair_shard_position(struct buf *out, const struct tree_entry *e)
-{
-    position_put(out, e->token, e->pk, e->kind, e->ck);
-}
-
 static void position_save(struct message_repair *m)
 {
     const struct tree_position *at = &m->at;
-    position_put(&m->position, at->token, buf_bytes(&at->pk), at->kind ? at->kind : UINT8_MAX,
-                 buf_bytes(&at->ck));
+    repair_shard_position(&m->position,
+                          &(struct tree_entry){.token = at->token,
+                                               .pk = buf_bytes(&at->pk),
+                                               .kind = at->kind ? at->kind : UINT8_MAX,
+                                               .ck = buf_bytes(&at->ck),
+                                               .hash = at->hash});
 }
 
 static bool is_done(const struct tree_position *at, const struct repair_range *x)
@@ -275,7 +283,7 @@ static err_t range_chunk(struct repair_shard *r, const struct table *t, struct m
     const struct repair_ask *a = m->ask;
     if (a->kind == ASK_ENTRIES)
         return store_tree_entries(r->shard->store, t, x->after, x->to, cutoff_of(r, t, a),
-                                  a->recent, bytes_max, &m->at, &m->bytes, &m->more);
+                                  a->recent, salt_of(r), bytes_max, &m->at, &m->bytes, &m->more);
     return store_tree_stream(r->shard->store, t, x->after, x->to, cutoff_of(r, t, a),
                              r->shard->host.now.wall, a->receiver, bytes_max, &m->at, &m->bytes,
                              &m->done, &m->more);
@@ -295,8 +303,7 @@ static err_t entries_chunk(struct repair_shard *r, const struct table *t, struct
     }
     for (; m->range < a->ranges_count; m->range++) {
         const struct repair_range *x = &a->ranges[m->range];
-        if (is_done(&m->at, x) ||
-            !repair_shard_owns(&r->shard->node->topology, r->shard->id, x->after, x->to))
+        if (is_done(&m->at, x) || !owns_range(r, x))
             continue;
         if (m->at.token.value <= x->after.value)
             m->at.begun = false; /* it goes on behind a gap */
@@ -566,8 +573,7 @@ static void hold(struct repair_shard *r, struct message_repair *m)
     for (size_t i = 0; i < a->ranges_count; i++) {
         horizons_hold(r->shard->horizons, &a->session, &a->table_id, a->ranges[i].after,
                       a->ranges[i].to, a->horizon_s);
-        m->lacks |= lacks && repair_shard_owns(&r->shard->node->topology, r->shard->id,
-                                               a->ranges[i].after, a->ranges[i].to);
+        m->lacks |= lacks && owns_range(r, &a->ranges[i]);
     }
     answer(r, m, OK);
 }

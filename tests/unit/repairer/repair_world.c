@@ -499,7 +499,7 @@ struct repair_end repair_world_repair(struct repair_world *r, int node, const ch
     return repair_world_wait(r, node, number, 300 * 1000000ll);
 }
 
-uint32_t repair_world_begin_copy(struct repair_world *r, int node)
+uint32_t repair_world_begin_copy(struct repair_world *r, int node, struct wall_us equal_until)
 {
     struct arena a;
     struct repair_options o;
@@ -509,8 +509,11 @@ uint32_t repair_world_begin_copy(struct repair_world *r, int node)
     arena_init(&a, 0);
     repair_options_init(&o, &a);
     o.incremental = true;
-    struct repairer_command c = {
-        .keyspace = bytes_str("k"), .options = &o, .automatic = true, .move = MOVE_COPY};
+    struct repairer_command c = {.keyspace = bytes_str("k"),
+                                 .options = &o,
+                                 .automatic = true,
+                                 .move = MOVE_COPY,
+                                 .equal_until = equal_until};
     shard_begin_turn(&r->nodes[node].shards[0], r->nodes[node].now);
     assert_int_equal(
         repairer_start(repair_world_repairer(r, node), &c, &number, &id, &skipped, NULL), OK);

@@ -64,7 +64,7 @@ struct repair_end repair_world_repair(struct repair_world *r, int node, const ch
 uint32_t repair_world_begin(struct repair_world *r, int node, const char *options, char *text,
                             size_t text_bytes, err_t *err);
 /* Starts what the mover of a joining node would, and returns the command's number. */
-uint32_t repair_world_begin_copy(struct repair_world *r, int node);
+uint32_t repair_world_begin_copy(struct repair_world *r, int node, struct wall_us equal_until);
 /* Answers that node's muted requests with an error, and ends the muting. */
 void repair_world_answer_muted(struct repair_world *r, int node, err_t err);
 bool repair_world_info(struct repair_world *r, int node, uint32_t number, struct repair_end *out);

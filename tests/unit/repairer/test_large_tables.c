@@ -87,12 +87,12 @@ static void test_streaming_repeats_only_the_piece_that_failed(void **state)
     static const err_t errors[] = {ERR_LOST, ERR_OVERLAPS};
     struct repair_world r;
     start(&r, FEATURE_SESSION_GRID, true);
-    uint64_t undisturbed = finish(&r, repair_world_begin_copy(&r, EMPTY));
+    uint64_t undisturbed = finish(&r, repair_world_begin_copy(&r, EMPTY, (struct wall_us){0}));
     assert_in_range(undisturbed, PIECES, 2 * PIECES);
     for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
         start(&r, FEATURE_SESSION_GRID, true);
         r.nodes[EMPTY].shards[0].stream_bytes_per_s = SESSION_BYTES;
-        uint32_t number = repair_world_begin_copy(&r, EMPTY);
+        uint32_t number = repair_world_begin_copy(&r, EMPTY, (struct wall_us){0});
         for (int ms = 0; r.muted_count == 0; ms += 10) {
             assert_true(ms < 60000);
             r.mute_repair[0] = r.mute_repair[1] = sessions_of(&r) > undisturbed - PIECES / 2;
@@ -101,6 +101,36 @@ static void test_streaming_repeats_only_the_piece_that_failed(void **state)
         repair_world_answer_muted(&r, EMPTY, errors[i]);
         assert_in_range(finish(&r, number), undisturbed + 1, undisturbed + 4);
     }
+}
+
+/* Returns the bytes of a second pass, after each large partition has missed one row. */
+static uint64_t bytes_of_second_pass(bool knows_the_first)
+{
+    struct repair_world r;
+    start(&r, FEATURE_RECENT, true);
+    repair_world_only(&r, 3);
+    for (int i = 0; i < 4 * ROWS; i++)
+        repair_world_query(&r, 0, "INSERT INTO k.t (a, b) VALUES (%d, %d)", i % 4, i);
+    repair_world_heal(&r);
+    repair_world_advance(&r, 60 * SECOND_US);
+    struct wall_us began = r.nodes[EMPTY].now.wall;
+    repair_world_wait(&r, EMPTY, repair_world_begin_copy(&r, EMPTY, (struct wall_us){0}),
+                      120ll * SECOND_US);
+    repair_world_only(&r, 3);
+    for (int a = 0; a < 4; a++)
+        repair_world_query(&r, 0, "INSERT INTO k.t (a, b) VALUES (%d, %d)", a, 4 * ROWS);
+    repair_world_heal(&r);
+    repair_world_advance(&r, 60 * SECOND_US);
+    r.repair_bytes = 0;
+    began.us = knows_the_first ? began.us : 0;
+    finish(&r, repair_world_begin_copy(&r, EMPTY, began));
+    return r.repair_bytes;
+}
+
+static void test_a_later_pass_compares_what_was_written_since_the_first(void **state)
+{
+    (void)state;
+    assert_in_range(bytes_of_second_pass(true), 1, bytes_of_second_pass(false) / 2);
 }
 
 static void test_progress_rises_with_the_pieces(void **state)
@@ -141,6 +171,7 @@ int main(void)
         cmocka_unit_test(test_older_nodes_are_not_asked),
         cmocka_unit_test(test_the_coordinator_can_disable_it),
         cmocka_unit_test(test_streaming_repeats_only_the_piece_that_failed),
+        cmocka_unit_test(test_a_later_pass_compares_what_was_written_since_the_first),
         cmocka_unit_test(test_progress_rises_with_the_pieces),
         cmocka_unit_test(test_a_malformed_grid_is_refused),
     };

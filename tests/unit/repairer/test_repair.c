@@ -584,7 +584,7 @@ static void test_joins_while_tables_go(void **state)
         r.joins = true;
         repair_world_views(&r, false);
         r.mute_repair[0] = r.mute_repair[1] = true;
-        uint32_t number = repair_world_begin_copy(&r, 2);
+        uint32_t number = repair_world_begin_copy(&r, 2, (struct wall_us){0});
         repair_world_advance(&r, 100000);
         changes[i](&r, number);
         repair_world_answer_muted(&r, 2, ERR_BUSY);

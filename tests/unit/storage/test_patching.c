@@ -304,7 +304,7 @@ static void test_a_dictionary_is_salvaged(void **state)
         struct tree_position at = {0};
         struct buf out = {0};
         assert_int_equal(store_tree_entries(w.node.store, table_of(&w), (struct token){0},
-                                            TOKEN_MAX, 0, ALL_ENTRIES, 1000, &at, &out,
+                                            TOKEN_MAX, 0, ALL_ENTRIES, 7, 1000, &at, &out,
                                             &(bool){false}),
                          ERR_CORRUPT);
         tree_position_free(&at);

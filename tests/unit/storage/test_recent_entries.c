@@ -81,7 +81,7 @@ static struct found find(struct twins *w, int i, const struct token range[2], st
     for (bool more = true; more; f.calls++) {
         struct buf chunk = {0};
         struct tree_entry e;
-        check_ok(store_tree_entries(s, w->tables[i], range[0], range[1], INT64_MIN, recent, step,
+        check_ok(store_tree_entries(s, w->tables[i], range[0], range[1], INT64_MIN, recent, 7, step,
                                     &pos, &chunk, &more),
                  NULL, "entries");
         struct tree_entry_iter it = {.cur = cur_of(buf_bytes(&chunk))};
@@ -158,7 +158,7 @@ static uint64_t work_of_search(struct twins *w, struct recency recent)
     struct buf out = {0};
     bool more;
     check_ok(store_tree_entries(w->nodes[0].store, w->tables[0], TOKEN_MIN, TOKEN_MAX, INT64_MIN,
-                                recent, SIZE_MAX, &pos, &out, &more),
+                                recent, 7, SIZE_MAX, &pos, &out, &more),
              NULL, "entries");
     uint64_t work = more ? UINT64_MAX : pos.work;
     tree_position_free(&pos);

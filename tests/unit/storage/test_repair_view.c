@@ -28,7 +28,7 @@ static void entries_of(struct node *n, const struct table *t, int64_t horizon_s,
 {
     struct tree_position pos = {0};
     for (bool more = true; more;)
-        check_ok(store_tree_entries(n->store, t, TOKEN_MIN, TOKEN_MAX, horizon_s, ALL_ENTRIES,
+        check_ok(store_tree_entries(n->store, t, TOKEN_MIN, TOKEN_MAX, horizon_s, ALL_ENTRIES, 7,
                                     bytes_max, &pos, out, &more),
                  NULL, "entries");
     tree_position_free(&pos);
@@ -464,11 +464,69 @@ static void test_deletions_reach_what_damage_has_collected(void **state)
     run_damage(FORM_SMALL_BLOCKS, CHECKS | DELETES);
 }
 
+static void delete_range(struct node *n, const struct table *t, const char *lower,
+                         const char *upper)
+{
+    struct buf ops = {0};
+    op_put_range_tombstone(&ops, bytes_str(lower), bytes_str(upper),
+                           (struct deletion){60, 1700000000});
+    check_ok(node_write(n, t, bytes_str("pk"), &ops), NULL, "write");
+    buf_free(&ops);
+    node_flush(n);
+}
+
+/* Lists [c, d) and [e, f) with a flush of another range between them. Returns whether the rest of
+ * the list has [e, f), or an entry that makes the session compare again. */
+static bool lists_the_rest(const char *lower, const char *upper, bool *reports_change)
+{
+    enum { SALT = 7 };
+    struct node n;
+    struct tree_position pos = {0};
+    struct buf out = {0};
+    struct tree_entry e;
+    bool more = true, has_rest = false;
+    node_init(&n, 8 << 20);
+    const struct table *t = node_table(&n, "t", NULL, NULL);
+    delete_range(&n, t, "c", "d");
+    delete_range(&n, t, "e", "f");
+    *reports_change = false;
+    for (int call = 0; more; call++) {
+        if (call == 1)
+            delete_range(&n, t, lower, upper);
+        out.n = 0;
+        check_ok(store_tree_entries(n.store, t, TOKEN_MIN, TOKEN_MAX, INT64_MIN, ALL_ENTRIES, SALT,
+                                    1, &pos, &out, &more),
+                 NULL, "entries");
+        for (struct tree_entry_iter it = {.cur = cur_of(buf_bytes(&out))};
+             tree_entry_next(&it, &e);) {
+            has_rest |= bytes_equal_str(e.ck, "e");
+            *reports_change |= e.hash == SALT;
+        }
+    }
+    tree_position_free(&pos);
+    buf_free(&out);
+    node_free(&n);
+    return has_rest;
+}
+
+static void test_a_list_reports_range_tombstones_that_merge_between_chunks(void **state)
+{
+    (void)state;
+    bool reports_change;
+    assert_true(lists_the_rest("x", "y", &reports_change));
+    assert_false(reports_change);
+    assert_false(lists_the_rest("d", "e", &reports_change));
+    assert_true(reports_change);
+    assert_false(lists_the_rest("a", "e", &reports_change));
+    assert_true(reports_change);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_pieces),
         cmocka_unit_test(test_entries),
+        cmocka_unit_test(test_a_list_reports_range_tombstones_that_merge_between_chunks),
         cmocka_unit_test(test_rows),
         cmocka_unit_test(test_mutations),
         cmocka_unit_test(test_mutations_of_damage),

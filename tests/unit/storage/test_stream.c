@@ -163,7 +163,7 @@ static void assert_same(struct node *n, struct node *m, int64_t horizon_s)
         struct tree_position pos = {0}, at = {0};
         for (bool more = true; more;)
             check_ok(store_tree_entries(s, table_of(both[i]), TOKEN_MIN, TOKEN_MAX, horizon_s,
-                                        ALL_ENTRIES, SIZE_MAX, &pos, &entries[i], &more),
+                                        ALL_ENTRIES, 7, SIZE_MAX, &pos, &entries[i], &more),
                      NULL, "entries");
         for (bool more = true; more;)
             check_ok(store_tree_sums(s, table_of(both[i]), (struct token[]){TOKEN_MIN, TOKEN_MAX},
