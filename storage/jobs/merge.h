@@ -63,7 +63,7 @@ void merge_position_copy(struct merge_position *to, const struct merge_position 
  * bounds what LMDB's memory grows to: 4 MiB a shard. */
 enum { WORK_BYTES = 200, TXN_PAGES_MAX = 1024 };
 /* False if the transaction is to end with the partition or row in hand: it has used up work_max, in
- * entries looked at and bytes put, or its pages. */
+ * entries looked at and bytes put, or its pages. It may also yield the core to other threads. */
 bool merge_has_room(const struct level_writer *w, uint64_t work, uint64_t work_max);
 
 /* Merges p into the level. It stops when there is no room any more; then *done is false, and pos

@@ -364,7 +364,7 @@ struct bytes kv_checked_as(struct kv_txn *t, uint32_t slot, struct bytes key, st
         return value;
     if (__builtin_expect(value.n > f->page_bytes, 0))
         kv_ahead_whole_value(t, value);
-    if (kv_version_is_current(f, page, value, version))
+    if (kv_value_is_current(f, page, value, KV_TREE_SLOT, version))
         return value;
     /* A very large transaction writes some of its pages before it commits. */
     err_t err = t->is_writer ? kv_get_committed(t, slot, key, &committed) : ERR_CORRUPT;

@@ -99,7 +99,7 @@ err_t kv_guard_read(struct kv_txn *t, uint32_t slot, struct bytes key)
 static int repair_header(struct kv_env *e, uint64_t number, struct bytes value)
 {
     struct kv_file *f = &e->file;
-    if (kv_value_is_current(f, number, value, KV_TREE_SLOT))
+    if (kv_value_is_current(f, number, value, KV_TREE_SLOT, NULL))
         return 0;
     if (kv_sums_get(&f->sums, number) == KV_SUM_UNKNOWN) {
         kv_condemn(e);

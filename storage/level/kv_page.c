@@ -136,8 +136,8 @@ const uint8_t *kv_page_check_now(struct kv_file *f, uint64_t number, enum kv_pag
     return page;
 }
 
-static bool is_current(struct kv_file *f, uint64_t number, struct bytes value,
-                       enum kv_tree_kind kind, const uint32_t *version)
+bool kv_value_is_current(struct kv_file *f, uint64_t number, struct bytes value,
+                         enum kv_tree_kind kind, const uint32_t *version)
 {
     const uint8_t *page = value.p - KV_PAGE_HEAD;
     uint32_t expected = kv_sums_get(&f->sums, number);
@@ -157,18 +157,6 @@ static bool is_current(struct kv_file *f, uint64_t number, struct bytes value,
     if (kind == KV_TREE_FREE)
         mark_checked(f, number);
     return true;
-}
-
-bool kv_value_is_current(struct kv_file *f, uint64_t number, struct bytes value,
-                         enum kv_tree_kind kind)
-{
-    return is_current(f, number, value, kind, NULL);
-}
-
-bool kv_version_is_current(struct kv_file *f, uint64_t number, struct bytes value,
-                           const uint32_t *version)
-{
-    return is_current(f, number, value, KV_TREE_SLOT, version);
 }
 
 void kv_page_forget(struct kv_file *f, uint64_t number)

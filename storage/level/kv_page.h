@@ -144,12 +144,10 @@ static inline const uint8_t *kv_page_checked(struct kv_file *f, uint64_t number,
     }
     return kv_page_check_now(f, number, flags, kind);
 }
-/* True if a value that begins in that overflow page is the version that was written last. */
+/* True if a value that begins in that overflow page is the version that was written last.
+ * version is NULL, or the value_version() of a slot's value if the caller has it already. */
 bool kv_value_is_current(struct kv_file *f, uint64_t number, struct bytes value,
-                         enum kv_tree_kind kind);
-/* Does the same for a slot's value. version is its value_version(), or NULL. */
-bool kv_version_is_current(struct kv_file *f, uint64_t number, struct bytes value,
-                           const uint32_t *version);
+                         enum kv_tree_kind kind, const uint32_t *version);
 
 /* Has one page, or all, checked again before the next use. */
 void kv_page_forget(struct kv_file *f, uint64_t number);

@@ -51,7 +51,7 @@ struct kv_tree kv_sealed_free(const struct kv_env *e)
 bool kv_walk_checks_free(struct kv_walk *w, uint64_t number, struct bytes value,
                          enum kv_tree_kind kind)
 {
-    return kv_value_is_current(w->file, number, value, kind) &&
+    return kv_value_is_current(w->file, number, value, kind, NULL) &&
            kv_u64(value.p) < value.n / sizeof(uint64_t);
 }
 

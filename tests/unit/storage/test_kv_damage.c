@@ -255,7 +255,7 @@ static const uint8_t *on_page(struct kv_walk *w, uint64_t number, enum kv_page_f
 static bool on_value(struct kv_walk *w, uint64_t number, struct bytes value, enum kv_tree_kind kind)
 {
     count_page(w, number, kind == KV_TREE_FREE ? OF_FREE : OF_VALUE);
-    return kv_value_is_current(w->file, number, value, kind);
+    return kv_value_is_current(w->file, number, value, kind, NULL);
 }
 
 /* All pages must pass their checks. */
