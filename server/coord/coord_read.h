@@ -23,6 +23,8 @@ struct coord_sink {
     /* The chunks of a scan may come in any order: those of one shard in order, a partition perhaps
      * in several, others between them. */
     bool any_order;
+    /* Optional. Returns how many more bytes of rows are useful. */
+    size_t (*bytes_wanted)(void *ctx);
 };
 
 static inline bool table_has_read_repair(const struct table *t)

@@ -5,16 +5,18 @@
  * in it which token begins; the stream whose next partition comes first is consumed up to where
  * another stream's begins, without copying and without taking it apart. A shard whose chunk is used
  * up is asked for the next one. A chunk may end with the mark of a large partition that was left
- * out, which is asked for when it comes first. Of many keys a window is read at once and consumed
- * in their order. A sink to which the order is all the same (COUNT) takes chunks as they come, and
- * every shard works on its next one at once. */
+ * out, which is asked for when it comes first. A scan that is inside a partition reads the rest of
+ * it from that shard alone, because that may be all that the sink wants. Of many keys a window is
+ * read at once and consumed in their order. A sink to which the order is all the same (COUNT) takes
+ * chunks as they come, and every shard works on its next one at once. */
 #include "server/coord/read_priv.h"
 
+#include "cql/base/order.h"
 #include "cql/data/bucket.h"
 #include "server/coord/outcome.h"
 #include "server/coord/window.h"
 
-enum { POSITION_ARENA_BYTES = 512, SPARES_BYTES_MAX = 256 * 1024 };
+enum { POSITION_ARENA_BYTES = 512, SPARES_BYTES_MAX = 256 * 1024, STREAM_BYTES_MIN = 2048 };
 
 struct stream {
     struct message_read message;
@@ -44,6 +46,7 @@ struct coord_read {
     size_t key, first_key, next_key;
     size_t held; /* bytes of buffers that came with chunks */
     struct stream *streams;
+    struct stream *inside; /* NULL, or the stream that reads the rest of a partition alone */
     uint16_t streams_count, out_count;
     const struct read_position *goes_on; /* see read_local_goes_on() */
     bool fed;                            /* the sink has something */
@@ -105,15 +108,31 @@ static void allow_cut(const struct coord_read *r, struct stream *s, uint16_t to)
         p->set && !p->partition_done && topology_shard(r->topology, token_of_key(p->pk)) == to;
 }
 
+/* is_shared: the other streams are expected to give as much. A read with tombstones keeps the full
+ * size, which also bounds its dead rows: smaller chunks would end among these, and the tombstones
+ * that are then read again would count twice against their limit. */
+static size_t bytes_of_stream(const struct coord_read *r, bool is_shared)
+{
+    const struct coord_sink *sink = &r->o.sink;
+    size_t most = r->streams_count == 1 ? CHUNK_BYTES_MAX : SHARED_CHUNK_BYTES_MAX;
+    if (sink->bytes_wanted == NULL || r->o.command->with_tombstones)
+        return most;
+    size_t wanted = sink->bytes_wanted(sink->ctx);
+    if (is_shared)
+        wanted = wanted / r->streams_count * 5 / 4;
+    return wanted < STREAM_BYTES_MIN ? STREAM_BYTES_MIN : min_u64(wanted, most);
+}
+
 static void send_stream(struct coord_read *r, struct stream *s, uint16_t to,
                         struct message_queue *out)
 {
     uint32_t wanted = r->o.sink.rows_wanted(r->o.sink.ctx), n = r->streams_count;
     bool whole_answer =
         n == 1 || r->o.sink.any_order || (!r->o.command->is_range && s == key_stream(r, r->key));
-    if (!whole_answer && wanted < UINT32_MAX)
+    bool is_shared = !whole_answer && s != r->inside;
+    if (is_shared && wanted < UINT32_MAX)
         wanted = read_share(wanted, n, 2);
-    s->message.is_awaited_alone = !whole_answer && r->fed;
+    s->message.is_awaited_alone = !whole_answer && r->fed && r->out_count == 0;
     s->message.head = (struct message){.sender = r->o.sender,
                                        .part = r,
                                        .from = r->self,
@@ -127,9 +146,9 @@ static void send_stream(struct coord_read *r, struct stream *s, uint16_t to,
     s->message.command = &s->command;
     s->message.budget = (struct read_budget){
         .rows_max = wanted < CHUNK_ROWS_MAX ? wanted : CHUNK_ROWS_MAX,
-        .bytes_max = n == 1 ? CHUNK_BYTES_MAX : SHARED_CHUNK_BYTES_MAX,
+        .bytes_max = bytes_of_stream(r, is_shared),
         .scanned_max = s->command.with_tombstones ? CHUNK_SCANNED_MAX : LOCAL_CHUNK_SCANNED_MAX,
-        .marks = r->o.command->is_range && !whole_answer ? &s->message.marks : NULL};
+        .marks = r->o.command->is_range && is_shared ? &s->message.marks : NULL};
     if (__builtin_expect(r->o.whole.rows_max != 0, 0)) {
         s->message.budget = read_whole_budget(&r->o.whole, false);
         s->message.is_of_now = r->o.whole.agreed_s != 0;
@@ -205,6 +224,43 @@ static void send_key(struct coord_read *r, size_t key, struct message_queue *out
             s->command = read_command_in_key(&s->command);
     }
     send_stream(r, s, owner(r, r->o.command->keys[key]), out);
+}
+
+static bool is_empty(const struct stream *s)
+{
+    return s->mark == s->marks_count;
+}
+
+/* True if its shard must be asked before anything more can be consumed. */
+static bool is_used_up(const struct stream *s)
+{
+    return is_empty(s) && !s->knows_next && !s->done;
+}
+
+static void send_used_up(struct coord_read *r, struct message_queue *out)
+{
+    for (struct stream *s = r->streams; s < r->streams + r->streams_count; s++)
+        if (is_used_up(s))
+            send_stream(r, s, shard_of(r, s), out);
+}
+
+/* If a merging scan at position p is inside a partition, asks that partition's shard for the rest
+ * of its token, and returns true. No message may be out. */
+static bool send_inside(struct coord_read *r, const struct read_position *p,
+                        struct message_queue *out)
+{
+    const struct read_command *c = r->o.command;
+    if (!p->set || p->partition_done || (p->rows_begun && c->table->ck_count == 0) ||
+        r->streams_count == 1 || r->o.sink.any_order || (c->find && c->find->near))
+        return false;
+    struct token t = token_of_key(p->pk);
+    if (t.value <= c->start.value || t.value >= c->end.value)
+        return false;
+    r->inside = &r->streams[topology_shard(r->topology, t)];
+    r->inside->command.end = t;
+    r->inside->command.end_exclusive = false;
+    send_stream(r, r->inside, shard_of(r, r->inside), out);
+    return true;
 }
 
 /* The index of the first key to be read. *inside: its partition is begun already. */
@@ -313,8 +369,9 @@ struct coord_read *read_start_local(const struct coord_read_options *o, struct m
         struct stream *s = &r->streams[i];
         s->command = *command;
         s->message.position = *o->position;
-        send_stream(r, s, shard_of(r, s), out);
     }
+    if (!send_inside(r, o->position, out))
+        send_used_up(r, out);
     return r;
 }
 
@@ -354,17 +411,6 @@ static void feed(struct coord_read *r, struct bytes chunk, bool more)
         r->final_told = true;
     if (err != OK || !want || !more)
         stop(r, err);
-}
-
-static bool is_empty(const struct stream *s)
-{
-    return s->mark == s->marks_count;
-}
-
-/* True if its shard must be asked before anything more can be consumed. */
-static bool is_used_up(const struct stream *s)
-{
-    return is_empty(s) && !s->knows_next && !s->done;
 }
 
 static const struct read_mark *marks(const struct stream *s)
@@ -415,6 +461,13 @@ static struct bytes take_run(struct stream *s, const struct stream *limit)
     return bytes_of(s->message.result.p + m[start].at, end - m[start].at);
 }
 
+/* Asks for more of the stream that comes first. */
+static void send_first(struct coord_read *r, struct stream *s, struct message_queue *out)
+{
+    if (!send_inside(r, &s->message.position, out))
+        send_stream(r, s, shard_of(r, s), out);
+}
+
 /* Consumes as long as every stream that is not done has something to compare. */
 static void merge(struct coord_read *r, struct message_queue *out)
 {
@@ -442,7 +495,7 @@ static void merge(struct coord_read *r, struct message_queue *out)
             return;
         }
         if (is_empty(first)) {
-            send_stream(r, first, shard_of(r, first), out);
+            send_first(r, first, out);
             return;
         }
         /* The only stream left goes on to the end of its chunk at once. */
@@ -451,8 +504,30 @@ static void merge(struct coord_read *r, struct message_queue *out)
         r->goes_on = is_empty(first) && !first->done ? &first->message.position : NULL;
         feed(r, run, others);
         if (!r->stopped && is_used_up(first))
-            send_stream(r, first, shard_of(r, first), out);
+            send_first(r, first, out);
     }
+}
+
+/* Consumes a chunk that send_inside() has asked for. After the last one, the merge continues. */
+static void take_inside(struct coord_read *r, struct message_queue *out)
+{
+    struct stream *s = r->inside;
+    r->goes_on = s->message.more ? &s->message.position : NULL;
+    if (s->message.result.n)
+        feed(r, buf_bytes(&s->message.result), true);
+    if (r->stopped)
+        return;
+    if (s->message.more) {
+        send_stream(r, s, shard_of(r, s), out);
+        return;
+    }
+    struct token passed = s->command.end;
+    s->command = *r->o.command;
+    s->command.start = passed;
+    s->command.start_inclusive = false;
+    s->message.position = (struct read_position){0};
+    r->inside = NULL;
+    send_used_up(r, out);
 }
 
 /* A chunk in whatever order. */
@@ -630,6 +705,8 @@ enum coord_progress coord_read_reply(struct coord_read *r, struct message *m,
             err_t err = OK;
             if (r->o.sink.any_order)
                 take_any(r, s, out);
+            else if (r->inside)
+                take_inside(r, out);
             else if ((err = take_chunk(s)) != OK)
                 stop(r, err);
             else if (is_used_up(s)) /* nothing alive among what was scanned: go on */

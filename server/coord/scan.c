@@ -2,7 +2,8 @@
  *
  * The chunk ends where its budget does, to the live row: what the coordinator merges of several
  * nodes goes no further than the one that got least far. It never ends "behind" a partition of
- * which only a part may have come: a place within it does as well, as nothing is there. */
+ * which only a part may have come: a place within it does as well, as nothing is there. A partition
+ * that its shard returns in several pieces appears once in the chunk. */
 #include "server/coord/scan.h"
 
 #include "cql/base/list.h"
@@ -27,6 +28,8 @@ struct scan {
     bool more;
     /* set once something came; its bytes are in m->arena at the end, in the chunk's before */
     struct read_position end;
+    struct deletion deletion; /* of the chunk's last partition */
+    bool ends_live;           /* the last piece of that ends with a live row */
     err_t err;
 };
 
@@ -90,12 +93,14 @@ static bool is_full(const struct scan *x)
     return is_full_at(x, x->m->result.n);
 }
 
-/* Live rows of pk that earlier chunks gave. */
-static uint32_t rows_before(const struct scan *x, struct bytes pk)
+/* Returns the place in pk up to which this chunk or an earlier one has read. */
+static struct read_position place_in(const struct scan *x, struct bytes pk)
 {
-    const struct read_position *from = &x->m->position;
-    return from->set && !from->partition_done && bytes_equal(from->pk, pk) ? from->partition_rows
-                                                                           : 0;
+    struct read_position p = x->end.set ? x->end : x->m->position;
+    if (!p.set || p.partition_done || !bytes_equal(p.pk, pk))
+        p = (struct read_position){.set = true};
+    p.pk = pk;
+    return p;
 }
 
 /* A partition up to the row that fills the chunk. *cut: rows are left. */
@@ -107,17 +112,15 @@ static err_t measure(struct scan *x, struct bytes pk, struct cur *ops, struct re
     size_t bytes = x->m->result.n;
     bool any_row = false, any_live = false;
     *cut = false;
-    *end = (struct read_position){.set = true, .pk = pk, .partition_rows = rows_before(x, pk)};
-    /* The last chunk ended in it. */
-    const struct read_position *from = &x->m->position;
-    if (from->set && !from->partition_done && bytes_equal(from->pk, pk)) {
-        end->rows_begun = from->rows_begun;
-        end->ck = from->ck;
-    }
+    *end = place_in(x, pk);
+    x->deletion = DELETION_NONE;
+    x->ends_live = false;
     for (const uint8_t *at = ops->p;; at = ops->p) {
         TRY(cur_at_end(ops) ? ERR_CORRUPT : op_next(ops, &op));
         if (op.kind == OP_END)
             break;
+        if (op.kind == OP_PARTITION_DELETION)
+            x->deletion = op.deletion;
         bool is_live = true;
         if ((op.kind == OP_ROW || op.kind == OP_STATIC_ROW) && c->with_tombstones)
             TRY(row_is_live(op.body, c->now_s, &is_live));
@@ -129,6 +132,7 @@ static err_t measure(struct scan *x, struct bytes pk, struct cur *ops, struct re
         if (op.kind == OP_ROW) {
             any_row = end->rows_begun = true;
             end->ck = op.ck;
+            x->ends_live = is_live;
             end->partition_rows += is_live;
             x->rows += is_live;
             x->live_bytes += is_live ? op.ck.n + op.body.n : 0;
@@ -148,6 +152,29 @@ static const struct read_position *shard_goes_on_in(const struct scan *x, struct
     return p && !p->partition_done && bytes_equal(p->pk, pk) ? p : NULL;
 }
 
+/* Returns where the rows begin in a further piece of the chunk's last partition, or NULL if the
+ * piece has tombstones that the chunk lacks. Those would have to stand before the earlier rows. */
+static const uint8_t *rows_to_append(const struct scan *x, struct cur ops)
+{
+    for (struct op op;;) {
+        const uint8_t *at = ops.p;
+        if (op_next(&ops, &op) != OK)
+            return NULL;
+        if (op.kind == OP_ROW || op.kind == OP_END)
+            return at;
+        if (op.kind != OP_PARTITION_DELETION || !deletion_equal(op.deletion, x->deletion))
+            return NULL;
+    }
+}
+
+/* Joins the piece at an offset of the result to the piece before it, by removing the OP_END of that
+ * one and the head of this one. */
+static void join_pieces(struct buf *result, size_t at, size_t head_bytes)
+{
+    memmove(result->p + at - 1, result->p + at + head_bytes, result->n - at - head_bytes);
+    result->n -= 1 + head_bytes;
+}
+
 static err_t consume(void *ctx, struct bytes result, bool more, bool *want_more)
 {
     struct scan *x = ctx;
@@ -155,33 +182,39 @@ static err_t consume(void *ctx, struct bytes result, bool more, bool *want_more)
     struct bytes pk;
     struct cur ops;
     const uint8_t *from = it.cur.p;
-    bool cut = false, again = false;
+    bool cut = false;
     while (!cut && !(x->end.set && is_full(x)) && result_next(&it, &pk, &ops)) {
         struct read_position end;
         const struct read_position *goes_on;
-        /* Another piece of the last partition is for the next chunk: its tombstones would stand
-         * behind the rows of the first. */
-        again = x->end.set && bytes_equal(x->end.pk, pk);
-        if (again)
+        const uint8_t *rows = NULL;
+        if (x->end.set && bytes_equal(x->end.pk, pk) &&
+            (x->end.partition_done || (rows = rows_to_append(x, ops)) == NULL)) {
+            cut = true;
             break;
+        }
         TRY(measure(x, pk, &ops, &end, &cut));
         if (cut)
             TRY(result_skip(&it, &ops));
         else
             result_leave(&it, &ops);
         struct bytes slice = bytes_of(from, (size_t)(it.cur.p - from));
+        size_t at = x->m->result.n;
         if (cut)
             TRY(result_cut(slice, x->m->command, &end, &x->m->result));
         else
             buf_put_bytes(&x->m->result, slice);
+        if (rows)
+            join_pieces(&x->m->result, at, (size_t)(rows - from));
         from = it.cur.p;
         bool another = !cut && !cur_at_end(&it.cur);
         if (another) { /* it came to its end */
             end.partition_done = true;
             end.partition_rows = 0;
         } else if (!cut && !end.partition_done && (goes_on = shard_goes_on_in(x, pk)) != NULL) {
-            end = *goes_on; /* behind the last row, perhaps: tombstones lead on, too */
-            again = true;
+            /* A shard that does not stop at a live row has met too many tombstones. The chunk
+             * ends there, so that the coordinator sees progress. */
+            cut = !x->ends_live || !bytes_equal(goes_on->ck, end.ck);
+            end = *goes_on;
         }
         end.pk = arena_dup(&x->arena, end.pk);
         end.ck = arena_dup(&x->arena, end.ck);
@@ -189,12 +222,18 @@ static err_t consume(void *ctx, struct bytes result, bool more, bool *want_more)
     }
     if (it.cur.bad)
         return ERR_CORRUPT;
-    x->more = more || cut || again || !cur_at_end(&it.cur);
-    if (cut || again || (x->end.set && is_full(x)))
+    x->more = more || cut || !cur_at_end(&it.cur);
+    if (cut || (x->end.set && is_full(x)))
         *want_more = false;
     if (x->m->head.deadline.us && x->owner->env->now.mono.us >= x->m->head.deadline.us)
         return ERR_TIMED_OUT;
     return OK;
+}
+
+static size_t bytes_wanted(void *ctx)
+{
+    const struct scan *x = ctx;
+    return is_full(x) ? 0 : x->m->budget.bytes_max - x->live_bytes;
 }
 
 static uint32_t rows_wanted(void *ctx)
@@ -235,20 +274,22 @@ static void begin(struct scans *s, struct message_read *m)
     x->live_bytes = 0;
     x->more = false;
     x->end = (struct read_position){0};
-    struct coord_read_options o = {
-        .env = s->env,
-        .command = m->command,
-        .position = &m->position,
-        .any_tombstones = m->budget.scanned_max == UINT32_MAX,
-        .sink = {.ctx = x, .consume = consume, .rows_wanted = rows_wanted},
-        .arena = &x->arena,
-        .sender = &x->sender,
-        .spares = s->spares,
-        .may_be_refused = m->may_be_refused,
-        .role = m->role,
-        .deadline = m->head.deadline,
-        .epoch = m->head.epoch,
-        .load = &m->load};
+    struct coord_read_options o = {.env = s->env,
+                                   .command = m->command,
+                                   .position = &m->position,
+                                   .any_tombstones = m->budget.scanned_max == UINT32_MAX,
+                                   .sink = {.ctx = x,
+                                            .consume = consume,
+                                            .rows_wanted = rows_wanted,
+                                            .bytes_wanted = bytes_wanted},
+                                   .arena = &x->arena,
+                                   .sender = &x->sender,
+                                   .spares = s->spares,
+                                   .may_be_refused = m->may_be_refused,
+                                   .role = m->role,
+                                   .deadline = m->head.deadline,
+                                   .epoch = m->head.epoch,
+                                   .load = &m->load};
     x->read = read_start_local(&o, s->out);
     if (coord_read_progress(x->read) == COORD_ENDED)
         end(x, coord_read_err(x->read, NULL));

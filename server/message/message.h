@@ -240,8 +240,7 @@ struct message_read {
     bool may_be_refused;
     /* Whose share of the time it counts against (shard/gate.h): a role's id, or ROLE_NOBODY. */
     uint32_t role;
-    /* Its scan holds a chunk of every other shard, and waits for this one. Not sent to other
-     * nodes. */
+    /* Its scan has begun, and waits for this message only. Not sent to other nodes. */
     bool is_awaited_alone;
     /* 0, or the chunk may be read ahead of its use, and is cut or refused if it has more bytes: see
      * coord_read_limit_ahead(). Other nodes accept the limit only for a key, and only with

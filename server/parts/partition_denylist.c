@@ -207,7 +207,7 @@ static void begin_read(struct partition_denylist *d)
                                    .cl = d->o.cl,
                                    .command = &d->command,
                                    .position = &start,
-                                   .sink = {d, consume, rows_wanted, false},
+                                   .sink = {d, consume, rows_wanted, false, NULL},
                                    .deadline = {s->host.now.mono.us + WAIT_US},
                                    .arena = &d->arena,
                                    .sender = &d->sender,

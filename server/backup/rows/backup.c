@@ -359,7 +359,7 @@ static void begin_read(struct task *t)
                                    .keeps_tombstones = x->keeps_tombstones,
                                    .command = &t->command,
                                    .position = &t->position,
-                                   .sink = {t, consume, rows_wanted, false},
+                                   .sink = {t, consume, rows_wanted, false, NULL},
                                    .deadline = {s->host.now.mono.us + WAIT_US},
                                    .arena = &t->arena,
                                    .sender = &t->sender,

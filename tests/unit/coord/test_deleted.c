@@ -165,7 +165,7 @@ static uint32_t trips_past(struct world *w, enum shape shape, uint32_t last)
                                    .cl = CL_ALL,
                                    .command = &c,
                                    .position = &start,
-                                   .sink = {w, consume, rows_wanted, false},
+                                   .sink = {w, consume, rows_wanted, false, NULL},
                                    .deadline = {w->env.now.mono.us + 5000000},
                                    .arena = &w->arena,
                                    .sender = &asker,

@@ -96,7 +96,8 @@ static void find_position(const struct world *w, const struct read_position *pos
 static bool serves(const struct world *w, const struct message_read *m, const struct partition *p)
 {
     if (m->command->is_range)
-        return topology_shard(&w->topology, p->token) == m->head.to;
+        return topology_shard(&w->topology, p->token) == m->head.to &&
+               p->token.value > m->command->start.value && p->token.value <= m->command->end.value;
     assert_int_equal(m->command->keys_count, 1);
     return bytes_equal(m->command->keys[0], key_of(p));
 }
@@ -190,7 +191,7 @@ static uint32_t rows_wanted(void *ctx)
 static struct coord_read *start(struct world *w, const struct read_command *c,
                                 const struct read_position *position, bool local)
 {
-    struct coord_sink sink = {w, consume, rows_wanted, w->any_order};
+    struct coord_sink sink = {w, consume, rows_wanted, w->any_order, NULL};
     static struct view alone = {.members_count = 1};
     w->env = (struct coord_env){.self = SELF, .topology = &w->topology, .view = &alone};
     struct coord_read_options o = {.env = &w->env,
@@ -261,7 +262,7 @@ static void expect_scan(const struct world *w, uint32_t partition, uint32_t row,
     assert_int_equal(at, w->seen.n);
 }
 
-static const struct table table;
+static const struct table table = {.ck_count = 1};
 
 static const struct read_command scan = {
     .table = &table, .is_range = true, .start = {INT64_MIN}, .end = {INT64_MAX}};
@@ -360,6 +361,26 @@ static void test_scan_from_position(void **state)
 
 /* Keys in the order given, each asked of its own shard, many at once; keys without a partition are
  * no harm. */
+static void test_scan_inside_a_partition_asks_one_shard(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 30; seed++) {
+        struct world w;
+        world_init(&w, seed);
+        struct partition *p = &w.partitions[seed];
+        uint8_t ck = 3;
+        struct read_position position = {
+            .set = true, .pk = key_of(p), .rows_begun = true, .ck = bytes_of(&ck, 1)};
+        p->rows = 200;
+        w.whole = true;
+        w.wanted = 100;
+        run(&w, start(&w, &scan, &position, false), OK);
+        expect_scan(&w, (uint32_t)seed, ck + 1u, 100);
+        assert_int_equal(w.messages, 1);
+        world_free(&w);
+    }
+}
+
 static void test_keys(void **state)
 {
     (void)state;
@@ -558,6 +579,7 @@ int main(void)
         cmocka_unit_test(test_scan_in_any_order),
         cmocka_unit_test(test_scan_with_limit),
         cmocka_unit_test(test_scan_from_position),
+        cmocka_unit_test(test_scan_inside_a_partition_asks_one_shard),
         cmocka_unit_test(test_keys),
         cmocka_unit_test(test_late_failure),
         cmocka_unit_test(test_no_keys),

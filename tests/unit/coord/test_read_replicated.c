@@ -238,7 +238,7 @@ static struct coord_read *start(struct world *w, uint16_t cl, const struct read_
                   .can_ask = in_one_chunk,
                   .is_unvoted = is_unvoted,
                   .decided = {.is_known = true, .us = 1, .proposer = 1}},
-        .sink = {w, consume, rows_wanted, w->any_order},
+        .sink = {w, consume, rows_wanted, w->any_order, NULL},
         .deadline = {w->env.now.mono.us + 60000000},
         .arena = &w->arena,
         .sender = &asker,
