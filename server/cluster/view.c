@@ -239,7 +239,7 @@ static void copy_member(struct view *v, uint32_t i, const struct member *m, stru
 
 static void copy_members(struct view *v, const struct view_input *in, const struct place *order)
 {
-    struct bytes local_dc = BYTES_NULL;
+    struct bytes local_dc = in->local_dc;
     v->self = UINT32_MAX;
     for (uint32_t i = 0; i < in->members_count; i++)
         if (uuid_equal(&in->members[order[i].at].host_id, &in->self)) {

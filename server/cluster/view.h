@@ -212,6 +212,7 @@ struct view_input {
     struct access *access;
     struct streams *streams;
     struct uuid cluster_id, self;
+    struct bytes local_dc; /* counts while this node is not a member */
     uint32_t features;
     const struct member *members; /* in any order */
     /* The tokens of each member. */

@@ -280,6 +280,7 @@ static struct view *view_of(struct control *c, const struct changes *q, bool bot
     const struct metadata_state *s = metadata_current(c->metadata);
     struct listed l = list_members(c, q, both, a);
     struct view_input in = {.self = c->node->host_id,
+                            .local_dc = c->node->topology.local_dc,
                             .before = before,
                             .epoch = s->epoch,
                             .schema = s->schema,

@@ -77,6 +77,20 @@ def test_a_series_arrives_packed(make_cluster, shards):
     assert answers(cluster, second) == expected
 
 
+@pytest.mark.slow
+def test_a_stream_within_a_datacenter_is_not_compressed(make_cluster):
+    cluster, first, second = start_first(make_cluster, 'shards=2')
+    c = cluster.wire(first)
+    c.query("CREATE KEYSPACE ks WITH replication = "
+            "{'class': 'SimpleStrategy', 'replication_factor': 2}")
+    c.query("CREATE TABLE ks.t (k int PRIMARY KEY, v blob) WITH compression = {'enabled': false}")
+    insert = c.prepare('INSERT INTO ks.t (k, v) VALUES (?, ?)')
+    for k in range(200):
+        c.execute(insert, [int32(k), bytes(10_000)])
+    cluster.start(second)
+    assert total(metrics(first, 7199), 'helenus_internode_bytes_sent_total') > 200 * 10_000
+
+
 @pytest.mark.long
 def test_the_time_left_is_shown(make_cluster):
     cluster, first, second = start_first(make_cluster, 'stream_throughput_outbound=1MiB/s')
