@@ -28,6 +28,7 @@ void join_time_print(double fraction, int64_t left_s, struct buf *out)
                        (long long)((left_s + u->seconds / 2) / u->seconds), u->name);
             return;
         }
-    buf_put_str(out, left_s >= 0 && left_s < LEFT_S_MAX ? "less than 2 minutes left"
-                                                        : "the time left is not known");
+    buf_put_str(out, left_s >= 0 && left_s < LEFT_S_MAX
+                         ? "less than 2 minutes left, and then a comparison with the other replicas"
+                         : "the time left is not known");
 }

@@ -35,9 +35,12 @@ static void test_texts(void **state)
     static const struct {
         int64_t left_s;
         const char *text;
-    } cases[] = {{-1, "the time left is not known"}, {INT64_MAX, "the time left is not known"},
-                 {119, "less than 2 minutes left"},  {5400, "about 90 minutes left"},
-                 {17000, "about 5 hours left"},      {260000, "about 3 days left"}};
+    } cases[] = {{-1, "the time left is not known"},
+                 {INT64_MAX, "the time left is not known"},
+                 {119, "less than 2 minutes left, and then a comparison with the other replicas"},
+                 {5400, "about 90 minutes left"},
+                 {17000, "about 5 hours left"},
+                 {260000, "about 3 days left"}};
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct buf got = {0}, expected = {0};
         join_time_print(0.375, cases[i].left_s, &got);
