@@ -251,15 +251,16 @@ static err_t learn(struct search *x, const struct read_position *behind, bool mo
         to = next_key(x, x->last);
     else if (more && !x->has_ended)
         to = key_behind(&x->scratch, behind);
-    x->work += x->taken * WORK_OF_ROW;
     *known = vectors_learn(&x->store->vectors, x->list, buf_bytes(&x->at), to, x->last, x->found,
                            x->found_count, x->cmd->now_s);
+    /* Otherwise the caller takes these rows, and needs the chunk's budget to get past them. */
+    x->work += *known ? x->taken * WORK_OF_ROW : 0;
     return OK;
 }
 
-/* Reads rows up to a key one after another. learns: they are known then, if that can be, and
- * nothing else is done. */
-static err_t read_stretch(struct search *x, struct bytes upper, bool learns)
+/* Reads rows up to a key one after another. If room is not 0, it reads so many. They are known
+ * then, if that can be, and nothing else is done. */
+static err_t read_stretch(struct search *x, struct bytes upper, uint32_t room)
 {
     struct read_command cmd = *x->cmd;
     struct read_position position = *x->pos;
@@ -272,9 +273,9 @@ static err_t read_stretch(struct search *x, struct bytes upper, bool learns)
         cmd.end = token_load(upper.p);
         cmd.end_exclusive = upper.n == 8;
     }
-    TRY(read_rows(x, &cmd, &position, learns ? VECTORS_ROWS : ROWS_AT_ONCE, &more));
+    TRY(read_rows(x, &cmd, &position, room ? room : ROWS_AT_ONCE, &more));
     x->upper = upper;
-    if (learns) {
+    if (room) {
         TRY(learn(x, &position, more, &known));
         if (known)
             return OK;
@@ -365,7 +366,7 @@ static err_t search_part(struct search *x, const struct vector_part *part)
     if (bytes_compare(upper, buf_bytes(&x->end)) > 0)
         upper = buf_bytes(&x->end);
     if (part->now_s > x->cmd->now_s && !x->near->learns)
-        return read_stretch(x, upper, false);
+        return read_stretch(x, upper, 0);
     if (bytes_compare(buf_bytes(&x->at), buf_bytes(&part->last)) > 0) {
         go_to(x, upper);
         return OK;
@@ -375,7 +376,7 @@ static err_t search_part(struct search *x, const struct vector_part *part)
     x->work += x->near->learns ? WORK_OF_PASSING : part->count;
     if (count * LOOKS_SHARE > part->count) {
         free(keys);
-        return read_stretch(x, upper, false);
+        return read_stretch(x, upper, 0);
     }
     err_t err = OK;
     while (err == OK && i < count && !(i && is_full(x))) {
@@ -433,13 +434,14 @@ static err_t search(struct search *x, bool *more)
             *more = true;
             break;
         }
-        if (x->near->learns && vectors_are_full(&x->store->vectors, x->list))
-            break;
         const struct vector_part *next, *part = vectors_part(x->list, buf_bytes(&x->at), &next);
+        uint32_t room = part ? 0 : vectors_make_room(&x->store->vectors, x->list);
+        if (x->near->learns && !part && room == 0)
+            break;
         struct bytes upper = buf_bytes(&x->end);
         if (next && bytes_compare(buf_bytes(&next->from), upper) < 0)
             upper = buf_bytes(&next->from);
-        err_t err = part ? search_part(x, part) : read_stretch(x, upper, true);
+        err_t err = part ? search_part(x, part) : read_stretch(x, upper, room);
         /* Each row may be on another cold page, so the chunk ends with what it has. */
         if ((*more = err == ERR_WOULD_BLOCK && has_moved(x, &first)))
             break;

@@ -12,14 +12,21 @@
 #define DEVIATION_OF_ROUNDING 0.2887f
 /* A list that was not searched for so long makes room for others. */
 enum { IDLE_S = 600 };
+/* What a row takes besides its code and its key, and a generous estimate of the key. */
+enum { ROW_BYTES = 2 * sizeof(float) + sizeof(uint32_t), USUAL_KEY_BYTES = 52 };
 
 /* --- Memory ----------------------------------------------------------------------------------- */
 
 static size_t part_bytes(const struct vector_list *l, const struct vector_part *p)
 {
     return sizeof *p + p->from.cap + p->to.cap + p->last.cap + p->keys.cap +
-           p->cap * (l->stride + 2 * sizeof(float) + sizeof(uint32_t)) +
-           3 * l->width * sizeof(float);
+           p->cap * (l->stride + ROW_BYTES) + 3 * l->width * sizeof(float);
+}
+
+/* An estimate, with the bounds of the part. */
+static size_t empty_part_bytes(const struct vector_list *l)
+{
+    return 3 * l->width * sizeof(float) + 512;
 }
 
 static void part_free(struct vector_part *p)
@@ -126,9 +133,14 @@ uint64_t vectors_count(const struct vectors *v, uint32_t slot)
     return count;
 }
 
-bool vectors_are_full(const struct vectors *v, const struct vector_list *l)
+uint32_t vectors_make_room(struct vectors *v, const struct vector_list *l)
 {
-    return v->bytes + (size_t)VECTORS_ROWS * (l->stride + 64) > v->bytes_max;
+    size_t row_bytes = l->stride + ROW_BYTES + USUAL_KEY_BYTES;
+    if (has_room(v, l, empty_part_bytes(l) + VECTORS_ROWS * row_bytes))
+        return VECTORS_ROWS;
+    size_t taken = v->bytes + empty_part_bytes(l);
+    size_t rows = taken < v->bytes_max ? (v->bytes_max - taken) / row_bytes : 0;
+    return rows < VECTORS_ROWS_MIN ? 0 : (uint32_t)rows;
 }
 
 /* --- Parts ------------------------------------------------------------------------------------ */
@@ -263,7 +275,7 @@ bool vectors_learn(struct vectors *v, struct vector_list *l, struct bytes from, 
     size_t keys_bytes = 0, at = parts_before(l, from);
     for (size_t i = 0; i < count; i++)
         keys_bytes += rows[i].key.n;
-    if (!has_room(v, l, count * (l->stride + 12) + keys_bytes + 12 * l->width + 512))
+    if (!has_room(v, l, empty_part_bytes(l) + count * (l->stride + ROW_BYTES) + keys_bytes))
         return false;
     struct vector_part *p = part_new(l, count, keys_bytes);
     float *all = xmalloc((count + 1) * (l->width + 1) * sizeof *all), *halves = all;

@@ -75,8 +75,9 @@ void vectors_write(struct vectors *v, struct vector_list *l, struct bytes key, s
 
 /* Returns the number of codes that are in memory for an index. */
 uint64_t vectors_count(const struct vectors *v, uint32_t slot);
-/* True if there is no room for another stretch of the list. */
-bool vectors_are_full(const struct vectors *v, const struct vector_list *l);
+/* Returns how many rows the next stretch of the list may have, or 0 if memory is full. It forgets
+ * idle lists to make room. */
+uint32_t vectors_make_room(struct vectors *v, const struct vector_list *l);
 
 /* The vectors of a stretch that was read; ascending. */
 struct vector_row {

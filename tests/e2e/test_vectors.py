@@ -124,6 +124,28 @@ def test_replicas_that_differ(make_cluster):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize('mib, key_bytes', [(0, 4), (1, 4), (1, 500)])
+def test_a_search_without_memory_reads_each_row_about_once(make_node, mib, key_bytes):
+    rows = 5000 if key_bytes > 4 else 30000
+    node = make_node('--shards=1', f'--vector-index-memory={mib}MiB').start()
+    c, draw = node.connect(), random.Random(1)
+    c.query(KEYSPACE % 1)
+    c.query('CREATE TABLE k.t (p int, c blob, v vector<float, 12>, PRIMARY KEY (p, c))')
+    c.query(INDEXES[0] % 'euclidean')
+    insert = c.prepare('INSERT INTO k.t (p, c, v) VALUES (0, ?, ?)')
+    points = [[i.to_bytes(4, 'big') * (key_bytes // 4),
+               struct.pack('>12f', *(draw.random() for _ in range(12)))] for i in range(rows)]
+    for i in range(0, rows, 50):
+        c.batch([(insert, point) for point in points[i:i + 50]], kind=1)
+    name = 'helenus_table_rows_read_total{keyspace="k",table="t"}'
+    for key, vector in draw.sample(points, 3):
+        before = metric(node, name)
+        assert c.query('SELECT c FROM k.t ORDER BY v ANN OF ? LIMIT 1', [vector]).rows == [[key]]
+        assert metric(node, name) - before < 3 * rows
+    assert known_bytes(node) < (mib + 0.1) * 2 ** 20
+
+
+@pytest.mark.slow
 def test_rows_read_for_a_condition(make_node):
     """A common condition is checked on the nearest rows, and a rare one uses its own index. With
     one shard, the counts do not depend on the timing of threads."""
