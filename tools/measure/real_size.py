@@ -150,6 +150,11 @@ def under_load(c: Course, table: Table, node: Node, name: str) -> Iterator[None]
         step.note = f"p99 of {latency('writes', writes.result())}; {latency('reads', reads.result())}"
 
 
+def idle(c: Course, table: Table, node: Node, name: str) -> None:
+    with under_load(c, table, node, name):
+        time.sleep(6 * WINDOW_S - 1)
+
+
 def wait_until_up(first: Node, count: int) -> None:
     while first.nodetool("status").count("\nUN") != count:
         time.sleep(1)
@@ -164,8 +169,7 @@ def move(c: Course, table: Table, title: str, size: int, is_cassandra: bool) -> 
         table.write(first, rounds, *MANY)
         first.nodetool("flush")
     table.loaded = rounds
-    with under_load(c, table, first, f"{title}: the clients alone"):
-        time.sleep(6 * WINDOW_S - 1)
+    idle(c, table, first, f"{title}: the clients alone")
     if is_cassandra:
         second: Node = CassandraNode(c)
     else:
@@ -174,6 +178,7 @@ def move(c: Course, table: Table, title: str, size: int, is_cassandra: bool) -> 
     with under_load(c, table, first, f"{title}: join"):
         second.start()
         wait_until_up(first, 2)
+    idle(c, table, first, f"{title}: the clients alone, on two nodes")
     with under_load(c, table, first, f"{title}: first repair"):
         first.nodetool("repair", "stress")
     second.crash()
