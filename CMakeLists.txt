@@ -62,7 +62,7 @@ helenus_library(wire       cql/wire          LAYERS types                   LIBR
 helenus_library(tls        cql/tls           LAYERS base                    LIBRARIES crypto)
 helenus_library(plan       cql/plan          LAYERS lang func data access   LIBRARIES pcre2-8 m)
 helenus_library(sstable    cql/sstable       LAYERS data lang wire          LIBRARIES lz4 z zstd xxhash)
-helenus_library(storage    storage           LAYERS data                    LIBRARIES lmdb xxhash lz4 zstd)
+helenus_library(storage    storage           LAYERS data                    LIBRARIES lmdb xxhash lz4 zstd m)
 helenus_library(repair     repair            LAYERS storage)
 helenus_library(cluster    server/cluster    LAYERS data access)
 helenus_library(message    server/message    LAYERS cluster)

@@ -18,6 +18,12 @@ err_t store_state_put_in(struct kv_txn *txn, struct bytes key, struct bytes valu
     return key.n > STATE_KEY_MAX ? ERR_INVALID : level_meta_put(txn, state_key(full, key), value);
 }
 
+err_t store_state_get_in(struct kv_txn *txn, struct bytes key, struct bytes *value)
+{
+    uint8_t full[STATE_KEY_MAX + 1];
+    return key.n > STATE_KEY_MAX ? ERR_INVALID : level_meta_get(txn, state_key(full, key), value);
+}
+
 static err_t put_state(struct kv_txn *txn, const struct store_state *values, size_t count)
 {
     for (size_t i = 0; i < count; i++)
@@ -53,13 +59,10 @@ err_t store_state_put(struct store *s, struct bytes key, struct bytes value)
 
 err_t store_state_get(struct store *s, struct bytes key, struct arena *a, struct bytes *value)
 {
-    uint8_t full[STATE_KEY_MAX + 1];
     struct bytes found;
-    if (key.n > STATE_KEY_MAX)
-        return ERR_INVALID;
     store_reader_reset(s);
     TRY(kv_reader_renew(s->reader));
-    err_t err = level_meta_get(s->reader, state_key(full, key), &found);
+    err_t err = store_state_get_in(s->reader, key, &found);
     if (err == OK)
         *value = arena_dup(a, found);
     else if (err == ERR_CORRUPT)

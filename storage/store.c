@@ -118,7 +118,6 @@ err_t store_open(const struct store_options *o, struct store **out, struct fail 
         s->options.copied_bytes = COPIED_BYTES_DEFAULT;
     if (s->options.piece_bytes == 0)
         s->options.piece_bytes = PIECE_BYTES_DEFAULT;
-    s->vectors.bytes_max = o->vectors_bytes_max;
     s->pool = o->pool;
     s->member = o->shard;
     if (s->pool == NULL) {
@@ -195,7 +194,7 @@ void store_close(struct store *s)
     free(s->keep.tables);
     flush_state_free(s->flush);
     purge_state_free(s->purge);
-    index_state_free(s->indexes);
+    store_indexes_close(s);
     free(s->room);
     memtable_free(s->active);
     if (s->frozen)
@@ -211,7 +210,6 @@ void store_close(struct store *s)
     table_counters_free(&s->counters);
     large_cut(&s->large, 0);
     free(s->lost);
-    vectors_free(&s->vectors);
     if (s->schema)
         schema_unref(s->schema);
     free(s);

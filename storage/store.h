@@ -61,8 +61,6 @@ struct store_options {
     /* When so much of store_write_copied() has come, it is worth a transaction of its own. Twice as
      * much may wait. 0: 1 MiB. */
     size_t copied_bytes;
-    /* Memory for what searches for the nearest vectors know; 0: they read all rows. */
-    size_t vectors_bytes_max;
     /* About so much of entries is packed together; 0: 2 KiB. */
     size_t piece_bytes;
     /* NULL, or see memtable_take_huge(). */
@@ -380,13 +378,26 @@ bool store_index_is_built(const struct store *s, const struct table *t, uint32_t
  * it anew. Searches read all rows until then. */
 void store_rebuild_index(struct store *s, uint32_t slot);
 /* Returns how many entries an index of this store has for a search, or `most` when there are no
- * fewer, or nobody can tell. For a vector index, it estimates the number of vectors. */
+ * fewer, or nobody can tell. */
 uint32_t store_count_found(struct store *s, const struct table *t, const struct find *f,
                            uint32_t most);
 
 /* Returns about how many rows the store has of a table, rather more: what memtables have of others
  * is counted too. */
 uint64_t store_count_rows(const struct store *s, const struct table *t);
+
+/* --- Vector indexes: see vectors/generation.h --- */
+
+/* Lets flushes store the record with which these indexes survive a restart. Older releases would
+ * not keep it up to date. */
+void store_allow_vector_records(struct store *s);
+/* Advances to the node's newest state, and publishes what holds for the shard. Call it a few times
+ * a second. Returns true if it should be called again within milliseconds. */
+bool store_follow_vectors(struct store *s);
+/* Returns the newest sets of the index with that table of entries. They are valid until the next
+ * call on the store. */
+struct vector_sets;
+struct vector_sets store_vector_sets(struct store *s, const struct table *entries);
 
 /* --- Blocks --- */
 
@@ -492,7 +503,7 @@ struct run_stats {
 
 /* Memory and counters since the start, for admission, metrics and tests. */
 struct store_stats {
-    size_t memtable_bytes, frozen_bytes, level_bytes, vectors_bytes;
+    size_t memtable_bytes, frozen_bytes, level_bytes;
     uint64_t writes, reads, rows_read, tombstones_read, corrupt_values, flushes;
     /* 1 if store_is_damaged(). */
     uint64_t damaged_files;

@@ -2,10 +2,10 @@
 #ifndef STORAGE_STORE_PRIV_H
 #define STORAGE_STORE_PRIV_H
 
+#include "cql/schema/index.h"
 #include "storage/catalogue.h"
 #include "storage/horizon.h"
 #include "storage/index/indexes.h"
-#include "storage/index/vectors.h"
 #include "storage/jobs/chores.h"
 #include "storage/jobs/large.h"
 #include "storage/jobs/merge.h"
@@ -96,9 +96,6 @@ struct store {
     bool holes_changed;
     int64_t holes_s;
 
-    /* What searches for the nearest vectors know. */
-    struct vectors vectors;
-
     /* Partitions that jobs found too large, and what that means. */
     struct large_list large;
     /* True while the file is copied, which goes on beside other jobs. */
@@ -169,6 +166,8 @@ static inline void store_note_period(struct store *s, const struct table *t)
 
 /* Does what store_state_put() does, in a transaction of a job. */
 err_t store_state_put_in(struct kv_txn *txn, struct bytes key, struct bytes value) MUST_USE;
+/* Likewise store_state_get(). The value is valid until the transaction writes. */
+err_t store_state_get_in(struct kv_txn *txn, struct bytes key, struct bytes *value) MUST_USE;
 /* Writes the record of the format, unless it is there. */
 err_t store_format_put(struct kv_txn *txn, uint32_t shard, uint64_t hash_seed) MUST_USE;
 /* Reads which tables are lost (store_rebuilt()). */
@@ -319,15 +318,11 @@ err_t store_find(struct store *s, const struct read_command *cmd, struct read_po
                  const struct read_budget *budget, struct arena *a, struct buf *out, bool *more,
                  uint64_t *seq_used) MUST_USE;
 
-/* --- Vectors: near.c --- */
-
-/* Does what store_read() does, for the rows that are near. Returns ERR_UNINDEXED as
- * store_find() does. */
-err_t store_near(struct store *s, const struct read_command *cmd, const struct near *near,
-                 struct read_position *pos, const struct read_budget *budget, struct arena *a,
-                 struct buf *out, bool *more, uint64_t *seq_used) MUST_USE;
-/* Notes the vectors of a mutation that was applied, for later searches. */
-void store_vectors_write(struct store *s, const struct table *t, const struct mutation *m);
+/* Does what store_read() does, but leaves out rows that are less similar than cmd->find->near
+ * wants. */
+err_t store_read_near(struct store *s, const struct read_command *cmd, struct read_position *pos,
+                      const struct read_budget *budget, struct arena *a, struct buf *out,
+                      bool *more, uint64_t *seq_used) MUST_USE;
 
 /* Of the meta slot. */
 #define STORE_KEY_FLUSHED "flushed"

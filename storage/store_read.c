@@ -196,13 +196,11 @@ err_t store_read(struct store *s, const struct read_command *cmd, struct read_po
     size_t begin = out->n;
     if (__builtin_expect(cmd->find != NULL, 0) && cmd->table->base) {
         TRY(store_check_view(s, cmd, budget->leaves_cold));
+    } else if (__builtin_expect(cmd->find != NULL, 0) && cmd->find->near) {
+        return store_read_near(s, cmd, pos, budget, a, out, more, seq_used);
     } else if (__builtin_expect(cmd->find != NULL, 0)) {
-        const struct find *f = cmd->find;
-        err_t err =
-            find_near(f) ? ERR_UNINDEXED : store_find(s, cmd, pos, budget, a, out, more, seq_used);
-        if (err == ERR_UNINDEXED && f->near)
-            err = store_near(s, cmd, f->near, pos, budget, a, out, more, seq_used);
-        if (err != ERR_UNINDEXED || f->or_fail) {
+        err_t err = store_find(s, cmd, pos, budget, a, out, more, seq_used);
+        if (err != ERR_UNINDEXED || cmd->find->or_fail) {
             s->reads += err != ERR_WOULD_BLOCK;
             return err;
         }

@@ -104,7 +104,6 @@ void store_stats(const struct store *s, struct store_stats *out)
         .memtable_bytes = memtable_bytes(s->active),
         .frozen_bytes = s->frozen ? memtable_bytes(s->frozen) : 0,
         .level_bytes = kv_bytes(s->env),
-        .vectors_bytes = s->vectors.bytes,
         .writes = s->writes,
         .reads = s->reads,
         .rows_read = s->rows_read,

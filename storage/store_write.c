@@ -68,7 +68,7 @@ static err_t apply_mutation(struct store *s, struct bytes bytes, const struct wr
     err_t err = loss ? memtable_apply_counted(s->active, t, &m, seq, &counts)
                      : memtable_apply(s->active, t, &m, seq);
     if (__builtin_expect(t->lists_count != 0, 0) && err == OK)
-        store_index_mutation(s, t, &m);
+        store_index_mutation(s, t, &m, seq);
     store_charge_memtable(s);
     c->rows_written += counts.rows;
     c->conflicts += counts.conflicts.count;

@@ -57,16 +57,12 @@ struct projection {
     bool leaves_much;
 };
 
-/* What rows are to be like: ORDER BY … ANN OF. Those that are less alike than `least` are not
- * wanted. The asker raises that while shards read, so that they return fewer and fewer. */
-enum { NEAR_DIMENSION_MAX = 8192 };
+/* For ORDER BY … ANN OF without the index: rows that are less similar than `least` are not wanted.
+ * The asker raises that while shards read, so that they return fewer and fewer. */
 struct near {
     struct probe probe;
     uint32_t slot;       /* of the vector's index */
     uint32_t least_bits; /* atomic: near_least() */
-    bool is_first;       /* atomic: near_is_first() */
-    /* True: nobody asks, and no row is wanted. Rows are read so that later searches know them. */
-    bool learns;
 };
 static inline float near_least(const struct near *n)
 {
@@ -80,15 +76,6 @@ static inline void near_set_least(struct near *n, float least)
     uint32_t bits;
     memcpy(&bits, &least, sizeof bits);
     __atomic_store_n(&n->least_bits, bits, __ATOMIC_RELAXED);
-}
-/* True if rows are to be found by their vectors: too many have the term, or there is none. */
-static inline bool near_is_first(const struct near *n)
-{
-    return __atomic_load_n(&n->is_first, __ATOMIC_RELAXED);
-}
-static inline void near_set_first(struct near *n)
-{
-    __atomic_store_n(&n->is_first, true, __ATOMIC_RELAXED);
 }
 
 /* Says which rows of a range are enough: those that an index of the table has under some terms
@@ -107,13 +94,11 @@ struct find {
     /* For the entries of a view: empty, or the only partition of its table that can have any. It
      * stays on this node. */
     struct bytes base_key;
-    struct near *near; /* NULL: the order is all the same */
+    /* At most one of these is set, and then there are no terms. With `nearest`, the command is of
+     * the index's entries: see nearest.h. */
+    const struct near *near;
+    const struct nearest *nearest;
 };
-/* Returns by what rows are to be found now; NULL: by the term. */
-static inline const struct near *find_near(const struct find *f)
-{
-    return f->near && near_is_first(f->near) ? f->near : NULL;
-}
 
 struct read_command {
     const struct table *table;
@@ -215,6 +200,14 @@ static inline bool read_command_has_one_token(const struct read_command *c)
 {
     return c->is_range && !c->start_inclusive && !c->end_exclusive &&
            c->start.value == c->end.value - 1;
+}
+
+/* True if the command's range has the token. */
+static inline bool read_command_range_has(const struct read_command *c, struct token token)
+{
+    int64_t t = token.value;
+    return (c->start_inclusive ? t >= c->start.value : t > c->start.value) &&
+           (c->end_exclusive ? t < c->end.value : t <= c->end.value);
 }
 
 static inline bool read_command_slices_have(const struct read_command *c, struct bytes ck)

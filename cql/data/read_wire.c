@@ -2,6 +2,7 @@
  * checked. */
 #include "cql/data/read_wire.h"
 
+#include "cql/data/nearest.h"
 #include "cql/data/terms.h"
 
 enum { READ_WIRE_VERSION = 1 };
@@ -17,7 +18,8 @@ enum {
     COMMAND_SEARCH = 256,
     COMMAND_NEAR = 512,
     COMMAND_PICK = 1024,
-    COMMAND_FLAGS = 2047,
+    COMMAND_NEAREST = 2048,
+    COMMAND_FLAGS = 4095,
 };
 enum { SEARCH_OR_FAIL = 1, SEARCH_FLAGS = 1 };
 enum {
@@ -32,7 +34,8 @@ static unsigned find_flag(const struct find *f)
 {
     if (f == NULL)
         return 0;
-    return find_near(f)                    ? COMMAND_NEAR
+    return f->nearest                      ? COMMAND_NEAREST
+           : f->near                       ? COMMAND_NEAR
            : f->or_fail || f->ranges_count ? COMMAND_SEARCH
                                            : COMMAND_FIND;
 }
@@ -61,7 +64,18 @@ static void encode_slices(const struct slice *slices, size_t count, struct buf *
     }
 }
 
-/* near = slot varint, flags u8, similarity u8, least be32, dimension varint, floats be32* */
+/* floats = dimension varint, be32* */
+static void encode_floats(const struct probe *p, struct buf *out)
+{
+    buf_varint(out, p->dimension);
+    for (uint32_t i = 0; i < p->dimension; i++) {
+        uint32_t bits;
+        memcpy(&bits, &p->floats[i], sizeof bits);
+        buf_be32(out, bits);
+    }
+}
+
+/* near = slot varint, flags u8, similarity u8, least be32, floats */
 static void encode_near(const struct find *f, struct buf *out)
 {
     const struct near *n = f->near;
@@ -69,18 +83,28 @@ static void encode_near(const struct find *f, struct buf *out)
     buf_u8(out, f->or_fail ? SEARCH_OR_FAIL : 0);
     buf_u8(out, (uint8_t)n->probe.similarity);
     buf_be32(out, __atomic_load_n(&n->least_bits, __ATOMIC_RELAXED));
-    buf_varint(out, n->probe.dimension);
-    for (uint32_t i = 0; i < n->probe.dimension; i++) {
-        uint32_t bits;
-        memcpy(&bits, &n->probe.floats[i], sizeof bits);
-        buf_be32(out, bits);
-    }
+    encode_floats(&n->probe, out);
+}
+
+/* nearest = wanted varint, first be64, last be64, slices, similarity u8, floats */
+static void encode_nearest(const struct nearest *n, struct buf *out)
+{
+    buf_varint(out, n->wanted);
+    buf_be64(out, (uint64_t)n->first.value);
+    buf_be64(out, (uint64_t)n->last.value);
+    encode_slices(n->slices, n->slices_count, out);
+    buf_u8(out, (uint8_t)n->probe.similarity);
+    encode_floats(&n->probe, out);
 }
 
 static void encode_find(const struct find *f, unsigned flag, struct buf *out)
 {
     if (flag == COMMAND_NEAR) {
         encode_near(f, out);
+        return;
+    }
+    if (flag == COMMAND_NEAREST) {
+        encode_nearest(f->nearest, out);
         return;
     }
     buf_varint(out, f->slot);
@@ -110,7 +134,7 @@ void read_command_encode(const struct read_command *c, struct buf *out)
     buf_u8(out, READ_WIRE_VERSION);
     buf_put(out, c->table->id.b, sizeof c->table->id.b);
     buf_varint(out, c->table->incarnation);
-    unsigned by = find_flag(c->find); /* once: it may change */
+    unsigned by = find_flag(c->find);
     buf_varint(out, command_flags(c) | by);
     buf_zigzag(out, c->now_s);
     buf_varint(out, c->partition_limit);
@@ -188,6 +212,18 @@ static err_t decode_find(struct cur *c, bool is_search, struct arena *a, struct 
                : ERR_CORRUPT;
 }
 
+static err_t decode_probe(struct cur *c, uint8_t similarity, struct arena *a, struct probe *out)
+{
+    size_t dimension;
+    if (!read_count(c, NEAR_DIMENSION_MAX, 4, &dimension) || similarity > SIMILARITY_EUCLIDEAN ||
+        dimension == 0)
+        return ERR_CORRUPT;
+    float *floats = arena_array(a, float, dimension);
+    vector_floats(cur_take(c, 4 * dimension), floats);
+    *out = probe_of((enum similarity)similarity, floats, (uint32_t)dimension);
+    return OK;
+}
+
 static err_t decode_near(struct cur *c, struct arena *a, struct read_command *out)
 {
     struct find *find = arena_new(a, struct find);
@@ -195,19 +231,29 @@ static err_t decode_near(struct cur *c, struct arena *a, struct read_command *ou
     uint64_t slot = cur_varint(c);
     uint8_t flags = cur_u8(c), similarity = cur_u8(c);
     near->least_bits = cur_be32(c);
-    find->or_fail = flags & SEARCH_OR_FAIL;
-    size_t dimension;
-    if (!read_count(c, NEAR_DIMENSION_MAX, 4, &dimension) || slot > UINT32_MAX ||
-        flags > SEARCH_FLAGS || similarity > SIMILARITY_EUCLIDEAN || dimension == 0)
-        return ERR_CORRUPT;
-    float *floats = arena_array(a, float, dimension);
-    vector_floats(cur_take(c, 4 * dimension), floats);
-    near->probe = probe_of((enum similarity)similarity, floats, (uint32_t)dimension);
     near->slot = find->slot = (uint32_t)slot;
-    near->is_first = true;
+    find->or_fail = flags & SEARCH_OR_FAIL;
     find->near = near;
     out->find = find;
-    return OK;
+    return slot > UINT32_MAX || flags > SEARCH_FLAGS ? ERR_CORRUPT
+                                                     : decode_probe(c, similarity, a, &near->probe);
+}
+
+static err_t decode_nearest(struct cur *c, struct arena *a, struct read_command *out)
+{
+    struct find *find = arena_new(a, struct find);
+    struct nearest *n = arena_new(a, struct nearest);
+    uint64_t wanted = cur_varint(c);
+    n->wanted = (uint32_t)wanted;
+    n->first.value = (int64_t)cur_be64(c);
+    n->last.value = (int64_t)cur_be64(c);
+    TRY(decode_slices(c, a, &n->slices, &n->slices_count));
+    find->nearest = n;
+    out->find = find;
+    if (wanted == 0 || wanted > NEAREST_WANTED_MAX || out->is_range || out->keys_count != 1 ||
+        (out->table && out->table->base == NULL))
+        return ERR_CORRUPT;
+    return decode_probe(c, cur_u8(c), a, &n->probe);
 }
 
 static err_t decode_pick(struct cur *c, struct arena *a, struct read_command *out)
@@ -273,11 +319,13 @@ err_t read_command_decode(struct bytes b, const struct schema *schema, struct ar
         TRY(decode_keys(&c, a, out));
     }
     TRY(decode_slices(&c, a, &out->slices, &out->slices_count));
-    unsigned by = flags & (COMMAND_FIND | COMMAND_SEARCH | COMMAND_NEAR);
+    unsigned by = flags & (COMMAND_FIND | COMMAND_SEARCH | COMMAND_NEAR | COMMAND_NEAREST);
     if (out->slices_count == 0 || (by & (by - 1)))
         return ERR_CORRUPT;
     if (by == COMMAND_NEAR)
         TRY(decode_near(&c, a, out));
+    else if (by == COMMAND_NEAREST)
+        TRY(decode_nearest(&c, a, out));
     else if (by)
         TRY(decode_find(&c, by == COMMAND_SEARCH, a, out));
     if (flags & COMMAND_PICK)

@@ -55,6 +55,8 @@ struct schema_env {
     bool views_have_entries;
     /* All nodes know the credit of expiring atoms (expiry.h), so a new table gets it. */
     bool gives_credit;
+    /* All nodes know INDEX_DEFAULT_RECALL (index.h), so a new vector index gets it. */
+    bool approximates_vectors;
     /* dynamic_data_masking_enabled: columns may be masked. */
     bool masks_enabled;
     /* A fresh secret, for a table that gets its first mask. */

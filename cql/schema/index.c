@@ -75,6 +75,36 @@ static void read_sai(struct index *x)
     x->similarity = is_option(x, "similarity_function", "dot_product") ? SIMILARITY_DOT_PRODUCT
                     : is_option(x, "similarity_function", "euclidean") ? SIMILARITY_EUCLIDEAN
                                                                        : SIMILARITY_COSINE;
+    if (!index_recall_read(option_map_get_str(&x->options, "recall"), &x->recall) &&
+        !index_recall_read(option_map_get_str(&x->options, INDEX_DEFAULT_RECALL), &x->recall))
+        x->recall = 1;
+}
+
+bool index_recall_read(struct bytes text, float *out)
+{
+    enum { DIGITS_MAX = 9 };
+    uint64_t digits = 0, unit = 0;
+    if (text.n > DIGITS_MAX)
+        return false;
+    for (size_t i = 0; i < text.n; i++) {
+        if (text.p[i] == '.' && unit == 0) {
+            unit = 1;
+        } else if (text.p[i] >= '0' && text.p[i] <= '9') {
+            digits = 10 * digits + (text.p[i] - '0');
+            unit *= 10;
+        } else {
+            return false;
+        }
+    }
+    *out = (float)((double)digits / (double)(unit ? unit : 1));
+    return *out >= 0.5f && *out <= 1;
+}
+
+struct option_map index_shown_options(const struct index *x, struct arena *a)
+{
+    struct option_map shown = option_map_copy(a, &x->options);
+    option_map_del(&shown, bytes_str(INDEX_DEFAULT_RECALL));
+    return shown;
 }
 
 static bool is_analyzer(const struct index *x, const char *name)

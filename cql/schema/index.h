@@ -42,6 +42,8 @@ struct index {
     int32_t split;
     /* Of a vector column. */
     enum similarity similarity;
+    /* The share of the true neighbors that a search is to find; 1: it is exact. */
+    float recall;
     /* Of SASI: its texts can be asked for with LIKE, and by what is within or at their end. */
     bool is_literal, has_suffixes, is_sparse;
 };
@@ -82,6 +84,29 @@ static inline bool index_is_of_vectors(const struct table *t, const struct index
 {
     return x->engine == INDEX_SAI && table_column_by_id(t, x->column_id)->type->id == TYPE_VECTOR;
 }
+
+/* True if nodes keep the codes of such an index (storage/vectors). Without them, a search reads all
+ * rows. */
+enum { NEAR_DIMENSION_MAX = 8192 };
+static inline bool index_has_codes(const struct table *t, const struct index *x)
+{
+    const struct column *c = table_column_by_id(t, x->column_id);
+    return index_is_of_vectors(t, x) && c->kind == COLUMN_REGULAR && !t->statics_in_rows &&
+           c->type->dimension <= NEAR_DIMENSION_MAX;
+}
+/* Returns the column of an index that is in a schema, and is not a view. */
+static inline const struct column *index_column(const struct index *x)
+{
+    return table_column_by_id(x->entries->base, x->column_id);
+}
+
+/* A vector index without the option `recall` is exact, unless it has this option, which users can
+ * neither set nor see. So indexes from before approximate search stay exact. */
+#define INDEX_DEFAULT_RECALL "default_recall"
+/* Reads the value of either option. Returns false unless it is a decimal from 0.5 to 1. */
+bool index_recall_read(struct bytes text, float *out);
+/* Returns the options that users see. */
+struct option_map index_shown_options(const struct index *x, struct arena *a);
 
 /* Returns the index of that name in a keyspace, and its table; or NULL. */
 const struct index *schema_index(const struct schema *s, struct bytes keyspace, struct bytes name,

@@ -177,6 +177,8 @@ err_t vector_validate(const struct type *t, struct bytes v, struct fail *fail)
 {
     if (v.n == 0)
         return fail_set(fail, ERR_INVALID, "Invalid empty vector value");
+    if (t->params[0]->id == TYPE_FLOAT && v.n == sizeof(float) * t->dimension)
+        return OK; /* any four bytes are a float */
     struct cur c = cur_of(v);
     for (uint32_t i = 0; i < t->dimension; i++) {
         if (cur_at_end(&c))

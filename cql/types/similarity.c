@@ -9,6 +9,11 @@ typedef float floats8 __attribute__((vector_size(4 * LANES), aligned(4)));
 typedef uint32_t words8 __attribute__((vector_size(4 * LANES), aligned(4)));
 typedef uint8_t bytes32 __attribute__((vector_size(4 * LANES), aligned(1)));
 
+/* Reverses the bytes of each float. */
+#define SWAPPED(b)                                                                              \
+    __builtin_shufflevector(b, b, 3, 2, 1, 0, 7, 6, 5, 4, 11, 10, 9, 8, 15, 14, 13, 12, 19, 18, \
+                            17, 16, 23, 22, 21, 20, 27, 26, 25, 24, 31, 30, 29, 28)
+
 struct sums {
     float dot, squares, distance;
 };
@@ -38,9 +43,7 @@ compare(const float *a, const uint8_t *b, uint32_t n, bool is_distance, bool shu
         memcpy(&x, a + i, sizeof x);
         memcpy(&w, b + (size_t)4 * i, sizeof w);
         if (shuffles)
-            w = (words8)__builtin_shufflevector((bytes32)w, (bytes32)w, 3, 2, 1, 0, 7, 6, 5, 4, 11,
-                                                10, 9, 8, 15, 14, 13, 12, 19, 18, 17, 16, 23, 22,
-                                                21, 20, 27, 26, 25, 24, 31, 30, 29, 28);
+            w = (words8)SWAPPED((bytes32)w);
         else
             w = w << 24 | (w & 0xFF00) << 8 | (w >> 8 & 0xFF00) | w >> 24;
         y = (floats8)w;
@@ -80,19 +83,40 @@ static struct sums sums_of(const float *a, const uint8_t *b, uint32_t n, bool is
     return is_distance ? compare(a, b, n, true, false) : compare(a, b, n, false, false);
 }
 
+#ifdef __x86_64__
+/* Returns how many floats it has read. */
+__attribute__((target("avx2"))) static size_t floats_avx2(struct bytes v, float *out)
+{
+    size_t i = 0;
+    for (; i + LANES <= v.n / 4; i += LANES) {
+        bytes32 b = *(const bytes32 *)(v.p + 4 * i);
+        *(bytes32 *)(out + i) = SWAPPED(b);
+    }
+    return i;
+}
+#endif
+
 void vector_floats(struct bytes v, float *out)
 {
-    for (size_t i = 0; i < v.n / 4; i++)
+    size_t i = 0;
+#ifdef __x86_64__
+    if (__builtin_cpu_supports("avx2"))
+        i = floats_avx2(v, out);
+#endif
+    for (; i < v.n / 4; i++)
         out[i] = read_float(v.p + 4 * i);
 }
 
 float floats_dot(const float *a, const float *b, uint32_t n)
 {
-    float s[LANES] = {0};
+    typedef float floats4 __attribute__((vector_size(2 * LANES), aligned(4)));
+    floats4 low = {0}, high = {0};
     uint32_t i = 0;
-    for (; i + LANES <= n; i += LANES)
-        for (uint32_t k = 0; k < LANES; k++)
-            s[k] += a[i + k] * b[i + k];
+    for (; i + LANES <= n; i += LANES) {
+        low += *(const floats4 *)(a + i) * *(const floats4 *)(b + i);
+        high += *(const floats4 *)(a + i + LANES / 2) * *(const floats4 *)(b + i + LANES / 2);
+    }
+    float s[LANES] = {low[0], low[1], low[2], low[3], high[0], high[1], high[2], high[3]};
     for (; i < n; i++)
         s[0] += a[i] * b[i];
     return total(s);

@@ -157,6 +157,7 @@ static err_t change_schema(struct control *c, struct message_change *m, const st
         .views_enabled = c->options.views_enabled,
         .views_have_entries = metadata_can_use(c->metadata, FEATURE_SEARCHES),
         .gives_credit = metadata_current(c->metadata)->features >= FEATURE_EXPIRY,
+        .approximates_vectors = metadata_current(c->metadata)->features >= FEATURE_VECTOR_LISTS,
         .masks_enabled = c->options.masks_enabled};
     schema_env_from_view(c->view, m->arena, &env);
     uint8_t secret[SHA256_BYTES];

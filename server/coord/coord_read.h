@@ -98,6 +98,8 @@ struct coord_read_options {
     const struct read_position *position;
     /* The table is made by this very endpoint (virtual tables). */
     bool local_only;
+    /* Only this node's shards are read, whatever the ring says. */
+    bool this_node_only;
     /* Tables with sloppy_quorum are read so (sloppy.c). */
     bool may_be_sloppy;
     /* It does not fail for the tombstones that it meets. Only of a range: other nodes know it by a

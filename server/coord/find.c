@@ -27,23 +27,11 @@ struct found {
     struct read_position end;
 };
 
-static struct near *usable_near(const struct unit *u)
-{
-    return u->command.find && unit_features(u) >= FEATURE_VECTORS ? u->r->o.command->find->near
-                                                                  : NULL;
-}
-
 void unit_fit_find(struct unit *u)
 {
     uint32_t known = unit_features(u);
     struct find f = *u->command.find;
-    /* The reader may change to the vector index at any moment. All replicas of a round must use the
-     * same index, because one may have only a row's newest term and another its newest vector. */
-    f.near = usable_near(u);
-    if (!u->lone && find_near(&f) == NULL)
-        f.near = NULL;
-    if ((known < FEATURE_SEARCHES && f.ranges_count) ||
-        (f.near == NULL && f.ranges_count == 0 && bytes_is_null(f.term))) {
+    if ((known < FEATURE_SEARCHES && f.ranges_count) || (known < FEATURE_VECTORS && f.near)) {
         u->command.find = NULL;
         return;
     }
@@ -61,11 +49,6 @@ void unit_search_key(struct unit *u)
 
 void unit_find_refused(struct unit *u)
 {
-    struct near *near = usable_near(u);
-    if (near && find_near(u->command.find) == NULL) {
-        near_set_first(near);
-        return;
-    }
     u->command.find = NULL;
     const struct read_command *c = u->r->o.command;
     if (!c->is_range && bytes_equal(u->position.pk, c->keys[0])) {

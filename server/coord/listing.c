@@ -1,21 +1,26 @@
-/* The entries of a view (cql/data/terms.h) in the view's order: what its next rows are. They lie
- * with the rows of the base table, so every shard may have some of them, and each is asked for the
- * first ones. In a cluster each node does so for its shards (scan.c), and as many nodes are asked
- * as the level needs for the whole ring, or for one key if the view is colocated.
+/* Lists entries that lie with the rows of their table, and are wanted in an order of their own: the
+ * next ones of a view (cql/data/terms.h), or the candidates of a vector index (cql/data/nearest.h).
+ * Every shard may have entries of a view, so each is asked for its first ones. Any one shard
+ * answers for the vector index. In a cluster each node does that for itself (scan.c), and as many
+ * nodes are asked as the level needs for the whole ring, or for one key if the entries are all of
+ * that.
  *
  * What comes of several is merged up to the least of their ends. Whoever reads the rows that the
- * entries name sees which of them are true. So there is no repair here, and no second try: when
- * somebody answers with an error, the view is read without entries. If responses are overdue, the
- * listing begins again as soon as the replica plan has enough nodes that owe none and have not
- * failed. */
+ * entries name sees which of them are true, so there is no repair here. If a response is an error
+ * or is overdue, the listing begins again as soon as the replica plan has enough nodes that owe
+ * none and have not failed. If an error leaves too few, the caller reads the table without
+ * entries. */
 #include "server/coord/read_priv.h"
 
 #include "cql/base/order.h"
+#include "cql/data/nearest.h"
 #include "server/cluster/features.h"
 
 #include <stdlib.h>
 
 enum { FAR_TRIP_US = 100 * 1000, WANTED_GROWTH = 8 };
+/* The candidates of all nodes together, and the least share of one. */
+enum { CANDIDATES_BYTES_MAX = 8 << 20, CANDIDATES_SHARE_MIN = 128 << 10 };
 
 struct asked {
     struct message_read message;
@@ -49,6 +54,11 @@ void listing_stop(struct listing *l, err_t err)
     l->err = err;
 }
 
+static bool is_of_candidates(const struct listing *l)
+{
+    return l->o.command->find && l->o.command->find->nearest;
+}
+
 static void add(struct listing *l, uint16_t node)
 {
     for (uint32_t i = 0; i < l->count; i++)
@@ -57,13 +67,16 @@ static void add(struct listing *l, uint16_t node)
     l->asked[l->count++].node = node;
 }
 
-/* Returns the replicas that are no substitute for a slow one. */
+/* Returns the replicas that are too old to be asked, or are no substitute for a slow one. */
 static uint32_t unusable(const struct listing *l, const struct replicas *all)
 {
-    uint32_t set = 0;
-    for (uint16_t i = 0; !replica_plan_is_empty(&l->plan) && i < all->count; i++) {
-        enum doubt d = replica_plan_doubt(&l->plan, l->view->members[all->nodes[i]].number);
-        set |= d == DOUBT_READ_FAILED || d == DOUBT_READ_OVERDUE ? bit(i) : 0;
+    uint32_t set = 0, feature = is_of_candidates(l) ? FEATURE_VECTOR_LISTS : FEATURE_SEARCHES;
+    for (uint16_t i = 0; i < all->count; i++) {
+        const struct member *m = &l->view->members[all->nodes[i]];
+        enum doubt d =
+            replica_plan_is_empty(&l->plan) ? DOUBT_NONE : replica_plan_doubt(&l->plan, m->number);
+        bool is_too_old = all->nodes[i] != l->view->self && m->features < feature;
+        set |= is_too_old || d == DOUBT_READ_FAILED || d == DOUBT_READ_OVERDUE ? bit(i) : 0;
     }
     return set;
 }
@@ -90,11 +103,21 @@ static err_t choose(struct listing *l)
         for (uint8_t i = 0; i < c.count; i++)
             add(l, all.nodes[c.replicas[i]]);
     } while (key.n == 0 && after.value < INT64_MAX);
-    for (uint32_t i = 0; i < l->count; i++)
-        if (l->asked[i].node != l->view->self &&
-            l->view->members[l->asked[i].node].features < FEATURE_SEARCHES)
-            return ERR_UNINDEXED;
     return OK;
+}
+
+static void ask_for_candidates(const struct listing *l, struct message_read *m)
+{
+    const struct coord_sink *sink = &l->o.sink;
+    size_t share =
+        sink->bytes_wanted ? sink->bytes_wanted(sink->ctx) : CANDIDATES_BYTES_MAX / l->count;
+    m->budget.rows_max = NEAREST_CANDIDATES_MAX;
+    m->budget.bytes_max = share < CANDIDATES_SHARE_MIN ? CANDIDATES_SHARE_MIN : share;
+    m->head.deadline = l->o.deadline;
+    if (l->view)
+        return;
+    m->head.verb = VERB_NEAREST;
+    m->head.to = l->o.env->self;
 }
 
 static void ask_for_entries(struct listing *l, uint32_t i, struct message_queue *out)
@@ -129,6 +152,8 @@ static void ask_for_entries(struct listing *l, uint32_t i, struct message_queue 
     m->budget = (struct read_budget){.rows_max = wanted < CHUNK_ROWS_MAX ? wanted : CHUNK_ROWS_MAX,
                                      .bytes_max = CHUNK_BYTES_MAX,
                                      .scanned_max = CHUNK_SCANNED_MAX};
+    if (is_of_candidates(l))
+        ask_for_candidates(l, m);
     m->position = l->start;
     m->result.n = m->marks.n = 0;
     m->horizon_s = INT64_MIN;
@@ -158,7 +183,7 @@ struct listing *listing_start(struct coord_read *read, const struct coord_read_o
             listing_stop(l, err);
         }
     } else {
-        l->count = o->env->topology->shards;
+        l->count = is_of_candidates(l) ? 1 : o->env->topology->shards;
         l->asked = arena_array(o->arena, struct asked, l->count);
     }
     for (uint32_t i = 0; i < l->count; i++)
@@ -171,19 +196,14 @@ struct mono_us listing_deadline(const struct listing *l)
     return l->stopped ? MONO_NEVER : l->speculate_at;
 }
 
-void listing_tick(struct listing *l, struct message_queue *out)
+/* Returns false if too few nodes are left to choose from. */
+static bool begin_again(struct listing *l, struct message_queue *out)
 {
-    if (listing_deadline(l).us > l->o.env->now.mono.us)
-        return;
-    l->speculate_at = MONO_NEVER;
-    for (uint32_t i = 0; i < l->count; i++)
-        if (l->asked[i].out)
-            replica_plan_record(&l->asked[i].call, PLAN_OVERDUE, l->o.env->now.mono);
     struct listing anew = *l;
     anew.view = l->o.env->view;
     anew.count = 0;
     if (choose(&anew) != OK)
-        return;
+        return false;
     for (uint32_t i = 0; i < l->count; i++) {
         l->asked[i].is_dropped = true;
         if (!l->asked[i].out)
@@ -193,16 +213,31 @@ void listing_tick(struct listing *l, struct message_queue *out)
     view_unref(l->view);
     *l = anew;
     l->dropped = l->out;
-    read_count_speculation(&l->o);
     for (uint32_t i = 0; i < l->count; i++)
         ask_for_entries(l, i, out);
+    return true;
+}
+
+void listing_tick(struct listing *l, struct message_queue *out)
+{
+    if (listing_deadline(l).us > l->o.env->now.mono.us)
+        return;
+    l->speculate_at = MONO_NEVER;
+    for (uint32_t i = 0; i < l->count; i++)
+        if (l->asked[i].out && l->asked[i].message.head.verb != VERB_AWAIT)
+            replica_plan_record(&l->asked[i].call, PLAN_OVERDUE, l->o.env->now.mono);
+    if (begin_again(l, out))
+        read_count_speculation(&l->o);
 }
 
 /* If the response was overdue, plans another try. The others may be just as slow, so the wait grows
  * with the time that this one took. */
 static void note_answer(struct listing *l, struct asked *a)
 {
-    if (a->message.head.err != OK) {
+    err_t err = a->message.head.err;
+    if (a->message.head.verb == VERB_AWAIT)
+        return;
+    if (err != OK && err != ERR_STALE_EPOCH) {
         replica_plan_record(&a->call, PLAN_FAILED, l->o.env->now.mono);
         return;
     }
@@ -309,6 +344,21 @@ static err_t merge(struct listing *l, struct message_queue *queue, bool *again)
     return err;
 }
 
+/* After an error, or a wait for a newer view. Returns false if the listing has failed. */
+static bool try_again(struct listing *l, struct asked *a, struct message_queue *out)
+{
+    struct message *m = &a->message.head;
+    if (l->view == NULL || (m->verb == VERB_AWAIT && m->err != OK) ||
+        l->o.env->now.mono.us >= l->o.deadline.us)
+        return false;
+    if (m->err != ERR_STALE_EPOCH || l->o.env->view->epoch > m->epoch)
+        return begin_again(l, out);
+    message_await(out, m, l->o.sender, l->read, l->o.env->self, m->epoch + 1, l->o.deadline);
+    a->out = true;
+    l->out++;
+    return true;
+}
+
 enum coord_progress listing_reply(struct listing *l, struct message *m, struct message_queue *out)
 {
     struct asked *a = container_of((struct message_read *)m, struct asked, message);
@@ -323,8 +373,9 @@ enum coord_progress listing_reply(struct listing *l, struct message *m, struct m
         l->held += a->message.result.cap;
     if (l->stopped || a->is_dropped)
         return l->out ? COORD_WAIT : COORD_ENDED;
-    if (m->err != OK) {
-        listing_stop(l, m->err);
+    if (m->err != OK || m->verb == VERB_AWAIT) {
+        if (!try_again(l, a, out))
+            listing_stop(l, m->err != OK ? m->err : ERR_UNINDEXED);
         return listing_progress(l);
     }
     if (l->out == l->dropped) {

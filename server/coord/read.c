@@ -377,7 +377,7 @@ struct coord_read *read_start_local(const struct coord_read_options *o, struct m
 
 struct coord_read *coord_read_start(const struct coord_read_options *o, struct message_queue *out)
 {
-    if (o->local_only || is_local(o->env, o->command->table))
+    if (o->local_only || o->this_node_only || is_local(o->env, o->command->table))
         return read_start_local(o, out);
     struct coord_read *r = arena_new(o->arena, struct coord_read);
     r->o.spares = o->spares;
@@ -664,7 +664,7 @@ static bool judge_anew(struct coord_read *r, struct stream *s, struct message_qu
         return true;
     }
     r->epoch = v->epoch;
-    r->moved = !r->o.local_only && !is_local(r->o.env, r->o.command->table);
+    r->moved = !r->o.local_only && !r->o.this_node_only && !is_local(r->o.env, r->o.command->table);
     if (!r->moved)
         send_stream(r, s, r->o.command->is_range ? shard_of(r, s) : owner(r, s->command.keys[0]),
                     out);

@@ -331,7 +331,7 @@ err_t sloppy_contacts(struct unit *u, struct contacts *out) MUST_USE;
 void unit_fit_find(struct unit *u);
 /* Goes on with u, which is of a key, as a search in its token. */
 void unit_search_key(struct unit *u);
-/* A replica cannot search so: it is asked for what is near, or from here on for all rows. */
+/* A replica cannot search so: from here on it is asked for all rows. */
 void unit_find_refused(struct unit *u);
 /* Takes the answers to u's search: from now on u->command is of the rows that they name. It has no
  * keys where they name none. */

@@ -195,6 +195,9 @@ void execute_charge_chunks(struct request *r);
 /* Gives the first command of a SELECT from a view; NULL if there is nothing to read. */
 err_t execute_view_plan(struct request *r, const struct read_command **c,
                         const struct read_position **position) MUST_USE;
+/* Begins the reads of a SELECT for which select_is_nearest() holds. They go on like those of a
+ * view. */
+void execute_nearest(struct request *r);
 /* Reads a view, from its first command on. */
 void execute_view(struct request *r, const struct read_command *c,
                   const struct read_position *position);

@@ -188,7 +188,10 @@ static err_t select_start(struct request *r, const struct query_params *p)
         select_search_nothing(r->run);
         return begin_serial(r);
     }
-    execute_select_read(r, c, position);
+    if (__builtin_expect(select_is_nearest(r->run), 0))
+        execute_nearest(r);
+    else
+        execute_select_read(r, c, position);
     return OK;
 }
 

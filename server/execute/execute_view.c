@@ -1,5 +1,6 @@
-/* A SELECT from a materialized view: one read after another, as plan says (select_view_next()).
- * What of them is still out when the next one begins is awaited behind its back. */
+/* A SELECT from a materialized view, or with a vector index: one read after another, as plan says
+ * (select_view_next(), select_nearest_next()). What of them is still out when the next one begins
+ * is awaited behind its back. */
 #include "server/execute/execute_priv.h"
 
 /* Extrapolates from this shard to the cluster. */
@@ -28,13 +29,22 @@ void execute_view(struct request *r, const struct read_command *c,
     r->reads_out = 1;
 }
 
+static const struct read_position start;
+
+void execute_nearest(struct request *r)
+{
+    execute_view(r, select_nearest_begin(r->run, estimate_rows(r->host, r->statement->table)),
+                 &start);
+}
+
 /* The read in hand is decided. True: the next one has begun. */
 static bool go_on(struct request *r, enum coord_progress progress, err_t *err)
 {
     const struct read_command *c;
-    const struct read_position *position;
-    *err = select_view_next(r->run, coord_read_err(r->read, &r->fail), r->reads_out == 0, &c,
-                            &position);
+    const struct read_position *position = &start;
+    *err = coord_read_err(r->read, &r->fail);
+    *err = r->statement->base ? select_view_next(r->run, *err, r->reads_out == 0, &c, &position)
+                              : select_nearest_next(r->run, *err, &c);
     if (*err != OK || c == NULL)
         return false;
     if (progress == COORD_ENDED)

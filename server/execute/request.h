@@ -10,7 +10,7 @@
 
 enum request_kind {
     REQUEST_SELECT,
-    REQUEST_VIEW, /* a SELECT from a materialized view: read after read */
+    REQUEST_VIEW, /* a SELECT from a materialized view or with a vector index: read after read */
     REQUEST_WRITE,
     REQUEST_CAS,
     REQUEST_PREPARE,

@@ -16,7 +16,8 @@
 #include "server/parts/space.h"
 #include "server/parts/stale_pointers.h"
 #include "server/parts/upkeep.h"
-#include "server/parts/vectors_ahead.h"
+#include "server/parts/vector_searches.h"
+#include "server/parts/vector_tasks.h"
 #include "server/parts/view_teller.h"
 #include "server/shard/sampler.h"
 #include "server/views/vtables.h"
@@ -133,6 +134,12 @@ err_t boot_log(struct machines *m, struct store **stores, struct schema *schema,
     uint32_t shards = m->node->topology.shards;
     for (uint32_t i = 0; i < shards; i++)
         store_set_schema(stores[i], schema);
+    if (m->vectors.directory) {
+        m->vectors.disk = disk;
+        m->vectors.room = m->node->room;
+        m->vectors.seed = m->random(m->ctx);
+        m->node->vector_upkeep = vector_upkeep_open(&m->vectors, schema, stores, shards);
+    }
     *out = (struct replay_result){0};
     struct commitlog_options all = *o;
     all.replay_threads = m->loops_count;
@@ -166,7 +173,7 @@ void boot_add_parts(struct shard *s)
     upkeep_new(s);
     ranges_given_up_new(s);
     forced_purges_new(s);
-    vectors_ahead_new(s);
+    vector_searches_new(s);
     handover_new(s);
     counters_new(s);
     damage_new(s);
@@ -178,6 +185,8 @@ void boot_add_parts(struct shard *s)
         directory_steps_new(s);
         view_teller_new(s);
     }
+    if (s->id == 0 && s->node->vector_upkeep)
+        vector_tasks_new(s);
     if (s->id == 0 && s->node->denylist)
         partition_denylist_new(s, s->node->denylist);
 }
@@ -187,6 +196,8 @@ void boot_shards(struct machines *m, struct store **stores, struct view *view,
 {
     const struct node *n = m->node;
     uint32_t shards = n->topology.shards;
+    if (n->vector_upkeep)
+        vector_upkeep_replayed(n->vector_upkeep, stores);
     m->node->hints_pace = &m->hints_pace;
     job_pace_init(&m->job_pace);
     m->node->job_pace = &m->job_pace;
@@ -223,6 +234,8 @@ void machines_free(struct machines *m)
     for (uint32_t i = 0; i < m->node->topology.shards; i++)
         shard_free(&m->shards[i]);
     free(m->shards);
+    vector_upkeep_free(m->node->vector_upkeep);
+    m->node->vector_upkeep = NULL;
     for (uint32_t i = 0; i < m->loops_count; i++)
         gate_free(&m->gates[i]);
     free(m->gates);

@@ -19,6 +19,7 @@
 #include "server/node/passwords.h"
 #include "server/node/replay.h"
 #include "server/shard/shard.h"
+#include "storage/vectors/upkeep.h"
 
 struct machines {
     /* The driver fills these in, and keeps what they point to for as long as the machines live.
@@ -32,6 +33,9 @@ struct machines {
     uint32_t passwords_count;
     /* See gate_init(). Only tests set it. */
     uint32_t short_entries;
+    /* For boot_log(), which fills in the disk, the room and the seed. Without a directory, the node
+     * keeps no vector indexes. */
+    struct vector_options vectors;
     /* Returns 64 random bits. */
     uint64_t (*random)(void *ctx);
     /* Notes outside of the state which features are in force: see struct metadata_options. May be
@@ -60,8 +64,8 @@ struct machines {
  * detector's threshold. Fails as control_init() does, and with the state's errors. */
 err_t boot_control(struct machines *m, const struct control_options *o, struct now now,
                    struct fail *fail) MUST_USE;
-/* Gives the schema to the stores (one a shard), opens the commit log and replays it into them.
- * For threads, which may be NULL, and for *out see replay_log(). */
+/* Gives the schema to the stores (one a shard), opens the vector indexes and the commit log, and
+ * replays that into them. For threads, which may be NULL, and for *out see replay_log(). */
 err_t boot_log(struct machines *m, struct store **stores, struct schema *schema, struct disk *disk,
                const struct commitlog_options *o, const struct replay_threads *threads,
                struct replay_result *out, struct fail *fail) MUST_USE;

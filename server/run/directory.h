@@ -15,6 +15,7 @@
  *   DIR/commitlog/    segments (storage/FORMAT.md)
  *   DIR/reserve/      blocks for a full disk (storage/reserve.h)
  *   DIR/shards/NNN/   one LMDB environment a shard
+ *   DIR/vectors/      the files of vector indexes, if there are any (storage/vectors)
  *   DIR/node/         one for what the node is (node_state.h) */
 #ifndef SERVER_RUN_DIRECTORY_H
 #define SERVER_RUN_DIRECTORY_H

@@ -148,7 +148,6 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
             .room = s->room,
             .reserve = room_share(s->room, SHARE_LEVELS),
             .runs = &s->run_policy,
-            .vectors_bytes_max = s->config->vector_index_bytes / count,
             .hash_seed = (uint32_t)random_u64(),
             .take_huge = huge_page_take,
         };
@@ -339,6 +338,9 @@ static err_t open_log(struct server *s, const struct directory *d, struct store 
     struct replay_result replayed;
     TRY(lost_log_check(&lost, fail));
     disk_real_init(&s->disk);
+    s->machines.vectors = (struct vector_options){
+        .policy = vector_policy_default(s->config->vector_index_bytes),
+        .directory = arena_cstr(&s->arena, arena_printf(&s->arena, "%s/vectors", d->path))};
     start_step_set("replaying the commit log");
     err_t err = boot_log(&s->machines, stores, lost.view->schema, &s->disk, &o,
                          &(struct replay_threads){begin_shares, end_shares}, &replayed, fail);

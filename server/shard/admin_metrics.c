@@ -115,7 +115,7 @@ void shard_metrics_add(struct shard_metrics *into, const struct shard_metrics *f
     into->store.memtable_bytes += from->store.memtable_bytes;
     into->store.frozen_bytes += from->store.frozen_bytes;
     into->store.level_bytes += from->store.level_bytes;
-    into->store.vectors_bytes += from->store.vectors_bytes;
+    into->vectors_bytes += from->vectors_bytes;
     into->store.writes += from->store.writes;
     into->store.reads += from->store.reads;
     into->store.rows_read += from->store.rows_read;

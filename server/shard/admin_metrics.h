@@ -37,6 +37,8 @@ struct rebuild_stats {
 struct shard_metrics {
     struct coord_metrics coord;
     struct store_stats store;
+    /* The memory of the codebooks and tails of vector indexes. */
+    size_t vectors_bytes;
     struct hinter_stats hints;
     uint64_t hints_stored, batches_stored;
     /* Damaged entries of its own tables that the shard has given up. */

@@ -10,6 +10,10 @@ const struct job_rules job_rules[JOB_CLASSES] = {
     [JOB_CLASS_MERGE] = {.runs_to_end = true, .uses_merge_threads = true},
     [JOB_CLASS_COPY] = {.writes_other_file = true},
     [JOB_CLASS_MAINTENANCE] = {0},
+    /* Searches get slower while a tail waits, so it must not wait for a whole compaction. */
+    [JOB_CLASS_VECTORS] = {.has_priority = true,
+                           .uses_merge_threads = true,
+                           .writes_other_file = true},
 };
 
 static bool has_priority(const struct file_job *j)

@@ -29,6 +29,7 @@ enum job_class {
     JOB_CLASS_MERGE,       /* compactions and sweeps of sorted runs */
     JOB_CLASS_COPY,        /* major compactions and snapshots */
     JOB_CLASS_MAINTENANCE, /* purges, cleanups, checks, and the removal of damaged entries */
+    JOB_CLASS_VECTORS,     /* the upkeep of vector indexes, which never writes the data file */
     JOB_CLASSES
 };
 

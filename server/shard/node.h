@@ -41,6 +41,8 @@ struct node {
     struct hints_pace *hints_pace;
     /* Is shared by the jobs of all shards. boot_shards() sets it. */
     struct job_pace *job_pace;
+    /* Only shard 0 uses it. boot_log() sets it. NULL: the node keeps no vector indexes. */
+    struct vector_upkeep *vector_upkeep;
     /* One for each event loop. boot_shards() sets them. */
     struct gate *gates;
     uint32_t gates_count;

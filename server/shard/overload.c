@@ -49,8 +49,8 @@ static void put(struct shard *s, struct message *m, uint32_t role_id, bool is_lo
     gate_put(s->gate, m, &ask, s->host.now.mono);
 }
 
-/* A large chunk that goes on from an earlier one needs no trial. Nor does a vector search, whose
- * smallest step takes as long as many short reads. */
+/* A large chunk that goes on from an earlier one needs no trial. Nor does a vector search without
+ * its index, whose chunks are all large. */
 void overload_put(struct shard *s, struct message_read *r)
 {
     const struct find *find = r->command->find;

@@ -109,6 +109,8 @@ static void tell_store(struct shard *s, const struct view *v)
         store_allow_filters(s->store);
     if (v->features >= FEATURE_COLUMNS)
         store_allow_columns(s->store);
+    if (v->features >= FEATURE_VECTOR_LISTS)
+        store_allow_vector_records(s->store);
     horizons_doubt_clock(s->horizons, v->changes.time_is_unsure);
     horizons_stand(s->horizons, v->changes.since_epoch      ? v->changes.since_s
                                 : v->changes.time_is_unsure ? 0

@@ -284,18 +284,9 @@ static err_t count_entries(struct store *s, const struct index *index, const str
     return err;
 }
 
-/* The codes may not all be in memory, and the stored rows lack those of the memtables. */
-static uint64_t count_vectors(const struct store *s, const struct table *t, uint32_t slot)
-{
-    uint64_t codes = vectors_count(&s->vectors, slot), rows = catalogue_rows(&s->tables, t);
-    return codes > rows ? codes : rows;
-}
-
 uint32_t store_count_found(struct store *s, const struct table *t, const struct find *f,
                            uint32_t most)
 {
-    if (f->near && f->near->slot == f->slot)
-        return (uint32_t)min_u64(count_vectors(s, t, f->slot), most);
     const struct index *index = find_index(s, t, f->slot);
     uint32_t count = most;
     return index && most && count_entries(s, index, f, false, &count) == OK ? count : most;

@@ -27,12 +27,16 @@ struct index_turn {
 /* --- What can go on --------------------------------------------------------------------------- */
 
 /* A command's refresh goes on although the disk is short, because it frees space. */
-static enum index_work work_of(const struct store *s, const struct index_build *b)
+static enum index_work work_of(const struct store *s, const struct index_status *x)
 {
+    const struct index_build *b = &x->build;
     bool flush_has_failed = s->frozen && store_has_pressure(s, DISK_FAILED_FLUSH);
     bool awaits_flush = b->phase == BUILD_FLUSH_ROWS || b->phase == BUILD_FLUSH_ENTRIES;
     if (b->phase == BUILD_NONE)
         return INDEX_WORK_NONE;
+    if (b->phase == BUILD_AWAIT || (x->vectors && vectors_build_must_wait(s, x)))
+        return flush_has_failed || store_vectors_failure(s) != OK ? INDEX_WORK_BLOCKED
+                                                                  : INDEX_WORK_WAITING;
     if (b->sweep && store_sweep_is_pending(s, b->sweep))
         return s->runs.throttle.job_err != OK ? INDEX_WORK_BLOCKED : INDEX_WORK_WAITING;
     if (b->phase == BUILD_SCAN && s->disk_pressures) {
@@ -50,7 +54,7 @@ enum index_work store_index_work(const struct store *s)
     enum index_work most = INDEX_WORK_NONE;
     const struct index_status *x;
     for (uint32_t slot = 0; s->indexes->phases && (x = index_status_next(s, &slot));) {
-        enum index_work work = work_of(s, &x->build);
+        enum index_work work = work_of(s, x);
         most = work > most ? work : most;
     }
     return most;
@@ -65,8 +69,7 @@ struct purge_progress store_index_progress(const struct store *s)
 {
     const struct index_status *x, *shown = NULL;
     for (uint32_t slot = 0; (x = index_status_next(s, &slot));)
-        if (x->build.phase != BUILD_NONE &&
-            (shown == NULL || work_of(s, &x->build) > work_of(s, &shown->build)))
+        if (x->build.phase != BUILD_NONE && (shown == NULL || work_of(s, x) > work_of(s, shown)))
             shown = x;
     if (shown == NULL)
         return (struct purge_progress){0};
@@ -170,13 +173,16 @@ struct index_turn *index_turn_begin(struct store *s, enum index_work work)
     struct index_turn *t = xmalloc(sizeof *t + s->indexes->cap * sizeof *t->tasks);
     *t = (struct index_turn){.store = s, .schema = schema_ref(s->schema)};
     for (uint32_t slot = 0; (x = index_status_next(s, &slot));) {
-        if (work_of(s, &x->build) != work)
+        struct vector_part *part = x->vectors ? vectors_incomplete(x) : NULL;
+        if (work_of(s, x) != work || (x->vectors && part == NULL))
             continue;
         struct task *k = &t->tasks[t->count++];
         *k = (struct task){
             .build = build_copy(&x->build),
             .wants_refresh = x->wants_refresh,
-            .scan = {.index = index_of_entries(index_status_table(s, x)), .build = &k->build}};
+            .scan = {.index = index_of_entries(index_status_table(s, x)),
+                     .build = &k->build,
+                     .generation = part ? generation_ref(part->set->generation) : NULL}};
     }
     return t;
 }
@@ -187,9 +193,15 @@ static void end_task(struct store *s, const struct task *k)
     if (x == NULL || x->build.stamp != k->build.stamp) /* the build was abandoned meanwhile */
         return;
     const struct table *entries = index_status_table(s, x);
-    entries_apply(s->active, entries, buf_bytes(&k->scan.ops));
-    s->indexes->entries += k->build.entries - x->build.entries;
-    s->runs.throttle.credit_bytes -= (int64_t)k->scan.ops.n;
+    if (x->vectors == NULL) {
+        entries_apply(s->active, entries, buf_bytes(&k->scan.ops));
+        s->indexes->entries += k->build.entries - x->build.entries;
+        s->runs.throttle.credit_bytes -= (int64_t)k->scan.ops.n;
+    } else if (vectors_incomplete(x)) {
+        vectors_append(s, vectors_incomplete(x), buf_bytes(&k->scan.ops));
+    } else { /* a write has just left the generation */
+        return;
+    }
     index_build_free(&x->build);
     x->build = build_copy(&k->build);
     x->build.sweep = k->scan.needs_sweep ? store_sweep_ask(s, entries->base, NULL) : 0;
@@ -210,6 +222,8 @@ void index_turn_end(struct index_turn *t)
             end_task(t->store, &t->tasks[i]);
         index_build_free(&t->tasks[i].build);
         buf_free(&t->tasks[i].scan.ops);
+        if (t->tasks[i].scan.generation)
+            generation_unref(t->tasks[i].scan.generation);
     }
     store_charge_memtable(t->store);
     schema_unref(t->schema);

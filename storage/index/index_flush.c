@@ -14,6 +14,8 @@ struct index_flush {
     const struct memtable *memtable;
     int64_t stamp;
     bool may_have_runs;
+    /* Null unless the record of the vector indexes is to be written. It follows the indexes. */
+    struct bytes vectors;
     size_t count;
     struct flushed_index {
         const struct table *entries;
@@ -77,7 +79,8 @@ bool index_refresh_is_stored(struct store *s, const struct table *entries)
 bool store_indexes_want_flush(const struct store *s)
 {
     uint32_t phases = s->indexes->phases;
-    return s->indexes->dead_entries >= DEAD_ENTRIES_MAX || phases >> BUILD_FLUSH_ROWS & 1 ||
+    return s->indexes->dead_entries >= DEAD_ENTRIES_MAX || s->indexes->vectors_want_flush ||
+           phases >> BUILD_FLUSH_ROWS & 1 ||
            (phases >> BUILD_FLUSH_ENTRIES & 1 && store_index_work(s) < INDEX_WORK_REFRESH);
 }
 
@@ -85,6 +88,7 @@ void store_indexes_frozen(struct store *s)
 {
     struct index_status *x;
     s->indexes->entries = s->indexes->dead_entries = 0;
+    s->indexes->vectors_want_flush = false;
     for (uint32_t slot = 0; (x = index_status_next(s, &slot));) {
         x->frozen_leaves = x->leaves;
         x->build.is_frozen =
@@ -95,23 +99,37 @@ void store_indexes_frozen(struct store *s)
 void store_indexes_flushed(struct store *s)
 {
     struct index_status *x;
-    for (uint32_t slot = 0; (x = index_status_next(s, &slot));)
+    for (uint32_t slot = 0; (x = index_status_next(s, &slot));) {
+        if (x->vectors)
+            vectors_flushed(x);
         if (x->build.is_frozen)
             index_build_advance(s, x);
+    }
 }
 
-struct index_flush *index_flush_new(const struct store *s, const struct memtable *m)
+struct index_flush *index_flush_new(struct store *s, const struct memtable *m)
 {
-    const struct index_status *x;
-    struct index_flush *f = xmalloc(sizeof *f + s->indexes->cap * sizeof *f->indexes);
+    struct index_status *x;
+    struct buf record = {0};
+    for (uint32_t slot = 0; m && (x = index_status_next(s, &slot));)
+        if (x->vectors)
+            vectors_record(s, x, &record);
+    size_t bytes = sizeof(struct index_flush) + s->indexes->cap * sizeof(struct flushed_index);
+    struct index_flush *f = xmalloc(bytes + record.n);
     *f = (struct index_flush){.store = s,
                               .memtable = m,
                               .stamp = s->indexes->stamp,
                               .may_have_runs = s->indexes->may_have_runs && s->has_blocks};
+    if (m)
+        f->vectors = bytes_of((uint8_t *)f + bytes, record.n);
+    if (record.n)
+        memcpy((uint8_t *)f + bytes, record.p, record.n);
+    buf_free(&record);
     for (uint32_t slot = 0; (x = index_status_next(s, &slot));)
-        f->indexes[f->count++] = (struct flushed_index){
-            index_status_table(s, x), x->leaves, x->frozen_leaves,
-            x->wants_refresh || (x->build.phase != BUILD_NONE && x->build.is_refresh)};
+        if (x->vectors == NULL)
+            f->indexes[f->count++] = (struct flushed_index){
+                index_status_table(s, x), x->leaves, x->frozen_leaves,
+                x->wants_refresh || (x->build.phase != BUILD_NONE && x->build.is_refresh)};
     return f;
 }
 
@@ -134,6 +152,8 @@ static err_t put_leaves(const struct index_flush *f, struct kv_txn *txn, struct 
 err_t index_flush_begin(const struct index_flush *f, struct kv_txn *txn, struct catalogue *tables)
 {
     uint8_t value[STATE_BYTES] = {[8] = f->may_have_runs};
+    if (!bytes_is_null(f->vectors))
+        TRY(vectors_record_put(txn, f->vectors));
     if (f->count == 0)
         return OK;
     for (const struct flushed_index *x = f->indexes; x < f->indexes + f->count; x++) {

@@ -4,13 +4,19 @@
  * *refresh* is a build of an index that is ready. It then purges the entries with older stamps.
  *
  *   (DROP) ──▶ FLUSH_ROWS ──▶ SCAN ──▶ FLUSH_ENTRIES ──▶ (PURGE) ──▶ NONE
- *   if damaged                    the index is ready     for a refresh */
+ *   if damaged                    the index is ready     for a refresh
+ *
+ * The entries of a vector index go into a generation of the node (index_vectors.c) instead. Its
+ * build begins when the shard finds a new generation.
+ *
+ *   AWAIT ──▶ FLUSH_ROWS ──▶ SCAN ──▶ AWAIT ──▶ NONE */
 #ifndef STORAGE_INDEX_INDEX_PRIV_H
 #define STORAGE_INDEX_INDEX_PRIV_H
 
 #include "storage/index/entries.h"
 #include "storage/level/leaves.h"
 #include "storage/store_priv.h"
+#include "storage/vectors/generation.h"
 
 enum build_phase {
     BUILD_NONE,
@@ -20,7 +26,10 @@ enum build_phase {
     BUILD_SCAN,
     /* The new entries must be durable before the old ones go. */
     BUILD_FLUSH_ENTRIES,
-    BUILD_PURGE
+    BUILD_PURGE,
+    /* Of a vector index: the shard waits for a new generation, for its record to be flushed, or for
+     * the files of earlier generations to be removed. */
+    BUILD_AWAIT
 };
 
 struct index_build {
@@ -44,7 +53,31 @@ struct index_build {
     bool met_damage;
 };
 
+/* A generation that the shard has joined. */
+struct vector_part {
+    /* The newest that the shard knows, and the end of its tail. Both are references. */
+    struct vector_set *set;
+    struct tail_place end;
+    /* The segments had the entries of the logged writes up to here when the node started. */
+    uint64_t covered_seq;
+    /* Every row has its entries; the stored record says so; that of the flush in hand does. */
+    bool is_complete, is_recorded, is_in_flush;
+};
+
+struct shard_vectors {
+    struct vector_part parts[2];
+    size_t count;
+    /* Of the generations in those two records, including any that the shard has left. */
+    size_t recorded_count, in_flush_count;
+    /* The generation of the last build, and whether one has begun since the walk last asked for a
+     * refresh. */
+    uint64_t built_id;
+    bool is_fresh;
+};
+
 struct index_status {
+    /* NULL unless it is a vector index. */
+    struct shard_vectors *vectors;
     /* Of the store's schema. */
     struct uuid entries_id;
     /* The rows in so many leaves, from the first one on, have their entries; and so many had them
@@ -65,7 +98,7 @@ struct index_status {
 };
 
 struct index_state {
-    /* NULL where the slot has no index, or an index of vectors. */
+    /* NULL where the slot has no index, or one without entries. */
     struct index_status **by_slot;
     uint32_t cap;
     /* Of the next entry. It grows with each dead entry and each build. */
@@ -77,11 +110,19 @@ struct index_state {
     uint32_t phases;
     /* In the active memtable. */
     uint64_t entries, dead_entries;
+    /* NULL: the node keeps no vector indexes. See store_resume_vectors(). */
+    struct vector_state *vector_state;
+    uint32_t vector_indexes;
+    bool may_record_vectors;
+    /* As of store_indexes_look(). */
+    bool vectors_want_flush;
     /* Memory for the entries of one write. */
     struct buf ops;
     struct arena scratch;
 };
 
+/* Enough to code a vector of 1,536 dimensions without a call of malloc. */
+enum { INDEX_SCRATCH_BYTES = 64 << 10 };
 /* A memtable takes so many dead entries, and is then flushed. */
 enum { DEAD_ENTRIES_MAX = 100000 };
 
@@ -101,13 +142,42 @@ bool index_refresh_is_stored(struct store *s, const struct table *entries);
 void index_build_advance(struct store *s, struct index_status *x);
 void index_build_free(struct index_build *b);
 
+/* --- index_vectors.c: x has vectors --- */
+
+/* Joins and leaves generations as the state says. Returns true if it has joined one. */
+bool vectors_follow(struct store *s, struct index_status *x);
+void vectors_leave_all(struct store *s, struct index_status *x);
+/* Returns the part that is being built, or NULL. */
+struct vector_part *vectors_incomplete(const struct index_status *x);
+bool vectors_are_built(const struct index_status *x);
+/* False while the phase after a build is to be BUILD_AWAIT. */
+bool vectors_are_settled(const struct store *s, const struct index_status *x);
+bool vectors_want_flush(const struct store *s, const struct index_status *x);
+bool vectors_build_must_wait(const struct store *s, const struct index_status *x);
+/* Tells the node's other threads what holds for the shard now. */
+void vectors_publish(struct store *s, const struct index_status *x);
+/* Appends the entries of a row to a buffer, on any thread. A null body stands for a damaged row,
+ * which every search will then try to read. seq: see struct tail_entry. Resets `scratch`. */
+void vectors_put_row(struct buf *out, const struct generation *g, const struct index *x,
+                     struct bytes pk, const struct op *row, uint64_t seq, struct arena *scratch);
+void vectors_append(struct store *s, struct vector_part *p, struct bytes entries);
+/* seq: of the write; 0 if it is not logged. */
+void vectors_write(struct store *s, struct index_status *status, const struct index *x,
+                   const struct mutation *m, uint64_t seq);
+/* These three are for a flush: when it begins, in its first transaction, and when it has ended. */
+void vectors_record(struct store *s, struct index_status *x, struct buf *out);
+err_t vectors_record_put(struct kv_txn *txn, struct bytes record) MUST_USE;
+void vectors_flushed(struct index_status *x);
+
 /* --- index_scan.c --- */
 
 struct index_scan {
     const struct index *index;
     struct index_build *build;
-    /* Results: entries for entries_apply(), and whether a run cannot
-     * be read, so that the table needs a sweep first. */
+    /* A reference to what the build of a vector index fills; otherwise NULL. */
+    struct generation *generation;
+    /* Results: entries for entries_apply() or vectors_append(), and whether a run cannot be read,
+     * so that the table needs a sweep first. */
     struct buf ops;
     bool needs_sweep;
 };

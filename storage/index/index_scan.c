@@ -19,13 +19,26 @@ struct scanned {
     bool has_head;
 };
 
+/* A vector index cannot keep the old entries of damaged rows, so it gets new ones without codes. */
+static void note_damage(struct index_scan *x, const struct scan_entry *e)
+{
+    struct arena scratch;
+    x->build->met_damage = true;
+    if (x->generation == NULL || e->state != SCAN_DAMAGED || e->kind != LEVEL_ROW)
+        return;
+    arena_init(&scratch, 0);
+    vectors_put_row(&x->ops, x->generation, x->index, e->pk, &(struct op){.ck = e->ck}, 0,
+                    &scratch);
+    arena_free(&scratch);
+}
+
 /* Only a sweep can pass the damage in a run, so the scan stops there. */
 static err_t advance(struct index_scan *x, struct scanned *s)
 {
     err_t err;
     while ((err = entry_scan_next(&s->scan, &s->head)) == OK && s->head.state != SCAN_GOOD &&
            s->run == NULL)
-        x->build->met_damage = true;
+        note_damage(x, &s->head);
     s->has_head = err == OK && s->head.state == SCAN_GOOD;
     if (s->has_head || err == ERR_NOT_FOUND)
         return OK;
@@ -86,7 +99,11 @@ static uint64_t take_head(struct index_scan *x, const struct scanned *s, struct 
     size_t before = x->ops.n, count = 0;
     if ((e->kind == LEVEL_ROW || e->kind == LEVEL_STATIC) &&
         !(s->run && token_set_has(&s->run->void_tokens, e->token))) {
-        count = entries_put_row(&x->ops, x->index, e->token, e->pk, &row, x->build->stamp, scratch);
+        if (x->generation == NULL)
+            count =
+                entries_put_row(&x->ops, x->index, e->token, e->pk, &row, x->build->stamp, scratch);
+        else if (e->kind == LEVEL_ROW)
+            vectors_put_row(&x->ops, x->generation, x->index, e->pk, &row, 0, scratch);
         x->build->rows++;
         x->build->entries += count;
     }
@@ -101,7 +118,7 @@ err_t index_scan_some(struct index_scan *x, const struct level_view *level,
     struct scan_entry key;
     struct arena scratch;
     err_t err = OK;
-    arena_init(&scratch, 0);
+    arena_init(&scratch, INDEX_SCRATCH_BYTES);
     for (size_t i = 0; i < count && err == OK; i++) {
         sources[i].run = i ? &runs->runs[i - 1] : NULL;
         err = begin(x, &sources[i], level);

@@ -12,7 +12,7 @@ enum { STALE_ENTRIES_MIN = 1000, ROWS_PER_STALE_ENTRY_MAX = 16 };
 struct index_state *index_state_new(void)
 {
     struct index_state *state = xcalloc(1, sizeof *state);
-    arena_init(&state->scratch, 0);
+    arena_init(&state->scratch, INDEX_SCRATCH_BYTES);
     return state;
 }
 
@@ -22,18 +22,27 @@ void index_build_free(struct index_build *b)
     buf_free(&b->ck);
 }
 
-static void remove_status(struct index_state *state, uint32_t slot)
+static void remove_status(struct store *s, uint32_t slot)
 {
-    if (state->by_slot[slot])
-        index_build_free(&state->by_slot[slot]->build);
-    free(state->by_slot[slot]);
-    state->by_slot[slot] = NULL;
+    struct index_status *x = s->indexes->by_slot[slot];
+    if (x == NULL)
+        return;
+    if (x->vectors) {
+        vectors_leave_all(s, x);
+        s->indexes->vector_indexes--;
+    }
+    index_build_free(&x->build);
+    free(x->vectors);
+    free(x);
+    s->indexes->by_slot[slot] = NULL;
 }
 
-void index_state_free(struct index_state *state)
+void store_indexes_close(struct store *s)
 {
+    struct index_state *state = s->indexes;
     for (uint32_t slot = 0; slot < state->cap; slot++)
-        remove_status(state, slot);
+        remove_status(s, slot);
+    vector_state_unref(state->vector_state);
     free(state->by_slot);
     buf_free(&state->ops);
     arena_free(&state->scratch);
@@ -78,18 +87,22 @@ static double guess_entries_per_row(const struct store *s, const struct index *x
 static void add_status(struct store *s, const struct index *x, uint32_t leaves)
 {
     struct index_state *state = s->indexes;
-    if (index_is_of_vectors(x->entries->base, x))
+    bool has_codes = index_has_codes(x->entries->base, x);
+    if (index_is_of_vectors(x->entries->base, x) && !has_codes)
         return;
     if (x->slot >= state->cap) {
         state->by_slot = xrealloc(state->by_slot, (x->slot + 1) * sizeof *state->by_slot);
         while (state->cap <= x->slot)
             state->by_slot[state->cap++] = NULL;
     }
-    remove_status(state, x->slot);
+    remove_status(s, x->slot);
     struct index_status *status = state->by_slot[x->slot] = xmalloc(sizeof *status);
-    *status = (struct index_status){.entries_id = x->entries->id,
-                                    .leaves = leaves,
-                                    .entries_per_row = guess_entries_per_row(s, x)};
+    state->vector_indexes += has_codes;
+    *status =
+        (struct index_status){.vectors = has_codes ? xcalloc(1, sizeof *status->vectors) : NULL,
+                              .entries_id = x->entries->id,
+                              .leaves = has_codes ? TREE_LEAVES : leaves,
+                              .entries_per_row = guess_entries_per_row(s, x)};
 }
 
 void store_indexes_open(struct store *s)
@@ -105,7 +118,7 @@ void store_indexes_open(struct store *s)
     }
     struct index_status *x;
     for (uint32_t slot = 0; (x = index_status_next(s, &slot));)
-        x->wants_refresh = index_refresh_is_stored(s, index_status_table(s, x));
+        x->wants_refresh = !x->vectors && index_refresh_is_stored(s, index_status_table(s, x));
 }
 
 void store_indexes_changed(struct store *s, const struct table *was, const struct table *is)
@@ -118,9 +131,8 @@ void store_indexes_changed(struct store *s, const struct table *was, const struc
         if (is_same && table_index_at(is, x->slot))
             continue;
         memtable_drop_table(s->active, x->slot);
-        vectors_forget(&s->vectors, x->slot);
         if (status && uuid_equal(&status->entries_id, &x->entries->id))
-            remove_status(s->indexes, x->slot);
+            remove_status(s, x->slot);
     }
     for (size_t i = 0; is && i < is->lists_count; i++) {
         if (is_same && table_index_at(was, is->indexes[i].slot))
@@ -145,7 +157,7 @@ static void begin_build(struct store *s, struct index_status *x, enum build_phas
                                     .is_refresh = x->leaves == TREE_LEAVES,
                                     .token = tree_leaf_after(x->leaves % TREE_LEAVES)};
     x->deletions = 0;
-    if (x->build.is_refresh) {
+    if (x->build.is_refresh || x->vectors) {
         x->build.renewal = x->renewal;
         x->renewal = RENEW_NOTHING;
         x->wants_refresh = false;
@@ -175,6 +187,11 @@ void index_build_advance(struct store *s, struct index_status *x)
     case BUILD_DROP: begin_scan(s, x); break;
     case BUILD_FLUSH_ROWS: b->phase = BUILD_SCAN; break;
     case BUILD_SCAN:
+        if (x->vectors) {
+            vectors_incomplete(x)->is_complete = true;
+            b->phase = BUILD_AWAIT;
+            break;
+        }
         x->leaves = TREE_LEAVES;
         x->entries_per_row = b->rows ? (double)b->entries / (double)b->rows : 1;
         index_build_free(b);
@@ -186,7 +203,8 @@ void index_build_advance(struct store *s, struct index_status *x)
         if (b->phase == BUILD_PURGE)
             b->sweep = store_sweep_ask(s, index_status_table(s, x), NULL);
         break;
-    case BUILD_PURGE: b->phase = BUILD_NONE; break;
+    case BUILD_PURGE:
+    case BUILD_AWAIT: b->phase = BUILD_NONE; break;
     }
 }
 
@@ -212,33 +230,96 @@ static bool needs_build(const struct store *s, const struct index_status *x,
            (x->wants_refresh || (!x->build.met_damage && has_many_stale(s, x, entries)));
 }
 
+static void look_at_entries(struct store *s, struct index_status *x)
+{
+    const struct table *entries = index_status_table(s, x);
+    const struct level_table *record = catalogue_record(&s->tables, entries);
+    if (record && record->blocks.damages > record->blocks.healed)
+        begin_drop(s, x);
+    if (x->build.phase == BUILD_NONE && needs_build(s, x, entries))
+        index_build_advance(s, x);
+}
+
+static void begin_generation(struct store *s, struct index_status *x)
+{
+    bool in_memory, in_level;
+    store_holds(s, index_status_table(s, x)->base, &in_memory, &in_level);
+    x->leaves = vectors_are_built(x) ? TREE_LEAVES : 0;
+    x->vectors->built_id = vectors_incomplete(x)->set->generation->id;
+    x->vectors->is_fresh = true;
+    begin_scan(s, x);
+    if (!in_memory && !in_level)
+        index_build_advance(s, x);
+}
+
+static bool has_built_generation(const struct shard_vectors *v)
+{
+    for (size_t i = 0; i < v->count; i++)
+        if (v->parts[i].set->generation->id == v->built_id)
+            return true;
+    return false;
+}
+
+/* The renewal is still owed, and a step that is under way comes to nothing. */
+static void abandon_generation(struct store *s, struct index_status *x)
+{
+    x->wants_refresh |= x->build.renewal != RENEW_NOTHING;
+    x->renewal = x->build.renewal > x->renewal ? x->build.renewal : x->renewal;
+    x->vectors->built_id = 0;
+    index_build_free(&x->build);
+    x->build = (struct index_build){.phase = BUILD_AWAIT, .stamp = ++s->indexes->stamp};
+}
+
+static void look_at_vectors(struct store *s, struct index_status *x)
+{
+    struct index_build *b = &x->build;
+    if (vectors_follow(s, x))
+        begin_generation(s, x);
+    else if (b->phase != BUILD_NONE && !has_built_generation(x->vectors) && x->vectors->built_id)
+        abandon_generation(s, x);
+    x->leaves = vectors_are_built(x) ? TREE_LEAVES : 0;
+    if (b->phase == BUILD_NONE || b->phase == BUILD_AWAIT)
+        b->phase = vectors_are_settled(s, x) ? BUILD_NONE : BUILD_AWAIT;
+    if (b->phase == BUILD_NONE)
+        b->renewal = RENEW_NOTHING;
+    s->indexes->vectors_want_flush |= vectors_want_flush(s, x);
+    vectors_publish(s, x);
+}
+
 void store_indexes_look(struct store *s)
 {
     struct index_status *x;
     s->indexes->phases = 0;
+    s->indexes->vectors_want_flush = false;
     for (uint32_t slot = 0; (x = index_status_next(s, &slot));) {
-        const struct table *entries = index_status_table(s, x);
-        const struct level_table *record = catalogue_record(&s->tables, entries);
-        if (record && record->blocks.damages > record->blocks.healed)
-            begin_drop(s, x);
-        if (x->build.phase == BUILD_NONE && needs_build(s, x, entries))
-            index_build_advance(s, x);
+        if (x->vectors == NULL)
+            look_at_entries(s, x);
+        else if (s->indexes->vector_state)
+            look_at_vectors(s, x);
         if (x->build.phase != BUILD_NONE)
             s->indexes->phases |= 1u << x->build.phase;
     }
 }
 
+/* The refresh of a vector index is one of all shards, so it serves the walks of all. */
+static void ask_for_refresh(struct store *s, struct index_status *x, enum store_renewal renewal)
+{
+    if (x->vectors && renewal == RENEW_NOTHING && x->vectors->is_fresh) {
+        x->vectors->is_fresh = false;
+        return;
+    }
+    x->wants_refresh = true;
+    x->renewal = renewal > x->renewal ? renewal : x->renewal;
+    if (renewal != RENEW_NOTHING && x->leaves == TREE_LEAVES && x->vectors == NULL)
+        begin_scan(s, x);
+}
+
 void store_refresh_indexes(struct store *s, const struct table *t, enum store_renewal renewal)
 {
     struct index_status *x;
-    for (uint32_t slot = 0; (x = index_status_next(s, &slot));) {
-        if (t && !uuid_equal(&index_status_table(s, x)->base->id, &t->id))
-            continue;
-        x->wants_refresh = true;
-        x->renewal = renewal > x->renewal ? renewal : x->renewal;
-        if (renewal != RENEW_NOTHING && x->leaves == TREE_LEAVES)
-            begin_scan(s, x);
-    }
+    for (uint32_t slot = 0; (x = index_status_next(s, &slot));)
+        if (t == NULL || uuid_equal(&index_status_table(s, x)->base->id, &t->id))
+            ask_for_refresh(s, x, renewal);
     store_indexes_look(s);
 }
 
@@ -247,7 +328,10 @@ void store_rebuild_index(struct store *s, uint32_t slot)
     struct index_status *x = index_status_at(s, slot);
     if (x == NULL)
         return;
-    begin_drop(s, x);
+    if (x->vectors)
+        ask_for_refresh(s, x, RENEW_DICTIONARIES);
+    else
+        begin_drop(s, x);
     store_indexes_look(s);
 }
 

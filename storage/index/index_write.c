@@ -50,16 +50,19 @@ static bool put_rows(struct index_state *state, struct index_status *status, con
     return true;
 }
 
-void store_index_mutation(struct store *s, const struct table *t, const struct mutation *m)
+void store_index_mutation(struct store *s, const struct table *t, const struct mutation *m,
+                          uint64_t seq)
 {
     struct index_state *state = s->indexes;
     size_t bytes_left = TERMS_BYTES_MAX + ENTRIES_SCALE * m->ops.n;
-    if (s->vectors.count)
-        store_vectors_write(s, t, m);
     for (const struct index *x = t->indexes; x < t->indexes + t->lists_count; x++) {
         struct index_status *status = index_status_at(s, x->slot);
         if (status == NULL)
             continue;
+        if (status->vectors) {
+            vectors_write(s, status, x, m, seq);
+            continue;
+        }
         if (!put_rows(state, status, x, m, bytes_left)) {
             /* Every search reads the whole partition until a refresh has made its entries. */
             put_one(state, x, TERM_ANY, m->pk, bytes_str(""), ENTRY_LIVE);

@@ -9,7 +9,7 @@
 /* --- The state: index_state.c --- */
 
 struct index_state *index_state_new(void);
-void index_state_free(struct index_state *state);
+void store_indexes_close(struct store *s);
 /* Takes the indexes of the store's first schema, with what the level records about them. */
 void store_indexes_open(struct store *s);
 /* For a later change of a table that has indexes or had some. */
@@ -25,8 +25,9 @@ bool store_indexes_may_have_runs(const struct store *s);
 
 /* --- Writes: index_write.c --- */
 
-/* Adds the entries of a mutation that was applied to the memtable. */
-void store_index_mutation(struct store *s, const struct table *t, const struct mutation *m);
+/* Adds the entries of a mutation that was applied to the memtable. seq is 0 unless it is logged. */
+void store_index_mutation(struct store *s, const struct table *t, const struct mutation *m,
+                          uint64_t seq);
 /* False while the memtable has no room for dead entries. */
 bool store_may_bury(const struct store *s);
 /* True if a search of a ready index is to look for stale entries among its hits. */
@@ -55,12 +56,25 @@ void store_indexes_flushed(struct store *s);
 struct index_flush;
 /* m: the flush's memtable, or NULL. The result is valid as long as the store's present schema, and
  * is released with free(). */
-struct index_flush *index_flush_new(const struct store *s, const struct memtable *m);
+struct index_flush *index_flush_new(struct store *s, const struct memtable *m);
 /* For the flush's first transaction that writes entries or rows, and for its last transaction. */
 err_t index_flush_begin(const struct index_flush *f, struct kv_txn *txn,
                         struct catalogue *tables) MUST_USE;
 err_t index_flush_end(const struct index_flush *f, struct kv_txn *txn,
                       struct catalogue *tables) MUST_USE;
+
+/* --- Vector indexes: index_vectors.c --- */
+
+struct vector_set;
+struct vector_state;
+/* True if the set's segments, the stored record and the commit log have all entries of the
+ * shard. */
+bool store_can_resume_vectors(struct store *s, const struct index *x, const struct vector_set *set);
+/* Joins the generations of the node's first state, each of which can be resumed. The store has its
+ * schema, and has not replayed anything. A store without this call keeps no vector indexes. */
+void store_resume_vectors(struct store *s, struct vector_state *state);
+/* Returns OK, or why the node cannot write the files of its vector indexes. */
+err_t store_vectors_failure(const struct store *s);
 
 /* --- Builds, which use turns of the walk: index_build.c --- */
 

@@ -569,22 +569,10 @@ struct flush_job *store_flush_begin(struct store *s, struct now now)
     return j;
 }
 
-/* An index that was made since they came may have been searched without these rows. */
-static void forget_vectors(struct store *s, const struct flush_job *j)
-{
-    struct copied_item x = {0};
-    while (s->vectors.count && copied_item_at(buf_bytes(&j->copied), x.end, &x)) {
-        const struct table *t = schema_table_by_id(s->schema, &x.table_id);
-        for (size_t i = 0; t && i < t->lists_count; i++)
-            vectors_forget(&s->vectors, t->indexes[i].slot);
-    }
-}
-
 /* What a job that failed has not written goes before what came meanwhile. */
 static void copied_end(struct store *s, struct flush_job *j)
 {
     struct bytes left = bytes_skip(buf_bytes(&j->copied), j->progress.copied_at[COPIED_MERGE]);
-    forget_vectors(s, j);
     s->copying = BYTES_NULL;
     if (left.n) {
         struct buf all = {0};

@@ -243,6 +243,8 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
     /* Queries wait for a new index. A refresh waits for the upkeep of blocks, as a purge does. */
     j->index_work = store_index_work(s);
     j->blocked_by = s->disk_pressures ? ERR_DISK_FULL : s->runs.throttle.job_err;
+    if (j->blocked_by == OK)
+        j->blocked_by = store_vectors_failure(s);
     if (j->index_work >= (s->purge->needs_upkeep ? INDEX_WORK_BUILD : INDEX_WORK_REFRESH))
         j->indexes = index_turn_begin(s, j->index_work);
     j->horizons = flush_horizons(s);

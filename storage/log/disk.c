@@ -222,6 +222,47 @@ static err_t real_free_bytes(struct disk *d, const char *directory, uint64_t *ou
     return OK;
 }
 
+static err_t real_map(struct disk_file *f, size_t size, struct bytes *out)
+{
+    void *p = mmap(NULL, size, PROT_READ, MAP_SHARED, ((struct real_file *)f)->fd, 0);
+    if (p == MAP_FAILED)
+        return failed(f->disk);
+    (void)madvise(p, size, MADV_RANDOM);
+    *out = bytes_of(p, size);
+    return OK;
+}
+
+static void real_unmap(struct bytes mapping)
+{
+    munmap((void *)(uintptr_t)mapping.p, mapping.n);
+}
+
+/* The system reads only so much for one request of pages. */
+static err_t real_fetch(struct disk *d, struct bytes part, bool may_wait)
+{
+    enum { REQUEST_BYTES = 128 << 10, PAGE_BYTES_MIN = 4096 };
+    static const int populate_read = 22; /* MADV_POPULATE_READ, from Linux 5.14 on */
+    uintptr_t page = (uintptr_t)getpagesize(), first = (uintptr_t)part.p / page * page;
+    uintptr_t end = (uintptr_t)part.p + part.n;
+    bool is_missing = false;
+    for (uintptr_t at = first; at < end; at += REQUEST_BYTES) {
+        unsigned char pages[REQUEST_BYTES / PAGE_BYTES_MIN], all = 1;
+        size_t n = end - at < REQUEST_BYTES ? end - at : REQUEST_BYTES;
+        if (mincore((void *)at, n, pages) == 0)
+            for (size_t i = 0; i * page < n; i++)
+                all &= pages[i];
+        if (!all)
+            (void)madvise((void *)at, n, MADV_WILLNEED);
+        is_missing |= !all;
+    }
+    if (!is_missing)
+        return OK;
+    if (!may_wait)
+        return ERR_WOULD_BLOCK;
+    return madvise((void *)first, end - first, populate_read) == 0 || errno != EFAULT ? OK
+                                                                                      : failed(d);
+}
+
 static const struct disk_ops real_ops = {
     .open = real_open,
     .close = real_close,
@@ -239,6 +280,9 @@ static const struct disk_ops real_ops = {
     .make_directory = real_make_directory,
     .list = real_list,
     .free_bytes = real_free_bytes,
+    .map = real_map,
+    .unmap = real_unmap,
+    .fetch = real_fetch,
 };
 
 void disk_real_init(struct disk *d)

@@ -1,6 +1,6 @@
-/* The system calls of the commit log and the reserve behind a table of functions, so that the same
- * log runs on a real file system and on a simulated one that loses power, fills up or fails at any
- * call.
+/* The system calls of the commit log, the reserve and vector indexes behind a table of functions,
+ * so that the same code runs on a real file system and on a simulated one that loses power, fills
+ * up or fails at any call.
  *
  * Paths are whole paths. Every function returns OK, ERR_NOT_FOUND, ERR_DISK_FULL or ERR_IO; after
  * an error disk->error holds the errno for the message. Threads may share a real disk. One thread
@@ -49,6 +49,12 @@ struct disk_ops {
                   void *ctx);
     /* *out is UINT64_MAX if the file system reports no size, as ramfs does. */
     err_t (*free_bytes)(struct disk *d, const char *directory, uint64_t *out);
+    /* Maps the first bytes of a file that no longer changes. The mapping outlives the handle. */
+    err_t (*map)(struct disk_file *f, size_t size, struct bytes *out);
+    void (*unmap)(struct bytes mapping);
+    /* Has a part of a mapping read into memory, so that touching it neither waits nor fails. Unless
+     * it may wait, it only starts the read, and returns ERR_WOULD_BLOCK. */
+    err_t (*fetch)(struct disk *d, struct bytes part, bool may_wait);
 };
 
 struct disk {
@@ -87,6 +93,8 @@ uint64_t disk_sim_writes(const struct disk_sim *s);
 void disk_sim_fail_at(struct disk_sim *s, uint64_t operation, err_t err, bool sticky);
 /* Sets the room for content: preallocation and growth beyond it return ERR_DISK_FULL. */
 void disk_sim_set_capacity(struct disk_sim *s, uint64_t bytes);
+/* From now on, every third fetch that may not wait returns ERR_WOULD_BLOCK. */
+void disk_sim_set_cold(struct disk_sim *s);
 /* Returns a disk that a power loss now could leave, which the caller frees: each file has its
  * durable content, with any of the sectors that no successful sync has written there or not, and
  * the unsynced changes of names are done up to any of them. The same state of the generator gives

@@ -47,7 +47,8 @@ struct disk_sim {
     size_t changes_count;
     uint64_t operations, writes, fail_at, capacity;
     err_t fail_err;
-    bool fail_sticky;
+    bool fail_sticky, is_cold;
+    uint64_t fetches;
 };
 
 struct sim_file {
@@ -385,6 +386,31 @@ static err_t sim_free_bytes(struct disk *d, const char *directory, uint64_t *out
     return OK;
 }
 
+static err_t sim_map(struct disk_file *f, size_t size, struct bytes *out)
+{
+    const struct inode *i = ((struct sim_file *)f)->inode;
+    TRY(operation(sim(f->disk)));
+    ensure(size <= i->now_bytes);
+    *out = bytes_malloc(bytes_of(i->now, size));
+    return OK;
+}
+
+static void sim_unmap(struct bytes mapping)
+{
+    free((void *)(uintptr_t)mapping.p);
+}
+
+static err_t sim_fetch(struct disk *d, struct bytes part, bool may_wait)
+{
+    (void)part;
+    return !may_wait && sim(d)->is_cold && sim(d)->fetches++ % 3 == 0 ? ERR_WOULD_BLOCK : OK;
+}
+
+void disk_sim_set_cold(struct disk_sim *s)
+{
+    s->is_cold = true;
+}
+
 static const struct disk_ops sim_ops = {
     .open = sim_open,
     .close = sim_close,
@@ -402,6 +428,9 @@ static const struct disk_ops sim_ops = {
     .make_directory = sim_make_directory,
     .list = sim_list,
     .free_bytes = sim_free_bytes,
+    .map = sim_map,
+    .unmap = sim_unmap,
+    .fetch = sim_fetch,
 };
 
 struct disk_sim *disk_sim_new(void)

@@ -52,7 +52,7 @@ EXEMPT = [
     # ensure() says what broke before it aborts.
     ("base", r".*", {"console"}),
     ("storage", r"kv\w*", {"lmdb", "file", "machine"}),
-    ("storage", r"disk\w*", {"file"}),
+    ("storage", r"disk\w*", {"file", "machine"}),
     ("sstable", r"files\w*", {"file"}),
 ]
 

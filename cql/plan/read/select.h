@@ -37,8 +37,8 @@ struct select_shape select_shape(const struct statement *s);
 err_t select_begin(const struct statement *s, struct exec_env *env, const struct select_options *o,
                    struct buf *rows, struct select_run **run) MUST_USE;
 
-/* Returns how many rows an index has under some terms, or `most` when there are no fewer. For a
- * vector index, it returns the number of vectors. It may count in a sample, such as one shard. */
+/* Returns how many rows an index has under some terms, or `most` when there are no fewer. It may
+ * count in a sample, such as one shard. */
 typedef uint32_t select_count(void *ctx, const struct table *t, const struct find *f,
                               uint32_t most);
 /* Lets the read search by the condition that leaves the fewest rows, as far as `count` knows. */
@@ -71,6 +71,15 @@ err_t select_view_next(struct select_run *r, err_t err, bool is_over,
                        const struct read_position **position) MUST_USE;
 /* Returns how many bytes of rows of a view are held until its base table has been read. */
 size_t select_view_bytes(const struct select_run *r);
+
+/* True for an ORDER BY … ANN OF that can use its index, which takes several reads too. */
+bool select_is_nearest(const struct select_run *r);
+/* Returns the first read. All of them begin at the start of their commands. rows: about how many
+ * the table has; 0: nobody knows. */
+const struct read_command *select_nearest_begin(struct select_run *r, uint64_t rows);
+/* Does what select_view_next() does. */
+err_t select_nearest_next(struct select_run *r, err_t err,
+                          const struct read_command **command) MUST_USE;
 
 /* These say what to read next, from where, and how many rows at most are useful in the next chunk;
  * the server bounds it further. The command stays the same over the run; the position starts from

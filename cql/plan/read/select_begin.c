@@ -280,6 +280,8 @@ const struct read_position *select_position(const struct select_run *r)
 
 bool select_any_order(const struct select_run *r)
 {
+    if (r->rank && r->rank->nearest && nearest_needs_order(r))
+        return false;
     return r->view_read ? select_view_any_order(r)
                         : counts_alone(r) || (r->select->ann && !r->command.want_static);
 }
@@ -300,7 +302,7 @@ uint32_t select_rows_wanted(const struct select_run *r)
     if (r->view_read)
         return select_view_rows_wanted(r);
     if (r->rank)
-        return rank_rows_wanted(r, 4096);
+        return r->rank->nearest ? nearest_rows_wanted(r) : 4096;
     if (q->is_aggregate || q->groups || q->post_order)
         return 4096;
     uint64_t wanted = r->page_left < r->limit_left ? r->page_left : r->limit_left;

@@ -243,6 +243,4 @@ void select_pick_find(struct select_run *r, select_count *count, void *ctx)
         least = n;
         r->command.find = &r->finds[i];
     }
-    if (r->rank && r->finds_count)
-        rank_estimate_condition(r, count, ctx);
 }

@@ -328,16 +328,32 @@ struct select_run { /* the scratch block is right behind it */
 /* Appends the result row that the view (and the aggregates' results) give. */
 err_t select_put_columns(struct select_run *r) MUST_USE;
 
+struct rank {
+    /* The vector that is asked for. `least` is the similarity of the last row of a full result. */
+    struct near near;
+    /* How many rows with a vector have met the conditions. */
+    uint64_t matches;
+    uint32_t count, limit;
+    struct ranked *heap;
+    size_t live_bytes;
+    /* NULL: the run's command is read, and nothing else. */
+    struct nearest_read *nearest;
+};
 /* Checks limits and the vector that is asked for; the answer has one page. */
 err_t rank_begin(struct select_run *r, int32_t page_size) MUST_USE;
-/* Estimates whether so many rows meet the chosen condition that the vector index is cheaper. */
-void rank_estimate_condition(struct select_run *r, select_count *count, void *ctx);
-/* Returns how many rows the next chunk should have, up to `most`. */
-uint32_t rank_rows_wanted(const struct select_run *r, uint32_t most);
-/* Takes the row at hand if it is among the best so far. */
+/* Offers the row at hand to the result. */
 err_t rank_take(struct select_run *r) MUST_USE;
 /* Leaves the best rows in the answer, in their order. */
 void rank_finish(struct select_run *r);
+/* select_nearest.c: as select_consume() and select_rows_wanted(). */
+err_t nearest_consume(struct select_run *r, struct bytes result, bool more,
+                      bool *want_more) MUST_USE;
+uint32_t nearest_rows_wanted(const struct select_run *r);
+/* True if the read in hand must deliver its rows in the order of their tokens. */
+bool nearest_needs_order(const struct select_run *r);
+/* Does what select_consume() does for a run that reads its own command. */
+err_t select_consume_rows(struct select_run *r, struct bytes result, bool more,
+                          bool *want_more) MUST_USE;
 
 /* Takes a row of the base table for r, a run of a view. a lives for one row. */
 err_t select_view_take(struct select_run *r, const struct row_view *row, struct bytes body,

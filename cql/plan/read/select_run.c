@@ -386,7 +386,8 @@ static err_t consume_partition(struct select_run *r, struct bytes pk, struct cur
 static bool is_of_another(const struct select_run *r, struct bytes pk)
 {
     const struct read_command *c = &r->command;
-    return c->find && !c->is_range && !bytes_equal(pk, c->keys[0]);
+    return (c->find || r->rank) && !c->is_range && c->keys_count == 1 &&
+           !bytes_equal(pk, c->keys[0]);
 }
 
 static err_t consume(struct select_run *r, struct bytes result, bool more)
@@ -409,10 +410,8 @@ static err_t consume(struct select_run *r, struct bytes result, bool more)
     return !more && !stopped(r) ? leave_partition(r) : OK;
 }
 
-err_t select_consume(struct select_run *r, struct bytes result, bool more, bool *want_more)
+err_t select_consume_rows(struct select_run *r, struct bytes result, bool more, bool *want_more)
 {
-    if (r->view_read)
-        return select_view_consume(r, result, more, want_more);
     err_t err = bytes_is_null(result) ? consume(r, bytes_str(""), more) : consume(r, result, more);
     select_scratch_reset(r);
     r->got_on = r->position.rows_begun && r->position.ck.p != r->position_ck.p;
@@ -422,6 +421,15 @@ err_t select_consume(struct select_run *r, struct bytes result, bool more, bool 
     }
     *want_more = err == OK && more && !stopped(r);
     return err;
+}
+
+err_t select_consume(struct select_run *r, struct bytes result, bool more, bool *want_more)
+{
+    if (r->view_read)
+        return select_view_consume(r, result, more, want_more);
+    if (r->rank && r->rank->nearest)
+        return nearest_consume(r, result, more, want_more);
+    return select_consume_rows(r, result, more, want_more);
 }
 
 bool select_may_be_short(const struct select_run *r)

@@ -140,9 +140,7 @@ static bool find_partition(const struct select_run *r, struct bytes pk, struct h
         return found != NULL;
     }
     h->token = token_of_key(pk);
-    int64_t t = h->token.value;
-    return (c->start_inclusive ? t >= c->start.value : t > c->start.value) &&
-           (c->end_exclusive ? t < c->end.value : t <= c->end.value);
+    return read_command_range_has(c, h->token);
 }
 
 /* A cell's own form says how the base's row was written. */

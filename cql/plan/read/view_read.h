@@ -3,6 +3,7 @@
 #define CQL_PLAN_READ_VIEW_READ_H
 
 #include "cql/data/pointers.h"
+#include "cql/data/row_batch.h"
 #include "cql/plan/read/select_priv.h"
 
 /* A row of the view: where it is in `rows`, and what it is sorted by. */
@@ -17,16 +18,6 @@ struct held {
 struct wanted_key {
     struct bytes pk;
     size_t index;
-};
-
-/* Rows of the base table to be read together. */
-struct view_batch {
-    struct buf bytes; /* their keys, each followed by a byte that makes it the next one */
-    struct batch_row *rows;
-    struct bytes *keys;
-    struct slice *slices;
-    uint32_t *key_slices;
-    size_t count, cap;
 };
 
 enum view_reading {
@@ -72,7 +63,7 @@ struct view_search {
     struct found_entry *items;
     size_t count, cap, first, next;
     bool more; /* there are entries behind them */
-    struct view_batch batch;
+    struct row_batch batch;
     /* Rows that were read one by one, and those of them that were of use. */
     uint64_t looks, taken, taken_bytes;
     uint64_t stale;    /* pointers whose rows were elsewhere */

@@ -16,12 +16,6 @@ enum { STALE_POINTERS_MAX = 64 };
 /* Entries beyond so many bytes are searched for again later. */
 enum { FOUND_BYTES_MAX = 4 << 20 };
 
-struct batch_row {
-    struct token token;
-    size_t at; /* in the batch's bytes */
-    uint32_t pk_bytes, ck_bytes;
-};
-
 static const struct table *base_of(const struct view_read *v)
 {
     return v->base->select->table;
@@ -81,7 +75,7 @@ void view_search_init(struct select_run *r)
 {
     struct view_read *v = r->view_read;
     struct view_search *s = &v->search;
-    s->from = s->until = s->found = s->batch.bytes = buf_in(r->env->arena);
+    s->from = s->until = s->found = buf_in(r->env->arena);
     s->entries = table_view_entries(base_of(v), v->view->name);
     s->directory = s->entries ? usable_directory(r) : NULL;
     s->source = s->directory ? SOURCE_POINTERS : s->entries ? SOURCE_LOCAL : SOURCE_NONE;
@@ -281,9 +275,7 @@ err_t view_search_end(struct select_run *r, err_t err)
 /* True if the view's own WHERE leaves that partition of the base table. */
 static bool covers(const struct read_command *c, struct token token, struct bytes pk)
 {
-    int64_t t = token.value;
-    bool has = c->is_range && (c->start_inclusive ? t >= c->start.value : t > c->start.value) &&
-               (c->end_exclusive ? t < c->end.value : t <= c->end.value);
+    bool has = c->is_range && read_command_range_has(c, token);
     for (size_t i = 0; i < c->keys_count && !c->is_range && !has; i++)
         has = bytes_equal(c->keys[i], pk);
     return has;
@@ -311,47 +303,13 @@ const struct read_command *view_search_scan(struct select_run *r)
     return covers(all, token_of_key(*key), *key) ? one : NULL;
 }
 
-static struct bytes row_pk(const struct view_batch *b, const struct batch_row *row)
-{
-    return bytes_of(b->bytes.p + row->at, row->pk_bytes);
-}
-
-static struct bytes row_ck(const struct view_batch *b, const struct batch_row *row)
-{
-    return bytes_of(b->bytes.p + row->at + row->pk_bytes, row->ck_bytes);
-}
-
-static int compare(const void *pa, const void *pb, void *batch)
-{
-    const struct batch_row *a = pa, *b = pb;
-    int c = partition_compare(a->token, row_pk(batch, a), b->token, row_pk(batch, b));
-    return c ? c : bytes_compare(row_ck(batch, a), row_ck(batch, b));
-}
-
-/* Makes room for so many rows. What a read that is still under way points to stays as it is. */
-static void clear(struct view_batch *b, size_t count, bool is_over, struct arena *a)
-{
-    if (!is_over)
-        *b = (struct view_batch){.bytes = buf_in(a)};
-    b->count = b->bytes.n = 0;
-    if (count <= b->cap)
-        return;
-    b->cap = count;
-    b->rows = arena_array(a, struct batch_row, count);
-    b->keys = arena_array(a, struct bytes, count);
-    b->slices = arena_array(a, struct slice, count);
-    b->key_slices = arena_array(a, uint32_t, count + 1);
-}
-
 /* Takes the next entries that were found. */
 static err_t choose(struct select_run *r)
 {
     struct view_read *v = r->view_read;
     struct view_search *s = &v->search;
-    struct view_batch *b = &s->batch;
+    struct row_batch *b = &s->batch;
     const struct read_command *c = select_command(v->base);
-    /* Behind the clustering key it makes the next one; without any it is behind all. */
-    uint8_t top = base_of(v)->ck_count ? 0 : 0xFF;
     size_t end = s->count - s->next < s->batch_rows ? s->count : s->next + s->batch_rows;
     for (s->first = s->next; s->next < end; s->next++) {
         struct bytes pk, ck;
@@ -359,11 +317,7 @@ static err_t choose(struct select_run *r)
         struct token token = token_of_key(pk);
         if (c && covers(c, token, pk) && read_command_slices_have(c, ck)) {
             s->items[s->next].is_doubted = true;
-            b->rows[b->count++] =
-                (struct batch_row){token, b->bytes.n, (uint32_t)pk.n, (uint32_t)ck.n};
-            buf_put_bytes(&b->bytes, pk);
-            buf_put_bytes(&b->bytes, ck);
-            buf_u8(&b->bytes, top);
+            row_batch_add(b, base_of(v), token, pk, ck);
         }
         select_scratch_reset(r);
     }
@@ -373,32 +327,14 @@ static err_t choose(struct select_run *r)
     return OK;
 }
 
-/* Each partition once, with its rows. */
-static size_t put_keys(struct view_batch *b)
-{
-    size_t keys = 0, slices = 0;
-    if (b->count > 1)
-        qsort_r(b->rows, b->count, sizeof *b->rows, compare, b);
-    for (size_t i = 0; i < b->count; i++) {
-        struct bytes pk = row_pk(b, &b->rows[i]), ck = row_ck(b, &b->rows[i]);
-        if (i && compare(&b->rows[i - 1], &b->rows[i], b) == 0)
-            continue;
-        if (keys == 0 || !bytes_equal(b->keys[keys - 1], pk)) {
-            b->key_slices[keys] = (uint32_t)slices;
-            b->keys[keys++] = pk;
-        }
-        b->slices[slices++] = (struct slice){ck, bytes_of(ck.p, ck.n + 1)};
-    }
-    b->key_slices[keys] = (uint32_t)slices;
-    return keys;
-}
-
 err_t view_search_rows(struct select_run *r, bool is_over, bool *any)
 {
     struct view_read *v = r->view_read;
     struct view_search *s = &v->search;
-    struct view_batch *b = &s->batch;
-    clear(b, min_u64(s->batch_rows, s->count - s->next), is_over, r->env->arena);
+    struct row_batch *b = &s->batch;
+    if (!is_over)
+        *b = (struct row_batch){0};
+    row_batch_clear(b, min_u64(s->batch_rows, s->count - s->next), r->env->arena);
     err_t err = choose(r);
     select_scratch_reset(r);
     TRY(err);
@@ -408,13 +344,7 @@ err_t view_search_rows(struct select_run *r, bool is_over, bool *any)
     s->looks += b->count;
     s->reading = VIEW_ROWS;
     s->command = *select_command(v->base);
-    s->command.is_range = false;
-    s->command.find = NULL;
-    s->command.keys = b->keys;
-    s->command.keys_count = put_keys(b);
-    s->command.slices = b->slices;
-    s->command.slices_count = b->key_slices[s->command.keys_count];
-    s->command.key_slices = b->key_slices;
+    row_batch_command(b, &s->command);
     return OK;
 }
 

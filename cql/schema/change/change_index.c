@@ -125,7 +125,7 @@ static bool is_fold(struct bytes option)
 
 static bool is_of_vectors(struct bytes option)
 {
-    return bytes_equal_str(option, "similarity_function") ||
+    return bytes_equal_str(option, "similarity_function") || bytes_equal_str(option, "recall") ||
            bytes_equal_str(option, "optimize_for") ||
            bytes_equal_str(option, "maximum_node_connections") ||
            bytes_equal_str(option, "construction_beam_width");
@@ -213,6 +213,12 @@ static err_t check_vector_options(struct arena *a, const struct index *x, const 
                         "Construction beam width cannot be set without " NODE_LINKS_TEXT);
     struct bytes similarity = option_map_get_str(m, "similarity_function"),
                  optimize = option_map_get_str(m, "optimize_for");
+    struct bytes recall = option_map_get_str(m, "recall");
+    if (recall.p && !index_recall_read(recall, &(float){0}))
+        return fail_set(
+            fail, ERR_INVALID,
+            "recall '%.*s' is not valid. It must be a decimal from 0.5 to 1, such as '0.99'",
+            BYTES_FMT(recall));
     if (similarity.p) {
         similarity = upper_case(a, similarity);
         if (!bytes_equal_str(similarity, "EUCLIDEAN") &&
@@ -427,12 +433,13 @@ static bool same_options(const struct option_map *a, const struct option_map *b)
     return same;
 }
 
-static const struct index *find_equal(const struct table *t, const struct index *x)
+static const struct index *find_equal(struct arena *a, const struct table *t, const struct index *x)
 {
-    for (size_t i = 0; i < t->indexes_count; i++)
-        if (t->indexes[i].is_custom == x->is_custom &&
-            same_options(&t->indexes[i].options, &x->options))
+    for (size_t i = 0; i < t->indexes_count; i++) {
+        struct option_map options = index_shown_options(&t->indexes[i], a);
+        if (t->indexes[i].is_custom == x->is_custom && same_options(&options, &x->options))
             return &t->indexes[i];
+    }
     return NULL;
 }
 
@@ -470,7 +477,8 @@ static void add_index(struct schema *next, struct table *t, const struct index *
 /* What is to be done with a name that is taken, or an index that is there. */
 static err_t create_index(const struct schema *s, struct schema *next, const struct table *t,
                           const struct schema_index_def *def, bool is_custom, struct bytes class,
-                          const struct option_map *options, bool *exists, struct fail *fail)
+                          const struct option_map *options, const struct schema_env *env,
+                          bool *exists, struct fail *fail)
 {
     struct arena *a = &next->arena;
     struct buf target = buf_in(a);
@@ -483,7 +491,7 @@ static err_t create_index(const struct schema *s, struct schema *next, const str
         option_map_put(a, &x.options, bytes_str("class_name"), class);
     option_map_put(a, &x.options, bytes_str("target"),
                    target.n ? buf_bytes(&target) : bytes_str(""));
-    const struct index *equal = find_equal(t, &x);
+    const struct index *equal = find_equal(a, t, &x);
     *exists = equal && def->if_not_exists;
     if (*exists)
         return OK;
@@ -493,6 +501,8 @@ static err_t create_index(const struct schema *s, struct schema *next, const str
     bool readable = index_read(t, &x);
     TRY(check_index(a, t, &x, fail));
     ensure(readable);
+    if (env->approximates_vectors && index_is_of_vectors(t, &x))
+        option_map_put(a, &x.options, bytes_str(INDEX_DEFAULT_RECALL), bytes_str("0.95"));
     TRY(schema_check_room(s, fail));
     if (next->next_slot >= SCHEMA_SLOTS_MAX)
         return fail_set(fail, ERR_INVALID,
@@ -545,7 +555,7 @@ err_t schema_create_index(const struct schema *s, const struct schema_index_def 
         return fail_set(fail, ERR_INVALID, "Secondary indexes on counter tables aren't supported");
     struct schema *next = schema_clone(s);
     bool exists = false;
-    err_t err = create_index(s, next, t, def, is_custom, class, options, &exists, fail);
+    err_t err = create_index(s, next, t, def, is_custom, class, options, env, &exists, fail);
     if (err != OK || exists) {
         schema_unref(next);
         return err;

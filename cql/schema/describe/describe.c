@@ -153,7 +153,7 @@ void describe_index(const struct table *t, const struct index *x, struct buf *ou
     buf_printf(out, " (%.*s)", BYTES_FMT(option_map_get_str(&x->options, "target")));
     struct arena a;
     arena_init(&a, 0);
-    struct option_map others = option_map_copy(&a, &x->options);
+    struct option_map others = index_shown_options(x, &a);
     option_map_del(&others, bytes_str("target"));
     option_map_del(&others, bytes_str("class_name"));
     if (x->is_custom) {

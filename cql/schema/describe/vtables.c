@@ -411,7 +411,8 @@ static void index_rows(struct rows *r, const struct table *t)
         set(r, "table_name", t->name);
         set(r, "index_name", x->name);
         set_str(r, "kind", x->is_custom ? "CUSTOM" : "COMPOSITES");
-        set_map(r, "options", &x->options);
+        struct option_map options = index_shown_options(x, &r->arena);
+        set_map(r, "options", &options);
         end(r);
     }
 }

@@ -231,7 +231,7 @@ static void put_storage(struct prometheus *p, const struct snapshot *s)
     prometheus_family(p, METRIC_helenus_memtable_bytes);
     prometheus_put(p, (double)x->memtable_bytes, "state", "active", NULL);
     prometheus_put(p, (double)x->frozen_bytes, "state", "flushing", NULL);
-    put_one(p, METRIC_helenus_vector_index_bytes, (double)x->vectors_bytes);
+    put_one(p, METRIC_helenus_vector_index_bytes, (double)s->shards.vectors_bytes);
     put_one(p, METRIC_helenus_level_bytes, (double)x->level_bytes);
     put_runs(p, &x->runs);
     put_one(p, METRIC_helenus_commitlog_bytes, (double)s->threads[s->loops_count + 1].log_bytes);

@@ -1,0 +1,413 @@
+/* See search.h. A search has rounds. Each chooses the next lists, and scans these in the segments
+ * and then in the tails. It keeps a code if its bound is within the *limit*: a distance within
+ * which enough rows are likely to be. The limit falls as the search goes on. */
+#include "storage/vectors/search.h"
+
+#include "cql/base/hash.h"
+#include "cql/base/heap.h"
+#include "cql/base/order.h"
+
+/* The limit is the distance that so many times the wanted rows are likely to be within. A row is
+ * taken to be so many standard deviations farther than its estimate. */
+enum { LIMIT_TIMES = 2 };
+#define LIMIT_SIGMAS 0.5f
+/* The lists that a search needs grow with this power of the number of rows that it wants. */
+#define WIDENING     0.4
+#define EXACT_SIGMAS 4
+/* An exact search begins with the nearest lists, so that its limit is soon low. */
+enum { EXACT_FIRST_LISTS = 8 };
+enum { PREFETCH_LISTS = 64, FOUND_MIN = 128 };
+/* What a microsecond is enough for, in bytes of blocks. A code that is kept, or an entry of a tail,
+ * costs as much as so many. */
+enum { BYTES_PER_US = 8000, BYTES_OF_FOUND = 400, BYTES_OF_TAIL_ENTRY = 300 };
+
+struct found {
+    float bound, likely; /* distances */
+    struct bytes key;
+};
+
+struct vector_search {
+    struct arena arena, scratch;
+    struct vector_set *set;
+    const struct nearest *question;
+    struct search_effort effort;
+    struct codebook_query query;
+    bool is_restricted;
+    /* For each list: the round that has chosen it, or 0; and the query's distance from it. */
+    uint8_t *rounds;
+    float *distances;
+    uint8_t round;
+    /* The lists that were chosen, and how many of them have been scanned in all segments. */
+    uint32_t *lists;
+    uint32_t lists_count, lists_done, lists_prefetched;
+    /* The next segment for the list in hand, and the next shard whose tail is to be scanned. */
+    size_t segment;
+    struct segment_cursor cursor;
+    uint32_t shard;
+    struct tail_place place;
+
+    float limit;
+    struct found *found;
+    size_t count, cap;
+    /* Codes within the limit whose rows do and do not count. */
+    uint64_t accepted, rejected;
+    uint64_t scanned;
+    int64_t work_left;
+};
+
+struct search_effort search_effort(float recall, uint32_t probes)
+{
+    /* 1.5 for a recall of 0.95, and 2.9 for 0.999. */
+    float sigmas = probes ? 1.5f : EXACT_SIGMAS;
+    for (float missed = 0.04f; sigmas < EXACT_SIGMAS && missed > 1 - recall; missed /= 2)
+        sigmas += 0.24f;
+    return (struct search_effort){probes, sigmas};
+}
+
+/* --- What was found --------------------------------------------------------------------------- */
+
+/* A key is there twice if its vector is in two lists, or was written again. */
+static void merge_duplicates(struct vector_search *s)
+{
+    size_t slots = 64, kept = 0;
+    while (slots < 2 * s->count)
+        slots *= 2;
+    uint32_t *table = arena_array(&s->scratch, uint32_t, slots);
+    for (size_t i = 0; i < s->count; i++) {
+        struct found f = s->found[i];
+        size_t at = hash_bytes(f.key, s->set->generation->id) & (slots - 1);
+        while (table[at] && !bytes_equal(s->found[table[at] - 1].key, f.key))
+            at = (at + 1) & (slots - 1);
+        if (table[at] == 0) {
+            s->found[kept++] = f;
+            table[at] = (uint32_t)kept;
+            continue;
+        }
+        struct found *first = &s->found[table[at] - 1];
+        first->bound = f.bound < first->bound ? f.bound : first->bound;
+        first->likely = f.likely < first->likely ? f.likely : first->likely;
+    }
+    s->count = kept;
+}
+
+static struct least best_by_bound(struct vector_search *s, uint32_t count)
+{
+    struct least best = least_in(&s->scratch, count);
+    for (uint32_t i = 0; i < s->count; i++)
+        least_add(&best, s->found[i].bound, i);
+    least_sort(&best);
+    return best;
+}
+
+static void keep_best(struct vector_search *s)
+{
+    struct least best = best_by_bound(s, NEAREST_CANDIDATES_MAX);
+    struct found *kept = xmalloc(s->cap * sizeof *kept);
+    for (uint32_t i = 0; i < best.count; i++)
+        kept[i] = s->found[best.items[i].id];
+    free(s->found);
+    s->found = kept;
+    s->count = best.count;
+    s->limit = best.limit;
+}
+
+/* Lowers the limit, and drops what is beyond it. */
+static void tighten(struct vector_search *s)
+{
+    struct least likely = least_in(&s->scratch, LIMIT_TIMES * s->question->wanted);
+    size_t kept = 0;
+    merge_duplicates(s);
+    for (uint32_t i = 0; i < s->count; i++)
+        least_add(&likely, s->found[i].likely, i);
+    least_trim(&likely);
+    s->limit = likely.limit < s->limit ? likely.limit : s->limit;
+    for (size_t i = 0; i < s->count; i++)
+        if (s->found[i].bound <= s->limit)
+            s->found[kept++] = s->found[i];
+    s->count = kept;
+    if (s->count > NEAREST_CANDIDATES_MAX)
+        keep_best(s);
+    arena_reset(&s->scratch);
+}
+
+static bool counts(const struct nearest *q, struct bytes key)
+{
+    struct read_command slices = {.slices = q->slices, .slices_count = q->slices_count};
+    struct bytes pk, ck;
+    if (row_key_read(key, &pk, &ck) != OK)
+        return false;
+    int64_t token = token_of_key(pk).value;
+    return token >= q->first.value && token <= q->last.value &&
+           read_command_slices_have(&slices, ck);
+}
+
+static void add(struct vector_search *s, float bound, float margin, struct bytes key)
+{
+    s->work_left -= BYTES_OF_FOUND;
+    if (s->is_restricted && !counts(s->question, key)) {
+        s->rejected++;
+        return;
+    }
+    s->accepted++;
+    if (s->count == s->cap) {
+        tighten(s);
+        s->cap = s->cap < 2 * s->count ? 2 * s->count : s->cap;
+        s->found = xrealloc(s->found, s->cap * sizeof *s->found);
+    }
+    float likely = isinf(bound) ? INFINITY : bound + margin * (1 + LIMIT_SIGMAS / s->effort.sigmas);
+    if (bound <= s->limit)
+        s->found[s->count++] = (struct found){bound, likely, key};
+}
+
+/* --- Scans ------------------------------------------------------------------------------------ */
+
+static bool is_uncoded(const struct vector_search *s, uint32_t list)
+{
+    return list == codebook_uncoded_list(s->query.book);
+}
+
+/* Its bound is the best, and it is not likely to be within any limit. */
+static void add_uncoded(struct vector_search *s, struct bytes key)
+{
+    add(s, -INFINITY, 0, key);
+}
+
+static void scan_block(struct vector_search *s, uint32_t list, const struct code_scan *scan,
+                       const struct segment_block *b)
+{
+    uint32_t width = s->query.table.width;
+    float bounds[CODE_LANES];
+    s->scanned += b->end - b->first;
+    s->work_left -= (int64_t)code_block_bytes(width);
+    if (is_uncoded(s, list)) {
+        for (uint32_t lane = b->first; lane < b->end; lane++)
+            add_uncoded(s, segment_key(b, lane));
+        return;
+    }
+    uint32_t lanes = code_scan_block(scan, b->codes, s->limit, bounds);
+    lanes &= UINT32_MAX << b->first & UINT32_MAX >> (CODE_LANES - b->end);
+    for (; lanes; lanes &= lanes - 1) {
+        uint32_t lane = (uint32_t)__builtin_ctz(lanes);
+        add(s, bounds[lane], code_margin(scan, code_block_factors(b->codes, width, lane)),
+            segment_key(b, lane));
+    }
+}
+
+/* The processor does not foresee where the next list begins. */
+static void warm_next_list(const struct vector_search *s, const struct segment *segment)
+{
+    enum { BYTES = 2048, LINE_BYTES = 64 };
+    if (s->lists_done + 2 >= s->lists_count)
+        return;
+    const struct list_start *next = &segment->starts[s->lists[s->lists_done + 1]];
+    __builtin_prefetch(&segment->starts[s->lists[s->lists_done + 2]]);
+    for (size_t at = 0; at < BYTES && next[0].code < next[1].code; at += LINE_BYTES)
+        __builtin_prefetch((const void *)((uintptr_t)segment->file.content.p + next->offset + at));
+}
+
+/* Goes on with the list in hand, while there is work left. */
+static err_t scan_list(struct vector_search *s, bool may_wait)
+{
+    uint32_t list = s->lists[s->lists_done];
+    struct segment_block b;
+    if (s->segment == 0)
+        s->distances[list] = is_uncoded(s, list) ? 0 : codebook_distance(&s->query, list);
+    struct code_scan scan = code_scan_of(&s->query.table, s->distances[list], s->effort.sigmas);
+    s->work_left -= s->query.table.width;
+    while (s->work_left > 0) {
+        if (s->cursor.code < s->cursor.end) {
+            TRY(segment_next(&s->cursor, may_wait, &b));
+            scan_block(s, list, &scan, &b);
+        } else if (s->segment < s->set->segments_count) {
+            s->cursor = segment_cursor(s->set->segments[s->segment++], list, list + 1);
+            warm_next_list(s, s->cursor.segment);
+        } else {
+            s->segment = 0;
+            s->lists_done++;
+            break;
+        }
+    }
+    return OK;
+}
+
+static void scan_entry(struct vector_search *s, const struct tail_entry *e)
+{
+    s->work_left -= BYTES_OF_TAIL_ENTRY;
+    for (uint32_t copy = 0; copy < e->count; copy++) {
+        uint32_t list = e->lists[copy];
+        if (s->rounds[list] != s->round)
+            continue;
+        struct code_scan scan = code_scan_of(&s->query.table, s->distances[list], s->effort.sigmas);
+        float bound = code_scan_one(&scan, tail_entry_bits(e, copy), e->factors[copy]);
+        s->scanned++;
+        s->work_left -= s->query.table.width;
+        if (is_uncoded(s, list))
+            add_uncoded(s, tail_entry_key(e));
+        else if (bound <= s->limit)
+            add(s, bound, code_margin(&scan, e->factors[copy]), tail_entry_key(e));
+    }
+}
+
+static void scan_tail(struct vector_search *s)
+{
+    if (s->place.chunk == NULL)
+        s->place = s->set->tails[s->shard];
+    while (s->work_left > 0) {
+        const struct tail_entry *e = tail_next(&s->place);
+        if (e == NULL) {
+            s->place.chunk = NULL;
+            s->shard++;
+            return;
+        }
+        scan_entry(s, e);
+    }
+}
+
+/* Asks the disk for the next lists at once, so that it reads them in parallel. */
+static void prefetch(struct vector_search *s)
+{
+    uint32_t end = (uint32_t)min_u64(s->lists_done + PREFETCH_LISTS, s->lists_count);
+    if (s->lists_prefetched < s->lists_done)
+        s->lists_prefetched = s->lists_done;
+    for (; s->lists_prefetched < end; s->lists_prefetched++)
+        for (size_t i = 0; i < s->set->segments_count; i++)
+            segment_prefetch(s->set->segments[i], s->lists[s->lists_prefetched]);
+}
+
+/* --- Rounds ----------------------------------------------------------------------------------- */
+
+static uint32_t all_lists(const struct vector_search *s)
+{
+    return codebook_uncoded_list(s->query.book) + 1;
+}
+
+static void choose(struct vector_search *s, uint32_t list)
+{
+    if (s->rounds[list])
+        return;
+    s->rounds[list] = s->round;
+    s->lists[s->lists_count++] = list;
+}
+
+/* Begins a round after which at least so many lists will have been scanned. */
+static void begin_round(struct vector_search *s, double goal)
+{
+    s->round++;
+    s->shard = 0;
+    choose(s, codebook_uncoded_list(s->query.book));
+    if (2 * goal >= all_lists(s) || s->round == UINT8_MAX) {
+        for (uint32_t list = 0; list < all_lists(s); list++)
+            choose(s, list);
+        return;
+    }
+    struct least nearest = codebook_rank(&s->query, (uint32_t)goal, &s->scratch);
+    for (uint32_t i = 0; i < nearest.count; i++)
+        choose(s, nearest.items[i].id);
+    arena_reset(&s->scratch);
+}
+
+/* Rows that do not count are among the nearest too, and push the wanted ones further out. */
+static double lists_needed(const struct vector_search *s)
+{
+    double rows = s->question->wanted * (double)(s->accepted + s->rejected + 1) /
+                  (double)(s->accepted + 1) / PROBES_ROWS;
+    return s->effort.probes * (rows > 1 ? pow(rows, WIDENING) : 1);
+}
+
+/* Returns false if the search is at its end. */
+static bool begin_next_round(struct vector_search *s)
+{
+    double done = s->lists_count, needed = lists_needed(s);
+    tighten(s);
+    if (s->effort.probes == 0)
+        needed = all_lists(s);
+    else if (s->limit == INFINITY && needed < 2 * done)
+        needed = 2 * done;
+    else if (needed < 1.25 * done)
+        return false;
+    if (s->lists_count == all_lists(s))
+        return false;
+    begin_round(s, needed);
+    return true;
+}
+
+/* --- The search ------------------------------------------------------------------------------- */
+
+static bool is_restricted(const struct nearest *q)
+{
+    return q->first.value > INT64_MIN || q->last.value < INT64_MAX || q->slices_count != 1 ||
+           q->slices[0].lower.n || !bytes_equal(q->slices[0].upper, slice_all.upper);
+}
+
+struct vector_search *vector_search_begin(struct vector_set *set, const struct nearest *question,
+                                          struct search_effort effort)
+{
+    enum { ARENA_BYTES = 32 << 10 };
+    const struct codebook *b = &set->generation->book;
+    struct vector_search *s = xmalloc(sizeof *s);
+    *s = (struct vector_search){.set = vector_set_ref(set),
+                                .question = question,
+                                .effort = effort,
+                                .is_restricted = is_restricted(question),
+                                .limit = INFINITY,
+                                .found = xmalloc(FOUND_MIN * sizeof *s->found),
+                                .cap = FOUND_MIN};
+    arena_init(&s->arena, ARENA_BYTES);
+    arena_init(&s->scratch, ARENA_BYTES);
+    if (question->probe.dimension != b->space.dimension ||
+        question->probe.similarity != b->space.similarity ||
+        !codebook_query(b, &question->probe, &s->arena, &s->query)) {
+        vector_search_free(s);
+        return NULL;
+    }
+    s->rounds = arena_array(&s->arena, uint8_t, all_lists(s));
+    s->distances = arena_alloc(&s->arena, all_lists(s) * sizeof *s->distances);
+    s->lists = arena_alloc(&s->arena, all_lists(s) * sizeof *s->lists);
+    begin_round(s, effort.probes ? lists_needed(s) : EXACT_FIRST_LISTS);
+    return s;
+}
+
+err_t vector_search_step(struct vector_search *s, int64_t budget_us, bool may_wait, bool *done)
+{
+    err_t err = OK;
+    *done = false;
+    for (s->work_left = budget_us * BYTES_PER_US; err == OK && !*done && s->work_left > 0;) {
+        if (s->lists_done < s->lists_count)
+            err = scan_list(s, may_wait);
+        else if (s->shard < s->set->generation->shards_count)
+            scan_tail(s);
+        else
+            *done = !begin_next_round(s);
+    }
+    if (err == ERR_WOULD_BLOCK || may_wait)
+        prefetch(s);
+    if (err == ERR_CORRUPT)
+        s->set->generation->is_broken = true;
+    return err;
+}
+
+uint64_t vector_search_scanned(const struct vector_search *s)
+{
+    return s->scanned;
+}
+
+struct candidates vector_search_result(struct vector_search *s)
+{
+    struct least best = best_by_bound(s, (uint32_t)s->count + 1);
+    struct candidate *items = arena_alloc(&s->arena, best.count * sizeof *items);
+    for (uint32_t i = 0; i < best.count; i++)
+        items[i] = (struct candidate){codebook_similarity(&s->query, best.items[i].value),
+                                      s->found[best.items[i].id].key};
+    return (struct candidates){items, best.count, s->limit < INFINITY};
+}
+
+void vector_search_free(struct vector_search *s)
+{
+    if (s == NULL)
+        return;
+    vector_set_unref(s->set);
+    arena_free(&s->arena);
+    arena_free(&s->scratch);
+    free(s->found);
+    free(s);
+}
