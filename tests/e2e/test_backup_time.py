@@ -181,6 +181,52 @@ def test_mistakes_are_undone(single, tmp_path):
     assert re.search(r'archive/\S+: all [1-9]', nodetool(node, 'verifybackup', place))
 
 
+def test_a_state_that_is_ahead_of_the_log_is_no_damage(single, make_cluster, tmp_path):
+    """A node sends its states first. Each of these statements ends the log of a keyspace."""
+    cluster, node, session = single()
+    statements = {'dropped': 'DROP KEYSPACE dropped', 'emptied': 'DROP TABLE emptied.t',
+                  'quick': 'ALTER KEYSPACE quick WITH durable_writes = false'}
+    for keyspace in statements:
+        cluster.keyspace(session, keyspace)
+        session.execute(f'CREATE TABLE {keyspace}.t (k int PRIMARY KEY)')
+    whole = tmp_path / 'whole'
+    turn_on(node, str(whole))
+    wait_for_archive(node, time.time() - 5)
+    began = time.time()
+    moment()
+    for statement in statements.values():
+        session.execute(statement)
+    ended = time.time() + 0.005
+    for _ in range(2):  # the second round begins after the statements
+        wait_for_archive(node, time.time() + 0.01 - 5)
+    nodetool(node, 'disablecontinuousbackup')
+
+    def copy_without(name, until):
+        """Leaves out the rounds that have a part of the time from `began` to `until`."""
+        copy = shutil.copytree(whole, tmp_path / name, ignore=shutil.ignore_patterns('*.new*'))
+        for chunk in list(copy.glob('archive/*/logs/*/*')):
+            from_ms, to_ms = (int(n, 16) for n in chunk.name.split('-')[:2])
+            if to_ms > began * 1000 and from_ms < until * 1000:
+                chunk.unlink()
+        return copy
+
+    def damaged(copy):
+        said = nodetool(node, 'verifybackup', str(copy), status=2)
+        return set(re.findall(r'the commit logs of (\w+) from', said))
+    unsent = copy_without('unsent', ended + 3600)
+    nodetool(node, 'verifybackup', str(unsent))
+    other = make_cluster({'dc1': 1}).nodes[0]
+    assert 'incomplete' not in nodetool(other, 'restorebackup', str(unsent), 'dropped')
+
+    # The log is lost if it goes on later, or if it ends long before the statements.
+    assert damaged(copy_without('hole', ended)) == {'ks', *statements}
+    for stamp in list(unsent.glob('archive/*/times/*')):
+        epoch, ms, replicas = stamp.name.split('-')
+        if int(ms, 16) > began * 1000:
+            stamp.rename(stamp.with_name(f'{epoch}-{int(ms, 16) + 60_000:011x}-{replicas}'))
+    assert damaged(unsent) == set(statements)
+
+
 def test_bases_come_and_go(single, tmp_path):
     cluster, node, session = single()
     place = str(tmp_path)

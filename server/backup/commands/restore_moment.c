@@ -56,12 +56,16 @@ static void refuse_if_uneven(const struct restore_source *s, struct job *j, int6
                  backup_time_text(j->arena, common_ms), names_text(&ahead, j->arena));
 }
 
-/* True if the archive goes on after a gap between these times. The gap may have had writes. */
+/* True if the archive goes on after a gap between these times. The gap may have had writes. The
+ * usual lag counts only if the restore is to end at a DROP or TRUNCATE, for whose log it has waited
+ * in vain. */
 static bool has_hole(const struct restore_source *s, int64_t from_ms, int64_t to_ms)
 {
     const struct survey *v = &s->survey;
     for (size_t i = 0; i < v->gaps_count; i++) {
         const struct time_span *gap = &v->gaps[i].span;
+        if (v->gaps[i].is_lag && to_ms == INT64_MAX)
+            continue;
         if (gap->to_ms > from_ms && gap->from_ms < to_ms && gap->to_ms < v->asked.span.to_ms &&
             restorable_is_hit(&s->scope, &v->gaps[i]))
             return true;

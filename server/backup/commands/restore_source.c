@@ -214,8 +214,8 @@ static bool waits_for_log(struct job *j, int64_t at_ms, job_function *again)
     bool is_missing = false;
     for (size_t i = 0; i < v->gaps_count; i++) {
         const struct archive_gap *gap = &v->gaps[i];
-        is_missing |= gap->span.to_ms == v->asked.span.to_ms &&
-                      gap->span.from_ms < at_ms + SETTLE_MS && restorable_is_hit(&s->scope, gap);
+        is_missing |= restorable_is_open(v, gap) && gap->span.from_ms < at_ms + SETTLE_MS &&
+                      restorable_is_hit(&s->scope, gap);
     }
     if (!is_missing ||
         (j->admin->now.wall.us - 2 * j->admin->options.log_interval_us) / 1000 >= at_ms + RECENT_MS)

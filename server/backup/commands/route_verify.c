@@ -122,7 +122,7 @@ static void note_gap(struct job *j, const struct archive_gap *gap)
     const struct verifying *x = j->state;
     const struct survey_question *q = &x->survey.asked;
     struct restore_scope all = {.catalog = &x->catalog, .cluster = {"", q->cluster_id}};
-    bool is_open = gap->span.to_ms == q->span.to_ms;
+    bool is_open = restorable_is_open(&x->survey, gap);
     if (is_open &&
         gap->span.from_ms >= x->survey.last_write_ms - restorable_usual_lag_ms(&x->survey))
         return;

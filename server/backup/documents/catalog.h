@@ -61,6 +61,10 @@ struct archive_gap {
     struct time_span span;
     /* No replica covers it. Otherwise too few do to have every write at QUORUM. */
     bool is_total;
+    /* It is only the usual lag of sending: the logs that would close it end shortly before its end,
+     * and shortly before the last archived write. A node sends a state before the log that precedes
+     * it, so a DROP or a change of replicas can end a gap that no log has reached yet. */
+    bool is_lag;
 };
 
 /* A DROP or a TRUNCATE. The moment `ms` is the last one before it. */

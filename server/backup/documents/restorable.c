@@ -163,6 +163,11 @@ int64_t restorable_usual_lag_ms(const struct survey *v)
     return SETTLE_MS + BASE_MARGIN_MS + 2 * v->round_ms;
 }
 
+bool restorable_is_open(const struct survey *v, const struct archive_gap *gap)
+{
+    return gap->is_lag || gap->span.to_ms == v->asked.span.to_ms;
+}
+
 bool restorable_lacks_logs(const struct survey *v, int64_t now_ms)
 {
     return !v->has_logs && v->asked.span.from_ms < now_ms - FIRST_ROUND_MS;

@@ -45,6 +45,8 @@ int64_t restorable_newest_ms(const struct restore_scope *s, const struct survey 
 /* Returns how far the newest moment may be behind the last archived write if no node has failed.
  * The nodes send their logs at different times. */
 int64_t restorable_usual_lag_ms(const struct survey *v);
+/* True if the logs end in the gap, so that the nodes may still send what it lacks. */
+bool restorable_is_open(const struct survey *v, const struct archive_gap *gap);
 /* True if the archive has no log at all, although its first round should have been sent by now. */
 bool restorable_lacks_logs(const struct survey *v, int64_t now_ms);
 

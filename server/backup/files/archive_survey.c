@@ -4,6 +4,7 @@
 #include "server/backup/files/archive_entries.h"
 
 #include "cql/base/map.h"
+#include "server/backup/documents/restorable.h"
 
 #include <stdio.h>
 
@@ -131,6 +132,18 @@ static bool covers(const struct surveying *s, const char *host, int64_t ms, int6
     return false;
 }
 
+/* True if the host's log ends by the time `ms`, and no more than the usual lag before to_ms and
+ * before the last write in any log. */
+static bool lags(const struct surveying *s, const char *host, int64_t ms, int64_t to_ms)
+{
+    const struct buf *all = map_get(&s->covered, bytes_str(host));
+    if (all == NULL || all->n == 0)
+        return false;
+    const struct time_span *last = (const void *)(all->p + all->n - sizeof *last);
+    raise_to(&to_ms, s->survey->last_write_ms);
+    return last->to_ms <= ms && to_ms - last->to_ms <= restorable_usual_lag_ms(s->survey);
+}
+
 /* Merges it with the gaps of its keyspace and kind that it touches. */
 static void add_gap(struct surveying *s, struct archive_gap gap)
 {
@@ -145,6 +158,7 @@ static void add_gap(struct surveying *s, struct archive_gap gap)
             gap.span.from_ms = other->span.from_ms;
         if (other->span.to_ms > gap.span.to_ms)
             gap.span.to_ms = other->span.to_ms;
+        gap.is_lag &= other->is_lag;
         kept_name = other->keyspace;
         *other = v->gaps[--v->gaps_count];
     }
@@ -158,14 +172,17 @@ static void find_gaps(struct surveying *s, const char *keyspace, const struct na
                       struct time_span during)
 {
     for (int64_t ms = during.from_ms, until; ms < during.to_ms; ms = until) {
-        size_t count = 0;
+        size_t count = 0, lagging = 0;
         until = during.to_ms;
-        names_for_each (host, hosts)
+        names_for_each (host, hosts) {
             count += covers(s, host, ms, &until);
+            lagging += lags(s, host, ms, during.to_ms);
+        }
+        bool is_lag = archive_has_quorum_writes(count + lagging, hosts->count);
         if (*keyspace && !archive_has_quorum_writes(count, hosts->count))
-            add_gap(s, (struct archive_gap){keyspace, {ms, until}, false});
+            add_gap(s, (struct archive_gap){keyspace, {ms, until}, false, is_lag});
         if (count == 0)
-            add_gap(s, (struct archive_gap){keyspace, {ms, until}, true});
+            add_gap(s, (struct archive_gap){keyspace, {ms, until}, true, lagging > 0});
     }
 }
 
@@ -205,8 +222,8 @@ static err_t find_unlogged(struct surveying *s, const struct archive_entry *befo
     TRY(read_schema(s, before, &was));
     for (size_t i = 0; (ks = schema_next_keyspace(was, &i));)
         if (backup_bypasses_log(was, ks) && cluster_state_logs(state, ks->name))
-            add_gap(s, (struct archive_gap){
-                           arena_cstr(&s->state_arena, ks->name), {ms - 1, ms}, false});
+            add_gap(s, (struct archive_gap){.keyspace = arena_cstr(&s->state_arena, ks->name),
+                                            .span = {ms - 1, ms}});
     schema_unref(was);
     return OK;
 }
