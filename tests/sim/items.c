@@ -55,7 +55,7 @@ void items_removed(struct sim *s, struct item *i, const struct sim_op *op,
     i->removed_weakly_us = op->start_us;
 }
 
-static bool must_be_there(const struct sim *s, const struct item *i, const struct sim_op *op)
+bool items_must_be_there(const struct sim *s, const struct item *i, const struct sim_op *op)
 {
     if (i->ttl_s && s->now_us + margin_us(s) >= i->add_start_us + i->ttl_s * 1000000ll)
         return false;
@@ -63,8 +63,7 @@ static bool must_be_there(const struct sim *s, const struct item *i, const struc
            i->add_end_us <= op->first_start_us && i->remove_start_us == SIM_NEVER;
 }
 
-/* Why it must not be there, or NULL. */
-static const char *must_be_gone(const struct sim *s, const struct item *i, const struct sim_op *op)
+const char *items_must_be_gone(const struct sim *s, const struct item *i, const struct sim_op *op)
 {
     if (i->refused)
         return "was refused";
@@ -95,7 +94,7 @@ void items_see(struct sim *s, struct items *l, struct items_read *r, const struc
         sim_fail(s, "%s returned (%d, %d), which nobody added", op->text, p, c);
     if (!is_asked_for(i, r))
         sim_fail(s, "%s returned (%d, %d), which it did not ask for", op->text, p, c);
-    const char *gone = must_be_gone(s, i, op);
+    const char *gone = items_must_be_gone(s, i, op);
     if (gone)
         sim_fail(s, "%s at %s returned (%d, %d), which %s", op->text, consistency_name(op->level),
                  p, c, gone);
@@ -114,7 +113,7 @@ void items_check_missing(struct sim *s, struct items *l, struct items_read *r,
     s->counts.reads_checked++;
     for (uint32_t i = 0; i < l->count; i++) {
         const struct item *it = &l->all[i];
-        if (!r->seen[i] && is_asked_for(it, r) && must_be_there(s, it, op))
+        if (!r->seen[i] && is_asked_for(it, r) && items_must_be_there(s, it, op))
             sim_fail(
                 s,
                 "%s at %s did not return (%d, %d), which was added and acknowledged %lld ms before",
@@ -131,7 +130,7 @@ void items_bounds(struct sim *s, struct items *l, const struct items_read *r,
         const struct item *it = &l->all[i];
         if (!is_asked_for(it, r))
             continue;
-        *least += must_be_there(s, it, op);
-        *most += must_be_gone(s, it, op) == NULL;
+        *least += items_must_be_there(s, it, op);
+        *most += items_must_be_gone(s, it, op) == NULL;
     }
 }

@@ -40,6 +40,10 @@ void items_added(struct sim *s, struct item *i, const struct sim_answer *a);
 void items_remove_begins(struct sim *s, struct item *i);
 void items_removed(struct sim *s, struct item *i, const struct sim_op *op,
                    const struct sim_answer *a);
+/* True if the read, which has just ended, must have seen the item. */
+bool items_must_be_there(const struct sim *s, const struct item *i, const struct sim_op *op);
+/* Returns why the read must not have seen the item, or NULL if it may have. */
+const char *items_must_be_gone(const struct sim *s, const struct item *i, const struct sim_op *op);
 /* One was returned by a page of a read. */
 void items_see(struct sim *s, struct items *l, struct items_read *r, const struct sim_op *op,
                int32_t p, int32_t c);

@@ -146,9 +146,10 @@ static bool is_consistent(mix_set set)
 
 static mix_set complete(mix_set set, mix_set forbidden, struct prng *r);
 
+/* It chooses only among the shuffled features, so that a later workload changes no other history. */
 static mix_set complete_with_one(mix_set set, mix_set of, mix_set forbidden, struct prng *r)
 {
-    ensure(of >> MIX_SHUFFLED == 0);
+    of &= MIX_BIT(MIX_SHUFFLED) - 1;
     while (of) {
         mix_set one = MIX_BIT(prng_below(r, MIX_SHUFFLED)) & of;
         mix_set whole = one ? complete(set | one, forbidden, r) : 0;

@@ -3,12 +3,19 @@
 
 #include <stdlib.h>
 
-enum { KEYS = 60 };
+enum { KEYS = 60, SEARCHES = 6 };
 
 void saved_rows_init(struct saved_rows *m, const char *table)
 {
     m->table = table;
     m->items = (struct items){.all = m->all};
+}
+
+bool saved_rows_setup(struct sim *s, const struct saved_rows *m, uint32_t i, char *text,
+                      size_t text_bytes)
+{
+    (i == 0 ? nearest_add_column : nearest_create_index)(s, m->table, text, text_bytes);
+    return i < 2 && sim_has(s, MIX(VECTORS));
 }
 
 bool saved_rows_next(struct sim *s, struct saved_rows *m, struct sim_op *op)
@@ -24,7 +31,8 @@ bool saved_rows_next(struct sim *s, struct saved_rows *m, struct sim_op *op)
         i = items_add(s, &m->items, (int32_t)prng_below(&s->work, KEYS), (int32_t)m->items.count,
                       op->strong, op->level);
         op->kind = SAVED_ADD;
-        sim_op_say(op, "UPDATE ks.%s USING TIMESTAMP ? SET v = 1 WHERE k = ? AND c = ?", m->table);
+        sim_op_say(op, "UPDATE ks.%s USING TIMESTAMP ? SET v = 1%s WHERE k = ? AND c = ?", m->table,
+                   sim_has(s, MIX(VECTORS)) ? ", e = ?" : "");
     } else {
         return false;
     }
@@ -32,6 +40,8 @@ bool saved_rows_next(struct sim *s, struct saved_rows *m, struct sim_op *op)
     op->has_timestamp = true;
     sim_op_partition(op, i->p);
     sim_op_bigint(op, sim_timestamp_us(s));
+    if (op->kind == SAVED_ADD && sim_has(s, MIX(VECTORS)))
+        nearest_bind(s, op, i->c);
     sim_op_int(op, i->p);
     sim_op_int(op, i->c);
     return true;
@@ -42,8 +52,13 @@ void saved_rows_done(struct sim *s, struct saved_rows *m, const struct sim_op *o
 {
     if (op->kind == SAVED_ADD)
         items_added(s, &m->all[op->a], a);
-    else
+    else if (op->kind == SAVED_REMOVE)
         items_removed(s, &m->all[op->a], op, a);
+    if (op->kind != SAVED_SEARCH)
+        return;
+    nearest_check_exactly(s, op, &m->search, a->response,
+                          (struct nearest_rows){m->restored, m->restored_count});
+    coverage_reach(SITUATION_VECTORS_RESTORED);
 }
 
 void saved_rows_check(struct sim *s, struct saved_rows *m, struct saved_span span,
@@ -54,6 +69,7 @@ void saved_rows_check(struct sim *s, struct saved_rows *m, struct saved_span spa
     scan.start_us = scan.first_start_us = span.start_us;
     scan.is_final = false;
     scan.strong &= !span.is_partial;
+    m->restored_count = 0;
     r->p = -1;
     r->to = INT32_MAX;
     for (uint32_t i = 0; i < answer->rows_count; i++) {
@@ -64,6 +80,8 @@ void saved_rows_check(struct sim *s, struct saved_rows *m, struct saved_span spa
         items_see(s, &m->items, r, &scan, (int32_t)load_be32(v[0].p), c);
         if (m->all[c].add_start_us > span.end_us)
             sim_fail(s, "%s returned row %d, which was added after the copy", op->text, c);
+        m->restored[m->restored_count++] =
+            (struct nearest_row){.k = m->all[c].p, .c = c, .tag = 1, .vector = c};
     }
     /* A row that was deleted after the copy is still in it. */
     struct items then = {xmalloc(sizeof m->all), m->items.count};
@@ -74,4 +92,23 @@ void saved_rows_check(struct sim *s, struct saved_rows *m, struct saved_span spa
     items_check_missing(s, &then, r, &scan);
     free(then.all);
     free(r);
+}
+
+uint32_t saved_rows_searches(const struct sim *s)
+{
+    return sim_has(s, MIX(VECTORS)) ? 1 + SEARCHES : 0;
+}
+
+/* The first operation gives a copy under another name its index. */
+void saved_rows_search(struct sim *s, struct saved_rows *m, const char *table, uint32_t i,
+                       struct sim_op *op)
+{
+    op->kind = i == 0 ? SAVED_INDEX : SAVED_SEARCH;
+    if (i == 0) {
+        nearest_create_index(s, table, op->text, sizeof op->text);
+        return;
+    }
+    m->search = nearest_draw_search(s);
+    nearest_ask(s, op, table, &m->search);
+    nearest_level_after_scan(s, op);
 }

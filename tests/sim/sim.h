@@ -33,7 +33,7 @@ enum {
     SIM_CLIENTS_MAX = 8,
     SIM_NODETOOLS = 4,
     SIM_ROWS_PARTITIONS = 6, /* of ks.rows, whose keys count from 0 */
-    SIM_WORKLOADS_MAX = 24,
+    SIM_WORKLOADS_MAX = 25,
     /* A node counts as well again so long after its last trouble: see check_liveness.c. */
     SIM_CALM_US = 10 * 1000 * 1000,
     SIM_CLIENT_NODE =
@@ -476,7 +476,7 @@ extern const struct sim_workload workload_schema, workload_registers, workload_r
     workload_cas, workload_indexes, workload_lookups, workload_sloppy, workload_access,
     workload_transactions, workload_edges, workload_logs, workload_alters, workload_space,
     workload_pressure, workload_shares, workload_functions, workload_backups, workload_snapshots,
-    workload_flood, workload_contents;
+    workload_vectors, workload_flood, workload_contents;
 /* All of them, in the order of set-up and verification, and NULL. */
 extern const struct sim_workload *const sim_workloads[];
 /* Chooses those of the run's mix, and the share of the operations that each gets. */
@@ -501,6 +501,7 @@ void sim_op_say(struct sim_op *op, const char *format, ...) __attribute__((forma
 bool sim_op_has_page(struct sim_op *op, const struct sim_answer *a);
 /* Returns a timestamp for a write: the true time, and later than all that it has returned. */
 int64_t sim_timestamp_us(struct sim *s);
+void sim_op_bytes(struct sim_op *op, struct bytes v);
 void sim_op_int(struct sim_op *op, int32_t v);
 void sim_op_bigint(struct sim_op *op, int64_t v);
 void sim_op_text(struct sim_op *op, const char *v);
@@ -567,6 +568,7 @@ enum {
     MODEL_FUNCTIONS,
     MODEL_BACKUPS,
     MODEL_SNAPSHOTS,
+    MODEL_VECTORS,
     MODELS_COUNT,
 };
 

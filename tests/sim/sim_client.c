@@ -11,19 +11,16 @@ enum { VERIFY_TRIES_MAX = 60, SETUP_TRIES_MAX = 60, SHARE_MAX = 8, CALM_THINK_US
 
 /* --- Workloads -------------------------------------------------------------------------------- */
 
-const struct sim_workload *const sim_workloads[] = {&workload_schema,    &workload_registers,
-                                                    &workload_rows,      &workload_collections,
-                                                    &workload_ddl,       &workload_siblings,
-                                                    &workload_once,      &workload_counters,
-                                                    &workload_cas,       &workload_indexes,
-                                                    &workload_lookups,   &workload_sloppy,
-                                                    &workload_access,    &workload_transactions,
-                                                    &workload_edges,     &workload_logs,
-                                                    &workload_functions, &workload_backups,
-                                                    &workload_snapshots, &workload_alters,
-                                                    &workload_space,     &workload_pressure,
-                                                    &workload_shares,    &workload_flood,
-                                                    &workload_contents,  NULL};
+const struct sim_workload *const sim_workloads[] = {
+    &workload_schema,      &workload_registers,    &workload_rows,
+    &workload_collections, &workload_ddl,          &workload_siblings,
+    &workload_once,        &workload_counters,     &workload_cas,
+    &workload_indexes,     &workload_lookups,      &workload_sloppy,
+    &workload_access,      &workload_transactions, &workload_edges,
+    &workload_logs,        &workload_functions,    &workload_backups,
+    &workload_snapshots,   &workload_vectors,      &workload_alters,
+    &workload_space,       &workload_pressure,     &workload_shares,
+    &workload_flood,       &workload_contents,     NULL};
 
 void sim_workloads_draw(struct sim *s)
 {
@@ -35,6 +32,9 @@ void sim_workloads_draw(struct sim *s)
         /* It has thousands of rows to write, while the others have room for no more. */
         if (*w == &workload_space)
             share = 30 * SHARE_MAX;
+        /* Its index needs a few hundred rows. */
+        if (*w == &workload_vectors)
+            share += SHARE_MAX;
         s->shares[s->workloads_count] = (*w)->next ? share : 0;
         s->workloads[s->workloads_count++] = *w;
     }
@@ -57,31 +57,31 @@ static const struct sim_workload *draw_workload(struct sim *s)
 
 /* --- Operations ------------------------------------------------------------------------------- */
 
-static void op_value(struct sim_op *op, const void *p, size_t n)
+void sim_op_bytes(struct sim_op *op, struct bytes v)
 {
-    ensure(op->values_count < SIM_VALUES_MAX && op->value_used + n <= sizeof op->value_bytes);
-    memcpy(op->value_bytes + op->value_used, p, n);
-    op->values[op->values_count++] = bytes_of(op->value_bytes + op->value_used, n);
-    op->value_used += n;
+    ensure(op->values_count < SIM_VALUES_MAX && op->value_used + v.n <= sizeof op->value_bytes);
+    memcpy(op->value_bytes + op->value_used, v.p, v.n);
+    op->values[op->values_count++] = bytes_of(op->value_bytes + op->value_used, v.n);
+    op->value_used += v.n;
 }
 
 void sim_op_int(struct sim_op *op, int32_t v)
 {
     uint8_t b[4];
     store_be32(b, (uint32_t)v);
-    op_value(op, b, 4);
+    sim_op_bytes(op, bytes_of(b, 4));
 }
 
 void sim_op_bigint(struct sim_op *op, int64_t v)
 {
     uint8_t b[8];
     store_be64(b, (uint64_t)v);
-    op_value(op, b, 8);
+    sim_op_bytes(op, bytes_of(b, 8));
 }
 
 void sim_op_text(struct sim_op *op, const char *v)
 {
-    op_value(op, v, strlen(v));
+    sim_op_bytes(op, bytes_str(v));
 }
 
 void sim_op_say(struct sim_op *op, const char *format, ...)

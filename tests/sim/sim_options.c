@@ -315,7 +315,7 @@ static void draw_load(struct sim *s, struct prng *r)
     o->descending = sim_chance(r, 30);
     o->has_queue = sim_chance(r, 25);
     o->events_per_pointer_check = 256;
-    if (sim_has(s, MIX(MOVES) | MIX(LOST_WRITES)))
+    if (sim_has(s, MIX(MOVES) | MIX(LOST_WRITES) | MIX(VECTORS)))
         o->operations += 400;
     /* Then there is time for a node to be known as down, or as well again. */
     if (sim_chance(r, sim_has(s, MIX(MINORITY)) ? 50 : 15))

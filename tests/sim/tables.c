@@ -11,8 +11,6 @@ enum {
     STATEMENTS_MAX = 4 * TABLES_MAX,
     /* Nothing expires by it within a run. */
     DEFAULT_TTL_S = 5000000,
-    /* All nodes that are well have heard of an ALTER by then. */
-    HEARD_US = 1000000,
 };
 
 struct model {
@@ -62,7 +60,7 @@ bool sim_table_is_in_doubt(const struct sim *s, const struct sim_table *t, mix_s
                            const struct sim_op *op)
 {
     return (t->altered & features) &&
-           ((t->unsure & features) || t->altered_us > op->first_start_us - HEARD_US ||
+           ((t->unsure & features) || t->altered_us > op->first_start_us - TABLE_HEARD_US ||
             !sim_is_calm(s, op));
 }
 

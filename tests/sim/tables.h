@@ -13,6 +13,9 @@
 #define TABLE_OPTIONS   (MIX(TRANSACTIONAL) | TABLE_LOG | MIX(TTL) | TABLE_COMPRESSIONS)
 #define TABLE_ALTERABLE (TABLE_OPTIONS | TABLE_OF_VALUE)
 
+/* All nodes that are well have heard of a change of the schema by then. */
+enum { TABLE_HEARD_US = 1000000 };
+
 struct sim_table_kind {
     /* No name begins with another. */
     const char *name;

@@ -57,6 +57,11 @@ static void begin(struct sim *s)
     m->is_continuous = !(s->options.mix & odd_times) && sim_chance(&s->work, 50);
 }
 
+static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
+{
+    return saved_rows_setup(s, &model(s)->rows, i, text, text_bytes);
+}
+
 static void end(struct sim *s)
 {
     remove_directory(model(s)->location);
@@ -264,12 +269,20 @@ static bool next(struct sim *s, struct sim_op *op)
 
 static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
 {
+    struct model *m = model(s);
+    uint32_t steps = 1 + saved_rows_searches(s), step = i % steps;
+    char table[32];
+    if (i >= steps * m->count)
+        return false;
+    op->a = i / steps;
+    snprintf(table, sizeof table, "restored%u", m->backups[op->a].tag);
+    if (step > 0) {
+        saved_rows_search(s, &m->rows, table, step - 1, op);
+        return true;
+    }
     op->kind = READ;
-    op->a = i;
-    op->page_size = -1;
-    if (i < model(s)->count)
-        sim_op_say(op, "SELECT k, c FROM ks.restored%u", model(s)->backups[i].tag);
-    return i < model(s)->count;
+    sim_op_say(op, "SELECT k, c FROM ks.%s", table);
+    return true;
 }
 
 /* The rows are judged as those of a scan that took as long as the backup. */
@@ -296,6 +309,7 @@ const struct sim_workload workload_backups = {
     .feature = MIX(BACKUPS),
     .tables = tables,
     .begin = begin,
+    .setup = setup,
     .next = next,
     .done = done,
     .verify = verify,

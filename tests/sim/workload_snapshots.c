@@ -33,6 +33,11 @@ static void begin(struct sim *s)
     saved_rows_init(&model(s)->rows, "snapped");
 }
 
+static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
+{
+    return saved_rows_setup(s, &model(s)->rows, i, text, text_bytes);
+}
+
 static void end(struct sim *s)
 {
     free(model(s));
@@ -166,10 +171,15 @@ static void restore(struct sim *s, void *ctx, uint64_t n)
 
 static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
 {
-    if (i >= 2 * model(s)->count)
+    uint32_t steps = 2 + saved_rows_searches(s), step = i % steps;
+    if (i >= steps * model(s)->count)
         return false;
-    op->a = i / 2;
-    op->kind = i % 2 == 0 ? TRUNCATE : READ;
+    if (step >= 2) {
+        saved_rows_search(s, &model(s)->rows, "snapped", step - 2, op);
+        return true;
+    }
+    op->a = i / steps;
+    op->kind = step == 0 ? TRUNCATE : READ;
     sim_op_say(op, "%s ks.snapped", op->kind == TRUNCATE ? "TRUNCATE" : "SELECT k, c FROM");
     return true;
 }
@@ -195,6 +205,7 @@ const struct sim_workload workload_snapshots = {
     .feature = MIX(SNAPSHOTS),
     .tables = tables,
     .begin = begin,
+    .setup = setup,
     .next = next,
     .done = done,
     .check_quiet = check_quiet,
