@@ -146,7 +146,7 @@ static bool is_consistent(mix_set set)
 
 static mix_set complete(mix_set set, mix_set forbidden, struct prng *r);
 
-/* It chooses only among the shuffled features, so that a later workload changes no other history. */
+/* It chooses only among the shuffled features, so that a later one changes no other history. */
 static mix_set complete_with_one(mix_set set, mix_set of, mix_set forbidden, struct prng *r)
 {
     of &= MIX_BIT(MIX_SHUFFLED) - 1;

@@ -1,6 +1,6 @@
 /* The load and the model of a table that an operator saves and restores, by a backup or a snapshot.
  * The table has the int columns k, c and v. Each row is added once, and may later be deleted.
- * In a run with the feature `vectors`, each row also has an indexed vector, whose number is its c. */
+ * In a run with the feature `vectors`, each row also has an indexed vector, numbered by its c. */
 #ifndef TESTS_SIM_SAVED_ROWS_H
 #define TESTS_SIM_SAVED_ROWS_H
 

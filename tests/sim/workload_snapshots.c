@@ -19,6 +19,7 @@ struct model {
     /* The snapshot that is being taken or restored, and the node whose turn it is. */
     uint32_t current, node;
     bool is_taking;
+    bool restores_next; /* when the operation of the verification has ended */
     struct sim_command command;
 };
 
@@ -169,29 +170,37 @@ static void restore(struct sim *s, void *ctx, uint64_t n)
     post(s, (struct sim_command){.name = "restoresnapshot", .done = restored}, false);
 }
 
+/* The steps for one snapshot are TRUNCATE, a read and the searches. Where there are vectors, the
+ * empty table is searched too, so that the restore meets an index that is in use. */
 static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
 {
-    uint32_t steps = 2 + saved_rows_searches(s), step = i % steps;
-    if (i >= steps * model(s)->count)
+    struct model *m = model(s);
+    uint32_t read = sim_has(s, MIX(VECTORS)) ? 2 : 1, steps = read + 1 + saved_rows_searches(s);
+    uint32_t step = i % steps;
+    if (i >= steps * m->count)
         return false;
-    if (step >= 2) {
-        saved_rows_search(s, &model(s)->rows, "snapped", step - 2, op);
-        return true;
+    m->current = i / steps;
+    m->restores_next = step + 1 == read;
+    if (step == 0 || step == read) {
+        op->kind = step == 0 ? TRUNCATE : READ;
+        op->a = m->current;
+        sim_op_say(op, "%s ks.snapped", step == 0 ? "TRUNCATE" : "SELECT k, c FROM");
+    } else {
+        saved_rows_search(s, &m->rows, "snapped", step < read ? step : step - read - 1, op);
     }
-    op->a = i / steps;
-    op->kind = step == 0 ? TRUNCATE : READ;
-    sim_op_say(op, "%s ks.snapped", op->kind == TRUNCATE ? "TRUNCATE" : "SELECT k, c FROM");
     return true;
 }
 
 static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 {
     struct model *m = model(s);
-    if (op->kind == TRUNCATE) {
-        m->current = (uint32_t)op->a;
+    if (m->restores_next) {
         m->node = 0;
         s->verification_waits = true;
         sim_in(s, 0, restore, NULL, 0);
+    }
+    if (op->kind == TRUNCATE) {
+        m->rows.restored_count = 0;
     } else if (op->kind == READ) {
         saved_rows_check(s, &m->rows, m->snapshots[m->current], op, a->response);
         coverage_reach(SITUATION_SNAPSHOT_CHECKED);

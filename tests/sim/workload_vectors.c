@@ -319,7 +319,7 @@ static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
 
 /* --- Answers ---------------------------------------------------------------------------------- */
 
-/* Returns the value of a cell that a read has returned, and fails unless the row may have had it. */
+/* Returns the value of a cell that was read, and fails unless the row may have had it. */
 static int32_t possible_value(struct sim *s, const struct sim_op *op, enum cell_kind c,
                               struct nearest_row row, struct bytes vector)
 {
