@@ -9,6 +9,7 @@ import re
 import resource
 import signal
 import socket
+import time
 from collections.abc import Iterable
 
 TICKS_A_SECOND = os.sysconf("SC_CLK_TCK")
@@ -37,6 +38,11 @@ def cpu_seconds(pid: int) -> float:
     """What the process used so far."""
     fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / TICKS_A_SECOND
+
+
+def exact_cpu_seconds(pid: int) -> float:
+    """The same to the nanosecond. Linux derives the id of a process's CPU clock in this way."""
+    return time.clock_gettime(~pid << 3 | 2)
 
 
 def children_seconds() -> float:

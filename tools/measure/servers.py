@@ -83,7 +83,7 @@ class Server:
 
     def restart(self, group: memory.Group | None, memtable_mib: int, shards: int = 0) -> None:
         """Starts a stopped server on the data that it has, in that control group. Helenus
-        gets that many shards, unless it is 0."""
+        gets that many shards, and keeps its default for shards or memtables if they are 0."""
         raise NotImplementedError
 
     def stop(self, delete: bool = False) -> None:
@@ -185,12 +185,27 @@ class Helenus(Server):
         self.launch_s = statistics.median(times)
         self.idle_bytes = self.resident_bytes()
 
+    def administer(self, *arguments: str) -> str:
+        """Runs nodetool, and returns its output. The node must have an admin_port."""
+        beside = str(pathlib.Path(self.bench.helenusd).with_name("nodetool"))
+        program = self.bench.find("nodetool", beside, "HELENUS_NODETOOL")
+        done = subprocess.run(
+            [program, "-h", "127.0.0.1", "-p", str(self.admin_port), *arguments],
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+        )
+        if done.returncode:
+            raise Failure(f"nodetool {' '.join(arguments)} failed:\n{done.stdout}{done.stderr}")
+        return done.stdout
+
     def settle(self) -> None:
         self.stop()
         self.launch()
 
     def restart(self, group: memory.Group | None, memtable_mib: int, shards: int = 0) -> None:
-        self.group, self.settings = group, ["--memtable-heap-space", f"{memtable_mib}MiB"]
+        self.group = group
+        self.settings = ["--memtable-heap-space", f"{memtable_mib}MiB"] if memtable_mib else []
         self.settings += ["--materialized-views-enabled", "true"]
         self.settings += ["--shards", str(shards)] if shards else []
         self.launch()

@@ -7,11 +7,9 @@ import contextlib
 import dataclasses
 import itertools
 import os
-import pathlib
 import random
 import re
 import statistics
-import subprocess
 import sys
 import time
 from typing import TYPE_CHECKING, Any
@@ -19,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 from measure import process, table_data, warm
 from measure.pipeline import Pipeline, encoded
 from measure.run import BURST_S
-from measure.said import Failure, number, say
+from measure.said import number, say
 from measure.servers import KEYSPACE, ROOT, Helenus, Server
 from measure.table_data import Request, Table
 
@@ -69,18 +67,7 @@ class HelenusStore(Store):
     server: Helenus
 
     def nodetool(self, *arguments: str) -> str:
-        bench = self.server.bench
-        beside = str(pathlib.Path(bench.helenusd).with_name("nodetool"))
-        program = bench.find("nodetool", beside, "HELENUS_NODETOOL")
-        done = subprocess.run(
-            [program, "-h", "127.0.0.1", "-p", str(self.server.admin_port), *arguments],
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-        )
-        if done.returncode:
-            raise Failure(f"nodetool {' '.join(arguments)} failed:\n{done.stdout}{done.stderr}")
-        return done.stdout
+        return self.server.administer(*arguments)
 
     def begin(self) -> None:
         """A new node, so that all hash trees in its files are the table's."""

@@ -1,0 +1,109 @@
+"""The vectors of `tools/bench --vectors`, and the true neighbors of its queries. All vectors have
+unit length, so their dot product is their cosine similarity."""
+
+from __future__ import annotations
+
+import argparse
+import pathlib
+import subprocess
+import sys
+from collections.abc import Sequence
+
+import numpy  # type: ignore[import-not-found]
+
+from measure.said import Failure, say
+from measure.servers import ROOT
+
+WANTED, QUERIES, TOPICS = 10, 1000, 64
+CHUNK_ROWS = 20_000
+CACHE = ROOT / "build/embeddings"
+TIE = 1e-6  # similarities that differ by less are equal
+
+
+def computed(count: int) -> pathlib.Path:
+    """Returns a file of that many real embeddings, which is computed on first use."""
+    path = CACHE / f"{count}.npy"
+    if not path.exists():
+        say(f"Computing {count:,} embeddings into {path}.")
+        CACHE.mkdir(parents=True, exist_ok=True)
+        program = pathlib.Path(__file__).with_name("embeddings.py")
+        command = [sys.executable, str(program), str(count), str(path)]
+        if subprocess.run(command, stdout=sys.stderr).returncode:
+            raise Failure("could not compute the embeddings; --embeddings takes an existing file")
+    return path
+
+
+def synthetic(count: int) -> numpy.ndarray:
+    """Random vectors around a few centers."""
+    random = numpy.random.default_rng(1)
+    centers = random.standard_normal((TOPICS, 384), numpy.float32)
+    x = centers[random.integers(TOPICS, size=count)]
+    x += random.standard_normal(x.shape, numpy.float32)
+    return x / numpy.linalg.norm(x, axis=1, keepdims=True)
+
+
+def read(path: pathlib.Path, count: int) -> numpy.ndarray:
+    try:
+        x = numpy.load(path, mmap_mode="r")
+    except (OSError, ValueError, EOFError) as e:
+        raise Failure(f"cannot read the embeddings in {path}: {e}") from None
+    if getattr(x, "ndim", 0) != 2 or len(x) < count or x.dtype != numpy.float32:
+        raise Failure(f"{path} must hold a float32 matrix with at least {count:,} rows")
+    if not numpy.allclose(numpy.linalg.norm(x[-QUERIES:], axis=1), 1, atol=1e-3):
+        raise Failure(f"the vectors in {path} must have unit length")
+    return x
+
+
+class Data:
+    """A row's id is its index in `rows`. No query is among the rows."""
+
+    def __init__(self, options: argparse.Namespace) -> None:
+        count = options.rows + QUERIES
+        if options.quick and not options.embeddings:
+            x, self.source = synthetic(count), "random vectors"
+        else:
+            path = pathlib.Path(options.embeddings) if options.embeddings else computed(count)
+            x, self.source = read(path, count), f"the embeddings in {path.name}"
+        self.rows, self.queries = x[: options.rows], numpy.array(x[-QUERIES:])
+        self.dimension: int = x.shape[1]
+
+    def bars(self, ids: numpy.ndarray, queries: numpy.ndarray) -> numpy.ndarray:
+        """For each query, the similarity of the last of its true neighbors among these rows."""
+        best = numpy.empty((len(queries), 0), numpy.float32)
+        for at in range(0, len(ids), CHUNK_ROWS):
+            best = numpy.hstack([best, queries @ self.rows[ids[at : at + CHUNK_ROWS]].T])
+            if best.shape[1] > WANTED:
+                best = numpy.partition(best, -WANTED, axis=1)[:, -WANTED:]
+        return best.min(axis=1)
+
+    def recall(
+        self,
+        ids: numpy.ndarray,
+        queries: numpy.ndarray,
+        found: Sequence[Sequence[int]],
+        bars: numpy.ndarray | None = None,
+    ) -> float:
+        """The share of the true neighbors among the rows `ids` that the searches have found. A row
+        that ties with a true neighbor counts as one."""
+        is_allowed = numpy.zeros(len(self.rows), bool)
+        is_allowed[ids] = True
+        hits = 0
+        for query, bar, some in zip(
+            queries, self.bars(ids, queries) if bars is None else bars, found, strict=True
+        ):
+            rows = numpy.array(some, int)
+            if not is_allowed[rows].all() or len(set(some)) != len(some):
+                raise Failure("a search returned a row twice, or one that is deleted or filtered")
+            hits += int((self.rows[rows] @ query >= bar - TIE).sum())
+        return hits / (len(queries) * min(WANTED, len(ids)))
+
+    def topics(self) -> tuple[numpy.ndarray, numpy.ndarray]:
+        """The topic of each row and of each query: its cluster, by k-means on a sample."""
+        sample = numpy.array(self.rows[:CHUNK_ROWS])
+        centers = sample[:TOPICS].copy()
+        for _ in range(10):
+            numpy.add.at(centers, (sample @ centers.T).argmax(axis=1), sample)
+            centers /= numpy.linalg.norm(centers, axis=1, keepdims=True)
+        starts = range(0, len(self.rows), CHUNK_ROWS)
+        of_rows = [(self.rows[at : at + CHUNK_ROWS] @ centers.T).argmax(axis=1) for at in starts]
+        return numpy.concatenate(of_rows), (self.queries @ centers.T).argmax(axis=1)
