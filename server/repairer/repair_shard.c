@@ -92,23 +92,31 @@ void repair_shard_position(struct buf *out, const struct tree_entry *e)
     buf_be64(out, e->hash);
 }
 
+err_t repair_shard_position_entry(struct bytes position, struct tree_entry *out)
+{
+    struct cur c = cur_of(position);
+    *out = (struct tree_entry){.token = {(int64_t)cur_be64(&c)}};
+    out->kind = cur_u8(&c);
+    out->pk = cur_lstr(&c);
+    out->ck = cur_lstr(&c);
+    out->hash = cur_be64(&c);
+    return cur_ok(&c) && cur_at_end(&c) ? OK : ERR_CORRUPT;
+}
+
 /* *out must be freed (tree_position_free()) in any case. */
 static err_t position_get(struct bytes b, struct tree_position *out)
 {
     *out = (struct tree_position){0};
     if (b.n == 0)
         return OK;
-    struct cur c = cur_of(b);
-    out->token.value = (int64_t)cur_be64(&c);
-    out->kind = cur_u8(&c);
-    struct bytes pk = cur_lstr(&c), ck = cur_lstr(&c);
-    out->hash = cur_be64(&c);
-    if (!cur_ok(&c) || !cur_at_end(&c) || pk.n > MUTATION_PK_MAX || ck.n > MUTATION_CK_MAX ||
-        (out->kind != UINT8_MAX && token_of_key(pk).value != out->token.value))
+    struct tree_entry e;
+    TRY(repair_shard_position_entry(b, &e));
+    if (e.pk.n > MUTATION_PK_MAX || e.ck.n > MUTATION_CK_MAX ||
+        (e.kind != UINT8_MAX && token_of_key(e.pk).value != e.token.value))
         return ERR_CORRUPT;
-    out->begun = true;
-    buf_put_bytes(&out->pk, pk);
-    buf_put_bytes(&out->ck, ck);
+    *out = (struct tree_position){.begun = true, .token = e.token, .kind = e.kind, .hash = e.hash};
+    buf_put_bytes(&out->pk, e.pk);
+    buf_put_bytes(&out->ck, e.ck);
     return OK;
 }
 

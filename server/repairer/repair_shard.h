@@ -18,6 +18,9 @@ void repair_shard_new(struct shard *s);
 
 /* Appends the position behind an entry, from which ENTRIES go on. */
 void repair_shard_position(struct buf *out, const struct tree_entry *e);
+/* Sets *out to the entry that a position is behind. Its keys point into the position. Returns
+ * ERR_CORRUPT if the position is empty or malformed. */
+err_t repair_shard_position_entry(struct bytes position, struct tree_entry *out);
 
 /* True if the shard has tokens of (after, to]. */
 bool repair_shard_owns(const struct topology *t, uint16_t shard, struct token after,

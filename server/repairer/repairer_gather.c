@@ -139,17 +139,6 @@ static bool advance(struct head *h)
     return !h->it.cur.bad;
 }
 
-/* A position is the key of the entry that it is behind. */
-static err_t position_key(struct bytes position, struct tree_entry *out)
-{
-    struct cur c = cur_of(position);
-    *out = (struct tree_entry){.token = {(int64_t)cur_be64(&c)}};
-    out->kind = cur_u8(&c);
-    out->pk = cur_lstr(&c);
-    out->ck = cur_lstr(&c);
-    return cur_ok(&c) ? OK : ERR_CORRUPT;
-}
-
 /* The least place where a shard stopped; false: none did. */
 static err_t least_position(const struct merged_ask *g, struct bytes *position,
                             struct tree_entry *key)
@@ -159,7 +148,7 @@ static err_t least_position(const struct merged_ask *g, struct bytes *position,
         struct tree_entry k;
         if (!g->parts[i].more)
             continue;
-        TRY(position_key(buf_bytes(&g->parts[i].position), &k));
+        TRY(repair_shard_position_entry(buf_bytes(&g->parts[i].position), &k));
         if (position->p && tree_entry_compare(&k, key) >= 0)
             continue;
         *key = k;
