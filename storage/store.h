@@ -398,6 +398,8 @@ bool store_follow_vectors(struct store *s);
  * call on the store. */
 struct vector_sets;
 struct vector_sets store_vector_sets(struct store *s, const struct table *entries);
+/* Returns OK, or why the node cannot write the files of its vector indexes. */
+err_t store_vectors_failure(const struct store *s);
 
 /* --- Blocks --- */
 

@@ -1,7 +1,9 @@
 /* See vector_searches.h. */
 #include "server/parts/vector_searches.h"
 
+#include "server/shard/admin_call.h"
 #include "server/shard/shard.h"
+#include "server/shard/vector_figures.h"
 #include "storage/vectors/search.h"
 
 #include <stdlib.h>
@@ -111,6 +113,72 @@ static void start(struct vector_searches *v, struct message *m)
         v->running[v->count++] = r;
 }
 
+/* --- Figures ---------------------------------------------------------------------------------- */
+
+/* A codebook takes about as much on disk as in memory. */
+static uint64_t disk_bytes(const struct vector_set *set)
+{
+    if (set == NULL)
+        return 0;
+    uint64_t bytes = codebook_bytes(&set->generation->book);
+    for (size_t i = 0; i < set->segments_count; i++)
+        bytes += set->segments[i]->file.mapping.n;
+    return bytes;
+}
+
+static void describe_sets(struct vector_sets sets, struct vector_figures *f)
+{
+    const struct generation *g = sets.current->generation;
+    struct generation_totals totals = generation_totals(g);
+    uint32_t probes = g->probes;
+    f->stage = g->is_broken || !(totals.all & SHARD_IS_COMPLETE) ? VECTORS_BUILDING
+               : !(totals.all & SHARD_IS_SEARCHABLE)             ? VECTORS_INCOMPLETE
+               : sets.successor                                  ? VECTORS_REFRESHING
+                                                                 : VECTORS_READY;
+    f->is_exact = probes == 0 || f->stage < VECTORS_READY;
+    f->measured_recall = f->is_exact ? 1 : (double)g->measured_recall;
+    f->lists = g->book.centroids.count;
+    f->lists_scanned = f->is_exact ? f->lists : probes;
+    f->entries = totals.entries;
+    f->disk_bytes = disk_bytes(sets.current) + disk_bytes(sets.successor);
+}
+
+static struct vector_figures figures_of(struct shard *s, const struct table *t,
+                                        const struct index *x, struct arena *a)
+{
+    struct vector_sets sets = store_vector_sets(s->store, x->entries);
+    struct vector_figures f = {.keyspace = arena_dup(a, t->keyspace),
+                               .table = arena_dup(a, t->name),
+                               .name = arena_dup(a, x->name),
+                               .stage =
+                                   index_has_codes(t, x) ? VECTORS_BUILDING : VECTORS_UNSUPPORTED,
+                               .is_exact = true,
+                               .wanted_recall = (double)x->recall,
+                               .measured_recall = 1,
+                               .failure = store_vectors_failure(s->store)};
+    if (sets.current)
+        describe_sets(sets, &f);
+    return f;
+}
+
+static bool answer_admin(struct part *p, struct message_admin *m)
+{
+    struct shard *s = searches_of(p)->shard;
+    const struct table *t;
+    if (m->call != ADMIN_VECTORS)
+        return false;
+    struct buf all = buf_in(&m->arena);
+    for (size_t i = 0; (t = schema_next_table(s->host.coord.view->schema, NULL, &i));)
+        for (const struct index *x = t->indexes; x < t->indexes + t->indexes_count; x++)
+            if (index_is_of_vectors(t, x)) {
+                struct vector_figures f = figures_of(s, t, x, &m->arena);
+                buf_put(&all, &f, sizeof f);
+            }
+    m->data = buf_bytes(&all);
+    message_reply(&s->out, &m->head, OK);
+    return true;
+}
+
 /* --- The part --------------------------------------------------------------------------------- */
 
 static bool take_message(struct part *p, struct message *m)
@@ -175,6 +243,7 @@ static void vector_searches_free(struct part *p)
 }
 
 static const struct part_calls calls = {.message = take_message,
+                                        .admin = answer_admin,
                                         .view_changed = view_changed,
                                         .tick = tick,
                                         .deadline = deadline,

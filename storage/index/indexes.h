@@ -73,8 +73,6 @@ bool store_can_resume_vectors(struct store *s, const struct index *x, const stru
 /* Joins the generations of the node's first state, each of which can be resumed. The store has its
  * schema, and has not replayed anything. A store without this call keeps no vector indexes. */
 void store_resume_vectors(struct store *s, struct vector_state *state);
-/* Returns OK, or why the node cannot write the files of its vector indexes. */
-err_t store_vectors_failure(const struct store *s);
 
 /* --- Builds, which use turns of the walk: index_build.c --- */
 

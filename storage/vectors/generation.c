@@ -23,6 +23,7 @@ struct generation *generation_new(const struct index *x, uint64_t id, uint32_t s
     g->index_id = x->entries->id;
     g->incarnation = x->entries->incarnation;
     g->recall = x->recall;
+    g->measured_recall = 1;
     g->shards_count = shards;
     return g;
 }

@@ -217,9 +217,30 @@ static void put_top(struct buf *out, const json_t *t, const struct top_list *l, 
     }
 }
 
+static void put_vector_index(struct nodetool *n, const char *name, const json_t *x,
+                             const char *indent)
+{
+    buf_printf(n->out, "%sVector index: %s\n", indent, name);
+    buf_printf(n->out, "%s\tState: %s\n", indent, json_text(x, "state"));
+    buf_printf(n->out, "%s\tSearches: %s\n", indent,
+               json_is_true(json_object_get(x, "exact")) ? "exact" : "approximate");
+    buf_printf(n->out, "%s\tWanted recall: %g\n", indent, json_number(x, "wanted_recall"));
+    buf_printf(n->out, "%s\tMeasured recall: %.3f\n", indent, json_number(x, "measured_recall"));
+    buf_printf(n->out, "%s\tEntries: %.0f\n", indent, json_number(x, "entries"));
+    buf_printf(n->out, "%s\tLists: %.0f\n", indent, json_number(x, "lists"));
+    buf_printf(n->out, "%s\tLists scanned per search: %.0f\n", indent,
+               json_number(x, "lists_scanned"));
+    buf_printf(n->out, "%s\tSpace used: ", indent);
+    put_value(n->out, &(struct line){.kind = LINE_BYTES}, json_number(x, "disk_bytes"),
+              nodetool_has(n, "-H"));
+    buf_u8(n->out, '\n');
+}
+
 static void put_table(struct nodetool *n, const json_t *t, const char *name, const char *indent)
 {
     bool human = nodetool_has(n, "-H");
+    const char *index_name;
+    json_t *index;
     buf_printf(n->out, "%sTable: %s\n", indent, name);
     for (int i = 0; i < LINES; i++) {
         buf_printf(n->out, "%s%s: ", indent, lines[i].text);
@@ -228,6 +249,8 @@ static void put_table(struct nodetool *n, const json_t *t, const char *name, con
     }
     for (int i = 0; i < TOP_LISTS; i++)
         put_top(n->out, t, &top_lists[i], indent);
+    json_object_foreach(json_object_get(t, "vector_indexes"), index_name, index)
+        put_vector_index(n, index_name, index, indent);
     buf_u8(n->out, '\n');
 }
 
@@ -328,6 +351,8 @@ static json_t *formatted_table(const json_t *t)
     }
     for (int i = 0; i < TOP_LISTS; i++)
         json_object_set_new(out, top_lists[i].name, formatted_top(t, &top_lists[i]));
+    if (json_object_get(t, "vector_indexes"))
+        json_object_set(out, "vector_indexes", json_object_get(t, "vector_indexes"));
     return out;
 }
 

@@ -6,6 +6,8 @@
 #include "server/admin/route_tools.h"
 #include "server/parts/top_partitions.h"
 
+#include <math.h>
+
 static bool is_named(const struct table *t, const char *const *names, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -198,6 +200,35 @@ static void put_paxos(struct admin_request *r, size_t table, json_t *keyspace)
     }
 }
 
+/* Drops the digits that a float does not have. */
+static double rounded_recall(double recall)
+{
+    return round(recall * 1e6) / 1e6;
+}
+
+static void put_vector_indexes(const struct snapshot *s, const struct table *t, json_t *table)
+{
+    static const char *const stages[] = {[VECTORS_UNSUPPORTED] = "unsupported",
+                                         [VECTORS_BUILDING] = "building",
+                                         [VECTORS_INCOMPLETE] = "incomplete",
+                                         [VECTORS_READY] = "ready",
+                                         [VECTORS_REFRESHING] = "refreshing"};
+    for (size_t i = 0; i < s->vectors_count; i++) {
+        const struct vector_figures *x = &s->vectors[i];
+        if (!bytes_equal(x->keyspace, t->keyspace) || !bytes_equal(x->table, t->name))
+            continue;
+        json_t *o = json_pack("{s:s,s:b,s:f,s:f}", "state", stages[x->stage], "exact", x->is_exact,
+                              "wanted_recall", rounded_recall(x->wanted_recall), "measured_recall",
+                              rounded_recall(x->measured_recall));
+        put_number(o, "entries", x->entries);
+        put_number(o, "lists", x->lists);
+        put_number(o, "lists_scanned", x->lists_scanned);
+        put_number(o, "disk_bytes", x->disk_bytes);
+        json_object_setn_new(json_member(table, "vector_indexes", json_object),
+                             (const char *)x->name.p, x->name.n, o);
+    }
+}
+
 static void tablestats_answer(struct admin_request *r)
 {
     const json_t *names = json_object_get(kept(r), "names"),
@@ -231,6 +262,7 @@ static void tablestats_answer(struct admin_request *r)
             r, i, t, repaired_share(ages, t->keyspace, t->name, wall_s(r->admin->now.wall)),
             snapshot_bytes ? *snapshot_bytes : 0);
         json_object_update(table, json_object_get(json_object_get(kept(r), "top"), name));
+        put_vector_indexes(r->state, t, table);
         json_array_append_new(tables, table);
     }
     map_free(&snapshots);
@@ -286,7 +318,9 @@ static void tablestats_aged(struct admin_request *r)
  * the keys of table_figures.def, "partition_bytes_min", "_max", "_mean": of those looked at,
  * "live_mean": rows of an answer, "tombstones_mean": of the last five minutes, "percent_repaired",
  * "bytes_repaired", "bytes_unrepaired": with all replicas within gc_grace, "droppable_ratio":
- * tombstones that may be purged to cells, the lists of top_partitions.h with the largest first}],
+ * tombstones that may be purged to cells, the lists of top_partitions.h with the largest first,
+ * "vector_indexes": if it has any, {name: {"state", "exact", "wanted_recall", "measured_recall",
+ * "entries", "lists", "lists_scanned", "disk_bytes"}}}],
  * "paxos_state_bytes": if it has Paxos state, "paxos_floor_age_seconds": if all of its ranges have
  * a floor}]} */
 void route_tablestats(struct admin_request *r)
@@ -296,7 +330,7 @@ void route_tablestats(struct admin_request *r)
         return;
     keep(r, json_pack("{s:o,s:I}", "names", names, "shown", (json_int_t)json_array_size(names)));
     ask_about_rounds(r, names);
-    snapshot_take_ages(r, tablestats_aged);
+    snapshot_take_only(r, SNAPSHOT_REPAIR | SNAPSHOT_VECTORS, tablestats_aged);
 }
 
 /* --- tablehistograms -------------------------------------------------------------------------- */

@@ -229,5 +229,5 @@ static void take_ages(struct admin_request *r)
  *              "enabled", "paused", "in_window", "running" and "overdue"}] */
 void route_maintenance(struct admin_request *r)
 {
-    snapshot_take_ages(r, take_ages);
+    snapshot_take_only(r, SNAPSHOT_REPAIR, take_ages);
 }

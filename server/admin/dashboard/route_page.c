@@ -235,7 +235,7 @@ static void overview_answer(struct admin_request *r)
  * table_label()} of the hidden tables, and the node itself. */
 void route_overview(struct admin_request *r)
 {
-    snapshot_take(r, SNAPSHOT_TABLES | SNAPSHOT_HINTS | SNAPSHOT_REPAIR, overview_answer);
+    snapshot_take(r, SNAPSHOT_TABLES | SNAPSHOT_HEALTH, overview_answer);
 }
 
 static void activity_answer(struct admin_request *r)

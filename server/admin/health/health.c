@@ -683,6 +683,7 @@ json_t *health_judge(const struct admin *a, const struct snapshot *s, enum healt
     health_judge_keyspaces(&j);
     judge_directories(&j);
     health_judge_ttl_limits(&j);
+    health_judge_vectors(&j);
     judge_schema(&j);
     judge_versions(&j);
     judge_voters(&j);
@@ -714,5 +715,5 @@ static void health_answer(struct admin_request *r)
  * any error; else 200. */
 void route_health(struct admin_request *r)
 {
-    snapshot_take_if_able(r, SNAPSHOT_HINTS | SNAPSHOT_REPAIR, health_answer);
+    snapshot_take_if_able(r, SNAPSHOT_HEALTH, health_answer);
 }

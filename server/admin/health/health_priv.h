@@ -52,5 +52,7 @@ static inline const char *duration(int64_t us, char *text, size_t n)
 void health_judge_keyspaces(struct judge *j);
 /* health_expiry.c: says for what the TTL limits of tables wait. */
 void health_judge_ttl_limits(struct judge *j);
+/* health_vectors.c: checks the recall and the state of vector indexes. */
+void health_judge_vectors(struct judge *j);
 
 #endif

@@ -250,6 +250,20 @@ static void put_storage(struct prometheus *p, const struct snapshot *s)
     prometheus_put(p, (double)x->room.kept_bytes, "what", "kept", NULL);
 }
 
+static void put_vectors(struct prometheus *p, const struct snapshot *s)
+{
+    static const char *const names[] = {"keyspace", "table", "index"};
+    const struct vector_figures *x = s->vectors;
+    prometheus_family(p, METRIC_helenus_vector_index_disk_bytes);
+    for (size_t i = 0; i < s->vectors_count; i++)
+        prometheus_put_bytes(p, (double)x[i].disk_bytes, names,
+                             (struct bytes[]){x[i].keyspace, x[i].table, x[i].name}, 3);
+    prometheus_family(p, METRIC_helenus_vector_index_recall);
+    for (size_t i = 0; i < s->vectors_count; i++)
+        prometheus_put_bytes(p, x[i].measured_recall, names,
+                             (struct bytes[]){x[i].keyspace, x[i].table, x[i].name}, 3);
+}
+
 static void put_tables(struct prometheus *p, const struct snapshot *s)
 {
     static const struct {
@@ -502,6 +516,7 @@ static void put_tables_and_repair(void *arg)
     const struct snapshot *s = r->state;
     struct prometheus p = {.out = &r->body};
     put_tables(&p, s);
+    put_vectors(&p, s);
     put_repair_work(&p, &s->shards.repair);
     put_schedule(&p, &s->shards.schedule);
     put_repair(&p, s->taken, s->ages);
@@ -543,5 +558,5 @@ void route_metrics(struct admin_request *r)
                      names);
         return;
     }
-    snapshot_take_if_able(r, SNAPSHOT_TABLES | SNAPSHOT_HINTS | SNAPSHOT_REPAIR, metrics_answer);
+    snapshot_take_if_able(r, SNAPSHOT_TABLES | SNAPSHOT_HEALTH, metrics_answer);
 }

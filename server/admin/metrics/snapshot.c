@@ -2,6 +2,7 @@
 #include "server/admin/metrics/snapshot.h"
 
 #include "cql/base/order.h"
+#include "cql/schema/index.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -138,6 +139,34 @@ static void take_ages(struct admin_request *r)
     pass_ids(r, SNAPSHOT_REPAIR);
 }
 
+static void take_vectors(struct admin_request *r)
+{
+    struct snapshot *s = r->state;
+    if (admin_refuse_failed(r))
+        return;
+    struct bytes data = r->answers[0].data;
+    s->vectors_count = data.n / sizeof *s->vectors;
+    s->vectors = arena_array(&r->arena, struct vector_figures, s->vectors_count);
+    for (size_t i = 0; i < s->vectors_count; i++) {
+        struct vector_figures *x = memcpy(&s->vectors[i], data.p + i * sizeof *x, sizeof *x);
+        x->keyspace = arena_dup(&r->arena, x->keyspace);
+        x->table = arena_dup(&r->arena, x->table);
+        x->name = arena_dup(&r->arena, x->name);
+    }
+    go_on(r);
+}
+
+static bool has_vector_index(const struct schema *schema)
+{
+    const struct table *t;
+    for (size_t i = 0;
+         schema->marks & SCHEMA_HAS_INDEXES && (t = schema_next_table(schema, NULL, &i));)
+        for (const struct index *x = t->indexes; x < t->indexes + t->indexes_count; x++)
+            if (index_is_of_vectors(t, x))
+                return true;
+    return false;
+}
+
 static void go_on(struct admin_request *r)
 {
     struct taking *t = r->state;
@@ -149,6 +178,10 @@ static void go_on(struct admin_request *r)
     } else if (t->what & SNAPSHOT_HINTS) {
         t->what &= ~(unsigned)SNAPSHOT_HINTS;
         admin_ask_shards(r, ADMIN_PENDING_HINTS, NULL, take_hints);
+    } else if (t->what & SNAPSHOT_VECTORS &&
+               has_vector_index(control_view(r->admin->control)->schema)) {
+        t->what &= ~(unsigned)SNAPSHOT_VECTORS;
+        admin_ask_shard(r, 0, ADMIN_VECTORS, NULL, take_vectors);
     } else {
         t->snapshot.taken = r->admin->now.wall;
         t->then(r);
@@ -183,9 +216,9 @@ static struct taking *begin(struct admin_request *r, unsigned what, admin_route 
     return t;
 }
 
-void snapshot_take_ages(struct admin_request *r, admin_route *then)
+void snapshot_take_only(struct admin_request *r, unsigned what, admin_route *then)
 {
-    begin(r, SNAPSHOT_REPAIR, then);
+    begin(r, what, then);
     go_on(r);
 }
 

@@ -7,6 +7,7 @@
 #include "server/node/turn.h"
 #include "server/shard/admin_metrics.h"
 #include "server/shard/table_figures.h"
+#include "server/shard/vector_figures.h"
 
 /* The hints that wait for one node. */
 struct snapshot_hints {
@@ -32,6 +33,8 @@ struct snapshot {
     json_t *ages; /* of ADMIN_REPAIR_AGES; NULL: not asked for */
     struct snapshot_hints *hints;
     uint32_t hints_count;
+    struct vector_figures *vectors;
+    size_t vectors_count;
     struct admin_process process;
     struct mono_us began;
     struct wall_us taken;
@@ -44,6 +47,9 @@ enum {
     SNAPSHOT_REPAIR = 4,
     /* Leaves out the threads that write to the disk, which may be slow to answer. */
     SNAPSHOT_NO_WRITERS = 8,
+    SNAPSHOT_VECTORS = 16,
+    /* What health_judge() needs. */
+    SNAPSHOT_HEALTH = SNAPSHOT_HINTS | SNAPSHOT_REPAIR | SNAPSHOT_VECTORS,
 };
 
 /* Takes a snapshot and calls then() with r->state pointing to it; it lives as long as r. what says
@@ -52,8 +58,8 @@ void snapshot_take(struct admin_request *r, unsigned what, admin_route *then);
 /* The same, but a node that is stuck asks no thread: the snapshot has only `process` then, and
  * threads_count is 0. */
 void snapshot_take_if_able(struct admin_request *r, unsigned what, admin_route *then);
-/* Takes a snapshot that has only `ages`. */
-void snapshot_take_ages(struct admin_request *r, admin_route *then);
+/* Takes a snapshot without the counters. */
+void snapshot_take_only(struct admin_request *r, unsigned what, admin_route *then);
 /* Asks all shards for parts of the figures of tables. The array of ids must live as long as r.
  * then() passes r->asked to table_figures_sum(). */
 void snapshot_ask_figures(struct admin_request *r, struct bytes ids, unsigned parts,

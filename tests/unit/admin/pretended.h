@@ -11,6 +11,7 @@
 #include "server/node/turn.h"
 #include "server/shard/admin_metrics.h"
 #include "server/shard/table_figures.h"
+#include "server/shard/vector_figures.h"
 
 #include <stdlib.h>
 
@@ -36,6 +37,7 @@ struct pretended {
     const char *answers[ADMIN_CALLS]; /* JSON; NULL: {} */
     struct shard_metrics metrics;     /* of all shards together */
     struct thread_metrics thread;
+    struct vector_figures vectors;
     struct figure_sources figures; /* of each table on each shard */
     /* What was asked. */
     uint32_t questions, rounds; /* rounds: how often something was asked and waited for */
@@ -290,6 +292,8 @@ UNUSED static void pretended_answer(struct pretended *p, struct message_admin *m
         *x = p->thread;
         x->shards = m->head.to == ENDPOINT_LANE ? &p->metrics : NULL; /* of the only loop */
         m->data = bytes_of(x, sizeof *x);
+    } else if (m->call == ADMIN_VECTORS) {
+        m->data = bytes_of(&p->vectors, sizeof p->vectors);
     } else if (m->call == ADMIN_TABLE_FIGURES) {
         size_t count = m->data.n / sizeof(struct uuid);
         struct bytes *x = arena_array(&m->arena, struct bytes, count);

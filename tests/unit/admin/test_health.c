@@ -514,6 +514,65 @@ static void test_ratios_of_recent_requests(void **state)
     pretended_end(&p);
 }
 
+static struct schema *with_vector_index(struct schema *s)
+{
+    struct schema_env env = {.nodes_count = 1, .new_table_id = {{7}}};
+    struct schema_change with_table = {0}, with_index = {0};
+    struct schema_column_def columns[] = {
+        {bytes_str("p"), type_native(TYPE_INT), false},
+        {bytes_str("v"), type_vector(&p.arena, type_native(TYPE_FLOAT), 3), false}};
+    struct schema_table_def table = {.keyspace = bytes_str("k"),
+                                     .name = bytes_str("t"),
+                                     .columns = columns,
+                                     .columns_count = 2,
+                                     .pk = &columns[0].name,
+                                     .pk_count = 1};
+    struct schema_index_target target = {bytes_str("v"), INDEX_VALUE};
+    struct schema_index_def index = {.keyspace = table.keyspace,
+                                     .table = table.name,
+                                     .is_custom = true,
+                                     .class_name = bytes_str("sai"),
+                                     .targets = &target,
+                                     .targets_count = 1};
+    assert_int_equal(schema_create_table(s, &table, &env, &with_table, NULL), OK);
+    assert_int_equal(schema_create_index(with_table.schema, &index, &env, &with_index, NULL), OK);
+    schema_unref(s);
+    schema_unref(with_table.schema);
+    return with_index.schema;
+}
+
+static void test_vector_indexes(void **state)
+{
+    (void)state;
+    begin();
+    show_cluster("a", 1, with_vector_index(with_keyspace(schema_initial(), "k", 1, 0)));
+    p.vectors = (struct vector_figures){
+        bytes_str("k"),   bytes_str("t"),        bytes_str("x"),      VECTORS_READY,
+        .is_exact = true, .wanted_recall = 0.95, .measured_recall = 1};
+    check(NULL, NULL, NULL);
+    p.vectors.failure = ERR_DISK_FULL;
+    check("vector_files", "warn", err_name(ERR_DISK_FULL));
+    p.vectors.failure = OK;
+
+    p.vectors.is_exact = false;
+    p.vectors.measured_recall = 0.93;
+    check("vector_recall", "ok", "k.x has a measured recall of 0.930 (wanted: 0.95)");
+    assert_non_null(
+        strstr(get("/metrics"),
+               "helenus_vector_index_recall{keyspace=\"k\",table=\"t\",index=\"x\"} 0.93"));
+    p.vectors.stage = VECTORS_REFRESHING;
+    p.vectors.measured_recall = 0.92;
+    check("vector_recall", "warn", "0.920");
+
+    p.vectors.stage = VECTORS_BUILDING;
+    check("vector_index_unused", "warn", "all rows of k.t, because the index x is not built");
+    p.vectors.stage = VECTORS_INCOMPLETE;
+    check("vector_index_unused", "warn", "has lost");
+    p.vectors.stage = VECTORS_UNSUPPORTED;
+    check("vector_index_unused", "ok", "cannot hold");
+    pretended_end(&p);
+}
+
 static void sample(void)
 {
     p.now.mono.us += 10000000;
@@ -556,6 +615,7 @@ int main(void)
         cmocka_unit_test(test_a_large_cluster),
         cmocka_unit_test(test_hints_and_repair),
         cmocka_unit_test(test_clocks),
+        cmocka_unit_test(test_vector_indexes),
         cmocka_unit_test(test_ratios_of_recent_requests),
         cmocka_unit_test(test_a_node_rests_when_it_had_nothing_to_do),
     };
