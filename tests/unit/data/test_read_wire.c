@@ -1,6 +1,8 @@
 // Reads between nodes: what is encoded comes back, and nothing else is taken.
 #include "cql/base/prng.h"
+#include "cql/data/nearest.h"
 #include "cql/data/read_wire.h"
+#include "cql/schema/index.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,6 +13,7 @@
 
 static struct table table = {.id = {{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}},
                              .incarnation = 300};
+static struct table entries = {.id = {{17}}, .base = &table};
 
 struct fixture {
     struct arena arena;
@@ -24,6 +27,7 @@ static int setup(void **state)
     arena_init(&f->arena, 0);
     prng_init(&f->prng, 7);
     table_index_put(&f->schema.by_id, &table);
+    table_index_put(&f->schema.by_id, &entries);
     *state = f;
     return 0;
 }
@@ -51,20 +55,42 @@ static bool coin(struct fixture *f)
     return prng_below(&f->prng, 2);
 }
 
-static struct find *random_near(struct fixture *f)
+static struct probe random_probe(struct fixture *f)
 {
-    struct find *find = arena_new(&f->arena, struct find);
-    struct near *near = arena_new(&f->arena, struct near);
     uint32_t dimension = 1 + (uint32_t)prng_below(&f->prng, 20);
     float *floats = arena_array(&f->arena, float, dimension);
     for (uint32_t i = 0; i < dimension; i++)
         floats[i] = (float)prng_below(&f->prng, 1000) / 7;
-    near->probe = probe_of((enum similarity)prng_below(&f->prng, 3), floats, dimension);
+    return probe_of((enum similarity)prng_below(&f->prng, 3), floats, dimension);
+}
+
+static struct find *random_near(struct fixture *f)
+{
+    struct find *find = arena_new(&f->arena, struct find);
+    struct near *near = arena_new(&f->arena, struct near);
+    near->probe = random_probe(f);
     near->slot = (uint32_t)prng_u64(&f->prng);
     near_set_least(near, (float)prng_below(&f->prng, 100) / 9);
-    near_set_first(near);
     *find = (struct find){.slot = near->slot, .near = near, .or_fail = coin(f)};
     return find;
+}
+
+/* Makes the command a question to a vector index, and returns the question. */
+static struct nearest *ask_for_nearest(struct fixture *f, struct read_command *c)
+{
+    static const struct bytes key = {(const uint8_t *)"", 0};
+    struct find *find = arena_new(&f->arena, struct find);
+    struct nearest *n = arena_new(&f->arena, struct nearest);
+    n->probe = random_probe(f);
+    n->wanted = 1 + (uint32_t)prng_below(&f->prng, NEAREST_WANTED_MAX);
+    n->first.value = (int64_t)prng_u64(&f->prng);
+    n->last.value = (int64_t)prng_u64(&f->prng);
+    n->slices = c->slices;
+    n->slices_count = c->slices_count;
+    find->nearest = n;
+    *c = read_command_of_partition(&entries, &key, c->now_s);
+    c->find = find;
+    return n;
 }
 
 static struct read_command random_command(struct fixture *f)
@@ -116,8 +142,32 @@ static struct read_command random_command(struct fixture *f)
         *pick = (struct row_pick){.spans = spans, .count = prng_below(&f->prng, 3)};
         c.projection.pick = pick;
         c.shares_pick = true;
+    } else if (coin(f)) {
+        ask_for_nearest(f, &c);
     }
     return c;
+}
+
+static void same_probe(const struct probe *a, const struct probe *b)
+{
+    assert_true(a->similarity == b->similarity && a->squares == b->squares);
+    assert_int_equal(a->dimension, b->dimension);
+    assert_memory_equal(a->floats, b->floats, a->dimension * sizeof *a->floats);
+}
+
+static void same_slices(const struct slice *x, const struct slice *y, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        assert_true(bytes_equal(x[i].lower, y[i].lower) && bytes_equal(x[i].upper, y[i].upper));
+}
+
+static void same_nearest(const struct nearest *x, const struct nearest *y)
+{
+    same_probe(&x->probe, &y->probe);
+    assert_int_equal(x->wanted, y->wanted);
+    assert_true(x->first.value == y->first.value && x->last.value == y->last.value);
+    assert_int_equal(x->slices_count, y->slices_count);
+    same_slices(x->slices, y->slices, x->slices_count);
 }
 
 static void same_find(const struct find *x, const struct find *y)
@@ -128,18 +178,15 @@ static void same_find(const struct find *x, const struct find *y)
     assert_true(x->slot == y->slot && x->or_fail == y->or_fail);
     assert_true((x->near == NULL) == (y->near == NULL));
     if (x->near) {
-        const struct probe *a = &x->near->probe, *b = &y->near->probe;
-        assert_true(near_is_first(y->near) && near_least(x->near) == near_least(y->near));
-        assert_true(a->similarity == b->similarity && a->squares == b->squares);
-        assert_int_equal(a->dimension, b->dimension);
-        assert_memory_equal(a->floats, b->floats, a->dimension * sizeof *a->floats);
+        assert_true(near_least(x->near) == near_least(y->near));
+        same_probe(&x->near->probe, &y->near->probe);
     }
+    assert_true((x->nearest == NULL) == (y->nearest == NULL));
+    if (x->nearest)
+        same_nearest(x->nearest, y->nearest);
     assert_true(bytes_equal(x->term, y->term) && bytes_equal(x->part, y->part));
     assert_int_equal(x->ranges_count, y->ranges_count);
-    for (size_t i = 0; i < x->ranges_count; i++) {
-        assert_true(bytes_equal(x->ranges[i].lower, y->ranges[i].lower));
-        assert_true(bytes_equal(x->ranges[i].upper, y->ranges[i].upper));
-    }
+    same_slices(x->ranges, y->ranges, x->ranges_count);
 }
 
 static void same_command(const struct read_command *x, const struct read_command *y)
@@ -161,10 +208,7 @@ static void same_command(const struct read_command *x, const struct read_command
         assert_true(cell_key_compare(&a->spans[i].from, &b->spans[i].from) == 0 &&
                     cell_key_compare(&a->spans[i].to, &b->spans[i].to) == 0);
     assert_int_equal(x->slices_count, y->slices_count);
-    for (size_t i = 0; i < x->slices_count; i++) {
-        assert_true(bytes_equal(x->slices[i].lower, y->slices[i].lower));
-        assert_true(bytes_equal(x->slices[i].upper, y->slices[i].upper));
-    }
+    same_slices(x->slices, y->slices, x->slices_count);
     same_find(x->find, y->find);
 }
 
@@ -233,6 +277,31 @@ static void nonsense_is_refused(void **state)
     assert_int_equal(recode(f, &c), ERR_NOT_FOUND);
 }
 
+static void a_wrong_question_to_a_vector_index_is_refused(void **state)
+{
+    static const float floats[NEAR_DIMENSION_MAX + 1];
+    struct fixture *f = *state;
+    struct slice backwards = {bytes_str("b"), bytes_str("a")};
+    for (int flaw = 0; flaw <= 9; flaw++) {
+        struct read_command c = {.slices = &slice_all, .slices_count = 1};
+        struct nearest *n = ask_for_nearest(f, &c);
+        n->wanted = NEAREST_WANTED_MAX;
+        n->probe = probe_of(SIMILARITY_EUCLIDEAN, floats, NEAR_DIMENSION_MAX);
+        switch (flaw) {
+        case 1: n->wanted = 0; break;
+        case 2: n->wanted++; break;
+        case 3: n->probe.dimension = 0; break;
+        case 4: n->probe.dimension++; break;
+        case 5: n->probe.similarity++; break;
+        case 6: n->slices = &backwards; break;
+        case 7: c.is_range = true; break;
+        case 8: c.keys_count = 0; break;
+        case 9: c.table = &table; break;
+        }
+        assert_int_equal(recode(f, &c), flaw ? ERR_CORRUPT : OK);
+    }
+}
+
 static void positions_and_budgets_come_back(void **state)
 {
     struct fixture *f = *state;
@@ -276,6 +345,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(commands_come_back, setup, teardown),
         cmocka_unit_test_setup_teardown(nonsense_is_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_wrong_question_to_a_vector_index_is_refused, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(positions_and_budgets_come_back, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
