@@ -179,12 +179,11 @@ static bool has_enough_healthy(const struct scenario *s)
     return healthy > (s->cl == CL_ONE ? 0 : s->w.nodes_count / 2);
 }
 
-/* A listing passes a replica's error on at once, and its caller then reads the base table. */
 static bool behaves_well(struct scenario *s, uint32_t variant)
 {
     prepare(s, variant);
     err_t err = read_once(s);
-    if ((err == OK || !has_enough_healthy(s) || (s->shape == LISTING && err == ERR_READ_FAILURE)) &&
+    if ((err == OK || !has_enough_healthy(s)) &&
         s->sent <= MESSAGES_PER_REPLICA_MAX * s->w.nodes_count)
         return true;
     print_message("variant %u: %s after %u messages; reads/repairs:", variant, err_name(err),

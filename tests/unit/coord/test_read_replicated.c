@@ -1066,6 +1066,57 @@ static void a_view_does_not_return_to_a_node_that_has_failed(void **state)
     three_free(&w, nodes_made(&w));
 }
 
+static enum coord_progress reply_with(struct world *w, struct coord_read *r, struct message *m,
+                                      err_t err)
+{
+    struct message_queue reply = {0};
+    message_reply(&reply, m, err);
+    return coord_read_reply(r, message_pop(&reply), &w->out);
+}
+
+static void a_listing_asks_another_node_after_an_error(void **state)
+{
+    (void)state;
+    for (int all_fail = 0; all_fail < 2; all_fail++) {
+        struct world w;
+        struct coord_read *r = start_listing(&w);
+        assert_int_equal(reply_with(&w, r, hold_listing_at_peer(&w, r), ERR_UNINDEXED), COORD_WAIT);
+        struct message *other = hold_listing_at_peer(&w, r);
+        assert_int_equal(other->node, 3);
+        assert_int_equal(all_fail ? reply_with(&w, r, other, ERR_UNINDEXED)
+                                  : answer_no_entries(&w, r, other),
+                         COORD_ENDED);
+        assert_int_equal(coord_read_err(r, &(struct fail){.arena = &w.arena}) != OK, all_fail);
+        coord_read_end(r);
+        three_free(&w, nodes_made(&w));
+    }
+}
+
+static void a_listing_waits_for_a_newer_view(void **state)
+{
+    (void)state;
+    for (int view_comes = 0; view_comes < 2; view_comes++) {
+        struct world w;
+        struct coord_read *r = start_listing(&w);
+        assert_int_equal(reply_with(&w, r, hold_listing_at_peer(&w, r), ERR_STALE_EPOCH),
+                         COORD_WAIT);
+        struct message *wait = message_pop(&w.out);
+        assert_true(wait->verb == VERB_AWAIT && wait->epoch == 8 && w.out.head == NULL);
+        if (view_comes) {
+            world_set_view(&w, 8);
+            assert_int_equal(reply_with(&w, r, wait, OK), COORD_WAIT);
+            struct message *again = hold_listing_at_peer(&w, r);
+            assert_true(again->node == 2 && again->epoch == 8); /* it has not failed */
+            assert_int_equal(answer_no_entries(&w, r, again), COORD_ENDED);
+        } else {
+            assert_int_equal(reply_with(&w, r, wait, ERR_TIMED_OUT), COORD_ENDED);
+        }
+        assert_int_equal(coord_read_err(r, &(struct fail){.arena = &w.arena}) == OK, view_comes);
+        coord_read_end(r);
+        three_free(&w, nodes_made(&w));
+    }
+}
+
 static void a_view_returns_to_a_slow_node_when_another_hangs(void **state)
 {
     (void)state;
@@ -1778,6 +1829,8 @@ int main(void)
         cmocka_unit_test(says_that_only_the_data_is_missing),
         cmocka_unit_test(probes_who_is_silent),
         cmocka_unit_test(a_view_does_not_return_to_a_node_that_has_failed),
+        cmocka_unit_test(a_listing_asks_another_node_after_an_error),
+        cmocka_unit_test(a_listing_waits_for_a_newer_view),
         cmocka_unit_test(a_view_returns_to_a_slow_node_when_another_hangs),
         cmocka_unit_test(returns_to_a_slow_replica_when_a_repair_hangs),
         cmocka_unit_test(does_not_return_to_a_replica_that_has_not_answered),
