@@ -20,6 +20,7 @@ import ledger
 import mixed
 import test_cluster_stream as stream
 import test_expiry as expiry
+import test_vectors as vectors
 from admin import Admin
 from directories import record_cluster, record_pieces
 from test_backup import digest, load as load_table
@@ -275,6 +276,47 @@ def test_expired_rows_of_an_earlier_release_go_sooner(make_cluster, earlier):
         assert expiry.purged(ask(node, 'garbagecollect')) == 200
         ask(node, 'verify', '-f', 'k')
     assert time.time() < expired_s + ttl_s and expiry.rows(c, 'ALL') == [0]
+
+
+@pytest.mark.parametrize('earlier', [WITH_PLANES], ids=[WITH_PLANES[:8]], indirect=True)
+def test_both_versions_answer_vector_searches(make_cluster, earlier):
+    cluster = make_cluster({'dc1': 3}, 'num_tokens=8', program=earlier)
+    first = cluster.nodes[0]
+    cluster.wire(first).query(vectors.KEYSPACE % 2)
+    points = vectors.Points(cluster.wire(first), 'cosine')
+    cluster.agree()
+
+    def write_and_search():
+        for node in cluster.nodes:
+            cluster.sees(node, 'k.t')
+        for node in cluster.nodes:
+            points.c = cluster.wire(node)
+            points.write(500, 'ALL')
+            points.delete(10, 'ALL')
+            for level in 'ONE', 'ALL':
+                points.check(level)
+                points.check(level, 'WHERE w > 1')
+
+    def index_at(node):
+        api = Admin(node, cluster.directory / node / 'data')
+        table, = api.get('tablestats', name='k.t')['keyspaces'][0]['tables']
+        return table['vector_indexes']['t_v_idx']
+
+    write_and_search()
+    cluster.use(helenus.binary())
+    for node in cluster.nodes:
+        cluster.stop(node)
+        cluster.start(node)
+        write_and_search()
+    for node in cluster.nodes:
+        clusters.eventually(lambda node=node: index_at(node)['state'] == 'ready', 30, 'the index')
+        assert index_at(node)['wanted_recall'] == 1
+
+    def new_index_is_approximate():
+        cluster.wire(first).query('DROP INDEX k.t_v_idx')
+        cluster.wire(first).query(vectors.INDEXES[0] % 'cosine')
+        return index_at(first)['wanted_recall'] == 0.95
+    clusters.eventually(new_index_is_approximate, 30, 'the features of this version', 0.5)
 
 
 @pytest.mark.parametrize('earlier', [WITH_BACKUPS], ids=[WITH_BACKUPS[:8]], indirect=True)
