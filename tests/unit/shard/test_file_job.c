@@ -79,13 +79,16 @@ static void take_turn(unsigned askers)
     }
 }
 
-/* A flush beside every pair of other classes. They ask in every pattern, and then all the time. */
+/* A flush beside every pair of other classes. They ask in every pattern, and then all the time.
+ * The jobs of vector indexes never ask for the file. */
 static void a_flush_waits_one_turn_and_nobody_starves(void **state)
 {
     (void)state;
     for (enum job_class a = JOB_CLASS_FLUSH + 1; a < JOB_CLASSES; a++)
         for (enum job_class b = JOB_CLASS_FLUSH + 1; b < JOB_CLASSES; b++)
             for (unsigned pattern = 0; pattern < 1u << JOBS * TURNS; pattern++) {
+                if (a == JOB_CLASS_VECTORS || b == JOB_CLASS_VECTORS)
+                    break;
                 start(a, b, JOB_CLASS_FLUSH);
                 for (int turn = 0; turn < 3 * TURNS; turn++)
                     take_turn(turn < TURNS ? pattern >> JOBS * turn : ~0u);
