@@ -63,7 +63,7 @@ void coverage_meet_on_table(mix_set features)
 /* --- Many runs -------------------------------------------------------------------------------- */
 
 /* Each number is of seeds, except for excused_requests. */
-struct coverage {
+struct coverage_counts {
     _Atomic uint64_t seeds, situations[SITUATION_COUNT];
     _Atomic uint64_t pairs[MIX_COUNT][MIX_COUNT]; /* [a][b], a < b */
     _Atomic uint64_t excused_seeds[EXEMPTION_COUNT], excused_requests[EXEMPTION_COUNT];
@@ -78,20 +78,20 @@ static bool can_meet(int a, int b)
     return known[a][b] == YES;
 }
 
-struct coverage *coverage_open(const char *path)
+struct coverage_counts *coverage_open(const char *path)
 {
     struct stat st = {0};
     int fd = path ? open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644) : -1;
     if (path && (fd < 0 || fstat(fd, &st) != 0 ||
-                 (st.st_size == 0 && ftruncate(fd, sizeof(struct coverage)) != 0))) {
+                 (st.st_size == 0 && ftruncate(fd, sizeof(struct coverage_counts)) != 0))) {
         perror(path);
         return NULL;
     }
-    if (st.st_size && st.st_size != sizeof(struct coverage)) {
+    if (st.st_size && st.st_size != sizeof(struct coverage_counts)) {
         fprintf(stderr, "%s does not hold the coverage of this simulator\n", path);
         return NULL;
     }
-    struct coverage *c = mmap(NULL, sizeof *c, PROT_READ | PROT_WRITE,
+    struct coverage_counts *c = mmap(NULL, sizeof *c, PROT_READ | PROT_WRITE,
                               path ? MAP_SHARED : MAP_SHARED | MAP_ANONYMOUS, fd, 0);
     ensure(c != MAP_FAILED);
     if (path)
@@ -99,7 +99,7 @@ struct coverage *coverage_open(const char *path)
     return c;
 }
 
-void coverage_add(struct coverage *c)
+void coverage_add(struct coverage_counts *c)
 {
     mix_set of_tables = mix_of_kind(KIND_TABLE), workloads = mix_of_kind(KIND_WORKLOAD);
     c->seeds++;
@@ -118,7 +118,7 @@ void coverage_add(struct coverage *c)
         }
 }
 
-void coverage_aim(const struct coverage *c, uint64_t seed, struct mix_wish *w)
+void coverage_aim(const struct coverage_counts *c, uint64_t seed, struct mix_wish *w)
 {
     struct prng r;
     mix_set chosen = 0;
@@ -133,7 +133,7 @@ void coverage_aim(const struct coverage *c, uint64_t seed, struct mix_wish *w)
         *w = aimed;
 }
 
-static void print_pairs(const struct coverage *c, int a)
+static void print_pairs(const struct coverage_counts *c, int a)
 {
     struct buf text = {0};
     mix_set missing = 0;
@@ -147,7 +147,7 @@ static void print_pairs(const struct coverage *c, int a)
 
 /* Returns how many are above their ceilings. Fewer than 1,000 seeds get the ceilings of 1,000, so
  * that chance does not fail a short run. */
-static uint32_t print_exemptions(const struct coverage *c)
+static uint32_t print_exemptions(const struct coverage_counts *c)
 {
     uint32_t above = 0;
     printf("   seeds  ceiling requests  exemption from the liveness check\n");
@@ -162,12 +162,12 @@ static uint32_t print_exemptions(const struct coverage *c)
     return above;
 }
 
-uint32_t coverage_print_deletions(const struct coverage *c)
+uint32_t coverage_print_deletions(const struct coverage_counts *c)
 {
     return deletion_counts_print(&c->deletions);
 }
 
-uint32_t coverage_print(const struct coverage *c, bool all)
+uint32_t coverage_print(const struct coverage_counts *c, bool all)
 {
     uint32_t reached = 0, pairs = 0, met = 0;
     for (int i = 0; i < SITUATION_COUNT; i++) {

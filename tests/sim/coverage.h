@@ -39,18 +39,18 @@ void coverage_meet_on_table(mix_set features);
 
 /* --- Of many runs --- */
 
-struct coverage;
+struct coverage_counts;
 /* Returns the counts in a file, which is made if it is missing; or, without a path, in memory.
  * Processes that are forked later share them. NULL comes with a message on stderr. */
-struct coverage *coverage_open(const char *path);
+struct coverage_counts *coverage_open(const char *path);
 /* Adds the run that has just passed. */
-void coverage_add(struct coverage *c);
+void coverage_add(struct coverage_counts *c);
 /* Forces, in every other seed, two features that can meet and have not, if the wish allows any. */
-void coverage_aim(const struct coverage *c, uint64_t seed, struct mix_wish *w);
+void coverage_aim(const struct coverage_counts *c, uint64_t seed, struct mix_wish *w);
 /* Prints a line, or with `all` each count and what is missing. Returns how much is missing; with
  * `all` that includes the exemptions that are above their ceilings. */
-uint32_t coverage_print(const struct coverage *c, bool all);
+uint32_t coverage_print(const struct coverage_counts *c, bool all);
 /* Prints the pairs of the profile `deletions`, and returns how many are missing. */
-uint32_t coverage_print_deletions(const struct coverage *c);
+uint32_t coverage_print_deletions(const struct coverage_counts *c);
 
 #endif

@@ -28,7 +28,7 @@ struct options {
     bool trace, harmless, reports, needs_all_pairs;
     const char *plant, *coverage_path, *source, *cause;
     struct mix_wish wish;
-    struct coverage *coverage;
+    struct coverage_counts *coverage;
     double began_s;
 };
 /* Of each job. */
