@@ -37,6 +37,9 @@ static enum index_work work_of(const struct store *s, const struct index_status 
     if (b->phase == BUILD_AWAIT || (x->vectors && vectors_build_must_wait(s, x)))
         return flush_has_failed || store_vectors_failure(s) != OK ? INDEX_WORK_BLOCKED
                                                                   : INDEX_WORK_WAITING;
+    /* A write has left the generation, and the next look abandons the build. */
+    if (x->vectors && vectors_incomplete(x) == NULL)
+        return INDEX_WORK_WAITING;
     if (b->sweep && store_sweep_is_pending(s, b->sweep))
         return s->runs.throttle.job_err != OK ? INDEX_WORK_BLOCKED : INDEX_WORK_WAITING;
     if (b->phase == BUILD_SCAN && s->disk_pressures) {
@@ -173,9 +176,9 @@ struct index_turn *index_turn_begin(struct store *s, enum index_work work)
     struct index_turn *t = xmalloc(sizeof *t + s->indexes->cap * sizeof *t->tasks);
     *t = (struct index_turn){.store = s, .schema = schema_ref(s->schema)};
     for (uint32_t slot = 0; (x = index_status_next(s, &slot));) {
-        struct vector_part *part = x->vectors ? vectors_incomplete(x) : NULL;
-        if (work_of(s, x) != work || (x->vectors && part == NULL))
+        if (work_of(s, x) != work)
             continue;
+        struct vector_part *part = x->vectors ? vectors_incomplete(x) : NULL;
         struct task *k = &t->tasks[t->count++];
         *k = (struct task){
             .build = build_copy(&x->build),
