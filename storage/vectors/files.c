@@ -80,6 +80,15 @@ static int by_name(const void *a, const void *b)
     return strcmp(((const struct listed *)a)->name.text, ((const struct listed *)b)->name.text);
 }
 
+/* The caller frees l->files, also after an error. */
+static err_t list_files(const struct cache_directory *d, struct listing *l)
+{
+    *l = (struct listing){xcalloc(1, sizeof *l->files), 0};
+    err_t err = d->disk->ops->list(d->disk, d->path, list_file, l);
+    qsort(l->files, l->count, sizeof *l->files, by_name);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
 static void mark_used(struct listing *l, struct cache_name name)
 {
     struct listed key = {name, false};
@@ -207,9 +216,8 @@ static void consider(struct vector_upkeep *u, struct generation *g, const struct
     x->current = is_usable ? k : x->current;
 }
 
-static err_t remove_unused(struct vector_upkeep *u, struct listing *l)
+static void mark_kept(const struct vector_upkeep *u, struct listing *l)
 {
-    bool any = false;
     for (const struct kept_index *x = u->indexes; x < u->indexes + u->count; x++) {
         const struct vector_set *set = x->current ? x->current->set : NULL;
         if (set == NULL)
@@ -219,22 +227,25 @@ static err_t remove_unused(struct vector_upkeep *u, struct listing *l)
         for (size_t i = 0; i < set->segments_count; i++)
             mark_used(l, set->segments[i]->file.name);
     }
+}
+
+static err_t remove_unused(struct cache_directory *d, const struct listing *l)
+{
+    bool any = false;
     for (const struct listed *f = l->files; f < l->files + l->count; f++) {
         any |= !f->is_used;
         if (!f->is_used)
-            TRY(cache_directory_remove(&u->directory, &f->name));
+            TRY(cache_directory_remove(d, &f->name));
     }
-    return any ? cache_directory_sync(&u->directory) : OK;
+    return any ? cache_directory_sync(d) : OK;
 }
 
 /* A segment that stays unused might later seem to continue the chain, so no generation goes on
  * unless all such files are known to be gone. */
 static void load_all(struct vector_upkeep *u, struct store *const *stores)
 {
-    struct disk *disk = u->directory.disk;
-    struct listing l = {xcalloc(1, sizeof *l.files), 0};
-    err_t err = disk->ops->list(disk, u->directory.path, list_file, &l);
-    qsort(l.files, l.count, sizeof *l.files, by_name);
+    struct listing l;
+    err_t err = list_files(&u->directory, &l);
     for (const struct listed *f = l.files; err == OK && f < l.files + l.count; f++) {
         bool is_codebook = strcmp(f->name.text + ID_DIGITS, CODEBOOK) == 0;
         struct generation *g = is_codebook ? load_generation(u, &f->name) : NULL;
@@ -243,10 +254,39 @@ static void load_all(struct vector_upkeep *u, struct store *const *stores)
         consider(u, g, &l, stores);
         generation_unref(g);
     }
-    if (err == OK && remove_unused(u, &l) != OK)
-        for (size_t i = 0; i < u->count; i++)
-            upkeep_retire(u, &u->indexes[i].current);
+    mark_kept(u, &l);
+    u->has_strays = err != OK || remove_unused(&u->directory, &l) != OK;
+    for (size_t i = 0; u->has_strays && i < u->count; i++)
+        upkeep_retire(u, &u->indexes[i].current);
     free(l.files);
+}
+
+static err_t remove_strays_step(struct vector_task *t, int64_t budget_us, bool *done)
+{
+    struct cache_directory *d = &t->upkeep->directory;
+    struct listing l;
+    err_t err = list_files(d, &l);
+    (void)budget_us;
+    *done = true;
+    if (err == OK)
+        err = remove_unused(d, &l);
+    free(l.files);
+    return err;
+}
+
+static enum task_need remove_strays_next(struct vector_task *t, err_t err)
+{
+    if (!t->has_begun && err == OK)
+        return TASK_WORKS;
+    t->upkeep->has_strays = err != OK;
+    task_report(t, err);
+    return TASK_HAS_ENDED;
+}
+
+struct vector_task *task_remove_strays(struct vector_upkeep *u)
+{
+    static const struct task_calls calls = {remove_strays_next, remove_strays_step, NULL, NULL};
+    return u->has_strays ? task_new(u, &calls, sizeof(struct vector_task), NULL, NULL) : NULL;
 }
 
 struct vector_upkeep *vector_upkeep_open(const struct vector_options *o, struct schema *schema,

@@ -35,7 +35,9 @@ struct vector_task *vector_task_begin(struct vector_upkeep *u, enum vector_lane 
     struct lane *l = &u->lanes[lane];
     if (u->now.us < l->retry.us)
         return NULL;
-    struct vector_task *t = lane == LANE_MERGE ? task_remove(u) : NULL;
+    struct vector_task *t = lane == LANE_MERGE  ? task_remove(u)
+                            : lane == LANE_PACK ? task_remove_strays(u)
+                                                : NULL;
     for (size_t i = 0; t == NULL && i < u->count; i++)
         t = task_of_index(u, &u->indexes[l->next++ % u->count], lane);
     if (t)

@@ -60,6 +60,8 @@ struct vector_upkeep {
     uint64_t last_order;
     struct trash *trash;
     size_t trash_count;
+    /* True if the start could not list or remove files. No generation is kept until all are gone. */
+    bool has_strays;
     struct lane {
         /* The index to look at first, so that all get their turn. */
         size_t next;
@@ -152,5 +154,6 @@ struct vector_task *task_measure(struct vector_upkeep *u, struct kept_index *x,
 struct vector_task *task_save_tuning(struct vector_upkeep *u, struct kept_index *x,
                                      struct kept_generation *k);
 struct vector_task *task_remove(struct vector_upkeep *u);
+struct vector_task *task_remove_strays(struct vector_upkeep *u);
 
 #endif
