@@ -5,6 +5,7 @@
 #include "cql/base/heap.h"
 #include "cql/base/order.h"
 
+#define TEMPORARY ".tmp"
 enum { VERSION = 1, TRAILER_BYTES = 12 };
 enum { WRITE_BYTES = 256 << 10, SYNC_BYTES = 16 << 20 };
 enum { PERIOD_US = 8 * 1000 * 1000 };
@@ -56,6 +57,7 @@ static err_t remove_file(struct cache_directory *d, const struct cache_name *nam
 
 err_t cache_directory_remove(struct cache_directory *d, const struct cache_name *name)
 {
+    TRY(remove_file(d, name, TEMPORARY));
     return remove_file(d, name, "");
 }
 
@@ -167,8 +169,6 @@ err_t cache_file_load(struct cache_directory *d, const struct cache_name *name,
 
 /* --- Writing ---------------------------------------------------------------------------------- */
 
-#define TEMPORARY ".tmp"
-
 err_t cache_writer_begin(struct cache_writer *w, struct cache_directory *d,
                          const struct cache_name *name)
 {
@@ -233,7 +233,7 @@ void cache_writer_free(struct cache_writer *w)
 {
     if (w->file) {
         w->directory->disk->ops->close(w->file);
-        (void)remove_file(w->directory, &w->name, TEMPORARY); /* the next start tries again */
+        (void)remove_file(w->directory, &w->name, TEMPORARY); /* see cache_directory_remove() */
     }
     buf_free(&w->pending);
     buf_free(&w->sums);

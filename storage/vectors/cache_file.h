@@ -31,7 +31,8 @@ void cache_directory_init(struct cache_directory *d, struct disk *disk, const ch
 void cache_directory_free(struct cache_directory *d);
 /* One thread calls this a few times a second. */
 void cache_directory_tell_time(struct cache_directory *d, struct mono_us now);
-/* A missing file is no error. Call cache_directory_sync() after the last one. */
+/* Also removes what a failed writer has left of the file. A missing file is no error. Call
+ * cache_directory_sync() after the last one. */
 err_t cache_directory_remove(struct cache_directory *d, const struct cache_name *name) MUST_USE;
 err_t cache_directory_sync(struct cache_directory *d) MUST_USE;
 

@@ -64,7 +64,7 @@ void *task_new(struct vector_upkeep *u, const struct task_calls *calls, size_t b
 
 enum task_need vector_task_next(struct vector_task *t, err_t err)
 {
-    if (t->generation && t->generation->is_retired && err == OK)
+    if (t->generation && t->generation->is_retired)
         err = ERR_CANCELLED;
     enum task_need need = t->calls->next(t, err);
     t->has_begun = true;
