@@ -336,11 +336,13 @@ static err_t find_unpacked(struct store *s, const struct vector_set *set, struct
     return ERR_NOT_FOUND;
 }
 
+/* Without a record, the commit log must have all rows. If the data file was lost, the log may bring
+ * back a vector that has no entry, because it had been overwritten when the generation was built. */
 bool store_can_resume_vectors(struct store *s, const struct index *x, const struct vector_set *set)
 {
     struct bytes entries;
     err_t err = find_unpacked(s, set, &entries);
-    return err == OK || (err == ERR_NOT_FOUND && !level_has_rows(s, x->entries->base));
+    return err == OK || (err == ERR_NOT_FOUND && !level_has_rows(s, x->entries->base) && !store_is_rebuilding(s));
 }
 
 void store_resume_vectors(struct store *s, struct vector_state *state)
