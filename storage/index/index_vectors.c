@@ -256,6 +256,16 @@ static bool can_record(const struct store *s, const struct vector_part *p)
                                                                          : RECORD_BYTES_MAX);
 }
 
+/* A start compares only the segments' sequence numbers with the commit log, which may have lost
+ * records. A stored entry therefore covers no write. */
+static void record_entry(struct buf *out, const struct tail_entry *e)
+{
+    struct tail_entry head = *e;
+    head.seq = 0;
+    buf_put(out, &head, sizeof head);
+    buf_put(out, e + 1, tail_entry_bytes(e) - sizeof head);
+}
+
 void vectors_record(struct store *s, struct index_status *x, struct buf *out)
 {
     x->vectors->in_flush_count = 0;
@@ -269,7 +279,7 @@ void vectors_record(struct store *s, struct index_status *x, struct buf *out)
         buf_be64(out, at.number);
         buf_be64(out, tail_bytes(s, p));
         for (const struct tail_entry *e; (e = tail_next(&at));)
-            buf_put(out, e, tail_entry_bytes(e));
+            record_entry(out, e);
     }
 }
 
@@ -342,7 +352,8 @@ bool store_can_resume_vectors(struct store *s, const struct index *x, const stru
 {
     struct bytes entries;
     err_t err = find_unpacked(s, set, &entries);
-    return err == OK || (err == ERR_NOT_FOUND && !level_has_rows(s, x->entries->base) && !store_is_rebuilding(s));
+    return err == OK || (err == ERR_NOT_FOUND && !level_has_rows(s, x->entries->base) &&
+                         !store_is_rebuilding(s));
 }
 
 void store_resume_vectors(struct store *s, struct vector_state *state)
