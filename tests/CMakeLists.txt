@@ -48,6 +48,11 @@ foreach(function entries_merge entries_put entries_filter_key index_build_advanc
         store_runs_for_read)
     target_link_options(test_storage_index_rules PRIVATE -Wl,--wrap=${function})
 endforeach()
+foreach(function cache_writer_end generation_totals index_flush_end store_can_resume_vectors
+        store_lacks tail_next vector_upkeep_replayed vectors_publish vectors_record_put
+        vectors_write)
+    target_link_options(test_model_model_near PRIVATE -Wl,--wrap=${function})
+endforeach()
 helenus_tests(tests/fault test_fault fault storage plan)
 # ctest starts the costliest tests first, so that none of them runs alone at the end.
 set_tests_properties(test_fault_fault_store PROPERTIES COST 100)

@@ -58,6 +58,7 @@ UNUSED static struct form form_of_seed(uint64_t seed)
 
 struct node {
     struct form form;
+    uint32_t shard;
     unsigned opened;
     /* True while the features after number 49 are not in force. */
     bool is_upgrading;
@@ -65,7 +66,7 @@ struct node {
     struct arena arena;
     struct schema *schema;
     struct store *store;
-    size_t memtable_bytes_max, map_bytes, vectors_bytes_max;
+    size_t memtable_bytes_max, map_bytes;
     uint32_t map_times;
     struct reserve *reserve;
     struct room *room;
@@ -104,11 +105,10 @@ UNUSED static void node_use_schema(struct node *n, struct schema *s)
         store_set_schema(n->store, s);
 }
 
-/* Opens the store and replays the log. */
-UNUSED static void node_open(struct node *n)
+UNUSED static void node_open_store(struct node *n)
 {
     struct fail f = {.arena = &n->arena};
-    struct store_options o = {.shard = 0,
+    struct store_options o = {.shard = n->shard,
                               .directory = n->directory,
                               .map_bytes = n->map_bytes ? n->map_bytes : (size_t)1 << 30,
                               .map_times = n->map_times,
@@ -119,7 +119,6 @@ UNUSED static void node_open(struct node *n)
                               .runs = n->shared_runs   ? n->shared_runs
                                       : n->runs.fan_in ? &n->runs
                                                        : NULL,
-                              .vectors_bytes_max = n->vectors_bytes_max,
                               .piece_bytes = n->form.piece_bytes,
                               .hash_seed = 42};
     check_ok(store_open(&o, &n->store, &f), &f, "open");
@@ -134,9 +133,19 @@ UNUSED static void node_open(struct node *n)
         if (n->opened >= n->form.blocks_from && n->opened >= n->form.columns_from)
             store_allow_columns(n->store);
     }
+}
+
+UNUSED static void node_replay(struct node *n)
+{
     for (size_t i = 0; i < n->log_count; i++)
         check_ok(store_replay(n->store, n->log[i].seq, buf_bytes(&n->log[i].mutation)), NULL,
                  "replay");
+}
+
+UNUSED static void node_open(struct node *n)
+{
+    node_open_store(n);
+    node_replay(n);
 }
 
 UNUSED static void node_init_as(struct node *n, size_t memtable_bytes_max, struct form form)
