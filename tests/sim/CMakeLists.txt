@@ -30,7 +30,9 @@ set(wraps store_tree_stream coord_write_reply commitlog_sync store_synced_seq co
     purge_may_uncover mutation_put_noted combined_command_of repairer_start moves_may_pass_over
     unavailable_add unavailable_expire control_missed_since_s
     expiry_read table_cap_horizon table_refuse_ttl schema_advance_ttl_limits store_tree_expiry
-    horizon_has_passed recent_end_pass level_adopt)
+    horizon_has_passed recent_end_pass level_adopt
+    store_resume_vectors store_vector_sets candidate_put nearest_consume rank_take token_of_key
+    search_effort)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})
 # For check_invariants.c.
@@ -67,6 +69,7 @@ simulate(sim_wrong_clock --only --wrong-clock --registers --logged --seeds 6)
 simulate(sim_nodetool --only --no-faults --nodetool --ddl --runs --seeds 6)
 simulate(sim_lookups --only --small --lookups --seeds 2)
 simulate(sim_vectors --only --small --vectors --snapshots --seeds 3)
+simulate(sim_vector_restarts --only --one-node --vectors --kills --nodetool --seeds 4)
 simulate(sim_floors --only --small --floors --cas --transactions --no-one-node --seeds 4)
 simulate(sim_token_moves --only --small --token-moves --rows --cas --counters --seeds 2)
 simulate(sim_forced_purges --only --small --forced-purges --seeds 2)
@@ -95,7 +98,8 @@ if(NOT HELENUS_SANITIZE)
         lowered-grace-forgotten forced-purge-forgotten hint-not-noted restore-not-noted
         credit-too-long expired-by-clock outlived-by-own-ttl long-ttl-taken raise-unconfirmed
         limit-without-look bound-without-credit look-too-soon
-        unavailable-unreported unavailable-kept behind-unreported)
+        unavailable-unreported unavailable-kept behind-unreported
+        candidates-asked-once ranked-twice)
     set_tests_properties(sim_plants PROPERTIES TIMEOUT 900)
     set_tests_properties(sim_deletion_pairs sim_plants PROPERTIES COST 100)
 endif()

@@ -92,7 +92,7 @@ struct coverage_counts *coverage_open(const char *path)
         return NULL;
     }
     struct coverage_counts *c = mmap(NULL, sizeof *c, PROT_READ | PROT_WRITE,
-                              path ? MAP_SHARED : MAP_SHARED | MAP_ANONYMOUS, fd, 0);
+                                     path ? MAP_SHARED : MAP_SHARED | MAP_ANONYMOUS, fd, 0);
     ensure(c != MAP_FAILED);
     if (path)
         close(fd);

@@ -11,6 +11,7 @@
 #include "server/shard/admin_metrics.h"
 #include "storage/memory/memtable_pool.h"
 #include "tests/sim/faults.h"
+#include "tests/sim/sim_vectors.h"
 #include "tests/unit/storage/remove_directory.h"
 
 #include <stdio.h>
@@ -391,6 +392,7 @@ void sim_node_boot(struct sim_node *n)
         .short_entries = sim_has(s, MIX(SLICES)) ? 1u << (s->seed + n->index) % 4 : 0,
         .random = draw,
         .ctx = s};
+    sim_vectors_boot(n);
     struct view *view;
     if (o->oracle) {
         memset(n->thinks_down, 0, sizeof n->thinks_down);
@@ -406,6 +408,7 @@ void sim_node_boot(struct sim_node *n)
     boot_shards(&n->machines, stores, view, repairer_add_parts);
     arena_free(&a);
     n->up = true;
+    check_vector_entries(n);
     sim_hold_hints(n, o->holds_hints);
     if (sim_has(s, MIX(BACKUPS) | MIX(SNAPSHOTS) | MIX(NODETOOL) | MIX(DIRECTORIES) |
                        MIX(FORCED_PURGES) | MIX(CIDRS) | MIX(REPAIR_CONSOLE) | MIX(DELETIONS)))
@@ -663,6 +666,7 @@ void sim_node_kill(struct sim_node *n, bool power)
         disk_sim_free(n->disk);
         n->disk = after;
     }
+    sim_vectors_damage(n);
 }
 
 void sim_node_pause(struct sim_node *n, int64_t until_us)

@@ -1,6 +1,7 @@
 /* One run from its seed to its end. */
 #include "tests/sim/deletions.h"
 #include "tests/sim/faults.h"
+#include "tests/sim/sim_vectors.h"
 #include "tests/unit/storage/remove_directory.h"
 
 #include <stdarg.h>
@@ -325,6 +326,7 @@ static void run_workloads(struct sim *s)
     if (s->options.read_repair)
         check_convergence(s, BY_READS);
     check_health_recovers(s);
+    check_vectors_settle(s);
 }
 
 uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s)

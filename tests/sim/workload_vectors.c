@@ -8,6 +8,7 @@
 #include "tests/sim/faults.h"
 #include "tests/sim/items.h"
 #include "tests/sim/nearest.h"
+#include "tests/sim/sim_vectors.h"
 #include "tests/sim/tables.h"
 
 #include <stdio.h>
@@ -39,6 +40,8 @@ struct model {
     int64_t indexed_us; /* when that was acknowledged, or SIM_NEVER */
     struct nearest_row scanned[ROWS_MAX];
     uint32_t scanned_count;
+    /* sim_vectors_answers() when the verification began. */
+    uint64_t answers;
 };
 
 /* A write replaces these columns of the rows from <= c < to of a partition. */
@@ -301,8 +304,20 @@ static bool next(struct sim *s, struct sim_op *op)
     return true;
 }
 
+/* A search that reads all rows instead is exact too, so the results do not show this. */
+static void check_index_was_used(struct sim *s)
+{
+    const struct model *m = model(s);
+    if (m->indexed_us < s->healed_us && m->scanned_count && sim_vectors_answers() == m->answers)
+        sim_fail(s, "no search of the verification has used a vector index");
+}
+
 static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
 {
+    if (i == 0)
+        model(s)->answers = sim_vectors_answers();
+    if (i == STEPS)
+        check_index_was_used(s);
     if (i == 0 && model(s)->indexed_us == SIM_NEVER) {
         create_index(s, op);
     } else if (i < AT_SCAN) {

@@ -58,8 +58,13 @@ static void boot(struct world *w)
     struct fail fail = {.arena = &w->arena};
     struct replay_result replayed;
     open_stores(w, stores);
-    w->machines = (struct machines){
-        .node = &w->node, .state = stores[0], .loops_count = 1, .random = draw, .ctx = w};
+    w->machines =
+        (struct machines){.node = &w->node,
+                          .state = stores[0],
+                          .loops_count = 1,
+                          .vectors = {.policy = vector_policy_default(0), .directory = "vectors"},
+                          .random = draw,
+                          .ctx = w};
     struct control_options co = {.phi_threshold = 8, .functions_enabled = true};
     assert_int_equal(boot_control(&w->machines, &co, w->now, &fail), OK);
     struct view *view = control_view(w->machines.control);
