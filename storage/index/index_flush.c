@@ -80,7 +80,7 @@ bool store_indexes_want_flush(const struct store *s)
 {
     uint32_t phases = s->indexes->phases;
     return s->indexes->dead_entries >= DEAD_ENTRIES_MAX || s->indexes->vectors_want_flush ||
-           phases >> BUILD_FLUSH_ROWS & 1 ||
+           s->indexes->has_stale_record || phases >> BUILD_FLUSH_ROWS & 1 ||
            (phases >> BUILD_FLUSH_ENTRIES & 1 && store_index_work(s) < INDEX_WORK_REFRESH);
 }
 
@@ -88,7 +88,7 @@ void store_indexes_frozen(struct store *s)
 {
     struct index_status *x;
     s->indexes->entries = s->indexes->dead_entries = 0;
-    s->indexes->vectors_want_flush = false;
+    s->indexes->vectors_want_flush = s->indexes->has_stale_record = false;
     for (uint32_t slot = 0; (x = index_status_next(s, &slot));) {
         x->frozen_leaves = x->leaves;
         x->build.is_frozen =

@@ -28,6 +28,7 @@ static void remove_status(struct store *s, uint32_t slot)
     if (x == NULL)
         return;
     if (x->vectors) {
+        s->indexes->has_stale_record |= x->vectors->recorded_count || x->vectors->in_flush_count;
         vectors_leave_all(s, x);
         s->indexes->vector_indexes--;
     }

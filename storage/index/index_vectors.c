@@ -356,13 +356,25 @@ bool store_can_resume_vectors(struct store *s, const struct index *x, const stru
                          !store_is_rebuilding(s));
 }
 
+static size_t count_generations(struct bytes record)
+{
+    size_t count = 0;
+    for (struct cur c = cur_of(record); cur_ok(&c) && cur_left(&c) >= RECORD_HEAD_BYTES; count++) {
+        (void)cur_take(&c, RECORD_HEAD_BYTES - sizeof(uint64_t));
+        (void)cur_take(&c, cur_be64(&c));
+    }
+    return count;
+}
+
 void store_resume_vectors(struct store *s, struct vector_state *state)
 {
     struct index_status *x;
     struct bytes entries;
     s->indexes->vector_state = vector_state_ref(state);
+    err_t err = store_state_get(s, bytes_str(RECORD_KEY), &s->indexes->scratch, &entries);
+    size_t unused = err == OK ? count_generations(entries) : 0;
     /* A flush before the node knows its features must not leave an outdated record. */
-    if (store_state_get(s, bytes_str(RECORD_KEY), &s->indexes->scratch, &entries) != ERR_NOT_FOUND)
+    if (err != ERR_NOT_FOUND)
         store_allow_vector_records(s);
     for (uint32_t slot = 0; (x = index_status_next(s, &slot));) {
         struct vector_set *set = vector_state_find(state, index_status_table(s, x)).current;
@@ -374,7 +386,9 @@ void store_resume_vectors(struct store *s, struct vector_state *state)
         x->vectors->recorded_count = p->is_recorded;
         if (p->is_recorded)
             vectors_append(s, p, entries);
+        unused -= p->is_recorded;
     }
+    s->indexes->has_stale_record = unused > 0;
     arena_reset(&s->indexes->scratch);
     store_indexes_look(s);
 }

@@ -783,14 +783,10 @@ static bool collect_garbage(struct world *w)
     return !w->n.walk_has_failed;
 }
 
-static void check_erasure(struct world *w)
+static void check_keys_are_gone(struct world *w)
 {
-    enum { TRIES = 100 };
     struct bytes record;
     char **paths;
-    delete_doomed(w);
-    for (int tries = 0; w->fault == NULL && !collect_garbage(w); tries++)
-        expect(w, w->has_faults && tries < TRIES, "garbagecollect fails");
     for (size_t i = list_files(w, &paths); i-- > 0;)
         expect(w, !is_doomed_in(disk_sim_content(w->n.disk, paths[i])),
                "a file has the key of a deleted row after garbagecollect");
@@ -800,6 +796,15 @@ static void check_erasure(struct world *w)
             expect(w, !is_doomed_in(record),
                    "the record has the key of a deleted row after garbagecollect");
     }
+}
+
+static void check_erasure(struct world *w)
+{
+    enum { TRIES = 100 };
+    delete_doomed(w);
+    for (int tries = 0; w->fault == NULL && !collect_garbage(w); tries++)
+        expect(w, w->has_faults && tries < TRIES, "garbagecollect fails");
+    check_keys_are_gone(w);
 }
 
 /* Makes a node that is down, and has the table. */
@@ -880,6 +885,13 @@ static void write_rows(struct world *w, uint32_t count, enum way way)
     node_sync(&shard_of(&w->n, bytes_str(pks[0]))->node);
 }
 
+static void kill_and_start(struct vector_node *n)
+{
+    crash(n, false);
+    open_stores(n);
+    start(n);
+}
+
 static void pack(struct world *w)
 {
     do
@@ -940,9 +952,7 @@ static void test_record_covers_writes_that_the_log_has_lost(void **state)
         pack(&w);
     for (uint32_t rows = 30; rows > 0; rows -= 10)
         write_rows(&w, rows, LOGGED);
-    crash(&w.n, false);
-    open_stores(&w.n);
-    start(&w.n);
+    kill_and_start(&w.n);
     end_history(&w);
 }
 
@@ -962,6 +972,32 @@ static void test_write_leaves_generation_during_its_build(void **state)
     write_rows(&w, 20, LOGGED);
     step_walk(&w.n, s, true);
     end_history(&w);
+}
+
+/* No write follows the DROP INDEX, so the flush of garbagecollect has no rows. */
+static void test_dropped_index_leaves_no_keys(void **state)
+{
+    (void)state;
+    for (int restarts = 0; restarts < 2; restarts++) {
+        struct world w;
+        begin_history(&w);
+        w.n.policy.pack_entries = 1000;
+        create_index(&w);
+        kill_and_start(&w.n);
+        settle(&w);
+        write_rows(&w, 20, LOGGED);
+        delete_doomed(&w);
+        each_shard(s, &w.n) flush_all(&w.n, s);
+        drop_index(&w);
+        if (restarts) {
+            kill_and_start(&w.n);
+        }
+        each_shard(s, &w.n) step_follow(&w.n, s);
+        assert_true(collect_garbage(&w));
+        check_keys_are_gone(&w);
+        create_index(&w);
+        end_history(&w);
+    }
 }
 
 /* The disk fails from one operation on, during a start and the pack after it. */
@@ -1009,6 +1045,7 @@ int main(void)
         cmocka_unit_test(test_lost_data_file_uncovers_old_vectors),
         cmocka_unit_test(test_record_covers_writes_that_the_log_has_lost),
         cmocka_unit_test(test_write_leaves_generation_during_its_build),
+        cmocka_unit_test(test_dropped_index_leaves_no_keys),
         cmocka_unit_test(test_disk_errors_leave_no_files),
         cmocka_unit_test(test_planted_bugs_are_found)};
     return cmocka_run_group_tests(tests, NULL, NULL);
