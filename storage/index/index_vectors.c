@@ -125,8 +125,11 @@ static bool level_has_rows(const struct store *s, const struct table *t)
 static bool is_durable(const struct store *s, const struct index_status *x,
                        const struct vector_part *p)
 {
-    return p->is_complete && (p->is_recorded || !s->indexes->may_record_vectors ||
-                              !level_has_rows(s, index_status_table(s, x)->base));
+    const struct table *t = index_status_table(s, x)->base;
+    bool may_need_record =
+        level_has_rows(s, t) || (!p->is_in_flush && store_memtable_holds(s->frozen, t));
+    return p->is_complete &&
+           (p->is_recorded || !s->indexes->may_record_vectors || !may_need_record);
 }
 
 static uint64_t rows_in(const struct memtable *m, const struct index *index)

@@ -974,6 +974,23 @@ static void test_write_leaves_generation_during_its_build(void **state)
     end_history(&w);
 }
 
+static void test_flush_without_record_is_not_durable(void **state)
+{
+    (void)state;
+    struct world w;
+    const struct index *x;
+    struct vector_shard *s = begin_history(&w);
+    w.n.may_record = false;
+    create_index(&w);
+    settle(&w);
+    write_rows(&w, 20, LOGGED);
+    step_flush(&w.n, s, true);
+    w.n.may_record = true;
+    step_follow(&w.n, s);
+    assert_false(all_say(sets_of(&w, &x).current, SHARD_IS_DURABLE));
+    end_history(&w);
+}
+
 /* No write follows the DROP INDEX, so the flush of garbagecollect has no rows. */
 static void test_dropped_index_leaves_no_keys(void **state)
 {
@@ -1045,6 +1062,7 @@ int main(void)
         cmocka_unit_test(test_lost_data_file_uncovers_old_vectors),
         cmocka_unit_test(test_record_covers_writes_that_the_log_has_lost),
         cmocka_unit_test(test_write_leaves_generation_during_its_build),
+        cmocka_unit_test(test_flush_without_record_is_not_durable),
         cmocka_unit_test(test_dropped_index_leaves_no_keys),
         cmocka_unit_test(test_disk_errors_leave_no_files),
         cmocka_unit_test(test_planted_bugs_are_found)};
