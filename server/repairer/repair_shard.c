@@ -34,6 +34,8 @@ struct repair_shard {
     struct message_queue takes; /* TAKE: in turn, as there is room for their rows */
     struct mono_us takes_due;
     struct piece_taker taker;
+    /* The mutations in the taker that the first of the takes has still to write. */
+    struct bytes piece_left;
     struct message_queue checks; /* CHECK: the first one is under way */
     struct file_job job;
     struct check_job *check; /* while the job is out */
@@ -399,17 +401,22 @@ static err_t take_mutation(struct shard *s, const struct table *t, struct bytes 
     return store_write_copied(s->store, mutation);
 }
 
-/* After ERR_OVERLOADED the whole piece is taken again, which changes nothing for the rows that were
- * written. *rows is raised by its work, in mutations. */
+/* After ERR_OVERLOADED it goes on with the rows that are left, because a piece and its index entries
+ * may not fit into one memtable. *rows is raised by its work, in mutations. */
 static err_t take_piece(struct repair_shard *r, const struct table *t, struct bytes item,
                         size_t *rows)
 {
     struct shard *s = r->shard;
     struct token_owner owner = {s->id, s->node->topology.shards, s->node->topology.ignore_msb};
-    TRY(store_take_piece(s->store, t, item, &owner, s->host.now.wall, &r->taker));
-    *rows += r->taker.reader.piece.count / PIECE_ROWS;
-    for (struct cur c = cur_of(buf_bytes(&r->taker.mutations)); !cur_at_end(&c); ++*rows)
+    if (r->piece_left.n == 0) {
+        TRY(store_take_piece(s->store, t, item, &owner, s->host.now.wall, &r->taker));
+        *rows += r->taker.reader.piece.count / PIECE_ROWS;
+        r->piece_left = buf_bytes(&r->taker.mutations);
+    }
+    for (struct cur c = cur_of(r->piece_left); !cur_at_end(&c); ++*rows) {
         TRY(take_mutation(s, t, cur_take(&c, cur_be32(&c))));
+        r->piece_left = bytes_of(c.p, cur_left(&c));
+    }
     return OK;
 }
 
@@ -458,6 +465,7 @@ static void take_copied_rows(struct repair_shard *r)
         if (err == OK && more)
             return;
         message_pop(&r->takes);
+        r->piece_left = BYTES_NULL;
         answer(r, m, err);
         if (r->takes.head == NULL)
             piece_taker_free(&r->taker);
@@ -716,6 +724,7 @@ static void end_turn(struct part *p)
 static void drain(struct part *p)
 {
     struct repair_shard *r = of_part(p);
+    r->piece_left = BYTES_NULL;
     for (struct message *m; (m = message_pop(&r->work)) || (m = message_pop(&r->takes));)
         answer(r, repair_of(m), ERR_CANCELLED);
     struct message *out = r->check ? message_pop(&r->checks) : NULL;
