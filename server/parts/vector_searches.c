@@ -1,6 +1,7 @@
 /* See vector_searches.h. */
 #include "server/parts/vector_searches.h"
 
+#include "cql/base/list.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/shard.h"
 #include "server/shard/vector_figures.h"
@@ -12,23 +13,29 @@ enum { SLICE_US = 1000, FOLLOW_US = 10 * 1000 };
 /* A search that waits for the disk looks again after so long. After COLD_PATIENCE_US without any
  * progress it blocks the thread, and so meets any I/O error. */
 enum { POLL_US = 200 };
-/* Further searches wait, because each takes memory. */
-enum { SEARCHES_MAX = 16 };
+/* The gate limits the searches that take turns, but not those that wait for the disk. Each takes
+ * memory, so further ones wait before they begin. */
+enum { BEGUN_MAX = 32 };
 
 struct running {
+    struct sender sender;
+    struct vector_searches *all;
+    /* In one of the lists of `all`. */
+    struct list link;
     struct message_read *message;
+    struct message_slice slice;
+    /* NULL until it has begun. */
     struct vector_search *search;
-    /* When it may go on, and when it last did. */
-    struct mono_us due, advanced;
+    /* When it last made progress. */
+    struct mono_us advanced;
 };
 
 struct vector_searches {
     struct part part;
     struct shard *shard;
-    struct running running[SEARCHES_MAX];
-    uint32_t count, next;
-    struct message_queue waiting;
-    struct mono_us follow_due;
+    struct list in_gate, waiting_for_disk, waiting_to_begin;
+    uint32_t begun;
+    struct mono_us poll_due, follow_due;
 };
 
 static struct vector_searches *searches_of(const struct part *p)
@@ -79,38 +86,84 @@ static bool is_late(const struct shard *s, const struct message *m)
     return s->is_drained || (m->deadline.us && m->deadline.us <= s->host.now.mono.us);
 }
 
-/* Runs one slice. Returns true if the search has ended, and is answered. */
-static bool advance(struct shard *s, struct running *r)
+static void move_to(struct list *list, struct running *r)
 {
+    list_remove(&r->link);
+    list_push_back(list, &r->link);
+}
+
+static void ask_for_slice(struct running *r, bool may_be_refused)
+{
+    struct shard *s = r->all->shard;
+    r->slice = (struct message_slice){.head = {.sender = &r->sender,
+                                               .from = s->id,
+                                               .to = s->id,
+                                               .verb = VERB_SLICE,
+                                               .needs_reply = true,
+                                               .deadline = r->message->head.deadline},
+                                      .role = r->message->role,
+                                      .may_be_refused = may_be_refused};
+    move_to(&r->all->in_gate, r);
+    message_push(&s->out, &r->slice.head);
+}
+
+static void end(struct running *r, err_t err)
+{
+    struct vector_searches *v = r->all;
+    message_reply(&v->shard->out, &r->message->head, err == ERR_CORRUPT ? ERR_UNINDEXED : err);
+    if (r->search) {
+        vector_search_free(r->search);
+        v->begun--;
+    }
+    list_remove(&r->link);
+    free(r);
+    if (v->begun < BEGUN_MAX && !list_empty(&v->waiting_to_begin))
+        ask_for_slice(container_of(v->waiting_to_begin.next, struct running, link), false);
+}
+
+static void advance(struct running *r)
+{
+    struct vector_searches *v = r->all;
+    struct shard *s = v->shard;
     struct mono_us now = s->host.now.mono;
     bool done = false, may_wait = s->cold.is_off || now.us - r->advanced.us >= COLD_PATIENCE_US;
     uint64_t scanned = vector_search_scanned(r->search);
-    err_t err = is_late(s, &r->message->head)
-                    ? ERR_TIMED_OUT
-                    : vector_search_step(r->search, SLICE_US, may_wait, &done);
+    err_t err = vector_search_step(r->search, SLICE_US, may_wait, &done);
     if (err == OK || vector_search_scanned(r->search) > scanned)
         r->advanced = now;
-    r->due.us = err == ERR_WOULD_BLOCK ? now.us + POLL_US : now.us;
-    if (!done && (err == OK || err == ERR_WOULD_BLOCK))
-        return false;
     if (done)
         put_candidates(r->message, vector_search_result(r->search));
-    vector_search_free(r->search);
-    message_reply(&s->out, &r->message->head, err == ERR_CORRUPT ? ERR_UNINDEXED : err);
-    return true;
+    if (done || (err != OK && err != ERR_WOULD_BLOCK)) {
+        end(r, err);
+    } else if (err == OK) {
+        ask_for_slice(r, false);
+    } else {
+        if (list_empty(&v->waiting_for_disk))
+            v->poll_due.us = now.us + POLL_US;
+        move_to(&v->waiting_for_disk, r);
+    }
 }
 
-static void start(struct vector_searches *v, struct message *m)
+static void slice_has_come(struct sender *sender, struct message *m)
 {
+    struct running *r = container_of(sender, struct running, sender);
+    struct vector_searches *v = r->all;
     struct shard *s = v->shard;
-    struct message_read *read = container_of(m, struct message_read, head);
-    struct running r = {.message = read, .advanced = s->host.now.mono};
-    if (is_late(s, m))
-        message_reply(&s->out, m, ERR_TIMED_OUT);
-    else if ((r.search = begin(s, read->command)) == NULL)
-        message_reply(&s->out, m, ERR_UNINDEXED);
-    else if (!advance(s, &r))
-        v->running[v->count++] = r;
+    if (is_late(s, m)) {
+        end(r, ERR_TIMED_OUT);
+    } else if (m->err != OK) {
+        end(r, m->err);
+    } else if (r->search) {
+        advance(r);
+    } else if (v->begun == BEGUN_MAX) {
+        move_to(&v->waiting_to_begin, r);
+    } else if ((r->search = begin(s, r->message->command)) == NULL) {
+        end(r, ERR_UNINDEXED);
+    } else {
+        v->begun++;
+        r->advanced = s->host.now.mono;
+        advance(r);
+    }
 }
 
 /* --- Figures ---------------------------------------------------------------------------------- */
@@ -186,28 +239,21 @@ static bool take_message(struct part *p, struct message *m)
     struct vector_searches *v = searches_of(p);
     if (m->verb != VERB_NEAREST)
         return false;
-    if (v->count == SEARCHES_MAX || v->waiting.head)
-        message_push(&v->waiting, m);
-    else
-        start(v, m);
+    struct running *r = xcalloc(1, sizeof *r);
+    r->sender.reply = slice_has_come;
+    r->all = v;
+    r->message = container_of(m, struct message_read, head);
+    list_init(&r->link);
+    ask_for_slice(r, true);
     return true;
 }
 
-/* The searches that are due take turns, with one slice in each call. */
 static void tick(struct part *p)
 {
     struct vector_searches *v = searches_of(p);
     struct shard *s = v->shard;
-    for (uint32_t left = v->count; left > 0; left--) {
-        struct running *r = &v->running[v->next++ % v->count];
-        if (r->due.us > s->host.now.mono.us)
-            continue;
-        if (advance(s, r))
-            *r = v->running[--v->count];
-        break;
-    }
-    if (v->count < SEARCHES_MAX && v->waiting.head)
-        start(v, message_pop(&v->waiting));
+    while (v->poll_due.us <= s->host.now.mono.us && !list_empty(&v->waiting_for_disk))
+        ask_for_slice(container_of(v->waiting_for_disk.next, struct running, link), false);
     bool is_busy = store_follow_vectors(s->store) && !s->is_drained;
     v->follow_due = is_busy ? (struct mono_us){s->host.now.mono.us + FOLLOW_US} : MONO_NEVER;
 }
@@ -221,25 +267,21 @@ static void view_changed(struct part *p)
 static struct mono_us deadline(const struct part *p)
 {
     const struct vector_searches *v = searches_of(p);
-    struct mono_us due =
-        v->waiting.head && v->count < SEARCHES_MAX ? (struct mono_us){0} : v->follow_due;
-    for (uint32_t i = 0; i < v->count; i++)
-        due = v->running[i].due.us < due.us ? v->running[i].due : due;
-    return due;
+    bool polls = !list_empty(&v->waiting_for_disk) && v->poll_due.us < v->follow_due.us;
+    return polls ? v->poll_due : v->follow_due;
 }
 
 static bool is_idle(const struct part *p)
 {
     const struct vector_searches *v = searches_of(p);
-    return v->count == 0 && v->waiting.head == NULL;
+    return list_empty(&v->in_gate) && list_empty(&v->waiting_for_disk) &&
+           list_empty(&v->waiting_to_begin);
 }
 
 static void vector_searches_free(struct part *p)
 {
-    struct vector_searches *v = searches_of(p);
-    for (uint32_t i = 0; i < v->count; i++)
-        vector_search_free(v->running[i].search);
-    free(v);
+    ensure(is_idle(p));
+    free(searches_of(p));
 }
 
 static const struct part_calls calls = {.message = take_message,
@@ -256,6 +298,9 @@ void vector_searches_new(struct shard *s)
     v->part.calls = &calls;
     v->shard = s;
     v->follow_due = MONO_NEVER;
+    list_init(&v->in_gate);
+    list_init(&v->waiting_for_disk);
+    list_init(&v->waiting_to_begin);
     /* The start may have found that the store lacks rows, which no search may miss. */
     (void)store_follow_vectors(s->store);
     shard_add_part(s, &v->part);
