@@ -46,10 +46,15 @@ static struct paxos_cleanup *of_part(const struct part *p)
 }
 
 /* All replicas of a range may want the same repair. The first one spares the others theirs. */
+static void postpone_by(struct paxos_cleanup *c, struct wanted *w, int64_t us)
+{
+    w->due.us =
+        c->shard->host.now.mono.us + us + (int64_t)prng_below(&c->shard->host.random, JITTER_US);
+}
+
 static void postpone(struct paxos_cleanup *c, struct wanted *w)
 {
-    w->due.us = c->shard->host.now.mono.us + backoff_after_us(pauses, w->failures) +
-                (int64_t)prng_below(&c->shard->host.random, JITTER_US);
+    postpone_by(c, w, backoff_after_us(pauses, w->failures));
 }
 
 static void forget(struct wanted *w)
@@ -237,6 +242,11 @@ static void tick(struct part *p)
         struct arena a;
         if (c->running || c->shard->draining || w->due.us > c->shard->host.now.mono.us)
             continue;
+        /* Nodes that were suspended together would all begin at once, and refuse each other. */
+        if (w->due.us + LOOK_S * 1000000 < c->shard->host.now.mono.us) {
+            postpone_by(c, w, 0);
+            continue;
+        }
         arena_init(&a, 0);
         if (start_repair(c, w, &a) != OK)
             postpone(c, w);
