@@ -91,7 +91,7 @@ struct codebook_query {
 /* Returns false if the vector cannot be computed with. */
 bool codebook_query(const struct codebook *b, const struct probe *p, struct arena *a,
                     struct codebook_query *out) MUST_USE;
-/* Returns so many lists, the most promising first. */
+/* Returns so many lists, the most promising first, or fewer if distances overflow. */
 struct least codebook_rank(const struct codebook_query *q, uint32_t count, struct arena *a);
 /* Returns the squared distance of the query from a list's centroid. */
 float codebook_distance(const struct codebook_query *q, uint32_t list);

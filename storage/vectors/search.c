@@ -295,14 +295,13 @@ static void begin_round(struct vector_search *s, double goal)
     s->round++;
     s->shard = 0;
     choose(s, codebook_uncoded_list(s->query.book));
-    if (2 * goal >= all_lists(s) || s->round == UINT8_MAX) {
-        for (uint32_t list = 0; list < all_lists(s); list++)
-            choose(s, list);
-        return;
-    }
-    struct least nearest = codebook_rank(&s->query, (uint32_t)goal, &s->scratch);
+    struct least nearest = {0};
+    if (2 * goal < all_lists(s) && s->round < UINT8_MAX)
+        nearest = codebook_rank(&s->query, (uint32_t)goal, &s->scratch);
     for (uint32_t i = 0; i < nearest.count; i++)
         choose(s, nearest.items[i].id);
+    for (uint32_t list = 0; nearest.count == 0 && list < all_lists(s); list++)
+        choose(s, list);
     arena_reset(&s->scratch);
 }
 

@@ -217,7 +217,8 @@ static err_t decode_and_use(struct bytes encoded, struct buf *again)
         assert_true(coded.count > 0 && coded.lists[0] < book.centroids.count);
         assert_true(codebook_query(&book, &probe, &f.arena, &q));
         struct least lists = codebook_rank(&q, 2, &f.arena);
-        assert_true(lists.count > 0 && lists.items[0].id < book.centroids.count);
+        for (uint32_t i = 0; i < lists.count; i++)
+            assert_true(lists.items[i].id < book.centroids.count);
         again->n = 0;
         codebook_encode(&book, again);
     }
