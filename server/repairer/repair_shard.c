@@ -401,8 +401,8 @@ static err_t take_mutation(struct shard *s, const struct table *t, struct bytes 
     return store_write_copied(s->store, mutation);
 }
 
-/* After ERR_OVERLOADED it goes on with the rows that are left, because a piece and its index entries
- * may not fit into one memtable. *rows is raised by its work, in mutations. */
+/* After ERR_OVERLOADED it goes on with the rows that are left, because a piece and its index
+ * entries may not fit into one memtable. *rows is raised by its work, in mutations. */
 static err_t take_piece(struct repair_shard *r, const struct table *t, struct bytes item,
                         size_t *rows)
 {

@@ -114,7 +114,8 @@ struct index_state {
     struct vector_state *vector_state;
     uint32_t vector_indexes;
     bool may_record_vectors;
-    /* True if the record has keys for an index that is gone, or a generation that was not resumed. */
+    /* True if the record has keys for an index that is gone, or a generation that was not
+     * resumed. */
     bool has_stale_record;
     /* As of store_indexes_look(). */
     bool vectors_want_flush;

@@ -350,7 +350,8 @@ static err_t find_unpacked(struct store *s, const struct vector_set *set, struct
 }
 
 /* Without a record, the commit log must have all rows. If the data file was lost, the log may bring
- * back a vector that has no entry, because it had been overwritten when the generation was built. */
+ * back a vector that has no entry, because it had been overwritten when the generation was
+ * built. */
 bool store_can_resume_vectors(struct store *s, const struct index *x, const struct vector_set *set)
 {
     struct bytes entries;

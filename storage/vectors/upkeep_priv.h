@@ -60,7 +60,8 @@ struct vector_upkeep {
     uint64_t last_order;
     struct trash *trash;
     size_t trash_count;
-    /* True if the start could not list or remove files. No generation is kept until all are gone. */
+    /* True if the start could not list or remove files. No generation is kept until all are
+     * gone. */
     bool has_strays;
     struct lane {
         /* The index to look at first, so that all get their turn. */
