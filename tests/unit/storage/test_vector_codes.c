@@ -19,7 +19,7 @@
  * be the same on every processor. After changing one of these functions, enter the value that the
  * failing test prints. Stored codes are invalid after a change of the first two, so VERSION in
  * cache_file.c must then change too. */
-#define RESULTS_CRC 0x5f85812fu
+#define RESULTS_CRC 0xd24b5d05u
 
 static const uint32_t dimensions[] = {1,    2,    3,    7,    8,    9,    63,   64,  65,
                                       100,  127,  128,  129,  192,  320,  384,  768, 1000,
@@ -130,6 +130,16 @@ static void scans_give_the_same_results_everywhere(void **state)
         scan_both_ways(d, &crc);
     if (crc != RESULTS_CRC)
         fail_msg("RESULTS_CRC would be 0x%08xu", crc);
+}
+
+/* Returns the dot product, which point_dots() must compute alike in each of its places. */
+static int32_t point_dot(const int16_t *a, const int8_t *b, uint32_t width)
+{
+    int32_t dots[POINT_DOTS];
+    point_dots(a, (const int8_t *[POINT_DOTS]){b, b, b, b}, width, dots);
+    for (int i = 1; i < POINT_DOTS; i++)
+        assert_int_equal(dots[i], dots[0]);
+    return dots[0];
 }
 
 /* If all numbers of a point are equal, every table has its largest value for the same bits. */

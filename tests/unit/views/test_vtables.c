@@ -223,7 +223,8 @@ static void test_an_index_is_listed_once_all_shards_have_built_it(void **state)
 {
     (void)state;
     static const char *const creates[] = {"CREATE INDEX i ON k.t (c) USING 'sai'",
-                                          "CREATE INDEX i ON k.t (c)"};
+                                          "CREATE INDEX i ON k.t (c)",
+                                          "CREATE INDEX i ON k.t (v) USING 'sai'"};
     ask("CREATE KEYSPACE k WITH replication = "
         "{'class': 'SimpleStrategy', 'replication_factor': 1}");
     ask("CREATE TABLE k.t (a int PRIMARY KEY, b int, c int, v vector<float, 2>)");
@@ -241,8 +242,6 @@ static void test_an_index_is_listed_once_all_shards_have_built_it(void **state)
         assert_int_equal(built_indexes(), 2);
         ask("DROP INDEX k.i");
     }
-    ask("CREATE INDEX i ON k.t (v) USING 'sai'"); /* it stores nothing */
-    assert_int_equal(built_indexes(), 2);
 }
 
 int main(void)

@@ -1,8 +1,8 @@
-/* A node for test_model_near.c: several stores and one upkeep of vector indexes, on a simulated
- * disk. Each function takes one step of one of the node's threads, so the caller decides their
- * order, and may crash the node between any two. */
-#ifndef TESTS_MODEL_VECTOR_NODE_H
-#define TESTS_MODEL_VECTOR_NODE_H
+/* A node for tests/model/test_model_near.c: several stores and one upkeep of vector indexes, on a
+ * simulated disk. Each function takes one step of one of the node's threads, so the caller decides
+ * their order, and may crash the node between any two. */
+#ifndef TESTS_UNIT_STORAGE_VECTOR_NODE_H
+#define TESTS_UNIT_STORAGE_VECTOR_NODE_H
 
 #include "tests/unit/storage/fixture.h"
 
