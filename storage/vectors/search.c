@@ -16,7 +16,7 @@ enum { LIMIT_TIMES = 2 };
 #define EXACT_SIGMAS 4
 /* An exact search begins with the nearest lists, so that its limit is soon low. */
 enum { EXACT_FIRST_LISTS = 8 };
-enum { PREFETCH_LISTS = 64, FOUND_MIN = 128 };
+enum { PREFETCH_LISTS = 64, PREFETCH_US = 60, FOUND_MIN = 128 };
 /* What a microsecond is enough for, in bytes of blocks. A code that is kept, or an entry of a tail,
  * costs as much as so many. */
 enum { BYTES_PER_US = 8000, BYTES_OF_FOUND = 400, BYTES_OF_TAIL_ENTRY = 300 };
@@ -263,14 +263,15 @@ static void scan_tail(struct vector_search *s)
     }
 }
 
-/* Asks the disk for the next lists at once, so that it reads them in parallel. */
-static void prefetch(struct vector_search *s)
+/* Asks the disk for the next lists, so that it reads them in parallel. That is work too, because
+ * the system may have to free memory for them. */
+static void prefetch(struct vector_search *s, int64_t budget_us)
 {
     uint32_t end = (uint32_t)min_u64(s->lists_done + PREFETCH_LISTS, s->lists_count);
     if (s->lists_prefetched < s->lists_done)
         s->lists_prefetched = s->lists_done;
-    for (; s->lists_prefetched < end; s->lists_prefetched++)
-        for (size_t i = 0; i < s->set->segments_count; i++)
+    for (; s->lists_prefetched < end && budget_us > 0; s->lists_prefetched++)
+        for (size_t i = 0; i < s->set->segments_count; i++, budget_us -= PREFETCH_US)
             segment_prefetch(s->set->segments[i], s->lists[s->lists_prefetched]);
 }
 
@@ -379,7 +380,7 @@ err_t vector_search_step(struct vector_search *s, int64_t budget_us, bool may_wa
             *done = !begin_next_round(s);
     }
     if (err == ERR_WOULD_BLOCK || may_wait)
-        prefetch(s);
+        prefetch(s, budget_us);
     if (err == ERR_CORRUPT)
         s->set->generation->is_broken = true;
     return err;
