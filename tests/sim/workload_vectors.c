@@ -38,6 +38,7 @@ struct model {
     /* The index is created when there are so many rows; 0: in the set-up. */
     int32_t index_from_rows;
     int64_t indexed_us; /* when that was acknowledged, or SIM_NEVER */
+    bool has_unknown_write;
     struct nearest_row scanned[ROWS_MAX];
     uint32_t scanned_count;
     /* sim_vectors_answers() when the verification began. */
@@ -118,6 +119,7 @@ static void note_write(struct sim *s, const struct sim_op *op, const struct sim_
 {
     struct model *m = model(s);
     const struct write *w = op->ctx;
+    m->has_unknown_write |= a && !sim_answer_is_ok(a) && !sim_answer_is_refused(a);
     for (enum cell_kind c = 0; c < COLUMNS; c++)
         for (uint32_t i = 0; (w->columns & 1u << c) && i < m->cells[c].items.count; i++) {
             struct item *item = &m->cells[c].all[i];
@@ -312,6 +314,12 @@ static void check_index_was_used(struct sim *s)
         sim_fail(s, "no search of the verification has used a vector index");
 }
 
+/* A write through Paxos whose outcome is unknown may be completed at any time, by a repair too. */
+static bool may_change_after_scan(struct sim *s)
+{
+    return model(s)->has_unknown_write && (sim_table_named(s, TABLE)->ever & MIX(TRANSACTIONAL));
+}
+
 static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
 {
     if (i == 0)
@@ -320,7 +328,7 @@ static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
         check_index_was_used(s);
     if (i == 0 && model(s)->indexed_us == SIM_NEVER) {
         create_index(s, op);
-    } else if (i < AT_SCAN) {
+    } else if (i < AT_SCAN || (i > AT_SCAN && i < STEPS && may_change_after_scan(s))) {
         search(s, op, SEARCH);
     } else if (i == AT_SCAN) {
         op->kind = SCAN;
