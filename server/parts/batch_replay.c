@@ -22,6 +22,7 @@ struct batch_replay {
     struct shard *shard;
     struct mono_us due;
     bool replayed_once, walking;
+    bool is_hurried; /* an urgent batch was stored after the last walk began */
     struct cursor cursor;
     size_t mutations_in_flight, bytes_in_flight; /* the sums over its replays */
     uint64_t replayed;
@@ -148,6 +149,31 @@ static void begin_replay(struct batch_replay *b, struct bytes id, struct bytes b
         end_replay(x, coord_write_is_settled(&x->write));
 }
 
+/* True if one of the mutations is of use now, but may be too old after the usual wait: until its
+ * batch is due, the next walk finds it, and its writes arrive. */
+static bool is_urgent(const struct batch_replay *b, const struct bytes *mutations, size_t count)
+{
+    const struct coord_env *e = &b->shard->host.coord;
+    struct wall_us later = {e->now.wall.us + 3 * b->shard->host.limits->write_timeout_us +
+                            REPLAY_US};
+    for (size_t i = 0; i < count; i++)
+        if (hint_is_useless(e->view->schema, mutations[i], later) &&
+            !hint_is_useless(e->view->schema, mutations[i], e->now.wall))
+            return true;
+    return false;
+}
+
+static bool row_is_urgent(const struct batch_replay *b, struct bytes body)
+{
+    const struct table *batches = local_batches_table(b->shard->host.coord.view->schema);
+    struct buf list = {0};
+    bool urgent =
+        batch_of_row(batches, body, &list) == OK &&
+        is_urgent(b, (const struct bytes *)(const void *)list.p, list.n / sizeof(struct bytes));
+    buf_free(&list);
+    return urgent;
+}
+
 /* Left by a coordinator that could not settle it, or died: of a node that is alone the one that was
  * it before this start. How old a batch of the future is nobody knows, as a clock was wrong: to
  * replay it too early does no harm. */
@@ -171,16 +197,19 @@ static bool walk_batches(struct batch_replay *b)
     struct read_budget budget = {
         .rows_max = 1, .bytes_max = READ_BYTES_MAX, .scanned_max = SCANNED_MAX};
     command.partition_limit = 1;
+    if (!b->walking)
+        b->is_hurried = false;
     cursor_aim(c, b->shard->store, command, budget, 1);
     bool found = cursor_next(c);
-    if (found && c->row.pk.n == LOCAL_ID_BYTES && is_due(b, c->row.pk))
+    if (found && c->row.pk.n == LOCAL_ID_BYTES &&
+        (is_due(b, c->row.pk) || row_is_urgent(b, c->row.op.body)))
         begin_replay(b, c->row.pk, c->row.op.body);
     b->walking = c->err == OK && c->more;
     if (b->walking)
         return found;
     cursor_close(c);
     b->replayed_once = true;
-    b->due.us = e->now.mono.us + REPLAY_US;
+    b->due.us = e->now.mono.us + (b->is_hurried ? STEP_US : REPLAY_US);
     return false;
 }
 
@@ -224,15 +253,23 @@ static void free_part(struct part *p)
     free(b);
 }
 
+static const struct part_calls calls = {
+    .view_changed = tick, .tick = tick, .is_idle = is_idle, .metrics = metrics, .free = free_part};
+
 void batch_replay_new(struct shard *s)
 {
-    static const struct part_calls calls = {.view_changed = tick,
-                                            .tick = tick,
-                                            .is_idle = is_idle,
-                                            .metrics = metrics,
-                                            .free = free_part};
     struct batch_replay *b = xcalloc(1, sizeof *b);
     b->part.calls = &calls;
     b->shard = s;
     shard_add_part(s, &b->part);
+}
+
+void batch_replay_note_stored(struct shard *s, const struct bytes *mutations, size_t count)
+{
+    struct batch_replay *b = of_part(shard_part(s, &calls));
+    if (!is_urgent(b, mutations, count))
+        return;
+    b->is_hurried = true;
+    if (!b->walking)
+        b->due = s->host.coord.now.mono;
 }

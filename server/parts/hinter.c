@@ -7,6 +7,7 @@
 #include "repair/local.h"
 #include "server/coord/hint_limit.h"
 #include "server/coord/hint_news.h"
+#include "server/parts/batch_replay.h"
 #include "server/parts/hint_sizes.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_hints.h"
@@ -303,9 +304,12 @@ static void spread(struct hinter *h, struct batch *b, const struct spread_hints 
     if (s->count == 0)
         return;
     coord_timeuuid(e, id);
-    batch_put(&row, local_batches_table(e->view->schema), id,
-              (const struct bytes *)(void *)s->mutations.p, s->count, e->now.wall, &b->arena);
+    const struct bytes *mutations = (const struct bytes *)(void *)s->mutations.p;
+    batch_put(&row, local_batches_table(e->view->schema), id, mutations, s->count, e->now.wall,
+              &b->arena);
     err_t err = store_write(h->shard->store, buf_bytes(&row), true, &seq);
+    if (err == OK)
+        batch_replay_note_stored(h->shard, mutations, s->count);
     for (uint32_t i = 0; i < s->count; i++)
         hints_answer(&b->target->delivery, &b->hints, s->slots[i],
                      err == OK ? HINT_DELIVERED : HINT_FAILED);

@@ -72,6 +72,8 @@ simulate(sim_vectors --only --small --vectors --snapshots --seeds 3)
 simulate(sim_vector_restarts --only --one-node --vectors --kills --nodetool --seeds 4)
 # A streamed piece is larger than a memtable.
 simulate(sim_large_piece --only --small --vectors --token-moves --seed 24000)
+# Hints become logged batches shortly before they are too old.
+simulate(sim_old_hints --small --directories --absences --vectors --seed 191)
 simulate(sim_floors --only --small --floors --cas --transactions --no-one-node --seeds 4)
 simulate(sim_token_moves --only --small --token-moves --rows --cas --counters --seeds 2)
 simulate(sim_forced_purges --only --small --forced-purges --seeds 2)

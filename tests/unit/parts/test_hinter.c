@@ -472,18 +472,19 @@ static void test_own_clock_was_ahead(void **state)
 }
 
 /* Puts hints for a node into the first shard, which is to look for them. */
-static void put_hints(struct world *w, struct uuid target, int count)
+static void put_hints_of(struct world *w, struct uuid target, int count, const char *table,
+                         int64_t age_us)
 {
     const struct schema *s = control_view(w->machines.control)->schema;
     const struct table *hints = local_hints_table(s),
-                       *t = schema_table(s, bytes_str("k"), bytes_str("t"));
+                       *t = schema_table(s, bytes_str("k"), bytes_str(table));
     struct coord_env *e = &w->shards[0].host.coord;
     for (int i = 0; i < count; i++) {
         struct buf m = buf_in(&w->arena), b = buf_in(&w->arena);
         uint8_t id[16], pk[4];
         uint64_t seq;
         store_be32(pk, (uint32_t)i);
-        mutation_begin(&m, t, w->now.wall, bytes_of(pk, sizeof pk));
+        mutation_begin(&m, t, (struct wall_us){w->now.wall.us - age_us}, bytes_of(pk, sizeof pk));
         coord_hint_id(e, id);
         hint_put(&b, hints,
                  &(struct hint){.target = target,
@@ -496,6 +497,11 @@ static void put_hints(struct world *w, struct uuid target, int count)
         e->hints_stored++;
     }
     world_pump(w);
+}
+
+static void put_hints(struct world *w, struct uuid target, int count)
+{
+    put_hints_of(w, target, count, "t", 0);
 }
 
 /* Hints for a node that was removed are for those that are replicas now, and soon with them. */
@@ -514,6 +520,29 @@ static void test_removed(void **state)
     assert_int_equal(n.distinct, ROWS);
     client_close(&c);
     world_stop(&w);
+}
+
+/* Hints become batches a few seconds before their grace period ends. They arrive, whenever the next
+ * walk over the batchlog would have been. */
+static void test_hints_do_not_grow_old_as_batches(void **state)
+{
+    (void)state;
+    enum { ROWS = 1000 };
+    for (int phase_s = 0; phase_s < 10; phase_s += 3) {
+        struct world w;
+        struct client c;
+        struct neighbour n;
+        begin(&w, &c, &n);
+        world_show_neighbour(&w, true);
+        advance(&w, (11 + phase_s) * SECOND);
+        /* They wait another 30 s, because their node is no member. */
+        put_hints_of(&w, (struct uuid){{7, 7}}, ROWS, "short", 27 * SECOND);
+        advance(&w, 60 * SECOND);
+        assert_int_equal(n.distinct, ROWS);
+        assert_int_equal(n.kinds[WRITE_BATCH], ROWS);
+        client_close(&c);
+        world_stop(&w);
+    }
 }
 
 static void begin_id(const struct world *w, int i, uint8_t *id)
@@ -919,6 +948,7 @@ int main(void)
         cmocka_unit_test(test_batches_are_handed_over),
         cmocka_unit_test(test_clock_set_back),
         cmocka_unit_test(test_removed),
+        cmocka_unit_test(test_hints_do_not_grow_old_as_batches),
         cmocka_unit_test(test_many_ended),
         cmocka_unit_test(test_overloaded_store_takes_removals),
         cmocka_unit_test(test_replays_are_concurrent_and_bounded),
