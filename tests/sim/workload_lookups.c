@@ -73,10 +73,13 @@ static int draw_key(struct sim *s, struct sim_op *op)
     return k;
 }
 
+/* With absences, tombstones are purged by time within seconds. A write that is dated before one of
+ * them would then stay on the replicas that have purged it, and be hidden on the others. The manual
+ * warns of that in "Old data that arrives after a purge". */
 static long long draw_timestamp(struct sim *s)
 {
-    return sim_timestamp_us(s) +
-           (sim_chance(&s->work, 30) ? sim_between(&s->work, -90, 90) * SECOND : 0);
+    bool is_odd = !sim_has(s, MIX(ABSENCES)) && sim_chance(&s->work, 30);
+    return sim_timestamp_us(s) + (is_odd ? sim_between(&s->work, -90, 90) * SECOND : 0);
 }
 
 /* Nothing is to expire during the verification. */
