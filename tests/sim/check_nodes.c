@@ -136,12 +136,28 @@ static bool is_empty(const struct shard *shard, const struct table *t)
     return cursor_close(&c) == OK && !has_row;
 }
 
-static bool shard_has_settled(struct sim_node *n, const struct shard *shard)
+static bool has_hints_or_batches(const struct shard *shard)
 {
     const struct schema *schema = shard->host.schema;
+    return !is_empty(shard, local_hints_table(schema)) ||
+           !is_empty(shard, local_batches_table(schema));
+}
+
+bool sim_has_hints_or_batches(const struct sim *s)
+{
+    for (uint32_t i = 0; i < s->options.nodes_count; i++) {
+        const struct sim_node *n = &s->nodes[i];
+        for (uint16_t k = 0; n->up && !n->ghost && k < n->node.topology.shards; k++)
+            if (has_hints_or_batches(&n->machines.shards[k]))
+                return true;
+    }
+    return false;
+}
+
+static bool shard_has_settled(struct sim_node *n, const struct shard *shard)
+{
     return shard->host.requests_count == 0 && shard_parts_are_idle(shard) &&
-           is_empty(shard, local_hints_table(schema)) &&
-           is_empty(shard, local_batches_table(schema)) && !sim_transaction_leftover(n, shard);
+           !has_hints_or_batches(shard) && !sim_transaction_leftover(n, shard);
 }
 
 bool sim_cluster_has_settled(struct sim *s)

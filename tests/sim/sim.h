@@ -755,6 +755,8 @@ bool sim_cluster_is_whole(const struct sim *s);
 /* True if all nodes are well, and none has hints, logged batches, unfinished transactions or
  * background work that could still change a replica. */
 bool sim_cluster_has_settled(struct sim *s);
+/* True if a running node holds a hint or a logged batch. */
+bool sim_has_hints_or_batches(const struct sim *s);
 
 /* --- Liveness: check_liveness.c --- */
 

@@ -184,6 +184,13 @@ static bool is_catching_up(struct sim *s)
     return false;
 }
 
+/* The final repairs require that nothing is written between them. The replay of a batch, which a
+ * hint may become, writes pointers with new stamps into the directories. */
+static bool may_write_pointers(struct sim *s)
+{
+    return sim_has(s, MIX(REPAIRS)) && sim_has(s, MIX(DIRECTORIES)) && sim_has_hints_or_batches(s);
+}
+
 static void begin_verify(struct sim *s, void *ctx, uint64_t n)
 {
     (void)ctx;
@@ -196,7 +203,7 @@ static void begin_verify(struct sim *s, void *ctx, uint64_t n)
     const struct sim_command *command = sim_nodetool_running(s);
     bool is_busy = is_catching_up(s) || command || s->operations_left || !sim_clients_are_idle(s) ||
                    sim_backups_are_busy(s) || sim_snapshots_are_busy(s) ||
-                   !sim_directories_are_ready(s) ||
+                   !sim_directories_are_ready(s) || may_write_pointers(s) ||
                    s->now_us - s->last_operation_us < LAST_OPERATION_US;
     if ((is_busy || !quiet_is_over(s, changed) ||
          (changed && (!sim_cluster_is_whole(s) || sim_is_changing(s) || settles))) &&
@@ -208,6 +215,8 @@ static void begin_verify(struct sim *s, void *ctx, uint64_t n)
         sim_fail(s, "node %u: %s does not end", command->node->index, command->name);
     if (!sim_directories_are_ready(s))
         sim_fail(s, "the directory of a view is never completed");
+    if (may_write_pointers(s))
+        sim_fail(s, "hints or logged batches are never delivered");
     if (is_catching_up(s))
         sim_fail(s, "a replica that has missed writes is never repaired");
     check_members(s);
