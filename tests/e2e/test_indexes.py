@@ -160,18 +160,22 @@ def check_partition(c, read=lambda: 0, level='ONE'):
                     break
             assert rows == list(expected), (condition, page)
             assert read() - before < most, (condition, page)
+
+
+def check_nearest(c, level='ONE'):
     nearest = c.query('SELECT c FROM k.long WHERE p = 1 ORDER BY e ANN OF [3000, 0] LIMIT 3',
                       cl=level).rows
     assert sorted(int.from_bytes(row[0], 'big') for row in nearest) == [2999, 3000, 3001]
 
 
-def make_partition(c, level='ONE'):
+def make_partition(c, level='ONE', has_vector_index=True):
     c.query('CREATE TABLE k.long (p int, c int, v int, w int, e vector<float, 2>, '
             'PRIMARY KEY (p, c))')
     c.query('CREATE INDEX ON k.long (v)')
     c.query('CREATE INDEX ON k.long (w)')
-    c.query("CREATE INDEX ON k.long (e) USING 'sai' WITH OPTIONS = "
-            "{'similarity_function': 'euclidean'}")
+    if has_vector_index:
+        c.query("CREATE INDEX ON k.long (e) USING 'sai' WITH OPTIONS = "
+                "{'similarity_function': 'euclidean'}")
     for p in (1, 2):
         for i in range(0, 5000, 100):
             c.query('BEGIN UNLOGGED BATCH ' + ' '.join(
@@ -183,9 +187,19 @@ def test_in_one_partition(make_node):
     node = make_node().start()
     c = node.connect()
     c.query(KEYSPACE % 1)
-    make_partition(c)
+    make_partition(c, has_vector_index=False)  # its training would add to the rows that are read
     for _ in range(2):
         check_partition(c, lambda: rows_read(node))
+        admin.Admin(node.host, node.directory, node.admin_port).post('flush', keyspace='k')
+
+
+def test_nearest_in_one_partition(make_node):
+    node = make_node().start()
+    c = node.connect()
+    c.query(KEYSPACE % 1)
+    make_partition(c)
+    for _ in range(2):
+        check_nearest(c)
         admin.Admin(node.host, node.directory, node.admin_port).post('flush', keyspace='k')
 
 
@@ -203,6 +217,7 @@ def test_in_one_partition_of_a_cluster(make_cluster):
     clusters.eventually(lambda: c.query('SELECT p FROM k.long LIMIT 1', cl='ALL'), 30, 'all nodes')
     for node in nodes:
         check_partition(cluster.wire(node), level='QUORUM')
+        check_nearest(cluster.wire(node), 'QUORUM')
 
 
 def test_rebuild_index(make_node):
