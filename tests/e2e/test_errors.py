@@ -3,6 +3,7 @@ usable."""
 
 import pytest
 from cassandra import AlreadyExists, ConsistencyLevel, InvalidRequest, Unavailable
+from cassandra.policies import FallthroughRetryPolicy
 from cassandra.protocol import ConfigurationException, SyntaxException
 from cassandra.query import SimpleStatement
 
@@ -39,10 +40,10 @@ def test_unavailable(driver, keyspace):
     session.execute(f"ALTER KEYSPACE {keyspace} WITH replication = "
                     f"{{'class': 'SimpleStrategy', 'replication_factor': 3}}")
     for text in ('SELECT * FROM t', 'INSERT INTO t (k) VALUES (1)'):
-        with pytest.raises(Exception) as e:
-            session.execute(SimpleStatement(text, consistency_level=ConsistencyLevel.QUORUM))
-        cause = e.value if isinstance(e.value, Unavailable) else list(e.value.errors.values())[0]
-        assert (cause.required_replicas, cause.alive_replicas) == (2, 1)
+        with pytest.raises(Unavailable) as e:
+            session.execute(SimpleStatement(text, consistency_level=ConsistencyLevel.QUORUM,
+                                            retry_policy=FallthroughRetryPolicy()))
+        assert (e.value.required_replicas, e.value.alive_replicas) == (2, 1)
         session.execute(SimpleStatement(text, consistency_level=ConsistencyLevel.ONE))
 
 
