@@ -156,10 +156,7 @@ static uint32_t limit_of(const struct read_command *cmd)
 
 static bool in_range(const struct read_command *cmd, struct bytes pk)
 {
-    int64_t t = token_of_key(pk).value;
-    bool from = cmd->start_inclusive ? t >= cmd->start.value : t > cmd->start.value;
-    bool to = cmd->end_exclusive ? t < cmd->end.value : t <= cmd->end.value;
-    return from && to;
+    return read_command_range_has(cmd, token_of_key(pk));
 }
 
 static err_t side_next(const struct resolver *r, struct side *s)

@@ -110,19 +110,13 @@ static err_t refuse(struct request *r, const char *what, const struct table *t, 
                     BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
 }
 
-static bool is_within(const struct read_command *c, struct token t)
-{
-    return (c->start_inclusive ? t.value >= c->start.value : t.value > c->start.value) &&
-           (c->end_exclusive ? t.value < c->end.value : t.value <= c->end.value);
-}
-
 static err_t check_range(struct request *r, const struct read_command *c,
                          const struct denied_table *t)
 {
     int n = 0;
     struct buf range = buf_in(&r->arena);
     for (size_t i = 0; i < t->count; i++)
-        n += is_within(c, t->keys[i].token);
+        n += read_command_range_has(c, t->keys[i].token);
     if (n == 0)
         return OK;
     read_put_range(c, &range);

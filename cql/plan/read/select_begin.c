@@ -75,13 +75,6 @@ static err_t invalid_state(struct exec_env *env)
     return fail_set(env->fail, ERR_PROTOCOL, "Invalid value for the paging state");
 }
 
-static bool in_range(struct token t, const struct read_command *c)
-{
-    if (c->start_inclusive ? t.value < c->start.value : t.value <= c->start.value)
-        return false;
-    return c->end_exclusive ? t.value < c->end.value : t.value <= c->end.value;
-}
-
 /* Leaves the keys out that earlier pages are done with. */
 static err_t skip_keys(struct select_run *r, struct page_state *page)
 {
@@ -116,7 +109,7 @@ static err_t resume(struct select_run *r, struct bytes state)
                         "Invalid value for the paging state: if a key column has got or lost its "
                         "mask since the last page, begin again with the first one");
     TRY(page_state_decode(state, r->select, &page, r->env->fail));
-    if (c->is_range && !in_range(token_of_key(page.position.pk), c))
+    if (c->is_range && !read_command_range_has(c, token_of_key(page.position.pk)))
         return invalid_state(r->env);
     if (!c->is_range)
         TRY(skip_keys(r, &page));
