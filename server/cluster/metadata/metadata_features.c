@@ -84,7 +84,7 @@ uint32_t metadata_features_for(struct metadata *m, const struct schema *s)
         FEATURE_BLOCKS,      FEATURE_ROUND_TIME,   FEATURE_LOG_BUNDLES,    FEATURE_RUNS,
         FEATURE_EXTENTS,     FEATURE_DUMPS,        FEATURE_INDEX_RUNS,     FEATURE_FILTERS,
         FEATURE_DIRECTORIES, FEATURE_FLOORS,       FEATURE_FLOORED_PURGES, FEATURE_EXPIRY,
-        FEATURE_COLUMNS,     FEATURE_VECTOR_LISTS, FEATURE_CLEARED_VOTES};
+        FEATURE_COLUMNS,     FEATURE_VECTOR_LISTS, FEATURE_CLEARED_VOTES,  FEATURE_CONFIRMED};
     for (size_t i = 0; i < sizeof of_any / sizeof *of_any; i++)
         if (s->next_slot > SCHEMA_SLOT_USER_FIRST && needed < of_any[i] &&
             metadata_all_know(m, of_any[i]) && metadata_can_use(m, of_any[i]))
