@@ -389,6 +389,23 @@ def test_a_transaction_has_at_most_4_mb(db):
     refused(INVALID, db.transact_get_items, TransactItems=gets)
     assert len(db.transact_get_items(TransactItems=gets[:10])['Responses']) == 10
 
+    def updates(keys, text):
+        return [{'Update': {'TableName': table, 'Key': key(k), 'UpdateExpression': 'SET w = :w',
+                            **values(w=S(text))}} for k in keys]
+
+    # Items count as they are stored, and as they would be.
+    stored = [f'k{i}' for i in range(11)]
+    for too_large in updates(stored, 'w'), updates([*stored[:10], 'new'], 'w' * 9000) + \
+            updates(['newer'], 'w' * 200_000):
+        said = refused(INVALID, db.transact_write_items, TransactItems=too_large)
+        assert '4 MB' in said['Error']['Message']
+    assert 'w' not in get(db, table, 'k0')
+    # The retry of a committed transaction succeeds, although the items have grown since.
+    retried = {'TransactItems': updates([*stored[:10], 'new'], 'w'), 'ClientRequestToken': table}
+    db.transact_write_items(**retried)
+    db.put_item(TableName=table, Item={**key('new'), 'v': S('x' * 400_000)})
+    db.transact_write_items(**retried)
+
 
 def test_the_script_of_the_manual_copies_a_table(node, db, make_node, tmp_path):
     table = create(db, types={'p': 'S', 's': 'N', 'g': 'S'},

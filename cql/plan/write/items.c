@@ -140,14 +140,23 @@ bool item_result_read(struct cur *rows, struct item_result *out)
     return cur_ok(rows) && out->reason <= ITEM_REFUSED;
 }
 
-static err_t judge_step(struct cas_run *r, const struct item_step *s, struct step_state *state,
-                        struct cas_verdict *v)
+static err_t find_old_of_step(const struct cas_run *r, size_t index, struct item_result *out)
 {
+    const struct step_state *state = &r->items->states[index];
+    return find_old_item(r->items->steps[index].table,
+                         modify_existing_row(&state->partition->existing, state->ck), r->env.now_s,
+                         out);
+}
+
+/* Adds to *grown_bytes by how much the step makes its item larger. */
+static err_t judge_step(struct cas_run *r, size_t index, struct cas_verdict *v, size_t *grown_bytes)
+{
+    const struct item_step *s = &r->items->steps[index];
+    struct step_state *state = &r->items->states[index];
     struct arena *a = r->env.arena;
     struct item_result x = {0};
     struct item_outcome o;
-    TRY(find_old_item(s->table, modify_existing_row(&state->partition->existing, state->ck),
-                      r->env.now_s, &x));
+    TRY(find_old_of_step(r, index, &x));
     TRY(item_action_apply(&s->action, s->table->items->keys, x.old_item, a, &o));
     bool changes = !bytes_equal(o.text, x.old_item);
     x.reason = o.reason;
@@ -155,6 +164,8 @@ static err_t judge_step(struct cas_run *r, const struct item_step *s, struct ste
     x.returned = o.returned;
     x.new_item = o.text;
     x.new_size = !changes ? x.old_size : o.text.n ? (uint32_t)o.size : 0;
+    if (x.new_size > x.old_size && s->table->kind != TABLE_KIND_TOKENS)
+        *grown_bytes += x.new_size - x.old_size;
     put_result(&v->rows, &x, s->wants_images);
     v->rows_count++;
     v->applied &= o.reason == ITEM_ACCEPTED;
@@ -166,10 +177,26 @@ static err_t judge_step(struct cas_run *r, const struct item_step *s, struct ste
     return OK;
 }
 
+/* Each item counts towards the limit with its size before or after, whichever is larger. The stored
+ * sizes are added up first, so that too large a transaction parses and builds nothing. A stored
+ * request token lifts the limit: the retry of a committed transaction writes nothing, and must not
+ * be told that it failed. */
 err_t items_judge(struct cas_run *r, struct cas_verdict *v)
 {
+    const struct item_run *run = r->items;
+    size_t bytes = 0, bytes_max = ITEM_TRANSACTION_BYTES_MAX;
     v->rows = buf_in(r->env.arena);
-    for (size_t i = 0; i < r->items->count; i++)
-        TRY(judge_step(r, &r->items->steps[i], &r->items->states[i], v));
-    return OK;
+    for (size_t i = 0; run->count > 1 && i < run->count; i++) {
+        struct item_result x = {0};
+        TRY(find_old_of_step(r, i, &x));
+        bytes += x.old_size;
+        if (x.old_item.n && run->steps[i].table->kind == TABLE_KIND_TOKENS)
+            bytes_max = SIZE_MAX;
+    }
+    for (size_t i = 0; i < run->count && bytes <= bytes_max; i++)
+        TRY(judge_step(r, i, v, &bytes));
+    if (bytes <= bytes_max)
+        return OK;
+    return fail_set(r->env.fail, ERR_INVALID, "Transaction %s cannot be larger than 4 MB",
+                    run->steps[0].action.kind == ITEM_GET ? "response" : "request");
 }
