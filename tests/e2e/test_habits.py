@@ -368,4 +368,5 @@ def test_what_the_container_makes_of_cassandras_command(tmp_path):
         assert words[words.index('--replace-address-first-boot') + 1] == '10.0.0.4'
         assert len(words) == len(plain) + 2
     assert run(HELENUS_DYNAMODB_PORT='8000')[0] == ['--dynamodb-port', '8000', *plain]
+    assert run(HELENUS_DYNAMODB_PORT='tcp://10.0.0.7:8000')[0] == plain
     assert 'cassandra.join_ring has no effect' in run(JVM_OPTS='-Dcassandra.join_ring=false')[1]

@@ -76,9 +76,10 @@ fi
 if [ -n "${CASSANDRA_NUM_TOKENS-}" ]; then
     set -- --num-tokens "$CASSANDRA_NUM_TOKENS" "$@"
 fi
-if [ -n "${HELENUS_DYNAMODB_PORT-}" ]; then
-    set -- --dynamodb-port "$HELENUS_DYNAMODB_PORT" "$@"
-fi
+case ${HELENUS_DYNAMODB_PORT-} in
+'' | tcp://*) ;; # Kubernetes sets such a value for a Service named helenus-dynamodb
+*) set -- --dynamodb-port "$HELENUS_DYNAMODB_PORT" "$@" ;;
+esac
 if [ -n "$replaced" ]; then
     set -- --replace-address-first-boot "$replaced" "$@"
 fi
