@@ -74,49 +74,6 @@ static void put_refusal(struct http_connection *c, uint32_t status, const char *
 
 /* --- What a request may not be ---------------------------------------------------------------- */
 
-/* "NAME", or "NAME:PORT" with the listener's port; 80 is what no port means. A name of the
- * configuration may have a port of its own, which then is the one that is forwarded to here. */
-static bool is_own_host(const struct http_server *s, const char *host)
-{
-    const char *bracket = *host == '[' ? strchr(host, ']') : NULL;
-    const char *colon = strchr(bracket ? bracket : host, ':');
-    size_t n = colon ? (size_t)(colon - host) : strlen(host);
-    bool own_port = colon == NULL;
-    if (colon && colon[1] >= '0' && colon[1] <= '9') {
-        char *end;
-        own_port = strtol(colon + 1, &end, 10) == s->port && *end == 0;
-    }
-    for (const char *const *own = s->hosts; *own; own++)
-        if (bytes_equal_nocase(bytes_str(host), bytes_str(*own)) ||
-            (own_port && bytes_equal_nocase(bytes_of(host, n), bytes_str(*own))))
-            return true;
-    if (!s->any_address || !own_port)
-        return false;
-    return bracket ? bracket == host + n - 1 : n && strspn(host, "0123456789.") >= n;
-}
-
-/* Whether the request is meant for this node. HTTP/1.0 knows no Host; no browser speaks it, so no
- * web page comes that way. */
-static bool names_this_node(const struct client *c)
-{
-    /* No browser takes a foreign page's name for that of the certificate. */
-    if (c->http.secured)
-        return true;
-    if (c->http.message.seen[HEADER_HOST])
-        return is_own_host(c->server, http_value(&c->http.message, HEADER_HOST));
-    return c->http.message.version_major == 1 && c->http.message.version_minor == 0 &&
-           is_loopback(c->dialled);
-}
-
-static bool is_own_origin(const struct client *c)
-{
-    const char *origin = http_value(&c->http.message, HEADER_ORIGIN),
-               *scheme = http_scheme(&c->http);
-    size_t n = strlen(scheme);
-    return c->http.message.seen[HEADER_HOST] && !strncmp(origin, scheme, n) &&
-           bytes_equal_nocase(bytes_str(origin + n), http_header(&c->http.message, HEADER_HOST));
-}
-
 /* Takes the same time whatever is right in it. */
 static bool is_secret(const char *given, const char *secret)
 {
@@ -250,13 +207,10 @@ static bool check_head(struct http_connection *http)
         return true;
     if (c->server->has_only_probes)
         return http_refuse_head(&c->http, 404, "this port serves only /live and /ready");
-    if (!names_this_node(c))
-        return http_refuse_head(
-            &c->http, 403,
-            "the Host header does not name this node; the option admin_hosts can add "
-            "names");
-    if (c->http.message.seen[HEADER_ORIGIN] && !is_own_origin(c))
-        return http_refuse_head(&c->http, 403, "cross-origin requests are refused");
+    if (!http->message.seen[HEADER_HOST] && !http->secured && !is_loopback(c->dialled))
+        return http_refuse_head(http, 403, "a request without Host is served only on loopback");
+    if (!http_check_hosts(http, &c->server->hosts))
+        return false;
     if (method != METHOD_GET && method != METHOD_HEAD && method != METHOD_POST)
         return http_refuse_head(&c->http, 405, "GET, HEAD or POST is expected");
     return is_change(c) ? check_authorization(c) : check_reader(c);

@@ -3,12 +3,8 @@
  *
  *   GET            is free on this machine, and also elsewhere where clients need no login. Else it
  *                  needs a role that may read, or the token, as below
- *   Host           must name this listener: its address, localhost on loopback, or a name of the
- *                  option admin_hosts. So no web page reaches it through a name of its own (DNS
- *                  rebinding); under TLS the certificate sees to that. In an absolute target the
- *                  name stands there instead. HTTP/1.0 has no Host; without one it is served on
- *                  loopback.
- *   Origin         when it is sent, must have the same host and port: else 403, whatever the method
+ *   Host, Origin   must name this listener (server/http/hosts.h): its address, localhost, or a name
+ *                  of the option admin_hosts. HTTP/1.0 without Host is served only on loopback
  *   POST           needs Authorization: else 401. Either "Bearer <token>"; or, where clients log
  *                  in, "Basic" with the name and password of a role (login.h), from elsewhere only
  *                  under TLS, and with a body of JSON, which no foreign page can send unasked; or a
@@ -34,7 +30,7 @@
 #define SERVER_ADMIN_HTTP_H
 
 #include "server/admin/admin.h"
-#include "server/http/connection.h"
+#include "server/http/hosts.h"
 
 #define HTTP_PROOF_SCHEME "Helenus-Proof"
 
@@ -52,13 +48,7 @@ enum {
 struct http_server {
     struct admin *admin;
     const char *token; /* hexadecimal */
-    /* The names and addresses (IPv6 in brackets) that Host may give; NULL ends them. One with a
-     * port of its own, "name:port", is taken as it stands. */
-    const char *const *hosts;
-    uint16_t port;
-    /* True when it listens on all addresses. Then Host may be any address, as none of these can be
-     * a foreign page's name. */
-    bool any_address;
+    struct http_hosts hosts;
     /* Who reads from another machine must say who he is. */
     bool asks_readers;
     /* It serves nothing but the probes, and needs no other field than `admin`. */

@@ -243,17 +243,12 @@ static err_t check_credential(struct call *c, struct claim *x)
                      "The security token included in the request is invalid.");
 }
 
-static bool authenticates(const struct call *c)
-{
-    return c->host->access && c->host->access->authenticates;
-}
-
 static err_t check_head(const struct http_message *m, struct call *c, struct claim *x)
 {
     struct bytes parts[PARTS];
     *x = (struct claim){.failure = "The signature is malformed"};
     TRY(read_header(m, c, x));
-    if (!authenticates(c))
+    if (!host_authenticates(c->host))
         return take_region(c, split_credential(x->credential, parts) ? parts[PART_REGION]
                                                                      : bytes_str("us-east-1"));
     TRY(check_time(m, c, x));
@@ -341,7 +336,7 @@ static err_t check_signature(struct credentials *known, const struct http_messag
 
 static err_t note_outcome(struct call *c, const struct claim *x, err_t err)
 {
-    if (err != OK && authenticates(c))
+    if (err != OK && host_authenticates(c->host))
         login_note_failure(c->caller, bytes_str(x->failure));
     return err;
 }
@@ -369,7 +364,7 @@ err_t authenticate(struct credentials *known, const struct http_message *m, stru
     struct claim x;
     err_t err = check_head(m, c, &x);
     TRY(note_outcome(c, &x, err));
-    if (!authenticates(c))
+    if (!host_authenticates(c->host))
         return OK;
     TRY(note_outcome(c, &x, check_signature(known, m, c, &x)));
     return take_role(c, x.key);

@@ -13,6 +13,7 @@
 #include "server/execute/rates.h"
 #include "server/http/connection.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <zlib.h>
 
@@ -65,12 +66,25 @@ void dynamodb_touch_output(struct dynamodb_connection *c)
 
 /* --- Responses -------------------------------------------------------------------------------- */
 
+static void put_date(struct dynamodb_connections *all, struct buf *out)
+{
+    struct wall_us now = all->host->now.wall;
+    if (all->date_s == wall_s(now)) {
+        buf_put_str(out, all->date);
+        return;
+    }
+    size_t from = out->n;
+    put_date_header(out, now);
+    snprintf(all->date, sizeof all->date, "%.*s", BYTES_FMT(bytes_skip(buf_bytes(out), from)));
+    all->date_s = wall_s(now);
+}
+
 static void put_headers(const struct http_connection *http, uint32_t status, struct buf *out)
 {
     static const uint8_t digits[] = "0123456789ABCDEF";
     struct dynamodb_connection *c = of_http(http);
-    if (status != 200)
-        put_date_header(out, c->caller.host->now.wall);
+    (void)status;
+    put_date(c->all, out);
     buf_put_str(out, "x-amz-crc32: ");
     ascii_put_number(out, c->crc, 1);
     buf_put_str(out, "\r\nx-amzn-RequestId: ");
@@ -116,6 +130,7 @@ static void refuse(struct http_connection *http, uint32_t status, const char *te
     enum api_error e = c->is_throttled ? API_THROTTLING
                        : status == 413 ? API_TOO_LARGE
                        : status == 408 ? API_REQUEST_TIMEOUT
+                       : status == 403 ? API_ACCESS_DENIED
                        : status == 404 ? API_UNKNOWN_OPERATION
                                        : API_MALFORMED_HTTP;
     if (e == API_TOO_LARGE)
@@ -149,6 +164,9 @@ static bool check_head(struct http_connection *http)
         return http_refuse_head(http, 411, "A request needs a Content-Length");
     if (m->method == METHOD_OTHER)
         return http_refuse_head(http, 404, "The method must be POST");
+    if (m->method == METHOD_POST && !host_authenticates(h) &&
+        !http_check_hosts(http, &c->all->hosts))
+        return false;
     if (m->content_length == 0 || m->content_length > ITEM_REQUEST_BYTES_MAX)
         return true;
     if (m->content_length > UNCHECKED_BODY_BYTES_MAX && !has_known_key(c))
@@ -243,9 +261,11 @@ static void end_caller(struct caller *c)
     dynamodb_touch_output(of_caller(c));
 }
 
-void dynamodb_init(struct dynamodb_connections *all, struct execute_host *host)
+void dynamodb_init(struct dynamodb_connections *all, struct execute_host *host,
+                   struct http_hosts hosts)
 {
-    *all = (struct dynamodb_connections){.host = host};
+    *all = (struct dynamodb_connections){.host = host, .hosts = hosts, .date_s = INT64_MIN};
+    all->hosts.is_forwarded = true;
     list_init(&all->open);
     list_init(&all->output_pending);
 }

@@ -5,16 +5,25 @@
 #define SERVER_DYNAMODB_CONNECTION_H
 
 #include "server/execute/execute.h"
+#include "server/http/hosts.h"
+
+enum { DATE_HEADER_BYTES = sizeof "Date: Sun, 30 Aug 2015 12:36:00 GMT\r\n" - 1 };
 
 struct dynamodb_connections {
     struct execute_host *host;
+    struct http_hosts hosts;
+    /* The Date header of the responses in the second date_s. */
+    char date[DATE_HEADER_BYTES + 1];
+    int64_t date_s;
     struct list open, output_pending;
     struct mono_us look_due; /* when dynamodb_tick() next looks at the deadlines */
 };
 
 struct dynamodb_connection;
 
-void dynamodb_init(struct dynamodb_connections *all, struct execute_host *host);
+/* The hosts count only on a node without an authenticator. Elsewhere, Host is signed. */
+void dynamodb_init(struct dynamodb_connections *all, struct execute_host *host,
+                   struct http_hosts hosts);
 /* Ends the connections that are idle or too slow. */
 void dynamodb_tick(struct dynamodb_connections *all);
 /* Continues the calls whose requests have been answered. Returns the next connection that its

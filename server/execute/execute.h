@@ -136,6 +136,12 @@ struct execute_host {
     } counters;
 };
 
+/* True if clients must log in. */
+static inline bool host_authenticates(const struct execute_host *h)
+{
+    return h->access && h->access->authenticates;
+}
+
 /* Initialises a host in zeroed memory. It takes a reference to the view. */
 void execute_host_init(struct execute_host *h, uint16_t shard, const struct topology *t,
                        const struct request_limits *limits, struct view *view, uint64_t seed,

@@ -8,11 +8,22 @@
 #include "cql/base/ascii.h"
 
 enum {
-    REQUEST_US = 10 * 1000 * 1000, /* from its first byte until it is complete */
-    IDLE_US = 60 * 1000 * 1000,
+    /* How far a request, and a response, may fall behind HTTP_BYTES_PER_S_MIN. A socket takes
+     * output in large steps, so a response needs more. */
+    REQUEST_US = 10 * 1000 * 1000,
     STALL_US = 30 * 1000 * 1000,
+    IDLE_US = 60 * 1000 * 1000,
     WAITING_BYTES_MAX = 64 << 10, /* of requests behind the one under way */
 };
+
+/* Postpones the deadline by the time that n bytes take at the minimum rate. A fast start earns no
+ * more than slack_us. */
+static void earn_time(struct http_connection *c, size_t n, int64_t slack_us)
+{
+    int64_t earned_us = c->deadline.us + (int64_t)n * 1000000 / HTTP_BYTES_PER_S_MIN;
+    int64_t latest_us = c->now.mono.us + slack_us;
+    c->deadline.us = earned_us < latest_us ? earned_us : latest_us;
+}
 
 /* --- Answers ---------------------------------------------------------------------------------- */
 
@@ -126,7 +137,7 @@ static bool take_absolute_target(struct http_connection *c)
         end++;
     if (end == from || end - from >= HTTP_VALUE_BYTES_MAX)
         return http_refuse_head(c, 400, "the request target has no host");
-    c->message.seen[HEADER_HOST] |= c->message.version_minor == 0; /* HTTP/1.1 wants Host as well */
+    c->message.seen[HEADER_HOST] = true;
     http_override_header(&c->message, HEADER_HOST, bytes_of(url.p + from, end - from));
     if (end == url.n || url.p[end] != '/')
         c->message.url.p[--end] = '/';
@@ -138,6 +149,8 @@ static bool take_absolute_target(struct http_connection *c)
 static bool check_head(void *ctx)
 {
     struct http_connection *c = ctx;
+    if (!c->message.seen[HEADER_HOST] && c->message.version_minor > 0) /* RFC 9112, 3.2 */
+        return http_refuse_head(c, 400, "the request has no Host header");
     if (!take_absolute_target(c) || !c->protocol->check_head(c))
         return false;
     if (c->message.content_length > c->protocol->body_bytes_max)
@@ -159,6 +172,8 @@ static size_t parse(struct http_connection *c, struct bytes b)
     case HTTP_READ_INCOMPLETE:
         if (c->message.begun && !had_begun)
             c->deadline.us = c->now.mono.us + REQUEST_US;
+        else if (c->message.begun)
+            earn_time(c, b.n, REQUEST_US);
         break;
     case HTTP_READ_COMPLETE:
         c->serving = true;
@@ -250,7 +265,7 @@ void http_sent(struct http_connection *c, struct now now, size_t n)
     c->out_sent += n;
     ensure(c->out_sent <= c->out.n);
     if (n && !c->serving)
-        c->deadline.us = now.mono.us + STALL_US;
+        earn_time(c, n, STALL_US);
     if (c->out_sent < c->out.n)
         return;
     c->out.n = c->out_sent = 0;
@@ -302,7 +317,7 @@ void http_tick(struct http_connection *c, struct now now)
         return;
     if (c->message.begun && is_reading(c)) {
         c->message.keep_alive = false;
-        c->protocol->refuse(c, 408, "the request did not arrive in time");
+        c->protocol->refuse(c, 408, "the request arrives too slowly");
         return;
     }
     c->out.n = c->out_sent = 0;

@@ -2,13 +2,15 @@
  * no routes or users. A protocol embeds the struct in its own, and supplies those in callbacks.
  *
  * Requests are answered one after another. What arrives meanwhile waits here, up to a limit, and
- * then in the socket. There are time limits for an incomplete request, for an idle connection, and
- * for a response that the client does not read. */
+ * then in the socket. Requests and responses must move at a minimum rate, and an idle connection
+ * has a time limit. */
 #ifndef SERVER_HTTP_CONNECTION_H
 #define SERVER_HTTP_CONNECTION_H
 
 #include "cql/base/time.h"
 #include "server/http/reader.h"
+
+enum { HTTP_BYTES_PER_S_MIN = 8 << 10 };
 
 struct http_connection;
 

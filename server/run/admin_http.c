@@ -11,6 +11,7 @@
 #include "server/config/config_address.h"
 #include "server/os/log.h"
 #include "server/os/whole_file.h"
+#include "server/run/host_names.h"
 #include "server/run/listener.h"
 #include "server/run/start_step.h"
 #include "server/run/stream.h"
@@ -383,33 +384,6 @@ static void listen_for_probes(struct admin_http *h, const struct config *c)
             c->probe_port, strerror(errno));
 }
 
-/* In Host an IPv6 address stands in brackets, and as short as it can be written. */
-static const char *host_of(const char *name, struct arena *a)
-{
-    struct in6_addr number;
-    char text[INET6_ADDRSTRLEN];
-    if (inet_pton(AF_INET6, name, &number) != 1 ||
-        inet_ntop(AF_INET6, &number, text, sizeof text) == NULL)
-        return name;
-    return arena_cstr(a, arena_printf(a, "[%s]", text));
-}
-
-static void name_hosts(struct admin_http *h, const struct config *c, struct arena *a)
-{
-    size_t n = 0;
-    const char *address = c->admin_address;
-    const char **hosts = arena_array(a, const char *, c->admin_hosts_count + 4);
-    hosts[n++] = host_of(address, a);
-    hosts[n++] = "localhost";
-    if (!address_is_loopback(address))
-        hosts[n++] = "127.0.0.1";
-    for (size_t i = 0; i < c->admin_hosts_count; i++)
-        hosts[n++] = host_of(arena_cstr(a, c->admin_hosts[i]), a);
-    hosts[n] = NULL;
-    h->server.hosts = hosts;
-    h->server.any_address = address_is_wildcard(address);
-}
-
 /* As for clients: who has a keystore that nobody asked for goes on without it. */
 static err_t open_tls(struct admin_http *h, const struct config *c, struct fail *fail)
 {
@@ -456,8 +430,7 @@ err_t admin_http_open(struct admin_http *h, const struct config *c, struct admin
     h->probes.admin = h->server.admin = admin;
     h->probes.put_start_step = NULL;
     h->server.token = h->token;
-    h->server.port = c->admin_port;
-    name_hosts(h, c, arena);
+    h->server.hosts = host_names_of(c, c->admin_address, c->admin_port, arena);
     h->server.asks_readers = c->access.authenticates && !c->allow_open_access;
     if (c->admin_port == 0)
         return OK;

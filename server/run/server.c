@@ -19,6 +19,7 @@
 #include "server/run/aside.h"
 #include "server/run/directory.h"
 #include "server/run/huge_pages.h"
+#include "server/run/host_names.h"
 #include "server/run/internode.h"
 #include "server/run/internode_keys.h"
 #include "server/run/lost_files.h"
@@ -446,6 +447,7 @@ static void fill_node(struct server *s, const struct directory *d)
         .clock = thread_clocks,
     };
     n->settings = config_settings_in_force(c, &n->topology, &s->arena);
+    n->dynamodb_hosts = host_names_of(c, c->rpc_address, c->dynamodb_port, &s->arena);
     n->access.datacenter = n->data_center;
     n->access.uses = &s->uses;
     n->access.refuses_default = !address_is_loopback(c->rpc_address);

@@ -4,6 +4,7 @@
 #define SERVER_SHARD_NODE_H
 
 #include "server/execute/login.h"
+#include "server/http/hosts.h"
 #include "server/session/session.h"
 #include "server/shard/job_pace.h"
 #include "storage/log/commitlog.h"
@@ -59,6 +60,7 @@ struct node {
     int32_t gossip_generation;
     struct describe_env describe;
     struct execute_access access;
+    struct http_hosts dynamodb_hosts;
     /* The machine's time zones. NULL stands for UTC. */
     const struct zones *zones;
     enum sync_mode sync_mode;

@@ -52,7 +52,7 @@ void shard_init(struct shard *s, const struct node *node, uint16_t id, struct st
     list_init(&s->log_item);
     execute_host_init(&s->host, id, &node->topology, &node->limits, view, seed, &s->out);
     sessions_init(&s->sessions, &s->host);
-    dynamodb_init(&s->dynamodb, &s->host);
+    dynamodb_init(&s->dynamodb, &s->host, node->dynamodb_hosts);
     s->host.coord.limits = &node->coord_limits;
     s->host.host_id = node->host_id;
     s->host.describe = &node->describe;

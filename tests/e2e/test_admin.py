@@ -139,7 +139,7 @@ def raw(node, data, limit_s=5):
 @pytest.mark.parametrize('data, status', [
     (b'\x16\x03\x01\x02\x00\x01', b' 400 '),
     (b'GET / FTP/1.1\r\n\r\n', b' 400 '),
-    (b'GET / HTTP/1.1\r\n\r\n', b' 403 '),
+    (b'GET / HTTP/1.1\r\n\r\n', b' 400 '),
     (b'DELETE / HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n', b' 405 '),
     (b'GET /' + b'a' * 20000 + b' HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n', b' 431 '),
     (b'GET / HTTP/1.1\r\n' + b'A: b\r\n' * 10000 + b'\r\n', b' 431 '),

@@ -40,6 +40,7 @@ def read_response(file):
     headers = dict(line.decode().lower().strip().split(': ')
                    for line in iter(file.readline, b'\r\n'))
     body = file.read(int(headers['content-length']))
+    assert headers['date'].endswith(' gmt')
     assert int(headers['x-amz-crc32']) == zlib.crc32(body)
     return status, body
 
@@ -81,7 +82,10 @@ def test_a_client_may_leave_at_any_time(node):
     (b'DELETE / HTTP/1.1\r\nHost: test\r\n\r\n', 404),
     (b'POST / HTTP/1.1\r\nHost: test\r\nContent-Length: 2\r\n\r\n{}', 400),
     (b'\x04\0\0\0\x05\0\0\0\0', 400),
-], ids=['large', 'chunked', 'method', 'unsigned', 'cql'])
+    (request('ListTables', {}).replace(b'Host: test\r\n', b''), 400),
+    (request('ListTables', {}).replace(b'Host: test', b'Host: page.example'), 403),
+    (request('ListTables', {}).replace(b'Host:', b'Origin: http://page.example\r\nHost:'), 403),
+], ids=['large', 'chunked', 'method', 'unsigned', 'cql', 'no_host', 'host', 'origin'])
 def test_refused_requests(node, sent, status):
     with open_socket(node) as s, s.makefile('rb') as file:
         s.sendall(sent)

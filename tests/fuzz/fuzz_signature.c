@@ -22,7 +22,7 @@ static void begin(void)
     make_host(access);
     access_unref(access);
     host.now.wall.us = NOW_S * INT64_C(1000000);
-    dynamodb_init(&connections, &host);
+    dynamodb_init(&connections, &host, (struct http_hosts){0});
 }
 
 static size_t count(struct bytes in, const char *text)

@@ -272,7 +272,7 @@ UNUSED static void pretended_begin(struct pretended *p)
                                .ctx = p};
     admin_init(&p->admin, &ao, p->now);
     p->server = (struct http_server){
-        .admin = &p->admin, .token = PRETENDED_TOKEN, .hosts = hosts, .port = 7199};
+        .admin = &p->admin, .token = PRETENDED_TOKEN, .hosts = {hosts, 7199}};
 }
 
 /* A shard's, or thread's. */

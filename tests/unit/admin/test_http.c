@@ -240,7 +240,7 @@ static void test_who_may_ask(void **state)
         {"GET /health HTTP/1.1\r\nHost: localhost:7199\r\n\r\n", 200},
         {"GET /health HTTP/1.1\r\nHost: LOCALHOST\r\n\r\n", 200},
         {"GET /health HTTP/1.1\r\nHost: [::1]:7199\r\n\r\n", 200},
-        {"GET /health HTTP/1.1\r\n\r\n", 403},
+        {"GET /health HTTP/1.1\r\n\r\n", 400},
         {"GET /health HTTP/1.0\r\n\r\n", 200},
         {"GET /health HTTP/1.0\r\nOrigin: http://evil.example\r\n\r\n", 403},
         {"GET /health HTTP/1.0\r\nHost: evil.example\r\n\r\n", 403},
@@ -261,7 +261,7 @@ static void test_who_may_ask(void **state)
         {"GET http://evil.example/health HTTP/1.1\r\n" HOST "\r\n", 403},
         {"GET http://127.0.0.1@evil.example/health HTTP/1.1\r\n" HOST "\r\n", 403},
         {"GET http://evil.example/health HTTP/1.0\r\n\r\n", 403},
-        {"GET http://127.0.0.1:7199/health HTTP/1.1\r\n\r\n", 403},
+        {"GET http://127.0.0.1:7199/health HTTP/1.1\r\n\r\n", 400},
         {"GET https://127.0.0.1:7199/health HTTP/1.1\r\n" HOST "\r\n", 400},
         /* Offers of other protocols, as curl --http2 and Java's HttpClient make them. */
         {"GET /health HTTP/1.1\r\n" HOST "Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\n"
