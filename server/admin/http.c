@@ -238,18 +238,12 @@ static void on_answer(void *ctx, struct admin_request *r)
     admin_request_free(r);
 }
 
-static bool is_ready(const struct control *control)
-{
-    struct control_peers_count peers = control_count_peers(control);
-    return control_takes_clients(control) && (peers.up > 0 || peers.down == 0);
-}
-
-/* A node that answers is alive. It is ready if it takes clients and has found its cluster. */
+/* A node that answers is alive. */
 static void answer_probe(struct client *c)
 {
     const struct http_server *s = c->server;
     bool is_good = bytes_equal_str(buf_bytes(&c->http.message.url), "/live") ||
-                   (s->admin && is_ready(s->admin->control));
+                   (s->admin && control_is_serving(s->admin->control));
     struct buf text = {0};
     buf_put_str(&text, is_good ? "ok" : "not ready");
     if (!is_good && s->put_start_step) {

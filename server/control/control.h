@@ -259,6 +259,8 @@ enum client_refusal {
 /* True if any of these reasons holds. */
 bool control_refuses(const struct control *c, uint32_t reasons);
 bool control_takes_clients(const struct control *c);
+/* True if it takes clients and reaches its cluster. Load balancers are told this on all ports. */
+bool control_is_serving(const struct control *c);
 /* Aborts if an invariant of control or of its metadata voter is violated. For tests, between two
  * events. */
 void control_check_invariants(const struct control *c);

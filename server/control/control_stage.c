@@ -57,6 +57,14 @@ bool control_takes_clients(const struct control *c)
     return control_is_ready(c) && !control_refuses(c, REFUSAL_CLOSED | REFUSAL_STUCK);
 }
 
+bool control_is_serving(const struct control *c)
+{
+    if (!control_takes_clients(c))
+        return false;
+    struct control_peers_count peers = control_count_peers(c);
+    return peers.up > 0 || peers.down == 0;
+}
+
 void control_check_invariants(const struct control *c)
 {
     ensure(c->served_epoch <= c->view->epoch);

@@ -10,6 +10,7 @@
 #include "cql/wire/notation.h"
 #include "server/dynamodb/authenticate.h"
 #include "server/dynamodb/call.h"
+#include "server/execute/admission.h"
 #include "server/execute/rates.h"
 #include "server/http/connection.h"
 
@@ -18,6 +19,8 @@
 #include <zlib.h>
 
 enum { LOOK_US = 250 * 1000 };
+/* While the node lacks file descriptors, an idle connection gives way after so long. */
+enum { CROWDED_IDLE_US = 1000 * 1000 };
 /* A body is also held as a tree, as items and as mutations. */
 enum { BODY_COPIES = 4 };
 
@@ -29,11 +32,12 @@ struct dynamodb_connection {
     void *driver;
     struct call *call; /* NULL: none is under way */
     struct credentials credentials;
-    size_t reserved_bytes; /* for the request that is being read or served */
-    size_t large_bytes;    /* of a response that http_respond_large() has taken */
-    size_t counted_bytes;  /* its part of the host's callers_bytes */
-    uint32_t crc;          /* of the response that is being made */
-    bool is_throttled;     /* the refusal of the head is for lack of memory */
+    size_t reserved_bytes;      /* for the request that is being read or served */
+    size_t large_bytes;         /* of a response that http_respond_large() has taken */
+    size_t counted_bytes;       /* its part of the host's callers_bytes */
+    struct mono_us last_output; /* or when it was opened */
+    uint32_t crc;               /* of the response that is being made */
+    bool is_throttled;          /* the refusal of the head is for lack of memory */
 };
 
 static struct dynamodb_connection *of_http(const struct http_connection *http)
@@ -52,9 +56,13 @@ static void count_bytes(struct dynamodb_connection *c)
     struct execute_host *h = c->caller.host;
     size_t call = c->call ? call_bytes(c->call) : 0;
     size_t now = (call > c->reserved_bytes ? call : c->reserved_bytes) + c->large_bytes;
+    bool grows = now > c->counted_bytes;
     h->callers_bytes += now - c->counted_bytes;
     c->counted_bytes = now;
-    execute_give_back(h);
+    if (grows)
+        (void)execute_charge(h, 0); /* so that the other shards see it, even if there is no room */
+    else
+        execute_give_back(h);
 }
 
 void dynamodb_touch_output(struct dynamodb_connection *c)
@@ -175,7 +183,7 @@ static bool check_head(struct http_connection *http)
     wanted = wanted < most ? wanted : most;
     c->is_throttled = !execute_has_room(h, wanted);
     if (c->is_throttled) {
-        h->counters.overloaded++;
+        admission_note_refusal(h);
         return http_refuse_head(http, 400,
                                 "Requests in flight exceed the node's memory limit "
                                 "(native_transport_max_request_data_in_flight)");
@@ -199,19 +207,22 @@ static void serve(struct http_connection *http)
     struct dynamodb_connection *c = of_http(http);
     struct http_message *m = &http->message;
     if (m->method != METHOD_POST) { /* the health check of a load balancer */
-        struct bytes text = bytes_str("healthy: Helenus\n");
+        bool is_ready = admission_is_ready(c->caller.host->limits->admission);
+        struct bytes text = bytes_str(is_ready ? "ok\n" : "not ready\n");
         c->crc = (uint32_t)crc32_z(0, text.p, text.n);
         c->reserved_bytes = 0;
         buf_free(&m->body);
-        http_respond(http, 200, "text/plain", text);
+        http_respond(http, is_ready ? 200 : 503, "text/plain", text);
         return;
     }
     c->caller.host->counters.requests++;
     struct call *call = c->call = call_new(&c->caller, &m->body);
     call->endpoint = arena_dup(&call->arena, http_header(m, HEADER_HOST));
     err_t err = authenticate(&c->credentials, m, call);
-    if (err == OK)
+    if (err == OK) {
+        admission_know(&c->caller);
         err = check_rate(call);
+    }
     if (err == OK)
         err = call_begin(call, http_header(m, HEADER_AMZ_TARGET));
     call_continue(call, err);
@@ -225,6 +236,8 @@ static void take_answer(struct caller *caller, struct request *r,
     call_take(c->call, r, result);
     if (c->call->pending == 0)
         dynamodb_touch_output(c);
+    else
+        count_bytes(c); /* a batch keeps the items that it has read */
 }
 
 /* A call goes on here, and not within the executor, which may be walking through its requests. */
@@ -261,6 +274,19 @@ static void end_caller(struct caller *c)
     dynamodb_touch_output(of_caller(c));
 }
 
+/* Each request logs in, and has to arrive at the minimum rate. */
+static bool is_logging_in(const struct caller *caller)
+{
+    const struct dynamodb_connection *c = container_of(caller, struct dynamodb_connection, caller);
+    return c->http.message.begun && !http_is_over(&c->http);
+}
+
+static size_t transfer_bytes(const struct caller *caller)
+{
+    const struct dynamodb_connection *c = container_of(caller, struct dynamodb_connection, caller);
+    return caller->closing || c->call ? 0 : c->counted_bytes;
+}
+
 void dynamodb_init(struct dynamodb_connections *all, struct execute_host *host,
                    struct http_hosts hosts)
 {
@@ -273,8 +299,11 @@ void dynamodb_init(struct dynamodb_connections *all, struct execute_host *host,
 struct dynamodb_connection *dynamodb_open(struct dynamodb_connections *all, const char *address,
                                           uint16_t port, void *driver)
 {
-    static const struct caller_calls calls = {
-        .answer = take_answer, .released = ignore_release, .end = end_caller};
+    static const struct caller_calls calls = {.answer = take_answer,
+                                              .released = ignore_release,
+                                              .end = end_caller,
+                                              .is_logging_in = is_logging_in,
+                                              .transfer_bytes = transfer_bytes};
     static const struct http_protocol protocol = {.body_bytes_max = ITEM_REQUEST_BYTES_MAX,
                                                   .check_head = check_head,
                                                   .serve = serve,
@@ -287,8 +316,10 @@ struct dynamodb_connection *dynamodb_open(struct dynamodb_connections *all, cons
     http_begin(&c->http, &protocol, all->host->now, ignore_response, c);
     c->all = all;
     c->driver = driver;
+    c->last_output = all->host->now.mono;
     list_init(&c->link_output);
     list_push_back(&all->open, &c->link);
+    admission_greet(&c->caller);
     return c;
 }
 
@@ -311,9 +342,14 @@ void dynamodb_tick(struct dynamodb_connections *all)
     if (now.mono.us < all->look_due.us)
         return;
     all->look_due.us = now.mono.us + LOOK_US;
+    bool is_crowded =
+        admission_is_short(all->host->limits->admission, SHORT_OF_DESCRIPTORS, now.mono);
     list_for_each(it, &all->open)
     {
         struct dynamodb_connection *c = container_of(it, struct dynamodb_connection, link);
+        if (is_crowded && http_is_idle(&c->http) && !http_is_over(&c->http) &&
+            c->last_output.us + CROWDED_IDLE_US <= now.mono.us)
+            end_caller(&c->caller);
         if (http_deadline(&c->http).us > now.mono.us)
             continue;
         http_tick(&c->http, now);
@@ -334,6 +370,7 @@ void dynamodb_set_tls(struct dynamodb_connection *c)
 
 void dynamodb_receive(struct dynamodb_connection *c, struct bytes in)
 {
+    c->caller.moved_bytes += in.n;
     if (!c->caller.closing)
         http_receive(&c->http, c->caller.host->now, in);
     if (http_output(&c->http).n)
@@ -349,6 +386,8 @@ struct bytes dynamodb_output(struct dynamodb_connection *c)
 
 void dynamodb_sent(struct dynamodb_connection *c, size_t n)
 {
+    c->caller.moved_bytes += n;
+    c->last_output = c->caller.host->now.mono;
     http_sent(&c->http, c->caller.host->now, n);
     count_bytes(c);
 }

@@ -1,4 +1,5 @@
 /* See caller.h. */
+#include "server/execute/admission.h"
 #include "server/execute/execute_priv.h"
 #include "server/execute/rates.h"
 
@@ -25,6 +26,7 @@ void caller_set_role(struct caller *c, uint32_t role, struct bytes name)
     c->role = role;
     c->role_name = bytes_malloc(name);
     c->guarded = role != ROLE_OWNER;
+    admission_know(c);
     rates_follow(c);
 }
 
@@ -69,6 +71,7 @@ void caller_close(struct caller *c)
     struct execute_host *h = c->host;
     list_remove(&c->link);
     h->callers_count--;
+    admission_know(c);
     rates_leave(c);
     heard_free(c);
     execute_give_back(h);

@@ -17,8 +17,13 @@ struct caller_calls {
     void (*released)(struct caller *c);
     /* Notes that the password of execute_login() has been checked; the answer follows. */
     void (*checked)(struct caller *c, bool is_logged_in);
-    /* Ends the connection, as its role was dropped or may not log in any more. */
+    /* Ends the connection, whatever it has still to send. The caller is closed after the call. */
     void (*end)(struct caller *c);
+    /* These two are for admission.h, and NULL without a connection. The first is true while a login
+     * is under way that has a time limit of its own. The second returns the memory that waits for
+     * the client: for the rest of a request, or for it to read its answers. */
+    bool (*is_logging_in)(const struct caller *c);
+    size_t (*transfer_bytes)(const struct caller *c);
 };
 
 /* So many statements that a caller is permitted are remembered. */
@@ -39,6 +44,12 @@ struct caller {
     bool throws; /* it wants an error at once, rather than to wait, when the node is overloaded */
     uint32_t drained; /* how often all its answers had been sent: see heard.c */
     struct bytes driver_name, driver_version;
+    size_t moved_bytes; /* it adds what it receives and sends */
+
+    /* See admission.h. */
+    struct newcomer newcomer;
+    struct mono_us new_since; /* the connection, or the last answer to a wrong password */
+    int64_t behind_us;        /* for so long moved_bytes has been too few */
 
     struct bytes keyspace; /* malloc'ed, or null */
     bool warned_of_use;    /* it has prepared a statement that depends on that keyspace */

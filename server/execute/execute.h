@@ -14,6 +14,7 @@
 #include "cql/schema/change.h"
 #include "server/coord/coord.h"
 #include "server/execute/login.h"
+#include "server/execute/newcomers.h"
 #include "server/execute/timestamp.h"
 
 /* Bounds and time limits, which come from the configuration. Some can be changed while the node
@@ -27,8 +28,10 @@ struct request_limits {
      * Above either requests wait: see server/session/admission.c. */
     size_t memory_bytes_max;
     _Atomic int64_t *memory_left;
-    size_t node_memory_bytes; /* what memory_left begins with; 0 without it */
-    uint32_t prepared_max;    /* statements kept on a shard */
+    size_t node_memory_bytes;         /* what memory_left begins with; 0 without it */
+    struct node_admission *admission; /* see admission.h; NULL without a node */
+    uint32_t descriptors_max;         /* that the connections of clients may have; 0: no limit */
+    uint32_t prepared_max;            /* statements kept on a shard */
     int64_t read_timeout_us, range_timeout_us, write_timeout_us, truncate_timeout_us,
         request_timeout_us;
     int64_t cas_timeout_us;     /* cas_contention_timeout; 0: Cassandra's */
@@ -103,10 +106,12 @@ struct execute_host {
     uint64_t queries_lost;
     void (*write_queries)(struct execute_host *h);
     struct list callers, requests, free_requests;
-    struct denylist *denylist;  /* partitions that are refused; NULL: there are none */
-    struct map prepared;        /* id → struct prepared */
-    struct list prepared_lru;   /* least recently used first */
-    struct map own_statements;  /* text → struct statement: see own_statements.h */
+    struct newcomers newcomers;      /* of the callers: see admission.h */
+    struct mono_us admission_looked; /* when admission_tick() last did its work */
+    struct denylist *denylist;       /* partitions that are refused; NULL: there are none */
+    struct map prepared;             /* id → struct prepared */
+    struct list prepared_lru;        /* least recently used first */
+    struct map own_statements;       /* text → struct statement: see own_statements.h */
     uint64_t shapes;            /* shapes of prepared statements numbered so far, see prepared.c */
     struct coord_spares spares; /* of reads */
     struct mono_us spares_due;  /* no request would ask one more node before */

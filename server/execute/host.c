@@ -29,6 +29,7 @@ void execute_host_init(struct execute_host *h, uint16_t shard, const struct topo
     h->timeuuid.clock_seq_node = (prng_u64(&h->random) & 0x3fffffffffffffff) | 0x8000010000000000;
     h->coord.clock_seq_node = (prng_u64(&h->random) & 0x3fffffffffffffff) | 0x8000010000000000;
     list_init(&h->callers);
+    newcomers_init(&h->newcomers, 0);
     list_init(&h->requests);
     list_init(&h->free_requests);
     list_init(&h->prepared_lru);

@@ -201,6 +201,8 @@ void boot_shards(struct machines *m, struct store **stores, struct view *view,
     if (n->vector_upkeep)
         vector_upkeep_replayed(n->vector_upkeep, stores);
     m->node->hints_pace = &m->hints_pace;
+    m->admission = (struct node_admission){0};
+    m->node->limits.admission = &m->admission;
     job_pace_init(&m->job_pace);
     m->node->job_pace = &m->job_pace;
     m->node->gates = m->gates = xcalloc(m->loops_count, sizeof *m->gates);

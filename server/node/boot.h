@@ -13,6 +13,7 @@
 
 #include "repair/hints.h"
 #include "server/control/control.h"
+#include "server/execute/admission.h"
 #include "server/internode/link.h"
 #include "server/node/jobs.h"
 #include "server/node/log_writer.h"
@@ -23,7 +24,7 @@
 
 struct machines {
     /* The driver fills these in, and keeps what they point to for as long as the machines live.
-     * The boot sets node->gossip_generation and node->hints_pace. */
+     * The boot sets node->gossip_generation, node->hints_pace and node->limits.admission. */
     struct node *node;
     /* Holds what the node keeps of itself: a store of its own, or a shard's. */
     struct store *state;
@@ -55,6 +56,7 @@ struct machines {
     struct job_pace job_pace;
     struct passwords *passwords;
     struct hints_pace hints_pace;
+    struct node_admission admission;
     /* What peers are told of this node. */
     struct link_identity identity;
 };

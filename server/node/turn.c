@@ -379,6 +379,7 @@ static bool work_control(struct turn *t)
         control_tick(c, t->now);
     turn_route(t, control_out(c));
     turn_deliver(t);
+    t->machines->admission.is_ready = control_is_serving(c);
     return control_failure(c).n == 0;
 }
 

@@ -9,6 +9,7 @@
 #include "cql/base/list.h"
 #include "server/admin/http.h"
 #include "server/config/config_address.h"
+#include "server/execute/newcomers.h"
 #include "server/os/log.h"
 #include "server/os/whole_file.h"
 #include "server/run/host_names.h"
@@ -64,7 +65,8 @@ struct admin_connection {
     struct admin_http *h;
     int fd;
     struct address from;
-    struct stream *stream; /* NULL: it has no TLS */
+    struct newcomer newcomer; /* valid only within one_stranger() */
+    struct stream *stream;    /* NULL: it has no TLS */
     ev_io io;
     ev_timer timer;
     struct http_connection *http;
@@ -264,33 +266,21 @@ static void on_late(struct ev_loop *ev, ev_timer *w, int events)
     h->flush(h->ctx);
 }
 
-static bool is_same_client(const struct admin_connection *a, const struct admin_connection *b)
-{
-    size_t n = a->from.ip_bytes == 16 ? 8 : a->from.ip_bytes; /* a machine may have 2^64 others */
-    return a->from.ip_bytes == b->from.ip_bytes && memcmp(a->from.ip, b->from.ip, n) == 0;
-}
-
-/* The oldest of the address with the most, so that nobody keeps others out by requests that he does
- * not end, or by wrong passwords, which are answered late. NULL: there are no strangers. */
+/* Returns the stranger who gives way, so that nobody keeps others out by requests that he does not
+ * end, or by wrong passwords, which are answered late. NULL: there are no strangers. A connection
+ * is one anew with each request, so they are gathered only when it matters. */
 static struct admin_connection *one_stranger(struct admin_http *h)
 {
-    struct admin_connection *chosen = NULL;
-    uint32_t most = 0;
+    struct newcomers strangers;
+    struct newcomer *chosen = NULL;
+    newcomers_init(&strangers, 0);
     list_for_each(it, &h->connections)
     {
         struct admin_connection *c = container_of(it, struct admin_connection, item);
-        uint32_t count = 0;
-        if (!http_is_stranger(c->http))
-            continue;
-        list_for_each(other, &h->connections)
-        {
-            const struct admin_connection *o = container_of(other, struct admin_connection, item);
-            count += http_is_stranger(o->http) && is_same_client(c, o);
-        }
-        chosen = count > most ? c : chosen;
-        most = count > most ? count : most;
+        if (http_is_stranger(c->http))
+            chosen = newcomers_add(&strangers, &c->newcomer, address_client(&c->from));
     }
-    return chosen;
+    return chosen ? container_of(chosen, struct admin_connection, newcomer) : NULL;
 }
 
 static bool make_room(struct admin_http *h)
@@ -406,8 +396,12 @@ err_t admin_http_new(const struct config *c, struct admin_http **out, struct fai
         return OK;
     struct admin_http *h = xcalloc(1, sizeof *h);
     for (size_t i = 0; i < PORTS; i++)
-        h->ports[i] = (struct admin_port){
-            {.component = "admin", .accepts_max = ACCEPT_MAX, .take = accept_client, .fd = -1}, h};
+        h->ports[i] = (struct admin_port){{.component = "admin",
+                                           .accepts_max = ACCEPT_MAX,
+                                           .take = accept_client,
+                                           .rank = LISTENER_ADMIN,
+                                           .fd = -1},
+                                          h};
     h->flush = flush_nothing;
     h->probes = (struct http_server){.has_only_probes = true, .put_start_step = start_step_put};
     list_init(&h->connections);

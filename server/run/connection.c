@@ -1,6 +1,7 @@
 /* Clients' sockets: listening, accepting, reading into sessions, writing what they have to say. A
  * connection of DynamoDB's API takes the place of a session on its own port. */
 #include "server/config/config_address.h"
+#include "server/execute/admission.h"
 #include "server/os/log.h"
 #include "server/run/listener.h"
 #include "server/run/owner_socket.h"
@@ -485,8 +486,10 @@ static bool admit(struct server *s, const struct sockaddr_storage *from, struct 
 {
     uint32_t max = s->config->connections_max, max_per_ip = s->config->connections_per_ip_max;
     *peer = NULL;
-    if (max && __atomic_load_n(&s->connections, __ATOMIC_RELAXED) >= max)
+    if (max && __atomic_load_n(&s->connections, __ATOMIC_RELAXED) >= max) {
+        admission_note(s->node.limits.admission, SHORT_OF_CONNECTIONS, thread_clocks().mono);
         return false;
+    }
     if (max_per_ip) {
         struct peer *p = find_peer(&s->listeners[0], from);
         if (__atomic_load_n(&p->connections, __ATOMIC_RELAXED) >= max_per_ip)
@@ -518,6 +521,12 @@ void connections_take_owner(struct server *s, int fd)
     snprintf(accepted->m.address, sizeof accepted->m.address, "127.0.0.1");
     __atomic_add_fetch(&s->connections, 1, __ATOMIC_RELAXED);
     send_accepted(s, &accepted->m, choose_shard(s, false, 0));
+}
+
+static void note_refusal(struct listener *listener)
+{
+    struct server *s = container_of(listener, struct client_port, listener)->server;
+    admission_note(s->node.limits.admission, SHORT_OF_DESCRIPTORS, thread_clocks().mono);
 }
 
 static void hand_over(struct listener *listener, int fd, const struct sockaddr_storage *from)
@@ -561,8 +570,11 @@ static err_t listen_on(struct server *s, struct client_port *l, const char *addr
         return fail_set(fail, ERR_CONFIG, "rpc_address: \"%s\" is not an IPv4 or IPv6 address",
                         address);
     l->server = s;
-    l->listener =
-        (struct listener){.component = "transport", .accepts_max = ACCEPT_MAX, .take = hand_over};
+    l->listener = (struct listener){.component = "transport",
+                                    .accepts_max = ACCEPT_MAX,
+                                    .take = hand_over,
+                                    .rank = LISTENER_CLIENTS,
+                                    .refused = note_refusal};
     if (listener_bind(&l->listener, at))
         return OK;
     err_t err =

@@ -2,9 +2,9 @@
 #include "server/run/internode.h"
 
 #include "cql/base/list.h"
+#include "server/execute/newcomers.h"
 #include "server/os/log.h"
 #include "server/run/internode_keys.h"
-#include "server/run/newcomers.h"
 #include "server/run/private_routes.h"
 #include "server/run/socket_address.h"
 #include "server/run/stream.h"
@@ -426,7 +426,8 @@ void internode_adopt(struct internode *n, int fd)
     }
     ev_io_start(n->o.ev, &c->in);
     arm_timer(n);
-    struct newcomer *other = newcomers_add(&n->newcomers, &c->newcomer, peer_of(fd));
+    struct address from = peer_of(fd);
+    struct newcomer *other = newcomers_add(&n->newcomers, &c->newcomer, address_client(&from));
     if (other)
         connection_close(container_of(other, struct connection, newcomer), false);
 }

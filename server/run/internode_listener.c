@@ -4,9 +4,9 @@
  *
  * These sockets are watched through an epoll set of their own. libev removes a socket from its set
  * only at the next event, by its number, when another thread may already have closed it. */
+#include "server/execute/newcomers.h"
 #include "server/run/internode.h"
 #include "server/run/listener.h"
-#include "server/run/newcomers.h"
 
 #include <errno.h>
 #include <ev.h>
@@ -103,7 +103,8 @@ static void accept_link(struct listener *listener, int fd, const struct sockaddr
     ev_timer_init(&c->timer, on_silence, hello_s, 0.0);
     c->timer.data = c;
     ev_timer_start(l->listener.ev, &c->timer);
-    struct newcomer *other = newcomers_add(&l->newcomers, &c->newcomer, address_of_socket(from));
+    struct address peer = address_of_socket(from);
+    struct newcomer *other = newcomers_add(&l->newcomers, &c->newcomer, address_client(&peer));
     if (other)
         close(silence_end(container_of(other, struct silent, newcomer)));
 }

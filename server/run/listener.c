@@ -4,18 +4,47 @@
 #include "server/os/log.h"
 
 #include <errno.h>
+#include <sys/resource.h>
 #include <unistd.h>
+
+enum { RESERVE_PART = 8, RESERVE_MIN = 256 };
+
+uint32_t listener_descriptors_max(enum listener_rank rank)
+{
+    struct rlimit files;
+    if (rank == LISTENER_NODES || getrlimit(RLIMIT_NOFILE, &files) != 0 ||
+        files.rlim_cur > INT32_MAX)
+        return INT32_MAX;
+    uint32_t all = (uint32_t)files.rlim_cur, reserve = all / RESERVE_PART;
+    if (reserve < RESERVE_MIN)
+        reserve = all / 2 < RESERVE_MIN ? all / 2 : RESERVE_MIN;
+    return all - reserve + (rank == LISTENER_ADMIN ? reserve / 4 : 0);
+}
+
+static void refuse(struct listener *l, int fd)
+{
+    close(fd);
+    log_warn(l->component,
+             "a connection is refused, as the remaining file descriptors are reserved "
+             "for the node; raise its limit of open files");
+    if (l->refused)
+        l->refused(l);
+}
 
 static void on_accept(struct ev_loop *ev, ev_io *w, int events)
 {
     (void)events;
     struct listener *l = w->data;
+    uint32_t descriptors_max = listener_descriptors_max(l->rank);
     for (int i = 0; i < l->accepts_max; i++) {
         struct sockaddr_storage from = {0};
         socklen_t size = sizeof from;
         int fd = accept4(l->fd, (struct sockaddr *)&from, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
-            l->take(l, fd, &from);
+            if ((uint32_t)fd < descriptors_max)
+                l->take(l, fd, &from);
+            else
+                refuse(l, fd);
             continue;
         }
         if (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS) {

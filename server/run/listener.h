@@ -1,4 +1,8 @@
-/* A port on which connections are accepted: of clients, of other nodes, of the admin interface. */
+/* A port on which connections are accepted: of clients, of other nodes, of the admin interface.
+ *
+ * The highest file descriptors are reserved for the node's own files and for other nodes. The
+ * kernel always gives out the lowest free number, so a listener only has to close a socket whose
+ * number is too high. That holds across all ports and threads, without a count. */
 #ifndef SERVER_RUN_LISTENER_H
 #define SERVER_RUN_LISTENER_H
 
@@ -6,12 +10,21 @@
 
 #include <ev.h>
 
-/* Its owner sets the first three fields, and calls listen() on fd. */
+/* How much of the reserve a port's connections may use: all, a quarter, or none. */
+enum listener_rank { LISTENER_NODES, LISTENER_ADMIN, LISTENER_CLIENTS };
+/* Returns the lowest descriptor that such a connection may not have, by the present limit of the
+ * process. */
+uint32_t listener_descriptors_max(enum listener_rank rank);
+
+/* Its owner sets the fields before fd, and calls listen() on fd. */
 struct listener {
     const char *component; /* of the log */
     int accepts_max;       /* in one turn */
     /* Takes over a socket, which does not block. */
     void (*take)(struct listener *l, int fd, const struct sockaddr_storage *from);
+    enum listener_rank rank;
+    /* Notes that a connection was closed for lack of descriptors. It may be NULL. */
+    void (*refused)(struct listener *l);
     int fd;
     struct ev_loop *ev; /* NULL: it is not started */
     ev_io io;

@@ -18,10 +18,11 @@
 #include "server/run/alive.h"
 #include "server/run/aside.h"
 #include "server/run/directory.h"
-#include "server/run/huge_pages.h"
 #include "server/run/host_names.h"
+#include "server/run/huge_pages.h"
 #include "server/run/internode.h"
 #include "server/run/internode_keys.h"
+#include "server/run/listener.h"
 #include "server/run/lost_files.h"
 #include "server/run/node_state.h"
 #include "server/run/notify.h"
@@ -452,6 +453,7 @@ static void fill_node(struct server *s, const struct directory *d)
     n->access.uses = &s->uses;
     n->access.refuses_default = !address_is_loopback(c->rpc_address);
     n->limits.memory_bytes_max = memory_of_a_shard(c, d->shards);
+    n->limits.descriptors_max = listener_descriptors_max(LISTENER_CLIENTS);
     n->limits.memory_left = &s->request_memory_left;
     n->limits.node_memory_bytes = c->request_memory_bytes;
     n->coord_limits.hints_in_progress_max = HINTS_IN_PROGRESS_MAX;

@@ -221,19 +221,3 @@ enum admission session_admit(struct session *s, const struct envelope *e, bool w
     s->held = a == ADMISSION_LATER;
     return a;
 }
-
-/* Others wait for the memory of messages that do not go on: half a message from each of ten
- * thousand clients must not stop the rest. */
-void session_end_stalled(struct sessions *all)
-{
-    struct execute_host *h = all->host;
-    if (list_empty(&all->starved))
-        return;
-    list_for_each(it, &all->open)
-    {
-        struct session *s = container_of(it, struct session, link);
-        if (s->reserved && !s->held && !s->caller.closing &&
-            s->last_input.us + h->limits->request_timeout_us <= h->now.mono.us)
-            session_refuse_input(s);
-    }
-}

@@ -2,15 +2,9 @@
  *
  *   STARTUP ──▶ AUTHENTICATE ──AUTH_RESPONSE──▶ (the password is checked; nothing is read) ──▶ ready
  *                    ▲────────────wrong, three times─────────────┘ */
-#include "cql/base/hash.h"
 #include "server/session/session_priv.h"
 
-enum {
-    TRIES_MAX = 3,
-    STRANGERS_MAX = 1000, /* of a node; each shard has its share, but at least so many: */
-    STRANGERS_MIN = 16,
-    STRANGER_US_MAX = 10 * 1000 * 1000,
-};
+enum { TRIES_MAX = 3 };
 
 bool login_begin(struct session *s, const struct envelope *e)
 {
@@ -25,51 +19,6 @@ bool login_begin(struct session *s, const struct envelope *e)
     session_touch_output(s);
     s->authenticating = true;
     return true;
-}
-
-/* --- Strangers -------------------------------------------------------------------------------- */
-
-void login_known(struct session *s)
-{
-    if (list_empty(&s->link_stranger))
-        return;
-    list_remove(&s->link_stranger);
-    s->all->strangers_count--;
-}
-
-/* The oldest of the address with the most; of addresses that share a place, both count. */
-static struct session *one_too_many(struct sessions *all)
-{
-    uint32_t counts[256] = {0}, most = 0;
-    list_for_each(it, &all->strangers)
-    {
-        struct bytes c = login_client(&container_of(it, struct session, link_stranger)->caller);
-        uint32_t *count = &counts[crc32c(0, c.p, c.n) & 0xff];
-        most = ++*count > most ? *count : most;
-    }
-    list_for_each(it, &all->strangers)
-    {
-        struct session *s = container_of(it, struct session, link_stranger);
-        struct bytes c = login_client(&s->caller);
-        if (counts[crc32c(0, c.p, c.n) & 0xff] == most && !s->caller.closing)
-            return s;
-    }
-    return NULL;
-}
-
-void login_opened(struct session *s)
-{
-    struct execute_host *h = s->caller.host;
-    uint32_t share = STRANGERS_MAX / h->topology->shards;
-    s->stranger_since = h->now.mono;
-    list_push_back(&s->all->strangers, &s->link_stranger);
-    if (++s->all->strangers_count <= (share < STRANGERS_MIN ? STRANGERS_MIN : share))
-        return;
-    struct session *other = one_too_many(s->all);
-    if (other == NULL)
-        return;
-    login_known(other);
-    session_end(other);
 }
 
 /* --- SASL PLAIN (RFC 4616): authzid NUL role NUL password ------------------------------------- */
@@ -142,22 +91,9 @@ void login_checked(struct caller *c, bool is_logged_in)
     struct session *s = container_of(c, struct session, caller);
     s->logging_in = false;
     s->window = 2;
-    s->last_input = s->stranger_since = c->host->now.mono;
+    s->last_input = c->new_since = c->host->now.mono;
     if (!is_logged_in)
         return;
-    login_known(s);
     s->authenticating = false;
     session_begin(s);
-}
-
-void login_tick(struct sessions *all)
-{
-    const struct execute_host *h = all->host;
-    list_for_each_safe(it, tmp, &all->strangers)
-    {
-        struct session *s = container_of(it, struct session, link_stranger);
-        /* However busily he talks: a byte now and then would hold the place for ever. */
-        if (!s->logging_in && s->stranger_since.us + STRANGER_US_MAX <= h->now.mono.us)
-            session_end(s);
-    }
 }

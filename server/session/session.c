@@ -19,7 +19,6 @@ void sessions_init(struct sessions *all, struct execute_host *host)
     list_init(&all->open);
     list_init(&all->starved);
     list_init(&all->paced);
-    list_init(&all->strangers);
     list_init(&all->output_pending);
 }
 
@@ -34,10 +33,24 @@ static void end_caller(struct caller *c)
     session_end(container_of(c, struct session, caller));
 }
 
+static bool is_logging_in(const struct caller *c)
+{
+    return container_of(c, struct session, caller)->logging_in;
+}
+
+/* Input that waits for its turn is not counted, so the client is not blamed for it. */
+static size_t transfer_bytes(const struct caller *c)
+{
+    const struct session *s = container_of(c, struct session, caller);
+    return s->over ? 0 : s->held ? output_bytes(&s->output) : s->bytes_counted;
+}
+
 static const struct caller_calls session_calls = {.answer = session_answer,
                                                   .released = request_released,
                                                   .checked = login_checked,
-                                                  .end = end_caller};
+                                                  .end = end_caller,
+                                                  .is_logging_in = is_logging_in,
+                                                  .transfer_bytes = transfer_bytes};
 
 struct session *session_of_request(const struct request *r)
 {
@@ -61,10 +74,8 @@ struct session *session_open(struct sessions *all, const char *address, uint16_t
     list_init(&s->link_output);
     list_init(&s->link_starved);
     list_init(&s->link_paced);
-    list_init(&s->link_stranger);
     list_push_back(&all->open, &s->link);
-    if (h->access && h->access->authenticates)
-        login_opened(s);
+    admission_greet(&s->caller);
     return s;
 }
 
@@ -75,7 +86,6 @@ void session_close(struct session *s)
     list_remove(&s->link_paced);
     session_sated(s);
     session_unreserve(s);
-    login_known(s);
     s->caller.host->callers_bytes -= s->bytes_counted;
     caller_close(&s->caller);
     buf_free(&s->in);
@@ -105,7 +115,6 @@ void session_set_tls(struct session *s, const char *protocol, const char *cipher
 void session_set_owner(struct session *s)
 {
     caller_set_owner(&s->caller);
-    login_known(s);
 }
 
 bool session_is_answered(const struct session *s)
@@ -126,6 +135,7 @@ bool session_is_over(const struct session *s)
 void session_begin(struct session *s)
 {
     s->ready = true;
+    admission_know(&s->caller);
     s->output_max = s->caller.host->limits->output_bytes_max;
 }
 
@@ -186,6 +196,7 @@ struct bytes session_output(struct session *s)
 
 void session_sent(struct session *s, size_t n)
 {
+    s->caller.moved_bytes += n;
     s->caller.drained += output_sent(&s->output, n);
     count_bytes(s);
 }
@@ -350,7 +361,7 @@ static void refuse(struct session *s, const struct envelope *e)
                      "an overloaded state and cannot accept more requests.",
                      s->rate_met);
     } else {
-        s->caller.host->counters.overloaded++;
+        admission_note_refusal(s->caller.host);
         err = fail_set(&f, ERR_OVERLOADED,
                        "Requests in flight have reached their memory limit "
                        "(native_transport_max_request_data_in_flight); retry later");
@@ -360,9 +371,9 @@ static void refuse(struct session *s, const struct envelope *e)
     arena_free(&a);
 }
 
-void session_refuse_input(struct session *s)
+static void refuse_input(struct session *s)
 {
-    s->caller.host->counters.overloaded++;
+    admission_note_refusal(s->caller.host);
     close_with(s, s->caller.version ? s->caller.version : PROTOCOL_VERSION_MAX, 0, ERR_OVERLOADED,
                "Too many bytes of unfinished requests on this shard");
 }
@@ -534,7 +545,7 @@ static void check_kept(struct session *s)
     if (!s->caller.closing && !s->held && s->reserved == 0 &&
         s->in.n + s->envelopes.n > SESSION_INPUT_KEEP &&
         h->callers_bytes > h->limits->memory_bytes_max)
-        session_refuse_input(s);
+        refuse_input(s);
 }
 
 void session_receive(struct session *s, struct bytes in)
@@ -542,6 +553,7 @@ void session_receive(struct session *s, struct bytes in)
     if (s->caller.closing)
         return;
     s->last_input = s->caller.host->now.mono;
+    s->caller.moved_bytes += in.n;
     if (s->in.n == 0) {
         size_t n = take_input(s, in);
         if (n < in.n && !s->caller.closing)
@@ -570,10 +582,10 @@ void session_resume(struct session *s)
 
 void sessions_tick(struct sessions *all)
 {
-    const struct execute_host *h = all->host;
+    struct execute_host *h = all->host;
     session_look(all);
-    session_end_stalled(all);
-    login_tick(all);
+    if (!list_empty(&all->starved))
+        admission_note_waiting(h);
     if (h->limits->idle_timeout_us <= 0)
         return;
     list_for_each(it, &all->open)

@@ -19,9 +19,7 @@ struct sessions {
     struct list open, output_pending;
     struct list starved; /* those that wait for memory, in their order */
     uint32_t starved_count;
-    struct list paced;     /* those that wait for their next request to be due */
-    struct list strangers; /* those whose clients must log in and have not, the oldest first */
-    uint32_t strangers_count;
+    struct list paced;       /* those that wait for their next request to be due */
     struct mono_us look_due; /* when sessions_tick() has to look at those that wait */
 };
 
@@ -68,7 +66,7 @@ struct session *session_next_output(struct sessions *all);
 
 /* Sends the events of a new view to the sessions that registered for their kind. */
 void sessions_tell(struct sessions *all, const struct view_event *events, uint32_t events_count);
-/* Lets sessions go on that have waited, and closes those that are idle or stalled. */
+/* Lets sessions go on that have waited, and closes those that are idle. */
 void sessions_tick(struct sessions *all);
 
 /* Calls row for each session: they are the rows of system_views.clients. */

@@ -5,6 +5,7 @@
 #include "cql/wire/frame.h"
 #include "cql/wire/request.h"
 #include "cql/wire/response.h"
+#include "server/execute/admission.h"
 #include "server/execute/request.h"
 #include "server/session/output.h"
 #include "server/session/session.h"
@@ -18,8 +19,6 @@ struct session {
     struct caller caller;
     struct sessions *all;
     struct list link, link_output;
-    struct list link_stranger;     /* of all->strangers, or alone */
-    struct mono_us stranger_since; /* the connection, or the last answer to a wrong password */
     void *driver;
     bool framing; /* v5 frames from now on */
     bool ready;
@@ -59,8 +58,6 @@ struct session {
 /* session.c */
 /* Returns the session whose request r is; NULL if it is another protocol's, or nobody's. */
 struct session *session_of_request(const struct request *r);
-/* Closes s, whose message cannot be taken, with OVERLOADED. */
-void session_refuse_input(struct session *s);
 /* Returns the buffer that takes the next envelope. session_touch_output() is to be called after. */
 struct buf *session_envelopes(struct session *s);
 void session_error(struct session *s, uint8_t version, int16_t stream, const struct fail *f);
@@ -97,9 +94,6 @@ void session_sated(struct session *s);
 struct session *session_next_starved(struct sessions *all);
 /* Lets sessions begin more requests when theirs wait for other nodes. It is due at look_due. */
 void session_look(struct sessions *all);
-/* Closes sessions whose unfinished messages take the memory that others wait for, and do not go
- * on. */
-void session_end_stalled(struct sessions *all);
 
 /* dispatch.c */
 void session_dispatch(struct session *s, const struct envelope *e, struct bytes body);
@@ -122,17 +116,11 @@ void payload_put(const struct request *r, struct buf *out);
 /* login.c */
 /* Has a client who has sent STARTUP prove who he is, if the node wants that. False: it does not. */
 bool login_begin(struct session *s, const struct envelope *e);
-/* Notes a new session of a node whose clients must log in: of too many that have not, one goes. */
-void login_opened(struct session *s);
-/* Notes that s is none of those any more. */
-void login_known(struct session *s);
 /* Takes what comes from a client who has not. */
 void login_handle(struct session *s, const struct envelope *e, struct bytes body);
 /* Goes on when the password has been checked: caller_calls.checked. */
 void login_checked(struct caller *c, bool is_logged_in);
 /* Counts a failed login, once it has been answered. */
 void login_failed(struct session *s);
-/* Ends sessions whose clients take too long to say who they are. */
-void login_tick(struct sessions *all);
 
 #endif

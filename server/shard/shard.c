@@ -1,6 +1,7 @@
 /* A shard's beginning and end, its turns, and where each message goes: see shard.h. */
 #include "server/shard/shard.h"
 
+#include "server/execute/admission.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_settings.h"
 #include "server/shard/overload.h"
@@ -241,6 +242,7 @@ void shard_tick(struct shard *s)
     execute_tick(&s->host);
     sessions_tick(&s->sessions);
     dynamodb_tick(&s->dynamodb);
+    admission_tick(&s->host);
     shard_each_part(p, s, tick) p->calls->tick(p);
 }
 

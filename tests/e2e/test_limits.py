@@ -22,7 +22,7 @@ from cqlwire import OP
 def test_ten_thousand_idle_connections(make_node):
     """Held at once, each answers; memory per connection stays small, and all of it comes back."""
     n = 10_000
-    if helenus.raise_open_files() < n + 200:
+    if helenus.raise_open_files() * 7 // 8 < n + 200:
         pytest.skip(f'this process may open {resource.getrlimit(resource.RLIMIT_NOFILE)[0]} files '
                     f'only')
     node = make_node()

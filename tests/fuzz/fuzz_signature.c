@@ -3,6 +3,7 @@
 #include "server/dynamodb/connection.h"
 
 #include "cql/access/access.h"
+#include "server/execute/admission.h"
 #include "tests/fuzz/guarded_host.h"
 
 #define SECRET "made-up-secret-made-up-secret-made-up-40"
@@ -19,6 +20,8 @@ static void begin(void)
     memcpy(key.secret, SECRET, sizeof key.secret);
     role->login = true;
     require(access_add_key(access, role, &key, NULL) == OK && access_finish(access, NULL) == OK);
+    static struct node_admission node = {.is_ready = true};
+    limits.admission = &node;
     make_host(access);
     access_unref(access);
     host.now.wall.us = NOW_S * INT64_C(1000000);

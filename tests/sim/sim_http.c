@@ -67,7 +67,8 @@ static void take_response(struct sim_client *c, long status, struct bytes body)
     struct sim_answer a = {.error = ""};
     struct json_error error;
     if (c->http.checks_before) {
-        if (status != 200 || !has_text(body, "healthy"))
+        if (!(status == 200 && has_text(body, "ok")) &&
+            !(status == 503 && has_text(body, "not ready")))
             sim_fail(c->sim, "client %u: a health check gets %.*s", c->index, BYTES_FMT(body));
         c->http.checks_before--;
         return;

@@ -4,6 +4,7 @@
 #include "server/admin/members.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/continuous.h"
+#include "server/execute/admission.h"
 #include "server/parts/directory_steps.h"
 
 enum {
@@ -154,6 +155,28 @@ static void judge_troubles(struct judge *j)
     for (uint32_t i = 0; i < v->members_count; i++)
         if (i != v->self)
             judge_troubles_of(j, &v->members[i].host_id, v->members[i].internode);
+}
+
+static void judge_admission(struct judge *j)
+{
+    static const struct {
+        const char *text, *action;
+    } items[SHORTAGES] = {
+        [SHORT_OF_MEMORY] = {"this node refuses requests, because their memory is used up",
+                             "Reduce the number of concurrent large requests, or raise "
+                             "native_transport_max_request_data_in_flight"},
+        [SHORT_OF_DESCRIPTORS] = {"this node refuses connections, because clients have all the "
+                                  "file descriptors that they may have",
+                                  "Close unused connections, or raise the node's limit of open "
+                                  "files"},
+        [SHORT_OF_CONNECTIONS] = {"this node refuses connections, because it has as many as it may "
+                                  "have",
+                                  "Close unused connections, or raise "
+                                  "native_transport_max_concurrent_connections"},
+    };
+    for (enum shortage i = 0; i < SHORTAGES; i++)
+        if (admission_is_short(j->a->node->limits.admission, i, j->a->now.mono))
+            note(j, HEALTH_WARN, ITEM_clients_refused, json_string(items[i].text), items[i].action);
 }
 
 /* It answers pings, and reads too, but late. */
@@ -659,6 +682,7 @@ json_t *health_judge(const struct admin *a, const struct snapshot *s, enum healt
         note(&j, HEALTH_WARN, ITEM_no_clients,
              json_string("this node is not accepting client connections"),
              "Run nodetool enablebinary to accept them again. A drained node must be restarted");
+    judge_admission(&j);
     judge_other_cluster(&j);
     judge_disk(&j);
     judge_audit(&j);

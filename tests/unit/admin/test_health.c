@@ -1,5 +1,6 @@
 /* What /health finds, each cause alone, with something to do about it; and metrics as Prometheus
  * reads them. */
+#include "server/execute/admission.h"
 #include "tests/unit/admin/pretended.h"
 #include "tests/wrap.h"
 
@@ -137,6 +138,17 @@ static void test_each_cause(void **state)
     is_starting = false;
     check("no_clients", "warn", "is not accepting client connections");
     control_serve(p.control, p.now, true);
+
+    static const char *const lacks[SHORTAGES] = {"memory", "file descriptors", "as many as"};
+    for (enum shortage i = 0; i < SHORTAGES; i++) {
+        struct node_admission admission = {0};
+        p.node.limits.admission = &admission;
+        admission_note(&admission, i, p.now.mono);
+        check("clients_refused", "warn", lacks[i]);
+        admission_note(&admission, i, (struct mono_us){p.now.mono.us - 10 * 1000000 - 1});
+        check(NULL, NULL, NULL);
+        p.node.limits.admission = NULL;
+    }
 
     p.process.audit_failed = 3;
     p.process.audit_left = 2;

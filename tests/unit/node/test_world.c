@@ -489,9 +489,10 @@ static void test_unfinished_input_is_bounded(void **state)
     /* A heartbeat is answered meanwhile. */
     client_send(&other, OPCODE_OPTIONS, bytes_str(""));
     assert_int_equal(client_receive(&other).e.opcode, OPCODE_SUPPORTED);
-    world_advance(&w, w.node.limits.request_timeout_us);
-    world_pump(&w);
-    assert_true(session_is_closing(c[0].session));
+    for (int i = 0; i < 6; i++)
+        world_advance(&w, 500 * 1000);
+    assert_true(session_is_over(c[0].session));
+    assert_false(session_is_closing(c[1].session)); /* it has only waited */
     for (int i = 0; i < 6; i++)
         client_close(&c[i]);
     assert_int_equal(answer_rows(&(struct answer[]){client_receive(&other)}[0]), 0);

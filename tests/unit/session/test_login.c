@@ -282,11 +282,11 @@ static void test_too_many_strangers(void **state)
         snprintf(address, sizeof address, "2001:db8:1:2:%x::1", i);
         session_open(&sessions, address, 1);
     }
-    assert_int_equal(sessions.strangers_count, 1000);
+    assert_int_equal(host.newcomers.count, 1000);
     assert_true(session_is_closing(first));
     assert_false(session_is_closing(alone));
     host.now.mono.us += 11 * 1000000;
-    sessions_tick(&sessions); // they have had their time
+    admission_tick(&host); // they have had their time
     assert_true(session_is_closing(alone));
 }
 
@@ -302,7 +302,7 @@ static void test_a_stranger_who_reads_nothing(void **state)
     assert_false(session_wants_input(s));
     assert_in_range(session_output(s).n, 60000, 70000);
     host.now.mono.us += 11 * 1000000;
-    sessions_tick(&sessions);
+    admission_tick(&host);
     assert_true(session_is_over(s));
 }
 
@@ -315,7 +315,7 @@ static void test_three_wrong_ones_that_nobody_reads(void **state)
         respond(s, "\0bob\0", 5);
     assert_true(session_is_closing(s) && !session_is_over(s));
     host.now.mono.us += 11 * 1000000;
-    sessions_tick(&sessions);
+    admission_tick(&host);
     assert_true(session_is_over(s));
 }
 
@@ -333,7 +333,7 @@ static void test_a_slow_stranger(void **state)
         assert_false(session_is_closing(s) && i < 10);
         session_receive(s, bytes_of(framed.p + i, 1));
         host.now.mono.us += 1000000;
-        sessions_tick(&sessions);
+        admission_tick(&host);
         if (i == 5) { // a wrong password gives him another ten seconds
             respond(late, "\0bob\0pw", 7);
             decide(asked(), false);

@@ -1,5 +1,5 @@
 // Who has to go when too many connections say nothing.
-#include "server/run/newcomers.h"
+#include "server/execute/newcomers.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,9 +9,11 @@
 
 enum { MAX = 10 };
 
-static struct address from(uint8_t last)
+static struct bytes from(uint8_t last)
 {
-    return (struct address){.ip = {127, 0, 0, last}, .ip_bytes = 4};
+    static uint8_t ip[4] = {127};
+    ip[3] = last;
+    return bytes_of(ip, sizeof ip);
 }
 
 static void test_a_crowd_of_one_address(void **state)
