@@ -81,6 +81,16 @@ static void put_unprocessed(struct call *c, const char *member, const char *list
 
 /* --- BatchGetItem ----------------------------------------------------------------------------- */
 
+/* The response ends early when memory is short, like a page. It always has one item. */
+static bool has_room_for(struct call *c, size_t item_bytes)
+{
+    enum { ALWAYS_BYTES = 64 << 10 };
+    const struct batch *b = c->state;
+    size_t bytes = b->read_bytes + item_bytes;
+    return b->processed_count == 0 || bytes <= ALWAYS_BYTES ||
+           (bytes <= ITEM_REQUEST_BYTES_MAX && execute_has_room(c->host, item_bytes));
+}
+
 static err_t take_read(struct call *c, const struct request *r, const struct request_result *answer)
 {
     struct batch *b = c->state;
@@ -91,7 +101,7 @@ static err_t take_read(struct call *c, const struct request *r, const struct req
         return take_failure(c, r);
     struct stored_item item =
         answer->rows_count ? stored_item_read(&rows) : (struct stored_item){0};
-    if (b->processed_count && b->read_bytes + item.text.n > ITEM_REQUEST_BYTES_MAX)
+    if (!has_room_for(c, item.text.n))
         return OK;
     struct buf text = buf_in(&c->arena);
     if (item.text.n)
