@@ -268,6 +268,13 @@ struct item_value item_index_project(const struct item_table *t, const struct it
 
 /* --- The table -------------------------------------------------------------------------------- */
 
+int64_t item_table_time_us(const struct json *j, const char *name, int64_t absent_us)
+{
+    static const int64_t ms_max = 9999999999999;
+    int64_t ms = json_get_integer(j, name, -1);
+    return ms >= 0 && ms <= ms_max ? ms * 1000 : absent_us;
+}
+
 err_t item_table_read(const struct json *j, struct bytes cql_name, struct arena *a,
                       struct item_table *out, struct fail *fail)
 {
@@ -287,6 +294,7 @@ err_t item_table_read(const struct json *j, struct bytes cql_name, struct arena 
                                .keys = {r.keys, 1},
                                .indexes = r.indexes,
                                .revision = json_get_integer(j, "Revision", 0),
+                               .stream_begins_us = item_table_time_us(j, "StreamBeginsMs", 0),
                                .ttl_attribute = json_get_text(j, "TimeToLiveAttribute")};
     if (!bytes_equal(item_table_cql_name(out->name, a), cql_name))
         out->name = cql_name;

@@ -31,6 +31,7 @@ struct item_table {
     /* Each change raises it by one, so that a change of an outdated definition is refused. */
     int64_t revision;
     struct bytes stream_view_type; /* null: no stream is enabled */
+    int64_t stream_begins_us;      /* no write to the latest stream has an earlier time */
     struct bytes ttl_attribute;    /* null: TTL is disabled */
 };
 
@@ -41,6 +42,9 @@ err_t item_table_read(const struct json *j, struct bytes cql_name, struct arena 
 /* The same from its text. */
 err_t item_table_parse(struct bytes text, struct bytes cql_name, struct arena *a,
                        struct item_table *out, struct fail *fail) MUST_USE;
+
+/* Returns a member of a definition that has milliseconds, or absent_us if it is not a valid time. */
+int64_t item_table_time_us(const struct json *j, const char *name, int64_t absent_us);
 
 /* Returns the CQL name of a table. A name that CQL cannot hold, or that could be that of another
  * kind of table, is shortened and given a hash. */

@@ -26,6 +26,12 @@ static inline bool items_have_stream(const struct table *t)
     return t->items && t->items->stream_view_type.n;
 }
 
+static inline bool items_have_stream_in(const struct schema *s, const struct uuid *table_id)
+{
+    const struct table *t = s->marks & SCHEMA_HAS_ITEMS ? schema_table_by_id(s, table_id) : NULL;
+    return t && items_have_stream(t);
+}
+
 /* The regular columns, in the order of their names. */
 static inline const struct column *items_text_column(const struct table *t)
 {

@@ -1,9 +1,11 @@
 /* GetRecords: merges the partitions of a change log that overlap a stream shard (streams.h).
  *
- * It reads one *window* of time within one generation of the log, one partition after the other,
- * and keeps the earliest records. When it has more than one response takes, it ends the window
- * earlier, so the remaining partitions cost little however long the backlog is. No window reaches
- * into the last dynamodb_stream_delay, in which writes may still be under way. */
+ * It first *peeks* for any row behind the iterator, which is all that a poll of an idle stream costs.
+ * If there is one, it seals the stream, and so learns up to which time that is complete
+ * (server/execute/seal.h). It then reads one *window* of time within one generation of the log, one
+ * partition after the other, and keeps the earliest records. When it has more than one response
+ * takes, it ends the window earlier, so the remaining partitions cost little however long the
+ * backlog is. */
 #include "server/dynamodb/streams.h"
 
 #include "cql/base/md5.h"
@@ -16,9 +18,9 @@
 #include <stdlib.h>
 
 enum { RECORDS_MAX = 1000, PAGE_ROWS = 2 * RECORDS_MAX + 2, PARTITIONS_PER_READ = 256 };
-/* A stream shard is the tokens with the same highest bits. */
-enum { SHARD_SHIFT = 60 };
-_Static_assert(STREAM_SHARDS == 1 << (64 - SHARD_SHIFT), "the shards must cover the ring");
+/* The iterator of an idle stream is moved on after so long, or it would fall behind the oldest
+ * records. A seal reaches so far beyond a row that is ahead of the clock. */
+enum { IDLE_US = 600 * 1000 * 1000, BEYOND_US = 1000 };
 
 /* A row of the log. */
 struct log_row {
@@ -36,7 +38,10 @@ struct record {
 struct reader {
     struct shard_iterator iterator;
     size_t limit;
-    struct buf text; /* of the SELECT */
+    struct buf text;   /* of the SELECT */
+    int64_t peeked_us; /* the time of the row that the peek has found, or 0 */
+    struct seal seal;
+    bool is_closed; /* the stream has ended, and no record is left */
     /* The window is from iterator.next on, and before `end`. */
     struct stream_position end;
     struct buf partitions; /* their ids */
@@ -52,7 +57,7 @@ struct reader {
 
 static uint32_t shard_of_token(struct token t)
 {
-    return (uint32_t)(((uint64_t)t.value ^ 1ull << 63) >> SHARD_SHIFT);
+    return (uint32_t)(((uint64_t)t.value ^ 1ull << 63) >> STREAM_SHARD_SHIFT);
 }
 
 /* --- Records ---------------------------------------------------------------------------------- */
@@ -128,13 +133,25 @@ static int compare_records(const void *a, const void *b)
                                    ((const struct record *)b)->position);
 }
 
-/* Sorts the records, and ends the window before the first one that the response has no room for. */
+/* Returns how many records there are. A record may have been found in several generations. */
+static size_t sort_records(struct reader *x)
+{
+    struct record *all = (void *)x->records.p;
+    size_t count = x->records.n / sizeof *all, kept = 0;
+    if (count > 1)
+        qsort(all, count, sizeof *all, compare_records);
+    for (size_t i = 0; i < count; i++)
+        if (kept == 0 || compare_records(&all[kept - 1], &all[i]) != 0)
+            all[kept++] = all[i];
+    x->records.n = kept * sizeof *all;
+    return kept;
+}
+
+/* Ends the window before the first record that the response has no room for. */
 static void trim(struct reader *x)
 {
     struct record *all = (void *)x->records.p;
-    size_t count = x->records.n / sizeof *all, kept = 0, bytes = 0;
-    if (count > 1)
-        qsort(all, count, sizeof *all, compare_records);
+    size_t count = sort_records(x), kept = 0, bytes = 0;
     for (; kept < count && kept < x->limit; kept++) {
         bytes += all[kept].json.n;
         if (kept > 0 && bytes > ITEM_PAGE_BYTES_MAX)
@@ -196,6 +213,29 @@ static err_t take_row(struct call *c, struct log_row row)
     return add_record(c, &row, old);
 }
 
+static void note_page(struct call *c, const struct request_result *answer)
+{
+    struct reader *x = c->state;
+    x->paging_state = arena_dup(&c->arena, answer->paging_state);
+    if (bytes_is_null(x->paging_state))
+        x->partitions_read += PARTITIONS_PER_READ;
+}
+
+static err_t take_peek(struct call *c, const struct request *r, const struct request_result *answer)
+{
+    struct reader *x = c->state;
+    struct cur rows = cur_of(answer->rows);
+    struct log_row row;
+    if (answer->kind == ANSWER_ERROR)
+        return call_fail_as(c, r);
+    note_page(c, answer);
+    if (answer->rows_count == 0)
+        return OK;
+    TRY(read_row(&rows, x->iterator.stream.table->ck_count, &row));
+    x->peeked_us = row.position.us;
+    return OK;
+}
+
 static err_t take_page(struct call *c, const struct request *r, const struct request_result *answer)
 {
     struct reader *x = c->state;
@@ -208,9 +248,7 @@ static err_t take_page(struct call *c, const struct request *r, const struct req
         TRY(take_row(c, row));
     }
     trim(x);
-    x->paging_state = arena_dup(&c->arena, answer->paging_state);
-    if (bytes_is_null(x->paging_state))
-        x->partitions_read += PARTITIONS_PER_READ;
+    note_page(c, answer);
     return OK;
 }
 
@@ -234,7 +272,7 @@ static err_t respond(struct call *c)
         buf_put_bytes(&c->out, ((const struct record *)(void *)(x->records.p + at))->json);
     }
     buf_u8(&c->out, ']');
-    if (x->iterator.next.us < x->iterator.stream.ends_us) {
+    if (!x->is_closed) {
         put_name(&c->out, "NextShardIterator");
         json_put_string(&c->out, shard_iterator_text(c, &x->iterator));
     }
@@ -242,16 +280,16 @@ static err_t respond(struct call *c)
     return OK;
 }
 
-static err_t begin_window(struct call *c);
+static bool has_read_all(const struct reader *x)
+{
+    return x->partitions_read >= x->partitions.n / STREAM_ID_BYTES;
+}
 
-static err_t read_page(struct call *c)
+/* Asks for the next rows of the window. */
+static err_t select_page(struct call *c, int32_t rows)
 {
     struct reader *x = c->state;
     size_t count = x->partitions.n / STREAM_ID_BYTES;
-    if (x->partitions_read >= count) {
-        x->iterator.next = x->end;
-        return x->records.n ? respond(c) : begin_window(c);
-    }
     struct statement *statement;
     if (schema_table_by_id(c->host->schema, &x->iterator.stream.table->id) == NULL)
         return call_fail(c, API_NOT_FOUND, "Requested resource not found");
@@ -268,21 +306,17 @@ static err_t read_page(struct call *c)
     p.values = (struct bytes[]){buf_bytes(&ids), time_bound(x->iterator.next.us, 0x80, &r->arena),
                                 time_bound(last_us, 0x7f, &r->arena)};
     p.values_count = 3;
-    p.page_size = PAGE_ROWS;
+    p.page_size = rows;
     p.paging_state = x->paging_state;
     r->page_bytes = ITEM_PAGE_BYTES_MAX;
-    c->then = read_page;
     call_select(r, statement, &p);
     return OK;
 }
 
-static void find_partitions(struct reader *x, const struct stream_generation *g)
+static void add_partitions(struct reader *x, const struct stream_generation *g)
 {
-    uint64_t first = (uint64_t)x->iterator.shard << SHARD_SHIFT ^ 1ull << 63;
-    struct token last = {(int64_t)(first + (1ull << SHARD_SHIFT) - 1)};
-    uint32_t from = token_search(g->ends, g->ranges_count, (struct token){(int64_t)first}),
-             to = token_search(g->ends, g->ranges_count, last);
-    x->partitions.n = x->partitions_read = 0;
+    uint32_t from = token_search(g->ends, g->ranges_count, stream_shard_first(x->iterator.shard)),
+             to = token_search(g->ends, g->ranges_count, stream_shard_last(x->iterator.shard));
     /* The tokens behind the last range belong to the first one. */
     for (uint32_t i = from; i <= to && i - from < g->ranges_count; i++)
         for (uint32_t shard = 0; shard < g->shards; shard++)
@@ -290,30 +324,103 @@ static void find_partitions(struct reader *x, const struct stream_generation *g)
                          buf_extend(&x->partitions, STREAM_ID_BYTES));
 }
 
-/* Returns the time before which the stream is complete. */
-static int64_t settled_us(const struct call *c, const struct table_stream *s)
-{
-    int64_t delay_us = stream_delay_us(c->host->limits);
-    return s->ends_us < c->began.us - delay_us ? s->ends_us : c->began.us - delay_us;
-}
-
-static err_t begin_window(struct call *c)
+/* Makes the window reach up to that time, or to the end of its generation. Returns false if it is
+ * empty. */
+static bool open_window(struct call *c, int64_t until_us, int64_t scattered_us)
 {
     struct reader *x = c->state;
     const struct streams *all = c->host->coord.view->streams;
     struct stream_position *next = &x->iterator.next;
+    x->partitions.n = x->partitions_read = 0;
+    x->paging_state = BYTES_NULL;
     if (all == NULL)
-        return respond(c);
+        return false;
     if (next->us < all->generations[0].begins_ms * 1000)
         *next = (struct stream_position){.us = all->generations[0].begins_ms * 1000};
     const struct stream_generation *g = streams_at(all, next->us);
-    x->end = (struct stream_position){.us = settled_us(c, &x->iterator.stream)};
+    x->end = (struct stream_position){.us = until_us};
     if (g + 1 < all->generations + all->count && g[1].begins_ms * 1000 < x->end.us)
         x->end.us = g[1].begins_ms * 1000;
     if (next->us >= x->end.us)
+        return false;
+    for (const struct stream_generation *h = next->us < scattered_us ? all->generations : g; h <= g;
+         h++)
+        add_partitions(x, h);
+    return true;
+}
+
+/* --- Steps ------------------------------------------------------------------------------------ */
+
+static err_t begin_peek(struct call *c);
+static err_t read_window(struct call *c);
+
+static err_t read_page(struct call *c)
+{
+    struct reader *x = c->state;
+    if (!has_read_all(x)) {
+        c->take = take_page;
+        c->then = read_page;
+        return select_page(c, PAGE_ROWS);
+    }
+    x->iterator.next = x->end;
+    if (x->records.n)
         return respond(c);
-    find_partitions(x, g);
-    return read_page(c);
+    return x->end.us < x->iterator.stream.ends_us ? read_window(c) : begin_peek(c);
+}
+
+static err_t read_window(struct call *c)
+{
+    struct reader *x = c->state;
+    int64_t until_us = x->seal.complete_us, delay_us = c->host->limits->stream_delay_us;
+    if (delay_us && until_us > c->began.us - delay_us)
+        until_us = c->began.us - delay_us;
+    return open_window(c, until_us, x->seal.scattered_us) ? read_page(c) : respond(c);
+}
+
+static err_t take_seal(struct call *c, const struct request *r, const struct request_result *answer)
+{
+    return stream_seal_take(c, r, answer, &((struct reader *)c->state)->seal);
+}
+
+/* The clock says only which time to ask for. */
+static err_t seal(struct call *c)
+{
+    struct reader *x = c->state;
+    int64_t now_us = c->host->now.wall.us, row_us = x->peeked_us + BEYOND_US;
+    if (!stream_can_seal(c, &x->iterator.stream))
+        return respond(c);
+    c->take = take_seal;
+    c->then = read_window;
+    stream_seal(c, &x->iterator, x->peeked_us >= now_us ? row_us : now_us);
+    return OK;
+}
+
+static err_t peek(struct call *c)
+{
+    struct reader *x = c->state;
+    int64_t now_us = c->host->now.wall.us, next_us = x->iterator.next.us,
+            ends_us = x->iterator.stream.ends_us;
+    if (x->peeked_us == 0 && !has_read_all(x)) {
+        c->take = take_peek;
+        c->then = peek;
+        return select_page(c, 1);
+    }
+    /* The last writes of a stream may have times after its end, even in the next generation. */
+    x->is_closed =
+        x->peeked_us == 0 && next_us >= ends_us && x->end.us - ends_us > NODES_APART_S * 1000000;
+    bool is_idle = x->peeked_us == 0 && x->end.us > now_us && ends_us == INT64_MAX &&
+                   next_us > now_us - IDLE_US;
+    return x->is_closed || is_idle ? respond(c) : seal(c);
+}
+
+static err_t begin_peek(struct call *c)
+{
+    struct reader *x = c->state;
+    struct stream_position next = x->iterator.next;
+    x->peeked_us = 0;
+    if (next.rest && next.us < c->host->now.wall.us) /* it is in the middle of a backlog */
+        return seal(c);
+    return open_window(c, STREAM_US_MAX, 0) ? peek(c) : respond(c);
 }
 
 err_t serve_get_records(struct call *c)
@@ -342,6 +449,5 @@ err_t serve_get_records(struct call *c)
                "FROM " DYNAMODB_KEYSPACE ".\"%.*s" CDC_LOG_SUFFIX "\" WHERE \"cdc$stream_id\" IN ? "
                "AND \"cdc$time\" >= ? AND \"cdc$time\" <= ?",
                t->ck_count ? "sk, " : "", BYTES_FMT(t->name));
-    c->take = take_page;
-    return begin_window(c);
+    return begin_peek(c);
 }

@@ -4,9 +4,9 @@
 #include "cql/base/order.h"
 #include "cql/schema/cdc.h"
 #include "cql/types/calendar.h"
+#include "cql/types/number.h"
 
 enum { US_DIGITS = 16, REST_DIGITS = 19, ROW_DIGITS = 5, LIST_LIMIT = 100 };
-static const int64_t time_ms_max = 9999999999999;
 
 /* --- Positions -------------------------------------------------------------------------------- */
 
@@ -44,12 +44,6 @@ static bool take_position(struct cur *c, struct stream_position *out)
 
 /* --- Streams ---------------------------------------------------------------------------------- */
 
-static int64_t time_of(const struct json *definition, const char *name, int64_t absent_us)
-{
-    int64_t ms = json_get_integer(definition, name, -1);
-    return ms >= 0 && ms <= time_ms_max ? ms * 1000 : absent_us;
-}
-
 /* Returns false if the table has never had a stream, or its log was dropped. */
 static bool stream_of(const struct call *c, const struct table *t, struct table_stream *out)
 {
@@ -58,8 +52,8 @@ static bool stream_of(const struct call *c, const struct table *t, struct table_
         .table = t,
         .label = json_get_text(definition, "LatestStreamLabel"),
         .view_type = json_get_text(json_get(definition, "StreamSpecification"), "StreamViewType"),
-        .begins_us = time_of(definition, "StreamBeginsMs", 0),
-        .ends_us = time_of(definition, "StreamEndsMs", INT64_MAX)};
+        .begins_us = t->items->stream_begins_us,
+        .ends_us = item_table_time_us(definition, "StreamEndsMs", INT64_MAX)};
     return out->label.n && out->view_type.n && cdc_log_of(c->schema, t);
 }
 
@@ -148,7 +142,8 @@ static const struct json *shard_description(struct call *c, const struct table_s
               stream_position_text((struct stream_position){.us = s->begins_us}, a));
     if (s->ends_us != INT64_MAX)
         set_bytes(c, range, "EndingSequenceNumber",
-                  stream_position_text((struct stream_position){.us = s->ends_us}, a));
+                  stream_position_text(
+                      (struct stream_position){.us = s->ends_us + NODES_APART_S * 1000000}, a));
     set_bytes(c, shard, "ShardId", id);
     json_set(a, shard, "SequenceNumberRange", range);
     return shard;
@@ -184,6 +179,30 @@ err_t serve_describe_stream(struct call *c)
     return call_respond_with(c, "StreamDescription", out);
 }
 
+/* --- Seals ------------------------------------------------------------------------------------ */
+
+bool stream_can_seal(const struct call *c, const struct table_stream *s)
+{
+    const struct table *t = schema_table_by_id(c->host->schema, &s->table->id);
+    return view_seals(c->host->coord.view) &&
+           (t == NULL || t->items->revision == s->table->items->revision);
+}
+
+void stream_seal(struct call *c, const struct shard_iterator *it, int64_t until_us)
+{
+    execute_seal(call_request(c, 0),
+                 &(struct seal_request){stream_shard_first(it->shard), stream_shard_last(it->shard),
+                                        it->stream.table->id, until_us});
+}
+
+err_t stream_seal_take(struct call *c, const struct request *r, const struct request_result *answer,
+                       struct seal *out)
+{
+    if (answer->kind == ANSWER_ERROR && r->fail.err == ERR_INVALID)
+        return call_fail(c, API_NOT_FOUND, "Requested resource not found");
+    return answer->kind == ANSWER_ERROR ? call_fail_as(c, r) : seal_get(answer->rows, out);
+}
+
 /* --- Iterators -------------------------------------------------------------------------------- */
 
 struct bytes shard_iterator_text(struct call *c, const struct shard_iterator *it)
@@ -192,6 +211,15 @@ struct bytes shard_iterator_text(struct call *c, const struct shard_iterator *it
                  position = stream_position_text(it->next, &c->arena);
     return arena_printf(&c->arena, "%.*s|%02u|%.*s", BYTES_FMT(arn), it->shard,
                         BYTES_FMT(position));
+}
+
+/* By a wrong clock, records would seem to have expired. */
+static err_t check_clock(struct call *c)
+{
+    return !c->host->coord.view->changes.time_is_unsure
+               ? OK
+               : call_fail(c, API_UNAVAILABLE,
+                           "This node reads no stream until a majority agrees with its clock");
 }
 
 static err_t check_kept(struct call *c, const struct shard_iterator *it)
@@ -213,21 +241,40 @@ err_t shard_iterator_read(struct call *c, struct bytes text, struct shard_iterat
     if (cur_u8(&tail) != '|' || !take_position(&tail, &out->next) || out->shard >= STREAM_SHARDS)
         return call_invalid(c, "Invalid ShardIterator");
     TRY(find_stream(c, arn, &out->stream));
+    TRY(check_clock(c));
     return check_kept(c, out);
+}
+
+static err_t read_timestamp(struct call *c, const struct json *given, struct shard_iterator *it)
+{
+    double seconds;
+    if (!java_parse_double(given->text, &seconds) ||
+        seconds > (double)(wall_s(c->host->now.wall) + 1))
+        return call_invalid(c, "Timestamp must not be in the future");
+    it->next.us = seconds * 1e6 > (double)stream_oldest_us(c, &it->stream)
+                      ? (int64_t)(seconds * 1e3) * 1000
+                      : 0;
+    return OK;
 }
 
 static err_t read_start(struct call *c, struct shard_iterator *it)
 {
     struct bytes type = json_get_text(c->parameters, "ShardIteratorType"),
                  number = json_get_text(c->parameters, "SequenceNumber");
+    const struct json *timestamp = json_get(c->parameters, "Timestamp");
     bool is_after = bytes_equal_str(type, "AFTER_SEQUENCE_NUMBER"),
          has_number = is_after || bytes_equal_str(type, "AT_SEQUENCE_NUMBER");
+    if (bytes_equal_str(type, "AT_TIMESTAMP") != (timestamp != NULL))
+        return call_invalid(
+            c, "Must specify Timestamp if and only if ShardIteratorType is AT_TIMESTAMP");
     if (has_number == bytes_is_null(number))
         return call_invalid(c,
                             "Must either specify (1) AT_SEQUENCE_NUMBER or AFTER_SEQUENCE_NUMBER "
                             "and SequenceNumber or (2) TRIM_HORIZON or LATEST and no "
                             "SequenceNumber. Request specified %.*s and %s SequenceNumber.",
                             BYTES_FMT(type), has_number ? "no" : "also a");
+    if (timestamp)
+        return read_timestamp(c, timestamp, it);
     if (!has_number) {
         it->next.us = bytes_equal_str(type, "LATEST") ? c->host->now.wall.us : 0;
         return OK;
@@ -239,16 +286,40 @@ static err_t read_start(struct call *c, struct shard_iterator *it)
     return check_kept(c, it);
 }
 
+static err_t respond_with_iterator(struct call *c)
+{
+    return call_respond_with(c, "ShardIterator",
+                             json_of_text(&c->arena, shard_iterator_text(c, c->state)));
+}
+
+static err_t take_latest(struct call *c, const struct request *r,
+                         const struct request_result *answer)
+{
+    struct seal seal;
+    TRY(stream_seal_take(c, r, answer, &seal));
+    if (seal.sealed_us == 0)
+        return call_fail(c, API_UNAVAILABLE, "The stream or its replicas have just changed");
+    ((struct shard_iterator *)c->state)->next.us = seal.sealed_us;
+    return OK;
+}
+
 err_t serve_get_shard_iterator(struct call *c)
 {
-    struct shard_iterator it = {0};
+    struct shard_iterator *it = c->state = arena_new(&c->arena, struct shard_iterator);
     struct bytes id = json_get_text(c->parameters, "ShardId");
-    TRY(find_stream(c, json_get_text(c->parameters, "StreamArn"), &it.stream));
-    while (it.shard < STREAM_SHARDS && !bytes_equal(id, shard_id(c, &it.stream, it.shard)))
-        it.shard++;
-    if (it.shard == STREAM_SHARDS)
+    TRY(find_stream(c, json_get_text(c->parameters, "StreamArn"), &it->stream));
+    while (it->shard < STREAM_SHARDS && !bytes_equal(id, shard_id(c, &it->stream, it->shard)))
+        it->shard++;
+    if (it->shard == STREAM_SHARDS)
         return call_fail(c, API_NOT_FOUND, "Requested resource not found: Shard does not exist");
-    TRY(read_start(c, &it));
-    return call_respond_with(c, "ShardIterator",
-                             json_of_text(&c->arena, shard_iterator_text(c, &it)));
+    TRY(check_clock(c));
+    TRY(read_start(c, it));
+    c->then = respond_with_iterator;
+    /* A later write must get a later time, whatever the clock of its node says. */
+    if (bytes_equal_str(json_get_text(c->parameters, "ShardIteratorType"), "LATEST") &&
+        stream_can_seal(c, &it->stream)) {
+        c->take = take_latest;
+        stream_seal(c, it, it->next.us);
+    }
+    return OK;
 }

@@ -7,8 +7,23 @@
 #define SERVER_DYNAMODB_STREAMS_H
 
 #include "server/dynamodb/call.h"
+#include "server/execute/seal.h"
 
 enum { STREAM_SHARDS = 16, STREAM_RETENTION_S = 24 * 3600 };
+/* The last time that a position can have. */
+#define STREAM_US_MAX INT64_C(9999999999999999)
+
+/* A stream shard is the tokens with the same highest bits. */
+enum { STREAM_SHARD_SHIFT = 60 };
+_Static_assert(STREAM_SHARDS == 1 << (64 - STREAM_SHARD_SHIFT), "the shards must cover the ring");
+static inline struct token stream_shard_first(uint32_t shard)
+{
+    return (struct token){(int64_t)((uint64_t)shard << STREAM_SHARD_SHIFT ^ 1ull << 63)};
+}
+static inline struct token stream_shard_last(uint32_t shard)
+{
+    return (struct token){stream_shard_first(shard).value + ((1ll << STREAM_SHARD_SHIFT) - 1)};
+}
 
 /* A place in a stream, which clients see as a sequence number. That of a record is the timestamp,
  * the rest of cdc$time and the cdc$batch_seq_no of its row in the log. */
@@ -25,8 +40,8 @@ struct bytes stream_position_text(struct stream_position p, struct arena *a);
 struct table_stream {
     const struct table *table;
     struct bytes label, view_type;
-    /* It has the changes from begins_us on, and before ends_us. That is INT64_MAX while it is
-     * enabled. */
+    /* It has the changes from begins_us on. It was disabled at ends_us, which is INT64_MAX while it
+     * is enabled. Its last changes may have later times. */
     int64_t begins_us, ends_us;
 };
 
@@ -37,10 +52,18 @@ struct shard_iterator {
     struct stream_position next;
 };
 struct bytes shard_iterator_text(struct call *c, const struct shard_iterator *it);
-/* Reads an iterator. Fails if its stream is gone, or its next record has expired. */
+/* Reads an iterator. Fails if its stream is gone, its next record has expired, or this node cannot
+ * tell that because it is not sure of the time. */
 err_t shard_iterator_read(struct call *c, struct bytes text, struct shard_iterator *out) MUST_USE;
 
 /* Returns the time of the oldest change that the stream still has. */
 int64_t stream_oldest_us(const struct call *c, const struct table_stream *s);
+
+/* False while a node of an older version is up, or if the table has changed during the call. */
+bool stream_can_seal(const struct call *c, const struct table_stream *s);
+/* Starts the request that seals the iterator's shard. Its answer is for stream_seal_take(). */
+void stream_seal(struct call *c, const struct shard_iterator *it, int64_t until_us);
+err_t stream_seal_take(struct call *c, const struct request *r, const struct request_result *answer,
+                       struct seal *out) MUST_USE;
 
 #endif

@@ -250,14 +250,10 @@ static err_t take_reads(struct call *c, const struct request *r,
                         const struct request_result *answer)
 {
     struct transaction *x = c->state;
-    size_t bytes = 0;
     TRY(read_results(c, r, answer));
     buf_put_str(&c->out, "{\"Responses\":[");
     for (size_t i = 0; i < x->count; i++) {
         const struct item_result *result = &x->results[i];
-        bytes += result->old_size;
-        if (bytes > ITEM_TRANSACTION_BYTES_MAX)
-            return call_invalid(c, "Transaction response cannot be larger than 4 MB");
         put_separator(&c->out);
         buf_u8(&c->out, '{');
         if (result->returned.n) {

@@ -56,6 +56,8 @@ struct message_cas {
     size_t statements_count;
     /* Of a read: 0, or the second that is to be recorded for the partition at least. */
     int64_t wanted_s;
+    /* Of a read: a voter wants its pins closed (server/paxos/pins.h), which takes a decision. */
+    bool closes;
     uint64_t taken_epoch; /* of the view in which the shard that judges it has taken it */
     /* Reply. */
     struct cas_verdict verdict;
@@ -72,8 +74,8 @@ static inline struct cas_moment cas_moment_of(struct execute_host *h, int64_t ti
                                               struct arena *a)
 {
     time_s = time_s ? time_s : wall_s(h->now.wall);
-    return (struct cas_moment){h->now, &h->random, &h->timeuuid,  &h->logs,
-                               a,      time_s,     CAS_ROWS_WHOLE};
+    return (struct cas_moment){h->now, &h->random, &h->timeuuid,   &h->logs,
+                               a,      time_s,     CAS_ROWS_WHOLE, 0};
 }
 
 /* --- Expiry ----------------------------------------------------------------------------------- */

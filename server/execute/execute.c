@@ -243,6 +243,7 @@ void execute_take_reply(struct request *r, struct message *m)
             execute_change_reply(r, m);
         return;
     case REQUEST_IMPORT: execute_import_reply(r, m); return;
+    case REQUEST_SEAL: execute_seal_reply(r, m); return;
     case REQUEST_LOGIN: login_reply(r, m); return;
     case REQUEST_TRACE: trace_reply(r, m); return;
     }
@@ -271,6 +272,8 @@ static void time_out(struct request *r)
         execute_write_timeout(r);
     } else if (r->kind == REQUEST_CAS) {
         execute_cas_timeout(r);
+    } else if (r->kind == REQUEST_SEAL) {
+        execute_seal_timeout(r);
     } else {
         request_fail(r, fail_set(&r->fail, ERR_SERVER, "Operation timed out"));
     }

@@ -53,11 +53,6 @@ struct request_limits {
     struct batch_limits batches;
     struct function_limits functions;
 };
-/* Returns how far the readers of DynamoDB streams stay behind. */
-static inline int64_t stream_delay_us(const struct request_limits *l)
-{
-    return l->stream_delay_us > l->write_timeout_us ? l->stream_delay_us : l->write_timeout_us;
-}
 
 enum { SPARE_ROWS = 4, SPARE_ROWS_BYTES_MAX = 128 * 1024 };
 
@@ -133,7 +128,6 @@ struct execute_host {
     struct cidr_stats *cidr_stats; /* see cidr_filter.h; NULL until a login has been checked */
     struct {
         uint64_t requests, errors, overloaded, timeouts, logins_refused;
-        uint64_t late_stream_writes;
         uint64_t held; /* times that a caller had to wait for memory */
         uint64_t prepared_executed, regular_executed, prepared_evicted;
         /* How many partitions logged batches changed, and unlogged ones. */

@@ -229,6 +229,11 @@ void execute_cas_timeout(struct request *r);
 /* Frees what it holds. */
 void execute_cas_end(struct request *r);
 
+/* execute_seal.c */
+void execute_seal_reply(struct request *r, struct message *m);
+void execute_seal_timeout(struct request *r);
+void execute_seal_end(struct request *r);
+
 /* execute_counter.c */
 /* Notes that r, whose consistency is known, changes counters by s or, of a batch, by s too. Returns
  * ERR_INVALID for levels at which that cannot be. */

@@ -142,6 +142,8 @@ void request_done(struct request *r)
         coord_write_end(&r->write);
     if (r->cas)
         execute_cas_end(r);
+    if (r->sealing)
+        execute_seal_end(r);
     if (r->statement)
         statement_unref(r->statement);
     for (struct kept_statement *k = r->kept; k; k = k->next)
@@ -193,7 +195,7 @@ bool request_answer(struct request *r, const struct request_result *result)
         measure(r);
     if (r->report)
         report_answer(r);
-    if (__builtin_expect(r->host->audit != NULL, 0))
+    if (__builtin_expect(r->host->audit != NULL, 0) && r->kind != REQUEST_SEAL)
         audit_request(r, result->kind == ANSWER_ERROR);
     if (__builtin_expect(r->logged != NULL, 0) && result->kind != ANSWER_ERROR)
         query_log_succeeded(r);
@@ -223,9 +225,8 @@ void request_fail(struct request *r, err_t err)
         return;
     r->host->counters.errors++;
     r->host->counters.logins_refused += err == ERR_BAD_CREDENTIALS;
-    if (r->measured == COORDINATED)
-        return;
-    metrics_count_failure(&r->host->coord.metrics, r->measured, r->consistency, err);
-    if (err == ERR_UNAVAILABLE)
+    if (r->measured != COORDINATED)
+        metrics_count_failure(&r->host->coord.metrics, r->measured, r->consistency, err);
+    if (err == ERR_UNAVAILABLE && (r->measured != COORDINATED || r->sealing))
         note_unavailable(r);
 }

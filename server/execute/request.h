@@ -17,6 +17,7 @@ enum request_kind {
     REQUEST_CHANGE,
     REQUEST_LOGIN,
     REQUEST_IMPORT,
+    REQUEST_SEAL,
     REQUEST_TRACE /* the executor's own: writes rows of a trace, answers nobody */
 };
 
@@ -84,6 +85,7 @@ struct request {
     bool is_looking;         /* cas is out on behalf of the read that is under way */
     bool is_paused;          /* its read was refused, and `fail` is told at the deadline */
     bool counts;             /* the mutations are updates of counters */
+    struct sealing *sealing; /* of REQUEST_SEAL */
     /* PREPARE, schema changes */
     struct preparation *prepare;
     struct message_change *change;
@@ -154,6 +156,9 @@ void execute_own(struct request *r, struct statement *s, const struct query_para
 struct item_step;
 void execute_items(struct request *r, struct item_step *steps, size_t count,
                    struct request_loan *loan);
+/* Seals a stream (seal.h). The rows of the answer are one seal_put(). Its times are 0 if this node's view was outdated. */
+struct seal_request;
+void execute_seal(struct request *r, const struct seal_request *request);
 /* True if the caller's role has the permissions for a statement of own_statement(). */
 bool execute_is_permitted(const struct caller *x, const struct statement *s, struct arena *a);
 /* Writes a piece of one of Cassandra's SSTables (cql/sstable/piece.h) to a table. */

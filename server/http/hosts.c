@@ -70,7 +70,8 @@ bool http_check_hosts(struct http_connection *c, const struct http_hosts *hosts)
     if (!c->secured && m->seen[HEADER_HOST] &&
         !is_own_host(hosts, http_value(m, HEADER_HOST), hosts->is_forwarded && !has_origin))
         return http_refuse_head(
-            c, 403, "the Host header does not name this node; the option admin_hosts can add names");
+            c, 403,
+            "the Host header does not name this node; the option admin_hosts can add names");
     return !has_origin || is_own_origin(c) ||
            http_refuse_head(c, 403, "cross-origin requests are refused");
 }

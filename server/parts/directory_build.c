@@ -8,8 +8,8 @@
 
 #include "cql/base/backoff.h"
 #include "cql/data/pointers.h"
+#include "server/coord/ring_walk.h"
 #include "server/parts/own_request.h"
-#include "server/parts/ring_walk.h"
 #include "server/shard/admin_metrics.h"
 
 #include <stdlib.h>

@@ -10,9 +10,9 @@
 #include "cql/schema/items.h"
 #include "cql/types/json_tree.h"
 #include "cql/types/number.h"
+#include "server/coord/ring_walk.h"
 #include "server/execute/request.h"
 #include "server/parts/own_request.h"
-#include "server/parts/ring_walk.h"
 
 #include <stdlib.h>
 

@@ -5,8 +5,8 @@
 
 /* What messages have besides. */
 enum { REST_BYTES = 160 };
-enum { IS_RECENT = 0x10, IS_FOR_READ = 0x20, HAS_CLAIM = 0x40, IS_JOINT = 0x80 };
-enum { IS_REFUSED = 1, IS_CLAIMED = 2, IS_WITNESSED = 4 };
+enum { WANTS_PIN = 0x08, IS_RECENT = 0x10, IS_FOR_READ = 0x20, HAS_CLAIM = 0x40, IS_JOINT = 0x80 };
+enum { IS_REFUSED = 1, IS_CLAIMED = 2, IS_WITNESSED = 4, IS_PINNED = 8, HAS_OLDER_PINS = 16 };
 
 static void put_lstr_of(struct buf *out, const struct proposal *p)
 {
@@ -30,9 +30,9 @@ void ask_put(struct buf *out, const struct ask *a)
     buf_reserve(out, REST_BYTES + a->key.n + a->command.n + proposal_bytes(&a->proposal) +
                          proposal_bytes(&a->base));
     buf_be64(out, (uint64_t)a->token.value);
-    buf_u8(out,
-           (uint8_t)(a->what | (a->is_recent ? IS_RECENT : 0) | (a->is_for_read ? IS_FOR_READ : 0) |
-                     (a->claim.who ? HAS_CLAIM : 0) | (a->is_joint ? IS_JOINT : 0)));
+    buf_u8(out, (uint8_t)(a->what | (a->is_recent ? IS_RECENT : 0) |
+                          (a->is_for_read ? IS_FOR_READ : 0) | (a->claim.who ? HAS_CLAIM : 0) |
+                          (a->is_joint ? IS_JOINT : 0) | (a->wants_pin ? WANTS_PIN : 0)));
     buf_put(out, a->table_id.b, sizeof a->table_id.b);
     buf_varint(out, a->incarnation);
     buf_lstr(out, a->key);
@@ -47,7 +47,7 @@ void ask_put(struct buf *out, const struct ask *a)
         ballot_encode(out, a->about);
         buf_varint(out, a->rows_bytes_max);
     }
-    if (a->what == ROUND_PREPARE ||
+    if (a->what == ROUND_PREPARE || ask_is_release(a->what) ||
         (a->what == ROUND_LOOK && (a->is_joint || !ballot_is_none(a->ballot)))) {
         ballot_encode(out, a->ballot);
         buf_put_bytes(out, a->command);
@@ -88,7 +88,7 @@ bool ask_get_head(struct cur *c, struct ask_head *out)
 {
     out->token.value = (int64_t)cur_be64(c);
     out->flags = cur_u8(c);
-    out->what = out->flags & (IS_RECENT - 1);
+    out->what = out->flags & (WANTS_PIN - 1);
     struct bytes id = cur_take(c, sizeof out->table_id.b);
     out->incarnation = cur_varint(c);
     out->key = cur_lstr(c);
@@ -97,12 +97,20 @@ bool ask_get_head(struct cur *c, struct ask_head *out)
     return cur_ok(c);
 }
 
+static bool is_known(const struct ask_head *h)
+{
+    if (h->flags & WANTS_PIN)
+        return h->what == ROUND_PREPARE;
+    return h->what <= ROUND_COMMIT ||
+           (h->flags & IS_JOINT ? h->what == ROUND_FORGET : ask_is_release(h->what));
+}
+
 err_t ask_get(struct bytes b, struct ask *out)
 {
     struct cur c = cur_of(b);
     struct ask_head h;
-    if (!ask_get_head(&c, &h) || h.what > (h.flags & IS_JOINT ? ROUND_FORGET : ROUND_COMMIT) ||
-        h.key.n == 0 || h.key.n > MUTATION_PK_MAX || token_of_key(h.key).value != h.token.value)
+    if (!ask_get_head(&c, &h) || !is_known(&h) || h.key.n == 0 || h.key.n > MUTATION_PK_MAX ||
+        token_of_key(h.key).value != h.token.value)
         return ERR_CORRUPT;
     *out = (struct ask){.what = h.what,
                         .token = h.token,
@@ -111,6 +119,7 @@ err_t ask_get(struct bytes b, struct ask *out)
                         .key = h.key,
                         .is_recent = (h.flags & IS_RECENT) != 0,
                         .is_for_read = (h.flags & IS_FOR_READ) != 0,
+                        .wants_pin = (h.flags & WANTS_PIN) != 0,
                         .rows_bytes_max = ASK_ROWS_BYTES_MAX};
     if (h.flags & HAS_CLAIM) {
         out->claim.who = cur_be64(&c);
@@ -124,6 +133,8 @@ err_t ask_get(struct bytes b, struct ask *out)
         out->ballot = ballot_decode(&c);
         out->command = cur_take(&c, cur_left(&c));
     }
+    if (ask_is_release(out->what))
+        out->ballot = ballot_decode(&c);
     if (out->what == ROUND_ACCEPT || out->what == ROUND_COMMIT) {
         TRY(get_lstr_of(&c, &out->proposal));
         TRY(check_mutation(out, out->proposal.mutation));
@@ -142,11 +153,14 @@ void ask_put_reply(struct buf *out, const struct round_reply *r, struct bytes ro
     buf_reserve(out,
                 REST_BYTES + proposal_bytes(&r->accepted) + proposal_bytes(&r->committed) + rows.n);
     buf_u8(out, (uint8_t)((r->refused ? IS_REFUSED : 0) | (r->is_claimed ? IS_CLAIMED : 0) |
-                          (r->is_witnessed ? IS_WITNESSED : 0)));
+                          (r->is_witnessed ? IS_WITNESSED : 0) | (r->earliest_us ? IS_PINNED : 0) |
+                          (r->has_older_pins ? HAS_OLDER_PINS : 0)));
     ballot_encode(out, r->bound);
     ballot_encode(out, r->promised);
     put_lstr_of(out, &r->accepted);
     put_lstr_of(out, &r->committed);
+    if (r->earliest_us)
+        buf_be64(out, (uint64_t)r->earliest_us);
     buf_put_bytes(out, rows);
 }
 
@@ -156,11 +170,14 @@ err_t ask_get_reply(struct bytes b, struct round_reply *out, struct bytes *rows)
     uint8_t flags = cur_u8(&c);
     *out = (struct round_reply){.refused = (flags & IS_REFUSED) != 0,
                                 .is_claimed = (flags & IS_CLAIMED) != 0,
-                                .is_witnessed = (flags & IS_WITNESSED) != 0};
+                                .is_witnessed = (flags & IS_WITNESSED) != 0,
+                                .has_older_pins = (flags & HAS_OLDER_PINS) != 0};
     out->bound = ballot_decode(&c);
     out->promised = ballot_decode(&c);
     TRY(get_lstr_of(&c, &out->accepted));
     TRY(get_lstr_of(&c, &out->committed));
+    if (flags & IS_PINNED)
+        out->earliest_us = (int64_t)cur_be64(&c);
     *rows = cur_take(&c, cur_left(&c));
     return cur_ok(&c) && out->bound.us >= 0 && out->promised.us >= 0 ? OK : ERR_CORRUPT;
 }

@@ -6,12 +6,15 @@
  *                               most bytes of rows varint,
  *             LOOK: [ballot, [read command (cql/data/read_wire.h)]];
  *             PREPARE: ballot, [read command];
- *             ACCEPT: proposal lstr, base lstr; COMMIT: proposal lstr; FORGET: nothing
- *   reply   = flags u8 (1 refused, 2 for a claim, 4 witnessed), bound ballot,
- *             promised ballot, accepted lstr, committed lstr, rows to the end
+ *             ACCEPT: proposal lstr, base lstr; COMMIT: proposal lstr; FORGET: nothing;
+ *             SETTLE, WITHDRAW: ballot
+ *   reply   = flags u8 (1 refused, 2 for a claim, 4 witnessed, 8 pinned, 16 older pins),
+ *             bound ballot, promised ballot, accepted lstr, committed lstr,
+ *             if pinned: earliest us be64, rows to the end
  *
  * These two bits of ask, intents, FORGET and a LOOK for rows need FEATURE_TRANSACTIONS. Its bits
- * 0x20 (is_for_read) and 0x10 (is_recent) need FEATURE_ROUND_TIME. */
+ * 0x20 (is_for_read) and 0x10 (is_recent) need FEATURE_ROUND_TIME. Its bit 0x08 (wants_pin), SETTLE
+ * and WITHDRAW need FEATURE_CONFIRMED. */
 #ifndef SERVER_PAXOS_ASK_H
 #define SERVER_PAXOS_ASK_H
 
@@ -29,7 +32,7 @@ struct ask {
     uint64_t incarnation;
     struct bytes key;
     /* Of PREPARE. Of LOOK: the voter refuses all up to there from now on, for any partition. None:
-     * it need not; FEATURE_REFUSALS is for others. */
+     * it need not; FEATURE_REFUSALS is for others. Of SETTLE and WITHDRAW: see pins.h. */
     struct ballot ballot;
     struct bytes command; /* encoded; empty: no rows are wanted */
     struct proposal proposal, base;
@@ -39,6 +42,7 @@ struct ask {
     /* The decision that it tells of was not too old when the proposer looked, so nobody has copied
      * its rows. The voter writes it, however late the question arrives. */
     bool is_recent;
+    bool wants_pin; /* of PREPARE: see pins.h */
     /* It is of a transaction over several partitions. Then the table of rounds is named, as votes
      * outlast the partition's own table, and the incarnation says nothing. */
     bool is_joint;
@@ -47,6 +51,10 @@ struct ask {
     struct ballot about;
     size_t rows_bytes_max;
 };
+static inline bool ask_is_release(uint8_t what)
+{
+    return what == ROUND_SETTLE || what == ROUND_WITHDRAW;
+}
 /* Returns the ballot of the decision that a question tells of, or none. */
 static inline struct ballot ask_decision(const struct ask *a)
 {

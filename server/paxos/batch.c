@@ -119,6 +119,7 @@ static err_t judge_one(struct batch *b, struct operation *o, struct bytes rows, 
     struct message_cas *c = o->cas;
     struct execute_host *h = &b->proposer->shard->host;
     struct cas_moment m = cas_moment_of(h, b->round.time_s, &c->answer);
+    m.earliest_us = b->electorate.pinning.earliest_us;
     m.rows = !b->is_picked ? CAS_ROWS_WHOLE : is_merged ? CAS_ROWS_MERGED : CAS_ROWS_PICKED;
     if (b->round.mine_count == 0) {
         o->earlier = NULL;
@@ -243,7 +244,7 @@ static bool renew_voters(struct batch *b)
         return false;
     r->voters = electorate_find(e, ks);
     r->replicas = replicas_up(&e->all);
-    r->first = r->contentions ? 0 : electorate_nearest(e, r->voters);
+    r->first = r->contentions || r->must_decide ? 0 : electorate_nearest(e, r->voters);
     r->everybody =
         b->asker.view->features >= FEATURE_REFUSALS ? level_voters(b->asker.serial, &e->all) : 0;
     b->again_at = MONO_NEVER;

@@ -7,7 +7,6 @@
 #include "storage/cursor.h"
 
 enum {
-    AHEAD_US = 4 * 1000 * 1000,
     /* The next ceiling is written before the last one is reached, so that nobody waits for it. */
     EARLY_US = 2 * 1000 * 1000,
     CLOCKS_US = 10 * 1000 * 1000, /* that clocks may be apart */
@@ -83,8 +82,7 @@ static err_t take_damaged(struct ceiling *c, struct arena *a)
     struct bytes v;
     err_t err = store_state_get(c->shard->store, bytes_str(DAMAGE_PROMISES_KEY), a, &v);
     if (err == OK && v.n == 8)
-        raise_floor(c,
-                    ((int64_t)load_be64(v.p) + 1) * 1000 * 1000 + PROMISE_AHEAD_US_MAX + AHEAD_US);
+        raise_floor(c, ((int64_t)load_be64(v.p) + 1) * 1000 * 1000 + CEILING_AHEAD_US_MAX);
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
@@ -150,9 +148,11 @@ static err_t write_row(struct ceiling *c, int64_t us, uint64_t *seq)
     row_put_cell(&b, &cell);
     mutation_begin(&mutation, t, c->shard->host.now.wall, bytes_str(row_key));
     op_put_row(&mutation, buf_bytes(&ck), buf_bytes(&body));
+    /* One small row every few seconds need not wait for a flush. */
     err_t err = store_write_as(
         c->shard->store, buf_bytes(&mutation),
-        (struct write_options){WRITE_CLASS_FOR_READ, true, .source = SOURCE_NEW}, seq, NULL);
+        (struct write_options){WRITE_CLASS_FOR_READ_CONTINUED, true, .source = SOURCE_NEW}, seq,
+        NULL);
     if (err == OK)
         c->stamp = stamp;
     buf_free(&mutation);
@@ -181,7 +181,7 @@ uint64_t ceiling_seq(const struct ceiling *c, struct ballot b)
 err_t ceiling_raise(struct ceiling *c, struct ballot promise, uint64_t *seq)
 {
     if (promise.us + EARLY_US > c->last.us)
-        TRY(write_ceiling(c, promise.us + AHEAD_US));
+        TRY(write_ceiling(c, promise.us + CEILING_ABOVE_US));
     uint64_t needed = ceiling_seq(c, promise);
     if (needed > *seq)
         *seq = needed;

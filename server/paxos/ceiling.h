@@ -7,6 +7,11 @@
 #include "server/paxos/state.h"
 #include "server/shard/shard.h"
 
+/* A ceiling is so far above the promise for which it is written, and so far ahead of the clock at
+ * most. */
+#define CEILING_ABOVE_US     (INT64_C(4) * 1000000)
+#define CEILING_AHEAD_US_MAX (PROMISE_AHEAD_US_MAX + CEILING_ABOVE_US)
+
 struct ceiling {
     struct shard *shard;
     bool is_read;

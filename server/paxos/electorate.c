@@ -2,6 +2,7 @@
 #include "server/paxos/electorate.h"
 
 #include "server/coord/outcome.h"
+#include "server/execute/seal.h"
 #include "server/paxos/proposal_pointers.h"
 #include "server/paxos/proposer_priv.h"
 
@@ -198,6 +199,7 @@ void electorate_end(struct electorate *e)
     leave_hints(e);
     buf_free(&e->decided);
     proposal_pointers_release(e);
+    pinning_free(&e->pinning);
 }
 
 /* A decision is being written: what was decided before it, by somebody else, is done with. */
@@ -226,6 +228,33 @@ void electorate_begin_telling(struct electorate *e)
                                         .rows = e->rows};
 }
 
+void messages_lose(struct shard *s, struct message_queue *messages)
+{
+    for (struct message *m; (m = message_pop(messages));) {
+        m->to = s->id;
+        m->node = MEMBER_NONE;
+        message_reply(&s->out, m, ERR_LOST);
+    }
+}
+
+struct message electorate_message(const struct electorate *e, member_number to,
+                                  struct sender *sender)
+{
+    const struct shard *s = e->asker->proposer->shard;
+    const struct view *v = e->asker->view;
+    bool is_self = view_self(v) && view_self(v)->number == to;
+    return (struct message){
+        .sender = sender,
+        .from = s->id,
+        .to = is_self ? topology_shard(s->host.topology, e->token) : ENDPOINT_TOKEN,
+        .node = is_self ? 0 : to,
+        .verb = VERB_PAXOS,
+        .needs_reply = true,
+        .deadline = {s->host.now.mono.us + s->host.limits->write_timeout_us},
+        .epoch = v->epoch,
+    };
+}
+
 void electorate_ask(struct electorate *e, uint32_t voters, struct ask *ask)
 {
     struct asker *a = e->asker;
@@ -239,33 +268,29 @@ void electorate_ask(struct electorate *e, uint32_t voters, struct ask *ask)
     ask->is_recent = write_back_is_recent(&e->write_back, ask);
     if (ask->what == ROUND_COMMIT)
         note_decision(e, ask->proposal.mutation);
+    bool wants_pins = pinning_see_ask(e, ask);
     for (uint32_t left = voters; left; left &= left - 1, a->out++) {
         struct question *q = question_new(a->proposer);
         q->electorate = e;
         q->attempt = *a->attempt;
         q->voter = (uint8_t)__builtin_ctz(left);
         q->what = ask->what;
-        q->member = all->view->members[all->nodes[q->voter]].number;
+        const struct member *m = &all->view->members[all->nodes[q->voter]];
+        q->member = m->number;
         q->asked = s->host.now.mono;
-        if (first)
+        bool had_pin = ask->wants_pin;
+        ask->wants_pin = wants_pins && member_seals(all->view, m);
+        if (ask->wants_pin)
+            q->pinned = ask->ballot;
+        if (first && had_pin == ask->wants_pin)
             buf_put_bytes(&q->message.request, buf_bytes(&first->message.request));
         else
             ask_put(&q->message.request, ask);
         first = q;
-        bool is_self = all->nodes[q->voter] == all->view->self;
-        q->message.head = (struct message){
-            .sender = &a->sender,
-            .from = s->id,
-            .to = is_self ? topology_shard(s->host.topology, e->token) : ENDPOINT_TOKEN,
-            .node = is_self ? 0 : q->member,
-            .verb = VERB_PAXOS,
-            .needs_reply = true,
-            .deadline = {s->host.now.mono.us + s->host.limits->write_timeout_us},
-            .epoch = all->view->epoch,
-        };
+        q->message.head = electorate_message(e, q->member, &a->sender);
         message_push(&questions, &q->message.head);
     }
-    proposal_pointers_send(e, ask, &questions);
+    pinning_send(e, ask, &questions);
 }
 
 /* --- The estimate of the round trip ----------------------------------------------------------- */
@@ -321,6 +346,7 @@ static err_t read_answer(struct electorate *e, const struct question *q, struct 
     TRY(q->message.head.err);
     struct bytes bytes = arena_dup(&e->asker->told, buf_bytes(&q->message.reply));
     TRY(ask_get_reply(bytes, out, &e->rows[q->voter]));
+    pinning_see_reply(&e->pinning, out);
     out->accepted.time_s = cas_believe_time(h, out->accepted.time_s);
     out->committed.time_s = cas_believe_time(h, out->committed.time_s);
     if (h->coord.latency && (q->what == ROUND_LOOK || q->what == ROUND_PREPARE))
@@ -372,6 +398,7 @@ bool asker_take(struct asker *a, struct message *m)
     bool is_current = asker_is_at(a, q->attempt) && q->what != ROUND_FORGET;
     if (q->what == ROUND_COMMIT && q->attempt == e->decided_attempt && m->err == OK)
         e->unwritten &= ~(UINT32_C(1) << q->voter);
+    pinning_see_return(e, q);
     if (is_current)
         take_answer(e, q);
     question_end(a->proposer, q);

@@ -7,6 +7,7 @@
 #ifndef SERVER_PAXOS_ELECTORATE_H
 #define SERVER_PAXOS_ELECTORATE_H
 
+#include "server/paxos/pinning.h"
 #include "server/paxos/write_back.h"
 
 struct electorate;
@@ -25,6 +26,8 @@ struct asker {
     uint64_t who;
     int64_t since_us;
     struct mono_us asked; /* when the first voters of this step were asked */
+    /* It may propose a new write; it closes what a voter has left open (leftovers.h). */
+    bool may_write, closes;
     bool ignores_answers; /* the machine has ended in its last attempt */
 
     struct view *view; /* that judges this attempt */
@@ -48,6 +51,7 @@ struct electorate {
     struct buf decided;
     uint32_t decided_attempt, unwritten;
     struct proposal_pointers *pointers; /* of the last proposal that needed any, or NULL */
+    struct pinning pinning;
 };
 
 /* A question to one voter. */
@@ -58,8 +62,11 @@ struct question {
     uint8_t voter, what;
     member_number member;
     struct mono_us asked;
+    struct ballot pinned; /* of a PREPARE that asks for a pin; else none */
     struct question *next_spare;
 };
+/* Gives messages that were held back to their senders, as if they had been lost. */
+void messages_lose(struct shard *s, struct message_queue *messages);
 /* Frees the answered questions that the proposer has kept for reuse. */
 void questions_free_spares(struct proposer *p);
 /* Returns the question that a message to an asker's sender is, or NULL if it is a write-back. */
@@ -106,6 +113,9 @@ uint32_t electorate_find(struct electorate *e, const struct keyspace *ks);
 uint32_t electorate_nearest(const struct electorate *e, uint32_t voters);
 /* Begins a step whose answers show rows, and are held for write-back. */
 void electorate_begin_telling(struct electorate *e);
+/* Returns the head of a VERB_PAXOS to a replica of the partition. */
+struct message electorate_message(const struct electorate *e, member_number to,
+                                  struct sender *sender);
 /* Asks these replicas. It fills in the partition and is_recent. */
 void electorate_ask(struct electorate *e, uint32_t voters, struct ask *ask);
 bool electorate_is_majority(const struct electorate *e, uint32_t voters);

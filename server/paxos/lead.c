@@ -107,6 +107,8 @@ static err_t judge_transaction(struct lead *l, struct operation *o, const struct
     for (size_t i = 0; i < count; i++) {
         rows[i] = changes[o->parts[i]].rows;
         bytes += rows[i].n;
+        int64_t earliest_us = l->parts[o->parts[i]].electorate.pinning.earliest_us;
+        m.earliest_us = earliest_us > m.earliest_us ? earliest_us : m.earliest_us;
     }
     if (bytes > ASK_ROWS_BYTES_MAX && l->operations.next == l->operations.prev)
         return reads_too_much(c);
@@ -533,6 +535,7 @@ void lead_begin(struct proposer *p, struct partition *partition)
     struct lead *l = lead_of(p, &g);
     l->joint.leads = true;
     l->joint.only_reads = g.writer == NULL;
+    l->asker.may_write = g.writer != NULL;
     l->asker.commit = g.writer ? g.writer->commit : CL_ANY;
     if (g.writer && !bytes_is_null(g.writer->dc))
         l->asker.local_dc = arena_dup(&l->arena, g.writer->dc);

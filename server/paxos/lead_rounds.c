@@ -145,6 +145,8 @@ static void free_if_over(struct lead *l)
 void lead_end(struct lead *l)
 {
     joint_end(&l->joint);
+    for (uint32_t i = 0; i < l->joint.count; i++)
+        pinning_withdraw(&l->parts[i].electorate);
     l->is_done = true;
     proposer_be_due(l->proposer, l->asker.out ? MONO_NEVER : l->proposer->shard->host.now.mono);
 }

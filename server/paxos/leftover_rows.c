@@ -19,7 +19,6 @@ static err_t write_row(struct leftover_rows *r, uint64_t number, struct bytes na
     struct wall_us now = r->shard->host.now.wall;
     struct uuid id = {0};
     struct row_builder b;
-    uint64_t seq;
     arena_reset(&r->arena);
     struct buf body = buf_in(&r->arena), mutation = buf_in(&r->arena);
     store_be64(id.b + 8, number);
@@ -35,7 +34,7 @@ static err_t write_row(struct leftover_rows *r, uint64_t number, struct bytes na
     /* A read may have to finish a transaction when the disk is full. */
     struct write_options how = {deletes ? WRITE_CLASS_CONTINUED : WRITE_CLASS_FOR_READ_CONTINUED,
                                 true, .source = SOURCE_NEW};
-    return store_write_as(r->shard->store, buf_bytes(&mutation), how, &seq, NULL);
+    return store_write_as(r->shard->store, buf_bytes(&mutation), how, &r->seq, NULL);
 }
 
 err_t leftover_rows_write(struct leftover_rows *r, struct bytes name, uint64_t *number)

@@ -14,13 +14,15 @@
 struct leftover_rows {
     struct shard *shard;
     int64_t stamp; /* the newest timestamp that was read or written */
+    uint64_t seq;  /* of the last write */
     struct arena arena;
     struct buf spare; /* the numbers of rows that no note has, as be64 */
 };
 
 void leftover_rows_free(struct leftover_rows *r);
 
-/* Writes a row with that name, and sets its number. It is durable with the next vote. */
+/* Writes a row with that name, and sets its number. It is durable once the log is synced up to
+ * r->seq. */
 err_t leftover_rows_write(struct leftover_rows *r, struct bytes name, uint64_t *number) MUST_USE;
 /* Makes a row spare. */
 void leftover_rows_release(struct leftover_rows *r, uint64_t number);

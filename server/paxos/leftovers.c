@@ -28,7 +28,9 @@ enum {
 struct note {
     struct mono_us due;
     int64_t waits_us;
-    uint64_t row; /* its number */
+    uint64_t row, seq; /* its number, and when that is synced */
+    struct token token;
+    struct pins pins;
     struct leftover what;
     struct ballot accepted, committed; /* the highest */
     struct bytes name;                 /* behind this struct: all of `what`, which points into it */
@@ -106,40 +108,49 @@ static bool parse_name(struct bytes name, struct leftover *out)
     return cur_ok(&c) && out->key.n > 0;
 }
 
-/* Takes a stored note into memory. If there is no room, a later walk does. */
-static void remember(struct leftovers *l, struct bytes name, uint64_t row, struct ballot accepted)
+/* Takes a stored note into memory. If there is no room, it returns NULL and a later walk does. */
+static struct note *remember(struct leftovers *l, struct bytes name, uint64_t row)
 {
     if (l->notes.seed == 0)
         l->notes.seed = prng_u64(&l->shard->host.random) | 1;
     if (l->notes_bytes > NOTES_BYTES_MAX) {
         l->has_missed = true;
-        return;
+        return NULL;
     }
     struct note *n = xcalloc(1, sizeof *n + name.n);
     n->name = bytes_of(memcpy(n + 1, name.p, name.n), name.n);
     if (!parse_name(n->name, &n->what)) {
         free(n);
-        return;
+        return NULL;
     }
-    n->accepted = accepted;
     n->row = row;
+    n->seq = l->rows.seq;
+    n->token = token_of_key(n->what.key);
     n->waits_us = LEFT_US + (int64_t)prng_below(&l->shard->host.random, TURNS_US);
     n->due.us = l->shard->host.now.mono.us + n->waits_us;
     l->notes_bytes += sizeof *n + name.n;
     map_put(&l->notes, n->name, n);
     if (n->due.us < l->due.us)
         l->due = n->due;
+    return n;
+}
+
+/* *out is NULL if the note is stored, but has no room in memory. */
+static err_t find_or_store(struct leftovers *l, const struct leftover *x, struct note **out)
+{
+    struct bytes name = name_of(l, x);
+    uint64_t row;
+    if ((*out = map_get(&l->notes, name)))
+        return OK;
+    TRY(leftover_rows_write(&l->rows, name, &row));
+    *out = remember(l, name, row);
+    return OK;
 }
 
 err_t leftovers_expect(struct leftovers *l, struct leftover x)
 {
-    struct bytes name = name_of(l, &x);
-    if (map_get(&l->notes, name))
-        return OK;
-    uint64_t row;
-    TRY(leftover_rows_write(&l->rows, name, &row));
-    remember(l, name, row, (struct ballot){0});
-    return OK;
+    struct note *n;
+    return find_or_store(l, &x, &n);
 }
 
 void leftovers_note(struct leftovers *l, struct leftover x, struct ballot accepted,
@@ -160,17 +171,99 @@ static void drop_note(struct leftovers *l, struct note *n)
     free(n);
 }
 
-bool leftovers_is_open(struct leftovers *l, struct leftover x)
+static bool is_open(const struct note *n)
 {
-    const struct note *n = map_get(&l->notes, name_of(l, &x));
-    return n && ballot_compare(n->committed, n->accepted) < 0;
+    return ballot_compare(n->committed, n->accepted) < 0;
+}
+
+static void drop_if_done(struct leftovers *l, struct note *n)
+{
+    if (n && !is_open(n) && n->pins.count == 0)
+        drop_note(l, n);
 }
 
 void leftovers_forget(struct leftovers *l, struct leftover x)
 {
+    drop_if_done(l, map_get(&l->notes, name_of(l, &x)));
+}
+
+/* --- Pins ------------------------------------------------------------------------------------- */
+
+err_t leftovers_pin(struct leftovers *l, struct leftover x, struct pin pin, uint64_t *seq_out,
+                    bool *has_older_out)
+{
+    struct note *n;
+    TRY(find_or_store(l, &x, &n));
+    *seq_out = n ? n->seq : l->rows.seq;
+    *has_older_out = n == NULL || n->pins.count || l->has_missed || l->walk != WALK_NONE;
+    if (n) {
+        pins_see_promise(&n->pins, pin.ballot);
+        pins_add(&n->pins, pin);
+    }
+    return OK;
+}
+
+/* Pins what an earlier process or another replica has promised. No proposer will release that. */
+static void pin_unknown(struct leftovers *l, struct note *n, struct ballot b)
+{
+    if (n == NULL)
+        return;
+    pins_add(&n->pins, (struct pin){.ballot = b, .is_merged = true});
+    l->due = n->due = l->shard->host.now.mono;
+}
+
+void leftovers_release(struct leftovers *l, struct leftover x,
+                       void (*release)(struct pins *p, struct ballot b), struct ballot b)
+{
     struct note *n = map_get(&l->notes, name_of(l, &x));
-    if (n && ballot_compare(n->committed, n->accepted) >= 0)
-        drop_note(l, n);
+    if (n)
+        release(&n->pins, b);
+    drop_if_done(l, n);
+}
+
+const struct leftover *leftovers_next_pinned(const struct leftovers *l, size_t *i)
+{
+    for (struct map_slot *slot; (slot = map_next(&l->notes, i));)
+        if (((struct note *)slot->value)->pins.count)
+            return &((struct note *)slot->value)->what;
+    return NULL;
+}
+
+/* A proposal whose promise was not pinned here may have any time. */
+static int64_t earliest_us(const struct note *n)
+{
+    return is_open(n) && !pins_have(&n->pins, n->accepted) ? 0 : pins_earliest_us(&n->pins);
+}
+
+err_t leftovers_earliest(struct leftovers *l, const struct seal_request *r, int64_t *us_out)
+{
+    const struct execute_host *h = &l->shard->host;
+    const struct table *t = schema_table_by_id(h->schema, &r->table_id),
+                       *rounds = t ? rounds_of(h->schema, t->keyspace) : NULL;
+    struct replicas all;
+    struct arena a;
+    size_t i = 0;
+    *us_out = INT64_MAX;
+    if (rounds == NULL)
+        return OK;
+    if (l->has_missed || l->walk != WALK_NONE) {
+        *us_out = 0;
+        return l->has_missed && l->walked.us ? ERR_BUSY : OK;
+    }
+    arena_init(&a, 0);
+    struct bytes ck = cells_state_ck(rounds, &t->id, &a);
+    for (struct map_slot *slot; (slot = map_next(&l->notes, &i));) {
+        const struct note *n = slot->value;
+        if (n->token.value < r->first.value || n->token.value > r->last.value ||
+            !ballot_is_none(n->what.id) || earliest_us(n) >= *us_out ||
+            !bytes_equal(n->what.ck, ck))
+            continue;
+        replicas_of(&h->coord, t->ks, n->token, &all);
+        if (replicas_have(&all, all.view->self))
+            *us_out = earliest_us(n);
+    }
+    arena_free(&a);
+    return OK;
 }
 
 /* --- Proposals for one partition -------------------------------------------------------------- */
@@ -200,6 +293,7 @@ static void close_partition(struct leftovers *l, const struct table *t, struct b
     arena_init(&c->arena, 0);
     c->read = proposer_closing_read(l->proposer, &c->sender, t, arena_dup(&c->arena, key),
                                     CL_SERIAL, &c->arena);
+    c->read.closes = true;
     l->closings++;
     proposer_take(l->proposer, &c->read);
 }
@@ -228,11 +322,18 @@ static err_t take_row(struct search *s, struct bytes key, struct bytes ck, struc
     const struct proposal *p = round_state_open(&state);
     if (p == NULL && cells_is_witness(s->rounds, ck, &state, &s->arena))
         p = &state.committed;
-    if (p == NULL)
+    struct ballot newest = ballot_max(state.promised, state.accepted.ballot);
+    bool is_undecided = ballot_compare(newest, state.committed.ballot) > 0;
+    if (p == NULL && !is_undecided)
         return OK;
     const struct table *t =
         cells_table_of_ck(s->leftovers->shard->host.schema, s->rounds, ck, &s->arena);
-    if (!leftovers_cover(t, p))
+    if (s->id == NULL && is_undecided && t && items_have_stream(t)) {
+        struct note *n;
+        TRY(find_or_store(s->leftovers, &(struct leftover){s->rounds->id, key, ck, {0}}, &n));
+        pin_unknown(s->leftovers, n, newest);
+    }
+    if (p == NULL || !leftovers_cover(t, p))
         return OK;
     struct leftover x = {s->rounds->id, key, ck, leftover_id(p)};
     if (s->id == NULL) {
@@ -286,21 +387,37 @@ static err_t search_row(struct search *s, const struct bytes *key, struct bytes 
     return err;
 }
 
+/* Has the partition closed if a pin has stayed for long. Returns false if it has no pins. */
+static bool look_at_pins(struct search *s, struct note *n)
+{
+    const struct execute_host *h = &s->leftovers->shard->host;
+    const struct table *t = cells_table_of_ck(h->schema, s->rounds, n->what.ck, &s->arena);
+    if (t == NULL || n->pins.count == 0)
+        return false;
+    struct mono_us oldest = pins_oldest(&n->pins);
+    if (oldest.us == 0 || oldest.us + LEFT_US <= h->now.mono.us)
+        close_partition(s->leftovers, t, n->what.key);
+    n->waits_us = LEFT_US / 2 + (int64_t)prng_below(&s->leftovers->shard->host.random, TURNS_US);
+    return true;
+}
+
 /* Returns true if something may be left. A node that is no replica any more has nothing to do with
  * it, but one that copies ranges may become one. */
-static bool finish_what_is_left(struct leftovers *l, const struct leftover *x)
+static bool finish_what_is_left(struct leftovers *l, struct note *n)
 {
+    const struct leftover *x = &n->what;
     const struct execute_host *h = &l->shard->host;
     struct search s = {
         .leftovers = l, .rounds = schema_table_by_id(h->schema, &x->rounds_id), .id = &x->id};
     struct replicas all;
     if (s.rounds == NULL)
         return false;
-    replicas_of(&h->coord, s.rounds->ks, token_of_key(x->key), &all);
+    replicas_of(&h->coord, s.rounds->ks, n->token, &all);
     if (!replicas_have(&all, all.view->self))
         return h->coord.view->changes.since_epoch != 0;
     arena_init(&s.arena, 0);
-    err_t err = search_row(&s, &x->key, x->ck);
+    s.is_found = look_at_pins(&s, n);
+    err_t err = s.is_found ? OK : search_row(&s, &x->key, x->ck);
     if (err == OK && !s.is_found && !ballot_is_none(x->id))
         err = search_row(&s, &x->key, cells_witness_ck(s.rounds, x->id, &s.arena));
     arena_free(&s.arena);
@@ -317,7 +434,7 @@ static void look_at_notes(struct leftovers *l)
     for (struct map_slot *slot; (slot = map_next(&l->notes, &i));) {
         struct note *n = slot->value;
         if (n->due.us <= now_us && looks++ < LOOKS_MAX) {
-            if (!finish_what_is_left(l, &n->what)) {
+            if (!finish_what_is_left(l, n)) {
                 drop_note(l, n);
                 continue;
             }
@@ -342,6 +459,23 @@ static const struct table *next_rounds(const struct schema *schema, const struct
     return next;
 }
 
+/* The ballots of a stored note are not known, so only a look or a new decision may drop it. */
+static void take_stored(struct leftovers *l, struct bytes name, uint64_t row)
+{
+    struct note *n = map_get(&l->notes, name);
+    if (n && n->row == row)
+        return;
+    bool is_new = n == NULL;
+    if (is_new)
+        n = remember(l, name, row);
+    else
+        leftover_rows_release(&l->rows, row);
+    if (n && ballot_is_none(n->what.id))
+        pin_unknown(l, n, BALLOT_UNKNOWN);
+    else if (n && is_new)
+        n->accepted = BALLOT_UNKNOWN;
+}
+
 static void step_in_notes(struct leftovers *l)
 {
     struct cursor *c = &l->cursor;
@@ -350,13 +484,10 @@ static void step_in_notes(struct leftovers *l)
     cursor_aim(c, l->shard->store, leftover_rows_command(&l->rows), step_budget, 1);
     while (cursor_next(c) &&
            (c->err = leftover_rows_read(&l->rows, &c->row.op, &name, &row)) == OK) {
-        const struct note *n = map_get(&l->notes, name);
         if (name.n == 0)
             l->coverage = NOTES_MARKED;
-        else if (n == NULL) /* its ballots are not known, so only a look may drop it */
-            remember(l, name, row, (struct ballot){INT64_MAX, 0});
-        else if (n->row != row)
-            leftover_rows_release(&l->rows, row);
+        else
+            take_stored(l, name, row);
     }
     if (c->err == OK && c->more)
         return;
@@ -411,7 +542,7 @@ void leftovers_tick(struct leftovers *l)
     if (h->now.mono.us < l->due.us)
         return;
     l->due = MONO_NEVER;
-    if (l->shard->draining)
+    if (l->shard->draining || l->shard->is_drained)
         return;
     look_at_notes(l);
     leftover_rows_delete_spare(&l->rows); /* the walk would take them for notes */

@@ -7,11 +7,14 @@
  * (leftover_rows.h), and read back after a start or when memory had no room for them. The tables of
  * rounds themselves are walked only once, for what earlier releases have left.
  *
- * In a table with a DynamoDB stream, proposals for one partition are noted and finished too. One
- * that is finished only by the next write of its item would land behind the stream's readers. */
+ * In a table with a DynamoDB stream, a partition has a note while a proposal for it alone is open,
+ * and while it has pins (pins.h). A decision closes both. Pins are kept in their note, and a stored
+ * note does not say which it had, so after a start it counts as a pin of any time. */
 #ifndef SERVER_PAXOS_LEFTOVERS_H
 #define SERVER_PAXOS_LEFTOVERS_H
 
+#include "server/execute/seal.h"
+#include "server/paxos/pins.h"
 #include "server/paxos/proposer.h"
 
 /* A transaction in a partition. */
@@ -39,10 +42,23 @@ err_t leftovers_expect_copy(struct leftovers *l, struct bytes mutation) MUST_USE
  * other ballot is none. */
 void leftovers_note(struct leftovers *l, struct leftover x, struct ballot accepted,
                     struct ballot committed);
-/* True if the shard has accepted it, and has not stored a decision since. */
-bool leftovers_is_open(struct leftovers *l, struct leftover x);
 /* It has deleted the witness, though it may have missed the commit; or it needs no witness. */
 void leftovers_forget(struct leftovers *l, struct leftover x);
+
+/* Pins a promise. It is durable once the log is synced up to *seq_out. *has_older_out is false if
+ * the partition had no pin before. */
+err_t leftovers_pin(struct leftovers *l, struct leftover x, struct pin pin, uint64_t *seq_out,
+                    bool *has_older_out) MUST_USE;
+/* Applies a release, such as pins_settle(), to the pins of a partition. */
+void leftovers_release(struct leftovers *l, struct leftover x,
+                       void (*release)(struct pins *p, struct ballot b), struct ballot b);
+/* Returns the next partition that has pins, or NULL. *i is 0 at first. */
+const struct leftover *leftovers_next_pinned(const struct leftovers *l, size_t *i);
+/* Finds the earliest time that an unsettled write of the request's table and tokens can have, or
+ * INT64_MAX. It is 0 while the stored notes are read. Returns ERR_BUSY if some could not be. */
+err_t leftovers_earliest(struct leftovers *l, const struct seal_request *r,
+                         int64_t *us_out) MUST_USE;
+
 /* Does what is due. */
 void leftovers_tick(struct leftovers *l);
 struct mono_us leftovers_deadline(const struct leftovers *l);

@@ -1,6 +1,7 @@
 /* See missed.h. */
 #include "server/paxos/missed.h"
 
+#include "cql/data/attached.h"
 #include "cql/schema/rounds.h"
 
 #include <stdlib.h>
@@ -15,11 +16,15 @@ struct missed_one {
     /* NULL, or who waits for the write, and for that sequence number. */
     struct message_cas *cas;
     uint64_t seq;
+    struct missed_waiter *waiter; /* NULL, or who waits instead */
 };
 
 static void answer(struct missed_one *x, err_t err)
 {
     struct shard *s = x->missed->shard;
+    if (x->waiter)
+        x->waiter->written(x->waiter, err);
+    x->waiter = NULL;
     if (x->cas == NULL)
         return;
     if (err == OK) {
@@ -34,7 +39,7 @@ static void answer(struct missed_one *x, err_t err)
 static void go_on(struct missed_one *x)
 {
     enum coord_progress progress = coord_write_progress(&x->write);
-    if (x->cas && progress != COORD_WAIT)
+    if ((x->cas || x->waiter) && progress != COORD_WAIT)
         answer(x, coord_write_err(&x->write, &(struct fail){.arena = &x->arena}));
     if (progress != COORD_ENDED)
         return;
@@ -106,6 +111,25 @@ void missed_write(struct missed *m, const struct uuid *table_id, struct token to
     if (decoded.created.us < h->now.wall.us - ROUNDS_LATE_S * 1000000)
         x->kind = WRITE_BATCH; /* replicas check its age */
     start(x, CL_ANY, (struct mono_us){h->now.mono.us + h->limits->write_timeout_us});
+}
+
+void missed_write_records(struct missed *m, struct bytes mutation, struct missed_waiter *w)
+{
+    const struct execute_host *h = &m->shard->host;
+    struct missed_one *x = NULL;
+    struct mutation rows;
+    struct bytes bytes;
+    for (struct cur c = cur_of(attached_list(mutation)); attached_next(&c, &bytes, &rows);) {
+        const struct table *log = schema_live_table(h->schema, &rows.table_id, rows.incarnation);
+        if (log)
+            x = add(m, x, (struct coord_mutation){log, rows.token, bytes});
+    }
+    if (x == NULL) {
+        w->written(w, OK);
+        return;
+    }
+    x->waiter = w;
+    start(x, CL_QUORUM, (struct mono_us){h->now.mono.us + h->limits->write_timeout_us});
 }
 
 void missed_await_level(struct missed *m, struct message_cas *c)

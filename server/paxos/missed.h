@@ -16,6 +16,12 @@ struct missed {
 /* Writes a decided mutation for the hints. */
 void missed_write(struct missed *m, const struct uuid *table_id, struct token token,
                   struct bytes mutation);
+/* Writes the change log rows that are attached to a decided mutation at QUORUM. The waiter is
+ * called once, perhaps at once. */
+struct missed_waiter {
+    void (*written)(struct missed_waiter *w, err_t err);
+};
+void missed_write_records(struct missed *m, struct bytes mutation, struct missed_waiter *w);
 /* Takes an operation on one partition that was applied, and answers it when its mutation has
  * reached its level. */
 void missed_await_level(struct missed *m, struct message_cas *c);

@@ -8,6 +8,7 @@
  * nor, where conditions did not hold, of that by which they did not. */
 #include "server/paxos/operations.h"
 
+#include "cql/schema/items.h"
 #include "cql/schema/rounds.h"
 #include "server/execute/cas.h"
 #include "server/paxos/forward.h"
@@ -68,7 +69,19 @@ static err_t read_rows(struct operations *o, const struct read_command *c, uint3
     return o->rows.more && rows_max == UINT32_MAX ? ERR_OVERLOADED : OK;
 }
 
-/* Returns ERR_BUSY if it has seen something expired that only a round can record. */
+/* True if the verdict's change log rows would reach their replicas later than its rows. */
+static bool has_records_apart(const struct operations *o, const struct message_cas *c)
+{
+    const struct coord_env *e = &o->shard->host.coord;
+    struct replicas all;
+    if (view_is_alone(e->view) || c->verdict.logged_count == 0)
+        return false;
+    replicas_of(e, c->table->ks, c->token, &all);
+    return replicas_lack_attached(&all, c->token, c->verdict.mutation.bytes);
+}
+
+/* Returns ERR_BUSY if it has seen something expired that only a round can record, or if it needs a
+ * pin (pins.h). */
 static err_t judge(struct operations *o, struct message_cas *c, const struct row_pick *pick,
                    uint64_t *seq)
 {
@@ -79,6 +92,9 @@ static err_t judge(struct operations *o, struct message_cas *c, const struct row
     command.projection.pick = pick;
     command.shares_pick = pick != NULL;
     m.rows = pick ? CAS_ROWS_PICKED : CAS_ROWS_WHOLE;
+    bool is_streamed = items_have_stream(c->table);
+    if (is_streamed)
+        TRY(seals_earliest(voter_seals(o->voter), h->coord.view->epoch, &m.earliest_us));
     err_t err = read_rows(o, &command, UINT32_MAX, seq);
     if (err == ERR_OVERLOADED)
         return fail_set(&c->fail, ERR_INVALID,
@@ -92,6 +108,8 @@ static err_t judge(struct operations *o, struct message_cas *c, const struct row
     TRY(cas_judge(c->run, &m, arena_dup(&c->answer, buf_bytes(&o->rows.chunk)), &c->verdict));
     if (c->verdict.wants_whole)
         return judge(o, c, NULL, seq);
+    if (is_streamed && has_records_apart(o, c))
+        return ERR_BUSY;
     if (!c->verdict.wants_first)
         return OK;
     bool found;
@@ -129,6 +147,7 @@ static bool try_here(struct operations *o, struct message_cas *c)
         return true;
     }
     if (err == ERR_BUSY || (err == OK && c->wanted_s > c->decided.time_s)) {
+        c->verdict = (struct cas_verdict){0};
         have_voted(o, c); /* by a majority of one */
         return true;
     }
@@ -197,7 +216,8 @@ static void take_operation(void *ctx, struct message_cas *c)
 static bool take_message(struct part *p, struct message *m)
 {
     struct operations *o = of_part(p);
-    if (m->verb != VERB_CAS && m->verb != VERB_PAXOS && m->verb != VERB_JUDGE)
+    bool is_seal = m->verb == VERB_SEAL || m->verb == VERB_SEAL_SHARD;
+    if (m->verb != VERB_CAS && m->verb != VERB_PAXOS && m->verb != VERB_JUDGE && !is_seal)
         return false;
     if (shard_keeps_early(o->shard, m))
         return true;
@@ -205,6 +225,8 @@ static bool take_message(struct part *p, struct message *m)
         take_operation(o, container_of(m, struct message_cas, head));
     else if (m->verb == VERB_JUDGE)
         forwards_serve(o->forwards, m);
+    else if (is_seal)
+        seals_serve(voter_seals(o->voter), m);
     else if (!voter_serve(o->voter, m))
         message_push(&o->parked, m);
     return true;
@@ -223,6 +245,7 @@ static err_t copied(struct part *p, struct bytes mutation)
 static void view_changed(struct part *p)
 {
     floor_store_forget(&of_part(p)->floors, of_part(p)->shard->host.schema);
+    voter_see_view(of_part(p)->voter);
 }
 
 static void end_turn(struct part *p)
@@ -270,7 +293,8 @@ static bool is_idle(const struct part *p)
 {
     const struct operations *o = of_part(p);
     return o->parked.head == NULL && proposer_is_idle(o->proposer) &&
-           forwards_are_idle(o->forwards) && leftovers_are_idle(o->leftovers);
+           forwards_are_idle(o->forwards) && leftovers_are_idle(o->leftovers) &&
+           voter_seals(o->voter)->gatherings == 0;
 }
 
 static void free_part(struct part *p)

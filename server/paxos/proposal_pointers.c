@@ -20,15 +20,11 @@ struct proposal_pointers {
 
 static void pass_on(struct shard *s, struct message_queue *questions, err_t err)
 {
+    if (err != OK)
+        messages_lose(s, questions);
     for (struct message *m; (m = message_pop(questions));) {
-        if (err == OK) {
-            question_of(m)->asked = s->host.now.mono;
-            message_push(&s->out, m);
-        } else {
-            m->to = s->id;
-            m->node = MEMBER_NONE;
-            message_reply(&s->out, m, ERR_LOST);
-        }
+        question_of(m)->asked = s->host.now.mono;
+        message_push(&s->out, m);
     }
 }
 

@@ -340,6 +340,7 @@ static struct batch *new_batch(struct proposer *p, struct partition *partition,
     b->asker.since_us = first->since_us;
     b->round.is_read = c->run == NULL;
     b->only_reads = cas_only_reads(c);
+    b->asker.may_write = !b->only_reads;
     arena_init(&b->asker.told, TOLD_CHUNK_BYTES);
     list_init(&b->operations);
     list_push_back(&p->batches, &b->link);
@@ -387,6 +388,7 @@ static struct batch *gather(struct proposer *p, struct partition *partition)
         list_remove(&o->turn);
         list_push_back(&b->operations, &o->turn);
         b->count++;
+        b->round.must_decide = b->asker.closes |= o->cas->closes;
         if (o->cas->wanted_s > b->round.time_s) {
             b->round.time_s = o->cas->wanted_s;
             b->round.must_record = true;
@@ -432,6 +434,7 @@ static void let_go(struct batch *b)
     struct partition *partition = b->partition;
     b->partition = NULL;
     b->asker.ignores_answers = true;
+    pinning_withdraw(&b->electorate);
     end_if_over(b);
     proposer_go_on(b->proposer, partition);
 }

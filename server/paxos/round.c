@@ -173,9 +173,9 @@ static bool is_open(const struct round *r)
            !(r->yes == r->everybody && refuse_it(r));
 }
 
-static bool lacks_time(const struct round *r)
+static bool needs_decision(const struct round *r)
 {
-    return r->must_record && decision_recorded_s(&r->base) < r->time_s;
+    return r->must_decide || (r->must_record && decision_recorded_s(&r->base) < r->time_s);
 }
 
 int64_t round_recorded_s(const struct round *r)
@@ -192,7 +192,7 @@ static bool may_be_nothing(const struct round *r)
 /* Returns true if the others are waited for. */
 static bool wait_for_others(struct round *r)
 {
-    r->waits = !lacks_time(r) && may_be_nothing(r) && refuse_it(r) && r->yes != r->everybody;
+    r->waits = !needs_decision(r) && may_be_nothing(r) && refuse_it(r) && r->yes != r->everybody;
     if (r->waits)
         ask_others(r);
     return r->waits;
@@ -277,7 +277,7 @@ static void judge(struct round *r)
         r->mine[r->mine_count++] = r->ballot;
         proposal_add(&r->proposal, r->ballot);
         propose(r);
-    } else if (is_open(r) || lacks_time(r)) {
+    } else if (is_open(r) || needs_decision(r)) {
         if (!wait_for_others(r))
             propose(r);
     } else if (r->is_read) {
@@ -292,7 +292,7 @@ static void judge(struct round *r)
  * Returns true if it goes ahead so. Else busy proposers could keep it waiting for ever. */
 static bool passes_newer(struct round *r)
 {
-    if (!r->is_read || !is_open(r) || lacks_time(r))
+    if (!r->is_read || !is_open(r) || needs_decision(r))
         return false;
     if (ballot_is_none(r->awaited))
         r->awaited = ballot_max(r->promised, r->open.ballot);
@@ -358,11 +358,11 @@ static void looked(struct round *r)
 {
     if (!r->is_read)
         looked_for_mine(r);
-    else if (!is_open(r) && !lacks_time(r))
+    else if (!is_open(r) && !needs_decision(r))
         catch_up(r);
     else if (passes_newer(r) || meets_intent(r) || wait_for_others(r))
         return;
-    else if (!lacks_time(r) && may_be_nothing(r) && !refuse_it(r) && r->calls->can_refuse(r))
+    else if (!needs_decision(r) && may_be_nothing(r) && !refuse_it(r) && r->calls->can_refuse(r))
         begin_look(r);
     else if (r->yields)
         yield(r);

@@ -32,6 +32,9 @@ enum round_ask {
     ROUND_ACCEPT,  /* accept r->proposal on top of r->base */
     ROUND_COMMIT,  /* write r->proposal, which was decided */
     ROUND_FORGET,  /* delete the witness of a transaction: see joint.h */
+    /* No machine asks these, which release pins (pinning.h). */
+    ROUND_SETTLE,
+    ROUND_WITHDRAW,
 };
 
 /* What a voter answers. What it points to must live until the next LOOK or PREPARE. */
@@ -48,6 +51,10 @@ struct round_reply {
     struct ballot promised;    /* before this */
     struct proposal accepted;  /* none: nothing is open */
     struct proposal committed; /* the newest one */
+    /* Of a promise that it has pinned: the earliest time for the write, and whether the partition
+     * has other pins. */
+    int64_t earliest_us;
+    bool has_older_pins;
 };
 
 enum round_outcome {
@@ -110,6 +117,8 @@ struct round {
      * nothing is written. The caller sets them for a read. */
     int64_t time_s;
     bool must_record;
+    /* A read goes ahead only after a decision of its own, even if nothing seems to be open. */
+    bool must_decide;
     enum round_outcome outcome;
     err_t err;
 

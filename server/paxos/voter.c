@@ -46,6 +46,7 @@ struct voter {
     uint64_t seed; /* of the hashes of partitions */
     struct recall recall;
     struct ceiling ceiling;
+    struct seals seals;
     struct claims claims;
     struct leftovers *leftovers;
     struct floor_store *floors;
@@ -53,6 +54,7 @@ struct voter {
     struct cursor cursor;
     struct bytes rows; /* of the answer; they are the cursor's */
     struct buf bytes;
+    uint64_t epoch; /* of the last view that it has seen */
 };
 
 struct voter *voter_new(struct shard *s, struct leftovers *l, struct floor_store *floors)
@@ -62,9 +64,15 @@ struct voter *voter_new(struct shard *s, struct leftovers *l, struct floor_store
     v->leftovers = l;
     v->floors = floors;
     ceiling_begin(&v->ceiling, s);
+    v->seals = (struct seals){.shard = s, .ceiling = &v->ceiling, .leftovers = l};
     v->seed = prng_u64(&s->host.random);
     arena_init(&v->arena, CHUNK_BYTES);
     return v;
+}
+
+struct seals *voter_seals(struct voter *v)
+{
+    return &v->seals;
 }
 
 void voter_free(struct voter *v)
@@ -619,20 +627,9 @@ static err_t answer_accept(struct vote *x, struct round_reply *r)
     return OK;
 }
 
-/* True if the readers of a stream may have passed the time of a decision that this shard has
- * accepted, and learns only now. */
-static bool is_behind_readers(const struct vote *x, const struct proposal *p)
-{
-    const struct execute_host *h = &x->voter->shard->host;
-    return p->mutation.n && is_streamed(x) &&
-           proposal_origin_us(p) < h->now.wall.us - stream_delay_us(h->limits) &&
-           leftovers_is_open(x->voter->leftovers, leftover_of(x, leftover_id(p)));
-}
-
 static err_t answer_commit(struct vote *x, struct round_reply *r)
 {
     struct recalled *known = recall_find(&x->voter->recall, x->partition);
-    bool is_late = is_behind_readers(x, &x->ask.proposal);
     TRY(write_decision(x, &x->ask.proposal, source_of(x, &x->ask.proposal)));
     witness(x, &x->ask.proposal);
     x->state.committed = x->ask.proposal;
@@ -645,7 +642,6 @@ static err_t answer_commit(struct vote *x, struct round_reply *r)
         leftovers_note(x->voter->leftovers, any, (struct ballot){0}, x->state.committed.ballot);
         leftovers_forget(x->voter->leftovers, any);
     }
-    x->voter->shard->host.counters.late_stream_writes += is_late;
     return OK;
 }
 
@@ -664,8 +660,29 @@ static err_t answer_forget(struct vote *x)
     return OK;
 }
 
-static err_t vote(struct vote *x, struct round_reply *r)
+/* The time follows the ballot, so that the pins of a busy stream hold its readers back little. */
+static err_t pin_promise(struct vote *x, uint64_t epoch, struct round_reply *r)
 {
+    struct voter *v = x->voter;
+    struct now now = v->shard->host.now;
+    int64_t us = x->ask.ballot.us < now.wall.us ? x->ask.ballot.us : now.wall.us, sealed_us;
+    uint64_t seq;
+    TRY(seals_earliest(&v->seals, epoch, &sealed_us));
+    r->earliest_us = us > sealed_us ? us : sealed_us;
+    TRY(leftovers_pin(v->leftovers, leftover_of(x, (struct ballot){0}),
+                      (struct pin){x->ask.ballot, r->earliest_us, now.mono, false}, &seq,
+                      &r->has_older_pins));
+    note_seq(x, seq);
+    return OK;
+}
+
+static err_t vote(struct vote *x, uint64_t epoch, struct round_reply *r)
+{
+    if (ask_is_release(x->ask.what)) {
+        leftovers_release(x->voter->leftovers, leftover_of(x, (struct ballot){0}),
+                          x->ask.what == ROUND_SETTLE ? pins_settle : pins_withdraw, x->ask.ballot);
+        return OK;
+    }
     if (x->ask.what == ROUND_FORGET)
         return answer_forget(x);
     if (x->ask.what == ROUND_ACCEPT)
@@ -677,7 +694,10 @@ static err_t vote(struct vote *x, struct round_reply *r)
     const struct ballots before = ballots_of(&x->state);
     TRY(look_at_vote(x, r));
     r->bound = round_state_bound(&x->state);
-    return ballot_compare(before.promised, x->state.promised) == 0 ? OK : keep_promise(x, before);
+    if (ballot_compare(before.promised, x->state.promised) == 0)
+        return OK;
+    TRY(keep_promise(x, before));
+    return x->ask.wants_pin ? pin_promise(x, epoch, r) : OK;
 }
 
 /* What is only promised, and not in the file, needs nothing to be written: no proposer has the
@@ -739,16 +759,55 @@ err_t voter_close(struct voter *v, struct message_cas *c, uint64_t *seq)
     return err;
 }
 
+/* Stores an open promise, which a new replica gets with the votes and turns into a pin. */
+static err_t hand_over_pins(struct voter *v, const struct table *rounds, const struct leftover *at)
+{
+    struct vote x = {.voter = v,
+                     .ask = {.token = token_of_key(at->key), .key = at->key},
+                     .rounds = rounds,
+                     .has_written = true};
+    TRY(cells_id_of_ck(rounds, at->ck, &v->arena, &x.ask.table_id));
+    find_state(&x);
+    TRY(read_state(&x));
+    const struct ballots before = ballots_of(&x.state);
+    TRY(recall_promises(&x));
+    x.state.promised = (struct ballot){round_state_bound(&x.state).us + 1, 0};
+    return write_state(&x, before);
+}
+
+void voter_see_view(struct voter *v)
+{
+    const struct view *view = v->shard->host.coord.view;
+    const struct leftover *at;
+    const struct table *t;
+    bool has_moved = false;
+    for (size_t i = 0; v->epoch && view->schema->marks & SCHEMA_HAS_ITEMS && !has_moved &&
+                       v->epoch < view->epoch && (t = schema_next_table(view->schema, NULL, &i));)
+        has_moved = items_have_stream(t) && view->changes.since_epoch &&
+                    view_refuses(view, v->epoch, &t->id);
+    seals_see_view(&v->seals, has_moved);
+    for (size_t i = 0; v->epoch && (at = leftovers_next_pinned(v->leftovers, &i));) {
+        if (!view_refuses(view, v->epoch, &at->rounds_id))
+            continue;
+        /* If that fails, the pin is still closed here within seconds. */
+        err_t err = hand_over_pins(v, schema_table_by_id(view->schema, &at->rounds_id), at);
+        (void)err;
+        end_question(v);
+    }
+    v->epoch = view->epoch;
+}
+
 /* The tables, and whether this shard has a vote on the partition by who asks and by its own
  * view. */
 static err_t find_tables(struct vote *x, const struct message *m)
 {
     const struct execute_host *h = &x->voter->shard->host;
     struct replicas all;
+    bool is_release = ask_is_release(x->ask.what);
     x->table = schema_table_by_id(h->schema, &x->ask.table_id);
     if (x->ask.is_joint)
         x->rounds = schema_table_by_id(h->schema, &x->ask.rounds_id);
-    else if (x->table && x->table->incarnation == x->ask.incarnation)
+    else if (x->table && (x->table->incarnation == x->ask.incarnation || is_release))
         x->rounds = rounds_of(h->schema, x->table->keyspace);
     if (x->rounds == NULL || !table_is_rounds(x->rounds))
         return ERR_NOT_FOUND;
@@ -758,7 +817,7 @@ static err_t find_tables(struct vote *x, const struct message *m)
     if (x->ask.what == ROUND_COMMIT &&
         view_refuses_without_pointers(h->coord.view, m->epoch, &x->ask.table_id))
         return ERR_STALE_EPOCH;
-    bool is_decided = x->ask.what == ROUND_COMMIT || x->ask.what == ROUND_FORGET;
+    bool is_decided = x->ask.what == ROUND_COMMIT || x->ask.what == ROUND_FORGET || is_release;
     return !is_decided && view_refuses_outdated(h->coord.view, m->epoch, &x->rounds->id)
                ? ERR_STALE_EPOCH
                : OK;
@@ -776,12 +835,13 @@ bool voter_serve(struct voter *v, struct message *m)
     if (has_vote) {
         v->rows = BYTES_NULL;
         find_state(&x);
-        err = vote(&x, &r);
+        err = vote(&x, m->epoch, &r);
     }
     bool waits = err == ERR_OVERLOADED && m->deadline.us > v->shard->host.now.mono.us;
     /* A question that waits for a flush or a cold page keeps its claim until it is answered.
      * Otherwise the next PREPARE would overtake it. */
-    if (has_vote && x.ask.what != ROUND_PREPARE && !waits && err != ERR_WOULD_BLOCK)
+    if (has_vote && x.ask.what != ROUND_PREPARE && !ask_is_release(x.ask.what) && !waits &&
+        err != ERR_WOULD_BLOCK)
         claims_release(&v->claims, x.partition, &x.ask.claim);
     if (err == OK) {
         b->reply.n = 0;
@@ -804,7 +864,7 @@ uint32_t voter_ahead(struct voter *v, struct bytes request, struct store_ahead *
     struct ask_head h;
     const struct table *t = ask_get_head(&c, &h) ? schema_table_by_id(schema, &h.table_id) : NULL;
     const struct table *rounds = t ? rounds_of(schema, t->keyspace) : NULL;
-    if (rounds == NULL)
+    if (rounds == NULL || ask_is_release(h.what))
         return 0;
     recall_ahead(&v->recall, partition_hash(v, &h.table_id, h.key));
     if (h.what == ROUND_LOOK || h.what == ROUND_PREPARE) {

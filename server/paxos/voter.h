@@ -6,13 +6,16 @@
 
 #include "server/execute/cas.h"
 #include "server/paxos/floor_store.h"
-#include "server/paxos/leftovers.h"
+#include "server/paxos/seals.h"
 #include "server/shard/shard.h"
 
 struct voter;
 /* It tells l of the intents and witnesses that it stores. */
 struct voter *voter_new(struct shard *s, struct leftovers *l, struct floor_store *floors);
 void voter_free(struct voter *v);
+struct seals *voter_seals(struct voter *v);
+/* Is called with each new view. If replicas change, the new ones are to get its pins and seals. */
+void voter_see_view(struct voter *v);
 /* Answers a VERB_PAXOS, a struct message_bytes: now, or when that is synced. False if it is to be
  * served again when a flush has made room: the questions of one transaction may fill a memtable. */
 bool voter_serve(struct voter *v, struct message *m) MUST_USE;

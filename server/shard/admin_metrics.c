@@ -30,7 +30,6 @@ void shard_metrics_take(struct shard *s, struct shard_metrics *x)
         .overloaded = h->counters.overloaded,
         .timeouts = h->counters.timeouts,
         .logins_refused = h->counters.logins_refused,
-        .late_stream_writes = h->counters.late_stream_writes,
         .sessions = h->callers_count,
         .requests_in_flight = h->requests_count,
         .sessions_held = s->sessions.starved_count,
@@ -135,7 +134,6 @@ void shard_metrics_add(struct shard_metrics *into, const struct shard_metrics *f
     into->own_entries_dropped += from->own_entries_dropped;
     into->pointers_removed += from->pointers_removed;
     into->directory_stalled_us += from->directory_stalled_us;
-    into->late_stream_writes += from->late_stream_writes;
     into->hints_stored += from->hints_stored;
     into->batches_stored += from->batches_stored;
     into->requests += from->requests;

@@ -46,8 +46,6 @@ struct shard_metrics {
     /* Of the directories of views: stale pointers, and how long a build has only failed. */
     uint64_t pointers_removed;
     int64_t directory_stalled_us;
-    /* Paxos decisions that came after dynamodb_stream_delay. */
-    uint64_t late_stream_writes;
     /* Of clients. */
     uint64_t requests, errors, overloaded, timeouts, logins_refused;
     uint64_t sessions, requests_in_flight, prepared;

@@ -35,7 +35,7 @@ AGENT = 'jolokia-jvm-1.7.2.jar'
 EXPORTER = 'jmx_prometheus_httpserver-0.20.0.jar'
 NOT_IN_CASSANDRA = re.compile(
     # These kinds of messages are Helenus's own.
-    'scope=(PAXOS|PAXOS_FORWARD|REPAIR|GOSSIP|METADATA|BACKUP|ADMIN)_REQ'
+    'scope=(PAXOS|PAXOS_FORWARD|STREAM_SEAL|REPAIR|GOSSIP|METADATA|BACKUP|ADMIN)_REQ'
     # A single Cassandra without counters or repairs has not registered these.
     '|scope=(AntiEntropy|CounterMutation)Stage|name=TotalTimeouts'
     # Cassandra 5.0 has these only under the type Table.

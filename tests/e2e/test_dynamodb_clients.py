@@ -83,7 +83,7 @@ def offline():
 def environment(offline, make_cluster):
     """Starts the cluster, and returns the environment of its clients."""
     cluster = make_cluster({'dc1': 3}, 'authenticator=PasswordAuthenticator',
-                           f'dynamodb_port={dynamo.PORT}', 'dynamodb_stream_delay=2s')
+                           f'dynamodb_port={dynamo.PORT}')
     root = cluster.wire(cluster.nodes[0], login=('cassandra', 'cassandra'))
     (key, secret), = root.query('CREATE ACCESS KEY FOR cassandra').rows
     inherited = {name: value for name, value in os.environ.items()

@@ -2,7 +2,9 @@
 snapshots."""
 
 import concurrent.futures
+import contextlib
 import itertools
+import threading
 import time
 
 import pytest
@@ -10,11 +12,10 @@ import pytest
 import clusters
 import dynamo
 from dynamo import N, Reader, S, column, create, index, items_of, refused, url_of, values
-from test_admin import metrics, total
 from test_backup import nodetool
 from test_backup_time import OFTEN, moment, turn_on
 
-SETTINGS = (f'dynamodb_port={dynamo.PORT}', 'dynamodb_stream_delay=3s', 'cdc_generation_delay=1s',
+SETTINGS = (f'dynamodb_port={dynamo.PORT}', 'cdc_generation_delay=1s',
             'dynamodb_ttl_interval=200ms')
 STREAM = {'StreamSpecification': {'StreamEnabled': True, 'StreamViewType': 'NEW_AND_OLD_IMAGES'}}
 INDEXED = {'types': {'p': 'S', 's': 'N', 'g': 'S'}, 'GlobalSecondaryIndexes': [index('by_g', 'g')]}
@@ -65,40 +66,64 @@ def test_contended_writes_are_applied_and_streamed_once(make_cluster):
     clusters.eventually(lambda: streamed() == list(range(1, count + 1)), pause_s=0.5)
 
 
-@pytest.mark.long
-def test_writes_that_are_decided_behind_the_readers_are_counted(make_cluster):
-    """The other replicas freeze while the first one has accepted writes, for longer than the
-    stream's delay."""
+def streamed_keys(reader):
+    return sorted(r['dynamodb']['Keys']['p']['S'] for r in reader.poll())
+
+
+def test_records_are_readable_at_once_and_idle_polls_write_nothing(make_cluster):
+    cluster = make_cluster({'dc1': 3}, *SETTINGS)
+    nodes = clients_of(cluster)
+    table = create(nodes[0], **STREAM)
+    reader = Reader(url_of(cluster.nodes[2]), table)
+    for i in range(6):
+        nodes[i % 3].put_item(TableName=table, Item=key(i))
+        refused('ConditionalCheckFailedException', nodes[i % 2].put_item, TableName=table,
+                Item=key(i), ConditionExpression='attribute_not_exists(p)')
+    clusters.eventually(lambda: streamed_keys(reader) == list('012345'), 5)
+
+    def is_unmoved():  # only a seal moves an iterator
+        iterators = dict(reader.iterators)
+        reader.poll()
+        return reader.iterators == iterators
+    clusters.eventually(is_unmoved, 5)
+
+
+@pytest.mark.slow
+def test_a_live_reader_gets_writes_that_are_decided_late(make_cluster):
+    """A node freezes with writes under way. They are finished later, with their old times."""
     cluster = make_cluster({'dc1': 3}, *SETTINGS)
     first, *others = cluster.nodes
     db = dynamo.client(url_of(first))
     table = create(db, **STREAM)
+    db.put_item(TableName=table, Item=key('first'))
+    reader = Reader(url_of(others[0]), table)
+    stop = threading.Event()
 
-    def counted():
-        return total(metrics(first, 7199), 'helenus_dynamodb_late_stream_writes_total')
+    def write(p):
+        for n in itertools.takewhile(lambda _: not stop.is_set(), itertools.count()):
+            with contextlib.suppress(dynamo.ClientError):
+                db.put_item(TableName=table, Item=key(f'{p}-{n}'))
 
-    def write_until_refused(p):
-        for v in itertools.count():
-            try:
-                db.put_item(TableName=table, Item={**key(p), 'v': N(v)})
-            except dynamo.ClientError as e:
-                return e.response['ResponseMetadata']['HTTPStatusCode']
+    def reads_past_the_freeze():
+        names = {f'meanwhile-{n}' for n in range(64)}  # in all shards of the stream
+        other = dynamo.client(url_of(others[1]))
+        for name in names:
+            other.put_item(TableName=table, Item=key(name))
+        return names <= set(streamed_keys(reader))
 
-    def freeze_during_writes():
-        with concurrent.futures.ThreadPoolExecutor(8) as pool:
-            statuses = pool.map(write_until_refused, range(8))
-            time.sleep(0.3)
-            cluster.pause(*others)
-            time.sleep(3.5)
-            statuses = list(statuses)
-        cluster.resume(*others)
-        clusters.eventually(lambda: [db.get_item(TableName=table, Key=key(p), ConsistentRead=True)
-                                     for p in range(8)])
-        return 500 in statuses and counted()
-
-    db.put_item(TableName=table, Item=key(0))
-    assert counted() == 0
-    clusters.eventually(freeze_during_writes, 120)
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        try:
+            writers = [pool.submit(write, p) for p in range(8)]
+            clusters.eventually(lambda: len(db.scan(TableName=table)['Items']) > 50)
+            cluster.pause(first)
+            stop.set()
+            clusters.eventually(reads_past_the_freeze, 60)
+        finally:
+            stop.set()
+            cluster.resume(first)
+        [w.result() for w in writers]
+    clusters.eventually(lambda: streamed_keys(reader) == sorted(
+        column(items_of(db.scan, TableName=table, ConsistentRead=True), 'p')), 60)
 
 
 def test_the_largest_transaction_is_replicated(make_cluster):

@@ -1,5 +1,6 @@
 """Streams and TTL of DynamoDB's API, on one node."""
 
+import json
 import time
 
 import pytest
@@ -15,8 +16,7 @@ IMAGES = {'KEYS_ONLY': (), 'NEW_IMAGE': ('NewImage',), 'OLD_IMAGE': ('OldImage',
 
 @pytest.fixture(scope='module')
 def url():
-    with dynamo.own_node('--dynamodb-stream-delay', '0s', '--dynamodb-ttl-interval',
-                         '200ms') as node:
+    with dynamo.own_node('--dynamodb-ttl-interval', '200ms') as node:
         yield node.url
 
 
@@ -105,6 +105,31 @@ def test_a_stream_is_disabled_and_replaced(url, db):
     assert keys(Reader(url, table).wait_for(1)) == ['third']
     refused('ResourceNotFoundException', whole.streams.describe_stream, StreamArn=whole.arn)
     assert len(whole.streams.list_streams(TableName=table)['Streams']) == 1
+
+
+def test_an_iterator_starts_at_a_timestamp(url, db):
+    table = create(db, types={'p': 'S'}, **stream())
+    db.put_item(TableName=table, Item={'p': S('before')})
+    moment = time.time() + 0.01
+    clusters.eventually(lambda: time.time() > moment)
+    db.put_item(TableName=table, Item={'p': S('after')})
+    reader = Reader(url, table)
+
+    def iterator(shard, **more):  # the parameter is newer than this botocore
+        def add(request, **_):
+            request.data = json.dumps(json.loads(request.data) | more).encode()
+        streams = dynamo.client(url, 'dynamodbstreams')
+        streams.meta.events.register('before-sign.*.GetShardIterator', add)
+        return streams.get_shard_iterator(StreamArn=reader.arn, ShardId=shard,
+                                          ShardIteratorType='AT_TIMESTAMP')['ShardIterator']
+
+    for start, wanted in (moment, ['after']), (-1e30, ['after', 'before']):
+        reader = Reader(url, table)
+        reader.iterators = {shard: iterator(shard, Timestamp=start) for shard in reader.shards}
+        assert sorted(r['dynamodb']['Keys']['p']['S'] for r in reader.poll()) == wanted
+    for more in ({}, {'Timestamp': moment + 3600}, {'Timestamp': 1e300},
+                 {'Timestamp': moment, 'ShardIteratorType': 'LATEST'}):
+        refused(INVALID, iterator, reader.shards[0], **more)
 
 
 def test_invalid_iterators(url, db):

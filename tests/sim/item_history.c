@@ -92,8 +92,7 @@ static struct item_access *find_write(struct judging *j, const struct item_recor
     return found;
 }
 
-/* Returns true if the record may have been written late. */
-static bool place_write(struct judging *j, const struct item_record *r, struct state *state)
+static void place_write(struct judging *j, const struct item_record *r, struct state *state)
 {
     struct item_access *x = find_write(j, r);
     if (x == NULL)
@@ -107,7 +106,6 @@ static bool place_write(struct judging *j, const struct item_record *r, struct s
     x->is_recorded = true;
     state->earliest_us = a->start_us;
     state->latest_us = a->outcome == ATTEMPTS_DONE ? a->end_us : SIM_NEVER;
-    return a->was_unknown;
 }
 
 /* The clock that finds the item expired may be ahead, and the one that dates the record behind. */
@@ -128,7 +126,6 @@ static void place_expiry(struct judging *j, const struct item_record *r, struct 
 static void follow_records(struct judging *j)
 {
     struct item_history *h = j->history;
-    bool has_faults = j->sim->counts.faults || sim_has(j->sim, mix_of_kind(KIND_MEMBERS));
     j->states[0] = (struct state){0};
     j->count = 1;
     for (size_t i = 0; i < h->records_count; i++) {
@@ -143,8 +140,8 @@ static void follow_records(struct judging *j)
                      (long long)j->states[j->count - 1].image.version);
         if (r->is_expiry)
             place_expiry(j, r, &state);
-        /* Nobody learns whether the deletion of an expired item has timed out. */
-        h->may_be_late[i] = r->is_expiry ? has_faults : place_write(j, r, &state);
+        else
+            place_write(j, r, &state);
         j->states[j->count++] = state;
     }
     j->states[j->count] = (struct state){.earliest_us = SIM_NEVER, .latest_us = SIM_NEVER};

@@ -71,13 +71,11 @@ struct item_history {
     /* The whole streams, as they are read at the end. */
     struct item_record records[HISTORY_MAX];
     size_t records_count;
-    /* True of the records that a reader may have passed before they were written. */
-    bool may_be_late[HISTORY_MAX];
 };
 
 /* workload_items.c: returns the history of the run. */
 struct item_history *item_history_of(struct sim *s);
-/* Checks the records against all requests, and sets may_be_late. */
+/* Checks the records against all requests. */
 void item_history_judge(struct sim *s, struct item_history *h);
 
 #endif

@@ -2,7 +2,7 @@
 #include "cql/data/streams.h"
 #include "cql/plan/write/items.h"
 #include "server/dynamodb/streams.h"
-#include "server/paxos/leftovers.h"
+#include "server/paxos/seals.h"
 #include "tests/sim/sim.h"
 #include "tests/wrap.h"
 
@@ -54,8 +54,6 @@ WRAPS(shard_iterator_read);
 err_t __wrap_shard_iterator_read(struct call *c, struct bytes text, struct shard_iterator *out)
 {
     TRY(__real_shard_iterator_read(c, text, out));
-    if (plant_is(PLANT_STREAM_UNDELAYED))
-        c->began.us += c->host->limits->stream_delay_us;
     reads_old_generation = plant_is(PLANT_GENERATION_KEPT) && c->host->coord.view->streams;
     /* The position is taken for that of the last record, instead of the next. */
     if (plant_is(PLANT_RECORD_SKIPPED) && out->next.rest)
@@ -68,6 +66,25 @@ err_t __wrap_leftovers_expect(struct leftovers *l, struct leftover x)
 {
     bool is_skipped = plant_is(PLANT_PROPOSAL_LEFT_OPEN) && ballot_is_none(x.id);
     return is_skipped ? OK : __real_leftovers_expect(l, x);
+}
+
+WRAPS(leftovers_pin);
+err_t __wrap_leftovers_pin(struct leftovers *l, struct leftover x, struct pin pin, uint64_t *seq,
+                           bool *has_older)
+{
+    *seq = 0;
+    if (plant_is(PLANT_PROMISE_UNPINNED) || plant_is(PLANT_PROPOSAL_LEFT_OPEN))
+        return OK;
+    return __real_leftovers_pin(l, x, pin, seq, has_older);
+}
+
+WRAPS(seals_earliest);
+err_t __wrap_seals_earliest(struct seals *s, uint64_t epoch, int64_t *us)
+{
+    TRY(__real_seals_earliest(s, epoch, us));
+    if (plant_is(PLANT_SEAL_IGNORED))
+        *us = 0;
+    return OK;
 }
 
 /* --- Indexes and expiry ----------------------------------------------------------------------- */

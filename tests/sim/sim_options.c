@@ -406,11 +406,10 @@ static void draw_log(struct sim *s, struct prng *r)
         o->compress_log_from_bytes = sim_chance(r, 80) ? 1 : LOG_BUNDLE_BATCH_BYTES_MIN;
 }
 
-/* The delay is hardly longer than the write timeout of 2 s and the distance between two clocks. */
 static void draw_dynamodb(struct sim *s, struct prng *r)
 {
     struct sim_options *o = &s->options;
-    o->stream_delay_us = 2 * SECOND + 2 * o->skew_us_max + sim_between(r, SECOND / 10, SECOND);
+    o->stream_delay_us = sim_chance(r, 90) ? 0 : sim_between(r, SECOND / 10, SECOND);
     o->expiry_interval_us = sim_between(r, SECOND / 10, 2 * SECOND);
 }
 

@@ -1,7 +1,7 @@
 /* Readers of the streams of workload_items.c. Under load, each shard that has items is polled with
  * small limits through any node. At the end these readers catch up, and all shards are read again
  * from TRIM_HORIZON. Those records must explain the history (item_history.h), and the first readers
- * must have got the same, except for writes whose outcome was unknown. */
+ * must have got the same. */
 #include "cql/data/token.h"
 #include "tests/sim/item_history.h"
 
@@ -104,7 +104,7 @@ static void check_polled(struct sim *s)
         if (p < m->polled + m->polled_count)
             matched += image_equal(p->before, r->before) && image_equal(p->after, r->after) &&
                        p->is_expiry == r->is_expiry;
-        else if (!h->may_be_late[i])
+        else
             sim_fail(s,
                      "streams: a reader has missed record %s of key %d, from version %lld to %lld",
                      r->number, r->key, (long long)r->before.version, (long long)r->after.version);

@@ -49,6 +49,9 @@ struct cas_moment {
     /* The rows are whole; one replica's answer with a pick that includes cas_pick(); or such
      * answers that differ, merged or with other writes added. */
     enum { CAS_ROWS_WHOLE, CAS_ROWS_PICKED, CAS_ROWS_MERGED } rows;
+    /* What is written gets this timestamp or a later one, as readers of a stream may have passed
+     * the earlier ones. 0: any. */
+    int64_t earliest_us;
 };
 
 struct cas_verdict {

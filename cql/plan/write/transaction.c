@@ -4,6 +4,7 @@
  * there (and in the static row where that is written): so whatever clocks said before, what was
  * applied is seen. List elements are appended behind those that are there, and prepended before
  * them, likewise. */
+#include "cql/item/table.h"
 #include "cql/plan/write/transaction_priv.h"
 
 #include "cql/base/map.h"
@@ -438,7 +439,8 @@ static bool spares_writes(const struct modify *m)
            (is_range && m->regular.count + m->statics.count == 0);
 }
 
-static err_t set_timestamp(const struct cas_run *r, const struct touched *p, struct work *w)
+static err_t set_timestamp(const struct cas_run *r, const struct touched *p, int64_t earliest_us,
+                           struct work *w)
 {
     if (w->is_timed)
         return OK;
@@ -453,6 +455,11 @@ static err_t set_timestamp(const struct cas_run *r, const struct touched *p, str
         w->timestamp++;
     if (r->is_conditional || r->transaction)
         w->timestamp -= spares_writes(w->modify);
+    const struct item_table *items = w->modify->table->items;
+    if (items && items->stream_view_type.n && items->stream_begins_us > earliest_us)
+        earliest_us = items->stream_begins_us;
+    if (w->timestamp < earliest_us)
+        w->timestamp = earliest_us;
     w->nulls_yield = r->is_conditional && p->writes.works_count > 1 &&
                      w->modify->kind != MODIFY_DELETE && table_is_transactional(w->modify->table);
     return OK;
@@ -469,7 +476,7 @@ static err_t build(struct cas_run *r, struct touched *p, const struct cas_moment
         gen.last_ticks = p->newest_ticks;
     for (size_t i = 0; i < p->writes.works_count; i++) {
         struct work *w = &p->writes.works[i];
-        TRY(set_timestamp(r, p, w));
+        TRY(set_timestamp(r, p, m->earliest_us, w));
         is_of_nodes &= !w->is_timed;
         w->env.now = m->now;
         w->env.now_s = r->env.now_s;

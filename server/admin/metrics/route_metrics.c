@@ -164,7 +164,6 @@ static void put_hints(struct prometheus *p, struct admin_request *r, const struc
     put_one(p, METRIC_helenus_batches_stored_total, x->batches_stored);
     put_one(p, METRIC_helenus_batches_replayed_total, x->hints.batches_replayed);
     put_one(p, METRIC_helenus_view_pointers_removed_total, x->pointers_removed);
-    put_one(p, METRIC_helenus_dynamodb_late_stream_writes_total, x->late_stream_writes);
 }
 
 static void put_threads(struct prometheus *p, const struct snapshot *s)

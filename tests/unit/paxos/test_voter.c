@@ -2,6 +2,7 @@
 #include "cql/schema/rounds.h"
 #include "cql/types/value.h"
 #include "server/cluster/features.h"
+#include "server/execute/seal.h"
 #include "server/paxos/ask.h"
 #include "server/paxos/cells.h"
 #include "storage/level/kv.h"
@@ -557,6 +558,149 @@ static void decided_votes_are_not_read_unasked(void **state)
     end(&w);
 }
 
+// --- Pins and seals
+
+static err_t send_seal(struct world *w, struct bytes request)
+{
+    buf_free(&question.request);
+    buf_free(&question.reply);
+    buf_put_bytes(&question.request, request);
+    question.head = (struct message){.from = ENDPOINT_LANE,
+                                     .verb = VERB_SEAL,
+                                     .needs_reply = true,
+                                     .deadline = MONO_NEVER,
+                                     .epoch = control_view(w->machines.control)->epoch};
+    reply = NULL;
+    message_push(&w->queue, &question.head);
+    world_pump(w);
+    assert_non_null(reply);
+    return reply->err;
+}
+
+static struct buf seal_request_of(struct world *w, struct token last, int64_t until_us)
+{
+    const struct schema *s = control_view(w->machines.control)->schema;
+    struct buf request = {0};
+    seal_put_request(&request, &(struct seal_request){
+                                   TOKEN_MIN, last,
+                                   schema_table(s, bytes_str("k"), bytes_str("t"))->id, until_us});
+    return request;
+}
+
+static struct seal seal_up_to(struct world *w, struct token last, int64_t until_us)
+{
+    struct buf request = seal_request_of(w, last, until_us);
+    struct seal s;
+    assert_int_equal(send_seal(w, buf_bytes(&request)), OK);
+    assert_int_equal(seal_get(buf_bytes(&question.reply), &s), OK);
+    buf_free(&request);
+    return s;
+}
+
+static int64_t complete_us(struct world *w)
+{
+    return seal_up_to(w, TOKEN_MAX, w->now.wall.us).complete_us;
+}
+
+static struct round_reply pin(struct world *w, struct ballot b)
+{
+    assert_true(is_answered_in(
+        w, &question,
+        (struct ask){.what = ROUND_PREPARE, .key = {key, 4}, .ballot = b, .wants_pin = true}));
+    assert_false(reply_in(&question).refused);
+    return reply_in(&question);
+}
+
+static void begin_sealed(struct world *w)
+{
+    begin(w);
+    for (int i = 0; i < 60 && complete_us(w) < w->now.wall.us; i++)
+        world_advance(w, second_us / 10);
+    assert_int_equal(complete_us(w), w->now.wall.us);
+}
+
+// There are more pins than room for them, and each is released in both ways.
+static void pins_hold_readers_until_they_are_released(void **state)
+{
+    (void)state;
+    enum { COUNT = 7 };
+    struct world w;
+    struct bytes k = bytes_of(key, 4);
+    struct ballot all[COUNT];
+    begin_sealed(&w);
+    for (int settles = 0; settles < 2; settles++) {
+        for (int i = 0; i < COUNT; i++) {
+            world_advance(&w, 1000);
+            struct round_reply r = pin(&w, all[i] = in(&w, 0));
+            assert_int_equal(r.earliest_us, all[i].us);
+            assert_int_equal(r.has_older_pins, i > 0);
+        }
+        world_advance(&w, 1000);
+        struct token before = {token_of_key(k).value - 1};
+        assert_int_equal(seal_up_to(&w, before, w.now.wall.us).complete_us, w.now.wall.us);
+        for (int i = 0; i < COUNT; i++) {
+            assert_in_range(complete_us(&w), all[0].us, all[i].us);
+            ask(&w, settles ? ROUND_SETTLE : ROUND_WITHDRAW, k, all[i]);
+        }
+        // Merged pins can only be settled.
+        assert_int_equal(complete_us(&w), settles ? w.now.wall.us : all[0].us);
+        ask(&w, ROUND_SETTLE, k, all[COUNT - 1]);
+        assert_int_equal(complete_us(&w), w.now.wall.us);
+    }
+    end(&w);
+}
+
+// The voter has then overtaken the promise with a decision, so nothing can be proposed under it.
+static void a_pin_is_closed_also_after_a_loss_of_power(void **state)
+{
+    (void)state;
+    struct bytes k = bytes_of(key, 4);
+    for (uint64_t seed = 0; seed < 4; seed++) {
+        struct world w;
+        begin_sealed(&w);
+        struct ballot b = in(&w, 0);
+        pin(&w, b);
+        if (seed)
+            lose_power(&w, seed);
+        for (int i = 0; complete_us(&w) <= b.us; i++) {
+            assert_in_range(i, 0, 60);
+            world_advance(&w, second_us / 10);
+        }
+        assert_true(ballot_compare(ask(&w, ROUND_LOOK, k, b).committed.ballot, b) > 0);
+        end(&w);
+    }
+}
+
+static void a_seal_dates_later_writes_and_outlasts_power(void **state)
+{
+    (void)state;
+    struct world w;
+    begin_sealed(&w);
+    int64_t sealed_us = seal_up_to(&w, TOKEN_MAX, w.now.wall.us + 3600 * second_us).sealed_us;
+    assert_int_equal(sealed_us, w.now.wall.us + PROMISE_AHEAD_US_MAX);
+    assert_int_equal(pin(&w, in(&w, -second_us)).earliest_us, sealed_us);
+    lose_power(&w, 1);
+    assert_true(pin(&w, in(&w, 60 * second_us)).earliest_us >= sealed_us);
+    end(&w);
+}
+
+static void malformed_seals_are_refused(void **state)
+{
+    (void)state;
+    struct world w;
+    begin_sealed(&w);
+    struct buf request = seal_request_of(&w, TOKEN_MAX, w.now.wall.us);
+    for (size_t i = 0; i < request.n; i++) {
+        assert_int_equal(send_seal(&w, bytes_of(request.p, i)), ERR_CORRUPT);
+        request.p[i] ^= 0xff;
+        err_t err = send_seal(&w, buf_bytes(&request));
+        assert_true(err == OK || err == ERR_CORRUPT);
+        request.p[i] ^= 0xff;
+    }
+    buf_free(&request);
+    end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -576,6 +720,10 @@ int main(void)
         cmocka_unit_test(decided_votes_are_not_read_unasked),
         cmocka_unit_test(a_waiting_accept_keeps_its_claim),
         cmocka_unit_test(an_accept_that_stops_waiting_releases_its_claim),
+        cmocka_unit_test(pins_hold_readers_until_they_are_released),
+        cmocka_unit_test(a_pin_is_closed_also_after_a_loss_of_power),
+        cmocka_unit_test(a_seal_dates_later_writes_and_outlasts_power),
+        cmocka_unit_test(malformed_seals_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

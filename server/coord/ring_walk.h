@@ -1,6 +1,6 @@
-/* Helps the parts that divide a scan of a table among the nodes, range by range. */
-#ifndef SERVER_PARTS_RING_WALK_H
-#define SERVER_PARTS_RING_WALK_H
+/* Walks through the ring range by range, as does a scan that is divided among the nodes. */
+#ifndef SERVER_COORD_RING_WALK_H
+#define SERVER_COORD_RING_WALK_H
 
 #include "cql/data/read.h"
 #include "server/coord/replicas.h"
