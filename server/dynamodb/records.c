@@ -38,8 +38,7 @@ struct record {
 struct reader {
     struct shard_iterator iterator;
     size_t limit;
-    struct buf text;   /* of the SELECT */
-    int64_t peeked_us; /* the time of the row that the peek has found, or 0 */
+    int64_t peeked_us; /* the latest time that the peek has found, or 0 */
     struct seal seal;
     bool is_closed; /* the stream has ended, and no record is left */
     /* The window is from iterator.next on, and before `end`. */
@@ -171,6 +170,11 @@ static void trim(struct reader *x)
 
 /* --- Rows of the log -------------------------------------------------------------------------- */
 
+static int64_t us_of(struct bytes time)
+{
+    return (uuid_ticks(time) - uuid_ticks_of_us(0)) / 10;
+}
+
 static err_t read_row(struct cur *rows, bool has_sk, struct log_row *out)
 {
     struct bytes time = value_take(rows), number = value_take(rows), operation = value_take(rows);
@@ -180,8 +184,8 @@ static err_t read_row(struct cur *rows, bool has_sk, struct log_row *out)
     struct bytes size = value_take(rows);
     if (time.n != 16 || number.n != 4 || operation.n != 1)
         return ERR_CORRUPT;
-    out->position = (struct stream_position){(uuid_ticks(time) - uuid_ticks_of_us(0)) / 10,
-                                             load_be64(time.p + 8) << 2 >> 2, load_be32(number.p)};
+    out->position =
+        (struct stream_position){us_of(time), load_be64(time.p + 8) << 2 >> 2, load_be32(number.p)};
     out->operation = (int8_t)operation.p[0];
     out->size = size.n == 4 ? load_be32(size.p) : 0;
     return OK;
@@ -225,14 +229,15 @@ static err_t take_peek(struct call *c, const struct request *r, const struct req
 {
     struct reader *x = c->state;
     struct cur rows = cur_of(answer->rows);
-    struct log_row row;
     if (answer->kind == ANSWER_ERROR)
         return call_fail_as(c, r);
     note_page(c, answer);
-    if (answer->rows_count == 0)
-        return OK;
-    TRY(read_row(&rows, x->iterator.stream.table->ck_count, &row));
-    x->peeked_us = row.position.us;
+    for (uint32_t i = 0; i < answer->rows_count; i++) {
+        struct bytes time = value_take(&rows);
+        if (time.n != 16)
+            return ERR_CORRUPT;
+        x->peeked_us = us_of(time) > x->peeked_us ? us_of(time) : x->peeked_us;
+    }
     return OK;
 }
 
@@ -285,15 +290,30 @@ static bool has_read_all(const struct reader *x)
     return x->partitions_read >= x->partitions.n / STREAM_ID_BYTES;
 }
 
+/* A peek wants only the time of the first row in each partition. */
+static struct bytes select_text(const struct table *t, bool peeks, struct arena *a)
+{
+    return arena_printf(
+        a,
+        "SELECT \"cdc$time\"%s%s FROM " DYNAMODB_KEYSPACE ".\"%.*s" CDC_LOG_SUFFIX
+        "\" WHERE \"cdc$stream_id\" IN ? AND \"cdc$time\" >= ? AND \"cdc$time\" <= ?%s",
+        peeks ? "" : ", \"cdc$batch_seq_no\", \"cdc$operation\", pk, ",
+        peeks         ? ""
+        : t->ck_count ? "sk, item, size"
+                      : "item, size",
+        BYTES_FMT(t->name), peeks ? " PER PARTITION LIMIT 1" : "");
+}
+
 /* Asks for the next rows of the window. */
-static err_t select_page(struct call *c, int32_t rows)
+static err_t select_page(struct call *c, bool peeks)
 {
     struct reader *x = c->state;
     size_t count = x->partitions.n / STREAM_ID_BYTES;
     struct statement *statement;
     if (schema_table_by_id(c->host->schema, &x->iterator.stream.table->id) == NULL)
         return call_fail(c, API_NOT_FOUND, "Requested resource not found");
-    TRY(own_statement(c->host, buf_bytes(&x->text), &statement, &c->fail));
+    TRY(own_statement(c->host, select_text(x->iterator.stream.table, peeks, &c->arena), &statement,
+                      &c->fail));
     struct request *r = call_request(c, 0);
     struct buf ids = buf_in(&r->arena);
     count = min_u64(count - x->partitions_read, PARTITIONS_PER_READ);
@@ -306,9 +326,10 @@ static err_t select_page(struct call *c, int32_t rows)
     p.values = (struct bytes[]){buf_bytes(&ids), time_bound(x->iterator.next.us, 0x80, &r->arena),
                                 time_bound(last_us, 0x7f, &r->arena)};
     p.values_count = 3;
-    p.page_size = rows;
+    p.page_size = PAGE_ROWS;
     p.paging_state = x->paging_state;
     r->page_bytes = ITEM_PAGE_BYTES_MAX;
+    c->take = peeks ? take_peek : take_page;
     call_select(r, statement, &p);
     return OK;
 }
@@ -358,9 +379,8 @@ static err_t read_page(struct call *c)
 {
     struct reader *x = c->state;
     if (!has_read_all(x)) {
-        c->take = take_page;
         c->then = read_page;
-        return select_page(c, PAGE_ROWS);
+        return select_page(c, false);
     }
     x->iterator.next = x->end;
     if (x->records.n)
@@ -401,9 +421,8 @@ static err_t peek(struct call *c)
     int64_t now_us = c->host->now.wall.us, next_us = x->iterator.next.us,
             ends_us = x->iterator.stream.ends_us;
     if (x->peeked_us == 0 && !has_read_all(x)) {
-        c->take = take_peek;
         c->then = peek;
-        return select_page(c, 1);
+        return select_page(c, true);
     }
     /* The last writes of a stream may have times after its end, even in the next generation. */
     x->is_closed =
@@ -435,19 +454,13 @@ err_t serve_get_records(struct call *c)
             "constraint: Member must have value less than or equal to %d",
             (long long)limit, RECORDS_MAX);
     TRY(shard_iterator_read(c, json_get_text(c->parameters, "ShardIterator"), &x->iterator));
-    const struct table *t = x->iterator.stream.table;
     int64_t oldest_us = stream_oldest_us(c, &x->iterator.stream);
     if (x->iterator.next.us < oldest_us)
         x->iterator.next = (struct stream_position){.us = oldest_us};
     x->limit = (size_t)limit;
-    x->text = x->partitions = x->records = x->preimages = buf_in(a);
+    x->partitions = x->records = x->preimages = buf_in(a);
     x->arenas[0] = arena_child(a);
     x->arenas[1] = arena_child(a);
     x->scratch = arena_child(a);
-    buf_printf(&x->text,
-               "SELECT \"cdc$time\", \"cdc$batch_seq_no\", \"cdc$operation\", pk, %sitem, size "
-               "FROM " DYNAMODB_KEYSPACE ".\"%.*s" CDC_LOG_SUFFIX "\" WHERE \"cdc$stream_id\" IN ? "
-               "AND \"cdc$time\" >= ? AND \"cdc$time\" <= ?",
-               t->ck_count ? "sk, " : "", BYTES_FMT(t->name));
     return begin_peek(c);
 }
