@@ -57,6 +57,8 @@ err_t item_action_bind(struct item_action *action, struct item_keys keys, struct
 /* True if the old item decides the outcome or is returned, beyond what a plain update reveals. The
  * caller then needs the permission to read. */
 bool item_action_reads(const struct item_action *action);
+/* True if a write that has succeeded is certain to succeed again, and then to change nothing. */
+bool item_action_is_idempotent(const struct item_action *action);
 
 /* The numbers travel between nodes. */
 enum item_reason {

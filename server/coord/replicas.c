@@ -70,7 +70,7 @@ bool replicas_lack_attached(const struct replicas *all, struct token token, stru
     struct mutation m;
     for (struct cur c = cur_of(attached_list(mutation)); attached_next(&c, &bytes, &m);) {
         const struct table *t = schema_table_by_id(all->view->schema, &m.table_id);
-        if (t && !have_together(all, t->ks, token, m.token))
+        if (t && !table_is_local(t) && !have_together(all, t->ks, token, m.token))
             return true;
     }
     return false;

@@ -458,7 +458,7 @@ static void follow(struct coord_write *w, struct part *p, struct message_queue *
         coord_write_keep_schema(w, s->view->schema);
     for (struct cur c = cur_of(attached_list(change)); attached_next(&c, &bytes, &m);) {
         const struct table *log = schema_live_table(w->schema, &m.table_id, m.incarnation);
-        if (log == NULL)
+        if (log == NULL || table_is_local(log))
             continue;
         struct coord_mutation *rows = arena_new(s->o.arena, struct coord_mutation);
         struct part *added = &s->parts[s->parts_count++];

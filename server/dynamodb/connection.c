@@ -218,6 +218,7 @@ static void serve(struct http_connection *http)
     c->caller.host->counters.requests++;
     struct call *call = c->call = call_new(&c->caller, &m->body);
     call->endpoint = arena_dup(&call->arena, http_header(m, HEADER_HOST));
+    call->invocation_id = http_header(m, HEADER_INVOCATION_ID);
     err_t err = authenticate(&c->credentials, m, call);
     if (err == OK) {
         admission_know(&c->caller);

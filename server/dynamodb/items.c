@@ -1,6 +1,7 @@
 /* GetItem, PutItem, UpdateItem and DeleteItem. */
 #include "server/dynamodb/items.h"
 
+#include "cql/base/md5.h"
 #include "cql/item/search.h"
 #include "server/execute/own_statements.h"
 
@@ -149,12 +150,30 @@ static err_t take_write(struct call *c, const struct request *r,
     return OK;
 }
 
+/* Returns the id under which the call's attempts share a receipt. Another role, another table or
+ * another request cannot get that receipt by naming the same invocation. */
+static struct bytes receipt_id(struct call *c, const struct table *t)
+{
+    struct buf text = buf_in(&c->arena);
+    uint8_t *id = arena_alloc(&c->arena, sizeof(struct uuid));
+    buf_reserve(&text, c->body.n + c->invocation_id.n + 32);
+    buf_be32(&text, c->caller->role);
+    buf_put(&text, t->id.b, sizeof t->id.b);
+    buf_lstr(&text, c->invocation_id);
+    buf_put_bytes(&text, buf_bytes(&c->body));
+    md5(buf_bytes(&text), id);
+    return bytes_of(id, sizeof(struct uuid));
+}
+
 static err_t write_item(struct call *c, enum item_action_kind kind)
 {
     TRY(begin_single(c, kind));
     struct single *x = c->state;
     c->take = take_write;
-    execute_items(call_request(c, 0), &x->step, 1, &c->loan);
+    struct request *r = call_request(c, 0);
+    if (c->invocation_id.n && !item_action_is_idempotent(&x->step.action))
+        r->request_id = receipt_id(c, x->step.table);
+    execute_items(r, &x->step, 1, &c->loan);
     return OK;
 }
 

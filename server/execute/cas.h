@@ -43,6 +43,9 @@ struct message_cas {
     size_t parts_count;
     enum modify_batch batch;
     struct request_loan *loan; /* NULL, or the memory of the run's steps */
+    /* Of one action on an item, which its client may send again: see server/paxos/receipts.h. */
+    bool has_receipt;
+    struct uuid receipt;
     /* No other node is asked to judge it, or not again. */
     bool stays;
     /* Of another node's client: the datacenter that LOCAL levels mean, the protocol version of the

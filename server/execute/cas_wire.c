@@ -14,7 +14,7 @@
 enum { TOLD_ROWS_BYTES_MAX = 1 << 20 };
 enum { ARENA_BYTES = 4096, PARTS_MAX = 65535 };
 enum { IS_READ = 1, IS_MASKED = 2, TELLS_ALL = 4, HAS_CHECKS = 8, HAS_NOW = 16, HAS_CALLS = 32 };
-enum { IS_OF_ITEMS = 64, FLAGS_ALL = 127 };
+enum { IS_OF_ITEMS = 64, HAS_RECEIPT = 128 };
 enum { STEP_WANTS_IMAGES = 1, STEP_IS_EXPIRY = 2 };
 enum { VALUE_NULL, VALUE_UNSET, VALUE_BYTES };
 enum {
@@ -71,6 +71,8 @@ bool cas_may_go_to(const struct message_cas *c, uint32_t features)
 {
     /* Older judges would skip the checks, and may put masked values into their errors. */
     bool is_checked = c->run && (c->env->guard || c->env->masks);
+    if (c->has_receipt)
+        return features >= FEATURE_CONFIRMED;
     return features >= (is_checked ? FEATURE_JUDGED_CHECKS : FEATURE_JUDGES);
 }
 
@@ -118,7 +120,7 @@ void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc, uint
         parts && features >= FEATURE_JUDGED_CALLS ? transaction_calls(c->run) : NULL;
     buf_be64(out, (uint64_t)c->token.value);
     buf_u8(out, (uint8_t)((c->run ? 0 : IS_READ) | (steps ? IS_OF_ITEMS : 0) |
-                          (env->masks ? IS_MASKED : 0) |
+                          (env->masks ? IS_MASKED : 0) | (c->has_receipt ? HAS_RECEIPT : 0) |
                           (features >= FEATURE_JUDGED_CHECKS ? TELLS_ALL : 0) |
                           (c->run && env->guard ? HAS_CHECKS : 0) | (calls ? HAS_CALLS : 0) |
                           (env->is_now_given && features >= FEATURE_ROUND_TIME ? HAS_NOW : 0)));
@@ -143,6 +145,8 @@ void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc, uint
     buf_zigzag(out, env->timestamp_us);
     if (steps) {
         put_steps(out, steps, steps_count);
+        if (c->has_receipt)
+            buf_put(out, c->receipt.b, sizeof c->receipt.b);
         return;
     }
     buf_varint(out, c->parts_count);
@@ -268,8 +272,11 @@ static err_t take_items(struct execute_host *h, struct cur *in, struct exec_env 
     c->statements = arena_array(&c->memory, struct statement *, count);
     for (uint64_t i = 0; i < count; i++)
         TRY(take_step(h, in, c, &steps[i]));
-    if (!cur_at_end(in))
+    struct bytes receipt = cur_take(in, c->has_receipt ? sizeof c->receipt.b : 0);
+    if (!cur_ok(in) || !cur_at_end(in) || (c->has_receipt && count > 1))
         return ERR_CORRUPT;
+    if (c->has_receipt)
+        memcpy(c->receipt.b, receipt.p, receipt.n);
     return items_begin(steps, count, env, &c->run) == OK && has_partition(c) ? OK : ERR_NOT_FOUND;
 }
 
@@ -287,9 +294,9 @@ err_t cas_take(struct execute_host *h, struct bytes b, struct message_cas *c)
     c->dc = cur_lstr(&in);
     c->table = take_table(h, &in);
     c->key = cur_lstr(&in);
-    if (!cur_ok(&in) || flags > FLAGS_ALL || version < PROTOCOL_VERSION_MIN ||
-        version > PROTOCOL_VERSION_MAX || !level_is_serial(c->serial) || c->commit >= CL_COUNT ||
-        c->key.n == 0 || c->key.n > MUTATION_PK_MAX || token_of_key(c->key).value != c->token.value)
+    if (!cur_ok(&in) || version < PROTOCOL_VERSION_MIN || version > PROTOCOL_VERSION_MAX ||
+        !level_is_serial(c->serial) || c->commit >= CL_COUNT || c->key.n == 0 ||
+        c->key.n > MUTATION_PK_MAX || token_of_key(c->key).value != c->token.value)
         return ERR_CORRUPT;
     if (c->table == NULL || table_is_local(c->table))
         return ERR_NOT_FOUND;
@@ -297,6 +304,9 @@ err_t cas_take(struct execute_host *h, struct bytes b, struct message_cas *c)
     c->version = version;
     c->tells_all = (flags & TELLS_ALL) != 0;
     c->takes_rows = (flags & HAS_CALLS) != 0;
+    c->has_receipt = (flags & HAS_RECEIPT) != 0;
+    if (c->has_receipt && (flags & (IS_READ | IS_OF_ITEMS)) != IS_OF_ITEMS)
+        return ERR_CORRUPT;
     if (flags & IS_READ)
         return cur_at_end(&in) ? OK : ERR_CORRUPT;
     struct exec_env env = {.now = h->now,
@@ -389,8 +399,14 @@ bool cas_put_outcome(struct buf *out, const struct message_cas *c, err_t err)
     if (err == ERR_TIMED_OUT || (err != OK && c->stage != CAS_NOTHING_DONE)) {
         buf_u8(out, OUTCOME_LATE);
         buf_u8(out, (uint8_t)c->stage);
-        if (c->contentions)
+        const struct item_step *steps;
+        bool has_rows = c->stage == CAS_COMMIT_LATE && c->run && items_steps(c->run, &steps);
+        if (c->contentions || has_rows)
             buf_be16(out, c->contentions);
+        if (has_rows) {
+            buf_be32(out, v->rows_count);
+            buf_put_bytes(out, buf_bytes(&v->rows));
+        }
         return true;
     }
     if (err == ERR_INVALID && c->fail.err == err) {
@@ -432,6 +448,9 @@ err_t cas_take_outcome(struct bytes b, struct message_cas *c)
     case OUTCOME_LATE:
         stage = cur_u8(&in);
         c->contentions = cur_left(&in) ? cur_be16(&in) : 0;
+        v->rows_count = cur_left(&in) ? cur_be32(&in) : 0;
+        v->rows = buf_in(&c->answer);
+        buf_put_bytes(&v->rows, cur_take(&in, cur_left(&in)));
         if (!cur_ok(&in) || stage > CAS_COMMIT_LATE)
             return ERR_CORRUPT;
         c->stage = (enum cas_stage)stage;

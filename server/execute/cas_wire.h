@@ -9,12 +9,14 @@
  *   flags     = 1: a read | 2: masks are in force | 4: outcomes 3 and 4 are understood |
  *               8: it has checks (checks.h) | 16: now_s is the client's now_in_seconds |
  *               32: it has a record of calls (round_calls.h), and outcome 5 is understood |
- *               64: it is of items. After the timestamp come count varint and so many steps
+ *               64: it is of items. After the timestamp come count varint and so many steps |
+ *               128: the id of its receipt, 16 bytes, follows its steps
  *   step      = table id 16 bytes, incarnation varint, kind of action u8, u8 (1: it wants
  *               images | 2: it is an expiry), the action's parameters as JSON lstr
  *   value     = 0: null, 1: unset, or its length + 2 as a varint and its bytes
  *   outcome   = 0, answer
- *             | 1 (late), stage u8 and, if there were any, contentions be16
+ *             | 1 (late), stage u8 and, if there were any or more follows, contentions be16;
+ *               of items whose write is decided, also rows be32 and the rows
  *             | 2 (invalid), the text
  *             | 3, warnings lstr (each a be32 and that many bytes), answer
  *             | 4, error u8 (0: of a function, 1: size of a read, 2: tombstones), text lstr,
@@ -23,7 +25,7 @@
  *   answer    = columns be16, rows be32, specs lstr, rows to the end
  *
  * The flags 4 and 8 go only to nodes that know FEATURE_JUDGED_CHECKS, 16 to those that know
- * FEATURE_ROUND_TIME, and 32 to those that know FEATURE_JUDGED_CALLS. No table of items exists
+ * FEATURE_ROUND_TIME, 32 to those that know FEATURE_JUDGED_CALLS, and 128 to those that know FEATURE_CONFIRMED. No table of items exists
  * before all nodes know 64. */
 #ifndef SERVER_EXECUTE_CAS_WIRE_H
 #define SERVER_EXECUTE_CAS_WIRE_H

@@ -260,6 +260,8 @@ static bool is_in_step(const struct request *r)
 static void time_out(struct request *r)
 {
     struct execute_host *h = r->host;
+    if (r->kind == REQUEST_CAS && execute_cas_waits(r))
+        return;
     h->counters.timeouts++;
     if (r->is_paused) {
         request_fail(r, r->fail.err);

@@ -11,8 +11,13 @@
 #include "server/execute/denylist.h"
 #include "server/execute/execute_priv.h"
 #include "server/execute/own_statements.h"
+#include "server/execute/seal.h"
 
 enum { CAS_ARENA_BYTES = 4096 };
+/* DynamoDB's API has no error for a write that is decided, but not yet on a quorum. Such a write is
+ * answered as done, once the replicas have had the time to finish it by themselves
+ * (server/paxos/leftovers.h). Its shard may learn that it is decided only at the deadline. */
+enum { DECIDED_WAIT_US = 3 * 1000 * 1000, OUTCOME_WAIT_US = 500 * 1000 };
 
 /* --- Levels ----------------------------------------------------------------------------------- */
 
@@ -464,6 +469,10 @@ static err_t begin_items(struct request *r, struct item_step *steps, size_t coun
     struct message_cas *c = r->cas;
     c->loan = loan;
     loan->holders++;
+    c->has_receipt =
+        count == 1 && r->request_id.n == sizeof c->receipt.b && view_seals(r->host->coord.view);
+    if (c->has_receipt)
+        memcpy(c->receipt.b, r->request_id.p, sizeof c->receipt.b);
     err_t err = items_begin(steps, count, &env, &c->run);
     if (err != OK)
         return take_failure(r, err);
@@ -560,6 +569,11 @@ void execute_cas_reply(struct request *r, struct message *m)
             execute_fail(r, checks_tell(r, take_failure(r, err)));
         return;
     }
+    if (r->cas_kind == CAS_OF_ITEMS && m->err == ERR_TIMED_OUT && !r->answered &&
+        r->cas->stage == CAS_COMMIT_LATE && r->cas->verdict.rows_count) {
+        r->deadline.us = r->host->now.mono.us + DECIDED_WAIT_US;
+        return;
+    }
     if (m->err == OK) {
         respond(r);
     } else if (!r->answered) {
@@ -568,9 +582,20 @@ void execute_cas_reply(struct request *r, struct message *m)
     execute_finish(r);
 }
 
+bool execute_cas_waits(struct request *r)
+{
+    if (r->cas_kind != CAS_OF_ITEMS || r->refs == 0 || r->deadline.us != r->cas->head.deadline.us)
+        return false;
+    r->deadline.us = r->host->now.mono.us + OUTCOME_WAIT_US;
+    return true;
+}
+
 void execute_cas_timeout(struct request *r)
 {
-    request_fail(r, tell_late(r, CAS_UNKNOWN, 0));
+    if (r->cas_kind == CAS_OF_ITEMS && r->refs == 0)
+        respond(r);
+    else
+        request_fail(r, tell_late(r, CAS_UNKNOWN, 0));
 }
 
 void execute_cas_end(struct request *r)

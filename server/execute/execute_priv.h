@@ -224,6 +224,8 @@ bool execute_look_again(struct request *r);
  * returns zeros. */
 struct coord_whole execute_whole(struct request *r, const struct read_command *c,
                                  size_t page_bytes);
+/* Is called at its deadline. Returns true if it has got a later one. */
+bool execute_cas_waits(struct request *r);
 /* Answers one that is out of time. */
 void execute_cas_timeout(struct request *r);
 /* Frees what it holds. */

@@ -152,7 +152,7 @@ void execute_batch(struct request *r, const struct request_batch *b);
 void execute_own(struct request *r, struct statement *s, const struct query_params *p);
 /* Runs actions on items as one transaction, and sets the statements of the steps. Their tables are
  * those of the host's schema, and their memory is part of the loan. The answer has a row for each
- * step, for item_result_read(). */
+ * step, for item_result_read(). One step with a request_id of 16 bytes is applied at most once. */
 struct item_step;
 void execute_items(struct request *r, struct item_step *steps, size_t count,
                    struct request_loan *loan);

@@ -53,6 +53,7 @@ static const struct bytes header_names[HEADERS] = {
     [HEADER_DATE] = NAME("date"),
     [HEADER_AMZ_DATE] = NAME("x-amz-date"),
     [HEADER_AMZ_TARGET] = NAME("x-amz-target"),
+    [HEADER_INVOCATION_ID] = NAME("amz-sdk-invocation-id"),
 #undef NAME
 };
 

@@ -29,6 +29,7 @@ enum http_header {
     HEADER_DATE,
     HEADER_AMZ_DATE,
     HEADER_AMZ_TARGET,
+    HEADER_INVOCATION_ID,
     HEADERS
 };
 

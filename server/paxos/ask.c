@@ -5,8 +5,15 @@
 
 /* What messages have besides. */
 enum { REST_BYTES = 160 };
-enum { WANTS_PIN = 0x08, IS_RECENT = 0x10, IS_FOR_READ = 0x20, HAS_CLAIM = 0x40, IS_JOINT = 0x80 };
-enum { IS_REFUSED = 1, IS_CLAIMED = 2, IS_WITNESSED = 4, IS_PINNED = 8, HAS_OLDER_PINS = 16 };
+enum { HAS_MORE = 0x08, IS_RECENT = 0x10, IS_FOR_READ = 0x20, HAS_CLAIM = 0x40, IS_JOINT = 0x80 };
+enum {
+    IS_REFUSED = 1,
+    IS_CLAIMED = 2,
+    IS_WITNESSED = 4,
+    IS_PINNED = 8,
+    HAS_OLDER_PINS = 16,
+    HAS_RECEIPTS = 32
+};
 
 static void put_lstr_of(struct buf *out, const struct proposal *p)
 {
@@ -27,12 +34,13 @@ static err_t get_lstr_of(struct cur *c, struct proposal *out)
 
 void ask_put(struct buf *out, const struct ask *a)
 {
+    bool has_more = a->wants_pin || a->receipts.n;
     buf_reserve(out, REST_BYTES + a->key.n + a->command.n + proposal_bytes(&a->proposal) +
                          proposal_bytes(&a->base));
     buf_be64(out, (uint64_t)a->token.value);
     buf_u8(out, (uint8_t)(a->what | (a->is_recent ? IS_RECENT : 0) |
                           (a->is_for_read ? IS_FOR_READ : 0) | (a->claim.who ? HAS_CLAIM : 0) |
-                          (a->is_joint ? IS_JOINT : 0) | (a->wants_pin ? WANTS_PIN : 0)));
+                          (a->is_joint ? IS_JOINT : 0) | (has_more ? HAS_MORE : 0)));
     buf_put(out, a->table_id.b, sizeof a->table_id.b);
     buf_varint(out, a->incarnation);
     buf_lstr(out, a->key);
@@ -50,6 +58,10 @@ void ask_put(struct buf *out, const struct ask *a)
     if (a->what == ROUND_PREPARE || ask_is_release(a->what) ||
         (a->what == ROUND_LOOK && (a->is_joint || !ballot_is_none(a->ballot)))) {
         ballot_encode(out, a->ballot);
+        if (has_more) {
+            buf_u8(out, a->wants_pin);
+            buf_lstr(out, a->receipts);
+        }
         buf_put_bytes(out, a->command);
     }
     if (a->what == ROUND_ACCEPT || a->what == ROUND_COMMIT)
@@ -88,7 +100,7 @@ bool ask_get_head(struct cur *c, struct ask_head *out)
 {
     out->token.value = (int64_t)cur_be64(c);
     out->flags = cur_u8(c);
-    out->what = out->flags & (WANTS_PIN - 1);
+    out->what = out->flags & (HAS_MORE - 1);
     struct bytes id = cur_take(c, sizeof out->table_id.b);
     out->incarnation = cur_varint(c);
     out->key = cur_lstr(c);
@@ -99,7 +111,7 @@ bool ask_get_head(struct cur *c, struct ask_head *out)
 
 static bool is_known(const struct ask_head *h)
 {
-    if (h->flags & WANTS_PIN)
+    if (h->flags & HAS_MORE)
         return h->what == ROUND_PREPARE;
     return h->what <= ROUND_COMMIT ||
            (h->flags & IS_JOINT ? h->what == ROUND_FORGET : ask_is_release(h->what));
@@ -119,7 +131,6 @@ err_t ask_get(struct bytes b, struct ask *out)
                         .key = h.key,
                         .is_recent = (h.flags & IS_RECENT) != 0,
                         .is_for_read = (h.flags & IS_FOR_READ) != 0,
-                        .wants_pin = (h.flags & WANTS_PIN) != 0,
                         .rows_bytes_max = ASK_ROWS_BYTES_MAX};
     if (h.flags & HAS_CLAIM) {
         out->claim.who = cur_be64(&c);
@@ -131,6 +142,12 @@ err_t ask_get(struct bytes b, struct ask *out)
         TRY(get_joint(&c, out));
     if (out->what == ROUND_PREPARE || (out->what == ROUND_LOOK && !cur_at_end(&c))) {
         out->ballot = ballot_decode(&c);
+        if (h.flags & HAS_MORE) {
+            out->wants_pin = cur_u8(&c) != 0;
+            out->receipts = cur_lstr(&c);
+            c.bad |= out->receipts.n % sizeof(struct uuid) ||
+                     out->receipts.n > ASK_RECEIPTS_MAX * sizeof(struct uuid);
+        }
         out->command = cur_take(&c, cur_left(&c));
     }
     if (ask_is_release(out->what))
@@ -154,13 +171,16 @@ void ask_put_reply(struct buf *out, const struct round_reply *r, struct bytes ro
                 REST_BYTES + proposal_bytes(&r->accepted) + proposal_bytes(&r->committed) + rows.n);
     buf_u8(out, (uint8_t)((r->refused ? IS_REFUSED : 0) | (r->is_claimed ? IS_CLAIMED : 0) |
                           (r->is_witnessed ? IS_WITNESSED : 0) | (r->earliest_us ? IS_PINNED : 0) |
-                          (r->has_older_pins ? HAS_OLDER_PINS : 0)));
+                          (r->has_older_pins ? HAS_OLDER_PINS : 0) |
+                          (r->receipts.n ? HAS_RECEIPTS : 0)));
     ballot_encode(out, r->bound);
     ballot_encode(out, r->promised);
     put_lstr_of(out, &r->accepted);
     put_lstr_of(out, &r->committed);
     if (r->earliest_us)
         buf_be64(out, (uint64_t)r->earliest_us);
+    if (r->receipts.n)
+        buf_lstr(out, r->receipts);
     buf_put_bytes(out, rows);
 }
 
@@ -178,6 +198,8 @@ err_t ask_get_reply(struct bytes b, struct round_reply *out, struct bytes *rows)
     TRY(get_lstr_of(&c, &out->committed));
     if (flags & IS_PINNED)
         out->earliest_us = (int64_t)cur_be64(&c);
+    if (flags & HAS_RECEIPTS)
+        out->receipts = cur_lstr(&c);
     *rows = cur_take(&c, cur_left(&c));
     return cur_ok(&c) && out->bound.us >= 0 && out->promised.us >= 0 ? OK : ERR_CORRUPT;
 }

@@ -5,15 +5,16 @@
  *             with 0x80 in ask: id of the table of rounds 16 bytes, ballot asked about,
  *                               most bytes of rows varint,
  *             LOOK: [ballot, [read command (cql/data/read_wire.h)]];
- *             PREPARE: ballot, [read command];
+ *             PREPARE: ballot, with 0x08 in ask: wants a pin u8, ids of receipts lstr, [read command];
  *             ACCEPT: proposal lstr, base lstr; COMMIT: proposal lstr; FORGET: nothing;
  *             SETTLE, WITHDRAW: ballot
- *   reply   = flags u8 (1 refused, 2 for a claim, 4 witnessed, 8 pinned, 16 older pins),
+ *   reply   = flags u8 (1 refused, 2 for a claim, 4 witnessed, 8 pinned, 16 older pins,
+ *             32 receipts),
  *             bound ballot, promised ballot, accepted lstr, committed lstr,
- *             if pinned: earliest us be64, rows to the end
+ *             if pinned: earliest us be64, [receipts lstr], rows to the end
  *
  * These two bits of ask, intents, FORGET and a LOOK for rows need FEATURE_TRANSACTIONS. Its bits
- * 0x20 (is_for_read) and 0x10 (is_recent) need FEATURE_ROUND_TIME. Its bit 0x08 (wants_pin), SETTLE
+ * 0x20 (is_for_read) and 0x10 (is_recent) need FEATURE_ROUND_TIME. Its bit 0x08, SETTLE
  * and WITHDRAW need FEATURE_CONFIRMED. */
 #ifndef SERVER_PAXOS_ASK_H
 #define SERVER_PAXOS_ASK_H
@@ -24,6 +25,8 @@
 
 /* The most that an operation may read. */
 enum { ASK_ROWS_BYTES_MAX = 64 * 1024 * 1024 };
+/* One for each operation of a round. */
+enum { ASK_RECEIPTS_MAX = 128 };
 
 struct ask {
     uint8_t what; /* enum round_ask */
@@ -42,7 +45,9 @@ struct ask {
     /* The decision that it tells of was not too old when the proposer looked, so nobody has copied
      * its rows. The voter writes it, however late the question arrives. */
     bool is_recent;
-    bool wants_pin; /* of PREPARE: see pins.h */
+    /* Of PREPARE: see pins.h, and the ids of receipts.h. */
+    bool wants_pin;
+    struct bytes receipts;
     /* It is of a transaction over several partitions. Then the table of rounds is named, as votes
      * outlast the partition's own table, and the incarnation says nothing. */
     bool is_joint;

@@ -6,6 +6,7 @@
 #include "server/paxos/combined.h"
 #include "server/paxos/proposal_pointers.h"
 #include "server/paxos/proposer_priv.h"
+#include "server/paxos/receipts.h"
 
 static struct batch *of_round(const struct round *r)
 {
@@ -48,6 +49,18 @@ static struct bytes command_of(struct batch *b)
     return combined_command(commands, count, has_pick ? &pick : NULL, &b->asker.told);
 }
 
+static struct bytes receipts_of(struct batch *b)
+{
+    struct buf ids = buf_in(&b->asker.told);
+    list_for_each(it, &b->operations)
+    {
+        const struct message_cas *c = container_of(it, struct operation, turn)->cas;
+        if (c->has_receipt)
+            buf_put(&ids, c->receipt.b, sizeof c->receipt.b);
+    }
+    return buf_bytes(&ids);
+}
+
 /* --- Questions -------------------------------------------------------------------------------- */
 
 static void ask(struct round *r, enum round_ask what, uint32_t voters)
@@ -63,8 +76,10 @@ static void ask(struct round *r, enum round_ask what, uint32_t voters)
         b->is_picked = false;
         electorate_begin_telling(&b->electorate);
     }
-    if (what == ROUND_PREPARE)
+    if (what == ROUND_PREPARE) {
         a.command = command_of(b);
+        a.receipts = receipts_of(b);
+    }
     if (what == ROUND_LOOK && b->round.everybody)
         a.ballot = b->refused = b->proposer->refused;
     if (what == ROUND_ACCEPT || what == ROUND_COMMIT)
@@ -114,9 +129,11 @@ static void keep_verdict(struct operation *o, uint32_t judged_as)
     o->earlier = v;
 }
 
-static err_t judge_one(struct batch *b, struct operation *o, struct bytes rows, bool is_merged)
+static err_t judge_one(struct batch *b, struct operation *o, const struct combined *before,
+                       bool is_merged)
 {
     struct message_cas *c = o->cas;
+    struct bytes rows = before->rows;
     struct execute_host *h = &b->proposer->shard->host;
     struct cas_moment m = cas_moment_of(h, b->round.time_s, &c->answer);
     m.earliest_us = b->electorate.pinning.earliest_us;
@@ -125,7 +142,12 @@ static err_t judge_one(struct batch *b, struct operation *o, struct bytes rows, 
         o->earlier = NULL;
         arena_reset(&c->answer);
     }
+    if (c->has_receipt && receipt_recall(h->schema, c, buf_bytes(&b->electorate.receipts),
+                                         buf_bytes(&before->attached)))
+        return OK;
     TRY(cas_judge(c->run, &m, rows, &c->verdict));
+    if (c->has_receipt)
+        receipt_attach(h, c);
     if (c->verdict.wants_whole)
         return ERR_BUSY;
     if (c->verdict.wants_first) /* the run goes on with these rows when the batch is gone */
@@ -169,7 +191,7 @@ static err_t judge_all(struct batch *b, struct combined *c, struct bytes *mutati
         keep_verdict(o, as);
         /* Its client may have given it up, and have read since that it is not there. */
         bool is_late = o->deadline.us <= b->proposer->shard->host.now.mono.us;
-        o->err = is_late ? ERR_TIMED_OUT : judge_one(b, o, c->rows, is_merged || writes);
+        o->err = is_late ? ERR_TIMED_OUT : judge_one(b, o, c, is_merged || writes);
         o->judged_as = as;
         o->is_judged = true;
         if (o->err == ERR_BUSY && b->is_picked)

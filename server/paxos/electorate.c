@@ -216,6 +216,7 @@ static void note_decision(struct electorate *e, struct bytes mutation)
 void electorate_begin_telling(struct electorate *e)
 {
     struct asker *a = e->asker;
+    e->receipts = buf_in(&a->told);
     e->write_back = (struct write_back){.shard = a->proposer->shard,
                                         .sender = &a->sender,
                                         .view = a->view,
@@ -268,7 +269,8 @@ void electorate_ask(struct electorate *e, uint32_t voters, struct ask *ask)
     ask->is_recent = write_back_is_recent(&e->write_back, ask);
     if (ask->what == ROUND_COMMIT)
         note_decision(e, ask->proposal.mutation);
-    bool wants_pins = pinning_see_ask(e, ask);
+    bool wants_pins = pinning_see_ask(e, ask), was_newer = false;
+    struct bytes receipts = ask->receipts;
     for (uint32_t left = voters; left; left &= left - 1, a->out++) {
         struct question *q = question_new(a->proposer);
         q->electorate = e;
@@ -278,15 +280,17 @@ void electorate_ask(struct electorate *e, uint32_t voters, struct ask *ask)
         const struct member *m = &all->view->members[all->nodes[q->voter]];
         q->member = m->number;
         q->asked = s->host.now.mono;
-        bool had_pin = ask->wants_pin;
-        ask->wants_pin = wants_pins && member_seals(all->view, m);
+        bool is_newer = member_seals(all->view, m);
+        ask->wants_pin = wants_pins && is_newer;
+        ask->receipts = is_newer ? receipts : BYTES_NULL;
         if (ask->wants_pin)
             q->pinned = ask->ballot;
-        if (first && had_pin == ask->wants_pin)
+        if (first && is_newer == was_newer)
             buf_put_bytes(&q->message.request, buf_bytes(&first->message.request));
         else
             ask_put(&q->message.request, ask);
         first = q;
+        was_newer = is_newer;
         q->message.head = electorate_message(e, q->member, &a->sender);
         message_push(&questions, &q->message.head);
     }
@@ -347,6 +351,8 @@ static err_t read_answer(struct electorate *e, const struct question *q, struct 
     struct bytes bytes = arena_dup(&e->asker->told, buf_bytes(&q->message.reply));
     TRY(ask_get_reply(bytes, out, &e->rows[q->voter]));
     pinning_see_reply(&e->pinning, out);
+    if (out->receipts.n)
+        buf_put_bytes(&e->receipts, out->receipts);
     out->accepted.time_s = cas_believe_time(h, out->accepted.time_s);
     out->committed.time_s = cas_believe_time(h, out->committed.time_s);
     if (h->coord.latency && (q->what == ROUND_LOOK || q->what == ROUND_PREPARE))

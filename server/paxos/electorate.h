@@ -46,6 +46,7 @@ struct electorate {
 
     struct replicas all;                 /* by the view of this attempt */
     struct bytes rows[ROUND_VOTERS_MAX]; /* what each voter has told in this step */
+    struct buf receipts;                 /* that they have found in this step */
     struct write_back write_back;
     /* What was decided last, in which attempt, and which replicas have not written it. */
     struct buf decided;

@@ -82,7 +82,7 @@ void leftovers_free(struct leftovers *l)
 
 bool leftovers_cover(const struct table *t, const struct proposal *p)
 {
-    return proposal_is_intent(p) || (p->mutation.n && t && items_have_stream(t));
+    return proposal_is_intent(p) || (p->mutation.n && t && t->items);
 }
 
 static struct bytes name_of(struct leftovers *l, const struct leftover *x)

@@ -7,8 +7,8 @@
  * (leftover_rows.h), and read back after a start or when memory had no room for them. The tables of
  * rounds themselves are walked only once, for what earlier releases have left.
  *
- * In a table with a DynamoDB stream, a partition has a note while a proposal for it alone is open,
- * and while it has pins (pins.h). A decision closes both. Pins are kept in their note, and a stored
+ * In a table of items, a partition has a note while a proposal for it alone is open, because its
+ * client may have been told that it is decided, and while it has pins (pins.h). A decision closes both. Pins are kept in their note, and a stored
  * note does not say which it had, so after a start it counts as a pin of any time. */
 #ifndef SERVER_PAXOS_LEFTOVERS_H
 #define SERVER_PAXOS_LEFTOVERS_H

@@ -121,7 +121,7 @@ void missed_write_records(struct missed *m, struct bytes mutation, struct missed
     struct bytes bytes;
     for (struct cur c = cur_of(attached_list(mutation)); attached_next(&c, &bytes, &rows);) {
         const struct table *log = schema_live_table(h->schema, &rows.table_id, rows.incarnation);
-        if (log)
+        if (log && !table_is_local(log))
             x = add(m, x, (struct coord_mutation){log, rows.token, bytes});
     }
     if (x == NULL) {

@@ -13,6 +13,7 @@
 #include "server/execute/cas.h"
 #include "server/paxos/forward.h"
 #include "server/paxos/proposer.h"
+#include "server/paxos/receipts.h"
 #include "server/paxos/settler.h"
 #include "server/paxos/voter.h"
 #include "server/shard/attached.h"
@@ -67,6 +68,18 @@ static err_t read_rows(struct operations *o, const struct read_command *c, uint3
     if (o->rows.seq > *seq)
         *seq = o->rows.seq;
     return o->rows.more && rows_max == UINT32_MAX ? ERR_OVERLOADED : OK;
+}
+
+/* Sets *is_found_out if the operation has its verdict from a receipt. */
+static err_t recall(struct operations *o, struct message_cas *c, uint64_t *seq, bool *is_found_out)
+{
+    const struct schema *schema = o->shard->host.schema;
+    struct read_command command = receipt_command(schema, c->token, &c->receipt, &c->answer);
+    struct buf found = buf_in(&c->answer);
+    TRY(read_rows(o, &command, 1, seq));
+    TRY(receipt_put_found(&found, &c->receipt, buf_bytes(&o->rows.chunk)));
+    *is_found_out = receipt_recall(schema, c, buf_bytes(&found), BYTES_NULL);
+    return OK;
 }
 
 /* True if the verdict's change log rows would reach their replicas later than its rows. */
@@ -139,8 +152,13 @@ static bool try_here(struct operations *o, struct message_cas *c)
         err = voter_close(o->voter, c, &seq);
     if (err == ERR_OVERLOADED)
         return false;
-    if (err == OK && c->run)
+    bool is_repeated = false;
+    if (err == OK && c->has_receipt)
+        err = recall(o, c, &seq, &is_repeated);
+    if (err == OK && c->run && !is_repeated)
         err = judge(o, c, cas_pick(c->run), &seq);
+    if (err == OK && c->has_receipt)
+        receipt_attach(&s->host, c);
     if (err == ERR_WOULD_BLOCK) {
         arena_reset(&c->answer);
         cold_reads_park(s, m);

@@ -11,7 +11,7 @@
 enum {
     HOT_PARTITIONS = 256,
     /* Operations of one round. */
-    TOGETHER_MAX = 128,
+    TOGETHER_MAX = ASK_RECEIPTS_MAX,
     /* Of a mutation: voters write it together with the one before, and a write may have 16 MiB. */
     UPDATE_BYTES_MAX = 8 * 1024 * 1024 - 4096,
     /* Once they have written so much, or have led to so much being copied, the others wait. */

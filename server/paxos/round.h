@@ -55,6 +55,7 @@ struct round_reply {
      * has other pins. */
     int64_t earliest_us;
     bool has_older_pins;
+    struct bytes receipts; /* of PREPARE: those that it has found (receipts.h) */
 };
 
 enum round_outcome {

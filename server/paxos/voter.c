@@ -25,6 +25,7 @@
 #include "server/paxos/cells.h"
 #include "server/paxos/combined.h"
 #include "server/paxos/recall.h"
+#include "server/paxos/receipts.h"
 #include "server/shard/attached.h"
 #include "storage/ahead.h"
 #include "storage/cursor.h"
@@ -236,11 +237,6 @@ static void put_witness(struct vote *x, struct ballot id, const struct proposal 
 static struct leftover leftover_of(const struct vote *x, struct ballot id)
 {
     return (struct leftover){x->rounds->id, x->ask.key, x->ck, id};
-}
-
-static bool is_streamed(const struct vote *x)
-{
-    return x->table && items_have_stream(x->table);
 }
 
 /* True if the transaction is old and its witness has been deleted here. The tombstone may be due
@@ -569,6 +565,22 @@ static err_t promise(struct vote *x, struct round_reply *r)
     return ballot_is_none(x->ask.about) ? OK : read_witness(x, &r->is_witnessed);
 }
 
+static err_t read_receipts(struct vote *x, struct round_reply *r)
+{
+    struct voter *v = x->voter;
+    struct buf found = buf_in(&v->arena);
+    for (size_t at = 0; at < x->ask.receipts.n; at += sizeof(struct uuid)) {
+        struct uuid id;
+        struct bytes rows;
+        memcpy(id.b, x->ask.receipts.p + at, sizeof id.b);
+        TRY(read_rows(x, receipt_command(v->shard->host.schema, x->ask.token, &id, &v->arena),
+                      ASK_ROWS_BYTES_MAX, &rows));
+        TRY(receipt_put_found(&found, &id, rows));
+    }
+    r->receipts = buf_bytes(&found);
+    return OK;
+}
+
 static err_t look_at_vote(struct vote *x, struct round_reply *r)
 {
     struct read_command command;
@@ -579,6 +591,7 @@ static err_t look_at_vote(struct vote *x, struct round_reply *r)
         TRY(promise(x, r));
     if (r->refused || x->ask.command.n == 0)
         return OK;
+    TRY(read_receipts(x, r));
     TRY(read_command_decode(x->ask.command, x->voter->shard->host.schema, &x->voter->arena,
                             &command));
     if (command.table != x->table || command.keys_count != 1 ||
@@ -637,7 +650,7 @@ static err_t answer_commit(struct vote *x, struct round_reply *r)
     TRY(write_state(x, (struct ballots){0}));
     if (known)
         known->committed = ballot_max(known->committed, x->state.committed.ballot);
-    if (is_streamed(x)) {
+    if (x->table && x->table->items) {
         struct leftover any = leftover_of(x, (struct ballot){0});
         leftovers_note(x->voter->leftovers, any, (struct ballot){0}, x->state.committed.ballot);
         leftovers_forget(x->voter->leftovers, any);

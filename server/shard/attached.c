@@ -115,6 +115,9 @@ struct bytes shard_place_attached(struct shard *s, struct bytes mutation)
                       (x.all.count && replicas_lack_attached(&x.all, change.token, mutation));
     }
     for (const uint8_t *at = c.p; attached_next(&c, &bytes, &rows); at = c.p) {
+        const struct table *t = schema_table_by_id(s->host.schema, &rows.table_id);
+        if (t && table_is_local(t)) /* each replica has its own, as of a receipt */
+            continue;
         find_standing(s, &rows, &x);
         bool is_owed = is_all_owed || x.is_passing;
         bool is_stored = x.is_own, is_copied = is_misdirected(s, mutation, &rows, key);

@@ -126,6 +126,36 @@ def test_a_live_reader_gets_writes_that_are_decided_late(make_cluster):
         column(items_of(db.scan, TableName=table, ConsistentRead=True), 'p')), 60)
 
 
+@pytest.mark.parametrize('count', [1, 3])
+def test_a_retry_of_an_sdk_gets_the_first_answer(make_cluster, count):
+    cluster = make_cluster({'dc1': count}, *SETTINGS)
+    table = create(clients_of(cluster)[0], **STREAM)
+
+    def invoke(node, invocation, operation, **parameters):
+        def name(request, **_):
+            del request.headers['amz-sdk-invocation-id']
+            request.headers['amz-sdk-invocation-id'] = invocation
+        db = dynamo.client(url_of(node))
+        db.meta.events.register('before-send', name)
+        return getattr(db, operation)(TableName=table, **parameters)
+
+    def add(node, invocation, n=1):
+        return int(invoke(node, invocation, 'update_item', Key=key('n'), ReturnValues='ALL_NEW',
+                          UpdateExpression='ADD n :n', **values(n=N(n)))['Attributes']['n']['N'])
+
+    first, last = cluster.nodes[0], cluster.nodes[-1]
+    with concurrent.futures.ThreadPoolExecutor(6) as pool:
+        assert set(pool.map(lambda node: add(node, 'a'), cluster.nodes * 2)) == {1}
+    assert [add(last, 'b'), add(first, 'a'), add(last, 'a', 10)] == [2, 1, 12]
+    for node in first, last:
+        invoke(node, 'c', 'put_item', Item=key('lock'),
+               ConditionExpression='attribute_not_exists(p)')
+    cluster.kill(first)
+    cluster.start(first)
+    assert clusters.eventually(lambda: add(first, 'b')) == 2
+    assert len(Reader(url_of(last), table).wait_for(4)) == 4
+
+
 def test_the_largest_transaction_is_replicated(make_cluster):
     db = clients_of(make_cluster({'dc1': 3}, *SETTINGS, 'write_request_timeout=60s',
                                  'cas_contention_timeout=60s'))[0]

@@ -34,7 +34,7 @@ set(wraps store_tree_stream coord_write_reply commitlog_sync store_synced_seq co
     store_resume_vectors store_vector_sets candidate_put nearest_consume rank_take token_of_key
     search_effort
     call_fail_as call_select item_action_read item_load_scalar execute_items
-    shard_iterator_read streams_at leftovers_expect leftovers_pin seals_earliest)
+    shard_iterator_read streams_at leftovers_expect leftovers_pin receipt_recall seals_earliest)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})
 # For check_invariants.c.

@@ -2,6 +2,7 @@
 #include "cql/data/streams.h"
 #include "cql/plan/write/items.h"
 #include "server/dynamodb/streams.h"
+#include "server/paxos/receipts.h"
 #include "server/paxos/seals.h"
 #include "tests/sim/sim.h"
 #include "tests/wrap.h"
@@ -11,6 +12,8 @@
 WRAPS(call_fail_as);
 err_t __wrap_call_fail_as(struct call *c, const struct request *r)
 {
+    /* No write that is known to be decided may be answered with an error. */
+    ensure(r->cas == NULL || r->refs || r->cas->stage != CAS_COMMIT_LATE);
     err_t err = __real_call_fail_as(c, r);
     if (plant_is(PLANT_UNKNOWN_AS_REFUSED) && c->error == API_INTERNAL)
         c->error = API_UNAVAILABLE;
@@ -36,6 +39,13 @@ err_t __wrap_item_action_read(enum item_action_kind kind, const struct json *par
         (plant_is(PLANT_EXPIRY_UNCONDITIONAL) && json_get(parameters, "ExpressionAttributeNames")))
         out->condition = NULL;
     return OK;
+}
+
+WRAPS(receipt_recall);
+bool __wrap_receipt_recall(const struct schema *s, struct message_cas *c, struct bytes found,
+                           struct bytes attached)
+{
+    return !plant_is(PLANT_RECEIPT_IGNORED) && __real_receipt_recall(s, c, found, attached);
 }
 
 /* --- Streams ---------------------------------------------------------------------------------- */

@@ -436,6 +436,7 @@ struct sim_op {
     bool is_write;       /* it is not a SELECT */
     bool is_logged_batch;
     bool is_counter_update;
+    bool is_invocation;     /* see attempts_invoke() */
     bool is_sloppy;         /* its table has sloppy_quorum */
     bool has_timestamp;     /* the client has chosen it, directly or by a request id */
     uint64_t partitions;    /* see sim_op_partition() */

@@ -152,7 +152,7 @@ static void abandon(struct sim *s, void *ctx, uint64_t request)
 
 /* --- Requests --------------------------------------------------------------------------------- */
 
-static void put_request(const char *text, struct buf *out)
+static void put_request(const char *text, bool is_invocation, struct buf *out)
 {
     const char *body = strchr(text, ' ') + 1;
     buf_printf(out,
@@ -161,8 +161,9 @@ static void put_request(const char *text, struct buf *out)
                "Authorization: AWS4-HMAC-SHA256 "
                "Credential=madeup/20270101/us-east-1/dynamodb/aws4_request, "
                "SignedHeaders=host;x-amz-date;x-amz-target, Signature=%064d\r\n"
-               "Content-Length: %zu\r\n\r\n",
-               (int)(body - 1 - text), text, 0, strlen(body));
+               "%sContent-Length: %zu\r\n\r\n",
+               (int)(body - 1 - text), text, 0, is_invocation ? "amz-sdk-invocation-id: 1\r\n" : "",
+               strlen(body));
     for (; *body; body++)
         buf_u8(out, *body == '\'' ? '"' : (uint8_t)*body);
 }
@@ -187,7 +188,7 @@ bool sim_http_send(struct sim_client *c)
     if (h->conn == NULL)
         return false;
     h->checks_before += put_health_check(s, &out);
-    put_request(c->op.text, &out);
+    put_request(c->op.text, c->op.is_invocation, &out);
     h->checks_after = put_health_check(s, &out);
     bool has_pieces = sim_chance(&s->work, PIECES_PERCENT);
     for (size_t at = 0, n; at < out.n; at += n) {
@@ -211,6 +212,13 @@ void attempts_end_transaction(struct sim *s, struct attempts *x, struct sim_op *
         sim_op_say(op, "],'ClientRequestToken':'%llx'}", (unsigned long long)prng_u64(&s->work));
     else
         sim_op_say(op, "]}");
+}
+
+void attempts_invoke(struct sim *s, struct attempts *x, struct sim_op *op)
+{
+    /* Receipts stay on the replicas that wrote them, and older nodes write none. */
+    mix_set forgets = mix_of_kind(KIND_MEMBERS) | MIX(UPGRADE) | MIX(DAMAGE) | MIX(LOST_FILES);
+    op->is_invocation = x->has_token = !sim_has(s, forgets) && sim_chance(&s->work, 75);
 }
 
 bool attempts_note(struct sim *s, struct attempts *x, struct sim_op *op, const struct sim_answer *a)

@@ -33,6 +33,8 @@ struct attempts {
 };
 /* Ends the body of a TransactWriteItems after its last action, mostly with a token. */
 void attempts_end_transaction(struct sim *s, struct attempts *x, struct sim_op *op);
+/* Mostly gives a write an SDK's invocation id. All have the same, so its text must be unique. */
+void attempts_invoke(struct sim *s, struct attempts *x, struct sim_op *op);
 /* Notes an answer. Returns true if the operation is to be sent again. */
 bool attempts_note(struct sim *s, struct attempts *x, struct sim_op *op,
                    const struct sim_answer *a);

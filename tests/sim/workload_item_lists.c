@@ -130,6 +130,7 @@ static bool next(struct sim *s, struct sim_op *op)
         sim_op_say(op, ITEMS_API("UpdateItem") "{'ReturnValues':'ALL_OLD',");
         say_action(op, list, true, -1);
         sim_op_say(op, "}");
+        attempts_invoke(s, &model(s)->requests[op->b].attempts, op);
     } else if (dice < 80) {
         ask_get_many(s, op, some);
     } else {

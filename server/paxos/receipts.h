@@ -1,0 +1,29 @@
+/* Receipts keep an operation that its client sends again from being applied twice. The client names
+ * all its attempts with one id (message_cas.receipt). An operation that writes also writes its
+ * answer under that id, and one that finds a receipt gives that answer and writes nothing.
+ *
+ * A receipt is a row of the replica's own system.paxos, which is not repaired and expires. It is
+ * attached to the mutation (cql/data/attached.h), so it is decided and written with it. A majority
+ * has therefore written it before any later decision, and the next PREPARE finds it.
+ *
+ *   ids   = 16 bytes *
+ *   found = (id 16 bytes, answer lstr) * */
+#ifndef SERVER_PAXOS_RECEIPTS_H
+#define SERVER_PAXOS_RECEIPTS_H
+
+#include "server/execute/cas.h"
+
+/* Returns the command that reads a receipt of a partition with that token. */
+struct read_command receipt_command(const struct schema *s, struct token token,
+                                    const struct uuid *id, struct arena *a);
+/* Appends what that command has read to a list `found`. Returns ERR_CORRUPT. */
+err_t receipt_put_found(struct buf *found, const struct uuid *id, struct bytes rows) MUST_USE;
+
+/* If the operation has a receipt in `found`, or in a list of attached mutations, this makes that
+ * its verdict and returns true. `found` may be any bytes. */
+bool receipt_recall(const struct schema *s, struct message_cas *c, struct bytes found,
+                    struct bytes attached);
+/* Attaches the receipt to the operation's verdict, if that writes anything. */
+void receipt_attach(const struct execute_host *h, struct message_cas *c);
+
+#endif
