@@ -18,7 +18,7 @@ set(wraps store_tree_stream coord_write_reply commitlog_sync store_synced_seq co
     mend_copy kv_set_aside lost_log_settle log_line control_twin gossip_announce metadata_open
     retry_policy_delay_us metadata_features_tell kv_page_is_in_memory extent_get log_bundle_decompress
     entries_purge level_filter_may_have kv_patch
-    store_run_job_end store_sweep_ask run_list_void kv_immutable_remove crypt_rn
+    store_run_job_end store_sweep_ask run_list_void kv_immutable_remove crypt_rn crypt_gensalt_rn
     slices_reply hot_partitions_check call_log_replay gate_takes_room
     job_step_returned backups_work share_split shard_sweep repair_put_prepared repair_plan_grid_bits
     upkeep_check_ended store_check_end overload_serve turn_end

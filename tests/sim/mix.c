@@ -85,7 +85,7 @@ static mix_set needs_one(enum mix_feature f)
 static mix_set excludes(enum mix_feature f)
 {
     mix_set members = mix_of_kind(KIND_MEMBERS), scenes = mix_of_kind(KIND_SCENE);
-    mix_set quiet = all_faults() | members;
+    mix_set quiet = (all_faults() & ~MIX(DOWNTIME)) | members; /* that follows the verification */
     switch (f) {
     case MIX_ONE_NODE: /* these take several nodes */
         return MIX(DATACENTERS) | MIX(ORACLE) | MIX(SLOPPY) | REPAIRING | MIX(PARTITIONS) |
@@ -105,7 +105,7 @@ static mix_set excludes(enum mix_feature f)
     case MIX_SNAPSHOTS: /* each node restores its own, so it must keep its ranges */ return members;
     case MIX_SPACE: /* it leads one node through stages, and gives it a disk of its own size */
         return MIX(DATACENTERS) | MIX(ORACLE) | MIX(SLOPPY) | MIX(NODETOOL) | MIX(SNAPSHOTS) |
-               MIX(REPAIR_CONSOLE) | quiet;
+               MIX(REPAIR_CONSOLE) | MIX(DOWNTIME) | quiet;
     case MIX_DELETIONS: /* its steps must not be disturbed, and its clocks skip days */
         return ~(MIX(SMALL) | MIX(COLD_PAGES) | MIX(RUNS) | MIX(SLICES));
     case MIX_PRESSURE:
@@ -129,8 +129,9 @@ static mix_set excludes(enum mix_feature f)
                (quiet & ~(MIX(KILLS) | MIX(RESETS) | MIX(PARTITIONS) | MIX(CLOGS)));
     case MIX_CATCH_UP: /* it needs gossip; the others need hints, or replicas that stay behind */
         return MIX(ONE_NODE) | MIX(ORACLE) | MIX(SLOPPY) | MIX(LOST_WRITES) | scenes;
-    case MIX_DYNAMODB: /* no release has it, its clients have no keys, and its TTL needs a clock */
-        return MIX(UPGRADE) | MIX(ORACLE) | MIX(SPACE) | MIX(ACCESS) | MIX(WRONG_CLOCK) | MIX(AGES);
+    case MIX_DYNAMODB: /* its tables need the metadata log, and its models count real seconds */
+        return MIX(ORACLE) | MIX(SPACE) | MIX(AGES);
+    case MIX_DOWNTIME: /* it waits for gossip */ return MIX(ORACLE);
     case MIX_JOINS: /* both take the nodes with the highest numbers */ return DEPARTURES;
     case MIX_MOVES: /* a repair would compare nodes that are no replicas any more when it ends */
         return MIX(REPAIRS) | MIX(FLOORS);

@@ -33,7 +33,7 @@ enum {
     SIM_CLIENTS_MAX = 8,
     SIM_NODETOOLS = 4,
     SIM_ROWS_PARTITIONS = 6, /* of ks.rows, whose keys count from 0 */
-    SIM_WORKLOADS_MAX = 28,
+    SIM_WORKLOADS_MAX = 29,
     /* A node counts as well again so long after its last trouble: see check_liveness.c. */
     SIM_CALM_US = 10 * 1000 * 1000,
     SIM_CLIENT_NODE =
@@ -490,8 +490,8 @@ extern const struct sim_workload workload_schema, workload_registers, workload_r
     workload_cas, workload_indexes, workload_lookups, workload_sloppy, workload_access,
     workload_transactions, workload_edges, workload_logs, workload_alters, workload_space,
     workload_pressure, workload_shares, workload_functions, workload_backups, workload_snapshots,
-    workload_vectors, workload_items, workload_item_lists, workload_item_streams, workload_flood,
-    workload_contents;
+    workload_vectors, workload_items, workload_item_lists, workload_item_streams,
+    workload_item_tables, workload_flood, workload_contents;
 /* All of them, in the order of set-up and verification, and NULL. */
 extern const struct sim_workload *const sim_workloads[];
 /* Chooses those of the run's mix, and the share of the operations that each gets. */
@@ -599,6 +599,7 @@ enum {
     MODEL_ITEMS,
     MODEL_ITEM_LISTS,
     MODEL_ITEM_STREAMS,
+    MODEL_ITEM_TABLES,
     MODELS_COUNT,
 };
 
@@ -852,6 +853,8 @@ void check_convergence_of(struct sim *s, const char *table);
 void check_directories(struct sim *s);
 /* True if each view has the one directory that it is to have, or none. */
 bool sim_directories_are_ready(const struct sim *s);
+/* workload_item_tables.c: checks what has become of its tables, if the view is the newest so far. */
+void check_item_tables(struct sim *s, const struct view *v);
 /* Each shard's hash trees are those of what it stores. */
 void check_trees(struct sim *s);
 

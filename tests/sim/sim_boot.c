@@ -316,6 +316,9 @@ static void check_absence(struct sim_node *n, const struct schema *schema)
     n->node.stale = t != NULL;
     if (t == NULL)
         return;
+    if (t->kind != TABLE_KIND_USER) /* no workload gives another kind the mode timeout */
+        sim_fail(n->sim, "node %u refuses to start because of %.*s.%.*s, which is %s", n->index,
+                 BYTES_FMT(t->keyspace), BYTES_FMT(t->name), table_traits(t)->phrase);
     n->long_absence_us = n->killed_us ? n->killed_us : n->sim->now_us;
     sim_trace(n->sim, "node %u: was away for too long", n->index);
     coverage_reach(SITUATION_BACK_TOO_LATE);

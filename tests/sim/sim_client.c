@@ -20,7 +20,7 @@ const struct sim_workload *const sim_workloads[] = {
     &workload_access,      &workload_transactions, &workload_edges,
     &workload_logs,        &workload_functions,    &workload_backups,
     &workload_snapshots,   &workload_vectors,      &workload_items,
-    &workload_item_lists,  &workload_item_streams, &workload_alters,
+    &workload_item_lists,  &workload_item_streams, &workload_item_tables, &workload_alters,
     &workload_space,       &workload_pressure,     &workload_shares,
     &workload_flood,       &workload_contents,     NULL};
 
@@ -37,7 +37,7 @@ void sim_workloads_draw(struct sim *s)
         /* Its index needs a few hundred rows. */
         if (*w == &workload_vectors)
             share += SHARE_MAX;
-        /* The other two of its feature have little to find without its writes. */
+        /* The others of its feature have little to find without its writes. */
         if (*w == &workload_items)
             share += SHARE_MAX / 2;
         s->shares[s->workloads_count] = (*w)->next ? share : 0;

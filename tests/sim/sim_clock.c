@@ -28,7 +28,7 @@ struct now sim_node_now(const struct sim_node *n)
 
 void check_time(struct sim *s, const struct sim_node *n)
 {
-    int64_t off_us = sim_node_now(n).wall.us - WALL_BASE_US - s->now_us;
+    int64_t off_us = sim_node_now(n).wall.us - sim_true_wall_us(s);
     if (llabs(off_us) > s->options.skew_us_max + 1000000)
         sim_fail(s, "node %u goes by a time that is off by %lld s", n->index,
                  (long long)off_us / 1000000);

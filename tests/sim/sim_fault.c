@@ -1,6 +1,8 @@
 /* When faults strike, and those of processes and disks: see faults.h. */
 #include "tests/sim/faults.h"
 
+#include "tests/sim/operator.h"
+
 void sim_struck(struct sim *s, mix_set fault)
 {
     s->counts.faults++;
@@ -121,14 +123,41 @@ static int64_t strike_absence(struct sim *s)
     return us;
 }
 
-static int64_t strike_pause(struct sim *s)
+static void pause_a_node(struct sim *s, int64_t least_us, int64_t most_us)
 {
     struct sim_node *n = sim_draw_node(s);
     if (n->up && n->paused_until <= s->now_us) {
         sim_struck(s, MIX(PAUSES));
-        sim_node_pause(n, s->now_us + sim_between(&s->faults, 1000, 3000000));
+        sim_node_pause(n, s->now_us + sim_between(&s->faults, least_us, most_us));
     }
+}
+
+static int64_t strike_pause(struct sim *s)
+{
+    pause_a_node(s, 1000, 3000000);
     return 0;
+}
+
+void sim_hang(struct sim *s)
+{
+    pause_a_node(s, 1000000, 6000000);
+}
+
+void sim_sleep_through(struct sim *s)
+{
+    bool was_up[SIM_NODES_MAX];
+    int64_t hours = sim_chance(&s->faults, 50) ? sim_between(&s->faults, 3, 24)
+                                               : 24 * sim_between(&s->faults, 2, 40);
+    sim_struck(s, MIX(DOWNTIME));
+    for (uint32_t i = 0; i < s->options.nodes_count; i++)
+        if ((was_up[i] = s->nodes[i].up))
+            sim_node_kill(&s->nodes[i], false);
+    sim_trace(s, "all nodes are down for %lld h", (long long)hours);
+    s->aged_us += hours * 3600 * 1000000;
+    for (uint32_t i = 0; i < s->options.nodes_count; i++)
+        if (was_up[i])
+            sim_node_boot(&s->nodes[i]);
+    operator_await_agreement(s);
 }
 
 void sim_stop_control(struct sim *s, int64_t us)

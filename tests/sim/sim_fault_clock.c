@@ -68,6 +68,9 @@ int64_t strike_wrong_clock(struct sim *s)
     n->step_us = sim_chance(&s->faults, 30) ? 0 : draw_step_us(s, n);
     if (sim_chance(&s->faults, 60))
         sim_in(s, us + sim_between(&s->faults, 100000, 8000000), set_clock_right, n, n->life + 1);
+    /* Its TTL scan begins while the others are slow to answer. */
+    if (sim_has(s, MIX(DYNAMODB)) && sim_chance(&s->faults, 60))
+        sim_cut_off(n, us + sim_between(&s->faults, 1000, 3000000));
     sim_boot_in(n, us);
     return us;
 }

@@ -1,12 +1,18 @@
 /* See sim_http.h. */
 #include "tests/sim/sim_http.h"
 
+#include "cql/access/access.h"
+#include "server/http/sigv4.h"
+
 #include <stdlib.h>
+#include <time.h>
 #include <zlib.h>
 
 enum { PIPELINED_PERCENT = 5, PIECES_PERCENT = 15, ABANDONED_PERCENT = 3, ATTEMPTS_MAX = 4 };
 
-static const char health_check[] = "GET / HTTP/1.1\r\nHost: node\r\n\r\n";
+#define HOST "node"
+
+static const char health_check[] = "GET / HTTP/1.1\r\nHost: " HOST "\r\n\r\n";
 
 bool sim_op_is_http(const struct sim_op *op)
 {
@@ -151,19 +157,64 @@ static void abandon(struct sim *s, void *ctx, uint64_t request)
 
 /* --- Requests --------------------------------------------------------------------------------- */
 
-static void put_request(const char *text, struct buf *out)
+#define SIGNED_HEADERS "host;x-amz-date;x-amz-target"
+
+/* Returns the key that the set-up has created, if the client's node knows it. Without an
+ * authenticator any key will do. */
+static struct access_key key_of(const struct sim_client *c)
 {
-    const char *body = strchr(text, ' ') + 1;
+    const struct sim_node *n = &c->sim->nodes[c->node];
+    const struct access_role *admin =
+        access_role_named(n->machines.shards[0].host.coord.view->access, bytes_str("admin"));
+    struct access_key made_up = {0};
+    memset(made_up.id, 'A', sizeof made_up.id);
+    return admin && admin->keys_count ? admin->keys[0] : made_up;
+}
+
+static void put_signature(struct sim_client *c, struct bytes target, struct bytes body,
+                          struct arena *a, struct buf *out)
+{
+    struct access_key key = key_of(c);
+    struct hmac_key derived;
+    char now[sizeof "20270101T000000Z"], body_hash[SIGV4_DIGITS], signature[SIGV4_DIGITS] = {0};
+    time_t now_s = sim_true_wall_us(c->sim) / 1000000;
+    strftime(now, sizeof now, "%Y%m%dT%H%M%SZ", gmtime(&now_s));
+    struct bytes scope = arena_printf(a, "%.8s/us-east-1/dynamodb/aws4_request", now);
+    sigv4_derive_key(access_key_secret(&key), scope, &derived);
+    sigv4_hash(body, body_hash);
+    sigv4_sign(
+        &(struct sigv4_request){
+            .method = bytes_str("POST"),
+            .path = bytes_str("/"),
+            .query = bytes_str(""),
+            .headers = arena_printf(a, "host:" HOST "\nx-amz-date:%s\nx-amz-target:%.*s\n", now,
+                                    BYTES_FMT(target)),
+            .names = bytes_str(SIGNED_HEADERS),
+            .body_hash = bytes_of(body_hash, sizeof body_hash),
+            .time = bytes_str(now),
+            .scope = scope},
+        &derived, signature);
     buf_printf(out,
-               "POST / HTTP/1.1\r\nHost: node\r\nX-Amz-Target: %.*s\r\n"
-               "X-Amz-Date: 20270101T000000Z\r\nContent-Type: application/x-amz-json-1.0\r\n"
-               "Authorization: AWS4-HMAC-SHA256 "
-               "Credential=madeup/20270101/us-east-1/dynamodb/aws4_request, "
-               "SignedHeaders=host;x-amz-date;x-amz-target, Signature=%064d\r\n"
-               "Content-Length: %zu\r\n\r\n",
-               (int)(body - 1 - text), text, 0, strlen(body));
-    for (; *body; body++)
-        buf_u8(out, *body == '\'' ? '"' : (uint8_t)*body);
+               "X-Amz-Date: %s\r\nAuthorization: " SIGV4_ALGORITHM " Credential=%.*s/%.*s, "
+               "SignedHeaders=" SIGNED_HEADERS ", Signature=%.*s\r\n",
+               now, ACCESS_KEY_ID_BYTES, key.id, BYTES_FMT(scope), SIGV4_DIGITS, signature);
+}
+
+static void put_request(struct sim_client *c, struct buf *out)
+{
+    const char *text = c->op.text, *at = strchr(text, ' ');
+    struct bytes target = bytes_of(text, (size_t)(at - text));
+    struct arena a;
+    arena_init(&a, 0);
+    struct buf body = buf_in(&a);
+    while (*++at)
+        buf_u8(&body, *at == '\'' ? '"' : (uint8_t)*at);
+    buf_printf(out, "POST / HTTP/1.1\r\nHost: " HOST "\r\nX-Amz-Target: %.*s\r\n", BYTES_FMT(target));
+    put_signature(c, target, buf_bytes(&body), &a, out);
+    buf_printf(out, "Content-Type: application/x-amz-json-1.0\r\nContent-Length: %zu\r\n\r\n",
+               body.n);
+    buf_put_bytes(out, buf_bytes(&body));
+    arena_free(&a);
 }
 
 static bool put_health_check(struct sim *s, struct buf *out)
@@ -186,7 +237,7 @@ bool sim_http_send(struct sim_client *c)
     if (h->conn == NULL)
         return false;
     h->checks_before += put_health_check(s, &out);
-    put_request(c->op.text, &out);
+    put_request(c, &out);
     h->checks_after = put_health_check(s, &out);
     bool has_pieces = sim_chance(&s->work, PIECES_PERCENT);
     for (size_t at = 0, n; at < out.n; at += n) {

@@ -133,6 +133,9 @@ static bool fits(const struct sim *s)
     /* The only replica would purge by its own clock, or lose what it alone has. */
     if (replicas < 2)
         unfit |= MIX(WRONG_CLOCK) | MIX(LOST_WRITES);
+    /* Of two nodes, the one with the wrong clock would keep it, and stamp items with it. */
+    if (o->nodes_count < 3 && sim_has(s, MIX(DYNAMODB)))
+        unfit |= MIX(WRONG_CLOCK);
     if (replicas == o->nodes_count)
         unfit |= MIX(MOVES) | MIX(TOKEN_MOVES) | MIX(SLOPPY);
     else
@@ -282,7 +285,7 @@ static void draw_clocks(struct sim *s, struct prng *r)
      * rows of a log do not: they are purged as soon as they seem to have expired. */
     o->common_time =
         !sim_has(s, MIX(ORACLE) | MIX(AGES)) &&
-        !(sim_has(s, MIX(WRONG_CLOCK)) && !sim_has(s, MIX(LOGGED)) && sim_chance(r, 50));
+        !(sim_has(s, MIX(WRONG_CLOCK)) && !sim_has(s, MIX(LOGGED) | MIX(DYNAMODB)) && sim_chance(r, 50));
 }
 
 void sim_options_last(struct sim_options *o, int64_t us)
@@ -386,7 +389,7 @@ static void draw_mishaps(struct sim *s, struct prng *r)
     o->old_features = FEATURES_KNOWN;
     if (sim_has(s, MIX(UPGRADE)))
         o->old_features =
-            sim_has(s, MIX(TRANSACTIONS) | MIX(EDGES) | MIX(LOGS)) || sim_chance(r, 40)
+            sim_has(s, MIX(DYNAMODB)) ? FEATURE_CLEARED_VOTES : sim_has(s, MIX(TRANSACTIONS) | MIX(EDGES) | MIX(LOGS)) || sim_chance(r, 40)
                 ? FEATURE_MANY_TABLES
                 : FEATURE_TRUNCATED;
     if (sim_has(s, MIX(AGES)))

@@ -336,6 +336,8 @@ static void run_workloads(struct sim *s)
         check_convergence(s, BY_READS);
     check_health_recovers(s);
     check_vectors_settle(s);
+    if (sim_has(s, MIX(DOWNTIME)))
+        sim_sleep_through(s);
 }
 
 uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s)

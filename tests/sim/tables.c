@@ -233,6 +233,8 @@ static void begin(struct sim *s)
     /* The first CreateTable makes it, if that gives it the run's replication. */
     if (sim_has(s, MIX(DYNAMODB)) && (o->dcs_count > 1 || o->factor[0] != 3))
         add_keyspace(s, "dynamodb");
+    if (sim_has(s, MIX(DYNAMODB)) && sim_has(s, MIX(ACCESS)))
+        buf_put_str(add_statement(m), "CREATE ACCESS KEY FOR admin");
     for (uint32_t i = 0; sim_workload_at(s, i); i++)
         for (const struct sim_table_kind *k = sim_workload_at(s, i)->tables; k && k->name; k++)
             add_table(s, k);

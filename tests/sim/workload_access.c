@@ -83,6 +83,19 @@ char *__wrap_crypt_rn(const char *phrase, const char *setting, void *data, int s
     return __real_crypt_rn(phrase, cheap, data, size);
 }
 
+/* Access keys come from the seed instead of the system, so that a run can be repeated. */
+WRAPS(crypt_gensalt_rn);
+char *__wrap_crypt_gensalt_rn(const char *prefix, unsigned long cost, const char *random,
+                              int random_bytes, char *out, int out_bytes)
+{
+    uint8_t drawn[16];
+    if (random)
+        return __real_crypt_gensalt_rn(prefix, cost, random, random_bytes, out, out_bytes);
+    for (size_t i = 0; i < sizeof drawn; i++)
+        drawn[i] = (uint8_t)prng_u64(&sim_booting()->sim->schedule);
+    return __real_crypt_gensalt_rn(prefix, cost, (const char *)drawn, sizeof drawn, out, out_bytes);
+}
+
 /* Of the least cost that bcrypt has. The result lasts until the next call. */
 static const char *hash_of(const char *password)
 {
