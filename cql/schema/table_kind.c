@@ -11,9 +11,9 @@ _Static_assert(TABLE_KIND_USER == 0, "a table whose kind is not given starts as 
 /* The macro names each column, so that a row which lacks one does not compile. */
 const struct table_traits table_kinds[TABLE_KINDS_END] = {
 #define X(kind, test, name, phrase, visible, written, derived, counted, snapshots, backups, \
-          imports, purges, repaired, vanish, catches)                                       \
+          imports, purges, repaired, vanish, catches, bars)                                 \
     {name,    phrase,  visible, written,  derived, counted, snapshots,                      \
-     backups, imports, purges,  repaired, vanish,  catches},
+     backups, imports, purges,  repaired, vanish,  catches, bars},
 #include "cql/schema/table_kinds.def"
 #undef X
 };

@@ -39,6 +39,9 @@ struct table_traits {
     /* A replica that has missed writes to it is repaired at once. Paxos brings its own state up to
      * date, and a repair itself writes to system tables. */
     bool catches_up;
+    /* A node that was down for too long for its tombstone_gc does not start (server/run/alive.h).
+     * That protects the rows that clients have deleted, which no other kind has. */
+    bool may_bar_start;
 };
 extern const struct table_traits table_kinds[TABLE_KINDS_END];
 

@@ -70,7 +70,7 @@ const struct table *alive_stale_table(const struct schema *s, int64_t alive_s, i
     int64_t stopped_s = alive_s < 0 ? 0 : alive_s < now_s ? alive_s : now_s;
     struct old_data rows = {SOURCE_RETURNING_NODE, ANY_TOKEN, .created = {stopped_s * 1000000}};
     for (size_t i = 0; (t = schema_next_table(s, NULL, &i));)
-        if (t->kind != TABLE_KIND_VIRTUAL &&
+        if (table_traits(t)->may_bar_start &&
             purge_may_uncover(t, &rows, (struct wall_us){now_s * 1000000}) &&
             (!least || t->options.gc_grace_seconds < least->options.gc_grace_seconds))
             least = t;

@@ -60,6 +60,7 @@ static void test_stale(void **state)
     struct table *roles = schema_table(s, ks->name, bytes_str("roles")),
                  *members = schema_table(s, ks->name, bytes_str("role_members"));
     ks->replication.factor = 3;
+    roles->kind = members->kind = TABLE_KIND_USER;
     roles->options.gc_grace_seconds = 100;
     members->options.gc_grace_seconds = 50;
     assert_null(alive_stale_table(s, 1000, 100000)); /* they purge by repairs */
@@ -71,11 +72,31 @@ static void test_stale(void **state)
     assert_ptr_equal(alive_stale_table(s, 1000, 1045), members);
     ks->replication.factor = 1; /* nobody else deleted anything */
     assert_null(alive_stale_table(s, 1000, 100000));
+    members->options.tombstone_gc.mode = TOMBSTONE_GC_REPAIR; /* all schemas share it */
+    schema_unref(s);
+}
+
+/* Earlier releases have stored the mode timeout for request tokens, so the options do not count. */
+static void test_only_the_tables_of_users_bar_a_start(void **state)
+{
+    (void)state;
+    struct schema *s = schema_initial();
+    struct keyspace *ks = schema_keyspace(s, bytes_str("system_auth"));
+    struct table *t = schema_table(s, ks->name, bytes_str("roles"));
+    ks->replication.factor = 3;
+    t->options.gc_grace_seconds = 3 * 3600;
+    t->options.tombstone_gc.mode = TOMBSTONE_GC_TIMEOUT;
+    for (enum table_kind kind = 0; kind < TABLE_KINDS_END; kind++) {
+        t->kind = kind;
+        bool bars = kind == TABLE_KIND_USER || kind == TABLE_KIND_ITEMS;
+        assert_ptr_equal(alive_stale_table(s, 1000, INT32_MAX), bars ? t : NULL);
+    }
     schema_unref(s);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_file), cmocka_unit_test(test_stale)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_file), cmocka_unit_test(test_stale),
+                                       cmocka_unit_test(test_only_the_tables_of_users_bar_a_start)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
