@@ -287,7 +287,8 @@ err_t item_table_read(const struct json *j, struct bytes cql_name, struct arena 
                                .keys = {r.keys, 1},
                                .indexes = r.indexes,
                                .revision = json_get_integer(j, "Revision", 0),
-                               .ttl_attribute = json_get_text(j, "TimeToLiveAttribute")};
+                               .ttl_attribute = json_get_text(j, "TimeToLiveAttribute"),
+                               .is_protected = json_get_truth(j, "DeletionProtectionEnabled", false)};
     if (!bytes_equal(item_table_cql_name(out->name, a), cql_name))
         out->name = cql_name;
     if (json_get_truth(stream, "StreamEnabled", false))

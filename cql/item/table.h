@@ -32,6 +32,7 @@ struct item_table {
     int64_t revision;
     struct bytes stream_view_type; /* null: no stream is enabled */
     struct bytes ttl_attribute;    /* null: TTL is disabled */
+    bool is_protected;             /* against deletion */
 };
 
 /* Reads a definition, which may be any JSON and must outlive the result. Returns ERR_INVALID with

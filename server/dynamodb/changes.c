@@ -49,10 +49,19 @@ static err_t take_outcome(struct call *c, const struct request *r,
                      BYTES_FMT(x->read.name));
 }
 
+static err_t take_drop(struct call *c, const struct request *r, const struct request_result *answer)
+{
+    if (answer->kind == ANSWER_ERROR && r->fail.err == ERR_INVALID && r->fail.name.n)
+        return call_invalid(c, "Resource cannot be deleted as it is currently protected against "
+                               "deletion. Disable deletion protection first.");
+    return take_outcome(c, r, answer);
+}
+
 static err_t run_statement(struct call *c, const struct buf *text, err_t (*then)(struct call *c))
 {
+    const struct table_change *x = c->state;
     struct request *r = call_request(c, 0);
-    c->take = take_outcome;
+    c->take = x->drops ? take_drop : take_outcome;
     c->then = then;
     execute_query(r, &(struct request_query){arena_dup(&r->arena, buf_bytes(text)),
                                              query_params_of(CL_QUORUM)});
@@ -119,6 +128,8 @@ err_t table_change_apply(struct call *c)
 
 err_t table_change_drop(struct call *c)
 {
+    struct table_change *x = c->state;
     struct buf text = begin_statement(c, "DROP");
-    return run_statement(c, &text, ((const struct table_change *)c->state)->respond);
+    x->drops = true;
+    return run_statement(c, &text, x->respond);
 }

@@ -10,6 +10,7 @@ struct table_change {
     const struct table *table; /* as it was; NULL if it is being created */
     struct json *definition;   /* the new one (cql/item/table.h) */
     struct item_table read;    /* by table_change_read() */
+    bool drops;
     /* For the response: the arguments of table_description(). */
     const char *status, *index_status;
     struct bytes index;

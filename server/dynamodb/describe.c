@@ -119,7 +119,7 @@ struct json *table_description(struct call *c, const struct table *t, const char
     set_text(a, out, "TableStatus", status);
     set_estimates(c, out, "TableSizeBytes", t, schema_table_by_id(c->host->schema, &t->id));
     json_set(a, out, "DeletionProtectionEnabled",
-             json_of_truth(a, json_get_truth(definition, "DeletionProtectionEnabled", false)));
+             json_of_truth(a, t->items->is_protected));
     if (label.n)
         json_set(a, out, "LatestStreamArn", json_of_text(a, call_arn(c, t, "stream", label)));
     if (items_have_stream(t))

@@ -321,9 +321,6 @@ err_t serve_delete_table(struct call *c)
 {
     const struct table *t;
     TRY(call_find_named_table(c, &t));
-    if (json_get_truth(t->items->json, "DeletionProtectionEnabled", false))
-        return call_invalid(c, "Resource cannot be deleted as it is currently protected against "
-                               "deletion. Disable deletion protection first.");
     table_change_begin(c, t, respond_with_deleted);
     return table_change_drop(c);
 }

@@ -227,10 +227,14 @@ err_t schema_drop_keyspace(const struct schema *s, struct bytes name, bool if_ex
         fail ? arena_printf(fail->arena, "<keyspace %.*s>", BYTES_FMT(name)) : BYTES_NULL;
     TRY(change_check_modifiable(name, "DROP", resource, fail));
     TRY(check_keyspace_name(name, fail));
-    if (!schema_keyspace(s, name))
+    const struct keyspace *ks = schema_keyspace(s, name);
+    const struct table *t;
+    if (ks == NULL)
         return if_exists
                    ? OK
                    : fail_set(fail, ERR_INVALID, "Keyspace '%.*s' doesn't exist", BYTES_FMT(name));
+    for (size_t i = 0; (t = schema_next_table(s, ks, &i));)
+        TRY(change_check_unprotected(t, fail));
     struct schema *next = schema_clone(s);
     schema_remove_keyspace(next, name);
     change_done(s, next, SCHEMA_DROPPED, SCHEMA_TARGET_KEYSPACE, name, BYTES_NULL, change);

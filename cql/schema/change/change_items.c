@@ -108,6 +108,19 @@ err_t items_drop_table(const struct schema *before, const struct table *t,
     return err;
 }
 
+err_t change_check_unprotected(const struct table *t, struct fail *fail)
+{
+    if (t->items == NULL || !t->items->is_protected)
+        return OK;
+    err_t err = fail_set(fail, ERR_INVALID,
+                         "%.*s.%.*s is protected against deletion: set DeletionProtectionEnabled "
+                         "to false with UpdateTable first",
+                         BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+    if (fail)
+        fail->name = t->name;
+    return err;
+}
+
 /* --- Request tokens --------------------------------------------------------------------------- */
 
 static err_t fill_tokens_table(const struct schema *s, struct schema *next, struct table *t,

@@ -33,6 +33,11 @@ err_t change_take_slot(const struct schema *s, struct schema *next, uint32_t *sl
 err_t change_check_indexes(const struct table *t, const struct column *c, const char *what,
                            struct fail *fail) MUST_USE;
 
+/* --- change_items.c */
+/* Returns ERR_INVALID if the table has deletion protection, and names it in fail->name. Each change
+ * that removes all rows of a table asks this. */
+err_t change_check_unprotected(const struct table *t, struct fail *fail) MUST_USE;
+
 /* --- change_function.c */
 /* Appends the names of functions that have the type, or of aggregates that have it in INITCOND. */
 void change_functions_using(const struct schema *s, const struct user_type *ut, bool in_initcond,

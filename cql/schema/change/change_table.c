@@ -706,7 +706,7 @@ err_t schema_alter_table_options(const struct schema *s, const struct table *t,
 err_t schema_drop_table(const struct schema *s, const struct table *t, struct schema_change *change,
                         struct fail *fail)
 {
-    (void)fail;
+    TRY(change_check_unprotected(t, fail));
     struct schema *next = schema_clone(s);
     schema_remove(next, t->keyspace, RECORD_TABLE, t->name);
     change_done(s, next, SCHEMA_DROPPED, SCHEMA_TARGET_TABLE, t->keyspace, t->name, change);
@@ -722,6 +722,7 @@ err_t schema_truncate_table(const struct schema *s, const struct uuid *id, struc
     if (t->kind == TABLE_KIND_VIRTUAL)
         return fail_set(fail, ERR_INVALID, "Truncation is not supported by table %.*s.%.*s",
                         BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+    TRY(change_check_unprotected(t, fail));
     struct schema *next = schema_clone(s);
     struct table *edited = schema_edit_table(next, t);
     edited->incarnation++;
