@@ -70,6 +70,16 @@ static inline struct bytes computed_key_value(const struct computed_key *k, stru
 err_t items_follow_tables(const struct schema *before, const struct schema *after,
                           bool sets_options, const struct schema_env *env,
                           struct schema_change *step, struct fail *fail) MUST_USE;
+/* The table on which a node has based a change. That node's schema may be outdated. */
+struct items_basis {
+    struct uuid id;
+    struct bytes name, definition;
+};
+/* Returns that of a table of items, with copies in the arena. */
+const struct items_basis *items_basis_of(const struct table *t, struct arena *a);
+/* Returns ERR_ALREADY_EXISTS unless s has that table with that definition. basis may be NULL. */
+err_t items_check_basis(const struct schema *s, const struct items_basis *basis,
+                        struct fail *fail) MUST_USE;
 /* Drops a table of items with its views. */
 err_t items_drop_table(const struct schema *s, const struct table *t, struct schema_change *change,
                        struct fail *fail) MUST_USE;

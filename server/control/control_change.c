@@ -14,6 +14,7 @@
 #include "cql/plan/ddl/ddl.h"
 #include "cql/schema/change.h"
 #include "cql/schema/directory.h"
+#include "cql/schema/items.h"
 #include "cql/schema/outdated.h"
 #include "cql/schema/purge_records.h"
 #include "server/cluster/schema_env.h"
@@ -165,6 +166,7 @@ static err_t change_schema(struct control *c, struct message_change *m, const st
                 bytes_of(env.new_table_id.b, sizeof env.new_table_id.b), secret);
     memcpy(env.new_seal_key, secret, sizeof env.new_seal_key);
     struct schema_change change = {0};
+    TRY(items_check_basis(base, m->basis, &m->fail));
     TRY(plan_ddl(s->ast, base, m->keyspace, &env, m->arena, &change, &m->fail));
     if (change.schema == NULL)
         return OK;

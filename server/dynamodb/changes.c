@@ -61,6 +61,7 @@ static err_t run_statement(struct call *c, const struct buf *text, err_t (*then)
 {
     const struct table_change *x = c->state;
     struct request *r = call_request(c, 0);
+    r->basis = x->table ? items_basis_of(x->table, &r->arena) : NULL;
     c->take = x->drops ? take_drop : take_outcome;
     c->then = then;
     execute_query(r, &(struct request_query){arena_dup(&r->arena, buf_bytes(text)),

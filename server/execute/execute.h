@@ -257,6 +257,8 @@ struct message_change {
     /* Without a majority of the metadata voters, the statement succeeds with a warning if it
      * changes nothing in this node's schema and roles. */
     bool may_be_unconfirmed;
+    /* NULL, or the table for which the statement was written. It is refused for any other. */
+    const struct items_basis *basis;
     /* NULL, or what to do instead of a statement. head.epoch is that of the view in which it was
      * chosen. The answer is ERR_BUSY if it is too early for the step. */
     const struct directory_step *step;

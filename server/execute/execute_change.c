@@ -29,6 +29,7 @@ void execute_change(struct request *r, struct bytes text, struct bytes keyspace)
     /* Version 3 of the protocol cannot carry the warning. */
     c->may_be_unconfirmed = !c->truncate && r->caller->version >= 4;
     c->default_rf = r->host->limits->default_rf;
+    c->basis = r->basis;
     c->author = r->caller->role;
     c->about_roles = r->statement->kind == STATEMENT_ACCESS;
     const struct ast_statement *ast = r->statement->ast;

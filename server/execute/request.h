@@ -60,6 +60,7 @@ struct request {
     struct bytes request_id; /* see cql/plan/write/request_id.h; or null */
     bool knows_columns;      /* its client has the statement's result columns */
     uint32_t page_bytes;     /* a page ends with the row that makes it so large; 0: the default */
+    const struct items_basis *basis; /* of a schema change: see struct message_change */
     /* These go with the answer. Each may be empty. */
     struct buf warnings;      /* value_put() each */
     struct bytes told_id;     /* the request id that a write has had */

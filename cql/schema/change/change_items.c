@@ -183,6 +183,23 @@ static struct bytes stored_definition(const struct table *t)
     return option_map_get_str(&t->options.extensions, ITEMS_OPTION);
 }
 
+const struct items_basis *items_basis_of(const struct table *t, struct arena *a)
+{
+    struct items_basis *basis = arena_new(a, struct items_basis);
+    *basis = (struct items_basis){t->id, arena_dup(a, t->name), arena_dup(a, stored_definition(t))};
+    return basis;
+}
+
+err_t items_check_basis(const struct schema *s, const struct items_basis *basis, struct fail *fail)
+{
+    const struct table *t = basis ? schema_table_by_id(s, &basis->id) : NULL;
+    if (basis == NULL || (t && bytes_equal(t->name, basis->name) &&
+                          bytes_equal(stored_definition(t), basis->definition)))
+        return OK;
+    return fail_set(fail, ERR_ALREADY_EXISTS, "The table %.*s was changed or deleted meanwhile",
+                    BYTES_FMT(basis->name));
+}
+
 static bool has_same_key(const struct item_table *a, const struct item_table *b)
 {
     const struct item_key_schema *x = item_table_key(a), *y = item_table_key(b);
