@@ -161,8 +161,8 @@ struct view_changes {
     uint8_t step; /* enum change_step */
     uint64_t step_epoch, since_epoch;
     int64_t since_s;
-    /* The node has just started, so that other members may yet outvote its clock; or no majority of
-     * clocks agrees with it. */
+    /* The node has just started or has heard no other member since, so that they may yet outvote
+     * its clock; or no majority of clocks agrees with it. Nothing may be deleted by that time. */
     bool time_is_unsure;
 };
 

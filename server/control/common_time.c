@@ -184,4 +184,6 @@ void common_time_judge(struct common_time *t, struct mono_us now, struct common_
         near += v.us[i] >= t->offset_us - FAR_US && v.us[i] <= t->offset_us + FAR_US;
     if (v.count)
         t->is_contested = 2 * near <= v.count + 1;
+    t->was_compared |= v.count > 0 || (role.members_count == 1 && !role.starts);
+    t->is_uncompared = !t->was_compared;
 }

@@ -34,6 +34,8 @@ struct common_time {
     struct mono_us outvoted_at;
     /* When members were last heard, at most half of all clocks agreed with the node's time. */
     bool is_contested;
+    /* The time was judged, but no other member has been heard since the start. */
+    bool is_uncompared, was_compared;
     struct heard_clock *clocks;
     uint32_t clocks_count, clocks_cap;
 };

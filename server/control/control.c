@@ -675,8 +675,9 @@ static void handle_metadata_request(struct control *c, struct message *m)
 
 bool control_time_is_unsure(const struct control *c)
 {
-    return (!control_is_ready(c) || c->time.is_contested) &&
-           metadata_current(c->metadata)->members_count > 1;
+    const struct metadata_state *s = metadata_current(c->metadata);
+    return (!control_is_ready(c) || c->time.is_contested || c->time.is_uncompared) &&
+           (s == NULL || s->members_count > 1);
 }
 
 void control_see_clocks(struct control *c, struct now system)

@@ -282,6 +282,8 @@ struct metadata *control_metadata(const struct control *c);
 const struct pulses *control_pulses(const struct control *c);
 /* The driver gives all machines the monotonic clock plus its offset_us as their wall clock. */
 const struct common_time *control_time(const struct control *c);
+/* True if nothing may be deleted by this node's time: see struct view_changes. */
+bool control_time_is_unsure(const struct control *c);
 /* The driver goes by it from its next turn on. */
 enum internode_trust control_trust(const struct control *c);
 /* Why the node cannot be a member, or nothing. The driver then stops the node. */

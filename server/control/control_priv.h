@@ -265,8 +265,6 @@ struct message_bytes *control_gossip_message(const struct control *c, struct add
 /* Runs the machines, publishes a new view, answers: after anything that may have moved them. */
 void control_settle(struct control *c);
 
-/* True if nothing may be purged by this node's time: see struct view_changes. */
-bool control_time_is_unsure(const struct control *c);
 /* Tells the others whether this node is ready, and whether clients should come. */
 void control_announce_status(struct control *c);
 

@@ -155,6 +155,24 @@ static void test_a_clock_may_say_anything(void **state)
     common_time_free(&t);
 }
 
+static void test_a_start_alone_is_uncompared(void **state)
+{
+    (void)state;
+    begin(3, 2 * HOUR);
+    heard_count = 0;
+    after(200);
+    assert_true(t.is_uncompared);
+    for (heard_count = 2; heard_count >= 0; heard_count -= 2) {
+        assert_int_equal(after(200), 0);
+        assert_false(t.is_uncompared || t.is_contested);
+    }
+    begin(1, 0);
+    after(1);
+    role.members_count = 2; /* a node joins */
+    after(1);
+    assert_false(t.is_uncompared);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -163,6 +181,7 @@ int main(void)
         cmocka_unit_test(test_all_step_together),
         cmocka_unit_test(test_alone_or_one_of_two),
         cmocka_unit_test(test_a_start_compares),
+        cmocka_unit_test(test_a_start_alone_is_uncompared),
         cmocka_unit_test(test_old_messages),
         cmocka_unit_test(test_a_clock_may_say_anything),
     };
