@@ -1,6 +1,7 @@
 /* Reads tables of items and the computed keys of their views: see items.h. */
 #include "cql/schema/items.h"
 
+#include "cql/schema/outdated.h"
 #include "cql/schema/schema_priv.h"
 
 const char *items_key_column(const struct item_table *t, const struct item_key_schema *key,
@@ -45,6 +46,12 @@ err_t items_read(const struct table *t, struct arena *a, const struct item_table
                         "of its definition");
     *out = definition;
     return OK;
+}
+
+bool table_ends_ttl(const struct table *was, const struct table *is)
+{
+    return was->items && was->items->ttl_attribute.n &&
+           !(is->items && bytes_equal(is->items->ttl_attribute, was->items->ttl_attribute));
 }
 
 void computed_key_put(struct buf *list, const struct computed_key *k)

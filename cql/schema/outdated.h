@@ -24,6 +24,10 @@ static inline bool table_is_outdated(const struct table *was, const struct table
            table_logs_more(was, is);
 }
 
+/* True if items that have expired by the TTL of `was` may no longer be deleted in `is`. Replicas
+ * refuse all that was planned before, but only these deletions are then given up. */
+bool table_ends_ttl(const struct table *was, const struct table *is);
+
 /* Returns the version of t that the schema has, if that outdates t; else NULL. */
 static inline const struct table *schema_outdating(const struct schema *s, const struct table *t)
 {

@@ -214,7 +214,7 @@ static void note_outdated_tables(struct view *v, const struct schema *before)
         bool is_new = is && (was == NULL || table_is_lost(was, is));
         if (k && (is_new ? table_is_transactional(is) || is->options.changes.enabled ||
                                is->kind == TABLE_KIND_DIRECTORY
-                         : table_is_outdated(was, is)))
+                         : table_is_outdated(was, is) || table_ends_ttl(was, is)))
             k->tables_epoch = v->epoch;
     }
 }

@@ -261,6 +261,15 @@ static err_t note_effects(struct control_change *x, const struct schema *before,
     return ERR_UNAVAILABLE;
 }
 
+static err_t confirm(const struct control *c, const struct confirmation *x,
+                     const struct schema *base)
+{
+    return uuid_equal(&x->schema_version, &base->version) && !control_time_is_unsure(c) &&
+                   x->time.us <= c->now.wall.us
+               ? OK
+               : ERR_STALE;
+}
+
 /* metadata_proposal.change */
 static err_t make_change(void *tag, struct schema *base, struct now now, struct schema **out)
 {
@@ -271,6 +280,8 @@ static err_t make_change(void *tag, struct schema *base, struct now now, struct 
     m->warnings.n = 0;
     m->fail = (struct fail){.arena = m->fail.arena};
     *out = NULL;
+    if (m->confirms)
+        return confirm(c, m->confirms, base);
     if (m->forced)
         return schema_force_purges(base, m->forced, now.wall, out, &m->fail);
     if (m->advances_ttl_limits) {

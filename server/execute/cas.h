@@ -128,7 +128,7 @@ static inline bool cas_is_outdated(const struct message_cas *c, const struct sch
     for (size_t i = transaction_partitions(c->run, &all); i--;)
         if (schema_outdating(s, all[i].table))
             return true;
-    return false;
+    return transaction_outlives_ttl(c->run, s);
 }
 
 /* Returns the operation's table as the schema has it, or as it was planned if it is gone. */

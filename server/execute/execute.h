@@ -242,6 +242,12 @@ struct message_denylist {
     struct denylist *list;
 };
 
+/* What a part relies on when it deletes data by itself. */
+struct confirmation {
+    struct uuid schema_version;
+    struct wall_us time;
+};
+
 /* VERB_CHANGE asks control for a schema change or a TRUNCATE. Control compiles the statement again
  * against the newest schema. */
 struct message_change {
@@ -262,6 +268,10 @@ struct message_change {
     /* NULL, or what to do instead of a statement. head.epoch is that of the view in which it was
      * chosen. The answer is ERR_BUSY if it is too early for the step. */
     const struct directory_step *step;
+    /* NULL, or what to confirm instead of a statement. Nothing changes. The answer is OK if a
+     * majority of the metadata voters knows no newer schema, and this node is sure that the time
+     * has come. Otherwise it is ERR_STALE, or says that there is no majority. */
+    const struct confirmation *confirms;
     /* NULL, or the forced purges to record instead of a statement. */
     const struct forced_change *forced;
     /* The TTL limits of tables take their next steps instead (cql/schema/expiry.h). */

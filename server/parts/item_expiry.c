@@ -1,13 +1,16 @@
 /* See item_expiry.h.
  *
- *     next table ──▶ next range ──▶ scan a chunk ──▶ delete its expired items ──▶ rest ──┐
- *                                        ▲──────────────────────────────────────────────┘
+ *     next table ──▶ next range ──▶ scan a chunk ──▶ confirm ──▶ delete its expired items ──▶ rest
+ *                                        ▲──────────────────────────────────────────────────────┘
  *
+ * A confirmation costs the metadata voters a round. It is asked for only if there is something to
+ * delete, and serves the rest of the pass, for at most one interval.
  * A range whose scan fails is left to the next pass, as is an item whose deletion fails. */
 #include "server/parts/item_expiry.h"
 
 #include "cql/plan/write/items.h"
 #include "cql/schema/items.h"
+#include "cql/schema/outdated.h"
 #include "cql/types/json_tree.h"
 #include "cql/types/number.h"
 #include "server/execute/request.h"
@@ -39,6 +42,12 @@ struct expiry {
      * of `request`, which the executor borrows. */
     struct buf deletions;
     size_t deletions_begun;
+    /* What the chunk's scan relies on. If it is confirmed, the next chunks may use it too. */
+    struct confirmation basis;
+    enum { UNCONFIRMED, CONFIRMING, CONFIRMED } standing;
+    struct mono_us basis_until;
+    struct sender sender;
+    struct message_change question;
     struct request_loan loan;
     struct caller caller; /* is open while it has a host */
 };
@@ -100,13 +109,38 @@ static uint32_t deletions_under_way(const struct expiry *x)
     return x->loan.holders - 1;
 }
 
+static bool is_time_unsure(const struct expiry *x)
+{
+    return host_of(x)->coord.view->changes.time_is_unsure;
+}
+
+static void take_confirmation(struct sender *sender, struct message *m)
+{
+    struct expiry *x = container_of(sender, struct expiry, sender);
+    x->standing = m->err == OK ? CONFIRMED : UNCONFIRMED;
+    if (m->err != OK)
+        x->deletions_begun += deletions_left(x);
+}
+
+static void ask_confirmation(struct expiry *x)
+{
+    struct shard *s = x->request.shard;
+    x->standing = CONFIRMING;
+    x->question = shard_own_change(s, &x->sender, &x->request.arena);
+    x->question.confirms = &x->basis;
+    message_push(&s->out, &x->question.head);
+}
+
 static void delete_more(struct expiry *x)
 {
     const struct table *t = x->request.shard->draining ? NULL : current_table(x);
     const struct json *const *all = (const void *)x->deletions.p;
-    if (t == NULL || !bytes_equal(t->items->ttl_attribute, x->command.table->items->ttl_attribute))
+    if (t == NULL || table_ends_ttl(x->command.table, t) || is_time_unsure(x))
         x->deletions_begun += deletions_left(x);
-    while (deletions_left(x) && deletions_under_way(x) < DELETIONS_AT_ONCE)
+    if (deletions_left(x) && x->standing == UNCONFIRMED)
+        ask_confirmation(x);
+    while (x->standing == CONFIRMED && deletions_left(x) &&
+           deletions_under_way(x) < DELETIONS_AT_ONCE)
         begin_deletion(x, t, all[x->deletions_begun++]);
     if (x->caller.host && deletions_left(x) + deletions_under_way(x) == 0) {
         caller_close(&x->caller);
@@ -132,14 +166,14 @@ static void note_if_expired(struct expiry *x, struct bytes text, struct arena *s
     const struct json *parameters;
     struct json_error error;
     if (!item_load_scalar(text, t->ttl_attribute, ITEM_N, scratch, &ttl) ||
-        !is_expired(ttl.bytes, host_of(x)->now.wall) || item_load(text, scratch, &item) != OK)
+        !is_expired(ttl.bytes, x->basis.time) || item_load(text, scratch, &item) != OK)
         return;
     item = item_keep_keys(&item, item_table_key(t), NULL, NULL, 0, scratch);
-    buf_put_str(&json, "{\"ConditionExpression\":\"#t = :t\",\"Key\":");
+    buf_put_str(&json, "{\"ConditionExpression\":\"" ITEM_EXPIRY_NAME " = :t\",\"Key\":");
     item_put(&json, &item);
     buf_put_str(&json, ",\"ExpressionAttributeValues\":{\":t\":");
     item_value_put(&json, &ttl);
-    buf_put_str(&json, "},\"ExpressionAttributeNames\":{\"#t\":");
+    buf_put_str(&json, "},\"ExpressionAttributeNames\":{\"" ITEM_EXPIRY_NAME "\":");
     json_put_string(&json, t->ttl_attribute);
     buf_put_str(&json, "}}");
     if (json_parse_strict(buf_bytes(&json), json.n, a, &parameters, &error))
@@ -197,6 +231,18 @@ static void scanned(struct own_request *r, err_t err)
         x->scanned = x->range_end;
 }
 
+static void choose_basis(struct expiry *x)
+{
+    const struct execute_host *h = host_of(x);
+    if (x->standing == CONFIRMED && h->now.mono.us < x->basis_until.us &&
+        x->basis.time.us <= h->now.wall.us &&
+        uuid_equal(&x->basis.schema_version, &h->schema->version))
+        return;
+    x->basis = (struct confirmation){h->schema->version, h->now.wall};
+    x->basis_until.us = h->now.mono.us + h->limits->expiry_interval_us;
+    x->standing = UNCONFIRMED;
+}
+
 static void scan_chunk(struct expiry *x, const struct table *t)
 {
     struct arena *a = &x->request.arena;
@@ -209,6 +255,7 @@ static void scan_chunk(struct expiry *x, const struct table *t)
     x->command.end = x->range_end;
     x->pk.n = x->ck.n = x->chunk_rows = x->chunk_bytes = 0;
     x->chunk_began = host_of(x)->now.mono;
+    choose_basis(x);
     own_request_read(&x->request,
                      (struct coord_read_options){.cl = CL_ONE,
                                                  .command = &x->command,
@@ -265,8 +312,10 @@ static bool is_in_pass(const struct expiry *x)
 static void go_on(struct expiry *x)
 {
     const struct execute_host *h = host_of(x);
-    if (!is_in_pass(x))
+    if (!is_in_pass(x)) {
         x->pass_due.us = h->now.mono.us + h->limits->expiry_interval_us;
+        x->standing = UNCONFIRMED;
+    }
     const struct table *t = current_table(x);
     while (t == NULL || (x->pk.n == 0 && !choose_range(x, t))) {
         if (!choose_table(x))
@@ -281,7 +330,8 @@ static void go_on(struct expiry *x)
 static bool is_idle(const struct part *p)
 {
     const struct expiry *x = of_part(p);
-    return own_request_is_idle(&x->request) && deletions_under_way(x) == 0;
+    return own_request_is_idle(&x->request) && deletions_under_way(x) == 0 &&
+           x->standing != CONFIRMING;
 }
 
 static struct mono_us deadline(const struct part *p)
@@ -290,13 +340,15 @@ static struct mono_us deadline(const struct part *p)
     const struct execute_host *h = host_of(x);
     if (!own_request_is_idle(&x->request))
         return own_request_deadline(&x->request);
+    if (x->standing == CONFIRMING)
+        return MONO_NEVER;
     if (deletions_left(x))
         return deletions_under_way(x) < DELETIONS_AT_ONCE ? h->now.mono : MONO_NEVER;
     if (!(h->schema->marks & SCHEMA_HAS_ITEMS) || h->limits->expiry_interval_us == 0 ||
         deletions_under_way(x) || x->request.shard->draining || x->request.shard->is_drained)
         return MONO_NEVER;
     const struct member *self = view_self(h->coord.view);
-    if (self == NULL || self->is_joining)
+    if (self == NULL || self->is_joining || is_time_unsure(x))
         return MONO_NEVER;
     return is_in_pass(x) ? x->rests_until : x->pass_due;
 }
@@ -305,7 +357,7 @@ static void tick(struct part *p)
 {
     struct expiry *x = of_part(p);
     own_request_tick(&x->request);
-    if (!own_request_is_idle(&x->request))
+    if (!own_request_is_idle(&x->request) || x->standing == CONFIRMING)
         return;
     if (x->deletions.n)
         delete_more(x);
@@ -340,6 +392,7 @@ void item_expiry_new(struct shard *s)
         .tick = tick, .deadline = deadline, .drain = drain, .is_idle = is_idle, .free = free_part};
     struct expiry *x = xcalloc(1, sizeof *x);
     x->part.calls = &calls;
+    x->sender.reply = take_confirmation;
     x->loan.holders = 1;
     own_request_init(&x->request, s);
     shard_add_part(s, &x->part);

@@ -306,12 +306,13 @@ uint64_t proposer_who(const struct proposer *p, const struct partition *partitio
 }
 
 /* While a table is truncated or altered some may still know it as it was: what they write is not to
- * be mixed with the others'. */
+ * be mixed with the others'. The first operation tells whether a batch is outdated, so expiries
+ * of items do not go with other writes. */
 static bool go_together(const struct message_cas *a, const struct message_cas *b)
 {
     return a->table == b->table && a->serial == b->serial && a->commit == b->commit &&
            (a->run == NULL) == (b->run == NULL) && cas_only_reads(a) == cas_only_reads(b) &&
-           bytes_equal(a->dc, b->dc);
+           bytes_equal(a->dc, b->dc) && transaction_is_expiry(a->run) == transaction_is_expiry(b->run);
 }
 
 static struct batch *new_batch(struct proposer *p, struct partition *partition,

@@ -8,6 +8,7 @@
 
 #include "cql/plan/write/transaction_priv.h"
 #include "cql/schema/items.h"
+#include "cql/types/json_tree.h"
 #include "cql/types/key.h"
 
 struct step_state {
@@ -93,6 +94,22 @@ size_t items_steps(const struct cas_run *r, const struct item_step **steps_out)
 {
     *steps_out = r->items ? r->items->steps : NULL;
     return r->items ? r->items->count : 0;
+}
+
+bool transaction_is_expiry(const struct cas_run *r)
+{
+    return r && r->env.deletes_expired;
+}
+
+bool transaction_outlives_ttl(const struct cas_run *r, const struct schema *s)
+{
+    if (!transaction_is_expiry(r))
+        return false;
+    const struct item_step *step = r->items->steps;
+    const struct table *t = schema_table_by_id(s, &step->table->id);
+    const struct json *names = json_get(step->action.parameters, "ExpressionAttributeNames");
+    return t == NULL || t->items == NULL ||
+           !bytes_equal(t->items->ttl_attribute, json_get_text(names, ITEM_EXPIRY_NAME));
 }
 
 /* --- Judging ---------------------------------------------------------------------------------- */

@@ -22,6 +22,8 @@ static inline bool item_step_writes(const struct item_step *s)
 {
     return s->action.kind != ITEM_CHECK && s->action.kind != ITEM_GET;
 }
+/* An expiry has a condition on its TTL attribute, for which this is the placeholder. */
+#define ITEM_EXPIRY_NAME "#t"
 /* Appends the statement that stands for an action of this kind: an INSERT, a DELETE, or a SELECT of
  * `item` and `size`. Its first bind variables are the primary key. */
 void item_step_put_statement(const struct table *t, enum item_action_kind kind, struct buf *out);

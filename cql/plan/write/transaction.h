@@ -36,6 +36,10 @@ const struct read_command *transaction_read(const struct cas_run *r, uint16_t in
 
 /* False if it has no INSERT, UPDATE or DELETE: no verdict will have anything to write. */
 bool transaction_may_write(const struct cas_run *r);
+/* True if the run, which may be NULL, deletes an expired item (items.h). */
+bool transaction_is_expiry(const struct cas_run *r);
+/* True if it does so by an attribute that is not the TTL of its table in s. */
+bool transaction_outlives_ttl(const struct cas_run *r, const struct schema *s);
 
 /* Judges it. rows[i] is the whole answer to the command of partition i, merged from its replicas
  * (result_merge()); it may have other rows of that partition besides, and must stay until this
