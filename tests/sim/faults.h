@@ -18,7 +18,7 @@ struct sim_node *sim_draw_node(struct sim *s);
 void sim_boot_in(struct sim_node *n, int64_t us);
 /* True if no node lacks anything that it has acknowledged, so that one may lose it. */
 bool sim_may_lose(const struct sim *s);
-/* Some node takes no turn for a few seconds. */
+/* Some node takes no turn for a few seconds, or only its control does. */
 void sim_hang(struct sim *s);
 /* All nodes are down for hours or days, and must then form their cluster again. It runs the
  * simulation, as the functions of operator.h do. */

@@ -140,7 +140,10 @@ static int64_t strike_pause(struct sim *s)
 
 void sim_hang(struct sim *s)
 {
-    pause_a_node(s, 1000000, 6000000);
+    if (sim_chance(&s->faults, 50))
+        pause_a_node(s, 1000000, 6000000);
+    else
+        sim_stop_control(s, sim_between(&s->faults, 1000000, 6000000));
 }
 
 void sim_sleep_through(struct sim *s)
