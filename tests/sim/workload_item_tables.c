@@ -15,7 +15,7 @@
 enum { ITEMS_MAX = 200, PERIODS_MAX = 64, LIVES_MAX = 24, SECOND = 1000000 };
 /* Longer than a run, and less than a wrong clock is ahead. */
 enum { LASTING_S = 3600 };
-enum { PUT, CHANGE, SCAN };
+enum { PUT, GET, CHANGE, SCAN };
 
 struct model {
     struct timed_item {
@@ -130,10 +130,25 @@ static void ask_put(struct sim *s, struct sim_op *op)
     op->kind = PUT;
     op->level = CL_QUORUM;
     op->is_write = op->may_contend = true;
+    sim_op_partition(op, op->a);
     sim_op_say(op,
                ITEMS_API("PutItem") "{'TableName':'timed','Item':{'p':{'N':'%lld'},"
                                     "'t%lld':{'N':'%lld'}}}",
                (long long)op->a, (long long)x->period, (long long)x->expires_s);
+}
+
+static void ask_get(struct sim *s, struct sim_op *op)
+{
+    op->kind = GET;
+    op->a = (int64_t)prng_below(&s->work, (uint64_t)model(s)->items_count);
+    op->b = model(s)->items[op->a].is_written;
+    op->level = CL_SERIAL;
+    op->may_contend = true;
+    sim_op_partition(op, op->a);
+    sim_op_say(op,
+               ITEMS_API("GetItem") "{'TableName':'timed','ConsistentRead':true,"
+                                    "'Key':{'p':{'N':'%lld'}}}",
+               (long long)op->a);
 }
 
 static void begin_change(struct sim *s, struct sim_op *op, uint32_t hang_percent)
@@ -175,12 +190,15 @@ static bool next(struct sim *s, struct sim_op *op)
 {
     struct model *m = model(s);
     bool may_change = s->phase == SIM_RUN;
+    /* A wrong clock can harm only the items of the current period. */
     if (m->next_toggle_us == 0)
-        m->next_toggle_us = s->now_us + 2 * SECOND;
+        m->next_toggle_us = s->now_us + (sim_has(s, MIX(WRONG_CLOCK)) ? 30 : 2) * SECOND;
     if (may_change && s->now_us >= m->next_toggle_us && m->periods_count < PERIODS_MAX)
         ask_toggle(s, op);
     else if (may_change && m->lives_count < LIVES_MAX && sim_chance(&s->work, 40))
         ask_change(s, op);
+    else if (m->items_count && sim_chance(&s->work, 30))
+        ask_get(s, op);
     else if (m->seen.period && m->items_count < ITEMS_MAX)
         ask_put(s, op);
     else
@@ -201,17 +219,22 @@ static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
 
 /* --- Answers ---------------------------------------------------------------------------------- */
 
+static void check_missing(struct sim *s, const struct timed_item *x)
+{
+    const struct model *m = model(s);
+    int64_t ended_us = m->ended_us[x->period];
+    int64_t early_us = x->expires_s * SECOND - (ended_us ? ended_us : sim_true_wall_us(s));
+    if (early_us > s->options.skew_us_max)
+        sim_fail(s, "tables: item %d is deleted, but expires %lld ms %s", (int)(x - m->items),
+                 (long long)early_us / 1000, ended_us ? "after its TTL was disabled" : "from now");
+}
+
 static void check_items(struct sim *s)
 {
     const struct model *m = model(s);
-    for (const struct timed_item *x = m->items; x < m->items + m->items_count; x++) {
-        int64_t until_us = m->ended_us[x->period] ? m->ended_us[x->period] : sim_true_wall_us(s);
-        int64_t early_us = x->expires_s * SECOND - until_us;
-        if (x->is_written && !x->is_found && early_us > s->options.skew_us_max)
-            sim_fail(s, "tables: item %d is deleted, but expires %lld ms after %s",
-                     (int)(x - m->items), (long long)early_us / 1000,
-                     m->ended_us[x->period] ? "its TTL was disabled" : "the end of the run");
-    }
+    for (const struct timed_item *x = m->items; x < m->items + m->items_count; x++)
+        if (x->is_written && !x->is_found)
+            check_missing(s, x);
     s->counts.reads_checked++;
 }
 
@@ -244,6 +267,8 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 {
     if (op->kind == PUT)
         model(s)->items[op->a].is_written = sim_answer_is_ok(a);
+    if (op->kind == GET && op->b && sim_answer_is_ok(a) && json_get(a->json, "Item") == NULL)
+        check_missing(s, &model(s)->items[op->a]);
     if (op->kind == CHANGE && a->code == CODE_INVALID && !is_overtaken(a->error))
         sim_fail(s, "tables: %s is refused: %s", op->text, a->error);
     return op->kind == SCAN && take_page(s, op, a->json);
