@@ -264,10 +264,10 @@ static err_t note_effects(struct control_change *x, const struct schema *before,
 static err_t confirm(const struct control *c, const struct confirmation *x,
                      const struct schema *base)
 {
-    return uuid_equal(&x->schema_version, &base->version) && !control_time_is_unsure(c) &&
-                   x->time.us <= c->now.wall.us
-               ? OK
-               : ERR_STALE;
+    /* The asker may have read the clock after this turn began. */
+    enum { TURN_US = 100 * 1000 };
+    bool has_come = !control_time_is_unsure(c) && x->time.us <= c->now.wall.us + TURN_US;
+    return has_come && uuid_equal(&x->schema_version, &base->version) ? OK : ERR_STALE;
 }
 
 /* metadata_proposal.change */

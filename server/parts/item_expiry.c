@@ -4,7 +4,8 @@
  *                                        ▲──────────────────────────────────────────────────────┘
  *
  * A confirmation costs the metadata voters a round. It is asked for only if there is something to
- * delete, and serves the rest of the pass, for at most one interval.
+ * delete, and serves the rest of the pass, for at most one interval. If it is refused, the range is
+ * scanned again.
  * A range whose scan fails is left to the next pass, as is an item whose deletion fails. */
 #include "server/parts/item_expiry.h"
 
@@ -22,7 +23,7 @@
 enum { CHUNK_ROWS = 1024, CHUNK_BYTES = 1 << 20, DELETIONS_AT_ONCE = 16 };
 /* A scan rests for so many times as long as it has worked. Deletions are not paced like that,
  * because they must keep up with the clients' writes. */
-enum { REST_FACTOR = 19 };
+enum { REST_FACTOR = 19, UNCONFIRMED_REST_US = 1000 * 1000 };
 /* As in DynamoDB, a time that is longer ago is taken for a mistake, and expires nothing. */
 enum { EXPIRED_S_MAX = 5 * 365 * 24 * 3600 };
 
@@ -118,8 +119,12 @@ static void take_confirmation(struct sender *sender, struct message *m)
 {
     struct expiry *x = container_of(sender, struct expiry, sender);
     x->standing = m->err == OK ? CONFIRMED : UNCONFIRMED;
-    if (m->err != OK)
-        x->deletions_begun += deletions_left(x);
+    if (m->err == OK)
+        return;
+    x->deletions_begun += deletions_left(x);
+    x->scanned = x->command.start;
+    x->pk.n = 0;
+    x->rests_until.us = host_of(x)->now.mono.us + UNCONFIRMED_REST_US;
 }
 
 static void ask_confirmation(struct expiry *x)
