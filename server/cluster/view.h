@@ -245,6 +245,12 @@ static inline const struct member *view_self(const struct view *v)
 {
     return v->self < v->members_count ? &v->members[v->self] : NULL;
 }
+/* Returns a time that has certainly passed: the node's, or the beginning of time while that is
+ * unsure. Use it to decide that something is too old to be kept. */
+static inline struct wall_us view_sure_time(const struct view *v, struct wall_us now)
+{
+    return v->changes.time_is_unsure ? (struct wall_us){0} : now;
+}
 /* Returns the version of the schema as all nodes of the cluster show it. */
 static inline const struct uuid *view_schema_version(const struct view *v)
 {

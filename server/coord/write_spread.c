@@ -763,7 +763,8 @@ static bool is_refused_for_good(const struct spread *s, const struct part *p, er
 {
     const struct coord_env *e = s->o.env;
     if (err == ERR_STALE)
-        return hint_is_useless(e->view->schema, p->mutation->bytes, e->now.wall);
+        return hint_is_useless(e->view->schema, p->mutation->bytes,
+                               view_sure_time(e->view, e->now.wall));
     return err == ERR_INVALID || (err == ERR_NOT_FOUND && s->o.replay);
 }
 

@@ -113,7 +113,7 @@ static size_t useful(struct replay *x, const struct buf *list, struct coord_muta
         struct mutation m;
         err_t err = mutation_decode(all[i], &m);
         ensure(err == OK);
-        if (hint_is_useless(e->view->schema, all[i], e->now.wall)) {
+        if (hint_is_useless(e->view->schema, all[i], view_sure_time(e->view, e->now.wall))) {
             give_up(e, &m);
             continue;
         }

@@ -594,6 +594,28 @@ static uint32_t rows(struct client *c, const char *query)
     return answer_rows(&a);
 }
 
+/* The node's clock is a year ahead, and the neighbour's is right. */
+static void test_no_batch_is_too_old_by_an_unsure_time(void **state)
+{
+    (void)state;
+    const int64_t year_us = 365 * 86400ll * SECOND;
+    struct world w;
+    struct client c;
+    struct neighbour n;
+    begin(&w, &c, &n);
+    leave_batch(&w, "t");
+    const struct view *own = control_view(w.machines.control);
+    struct view *v = world_neighbour(&w, true, own->schema, own->epoch + 1);
+    v->changes.time_is_unsure = true;
+    w.now.wall.us += year_us;
+    n.ahead_us = -year_us;
+    world_show(&w, v);
+    advance(&w, 30 * SECOND);
+    assert_int_equal(n.distinct, 2);
+    client_close(&c);
+    world_stop(&w);
+}
+
 static void test_replay(void **state)
 {
     (void)state;
@@ -1076,6 +1098,7 @@ int main(void)
         cmocka_unit_test(test_delivery),
         cmocka_unit_test(test_late_hints_are_dropped),
         cmocka_unit_test(test_receiver_refuses),
+        cmocka_unit_test(test_no_batch_is_too_old_by_an_unsure_time),
         cmocka_unit_test(test_replay),
         cmocka_unit_test(test_replay_outlasts_its_view),
         cmocka_unit_test(test_hints_are_synced),
