@@ -140,6 +140,7 @@ struct backup_io {
     const char *host;
     struct names runs;
     int64_t now_ms;
+    bool time_is_unsure; /* no record of another backup may be taken for abandoned by it */
 
     enum backup_task task;
     union {

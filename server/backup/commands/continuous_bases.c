@@ -153,7 +153,7 @@ static void decide(struct continuous *c)
                   base_ms == 0 || can_complete_base(c);
     const struct catalog_entry *expired = catalog_expired_base(&c->catalog, c->setting->cluster_id,
                                                                now_ms - c->setting->keep_s * 1000);
-    if (is_running) {
+    if (is_running || control_time_is_unsure(c->admin->control)) {
         retry_later(c);
     } else if (expired && !(is_due && c->command_failed)) {
         run_command(c, "clearbackup", "tag", json_string(expired->tag));

@@ -136,6 +136,7 @@ void job_prepare_io(const struct admin *a, struct backup_io *io, enum backup_tas
     backup_io_reset(io);
     io->task = task;
     io->now_ms = a->now.wall.us / 1000;
+    io->time_is_unsure = control_time_is_unsure(a->control);
     jobs_for_each(j, a)
     {
         if (j->io.run)

@@ -207,10 +207,11 @@ bool record_is_running(const struct repository *r, const struct manifest *record
     const struct manifest_run *run = &record->run;
     if (strcmp(run->host, r->io->host) == 0)
         return names_have(&r->io->runs, bytes_str(run->id));
-    return !run->is_stopped && run->recorded_ms > repository_now_ms(r) - RUNNING_MS;
+    return !run->is_stopped &&
+           (r->io->time_is_unsure || run->recorded_ms > repository_now_ms(r) - RUNNING_MS);
 }
 
 bool record_is_expired(const struct repository *r, const struct manifest *record)
 {
-    return record->run.recorded_ms < repository_now_ms(r) - EXPIRED_MS;
+    return !r->io->time_is_unsure && record->run.recorded_ms < repository_now_ms(r) - EXPIRED_MS;
 }

@@ -124,6 +124,28 @@ static void pieces_go_with_their_last_backup(void **state)
     close_place(&p);
 }
 
+static void an_unsure_time_abandons_no_backup(void **state)
+{
+    (void)state;
+    struct place p;
+    open_place(&p);
+    make(&p, "a", "one");
+    struct backup_io other = io_of(&p, "0000000000000002");
+    other.manifest = &(struct manifest){.version = MANIFEST_VERSION,
+                                        .head.cluster = {"text", "c1"},
+                                        .product = "",
+                                        .schema = bytes_str("text"),
+                                        .run.tag = "b"};
+    assert_int_equal(work(&other, IO_RECORD, NULL), OK);
+    p.io.now_ms += INT64_C(30) * 24 * 3600 * 1000;
+    p.io.time_is_unsure = true;
+    assert_int_equal(work(&p.io, IO_REMOVE, "a"), ERR_BUSY);
+    p.io.time_is_unsure = false;
+    assert_removes(&p, "a", 1);
+    backup_io_free(&other);
+    close_place(&p);
+}
+
 static void damaged_manifests_keep_their_pieces(void **state)
 {
     (void)state;
@@ -225,6 +247,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pieces_go_with_their_last_backup),
+        cmocka_unit_test(an_unsure_time_abandons_no_backup),
         cmocka_unit_test(damaged_manifests_keep_their_pieces),
         cmocka_unit_test(names_that_are_no_text_are_unreadable),
         cmocka_unit_test(pieces_that_are_written_twice_are_whole),
