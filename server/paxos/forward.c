@@ -459,6 +459,9 @@ void forwards_serve(struct forwards *f, struct message *m)
     err_t err = ERR_CORRUPT;
     if (request.n >= PEER_CLOCK_BYTES)
         err = cas_take(&f->shard->host, bytes_of(request.p, request.n - PEER_CLOCK_BYTES), &x->cas);
+    /* The sender then leads it, and stamps it with its own time. */
+    if (err == OK && f->shard->host.coord.view->changes.time_is_unsure)
+        err = ERR_OVERLOADED;
     struct mono_us limit = err == OK ? limit_of(x, request) : (struct mono_us){0};
     if (err != OK || limit.us <= f->shard->host.now.mono.us) {
         b->reply.n = 0;

@@ -238,13 +238,19 @@ static void end_turn(struct part *p)
     }
 }
 
+/* A ballot of a clock that is far ahead would hold up its partition for all proposers. */
+static bool may_finish_leftovers(const struct operations *o)
+{
+    return !o->shard->host.coord.view->changes.time_is_unsure;
+}
+
 static struct mono_us deadline(const struct part *p)
 {
     const struct operations *o = of_part(p);
     struct mono_us due = proposer_deadline(o->proposer), slow = forwards_deadline(o->forwards);
     if (slow.us < due.us)
         due = slow;
-    if (leftovers_deadline(o->leftovers).us < due.us)
+    if (may_finish_leftovers(o) && leftovers_deadline(o->leftovers).us < due.us)
         due = leftovers_deadline(o->leftovers);
     int64_t parked = o->shard->host.now.mono.us + PARKED_US;
     return o->parked.head && parked < due.us ? (struct mono_us){parked} : due;
@@ -252,7 +258,8 @@ static struct mono_us deadline(const struct part *p)
 
 static void tick(struct part *p)
 {
-    leftovers_tick(of_part(p)->leftovers);
+    if (may_finish_leftovers(of_part(p)))
+        leftovers_tick(of_part(p)->leftovers);
     proposer_tick(of_part(p)->proposer);
     forwards_tick(of_part(p)->forwards);
 }

@@ -312,7 +312,8 @@ static bool go_together(const struct message_cas *a, const struct message_cas *b
 {
     return a->table == b->table && a->serial == b->serial && a->commit == b->commit &&
            (a->run == NULL) == (b->run == NULL) && cas_only_reads(a) == cas_only_reads(b) &&
-           bytes_equal(a->dc, b->dc) && transaction_is_expiry(a->run) == transaction_is_expiry(b->run);
+           bytes_equal(a->dc, b->dc) &&
+           transaction_is_expiry(a->run) == transaction_is_expiry(b->run);
 }
 
 static struct batch *new_batch(struct proposer *p, struct partition *partition,
