@@ -63,6 +63,8 @@ void execute_host_free(struct execute_host *h)
 
 void execute_view_changed(struct execute_host *h, struct view *view)
 {
+    if (h->coord.view->changes.time_is_unsure && !view->changes.time_is_unsure)
+        timestamps_confirm(&h->timestamps, h->now);
     struct view *old = h->coord.view;
     h->coord.view = view_ref(view);
     if (h->schema != view->schema)

@@ -12,6 +12,12 @@ void timestamps_see(struct timestamps *t, struct now now)
     t->seen = (struct now){.mono = now.mono, .wall = {least}};
 }
 
+void timestamps_confirm(struct timestamps *t, struct now now)
+{
+    if (t->given_us > now.wall.us + BRIDGED_US)
+        *t = (struct timestamps){0};
+}
+
 int64_t timestamps_next(struct timestamps *t, struct now now)
 {
     timestamps_see(t, now);

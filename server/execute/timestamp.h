@@ -17,6 +17,9 @@ struct timestamps {
 /* Looks at the clock. It is to be called a few times a second even when nothing is asked for, so
  * that all shards have seen the same clock. */
 void timestamps_see(struct timestamps *t, struct now now);
+/* The cluster has confirmed or corrected the node's time. If the last timestamp is far ahead of it,
+ * the next ones do not follow that: they would win against all other nodes' writes for as long. */
+void timestamps_confirm(struct timestamps *t, struct now now);
 /* Returns the next timestamp, in microseconds since 1970. */
 int64_t timestamps_next(struct timestamps *t, struct now now);
 

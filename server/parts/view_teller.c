@@ -214,7 +214,8 @@ static void find_work(struct view_teller *t, struct status_row **untold, bool *a
     *untold = NULL;
     *asks = false;
     if (t->shard->is_drained || list_empty(&t->rows) ||
-        view_self(t->shard->host.coord.view) == NULL)
+        view_self(t->shard->host.coord.view) == NULL ||
+        t->shard->host.coord.view->changes.time_is_unsure)
         return;
     list_for_each(it, &t->rows)
     {

@@ -69,10 +69,22 @@ static void test_clock_set_forward(void **state)
     assert_int_equal(timestamps_next(&t, at(500 * S, 508 * S)), 508 * S);
 }
 
+static void test_a_wrong_start_is_forgotten(void **state)
+{
+    (void)state;
+    struct timestamps t = {0};
+    timestamps_next(&t, at(S, 500 * S));
+    timestamps_confirm(&t, at(S, 499 * S));
+    assert_int_equal(timestamps_next(&t, at(S, 499 * S)), 500 * S + 1);
+    timestamps_confirm(&t, at(2 * S, 20 * S));
+    assert_int_equal(timestamps_next(&t, at(2 * S, 20 * S)), 20 * S);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_unique),
+        cmocka_unit_test(test_a_wrong_start_is_forgotten),
         cmocka_unit_test(test_clock_set_back),
         cmocka_unit_test(test_clock_set_forward),
     };
