@@ -57,11 +57,26 @@ def test_everything_is_there(start_after, holds):
     for token in 'flushed', 'logged':
         count_once(db, token)
     assert count(db) == '2'
-    refused(dynamo.INVALID, db.delete_table, TableName='protected')
+    assert 'currently protected against deletion' in refused(
+        dynamo.INVALID, db.delete_table, TableName='protected')['Error']['Message']
+
+
+def test_cql_honours_deletion_protection(start_after):
+    node = start_after(30, '--hold-new-formats', 'true')
+    db, query = dynamo.client(node.url), node.connect().query
+    statements = ('TRUNCATE dynamodb.protected', 'DROP TABLE IF EXISTS dynamodb.protected',
+                  'DROP KEYSPACE dynamodb')
+    for text in statements:
+        with pytest.raises(helenus.cqlwire.CqlError, match='dynamodb.protected is protected'):
+            query(text)
+    assert len(keys(db.scan, 'protected')) == ITEMS
+    db.update_table(TableName='protected', DeletionProtectionEnabled=False)
+    for text in statements:
+        query(text)
 
 
 def test_items_and_tokens_expire(start_after):
-    db = dynamo.client(start_after(9 * 24 * HOUR_S).url)
+    db = dynamo.client(start_after(9 * 24 * HOUR_S, '--hold-new-formats', 'true').url)
     eventually(lambda: sorted(keys(db.scan, 'timed')) == list(range(0, ITEMS, 2)), pause_s=0.05)
     count_once(db, 'flushed')
     assert count(db) == '3'
