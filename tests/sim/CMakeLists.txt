@@ -32,7 +32,7 @@ set(wraps store_tree_stream coord_write_reply commitlog_sync store_synced_seq co
     expiry_read table_cap_horizon table_refuse_ttl schema_advance_ttl_limits store_tree_expiry
     horizon_has_passed recent_end_pass level_adopt
     store_resume_vectors store_vector_sets candidate_put nearest_consume rank_take token_of_key
-    search_effort
+    search_effort control_time_is_unsure items_check_basis change_check_unprotected
     call_fail_as call_select item_action_read item_load_scalar execute_items
     shard_iterator_read streams_at leftovers_expect)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
@@ -79,6 +79,8 @@ simulate(sim_old_hints --small --directories --absences --vectors --seed 191)
 simulate(sim_dynamodb --only --small --dynamodb --seeds 3)
 simulate(sim_dynamodb_ring --only --small --dynamodb --joins --directories --no-faults --seeds 2)
 simulate(sim_dynamodb_purges --only --small --dynamodb --short-grace --floors --no-faults --seeds 1)
+simulate(sim_dynamodb_clocks --only --small --dynamodb --wrong-clock --downtime --no-datacenters --seeds 1)
+simulate(sim_dynamodb_upgrade --only --small --dynamodb --upgrade --access --pauses --no-datacenters --seeds 2)
 simulate(sim_floors --only --small --floors --cas --transactions --no-one-node --seeds 4)
 simulate(sim_token_moves --only --small --token-moves --rows --cas --counters --seeds 2)
 simulate(sim_forced_purges --only --small --forced-purges --seeds 2)
@@ -113,7 +115,8 @@ if(NOT HELENUS_SANITIZE)
         candidates-asked-once ranked-twice
         unknown-as-refused item-read-at-one item-condition-ignored token-ignored stream-undelayed
         record-skipped generation-kept item-not-indexed expiry-unconditional expiry-unmarked
-        expiry-overlooks)
+        expiry-overlooks tokens-bar-start expiry-by-wrong-clock expiry-by-old-schema
+        protection-unconfirmed)
     set_tests_properties(sim_plants PROPERTIES TIMEOUT 900)
     set_tests_properties(sim_deletion_pairs sim_plants PROPERTIES COST 100)
 endif()

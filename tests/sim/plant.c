@@ -176,6 +176,8 @@ err_t __wrap_batch_of_row(const struct table *batches, struct bytes body, struct
 WRAPS(alive_stale_table);
 const struct table *__wrap_alive_stale_table(const struct schema *s, int64_t alive_s, int64_t now_s)
 {
+    if (planted == PLANT_TOKENS_BAR_START)
+        return plant_stale_tokens(s, alive_s, now_s);
     return planted == PLANT_BACK_LATE_UNTOLD ? NULL : __real_alive_stale_table(s, alive_s, now_s);
 }
 

@@ -501,6 +501,21 @@ static void remove_with_skew(struct sim_options *o)
     o->skew_us_max = 4000000;
 }
 
+/* Clients are left to delete and create a table while one waits for a node that hangs. */
+static void change_tables_at_once(struct sim_options *o)
+{
+    make_small(o, 3);
+    set_load(o, SIM_CLIENTS_MAX, 600, 1);
+}
+
+static void expire_promptly(struct sim_options *o)
+{
+    make_small(o, 3);
+    set_load(o, 4, 500, 25);
+    o->skew_us_max = 0;
+    o->expiry_interval_us = 100000;
+}
+
 void plant_options(struct sim_options *o)
 {
     static void (*const changes[PLANT_COUNT])(struct sim_options * o) = {
@@ -584,6 +599,9 @@ void plant_options(struct sim_options *o)
         [PLANT_REMOVED_FOR_OLDER] = remove_before_hints,
         [PLANT_REMOVED_BY_QUORUM] = remove_apart,
         [PLANT_REMOVED_AT_NOW] = remove_with_skew,
+        [PLANT_DEFINITION_INHERITED] = change_tables_at_once,
+        [PLANT_EXPIRY_BY_OLD_SCHEMA] = expire_promptly,
+        [PLANT_EXPIRY_BY_WRONG_CLOCK] = expire_promptly,
     };
     for (int bug = 0; bug < PLANT_COUNT; bug++)
         if (plant_is_sought(bug) && changes[bug])

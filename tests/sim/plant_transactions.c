@@ -154,5 +154,6 @@ bool __wrap_view_refuses_outdated(const struct view *v, uint64_t epoch, const st
     return coverage_reach_if(SITUATION_OUTDATED_WRITE,
                              !plant_is(PLANT_OUTDATED_TAKEN) &&
                                  !plant_is(PLANT_DIRECTORY_UNFENCED) &&
+                                 !plant_is(PLANT_EXPIRY_BY_OLD_SCHEMA) &&
                                  __real_view_refuses_outdated(v, epoch, table_id));
 }

@@ -182,18 +182,17 @@ static void put_signature(struct sim_client *c, struct bytes target, struct byte
     struct bytes scope = arena_printf(a, "%.8s/us-east-1/dynamodb/aws4_request", now);
     sigv4_derive_key(access_key_secret(&key), scope, &derived);
     sigv4_hash(body, body_hash);
-    sigv4_sign(
-        &(struct sigv4_request){
-            .method = bytes_str("POST"),
-            .path = bytes_str("/"),
-            .query = bytes_str(""),
-            .headers = arena_printf(a, "host:" HOST "\nx-amz-date:%s\nx-amz-target:%.*s\n", now,
-                                    BYTES_FMT(target)),
-            .names = bytes_str(SIGNED_HEADERS),
-            .body_hash = bytes_of(body_hash, sizeof body_hash),
-            .time = bytes_str(now),
-            .scope = scope},
-        &derived, signature);
+    sigv4_sign(&(struct sigv4_request){.method = bytes_str("POST"),
+                                       .path = bytes_str("/"),
+                                       .query = bytes_str(""),
+                                       .headers = arena_printf(
+                                           a, "host:" HOST "\nx-amz-date:%s\nx-amz-target:%.*s\n",
+                                           now, BYTES_FMT(target)),
+                                       .names = bytes_str(SIGNED_HEADERS),
+                                       .body_hash = bytes_of(body_hash, sizeof body_hash),
+                                       .time = bytes_str(now),
+                                       .scope = scope},
+               &derived, signature);
     buf_printf(out,
                "X-Amz-Date: %s\r\nAuthorization: " SIGV4_ALGORITHM " Credential=%.*s/%.*s, "
                "SignedHeaders=" SIGNED_HEADERS ", Signature=%.*s\r\n",
@@ -209,7 +208,8 @@ static void put_request(struct sim_client *c, struct buf *out)
     struct buf body = buf_in(&a);
     while (*++at)
         buf_u8(&body, *at == '\'' ? '"' : (uint8_t)*at);
-    buf_printf(out, "POST / HTTP/1.1\r\nHost: " HOST "\r\nX-Amz-Target: %.*s\r\n", BYTES_FMT(target));
+    buf_printf(out, "POST / HTTP/1.1\r\nHost: " HOST "\r\nX-Amz-Target: %.*s\r\n",
+               BYTES_FMT(target));
     put_signature(c, target, buf_bytes(&body), &a, out);
     buf_printf(out, "Content-Type: application/x-amz-json-1.0\r\nContent-Length: %zu\r\n\r\n",
                body.n);

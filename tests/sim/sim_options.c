@@ -283,9 +283,9 @@ static void draw_clocks(struct sim *s, struct prng *r)
         o->skew_us_max = 0;
     /* Hints must also outlast a clock that is wrong and is believed, as by older programs. The
      * rows of a log do not: they are purged as soon as they seem to have expired. */
-    o->common_time =
-        !sim_has(s, MIX(ORACLE) | MIX(AGES)) &&
-        !(sim_has(s, MIX(WRONG_CLOCK)) && !sim_has(s, MIX(LOGGED) | MIX(DYNAMODB)) && sim_chance(r, 50));
+    o->common_time = !sim_has(s, MIX(ORACLE) | MIX(AGES)) &&
+                     !(sim_has(s, MIX(WRONG_CLOCK)) && !sim_has(s, MIX(LOGGED) | MIX(DYNAMODB)) &&
+                       sim_chance(r, 50));
 }
 
 void sim_options_last(struct sim_options *o, int64_t us)
@@ -389,7 +389,8 @@ static void draw_mishaps(struct sim *s, struct prng *r)
     o->old_features = FEATURES_KNOWN;
     if (sim_has(s, MIX(UPGRADE)))
         o->old_features =
-            sim_has(s, MIX(DYNAMODB)) ? FEATURE_CLEARED_VOTES : sim_has(s, MIX(TRANSACTIONS) | MIX(EDGES) | MIX(LOGS)) || sim_chance(r, 40)
+            sim_has(s, MIX(DYNAMODB)) ? FEATURE_CLEARED_VOTES
+            : sim_has(s, MIX(TRANSACTIONS) | MIX(EDGES) | MIX(LOGS)) || sim_chance(r, 40)
                 ? FEATURE_MANY_TABLES
                 : FEATURE_TRUNCATED;
     if (sim_has(s, MIX(AGES)))

@@ -1,0 +1,52 @@
+/* Planted bugs of work that goes by an unconfirmed clock or schema: see plant.c. */
+#include "cql/schema/items.h"
+#include "cql/schema/purged.h"
+#include "server/control/control.h"
+#include "tests/sim/sim.h"
+#include "tests/wrap.h"
+
+const struct table *plant_stale_tokens(const struct schema *s, int64_t alive_s, int64_t now_s)
+{
+    const struct table *t = schema_table(s, bytes_str("dynamodb"), bytes_str(ITEMS_TOKENS_TABLE));
+    struct old_data rows = {SOURCE_RETURNING_NODE, ANY_TOKEN,
+                            .created = {(alive_s < 0 ? now_s : alive_s) * 1000000}};
+    return t && purge_may_uncover(t, &rows, (struct wall_us){now_s * 1000000}) ? t : NULL;
+}
+
+/* --- TTL -------------------------------------------------------------------------------------- */
+
+bool plant_skips_confirmation(void)
+{
+    return plant_is(PLANT_EXPIRY_BY_WRONG_CLOCK) || plant_is(PLANT_EXPIRY_BY_OLD_SCHEMA);
+}
+
+WRAPS(control_time_is_unsure);
+bool __wrap_control_time_is_unsure(const struct control *c)
+{
+    return !plant_is(PLANT_EXPIRY_BY_WRONG_CLOCK) && __real_control_time_is_unsure(c);
+}
+
+/* --- Changes of tables ------------------------------------------------------------------------ */
+
+static bool was_protected;
+
+WRAPS(items_check_basis);
+err_t __wrap_items_check_basis(const struct schema *s, const struct items_basis *basis,
+                               struct fail *fail)
+{
+    static const char on[] = "\"DeletionProtectionEnabled\":true";
+    const struct table *t = basis ? schema_table_by_id(s, &basis->id) : NULL;
+    bool is_skipped = plant_is(t ? PLANT_PROTECTION_UNCONFIRMED : PLANT_DEFINITION_INHERITED);
+    was_protected = basis && memmem(basis->definition.p, basis->definition.n, on, strlen(on));
+    return __real_items_check_basis(s, is_skipped ? NULL : basis, fail);
+}
+
+/* Only the definition that the node has based the statement on counts. */
+err_t change_check_unprotected(const struct table *t, struct fail *fail);
+WRAPS(change_check_unprotected);
+err_t __wrap_change_check_unprotected(const struct table *t, struct fail *fail)
+{
+    return plant_is(PLANT_PROTECTION_UNCONFIRMED) && !was_protected
+               ? OK
+               : __real_change_check_unprotected(t, fail);
+}
