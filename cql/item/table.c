@@ -282,13 +282,14 @@ err_t item_table_read(const struct json *j, struct bytes cql_name, struct arena 
                        .indexes = arena_array(a, struct item_index, count),
                        .arena = a,
                        .fail = fail};
-    *out = (struct item_table){.json = j,
-                               .name = json_get_text(j, "TableName"),
-                               .keys = {r.keys, 1},
-                               .indexes = r.indexes,
-                               .revision = json_get_integer(j, "Revision", 0),
-                               .ttl_attribute = json_get_text(j, "TimeToLiveAttribute"),
-                               .is_protected = json_get_truth(j, "DeletionProtectionEnabled", false)};
+    *out =
+        (struct item_table){.json = j,
+                            .name = json_get_text(j, "TableName"),
+                            .keys = {r.keys, 1},
+                            .indexes = r.indexes,
+                            .revision = json_get_integer(j, "Revision", 0),
+                            .ttl_attribute = json_get_text(j, "TimeToLiveAttribute"),
+                            .is_protected = json_get_truth(j, "DeletionProtectionEnabled", false)};
     if (!bytes_equal(item_table_cql_name(out->name, a), cql_name))
         out->name = cql_name;
     if (json_get_truth(stream, "StreamEnabled", false))

@@ -118,8 +118,7 @@ struct json *table_description(struct call *c, const struct table *t, const char
     json_set(a, out, "TableArn", json_of_text(a, call_arn(c, t, NULL, BYTES_NULL)));
     set_text(a, out, "TableStatus", status);
     set_estimates(c, out, "TableSizeBytes", t, schema_table_by_id(c->host->schema, &t->id));
-    json_set(a, out, "DeletionProtectionEnabled",
-             json_of_truth(a, t->items->is_protected));
+    json_set(a, out, "DeletionProtectionEnabled", json_of_truth(a, t->items->is_protected));
     if (label.n)
         json_set(a, out, "LatestStreamArn", json_of_text(a, call_arn(c, t, "stream", label)));
     if (items_have_stream(t))
