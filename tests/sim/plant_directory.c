@@ -97,10 +97,7 @@ void __wrap_change_begin(struct control *c, struct message_change *m)
         coverage_reach_if(SITUATION_DIRECTORY_REPLACED, m->step->action == DIRECTORY_DROP) &&
         plant_is(PLANT_DROPPED_WHILE_READ))
         m->head.epoch = 0;
-    if (m->confirms && plant_skips_confirmation())
-        message_reply(control_out(c), &m->head, OK);
-    else
-        __real_change_begin(c, m);
+    __real_change_begin(c, m);
 }
 
 WRAPS(directories_hold);

@@ -15,9 +15,24 @@ const struct table *plant_stale_tokens(const struct schema *s, int64_t alive_s, 
 
 /* --- TTL -------------------------------------------------------------------------------------- */
 
-bool plant_skips_confirmation(void)
+/* The question is its own answer. In the runs of these bugs, only the expiry asks control. */
+WRAPS(shard_own_change);
+struct message_change __wrap_shard_own_change(const struct shard *s, struct sender *sender,
+                                              struct arena *a)
 {
-    return plant_is(PLANT_EXPIRY_BY_WRONG_CLOCK) || plant_is(PLANT_EXPIRY_BY_OLD_SCHEMA);
+    struct message_change m = __real_shard_own_change(s, sender, a);
+    if (plant_is(PLANT_EXPIRY_BY_WRONG_CLOCK) || plant_is(PLANT_EXPIRY_BY_OLD_SCHEMA))
+        message_reply(&(struct message_queue){0}, &m.head, OK);
+    return m;
+}
+
+/* The timestamps that a wrong clock leaves behind are another bug, which would be found first. */
+WRAPS(timestamps_next);
+int64_t __wrap_timestamps_next(struct timestamps *t, struct now now)
+{
+    if (plant_is(PLANT_EXPIRY_BY_WRONG_CLOCK))
+        timestamps_confirm(t, now);
+    return __real_timestamps_next(t, now);
 }
 
 WRAPS(control_time_is_unsure);

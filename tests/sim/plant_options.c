@@ -511,7 +511,7 @@ static void change_tables_at_once(struct sim_options *o)
 static void expire_promptly(struct sim_options *o)
 {
     make_small(o, 3);
-    set_load(o, 4, 500, 25);
+    set_load(o, 4, 400, 10);
     o->skew_us_max = 0;
     o->expiry_interval_us = 100000;
 }
@@ -599,6 +599,7 @@ void plant_options(struct sim_options *o)
         [PLANT_REMOVED_FOR_OLDER] = remove_before_hints,
         [PLANT_REMOVED_BY_QUORUM] = remove_apart,
         [PLANT_REMOVED_AT_NOW] = remove_with_skew,
+        [PLANT_PROTECTION_UNCONFIRMED] = change_tables_at_once,
         [PLANT_DEFINITION_INHERITED] = change_tables_at_once,
         [PLANT_EXPIRY_BY_OLD_SCHEMA] = expire_promptly,
         [PLANT_EXPIRY_BY_WRONG_CLOCK] = expire_promptly,

@@ -870,10 +870,8 @@ bool plant_is(enum plant bug);
 /* True if the run is made for one that looks for this bug, or for any. */
 bool plant_is_sought(enum plant bug);
 bool plant_is_any(void);
-/* plant_item_tables.c: returns the table of request tokens if its options alone would bar a start;
- * and true if control confirms whatever it is asked, at once. */
+/* plant_item_tables.c: returns the table of request tokens if its options alone would bar a start. */
 const struct table *plant_stale_tokens(const struct schema *s, int64_t alive_s, int64_t now_s);
-bool plant_skips_confirmation(void);
 void plant_counter_reply(struct message *m);
 /* Bugs that would seldom show are looked for where they can. */
 void plant_options(struct sim_options *o);

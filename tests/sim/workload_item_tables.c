@@ -26,7 +26,7 @@ struct model {
     /* The TTL attribute of period n is "t<n>". The times are those of a right wall clock. */
     int64_t periods_count, ended_us[PERIODS_MAX + 1], next_toggle_us;
     /* Each CreateTable has a number, which the table keeps in its tag "life". */
-    int64_t lives_count;
+    int64_t lives_count, doomed;
     struct uuid ids[LIVES_MAX + 1];
     /* The newest state that any node has had. A period or life of 0 is none. */
     struct seen {
@@ -173,7 +173,14 @@ static void ask_change(struct sim *s, struct sim_op *op)
 {
     struct model *m = model(s);
     uint64_t dice = prng_below(&s->work, 100);
-    begin_change(s, op, 5);
+    /* A change waits in a node that hangs, while others delete the table and create it again. */
+    if (m->seen.life && m->seen.life == m->doomed) {
+        m->doomed = 0;
+        dice = 0;
+    } else if (m->seen.life && !m->seen.is_protected && dice >= 85) {
+        m->doomed = m->seen.life;
+    }
+    begin_change(s, op, m->doomed == m->seen.life && m->doomed ? 100 : 0);
     if (m->seen.life == 0 && dice < 80)
         sim_op_say(op, CREATE("guarded") ",'Tags':[{'Key':'life','Value':'n%lld'}]}",
                    (long long)++m->lives_count);
