@@ -1,6 +1,6 @@
 /* Carries out a change of a table as one CQL statement of the caller, which is therefore subject to
- * its permissions and to the guardrails, and appears in the audit log. The statement names the table by
- * its name, so its id and its old definition go with it (struct items_basis). */
+ * its permissions and to the guardrails, and appears in the audit log. The statement has only
+ * the table's name, so its id and its old definition go with it (struct items_basis). */
 #ifndef SERVER_DYNAMODB_CHANGES_H
 #define SERVER_DYNAMODB_CHANGES_H
 

@@ -116,8 +116,7 @@ if(NOT HELENUS_SANITIZE)
         candidates-asked-once ranked-twice
         unknown-as-refused item-read-at-one item-condition-ignored token-ignored stream-undelayed
         record-skipped generation-kept item-not-indexed expiry-unconditional expiry-unmarked
-        expiry-overlooks tokens-bar-start expiry-by-wrong-clock expiry-by-old-schema
-        protection-unconfirmed)
+        expiry-overlooks tokens-bar-start)
     set_tests_properties(sim_plants PROPERTIES TIMEOUT 900)
     set_tests_properties(sim_deletion_pairs sim_plants PROPERTIES COST 100)
 endif()

@@ -853,7 +853,7 @@ void check_convergence_of(struct sim *s, const char *table);
 void check_directories(struct sim *s);
 /* True if each view has the one directory that it is to have, or none. */
 bool sim_directories_are_ready(const struct sim *s);
-/* workload_item_tables.c: checks what has become of its tables, if the view is the newest so far. */
+/* workload_item_tables.c: checks its tables, if the view is the newest so far. */
 void check_item_tables(struct sim *s, const struct view *v);
 /* Each shard's hash trees are those of what it stores. */
 void check_trees(struct sim *s);
@@ -870,7 +870,7 @@ bool plant_is(enum plant bug);
 /* True if the run is made for one that looks for this bug, or for any. */
 bool plant_is_sought(enum plant bug);
 bool plant_is_any(void);
-/* plant_item_tables.c: returns the table of request tokens if its options alone would bar a start. */
+/* plant_item_tables.c: returns the table of tokens if its options alone would bar a start. */
 const struct table *plant_stale_tokens(const struct schema *s, int64_t alive_s, int64_t now_s);
 void plant_counter_reply(struct message *m);
 /* Bugs that would seldom show are looked for where they can. */
