@@ -33,6 +33,7 @@ struct item_table {
     struct bytes stream_view_type; /* null: no stream is enabled */
     int64_t stream_begins_us;      /* no write to the latest stream has an earlier time */
     struct bytes ttl_attribute;    /* null: TTL is disabled */
+    bool is_protected;             /* against deletion */
 };
 
 /* Reads a definition, which may be any JSON and must outlive the result. Returns ERR_INVALID with

@@ -161,8 +161,8 @@ struct view_changes {
     uint8_t step; /* enum change_step */
     uint64_t step_epoch, since_epoch;
     int64_t since_s;
-    /* The node has just started, so that other members may yet outvote its clock; or no majority of
-     * clocks agrees with it. */
+    /* The node has just started or has heard no other member since, so that they may yet outvote
+     * its clock; or no majority of clocks agrees with it. Nothing may be deleted by that time. */
     bool time_is_unsure;
 };
 
@@ -244,6 +244,12 @@ void view_unref(struct view *v);
 static inline const struct member *view_self(const struct view *v)
 {
     return v->self < v->members_count ? &v->members[v->self] : NULL;
+}
+/* Returns a time that has certainly passed: the node's, or the beginning of time while that is
+ * unsure. Use it to decide that something is too old to be kept. */
+static inline struct wall_us view_sure_time(const struct view *v, struct wall_us now)
+{
+    return v->changes.time_is_unsure ? (struct wall_us){0} : now;
 }
 /* Returns the version of the schema as all nodes of the cluster show it. */
 static inline const struct uuid *view_schema_version(const struct view *v)

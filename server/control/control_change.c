@@ -14,6 +14,7 @@
 #include "cql/plan/ddl/ddl.h"
 #include "cql/schema/change.h"
 #include "cql/schema/directory.h"
+#include "cql/schema/items.h"
 #include "cql/schema/outdated.h"
 #include "cql/schema/purge_records.h"
 #include "server/cluster/schema_env.h"
@@ -165,6 +166,7 @@ static err_t change_schema(struct control *c, struct message_change *m, const st
                 bytes_of(env.new_table_id.b, sizeof env.new_table_id.b), secret);
     memcpy(env.new_seal_key, secret, sizeof env.new_seal_key);
     struct schema_change change = {0};
+    TRY(items_check_basis(base, m->basis, &m->fail));
     TRY(plan_ddl(s->ast, base, m->keyspace, &env, m->arena, &change, &m->fail));
     if (change.schema == NULL)
         return OK;
@@ -259,6 +261,15 @@ static err_t note_effects(struct control_change *x, const struct schema *before,
     return ERR_UNAVAILABLE;
 }
 
+static err_t confirm(const struct control *c, const struct confirmation *x,
+                     const struct schema *base)
+{
+    /* The asker may have read the clock after this turn began. */
+    enum { TURN_US = 100 * 1000 };
+    bool has_come = !control_time_is_unsure(c) && x->time.us <= c->now.wall.us + TURN_US;
+    return has_come && uuid_equal(&x->schema_version, &base->version) ? OK : ERR_STALE;
+}
+
 /* metadata_proposal.change */
 static err_t make_change(void *tag, struct schema *base, struct now now, struct schema **out)
 {
@@ -269,6 +280,8 @@ static err_t make_change(void *tag, struct schema *base, struct now now, struct 
     m->warnings.n = 0;
     m->fail = (struct fail){.arena = m->fail.arena};
     *out = NULL;
+    if (m->confirms)
+        return confirm(c, m->confirms, base);
     if (m->forced)
         return schema_force_purges(base, m->forced, now.wall, out, &m->fail);
     if (m->advances_ttl_limits) {

@@ -1,5 +1,6 @@
 /* Carries out a change of a table as one CQL statement of the caller, which is therefore subject to
- * its permissions and to the guardrails, and appears in the audit log. */
+ * its permissions and to the guardrails, and appears in the audit log. The statement has only
+ * the table's name, so its id and its old definition go with it (struct items_basis). */
 #ifndef SERVER_DYNAMODB_CHANGES_H
 #define SERVER_DYNAMODB_CHANGES_H
 
@@ -10,6 +11,7 @@ struct table_change {
     const struct table *table; /* as it was; NULL if it is being created */
     struct json *definition;   /* the new one (cql/item/table.h) */
     struct item_table read;    /* by table_change_read() */
+    bool drops;
     /* For the response: the arguments of table_description(). */
     const char *status, *index_status;
     struct bytes index;

@@ -108,6 +108,19 @@ err_t items_drop_table(const struct schema *before, const struct table *t,
     return err;
 }
 
+err_t change_check_unprotected(const struct table *t, struct fail *fail)
+{
+    if (t->items == NULL || !t->items->is_protected)
+        return OK;
+    err_t err = fail_set(fail, ERR_INVALID,
+                         "%.*s.%.*s is protected against deletion: set DeletionProtectionEnabled "
+                         "to false with UpdateTable first",
+                         BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+    if (fail)
+        fail->name = t->name;
+    return err;
+}
+
 /* --- Request tokens --------------------------------------------------------------------------- */
 
 static err_t fill_tokens_table(const struct schema *s, struct schema *next, struct table *t,
@@ -168,6 +181,23 @@ static err_t add_tokens_table(struct steps *s, struct bytes keyspace, const stru
 static struct bytes stored_definition(const struct table *t)
 {
     return option_map_get_str(&t->options.extensions, ITEMS_OPTION);
+}
+
+const struct items_basis *items_basis_of(const struct table *t, struct arena *a)
+{
+    struct items_basis *basis = arena_new(a, struct items_basis);
+    *basis = (struct items_basis){t->id, arena_dup(a, t->name), arena_dup(a, stored_definition(t))};
+    return basis;
+}
+
+err_t items_check_basis(const struct schema *s, const struct items_basis *basis, struct fail *fail)
+{
+    const struct table *t = basis ? schema_table_by_id(s, &basis->id) : NULL;
+    if (basis == NULL || (t && bytes_equal(t->name, basis->name) &&
+                          bytes_equal(stored_definition(t), basis->definition)))
+        return OK;
+    return fail_set(fail, ERR_ALREADY_EXISTS, "The table %.*s was changed or deleted meanwhile",
+                    BYTES_FMT(basis->name));
 }
 
 static bool has_same_key(const struct item_table *a, const struct item_table *b)
