@@ -3,6 +3,7 @@
 
 #include "cql/data/bucket.h"
 #include "cql/schema/compact.h"
+#include "cql/schema/items.h"
 #include "cql/schema/rounds.h"
 
 #include <stdlib.h>
@@ -67,6 +68,32 @@ static err_t map_column(struct restore_map *m, const struct column *was, const s
     return OK;
 }
 
+static bool has_same_attributes(const struct item_key_schema *a, const struct item_key_schema *b)
+{
+    bool is_same = a->count == b->count;
+    for (size_t i = 0; is_same && i < a->count; i++)
+        is_same = bytes_equal(a->attributes[i].name, b->attributes[i].name) &&
+                  a->attributes[i].type == b->attributes[i].type;
+    return is_same;
+}
+
+/* All tables of items have the same column names, and an item repeats its key under the names of
+ * the attributes. Indexes may differ: an item that does not fit an index is not in it. */
+static err_t check_items(const struct table *was, const struct table *t, struct fail *fail)
+{
+    if ((was->items == NULL) != (t->items == NULL))
+        return fail_set(fail, ERR_INVALID,
+                        "%.*s.%.*s is %sa table of DynamoDB's API, but the saved table is%s",
+                        BYTES_FMT(t->keyspace), BYTES_FMT(t->name), t->items ? "" : "not ",
+                        t->items ? " not" : "");
+    if (t->items && !has_same_attributes(item_table_key(was->items), item_table_key(t->items)))
+        return fail_set(fail, ERR_INVALID,
+                        "%.*s.%.*s has different key attributes than the saved table: their "
+                        "names, types and order must be the same",
+                        BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+    return OK;
+}
+
 err_t restore_map_init(struct restore_map *m, const struct table *was, const struct table *t,
                        struct fail *fail)
 {
@@ -76,6 +103,7 @@ err_t restore_map_init(struct restore_map *m, const struct table *was, const str
     /* Cells of a column that had been dropped may still be stored. */
     m->same_columns = was->dropped_count == 0;
     m->rows_to_static = is_static_now(was, t);
+    TRY(check_items(was, t, fail));
     if (was->pk_count != t->pk_count || (was->ck_count != t->ck_count && !m->rows_to_static) ||
         was->is_counter != t->is_counter)
         return fail_set(fail, ERR_INVALID,

@@ -26,9 +26,9 @@ struct restore_map {
     size_t cells_cap;
 };
 
-/* Makes the map from `was` to t. Returns ERR_INVALID with a message if the
- * table has another primary key now, or a column another type. restore_map_free() is needed after
- * an error too. */
+/* Makes the map from `was` to t. Returns ERR_INVALID with a message if the table has another
+ * primary key or other key attributes now, a column another type, or if only one of the two is a
+ * table of items. restore_map_free() is needed after an error too. */
 err_t restore_map_init(struct restore_map *m, const struct table *was, const struct table *t,
                        struct fail *fail) MUST_USE;
 void restore_map_free(struct restore_map *m);

@@ -422,6 +422,27 @@ static err_t check_masks(struct schema *s, const struct table *t, bool *fine, st
     return OK;
 }
 
+/* Sets *out if FROM's table belongs to DynamoDB's API. Such a table takes no writes from CQL, so
+ * its rows could only be copied into a table of another kind. */
+static err_t holds_items(struct schema *s, const struct table *t, bool *out, struct fail *fail)
+{
+    struct response r;
+    struct bytes extensions, one;
+    *out = false;
+    if (table_find_column(t, bytes_str("item")) == NULL)
+        return OK;
+    TRY(schema_ask(s, FROM, &r, fail,
+                   "SELECT extensions FROM system_schema.tables WHERE keyspace_name = '%.*s' AND "
+                   "table_name = '%.*s'",
+                   BYTES_FMT(t->keyspace), BYTES_FMT(t->name)));
+    if (!server_row(&r, &extensions) || extensions.n == 0)
+        return OK;
+    struct collection_iter it = collection_iter(&(struct type){.id = TYPE_MAP}, extensions);
+    for (bool is_key = true; collection_next(&it, &one); is_key = !is_key)
+        *out |= is_key && bytes_equal_str(one, "dynamodb");
+    return OK;
+}
+
 static err_t find_table(struct schema *s, struct table *from, struct fail *fail)
 {
     struct response r;
@@ -444,6 +465,14 @@ static err_t find_table(struct schema *s, struct table *from, struct fail *fail)
     struct schema_table *out = &s->tables[s->tables_count];
     memcpy(out->id, row[0].p, 16);
     TRY(schema_read_columns(s, FROM, from, fail));
+    bool is_of_items;
+    TRY(holds_items(s, from, &is_of_items, fail));
+    if (is_of_items && !s->options->schema_only) {
+        schema_refuse_rows(s, from->keyspace, from->name,
+                           bytes_str("it is a table of DynamoDB's API: copy it with nodetool "
+                                     "backup and restorebackup"));
+        return OK;
+    }
     struct table to = {.keyspace = from->keyspace, .name = from->name};
     TRY(schema_read_columns(s, TO, &to, fail));
     bool same;
