@@ -210,6 +210,7 @@ def test_a_backup_is_restored_on_a_new_cluster_and_under_another_name(make_clust
              'dynamodb.Orders')
     db = clients_of(new)[1]
     assert db.list_tables()['TableNames'] == ['Earlier', *tables]
+    db.update_table(TableName='Earlier', **STREAM)
     for table in 'Earlier', *tables:
         check_restored(db, table)
     (record,) = Reader(url_of(new.nodes[0]), 'Earlier').wait_for(1)

@@ -4,6 +4,7 @@
 #include "cql/schema/compact.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/permissions.h"
+#include "server/backup/commands/restore_items.h"
 #include "storage/jobs/restore_map.h"
 
 static bool was_dropped(const struct table *t, struct bytes column)
@@ -27,6 +28,7 @@ err_t restore_check_table(struct admin_request *r, const struct table *saved, co
     err_t err = restore_map_init(&map, saved, t, fail);
     restore_map_free(&map);
     TRY(err);
+    TRY(restore_items_check_target(t, fail));
     for (uint16_t i = 0; i < saved->columns_count; i++) {
         const struct column *c = &saved->columns[i], *now = table_column(t, c->name);
         const char *problem = NULL;

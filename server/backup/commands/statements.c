@@ -7,6 +7,7 @@
 #include "cql/schema/index.h"
 #include "cql/schema/notes.h"
 #include "server/backup/commands/permissions.h"
+#include "server/backup/commands/restore_items.h"
 
 void statements_append(struct statements *s, struct restore_statement statement)
 {
@@ -248,13 +249,15 @@ static void add_table_itself(struct statements *s, const struct table *t, struct
 {
     struct table copy = *t;
     struct buf text = buf_in(s->arena), notes = buf_in(s->arena);
-    const struct table *log = t->options.changes.enabled ? cdc_log_of(s->was, t) : NULL;
     bool exists = s->is && schema_table(s->is, keyspace, name);
     copy.keyspace = keyspace;
     copy.name = name;
     if (s->is && !exists) {
         use_proven_limit(s, &copy);
         add_masks(s, t, &copy);
+        struct restore_items_warnings lacks = restore_items_prepare_copy(t, &copy, s->arena);
+        for (size_t i = 0; i < lacks.count; i++)
+            json_array_append_new(s->warnings, json_of_text(lacks.texts[i]));
     }
     if (t->is_compact)
         describe_compact_table(&copy, &text);
@@ -265,6 +268,7 @@ static void add_table_itself(struct statements *s, const struct table *t, struct
     if (creates(s, resource_data(s->arena, t->keyspace, t->name), keyspace, name, exists))
         describe_table_notes(&copy, &notes);
     add_notes(s, buf_bytes(&notes), name);
+    const struct table *log = copy.options.changes.enabled ? cdc_log_of(s->was, t) : NULL;
     if (log)
         add_log(s, log, &copy, exists);
     for (size_t i = 0; i < t->indexes_count; i++)
