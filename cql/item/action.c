@@ -80,7 +80,8 @@ err_t item_action_bind(struct item_action *action, struct item_keys keys, struct
 
 bool item_action_reads(const struct item_action *action)
 {
-    return action->kind == ITEM_GET || action->condition || action->returns != ITEM_RETURN_NONE;
+    return action->kind == ITEM_GET || action->condition || action->returns != ITEM_RETURN_NONE ||
+           (action->update && item_update_reads(action->update));
 }
 
 /* --- Applying --------------------------------------------------------------------------------- */

@@ -54,8 +54,8 @@ err_t item_action_read(enum item_action_kind kind, const struct json *parameters
  * leaves the primary key alone. Sets action->key. */
 err_t item_action_bind(struct item_action *action, struct item_keys keys, struct arena *a,
                        struct fail *fail) MUST_USE;
-/* True if the old item decides the outcome or is returned, beyond what a plain update reveals. The
- * caller then needs the permission to read. */
+/* True if the old item is returned, or can decide the outcome by more than its size. The caller
+ * then needs the permission to read. */
 bool item_action_reads(const struct item_action *action);
 
 /* The numbers travel between nodes. */

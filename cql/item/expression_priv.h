@@ -198,6 +198,9 @@ struct item_value item_targets_project(struct item_targets targets, const struct
 err_t item_update_check(const struct item_update *update, struct item_keys keys,
                         struct fail *fail) MUST_USE;
 
+/* True unless the update only sets top-level attributes to given values, or removes them. */
+bool item_update_reads(const struct item_update *update);
+
 struct item_updated {
     struct item_value item;
     size_t size;

@@ -318,6 +318,18 @@ err_t item_update_check(const struct item_update *update, struct item_keys keys,
     return OK;
 }
 
+/* An operand, ADD and DELETE can fail by the stored value, and a nested path by its parent's. */
+bool item_update_reads(const struct item_update *update)
+{
+    for (size_t i = 0; i < update->targets.count; i++) {
+        const struct item_target *t = &update->targets.at[i];
+        bool is_given = t->action->kind == NODE_SET && t->action->last->kind == NODE_VALUE;
+        if (t->path.count > 1 || !(is_given || t->action->kind == NODE_REMOVE))
+            return true;
+    }
+    return false;
+}
+
 err_t item_update_apply(const struct item_update *update, struct item_keys keys,
                         const struct item_value *old, struct arena *a, struct item_updated *out,
                         struct fail *fail)

@@ -1,12 +1,15 @@
 /* See capacity.h. */
 #include "server/dynamodb/capacity.h"
 
+#include "server/execute/own_statements.h"
+
 enum { READ_UNIT_BYTES = 4096, WRITE_UNIT_BYTES = 1024 };
 
 /* In half units. */
 struct table_capacity {
     struct table_capacity *next;
     const struct table *table;
+    bool hides_items; /* the caller may not read them, so each counts as the smallest one */
     uint64_t own, indexes[ITEM_GLOBAL_INDEXES_MAX + ITEM_LOCAL_INDEXES_MAX];
 };
 
@@ -19,14 +22,26 @@ struct capacity capacity_begin(struct call *c)
                                                                             : CAPACITY_NONE};
 }
 
+static bool may_read(struct call *c, const struct table *t)
+{
+    struct statement *s;
+    if (!c->caller->guarded || c->host->access->only_counts)
+        return true;
+    return own_statement_of_action(c->host, t, ITEM_GET, &s, &(struct fail){.arena = &c->arena}) ==
+               OK &&
+           execute_is_permitted(c->caller, s, &c->arena);
+}
+
 static struct table_capacity *of_table(struct capacity *x, const struct table *t)
 {
     struct table_capacity **link = &x->tables;
     while (*link && (*link)->table != t)
         link = &(*link)->next;
-    if (*link == NULL)
+    if (*link == NULL) {
         *link = arena_new(&x->call->arena, struct table_capacity);
-    (*link)->table = t;
+        (*link)->table = t;
+        (*link)->hides_items = !may_read(x->call, t);
+    }
     return *link;
 }
 
@@ -42,7 +57,7 @@ void capacity_read(struct capacity *x, const struct table *t, const struct item_
         return;
     struct table_capacity *used = of_table(x, t);
     *(index ? &used->indexes[index - t->items->indexes] : &used->own) +=
-        price * units(bytes, READ_UNIT_BYTES);
+        price * units(used->hides_items ? 0 : bytes, READ_UNIT_BYTES);
 }
 
 /* --- Writes ----------------------------------------------------------------------------------- */
@@ -87,6 +102,10 @@ void capacity_write(struct capacity *x, const struct table *t, const struct item
         return;
     struct table_capacity *used = of_table(x, t);
     struct arena a;
+    if (used->hides_items) {
+        used->own += price;
+        return;
+    }
     used->own +=
         price * units(result->old_size > result->new_size ? result->old_size : result->new_size,
                       WRITE_UNIT_BYTES);

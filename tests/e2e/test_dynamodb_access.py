@@ -296,6 +296,9 @@ def test_permissions(site):
              ('transact_get_items', {'TransactItems': [{'Get': key}]})]
     both = [('put_item', {**put, **exists}), ('put_item', {**put, 'ReturnValues': 'ALL_OLD'}),
             ('update_item', {**update, 'ReturnValues': 'ALL_NEW'}),
+            ('update_item', {**key, 'UpdateExpression': 'ADD n :n', **values(n=dynamo.N(1))}),
+            ('transact_write_items',
+             {'TransactItems': [{'Update': {**key, 'UpdateExpression': 'SET w = n'}}]}),
             ('transact_write_items', {'TransactItems': [{'Put': {**put, **exists}}]}),
             ('delete_item', {**key, 'ReturnValues': 'ALL_OLD'})]
     for allowed, denied, calls in (writer, reader, writes), (reader, writer, reads):
@@ -327,6 +330,26 @@ def test_permissions(site):
         assert 'Item' not in writer.get_item(TableName='own', Key={'p': S('new')},
                                              ConsistentRead=True)
     writer.delete_table(TableName='own')
+
+
+def test_consumed_capacity_tells_nothing_without_select(site):
+    site.with_table()
+    writer = site.client(site.user('writer', 'MODIFY ON dynamodb.things'))
+    key, asks = {'TableName': 'things', 'Key': ITEM}, {'ReturnConsumedCapacity': 'INDEXES'}
+    update = {**key, 'UpdateExpression': 'SET g = :g', **values(g=S('guess'))}
+    transaction = {'TransactItems': [{'Update': update}], 'ClientRequestToken': 't'}
+    writer.transact_write_items(**transaction, **asks)
+    for name, parameters in [
+            ('update_item', update), ('delete_item', key), ('transact_write_items', transaction),
+            ('put_item', {'TableName': 'things', 'Item': ITEM}),
+            ('batch_write_item', {'RequestItems': {'things': [{'DeleteRequest': {'Key': ITEM}}]}})]:
+        def consumed(db, stored):
+            site.root.put_item(TableName='things', Item={**ITEM, **stored})
+            return getattr(db, name)(**parameters, **asks)['ConsumedCapacity']
+        small, large = {'g': S('guess')}, {'g': S('other'), 'v': S('x' * 9000)}
+        assert consumed(writer, small) == consumed(writer, large)
+        if name != 'transact_write_items':  # the token is the writer's
+            assert consumed(site.root, small) != consumed(site.root, large)
 
 
 def test_audit_log(make_site):

@@ -87,12 +87,45 @@ static void returned_values(void **state)
     assert_string_equal(single_quoted(outcome.returned), OLD);
 }
 
+static const char *reads(const char *update)
+{
+    struct item_action action;
+    const char *parameters = strchr(update, '{')
+                                 ? FORMAT("'Key':{" KEY "},'AttributeUpdates':%s", update)
+                                 : with_values("UpdateExpression", update);
+    assert_int_equal(
+        item_action_read(ITEM_UPDATE, json_of(FORMAT("{%s}", parameters)), &arena, &action, &why),
+        OK);
+    return item_action_reads(&action) ? "reads" : "blind";
+}
+
+static void updates_that_read(void **state)
+{
+    (void)state;
+    static const char *const rows[][2] = {
+        {"SET a = :1, b = :l REMOVE c", "blind"},
+        {"SET a = :1, b = c", "reads"},
+        {"SET a = b + :1", "reads"},
+        {"SET a = if_not_exists(a, :1)", "reads"},
+        {"SET a = list_append(:l, a)", "reads"},
+        {"SET a.b = :1", "reads"},
+        {"REMOVE a[0]", "reads"},
+        {"ADD a :1", "reads"},
+        {"DELETE a :s", "reads"},
+        {"{'a':{'Value':{'N':'1'}},'b':{'Action':'DELETE'}}", "blind"},
+        {"{'a':{'Action':'ADD','Value':{'N':'1'}}}", "reads"},
+        {"{'a':{'Action':'DELETE','Value':{'SS':['a']}}}", "reads"},
+    };
+    CHECK_ROWS(rows, reads);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(items),
         cmocka_unit_test(keys_and_projections),
         cmocka_unit_test(returned_values),
+        cmocka_unit_test(updates_that_read),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }
