@@ -460,7 +460,8 @@ static void offer_keyspace_property(struct request *r, const struct bound *b)
     for (; b; b = b->before)
         replicated |= b->slot == SLOT_keyspace_property &&
                       bytes_equal_str(token_value(r, b->token), "replication");
-    offer_list(r, replicated ? "durable_writes quorum" : "replication", false);
+    offer_list(r, replicated ? "automatic_replication durable_writes quorum" : "replication",
+               false);
 }
 
 static void offer_own_options(struct request *r, bool is_view)
@@ -484,6 +485,7 @@ static void offer_property_value(struct request *r, const struct bound *b)
         const char *property, *words, *strings, *start;
     } values[] = {
         {"replication", NULL, NULL, "{'class': '"},
+        {"automatic_replication", "true false", NULL, NULL},
         {"durable_writes", "true false", NULL, NULL},
         {"compaction", NULL, NULL, "{'class': '"},
         {"compression", NULL, NULL, "{'class': '"},

@@ -8,7 +8,12 @@
 #include "cql/schema/change.h"
 
 /* These numbers are stored. */
-enum note_kind { NOTE_COMMENT = 1, NOTE_LABEL = 2, NOTE_CONSTRAINTS = 3 };
+enum note_kind {
+    NOTE_COMMENT = 1,
+    NOTE_LABEL = 2,
+    NOTE_CONSTRAINTS = 3,
+    NOTE_AUTOMATIC_REPLICATION = 4, /* see automatic_replication.h */
+};
 #define NOTE_ITSELF 0
 
 struct note {

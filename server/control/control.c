@@ -222,7 +222,8 @@ void control_free(struct control *c)
 {
     if (c == NULL)
         return;
-    change_free_own(c, &c->superuser); /* these two are the changes that no client waits for */
+    change_free_own(c, &c->superuser); /* no client waits for these changes */
+    change_free_own(c, &c->replicas.proposal);
     change_free_own(c, &c->statement);
     expiry_free(c);
     room_free(c);
@@ -744,6 +745,8 @@ void control_message(struct control *c, struct now now, struct message *m)
             change_begin(c, container_of(m, struct message_change, head));
         else if (container_of(m, struct message_change, head)->advances_ttl_limits)
             change_free_own(c, &c->expiry.proposal);
+        else if (replicas_is_proposal(c, container_of(m, struct message_change, head)))
+            replicas_reply(c);
         else if (!moves_statement_reply(c, m))
             superuser_reply(c, m);
         break;
@@ -843,6 +846,7 @@ void control_tick(struct control *c, struct now now)
     peers_save(c);
     missed_tick(c);
     expiry_tick(c);
+    replicas_tick(c);
     events_tick(c);
     moves_tick(c);
     control_settle(c);

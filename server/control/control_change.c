@@ -281,6 +281,8 @@ static err_t make_change(void *tag, struct schema *base, struct now now, struct 
             TRY(check_tables_count(base, &m->fail));
         return schema_step_directory(base, m->step, &env, out, &m->fail);
     }
+    if (replicas_is_proposal(c, m) && !replicas_make_statement(c, base))
+        return OK;
     struct statement *s;
     TRY(statement_compile(m->text, base, m->keyspace, NULL, &s, &m->fail));
     err_t err = m->truncate ? truncate_table(m, s, base, out) : change_schema(c, m, s, base, out);
@@ -616,6 +618,7 @@ void change_begin_own(struct control *c, struct own_change *own, struct bytes te
                                  .arena = a,
                                  .about_roles = about_roles,
                                  .advances_ttl_limits = own->advances_ttl_limits,
+                                 .places = own->places,
                                  .author = ROLE_OWNER,
                                  .fail = {.arena = a},
                                  .warnings = buf_in(a)};
@@ -663,6 +666,7 @@ void change_outcome(struct control *c, const struct metadata_event *e)
     x->epoch = metadata_current(c->metadata)->epoch;
     x->until.us = c->now.mono.us + (m->truncate ? c->truncate_timeout_us : AGREEMENT_US);
     /* The next step waits for the others. */
-    if (m->advances_ttl_limits || (m->step && m->step->action != DIRECTORY_HOLD))
+    if (m->advances_ttl_limits || replicas_is_proposal(c, m) ||
+        (m->step && m->step->action != DIRECTORY_HOLD))
         x->until = c->now.mono;
 }

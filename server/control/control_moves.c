@@ -187,7 +187,9 @@ static bool can_begin(const struct control *c, const struct change *x)
 {
     if (x->kind == CHANGE_CATCH_UP)
         return can_catch_up(c);
-    if (x->kind == CHANGE_LEAVE && awaits_replication(metadata_current(c->metadata), x))
+    const struct metadata_state *s = metadata_current(c->metadata);
+    if (x->kind == CHANGE_LEAVE && (awaits_replication(s, x) ||
+                                    replicas_must_fall(c, metadata_state_member(s, x->member)->dc)))
         return false;
     return x->kind == CHANGE_REMOVE ||
            (x->kind != CHANGE_PLACE &&

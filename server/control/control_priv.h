@@ -71,6 +71,11 @@ struct control {
     struct view *told;
     uint64_t served_epoch;
     struct control_expiry expiry;
+    /* control_replicas.c */
+    struct {
+        struct mono_us review_due;
+        struct own_change *proposal; /* or NULL */
+    } replicas;
     struct uuid announced_schema;
     /* The version of the schema that older programs compute, and the epoch that it was computed
      * at. */
@@ -193,6 +198,7 @@ struct own_change {
     struct arena arena;
     struct message_password password; /* only for the first superuser */
     bool advances_ttl_limits;         /* instead of running a statement */
+    struct bytes places;              /* see struct message_change */
     struct message_change change;
 };
 struct own_change *change_new_own(void);
@@ -221,6 +227,19 @@ struct schema *expiry_advance(struct control *c);
 /* Proposes these steps, unless it is doing so already. */
 void expiry_propose(struct control *c);
 void expiry_free(struct control *c);
+
+/* --- control_replicas.c: keyspaces with an automatic replication ------------------------------ */
+
+void replicas_tick(struct control *c);
+/* True if m is the change that replicas_tick() has proposed. */
+bool replicas_is_proposal(const struct control *c, const struct message_change *m);
+/* Writes the statement of that change for the state on which it is decided. Returns false if there
+ * is nothing to do any more, as after a user's ALTER KEYSPACE. */
+bool replicas_make_statement(struct control *c, const struct schema *base);
+/* Takes the outcome of that change. */
+void replicas_reply(struct control *c);
+/* True if such a keyspace has more replicas in force in the datacenter than nodes will stay. */
+bool replicas_must_fall(const struct control *c, struct bytes dc);
 
 /* --- control_found.c: a node that knows no cluster -------------------------------------------- */
 

@@ -2,6 +2,7 @@
  * ddl_table.c, indexes in ddl_index.c. */
 #include "cql/plan/ddl/ddl_priv.h"
 #include "cql/plan/type_resolve.h"
+#include "cql/schema/automatic_replication.h"
 #include "cql/schema/cdc.h"
 #include "cql/schema/expiry.h"
 #include "cql/schema/items.h"
@@ -121,16 +122,27 @@ static err_t keyspace_statement(struct ddl *d, const struct ast_statement *st)
 {
     const struct ast_keyspace *k = &st->keyspace;
     struct schema_properties with;
+    struct schema_change step;
+    bool is_automatic;
+    if (st->kind == AST_DROP_KEYSPACE)
+        return schema_drop_keyspace(d->schema, k->name.text, k->if_exists, d->change, d->fail);
     TRY(ddl_properties(d, &k->with, &with));
-    switch (st->kind) {
-    case AST_CREATE_KEYSPACE:
-        return schema_create_keyspace(d->schema, k->name.text, k->if_exists, &with, d->env,
-                                      d->change, d->fail);
-    case AST_ALTER_KEYSPACE:
-        return schema_alter_keyspace(d->schema, k->name.text, k->if_exists, &with, d->env,
-                                     d->change, d->fail);
-    default: return schema_drop_keyspace(d->schema, k->name.text, k->if_exists, d->change, d->fail);
-    }
+    TRY(automatic_replication_take(&with, d->arena, &is_automatic, d->fail));
+    TRY((st->kind == AST_CREATE_KEYSPACE ? schema_create_keyspace : schema_alter_keyspace)(
+        d->schema, k->name.text, k->if_exists, &with, d->env, d->change, d->fail));
+    /* An ALTER that changes nothing else still sets this option. */
+    const struct schema *next = d->change->schema ? d->change->schema : d->schema;
+    if (next == d->schema &&
+        (st->kind == AST_CREATE_KEYSPACE || schema_keyspace(next, k->name.text) == NULL))
+        return OK;
+    err_t err = automatic_replication_set(next, k->name.text, is_automatic, &step, d->fail);
+    if (err != OK)
+        return ddl_give_up(d, err);
+    if (next == d->schema && step.schema)
+        *d->change = step;
+    else
+        ddl_take_step(d, &step);
+    return OK;
 }
 
 /* --- Types ------------------------------------------------------------------------------------ */

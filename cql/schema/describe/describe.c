@@ -2,6 +2,7 @@
  * is Cassandra's. */
 #include "cql/schema/describe/describe.h"
 
+#include "cql/schema/automatic_replication.h"
 #include "cql/schema/cdc.h"
 #include "cql/schema/compact.h"
 #include "cql/schema/notes.h"
@@ -74,6 +75,8 @@ void describe_keyspace(const struct keyspace *ks, struct buf *out)
         put_pair(&options->items[i], out);
     }
     buf_printf(out, "}  AND durable_writes = %s", ks->durable_writes ? "true" : "false");
+    if (automatic_replication_of(ks))
+        buf_put_str(out, " AND " AUTOMATIC_REPLICATION_OPTION " = true");
     const struct option_map *votes = &keyspace_shown_replication(ks)->votes;
     for (size_t i = 0; i < votes->count; i++) {
         buf_put_str(out, i ? ", " : " AND quorum = {");

@@ -2,6 +2,7 @@
  * removenode and assassinate, and the commands that abort a change. Each is proposed to the
  * metadata log, and GET moves tells what becomes of it. node_states.c has checked the node's own
  * state. The other checks follow Cassandra's StorageService. */
+#include "cql/schema/automatic_replication.h"
 #include "server/admin/route_tools.h"
 
 #include "server/admin/members.h"
@@ -163,7 +164,7 @@ static int count_staying(const struct metadata_state *s)
 }
 
 /* False after a refusal: without this node, a keyspace would have fewer replicas than the last
- * ALTER KEYSPACE has asked for. */
+ * ALTER KEYSPACE has asked for. An automatic replication needs only one node. */
 static bool check_factors(struct admin_request *r, const struct metadata_state *s)
 {
     const struct keyspace *ks;
@@ -172,7 +173,7 @@ static bool check_factors(struct admin_request *r, const struct metadata_state *
         if (ks->is_virtual || x->class == REPLICATION_LOCAL)
             continue;
         struct metadata_supply left = metadata_supply_without(s, x, self_of(r));
-        if (left.nodes >= left.factor)
+        if (left.nodes >= left.factor || (left.nodes && automatic_replication_of(ks)))
             continue;
         admin_refuse(r, 409,
                      "Not enough live nodes to maintain replication factor in keyspace %.*s (RF = "

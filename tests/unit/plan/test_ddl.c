@@ -4,6 +4,7 @@
 #include "cql/lang/parse.h"
 #include "cql/plan/ddl/ddl.h"
 #include "cql/plan/ddl/describe.h"
+#include "cql/schema/automatic_replication.h"
 #include "cql/schema/describe/describe.h"
 
 #include <setjmp.h>
@@ -535,6 +536,43 @@ static void test_indexes(void **state)
     buf_free(&bytes);
 }
 
+static void test_automatic_replication(void **state)
+{
+#define ONE " replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 1}"
+#define ON  " automatic_replication = true"
+    static const struct {
+        const char *text, *answer;
+        bool is_automatic;
+    } steps[] = {
+        {"CREATE KEYSPACE k WITH" ONE " AND" ON, "CHANGE CREATED", true},
+        {"CREATE KEYSPACE IF NOT EXISTS k WITH" ONE, "VOID", true},
+        {"COMMENT ON KEYSPACE k IS 'a'", "CHANGE UPDATED", true},
+        {"ALTER KEYSPACE k WITH" ONE, "CHANGE UPDATED", false},
+        {"CREATE KEYSPACE IF NOT EXISTS k WITH" ONE " AND" ON, "VOID", false},
+        {"ALTER KEYSPACE k WITH" ON, "CHANGE UPDATED", true},
+        {"ALTER KEYSPACE k WITH durable_writes = true", "CHANGE UPDATED", false},
+        {"ALTER KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1} "
+         "AND" ON,
+         "ERR 2300", false},
+    };
+    struct fixture *f = *state;
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        assert_true(bytes_starts_with(outcome(f, steps[i].text), bytes_str(steps[i].answer)));
+        const struct keyspace *ks = schema_keyspace(f->schema, bytes_str("k"));
+        struct buf text = buf_in(&f->arena);
+        describe_keyspace(ks, &text);
+        assert_int_equal(automatic_replication_of(ks) != NULL, steps[i].is_automatic);
+        assert_int_equal(memmem(text.p, text.n, ON, strlen(ON)) != NULL, steps[i].is_automatic);
+    }
+    /* A release that does not know the option keeps its note when it alters the replication. */
+    outcome(f, "ALTER KEYSPACE k WITH" ON);
+    struct keyspace altered = *schema_keyspace(f->schema, bytes_str("k"));
+    altered.replication.dcs = &(struct replication_dc){bytes_str("datacenter1"), 2, 0};
+    assert_null(automatic_replication_of(&altered));
+#undef ONE
+#undef ON
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -547,6 +585,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_truncate, setup, teardown),
         cmocka_unit_test_setup_teardown(test_id_again, setup, teardown),
         cmocka_unit_test_setup_teardown(test_indexes, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_automatic_replication, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
