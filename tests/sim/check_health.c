@@ -102,6 +102,14 @@ void check_health_of_replicas(struct sim *s)
 
 /* --- Health recovers -------------------------------------------------------------------------- */
 
+static uint32_t replicas_count(const struct sim_options *o)
+{
+    uint32_t count = 0;
+    for (uint32_t d = 0; d < o->dcs_count; d++)
+        count += o->factor[d];
+    return count;
+}
+
 /* True if the item is right to stay although all faults have ended. */
 static bool may_stay(const struct sim *s, enum health_item item)
 {
@@ -117,6 +125,8 @@ static bool may_stay(const struct sim *s, enum health_item item)
      * delayed message may be a node's only reading of another clock for ten minutes. */
     case ITEM_clock_skew:
         return has_skew || (has_leapt && !o->common_time) || o->nodes_count > MEMBERS_FEW;
+    /* The run has chosen that replication. */
+    case ITEM_single_replica: return replicas_count(o) == 1;
     /* These stay until the next start. */
     case ITEM_stale_start: return sim_was_warned(s);
     case ITEM_damaged_values: return sim_has(s, MIX(DAMAGE));

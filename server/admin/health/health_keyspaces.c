@@ -1,5 +1,6 @@
 /* The health checks that tell whether requests can meet their consistency levels. README.md has the
  * rules. */
+#include "cql/schema/automatic_replication.h"
 #include "server/admin/health/availability.h"
 #include "server/admin/health/health_priv.h"
 #include "server/coord/replicas.h"
@@ -89,6 +90,33 @@ static void judge_simple_strategy(struct keyspaces *k, const struct keyspace *ks
                                 "keyspace %.*s %.*s",
                                 BYTES_FMT(dc), BYTES_FMT(ks->name), BYTES_FMT(why)));
     }
+}
+
+static bool has_items(const struct schema *s, const struct keyspace *ks)
+{
+    const struct table *t;
+    for (size_t i = 0; s->marks & SCHEMA_HAS_ITEMS && (t = schema_next_table(s, ks, &i));)
+        if (t->kind == TABLE_KIND_ITEMS)
+            return true;
+    return false;
+}
+
+/* A client of CQL names the replication that it wants. DynamoDB's API cannot even show it. */
+static void judge_single_replica(struct keyspaces *k, const struct keyspace *ks)
+{
+    if (k->v->ring->nodes_count < 2 ||
+        replication_factor_total(keyspace_shown_replication(ks)) != 1 ||
+        !has_items(k->v->schema, ks))
+        return;
+    note(k->j, HEALTH_WARN, ITEM_single_replica,
+         json_sprintf("keyspace %.*s has one replica in a cluster of %u nodes: the loss of a node "
+                      "loses items",
+                      BYTES_FMT(ks->name), k->v->ring->nodes_count),
+         automatic_replication_of(ks)
+             ? "Add nodes to its datacenter and start those that are down, or alter the keyspace "
+               "to have replicas in other datacenters"
+             : "Raise its replication factor with ALTER KEYSPACE, or let it follow the number of "
+               "nodes with the option " AUTOMATIC_REPLICATION_OPTION " = true");
 }
 
 /* --- Quorums while nodes are down ------------------------------------------------------------- */
@@ -255,6 +283,7 @@ void health_judge_keyspaces(struct judge *j)
             judge_simple_strategy(&k, ks);
         else
             judge_factors(&k, ks);
+        judge_single_replica(&k, ks);
         if (k.v->has_down)
             judge_quorums(&k, ks);
     }
