@@ -1,9 +1,8 @@
 /* See changes.h. */
 #include "server/dynamodb/changes.h"
 
+#include "server/dynamodb/keyspace.h"
 #include "server/dynamodb/streams.h"
-
-enum { REPLICAS_WANTED = 3 };
 
 struct table_change *table_change_begin(struct call *c, const struct table *t,
                                         err_t (*respond)(struct call *c))
@@ -97,24 +96,9 @@ static err_t write_definition(struct call *c)
     return run_statement(c, &text, x->respond);
 }
 
-static err_t create_keyspace(struct call *c)
-{
-    const struct view *v = c->host->coord.view;
-    struct buf text = buf_in(&c->arena);
-    uint32_t nodes = 0;
-    for (uint32_t i = 0; i < v->members_count; i++)
-        nodes += v->members[i].is_local_dc && !v->members[i].is_leaving && !v->members[i].is_dead;
-    buf_put_str(&text, "CREATE KEYSPACE IF NOT EXISTS " DYNAMODB_KEYSPACE
-                       " WITH replication = {'class': 'NetworkTopologyStrategy', ");
-    buf_put_quoted(&text, '\'', c->host->topology->local_dc);
-    buf_printf(&text, ": %u}", nodes < 1 ? 1 : nodes < REPLICAS_WANTED ? nodes : REPLICAS_WANTED);
-    return run_statement(c, &text, write_definition);
-}
-
 err_t table_change_apply(struct call *c)
 {
-    return schema_keyspace(c->schema, bytes_str(DYNAMODB_KEYSPACE)) ? write_definition(c)
-                                                                    : create_keyspace(c);
+    return keyspace_ensure(c, write_definition);
 }
 
 err_t table_change_drop(struct call *c)

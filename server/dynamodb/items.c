@@ -2,6 +2,7 @@
 #include "server/dynamodb/items.h"
 
 #include "cql/item/search.h"
+#include "server/dynamodb/keyspace.h"
 #include "server/execute/own_statements.h"
 
 struct single {
@@ -22,7 +23,7 @@ err_t item_read_start(struct call *c, int32_t tag, const struct table *t, const 
                       bool is_consistent)
 {
     struct statement *s;
-    struct query_params p = query_params_of(is_consistent ? CL_SERIAL : CL_LOCAL_QUORUM);
+    struct query_params p = query_params_of(is_consistent ? CL_SERIAL : keyspace_read_level(c));
     TRY(own_statement_of_action(c->host, t, ITEM_GET, &s, &c->fail));
     p.values = key;
     p.values_count = s->binds_count;

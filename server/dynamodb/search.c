@@ -4,6 +4,7 @@
 
 #include "cql/base/order.h"
 #include "cql/item/search.h"
+#include "server/dynamodb/keyspace.h"
 #include "server/execute/own_statements.h"
 
 enum {
@@ -262,7 +263,7 @@ static err_t after_page(struct call *c);
 static err_t read_page(struct call *c)
 {
     struct search *s = c->state;
-    struct query_params p = query_params_of(s->is_consistent ? CL_QUORUM : CL_LOCAL_QUORUM);
+    struct query_params p = query_params_of(s->is_consistent ? CL_QUORUM : keyspace_read_level(c));
     struct statement *statement;
     if (schema_table_by_id(c->host->schema, &s->table->id) == NULL)
         return call_fail(c, API_NOT_FOUND, "Requested resource not found");
