@@ -813,6 +813,9 @@ bool sim_level_is_met(const struct sim_options *o, uint16_t level, uint32_t loca
 /* Fails unless the answer is a success, or an error that something explains. */
 void check_liveness(struct sim *s, const struct sim_op *op, const struct sim_answer *a);
 
+/* check_replication.c */
+void check_automatic_replication(struct sim *s);
+
 /* --- Health: check_health.c --- */
 
 /* If requests keep failing as Unavailable, the health of their coordinator must report that. */

@@ -221,6 +221,7 @@ static void begin_verify(struct sim *s, void *ctx, uint64_t n)
         sim_fail(s, "a replica that has missed writes is never repaired");
     check_members(s);
     check_schema_agreement(s);
+    check_automatic_replication(s);
     /* Where no coordinator died with writes under way, and each could store its hints, they have
      * brought everything everywhere. So has the repair of missed writes. */
     if ((s->options.hints || sim_has(s, MIX(CATCH_UP))) && s->counts.kills == 0 &&

@@ -1,6 +1,7 @@
 /* Tables that come, change and go, by one client at a time: each statement's outcome is known from
  * those before. A table of which an outcome is not known (the connection broke, a timeout) is left
  * alone from then on: the change may still be made. */
+#include "cql/schema/automatic_replication.h"
 #include "tests/sim/tables.h"
 
 #include <stdio.h>
@@ -107,9 +108,11 @@ static void change(struct sim *s, struct sim_op *op, struct table_model *t)
 static void place(struct sim *s, struct sim_op *op)
 {
     const struct sim_options *o = &s->options;
+    const char *keyspace = sim_draw_keyspace(s);
+    int64_t factor = 0;
     int n = snprintf(op->text, sizeof op->text,
                      "ALTER KEYSPACE %s WITH replication = {'class': 'NetworkTopologyStrategy'",
-                     sim_draw_keyspace(s));
+                     keyspace);
     for (uint32_t d = 0; d < o->dcs_count; d++) {
         int64_t nodes = 0;
         for (uint32_t i = 0; i < o->nodes_count - o->late_nodes - o->going; i++)
@@ -118,10 +121,15 @@ static void place(struct sim *s, struct sim_op *op)
         /* Changes that are far apart go between the extremes, so that lost ranges come back. */
         if (o->every_us[MIX_REPLICATION])
             least = most = s->counts.placed % 2 ? most : least;
+        factor = sim_between(&s->work, least, most);
         n += snprintf(op->text + n, sizeof op->text - (size_t)n, ", 'dc%u': %u", d + 1,
-                      (unsigned)sim_between(&s->work, least, most));
+                      (unsigned)factor);
     }
-    snprintf(op->text + n, sizeof op->text - (size_t)n, "}");
+    /* The keyspace then grows by itself, under the load and its faults. */
+    bool is_automatic = strcmp(keyspace, "dynamodb") == 0 && o->dcs_count == 1 &&
+                        factor <= AUTOMATIC_REPLICAS_MAX && s->seed % 2;
+    snprintf(op->text + n, sizeof op->text - (size_t)n, "}%s",
+             is_automatic ? " AND " AUTOMATIC_REPLICATION_OPTION " = true" : "");
     op->kind = PLACE;
     op->is_change = s->replication_is_altered = true;
 }
