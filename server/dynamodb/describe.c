@@ -191,6 +191,9 @@ err_t serve_list_tags_of_resource(struct call *c)
 {
     const struct table *t;
     TRY(find_resource(c, &t));
+    if (json_get(c->parameters,
+                 "NextToken")) /* one page has all tags, so none was ever given out */
+        return call_invalid(c, "Invalid NextToken");
     const struct json *tags = json_get(t->items->json, "Tags");
     return call_respond_with(c, "Tags", tags ? tags : json_new(&c->arena, JSON_LIST));
 }
