@@ -61,7 +61,8 @@ def test_the_replication_follows_the_nodes(make_cluster):
     (host_id,), = cluster.session(dead).execute('SELECT host_id FROM system.local')
     cluster.kill(dead)
     eventually(lambda: check_reads(db, table) or True)
-    eventually(lambda: nodetool(cluster.nodes[0], 'removenode', str(host_id)) or True, 60, pause_s=0.2)
+    eventually(lambda: nodetool(cluster.nodes[0], 'removenode', str(host_id)) or True, 60,
+               pause_s=0.2)
     await_factor(cluster, 2)
     for name in 'system_auth', 'system_distributed', 'system_traces':  # or it needs --force
         cluster.wire(cluster.nodes[0]).query(

@@ -114,7 +114,8 @@ def test_migrate_copies_no_rows_between_tables_of_different_kinds(make_cluster, 
     plain.cql(f'CREATE TABLE dynamodb.things {PLAIN}')
     plain.cql("INSERT INTO dynamodb.things (pk, sk, item) VALUES ('x', 'y', 'no JSON')")
     for source, target in (items, plain), (plain, items):
-        done = subprocess.run([helenus.binary().parent / 'helenus-migrate', source.node, target.node],
+        program = helenus.binary().parent / 'helenus-migrate'
+        done = subprocess.run([program, source.node, target.node],
                               capture_output=True, text=True, timeout=60, cwd=tmp_path,
                               env={'HOME': str(tmp_path)})
         assert done.returncode and "a table of DynamoDB's API" in done.stderr, done.stderr

@@ -143,7 +143,8 @@ def table_examples():
                         'GlobalTableWitnessUpdates': [{}], 'VectorIndexUpdates': [{}],
                         'DisassociationProtectionEnabled': True}.items():
         yield 'UpdateTable', {**OLD, 'TableClass': 'STANDARD', name: value}
-    for update in ({'Create': {**index('other', 'h'), **UNITS}}, {'Delete': {'IndexName': 'global'}},
+    for update in ({'Create': {**index('other', 'h'), **UNITS}},
+                   {'Delete': {'IndexName': 'global'}},
                    {'Update': {'IndexName': 'global', **THROUGHPUTS}}):
         yield 'UpdateTable', {**OLD, 'AttributeDefinitions': definitions(h='S'),
                               'GlobalSecondaryIndexUpdates': [update]}
@@ -175,7 +176,8 @@ def write_examples():
     for kind, write in writes.items():
         yield f'{kind}Item', {**write, **REPORTS, 'ReturnValues': 'ALL_OLD'}
         yield f'{kind}Item', {**write, **FALSE}
-        yield f'{kind}Item', {**{k: v for k, v in write.items() if k != 'UpdateExpression'}, **either}
+        legacy = {name: value for name, value in write.items() if name != 'UpdateExpression'}
+        yield f'{kind}Item', {**legacy, **either}
         yield 'TransactWriteItems', {'TransactItems': [{kind: write}], **REPORTS}
     for kind, write in {**writes, 'ConditionCheck': writes['Delete']}.items():
         yield 'TransactWriteItems', {'TransactItems': [{kind: {**write, **FALSE}}]}
@@ -224,7 +226,8 @@ def read_examples():
 def stream_examples(reader, between_s):
     """The stream has one record before that time, and two after it, all in one shard."""
     shard = next(shard for shard, records in reader.by_shard.items() if records)
-    stream, number = {'StreamArn': reader.arn}, reader.by_shard[shard][1]['dynamodb']['SequenceNumber']
+    stream = {'StreamArn': reader.arn}
+    number = reader.by_shard[shard][1]['dynamodb']['SequenceNumber']
     yield 'ListStreams', {'TableName': 'stream2'}
     yield 'ListStreams', {'Limit': 1}
     yield 'ListStreams', {'ExclusiveStartStreamArn': reader.arn}
@@ -247,7 +250,8 @@ class Site:
         self.connection = dynamo.connect(url)
 
     def ask(self, operation, request, service='DynamoDB'):
-        headers = {**dynamo.headers_of(operation), 'X-Amz-Target': f'{service}_20120810.{operation}'}
+        headers = {**dynamo.headers_of(operation),
+                   'X-Amz-Target': f'{service}_20120810.{operation}'}
         self.connection.request('POST', '/', json.dumps(request).encode(), headers)
         response = self.connection.getresponse()
         answer = json.loads(response.read(), object_hook=lambda members: {

@@ -1,4 +1,4 @@
-/* Checks that a keyspace with an automatic replication ends with the factor that its nodes allow. */
+/* Checks that an automatic replication ends with the factor that its nodes allow. */
 #include "cql/schema/automatic_replication.h"
 #include "tests/sim/sim.h"
 

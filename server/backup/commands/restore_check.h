@@ -5,8 +5,8 @@
 #include "server/admin/admin.h"
 
 /* Checks that the caller may restore the saved table into "keyspace.table" (ERR_UNAUTHORIZED), and
- * that the rows fit and would stay if that table exists (ERR_INVALID). Appends a warning for each column that
- * loses its values or its mask. Adds to *shortfalls the columns that make the restore
+ * that the rows fit and would stay if that table exists (ERR_INVALID). Appends a warning for each
+ * column that loses its values or its mask. Adds to *shortfalls the columns that make the restore
  * incomplete. */
 err_t restore_check_table(struct admin_request *r, const struct table *saved, const char *into,
                           json_t *warnings, uint32_t *shortfalls, struct fail *fail) MUST_USE;

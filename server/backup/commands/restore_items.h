@@ -1,6 +1,6 @@
 /* What a restore does about the TTL and the stream of a table of DynamoDB's API. The TTL scan would
  * delete the restored items whose time has passed, which are often those that the restore is for.
- * So no restore writes into a table with a TTL. As in DynamoDB, a new table has no stream either. */
+ * So no restore writes into a table with a TTL. As in DynamoDB, a new one has no stream either. */
 #ifndef SERVER_BACKUP_COMMANDS_RESTORE_ITEMS_H
 #define SERVER_BACKUP_COMMANDS_RESTORE_ITEMS_H
 
