@@ -159,7 +159,9 @@ static err_t refuse_unsupported(struct call *c)
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (json_get(c->parameters, names[i]))
             return call_invalid(c, "Helenus does not support the parameter %s", names[i]);
-    if (json_get_truth(json_get(c->parameters, "SSESpecification"), "Enabled", false))
+    const struct json *sse = json_get(c->parameters, "SSESpecification");
+    if (json_get_truth(sse, "Enabled", false) || json_get(sse, "SSEType") ||
+        json_get(sse, "KMSMasterKeyId"))
         return call_invalid(c, "Helenus does not support SSESpecification: encrypt the file system "
                                "of the data directory instead");
     return OK;

@@ -23,10 +23,6 @@ SHAPES = pathlib.Path(__file__).parents[2] / 'server/dynamodb/shapes.def'
 WITHOUT_EFFECT = {
     'ShardFilter.Type': 'it has one value, which is also its default',
     'ShardFilter.ShardId': 'no shard has children',
-    'SSESpecification.SSEType': 'encryption is refused by Enabled',
-    'SSESpecification.SSEType=AES256': 'encryption is refused by Enabled',
-    'SSESpecification.SSEType=KMS': 'encryption is refused by Enabled',
-    'SSESpecification.KMSMasterKeyId': 'encryption is refused by Enabled',
 }
 VARYING = {'TableId', 'CreationDateTime', 'LastUpdateToPayPerRequestDateTime', 'LatestStreamLabel',
            'LatestStreamArn', 'NextShardIterator', 'IndexStatus', 'Backfilling', 'Status'}
