@@ -84,23 +84,9 @@ bool item_action_reads(const struct item_action *action)
            (action->update && item_update_reads(action->update));
 }
 
-static bool is_idempotent(const struct item_target *t)
-{
-    const struct item_node *operand = t->action->last;
-    for (size_t i = 0; i < t->path.count; i++)
-        if (bytes_is_null(t->path.steps[i].name)) /* the elements of a list move */
-            return false;
-    if (t->action->kind == NODE_SET)
-        return operand->kind == NODE_VALUE;
-    return t->action->kind != NODE_ADD || !(1u << operand->value->type & (TYPE(N) | TYPE(L)));
-}
-
 bool item_action_is_idempotent(const struct item_action *action)
 {
-    for (size_t i = 0; action->update && i < action->update->targets.count; i++)
-        if (!is_idempotent(&action->update->targets.at[i]))
-            return false;
-    return action->condition == NULL;
+    return action->condition == NULL && !(action->update && item_update_reads(action->update));
 }
 
 /* --- Applying --------------------------------------------------------------------------------- */

@@ -279,10 +279,13 @@ static void end_turn(struct part *p)
     }
 }
 
-/* A ballot of a clock that is far ahead would hold up its partition for all proposers. */
+/* A ballot of a clock that is far ahead would hold up its partition for all proposers. A node
+ * that joins counts as unsure until it is done, but has taken the time of the members, and its pins
+ * hold back the readers of streams. */
 static bool may_finish_leftovers(const struct operations *o)
 {
-    return !o->shard->host.coord.view->changes.time_is_unsure;
+    const struct view *v = o->shard->host.coord.view;
+    return !v->changes.time_is_unsure || (view_self(v) && view_self(v)->is_joining);
 }
 
 static struct mono_us deadline(const struct part *p)

@@ -84,7 +84,7 @@ static err_t seal_shard(struct seals *s, struct message_seal *m, uint64_t *seq)
     int64_t us_max = h->now.wall.us + PROMISE_AHEAD_US_MAX, pinned_us;
     int64_t until_us = m->request.until_us < us_max ? m->request.until_us : us_max;
     /* A shard that is rebuilt has lost its pins. */
-    if (h->coord.view->changes.time_is_unsure || store_is_rebuilding(s->shard->store))
+    if (store_is_rebuilding(s->shard->store))
         return ERR_BOOTSTRAPPING;
     TRY(recall_seals(s));
     if (is_outdated(s, m))

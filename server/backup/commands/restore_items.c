@@ -4,7 +4,7 @@
 #include "cql/schema/items.h"
 #include "cql/types/json_tree.h"
 
-#define TTL_COMMAND                                                                     \
+#define TTL_COMMAND                                                                    \
     "aws dynamodb update-time-to-live --table-name %.*s --time-to-live-specification " \
     "'Enabled=%s,AttributeName=%.*s'"
 
@@ -56,7 +56,8 @@ struct restore_items_warnings restore_items_prepare_copy(const struct table *sav
     replace_definition(&copy->options.extensions, plain_definition(was->json, a), a);
     if (was->ttl_attribute.n)
         out.texts[out.count++] =
-            arena_printf(a, "%.*s.%.*s is created without its TTL, so that no restored item is "
+            arena_printf(a,
+                         "%.*s.%.*s is created without its TTL, so that no restored item is "
                          "deleted. To enable it after the restore: " TTL_COMMAND,
                          BYTES_FMT(copy->keyspace), BYTES_FMT(copy->name), BYTES_FMT(name), "true",
                          BYTES_FMT(was->ttl_attribute));
@@ -64,7 +65,8 @@ struct restore_items_warnings restore_items_prepare_copy(const struct table *sav
         return out;
     copy->options.changes = (struct cdc_option){0};
     out.texts[out.count++] =
-        arena_printf(a, "%.*s.%.*s is created without its stream. To enable one: aws dynamodb "
+        arena_printf(a,
+                     "%.*s.%.*s is created without its stream. To enable one: aws dynamodb "
                      "update-table --table-name %.*s --stream-specification "
                      "StreamEnabled=true,StreamViewType=%.*s",
                      BYTES_FMT(copy->keyspace), BYTES_FMT(copy->name), BYTES_FMT(name),
