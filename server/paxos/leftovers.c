@@ -82,7 +82,7 @@ void leftovers_free(struct leftovers *l)
 
 bool leftovers_cover(const struct table *t, const struct proposal *p)
 {
-    return proposal_is_intent(p) || (p->mutation.n && t && t->items);
+    return proposal_is_intent(p) || (p->mutation.n && leftovers_cover_table(t));
 }
 
 static struct bytes name_of(struct leftovers *l, const struct leftover *x)
@@ -286,13 +286,23 @@ static void closing_ended(struct sender *sender, struct message *m)
     free(c);
 }
 
+/* Returns a level whose quorums intersect those of any level that a client may have used. */
+static enum consistency closing_level(const struct leftovers *l, const struct table *t,
+                                      struct bytes key)
+{
+    struct replicas all;
+    replicas_of(&l->shard->host.coord, t->ks, token_of_key(key), &all);
+    bool are_all_local = level_voters(CL_LOCAL_SERIAL, &all) == replicas_all(&all);
+    return are_all_local || table_is_transactional(t) ? CL_SERIAL : CL_ALL;
+}
+
 static void close_partition(struct leftovers *l, const struct table *t, struct bytes key)
 {
     struct closing *c = xmalloc(sizeof *c);
     *c = (struct closing){.leftovers = l, .sender.reply = closing_ended};
     arena_init(&c->arena, 0);
     c->read = proposer_closing_read(l->proposer, &c->sender, t, arena_dup(&c->arena, key),
-                                    CL_SERIAL, &c->arena);
+                                    closing_level(l, t, key), &c->arena);
     c->read.closes = true;
     l->closings++;
     proposer_take(l->proposer, &c->read);

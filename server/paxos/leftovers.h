@@ -7,9 +7,12 @@
  * (leftover_rows.h), and read back after a start or when memory had no room for them. The tables of
  * rounds themselves are walked only once, for what earlier releases have left.
  *
- * In a table of items, a partition has a note while a proposal for it alone is open, because its
- * client may have been told that it is decided, and while it has pins (pins.h). A decision closes both. Pins are kept in their note, and a stored
- * note does not say which it had, so after a start it counts as a pin of any time. */
+ * Proposals for one partition are noted and finished too, in two kinds of table. One with a change
+ * log has readers, who soon pass the time of the proposal. In one of items, the client may have been
+ * told that it is decided.
+ *
+ * The note of such a partition also keeps its pins (pins.h). A stored note does not say which it
+ * had, so after a start it counts as a pin of any time. */
 #ifndef SERVER_PAXOS_LEFTOVERS_H
 #define SERVER_PAXOS_LEFTOVERS_H
 
@@ -24,7 +27,12 @@ struct leftover {
     struct ballot id;     /* none: any proposal for this partition alone */
 };
 
-/* True if a proposal must not stay open. Its table is NULL if that was dropped. */
+/* True if any proposal for the table, or this one, must not stay open. The table is NULL if
+ * it was dropped. */
+static inline bool leftovers_cover_table(const struct table *t)
+{
+    return t && (t->items || t->options.changes.enabled);
+}
 bool leftovers_cover(const struct table *t, const struct proposal *p);
 static inline struct ballot leftover_id(const struct proposal *p)
 {

@@ -650,7 +650,7 @@ static err_t answer_commit(struct vote *x, struct round_reply *r)
     TRY(write_state(x, (struct ballots){0}));
     if (known)
         known->committed = ballot_max(known->committed, x->state.committed.ballot);
-    if (x->table && x->table->items) {
+    if (leftovers_cover_table(x->table)) {
         struct leftover any = leftover_of(x, (struct ballot){0});
         leftovers_note(x->voter->leftovers, any, (struct ballot){0}, x->state.committed.ballot);
         leftovers_forget(x->voter->leftovers, any);

@@ -258,8 +258,9 @@ static err_t check_row(struct searching *x, struct bytes key, struct bytes ck, s
         x->found = "an open intent";
     const struct table *t =
         cells_table_of_ck(x->node->machines.shards[0].host.schema, x->rounds, ck, &x->arena);
-    if (open && open->mutation.n && t && items_have_stream(t))
-        x->found = "an open proposal in a table with a stream";
+    bool is_logged = t && t->options.changes.enabled && !sim_has(x->node->sim, MIX(ALTERS));
+    if (open && open->mutation.n && t && (t->items || is_logged))
+        x->found = "an open proposal in a table of items or with a change log";
     if (bytes_equal(ck, cells_witness_ck(x->rounds, state.committed.ballot, &x->arena)))
         x->found = "a witness";
     return OK;
