@@ -148,7 +148,7 @@ def test_a_retry_of_an_sdk_gets_the_first_answer(make_cluster, count):
         assert set(pool.map(lambda node: add(node, 'a'), cluster.nodes * 2)) == {1}
     assert [add(last, 'b'), add(first, 'a'), add(last, 'a', 10)] == [2, 1, 12]
     for node in first, last:
-        invoke(node, 'c', 'put_item', Item=key('lock'),
+        invoke(node, 'c', 'update_item', Key=key('lock'),
                ConditionExpression='attribute_not_exists(p)')
     cluster.kill(first)
     cluster.start(first)
