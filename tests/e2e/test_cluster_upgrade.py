@@ -45,6 +45,8 @@ WITH_BACKUPS = '1c597a3c582c55bac01c0ab9a46a232a60c471e9'  # the first with cont
 RELEASES[WITH_BACKUPS] = list(RELEASES.values())[-1]
 WITH_PLANES = '7ad5839f6eaa8b0656bc6ee7ff72d06395a59e8f'  # the last that writes them
 RELEASES[WITH_PLANES] = RELEASES[WITH_BACKUPS]
+WITH_ITEMS = 'e874b9a8b777a9e981e00eb83bf46ccaea0dfcf8'  # the first with DynamoDB's API
+RELEASES[WITH_ITEMS] = RELEASES[WITH_BACKUPS]
 WANTED = [os.environ['HELENUS_UPGRADE_FROM']] if 'HELENUS_UPGRADE_FROM' in os.environ else RELEASES
 
 
@@ -422,3 +424,32 @@ def test_dynamodb_tables_wait_for_the_last_node(make_cluster, earlier):
     table, item = clusters.eventually(lambda: dynamo.create(db)), {'p': {'S': 'a'}, 's': {'N': '1'}}
     db.put_item(TableName=table, Item=item)
     assert dynamo.client(dynamo.url_of(cluster.nodes[1])).scan(TableName=table)['Items'] == [item]
+
+
+@pytest.mark.parametrize('earlier', [WITH_ITEMS], ids=[WITH_ITEMS[:8]], indirect=True)
+def test_a_stream_is_read_through_an_upgrade_and_a_rollback(make_cluster, earlier):
+    cluster = make_cluster({'dc1': 3}, f'dynamodb_port={dynamo.PORT}', 'hold_new_formats=true',
+                           program=earlier)
+    urls = [dynamo.url_of(node) for node in cluster.nodes]
+    table = dynamo.create(dynamo.client(urls[0]), types={'p': 'S'}, StreamSpecification={
+        'StreamEnabled': True, 'StreamViewType': 'NEW_IMAGE'})
+    cluster.agree()
+    reader, count = dynamo.Reader(urls[0], table), 0
+
+    def counts():
+        return [int(r['dynamodb']['NewImage']['n']['N']) for r in reader.poll()]
+
+    for program in helenus.binary(), earlier, helenus.binary():
+        cluster.use(program)
+        for node in cluster.nodes:
+            cluster.stop(node)
+            cluster.start(node)
+            for other in cluster.nodes:
+                cluster.sees(other, f'dynamodb."{table}"')
+            for url in urls * 5:
+                dynamo.client(url).update_item(TableName=table, Key={'p': dynamo.S('p')},
+                                               UpdateExpression='ADD n :n',
+                                               **dynamo.values(n=dynamo.N(1)))
+                count += 1
+            reader.poll()
+        clusters.eventually(lambda count=count: counts() == list(range(1, count + 1)), 60)
