@@ -687,7 +687,8 @@ void control_see_clocks(struct control *c, struct now system)
     bool starts = c->stage < STAGE_RUNNING;
     if (c->view == NULL || (!starts && system.mono.us < c->time_due.us))
         return;
-    c->time_due.us = system.mono.us + TIME_US;
+    /* A founder is judged as soon as it runs, while it is still alone. */
+    c->time_due.us = starts ? 0 : system.mono.us + TIME_US;
     common_time_judge(&c->time, system.mono,
                       (struct common_time_role){.members_count = c->view->members_count,
                                                 .starts = starts,
