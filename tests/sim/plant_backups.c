@@ -1,5 +1,6 @@
 /* The planted bugs of backups and snapshots. */
 #include "server/backup/commands/job.h"
+#include "server/backup/commands/restore_items.h"
 #include "server/backup/files/backups.h"
 #include "server/backup/files/seal.h"
 #include "tests/sim/sim.h"
@@ -73,4 +74,23 @@ void __wrap_shard_sweep(struct shard *s, struct message *m, const struct sweep_a
     struct sweep_ask bent = *ask;
     bent.skips_flush |= plant_is(PLANT_SNAPSHOT_UNFLUSHED);
     __real_shard_sweep(s, m, &bent);
+}
+
+/* --- Tables of DynamoDB's API ----------------------------------------------------------------- */
+
+WRAPS(restore_items_prepare_copy);
+struct restore_items_warnings __wrap_restore_items_prepare_copy(const struct table *saved,
+                                                                struct table *copy, struct arena *a)
+{
+    return plant_is(PLANT_COPY_KEEPS_TTL) ? (struct restore_items_warnings){0}
+                                          : __real_restore_items_prepare_copy(saved, copy, a);
+}
+
+WRAPS(restore_items_check_target);
+err_t __wrap_restore_items_check_target(const struct table *t, struct fail *fail)
+{
+    bool is_copy = t->name.n > 4 && memcmp(t->name.p, "copy", 4) == 0;
+    return plant_is(is_copy ? PLANT_COPY_KEEPS_TTL : PLANT_RESTORE_INTO_TTL)
+               ? OK
+               : __real_restore_items_check_target(t, fail);
 }

@@ -33,7 +33,7 @@ enum {
     SIM_CLIENTS_MAX = 8,
     SIM_NODETOOLS = 4,
     SIM_ROWS_PARTITIONS = 6, /* of ks.rows, whose keys count from 0 */
-    SIM_WORKLOADS_MAX = 29,
+    SIM_WORKLOADS_MAX = 30,
     /* A node counts as well again so long after its last trouble: see check_liveness.c. */
     SIM_CALM_US = 10 * 1000 * 1000,
     SIM_CLIENT_NODE =
@@ -383,6 +383,8 @@ struct sim_command {
 };
 /* Starts the command, and takes over args. */
 void sim_admin_post(struct sim_command *c, struct json_t *args);
+/* For files that cannot include jansson.h, whose names clash with those of json_tree.h. */
+void sim_admin_post_text(struct sim_command *c, const char *args);
 /* As if nodetool were interrupted. */
 void sim_admin_interrupt(struct sim_command *c);
 
@@ -492,7 +494,7 @@ extern const struct sim_workload workload_schema, workload_registers, workload_r
     workload_transactions, workload_edges, workload_logs, workload_alters, workload_space,
     workload_pressure, workload_shares, workload_functions, workload_backups, workload_snapshots,
     workload_vectors, workload_items, workload_item_lists, workload_item_streams,
-    workload_item_tables, workload_flood, workload_contents;
+    workload_item_tables, workload_item_restores, workload_flood, workload_contents;
 /* All of them, in the order of set-up and verification, and NULL. */
 extern const struct sim_workload *const sim_workloads[];
 /* Chooses those of the run's mix, and the share of the operations that each gets. */
@@ -599,6 +601,7 @@ enum {
     MODEL_VECTORS,
     MODEL_ITEMS,
     MODEL_ITEM_LISTS,
+    MODEL_ITEM_RESTORES,
     MODEL_ITEM_STREAMS,
     MODEL_ITEM_TABLES,
     MODELS_COUNT,
@@ -770,6 +773,8 @@ static inline const char *sim_draw_keyspace(struct sim *s)
 
 /* workload_backups.c: true until its operator has restored the last backup. */
 bool sim_backups_are_busy(struct sim *s);
+/* workload_item_restores.c: likewise. */
+bool sim_item_restores_are_busy(struct sim *s);
 /* workload_snapshots.c: true while its operator is taking a snapshot. */
 bool sim_snapshots_are_busy(struct sim *s);
 

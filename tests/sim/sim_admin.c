@@ -277,6 +277,11 @@ void sim_admin_post(struct sim_command *c, json_t *args)
     carry(a);
 }
 
+void sim_admin_post_text(struct sim_command *c, const char *args)
+{
+    sim_admin_post(c, json_loads(args, 0, NULL));
+}
+
 void sim_admin_interrupt(struct sim_command *c)
 {
     end_command(c, 0, "{}");

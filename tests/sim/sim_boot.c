@@ -416,7 +416,8 @@ void sim_node_boot(struct sim_node *n)
     check_vector_entries(n);
     sim_hold_hints(n, o->holds_hints);
     if (sim_has(s, MIX(BACKUPS) | MIX(SNAPSHOTS) | MIX(NODETOOL) | MIX(DIRECTORIES) |
-                       MIX(FORCED_PURGES) | MIX(CIDRS) | MIX(REPAIR_CONSOLE) | MIX(DELETIONS)))
+                       MIX(FORCED_PURGES) | MIX(CIDRS) | MIX(REPAIR_CONSOLE) | MIX(DELETIONS) |
+                       MIX(DYNAMODB)))
         sim_admin_start(n);
     for (uint32_t i = 0; i < n->threads_count; i++)
         start_thread(n, i, view);

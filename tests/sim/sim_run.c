@@ -203,8 +203,8 @@ static void begin_verify(struct sim *s, void *ctx, uint64_t n)
     const struct sim_command *command = sim_nodetool_running(s);
     bool is_busy = is_catching_up(s) || command || s->operations_left || !sim_clients_are_idle(s) ||
                    sim_backups_are_busy(s) || sim_snapshots_are_busy(s) ||
-                   !sim_directories_are_ready(s) || may_write_pointers(s) ||
-                   s->now_us - s->last_operation_us < LAST_OPERATION_US;
+                   sim_item_restores_are_busy(s) || !sim_directories_are_ready(s) ||
+                   may_write_pointers(s) || s->now_us - s->last_operation_us < LAST_OPERATION_US;
     if ((is_busy || !quiet_is_over(s, changed) ||
          (changed && (!sim_cluster_is_whole(s) || sim_is_changing(s) || settles))) &&
         s->now_us - s->healed_us < JOINED_US_MAX) {
