@@ -268,13 +268,6 @@ struct item_value item_index_project(const struct item_table *t, const struct it
 
 /* --- The table -------------------------------------------------------------------------------- */
 
-int64_t item_table_time_us(const struct json *j, const char *name, int64_t absent_us)
-{
-    static const int64_t ms_max = 9999999999999;
-    int64_t ms = json_get_integer(j, name, -1);
-    return ms >= 0 && ms <= ms_max ? ms * 1000 : absent_us;
-}
-
 err_t item_table_read(const struct json *j, struct bytes cql_name, struct arena *a,
                       struct item_table *out, struct fail *fail)
 {
@@ -295,11 +288,15 @@ err_t item_table_read(const struct json *j, struct bytes cql_name, struct arena 
                             .keys = {r.keys, 1},
                             .indexes = r.indexes,
                             .revision = json_get_integer(j, "Revision", 0),
-                            .stream_begins_us = item_table_time_us(j, "StreamBeginsMs", 0),
+                            .streams = item_streams_read(j, a),
                             .ttl_attribute = json_get_text(j, "TimeToLiveAttribute"),
                             .is_protected = json_get_truth(j, "DeletionProtectionEnabled", false)};
     if (!bytes_equal(item_table_cql_name(out->name, a), cql_name))
         out->name = cql_name;
+    if (out->streams.count) {
+        out->stream_begins_us = item_streams_latest(out->streams)->begins_us;
+        out->stream_tag = item_streams_latest(out->streams)->tag;
+    }
     if (json_get_truth(stream, "StreamEnabled", false))
         out->stream_view_type = json_get_text(stream, "StreamViewType");
     if (json_count(key) > json_count(r.definitions))

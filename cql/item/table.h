@@ -1,13 +1,13 @@
 /* The definition of a table of items. It is the JSON of a CreateTable request, as later requests
  * have changed it, with these additions: Revision, CreationDateTime,
- * LastUpdateToPayPerRequestDateTime, LatestStreamLabel, StreamBeginsMs, StreamEndsMs and
- * TimeToLiveAttribute. The table option `dynamodb` stores it, and the table's views follow from it
- * (cql/schema/items.h). Stored definitions must stay readable, so no check here may become
- * stricter. */
+ * LastUpdateToPayPerRequestDateTime, TimeToLiveAttribute and the members of its streams (stream.h).
+ * The table option `dynamodb` stores it, and the table's views follow from it (cql/schema/items.h).
+ * Stored definitions must stay readable, so no check here may become stricter. */
 #ifndef CQL_ITEM_TABLE_H
 #define CQL_ITEM_TABLE_H
 
 #include "cql/item/key.h"
+#include "cql/item/stream.h"
 
 enum item_projection_type { ITEM_PROJECT_ALL, ITEM_PROJECT_KEYS_ONLY, ITEM_PROJECT_INCLUDE };
 
@@ -32,8 +32,10 @@ struct item_table {
     int64_t revision;
     struct bytes stream_view_type; /* null: no stream is enabled */
     int64_t stream_begins_us;      /* no write to the latest stream has an earlier time */
-    struct bytes ttl_attribute;    /* null: TTL is disabled */
-    bool is_protected;             /* against deletion */
+    uint8_t stream_tag;            /* of the latest stream */
+    struct item_streams streams;
+    struct bytes ttl_attribute; /* null: TTL is disabled */
+    bool is_protected;          /* against deletion */
 };
 
 /* Reads a definition, which may be any JSON and must outlive the result. Returns ERR_INVALID with
@@ -43,9 +45,6 @@ err_t item_table_read(const struct json *j, struct bytes cql_name, struct arena 
 /* The same from its text. */
 err_t item_table_parse(struct bytes text, struct bytes cql_name, struct arena *a,
                        struct item_table *out, struct fail *fail) MUST_USE;
-
-/* Returns a member of a definition that has milliseconds, or absent_us if it is not a valid time. */
-int64_t item_table_time_us(const struct json *j, const char *name, int64_t absent_us);
 
 /* Returns the CQL name of a table. A name that CQL cannot hold, or that could be that of another
  * kind of table, is shortened and given a hash. */

@@ -44,7 +44,7 @@ static inline const struct table *cdc_log_of(const struct schema *s, const struc
 {
     struct uuid id = cdc_other_id(base->id);
     const struct table *log = schema_table_by_id(s, &id);
-    return log && log->kind == TABLE_KIND_CHANGE_LOG ? log : NULL;
+    return log && log->kind == TABLE_KIND_CHANGE_LOG && log->dropped_items == NULL ? log : NULL;
 }
 /* Returns the name of t, or that of its base table if t is a log. */
 static inline struct bytes cdc_base_name(const struct table *t)

@@ -33,6 +33,8 @@ struct schema_event {
 /* What changes need from outside, as pure code draws no id and reads no clock. */
 struct schema_env {
     struct wall_us now;
+    /* No majority has confirmed that time yet. */
+    bool time_is_unsure;
     /* A fresh time UUID, which CREATE TABLE takes without WITH id. */
     struct uuid new_table_id;
     struct bytes local_dc;

@@ -48,6 +48,13 @@ err_t items_read(const struct table *t, struct arena *a, const struct item_table
     return OK;
 }
 
+bool table_replaces_stream(const struct table *was, const struct table *is)
+{
+    return was->items && items_have_stream(is) &&
+           (was->items->stream_begins_us != is->items->stream_begins_us ||
+            was->items->stream_tag != is->items->stream_tag);
+}
+
 bool table_ends_ttl(const struct table *was, const struct table *is)
 {
     return was->items && was->items->ttl_attribute.n &&

@@ -86,8 +86,8 @@ const struct items_basis *items_basis_of(const struct table *t, struct arena *a)
 /* Returns ERR_ALREADY_EXISTS unless s has that table with that definition. basis may be NULL. */
 err_t items_check_basis(const struct schema *s, const struct items_basis *basis,
                         struct fail *fail) MUST_USE;
-/* Drops a table of items with its views. */
-err_t items_drop_table(const struct schema *s, const struct table *t, struct schema_change *change,
-                       struct fail *fail) MUST_USE;
+/* Drops a table of items with its views. Its streams stay (kept_logs.h). */
+err_t items_drop_table(const struct schema *s, const struct table *t, const struct schema_env *env,
+                       struct schema_change *change, struct fail *fail) MUST_USE;
 
 #endif

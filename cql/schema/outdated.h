@@ -16,12 +16,15 @@ static inline bool table_logs_more(const struct table *was, const struct table *
                           b->keys_only < a->keys_only);
 }
 
+/* True if `is` has another stream enabled than `was`, whose records have another tag. */
+bool table_replaces_stream(const struct table *was, const struct table *is);
+
 /* True if a write that was planned with `was` is not good enough for `is`, a later version of the
  * same table. */
 static inline bool table_is_outdated(const struct table *was, const struct table *is)
 {
     return is->options.transactional_mode > was->options.transactional_mode ||
-           table_logs_more(was, is);
+           table_logs_more(was, is) || (is->items && table_replaces_stream(was, is));
 }
 
 /* True if items that have expired by the TTL of `was` may no longer be deleted in `is`. Replicas

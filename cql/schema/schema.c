@@ -12,6 +12,7 @@
 #include "cql/schema/expiry.h"
 #include "cql/schema/index.h"
 #include "cql/schema/items.h"
+#include "cql/schema/kept_logs.h"
 #include "cql/schema/own_options_priv.h"
 #include "cql/schema/rounds.h"
 #include "cql/schema/schema_priv.h"
@@ -145,18 +146,39 @@ struct shared_range schema_range(const struct schema *s, struct bytes keyspace,
 
 struct schema_changes schema_changes(const struct schema *before, const struct schema *after)
 {
-    return (struct schema_changes){shared_list_all(&before->items), shared_list_all(&after->items)};
+    return (struct schema_changes){shared_list_all(&before->items), shared_list_all(&after->items),
+                                   before, after, NULL};
+}
+
+/* Returns the change log t as another snapshot has it, if it has another name there. */
+static const struct table *renamed_in(const struct schema *s, const struct table *t)
+{
+    const struct table *other =
+        t && t->kind == TABLE_KIND_CHANGE_LOG ? schema_table_by_id(s, &t->id) : NULL;
+    return other && other->slot == t->slot && !bytes_equal(other->name, t->name) ? other : NULL;
 }
 
 bool schema_next_change(struct schema_changes *c, const struct table **was, const struct table **is)
 {
     struct schema_record *a, *b;
+    if (c->namesake) {
+        *was = NULL;
+        *is = c->namesake;
+        c->namesake = NULL;
+        return true;
+    }
     while (shared_next_change(&c->before, &c->after, &a, &b)) {
         if ((a ? a : b)->key.kind != RECORD_TABLE)
             continue;
         *was = a ? a->item : NULL;
-        *is = b ? b->item : NULL;
-        return true;
+        *is = b && !renamed_in(c->from, b->item) ? b->item : NULL;
+        const struct table *renamed = renamed_in(c->to, *was);
+        if (renamed) {
+            c->namesake = *is;
+            *is = renamed;
+        }
+        if (*was || *is)
+            return true;
     }
     return false;
 }
@@ -626,6 +648,7 @@ void schema_derive_table(struct table *t, struct arena *a)
         items_read(t, a, &t->items, NULL) != OK)
         t->items = NULL;
     t->kind = table_find_kind(t);
+    t->dropped_items = kept_log_read(t, a);
     t->is_hidden |= !table_traits(t)->is_visible;
     own_options_decode(&t->options);
     siblings_read(t);
@@ -721,6 +744,10 @@ void schema_seal_table(struct schema *s, const struct table *from)
                own_options_marks(&t->options) | (t->has_masks ? SCHEMA_HAS_MASKS : 0) |
                (!t->is_system && (t->has_forms || has_element_forms(t)) ? SCHEMA_HAS_FORMS : 0) |
                (t->kind == TABLE_KIND_CHANGE_LOG ? SCHEMA_HAS_CHANGES : 0) |
+               (t->dropped_items ? SCHEMA_HAS_KEPT_LOGS : 0) |
+               (t->items && (t->items->streams.count > 1 || t->items->stream_tag)
+                    ? SCHEMA_HAS_TAGGED_STREAMS
+                    : 0) |
                (t->is_system && t->incarnation ? SCHEMA_HAS_TRUNCATED : 0) |
                (needs_directories(t) ? SCHEMA_HAS_DIRECTORIES : 0) |
                (table_is_rounds(t) && !t->purged.floored_s ? SCHEMA_HAS_UNFLOORED : 0) |

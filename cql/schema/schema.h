@@ -270,6 +270,8 @@ struct table {
     const struct table *base;
     /* The definition of a table of items (items.h). Else NULL. */
     const struct item_table *items;
+    /* Of a kept log (kept_logs.h): the key and the streams of its dropped table. Else NULL. */
+    const struct item_table *dropped_items;
     /* Encoded optional fields of a newer version, which are kept as they are. */
     struct bytes extra;
 };
@@ -389,6 +391,8 @@ struct keyspace {
 #define SCHEMA_HAS_INDEXES         128u /* a table with indexes, or entries of views */
 #define SCHEMA_HAS_SLOPPY          256u /* a table with sloppy_quorum */
 #define SCHEMA_HAS_VOTES           512u /* a keyspace whose datacenters have votes */
+#define SCHEMA_HAS_KEPT_LOGS       1024u      /* the log of a dropped table of items */
+#define SCHEMA_HAS_TAGGED_STREAMS  2048u      /* a table of items whose stream was replaced */
 #define SCHEMA_HAS_VIEW_ENTRIES    4096u      /* a table with entries of views */
 #define SCHEMA_HAS_ITEMS           (1u << 14) /* a table of items: items.h */
 #define SCHEMA_LACKS_CREDIT        (1u << 15) /* see table_lacks_credit() */
@@ -495,6 +499,10 @@ size_t schema_tables_count(const struct schema *s, const struct keyspace *ks);
  * also where a table was dropped and another made: then their ids differ. */
 struct schema_changes {
     struct shared_range before, after;
+    const struct schema *from, *to;
+    /* A kept log (kept_logs.h) is paired with itself under its earlier name. This is NULL, or the
+     * table that has taken that name, which comes next. */
+    const struct table *namesake;
 };
 struct schema_changes schema_changes(const struct schema *before, const struct schema *after);
 bool schema_next_change(struct schema_changes *c, const struct table **was,

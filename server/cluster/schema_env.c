@@ -15,5 +15,6 @@ void schema_env_from_view(const struct view *v, struct arena *a, struct schema_e
     env->datacenters = names;
     env->datacenters_nodes = nodes;
     env->datacenters_count = r->dcs_count;
+    env->time_is_unsure = v->changes.time_is_unsure;
     env->nodes_count = (int)v->members_count;
 }

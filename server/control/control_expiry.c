@@ -1,4 +1,5 @@
-/* Brings the TTL limits of tables into force, in the steps of cql/schema/expiry.h.
+/* Brings the TTL limits of tables into force, in the steps of cql/schema/expiry.h, and drops
+ * the kept logs whose time is over (cql/schema/kept_logs.h).
  *
  * Each node asks its shards about the tables that await a bound, and announces the bounds that it
  * has found. They count only for the epoch at which it has looked, so a change of the ring or of
@@ -7,6 +8,7 @@
  *   GOSSIP_EXPIRY = epoch(8), { slot of a table(4), expiry_s(8) } */
 #include "server/control/control_priv.h"
 
+#include "cql/schema/kept_logs.h"
 #include "server/shard/admin_call.h"
 
 #include <stdlib.h>
@@ -153,8 +155,10 @@ struct schema *expiry_advance(struct control *c)
             i++;
         facts.bounds_count += i == s->members_count;
     }
-    return control_time_is_unsure(c) ? NULL
-                                     : schema_advance_ttl_limits(s->schema, &facts, c->now.wall);
+    if (control_time_is_unsure(c))
+        return NULL;
+    struct schema *next = schema_advance_ttl_limits(s->schema, &facts, c->now.wall);
+    return next ? next : schema_drop_kept_logs(s->schema, c->now.wall);
 }
 
 void expiry_propose(struct control *c)
@@ -178,7 +182,7 @@ void expiry_tick(struct control *c)
     e->review_due.us = c->now.mono.us + REVIEW_US;
     if (e->asked.missing == 0 && e->epoch != s->epoch)
         list_tables(c, s);
-    if (!(s->schema->marks & SCHEMA_HAS_TTL_STEPS))
+    if (!(s->schema->marks & (SCHEMA_HAS_TTL_STEPS | SCHEMA_HAS_KEPT_LOGS)))
         return;
     if (e->asked.missing == 0 && c->now.mono.us >= e->look_due.us && c->served_epoch == s->epoch &&
         c->view->changes.since_epoch == 0) {

@@ -213,11 +213,12 @@ struct bytes arn_table_name(struct bytes arn)
     return at ? bytes_skip(arn, (size_t)(at - arn.p) + strlen(mark)) : arn;
 }
 
-struct bytes call_arn(struct call *c, const struct table *t, const char *kind, struct bytes name)
+struct bytes call_arn(struct call *c, const struct item_table *t, const char *kind,
+                      struct bytes name)
 {
     struct buf arn = buf_in(&c->arena);
     buf_printf(&arn, "arn:aws:dynamodb:%.*s:000000000000:table/%.*s", BYTES_FMT(c->region),
-               BYTES_FMT(t->items->name));
+               BYTES_FMT(t->name));
     if (kind)
         buf_printf(&arn, "/%s/%.*s", kind, BYTES_FMT(name));
     return buf_bytes(&arn);

@@ -100,7 +100,8 @@ err_t call_find_named_table(struct call *c, const struct table **out) MUST_USE;
 /* Returns the table name in an ARN, or the text itself if it is not an ARN. */
 struct bytes arn_table_name(struct bytes arn);
 /* Returns the ARN of a table or, if `kind` is not NULL, of its "index" or "stream". */
-struct bytes call_arn(struct call *c, const struct table *t, const char *kind, struct bytes name);
+struct bytes call_arn(struct call *c, const struct item_table *t, const char *kind,
+                      struct bytes name);
 
 /* Appends "name": to an object that has begun in `out`, behind a comma unless it is the first. */
 void put_member(struct buf *out, struct bytes name);

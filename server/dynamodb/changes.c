@@ -2,7 +2,6 @@
 #include "server/dynamodb/changes.h"
 
 #include "server/dynamodb/keyspace.h"
-#include "server/dynamodb/streams.h"
 
 struct table_change *table_change_begin(struct call *c, const struct table *t,
                                         err_t (*respond)(struct call *c))
@@ -102,7 +101,7 @@ static err_t write_definition(struct call *c)
         buf_put_str(&text, " AND transactional_mode = 'mixed_reads'");
     if (had_stream != (x->read.stream_view_type.n > 0))
         buf_printf(&text, " AND cdc = {'enabled': %s, 'preimage': 'full', 'ttl': %d}",
-                   had_stream ? "false" : "true", STREAM_RETENTION_S);
+                   had_stream ? "false" : "true", ITEM_STREAM_RETENTION_S);
     return run_statement(c, &text, x->respond);
 }
 

@@ -61,7 +61,7 @@ static struct json *index_description(struct call *c, const struct table *t,
     const struct table *current = schema_table_by_id(h->schema, &t->id);
     const struct index *entries = current ? table_view_entries(current, x->view) : NULL;
     struct json *out = json_pick(a, x->json, names);
-    json_set(a, out, "IndexArn", json_of_text(a, call_arn(c, t, "index", x->key->index)));
+    json_set(a, out, "IndexArn", json_of_text(a, call_arn(c, t->items, "index", x->key->index)));
     set_estimates(c, out, "IndexSizeBytes", t, entries ? entries->entries : NULL);
     /* This shard stands for the cluster. Queries are correct in any case, but slow where the index
      * is not built. */
@@ -115,12 +115,13 @@ struct json *table_description(struct call *c, const struct table *t, const char
     uuid_print(t->id.b, &id);
     json_set(a, out, "TableName", json_of_text(a, t->items->name));
     json_set(a, out, "TableId", json_of_text(a, buf_bytes(&id)));
-    json_set(a, out, "TableArn", json_of_text(a, call_arn(c, t, NULL, BYTES_NULL)));
+    json_set(a, out, "TableArn", json_of_text(a, call_arn(c, t->items, NULL, BYTES_NULL)));
     set_text(a, out, "TableStatus", status);
     set_estimates(c, out, "TableSizeBytes", t, schema_table_by_id(c->host->schema, &t->id));
     json_set(a, out, "DeletionProtectionEnabled", json_of_truth(a, t->items->is_protected));
     if (label.n)
-        json_set(a, out, "LatestStreamArn", json_of_text(a, call_arn(c, t, "stream", label)));
+        json_set(a, out, "LatestStreamArn",
+                 json_of_text(a, call_arn(c, t->items, "stream", label)));
     if (items_have_stream(t))
         json_set(a, out, "StreamSpecification", json_get(definition, "StreamSpecification"));
     set_capacity(a, out, definition, status);

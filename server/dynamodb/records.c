@@ -5,7 +5,7 @@
  * (server/execute/seal.h). It then reads one *window* of time within one generation of the log, one
  * partition after the other, and keeps the earliest records. When it has more than one response
  * takes, it ends the window earlier, so the remaining partitions cost little however long the
- * backlog is. */
+ * backlog is. Nothing is written to the log of a dropped table, so that needs no peek and no seal. */
 #include "server/dynamodb/streams.h"
 
 #include "cql/base/md5.h"
@@ -21,10 +21,13 @@ enum { RECORDS_MAX = 1000, PAGE_ROWS = 2 * RECORDS_MAX + 2, PARTITIONS_PER_READ 
 /* The iterator of an idle stream is moved on after so long, or it would fall behind the oldest
  * records. A seal reaches so far beyond a row that is ahead of the clock. */
 enum { IDLE_US = 600 * 1000 * 1000, BEYOND_US = 1000 };
+/* The rows that a peek finds may be those of a later stream, which never cease to come. */
+enum { SEALS_MAX = 4 };
 
 /* A row of the log. */
 struct log_row {
     struct stream_position position;
+    uint8_t tag; /* of its stream */
     enum cdc_operation operation;
     struct bytes pk, sk, item;
     size_t size;
@@ -40,6 +43,7 @@ struct reader {
     size_t limit;
     int64_t peeked_us; /* the latest time that the peek has found, or 0 */
     struct seal seal;
+    uint32_t seals_count;
     bool is_closed; /* the stream has ended, and no record is left */
     /* The window is from iterator.next on, and before `end`. */
     struct stream_position end;
@@ -73,8 +77,8 @@ static void put_image(struct buf *out, const char *name, const struct log_row *r
 static err_t put_change(struct reader *x, const struct log_row *row, const struct log_row *old,
                         struct bytes number, struct buf *out)
 {
-    const struct table_stream *s = &x->iterator.stream;
-    const struct item_key_schema *schema = item_table_key(s->table->items);
+    const struct item_stream *s = x->iterator.stream.is;
+    const struct item_key_schema *schema = item_table_key(x->iterator.stream.items);
     struct item_member members[2];
     for (size_t i = 0; i < schema->count; i++) {
         members[i].name = schema->attributes[i].name;
@@ -175,6 +179,11 @@ static int64_t us_of(struct bytes time)
     return (uuid_ticks(time) - uuid_ticks_of_us(0)) / 10;
 }
 
+static bool has_sort_key(const struct reader *x)
+{
+    return item_table_key(x->iterator.stream.items)->count > 1;
+}
+
 static err_t read_row(struct cur *rows, bool has_sk, struct log_row *out)
 {
     struct bytes time = value_take(rows), number = value_take(rows), operation = value_take(rows);
@@ -186,6 +195,7 @@ static err_t read_row(struct cur *rows, bool has_sk, struct log_row *out)
         return ERR_CORRUPT;
     out->position =
         (struct stream_position){us_of(time), load_be64(time.p + 8) << 2 >> 2, load_be32(number.p)};
+    out->tag = (uint8_t)(uuid_ticks(time) - uuid_ticks_of_us(out->position.us));
     out->operation = (int8_t)operation.p[0];
     out->size = size.n == 4 ? load_be32(size.p) : 0;
     return OK;
@@ -199,7 +209,8 @@ static err_t take_row(struct call *c, struct log_row row)
         x->preimages.n = 0;
         arena_reset(x->scratch);
     }
-    if (row.operation == CDC_POSTIMAGE || shard_of_token(token_of_key(row.pk)) != x->iterator.shard)
+    if (row.tag != x->iterator.stream.is->tag || row.operation == CDC_POSTIMAGE ||
+        shard_of_token(token_of_key(row.pk)) != x->iterator.shard)
         return OK;
     if (row.operation == CDC_PREIMAGE) {
         row.sk = arena_dup(x->scratch, row.sk);
@@ -249,7 +260,7 @@ static err_t take_page(struct call *c, const struct request *r, const struct req
     if (answer->kind == ANSWER_ERROR)
         return call_fail_as(c, r);
     for (uint32_t i = 0; i < answer->rows_count; i++) {
-        TRY(read_row(&rows, x->iterator.stream.table->ck_count, &row));
+        TRY(read_row(&rows, has_sort_key(x), &row));
         TRY(take_row(c, row));
     }
     trim(x);
@@ -263,7 +274,7 @@ static err_t take_page(struct call *c, const struct request *r, const struct req
 static struct bytes time_bound(int64_t us, uint8_t fill, struct arena *a)
 {
     uint8_t *uuid = arena_alloc(a, 16);
-    uuid_of_ticks(uuid_ticks_of_us(us), 0, uuid);
+    uuid_of_ticks(uuid_ticks_of_us(us) + (fill == 0x7f ? ITEM_STREAM_TAGS - 1 : 0), 0, uuid);
     memset(uuid + 8, fill, 8);
     return bytes_of(uuid, 16);
 }
@@ -291,17 +302,17 @@ static bool has_read_all(const struct reader *x)
 }
 
 /* A peek wants only the time of the first row in each partition. */
-static struct bytes select_text(const struct table *t, bool peeks, struct arena *a)
+static struct bytes select_text(const struct table *log, bool has_sk, bool peeks, struct arena *a)
 {
     return arena_printf(
         a,
-        "SELECT \"cdc$time\"%s%s FROM " DYNAMODB_KEYSPACE ".\"%.*s" CDC_LOG_SUFFIX
+        "SELECT \"cdc$time\"%s%s FROM " DYNAMODB_KEYSPACE ".\"%.*s"
         "\" WHERE \"cdc$stream_id\" IN ? AND \"cdc$time\" >= ? AND \"cdc$time\" <= ?%s",
         peeks ? "" : ", \"cdc$batch_seq_no\", \"cdc$operation\", pk, ",
-        peeks         ? ""
-        : t->ck_count ? "sk, item, size"
-                      : "item, size",
-        BYTES_FMT(t->name), peeks ? " PER PARTITION LIMIT 1" : "");
+        peeks    ? ""
+        : has_sk ? "sk, item, size"
+                 : "item, size",
+        BYTES_FMT(log->name), peeks ? " PER PARTITION LIMIT 1" : "");
 }
 
 /* Asks for the next rows of the window. */
@@ -310,9 +321,11 @@ static err_t select_page(struct call *c, bool peeks)
     struct reader *x = c->state;
     size_t count = x->partitions.n / STREAM_ID_BYTES;
     struct statement *statement;
-    if (schema_table_by_id(c->host->schema, &x->iterator.stream.table->id) == NULL)
+    /* It gets another name if its table is dropped during the call. */
+    const struct table *log = schema_table_by_id(c->host->schema, &x->iterator.stream.log->id);
+    if (log == NULL)
         return call_fail(c, API_NOT_FOUND, "Requested resource not found");
-    TRY(own_statement(c->host, select_text(x->iterator.stream.table, peeks, &c->arena), &statement,
+    TRY(own_statement(c->host, select_text(log, has_sort_key(x), peeks, &c->arena), &statement,
                       &c->fail));
     struct request *r = call_request(c, 0);
     struct buf ids = buf_in(&r->arena);
@@ -345,7 +358,7 @@ static void add_partitions(struct reader *x, const struct stream_generation *g)
                          buf_extend(&x->partitions, STREAM_ID_BYTES));
 }
 
-/* Makes the window reach up to that time, or to the end of its generation. Returns false if it is
+/* Makes the window reach up to that time, or to the end of its generation or stream. Returns false if it is
  * empty. */
 static bool open_window(struct call *c, int64_t until_us, int64_t scattered_us)
 {
@@ -359,7 +372,8 @@ static bool open_window(struct call *c, int64_t until_us, int64_t scattered_us)
     if (next->us < all->generations[0].begins_ms * 1000)
         *next = (struct stream_position){.us = all->generations[0].begins_ms * 1000};
     const struct stream_generation *g = streams_at(all, next->us);
-    x->end = (struct stream_position){.us = until_us};
+    int64_t limit_us = x->iterator.stream.is->limit_us;
+    x->end = (struct stream_position){.us = until_us < limit_us ? until_us : limit_us};
     if (g + 1 < all->generations + all->count && g[1].begins_ms * 1000 < x->end.us)
         x->end.us = g[1].begins_ms * 1000;
     if (next->us >= x->end.us)
@@ -383,16 +397,19 @@ static err_t read_page(struct call *c)
         return select_page(c, false);
     }
     x->iterator.next = x->end;
-    if (x->records.n)
+    x->is_closed = x->end.us >= x->iterator.stream.is->limit_us;
+    if (x->records.n || x->is_closed)
         return respond(c);
-    return x->end.us < x->iterator.stream.ends_us ? read_window(c) : begin_peek(c);
+    return x->iterator.stream.table == NULL || x->end.us < x->iterator.stream.is->ends_us
+               ? read_window(c)
+               : begin_peek(c);
 }
 
 static err_t read_window(struct call *c)
 {
     struct reader *x = c->state;
     int64_t until_us = x->seal.complete_us, delay_us = c->host->limits->stream_delay_us;
-    if (delay_us && until_us > c->began.us - delay_us)
+    if (delay_us && x->iterator.stream.table && until_us > c->began.us - delay_us)
         until_us = c->began.us - delay_us;
     return open_window(c, until_us, x->seal.scattered_us) ? read_page(c) : respond(c);
 }
@@ -407,7 +424,7 @@ static err_t seal(struct call *c)
 {
     struct reader *x = c->state;
     int64_t now_us = c->host->now.wall.us, row_us = x->peeked_us + BEYOND_US;
-    if (!stream_can_seal(c, &x->iterator.stream))
+    if (!stream_can_seal(c, &x->iterator.stream) || x->seals_count++ == SEALS_MAX)
         return respond(c);
     c->take = take_seal;
     c->then = read_window;
@@ -419,14 +436,16 @@ static err_t peek(struct call *c)
 {
     struct reader *x = c->state;
     int64_t now_us = c->host->now.wall.us, next_us = x->iterator.next.us,
-            ends_us = x->iterator.stream.ends_us;
+            ends_us = x->iterator.stream.is->ends_us;
     if (x->peeked_us == 0 && !has_read_all(x)) {
         c->then = peek;
         return select_page(c, true);
     }
-    /* The last writes of a stream may have times after its end, even in the next generation. */
-    x->is_closed =
-        x->peeked_us == 0 && next_us >= ends_us && x->end.us - ends_us > NODES_APART_S * 1000000;
+    /* The last writes of a stream may have times after its end, even in the next generation. The
+     * peek must follow a seal that has met no write under way. */
+    bool is_settled = x->seal.sealed_us && x->seal.complete_us == x->seal.sealed_us;
+    x->is_closed = x->peeked_us == 0 && is_settled && next_us >= ends_us &&
+                   x->end.us - ends_us >= NODES_APART_S * 1000000;
     bool is_idle = x->peeked_us == 0 && x->end.us > now_us && ends_us == INT64_MAX &&
                    next_us > now_us - IDLE_US;
     return x->is_closed || is_idle ? respond(c) : seal(c);
@@ -439,7 +458,7 @@ static err_t begin_peek(struct call *c)
     x->peeked_us = 0;
     if (next.rest && next.us < c->host->now.wall.us) /* it is in the middle of a backlog */
         return seal(c);
-    return open_window(c, STREAM_US_MAX, 0) ? peek(c) : respond(c);
+    return open_window(c, ITEM_STREAM_US_MAX, 0) ? peek(c) : respond(c);
 }
 
 err_t serve_get_records(struct call *c)
@@ -462,5 +481,11 @@ err_t serve_get_records(struct call *c)
     x->arenas[0] = arena_child(a);
     x->arenas[1] = arena_child(a);
     x->scratch = arena_child(a);
-    return begin_peek(c);
+    x->is_closed = x->iterator.next.us >= x->iterator.stream.is->limit_us;
+    if (x->is_closed)
+        return respond(c);
+    if (x->iterator.stream.table)
+        return begin_peek(c);
+    x->seal = (struct seal){ITEM_STREAM_US_MAX, ITEM_STREAM_US_MAX, ITEM_STREAM_US_MAX};
+    return read_window(c);
 }

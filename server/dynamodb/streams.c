@@ -3,8 +3,9 @@
 
 #include "cql/base/order.h"
 #include "cql/schema/cdc.h"
-#include "cql/types/calendar.h"
 #include "cql/types/number.h"
+
+#include <stdlib.h>
 
 enum { US_DIGITS = 16, REST_DIGITS = 19, ROW_DIGITS = 5, LIST_LIMIT = 100 };
 
@@ -44,41 +45,118 @@ static bool take_position(struct cur *c, struct stream_position *out)
 
 /* --- Streams ---------------------------------------------------------------------------------- */
 
-/* Returns false if the table has never had a stream, or its log was dropped. */
-static bool stream_of(const struct call *c, const struct table *t, struct table_stream *out)
+/* Appends a struct table_stream for each stream that is not gone, if t is a table of items with a
+ * log, or a kept log. If `name` is not null, the table must have that name. */
+static void add_streams(struct call *c, const struct table *t, struct bytes name, struct buf *list)
 {
-    const struct json *definition = t->items->json;
-    *out = (struct table_stream){
-        .table = t,
-        .label = json_get_text(definition, "LatestStreamLabel"),
-        .view_type = json_get_text(json_get(definition, "StreamSpecification"), "StreamViewType"),
-        .begins_us = t->items->stream_begins_us,
-        .ends_us = item_table_time_us(definition, "StreamEndsMs", INT64_MAX)};
-    return out->label.n && out->view_type.n && cdc_log_of(c->schema, t);
+    int64_t now_us = view_sure_time(c->host->coord.view, c->host->now.wall).us;
+    struct table_stream s = {.log = t, .items = t->dropped_items};
+    if (t->kind == TABLE_KIND_ITEMS)
+        s = (struct table_stream){.table = t, .log = cdc_log_of(c->schema, t), .items = t->items};
+    if (s.log == NULL || s.items == NULL || (name.p && !bytes_equal(name, s.items->name)))
+        return;
+    for (size_t i = 0; i < s.items->streams.count; i++) {
+        s.is = &s.items->streams.all[i];
+        if (!item_stream_is_gone(s.is, now_us))
+            buf_put(list, &s, sizeof s);
+    }
+}
+
+/* Returns the streams of all tables, or of those that have or had this name. */
+static struct table_stream *all_streams(struct call *c, struct bytes name, size_t *count_out)
+{
+    const struct keyspace *ks = schema_keyspace(c->schema, bytes_str(DYNAMODB_KEYSPACE));
+    struct buf list = buf_in(&c->arena);
+    const struct table *t;
+    for (size_t i = 0; ks && (t = schema_next_table(c->schema, ks, &i));)
+        add_streams(c, t, name, &list);
+    *count_out = list.n / sizeof(struct table_stream);
+    return (void *)list.p;
+}
+
+/* By a wrong clock, records would seem to have expired, and streams would begin or end amiss. */
+err_t stream_check_clock(struct call *c)
+{
+    return !c->host->coord.view->changes.time_is_unsure
+               ? OK
+               : call_fail(c, API_UNAVAILABLE,
+                           "This node reads, enables and disables no stream until a majority "
+                           "agrees with its clock");
+}
+
+err_t stream_begin(struct call *c, const struct table *t, struct json *definition,
+                   struct bytes view_type)
+{
+    struct bytes name = t ? t->items->name : json_get_text(definition, "TableName");
+    int64_t now_ms = c->host->now.wall.us / 1000;
+    size_t count;
+    /* The label must be new and the greatest, although another clock has made the last one. */
+    for (const struct table_stream *s = all_streams(c, name, &count); count--; s++) {
+        int64_t created_ms = item_stream_created_ms(s->is);
+        if (created_ms >= now_ms && created_ms < now_ms + NODES_APART_S * 1000)
+            now_ms = created_ms + 1;
+    }
+    bool has_log = t && cdc_log_of(c->schema, t);
+    if (item_stream_begin(definition, has_log ? t->items->streams : (struct item_streams){0},
+                          view_type, now_ms, &c->arena))
+        return OK;
+    return call_fail(c, API_LIMIT_EXCEEDED,
+                     "Subscriber limit exceeded: A table can have at most %d streams in 24 hours",
+                     ITEM_STREAMS_MAX);
 }
 
 int64_t stream_oldest_us(const struct call *c, const struct table_stream *s)
 {
-    int64_t kept_us = c->host->now.wall.us - (int64_t)STREAM_RETENTION_S * 1000000;
-    return s->begins_us > kept_us ? s->begins_us : kept_us;
+    int64_t kept_us = c->host->now.wall.us - (int64_t)ITEM_STREAM_RETENTION_S * 1000000;
+    return s->is->begins_us > kept_us ? s->is->begins_us : kept_us;
 }
 
 static struct bytes stream_arn(struct call *c, const struct table_stream *s)
 {
-    return call_arn(c, s->table, "stream", s->label);
+    return call_arn(c, s->items, "stream", s->is->label);
 }
 
-static err_t find_stream(struct call *c, struct bytes arn, struct table_stream *out)
+struct stream_name {
+    struct bytes table, label;
+};
+
+static err_t read_arn(struct call *c, struct bytes arn, struct stream_name *out)
 {
     static const char mark[] = "/stream/";
     struct bytes path = arn_table_name(arn);
     const uint8_t *at = memmem(path.p, path.n, mark, strlen(mark));
     if (path.n == arn.n || at == NULL)
         return call_invalid(c, "Invalid StreamArn");
-    struct bytes name = bytes_of(path.p, (size_t)(at - path.p));
-    const struct table *t = call_table_in(c, c->schema, name);
-    if (t && stream_of(c, t, out) &&
-        bytes_equal(out->label, bytes_skip(path, name.n + strlen(mark))))
+    out->table = bytes_of(path.p, (size_t)(at - path.p));
+    out->label = bytes_skip(path, out->table.n + strlen(mark));
+    return OK;
+}
+
+static bool find_label(const struct table_stream *all, size_t count, struct bytes label,
+                       struct table_stream *out)
+{
+    for (size_t i = 0; i < count; i++)
+        if (bytes_equal(all[i].is->label, label)) {
+            *out = all[i];
+            return true;
+        }
+    return false;
+}
+
+/* Only the stream of a dropped table takes a look at all tables. */
+static err_t find_stream(struct call *c, struct bytes arn, struct table_stream *out)
+{
+    struct stream_name name = {0};
+    struct buf own = buf_in(&c->arena);
+    size_t count;
+    TRY(read_arn(c, arn, &name));
+    const struct table *t = call_table_in(c, c->schema, name.table);
+    if (t)
+        add_streams(c, t, name.table, &own);
+    if (find_label((void *)own.p, own.n / sizeof *out, name.label, out))
+        return OK;
+    const struct table_stream *all = all_streams(c, name.table, &count);
+    if (find_label(all, count, name.label, out))
         return OK;
     return call_fail(c, API_NOT_FOUND, "Requested resource not found: Stream: %.*s not found",
                      BYTES_FMT(arn));
@@ -86,7 +164,8 @@ static err_t find_stream(struct call *c, struct bytes arn, struct table_stream *
 
 static struct bytes shard_id(struct call *c, const struct table_stream *s, uint32_t shard)
 {
-    return arena_printf(&c->arena, "shardId-%020lld-%08x", (long long)(s->begins_us / 1000), shard);
+    return arena_printf(&c->arena, "shardId-%020lld-%08x", (long long)(s->is->begins_us / 1000),
+                        shard);
 }
 
 static void set_bytes(struct call *c, struct json *map, const char *name, struct bytes text)
@@ -98,35 +177,49 @@ static struct json *stream_summary(struct call *c, const struct table_stream *s)
 {
     struct json *out = json_new(&c->arena, JSON_MAP);
     set_bytes(c, out, "StreamArn", stream_arn(c, s));
-    set_bytes(c, out, "StreamLabel", s->label);
-    set_bytes(c, out, "TableName", s->table->items->name);
+    set_bytes(c, out, "StreamLabel", s->is->label);
+    set_bytes(c, out, "TableName", s->items->name);
     return out;
 }
 
-/* Streams come in the order of their tables' CQL names. */
+/* Streams come in the order of their tables' names, and the newest of a name first. */
+static int compare_to_name(const struct table_stream *s, struct stream_name name)
+{
+    int order = bytes_compare(s->items->name, name.table);
+    return order ? order : bytes_compare(name.label, s->is->label);
+}
+
+static int compare_streams(const void *a, const void *b)
+{
+    const struct table_stream *s = b;
+    return compare_to_name(a, (struct stream_name){s->items->name, s->is->label});
+}
+
 err_t serve_list_streams(struct call *c)
 {
-    const struct keyspace *ks = schema_keyspace(c->schema, bytes_str(DYNAMODB_KEYSPACE));
-    struct bytes after = arn_table_name(json_get_text(c->parameters, "ExclusiveStartStreamArn"));
-    const uint8_t *slash = after.n ? memchr(after.p, '/', after.n) : NULL;
+    struct bytes only = json_get_text(c->parameters, "TableName"),
+                 after_arn = json_get_text(c->parameters, "ExclusiveStartStreamArn");
     uint64_t limit =
         min_u64((uint64_t)json_get_integer(c->parameters, "Limit", LIST_LIMIT), LIST_LIMIT);
     struct json *out = json_new(&c->arena, JSON_MAP), *list = json_new(&c->arena, JSON_LIST);
-    const struct table *only = NULL, *t;
-    struct table_stream s;
-    if (json_get(c->parameters, "TableName"))
-        TRY(call_find_named_table(c, &only));
-    after =
-        item_table_cql_name(bytes_of(after.p, slash ? (size_t)(slash - after.p) : 0), &c->arena);
-    for (size_t i = 0; ks && (t = schema_next_table(c->schema, ks, &i));) {
-        if (t->kind != TABLE_KIND_ITEMS || (only && t != only) ||
-            bytes_compare(t->name, after) <= 0 || !stream_of(c, t, &s))
+    struct stream_name after = {0};
+    const struct table *unused;
+    size_t count;
+    struct table_stream *all = all_streams(c, only.p ? arn_table_name(only) : only, &count);
+    if (only.p && count == 0)
+        TRY(call_find_named_table(c, &unused));
+    if (after_arn.p)
+        TRY(read_arn(c, after_arn, &after));
+    if (count > 1)
+        qsort(all, count, sizeof *all, compare_streams);
+    for (size_t i = 0; i < count; i++) {
+        if (after_arn.p && compare_to_name(&all[i], after) <= 0)
             continue;
         if (list->count == limit) {
             json_set(&c->arena, out, "LastEvaluatedStreamArn", json_get(list->last, "StreamArn"));
             break;
         }
-        json_append(&c->arena, list, stream_summary(c, &s));
+        json_append(&c->arena, list, stream_summary(c, &all[i]));
     }
     json_set(&c->arena, out, "Streams", list);
     json_put_canonical(&c->out, out);
@@ -139,11 +232,11 @@ static const struct json *shard_description(struct call *c, const struct table_s
     struct arena *a = &c->arena;
     struct json *shard = json_new(a, JSON_MAP), *range = json_new(a, JSON_MAP);
     set_bytes(c, range, "StartingSequenceNumber",
-              stream_position_text((struct stream_position){.us = s->begins_us}, a));
-    if (s->ends_us != INT64_MAX)
+              stream_position_text((struct stream_position){.us = s->is->begins_us}, a));
+    if (s->is->ends_us != INT64_MAX)
         set_bytes(c, range, "EndingSequenceNumber",
                   stream_position_text(
-                      (struct stream_position){.us = s->ends_us + NODES_APART_S * 1000000}, a));
+                      (struct stream_position){.us = s->is->ends_us + NODES_APART_S * 1000000}, a));
     set_bytes(c, shard, "ShardId", id);
     json_set(a, shard, "SequenceNumberRange", range);
     return shard;
@@ -169,13 +262,13 @@ err_t serve_describe_stream(struct call *c)
         }
         json_append(a, shards, shard_description(c, &s, id));
     }
-    int64_t created_ms = s.begins_us / 1000;
-    (void)timestamp_parse(s.label, NULL, &created_ms);
+    int64_t created_ms = item_stream_created_ms(s.is);
     json_set(a, out, "Shards", shards);
-    json_set(a, out, "KeySchema", json_get(s.table->items->json, "KeySchema"));
+    json_set(a, out, "KeySchema", json_get(s.items->json, "KeySchema"));
     json_set(a, out, "CreationRequestDateTime", json_of_integer(a, created_ms / 1000));
-    set_bytes(c, out, "StreamViewType", s.view_type);
-    set_bytes(c, out, "StreamStatus", bytes_str(s.ends_us == INT64_MAX ? "ENABLED" : "DISABLED"));
+    set_bytes(c, out, "StreamViewType", s.is->view_type);
+    set_bytes(c, out, "StreamStatus",
+              bytes_str(s.is->ends_us == INT64_MAX ? "ENABLED" : "DISABLED"));
     return call_respond_with(c, "StreamDescription", out);
 }
 
@@ -183,9 +276,8 @@ err_t serve_describe_stream(struct call *c)
 
 bool stream_can_seal(const struct call *c, const struct table_stream *s)
 {
-    const struct table *t = schema_table_by_id(c->host->schema, &s->table->id);
-    return view_seals(c->host->coord.view) &&
-           (t == NULL || t->items->revision == s->table->items->revision);
+    const struct table *t = s->table ? schema_table_by_id(c->host->schema, &s->table->id) : NULL;
+    return view_seals(c->host->coord.view) && t && t->items->revision == s->items->revision;
 }
 
 void stream_seal(struct call *c, const struct shard_iterator *it, int64_t until_us)
@@ -198,8 +290,9 @@ void stream_seal(struct call *c, const struct shard_iterator *it, int64_t until_
 err_t stream_seal_take(struct call *c, const struct request *r, const struct request_result *answer,
                        struct seal *out)
 {
-    if (answer->kind == ANSWER_ERROR && r->fail.err == ERR_INVALID)
-        return call_fail(c, API_NOT_FOUND, "Requested resource not found");
+    *out = (struct seal){0};
+    if (answer->kind == ANSWER_ERROR && r->fail.err == ERR_INVALID) /* the table was just dropped */
+        return OK;
     return answer->kind == ANSWER_ERROR ? call_fail_as(c, r) : seal_get(answer->rows, out);
 }
 
@@ -213,19 +306,10 @@ struct bytes shard_iterator_text(struct call *c, const struct shard_iterator *it
                         BYTES_FMT(position));
 }
 
-/* By a wrong clock, records would seem to have expired. */
-static err_t check_clock(struct call *c)
-{
-    return !c->host->coord.view->changes.time_is_unsure
-               ? OK
-               : call_fail(c, API_UNAVAILABLE,
-                           "This node reads no stream until a majority agrees with its clock");
-}
-
 static err_t check_kept(struct call *c, const struct shard_iterator *it)
 {
     int64_t oldest_us = stream_oldest_us(c, &it->stream);
-    if (it->next.us == 0 || it->next.us >= oldest_us || oldest_us == it->stream.begins_us)
+    if (it->next.us == 0 || it->next.us >= oldest_us || oldest_us == it->stream.is->begins_us)
         return OK;
     return call_fail(c, API_TRIMMED,
                      "The operation attempted to read past the oldest stream record in a shard");
@@ -241,7 +325,7 @@ err_t shard_iterator_read(struct call *c, struct bytes text, struct shard_iterat
     if (cur_u8(&tail) != '|' || !take_position(&tail, &out->next) || out->shard >= STREAM_SHARDS)
         return call_invalid(c, "Invalid ShardIterator");
     TRY(find_stream(c, arn, &out->stream));
-    TRY(check_clock(c));
+    TRY(stream_check_clock(c));
     return check_kept(c, out);
 }
 
@@ -276,7 +360,8 @@ static err_t read_start(struct call *c, struct shard_iterator *it)
     if (timestamp)
         return read_timestamp(c, timestamp, it);
     if (!has_number) {
-        it->next.us = bytes_equal_str(type, "LATEST") ? c->host->now.wall.us : 0;
+        int64_t latest_us = it->stream.table ? c->host->now.wall.us : ITEM_STREAM_US_MAX;
+        it->next.us = bytes_equal_str(type, "LATEST") ? latest_us : 0;
         return OK;
     }
     struct cur digits = cur_of(number);
@@ -312,7 +397,7 @@ err_t serve_get_shard_iterator(struct call *c)
         it->shard++;
     if (it->shard == STREAM_SHARDS)
         return call_fail(c, API_NOT_FOUND, "Requested resource not found: Shard does not exist");
-    TRY(check_clock(c));
+    TRY(stream_check_clock(c));
     TRY(read_start(c, it));
     c->then = respond_with_iterator;
     /* A later write must get a later time, whatever the clock of its node says. */

@@ -1,4 +1,5 @@
-/* DynamoDB's streams. A stream is a stretch of time in its table's change log, which has preimages.
+/* DynamoDB's streams. A stream is a part of its table's change log, which has preimages
+ * (cql/item/stream.h). The log outlives its table (cql/schema/kept_logs.h).
  *
  * The log has a partition for each range and shard of the ring. Readers see STREAM_SHARDS permanent
  * *stream shards* instead, each a fixed slice of the ring. The server keeps no state for a reader:
@@ -9,9 +10,7 @@
 #include "server/dynamodb/call.h"
 #include "server/execute/seal.h"
 
-enum { STREAM_SHARDS = 16, STREAM_RETENTION_S = 24 * 3600 };
-/* The last time that a position can have. */
-#define STREAM_US_MAX INT64_C(9999999999999999)
+enum { STREAM_SHARDS = 16 };
 
 /* A stream shard is the tokens with the same highest bits. */
 enum { STREAM_SHARD_SHIFT = 60 };
@@ -36,14 +35,19 @@ int stream_position_compare(struct stream_position a, struct stream_position b);
 /* Returns its 40 digits. */
 struct bytes stream_position_text(struct stream_position p, struct arena *a);
 
-/* The latest stream of a table. */
+/* A stream that can be read. */
 struct table_stream {
-    const struct table *table;
-    struct bytes label, view_type;
-    /* It has the changes from begins_us on. It was disabled at ends_us, which is INT64_MAX while it
-     * is enabled. Its last changes may have later times. */
-    int64_t begins_us, ends_us;
+    const struct table *table; /* NULL if it was dropped */
+    const struct table *log;
+    const struct item_table *items;
+    const struct item_stream *is;
 };
+
+/* Fails while this node is not sure of the time. */
+err_t stream_check_clock(struct call *c) MUST_USE;
+/* Gives the new definition of t a new stream. t is NULL if it is being created. */
+err_t stream_begin(struct call *c, const struct table *t, struct json *definition,
+                   struct bytes view_type) MUST_USE;
 
 struct shard_iterator {
     struct table_stream stream;
@@ -59,7 +63,7 @@ err_t shard_iterator_read(struct call *c, struct bytes text, struct shard_iterat
 /* Returns the time of the oldest change that the stream still has. */
 int64_t stream_oldest_us(const struct call *c, const struct table_stream *s);
 
-/* False while a node of an older version is up, or if the table has changed during the call. */
+/* False while a node of an older version is up, or if the table has changed or is gone. */
 bool stream_can_seal(const struct call *c, const struct table_stream *s);
 /* Starts the request that seals the iterator's shard. Its answer is for stream_seal_take(). */
 void stream_seal(struct call *c, const struct shard_iterator *it, int64_t until_us);

@@ -3,8 +3,10 @@
  * the response has the transient status that DynamoDB reports. */
 #include "server/dynamodb/changes.h"
 #include "server/dynamodb/describe.h"
+#include "server/dynamodb/streams.h"
 
-#include "cql/types/calendar.h"
+/* DeleteTable waits within these limits for earlier writes. A voter closes a pin after 2 s. */
+enum { SEALS_MAX = 10000, SETTLE_US_MAX = 4 * 1000 * 1000 };
 
 static const int64_t capacity_units_max = 1000000000000;
 static const char *const units_names[] = {"ReadCapacityUnits", "WriteCapacityUnits", NULL};
@@ -74,24 +76,6 @@ static struct json *index_of(struct call *c, const struct json *given, bool is_g
     return x;
 }
 
-/* The label of a stream is the time at which it was enabled. Successive streams share the table's
- * change log, so each records its part of it. Other nodes' clocks may be behind. */
-static void note_stream_times(struct call *c, struct json *definition, bool enables)
-{
-    struct arena *a = &c->arena;
-    int64_t now_ms = c->host->now.wall.us / 1000, begins_ms = now_ms - NODES_APART_S * 1000,
-            ended_ms = json_get_integer(definition, "StreamEndsMs", 0);
-    struct buf label = buf_in(a);
-    json_set(a, definition, "StreamEndsMs", enables ? NULL : json_of_integer(a, now_ms));
-    if (!enables)
-        return;
-    timestamp_print(now_ms, &label);
-    label.n--; /* the zone */
-    json_set(a, definition, "LatestStreamLabel", json_of_text(a, buf_bytes(&label)));
-    json_set(a, definition, "StreamBeginsMs",
-             json_of_integer(a, begins_ms > ended_ms ? begins_ms : ended_ms));
-}
-
 static err_t take_stream(struct call *c, struct table_change *x)
 {
     const struct json *given = json_get(c->parameters, "StreamSpecification");
@@ -112,12 +96,10 @@ static err_t take_stream(struct call *c, struct table_change *x)
                             BYTES_FMT(name));
     if (!enables && !is_enabled)
         return OK;
-    struct json *stream = json_copy_map(&c->arena, json_get(x->definition, "StreamSpecification"));
-    json_set(&c->arena, stream, "StreamEnabled", json_of_truth(&c->arena, enables));
+    TRY(stream_check_clock(c));
     if (enables)
-        json_set(&c->arena, stream, "StreamViewType", json_get(given, "StreamViewType"));
-    note_stream_times(c, x->definition, enables);
-    json_set(&c->arena, x->definition, "StreamSpecification", stream);
+        return stream_begin(c, x->table, x->definition, json_get_text(given, "StreamViewType"));
+    item_stream_end(x->definition, c->host->now.wall.us / 1000, &c->arena);
     return OK;
 }
 
@@ -319,12 +301,40 @@ static err_t respond_with_deleted(struct call *c)
                              table_description(c, x->table, "DELETING", BYTES_NULL, "DELETING"));
 }
 
+static err_t take_seal(struct call *c, const struct request *r, const struct request_result *answer)
+{
+    struct table_change *x = c->state;
+    struct seal seal;
+    TRY(stream_seal_take(c, r, answer, &seal));
+    x->is_settled = seal.sealed_us && seal.complete_us == seal.sealed_us;
+    return OK;
+}
+
+/* A write can be answered before a quorum has its record. Only its pin makes up for that, and pins
+ * go with their table. */
+static err_t settle_and_drop(struct call *c)
+{
+    struct table_change *x = c->state;
+    struct table_stream s = {.table = x->table, .items = x->table->items};
+    if (x->is_settled || s.items->streams.count == 0 || !stream_can_seal(c, &s))
+        return table_change_drop(c);
+    if (x->seals_count++ == SEALS_MAX || c->host->now.wall.us - c->began.us > SETTLE_US_MAX)
+        return call_fail(c, API_UNAVAILABLE, "The last writes have not reached the stream yet");
+    TRY(stream_check_clock(c));
+    c->take = take_seal;
+    c->then = settle_and_drop;
+    execute_seal(call_request(c, 0),
+                 &(struct seal_request){stream_shard_first(0), stream_shard_last(STREAM_SHARDS - 1),
+                                        x->table->id, c->began.us});
+    return OK;
+}
+
 err_t serve_delete_table(struct call *c)
 {
     const struct table *t;
     TRY(call_find_named_table(c, &t));
     table_change_begin(c, t, respond_with_deleted);
-    return table_change_drop(c);
+    return settle_and_drop(c);
 }
 
 /* --- UpdateTable ------------------------------------------------------------------------------ */

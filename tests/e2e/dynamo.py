@@ -140,11 +140,11 @@ def column(items, name):
 
 
 class Reader:
-    """Reads all shards of a table's stream."""
+    """Reads all shards of a table's latest stream, or of the one with this ARN."""
 
-    def __init__(self, url, table, start='TRIM_HORIZON'):
+    def __init__(self, url, table=None, start='TRIM_HORIZON', arn=None):
         self.streams = client(url, 'dynamodbstreams')
-        self.arn = client(url).describe_table(TableName=table)['Table']['LatestStreamArn']
+        self.arn = arn or client(url).describe_table(TableName=table)['Table']['LatestStreamArn']
         self.shards = [s['ShardId'] for s in self.streams.describe_stream(
             StreamArn=self.arn)['StreamDescription']['Shards']]
         self.iterators = {shard: self.iterator(shard, start) for shard in self.shards}
@@ -165,6 +165,11 @@ class Reader:
                 if not page['Records']:
                     break
         return [record for shard in self.shards for record in self.by_shard[shard]]
+
+    def finish(self, **options):
+        """Reads until all shards are closed."""
+        clusters.eventually(lambda: (self.poll(**options), not any(self.iterators.values()))[1])
+        return self.poll()
 
     def wait_for(self, count, **options):
         clusters.eventually(lambda: len(self.poll(**options)) >= count, 60, f'{count} records', 0.1)

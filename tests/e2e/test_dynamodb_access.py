@@ -443,3 +443,29 @@ def test_all_nodes_know_a_key(make_cluster):
     root.query(f"DROP ACCESS KEY '{key}'")
     for db in first, second, far:
         refused(UNKNOWN, db.list_tables)
+
+
+def test_the_stream_of_a_deleted_table_needs_permissions_on_the_keyspace(site):
+    root = site.client(site.key('cassandra'))
+    stream = {'StreamSpecification': {'StreamEnabled': True, 'StreamViewType': 'NEW_IMAGE'}}
+    dynamo.create(root, 'gone', {'p': 'S'}, **stream)
+    arn = root.describe_table(TableName='gone')['Table']['LatestStreamArn']
+    dropper = site.user('dropper', 'DROP ON dynamodb.gone', 'CREATE ON KEYSPACE dynamodb')
+    reader = site.user('reader', 'SELECT ON KEYSPACE dynamodb')
+    site.client(dropper).delete_table(TableName='gone')
+    dynamo.create(site.client(dropper), 'gone', {'p': 'S'}, **stream)
+    streams = site.client(reader, service='dynamodbstreams')
+    shard = streams.describe_stream(StreamArn=arn)['StreamDescription']['Shards'][0]['ShardId']
+    iterator = streams.get_shard_iterator(StreamArn=arn, ShardId=shard,
+                                          ShardIteratorType='TRIM_HORIZON')['ShardIterator']
+    assert streams.get_records(ShardIterator=iterator)['Records'] == []
+    refused(DENIED, site.client(dropper, service='dynamodbstreams').get_records,
+            ShardIterator=iterator)
+    log, = (name.decode() for name, in site.cql(
+        "SELECT table_name FROM system_schema.tables WHERE keyspace_name = 'dynamodb'").rows
+        if b'-dropped-' in name)
+    with pytest.raises(cqlwire.CqlError, match='no DROP permission'):
+        site.cql(f'DROP TABLE dynamodb."{log}"', role='dropper')
+    site.cql('GRANT DROP ON KEYSPACE dynamodb TO dropper')
+    site.cql(f'DROP TABLE dynamodb."{log}"', role='dropper')
+    refused('ResourceNotFoundException', streams.get_records, ShardIterator=iterator)

@@ -98,13 +98,12 @@ def test_a_stream_is_disabled_and_replaced(url, db):
     db.update_table(TableName=table, StreamSpecification={'StreamEnabled': False})
     put('between')
     for reader, wanted in (whole, ['first', 'second']), (latest, ['second']):
-        clusters.eventually(lambda r=reader: (r.poll(), not any(r.iterators.values()))[1])
-        assert keys(reader.poll()) == wanted
+        assert keys(reader.finish()) == wanted
     db.update_table(TableName=table, **stream('KEYS_ONLY'))
     put('third')
     assert keys(Reader(url, table).wait_for(1)) == ['third']
-    refused('ResourceNotFoundException', whole.streams.describe_stream, StreamArn=whole.arn)
-    assert len(whole.streams.list_streams(TableName=table)['Streams']) == 1
+    first = Reader(url, arn=whole.arn).finish()
+    assert keys(first) == ['first', 'second'] and all('NewImage' in r['dynamodb'] for r in first)
 
 
 def test_an_iterator_starts_at_a_timestamp(url, db):

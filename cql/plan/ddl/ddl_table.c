@@ -356,6 +356,6 @@ err_t ddl_drop_table(struct ddl *d, const struct ast_drop *drop)
     TRY(schema_table_to_change(d->schema, keyspace, drop->name.name.text, drop->if_exists, "DROP",
                                &t, d->fail));
     if (t && t->items)
-        return items_drop_table(d->schema, t, d->change, d->fail);
+        return items_drop_table(d->schema, t, d->env, d->change, d->fail);
     return t ? schema_drop_table(d->schema, t, d->change, d->fail) : OK;
 }

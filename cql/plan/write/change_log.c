@@ -15,6 +15,7 @@
 #include "cql/data/reconcile.h"
 #include "cql/schema/cdc.h"
 #include "cql/schema/compact.h"
+#include "cql/schema/items.h"
 #include "cql/types/key_form.h"
 #include "cql/types/value.h"
 
@@ -245,7 +246,9 @@ static err_t end_row(struct logging *l, bool is_last)
 {
     uint8_t time[16], number[4];
     l->ck.n = l->body.n = 0;
-    uuid_of_ticks(uuid_ticks_of_us(l->time), l->hash >> 2 | UINT64_C(1) << 63, time);
+    const struct item_table *items = l->table->items;
+    uuid_of_ticks(uuid_ticks_of_us(l->time) + (items ? items->stream_tag : 0),
+                  l->hash >> 2 | UINT64_C(1) << 63, time);
     store_be32(number, l->rows - 1);
     type_key_encode(type_native(TYPE_TIMEUUID), bytes_of(time, sizeof time), false, &l->ck);
     type_key_encode(type_native(TYPE_INT), bytes_of(number, sizeof number), false, &l->ck);

@@ -2,6 +2,7 @@
  * adjusted in one place, after whatever statement has changed a table. */
 #include "cql/schema/change/change_priv.h"
 #include "cql/schema/items.h"
+#include "cql/schema/kept_logs.h"
 #include "cql/schema/options/options_priv.h"
 
 /* A table of items has at most four columns, and never gets another. */
@@ -99,9 +100,15 @@ static void drop_views(struct steps *s, const struct table *t, const struct item
 }
 
 err_t items_drop_table(const struct schema *before, const struct table *t,
-                       struct schema_change *change, struct fail *fail)
+                       const struct schema_env *env, struct schema_change *change,
+                       struct fail *fail)
 {
     struct steps s = {.now = before};
+    struct schema *kept;
+    TRY(change_check_unprotected(t, fail));
+    TRY(schema_keep_log(before, t, env, &kept, fail));
+    if (kept)
+        take(&s, kept);
     drop_views(&s, t, NULL);
     err_t err = schema_drop_table(s.now, t, change, fail);
     schema_unref(s.made);
@@ -262,6 +269,16 @@ static err_t follow_table(struct steps *s, const struct table *t, const struct s
     return OK;
 }
 
+static err_t renew_stream(struct steps *s, const struct uuid *id, const struct schema_env *env,
+                          struct fail *fail)
+{
+    struct schema *next;
+    TRY(schema_renew_stream(s->now, schema_table_by_id(s->now, id), env, &next, fail));
+    if (next)
+        take(s, next);
+    return OK;
+}
+
 err_t items_follow_tables(const struct schema *before, const struct schema *after,
                           bool sets_options, const struct schema_env *env,
                           struct schema_change *step, struct fail *fail)
@@ -276,6 +293,8 @@ err_t items_follow_tables(const struct schema *before, const struct schema *afte
         err = check_table(was, is, sets_options, fail);
         if (err == OK)
             err = follow_table(&s, is, env, fail);
+        if (err == OK && was == NULL)
+            err = renew_stream(&s, &is->id, env, fail);
     }
     if (err != OK)
         schema_unref(s.made);

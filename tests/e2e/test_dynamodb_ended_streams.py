@@ -1,0 +1,118 @@
+"""Streams stay readable for a day after they are replaced or their table is deleted."""
+
+import pytest
+
+import dynamo
+from clusters import eventually
+from dynamo import Reader, S, create, refused
+from faults import Faults
+from sstables.importing import nodetool
+
+NOT_FOUND, HOUR_S = 'ResourceNotFoundException', 3600
+STREAM = {'StreamSpecification': {'StreamEnabled': True, 'StreamViewType': 'KEYS_ONLY'}}
+
+
+class Site:
+    def __init__(self, make_node, tmp_path):
+        self.node, self.clock = make_node(), Faults(tmp_path)
+        self.url = dynamo.open_port(self.node)
+        self.start(0)
+
+    def start(self, ahead_s):
+        self.clock.set(clock_ahead_s=ahead_s)
+        self.node.start(env=self.clock.environment)
+        self.db, self.streams = dynamo.client(self.url), dynamo.client(self.url, 'dynamodbstreams')
+
+    def restart(self, ahead_s):
+        self.node.kill()
+        self.start(ahead_s)
+
+    def create(self):
+        create(self.db, 'things', {'p': 'S'}, **STREAM)
+
+    def put(self, p):
+        """Returns the ARN of the stream that gets the record."""
+        self.db.put_item(TableName='things', Item={'p': S(p)})
+        return self.db.describe_table(TableName='things')['Table']['LatestStreamArn']
+
+    def replace(self):
+        self.db.update_table(TableName='things', StreamSpecification={'StreamEnabled': False})
+        self.db.update_table(TableName='things', **STREAM)
+
+    def listed(self, **parameters):
+        page = self.streams.list_streams(Limit=2, **parameters)
+        last = page.get('LastEvaluatedStreamArn')
+        return [s['StreamArn'] for s in page['Streams']] + (
+            self.listed(**parameters | {'ExclusiveStartStreamArn': last}) if last else [])
+
+    def kept_logs(self):
+        rows = self.node.connect().query('SELECT table_name FROM system_schema.tables').rows
+        return [name.decode() for name, in rows if b'-dropped-' in name]
+
+
+@pytest.fixture
+def site(make_node, tmp_path):
+    return Site(make_node, tmp_path)
+
+
+def keys(records):
+    return sorted(r['dynamodb']['Keys']['p']['S'] for r in records)
+
+
+def test_a_record_that_is_ahead_of_the_clock_stays_in_its_stream(site):
+    site.create()
+    site.put('a')
+    assert keys(Reader(site.url, 'things').wait_for(1)) == ['a']
+    site.restart(0)  # the seal of that read now lies some seconds ahead
+    first = site.put('b')
+    site.replace()
+    second = site.put('c')
+    assert keys(Reader(site.url, arn=first).wait_for(2)) == ['a', 'b']
+    assert keys(Reader(site.url, arn=second).wait_for(1)) == ['c']
+
+
+def test_the_streams_of_deleted_tables_last_for_a_day(site, tmp_path):
+    arns, query = {}, site.node.connect().query
+    for life in 'ab':
+        site.create()
+        arns[site.put(f'{life}1')] = [f'{life}1']
+        site.replace()
+        live = Reader(site.url, 'things')
+        arns[site.put(f'{life}2')] = [f'{life}2']
+        if life == 'a':
+            site.db.delete_table(TableName='things')
+        else:
+            query('DROP TABLE dynamodb.things')
+        assert keys(live.finish()) == [f'{life}2']
+    assert site.db.list_tables()['TableNames'] == []
+    assert Reader(site.url, arn=live.arn, start='LATEST').finish() == []
+    assert site.streams.describe_stream(
+        StreamArn=live.arn)['StreamDescription']['StreamStatus'] == 'DISABLED'
+    query('DESCRIBE KEYSPACE dynamodb')
+    for words in ('snapshot',), ('backup', '-t', 'all', tmp_path):
+        nodetool(site.node, *words)
+    site.create()
+    unflushed = site.put('c')
+    site.db.delete_table(TableName='things')
+    arns[unflushed] = ['c']
+
+    site.restart(23 * HOUR_S)
+    assert site.listed() == site.listed(TableName='things') == list(arns)[::-1]
+    assert {arn: keys(Reader(site.url, arn=arn).finish(Limit=1)) for arn in arns} == arns
+    site.create()
+    latest = site.put('d')
+    site.restart(25 * HOUR_S)
+    assert site.listed() == [latest]
+    refused(NOT_FOUND, site.streams.describe_stream, StreamArn=live.arn)
+    eventually(lambda: site.kept_logs() == [])
+
+
+def test_a_restored_table_does_not_hide_its_former_stream(site, tmp_path):
+    site.create()
+    former = site.put('a')
+    nodetool(site.node, 'backup', '-t', 'all', tmp_path)
+    site.db.delete_table(TableName='things')
+    nodetool(site.node, 'restorebackup', tmp_path)
+    assert site.db.scan(TableName='things')['Count'] == 1
+    assert site.listed().count(former) == 1
+    assert keys(Reader(site.url, arn=former).finish()) == ['a']
