@@ -34,6 +34,7 @@ set(wraps store_tree_stream coord_write_reply commitlog_sync store_synced_seq co
     store_resume_vectors store_vector_sets candidate_put nearest_consume rank_take token_of_key
     search_effort control_time_is_unsure items_check_basis change_check_unprotected
     shard_own_change timestamps_next restore_items_prepare_copy restore_items_check_target
+    item_stream_begin
     call_fail_as call_select item_action_read item_load_scalar execute_items
     shard_iterator_read streams_at leftovers_expect leftovers_pin receipt_recall seals_earliest)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)

@@ -297,6 +297,8 @@ static bool reads_far(const struct outcome *x)
 static bool meets_alter(const struct outcome *x)
 {
     struct sim_table *t;
+    if (x->op->workload == &workload_ended_streams)
+        return ended_streams_in_doubt(x->sim, x->op);
     for (uint32_t i = 0; (t = sim_table_of(x->sim, x->op, &i));)
         if (sim_table_is_in_doubt(x->sim, t, MIX(TRANSACTIONAL) | TABLE_LOG, x->op))
             return true;

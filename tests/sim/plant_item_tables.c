@@ -65,3 +65,17 @@ err_t __wrap_change_check_unprotected(const struct table *t, struct fail *fail)
                ? OK
                : __real_change_check_unprotected(t, fail);
 }
+
+/* Successive streams are told apart only by their times, with an allowance for slow clocks. */
+WRAPS(item_stream_begin);
+bool __wrap_item_stream_begin(struct json *definition, struct item_streams earlier,
+                              struct bytes view_type, int64_t now_ms, struct arena *a)
+{
+    bool fits = __real_item_stream_begin(definition, earlier, view_type, now_ms, a);
+    if (plant_is(PLANT_STREAMS_SHARE_TAG) && earlier.count) {
+        json_set(a, definition, "StreamTag", NULL);
+        json_set(a, definition, "StreamBeginsMs",
+                 json_of_integer(a, now_ms - NODES_APART_S * 1000));
+    }
+    return fits;
+}

@@ -33,7 +33,7 @@ enum {
     SIM_CLIENTS_MAX = 8,
     SIM_NODETOOLS = 4,
     SIM_ROWS_PARTITIONS = 6, /* of ks.rows, whose keys count from 0 */
-    SIM_WORKLOADS_MAX = 30,
+    SIM_WORKLOADS_MAX = 32,
     /* A node counts as well again so long after its last trouble: see check_liveness.c. */
     SIM_CALM_US = 10 * 1000 * 1000,
     SIM_CLIENT_NODE =
@@ -494,7 +494,8 @@ extern const struct sim_workload workload_schema, workload_registers, workload_r
     workload_transactions, workload_edges, workload_logs, workload_alters, workload_space,
     workload_pressure, workload_shares, workload_functions, workload_backups, workload_snapshots,
     workload_vectors, workload_items, workload_item_lists, workload_item_streams,
-    workload_item_tables, workload_item_restores, workload_flood, workload_contents;
+    workload_item_tables, workload_item_restores, workload_ended_streams, workload_flood,
+    workload_contents;
 /* All of them, in the order of set-up and verification, and NULL. */
 extern const struct sim_workload *const sim_workloads[];
 /* Chooses those of the run's mix, and the share of the operations that each gets. */
@@ -604,6 +605,7 @@ enum {
     MODEL_ITEM_RESTORES,
     MODEL_ITEM_STREAMS,
     MODEL_ITEM_TABLES,
+    MODEL_ENDED_STREAMS,
     MODELS_COUNT,
 };
 
@@ -864,6 +866,10 @@ void check_directories(struct sim *s);
 bool sim_directories_are_ready(const struct sim *s);
 /* workload_item_tables.c: checks its tables, if the view is the newest so far. */
 void check_item_tables(struct sim *s, const struct view *v);
+/* workload_ended_streams.c: notes the state of its table, likewise. */
+void see_ended_streams(struct sim *s, const struct view *v);
+/* True of a write of that workload unless one stream has been enabled since before it began. */
+bool ended_streams_in_doubt(const struct sim *s, const struct sim_op *op);
 /* Each shard's hash trees are those of what it stores. */
 void check_trees(struct sim *s);
 

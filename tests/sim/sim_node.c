@@ -295,8 +295,10 @@ static void see_to_control(struct sim_thread *t)
     }
     if (sim_has(t->node->sim, MIX(CLOCK_LEAPS)) && !t->node->ghost)
         check_time(t->node->sim, t->node);
-    if (sim_has(t->node->sim, MIX(DYNAMODB)) && !t->node->ghost)
+    if (sim_has(t->node->sim, MIX(DYNAMODB)) && !t->node->ghost) {
         check_item_tables(t->node->sim, control_view(c));
+        see_ended_streams(t->node->sim, control_view(c));
+    }
     if (t->node->is_clone && !t->node->ghost)
         sim_clone_has_turned(t->node, false);
     if (control_view(c)->features > t->node->sim->options.old_features &&
