@@ -16,8 +16,8 @@ const struct item_table *kept_log_read(const struct table *t, struct arena *a);
 err_t schema_keep_log(const struct schema *s, const struct table *base,
                       const struct schema_env *env, struct schema **out,
                       struct fail *fail) MUST_USE;
-/* t is a new table of items in s. If its definition names a stream of a kept log, as that of a
- * restored table does, it gets a stream of its own instead. Otherwise *out is NULL. Fails like
+/* t is a new table of items in s. If its definition names a stream of a kept log, as the output
+ * of DESCRIBE does, it gets a stream of its own instead. Otherwise *out is NULL. Fails like
  * schema_keep_log(). */
 err_t schema_renew_stream(const struct schema *s, const struct table *t,
                           const struct schema_env *env, struct schema **out,
