@@ -297,3 +297,21 @@ def test_a_deleted_table_is_restored_from_a_snapshot(make_cluster):
     db.delete_table(TableName=table)
     nodetool(cluster.nodes[0], 'restoresnapshot', '-t', 'monday')
     check_restored(db, table)
+
+
+def test_a_node_that_misses_a_deletion_keeps_the_stream(make_cluster):
+    cluster = make_cluster({'dc1': 3}, *SETTINGS)
+    first, _, last = cluster.nodes
+    db = clients_of(cluster)[0]
+    table = create(db, **STREAM)
+    for p in range(20):
+        db.put_item(TableName=table, Item=key(p))
+    arn = Reader(url_of(first), table).arn
+    cluster.kill(last)
+    db.delete_table(TableName=table)
+    create(db, table, **STREAM)
+    cluster.start(last)
+    cluster.agree()
+    nodetool(first, 'repair', '--full', 'dynamodb')
+    cluster.kill(first)
+    clusters.eventually(lambda: len(Reader(url_of(last), arn=arn).finish()) == 20)

@@ -116,6 +116,7 @@ if(NOT HELENUS_SANITIZE)
         unavailable-unreported unavailable-kept behind-unreported
         candidates-asked-once ranked-twice
         unknown-as-refused item-read-at-one item-condition-ignored token-ignored seal-ignored
+        streams-share-tag
         record-skipped generation-kept item-not-indexed expiry-unconditional expiry-unmarked
         expiry-overlooks tokens-bar-start)
     set_tests_properties(sim_plants PROPERTIES TIMEOUT 900)
