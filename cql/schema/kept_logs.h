@@ -1,7 +1,7 @@
 /* When a table of items (items.h) is dropped, its streams stay readable. Its change log becomes a
- * *kept log*: it keeps its id and its rows, gets what readers need of the definition, and is renamed
- * to <table>-dropped-<slot>_scylla_cdc_log. No table can have the name that would be its base
- * table's, so only permissions on the keyspace apply to it. */
+ * *kept log*: it keeps its id and its rows, gets what readers need of the definition, and is
+ * renamed to <table>-dropped-<slot>_scylla_cdc_log. No table can have the name that would be its
+ * base table's, so only permissions on the keyspace apply to it. */
 #ifndef CQL_SCHEMA_KEPT_LOGS_H
 #define CQL_SCHEMA_KEPT_LOGS_H
 

@@ -5,7 +5,8 @@
  * (server/execute/seal.h). It then reads one *window* of time within one generation of the log, one
  * partition after the other, and keeps the earliest records. When it has more than one response
  * takes, it ends the window earlier, so the remaining partitions cost little however long the
- * backlog is. Nothing is written to the log of a dropped table, so that needs no peek and no seal. */
+ * backlog is. Nothing is written to the log of a dropped table, so that needs no peek and no
+ * seal. */
 #include "server/dynamodb/streams.h"
 
 #include "cql/base/md5.h"
@@ -358,8 +359,8 @@ static void add_partitions(struct reader *x, const struct stream_generation *g)
                          buf_extend(&x->partitions, STREAM_ID_BYTES));
 }
 
-/* Makes the window reach up to that time, or to the end of its generation or stream. Returns false if it is
- * empty. */
+/* Makes the window reach up to that time, or to the end of its generation or stream. Returns false
+ * if it is empty. */
 static bool open_window(struct call *c, int64_t until_us, int64_t scattered_us)
 {
     struct reader *x = c->state;
