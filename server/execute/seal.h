@@ -31,10 +31,11 @@ struct seal {
 /* Leaves in `into` what both answers confirm. */
 void seal_merge(struct seal *into, struct seal other);
 
-/* True if the member knows seals and pins. */
+/* True if the member knows seals and pins. A view has no features for the node itself. */
 static inline bool member_seals(const struct view *v, const struct member *m)
 {
-    return v->features >= FEATURE_CONFIRMED || m->features >= FEATURE_CONFIRMED;
+    return v->features >= FEATURE_CONFIRMED || m->features >= FEATURE_CONFIRMED ||
+           m == view_self(v);
 }
 /* True if all members that are up do. The writes of others have no pins. */
 bool view_seals(const struct view *v);

@@ -671,6 +671,40 @@ static void a_pin_is_closed_also_after_a_loss_of_power(void **state)
     }
 }
 
+static void show_features(struct world *w, uint32_t features)
+{
+    const struct view *now = control_view(w->machines.control);
+    const struct token *tokens = w->node.own_tokens;
+    struct view_input input = {.epoch = now->epoch,
+                               .schema = now->schema,
+                               .self = now->members[0].host_id,
+                               .features = features,
+                               .members = now->members,
+                               .tokens = &tokens,
+                               .tokens_count = &w->node.own_tokens_count,
+                               .members_count = 1,
+                               .streams = now->streams};
+    struct view *v;
+    assert_int_equal(view_new(&input, &v, NULL), OK);
+    world_show(w, v);
+}
+
+// As after an upgrade. A proposer that did not pin its own node's promise would not release it.
+static void a_node_pins_its_own_promises_before_the_feature_is_in_force(void **state)
+{
+    (void)state;
+    struct world w;
+    begin_sealed(&w);
+    show_features(&w, FEATURE_CONFIRMED - 1);
+    struct ballot b = in(&w, 0);
+    pin(&w, b);
+    for (int i = 0; complete_us(&w) <= b.us; i++) {
+        assert_in_range(i, 0, 60);
+        world_advance(&w, second_us / 10);
+    }
+    end(&w);
+}
+
 static void a_seal_dates_later_writes_and_outlasts_power(void **state)
 {
     (void)state;
@@ -722,6 +756,7 @@ int main(void)
         cmocka_unit_test(an_accept_that_stops_waiting_releases_its_claim),
         cmocka_unit_test(pins_hold_readers_until_they_are_released),
         cmocka_unit_test(a_pin_is_closed_also_after_a_loss_of_power),
+        cmocka_unit_test(a_node_pins_its_own_promises_before_the_feature_is_in_force),
         cmocka_unit_test(a_seal_dates_later_writes_and_outlasts_power),
         cmocka_unit_test(malformed_seals_are_refused),
     };
