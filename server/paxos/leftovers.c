@@ -13,7 +13,8 @@
 #include <stdlib.h>
 
 enum {
-    NOTES_BYTES_MAX = 2 * 1024 * 1024,
+    /* Each running write to a stream has a note, and readers wait if one has no room. */
+    NOTES_BYTES_MAX = 16 * 1024 * 1024,
     LEFT_US = 2 * 1000 * 1000,
     TURNS_US = 1000 * 1000,
     /* A transaction that could not be finished is tried again after twice as long, up to this. */
@@ -21,6 +22,8 @@ enum {
     /* Notes are looked at so often, and so many at a time; the walk takes a step. */
     LOOK_US = 50 * 1000,
     LOOKS_MAX = 64,
+    /* A closing has pins too. Too many at once would be slow enough to cause further ones. */
+    CLOSINGS_MAX = 128,
     STEP_ROWS = 256,
     STEP_BYTES = 1024 * 1024,
 };
@@ -433,7 +436,7 @@ static void look_at_notes(struct leftovers *l)
     size_t i = 0;
     for (struct map_slot *slot; (slot = map_next(&l->notes, &i));) {
         struct note *n = slot->value;
-        if (n->due.us <= now_us && looks++ < LOOKS_MAX) {
+        if (n->due.us <= now_us && l->closings < CLOSINGS_MAX && looks++ < LOOKS_MAX) {
             if (!finish_what_is_left(l, n)) {
                 drop_note(l, n);
                 continue;

@@ -671,6 +671,33 @@ static void a_pin_is_closed_also_after_a_loss_of_power(void **state)
     }
 }
 
+// As when 80 clients send a BatchWriteItem with the longest keys at once.
+static void many_writes_at_once_do_not_stop_readers(void **state)
+{
+    (void)state;
+    enum { COUNT = 2000 };
+    uint8_t long_key[2048] = {0};
+    struct ask a = {.key = {long_key, sizeof long_key}};
+    struct world w;
+    begin_sealed(&w);
+    a.ballot = in(&w, 0);
+    for (int withdraws = 0; withdraws < 2; withdraws++) {
+        a.what = withdraws ? ROUND_WITHDRAW : ROUND_PREPARE;
+        a.wants_pin = !withdraws;
+        for (uint32_t i = 0, count = 0; count < COUNT; i++) {
+            store_be32(long_key, i);
+            if (topology_shard(&w.node.topology, token_of_key(a.key)) != 0)
+                continue;
+            assert_true(is_answered_in(&w, &question, a));
+            assert_int_equal(reply->err, OK);
+            count++;
+        }
+        world_advance(&w, 1000);
+        assert_int_equal(complete_us(&w), withdraws ? w.now.wall.us : a.ballot.us);
+    }
+    end(&w);
+}
+
 static void show_features(struct world *w, uint32_t features)
 {
     const struct view *now = control_view(w->machines.control);
@@ -756,6 +783,7 @@ int main(void)
         cmocka_unit_test(an_accept_that_stops_waiting_releases_its_claim),
         cmocka_unit_test(pins_hold_readers_until_they_are_released),
         cmocka_unit_test(a_pin_is_closed_also_after_a_loss_of_power),
+        cmocka_unit_test(many_writes_at_once_do_not_stop_readers),
         cmocka_unit_test(a_node_pins_its_own_promises_before_the_feature_is_in_force),
         cmocka_unit_test(a_seal_dates_later_writes_and_outlasts_power),
         cmocka_unit_test(malformed_seals_are_refused),
