@@ -233,9 +233,13 @@ const struct leftover *leftovers_next_pinned(const struct leftovers *l, size_t *
 }
 
 /* A proposal whose promise was not pinned here may have any time. */
-static int64_t earliest_us(const struct note *n)
+/* The write of an overdue pin may have been answered. A reader that finds its seal complete takes
+ * it that there is none such, so this pin counts as earlier than the seal, whatever its time. */
+static int64_t earliest_us(const struct note *n, const struct seal_request *r, struct mono_us now)
 {
-    return is_open(n) && !pins_have(&n->pins, n->accepted) ? 0 : pins_earliest_us(&n->pins);
+    int64_t us = is_open(n) && !pins_have(&n->pins, n->accepted) ? 0 : pins_earliest_us(&n->pins);
+    bool is_overdue = pins_oldest(&n->pins).us <= now.us - LEFT_US;
+    return is_overdue && r->until_us > 0 && us >= r->until_us ? r->until_us - 1 : us;
 }
 
 err_t leftovers_earliest(struct leftovers *l, const struct seal_request *r, int64_t *us_out)
@@ -257,13 +261,13 @@ err_t leftovers_earliest(struct leftovers *l, const struct seal_request *r, int6
     struct bytes ck = cells_state_ck(rounds, &t->id, &a);
     for (struct map_slot *slot; (slot = map_next(&l->notes, &i));) {
         const struct note *n = slot->value;
+        int64_t us = earliest_us(n, r, h->now.mono);
         if (n->token.value < r->first.value || n->token.value > r->last.value ||
-            !ballot_is_none(n->what.id) || earliest_us(n) >= *us_out ||
-            !bytes_equal(n->what.ck, ck))
+            !ballot_is_none(n->what.id) || us >= *us_out || !bytes_equal(n->what.ck, ck))
             continue;
         replicas_of(&h->coord, t->ks, n->token, &all);
         if (replicas_have(&all, all.view->self))
-            *us_out = earliest_us(n);
+            *us_out = us;
     }
     arena_free(&a);
     return OK;

@@ -671,6 +671,25 @@ static void a_pin_is_closed_also_after_a_loss_of_power(void **state)
     }
 }
 
+// Its write may have been answered, so a stream must not end without it.
+static void an_overdue_pin_counts_although_it_is_dated_after_the_seal(void **state)
+{
+    (void)state;
+    struct world w;
+    bool was_held = false;
+    begin_sealed(&w);
+    int64_t ahead_us = seal_up_to(&w, TOKEN_MAX, w.now.wall.us + 9 * second_us).sealed_us;
+    assert_int_equal(pin(&w, in(&w, 0)).earliest_us, ahead_us);
+    assert_int_equal(complete_us(&w), w.now.wall.us);
+    for (int i = 0; i < 400; i++) {
+        world_advance(&w, second_us / 100);
+        was_held |= complete_us(&w) < w.now.wall.us;
+    }
+    assert_true(was_held);
+    assert_int_equal(complete_us(&w), w.now.wall.us);
+    end(&w);
+}
+
 // As when 80 clients send a BatchWriteItem with the longest keys at once.
 static void many_writes_at_once_do_not_stop_readers(void **state)
 {
@@ -783,6 +802,7 @@ int main(void)
         cmocka_unit_test(an_accept_that_stops_waiting_releases_its_claim),
         cmocka_unit_test(pins_hold_readers_until_they_are_released),
         cmocka_unit_test(a_pin_is_closed_also_after_a_loss_of_power),
+        cmocka_unit_test(an_overdue_pin_counts_although_it_is_dated_after_the_seal),
         cmocka_unit_test(many_writes_at_once_do_not_stop_readers),
         cmocka_unit_test(a_node_pins_its_own_promises_before_the_feature_is_in_force),
         cmocka_unit_test(a_seal_dates_later_writes_and_outlasts_power),
