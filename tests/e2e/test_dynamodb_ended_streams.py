@@ -3,6 +3,7 @@
 import pytest
 
 import dynamo
+import helenus
 from clusters import eventually
 from dynamo import Reader, S, create, refused
 from faults import Faults
@@ -116,3 +117,11 @@ def test_a_restored_table_does_not_hide_its_former_stream(site, tmp_path):
     assert site.db.scan(TableName='things')['Count'] == 1
     assert site.listed().count(former) == 1
     assert keys(Reader(site.url, arn=former).finish()) == ['a']
+
+
+def test_deletion_protection_covers_the_stream(make_node, tmp_path):
+    site = Site(make_node, tmp_path)
+    site.create()
+    site.db.update_table(TableName='things', DeletionProtectionEnabled=True)
+    with pytest.raises(helenus.cqlwire.CqlError, match='dynamodb.things is protected'):
+        site.node.connect().query('TRUNCATE dynamodb.things_scylla_cdc_log')

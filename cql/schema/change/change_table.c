@@ -1,4 +1,5 @@
 /* Changes to tables. Source of rules and texts: Apache Cassandra 5.0's behaviour. */
+#include "cql/schema/cdc.h"
 #include "cql/schema/change/change_priv.h"
 #include "cql/schema/compact.h"
 #include "cql/schema/expiry.h"
@@ -722,7 +723,10 @@ err_t schema_truncate_table(const struct schema *s, const struct uuid *id, struc
     if (t->kind == TABLE_KIND_VIRTUAL)
         return fail_set(fail, ERR_INVALID, "Truncation is not supported by table %.*s.%.*s",
                         BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
-    TRY(change_check_unprotected(t, fail));
+    /* The protection of a table covers its stream. */
+    struct uuid base_id = t->kind == TABLE_KIND_CHANGE_LOG ? cdc_other_id(*id) : *id;
+    const struct table *base = schema_table_by_id(s, &base_id);
+    TRY(change_check_unprotected(base ? base : t, fail));
     struct schema *next = schema_clone(s);
     struct table *edited = schema_edit_table(next, t);
     edited->incarnation++;
