@@ -1,6 +1,7 @@
 /* Mutations that are *attached* to another one: the rows that log a change (cql/schema/cdc.h), and
- * receipts (server/paxos/receipts.h). They stand in its mandatory extension, so that whatever keeps or carries the one has the others too:
- * messages, hints, the batchlog, votes, and the record of the commit log.
+ * receipts (server/paxos/receipts.h). They stand in its mandatory extension, so that whatever keeps
+ * or carries the one has the others too: messages, hints, the batchlog, votes, and the record of
+ * the commit log.
  *
  *     extension = 0xC1, { mutation lstr }      which have none attached themselves
  *

@@ -30,8 +30,8 @@ struct call {
     struct buf body;
     const struct json *parameters; /* they have the operation's shape (shapes.h) */
     struct bytes endpoint, region; /* as the client names them */
-    struct bytes
-        invocation_id; /* an SDK sends the same with all attempts; may be empty; valid in call_begin() */
+    /* An SDK sends the same with all attempts. It may be empty, and is valid in call_begin(). */
+    struct bytes invocation_id;
 
     /* Neither needs to be set. `take` gets errors too, and may return call_fail_as(). An error of
      * either ends the call, once no answer is pending. */

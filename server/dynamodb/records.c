@@ -1,7 +1,7 @@
 /* GetRecords: merges the partitions of a change log that overlap a stream shard (streams.h).
  *
- * It first *peeks* for any row behind the iterator, which is all that a poll of an idle stream costs.
- * If there is one, it seals the stream, and so learns up to which time that is complete
+ * It first *peeks* for any row behind the iterator, which is all that a poll of an idle stream
+ * costs. If there is one, it seals the stream, and so learns up to which time that is complete
  * (server/execute/seal.h). It then reads one *window* of time within one generation of the log, one
  * partition after the other, and keeps the earliest records. When it has more than one response
  * takes, it ends the window earlier, so the remaining partitions cost little however long the

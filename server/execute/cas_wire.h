@@ -25,8 +25,8 @@
  *   answer    = columns be16, rows be32, specs lstr, rows to the end
  *
  * The flags 4 and 8 go only to nodes that know FEATURE_JUDGED_CHECKS, 16 to those that know
- * FEATURE_ROUND_TIME, 32 to those that know FEATURE_JUDGED_CALLS, and 128 to those that know FEATURE_CONFIRMED. No table of items exists
- * before all nodes know 64. */
+ * FEATURE_ROUND_TIME, 32 to those that know FEATURE_JUDGED_CALLS, and 128 to those that know
+ * FEATURE_CONFIRMED. No table of items exists before all nodes know 64. */
 #ifndef SERVER_EXECUTE_CAS_WIRE_H
 #define SERVER_EXECUTE_CAS_WIRE_H
 

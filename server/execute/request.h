@@ -157,7 +157,8 @@ void execute_own(struct request *r, struct statement *s, const struct query_para
 struct item_step;
 void execute_items(struct request *r, struct item_step *steps, size_t count,
                    struct request_loan *loan);
-/* Seals a stream (seal.h). The rows of the answer are one seal_put(). Its times are 0 if this node's view was outdated. */
+/* Seals a stream (seal.h). The rows of the answer are one seal_put(). Its times are 0 if this
+ * node's view was outdated. */
 struct seal_request;
 void execute_seal(struct request *r, const struct seal_request *request);
 /* True if the caller's role has the permissions for a statement of own_statement(). */

@@ -5,7 +5,8 @@
  *             with 0x80 in ask: id of the table of rounds 16 bytes, ballot asked about,
  *                               most bytes of rows varint,
  *             LOOK: [ballot, [read command (cql/data/read_wire.h)]];
- *             PREPARE: ballot, with 0x08 in ask: wants a pin u8, ids of receipts lstr, [read command];
+ *             PREPARE: ballot, with 0x08 in ask: wants a pin u8, ids of receipts lstr,
+ *                      [read command];
  *             ACCEPT: proposal lstr, base lstr; COMMIT: proposal lstr; FORGET: nothing;
  *             SETTLE, WITHDRAW: ballot
  *   reply   = flags u8 (1 refused, 2 for a claim, 4 witnessed, 8 pinned, 16 older pins,

@@ -8,8 +8,8 @@
  * rounds themselves are walked only once, for what earlier releases have left.
  *
  * Proposals for one partition are noted and finished too, in two kinds of table. One with a change
- * log has readers, who soon pass the time of the proposal. In one of items, the client may have been
- * told that it is decided.
+ * log has readers, who soon pass the time of the proposal. In one of items, the client may have
+ * been told that it is decided.
  *
  * The note of such a partition also keeps its pins (pins.h). A stored note does not say which it
  * had, so after a start it counts as a pin of any time. */

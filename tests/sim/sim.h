@@ -383,7 +383,7 @@ struct sim_command {
 };
 /* Starts the command, and takes over args. */
 void sim_admin_post(struct sim_command *c, struct json_t *args);
-/* For files that cannot include jansson.h, whose names clash with those of json_tree.h. */
+/* For files that include json_tree.h, whose names clash with Jansson's. */
 void sim_admin_post_text(struct sim_command *c, const char *args);
 /* As if nodetool were interrupted. */
 void sim_admin_interrupt(struct sim_command *c);
