@@ -232,9 +232,8 @@ const struct leftover *leftovers_next_pinned(const struct leftovers *l, size_t *
     return NULL;
 }
 
-/* A proposal whose promise was not pinned here may have any time. */
-/* The write of an overdue pin may have been answered. A reader that finds its seal complete takes
- * it that there is none such, so this pin counts as earlier than the seal, whatever its time. */
+/* A proposal whose promise was not pinned here may have any time. An overdue pin counts as earlier
+ * than the seal, because its write may have been answered: the stream must not end without it. */
 static int64_t earliest_us(const struct note *n, const struct seal_request *r, struct mono_us now)
 {
     int64_t us = is_open(n) && !pins_have(&n->pins, n->accepted) ? 0 : pins_earliest_us(&n->pins);
