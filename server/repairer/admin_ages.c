@@ -136,8 +136,10 @@ void auto_repair_ages(const struct auto_repair *a, struct shard *s, struct messa
     for (size_t i = 0; i < m->data.n / sizeof *ids; i++) {
         const struct table *t = schema_table_by_id(s->host.schema, &ids[i]);
         const struct view_keyspace *placed = t ? view_keyspace(v, t->keyspace) : NULL;
-        /* Without grace there is nothing that a repair must come in time for. */
-        if (placed == NULL || placed->placement == NULL || t->options.gc_grace_seconds <= 0)
+        /* Without grace there is nothing that a repair must come in time for. Request tokens are
+         * never deleted, and expire on each replica by themselves. */
+        if (placed == NULL || placed->placement == NULL || t->options.gc_grace_seconds <= 0 ||
+            t->kind == TABLE_KIND_TOKENS)
             continue;
         if (own.placement != placed->placement)
             find_ranges(&own, v, placed->placement);

@@ -7,6 +7,7 @@ import pytest
 import dynamo
 from clusters import eventually
 from dynamo import create, items_of, values, S
+from faults import Faults
 from test_admin import ask
 from test_backup import nodetool
 from test_dynamodb_cluster import INDEXED, clients_of, key
@@ -91,3 +92,14 @@ def test_a_users_choice_stays_and_other_datacenters_read(make_cluster):
     await_factor(cluster, 2)
     assert not warns(cluster)
     check_reads(far, table)
+
+
+def test_request_tokens_are_never_overdue_for_repair(make_cluster, tmp_path):
+    """Their grace is three hours, and nothing can be repaired while a replica is down."""
+    cluster = make_cluster({'dc1': 3}, PORT)
+    create(dynamo.client(dynamo.url_of(cluster.nodes[0])))
+    cluster.stop()
+    clock = Faults(tmp_path)
+    clock.set(clock_ahead_s=4 * 3600)
+    cluster.start(*cluster.nodes[:2], env=clock.environment)
+    assert 'request-tokens' not in nodetool(cluster.nodes[0], 'health', status=1)
