@@ -44,6 +44,8 @@ err_t items_read(const struct table *t, struct arena *a, const struct item_table
                         "A table with the option " ITEMS_OPTION " must have exactly the columns "
                         "pk, sk (if it has a sort key), item text and size int, with the key types "
                         "of its definition");
+    /* Otherwise UpdateTable could not lift the protection. */
+    definition->is_protected &= items_are_served(t);
     *out = definition;
     return OK;
 }

@@ -14,12 +14,19 @@
 #include "cql/item/table.h"
 #include "cql/schema/change.h"
 
-#define ITEMS_OPTION "dynamodb"
+#define ITEMS_OPTION      "dynamodb"
+#define DYNAMODB_KEYSPACE "dynamodb"
 
 /* Each keyspace with tables of items has one hidden table of items for the ClientRequestTokens of
  * transactions. No user's table can have a hyphen in its name. */
 #define ITEMS_TOKENS_TABLE "request-tokens"
 enum { ITEMS_TOKEN_TTL_S = 600 };
+
+/* False for a copy in another keyspace, or with too short a name: the API cannot refer to it. */
+static inline bool items_are_served(const struct table *t)
+{
+    return bytes_equal_str(t->keyspace, DYNAMODB_KEYSPACE) && t->name.n >= 3;
+}
 
 static inline bool items_have_stream(const struct table *t)
 {

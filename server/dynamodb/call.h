@@ -12,8 +12,6 @@
 #include "cql/types/json_tree.h"
 #include "server/execute/request.h"
 
-#define DYNAMODB_KEYSPACE "dynamodb"
-
 enum api_error {
 #define X(name, ...) API_##name,
 #include "server/dynamodb/errors.def"

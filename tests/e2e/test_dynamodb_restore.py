@@ -106,6 +106,22 @@ def test_no_restore_writes_into_a_table_with_a_ttl(site):
     site.db.update_table(TableName='timed', **STREAM)
 
 
+def test_a_copy_that_the_api_cannot_name_can_be_dropped(site):
+    create(site.db, 'guarded', TYPES, DeletionProtectionEnabled=True, **STREAM)
+    site.set_ttl('guarded', True)
+    site.db.put_item(TableName='guarded', Item=ITEM)
+    _, (command, *words) = site.save('guarded')
+    for copy in 'elsewhere.guarded', 'dynamodb.g':
+        said = nodetool(site.node, command, '--into', copy, *words)
+        assert f'Only CQL can read {copy}' in said and 'aws dynamodb' not in said
+        assert len(site.cql(f'SELECT pk FROM {copy}').rows) == 1
+        site.cql(f'DROP TABLE {copy}')
+    site.cql('CREATE TABLE elsewhere.alike LIKE dynamodb.guarded')
+    site.cql('DROP KEYSPACE elsewhere')
+    with pytest.raises(helenus.cqlwire.CqlError, match='is protected'):
+        site.cql('DROP TABLE dynamodb.guarded')
+
+
 def test_migrate_copies_no_rows_between_tables_of_different_kinds(make_cluster, tmp_path):
     items, plain = (Site(make_cluster({'dc1': 1}, *SETTINGS), tmp_path) for _ in range(2))
     items.db.put_item(TableName=create(items.db, 'things', TYPES), Item=ITEM)

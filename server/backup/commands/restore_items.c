@@ -54,6 +54,16 @@ struct restore_items_warnings restore_items_prepare_copy(const struct table *sav
         return out;
     struct bytes name = bytes_equal(saved->name, copy->name) ? was->name : copy->name;
     replace_definition(&copy->options.extensions, plain_definition(was->json, a), a);
+    if (items_have_stream(saved))
+        copy->options.changes = (struct cdc_option){0};
+    if (!items_are_served(copy)) { /* the commands below would change another table */
+        out.texts[out.count++] =
+            arena_printf(a,
+                         "Only CQL can read %.*s.%.*s: DynamoDB's API serves the tables of the "
+                         "keyspace " DYNAMODB_KEYSPACE " whose names have at least 3 characters",
+                         BYTES_FMT(copy->keyspace), BYTES_FMT(copy->name));
+        return out;
+    }
     if (was->ttl_attribute.n)
         out.texts[out.count++] =
             arena_printf(a,
@@ -63,7 +73,6 @@ struct restore_items_warnings restore_items_prepare_copy(const struct table *sav
                          BYTES_FMT(was->ttl_attribute));
     if (!items_have_stream(saved))
         return out;
-    copy->options.changes = (struct cdc_option){0};
     out.texts[out.count++] =
         arena_printf(a,
                      "%.*s.%.*s is created without its stream. To enable one: aws dynamodb "
