@@ -64,7 +64,8 @@ static bool has_lost_table(const struct request *r)
 
 enum api_error api_error_of(const struct request *r)
 {
-    if (has_lost_table(r))
+    /* Such a transaction may have changed other tables. */
+    if (has_lost_table(r) && !(r->is_batch && r->fail.err == ERR_CAS_WRITE_UNKNOWN))
         return API_NOT_FOUND;
     switch (r->fail.err) {
     case ERR_INVALID:

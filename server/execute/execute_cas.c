@@ -4,6 +4,7 @@
  * (server/paxos), which gets the checks of what is read and built with the message (checks.h). */
 #include "cql/data/consistency.h"
 #include "cql/lang/parse.h"
+#include "cql/schema/items.h"
 #include "cql/schema/rounds.h"
 #include "server/cluster/features.h"
 #include "server/coord/outcome.h"
@@ -543,6 +544,30 @@ static err_t tell_failure(struct request *r, err_t err)
                    : outcome_of_shard(&r->host->coord, r->consistency, "CAS", NULL, err, &r->fail);
 }
 
+/* Replicas that have dropped a table store no more records in its stream, and nobody finishes its
+ * decided writes. */
+static bool may_lack_record(const struct request *r)
+{
+    if (r->cas_kind != CAS_OF_ITEMS || !transaction_may_write(r->cas->run))
+        return false;
+    const struct transaction_partition *p;
+    size_t count = transaction_partitions(r->cas->run, &p);
+    for (size_t i = 0; i < count; i++)
+        if (items_have_stream(p[i].table) && !schema_table_by_id(r->host->schema, &p[i].table->id))
+            return true;
+    return false;
+}
+
+static void respond_decided(struct request *r)
+{
+    if (!may_lack_record(r))
+        respond(r);
+    else if (!r->answered)
+        request_fail(r, fail_set(&r->fail, ERR_CAS_WRITE_UNKNOWN,
+                                 "The table was deleted during the write, so its stream may or may "
+                                 "not have the record"));
+}
+
 void execute_cas_reply(struct request *r, struct message *m)
 {
     if (m->verb == VERB_CHANGE) {
@@ -575,7 +600,7 @@ void execute_cas_reply(struct request *r, struct message *m)
         return;
     }
     if (m->err == OK) {
-        respond(r);
+        respond_decided(r);
     } else if (!r->answered) {
         request_fail(r, tell_failure(r, m->err));
     }
@@ -593,7 +618,7 @@ bool execute_cas_waits(struct request *r)
 void execute_cas_timeout(struct request *r)
 {
     if (r->cas_kind == CAS_OF_ITEMS && r->refs == 0)
-        respond(r);
+        respond_decided(r);
     else
         request_fail(r, tell_late(r, CAS_UNKNOWN, 0));
 }

@@ -1,6 +1,10 @@
 """Streams stay readable for a day after they are replaced or their table is deleted."""
 
+import itertools
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
+from botocore.exceptions import ClientError
 
 import dynamo
 from clusters import eventually
@@ -116,3 +120,30 @@ def test_a_restored_table_does_not_hide_its_former_stream(site, tmp_path):
     assert site.db.scan(TableName='things')['Count'] == 1
     assert site.listed().count(former) == 1
     assert keys(Reader(site.url, arn=former).finish()) == ['a']
+
+
+@pytest.mark.slow
+def test_a_write_that_succeeds_during_a_deletion_has_its_record(make_cluster):
+    urls = [dynamo.url_of(node)
+            for node in make_cluster({'dc1': 3}, f'dynamodb_port={dynamo.PORT}').nodes]
+    db, writers = dynamo.client(urls[0]), [dynamo.client(urls[k % 2]) for k in range(8)]
+
+    def write(k, table, done):
+        for p in (f'{k}-{n}' for n in itertools.count()):
+            try:
+                writers[k].put_item(TableName=table, Item={'p': S(p)})
+            except ClientError:
+                return
+            done.append(p)
+
+    def race(table):
+        done: list[str] = []
+        arn = Reader(urls[0], table).arn
+        with ThreadPoolExecutor(len(writers)) as pool:
+            runs = [pool.submit(write, k, table, done) for k in range(len(writers))]
+            eventually(lambda: len(done) > 30)
+            db.delete_table(TableName=table)
+        assert [run.result() for run in runs] == [None] * len(runs)
+        assert not set(done) - set(keys(Reader(urls[0], arn=arn).finish()))
+    for k in range(5):
+        race(create(db, f'raced{k}', {'p': 'S'}, **STREAM))
