@@ -545,27 +545,18 @@ static err_t tell_failure(struct request *r, err_t err)
 }
 
 /* Replicas that have dropped a table store no more records in its stream, and nobody finishes its
- * decided writes. */
-static bool may_lack_record(const struct request *r)
-{
-    if (r->cas_kind != CAS_OF_ITEMS || !transaction_may_write(r->cas->run))
-        return false;
-    const struct transaction_partition *p;
-    size_t count = transaction_partitions(r->cas->run, &p);
-    for (size_t i = 0; i < count; i++)
-        if (items_have_stream(p[i].table) && !schema_table_by_id(r->host->schema, &p[i].table->id))
-            return true;
-    return false;
-}
-
+ * decided writes. A single write then counts as having come after the drop. A transaction cannot,
+ * because it takes effect in its other tables. */
 static void respond_decided(struct request *r)
 {
-    if (!may_lack_record(r))
+    const struct transaction_partition *p;
+    bool is_single = r->cas_kind == CAS_OF_ITEMS && transaction_may_write(r->cas->run) &&
+                     !r->is_batch && transaction_partitions(r->cas->run, &p) == 1;
+    if (!is_single || !items_have_stream(p->table) ||
+        schema_table_by_id(r->host->schema, &p->table->id))
         respond(r);
     else if (!r->answered)
-        request_fail(r, fail_set(&r->fail, ERR_CAS_WRITE_UNKNOWN,
-                                 "The table was deleted during the write, so its stream may or may "
-                                 "not have the record"));
+        request_fail(r, outcome_table_is_gone(true, &r->fail));
 }
 
 void execute_cas_reply(struct request *r, struct message *m)

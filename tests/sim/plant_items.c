@@ -12,9 +12,10 @@
 WRAPS(call_fail_as);
 err_t __wrap_call_fail_as(struct call *c, const struct request *r)
 {
-    /* No write that is known to be decided may be answered with an error. */
-    ensure(r->cas == NULL || r->refs || r->cas->stage != CAS_COMMIT_LATE);
     err_t err = __real_call_fail_as(c, r);
+    /* A write that is known to be decided gets no error, unless all that it wrote is deleted. */
+    ensure(r->cas == NULL || r->refs || r->cas->stage != CAS_COMMIT_LATE ||
+           (c->error == API_NOT_FOUND && !r->is_batch));
     if (plant_is(PLANT_UNKNOWN_AS_REFUSED) && c->error == API_INTERNAL)
         c->error = API_UNAVAILABLE;
     return err;
