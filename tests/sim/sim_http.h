@@ -14,6 +14,13 @@
 #define ITEMS_API(operation)   "DynamoDB_20120810." operation " "
 #define STREAMS_API(operation) "DynamoDBStreams_20120810." operation " "
 
+/* Between continents, a change of the schema times out if two others overtake it. The other
+ * workloads require theirs to succeed, so the tables of items stay as they are there. */
+static inline bool sim_may_change_often(const struct sim *s)
+{
+    return s->phase == SIM_RUN && (s->options.dcs_count == 1 || s->options.dc_latency_us < 40000);
+}
+
 bool sim_op_is_http(const struct sim_op *op);
 /* Sends the client's operation. Returns false if its node refuses the connection. */
 bool sim_http_send(struct sim_client *c);

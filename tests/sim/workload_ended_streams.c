@@ -162,7 +162,7 @@ static bool next(struct sim *s, struct sim_op *op)
     uint64_t dice = prng_below(&s->work, 100);
     bool is_due = !*m->enabled.text || m->writes_count >= m->next_change_at;
     op->level = CL_QUORUM;
-    if (dice < 25 && is_due && s->phase == SIM_RUN && m->changes_count < SWITCHES_MAX) {
+    if (dice < 25 && is_due && sim_may_change_often(s) && m->changes_count < SWITCHES_MAX) {
         ask_change(s, op);
     } else if (dice < 65 && m->exists && m->writes_count < WRITES_MAX) {
         ask_put(s, op);

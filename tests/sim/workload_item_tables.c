@@ -196,7 +196,7 @@ static void ask_change(struct sim *s, struct sim_op *op)
 static bool next(struct sim *s, struct sim_op *op)
 {
     struct model *m = model(s);
-    bool may_change = s->phase == SIM_RUN;
+    bool may_change = sim_may_change_often(s);
     /* A wrong clock can harm only the items of the current period. */
     if (m->next_toggle_us == 0)
         m->next_toggle_us = s->now_us + (sim_has(s, MIX(WRONG_CLOCK)) ? 30 : 2) * SECOND;
