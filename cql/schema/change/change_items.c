@@ -105,7 +105,6 @@ err_t items_drop_table(const struct schema *before, const struct table *t,
 {
     struct steps s = {.now = before};
     struct schema *kept;
-    TRY(change_check_unprotected(t, fail));
     TRY(schema_keep_log(before, t, env, &kept, fail));
     if (kept)
         take(&s, kept);
