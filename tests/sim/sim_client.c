@@ -41,6 +41,10 @@ void sim_workloads_draw(struct sim *s)
         /* The others of its feature have little to find without its writes. */
         if (*w == &workload_items)
             share += SHARE_MAX / 2;
+        /* These planted bugs show only in its tables. */
+        if (*w == &workload_item_tables && (plant_is_sought(PLANT_PROTECTION_UNCONFIRMED) ||
+                                            plant_is_sought(PLANT_EXPIRY_BY_WRONG_CLOCK)))
+            share = 30 * SHARE_MAX;
         s->shares[s->workloads_count] = (*w)->next ? share : 0;
         s->workloads[s->workloads_count++] = *w;
     }
