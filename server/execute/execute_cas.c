@@ -545,15 +545,26 @@ static err_t tell_failure(struct request *r, err_t err)
 }
 
 /* Replicas that have dropped a table store no more records in its stream, and nobody finishes its
- * decided writes. A single write then counts as having come after the drop. A transaction cannot,
- * because it takes effect in its other tables. */
-static void respond_decided(struct request *r)
+ * decided writes. Such a write counts as having come after the drop, unless it also takes effect
+ * in a table that stays. */
+static bool counts_as_too_late(const struct request *r)
 {
     const struct transaction_partition *p;
-    bool is_single = r->cas_kind == CAS_OF_ITEMS && transaction_may_write(r->cas->run) &&
-                     !r->is_batch && transaction_partitions(r->cas->run, &p) == 1;
-    if (!is_single || !items_have_stream(p->table) ||
-        schema_table_by_id(r->host->schema, &p->table->id))
+    bool has_stream = false;
+    if (r->cas_kind != CAS_OF_ITEMS || !transaction_may_write(r->cas->run))
+        return false;
+    for (size_t count = transaction_partitions(r->cas->run, &p); count--; p++) {
+        if (p->table->kind != TABLE_KIND_TOKENS &&
+            schema_table_by_id(r->host->schema, &p->table->id))
+            return false;
+        has_stream |= items_have_stream(p->table);
+    }
+    return has_stream;
+}
+
+static void respond_decided(struct request *r)
+{
+    if (!counts_as_too_late(r))
         respond(r);
     else if (!r->answered)
         request_fail(r, outcome_table_is_gone(true, &r->fail));

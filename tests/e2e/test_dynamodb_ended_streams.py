@@ -131,8 +131,18 @@ def test_deletion_protection_covers_the_stream(make_node, tmp_path):
         site.node.connect().query('TRUNCATE dynamodb.things_scylla_cdc_log')
 
 
-@pytest.mark.slow
-def test_a_write_that_succeeds_during_a_deletion_has_its_record(make_cluster):
+def put(db, table, p):
+    db.put_item(TableName=table, Item={'p': S(p)})
+
+
+def transact(db, table, p):
+    db.transact_write_items(TransactItems=[
+        {'Put': {'TableName': table, 'Item': {'p': S(key)}}} for key in (p, f'{p}+')])
+
+
+@pytest.mark.parametrize('send', [pytest.param(put, marks=pytest.mark.slow),
+                                  pytest.param(transact, marks=pytest.mark.long)])
+def test_a_write_that_succeeds_during_a_deletion_has_its_record(make_cluster, send):
     urls = [dynamo.url_of(node)
             for node in make_cluster({'dc1': 3}, f'dynamodb_port={dynamo.PORT}').nodes]
     db, writers = dynamo.client(urls[0]), [dynamo.client(urls[k % 2]) for k in range(8)]
@@ -140,7 +150,7 @@ def test_a_write_that_succeeds_during_a_deletion_has_its_record(make_cluster):
     def write(k, table, done):
         for p in (f'{k}-{n}' for n in itertools.count()):
             try:
-                writers[k].put_item(TableName=table, Item={'p': S(p)})
+                send(writers[k], table, p)
             except ClientError:
                 return
             done.append(p)
