@@ -87,3 +87,8 @@ bool view_computed_key(const struct index *view, uint32_t id, struct computed_ke
     }
     return false;
 }
+
+struct bytes items_deleting_mark(const struct table *t)
+{
+    return option_map_get_str(&t->options.extensions, ITEMS_DELETING);
+}

@@ -93,7 +93,15 @@ const struct items_basis *items_basis_of(const struct table *t, struct arena *a)
 /* Returns ERR_ALREADY_EXISTS unless s has that table with that definition. basis may be NULL. */
 err_t items_check_basis(const struct schema *s, const struct items_basis *basis,
                         struct fail *fail) MUST_USE;
-/* Drops a table of items with its views. Its streams stay (kept_logs.h). */
+
+/* The extension of a table that is deleting. Each DROP TABLE gives it another value. DESCRIBE omits
+ * it, so that a restored table is not dropped again. */
+#define ITEMS_DELETING "dynamodb_deleting"
+struct bytes items_deleting_mark(const struct table *t);
+/* Returns err, with a message that says that t is deleting. */
+err_t items_refuse_deleting(const struct table *t, err_t err, struct fail *fail);
+/* Drops a table of items with its views. Its streams stay (kept_logs.h). If it has any, and
+ * env->defers_drops is set, it is only marked as deleting: see server/parts/item_drops.h. */
 err_t items_drop_table(const struct schema *s, const struct table *t, const struct schema_env *env,
                        struct schema_change *change, struct fail *fail) MUST_USE;
 

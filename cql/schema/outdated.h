@@ -24,7 +24,8 @@ bool table_replaces_stream(const struct table *was, const struct table *is);
 static inline bool table_is_outdated(const struct table *was, const struct table *is)
 {
     return is->options.transactional_mode > was->options.transactional_mode ||
-           table_logs_more(was, is) || (is->items && table_replaces_stream(was, is));
+           is->is_deleting > was->is_deleting || table_logs_more(was, is) ||
+           (is->items && table_replaces_stream(was, is));
 }
 
 /* True if items that have expired by the TTL of `was` may no longer be deleted in `is`. Replicas

@@ -649,6 +649,7 @@ void schema_derive_table(struct table *t, struct arena *a)
         t->items = NULL;
     t->kind = table_find_kind(t);
     t->dropped_items = kept_log_read(t, a);
+    t->is_deleting = t->items && items_deleting_mark(t).n;
     t->is_hidden |= !table_traits(t)->is_visible;
     own_options_decode(&t->options);
     siblings_read(t);
@@ -736,28 +737,28 @@ void schema_seal_table(struct schema *s, const struct table *from)
         t->indexes[i].entries = make_entries(t, &t->indexes[i], &r->arena);
     r->key = (struct record_key){t->keyspace, RECORD_TABLE, t->name};
     r->item = t;
-    r->marks = (t->statics_in_rows ? SCHEMA_HAS_STATICS_IN_ROWS : 0) |
-               (table_is_rounds(t) ? SCHEMA_HAS_ROUNDS : 0) |
-               (t->is_counter ? SCHEMA_HAS_COUNTERS : 0) |
-               (t->lists_count ? SCHEMA_HAS_INDEXES : 0) |
-               (t->lists_count > t->indexes_count ? SCHEMA_HAS_VIEW_ENTRIES : 0) |
-               own_options_marks(&t->options) | (t->has_masks ? SCHEMA_HAS_MASKS : 0) |
-               (!t->is_system && (t->has_forms || has_element_forms(t)) ? SCHEMA_HAS_FORMS : 0) |
-               (t->kind == TABLE_KIND_CHANGE_LOG ? SCHEMA_HAS_CHANGES : 0) |
-               (t->dropped_items ? SCHEMA_HAS_KEPT_LOGS : 0) |
-               (t->items && (t->items->streams.count > 1 || t->items->stream_tag)
-                    ? SCHEMA_HAS_TAGGED_STREAMS
-                    : 0) |
-               (t->is_system && t->incarnation ? SCHEMA_HAS_TRUNCATED : 0) |
-               (needs_directories(t) ? SCHEMA_HAS_DIRECTORIES : 0) |
-               (table_is_rounds(t) && !t->purged.floored_s ? SCHEMA_HAS_UNFLOORED : 0) |
-               (table_lacks_credit(t) ? SCHEMA_LACKS_CREDIT : 0) |
-               (t->purged.ttl.accepted_s ? SCHEMA_HAS_TTL_LIMITS : 0) |
-               (table_ttl_stage(t) != TTL_SETTLED ? SCHEMA_HAS_TTL_STEPS : 0) |
-               (table_forced_count(t) ? SCHEMA_HAS_FORCED_PURGES : 0) |
-               (t->has_user_masks ? SCHEMA_HAS_USER_MASKS : 0) |
-               (t->notes.count ? SCHEMA_HAS_NOTES : 0) | (has_classes(t) ? SCHEMA_HAS_CLASSES : 0) |
-               (has_class_order(t) ? SCHEMA_HAS_CLASS_ORDER : 0);
+    r->marks =
+        (t->statics_in_rows ? SCHEMA_HAS_STATICS_IN_ROWS : 0) |
+        (table_is_rounds(t) ? SCHEMA_HAS_ROUNDS : 0) | (t->is_counter ? SCHEMA_HAS_COUNTERS : 0) |
+        (t->lists_count ? SCHEMA_HAS_INDEXES : 0) |
+        (t->lists_count > t->indexes_count ? SCHEMA_HAS_VIEW_ENTRIES : 0) |
+        own_options_marks(&t->options) | (t->has_masks ? SCHEMA_HAS_MASKS : 0) |
+        (!t->is_system && (t->has_forms || has_element_forms(t)) ? SCHEMA_HAS_FORMS : 0) |
+        (t->kind == TABLE_KIND_CHANGE_LOG ? SCHEMA_HAS_CHANGES : 0) |
+        (t->is_deleting ? SCHEMA_HAS_DELETING : 0) | (t->dropped_items ? SCHEMA_HAS_KEPT_LOGS : 0) |
+        (t->items && (t->items->streams.count > 1 || t->items->stream_tag)
+             ? SCHEMA_HAS_TAGGED_STREAMS
+             : 0) |
+        (t->is_system && t->incarnation ? SCHEMA_HAS_TRUNCATED : 0) |
+        (needs_directories(t) ? SCHEMA_HAS_DIRECTORIES : 0) |
+        (table_is_rounds(t) && !t->purged.floored_s ? SCHEMA_HAS_UNFLOORED : 0) |
+        (table_lacks_credit(t) ? SCHEMA_LACKS_CREDIT : 0) |
+        (t->purged.ttl.accepted_s ? SCHEMA_HAS_TTL_LIMITS : 0) |
+        (table_ttl_stage(t) != TTL_SETTLED ? SCHEMA_HAS_TTL_STEPS : 0) |
+        (table_forced_count(t) ? SCHEMA_HAS_FORCED_PURGES : 0) |
+        (t->has_user_masks ? SCHEMA_HAS_USER_MASKS : 0) | (t->notes.count ? SCHEMA_HAS_NOTES : 0) |
+        (has_classes(t) ? SCHEMA_HAS_CLASSES : 0) |
+        (has_class_order(t) ? SCHEMA_HAS_CLASS_ORDER : 0);
     if (!t->is_system) {
         struct buf field = {0}, text = {0};
         schema_encode_table(t, &field);

@@ -272,6 +272,8 @@ struct table {
     const struct item_table *items;
     /* Of a kept log (kept_logs.h): the key and the streams of its dropped table. Else NULL. */
     const struct item_table *dropped_items;
+    /* A table of items that takes no more writes, and is about to be dropped (items.h). */
+    bool is_deleting;
     /* Encoded optional fields of a newer version, which are kept as they are. */
     struct bytes extra;
 };
@@ -394,6 +396,7 @@ struct keyspace {
 #define SCHEMA_HAS_KEPT_LOGS       1024u      /* the log of a dropped table of items */
 #define SCHEMA_HAS_TAGGED_STREAMS  2048u      /* a table of items whose stream was replaced */
 #define SCHEMA_HAS_VIEW_ENTRIES    4096u      /* a table with entries of views */
+#define SCHEMA_HAS_DELETING        8192u      /* a table of items that is being dropped */
 #define SCHEMA_HAS_ITEMS           (1u << 14) /* a table of items: items.h */
 #define SCHEMA_LACKS_CREDIT        (1u << 15) /* see table_lacks_credit() */
 #define SCHEMA_HAS_TTL_LIMITS      (1u << 16) /* a table with a ttl_record */

@@ -42,6 +42,8 @@ struct control_change {
     uint32_t stale_quorum;
     /* It raises the TTL limit of this table, and is answered when writes may use the new one. */
     bool raises_limit;
+    /* It marks this table as deleting, and is answered when that is gone. */
+    bool begins_drop;
     struct uuid table_id;
 };
 
@@ -159,6 +161,8 @@ static err_t change_schema(struct control *c, struct message_change *m, const st
         .views_have_entries = metadata_can_use(c->metadata, FEATURE_SEARCHES),
         .gives_credit = metadata_current(c->metadata)->features >= FEATURE_EXPIRY,
         .approximates_vectors = metadata_current(c->metadata)->features >= FEATURE_VECTOR_LISTS,
+        .defers_drops =
+            metadata_current(c->metadata)->features >= FEATURE_CONFIRMED && !m->finishes_drop,
         .masks_enabled = c->options.masks_enabled};
     schema_env_from_view(c->view, m->arena, &env);
     uint8_t secret[SHA256_BYTES];
@@ -236,7 +240,7 @@ static err_t note_effects(struct control_change *x, const struct schema *before,
 {
     const struct table *was, *is;
     x->stale_quorum = 0;
-    x->raises_limit = false;
+    x->raises_limit = x->begins_drop = false;
     if (*after == NULL)
         return OK;
     for (struct schema_changes c = schema_changes(before, *after);
@@ -245,6 +249,10 @@ static err_t note_effects(struct control_change *x, const struct schema *before,
             continue;
         if (is == NULL || table_is_outdated(was, is))
             x->stale_quorum = least_quorum(&was->ks->replication);
+        if (is && !bytes_equal(items_deleting_mark(was), items_deleting_mark(is))) {
+            x->begins_drop = true;
+            x->table_id = is->id;
+        }
         if (is && ttl_is_longer(ttl_limit_of(&is->options), ttl_limit_of(&was->options))) {
             x->raises_limit = true;
             x->table_id = is->id;
@@ -466,8 +474,28 @@ static bool awaits_limit(struct control *c, struct control_change *x)
     return false;
 }
 
+/* Returns true while a table that is deleting still exists. */
+static bool awaits_drop(struct control *c, struct control_change *x)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    const struct table *t = schema_table_by_id(s->schema, &x->table_id);
+    if (t == NULL) {
+        x->epoch = s->epoch;
+        x->begins_drop = false;
+    } else if (c->now.mono.us >= x->until.us && c->served_epoch >= x->epoch) {
+        answer(c, x,
+               fail_set(&x->m->fail, ERR_OVERLOADED,
+                        "%.*s.%.*s takes no more writes, but is not dropped yet. That happens as "
+                        "soon as a majority of its replicas confirms that its stream is complete",
+                        BYTES_FMT(t->keyspace), BYTES_FMT(t->name)));
+    }
+    return t != NULL;
+}
+
 static bool settle(struct control *c, struct control_change *x)
 {
+    if (x->decided && x->begins_drop && awaits_drop(c, x))
+        return false;
     if (!x->decided || (x->raises_limit && awaits_limit(c, x)) || c->served_epoch < x->epoch)
         return false;
     struct message_change *m = x->m;
@@ -679,7 +707,7 @@ void change_outcome(struct control *c, const struct metadata_event *e)
     x->epoch = metadata_current(c->metadata)->epoch;
     x->until.us = c->now.mono.us + (m->truncate ? c->truncate_timeout_us : AGREEMENT_US);
     /* The next step waits for the others. */
-    if (m->advances_ttl_limits || replicas_is_proposal(c, m) ||
+    if (m->advances_ttl_limits || m->finishes_drop || replicas_is_proposal(c, m) ||
         (m->step && m->step->action != DIRECTORY_HOLD))
         x->until = c->now.mono;
 }

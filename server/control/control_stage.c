@@ -61,8 +61,7 @@ bool control_is_serving(const struct control *c)
 {
     if (!control_takes_clients(c))
         return false;
-    struct control_peers_count peers = control_count_peers(c);
-    return peers.up > 0 || peers.down == 0;
+    return !c->view->has_down || control_count_peers(c).up > 0;
 }
 
 void control_check_invariants(const struct control *c)

@@ -55,17 +55,22 @@ err_t call_count_error(struct call *c, err_t err)
                : call_invalid(c, "%.*s: %.*s", BYTES_FMT(prefix), BYTES_FMT(text));
 }
 
-static bool has_lost_table(const struct request *r)
+static bool has_lost_table(const struct request *r, const struct statement *s)
 {
-    const struct statement *s = r->statement;
-    const struct table *t = s == NULL ? NULL : s->base ? s->base->table : s->table;
-    return t && schema_table_by_id(r->host->schema, &t->id) == NULL;
+    const struct table *t = s == NULL ? NULL
+                            : s->base ? s->base->table
+                                      : s->table,
+                       *is = t ? schema_table_by_id(r->host->schema, &t->id) : NULL;
+    return t && (is == NULL || is->is_deleting);
 }
 
 enum api_error api_error_of(const struct request *r)
 {
-    /* Such a transaction may have changed other tables. */
-    if (has_lost_table(r) && !(r->is_batch && r->fail.err == ERR_CAS_WRITE_UNKNOWN))
+    bool is_lost = has_lost_table(r, r->statement);
+    for (const struct kept_statement *k = r->kept; k; k = k->next)
+        is_lost |= has_lost_table(r, k->statement);
+    /* Such a write may have a stream record, and have changed other tables. */
+    if (is_lost && r->fail.err != ERR_CAS_WRITE_UNKNOWN)
         return API_NOT_FOUND;
     switch (r->fail.err) {
     case ERR_INVALID:

@@ -34,7 +34,15 @@ static err_t take_outcome(struct call *c, const struct request *r,
     const struct table_change *x = c->state;
     if (answer->kind != ANSWER_ERROR)
         return OK;
-    if (x->table && schema_table_by_id(c->host->schema, &x->table->id) == NULL)
+    const struct table *t = x->table ? schema_table_by_id(c->host->schema, &x->table->id) : NULL;
+    if (t && t->is_deleting && x->drops && r->fail.err == ERR_OVERLOADED)
+        return OK; /* the response says DELETING */
+    if (t && t->is_deleting && !x->drops)
+        return call_fail(c, API_IN_USE,
+                         "Attempt to change a resource which is still in use: Table is being "
+                         "deleted: %.*s",
+                         BYTES_FMT(t->items->name));
+    if (x->table && t == NULL)
         return call_fail(c, API_NOT_FOUND, "Requested resource not found: Table: %.*s not found",
                          BYTES_FMT(x->table->items->name));
     if (r->fail.err != ERR_ALREADY_EXISTS)

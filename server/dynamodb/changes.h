@@ -12,9 +12,6 @@ struct table_change {
     struct json *definition;   /* the new one (cql/item/table.h) */
     struct item_table read;    /* by table_change_read() */
     bool drops;
-    /* Of DeleteTable: the records of all earlier writes are in the log. */
-    bool is_settled;
-    uint32_t seals_count;
     /* For the response: the arguments of table_description(). */
     const char *status, *index_status;
     struct bytes index;

@@ -134,7 +134,8 @@ err_t serve_describe_table(struct call *c)
 {
     const struct table *t;
     TRY(call_find_named_table(c, &t));
-    return call_respond_with(c, "Table", table_description(c, t, "ACTIVE", BYTES_NULL, "ACTIVE"));
+    const char *status = t->is_deleting ? "DELETING" : "ACTIVE";
+    return call_respond_with(c, "Table", table_description(c, t, status, BYTES_NULL, status));
 }
 
 err_t serve_list_tables(struct call *c)

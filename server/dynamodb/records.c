@@ -444,8 +444,7 @@ static err_t peek(struct call *c)
     }
     /* The last writes of a stream may have times after its end, even in the next generation. The
      * peek must follow a seal that has met no write under way. */
-    bool is_settled = x->seal.sealed_us && x->seal.complete_us == x->seal.sealed_us;
-    x->is_closed = x->peeked_us == 0 && is_settled && next_us >= ends_us &&
+    x->is_closed = x->peeked_us == 0 && seal_is_settled(x->seal) && next_us >= ends_us &&
                    x->end.us - ends_us >= NODES_APART_S * 1000000;
     bool is_idle = x->peeked_us == 0 && x->end.us > now_us && ends_us == INT64_MAX &&
                    next_us > now_us - IDLE_US;

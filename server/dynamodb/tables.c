@@ -5,9 +5,6 @@
 #include "server/dynamodb/describe.h"
 #include "server/dynamodb/streams.h"
 
-/* DeleteTable waits within these limits for earlier writes. A voter closes a pin after 2 s. */
-enum { SEALS_MAX = 10000, SETTLE_US_MAX = 4 * 1000 * 1000 };
-
 static const int64_t capacity_units_max = 1000000000000;
 static const char *const units_names[] = {"ReadCapacityUnits", "WriteCapacityUnits", NULL};
 
@@ -301,40 +298,12 @@ static err_t respond_with_deleted(struct call *c)
                              table_description(c, x->table, "DELETING", BYTES_NULL, "DELETING"));
 }
 
-static err_t take_seal(struct call *c, const struct request *r, const struct request_result *answer)
-{
-    struct table_change *x = c->state;
-    struct seal seal;
-    TRY(stream_seal_take(c, r, answer, &seal));
-    x->is_settled = seal.sealed_us && seal.complete_us == seal.sealed_us;
-    return OK;
-}
-
-/* A write can be answered before a quorum has its record. Only its pin makes up for that, and pins
- * go with their table. */
-static err_t settle_and_drop(struct call *c)
-{
-    struct table_change *x = c->state;
-    struct table_stream s = {.table = x->table, .items = x->table->items};
-    if (x->is_settled || s.items->streams.count == 0 || !stream_can_seal(c, &s))
-        return table_change_drop(c);
-    if (x->seals_count++ == SEALS_MAX || c->host->now.wall.us - c->began.us > SETTLE_US_MAX)
-        return call_fail(c, API_UNAVAILABLE, "The last writes have not reached the stream yet");
-    TRY(stream_check_clock(c));
-    c->take = take_seal;
-    c->then = settle_and_drop;
-    execute_seal(call_request(c, 0),
-                 &(struct seal_request){stream_shard_first(0), stream_shard_last(STREAM_SHARDS - 1),
-                                        x->table->id, c->began.us});
-    return OK;
-}
-
 err_t serve_delete_table(struct call *c)
 {
     const struct table *t;
     TRY(call_find_named_table(c, &t));
     table_change_begin(c, t, respond_with_deleted);
-    return settle_and_drop(c);
+    return table_change_drop(c);
 }
 
 /* --- UpdateTable ------------------------------------------------------------------------------ */

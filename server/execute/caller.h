@@ -26,6 +26,12 @@ struct caller_calls {
     size_t (*transfer_bytes)(const struct caller *c);
 };
 
+/* A call that does nothing, for a caller without a connection. */
+static inline void caller_ignore(struct caller *c)
+{
+    (void)c;
+}
+
 /* So many statements that a caller is permitted are remembered. */
 enum { CALLER_ALLOWED = 16 };
 

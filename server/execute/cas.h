@@ -121,8 +121,8 @@ static inline bool cas_only_reads(const struct message_cas *c)
     return c->run == NULL || !transaction_may_write(c->run);
 }
 
-/* True if the operation was planned with a table that the schema has outdated since. A read needs
- * only the right voters. */
+/* True if the operation was planned with a table that the schema has outdated since, or for a
+ * forwarded write to one that is deleting. A read needs only the right voters. */
 static inline bool cas_is_outdated(const struct message_cas *c, const struct schema *s)
 {
     const struct transaction_partition *all;
@@ -131,7 +131,8 @@ static inline bool cas_is_outdated(const struct message_cas *c, const struct sch
         return t && table_is_transactional(t);
     }
     for (size_t i = transaction_partitions(c->run, &all); i--;)
-        if (schema_outdating(s, all[i].table))
+        if (schema_outdating(s, all[i].table) ||
+            (all[i].table->is_deleting && transaction_may_write(c->run)))
             return true;
     return transaction_outlives_ttl(c->run, s);
 }

@@ -270,6 +270,8 @@ struct message_change {
     bool may_be_unconfirmed;
     /* NULL, or the table for which the statement was written. It is refused for any other. */
     const struct items_basis *basis;
+    /* The statement drops that table, which is deleting and has no write under way. */
+    bool finishes_drop;
     /* NULL, or what to do instead of a statement. head.epoch is that of the view in which it was
      * chosen. The answer is ERR_BUSY if it is too early for the step. */
     const struct directory_step *step;

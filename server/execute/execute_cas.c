@@ -82,6 +82,8 @@ static err_t check_partition(struct request *r, const struct transaction_partiti
     struct replicas all;
     if (table_is_local(t))
         return checks_refuse_table(r, t);
+    if (t->is_deleting && transaction_may_write(r->cas->run))
+        return items_refuse_deleting(t, ERR_INVALID, &r->fail);
     TRY(check_kinds(r->cas, t->ks, &r->fail));
     replicas_of(&r->host->coord, t->ks, p->token, &all);
     err_t err = check_replicas(r->cas, &all, &r->fail);
@@ -544,32 +546,6 @@ static err_t tell_failure(struct request *r, err_t err)
                    : outcome_of_shard(&r->host->coord, r->consistency, "CAS", NULL, err, &r->fail);
 }
 
-/* Replicas that have dropped a table store no more records in its stream, and nobody finishes its
- * decided writes. Such a write counts as having come after the drop, unless it also takes effect
- * in a table that stays. */
-static bool counts_as_too_late(const struct request *r)
-{
-    const struct transaction_partition *p;
-    bool has_stream = false;
-    if (r->cas_kind != CAS_OF_ITEMS || !transaction_may_write(r->cas->run))
-        return false;
-    for (size_t count = transaction_partitions(r->cas->run, &p); count--; p++) {
-        if (p->table->kind != TABLE_KIND_TOKENS &&
-            schema_table_by_id(r->host->schema, &p->table->id))
-            return false;
-        has_stream |= items_have_stream(p->table);
-    }
-    return has_stream;
-}
-
-static void respond_decided(struct request *r)
-{
-    if (!counts_as_too_late(r))
-        respond(r);
-    else if (!r->answered)
-        request_fail(r, outcome_table_is_gone(true, &r->fail));
-}
-
 void execute_cas_reply(struct request *r, struct message *m)
 {
     if (m->verb == VERB_CHANGE) {
@@ -602,7 +578,7 @@ void execute_cas_reply(struct request *r, struct message *m)
         return;
     }
     if (m->err == OK) {
-        respond_decided(r);
+        respond(r);
     } else if (!r->answered) {
         request_fail(r, tell_failure(r, m->err));
     }
@@ -620,7 +596,7 @@ bool execute_cas_waits(struct request *r)
 void execute_cas_timeout(struct request *r)
 {
     if (r->cas_kind == CAS_OF_ITEMS && r->refs == 0)
-        respond_decided(r);
+        respond(r);
     else
         request_fail(r, tell_late(r, CAS_UNKNOWN, 0));
 }

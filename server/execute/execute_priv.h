@@ -29,12 +29,6 @@ struct preparation {
     struct gather shared;  /* the statement, with the other shards */
 };
 
-/* A statement of a batch. */
-struct kept_statement {
-    struct kept_statement *next;
-    struct statement *statement;
-};
-
 /* caller.c */
 void caller_set_keyspace(struct caller *c, struct bytes keyspace);
 void caller_set_role(struct caller *c, uint32_t role, struct bytes name);

@@ -36,6 +36,12 @@ static inline void request_loan_release(struct request_loan *loan)
         loan->free(loan);
 }
 
+/* A statement of a batch. */
+struct kept_statement {
+    struct kept_statement *next;
+    struct statement *statement;
+};
+
 /* One request in flight. Requests are pooled, and their arenas keep a chunk, so that the next one
  * allocates nothing. */
 struct request {

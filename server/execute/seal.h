@@ -28,6 +28,12 @@ struct seal {
 /* The answer of nobody, with which seal_merge() begins. */
 #define SEAL_NONE ((struct seal){INT64_MAX, INT64_MAX, 0})
 
+/* True if the seal has met no write that is under way. */
+static inline bool seal_is_settled(struct seal s)
+{
+    return s.sealed_us && s.complete_us == s.sealed_us;
+}
+
 /* Leaves in `into` what both answers confirm. */
 void seal_merge(struct seal *into, struct seal other);
 

@@ -11,6 +11,7 @@
 #include "server/parts/guards.h"
 #include "server/parts/handover.h"
 #include "server/parts/hinter.h"
+#include "server/parts/item_drops.h"
 #include "server/parts/item_expiry.h"
 #include "server/parts/partition_denylist.h"
 #include "server/parts/ranges_given_up.h"
@@ -185,6 +186,7 @@ void boot_add_parts(struct shard *s)
         directory_build_new(s);
         directory_steps_new(s);
         view_teller_new(s);
+        item_drops_new(s);
         item_expiry_new(s);
     }
     if (s->id == 0 && s->node->vector_upkeep)

@@ -77,15 +77,10 @@ static void ignore_answer(struct caller *c, struct request *r, const struct requ
     (void)c, (void)r, (void)result;
 }
 
-static void ignore_caller(struct caller *c)
-{
-    (void)c;
-}
-
 static void begin_deletion(struct expiry *x, const struct table *t, const struct json *parameters)
 {
     static const struct caller_calls calls = {
-        .answer = ignore_answer, .released = ignore_caller, .end = ignore_caller};
+        .answer = ignore_answer, .released = caller_ignore, .end = caller_ignore};
     struct arena *a = &x->request.arena;
     struct item_step *step = arena_new(a, struct item_step);
     struct fail fail = {.arena = a};

@@ -78,6 +78,16 @@ static bool is_outdated(const struct seals *s, const struct message_seal *m)
            view_refuses_outdated(v, m->head.epoch, &m->request.table_id);
 }
 
+/* A table is dropped after a settled seal. So a pin at any time unsettles it, and so does a shard
+ * that may not know yet that the table is deleting, and would still give pins. */
+static bool may_have_later_write(const struct seals *s, const struct message_seal *m,
+                                 int64_t pinned_us)
+{
+    const struct view *v = s->shard->host.coord.view;
+    const struct table *t = schema_table_by_id(v->schema, &m->request.table_id);
+    return t && t->is_deleting ? pinned_us != INT64_MAX : m->head.epoch > v->epoch;
+}
+
 static err_t seal_shard(struct seals *s, struct message_seal *m, uint64_t *seq)
 {
     const struct execute_host *h = &s->shard->host;
@@ -90,6 +100,8 @@ static err_t seal_shard(struct seals *s, struct message_seal *m, uint64_t *seq)
     if (is_outdated(s, m))
         return ERR_STALE_EPOCH;
     TRY(leftovers_earliest(s->leftovers, &m->request, &pinned_us));
+    if (pinned_us >= until_us && until_us > 0 && may_have_later_write(s, m, pinned_us))
+        pinned_us = until_us - 1;
     TRY(ceiling_raise(s->ceiling, (struct ballot){until_us, 0}, seq));
     s->sealed_us = later(s->sealed_us, until_us);
     m->reply =

@@ -830,9 +830,6 @@ static err_t find_tables(struct vote *x, const struct message *m)
     if (x->ask.what == ROUND_COMMIT &&
         view_refuses_without_pointers(h->coord.view, m->epoch, &x->ask.table_id))
         return ERR_STALE_EPOCH;
-    /* It is not written, so its leader must learn of the drop before it answers its client. */
-    if (x->ask.what == ROUND_COMMIT && x->table == NULL && m->epoch < h->coord.view->epoch)
-        return ERR_STALE_EPOCH;
     bool is_decided = x->ask.what == ROUND_COMMIT || x->ask.what == ROUND_FORGET || is_release;
     return !is_decided && view_refuses_outdated(h->coord.view, m->epoch, &x->rounds->id)
                ? ERR_STALE_EPOCH

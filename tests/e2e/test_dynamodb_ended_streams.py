@@ -140,12 +140,19 @@ def transact(db, table, p):
         {'Put': {'TableName': table, 'Item': {'p': S(key)}}} for key in (p, f'{p}+')])
 
 
-@pytest.mark.parametrize('send', [pytest.param(put, marks=pytest.mark.slow),
-                                  pytest.param(transact, marks=pytest.mark.long)])
+def transact_with_survivor(db, table, p):
+    db.transact_write_items(TransactItems=[
+        {'Put': {'TableName': name, 'Item': {'p': S(p)}}} for name in ('survivor', table)])
+
+
+@pytest.mark.parametrize('send', [pytest.param(put, marks=pytest.mark.long),
+                                  pytest.param(transact, marks=pytest.mark.long),
+                                  pytest.param(transact_with_survivor, marks=pytest.mark.slow)])
 def test_a_write_that_succeeds_during_a_deletion_has_its_record(make_cluster, send):
-    urls = [dynamo.url_of(node)
-            for node in make_cluster({'dc1': 3}, f'dynamodb_port={dynamo.PORT}').nodes]
+    cluster = make_cluster({'dc1': 3}, f'dynamodb_port={dynamo.PORT}')
+    urls = [dynamo.url_of(node) for node in cluster.nodes]
     db, writers = dynamo.client(urls[0]), [dynamo.client(urls[k % 2]) for k in range(8)]
+    create(db, 'survivor', {'p': 'S'})
 
     def write(k, table, done):
         for p in (f'{k}-{n}' for n in itertools.count()):
@@ -155,14 +162,44 @@ def test_a_write_that_succeeds_during_a_deletion_has_its_record(make_cluster, se
                 return
             done.append(p)
 
-    def race(table):
+    def race(table, uses_cql):
         done: list[str] = []
         arn = Reader(urls[0], table).arn
         with ThreadPoolExecutor(len(writers)) as pool:
             runs = [pool.submit(write, k, table, done) for k in range(len(writers))]
             eventually(lambda: len(done) > 30)
-            db.delete_table(TableName=table)
+            if uses_cql:
+                cluster.wire(cluster.nodes[2]).query(f'DROP TABLE dynamodb.{table}')
+            else:
+                db.delete_table(TableName=table)
         assert [run.result() for run in runs] == [None] * len(runs)
+        assert table not in db.list_tables()['TableNames']
         assert not set(done) - set(keys(Reader(urls[0], arn=arn).finish()))
     for k in range(5):
-        race(create(db, f'raced{k}', {'p': 'S'}, **STREAM))
+        race(create(db, f'raced{k}', {'p': 'S'}, **STREAM), k % 2)
+
+
+@pytest.mark.long
+def test_a_deletion_without_a_majority_ends_when_that_is_back(make_cluster):
+    cluster = make_cluster({'dc1': 3}, f'dynamodb_port={dynamo.PORT}')
+    nodes = cluster.nodes
+    url, cql = dynamo.url_of(nodes[1]), cluster.wire(nodes[1])
+    cql.query("CREATE KEYSPACE dynamodb WITH replication = "
+              "{'class': 'NetworkTopologyStrategy', 'dc1': 2}")
+    db = dynamo.client(url)
+    create(db, 'things', {'p': 'S'}, **STREAM)
+    put(db, 'things', 'a')
+    arn = Reader(url, 'things').arn
+    cluster.kill(nodes[0])
+    with pytest.raises(helenus.cqlwire.CqlError, match='takes no more writes, but is not dropped'):
+        cql.query('DROP TABLE dynamodb.things')
+    assert db.delete_table(TableName='things')['TableDescription']['TableStatus'] == 'DELETING'
+    assert db.describe_table(TableName='things')['Table']['TableStatus'] == 'DELETING'
+    refused(NOT_FOUND, put, db, 'things', 'b')
+    refused('ResourceInUseException', db.update_table, TableName='things',
+            DeletionProtectionEnabled=True)
+    assert 'dynamodb_deleting' not in str(cql.query('DESCRIBE TABLE dynamodb.things').rows)
+    cluster.kill(*nodes[1:])
+    cluster.start(*nodes)
+    eventually(lambda: db.list_tables()['TableNames'] == [])
+    assert keys(Reader(url, arn=arn).finish()) == ['a']

@@ -34,7 +34,7 @@ set(wraps store_tree_stream coord_write_reply commitlog_sync store_synced_seq co
     store_resume_vectors store_vector_sets candidate_put nearest_consume rank_take token_of_key
     search_effort control_time_is_unsure items_check_basis change_check_unprotected
     shard_own_change timestamps_next restore_items_prepare_copy restore_items_check_target
-    item_stream_begin
+    item_stream_begin items_drop_table
     call_fail_as call_select item_action_read item_load_scalar execute_items
     shard_iterator_read streams_at leftovers_expect leftovers_pin receipt_recall seals_earliest)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
@@ -116,7 +116,7 @@ if(NOT HELENUS_SANITIZE)
         unavailable-unreported unavailable-kept behind-unreported
         candidates-asked-once ranked-twice
         unknown-as-refused item-read-at-one item-condition-ignored token-ignored seal-ignored
-        streams-share-tag
+        streams-share-tag drop-unsettled
         record-skipped generation-kept item-not-indexed expiry-unconditional expiry-unmarked
         expiry-overlooks tokens-bar-start)
     set_tests_properties(sim_plants PROPERTIES TIMEOUT 900)

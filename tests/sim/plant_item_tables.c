@@ -66,6 +66,17 @@ err_t __wrap_change_check_unprotected(const struct table *t, struct fail *fail)
                : __real_change_check_unprotected(t, fail);
 }
 
+/* A table is dropped in one step, while its writes are under way. */
+WRAPS(items_drop_table);
+err_t __wrap_items_drop_table(const struct schema *s, const struct table *t,
+                              const struct schema_env *env, struct schema_change *change,
+                              struct fail *fail)
+{
+    struct schema_env changed = *env;
+    changed.defers_drops &= !plant_is(PLANT_DROP_UNSETTLED);
+    return __real_items_drop_table(s, t, &changed, change, fail);
+}
+
 /* Successive streams are told apart only by their times, with an allowance for slow clocks. */
 WRAPS(item_stream_begin);
 bool __wrap_item_stream_begin(struct json *definition, struct item_streams earlier,

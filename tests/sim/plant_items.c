@@ -13,9 +13,9 @@ WRAPS(call_fail_as);
 err_t __wrap_call_fail_as(struct call *c, const struct request *r)
 {
     err_t err = __real_call_fail_as(c, r);
-    /* A write that is known to be decided gets no error, unless all that it wrote is deleted. */
+    /* A write that is known to be decided gets no error, unless its table is gone. */
     ensure(r->cas == NULL || r->refs || r->cas->stage != CAS_COMMIT_LATE ||
-           c->error == API_NOT_FOUND);
+           (c->error == API_NOT_FOUND && !r->is_batch));
     if (plant_is(PLANT_UNKNOWN_AS_REFUSED) && c->error == API_INTERNAL)
         c->error = API_UNAVAILABLE;
     return err;

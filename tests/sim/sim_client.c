@@ -45,6 +45,8 @@ void sim_workloads_draw(struct sim *s)
         if (*w == &workload_item_tables && (plant_is_sought(PLANT_PROTECTION_UNCONFIRMED) ||
                                             plant_is_sought(PLANT_EXPIRY_BY_WRONG_CLOCK)))
             share = 30 * SHARE_MAX;
+        if (*w == &workload_ended_streams && plant_is_sought(PLANT_DROP_UNSETTLED))
+            share = 30 * SHARE_MAX;
         s->shares[s->workloads_count] = (*w)->next ? share : 0;
         s->workloads[s->workloads_count++] = *w;
     }

@@ -1,8 +1,10 @@
 /* The stream of `passing` is disabled and replaced, and that table is deleted and created again,
  * while items are written and all its streams are read. Each item is written once. It must be in
- * no two streams, and in the one that was enabled from before its write until after the answer. */
+ * no two streams, and in the one that was enabled from before its write until after the answer,
+ * or until the table was deleted. */
 #include "cql/data/token.h"
 #include "cql/schema/items.h"
+#include "server/cluster/features.h"
 #include "tests/sim/sim_http.h"
 
 #include <stdio.h>
@@ -30,8 +32,9 @@ struct model {
     int partitions[PARTITIONS]; /* all are in the first shard */
     /* The newest state that any node has had. */
     uint64_t epoch;
-    bool exists;
+    bool exists, is_deleting;
     struct label latest, enabled;
+    struct label deleted;   /* the stream that was enabled when the table's deletion began */
     struct label announced; /* the stream that the last successful change has answered with */
 };
 
@@ -78,7 +81,12 @@ void see_ended_streams(struct sim *s, const struct view *v)
     m->epoch = v->epoch;
     m->exists = t != NULL;
     m->latest = label_of(t ? item_streams_latest(t->items->streams)->label : BYTES_NULL);
-    m->enabled = t && items_have_stream(t) ? m->latest : label_of(BYTES_NULL);
+    m->is_deleting = t && t->is_deleting;
+    if (t && !(t->is_deleting && items_have_stream(t)))
+        m->deleted = label_of(BYTES_NULL);
+    else if (*m->enabled.text && v->features >= FEATURE_CONFIRMED)
+        m->deleted = m->enabled;
+    m->enabled = t && items_have_stream(t) && !t->is_deleting ? m->latest : label_of(BYTES_NULL);
 }
 
 bool ended_streams_in_doubt(const struct sim *s, const struct sim_op *op)
@@ -108,7 +116,7 @@ static void ask_change(struct sim *s, struct sim_op *op)
                                             "'AttributeDefinitions':["
                                             "{'AttributeName':'p','AttributeType':'S'},"
                                             "{'AttributeName':'n','AttributeType':'N'}]," ENABLED);
-    else if (sim_chance(&s->work, 25))
+    else if (sim_chance(&s->work, plant_is_sought(PLANT_DROP_UNSETTLED) ? 100 : 25))
         sim_op_say(op, ITEMS_API("DeleteTable") "{'TableName':'passing'}");
     else if (*m->enabled.text)
         sim_op_say(op, UPDATE "'StreamSpecification':{'StreamEnabled':false}}");
@@ -159,8 +167,8 @@ static void ask_read(struct sim *s, struct sim_op *op)
 static bool next(struct sim *s, struct sim_op *op)
 {
     struct model *m = model(s);
-    uint64_t dice = prng_below(&s->work, 100);
-    bool is_due = !*m->enabled.text || m->writes_count >= m->next_change_at;
+    uint64_t dice = prng_below(&s->work, plant_is_sought(PLANT_DROP_UNSETTLED) ? 65 : 100);
+    bool is_due = !m->is_deleting && (!*m->enabled.text || m->writes_count >= m->next_change_at);
     op->level = CL_QUORUM;
     if (dice < 25 && is_due && sim_may_change_often(s) && m->changes_count < SWITCHES_MAX) {
         ask_change(s, op);
@@ -274,7 +282,8 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
         !strstr(a->error, "#ResourceNotFoundException"))
         sim_fail(s, "ended streams: %s is refused: %s", op->text, a->error);
     if (op->kind == PUT)
-        m->writes[op->a].is_acknowledged = is_ok && !ended_streams_in_doubt(s, op);
+        m->writes[op->a].is_acknowledged =
+            is_ok && (!ended_streams_in_doubt(s, op) || is_same(m->writes[op->a].due, m->deleted));
     if (op->kind == CHANGE && is_ok && strstr(op->text, "true"))
         m->announced =
             label_of(json_get_text(json_get(a->json, "TableDescription"), "LatestStreamLabel"));

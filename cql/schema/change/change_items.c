@@ -99,6 +99,25 @@ static void drop_views(struct steps *s, const struct table *t, const struct item
     }
 }
 
+static err_t mark_deleting(const struct schema *s, const struct table *t,
+                           const struct schema_env *env, struct schema_change *change,
+                           struct fail *fail)
+{
+    TRY(change_check_unprotected(t, fail));
+    struct schema *next = schema_clone(s);
+    struct bytes mark = bytes_of(env->new_table_id.b, sizeof env->new_table_id.b);
+    option_map_put(&next->arena, &schema_edit_table(next, t)->options.extensions,
+                   bytes_str(ITEMS_DELETING), arena_dup(&next->arena, mark));
+    change_done(s, next, SCHEMA_DROPPED, SCHEMA_TARGET_TABLE, t->keyspace, t->name, change);
+    return OK;
+}
+
+err_t items_refuse_deleting(const struct table *t, err_t err, struct fail *fail)
+{
+    return fail_set(fail, err, "%.*s.%.*s is being deleted", BYTES_FMT(t->keyspace),
+                    BYTES_FMT(t->name));
+}
+
 err_t items_drop_table(const struct schema *before, const struct table *t,
                        const struct schema_env *env, struct schema_change *change,
                        struct fail *fail)
@@ -106,6 +125,10 @@ err_t items_drop_table(const struct schema *before, const struct table *t,
     struct steps s = {.now = before};
     struct schema *kept;
     TRY(schema_keep_log(before, t, env, &kept, fail));
+    if (kept && env->defers_drops) {
+        schema_unref(kept);
+        return mark_deleting(before, t, env, change, fail);
+    }
     if (kept)
         take(&s, kept);
     drop_views(&s, t, NULL);
@@ -289,6 +312,11 @@ err_t items_follow_tables(const struct schema *before, const struct schema *afte
     while (err == OK && schema_next_change(&changes, &was, &is)) {
         if (is == NULL || (bytes_is_null(stored_definition(is)) && !(was && was->items)))
             continue;
+        if (was && is->is_deleting) {
+            if (bytes_equal(items_deleting_mark(was), items_deleting_mark(is)))
+                err = items_refuse_deleting(was, ERR_INVALID, fail);
+            continue;
+        }
         err = check_table(was, is, sets_options, fail);
         if (err == OK)
             err = follow_table(&s, is, env, fail);

@@ -5,6 +5,7 @@
 #include "cql/schema/automatic_replication.h"
 #include "cql/schema/cdc.h"
 #include "cql/schema/compact.h"
+#include "cql/schema/items.h"
 #include "cql/schema/notes.h"
 #include "cql/schema/own_options_priv.h"
 #include "cql/schema/purge_records.h"
@@ -323,7 +324,8 @@ static void put_extensions(const struct option_map *m, struct buf *out)
     buf_put_str(out, "\n    AND extensions = {");
     for (size_t i = 0; i < m->count; i++) {
         if (own_option_exists(m->items[i].key) || bytes_equal_str(m->items[i].key, "cdc_log") ||
-            extension_is_purge_record(m->items[i].key))
+            extension_is_purge_record(m->items[i].key) ||
+            bytes_equal_str(m->items[i].key, ITEMS_DELETING))
             continue;
         buf_put_str(out, separator);
         describe_string(m->items[i].key, out);
