@@ -685,6 +685,7 @@ err_t config_load(int argc, char **argv, struct arena *a, struct config *out, bo
     }
     v->file = line.config;
     TRY(set_config(v, out));
+    config_warn_of_names(out);
     if (line.print) {
         say(config_print(v, a));
         return OK;

@@ -84,8 +84,13 @@ void config_fit_memory(struct config_values *v, uint64_t memory_bytes, uint32_t 
 /* Lowers the default of the log's size to a part of the disk that it is on. */
 void config_fit_disk(struct config_values *v, uint64_t disk_bytes);
 
+/* True for a character that looks like a space or like nothing, but is neither. */
+bool config_is_invisible(uint32_t c);
+
 /* config_warn.c: tells in the log what an operator should know of a configuration. */
 void config_warn(const struct config_values *v, const struct config *c);
+/* The same for the names, of which --print-config warns too. */
+void config_warn_of_names(const struct config *c);
 
 /* Return the texts of --help and --print-config. */
 struct bytes config_help(struct arena *a);

@@ -2,6 +2,7 @@
  * stand open. */
 #include "server/config/config.h"
 
+#include "cql/base/utf8.h"
 #include "server/config/config_address.h"
 #include "server/config/config_values.h"
 
@@ -74,6 +75,27 @@ static void warn_open(const struct config *c)
                  "admin_address %s: anyone who can reach port %u can read the state of the "
                  "cluster; changes need the admin token",
                  c->admin_address, c->admin_port);
+}
+
+/* Existing nodes may have such a name, which is why it is not refused. */
+static void warn_of_invisible(const char *option, const char *name)
+{
+    struct bytes rest = bytes_str(name);
+    uint32_t c = ' ';
+    for (size_t n; rest.n && !config_is_invisible(c) && (n = utf8_read(rest.p, rest.n, &c));)
+        rest = bytes_skip(rest, n);
+    if (config_is_invisible(c))
+        log_warn("config",
+                 "%s is [%s], with %s (U+%04X). The name cannot be changed after the node has "
+                 "joined, so correct it before the first start",
+                 option, name, c == 0xA0 ? "a no-break space" : "an invisible character", c);
+}
+
+void config_warn_of_names(const struct config *c)
+{
+    warn_of_invisible("cluster_name", c->cluster_name);
+    warn_of_invisible("data_center", c->data_center);
+    warn_of_invisible("rack", c->rack);
 }
 
 void config_warn(const struct config_values *v, const struct config *c)

@@ -349,20 +349,25 @@ static err_t take_document(struct config_values *v, const char *file, struct byt
     return err;
 }
 
+bool config_is_invisible(uint32_t c)
+{
+    utf8proc_category_t category = utf8proc_category((utf8proc_int32_t)c);
+    return c != ' ' && (category == UTF8PROC_CATEGORY_ZS || category == UTF8PROC_CATEGORY_CF);
+}
+
 /* Returns the first character of a line, outside quotes and comments, that looks like a space or
  * like nothing although it is text to YAML. Returns 0 if there is none. */
 static uint32_t invisible_character(struct bytes line)
 {
     uint32_t c, quote = 0, previous = ' ';
     for (size_t n; line.n && (n = utf8_read(line.p, line.n, &c)); line = bytes_skip(line, n)) {
-        utf8proc_category_t category = utf8proc_category((utf8proc_int32_t)c);
         if (quote)
             quote = c == quote ? 0 : quote;
         else if (c == '"' || c == '\'')
             quote = c;
         else if (c == '#' && (previous == ' ' || previous == '\t'))
             break;
-        else if (c != ' ' && (category == UTF8PROC_CATEGORY_ZS || category == UTF8PROC_CATEGORY_CF))
+        else if (config_is_invisible(c))
             return c;
         previous = c;
     }

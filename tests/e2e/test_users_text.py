@@ -98,6 +98,13 @@ def test_properties_that_may_be_misread(tmp_path, file, text, options, said):
     assert printed.count('.properties:') == (' is [' in said)
 
 
+@pytest.mark.parametrize('option', ['cluster_name', 'data_center', 'rack'])
+def test_names_with_invisible_characters(tmp_path, option):
+    (tmp_path / 'c.yaml').write_text(f'directory: {tmp_path}/data\n{option}: a\u00a0b\n')
+    printed = output(command('helenusd', '--config', tmp_path / 'c.yaml', '--print-config'))
+    assert f'{option} is [a\u00a0b], with a no-break space' in printed
+
+
 def test_names_that_are_not_utf8(make_node):
     node = make_node('--data-center', os.fsdecode(b'Z\xfcrich"\xc2\x9b')).start()
     assert '"Z\ufffdrich\\""' in metrics(node)
