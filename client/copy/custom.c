@@ -308,6 +308,79 @@ static bool plain_date(struct custom *c, struct bytes text, struct bytes *out, s
     return true;
 }
 
+/* --- Whole numbers as timestamps -------------------------------------------------------------- */
+
+#define OR_MS ", and WITH DATETIMEFORMAT = '%Q' reads milliseconds since 1970"
+
+bool custom_names_unit(struct bytes time_format)
+{
+    return bytes_equal_str(time_format, "%s") || bytes_equal_str(time_format, "%Q");
+}
+
+static bool is_compact_date(struct bytes digits)
+{
+    static const int least[] = {19, 0, 1, 1, 0, 0, 0}, most[] = {20, 99, 12, 31, 23, 59, 59};
+    for (size_t i = 0; i < digits.n / 2; i++) {
+        int pair = (digits.p[2 * i] - '0') * 10 + digits.p[2 * i + 1] - '0';
+        if (pair < least[i] || pair > most[i])
+            return false;
+    }
+    return true;
+}
+
+/* Returns advice if the digits are a time of the years 1900 to 2100 in another form than
+ * milliseconds, else NULL. As milliseconds, they are in 1970, in 1976 or centuries ahead. */
+static const char *other_meaning(struct bytes digits)
+{
+    static const char *const dates[] = {
+        [8] = "WITH DATETIMEFORMAT = '%Y%m%d' reads a date" OR_MS,
+        [12] = "WITH DATETIMEFORMAT = '%Y%m%d%H%M' reads a date and a time" OR_MS,
+        [14] = "WITH DATETIMEFORMAT = '%Y%m%d%H%M%S' reads a date and a time" OR_MS};
+    static const struct {
+        int64_t least, most;
+        const char *advice;
+    } counts[] = {
+        {10000, 73050, "if these are a spreadsheet's days, format them as dates there" OR_MS},
+        {100000000, 4102444800, "WITH DATETIMEFORMAT = '%s' reads seconds" OR_MS},
+        {INT64_C(300000000) * 1000000, INT64_C(4102444800) * 1000000,
+         "if these are microseconds, divide them by 1000" OR_MS},
+        {INT64_C(300000000) * 1000000000, INT64_C(4102444800) * 1000000000,
+         "if these are nanoseconds, divide them by 1000000" OR_MS}};
+    int64_t n = 0;
+    for (size_t i = 0; i < digits.n; i++)
+        if (__builtin_mul_overflow(n, 10, &n) || __builtin_add_overflow(n, digits.p[i] - '0', &n))
+            return NULL;
+    if (digits.n < sizeof dates / sizeof *dates && dates[digits.n] && is_compact_date(digits))
+        return dates[digits.n];
+    for (size_t i = 0; i < sizeof counts / sizeof *counts; i++)
+        if (n >= counts[i].least && n <= counts[i].most)
+            return counts[i].advice;
+    return NULL;
+}
+
+static bool is_whole_time(const struct type *t, struct bytes text)
+{
+    take(&text, "-");
+    return t->id == TYPE_TIMESTAMP && take_digits(&text).n && text.n == 0;
+}
+
+/* Returns NULL unless the number has two meanings. */
+static const char *whole_time_advice(const struct custom *c, struct bytes text)
+{
+    struct time_parts ignored;
+    const char *advice =
+        text.p[0] == '-' || custom_names_unit(c->time_format) ? NULL : other_meaning(text);
+    return advice && !strptime_parse(c->time_format, text, &ignored) ? advice : NULL;
+}
+
+static bool plain_whole_time(const struct custom *c, struct bytes text, struct bytes *out,
+                             struct arena *a)
+{
+    const char *advice = whole_time_advice(c, text);
+    *out = advice ? bytes_str(advice) : arena_printf(a, "%.*s000", BYTES_FMT(text));
+    return advice == NULL;
+}
+
 /* --- Cells ------------------------------------------------------------------------------------ */
 
 struct custom custom_of(struct bytes time_format, bool numbers_are_told)
@@ -326,6 +399,10 @@ static bool is_date(const struct type *t)
 
 enum custom_cell custom_note(struct custom *c, const struct type *t, struct bytes cell)
 {
+    if (is_whole_time(t, text_trim(cell)))
+        return bytes_equal_str(c->time_format, "%s") || whole_time_advice(c, text_trim(cell))
+                   ? CUSTOM_READ
+                   : CUSTOM_PLAIN;
     if (is_date(t))
         return note_date(c, text_trim(cell));
     return is_number(t) && !c->numbers_are_told ? note_number(c, t, text_trim(cell)) : CUSTOM_PLAIN;
@@ -335,6 +412,8 @@ bool custom_read(struct custom *c, const struct type *t, struct bytes *cell, str
 {
     if (custom_note(c, t, *cell) == CUSTOM_PLAIN)
         return true;
+    if (is_whole_time(t, text_trim(*cell)))
+        return plain_whole_time(c, text_trim(*cell), cell, a);
     return is_date(t) ? plain_date(c, text_trim(*cell), cell, a)
                       : plain_number(c, t, text_trim(*cell), cell, a);
 }

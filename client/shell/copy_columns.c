@@ -348,18 +348,6 @@ bool columns_next_header(struct import *im, struct bytes *raw)
 
 /* --- hints ------------------------------------------------------------------------------------ */
 
-/* Few digits and nothing else. */
-static bool digits_read(struct bytes text, int64_t *out)
-{
-    *out = 0;
-    for (size_t i = 0; i < text.n; i++) {
-        if (text.p[i] < '0' || text.p[i] > '9')
-            return false;
-        *out = *out * 10 + (text.p[i] - '0');
-    }
-    return true;
-}
-
 void columns_check_first(struct import *im)
 {
     struct copy_job *j = im->j;
@@ -371,15 +359,16 @@ void columns_check_first(struct import *im)
                   copy_source_name(&im->source));
 }
 
+/* A quote must follow its delimiter directly, so quoted fields do not count. */
 static bool has_spaces_after_delimiters(const struct csv_reader *csv)
 {
     for (uint32_t i = 1; i < csv->fields_count; i++)
-        if (csv->quoted[i] || (csv->fields[i].n && csv->fields[i].p[0] != ' '))
+        if (!csv->quoted[i] && csv->fields[i].n && csv->fields[i].p[0] != ' ')
             return false;
     return csv->fields_count > 1;
 }
 
-void columns_check_spaces(struct import *im, const struct bytes *cells)
+void columns_check_spaces(struct import *im, const struct bytes *cells, const bool *quoted)
 {
     if (!has_spaces_after_delimiters(&im->source.csv)) {
         im->spaces_file = im->source.files;
@@ -388,7 +377,7 @@ void columns_check_spaces(struct import *im, const struct bytes *cells)
     for (uint32_t i = 0; i < im->columns_count; i++) {
         const struct convert_column *c = &im->columns[i];
         bool is_text = c->type->id == TYPE_TEXT || c->type->id == TYPE_ASCII;
-        if (!is_text || cells[i].n == 0 || cells[i].p[0] != ' ' ||
+        if (!is_text || (quoted && quoted[i]) || cells[i].n == 0 || cells[i].p[0] != ' ' ||
             cells[i].p == im->source.csv.fields[0].p)
             continue;
         copy_warn(im->j,
@@ -436,28 +425,6 @@ void columns_hint(struct import *im, struct bytes raw)
         return;
     }
     im->hints_tried = RECORDS_MAX;
-}
-
-/* Digits alone are milliseconds since 1970, as in CQL. These are more likely a date, or seconds. */
-void columns_check_times(struct import *im, const struct bytes *cells)
-{
-    for (uint32_t i = 0; i < im->columns_count && !im->times_warned; i++) {
-        struct bytes cell = text_trim(cells[i]);
-        int64_t n;
-        if (im->columns[i].type->id != TYPE_TIMESTAMP || (cell.n != 8 && cell.n != 10) ||
-            !digits_read(cell, &n))
-            continue;
-        bool is_date = cell.n == 8 && n / 10000 >= 1900 && n / 10000 < 2100 && n / 100 % 100 >= 1 &&
-                       n / 100 % 100 <= 12 && n % 100 >= 1 && n % 100 <= 31;
-        if (cell.n == 8 && !is_date)
-            continue;
-        copy_warn(im->j, "%.*s in line %llu of %s was read as milliseconds since 1970; %s\n",
-                  BYTES_FMT(cell), (unsigned long long)im->source.line,
-                  copy_source_name(&im->source),
-                  is_date ? "WITH DATETIMEFORMAT = '%Y%m%d' reads it as a date"
-                          : "if the values are seconds, multiply them by 1000");
-        im->times_warned = true;
-    }
 }
 
 /* --- the columns ------------------------------------------------------------------------------ */

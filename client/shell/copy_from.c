@@ -283,10 +283,8 @@ static void take_record(struct import *im, struct bytes raw)
         im->taken++;
         return;
     }
-    if (!im->times_warned && im->has_times && n == im->columns_count)
-        columns_check_times(im, cells);
     if (im->spaces_file != im->source.files && n == im->columns_count)
-        columns_check_spaces(im, cells);
+        columns_check_spaces(im, cells, quoted);
     buf_put_bytes(&c->raw, raw);
     /* A last line without its end would run into the next one. */
     if (raw.n == 0 || (raw.p[raw.n - 1] != '\n' && raw.p[raw.n - 1] != '\r'))
@@ -498,7 +496,6 @@ static bool prepare(struct import *im)
     im->metadata_id = r.result_metadata_id;
     for (uint32_t i = 0; i < im->columns_count; i++) {
         im->columns[i].type = r.metadata.columns[i].type;
-        im->has_times |= im->columns[i].type->id == TYPE_TIMESTAMP;
     }
     return true;
 }
@@ -651,7 +648,8 @@ static bool set_up(struct import *im)
                                    .timestamp_format = o->text[COPY_DATETIMEFORMAT],
                                    .zone_offset_s = local_offset};
     char unknown = strptime_unknown(o->text[COPY_DATETIMEFORMAT]);
-    if (unknown && o->given[COPY_DATETIMEFORMAT]) {
+    if (unknown && o->given[COPY_DATETIMEFORMAT] &&
+        !custom_names_unit(o->text[COPY_DATETIMEFORMAT])) {
         copy_fail(j, "DATETIMEFORMAT: %%%c is not supported by COPY FROM\n", unknown);
         return false;
     }

@@ -79,8 +79,7 @@ struct import {
     bool rewrite;         /* records of the file at hand are not in the form of the first one's */
     struct bytes *header; /* the first file's, for ERRFILE */
     uint32_t header_count;
-    bool header_names;            /* all of its cells are columns */
-    bool has_times, times_warned; /* columns of timestamps; see columns_check_times() */
+    bool header_names;    /* all of its cells are columns */
     uint32_t hints_tried; /* records with too few or too many cells of which the cause was sought */
     struct bytes not_utf8; /* what is said of text that is no UTF-8; null: there was none */
     struct custom custom;  /* of the file whose number is custom_file */
@@ -137,11 +136,9 @@ bool columns_next_header(struct import *im, struct bytes *raw);
 bool columns_choose(struct import *im, struct buf *names);
 /* Without HEADER: warns when a file's first record names columns. */
 void columns_check_first(struct import *im);
-/* A row that was taken: warns, once, of a time that is hardly what it was taken for. */
-void columns_check_times(struct import *im, const struct bytes *cells);
 /* Takes the cells of an imported row. Warns once for each file if all its rows so far have a space
  * after every delimiter, and such a space becomes part of a text. */
-void columns_check_spaces(struct import *im, const struct bytes *cells);
+void columns_check_spaces(struct import *im, const struct bytes *cells, const bool *quoted);
 /* A record that has not as many cells as it should: says what may be the cause, once. */
 void columns_hint(struct import *im, struct bytes raw);
 

@@ -402,17 +402,31 @@ def test_times_without_a_zone_are_local(shell, cql, keyspace, tmp_path):
                                                            (5, 1625367967000)]
 
 
-@pytest.mark.parametrize('cell, said', [
-    ('20240102', "DATETIMEFORMAT = '%Y%m%d' reads it as a date"),
-    ('1704164645', 'if the values are seconds, multiply them by 1000'),
-    ('1704164645000', None), ('86400000', None), ('2024-01-02', None)])
-def test_times_that_are_hardly_milliseconds(shell, cql, keyspace, tmp_path, cell, said):
+@pytest.mark.parametrize('cell, form, ms', [
+    ('20240102', '%Y%m%d', 1704153600000), ('202401020304', '%Y%m%d%H%M', 1704164640000),
+    ('20240102030405', '%Y%m%d%H%M%S', 1704164645000), ('1704164645', '%s', 1704164645000),
+    ('45293', '%Q', 45293), ('1704164645000123', '%Q', 1704164645000123),
+    ('1704164645000123456', '%Q', 1704164645000123456), ('1704164645000', None, 1704164645000),
+    ('86400000', None, 86400000), ('-1704164645', None, -1704164645), ('0', None, 0)])
+def test_times_that_are_hardly_milliseconds(shell, cql, keyspace, tmp_path, cell, form, ms):
     cql.execute('CREATE TABLE when_ (a int PRIMARY KEY, b timestamp)')
-    (tmp_path / 't.csv').write_text(f'1,{cell}\n2,{cell}\n')
-    done = shell(f"COPY {keyspace}.when_ FROM 't.csv'")
-    assert done.status == 0 and done.imported == 2, done
-    assert done.err.decode().count('Warning') == (said is not None) and (said or '') in str(done)
-    assert (b'in line 1 of' in done.err) == (said is not None)
+    (tmp_path / 't.csv').write_text(f'1,{cell}\n2,2024-01-02 00:00Z\n')
+    done = shell(f"COPY {keyspace}.when_ FROM 't.csv'", zone='UTC')
+    if form:
+        assert done.status != 0 and f"DATETIMEFORMAT = '{form}'" in done.err.decode(), done
+        assert rows(cql, 'a', 'when_') == [(2,)]
+        done = shell(f"COPY {keyspace}.when_ FROM 't.csv' WITH DATETIMEFORMAT = '{form}'",
+                     zone='UTC')
+    assert done.status == 0, done
+    assert rows(cql, 'a, toUnixTimestamp(b)', 'when_') == [(1, ms), (2, 1704153600000)]
+
+
+@pytest.mark.parametrize('line, warns', [('1, a,"[1, 2]"', True), ('1," a","[1, 2]"', False)])
+def test_spaces_after_delimiters_beside_a_quoted_field(shell, cql, keyspace, tmp_path, line, warns):
+    cql.execute('CREATE TABLE s (a int PRIMARY KEY, b text, c list<int>)')
+    (tmp_path / 't.csv').write_text(line + '\n')
+    done = shell(f"COPY {keyspace}.s FROM 't.csv'")
+    assert done.imported == 1 and (b'a space after each delimiter' in done.err) == warns, done
 
 
 def test_formats_that_lose_a_part_of_times_are_named(shell, cql, keyspace, table, tmp_path):
