@@ -27,11 +27,11 @@ static err_t unprepared(struct request *r, struct bytes id, const struct prepare
                     (int)hex.n, hex.p ? (const char *)hex.p : "");
 }
 
-/* Whether r was made with the shape that p has now. It seems that r's caller used p when it had
- * another one. */
+/* Whether r was made with the shape that p has now, as far as r relies on it. It seems that r's
+ * caller used p when it had another one. */
 static bool knows_shape(const struct request *r, const struct prepared *p, struct bytes metadata_id)
 {
-    return r->caller->id > p->suspects_last ||
+    return r->caller->id > (r->knows_columns ? p->suspects_last : p->binds_suspects_last) ||
            bytes_equal(metadata_id, bytes_of(p->metadata_id, sizeof p->metadata_id)) ||
            heard_knows(r->caller, p->shape);
 }

@@ -18,8 +18,10 @@ struct prepared {
     /* These are sets of callers, made with prepared_user(): who used it as it is, and who did when
      * it had another shape. */
     uint64_t users, suspects;
-    uint64_t suspects_last;      /* none of those is newer; 0: it never had another shape */
-    struct bytes text, keyspace; /* malloc'ed; keyspace is null when the statement is qualified */
+    uint64_t suspects_last;       /* none of those is newer; 0: it never had another shape */
+    uint64_t binds_hash;          /* of the bind variables of that shape */
+    uint64_t binds_suspects_last; /* like suspects_last, for the last change of those */
+    struct bytes text, keyspace;  /* malloc'ed; keyspace is null when the statement is qualified */
 };
 
 struct preparation {

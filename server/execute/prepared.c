@@ -12,7 +12,9 @@
  * client has prepared the statement again, another one's EXECUTE with the old shape would pass, and
  * so would those that the first had on their way. Hence the second rule: a connection that used the
  * statement before must have heard of the new shape itself (heard.c), or send its metadata id
- * (v5). */
+ * (v5). That is not asked of a request that takes its columns from the answer, unless the bind
+ * variables have changed. */
+#include "cql/base/hash.h"
 #include "cql/base/md5.h"
 #include "server/execute/execute_priv.h"
 
@@ -27,6 +29,23 @@ void prepared_id(struct bytes keyspace, struct bytes text, uint8_t *out)
     buf_free(&both);
 }
 
+static void put_binds(struct buf *b, const struct statement *s)
+{
+    buf_be16(b, s->binds_count);
+    columns_put(b, s->binds, s->binds_count, PROTOCOL_VERSION_MAX);
+    for (uint16_t i = 0; i < s->pk_bind_count; i++)
+        buf_be16(b, s->pk_bind_indexes[i]);
+}
+
+static uint64_t binds_hash(const struct statement *s)
+{
+    struct buf b = {0};
+    put_binds(&b, s);
+    uint64_t hash = hash_bytes(buf_bytes(&b), 0);
+    buf_free(&b);
+    return hash;
+}
+
 void prepared_metadata_id(const struct statement *s, uint8_t *out)
 {
     struct arena a;
@@ -34,10 +53,7 @@ void prepared_metadata_id(const struct statement *s, uint8_t *out)
     struct buf b = buf_in(&a);
     buf_be16(&b, s->result_count);
     columns_put(&b, s->result, s->result_count, PROTOCOL_VERSION_MAX);
-    buf_be16(&b, s->binds_count);
-    columns_put(&b, s->binds, s->binds_count, PROTOCOL_VERSION_MAX);
-    for (uint16_t i = 0; i < s->pk_bind_count; i++)
-        buf_be16(&b, s->pk_bind_indexes[i]);
+    put_binds(&b, s);
     md5(buf_bytes(&b), out);
     arena_free(&a);
 }
@@ -101,16 +117,20 @@ bool prepared_refresh(struct execute_host *h, struct prepared *p)
 }
 
 /* Whoever has used p until now may go on with the shape that it had. */
-static void take_shape(struct execute_host *h, struct prepared *p, const uint8_t *metadata_id)
+static void take_shape(struct execute_host *h, struct prepared *p, const struct prepared_form *f)
 {
-    if (memcmp(metadata_id, p->metadata_id, sizeof p->metadata_id) == 0)
+    if (memcmp(f->metadata_id, p->metadata_id, sizeof p->metadata_id) == 0)
         return;
     if (p->statement)
         p->shape = ++h->shapes;
     p->suspects |= p->users;
     p->suspects_last = h->next_caller_id;
     p->users = 0;
-    memcpy(p->metadata_id, metadata_id, sizeof p->metadata_id);
+    memcpy(p->metadata_id, f->metadata_id, sizeof p->metadata_id);
+    uint64_t hash = binds_hash(f->statement);
+    if (hash != p->binds_hash)
+        p->binds_suspects_last = p->suspects_last;
+    p->binds_hash = hash;
 }
 
 /* --- The shard's statements ------------------------------------------------------------------- */
@@ -124,6 +144,7 @@ static struct prepared *add(struct execute_host *h, const struct prepared_form *
     struct prepared *p = xcalloc(1, sizeof *p);
     memcpy(p->id, f->id, sizeof p->id);
     memcpy(p->metadata_id, f->metadata_id, sizeof p->metadata_id);
+    p->binds_hash = binds_hash(f->statement);
     p->shape = ++h->shapes;
     p->text = bytes_malloc(f->text);
     p->keyspace = bytes_malloc(f->keyspace);
@@ -140,7 +161,7 @@ void prepared_put(struct execute_host *h, const struct prepared_form *f)
     /* Another shard has not seen the schema change yet, or saw it after its client asked. */
     else if (p->statement && p->schema == h->schema && f->statement->schema != h->schema)
         return;
-    take_shape(h, p, f->metadata_id);
+    take_shape(h, p, f);
     set_statement(p, statement_ref(f->statement), f->statement->schema);
 }
 

@@ -20,8 +20,11 @@ static void define(const char *text)
     client_query(&c[0], text);
 }
 
+static uint8_t metadata_flag;
+
 static int setup(void **state)
 {
+    metadata_flag = SKIP_METADATA;
     (void)state;
     world_start(&w);
     for (uint16_t i = 0; i <= WORLD_SHARDS; i++)
@@ -80,7 +83,7 @@ static void execute_send(struct client *by, struct id id, bool key)
     struct buf b = {0};
     wire_put_short_bytes(&b, bytes_of(id.b, sizeof id.b));
     buf_be16(&b, 1);
-    buf_u8(&b, SKIP_METADATA | key);
+    buf_u8(&b, metadata_flag | key);
     if (key) {
         buf_be16(&b, 1);
         wire_put_bytes(&b, bytes_of("\0\0\0\1", 4));
@@ -208,6 +211,31 @@ static void test_requests_on_their_way(void **state)
     assert_int_equal(execute(&c[0], id, false), UNPREPARED);
     prepare(&c[0], all);
     assert_int_equal(execute(&c[0], id, false), 4);
+}
+
+/* Such a client prepares again only once. */
+static void test_columns_are_taken_from_the_answer(void **state)
+{
+    (void)state;
+    static const char by_key[] = "SELECT * FROM k.t WHERE a = ?";
+    struct client *one = &c[0], *two = &c[WORLD_SHARDS];
+    struct id id = prepare(one, by_key);
+    metadata_flag = 0;
+    execute_send(one, id, true);
+    execute_send(one, id, true);
+    assert_int_equal(executed(one) + executed(one) + execute(two, id, true), 9);
+    define("ALTER TABLE k.t ADD c int");
+    assert_int_equal(execute(one, id, true), UNPREPARED);
+    prepare(one, by_key);
+    assert_int_equal(execute(one, id, true), 4);
+    assert_int_equal(execute(two, id, true), 4);
+    /* A bind variable of another type is a reason to refuse, also after a later change. */
+    define("DROP TABLE k.t");
+    define("CREATE TABLE k.t (a float PRIMARY KEY)");
+    prepare(one, by_key);
+    define("ALTER TABLE k.t ADD c int");
+    prepare(one, by_key);
+    assert_int_equal(execute(two, id, true), UNPREPARED);
 }
 
 static bool has_metadata(struct client *by, struct id id)
@@ -358,6 +386,7 @@ int main(void)
         T(test_changes),
         T(test_each_client_hears_of_it),
         T(test_requests_on_their_way),
+        T(test_columns_are_taken_from_the_answer),
         T(test_columns_come_with_rows_after_a_change),
         T(test_in_a_batch),
         T(test_change_overtakes_prepare),
