@@ -165,7 +165,7 @@ static const char *const phase_names[] = {
     [PHASE_CONFIRM] = "confirming the new Paxos floor",
     [PHASE_RAISE] = "raising the Paxos floor",
     [PHASE_ERASE] = "deleting old Paxos state",
-    [PHASE_END] = "ending",
+    [PHASE_END] = "recording the repair",
     [PHASE_OVER] = "over",
 };
 
@@ -205,14 +205,19 @@ void repair_session_outcome(const struct repair_session *s, struct repair_outcom
 
 /* --- Ending ----------------------------------------------------------------------------------- */
 
-void repair_session_fail(struct repair_session *s, size_t part, err_t err, const char *text)
+static void note_failure(struct repair_session *s, size_t part, err_t err, const char *text)
 {
-    if (s->failed || s->phase >= PHASE_END)
-        return;
     s->failed = true;
     s->outcome.err = err;
     s->outcome.participant = part == SIZE_MAX ? 0 : s->parts[part].member;
     snprintf(s->outcome.text, sizeof s->outcome.text, "%s while %s", text, phase_names[s->phase]);
+}
+
+void repair_session_fail(struct repair_session *s, size_t part, err_t err, const char *text)
+{
+    if (s->failed || s->phase >= PHASE_END)
+        return;
+    note_failure(s, part, err, text);
     for (size_t i = 0; i < s->slots_used; i++)
         if (s->slots[i].state == SLOT_READY) {
             s->slots[i].state = SLOT_FREE;
@@ -775,7 +780,10 @@ static void phase_reply(struct repair_session *s, struct now now, size_t part, e
     if (of != s->phase || s->parts[part].step != ASK_OUT)
         return;
     if (s->phase == PHASE_END) {
-        /* It is done; one that did not hear of it lets go when its lease ends. */
+        /* One that did not hear of the end lets go when its lease ends. One that has refused to
+         * record the repair keeps its tombstones, and counts the range as unrepaired. */
+        if (!s->failed && err != OK && err != ERR_LOST && !may_come_later(err))
+            note_failure(s, part, err, error_text(err));
         step_done(s, part, body);
     } else if (err == ERR_BUSY) {
         step_busy(s, now, part);

@@ -724,7 +724,12 @@ static void ask(struct cluster *w, struct cluster_replica *r, const struct repai
     case ASK_TAKE: ask_take(w, r, ask, a); break;
     case ASK_HEAL: ask_heal(r, ask); break;
     case ASK_HOLD: r->holds++; break;
-    case ASK_REPAIRED: r->frozen_fact_s = ask->frozen_s; break;
+    case ASK_REPAIRED:
+        if (r->has_full_disk)
+            a->err = ERR_DISK_FULL;
+        else
+            r->frozen_fact_s = ask->frozen_s;
+        break;
     case ASK_RELEASE: r->holds = 0; break;
     default: fail_msg("an ask of kind %d takes long", ask->kind);
     }

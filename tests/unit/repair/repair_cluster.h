@@ -26,7 +26,7 @@ struct cluster_damage {
 
 struct cluster_replica {
     uint16_t member;
-    bool down;
+    bool down, has_full_disk; /* that refuses the record of a repair */
     struct repair_replica *machine;
     struct cluster_partition *parts;
     size_t count, cap;

@@ -54,6 +54,21 @@ static void replicas_become_equal_and_a_second_session_moves_nothing(void **stat
     assert_true(moved > 5000);
 }
 
+static void a_record_that_is_refused_fails_the_session(void **state)
+{
+    (void)state;
+    struct cluster w;
+    cluster_init(&w, 1, 3);
+    w.replicas[2].has_full_disk = true;
+    struct repair_outcome out = run(&w);
+    assert_int_equal(out.err, ERR_DISK_FULL);
+    assert_int_equal(out.participant, w.replicas[2].member);
+    assert_string_equal(out.text, "has no space left on its disk while recording the repair");
+    w.replicas[2].has_full_disk = false;
+    expect_quiet(&w);
+    cluster_free(&w);
+}
+
 static void little_memory_and_large_rows_are_enough(void **state)
 {
     (void)state;
@@ -801,6 +816,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(replicas_become_equal_and_a_second_session_moves_nothing),
+        cmocka_unit_test(a_record_that_is_refused_fails_the_session),
         cmocka_unit_test(little_memory_and_large_rows_are_enough),
         cmocka_unit_test(a_participant_that_dies_is_named_and_nothing_is_lost),
         cmocka_unit_test(what_was_moved_before_a_failure_is_not_moved_again),
