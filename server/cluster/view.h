@@ -118,6 +118,8 @@ struct member {
     struct mono_us down_since;
     /* When this node found that it is back, or came back itself, if not long ago; else 0. */
     struct mono_us up_since;
+    /* When it was last seen to be down or in trouble, and so to need hints; or 0. */
+    struct mono_us unwell_at;
 };
 static inline bool member_has(const struct member *m, enum trouble which)
 {

@@ -6,10 +6,10 @@
 
 #include <stdlib.h>
 
-static bool keeps_for(const struct control *c, member_number member)
+static bool keeps_for(const struct control *c, member_number member, bool is_behind)
 {
     for (uint32_t s = 0; s < c->node->topology.shards; s++)
-        for (uint16_t i = 0; i < c->keeps[s].count; i++)
+        for (uint16_t i = 0; i < (is_behind ? c->keeps[s].behind_count : c->keeps[s].count); i++)
             if (c->keeps[s].members[i] == member)
                 return true;
     return false;
@@ -20,7 +20,7 @@ bool keeps_none_for(const struct control *c, member_number member)
     for (uint32_t s = 0; s < c->node->topology.shards; s++)
         if (!c->keeps[s].has_scanned)
             return false;
-    return !keeps_for(c, member);
+    return !keeps_for(c, member, false);
 }
 
 void keeps_take(struct control *c, const struct message_keeps *m)
@@ -29,10 +29,11 @@ void keeps_take(struct control *c, const struct message_keeps *m)
     if (c->keeps == NULL)
         c->keeps = xcalloc(c->node->topology.shards, sizeof *c->keeps);
     c->keeps[m->head.from].count = m->count;
+    c->keeps[m->head.from].behind_count = m->behind_count;
     c->keeps[m->head.from].has_scanned = m->has_scanned;
     memcpy(c->keeps[m->head.from].members, m->members, sizeof m->members);
     for (uint32_t i = 0; c->view && i < c->view->members_count; i++)
-        if (keeps_for(c, c->view->members[i].number))
+        if (keeps_for(c, c->view->members[i].number, true))
             buf_be16(&value, c->view->members[i].number);
     if (!bytes_equal(buf_bytes(&value), gossip_value(c->gossip, &c->node->host_id, GOSSIP_KEEPS))) {
         gossip_announce(c->gossip, GOSSIP_KEEPS, buf_bytes(&value));

@@ -14,7 +14,9 @@ enum {
     REVIEW_US = 500 * 1000,
     ANNOUNCED_BYTES_MAX = GOSSIP_VALUE_MAX / 2,
     /* A hint can be this old when its shard first reports it. */
-    KEPT_LATE_S = 10,
+    KEPT_LATE_S = 3,
+    /* A keeper's last gossip omits the hints of its last seconds, and it is found down later. */
+    UNTOLD_US = 30 * 1000 * 1000,
 };
 
 static void add_now(struct control *c, struct missed_list *l, member_number member,
@@ -77,6 +79,12 @@ static void follow_kept(struct control *c, const struct message_keeps *m)
     }
 }
 
+static bool may_have_had_hints(const struct member *m, const struct member *keeper)
+{
+    return m->lacks_lost_hints ||
+           (!keeper->up && m->unwell_at.us && m->unwell_at.us > keeper->down_since.us - UNTOLD_US);
+}
+
 /* A member that is gone has taken its records with it, and its hints too if it was dead. A node
  * that was away, or has never heard from that member, cannot know whether some were for itself. */
 static void suspect_after_removal(struct control *c, const struct view *was,
@@ -86,7 +94,7 @@ static void suspect_after_removal(struct control *c, const struct view *was,
     if (!control_is_ready(c) || gone->version.n == 0)
         add_now(c, &c->missed.others, self->number, MISSED_ALL_KEYSPACES);
     for (const struct member *m = was->members; m < was->members + was->members_count; m++)
-        if (m->lacks_lost_hints || (!m->up && control_is_ready(c)))
+        if (may_have_had_hints(m, gone) || (!m->up && control_is_ready(c)))
             add_now(c, &c->missed.others, m->number, MISSED_ALL_KEYSPACES);
 }
 

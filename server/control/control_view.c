@@ -83,6 +83,17 @@ static bool is_steady(struct control *c, const struct uuid *id)
     return false;
 }
 
+/* A member that has not been up yet since this node started notes its own restart. */
+static struct mono_us unwell_at(const struct control *c, const struct member *m)
+{
+    const struct member *before = c->view ? view_member(c->view, m->number) : NULL;
+    if (before == NULL)
+        return m->up_since;
+    bool is_unwell =
+        m->troubles || before->troubles || (before->up ? !m->up : before->unwell_at.us);
+    return is_unwell ? c->now.mono : before->unwell_at;
+}
+
 /* shown: the version of the schema, as shown_version() has it. */
 static struct member make_member(struct control *c, const struct metadata_member *m,
                                  const struct uuid *shown)
@@ -112,6 +123,7 @@ static struct member make_member(struct control *c, const struct metadata_member
         out.troubles = c->troubles.set;
         if (c->is_back && c->now.mono.us - c->started.us < MEMBER_BACK_US)
             out.up_since = c->started;
+        out.unwell_at = unwell_at(c, &out);
         return out;
     }
     out.internode = known_address(c, &m->host_id, GOSSIP_ADDRESS);
@@ -147,6 +159,7 @@ static struct member make_member(struct control *c, const struct metadata_member
     struct troubles troubles;
     control_troubles_of(c, &m->host_id, &troubles);
     out.troubles = out.up ? troubles.set : 0;
+    out.unwell_at = unwell_at(c, &out);
     struct bytes open = gossip_value(c->gossip, &m->host_id, GOSSIP_RPC_READY);
     out.takes_clients = out.up && bytes_equal_str(open, "1") && is_steady(c, &m->host_id);
     out.told =

@@ -17,7 +17,7 @@ static inline void hint_count(struct coord_env *e, member_number member, enum hi
 static inline void hint_stored(struct coord_env *e, member_number member, size_t bytes)
 {
     e->hints_stored++;
-    hint_limit_add(e, member, (int64_t)bytes);
+    hint_amount_add(e, member, (struct hint_amount){1, (int64_t)bytes});
     hint_count(e, member, FATE_STORED);
 }
 

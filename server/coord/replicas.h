@@ -86,8 +86,10 @@ struct coord_env {
     /* Hints that are being stored, and those that wait until they may be. */
     uint32_t hints_in_progress;
     struct spread_hint *hints_waiting, *hints_waiting_last;
-    /* This shard's part of limits->hint_bytes, or NULL. */
-    int64_t *hint_bytes;
+    /* A struct hint_amount for each member number. They include the hints from before the start
+     * once those have been measured. */
+    struct buf hint_amounts;
+    bool has_measured_hints;
     /* What control has not been told yet about hints; or NULL. */
     struct hint_news *hint_news;
     /* How long keepers of batches, and nodes that pass a write on in a far datacenter, have lately

@@ -366,12 +366,13 @@ struct message_lacks {
     uint8_t lacks;
 };
 
-/* VERB_KEEPS: a shard tells control for which members it keeps hints that they should have had by
- * now, which writes have no hint, and what has become of hints. */
+/* VERB_KEEPS: a shard tells control for which members it keeps hints, which writes have no hint,
+ * and what has become of hints. */
 enum { KEEPS_MAX = 256 };
 struct message_keeps {
     struct message head;
     uint16_t count;
+    uint16_t behind_count; /* these first members should have had theirs by now */
     member_number members[KEEPS_MAX];
     bool has_scanned; /* that list is complete */
     /* What has happened since the last message. */

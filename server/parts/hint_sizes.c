@@ -2,9 +2,6 @@
 #include "server/parts/hint_sizes.h"
 
 #include "repair/local.h"
-#include "server/coord/hint_limit.h"
-
-#include <stdlib.h>
 
 enum {
     STEP_BYTES = 1 << 20,
@@ -13,18 +10,20 @@ enum {
     PAUSE_US = 2 * 1000 * 1000,
 };
 
-void hint_sizes_init(struct hint_sizes *z, struct shard *s)
-{
-    z->shard = s;
-    if (s->node->coord_limits.hint_bytes)
-        s->host.coord.hint_bytes = xcalloc(UINT16_MAX + 1, sizeof(int64_t));
-}
-
 void hint_sizes_free(struct hint_sizes *z)
 {
     cursor_close(&z->cursor);
-    free(z->shard->host.coord.hint_bytes);
-    z->shard->host.coord.hint_bytes = NULL;
+    buf_free(&z->shard->host.coord.hint_amounts);
+}
+
+void hint_sizes_take_out(struct hint_sizes *z, member_number member, struct hint_amount amount)
+{
+    hint_amount_add(&z->shard->host.coord, member,
+                    (struct hint_amount){-amount.count, -amount.bytes});
+    /* Deliveries begin with the oldest hints, as a pass does. */
+    if (member == z->member && z->found.count >= amount.count)
+        z->found =
+            (struct hint_amount){z->found.count - amount.count, z->found.bytes - amount.bytes};
 }
 
 static const struct member *next_member(const struct hint_sizes *z, const struct coord_env *e)
@@ -33,7 +32,7 @@ static const struct member *next_member(const struct hint_sizes *z, const struct
     for (uint32_t i = 0; i < e->view->members_count; i++) {
         const struct member *m = &e->view->members[i];
         if (m->number >= z->member && (next == NULL || m->number < next->number) &&
-            (!z->has_passed || e->limits->hint_bytes[m->number] > e->limits->hint_bytes_max / 2))
+            (!e->has_measured_hints || hint_amount_of(e, m->number).count))
             next = m;
     }
     return next;
@@ -43,7 +42,7 @@ static void move_to(struct hint_sizes *z, uint32_t member)
 {
     cursor_close(&z->cursor);
     z->member = member;
-    z->bytes = 0;
+    z->found = (struct hint_amount){0};
 }
 
 /* Reads one chunk. Returns false if the member has no hints. */
@@ -59,12 +58,13 @@ static bool measure(struct hint_sizes *z, struct coord_env *e, const struct memb
                read_command_of_partition(hints, &key, wall_s(e->now.wall)), budget, 1);
     while (cursor_next(&z->cursor))
         if (hint_of_row(hints, z->cursor.row.op.body, &mutation, &(int64_t){0}) == OK)
-            z->bytes += (int64_t)mutation.n;
+            z->found =
+                (struct hint_amount){z->found.count + 1, z->found.bytes + (int64_t)mutation.n};
     if (z->cursor.err == OK && z->cursor.more)
         return true;
     if (z->cursor.err == OK)
-        hint_limit_set(e, m->number, z->bytes);
-    bool has_hints = z->bytes > 0;
+        hint_amount_set(e, m->number, z->found);
+    bool has_hints = z->found.count > 0;
     move_to(z, m->number + 1u);
     return has_hints;
 }
@@ -72,14 +72,14 @@ static bool measure(struct hint_sizes *z, struct coord_env *e, const struct memb
 void hint_sizes_step(struct hint_sizes *z)
 {
     struct coord_env *e = &z->shard->host.coord;
-    if (e->hint_bytes == NULL || e->now.mono.us < z->due.us)
+    if (e->now.mono.us < z->due.us)
         return;
     z->steps++;
     for (const struct member *m; (m = next_member(z, e));)
         if (measure(z, e, m))
             return;
     z->due.us = e->now.mono.us + (int64_t)z->steps * PAUSE_US;
-    z->has_passed = true;
+    e->has_measured_hints = true;
     z->steps = 0;
     move_to(z, 0);
 }

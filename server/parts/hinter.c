@@ -27,7 +27,6 @@ enum {
     IDLE_LOOK_US = 300 * 1000,
     NEWS_US = 500 * 1000,        /* between two reports of news, since all shards may have some */
     BEHIND_US = 5 * 1000 * 1000, /* who has not had its hints for so long is behind */
-    PENDING_MAX = 5000,          /* hints counted for whoever asks how many wait */
     /* Of hints on their way from this shard. Beyond it a node has one batch at a time. */
     ON_WAY_BYTES_MAX = 8 * 1024 * 1024,
 };
@@ -114,7 +113,7 @@ void hinter_new(struct shard *s)
     h->news.has_damage = store_is_rebuilding(s->store);
     h->pace = s->node->hints_pace;
     h->next_batch = MONO_NEVER;
-    hint_sizes_init(&h->sizes, s);
+    h->sizes.shard = s;
     shard_add_part(s, &h->part);
 }
 
@@ -424,7 +423,8 @@ static void end_batch(struct hinter *h, struct batch *b)
     }
     take_out(h, b, good, timestamp);
     if (t->paced && good == b->hints.count && !t->delivery.has_put_off)
-        hint_limit_add(env_of(h), t->number, -(int64_t)b->hints.bytes);
+        hint_sizes_take_out(&h->sizes, t->number,
+                            (struct hint_amount){good, (int64_t)b->hints.bytes});
     h->on_way_bytes -= b->hints.bytes;
     batch_free(b);
     if (t->goes_back && t->delivery.on_way == 0) {
@@ -600,21 +600,40 @@ static void keeps_told(struct sender *sender, struct message *m)
     container_of(sender, struct hinter, keeps_sender)->tells_keeps = false;
 }
 
-/* Tells control when there are others than before for whom hints have waited for long, or when
- * there is news. */
+static const struct target *target_of(const struct hinter *h, const struct member *m)
+{
+    const struct target *t = h->targets;
+    while (t && !uuid_equal(&t->id, &m->host_id))
+        t = t->next;
+    return t;
+}
+
+/* Lists the members that have hints, and are or are not behind. */
+static void list_members(struct hinter *h, bool are_behind, struct message_keeps *out)
+{
+    const struct coord_env *e = env_of(h);
+    for (uint32_t i = 0; i < e->view->members_count && out->count < KEEPS_MAX; i++) {
+        const struct member *m = &e->view->members[i];
+        const struct target *t = target_of(h, m);
+        if ((t || hint_amount_of(e, m->number).count) &&
+            are_behind == (t && e->now.mono.us - t->since.us >= BEHIND_US))
+            out->members[out->count++] = m->number;
+    }
+}
+
+/* Tells control when the members with hints are others than before, or when there is news. */
 static void tell_keeps(struct hinter *h)
 {
     const struct coord_env *e = env_of(h);
     struct message_keeps now = {.has_scanned = h->scanned, .news = h->news};
     bool has_news = (h->news.missed.count || h->news.has_damage || h->news.tallies.count) &&
                     (e->now.mono.us >= h->news_due.us || h->shard->is_drained);
-    for (const struct target *t = h->targets; t && now.count < KEEPS_MAX; t = t->next) {
-        const struct member *m = view_member_by_id(e->view, &t->id);
-        if (m && e->now.mono.us - t->since.us >= BEHIND_US)
-            now.members[now.count++] = m->number;
-    }
+    list_members(h, true, &now);
+    now.behind_count = now.count;
+    list_members(h, false, &now);
     if (h->tells_keeps ||
         (!has_news && now.has_scanned == h->keeps.has_scanned && now.count == h->keeps.count &&
+         now.behind_count == h->keeps.behind_count &&
          memcmp(now.members, h->keeps.members, sizeof now.members) == 0))
         return;
     news_free(&h->keeps.news);
@@ -687,7 +706,7 @@ static void hinter_view_changed(struct part *p)
 static void hinter_drain(struct part *p)
 {
     struct hinter *h = container_of(p, struct hinter, part);
-    if (h->news.missed.count)
+    if (view_self(env_of(h)->view))
         tell_keeps(h);
 }
 
@@ -734,21 +753,16 @@ static void hinter_metrics(const struct part *p, struct shard_metrics *all)
 json_t *hinter_pending(struct shard *s)
 {
     json_t *all = json_array();
-    uint32_t left = PENDING_MAX;
     for (struct target *t = hinter_of(s)->targets; t; t = t->next) {
         struct hints_count n;
         struct buf id = {0};
-        if (admin_count_hints(s, bytes_of(t->id.b, sizeof t->id.b), left > 100 ? left : 100, false,
-                              &n) != OK)
-            n.more = false;
-        if (n.hints == 0)
+        if (admin_count_hints(s, &t->id, &n) != OK || n.hints == 0)
             continue;
         uuid_print(t->id.b, &id);
-        json_array_append_new(all, json_pack("{s:s%,s:I,s:b,s:I}", "host_id", (const char *)id.p,
-                                             id.n, "count", (json_int_t)n.hints, "more",
-                                             (int)n.more, "oldest_us", (json_int_t)n.first.us));
+        json_array_append_new(all, json_pack("{s:s%,s:I,s:I}", "host_id", (const char *)id.p, id.n,
+                                             "count", (json_int_t)n.hints, "oldest_us",
+                                             (json_int_t)n.first.us));
         buf_free(&id);
-        left -= n.hints < left ? (uint32_t)n.hints : left;
     }
     return all;
 }

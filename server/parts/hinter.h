@@ -16,8 +16,7 @@ void hinter_new(struct shard *s);
 void hinter_pause(struct shard *s, bool paused);
 
 /* Returns the answer to ADMIN_PENDING_HINTS: [{"host_id", "count": hints that wait for that node,
- * "more": true if there are more than were counted, "oldest_us": when the first was written}].
- * A few thousand are counted, for all nodes together. */
+ * "oldest_us": when the first was written}]. */
 json_t *hinter_pending(struct shard *s);
 
 #endif

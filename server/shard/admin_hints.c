@@ -13,8 +13,7 @@ enum {
     CHUNK_BYTES = 256 * 1024,
     /* Of one answer: the shard does nothing else meanwhile. */
     CHUNKS_MAX = 50,
-    COUNTED_MAX = 100 * 1000,
-    COUNTED_MIN = 100, /* of each node */
+    COUNTED_MAX = 200, /* of each node */
 };
 
 /* Hints are read without their mutations. */
@@ -63,38 +62,49 @@ static struct wall_us time_of_hint(const struct cursor *c)
 
 /* --- Counting --------------------------------------------------------------------------------- */
 
-err_t admin_count_hints(struct shard *s, struct bytes host_id, uint32_t rows_max, bool reversed,
+static err_t read_hints(struct shard *s, const struct uuid *id, uint32_t rows_max, bool reversed,
                         struct hints_count *out)
 {
+    struct bytes host_id = bytes_of(id->b, sizeof id->b);
     struct read_command command = read_command_of_partition(NULL, &host_id, 0);
     struct cursor c = {0};
     command.reversed = reversed;
     aim(&c, s, command, rows_max);
     *out = (struct hints_count){0};
     bool has_row;
-    while ((has_row = cursor_next(&c)) && out->hints < rows_max) {
-        out->last = time_of_hint(&c);
+    while ((has_row = cursor_next(&c)) && out->hints < rows_max)
         if (out->hints++ == 0)
-            out->first = out->last;
-    }
+            out->first = time_of_hint(&c);
     out->more = has_row || c.more;
     return cursor_close(&c);
 }
 
+err_t admin_count_hints(struct shard *s, const struct uuid *host_id, struct hints_count *out)
+{
+    const struct coord_env *e = &s->host.coord;
+    const struct member *m = view_member_by_id(e->view, host_id);
+    TRY(read_hints(s, host_id, COUNTED_MAX, false, out));
+    if (out->more && out->hints && m) {
+        uint64_t count = (uint64_t)hint_amount_of(e, m->number).count;
+        out->hints = count > out->hints ? count : out->hints;
+        out->more = !e->has_measured_hints;
+    }
+    return OK;
+}
+
 /* Adds {"hints", "oldest_us", "newest_us", "more"} of a node that has some. */
-static err_t put_target(struct shard *s, struct bytes id, uint32_t rows_max, json_t *all)
+static err_t put_target(struct shard *s, const struct uuid *id, json_t *all)
 {
     struct hints_count n, newest = {0};
     struct buf text = {0};
-    TRY(admin_count_hints(s, id, rows_max, false, &n));
+    TRY(admin_count_hints(s, id, &n));
     if (n.hints == 0)
         return OK;
-    if (n.more)
-        TRY(admin_count_hints(s, id, 1, true, &newest));
-    json_object_set_new(all, host_text(id, &text),
+    TRY(read_hints(s, id, 1, true, &newest));
+    json_object_set_new(all, host_text(bytes_of(id->b, sizeof id->b), &text),
                         json_pack("{s:I,s:I,s:I,s:b}", "hints", (json_int_t)n.hints, "oldest_us",
                                   (json_int_t)n.first.us, "newest_us",
-                                  (json_int_t)(newest.hints ? newest.first : n.last).us, "more",
+                                  (json_int_t)(newest.hints ? newest : n).first.us, "more",
                                   (int)n.more));
     buf_free(&text);
     return OK;
@@ -111,11 +121,8 @@ void admin_hints(struct shard *s, struct message_admin *m)
         buf_put_bytes(&ids, c.row.pk);
     m->result = json_pack("{s:o,s:b}", "targets", all, "partial", (int)c.more);
     err_t err = cursor_close(&c);
-    size_t count = ids.n / 16;
-    uint32_t each = count ? (uint32_t)(COUNTED_MAX / count) : 0;
-    for (size_t i = 0; err == OK && i < count; i++)
-        err = put_target(s, bytes_of(ids.p + 16 * i, 16), each > COUNTED_MIN ? each : COUNTED_MIN,
-                         all);
+    for (size_t at = 0; err == OK && at < ids.n; at += sizeof(struct uuid))
+        err = put_target(s, (const struct uuid *)(ids.p + at), all);
     buf_free(&ids);
     message_reply(&s->out, &m->head, err);
 }
@@ -150,7 +157,7 @@ void admin_truncate_hints(struct shard *s, struct message_admin *m)
         c.err = store_write(s->store, buf_bytes(&b), true, &seq);
         const struct member *target = view_member_by_id(s->host.coord.view, &id);
         if (target && c.err == OK) {
-            hint_limit_set(&s->host.coord, target->number, 0);
+            hint_amount_set(&s->host.coord, target->number, (struct hint_amount){0});
             hint_lost(&s->host.coord, target->number, NULL, time_of_hint(&c));
         }
         dropped++;

@@ -1,5 +1,5 @@
-/* The hints that wait in a shard for one node. They are counted by reading them, which is no hot
- * path: nothing need be kept in step. */
+/* The hints that wait in a shard for one node. The first few are counted by reading them. If there
+ * are more, the count is the shard's running one (server/coord/hint_limit.h). */
 #ifndef SERVER_SHARD_ADMIN_HINTS_H
 #define SERVER_SHARD_ADMIN_HINTS_H
 
@@ -7,13 +7,12 @@
 
 struct hints_count {
     uint64_t hints;
-    struct wall_us first, last; /* when the first and the last of those counted were written */
-    bool more;                  /* there may be more than were counted */
+    struct wall_us first; /* when the oldest was written */
+    /* There may be more: the node has just started, or the target is no member. */
+    bool more;
 };
 
-/* Counts up to rows_max hints for that host id, from the oldest on or, reversed, from the
- * newest. */
-err_t admin_count_hints(struct shard *s, struct bytes host_id, uint32_t rows_max, bool reversed,
+err_t admin_count_hints(struct shard *s, const struct uuid *host_id,
                         struct hints_count *out) MUST_USE;
 
 #endif

@@ -123,6 +123,51 @@ def test_the_coordinator_is_replaced_meanwhile(make_cluster, returns):
     eventually(lambda: victim in behind(victim))
 
 
+def test_hints_are_lost_with_their_keeper_before_it_has_announced_them(make_cluster):
+    cluster = with_outage(make_cluster, 'auto_repair={enabled: false}',
+                          datacenters={'dc0': 2, 'dc1': 3})
+    first, second, *_, victim = cluster.nodes
+    cluster.kill(first)
+    cluster.start(victim)
+    cluster.replace(first)
+    eventually(lambda: victim in behind(second) and warns(cluster, victim))
+
+
+@pytest.mark.parametrize('cause', ['expiry', 'lost file'])
+def test_hints_disappear_in_their_first_seconds(make_cluster, cause):
+    cluster = with_outage(make_cluster, 'auto_repair={enabled: false}',
+                          grace_s=1 if cause == 'expiry' else 864000)
+    first, _, victim = cluster.nodes
+    if cause == 'lost file':
+        cluster.stop(first)
+        for path in (cluster.directory / first).glob('data/shards/*/data.mdb'):
+            path.unlink()
+        cluster.start(first)
+    eventually(lambda: behind(first) == {victim})
+
+
+def test_all_pending_hints_are_counted(make_cluster):
+    def pending():
+        with urllib.request.urlopen(f'http://{first}:7199/metrics', timeout=30) as answer:
+            return re.findall(r'helenus_hints_pending{.*address="(.*):\d+"} (\d+)',
+                              answer.read().decode())
+
+    cluster = with_outage(make_cluster, 'auto_repair={enabled: false}')
+    first, _, victim = cluster.nodes
+    wire, count = cluster.wire(first), 12000
+    for start in range(len(KEYS), count, 40):
+        inserts = ''.join(f'INSERT INTO ks.t (k) VALUES ({k});' for k in range(start, start + 40))
+        wire.query(f'BEGIN UNLOGGED BATCH {inserts} APPLY BATCH')
+    eventually(lambda: pending() == [(victim, str(count))])
+    cluster.stop(first)
+    cluster.start(first)
+    eventually(lambda: pending() == [(victim, str(count))])
+    listed, = admin(cluster, first).get('listpendinghints')['hints']
+    assert (listed['hints'], listed['more']) == (count, False)
+    cluster.start(victim)
+    eventually(lambda: pending() == [])
+
+
 def test_a_table_is_truncated_after_its_repair(make_cluster):
     """TRUNCATE forgets the table's repairs, but the scheduler will not repeat them."""
     cluster = with_outage(make_cluster, 'max_hint_window=0ms', 'auto_repair={enabled: false}')

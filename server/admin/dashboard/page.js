@@ -470,7 +470,7 @@ function showBackups({ continuous: c }, now) {
 
 function showHints(o) {
   const name = id => (o.members.find(m => m.host_id === id) || { address: id }).address;
-  const columns = [['target node', h => name(h.host_id)], ['hints', h => (h.more ? 'more than ' : '') + whole(h.count), 'number'], ['oldest', h => duration(h.oldest_s), 'number']];
+  const columns = [['target node', h => name(h.host_id)], ['hints', h => whole(h.count), 'number'], ['oldest', h => duration(h.oldest_s), 'number']];
   const [hints, more] = fold('hints', o.hints);
   put('hints', hints.length ? table(columns, hints) : note('No hints are pending.'), toolbar(more),
     chart('Pending hints', [{ name: 'hints', values: o.history.hints }], n => Math.round(n).toLocaleString('en'), o.history.at_s, o.now_s));

@@ -186,10 +186,9 @@ static json_t *hints_json(const struct admin *a, const struct snapshot *s)
     json_t *list = json_array();
     for (uint32_t i = 0; i < s->hints_count; i++)
         json_array_append_new(
-            list,
-            json_pack("{s:o,s:I,s:b,s:I}", "host_id", json_of(s->hints[i].host_id), "count",
-                      (json_int_t)s->hints[i].count, "more", (int)s->hints[i].more, "oldest_s",
-                      (json_int_t)((a->now.wall.us - s->hints[i].oldest.us) / 1000000)));
+            list, json_pack("{s:o,s:I,s:I}", "host_id", json_of(s->hints[i].host_id), "count",
+                            (json_int_t)s->hints[i].count, "oldest_s",
+                            (json_int_t)((a->now.wall.us - s->hints[i].oldest.us) / 1000000)));
     return list;
 }
 

@@ -392,13 +392,13 @@ static void judge_hints(struct judge *j)
     for (uint32_t i = 0; i < j->s->hints_count; i++) {
         const struct snapshot_hints *h = &j->s->hints[i];
         char age[32];
-        if (h->count < HINTS_WARN && !h->more)
+        if (h->count < HINTS_WARN)
             continue;
         duration(j->a->now.wall.us - h->oldest.us, age, sizeof age);
         note(j, HEALTH_WARN, ITEM_hints_pending,
-             json_sprintf("%s%llu hints are pending for %.*s; the oldest is %s old",
-                          h->more ? "more than " : "", (unsigned long long)h->count,
-                          BYTES_FMT(h->host_id), age),
+             json_sprintf("%llu hints are pending for %.*s; the oldest is %s old",
+                          (unsigned long long)h->count,
+                          BYTES_FMT(h->address.n ? h->address : h->host_id), age),
              "Start the node. If it is already up, raise hinted_handoff_throttle, or delete the "
              "hints (nodetool truncatehints) and repair the node");
     }

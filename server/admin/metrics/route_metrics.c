@@ -121,22 +121,6 @@ static void put_clients(struct prometheus *p, const struct shard_metrics *s)
     put_one(p, METRIC_helenus_prepared_statements, (double)s->prepared);
 }
 
-static struct bytes address_of_host(struct admin *a, struct bytes host_id, struct arena *arena)
-{
-    const struct view *v = control_view(a->control);
-    for (uint32_t i = 0; i < v->members_count; i++) {
-        json_t *id = json_of_uuid(&v->members[i].host_id);
-        bool same = bytes_equal_str(host_id, json_string_value(id));
-        json_decref(id);
-        if (same) {
-            char text[ADDRESS_TEXT_MAX];
-            address_format(v->members[i].internode, text);
-            return arena_dup(arena, bytes_str(text));
-        }
-    }
-    return bytes_str("");
-}
-
 static void put_hints(struct prometheus *p, struct admin_request *r, const struct snapshot *s)
 {
     static const char *const names[] = {"host_id", "address"};
@@ -149,18 +133,12 @@ static void put_hints(struct prometheus *p, struct admin_request *r, const struc
     put_one(p, METRIC_helenus_hint_deliveries_failed_total, x->hints.hints_failed);
     prometheus_family(p, METRIC_helenus_hints_pending);
     for (uint32_t i = 0; i < s->hints_count; i++)
-        prometheus_put_bytes(
-            p, (double)s->hints[i].count, names,
-            (struct bytes[]){s->hints[i].host_id,
-                             address_of_host(r->admin, s->hints[i].host_id, &r->arena)},
-            2);
+        prometheus_put_bytes(p, (double)s->hints[i].count, names,
+                             (struct bytes[]){s->hints[i].host_id, s->hints[i].address}, 2);
     prometheus_family(p, METRIC_helenus_hints_oldest_seconds);
     for (uint32_t i = 0; i < s->hints_count; i++)
-        prometheus_put_bytes(
-            p, (double)(r->admin->now.wall.us - s->hints[i].oldest.us) / 1e6, names,
-            (struct bytes[]){s->hints[i].host_id,
-                             address_of_host(r->admin, s->hints[i].host_id, &r->arena)},
-            2);
+        prometheus_put_bytes(p, (double)(r->admin->now.wall.us - s->hints[i].oldest.us) / 1e6,
+                             names, (struct bytes[]){s->hints[i].host_id, s->hints[i].address}, 2);
     put_one(p, METRIC_helenus_batches_stored_total, x->batches_stored);
     put_one(p, METRIC_helenus_batches_replayed_total, x->hints.batches_replayed);
     put_one(p, METRIC_helenus_view_pointers_removed_total, x->pointers_removed);

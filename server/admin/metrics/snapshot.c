@@ -86,6 +86,22 @@ static void take_tables(struct admin_request *r)
     pass_ids(r, SNAPSHOT_TABLES);
 }
 
+static struct bytes address_of_host(struct admin *a, struct bytes host_id, struct arena *arena)
+{
+    const struct view *v = control_view(a->control);
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        json_t *id = json_of_uuid(&v->members[i].host_id);
+        bool same = bytes_equal_str(host_id, json_string_value(id));
+        json_decref(id);
+        if (same) {
+            char text[ADDRESS_TEXT_MAX];
+            address_format(v->members[i].internode, text);
+            return arena_dup(arena, bytes_str(text));
+        }
+    }
+    return bytes_str("");
+}
+
 static struct snapshot_hints *hints_of(struct admin_request *r, struct snapshot *s, const char *id)
 {
     for (uint32_t i = 0; i < s->hints_count; i++)
@@ -102,6 +118,7 @@ static struct snapshot_hints *hints_of(struct admin_request *r, struct snapshot 
     }
     struct snapshot_hints *h = &s->hints[s->hints_count++];
     *h = (struct snapshot_hints){.host_id = arena_dup(&r->arena, bytes_str(id)),
+                                 .address = address_of_host(r->admin, bytes_str(id), &r->arena),
                                  .oldest = {INT64_MAX}};
     return h;
 }
@@ -122,7 +139,6 @@ static void take_hints(struct admin_request *r)
                 continue;
             int64_t oldest = json_integer_value(json_object_get(one, "oldest_us"));
             h->count += (uint64_t)json_integer_value(json_object_get(one, "count"));
-            h->more |= json_is_true(json_object_get(one, "more"));
             if (oldest < h->oldest.us)
                 h->oldest.us = oldest;
         }

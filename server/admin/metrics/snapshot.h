@@ -12,8 +12,8 @@
 /* The hints that wait for one node. */
 struct snapshot_hints {
     struct bytes host_id; /* as text */
+    struct bytes address; /* empty if it is no member */
     uint64_t count;
-    bool more; /* there are more than were counted */
     struct wall_us oldest;
 };
 

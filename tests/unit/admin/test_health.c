@@ -436,12 +436,11 @@ static void test_hints_and_repair(void **state)
 {
     (void)state;
     begin();
-    p.answers[ADMIN_PENDING_HINTS] = "[{\"host_id\": \"0909\", \"count\": 100, \"more\": false, "
+    p.answers[ADMIN_PENDING_HINTS] = "[{\"host_id\": \"0909\", \"count\": 100, "
                                      "\"oldest_us\": 1699999990000000}]";
     check(NULL, NULL, NULL);
-    p.answers[ADMIN_PENDING_HINTS] =
-        "[{\"host_id\": \"0909\", \"count\": 20000, \"more\": false, \"oldest_us\": "
-        "1699999990000000}]";
+    p.answers[ADMIN_PENDING_HINTS] = "[{\"host_id\": \"0909\", \"count\": 20000, \"oldest_us\": "
+                                     "1699999990000000}]";
     check("hints_pending", "warn", "80000 hints are pending for 0909");
 
     p.answers[ADMIN_PENDING_HINTS] = "[]";
