@@ -55,7 +55,7 @@ struct schema_env {
     bool views_enabled;
     /* All nodes know the entries of views. */
     bool views_have_entries;
-    /* All nodes know tables that are deleting (items.h), and this is not a drop's second step. */
+    /* A table with a stream is only marked as deleting (items.h): this is no drop's second step. */
     bool defers_drops;
     /* All nodes know the credit of expiring atoms (expiry.h), so a new table gets it. */
     bool gives_credit;

@@ -161,8 +161,7 @@ static err_t change_schema(struct control *c, struct message_change *m, const st
         .views_have_entries = metadata_can_use(c->metadata, FEATURE_SEARCHES),
         .gives_credit = metadata_current(c->metadata)->features >= FEATURE_EXPIRY,
         .approximates_vectors = metadata_current(c->metadata)->features >= FEATURE_VECTOR_LISTS,
-        .defers_drops =
-            metadata_current(c->metadata)->features >= FEATURE_CONFIRMED && !m->finishes_drop,
+        .defers_drops = !m->finishes_drop,
         .masks_enabled = c->options.masks_enabled};
     schema_env_from_view(c->view, m->arena, &env);
     uint8_t secret[SHA256_BYTES];

@@ -33,7 +33,7 @@ uint32_t metadata_schema_features(const struct schema *before, const struct sche
         {SCHEMA_HAS_DIRECTORIES, FEATURE_DIRECTORIES},
         {SCHEMA_HAS_FORCED_PURGES, FEATURE_FORCED_PURGES},
         {SCHEMA_HAS_TTL_LIMITS, FEATURE_EXPIRY},
-        {SCHEMA_HAS_KEPT_LOGS | SCHEMA_HAS_TAGGED_STREAMS, FEATURE_CONFIRMED},
+        {SCHEMA_HAS_DELETING | SCHEMA_HAS_KEPT_LOGS | SCHEMA_HAS_TAGGED_STREAMS, FEATURE_CONFIRMED},
     };
     /* A feature includes all that have lower numbers. */
     uint32_t needed = FEATURE_NONE;
