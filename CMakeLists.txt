@@ -51,7 +51,7 @@ include(HelenusTargets)
 # A program loads snappy, curl and nodetool's ssl only when it needs them, and the linker drops them.
 # They are named here for their headers, and for the run path if they are under another prefix.
 #               target     folder            the layers it may use          of the system
-helenus_library(base       cql/base)
+helenus_library(base       cql/base                                         LIBRARIES nettle)
 helenus_library(types      cql/types         LAYERS base                    LIBRARIES gmp utf8proc m)
 helenus_library(func       cql/func          LAYERS types                   LIBRARIES pcre2-8 m)
 helenus_library(item       cql/item          LAYERS types)

@@ -32,12 +32,9 @@ void sigv4_derive_key(struct bytes secret, struct bytes scope, struct hmac_key *
     explicit_bzero(first.p, first.n);
     buf_free(&first);
     while (scope.n) {
-        struct sha256 h;
-        hmac_begin(out, &h);
-        sha256_add(&h, ascii_cut(&scope, '/'));
-        hmac_end(out, &h, digest);
+        struct bytes part = ascii_cut(&scope, '/');
+        hmac_of_parts(out, &part, 1, digest);
         hmac_key_init(out, bytes_of(digest, sizeof digest));
-        explicit_bzero(&h, sizeof h);
     }
     explicit_bzero(digest, sizeof digest);
 }
@@ -49,30 +46,17 @@ void sigv4_hash(struct bytes body, char out[SIGV4_DIGITS])
     spell(digest, out);
 }
 
-static void add_lines(struct sha256 *h, const struct bytes *lines, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (i)
-            sha256_add(h, bytes_str("\n"));
-        sha256_add(h, lines[i]);
-    }
-}
-
 void sigv4_sign(const struct sigv4_request *r, const struct hmac_key *key, char out[SIGV4_DIGITS])
 {
-    const struct bytes request[] = {r->method,  r->path,  r->query,
-                                    r->headers, r->names, r->body_hash};
-    const struct bytes text[] = {bytes_str(SIGV4_ALGORITHM), r->time, r->scope,
+    const struct bytes nl = bytes_str("\n");
+    const struct bytes request[] = {r->method,  nl, r->path,  nl, r->query,    nl,
+                                    r->headers, nl, r->names, nl, r->body_hash};
+    const struct bytes text[] = {bytes_str(SIGV4_ALGORITHM "\n"), r->time, nl, r->scope, nl,
                                  bytes_of(out, SIGV4_DIGITS)};
     uint8_t digest[SHA256_BYTES];
-    struct sha256 h;
-    sha256_begin(&h);
-    add_lines(&h, request, sizeof request / sizeof *request);
-    sha256_end(&h, digest);
+    sha256_of_parts(request, sizeof request / sizeof *request, digest);
     spell(digest, out);
-    hmac_begin(key, &h);
-    add_lines(&h, text, sizeof text / sizeof *text);
-    hmac_end(key, &h, digest);
+    hmac_of_parts(key, text, sizeof text / sizeof *text, digest);
     spell(digest, out);
 }
 

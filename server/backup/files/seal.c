@@ -9,7 +9,6 @@
 #include <errno.h>
 #include <lz4.h>
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
 #include <openssl/rand.h>
 
 enum {
@@ -78,14 +77,13 @@ void seal_key_id(const struct seal_key *key, char out[KEY_ID_BYTES + 1])
     put_digits(key->id, key->is_set ? sizeof key->id : 0, out);
 }
 
-/* OpenSSL uses the processor's SHA instructions. If a policy refuses it, our own code serves. */
 void seal_name(const struct seal_key *key, struct bytes plain, char out[PIECE_NAME_BYTES + 1])
 {
     uint8_t digest[SHA256_BYTES];
     struct bytes secret = bytes_of(key->for_names, sizeof key->for_names);
-    if (key->is_set && !HMAC(EVP_sha256(), secret.p, (int)secret.n, plain.p, plain.n, digest, NULL))
+    if (key->is_set)
         hmac_sha256(secret, plain, digest);
-    if (!key->is_set && !EVP_Digest(plain.p, plain.n, digest, NULL, EVP_sha256(), NULL))
+    else
         sha256(plain, digest);
     put_digits(digest, sizeof digest, out);
 }

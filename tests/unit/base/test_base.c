@@ -239,11 +239,7 @@ static void test_sha256(void **state)
         memset(text, 'a', sizeof text);
         struct bytes b = bytes_of(cases[i].text ? cases[i].text : text, cases[i].n);
         for (size_t cut = 0; cut <= b.n; cut++) {
-            struct sha256 h;
-            sha256_begin(&h);
-            sha256_add(&h, bytes_of(b.p, cut));
-            sha256_add(&h, bytes_skip(b, cut));
-            sha256_end(&h, digest);
+            sha256_of_parts((struct bytes[]){bytes_of(b.p, cut), bytes_skip(b, cut)}, 2, digest);
             assert_digest(digest, cases[i].digest);
         }
         sha256(b, digest);

@@ -97,8 +97,7 @@ static void make_headers(const struct bucket *b, const struct request *q,
     *out = (struct request_headers){.checksum = "content-md5:"};
     if (bytes_is_null(q->body))
         return;
-    if (!EVP_Digest(q->body.p, q->body.n, digest, NULL, EVP_md5(), NULL))
-        md5(q->body, digest); /* it is slower, but OpenSSL has no MD5 in FIPS mode */
+    md5(q->body, digest);
     EVP_EncodeBlock((uint8_t *)out->checksum + strlen(out->checksum), digest, sizeof digest);
     *next++ = out->checksum;
     *next++ = "content-type:application/octet-stream";
