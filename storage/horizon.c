@@ -351,11 +351,9 @@ int64_t horizon_by_clock(const struct table *t, int64_t now_s)
 {
     if (!goes_by_time(t))
         return INT64_MIN;
-    switch (table_is_rounds(t) ? TOMBSTONE_GC_IMMEDIATE : t->options.tombstone_gc.mode) {
-    case TOMBSTONE_GC_DISABLED: return INT64_MIN;
-    case TOMBSTONE_GC_IMMEDIATE: return now_s;
-    default: return less(now_s, t->options.gc_grace_seconds);
-    }
+    if (table_is_rounds(t) || !gc_traits(&t->options)->has_grace)
+        return now_s;
+    return table_never_purges(t) ? INT64_MIN : less(now_s, t->options.gc_grace_seconds);
 }
 
 /* Of a table that acts by time. */
@@ -531,9 +529,8 @@ struct kept_cause horizon_why_kept(const struct horizons *h, const struct table 
                                    struct token token, int64_t gone_s, bool is_lapsed,
                                    int64_t now_s)
 {
-    const struct tombstone_gc *gc = &t->options.tombstone_gc;
     int64_t frozen_s = INT64_MIN;
-    if (gc->mode == TOMBSTONE_GC_DISABLED)
+    if (table_never_purges(t))
         return (struct kept_cause){KEPT_DISABLED, 0};
     if (t->purged.ttl.proven_s && table_outlived_s(t, now_s) < gone_s)
         return kept_until(KEPT_TTL, gone_s, table_outlived_after_s(t));

@@ -22,9 +22,7 @@ static int32_t not_negative(int32_t ttl_s)
 static int32_t credit_of(const struct table *t)
 {
     int64_t credit_s = t->options.gc_grace_seconds - purge_skew_s(t);
-    return t->options.tombstone_gc.mode != TOMBSTONE_GC_IMMEDIATE && credit_s > 0
-               ? (int32_t)credit_s
-               : 0;
+    return gc_traits(&t->options)->has_grace && credit_s > 0 ? (int32_t)credit_s : 0;
 }
 
 /* Tombstones of the mode immediate may wait for a walk or a Paxos floor. They would need too many
@@ -32,9 +30,7 @@ static int32_t credit_of(const struct table *t)
 static int32_t kept_of(const struct table *t)
 {
     enum { IMMEDIATE_KEPT_S = 1024 };
-    int32_t kept_s = t->options.tombstone_gc.mode == TOMBSTONE_GC_IMMEDIATE
-                         ? IMMEDIATE_KEPT_S
-                         : t->purged.ttl.proven_s;
+    int32_t kept_s = !gc_traits(&t->options)->has_grace ? IMMEDIATE_KEPT_S : t->purged.ttl.proven_s;
     return kept_s < t->options.gc_grace_seconds ? kept_s : 0;
 }
 
@@ -94,7 +90,7 @@ int64_t table_cap_horizon(const struct table *t, int64_t horizon_s, int64_t now_
 
 int32_t ttl_limit_of(const struct table_options *o)
 {
-    if (o->tombstone_gc.mode != TOMBSTONE_GC_TTL)
+    if (!gc_traits(o)->limits_ttl)
         return 0;
     return o->tombstone_gc.max_ttl_s ? o->tombstone_gc.max_ttl_s : o->default_time_to_live;
 }
@@ -102,7 +98,7 @@ int32_t ttl_limit_of(const struct table_options *o)
 err_t ttl_limit_check_options(const struct table_options *o, struct fail *fail)
 {
     int32_t limit_s = ttl_limit_of(o);
-    if (o->tombstone_gc.mode != TOMBSTONE_GC_TTL)
+    if (!gc_traits(o)->limits_ttl)
         return OK;
     if (limit_s == 0)
         return fail_set(fail, ERR_INVALID,

@@ -63,29 +63,38 @@ static int64_t after_repair(const struct question *q)
     return less_grace(q, is_earlier ? repaired_s * SECOND : q->now_us);
 }
 
+static enum purge_cause cause_of_mode(const struct question *q)
+{
+    static const enum purge_cause causes[TOMBSTONE_GC_MODES_END] = {
+#define X(name, stored, cause, ...) [stored] = PURGE_##cause,
+#include "cql/schema/gc_modes.def"
+#undef X
+    };
+    return causes[q->table->options.tombstone_gc.mode];
+}
+
 static int64_t by_repair(const struct question *q)
 {
-    return q->table->options.tombstone_gc.mode == TOMBSTONE_GC_REPAIR ? after_repair(q) : NEVER;
+    return cause_of_mode(q) == PURGE_REPAIR ? after_repair(q) : NEVER;
 }
 
 /* An outlived atom hides only data that has expired or that table_takes_ttl() refuses. So while the
  * limit stands, the risk is the same as in the mode repair. */
 static int64_t by_ttl(const struct question *q)
 {
-    return q->table->options.tombstone_gc.mode == TOMBSTONE_GC_TTL ? after_repair(q) : NEVER;
+    return cause_of_mode(q) == PURGE_TTL ? after_repair(q) : NEVER;
 }
 
 static int64_t by_timeout(const struct question *q)
 {
-    return q->table->options.tombstone_gc.mode == TOMBSTONE_GC_TIMEOUT ? less_grace(q, q->now_us)
-                                                                       : NEVER;
+    return cause_of_mode(q) == PURGE_TIMEOUT ? less_grace(q, q->now_us) : NEVER;
 }
 
 /* Nothing is ever deleted from a change log. */
 static int64_t by_immediate(const struct question *q)
 {
     const struct table *t = q->table;
-    if (t->options.tombstone_gc.mode != TOMBSTONE_GC_IMMEDIATE)
+    if (cause_of_mode(q) != PURGE_IMMEDIATE)
         return NEVER;
     bool only_expires = t->kind == TABLE_KIND_CHANGE_LOG ||
                         (q->rule->trusts_ttl && t->options.default_time_to_live > 0);

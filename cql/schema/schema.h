@@ -13,6 +13,7 @@
 
 #include "cql/base/map.h"
 #include "cql/base/time.h"
+#include "cql/schema/gc_mode.h"
 #include "cql/schema/shared_list.h"
 #include "cql/schema/table_index.h"
 #include "cql/schema/table_kind.h"
@@ -86,13 +87,6 @@ struct option_map {
 
 /* Says when a tombstone may be purged. It is our own table option, and is kept in extensions as
  * "tombstone_gc" only where it differs from the default (mode repair, 3600 s). */
-enum tombstone_gc_mode {
-    TOMBSTONE_GC_REPAIR,
-    TOMBSTONE_GC_TIMEOUT,
-    TOMBSTONE_GC_IMMEDIATE,
-    TOMBSTONE_GC_DISABLED,
-    TOMBSTONE_GC_TTL /* as repair, and see expiry.h */
-};
 struct tombstone_gc {
     enum tombstone_gc_mode mode;
     int32_t propagation_delay_s;
@@ -544,22 +538,29 @@ static inline bool table_is_made(const struct table *t)
 {
     return table_is_local(t) && t->kind != TABLE_KIND_LOCAL;
 }
+static inline const struct gc_traits *gc_traits(const struct table_options *o)
+{
+    return &gc_modes[o->tombstone_gc.mode];
+}
 static inline bool table_gc_goes_by_repair(const struct table *t)
 {
-    return t->options.tombstone_gc.mode == TOMBSTONE_GC_REPAIR ||
-           t->options.tombstone_gc.mode == TOMBSTONE_GC_TTL;
+    return gc_traits(&t->options)->follows == GC_FOLLOWS_REPAIR;
+}
+static inline bool table_never_purges(const struct table *t)
+{
+    return gc_traits(&t->options)->follows == GC_FOLLOWS_NOTHING;
 }
 /* Returns for how long a tombstone of the table is kept at least, by its mode of tombstone_gc;
  * INT64_MAX: for ever. A write that is older could bring back what was deleted and purged. In a
  * log nothing is deleted, however soon what has expired goes. */
 static inline int64_t table_grace_us(const struct table *t)
 {
-    switch (t->kind == TABLE_KIND_CHANGE_LOG ? TOMBSTONE_GC_TIMEOUT
-                                             : t->options.tombstone_gc.mode) {
-    case TOMBSTONE_GC_DISABLED: return INT64_MAX;
-    case TOMBSTONE_GC_IMMEDIATE: return 0;
-    default: return (int64_t)t->options.gc_grace_seconds * 1000000;
-    }
+    bool is_log = t->kind == TABLE_KIND_CHANGE_LOG;
+    if (!is_log && table_never_purges(t))
+        return INT64_MAX;
+    return is_log || gc_traits(&t->options)->has_grace
+               ? (int64_t)t->options.gc_grace_seconds * 1000000
+               : 0;
 }
 /* Returns the deletion time before which the grace period of a tombstone is over at now_s. */
 static inline int64_t table_grace_over_s(const struct table *t, int64_t now_s)

@@ -82,6 +82,9 @@ struct coord_env {
      * tombstones may be purged on all replicas. NULL: it knows of none. */
     int64_t (*horizon_at)(const void *ctx, const struct table *t, struct token token,
                           int64_t now_s);
+    /* Returns the second at which the last repair of the token with all replicas froze, or
+     * INT64_MIN. It is NULL if horizon_at is. */
+    int64_t (*repaired_at)(const void *ctx, const struct table *t, struct token token);
     const void *horizon_ctx;
     /* Hints that are being stored, and those that wait until they may be. */
     uint32_t hints_in_progress;

@@ -325,16 +325,10 @@ static void put_time(const char *name, int64_t us, struct buf *out)
 static int64_t levelled_us(const struct request *r, const struct replicas *all)
 {
     const struct coord_env *e = &r->host->coord;
-    const struct table *t = r->report->table;
-    if (all->count < 2 || e->horizon_at == NULL ||
-        t->options.tombstone_gc.mode != TOMBSTONE_GC_REPAIR)
+    if (all->count < 2 || e->repaired_at == NULL)
         return INT64_MIN;
-    int64_t now_s = wall_s(e->now.wall);
-    int64_t horizon_s = e->horizon_at(e->horizon_ctx, t, r->report->token, now_s);
-    if (horizon_s == INT64_MIN)
-        return INT64_MIN;
-    return (horizon_s + t->options.gc_grace_seconds + t->options.tombstone_gc.propagation_delay_s) *
-           1000000;
+    int64_t frozen_s = e->repaired_at(e->horizon_ctx, r->report->table, r->report->token);
+    return frozen_s == INT64_MIN ? INT64_MIN : frozen_s * 1000000;
 }
 
 static bool any_is_behind(const struct replicas *all, uint32_t used, struct mono_us now)

@@ -87,7 +87,7 @@ static err_t check_table(const struct view *v, const struct table *t, struct fai
 {
     if (!table_traits(t)->takes_forced_purges)
         return fail_set(fail, ERR_INVALID, "forcecompact works only on tables that clients write");
-    if (t->options.tombstone_gc.mode == TOMBSTONE_GC_DISABLED)
+    if (table_never_purges(t))
         return fail_set(fail, ERR_INVALID, "The table's tombstone_gc is disabled");
     if (v->has_down)
         return fail_set(fail, ERR_UNAVAILABLE,

@@ -12,6 +12,13 @@ static int64_t horizon_of(const void *ctx, const struct table *t, struct token t
     return horizon_at(ctx, t, token, now_s);
 }
 
+static int64_t repaired_of(const void *ctx, const struct table *t, struct token token)
+{
+    /* No key has the least token. */
+    return horizon_repaired_s(ctx, t, (struct token){token.value - (token.value > INT64_MIN)},
+                              token);
+}
+
 /* What this shard has recorded, from its own store. A row that cannot be read is as if it were not
  * there: then less is purged. */
 static void load_records(struct shard *s, const struct schema *schema)
@@ -130,6 +137,7 @@ void shard_horizons_init(struct shard *s, const struct view *view)
     s->records = repair_records_new();
     store_set_horizons(s->store, s->horizons);
     s->host.coord.horizon_at = horizon_of;
+    s->host.coord.repaired_at = repaired_of;
     s->host.coord.horizon_ctx = s->horizons;
     load_records(s, view->schema);
     tell_store(s, view);

@@ -1,12 +1,16 @@
 """Reports: who answered a request, how fast, and how fresh the answer is."""
 
 import json
+import re
 import subprocess
+import time
+from datetime import datetime
 
 import pytest
 from cassandra import Unavailable, WriteTimeout
 
 import helenus
+from admin import Admin
 from clusters import eventually, statement
 
 
@@ -74,3 +78,26 @@ def test_reports_of_a_cluster(make_cluster):
                           capture_output=True, text=True, timeout=60)
     assert '"asked": "QUORUM"\n' in text.stdout, text
     assert f'"down": ["{third}"]\n' in text.stdout
+
+
+def test_every_mode_of_tombstone_gc_reports_its_last_repair(make_cluster):
+    rows = (helenus.ROOT / 'cql/schema/gc_modes.def').read_text()
+    modes = re.findall(r'^X\(.*"(\w+)"', rows, re.M)
+    cluster = make_cluster({'dc1': 2}, 'auto_repair={enabled: false}')
+    first = cluster.nodes[0]
+    session = cluster.session(first)
+    cluster.keyspace(session, 'k', dc1=2)
+    for mode in modes:
+        session.execute(f'CREATE TABLE k.t_{mode} (k int PRIMARY KEY) WITH default_time_to_live = '
+                        f"900000 AND tombstone_gc = {{'mode': '{mode}'}}")
+    cluster.agree()
+
+    def levelled():
+        return [report(session, f'SELECT * FROM k.t_{mode} WHERE k = 1')['levelled_to']
+                for mode in modes]
+
+    assert 'ttl' in modes and levelled() == [None] * len(modes)
+    began = time.time()
+    Admin(first, cluster.directory / first / 'data').repair('k')
+    for text in levelled():
+        assert began - 2 < datetime.fromisoformat(text).timestamp() <= time.time()

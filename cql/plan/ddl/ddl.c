@@ -333,9 +333,9 @@ static void warn_of_short_ttl(struct ddl *d, const struct ast_properties *with)
     if (d->env->warnings == NULL || t == NULL || !sets_expiry(with))
         return;
     long long ttl_s = t->options.default_time_to_live, grace_s = t->options.gc_grace_seconds;
-    enum tombstone_gc_mode mode = t->options.tombstone_gc.mode;
-    if (ttl_s == 0 || grace_s < GRACE_IN_TTLS_MIN * ttl_s ||
-        (mode != TOMBSTONE_GC_REPAIR && mode != TOMBSTONE_GC_TIMEOUT))
+    const struct gc_traits *gc = gc_traits(&t->options);
+    if (ttl_s == 0 || grace_s < GRACE_IN_TTLS_MIN * ttl_s || !gc->has_grace || gc->limits_ttl ||
+        table_never_purges(t))
         return;
     value_put(d->env->warnings,
               arena_printf(

@@ -247,7 +247,7 @@ static const char *find_obstacle(const struct table *was, const struct table *is
         return "cannot change its key";
     if (!table_is_transactional(is))
         return "needs a transactional_mode";
-    if (is->options.default_time_to_live || is->options.tombstone_gc.mode == TOMBSTONE_GC_TTL)
+    if (is->options.default_time_to_live || gc_traits(&is->options)->limits_ttl)
         return "cannot have CQL's TTL: use UpdateTimeToLive";
     if (items_have_stream(is) &&
         (!log->enabled || log->keys_only || log->preimage != CDC_PREIMAGE_FULL))

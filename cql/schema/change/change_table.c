@@ -217,7 +217,7 @@ static err_t check_counter_options(const struct table_options *o, struct fail *f
     if (o->default_time_to_live > 0)
         return fail_set(fail, ERR_INVALID,
                         "Cannot set default_time_to_live on a table with counters");
-    if (o->tombstone_gc.mode == TOMBSTONE_GC_TTL)
+    if (gc_traits(o)->limits_ttl)
         return fail_set(fail, ERR_INVALID,
                         "Cannot set the tombstone_gc mode 'ttl' on a table with counters");
     /* What is kept for a replica cannot be added up. */
@@ -674,7 +674,7 @@ static err_t alter_options(struct schema *next, struct table *t,
     TRY(table_options_apply(&next->arena, with, false, &t->options, fail));
     TRY(siblings_apply(&next->arena, with, t, fail));
     TRY(check_transactional(t, fail));
-    if (t->options.tombstone_gc.mode == TOMBSTONE_GC_TTL && t->kind != TABLE_KIND_USER)
+    if (gc_traits(&t->options)->limits_ttl && t->kind != TABLE_KIND_USER)
         return fail_set(fail, ERR_INVALID, "Cannot set the tombstone_gc mode 'ttl' on %s",
                         table_traits(t)->phrase);
     if (t->is_counter)

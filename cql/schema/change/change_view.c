@@ -26,7 +26,7 @@ static err_t check_own_options(const struct schema_properties *with, const struc
     if (cdc && cdc->is_map)
         return fail_set(fail, ERR_INVALID,
                         "Cannot enable CDC for a materialized view: follow its base table");
-    if (o->tombstone_gc.mode == TOMBSTONE_GC_TTL)
+    if (gc_traits(o)->limits_ttl)
         return fail_set(fail, ERR_INVALID,
                         "Cannot set the tombstone_gc mode 'ttl' on a materialized view: it has the "
                         "TTL limit of its base table");

@@ -2,17 +2,40 @@
 #include "cql/schema/items.h"
 #include "cql/schema/options/options_priv.h"
 
+#include <stdio.h>
+
 /* --- tombstone_gc ----------------------------------------------------------------------------- */
 
-static const char *const gc_modes[] = {"repair", "timeout", "immediate", "disabled", "ttl"};
+const struct gc_traits gc_modes[TOMBSTONE_GC_MODES_END] = {
+#define X(name, stored, cause, word, follows, has_grace, limits_ttl) \
+    [stored] = {word, follows, has_grace, limits_ttl},
+#include "cql/schema/gc_modes.def"
+#undef X
+};
+
+static err_t read_gc_mode(struct bytes word, enum tombstone_gc_mode *out, struct fail *fail)
+{
+    char allowed[128] = "";
+    for (int mode = 0, n = 0; mode < TOMBSTONE_GC_MODES_END; mode++) {
+        *out = (enum tombstone_gc_mode)mode;
+        if (bytes_equal_nocase(word, bytes_str(gc_modes[mode].word)))
+            return OK;
+        const char *joint = mode == 0 ? "" : mode + 1 < TOMBSTONE_GC_MODES_END ? ", " : " and ";
+        n +=
+            snprintf(allowed + n, sizeof allowed - (size_t)n, "%s'%s'", joint, gc_modes[mode].word);
+    }
+    return fail_set(fail, ERR_CONFIG,
+                    "Invalid value '%.*s' for tombstone_gc sub-option 'mode': only %s are allowed",
+                    BYTES_FMT(word), allowed);
+}
 
 /* The version is followed by the mode, and by the delay as a big-endian int. The mode ttl has
  * max_ttl_s behind that. */
 static void tombstone_gc_decode(struct bytes v, struct table_options *o)
 {
     o->tombstone_gc = (struct tombstone_gc){TOMBSTONE_GC_REPAIR, 3600, 0};
-    if (v.n < 6 || v.p[0] != 1 || v.p[1] > TOMBSTONE_GC_TTL ||
-        v.n != (v.p[1] == TOMBSTONE_GC_TTL ? 10 : 6))
+    if (v.n < 6 || v.p[0] != 1 || v.p[1] >= TOMBSTONE_GC_MODES_END ||
+        v.n != (gc_modes[v.p[1]].limits_ttl ? 10 : 6))
         return;
     uint32_t delay_s = load_be32(v.p + 2), max_ttl_s = v.n == 10 ? load_be32(v.p + 6) : 0;
     if (delay_s <= INT32_MAX && max_ttl_s <= TTL_MAX_S)
@@ -30,7 +53,7 @@ void tombstone_gc_write(struct arena *a, struct option_map *extensions, struct t
     store_be32(v + 2, (uint32_t)gc.propagation_delay_s);
     store_be32(v + 6, (uint32_t)gc.max_ttl_s);
     option_map_put(a, extensions, bytes_str("tombstone_gc"),
-                   bytes_of(v, gc.mode == TOMBSTONE_GC_TTL ? 10 : 6));
+                   bytes_of(v, gc_modes[gc.mode].limits_ttl ? 10 : 6));
 }
 
 static err_t tombstone_gc_option(struct arena *a, const struct schema_properties *p, bool is_new,
@@ -45,17 +68,7 @@ static err_t tombstone_gc_option(struct arena *a, const struct schema_properties
     for (size_t i = 0; i < m->count; i++) {
         struct bytes key = m->items[i].key, value = m->items[i].value;
         if (bytes_equal_str(key, "mode")) {
-            int mode = TOMBSTONE_GC_REPAIR;
-            while (mode <= TOMBSTONE_GC_TTL &&
-                   !bytes_equal_nocase(value, bytes_str(gc_modes[mode])))
-                mode++;
-            if (mode > TOMBSTONE_GC_TTL)
-                return fail_set(fail, ERR_CONFIG,
-                                "Invalid value '%.*s' for tombstone_gc sub-option 'mode': only "
-                                "'timeout', 'repair', 'ttl', "
-                                "'immediate' and 'disabled' are allowed",
-                                BYTES_FMT(value));
-            gc.mode = (enum tombstone_gc_mode)mode;
+            TRY(read_gc_mode(value, &gc.mode, fail));
         } else if (bytes_equal_str(key, "propagation_delay_in_seconds")) {
             if (!option_int(value, &gc.propagation_delay_s) || gc.propagation_delay_s < 0)
                 return fail_set(fail, ERR_CONFIG,
@@ -76,7 +89,7 @@ static err_t tombstone_gc_option(struct arena *a, const struct schema_properties
                             BYTES_FMT(key));
         }
     }
-    if (gc.max_ttl_s && gc.mode != TOMBSTONE_GC_TTL)
+    if (gc.max_ttl_s && !gc_modes[gc.mode].limits_ttl)
         return fail_set(fail, ERR_CONFIG,
                         "The tombstone_gc sub-option 'max_ttl_in_seconds' needs the mode 'ttl'");
     tombstone_gc_write(a, &options->extensions, gc);
@@ -89,7 +102,7 @@ static void tombstone_gc_print(const struct table *t, struct buf *out)
     buf_u8(out, '{');
     if (gc.max_ttl_s)
         buf_printf(out, "'max_ttl_in_seconds': '%d', ", gc.max_ttl_s);
-    buf_printf(out, "'mode': '%s', 'propagation_delay_in_seconds': '%d'}", gc_modes[gc.mode],
+    buf_printf(out, "'mode': '%s', 'propagation_delay_in_seconds': '%d'}", gc_modes[gc.mode].word,
                gc.propagation_delay_s);
 }
 
