@@ -101,23 +101,9 @@ void metrics_add(struct coord_metrics *into, const struct coord_metrics *from)
             for (int f = 0; f < FAILURE_CLASSES; f++)
                 into->failures[k][cl][f] += from->failures[k][cl][f];
         }
-    into->digest_mismatches += from->digest_mismatches;
-    into->read_repairs += from->read_repairs;
-    into->speculative_retries += from->speculative_retries;
-    into->lost_writes += from->lost_writes;
-    into->late_writes += from->late_writes;
-    into->refused_by_gate += from->refused_by_gate;
-    into->refused_by_partition += from->refused_by_partition;
-    into->refused_by_limit += from->refused_by_limit;
-    into->late += from->late;
-    into->parked_reads += from->parked_reads;
-    into->replacements += from->replacements;
-    into->probes += from->probes;
-    into->extra_denied += from->extra_denied;
+#define COUNTER(name, ...) into->name += from->name;
+#include "server/coord/node_figures.def"
     histogram_add(&into->waits, &from->waits);
     histogram_add(&into->ideal_latency, &from->ideal_latency);
-    into->ideal_missed += from->ideal_missed;
-    into->sloppy += from->sloppy;
-    into->hints_failed += from->hints_failed;
     unavailable_add(&into->unavailable, &from->unavailable);
 }

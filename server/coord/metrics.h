@@ -77,23 +77,11 @@ struct coord_metrics {
     struct histogram latency[LATENCIES];
     uint64_t requests[COORDINATED][METRIC_LEVELS];
     uint64_t failures[COORDINATED][METRIC_LEVELS][FAILURE_CLASSES];
-    uint64_t digest_mismatches, speculative_retries;
-    uint64_t lost_writes;  /* as struct table_metrics has them, of all tables */
-    uint64_t late_writes;  /* those of them that came with a timestamp of over a second ago */
-    uint64_t sloppy;       /* reads and writes that were answered by a sloppy quorum */
-    uint64_t read_repairs; /* mutations that reads sent to replicas which lacked them */
-    uint64_t hints_failed; /* hints that could not be stored */
-    /* Reads that this shard has refused as a replica, and requests as their coordinator. */
-    uint64_t refused_by_gate, refused_by_limit, refused_by_partition;
-    uint64_t late; /* reads and writes that were out of time before the shard began with them */
-    /* Replicas that were asked in place of one that failed, or as a probe; and speculation that was
-     * put off, or a replacement not made, so as not to add to an overload. */
-    uint64_t replacements, probes, extra_denied;
-    uint64_t parked_reads;  /* how often a read has been parked until the disk had its pages */
+#define COUNTER(name, ...) uint64_t name;
+#include "server/coord/node_figures.def"
     struct histogram waits; /* of reads that stood in line */
-    /* Writes that have reached ideal_consistency_level, and successful ones that never did. */
+    /* Of writes that have reached ideal_consistency_level. */
     struct histogram ideal_latency;
-    uint64_t ideal_missed;
     /* Notes that are not settled yet, and the newest of each kind. */
     uint32_t notes_count;
     uint8_t last_note[LATENCIES];

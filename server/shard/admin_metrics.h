@@ -37,34 +37,15 @@ struct rebuild_stats {
 struct shard_metrics {
     struct coord_metrics coord;
     struct store_stats store;
-    /* The memory of the codebooks and tails of vector indexes. */
-    size_t vectors_bytes;
     struct hinter_stats hints;
-    uint64_t hints_stored, batches_stored;
-    /* Damaged entries of its own tables that the shard has given up. */
-    uint64_t own_entries_dropped;
-    /* Of the directories of views: stale pointers, and how long a build has only failed. */
-    uint64_t pointers_removed;
+#define TAKEN(name, ...) uint64_t name;
+#include "server/coord/node_figures.def"
+    /* How long the build of a view's directory has only failed. */
     int64_t directory_stalled_us;
-    /* Of clients. */
-    uint64_t requests, errors, overloaded, timeouts, logins_refused;
-    uint64_t sessions, requests_in_flight, prepared;
-    uint64_t prepared_executed, regular_executed, prepared_evicted;
     /* Partitions of logged batches, and of unlogged ones. */
     struct histogram batches[3];
-    /* Sessions that are not read for want of memory, now and ever. */
-    uint64_t sessions_held, sessions_held_total;
-    uint64_t requests_bytes, sessions_bytes;
-    /* Writes that wait until a flush ends, and those that wait for the log. */
-    uint64_t writes_held, writes_waiting;
-    /* Scans that run, that wait until others end, and that ever did. */
-    uint64_t scans_active, scans_held, scans_waited;
-    uint64_t flushes_active, purges_active;
-    uint64_t hints_in_progress;
     /* The worst that a shard knows. */
     struct straggler straggler;
-    /* Tables that store_next_lost() tells of; each shard counts its own. */
-    uint32_t tables_lost;
     /* Of parts that only shard 0 has. */
     struct repairer_stats repair;
     /* Of automatic repair. Zeros while this node is no member. */

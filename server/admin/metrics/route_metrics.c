@@ -75,14 +75,8 @@ static void put_requests(struct prometheus *p, const struct admin *a, const stru
     put_one(p, METRIC_helenus_quorum_success_ratio,
             ratio(recent.quorum_requests - recent.quorum_failures, recent.quorum_requests, 1));
     put_one(p, METRIC_helenus_read_repair_ratio, ratio(recent.digest_mismatches, recent.reads, 0));
-    put_one(p, METRIC_helenus_read_repairs_total, m->read_repairs);
-    put_one(p, METRIC_helenus_digest_mismatches_total, m->digest_mismatches);
-    put_one(p, METRIC_helenus_lost_writes_total, m->lost_writes);
-    put_one(p, METRIC_helenus_sloppy_answers_total, m->sloppy);
     prometheus_family(p, METRIC_helenus_ideal_consistency_latency_seconds);
     prometheus_put_histogram(p, &m->ideal_latency, NULL, NULL);
-    put_one(p, METRIC_helenus_ideal_consistency_missed_total, m->ideal_missed);
-    put_one(p, METRIC_helenus_speculative_retries_total, m->speculative_retries);
 }
 
 static void put_overload(struct prometheus *p, const struct snapshot *s)
@@ -95,7 +89,6 @@ static void put_overload(struct prometheus *p, const struct snapshot *s)
     prometheus_put(p, (double)m->speculative_retries, "why", "speculation", NULL);
     prometheus_put(p, (double)m->replacements, "why", "replacement", NULL);
     prometheus_put(p, (double)m->probes, "why", "probe", NULL);
-    put_one(p, METRIC_helenus_extra_reads_denied_total, (double)m->extra_denied);
     prometheus_family(p, METRIC_helenus_refused_total);
     prometheus_put(p, (double)m->refused_by_gate, "by", "gate", NULL);
     prometheus_put(p, (double)m->refused_by_limit, "by", "limit", NULL);
@@ -103,34 +96,25 @@ static void put_overload(struct prometheus *p, const struct snapshot *s)
     prometheus_family(p, METRIC_helenus_late_total);
     prometheus_put(p, (double)late, "where", "lane", NULL);
     prometheus_put(p, (double)m->late, "where", "shard", NULL);
-    put_one(p, METRIC_helenus_parked_reads_total, (double)m->parked_reads);
     prometheus_family(p, METRIC_helenus_wait_seconds);
     prometheus_put_histogram(p, &m->waits, NULL, NULL);
 }
 
-static void put_clients(struct prometheus *p, const struct shard_metrics *s)
+static void put_figures(struct prometheus *p, const struct shard_metrics *x)
 {
-    put_one(p, METRIC_helenus_client_connections, (double)s->sessions);
-    put_one(p, METRIC_helenus_client_requests_in_flight, (double)s->requests_in_flight);
-    put_one(p, METRIC_helenus_client_requests_total, s->requests);
-    put_one(p, METRIC_helenus_client_errors_total, s->errors);
-    put_one(p, METRIC_helenus_client_overloaded_total, s->overloaded);
-    put_one(p, METRIC_helenus_client_connections_held, (double)s->sessions_held);
-    put_one(p, METRIC_helenus_client_held_total, s->sessions_held_total);
-    put_one(p, METRIC_helenus_client_memory_bytes, (double)(s->requests_bytes + s->sessions_bytes));
-    put_one(p, METRIC_helenus_prepared_statements, (double)s->prepared);
+    double value;
+#define FIGURE(member, combine, ...) \
+    value = (double)x->member;       \
+    __VA_ARGS__
+#define FAMILY(name, type, help) put_one(p, METRIC_##name, value);
+#include "server/coord/node_figures.def"
+#undef FAMILY
+    put_one(p, METRIC_helenus_client_memory_bytes, (double)(x->requests_bytes + x->sessions_bytes));
 }
 
 static void put_hints(struct prometheus *p, struct admin_request *r, const struct snapshot *s)
 {
     static const char *const names[] = {"host_id", "address"};
-    const struct shard_metrics *x = &s->shards;
-    put_one(p, METRIC_helenus_hints_stored_total, x->hints_stored);
-    put_one(p, METRIC_helenus_hints_not_stored_total, x->coord.hints_failed);
-    put_one(p, METRIC_helenus_hints_delivered_total, x->hints.hints_delivered);
-    put_one(p, METRIC_helenus_hints_dropped_total, x->hints.hints_dropped);
-    put_one(p, METRIC_helenus_damaged_entries_dropped_total, x->own_entries_dropped);
-    put_one(p, METRIC_helenus_hint_deliveries_failed_total, x->hints.hints_failed);
     prometheus_family(p, METRIC_helenus_hints_pending);
     for (uint32_t i = 0; i < s->hints_count; i++)
         prometheus_put_bytes(p, (double)s->hints[i].count, names,
@@ -139,9 +123,6 @@ static void put_hints(struct prometheus *p, struct admin_request *r, const struc
     for (uint32_t i = 0; i < s->hints_count; i++)
         prometheus_put_bytes(p, (double)(r->admin->now.wall.us - s->hints[i].oldest.us) / 1e6,
                              names, (struct bytes[]){s->hints[i].host_id, s->hints[i].address}, 2);
-    put_one(p, METRIC_helenus_batches_stored_total, x->batches_stored);
-    put_one(p, METRIC_helenus_batches_replayed_total, x->hints.batches_replayed);
-    put_one(p, METRIC_helenus_view_pointers_removed_total, x->pointers_removed);
 }
 
 static void put_threads(struct prometheus *p, const struct snapshot *s)
@@ -189,14 +170,9 @@ static void put_threads(struct prometheus *p, const struct snapshot *s)
 
 static void put_runs(struct prometheus *p, const struct run_stats *x)
 {
-    put_one(p, METRIC_helenus_runs, (double)x->count);
-    put_one(p, METRIC_helenus_runs_bytes, (double)x->bytes);
-    put_one(p, METRIC_helenus_pending_compactions, (double)x->pending);
     prometheus_family(p, METRIC_helenus_compactions_total);
     prometheus_put(p, (double)x->compactions, "kind", "compaction", NULL);
     prometheus_put(p, (double)x->sweeps, "kind", "sweep", NULL);
-    put_one(p, METRIC_helenus_shards_throttled, (double)x->is_throttled);
-    put_one(p, METRIC_helenus_flushed_bytes_total, (double)x->flushed_bytes);
     prometheus_family(p, METRIC_helenus_storage_written_bytes_total);
     prometheus_put(p, (double)x->flush_written_bytes, "kind", "flush", NULL);
     prometheus_put(p, (double)x->compaction_written_bytes, "kind", "compaction", NULL);
@@ -209,18 +185,8 @@ static void put_storage(struct prometheus *p, const struct snapshot *s)
     prometheus_family(p, METRIC_helenus_memtable_bytes);
     prometheus_put(p, (double)x->memtable_bytes, "state", "active", NULL);
     prometheus_put(p, (double)x->frozen_bytes, "state", "flushing", NULL);
-    put_one(p, METRIC_helenus_vector_index_bytes, (double)s->shards.vectors_bytes);
-    put_one(p, METRIC_helenus_level_bytes, (double)x->level_bytes);
     put_runs(p, &x->runs);
     put_one(p, METRIC_helenus_commitlog_bytes, (double)s->threads[s->loops_count + 1].log_bytes);
-    put_one(p, METRIC_helenus_flushes_total, x->flushes);
-    put_one(p, METRIC_helenus_writes_held, (double)s->shards.writes_held);
-    put_one(p, METRIC_helenus_scans_held, (double)s->shards.scans_held);
-    put_one(p, METRIC_helenus_scans_held_total, s->shards.scans_waited);
-    put_one(p, METRIC_helenus_rows_read_total, x->rows_read);
-    put_one(p, METRIC_helenus_tombstones_scanned_total, x->tombstones_read);
-    put_one(p, METRIC_helenus_corrupt_values_total, x->corrupt_values);
-    put_one(p, METRIC_helenus_disk_full, x->disk_full);
     prometheus_family(p, METRIC_helenus_room_bytes);
     prometheus_put(p, (double)x->room.free_bytes, "what", "free", NULL);
     prometheus_put(p, (double)x->room.needed_bytes, "what", "needed", NULL);
@@ -272,28 +238,6 @@ static void put_tables(struct prometheus *p, const struct snapshot *s)
                                  &s->tables[i].keyspace, 1);
 }
 
-/* Of the repairs that this node leads, an operator's and automatic ones. */
-static void put_repair_work(struct prometheus *p, const struct repairer_stats *x)
-{
-    const struct {
-        enum metric metric;
-        uint64_t value;
-    } counters[] = {
-        {METRIC_helenus_repair_sessions_total, x->sessions},
-        {METRIC_helenus_repair_sessions_failed_total, x->sessions_failed},
-        {METRIC_helenus_repair_commands_total, x->commands},
-        {METRIC_helenus_repair_commands_failed_total, x->commands_failed},
-        {METRIC_helenus_repair_bytes_compared_total, x->moved.bytes_compared},
-        {METRIC_helenus_repair_bytes_moved_total, x->moved.bytes_moved},
-        {METRIC_helenus_repair_rows_differing_total, x->moved.rows_differed},
-        {METRIC_helenus_repair_rows_moved_total, x->moved.rows_moved},
-        {METRIC_helenus_repair_rows_healed_total, x->moved.rows_healed},
-    };
-    for (size_t i = 0; i < sizeof counters / sizeof *counters; i++)
-        put_one(p, counters[i].metric, (double)counters[i].value);
-    put_one(p, METRIC_helenus_repair_sessions_active, x->sessions_active);
-}
-
 static void put_schedule(struct prometheus *p, const struct schedule_stats *x)
 {
     put_one(p, METRIC_helenus_autorepair_enabled, x->enabled && !x->paused);
@@ -304,7 +248,6 @@ static void put_schedule(struct prometheus *p, const struct schedule_stats *x)
     prometheus_put(p, (double)x->backing_off, "state", "backing_off", NULL);
     prometheus_put(p, (double)x->replica_down, "state", "replica_down", NULL);
     prometheus_put(p, (double)x->disabled, "state", "disabled", NULL);
-    put_one(p, METRIC_helenus_autorepair_oldest_seconds, (double)x->oldest_age_s);
 }
 
 /* Returns a time from a table's ages. If it is null, returns since when the table is repaired. */
@@ -481,7 +424,7 @@ static void put_counted(struct prometheus *p, struct admin_request *r, const str
     put_latencies(p, &s->shards.coord);
     put_requests(p, r->admin, &s->shards.coord);
     put_overload(p, s);
-    put_clients(p, &s->shards);
+    put_figures(p, &s->shards);
     put_hints(p, r, s);
     put_threads(p, s);
     put_storage(p, s);
@@ -495,7 +438,6 @@ static void put_tables_and_repair(void *arg)
     struct prometheus p = {.out = &r->body};
     put_tables(&p, s);
     put_vectors(&p, s);
-    put_repair_work(&p, &s->shards.repair);
     put_schedule(&p, &s->shards.schedule);
     put_repair(&p, s->taken, s->ages);
 }
