@@ -146,7 +146,9 @@ static const char *obstacle_of(const struct admin_request *r, const struct view 
         return "one of its threads is stuck";
     if (m == view_self(v))
         return NULL;
-    return !m->up ? "it is down" : m->features < FEATURE_RELAY ? "it runs an older version" : NULL;
+    return !m->up                               ? "it is down"
+           : !member_knows(v, m, FEATURE_RELAY) ? "it runs an older version"
+                                                : NULL;
 }
 
 static void put_request(const struct admin_request *r, struct buf *out)

@@ -8,6 +8,7 @@
 #include "cql/access/access.h"
 #include "cql/base/map.h"
 #include "cql/base/time.h"
+#include "server/cluster/features.h"
 #include "server/cluster/missed_writes.h"
 #include "server/cluster/ring/owed.h"
 #include "server/cluster/trouble.h"
@@ -78,7 +79,7 @@ struct member {
     /* What it tells drivers, and the version of its program. They are empty if not known. */
     struct bytes release_version, version;
     struct uuid schema_version;
-    /* How many features its program knows (features.h), as it announces. */
+    /* How many features its program knows, as it announces. Ask member_knows() instead. */
     uint32_t features;
     /* How it divides its tokens among shards, as it announces. shards 0: that is not known. */
     uint16_t shards;
@@ -289,6 +290,19 @@ static inline const struct view_keyspace *view_keyspace(const struct view *v, st
 static inline bool view_is_alone(const struct view *v)
 {
     return v->members_count == 1;
+}
+
+/* Returns how many features a member's program knows. One that has not been heard from has
+ * announced none, but cannot come back without those that are in force. */
+static inline uint32_t member_features(const struct view *v, const struct member *m)
+{
+    return m == view_self(v)           ? FEATURES_KNOWN
+           : m->features > v->features ? m->features
+                                       : v->features;
+}
+static inline bool member_knows(const struct view *v, const struct member *m, enum feature feature)
+{
+    return member_features(v, m) >= (uint32_t)feature;
 }
 
 /* True if this node is the only replica of some range of the keyspace. */

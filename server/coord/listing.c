@@ -75,7 +75,7 @@ static uint32_t unusable(const struct listing *l, const struct replicas *all)
         const struct member *m = &l->view->members[all->nodes[i]];
         enum doubt d =
             replica_plan_is_empty(&l->plan) ? DOUBT_NONE : replica_plan_doubt(&l->plan, m->number);
-        bool is_too_old = all->nodes[i] != l->view->self && m->features < feature;
+        bool is_too_old = !member_knows(l->view, m, feature);
         set |= is_too_old || d == DOUBT_READ_FAILED || d == DOUBT_READ_OVERDUE ? bit(i) : 0;
     }
     return set;

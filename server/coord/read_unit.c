@@ -23,9 +23,8 @@ uint32_t unit_features(const struct unit *u)
 {
     uint32_t least = FEATURES_KNOWN;
     for (uint16_t i = 0; i < u->all.count; i++) {
-        const struct member *m = &u->view->members[u->all.nodes[i]];
-        if (u->all.nodes[i] != u->view->self && m->features < least)
-            least = m->features;
+        uint32_t features = member_features(u->view, &u->view->members[u->all.nodes[i]]);
+        least = features < least ? features : least;
     }
     return least;
 }

@@ -152,7 +152,7 @@ static inline const struct member *cas_sole_replica(const struct replicas *all)
     if (all->count != 1)
         return NULL;
     const struct member *m = &all->view->members[all->nodes[0]];
-    return all->nodes[0] == all->view->self || m->features >= FEATURE_JUDGES ? m : NULL;
+    return member_knows(all->view, m, FEATURE_JUDGES) ? m : NULL;
 }
 
 #endif

@@ -14,7 +14,7 @@ void seal_merge(struct seal *into, struct seal other)
 bool view_seals(const struct view *v)
 {
     for (uint32_t i = 0; v->features < FEATURE_CONFIRMED && i < v->members_count; i++)
-        if (v->members[i].up && !member_seals(v, &v->members[i]))
+        if (v->members[i].up && !member_knows(v, &v->members[i], FEATURE_CONFIRMED))
             return false;
     return true;
 }

@@ -37,13 +37,7 @@ static inline bool seal_is_settled(struct seal s)
 /* Leaves in `into` what both answers confirm. */
 void seal_merge(struct seal *into, struct seal other);
 
-/* True if the member knows seals and pins. A view has no features for the node itself. */
-static inline bool member_seals(const struct view *v, const struct member *m)
-{
-    return v->features >= FEATURE_CONFIRMED || m->features >= FEATURE_CONFIRMED ||
-           m == view_self(v);
-}
-/* True if all members that are up do. The writes of others have no pins. */
+/* True if all members that are up know seals and pins. The writes of others have no pins. */
 bool view_seals(const struct view *v);
 
 /* The functions that decode return ERR_CORRUPT. */

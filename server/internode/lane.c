@@ -232,7 +232,7 @@ static struct mono_us deadline_of(const struct message *m, struct now now)
     return m->deadline.us ? m->deadline : (struct mono_us){now.mono.us + TIMEOUT_US_DEFAULT};
 }
 
-static enum wire_kind kind_of(const struct peer *p, const struct message *m)
+static enum wire_kind kind_of(const struct lane *l, const struct peer *p, const struct message *m)
 {
     uint8_t to = wire_verbs[m->verb].to;
     if (!m->needs_reply)
@@ -240,8 +240,9 @@ static enum wire_kind kind_of(const struct peer *p, const struct message *m)
     if (m->trace)
         return WIRE_TRACED_REQUEST;
     bool is_work = to == TO_MUTATION || to == TO_READER || to == TO_COUNTER;
-    return is_work && p->member && p->member->features >= FEATURE_PRESSURE ? WIRE_LIMITED_REQUEST
-                                                                           : WIRE_REQUEST;
+    return is_work && p->member && member_knows(l->view, p->member, FEATURE_PRESSURE)
+               ? WIRE_LIMITED_REQUEST
+               : WIRE_REQUEST;
 }
 
 /* Who asks for no replicas has no epoch of its own. */
@@ -268,7 +269,7 @@ put_request_head(struct lane *l, struct now now, const struct peer *p, struct bu
     } else if (m->verb == VERB_WRITE) {
         role = container_of(m, struct message_write, head)->role;
     }
-    bool has_role = role != ROLE_NOBODY && p->member->features >= FEATURE_SHARES;
+    bool has_role = role != ROLE_NOBODY && member_knows(l->view, p->member, FEATURE_SHARES);
     buf_u8(b, (may_be_refused ? WIRE_MAY_BE_REFUSED : 0) | (has_role ? WIRE_HAS_ROLE : 0));
     if (has_role)
         buf_varint(b, role);
@@ -346,7 +347,7 @@ static err_t send_on(struct lane *l, struct now now, struct peer *p, struct mess
     if (m->needs_reply)
         id = pending_add(&l->pending, m, &p->pending, deadline, now);
     m->came = now.mono;
-    put_request_head(l, now, p, b, m, kind_of(p, m), deadline, id);
+    put_request_head(l, now, p, b, m, kind_of(l, p, m), deadline, id);
     if (w) {
         add_forwards(l, now, p, w, deadline, forward_ids);
         wire_put_write(b, w, forward_ids);

@@ -82,7 +82,8 @@ void lane_send_batch(struct lane *l, struct now now, struct message *m, struct m
     struct batch b = {0};
     ensure(m->verb == VERB_READ && !m->is_reply);
     add(&b, m);
-    if (p && p->member && p->member->features >= FEATURE_READ_BATCHES && m->trace == NULL)
+    if (p && p->member && member_knows(l->view, p->member, FEATURE_READ_BATCHES) &&
+        m->trace == NULL)
         gather(&b, rest);
     if (b.count > 1 && send_batch(l, now, p, &b))
         return;

@@ -134,7 +134,7 @@ static bool knows_losses(const struct lane *l, const struct peer *p)
 {
     struct uuid id = link_peer_id(p->link);
     const struct member *m = l->view ? view_member_by_id(l->view, &id) : NULL;
-    return m && m->features >= FEATURE_LOSSES;
+    return m && member_knows(l->view, m, FEATURE_LOSSES);
 }
 
 static void put_reply_body(const struct lane *l, struct buf *out, const struct served *s)

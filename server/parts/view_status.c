@@ -67,7 +67,7 @@ static void ask_whether_built(struct view_status *x, uint32_t i)
     struct message_read *r = &x->reads[i];
     arena_init(&r->arena, 0);
     r->head.err = ERR_UNAVAILABLE;
-    if (!member->up || (i != x->view->self && member->features < FEATURE_SEARCHES))
+    if (!member->up || !member_knows(x->view, member, FEATURE_SEARCHES))
         return;
     r->head = (struct message){.sender = &x->sender,
                                .from = s->id,

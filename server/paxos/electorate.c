@@ -280,7 +280,7 @@ void electorate_ask(struct electorate *e, uint32_t voters, struct ask *ask)
         const struct member *m = &all->view->members[all->nodes[q->voter]];
         q->member = m->number;
         q->asked = s->host.now.mono;
-        bool is_newer = member_seals(all->view, m);
+        bool is_newer = member_knows(all->view, m, FEATURE_CONFIRMED);
         ask->wants_pin = wants_pins && is_newer;
         ask->receipts = is_newer ? receipts : BYTES_NULL;
         if (ask->wants_pin)

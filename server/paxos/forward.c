@@ -137,7 +137,8 @@ static void avoid(struct forwards *f, member_number member)
 
 bool forwards_can(const struct forwards *f, const struct message_cas *c, const struct member *m)
 {
-    return !c->stays && c->env && m->up && cas_may_go_to(c, m->features) &&
+    return !c->stays && c->env && m->up &&
+           cas_may_go_to(c, member_features(f->shard->host.coord.view, m)) &&
            !is_avoided(f, m->number);
 }
 
@@ -301,7 +302,8 @@ void forwards_send(struct forwards *f, struct message_cas *c, const struct membe
     x->is_joint = cas_is_joint(c);
     x->began = s->host.now.mono;
     x->slow_at.us = x->began.us + slow_us(f, m->number);
-    cas_put(&x->message.request, c, s->host.topology->local_dc, m->features);
+    cas_put(&x->message.request, c, s->host.topology->local_dc,
+            member_features(s->host.coord.view, m));
     const struct peer_clock unknown = {0};
     peer_clock_put_limit(&x->message.request, x->is_probe ? &unknown : clock_of(f, m->number),
                          c->head.deadline, s->host.now.mono);

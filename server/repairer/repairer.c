@@ -292,7 +292,7 @@ bool repairer_group_knows(const struct view *v, const struct repair_group *g, en
 {
     for (size_t i = 1; i < g->participants_count; i++) {
         const struct member *m = view_member(v, g->participants[i]);
-        if (m == NULL || m->features < (uint32_t)feature)
+        if (m == NULL || !member_knows(v, m, feature))
             return false;
     }
     return true;

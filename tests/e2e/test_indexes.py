@@ -1,10 +1,13 @@
 """Queries by an index give what a scan gives, whatever was written and wherever it lies."""
 
+import contextlib
 import random
+import types
 import urllib.request
 
 import admin
 import clusters
+import helenus
 import pytest
 
 KEYSPACE = "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': %d}"
@@ -277,3 +280,27 @@ def test_rows_that_live_by_a_cell(node):
     assert found == [[[b'\0\0\0\1']]]
     admin.Admin(node.host, node.directory, node.admin_port).post('flush', keyspace='k')
     assert c.query('SELECT k FROM k.t WHERE c = 5').rows == [[b'\0\0\0\1']]
+
+
+@pytest.mark.slow
+def test_a_replica_that_was_never_heard_from_does_not_turn_a_search_into_a_scan(make_cluster):
+    cluster = make_cluster({'dc1': 3}, 'auto_repair={enabled: false}')
+    first, second, _ = cluster.nodes
+    wire = cluster.wire(first)
+    wire.query("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
+               "'replication_factor': 3}")
+    wire.query('CREATE TABLE k.t (k int PRIMARY KEY, v int)')
+    wire.query("CREATE INDEX ON k.t (v) USING 'sai'")
+    for k in range(500):
+        wire.query(f'INSERT INTO k.t (k, v) VALUES ({k}, {k})', cl='ALL')
+    cluster.stop(*cluster.nodes)
+    cluster.start(first, second)
+    node, wire = types.SimpleNamespace(host=first, admin_port=7199), cluster.wire(first)
+
+    def reads_few():
+        before = rows_read(node)
+        with contextlib.suppress(helenus.cqlwire.CqlError):  # It may not see its peer yet.
+            found = wire.query('SELECT k FROM k.t WHERE v >= 5 AND v < 8', cl='QUORUM')
+            return len(found.rows) == 3 and rows_read(node) - before < 100
+        return False
+    clusters.eventually(reads_few)

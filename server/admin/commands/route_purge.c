@@ -149,10 +149,10 @@ static void force_checked(struct admin_request *r)
         for (uint16_t k = 0; k < all.count; k++) {
             const struct member *m = &v->members[all.nodes[k]];
             if (all.nodes[k] != v->self && !is_listed[all.nodes[k]])
-                json_array_append_new(others, json_pack("{s:o,s:o,s:b}", "address",
-                                                        json_of_ip(m->internode), "host_id",
-                                                        json_of_uuid(&m->host_id), "can_report",
-                                                        m->features >= FEATURE_FLOORED_PURGES));
+                json_array_append_new(
+                    others, json_pack("{s:o,s:o,s:b}", "address", json_of_ip(m->internode),
+                                      "host_id", json_of_uuid(&m->host_id), "can_report",
+                                      member_knows(v, m, FEATURE_FLOORED_PURGES)));
             is_listed[all.nodes[k]] = true;
         }
     }
