@@ -3,7 +3,7 @@
  * All of it until it is rebuilt; afterwards the tables that nobody else had a replica of: their ids
  * and incarnations are kept in the level, so that a table which is truncated, or dropped and made
  * again, is a new one. */
-#include "storage/level/kv_patch.h"
+#include "storage/kv/kv_patch.h"
 #include "storage/store_priv.h"
 
 #include <stdlib.h>

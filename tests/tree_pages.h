@@ -2,7 +2,7 @@
 #ifndef TESTS_TREE_PAGES_H
 #define TESTS_TREE_PAGES_H
 
-#include "storage/level/kv_meta.h"
+#include "storage/kv/kv_meta.h"
 
 #include <fcntl.h>
 #include <stdio.h>

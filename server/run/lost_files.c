@@ -6,7 +6,7 @@
 #include "server/os/whole_file.h"
 #include "server/parts/counters.h"
 #include "server/repairer/rebuild.h"
-#include "storage/level/kv.h"
+#include "storage/kv/kv.h"
 
 #include <errno.h>
 #include <sys/stat.h>

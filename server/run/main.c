@@ -2,7 +2,7 @@
 #include "server/os/log.h"
 #include "server/run/notify.h"
 #include "server/run/server.h"
-#include "storage/level/kv_version.h"
+#include "storage/kv/kv_version.h"
 
 #include <signal.h>
 #include <stdio.h>

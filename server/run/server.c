@@ -35,7 +35,7 @@
 #include "server/run/start_probes.h"
 #include "server/run/start_step.h"
 #include "server/run/zone_files.h"
-#include "storage/level/kv_ahead.h"
+#include "storage/kv/kv_ahead.h"
 #include "storage/log/disk.h"
 #include "storage/memory/memtable_pool.h"
 

@@ -5,8 +5,8 @@
 #include "server/os/log.h"
 #include "server/run/notify.h"
 #include "server/run/thread.h"
-#include "storage/level/kv.h"
-#include "storage/level/kv_sums.h"
+#include "storage/kv/kv.h"
+#include "storage/kv/kv_sums.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
  * reading the file raises a signal, or a thread crashes or loops for ever while it writes to the
  * file.
  *
- * The node leaves a note in the shard's directory (storage/level/kv.h) and stops. The next start
+ * The node leaves a note in the shard's directory (storage/kv/kv.h) and stops. The next start
  * overwrites the pages that the disk could not read, and never reads the whole file. It sets the
  * file aside if it cannot be opened or is condemned, or if the node has failed on it twice in a
  * row. The shard then starts empty, and is rebuilding.

@@ -2,7 +2,7 @@
 #include "storage/jobs/copy_job.h"
 
 #include "storage/jobs/scrub.h"
-#include "storage/level/kv_clone.h"
+#include "storage/kv/kv_clone.h"
 #include "storage/store_priv.h"
 
 #include <stdlib.h>

@@ -22,7 +22,7 @@ bool store_has_room_to_compact(const struct store *s);
 
 /* Begins to copy one table into a directory, which is made; its parent must be there. The copy is
  * without the node's state and hash trees, and is read with the schema that s has now (restore.h).
- * It is a clone (storage/level/kv_clone.h) if the table is a large part of the file, and the file
+ * It is a clone (storage/kv/kv_clone.h) if the table is a large part of the file, and the file
  * system can share blocks. store_is_busy() must be false. Returns NULL with fail: ERR_NOT_FOUND if
  * nothing of the table is stored, ERR_ALREADY_EXISTS if the directory holds a copy, or as above. */
 struct copy_job *store_table_copy_begin(struct store *s, const struct table *t,

@@ -2,8 +2,8 @@
 #include "storage/jobs/dump.h"
 
 #include "storage/jobs/scrub.h"
-#include "storage/level/kv_immutable.h"
-#include "storage/level/kv_sections.h"
+#include "storage/kv/kv_immutable.h"
+#include "storage/kv/kv_sections.h"
 #include "storage/store_priv.h"
 
 #include <stdio.h>

@@ -13,7 +13,7 @@
 #define STORAGE_LEVEL_ENTRY_MAP_H
 
 #include "storage/blocks/piece.h"
-#include "storage/level/kv_ahead.h"
+#include "storage/kv/kv_ahead.h"
 
 /* No entry's key is less. Before it stand the map's own values, each under ten zeros, a zero, a
  * letter and what else tells it apart. */

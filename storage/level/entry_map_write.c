@@ -11,7 +11,6 @@
 #include "cql/base/give_way.h"
 #include "storage/level/entry_map_priv.h"
 #include "storage/level/entry_times.h"
-#include "storage/level/kv_priv.h"
 
 #include <stdlib.h>
 

@@ -10,7 +10,7 @@
 #ifndef STORAGE_LEVEL_LEVEL_PATCH_H
 #define STORAGE_LEVEL_LEVEL_PATCH_H
 
-#include "storage/level/kv_patch.h"
+#include "storage/kv/kv_patch.h"
 #include "storage/level/level.h"
 
 /* For the slot of this table. Returns ERR_CORRUPT if it has no blocks yet, and so can have no

@@ -4,7 +4,7 @@
 #ifndef STORAGE_RUNS_RUN_LIST_H
 #define STORAGE_RUNS_RUN_LIST_H
 
-#include "storage/level/kv_immutable.h"
+#include "storage/kv/kv_immutable.h"
 #include "storage/level/level.h"
 #include "storage/token_map.h"
 

@@ -220,6 +220,6 @@ def test_cmake_needs_no_pkg_config(tmp_path):
 
 
 def test_the_table_has_the_oldest_lmdb_that_the_server_accepts():
-    header = (helenus.ROOT / 'storage/level/kv_version.h').read_text()
+    header = (helenus.ROOT / 'storage/kv/kv_version.h').read_text()
     oldest = '.'.join(re.findall(r'KV_LMDB_(?:MAJOR|MINOR|PATCH_MIN) +(\d+)', header))
     assert [row[4].partition('...')[0] for row in ROWS if row[0] == 'liblmdb'] == [oldest]

@@ -3,7 +3,7 @@
  * only where each acknowledged write is on another one, too. */
 #include "server/os/log.h"
 #include "server/run/lost_files.h"
-#include "storage/level/kv_patch.h"
+#include "storage/kv/kv_patch.h"
 #include "storage/level/level.h"
 #include "tests/sim/faults.h"
 #include "tests/tree_pages.h"

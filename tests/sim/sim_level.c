@@ -3,7 +3,7 @@
  * does a process that is gone write its state any more. The seed also decides which pages are in
  * memory. The linker puts this in front of the real functions, as it does with planted bugs
  * (plant.c). */
-#include "storage/level/kv_ahead.h"
+#include "storage/kv/kv_ahead.h"
 #include "storage/store.h"
 #include "tests/sim/sim.h"
 #include "tests/wrap.h"

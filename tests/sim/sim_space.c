@@ -3,8 +3,8 @@
  * the sizes of their files. A commit fails if the file would grow by more than is free: the system
  * sees to that, by a limit. The bugs that prove the checks of workload_space.c are here too. */
 #include "storage/jobs/copy_job.h"
-#include "storage/level/kv.h"
-#include "storage/level/kv_immutable.h"
+#include "storage/kv/kv.h"
+#include "storage/kv/kv_immutable.h"
 #include "tests/sim/sim.h"
 #include "tests/wrap.h"
 

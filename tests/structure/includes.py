@@ -27,7 +27,8 @@ ACCESS = SCHEMA + ["cql/access"]
 PLAN = DATA + ["cql/access", "cql/func", "cql/lang", "cql/plan"]
 SSTABLE = DATA + ["cql/lang", "cql/wire", "cql/sstable"]
 LOG, MEMORY, BLOCKS = (DATA + [f"storage/{name}"] for name in ("log", "memory", "blocks"))
-LEVEL = BLOCKS + ["storage/level"]
+KV = BLOCKS + ["storage/kv"]
+LEVEL = KV + ["storage/level"]
 STORAGE = LOG + MEMORY + LEVEL + ["storage"]
 REPAIR = STORAGE + ["repair"]
 CLUSTER = DATA + ["cql/access", "server/cluster"]
@@ -76,6 +77,7 @@ ALLOWED = {
     "storage/log": LOG,
     "storage/memory": MEMORY,
     "storage/blocks": BLOCKS,
+    "storage/kv": KV,
     "storage/level": LEVEL,
     "storage": STORAGE,  # with jobs/ and index/, which are parts of the store
     "repair": REPAIR,
@@ -138,7 +140,7 @@ ANYONE = {"cql/lang/keywords.def", "server/admin/metrics/metrics.def",
 
 # system header → the only files that may include it (regular expressions over paths)
 IO = r"^(server/(run|config|os|backup/files)/|client/io/|client/shell/|tools/)"
-FILES = IO + r"|^storage/(log/disk|level/kv)|^cql/sstable/files"
+FILES = IO + r"|^storage/(log/disk|kv/)|^cql/sstable/files"
 SYSTEM = {
     "ev.h": IO,
     "pthread.h": IO,
@@ -150,11 +152,11 @@ SYSTEM = {
     "poll.h": IO,
     "signal.h": IO,
     "openssl/ssl.h": IO,
-    "lmdb.h": r"^storage/level/kv",
+    "lmdb.h": r"^storage/kv/",
     "fcntl.h": FILES,
     "unistd.h": FILES,
     "sys/stat.h": FILES,
-    "sys/mman.h": r"^(server/run/|storage/(log/disk|level/kv)|cql/base/)",
+    "sys/mman.h": r"^(server/run/|storage/(log/disk|kv/)|cql/base/)",
     "sys/time.h": IO,
 }
 
@@ -263,7 +265,7 @@ PLANTED_FINE = {
     "cql/lang/keywords.def": "",
     "cql/schema/s.c": '#include "cql/lang/keywords.def"\n',
     "server/run/r.h": "#include <ev.h>\n",
-    "storage/level/kv_lmdb.c": "#include <lmdb.h>\n",
+    "storage/kv/kv_lmdb.c": "#include <lmdb.h>\n",
     "tests/unit/types/test_x.c": '#include "cql/types/x_priv.h"\n',
 }
 

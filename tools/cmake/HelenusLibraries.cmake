@@ -56,7 +56,7 @@ endfunction()
 
 # Helenus reads LMDB's pages itself, so a newer LMDB can be as wrong as an older one.
 function(helenus_check_lmdb problem_out)
-    set(range ${CMAKE_SOURCE_DIR}/storage/level/kv_version.h)
+    set(range ${CMAKE_SOURCE_DIR}/storage/kv/kv_version.h)
     set(header ${lmdb_INCLUDE_DIR}/lmdb.h)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${range} ${header})
     helenus_read_numbers(${range} oldest KV_LMDB_MAJOR KV_LMDB_MINOR KV_LMDB_PATCH_MIN)

@@ -5,7 +5,7 @@
 #include "server/execute/seal.h"
 #include "server/paxos/ask.h"
 #include "server/paxos/cells.h"
-#include "storage/level/kv.h"
+#include "storage/kv/kv.h"
 #include "tests/unit/node/world.h"
 
 #include <setjmp.h>

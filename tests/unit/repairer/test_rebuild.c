@@ -5,7 +5,7 @@
 #include "server/repairer/parts.h"
 #include "server/shard/admin_metrics.h"
 #include "server/shard/shard.h"
-#include "storage/level/kv.h"
+#include "storage/kv/kv.h"
 #include "tests/unit/repairer/repair_world.h"
 
 #include <setjmp.h>

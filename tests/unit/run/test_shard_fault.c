@@ -3,7 +3,7 @@
 #include "tests/unit/storage/fixture.h"
 
 #include "server/run/shard_fault.h"
-#include "storage/level/kv.h"
+#include "storage/kv/kv.h"
 #include "tests/tree_pages.h"
 #include "tests/wrap.h"
 

@@ -2,7 +2,7 @@
 // and gives the thread sanitizer nothing but the code under test to order the threads by.
 #include "server/run/aside.h"
 #include "server/run/thread.h"
-#include "storage/level/kv.h"
+#include "storage/kv/kv.h"
 #include "storage/log/disk.h"
 #include "tests/unit/storage/remove_directory.h"
 

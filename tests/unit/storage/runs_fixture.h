@@ -6,7 +6,7 @@
 
 #include "storage/jobs/emptying.h"
 #include "storage/jobs/table_merge.h"
-#include "storage/level/kv.h"
+#include "storage/kv/kv.h"
 #include "storage/store_priv.h"
 
 enum { KEYS = 300, GRACE_S = 100, VALUE_BYTES = 200 };

@@ -3,8 +3,8 @@
 #include "tests/unit/storage/fixture.h"
 
 #include "cql/base/prng.h"
-#include "storage/level/kv_ahead.h"
-#include "storage/level/kv_priv.h"
+#include "storage/kv/kv_ahead.h"
+#include "storage/kv/kv_priv.h"
 
 #include <fcntl.h>
 #include <sys/mman.h>

@@ -3,8 +3,8 @@
  * crashes instead. */
 #include "tests/unit/storage/fixture.h"
 
-#include "storage/level/kv_ahead.h"
-#include "storage/level/kv_priv.h"
+#include "storage/kv/kv_ahead.h"
+#include "storage/kv/kv_priv.h"
 #include "storage/sample.h"
 #include "storage/store_priv.h"
 

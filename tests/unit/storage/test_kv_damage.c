@@ -3,9 +3,9 @@
 #include "tests/unit/storage/fixture.h"
 
 #include "cql/base/prng.h"
-#include "storage/level/kv_meta.h"
-#include "storage/level/kv_patch.h"
-#include "storage/level/kv_priv.h"
+#include "storage/kv/kv_meta.h"
+#include "storage/kv/kv_patch.h"
+#include "storage/kv/kv_priv.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>

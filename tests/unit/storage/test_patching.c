@@ -2,7 +2,7 @@
 #include "tests/unit/storage/index_fixture.h"
 
 #include "storage/jobs/copy_job.h"
-#include "storage/level/kv_priv.h"
+#include "storage/kv/kv_priv.h"
 #include "storage/store_priv.h"
 #include "tests/tree_pages.h"
 #include "tests/wrap.h"
