@@ -271,8 +271,8 @@ UNUSED static void pretended_begin(struct pretended *p)
                                              .waiting_bytes_max = 1},
                                .ctx = p};
     admin_init(&p->admin, &ao, p->now);
-    p->server =
-        (struct http_server){.admin = &p->admin, .token = PRETENDED_TOKEN, .hosts = {hosts, 7199}};
+    p->server = (struct http_server){
+        .admin = &p->admin, .token = PRETENDED_TOKEN, .hosts = {.names = hosts, .port = 7199}};
 }
 
 /* A shard's, or thread's. */

@@ -11,7 +11,7 @@ static void only_the_hot_ones_are_refused(void **state)
 {
     (void)state;
     enum { HOT = 100, MOST = 50, COLD = 1000 * 1000 };
-    struct hot_partitions p = {0};
+    struct hot_partitions p = {};
     struct prng random;
     uint64_t hot[HOT];
     prng_init(&random, 1);
