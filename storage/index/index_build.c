@@ -34,12 +34,10 @@ static enum index_work work_of(const struct store *s, const struct index_status 
     bool awaits_flush = b->phase == BUILD_FLUSH_ROWS || b->phase == BUILD_FLUSH_ENTRIES;
     if (b->phase == BUILD_NONE)
         return INDEX_WORK_NONE;
-    if (b->phase == BUILD_AWAIT || (x->vectors && vectors_build_must_wait(s, x)))
-        return flush_has_failed || store_vectors_failure(s) != OK ? INDEX_WORK_BLOCKED
-                                                                  : INDEX_WORK_WAITING;
-    /* A write has left the generation, and the next look abandons the build. */
-    if (x->vectors && vectors_incomplete(x) == NULL)
-        return INDEX_WORK_WAITING;
+    enum index_work own =
+        x->calls->awaits ? x->calls->awaits(s, x, flush_has_failed) : INDEX_WORK_NONE;
+    if (own != INDEX_WORK_NONE)
+        return own;
     if (b->sweep && store_sweep_is_pending(s, b->sweep))
         return s->runs.throttle.job_err != OK ? INDEX_WORK_BLOCKED : INDEX_WORK_WAITING;
     if (b->phase == BUILD_SCAN && s->disk_pressures) {
@@ -178,14 +176,14 @@ struct index_turn *index_turn_begin(struct store *s, enum index_work work)
     for (uint32_t slot = 0; (x = index_status_next(s, &slot));) {
         if (work_of(s, x) != work)
             continue;
-        struct vector_part *part = x->vectors ? vectors_incomplete(x) : NULL;
         struct task *k = &t->tasks[t->count++];
-        *k = (struct task){
-            .build = build_copy(&x->build),
-            .wants_refresh = x->wants_refresh,
-            .scan = {.index = index_of_entries(index_status_table(s, x)),
-                     .build = &k->build,
-                     .generation = part ? generation_ref(part->set->generation) : NULL}};
+        *k = (struct task){.build = build_copy(&x->build),
+                           .wants_refresh = x->wants_refresh,
+                           .scan = {.calls = x->calls,
+                                    .index = index_of_entries(index_status_table(s, x)),
+                                    .build = &k->build}};
+        if (x->calls->scan_begin)
+            x->calls->scan_begin(x, &k->scan);
     }
     return t;
 }
@@ -196,15 +194,8 @@ static void end_task(struct store *s, const struct task *k)
     if (x == NULL || x->build.stamp != k->build.stamp) /* the build was abandoned meanwhile */
         return;
     const struct table *entries = index_status_table(s, x);
-    if (x->vectors == NULL) {
-        entries_apply(s->active, entries, buf_bytes(&k->scan.ops));
-        s->indexes->entries += k->build.entries - x->build.entries;
-        s->runs.throttle.credit_bytes -= (int64_t)k->scan.ops.n;
-    } else if (vectors_incomplete(x)) {
-        vectors_append(s, vectors_incomplete(x), buf_bytes(&k->scan.ops));
-    } else { /* a write has just left the generation */
+    if (!x->calls->scan_take(s, x, &k->scan))
         return;
-    }
     index_build_free(&x->build);
     x->build = build_copy(&k->build);
     x->build.sweep = k->scan.needs_sweep ? store_sweep_ask(s, entries->base, NULL) : 0;
@@ -225,8 +216,8 @@ void index_turn_end(struct index_turn *t)
             end_task(t->store, &t->tasks[i]);
         index_build_free(&t->tasks[i].build);
         buf_free(&t->tasks[i].scan.ops);
-        if (t->tasks[i].scan.generation)
-            generation_unref(t->tasks[i].scan.generation);
+        if (t->tasks[i].scan.calls->scan_end)
+            t->tasks[i].scan.calls->scan_end(&t->tasks[i].scan);
     }
     store_charge_memtable(t->store);
     schema_unref(t->schema);

@@ -1,19 +1,12 @@
 /* What a store knows about each of its indexes. It is only for the files of this folder.
  *
- * A *build* scans the table's rows, and puts their entries into the memtable with a new stamp. A
- * *refresh* is a build of an index that is ready. It then purges the entries with older stamps.
- *
- *   (DROP) ──▶ FLUSH_ROWS ──▶ SCAN ──▶ FLUSH_ENTRIES ──▶ (PURGE) ──▶ NONE
- *   if damaged                    the index is ready     for a refresh
- *
- * The entries of a vector index go into a generation of the node (index_vectors.c) instead. Its
- * build begins when the shard finds a new generation.
- *
- *   AWAIT ──▶ FLUSH_ROWS ──▶ SCAN ──▶ AWAIT ──▶ NONE */
+ * A *build* scans the table's rows, and makes their entries with a new stamp. Each kind of index
+ * has its own order of phases: see term_steps.c and vector_steps.c. */
 #ifndef STORAGE_INDEX_INDEX_PRIV_H
 #define STORAGE_INDEX_INDEX_PRIV_H
 
 #include "storage/index/entries.h"
+#include "storage/index/index_calls.h"
 #include "storage/level/leaves.h"
 #include "storage/store_priv.h"
 #include "storage/vectors/generation.h"
@@ -76,6 +69,7 @@ struct shard_vectors {
 };
 
 struct index_status {
+    const struct index_calls *calls;
     /* NULL unless it is a vector index. */
     struct shard_vectors *vectors;
     /* Of the store's schema. */
@@ -118,7 +112,7 @@ struct index_state {
      * resumed. */
     bool has_stale_record;
     /* As of store_indexes_look(). */
-    bool vectors_want_flush;
+    bool wants_flush;
     /* Memory for the entries of one write. */
     struct buf ops;
     struct arena scratch;
@@ -143,7 +137,19 @@ uint32_t index_stored_leaves(const struct catalogue *tables, const struct table 
 bool index_refresh_is_stored(struct store *s, const struct table *entries);
 /* Moves a build to the phase after the one that it has completed. */
 void index_build_advance(struct store *s, struct index_status *x);
+/* Begin a build in that phase, or with the scan and the flush that it needs. */
+void index_build_begin(struct store *s, struct index_status *x, enum build_phase phase);
+void index_build_begin_scan(struct store *s, struct index_status *x);
 void index_build_free(struct index_build *b);
+void index_want_refresh(struct index_status *x, enum store_renewal renewal);
+
+/* --- Calls of term_calls that are in index_write.c and term_records.c --- */
+
+void terms_write(struct store *s, struct index_status *status, const struct index *x,
+                 const struct mutation *m, uint64_t seq, size_t *bytes_left);
+void *terms_flush_new(struct store *s, const struct memtable *m);
+err_t terms_flush_begin(const void *flush, struct kv_txn *txn, struct catalogue *tables) MUST_USE;
+err_t terms_flush_end(const void *flush, struct kv_txn *txn, struct catalogue *tables) MUST_USE;
 
 /* --- index_vectors.c: x has vectors --- */
 
@@ -175,11 +181,12 @@ void vectors_flushed(struct index_status *x);
 /* --- index_scan.c --- */
 
 struct index_scan {
+    const struct index_calls *calls;
     const struct index *index;
     struct index_build *build;
-    /* A reference to what the build of a vector index fills; otherwise NULL. */
-    struct generation *generation;
-    /* Results: entries for entries_apply() or vectors_append(), and whether a run cannot be read,
+    /* See index_calls.scan_begin. */
+    void *target;
+    /* Results: entries for index_calls.scan_take, and whether a run cannot be read,
      * so that the table needs a sweep first. */
     struct buf ops;
     bool needs_sweep;

@@ -19,17 +19,11 @@ struct scanned {
     bool has_head;
 };
 
-/* A vector index cannot keep the old entries of damaged rows, so it gets new ones without codes. */
 static void note_damage(struct index_scan *x, const struct scan_entry *e)
 {
-    struct arena scratch;
     x->build->met_damage = true;
-    if (x->generation == NULL || e->state != SCAN_DAMAGED || e->kind != LEVEL_ROW)
-        return;
-    arena_init(&scratch, 0);
-    vectors_put_row(&x->ops, x->generation, x->index, e->pk, &(struct op){.ck = e->ck}, 0,
-                    &scratch);
-    arena_free(&scratch);
+    if (x->calls->scan_damaged && e->state == SCAN_DAMAGED && e->kind == LEVEL_ROW)
+        x->calls->scan_damaged(x, e->pk, e->ck);
 }
 
 /* Only a sweep can pass the damage in a run, so the scan stops there. */
@@ -99,11 +93,7 @@ static uint64_t take_head(struct index_scan *x, const struct scanned *s, struct 
     size_t before = x->ops.n, count = 0;
     if ((e->kind == LEVEL_ROW || e->kind == LEVEL_STATIC) &&
         !(s->run && token_set_has(&s->run->void_tokens, e->token))) {
-        if (x->generation == NULL)
-            count =
-                entries_put_row(&x->ops, x->index, e->token, e->pk, &row, x->build->stamp, scratch);
-        else if (e->kind == LEVEL_ROW)
-            vectors_put_row(&x->ops, x->generation, x->index, e->pk, &row, 0, scratch);
+        count = x->calls->scan_row(x, e->token, e->pk, &row, scratch);
         x->build->rows++;
         x->build->entries += count;
     }

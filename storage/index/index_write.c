@@ -13,6 +13,19 @@ uint64_t store_active_entries(const struct store *s)
     return s->indexes->entries;
 }
 
+void store_index_mutation(struct store *s, const struct table *t, const struct mutation *m,
+                          uint64_t seq)
+{
+    size_t bytes_left = TERMS_BYTES_MAX + ENTRIES_SCALE * m->ops.n;
+    for (const struct index *x = t->indexes; x < t->indexes + t->lists_count; x++) {
+        struct index_status *status = index_status_at(s, x->slot);
+        if (status)
+            status->calls->write(s, status, x, m, seq, &bytes_left);
+    }
+}
+
+/* --- Indexes of terms ------------------------------------------------------------------------- */
+
 static void put_one(struct index_state *state, const struct index *x, struct bytes term,
                     struct bytes pk, struct bytes ck, enum entry_kind kind)
 {
@@ -50,27 +63,18 @@ static bool put_rows(struct index_state *state, struct index_status *status, con
     return true;
 }
 
-void store_index_mutation(struct store *s, const struct table *t, const struct mutation *m,
-                          uint64_t seq)
+void terms_write(struct store *s, struct index_status *status, const struct index *x,
+                 const struct mutation *m, uint64_t seq, size_t *bytes_left)
 {
     struct index_state *state = s->indexes;
-    size_t bytes_left = TERMS_BYTES_MAX + ENTRIES_SCALE * m->ops.n;
-    for (const struct index *x = t->indexes; x < t->indexes + t->lists_count; x++) {
-        struct index_status *status = index_status_at(s, x->slot);
-        if (status == NULL)
-            continue;
-        if (status->vectors) {
-            vectors_write(s, status, x, m, seq);
-            continue;
-        }
-        if (!put_rows(state, status, x, m, bytes_left)) {
-            /* Every search reads the whole partition until a refresh has made its entries. */
-            put_one(state, x, TERM_ANY, m->pk, bytes_str(""), ENTRY_LIVE);
-            status->wants_refresh = true;
-        }
-        bytes_left -= state->ops.n < bytes_left ? state->ops.n : bytes_left;
-        apply(s, x);
+    (void)seq;
+    if (!put_rows(state, status, x, m, *bytes_left)) {
+        /* Every search reads the whole partition until a refresh has made its entries. */
+        put_one(state, x, TERM_ANY, m->pk, bytes_str(""), ENTRY_LIVE);
+        status->wants_refresh = true;
     }
+    *bytes_left -= state->ops.n < *bytes_left ? state->ops.n : *bytes_left;
+    apply(s, x);
 }
 
 bool store_may_bury(const struct store *s)

@@ -40,7 +40,7 @@ void store_note_dead_entries(struct store *s, const struct table *entries, uint6
 /* Returns how many entries were put into the active memtable. */
 uint64_t store_active_entries(const struct store *s);
 
-/* --- Flushes: index_flush.c --- */
+/* --- Flushes: index_flush.c and term_records.c --- */
 
 /* Reads the stored stamp when the store is opened. */
 err_t store_indexes_load(struct store *s) MUST_USE;
@@ -54,9 +54,10 @@ void store_indexes_flushed(struct store *s);
 
 /* What a flush has to record about indexes. */
 struct index_flush;
-/* m: the flush's memtable, or NULL. The result is valid as long as the store's present schema, and
- * is released with free(). */
+/* m: the flush's memtable, or NULL. The result is valid as long as the store's present schema. */
 struct index_flush *index_flush_new(struct store *s, const struct memtable *m);
+/* f may be NULL. */
+void index_flush_free(struct index_flush *f);
 /* For the flush's first transaction that writes entries or rows, and for its last transaction. */
 err_t index_flush_begin(const struct index_flush *f, struct kv_txn *txn,
                         struct catalogue *tables) MUST_USE;

@@ -627,7 +627,7 @@ void store_flush_end(struct store *s, struct flush_job *j, err_t err)
         store_indexes_flushed(s);
     }
     store_indexes_look(s);
-    free(j->indexes);
+    index_flush_free(j->indexes);
     schema_unref(j->schema);
     horizons_free(j->horizons);
     free(j->keep.tables);
