@@ -70,6 +70,7 @@ void common_time_hear(struct common_time *t, struct mono_us now, struct address 
         *k = (struct heard_clock){.peer = peer,
                                   .offset_us = us,
                                   .offset_before_us = begins ? INT64_MIN : k->offset_us,
+                                  .first = begins ? now : k->first,
                                   .window = now};
     if (us > k->offset_us)
         k->offset_us = us;
@@ -84,7 +85,7 @@ bool common_time_behind_us(const struct common_time *t, struct mono_us now, stru
     if (k == NULL || now.us - k->heard.us > KNOWN_US)
         return false;
     *out = t->system_us - offset_of(k);
-    return true;
+    return *out < STEP_US || k->heard.us - k->first.us >= OUTVOTED_US;
 }
 
 /* --- This node's time ------------------------------------------------------------------------- */

@@ -22,7 +22,7 @@ struct heard_clock {
     /* The greatest offset of this window, and of the one before or INT64_MIN. Both are less than
      * the truth by what the fastest message took on its way. */
     int64_t offset_us, offset_before_us;
-    struct mono_us window, heard;
+    struct mono_us first, window, heard; /* `first`: the oldest reading since a long pause */
 };
 
 struct common_time {
@@ -63,7 +63,7 @@ bool common_time_is_disputed(const struct common_time *t, struct mono_us now);
 
 /* Finds out how far the system's clock of the peer at that address is behind this node's: negative
  * if it is ahead, and too much by what the fastest message took. False if the peer was not heard
- * in the last minutes. */
+ * in the last minutes, or seems to be behind by messages that may all have been delayed. */
 bool common_time_behind_us(const struct common_time *t, struct mono_us now, struct address peer,
                            int64_t *out);
 

@@ -121,10 +121,8 @@ static bool may_stay(const struct sim *s, enum health_item item)
     case ITEM_hints_lost: return o->has_no_auto_repair;
     /* Healing leaves the skew, and a clock that has jumped is trusted only if others agree. */
     case ITEM_clock_wrong: return has_skew;
-    /* Without common_time, control is not told that its clock has leapt. In a large cluster, one
-     * delayed message may be a node's only reading of another clock for ten minutes. */
-    case ITEM_clock_skew:
-        return has_skew || (has_leapt && !o->common_time) || o->nodes_count > MEMBERS_FEW;
+    /* Without common_time, control is not told that its clock has leapt. */
+    case ITEM_clock_skew: return has_skew || (has_leapt && !o->common_time);
     /* The run has chosen that replication. */
     case ITEM_single_replica: return replicas_count(o) == 1;
     /* These stay until the next start. */

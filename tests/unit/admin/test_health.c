@@ -471,6 +471,9 @@ static void test_clocks(void **state)
     struct address peer = control_view(p.control)->members[1].internode;
     struct common_time *time = (struct common_time *)control_time(p.control);
     uint64_t now_us = (uint64_t)(p.now.mono.us + control_time(p.control)->system_us);
+    /* One reading may be that of a delayed message. */
+    common_time_hear(time, (struct mono_us){p.now.mono.us - 3000000}, peer, true, now_us - 5000000);
+    check(NULL, NULL, NULL);
     common_time_hear(time, p.now.mono, peer, true, now_us - 2000000);
     check("clock_skew", "warn", "127.0.0.2:7000 is 2.0 s behind");
     common_time_hear(time, p.now.mono, peer, true, now_us - 100000);
