@@ -33,10 +33,12 @@ static struct bytes next_item(struct bytes *rest, char sep)
     return ascii_trim(item, " \t");
 }
 
+/* Like Java's Long.parseLong(), it takes either sign, and leading zeros. */
 static bool parse_i64(struct bytes b, int64_t *out)
 {
-    char text[24], *end;
-    if (b.n == 0 || b.n >= sizeof text || (b.p[0] != '-' && (b.p[0] < '0' || b.p[0] > '9')))
+    char text[64], *end;
+    if (b.n == 0 || b.n >= sizeof text ||
+        (b.p[0] != '-' && b.p[0] != '+' && (b.p[0] < '0' || b.p[0] > '9')))
         return false;
     memcpy(text, b.p, b.n);
     text[b.n] = 0;
@@ -208,8 +210,6 @@ err_t repair_options_check(const struct repair_options *o, struct bytes local_dc
     if (o->primary_range && ((o->dcs.count && !only_local) || o->hosts.count))
         return fail_set(fail, ERR_INVALID,
                         "You need to run primary range repair on all nodes in the cluster.");
-    if (o->primary_range && o->ranges_count)
-        return fail_set(fail, ERR_INVALID, "Cannot combine -pr with -st and -et.");
     if (o->paxos_only && (!o->repair_paxos || o->preview != REPAIR_PREVIEW_NONE))
         return fail_set(fail, ERR_INVALID,
                         "Cannot combine --paxos-only with --skip-paxos, --preview or --validate.");

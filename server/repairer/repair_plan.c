@@ -66,6 +66,8 @@ static void local_ranges(struct planner *p, struct buf *out, size_t *shown)
 {
     const struct ring *ring = p->placement->ring;
     uint32_t n = ring->tokens_count;
+    /* As in Cassandra, -pr has no effect on ranges that are given. */
+    bool only_primary = p->o->primary_range && p->o->ranges_count == 0;
     *shown = 0;
     for (uint32_t i = 0; i <= n; i++) {
         struct token after, to;
@@ -73,7 +75,7 @@ static void local_ranges(struct planner *p, struct buf *out, size_t *shown)
             continue;
         uint16_t count;
         const uint16_t *nodes = placement_replicas(p->placement, to, &count);
-        if (p->o->primary_range ? !is_primary(p, nodes, count) : !replicates(p->v, nodes, count))
+        if (only_primary ? !is_primary(p, nodes, count) : !replicates(p->v, nodes, count))
             continue;
         *shown += i < n || ring->tokens[0].token.value == INT64_MIN;
         repair_plan_add_range(out, after, to);

@@ -67,7 +67,8 @@ static void options_are_read(void **state)
     set_ok(&o, "hosts", "");
     set_ok(&o, "repairPaxos", "false");
     set_ok(&o, "sub_range_repair", "true");
-    set_ok(&o, "ranges", " -5:7, 8:3 ,9:-9223372036854775808");
+    set_ok(&o, "ranges",
+           " -00000000000000000005:+00000000000000000007, +8:3 ,9:-9223372036854775808");
     assert_int_equal(o.parallelism, REPAIR_DC_PARALLEL);
     assert_true(o.primary_range && o.incremental && !o.repair_paxos && !o.pull);
     assert_int_equal(o.job_threads, 4);
@@ -90,6 +91,8 @@ static void what_makes_no_sense_is_refused(void **state)
     expect_refused("ranges", "5:5", "Start and end tokens must be different.");
     expect_refused("ranges", "5", "Invalid token range 5");
     expect_refused("ranges", "5:", "Invalid token range 5:");
+    expect_refused("ranges", "5:+", "Invalid token range 5:+");
+    expect_refused("ranges", "5:+-7", "Invalid token range 5:+-7");
     expect_refused("ranges", "5:x", "Invalid token range 5:x");
     expect_refused("ranges", "5:99999999999999999999",
                    "Invalid token range 5:99999999999999999999");
@@ -126,6 +129,7 @@ static void options_that_exclude_each_other(void **state)
     expect_conflict((const char *[]){"primaryRange", "true", "hosts", "a", NULL}, primary);
     expect_conflict((const char *[]){"primaryRange", "true", "dataCenters", "dc2", NULL}, primary);
     expect_conflict((const char *[]){"primaryRange", "true", "dataCenters", "dc1", NULL}, NULL);
+    expect_conflict((const char *[]){"primaryRange", "true", "ranges", "1:2", NULL}, NULL);
     expect_conflict(
         (const char *[]){"pullRepair", "true", "hosts", "a", NULL},
         "Pull repair can only be performed between two hosts. Please specify two hosts, "

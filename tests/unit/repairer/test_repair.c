@@ -187,6 +187,14 @@ static void test_groups(void **state)
         assert_int_equal(e.info.sessions_count, 2); /* with each of the others */
         assert_int_equal(e.info.progress.rows_differed, 0);
     }
+    /* -pr does not narrow a given range, so both of its replicas take it. */
+    int takers = 0;
+    for (int i = 0; i < REPAIR_NODES; i++) {
+        struct repair_end e = repair_world_repair(
+            &r, i, "primaryRange=true ranges=+100:+101 ignoreUnreplicatedKeyspaces=true");
+        takers += e.info.sessions_count > 0;
+    }
+    assert_int_equal(takers, 2);
     repair_world_stop(&r);
 }
 

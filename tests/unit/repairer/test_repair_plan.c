@@ -357,11 +357,13 @@ static void test_pairs_of_flags(void **state)
         struct repair_plan p;
         snprintf(options, sizeof options, "%s %s", flags[a].text, flags[b].text);
         const char *got = plan(&f, "all", options, &p);
-        if (both == (PRIMARY | RANGE) || both == (PRIMARY | HOSTS) || both == (DC | HOSTS) ||
+        if (both == (PRIMARY | HOSTS) || both == (DC | HOSTS) ||
             ((both & PAXOS_ONLY) && (both & (DC | HOSTS | SKIP_PAXOS)))) {
             assert_non_null(strstr(got, "INVALID"));
             continue;
         }
+        if (both == (PRIMARY | RANGE))
+            both = RANGE;
         snprintf(wanted, sizeof wanted, "%s %s",
                  both & DC      ? "1+2+3-"
                  : both & HOSTS ? "1+6-"
