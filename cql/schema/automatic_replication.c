@@ -38,6 +38,24 @@ void automatic_replication_put(struct bytes dc, int32_t factor, struct buf *out)
     buf_printf(out, ": %d} AND " AUTOMATIC_REPLICATION_OPTION " = true", (int)factor);
 }
 
+bool replication_put_kept(const struct replication *r,
+                          bool (*keeps)(const void *ctx, struct bytes dc), const void *ctx,
+                          struct buf *out)
+{
+    bool any = false;
+    buf_put_str(out, " WITH replication = {'class': 'NetworkTopologyStrategy'");
+    for (const struct replication_dc *d = r->dcs; d < r->dcs + r->dcs_count; d++) {
+        if (d->factor == 0 || !keeps(ctx, d->dc))
+            continue;
+        any = true;
+        buf_put_str(out, ", ");
+        buf_put_quoted(out, '\'', d->dc);
+        buf_printf(out, ": %d", (int)d->factor);
+    }
+    buf_put_str(out, "}");
+    return any;
+}
+
 err_t automatic_replication_take(struct schema_properties *with, struct arena *a, bool *is_on_out,
                                  struct fail *fail)
 {

@@ -18,10 +18,21 @@ enum { AUTOMATIC_REPLICAS_MAX = 3 };
 /* Returns the only datacenter of the replication that the keyspace shows, or NULL if that
  * replication is not automatic. */
 const struct replication_dc *automatic_replication_of(const struct keyspace *ks);
+/* True if the cluster takes the keyspace out of a datacenter that loses its last node. */
+static inline bool keyspace_follows_members(const struct keyspace *ks)
+{
+    return ks->is_system || automatic_replication_of(ks);
+}
 /* Returns the factor for a datacenter with so many nodes. */
 int32_t automatic_replication_factor(uint32_t nodes_count);
 /* Appends the WITH clause that gives a keyspace an automatic replication with this factor. */
 void automatic_replication_put(struct bytes dc, int32_t factor, struct buf *out);
+
+/* Appends the WITH clause for the datacenters of r that `keeps` accepts. Returns false if there is
+ * none. */
+bool replication_put_kept(const struct replication *r,
+                          bool (*keeps)(const void *ctx, struct bytes dc), const void *ctx,
+                          struct buf *out);
 
 /* Removes the option from the properties of a statement. *is_on_out is false if it is absent. */
 err_t automatic_replication_take(struct schema_properties *with, struct arena *a, bool *is_on_out,

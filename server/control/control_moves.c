@@ -173,7 +173,7 @@ static bool awaits_replication(const struct metadata_state *s, const struct chan
     if (place == NULL || place->id > leave->id)
         return false;
     for (size_t i = 0; (ks = schema_next_keyspace(s->schema, &i));) {
-        if (ks->asked.options.count == 0)
+        if (ks->asked.options.count == 0 || ks->is_system)
             continue;
         struct metadata_supply left =
             metadata_supply_without(s, &ks->replication, metadata_state_member(s, leave->member));

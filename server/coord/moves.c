@@ -27,15 +27,13 @@ void moves_begin(struct moves *m, const struct view *both, const struct keyspace
     m->votes = m->placement && has_other_votes(k->replication, k->next_replication);
 }
 
-/* Traces are short-lived diagnostics, so no change waits for them. A range of them is streamed only
- * if every replica that is not declared dead is up and has its rows. The other system keyspaces are
- * waited for: system_distributed has the partition denylist, which must not be lost. */
-static bool is_left_behind(const struct keyspace *ks, const struct replicas *all)
+static bool lacks_leader(const struct replicas *all, uint32_t present)
 {
-    if (!bytes_equal_str(ks->name, "system_traces"))
-        return false;
-    uint32_t unable = (replicas_all(all) & ~replicas_up(all)) | moves_lacking(ks, all);
-    return (unable & ~moves_dead(all)) != 0;
+    uint16_t leader = moves_leader(all);
+    for (uint16_t i = 0; i < all->count; i++)
+        if (all->nodes[i] == leader)
+            return !(present >> i & 1);
+    return false;
 }
 
 bool moves_next(struct moves *m, struct replicas *all, struct token *after, struct token *to)
@@ -51,7 +49,7 @@ bool moves_next(struct moves *m, struct replicas *all, struct token *after, stru
             continue;
         struct coord_env e = {.view = (struct view *)(uintptr_t)m->v};
         replicas_of(&e, m->ks, *to, all);
-        if (!is_left_behind(m->ks, all))
+        if (!m->ks->is_system || !lacks_leader(all, replicas_up(all)))
             return true;
     }
     return false;
@@ -83,7 +81,7 @@ static uint32_t excused(const struct replicas *all)
 uint32_t moves_lost(const struct keyspace *ks, const struct replicas *all)
 {
     if (ks->is_system)
-        return excused(all);
+        return excused(all) | (replicas_all(all) & ~replicas_up(all));
     uint32_t set = 0;
     for (uint16_t i = 0; i < all->count; i++)
         set |= (uint32_t)all->view->members[all->nodes[i]].is_lost << i;
@@ -107,10 +105,10 @@ bool moves_may_sync(const struct keyspace *ks, const struct replicas *all, uint3
                     uint32_t lacking)
 {
     uint32_t absent = replicas_all(all) & ~present, lost = moves_lost(ks, all);
-    uint16_t leader = moves_leader(all);
-    for (uint16_t i = 0; i < all->count; i++)
-        if (all->nodes[i] == leader && (absent >> i & 1))
-            return false;
+    if (lacks_leader(all, present))
+        return false;
+    if (ks->is_system)
+        return true;
     struct replicas before = *all;
     before.after = before.before;
     before.next_replication = before.replication;
@@ -124,7 +122,8 @@ bool moves_may_refuse(const struct keyspace *ks, const struct replicas *all, uin
 {
     uint32_t absent = replicas_all(all) & ~present & ~moves_lost(ks, all);
     return (full & moves_gaining(all)) == 0 &&
-           ((full & all->after) == 0 || replicas_may_lack(all, (absent | full) & all->after));
+           (ks->is_system || (full & all->after) == 0 ||
+            replicas_may_lack(all, (absent | full) & all->after));
 }
 
 static uint32_t find_members(const struct replicas *all, const member_number *members, size_t count)
@@ -136,7 +135,7 @@ static uint32_t find_members(const struct replicas *all, const member_number *me
     return set;
 }
 
-/* Goes over what moves in all keyspaces that have tables. Zeroed at first, but for m.v. */
+/* Goes over what moves in all keyspaces of users that have tables. Zeroed at first, but for m.v. */
 struct all_moves {
     struct moves m;
     size_t next_keyspace;
@@ -151,7 +150,7 @@ static bool next_of_all(struct all_moves *a, struct replicas *all)
         size_t first = 0;
         if (ks == NULL)
             return false;
-        if (schema_next_table(both->schema, ks, &first))
+        if (!ks->is_system && schema_next_table(both->schema, ks, &first))
             moves_begin(&a->m, both, ks);
     }
     return true;
@@ -162,12 +161,10 @@ bool moves_may_pass_over(const struct view *both, const member_number *members, 
     struct replicas all;
     for (struct all_moves a = {.m.v = both}; next_of_all(&a, &all);) {
         uint32_t absent = find_members(&all, members, count), late = absent & moves_gaining(&all);
-        if (all.replication != all.next_replication && !a.m.ks->is_system &&
+        if (all.replication != all.next_replication &&
             (absent & moves_leaving(&all) & ~moves_dead(&all)))
             return false;
-        /* Of the system's own keyspaces anything will do. */
-        if (late &&
-            (a.m.ks->is_system ? (all.after & ~late) == 0 : !replicas_can_wait_for(&all, late)))
+        if (late && !replicas_can_wait_for(&all, late))
             return false;
     }
     return true;

@@ -1,5 +1,8 @@
 /* Pending ranges, which are ranges whose replicas are changing (server/cluster/metadata/change.h).
- * These pure functions of a view serve the mover and the driver of a membership change. */
+ * These pure functions of a view serve the mover and the driver of a membership change.
+ *
+ * No change waits for a system keyspace. Its ranges are made equal among the replicas that are up,
+ * and repair brings the rest later. */
 #ifndef SERVER_COORD_MOVES_H
 #define SERVER_COORD_MOVES_H
 
@@ -20,8 +23,8 @@ struct moves {
     uint32_t next;
 };
 void moves_begin(struct moves *m, const struct view *both, const struct keyspace *ks);
-/* *all: the replicas of (after, to]. The walk omits the ranges of system_traces that a change would
- * have to wait for. */
+/* *all: the replicas of (after, to]. The walk omits the ranges of a system keyspace whose
+ * moves_leader() is down. */
 bool moves_next(struct moves *m, struct replicas *all, struct token *after, struct token *to);
 
 /* The replicas that only come with the plan, and those that go with it. */
@@ -34,8 +37,8 @@ static inline uint32_t moves_leaving(const struct replicas *all)
     return all->before & ~all->after;
 }
 /* The replicas that are declared dead; and those of them of which an operator has said that what
- * only they had is given up. Nobody is asked about the system's own keyspaces, as in Cassandra:
- * some have one replica unless they are altered, and are lost with one that is passed over, too. */
+ * only they had is given up. Nobody is asked about a system keyspace: there, all that are down or
+ * passed over count too. */
 uint32_t moves_dead(const struct replicas *all);
 uint32_t moves_lost(const struct keyspace *ks, const struct replicas *all);
 /* Those of before that lack rows of the range which they had, as their nodes say. */
@@ -50,7 +53,7 @@ uint16_t moves_leader(const struct replicas *all);
  * replication never goes on without a replica that it removes, which may have the only copy of a
  * write. */
 bool moves_may_pass_over(const struct view *both, const member_number *members, size_t count);
-/* True if the member, which is not declared dead, gives up some range. */
+/* True if the member, which is not declared dead, gives up a range of a user's keyspace. */
 bool moves_gives_up(const struct view *both, member_number member);
 /* True if the replicas of a range can be made equal among those that are present, so that no write
  * that was acknowledged is missed: all that gain or leave it and are neither declared dead nor

@@ -10,6 +10,7 @@ from dynamo import create, items_of, values, S
 from faults import Faults
 from test_admin import ask
 from test_backup import nodetool
+from test_cluster_lost_datacenter import lose, replication
 from test_dynamodb_cluster import INDEXED, clients_of, key
 
 PORT = f'dynamodb_port={dynamo.PORT}'
@@ -65,10 +66,6 @@ def test_the_replication_follows_the_nodes(make_cluster):
     eventually(lambda: nodetool(cluster.nodes[0], 'removenode', str(host_id)) or True, 60,
                pause_s=0.2)
     await_factor(cluster, 2)
-    for name in 'system_auth', 'system_distributed', 'system_traces':  # or it needs --force
-        cluster.wire(cluster.nodes[0]).query(
-            f"ALTER KEYSPACE {name} WITH replication = {{'class': 'SimpleStrategy', "
-            "'replication_factor': 1}")
     cluster.decommission(cluster.nodes[1])
     assert "'dc1': '1'" in described(cluster)
     check_reads(db, table)
@@ -103,3 +100,43 @@ def test_request_tokens_are_never_overdue_for_repair(make_cluster, tmp_path):
     clock.set(clock_ahead_s=4 * 3600)
     cluster.start(*cluster.nodes[:2], env=clock.environment)
     assert 'request-tokens' not in nodetool(cluster.nodes[0], 'health', status=1)
+
+
+def replicas_of(cluster, keyspace):
+    return replication(cluster, cluster.nodes[0], keyspace)
+
+
+@pytest.mark.slow
+def test_a_retired_datacenter_hands_over_what_follows_the_members(make_cluster):
+    cluster = make_cluster({'dc1': 2, 'old': 2}, PORT, 'num_tokens=4')
+    table = fill(dynamo.client(dynamo.url_of(cluster.of('old')[0])))
+    cql = cluster.wire(cluster.nodes[0])
+    for name, factors in (('system_auth', "'dc1': 2, 'old': 2"), ('system_distributed', "'old': 2"),
+                          ('system_traces', "'dc1': 1, 'old': 2")):
+        cql.query(f"ALTER KEYSPACE {name} WITH replication = "
+                  f"{{'class': 'NetworkTopologyStrategy', {factors}}}")
+    cluster.moved()
+    cql.query("INSERT INTO system_distributed.partition_denylist (ks_name, table_name, key) "
+              "VALUES ('ks', 't', 0x01)", cl='ALL')
+    for node in cluster.of('old'):
+        cluster.decommission(node)
+    wanted = {'dynamodb': 2, 'system_auth': 2, 'system_distributed': 2, 'system_traces': 1}
+    for name, factor in wanted.items():
+        eventually(lambda name=name, factor=factor: replicas_of(cluster, name) == {'dc1': factor})
+    cluster.moved()
+    check_reads(clients_of(cluster)[0], table)
+    assert len(cql.query('SELECT key FROM system_distributed.partition_denylist', cl='ALL').rows) == 1
+
+
+@pytest.mark.slow
+def test_the_api_works_again_when_its_datacenter_is_removed(make_cluster):
+    cluster = make_cluster({'dc1': 2, 'lost': 1}, PORT, 'num_tokens=4')
+    table = fill(dynamo.client(dynamo.url_of(cluster.of('lost')[0])))
+    lose(cluster, 'lost')
+    with pytest.raises(RuntimeError, match='keyspace dynamodb has rows'):
+        cluster.run('nodetool', cluster.nodes[0], 'removedatacenter', 'lost')
+    cluster.run('nodetool', cluster.nodes[0], 'removedatacenter', '--force', 'lost')
+    assert replicas_of(cluster, 'dynamodb') == {'dc1': 2}
+    db = dynamo.client(dynamo.url_of(cluster.nodes[0]))
+    assert items_of(db.scan, TableName=table) == []
+    check_reads(db, fill(db))

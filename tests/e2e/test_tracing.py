@@ -262,10 +262,13 @@ def test_a_digest_mismatch(make_cluster):
 
 
 @pytest.mark.slow
-def test_traces_do_not_hold_up_a_replacement(make_cluster):
-    """The dead node and the one that is down are the only replicas of some ranges of traces."""
+def test_system_keyspaces_do_not_hold_up_a_replacement(make_cluster):
+    """The dead node and the one that is down are the only replicas of some of their ranges."""
     cluster = make_cluster({'dc1': 5}, 'num_tokens=16')
     first, *_, down, dead = cluster.nodes
+    cluster.wire(first).query("ALTER KEYSPACE system_distributed WITH replication = "
+                              "{'class': 'SimpleStrategy', 'replication_factor': 2}")
+    cluster.moved()
     cluster.kill(down, dead)
     clusters.eventually(lambda: nodetool(first, 'status').count('\nDN ') == 2, pause_s=0.2)
     cluster.replace(dead)

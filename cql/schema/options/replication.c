@@ -151,24 +151,6 @@ bool replication_is_known_dc(const struct schema_env *env, struct bytes dc)
     return false;
 }
 
-/* Without a replica in some datacenter nobody could log in there. */
-static err_t check_auth(const struct replication *r, const struct schema_env *env,
-                        struct fail *fail)
-{
-    struct buf missing = {0};
-    for (size_t i = 0; i < env->datacenters_count; i++)
-        if (!has(&r->options, env->datacenters[i]))
-            buf_printf(&missing, "%s%.*s", missing.n ? ", " : "", BYTES_FMT(env->datacenters[i]));
-    err_t err = OK;
-    if (missing.n)
-        err = fail_set(fail, ERR_CONFIG,
-                       "Following datacenters have active nodes and must be present in replication "
-                       "options for keyspace system_auth: [%.*s]",
-                       BYTES_FMT(buf_bytes(&missing)));
-    buf_free(&missing);
-    return err;
-}
-
 static err_t check_network_topology(const struct replication *r, struct bytes keyspace,
                                     const struct schema_env *env, struct fail *fail)
 {
@@ -181,7 +163,7 @@ static err_t check_network_topology(const struct replication *r, struct bytes ke
                             "Unrecognized strategy option {%.*s} passed to NetworkTopologyStrategy "
                             "for keyspace %.*s",
                             BYTES_FMT(r->dcs[i].dc), BYTES_FMT(keyspace));
-    return bytes_equal_nocase(keyspace, bytes_str("system_auth")) ? check_auth(r, env, fail) : OK;
+    return OK;
 }
 
 static err_t check_simple(const struct option_map *m, struct bytes keyspace, struct fail *fail)

@@ -5,7 +5,9 @@
  *   1. recover the metadata log, if a majority of its voters was there
  *   2. alter each keyspace that has replicas there and elsewhere
  *   3. remove each node, giving up the writes that only the datacenter had
- *   4. wait until these changes are done */
+ *   4. wait until these changes are done, and the keyspaces that follow the members
+ *      (server/control/control_replicas.c) are in another datacenter */
+#include "cql/schema/automatic_replication.h"
 #include "server/admin/members.h"
 #include "server/admin/route_tools.h"
 #include "server/coord/replicas.h"
@@ -87,14 +89,22 @@ static bool is_only_there(const struct removal *x, const struct keyspace *ks)
     return false;
 }
 
+static bool has_visible_table(const struct schema *s, const struct keyspace *ks)
+{
+    const struct table *t;
+    for (size_t i = 0; (t = schema_next_table(s, ks, &i));)
+        if (table_traits(t)->is_visible)
+            return true;
+    return false;
+}
+
 /* False after a refusal. */
 static bool check_rows(struct removal *x)
 {
     const struct schema *schema = control_view(x->c)->schema;
     const struct keyspace *ks;
     for (size_t i = 0; (ks = schema_next_keyspace(schema, &i));) {
-        size_t first = 0;
-        if (ks->is_system || !schema_next_table(schema, ks, &first) || !is_only_there(x, ks))
+        if (ks->is_system || !has_visible_table(schema, ks) || !is_only_there(x, ks))
             continue;
         admin_refuse(x->r, 409,
                      "keyspace %.*s has rows with no replica outside datacenter %.*s: use --force "
@@ -149,22 +159,25 @@ static const struct metadata_member *next_member(const struct removal *x, bool r
     return NULL;
 }
 
+static bool is_followed(const struct removal *x)
+{
+    const struct keyspace *ks;
+    for (size_t i = 0; (ks = schema_next_keyspace(x->s->schema, &i));)
+        if (keyspace_follows_members(ks) && has_replicas_in(&ks->replication, x->dc))
+            return x->s->features < FEATURE_CONFIRMED; /* an older version may never do it */
+    return true;
+}
+
+static bool is_other(const void *removal, struct bytes dc)
+{
+    return !bytes_equal(dc, ((const struct removal *)removal)->dc);
+}
+
 static void alter(struct removal *x, const struct keyspace *ks)
 {
-    const struct replication *was = keyspace_shown_replication(ks);
     struct buf text = buf_in(&x->r->arena);
-    buf_printf(&text,
-               "ALTER KEYSPACE \"%.*s\" WITH replication = {'class': 'NetworkTopologyStrategy'",
-               BYTES_FMT(ks->name));
-    for (size_t i = 0; i < was->dcs_count; i++) {
-        struct bytes dc = was->dcs[i].dc;
-        if (was->dcs[i].factor == 0 || bytes_equal(dc, x->dc))
-            continue;
-        buf_put_str(&text, ", ");
-        buf_put_quoted(&text, '\'', dc);
-        buf_printf(&text, ": %d", (int)was->dcs[i].factor);
-    }
-    buf_put_str(&text, "}");
+    buf_printf(&text, "ALTER KEYSPACE \"%.*s\"", BYTES_FMT(ks->name));
+    replication_put_kept(keyspace_shown_replication(ks), is_other, x, &text);
     uint32_t asked = control_asked(x->c)->count;
     if (control_ask_statement(x->c, x->r->admin->now, buf_bytes(&text)))
         answer_step(x, "ask", json_of(buf_bytes(&text)), asked);
@@ -205,7 +218,7 @@ void route_removedatacenter(struct admin_request *r)
     const struct metadata_member *m = next_member(&x, false);
     bool force = admin_flag(r, "force");
     if (ks == NULL && m == NULL) {
-        bool waits = next_keyspace(&x, false) || next_member(&x, true);
+        bool waits = next_keyspace(&x, false) || next_member(&x, true) || !is_followed(&x);
         answer_step(&x, waits ? "wait" : "done", NULL, control_asked(c)->count);
         return;
     }

@@ -164,16 +164,18 @@ static int count_staying(const struct metadata_state *s)
 }
 
 /* False after a refusal: without this node, a keyspace would have fewer replicas than the last
- * ALTER KEYSPACE has asked for. An automatic replication needs only one node. */
+ * ALTER KEYSPACE has asked for. Keyspaces that follow the members do not count, unless an older
+ * version, which does not move them to another datacenter, may drive the change. */
 static bool check_factors(struct admin_request *r, const struct metadata_state *s)
 {
     const struct keyspace *ks;
     for (size_t i = 0; (ks = schema_next_keyspace(s->schema, &i));) {
         const struct replication *x = keyspace_shown_replication(ks);
-        if (ks->is_virtual || x->class == REPLICATION_LOCAL)
+        if (ks->is_virtual || ks->is_system)
             continue;
         struct metadata_supply left = metadata_supply_without(s, x, self_of(r));
-        if (left.nodes >= left.factor || (left.nodes && automatic_replication_of(ks)))
+        if (left.nodes >= left.factor ||
+            (automatic_replication_of(ks) && (left.nodes || s->features >= FEATURE_CONFIRMED)))
             continue;
         admin_refuse(r, 409,
                      "Not enough live nodes to maintain replication factor in keyspace %.*s (RF = "

@@ -335,7 +335,7 @@ static err_t check_pending_replication(const struct metadata_state *s, const str
 {
     const struct keyspace *ks;
     for (size_t i = 0; (ks = schema_next_keyspace(s->schema, &i));)
-        if (ks->asked.options.count && !metadata_has_replica(s, q, &ks->asked) &&
+        if (ks->asked.options.count && !ks->is_system && !metadata_has_replica(s, q, &ks->asked) &&
             metadata_has_replica(s, q, &ks->replication))
             return fail_set(fail, ERR_INVALID,
                             "The pending replication of keyspace %.*s would have no node left, and "

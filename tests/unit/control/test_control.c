@@ -719,6 +719,11 @@ static void test_changes_go_on_apart(void **state)
                             "'NetworkTopologyStrategy', 'dc1': 1}"),
                      OK);
     assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
+    assert_int_equal(change(c, 0,
+                            "CREATE KEYSPACE far WITH replication = {'class': "
+                            "'NetworkTopologyStrategy', 'dc2': 2}"),
+                     OK);
+    assert_int_equal(change(c, 0, "CREATE TABLE far.t (a int PRIMARY KEY)"), OK);
     c->nodes[5].silent = true;
     UNTIL(c, !seen(c, 0, 5)->up, 20);
     control_ask(c->nodes[0].control, c->now, METADATA_CHANGE,

@@ -174,6 +174,9 @@ static void test_down_or_full(void **state)
     assert_false(moves_may_refuse(ks, &all, 017, 006));
     assert_false(moves_may_refuse(ks, &all, 013, 002));
     assert_false(moves_may_sync(ks, &all, 016, 0));
+    const struct keyspace system = {.is_system = true}; /* it needs only the node that leads */
+    assert_true(moves_may_sync(&system, &all, 010, 0) && moves_may_refuse(&system, &all, 017, 006));
+    assert_false(moves_may_sync(&system, &all, 007, 0));
     c.env.view->members[all.nodes[0]].is_passed = true;
     assert_true(moves_may_sync(ks, &all, 016, 0));
     assert_false(moves_may_sync(ks, &all, 014, 0));

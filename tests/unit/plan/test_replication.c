@@ -198,7 +198,7 @@ static void test_removed_replicas(void **state)
           "that lose ranges" DELETE);
 }
 
-/* Everybody who logs in reads it, in whichever datacenter. */
+/* Every node has all roles, so system_auth need not name each datacenter. */
 static void test_system_keyspaces(void **state)
 {
     (void)state;
@@ -210,9 +210,7 @@ static void test_system_keyspaces(void **state)
         assert_int_equal(k->replication.class, REPLICATION_SIMPLE);
         assert_int_equal(k->replication.factor, strchr(before[i][1], ':')[1] - '0');
     }
-    alter("system_auth", NTS ", 'us-east': 3",
-          "CONFIG: Following datacenters have active nodes and must be present in replication "
-          "options for keyspace system_auth: [asia, eu-west]");
+    alter("system_auth", NTS ", 'us-east': 3", "us-east:3" REPAIR);
     alter("system_auth", NTS ", 'us-east': 3, 'eu-west': 3, 'asia': 1",
           "asia:1 eu-west:3 us-east:3" REPAIR);
     alter("system_auth", SIMPLE ", 'replication_factor': 9", "replication_factor:9" REPAIR);
