@@ -255,7 +255,7 @@ err_t repair_options_tables(const struct repair_options *o, const struct schema 
         add_table(list, &n, cdc_log_of(schema, t));
     }
     if (o->repair_paxos)
-        add_table(list, &n, rounds_of(schema, ks->name));
+        add_table(list, &n, rounds_in_use(schema, ks->name));
     if (n)
         qsort(list, n, sizeof *list, table_compare);
     *out = list;

@@ -66,8 +66,19 @@ struct schema *schema_floor_purges(const struct schema *s, struct wall_us now)
         return NULL;
     struct schema *next = schema_clone(s);
     for (size_t i = 0; (t = schema_next_table(s, NULL, &i));)
-        if (table_is_rounds(t) && t->purged.floored_s == 0)
+        if (rounds_await_floors(t))
             put_second(&next->arena, schema_edit_table(next, t), "purged_floored", wall_s(now));
+    schema_finish(next);
+    return next;
+}
+
+struct schema *schema_use_rounds(const struct schema *s, const struct uuid *id, struct wall_us now)
+{
+    const struct table *t = schema_table_by_id(s, id);
+    if (t == NULL || !table_is_reserved(t))
+        return NULL;
+    struct schema *next = schema_clone(s);
+    put_second(&next->arena, schema_edit_table(next, t), "purged_floored", wall_s(now));
     schema_finish(next);
     return next;
 }

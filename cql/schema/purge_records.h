@@ -15,9 +15,11 @@
 void purge_records_read(struct table *t);
 /* Reads a stored second. The result can be converted to microseconds, whatever the bytes are. */
 int64_t purge_record_second(const uint8_t *p);
-/* Makes a schema in which each table of rounds has purged.floored_s. Returns NULL if all have
- * it. */
+/* Makes a schema in which each table of rounds has purged.floored_s, unless it is reserved. Returns
+ * NULL if there is nothing to change. */
 struct schema *schema_floor_purges(const struct schema *s, struct wall_us now);
+/* Does the same for one reserved table, which is in use from then on. */
+struct schema *schema_use_rounds(const struct schema *s, const struct uuid *id, struct wall_us now);
 /* Records it in `is` if ALTER TABLE has given it another grace period than `was`. */
 void purged_note_alter(struct arena *a, const struct table *was, struct table *is,
                        struct wall_us now);

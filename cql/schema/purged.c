@@ -148,11 +148,14 @@ enum purge_cause purge_may_uncover(const struct table *t, const struct old_data 
 {
     struct question q = {t, data, &rules[data->source], now.us};
     if (source_guard_of(data->source) == GUARD_FLOOR) {
-        /* Only the purges from before floors held them back count. They spared recent writes. */
+        /* Only the purges from before floors held them back count. They spared recent writes,
+         * except on a replica that had no votes yet in a reserved table. There, a proposal that is
+         * not late is like any plain write that is on its way. */
         int64_t floored_us = data->rounds->purged.floored_s * SECOND;
+        int64_t spared_s = rounds_began_reserved(data->rounds) ? ROUNDS_LATE_S : ROUNDS_AGAIN_S;
         if (floored_us && floored_us < q.now_us)
             q.now_us = floored_us;
-        if (data->created.us >= q.now_us - ROUNDS_AGAIN_S * SECOND)
+        if (data->created.us >= q.now_us - spared_s * SECOND)
             return PURGE_NONE;
     }
     if (is_exempt(t, q.rule))

@@ -1,7 +1,10 @@
-/* The table in which a keyspace keeps what its replicas have voted on conditional updates. It is
- * made with the first of them that needs votes, in the keyspace itself: so what is known of a
- * partition's rounds has the replicas of the partition, is repaired like it, and moves with it.
- * Clients neither see nor change it. */
+/* The table in which a keyspace keeps what its replicas have voted on conditional updates. It is in
+ * the keyspace itself: so what is known of a partition's rounds has the replicas of the partition,
+ * is repaired like it, and moves with it. Clients neither see nor change it.
+ *
+ * It is made with the keyspace's first table, so that no request needs a change of metadata. It is
+ * then *reserved*: replicas vote in it, but repairs and purges ignore it. It is *in use* once the
+ * metadata log has recorded that there are votes (server/paxos/first_votes.h). */
 #ifndef CQL_SCHEMA_ROUNDS_H
 #define CQL_SCHEMA_ROUNDS_H
 
@@ -20,6 +23,14 @@
 /* It has this one if the feature FLOORED_PURGES was in force too. No purge has then passed a
  * floor. */
 #define ROUNDS_COMMENT_FLOORED ROUNDS_COMMENT " that limit purges"
+/* It has this one if it was created as reserved, which needs the feature CONFIRMED. */
+#define ROUNDS_COMMENT_RESERVED ROUNDS_COMMENT " from its first use"
+
+/* Appends the statement that creates the table. */
+void rounds_put_creation(struct bytes keyspace, const char *comment, struct buf *out);
+/* Makes a schema without the keyspace's reserved table, if that is its only one. Otherwise returns
+ * NULL. For any votes in it, this is the same as if the keyspace were dropped. */
+struct schema *schema_release_rounds(const struct schema *s, struct bytes keyspace);
 
 /* A proposal is *late* this long after it was first made. It is then not merged into a new
  * proposal, and is written only together with the tombstones that hide it. */
@@ -40,11 +51,30 @@ static inline bool table_is_rounds(const struct table *t)
 {
     return t->kind == TABLE_KIND_ROUNDS;
 }
-/* Returns that table of a keyspace, or NULL if there were no votes in it yet. */
+static inline bool rounds_began_reserved(const struct table *rounds)
+{
+    return bytes_equal_str(rounds->options.comment, ROUNDS_COMMENT_RESERVED);
+}
+static inline bool table_is_reserved(const struct table *t)
+{
+    return table_is_rounds(t) && t->purged.floored_s == 0 && rounds_began_reserved(t);
+}
+/* True for a table of rounds from before the feature FLOORED_PURGES, until it has floored_s. */
+static inline bool rounds_await_floors(const struct table *t)
+{
+    return table_is_rounds(t) && t->purged.floored_s == 0 && !rounds_began_reserved(t);
+}
+/* Returns that table of a keyspace, or NULL. */
 static inline const struct table *rounds_of(const struct schema *s, struct bytes keyspace)
 {
     const struct table *t = schema_table(s, keyspace, bytes_str(ROUNDS_TABLE));
     return t && table_is_rounds(t) ? t : NULL;
+}
+/* Likewise, but returns NULL for one that is reserved. */
+static inline const struct table *rounds_in_use(const struct schema *s, struct bytes keyspace)
+{
+    const struct table *t = rounds_of(s, keyspace);
+    return t && !table_is_reserved(t) ? t : NULL;
 }
 /* True if rows that are copied from another replica go through the commit log. Paxos relies on
  * copied votes and rows, so in a keyspace with Paxos state they do even without durable_writes. */

@@ -750,7 +750,8 @@ void schema_seal_table(struct schema *s, const struct table *from)
                     : 0) |
                (t->is_system && t->incarnation ? SCHEMA_HAS_TRUNCATED : 0) |
                (needs_directories(t) ? SCHEMA_HAS_DIRECTORIES : 0) |
-               (table_is_rounds(t) && !t->purged.floored_s ? SCHEMA_HAS_UNFLOORED : 0) |
+               (rounds_await_floors(t) ? SCHEMA_HAS_UNFLOORED : 0) |
+               (table_is_reserved(t) ? SCHEMA_HAS_RESERVED : 0) |
                (table_lacks_credit(t) ? SCHEMA_LACKS_CREDIT : 0) |
                (t->purged.ttl.accepted_s ? SCHEMA_HAS_TTL_LIMITS : 0) |
                (table_ttl_stage(t) != TTL_SETTLED ? SCHEMA_HAS_TTL_STEPS : 0) |

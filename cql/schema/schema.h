@@ -398,7 +398,7 @@ struct keyspace {
 #define SCHEMA_LACKS_CREDIT        (1u << 15) /* see table_lacks_credit() */
 #define SCHEMA_HAS_TTL_LIMITS      (1u << 16) /* a table with a ttl_record */
 #define SCHEMA_HAS_TTL_STEPS       (1u << 17) /* such a table that is not TTL_SETTLED */
-#define SCHEMA_HAS_UNFLOORED       (1u << 18) /* a table of rounds without purged.floored_s */
+#define SCHEMA_HAS_UNFLOORED       (1u << 18) /* see rounds_await_floors() */
 #define SCHEMA_HAS_FORCED_PURGES   (1u << 19) /* a table with forced purges: purge_records.h */
 #define SCHEMA_HAS_MASKS           (1u << 20) /* a table with masked columns */
 #define SCHEMA_HAS_FORMS           (1u << 22) /* a table whose keys have forms: types/key_form.h */
@@ -411,6 +411,7 @@ struct keyspace {
 #define SCHEMA_HAS_USER_MASKS      (1u << 28) /* a mask whose function is user-defined */
 #define SCHEMA_HAS_DIRECTORIES     (1u << 29) /* a view with a directory, or with the option 'on' */
 #define SCHEMA_HAS_TRANSACTIONS    (1u << 30) /* a table whose transactional_mode is not off */
+#define SCHEMA_HAS_RESERVED        (1u << 31) /* see table_is_reserved() */
 
 struct schema {
     /* Atomic. */

@@ -224,6 +224,7 @@ void control_free(struct control *c)
         return;
     change_free_own(c, &c->superuser); /* no client waits for these changes */
     change_free_own(c, &c->replicas.proposal);
+    change_free_own(c, &c->rounds.proposal);
     change_free_own(c, &c->statement);
     expiry_free(c);
     room_free(c);
@@ -749,6 +750,8 @@ void control_message(struct control *c, struct now now, struct message *m)
             change_free_own(c, &c->expiry.proposal);
         else if (replicas_is_proposal(c, container_of(m, struct message_change, head)))
             replicas_reply(c);
+        else if (rounds_is_proposal(c, container_of(m, struct message_change, head)))
+            change_free_own(c, &c->rounds.proposal);
         else if (!moves_statement_reply(c, m))
             superuser_reply(c, m);
         break;
@@ -849,6 +852,7 @@ void control_tick(struct control *c, struct now now)
     missed_tick(c);
     expiry_tick(c);
     replicas_tick(c);
+    rounds_tick(c);
     events_tick(c);
     moves_tick(c);
     control_settle(c);

@@ -55,8 +55,7 @@ static void trace(struct control *c, struct message_change *m, enum trace_step s
 
 /* --- Compiling -------------------------------------------------------------------------------- */
 
-/* A fresh time UUID for a table's id. */
-static struct uuid new_table_id(struct control *c)
+struct uuid change_new_table_id(struct control *c)
 {
     int64_t ticks = uuid_ticks_of_us(c->now.wall.us);
     if (ticks <= c->timeuuid.last_ticks)
@@ -77,7 +76,7 @@ static err_t truncate_table(struct message_change *m, const struct statement *s,
     return schema_truncate_table(base, &t->id, out, &m->fail);
 }
 
-static err_t check_tables_count(const struct schema *s, struct fail *fail)
+err_t change_check_tables_count(const struct schema *s, struct fail *fail)
 {
     if (s->by_id.count <= TABLES_MAX)
         return OK;
@@ -116,7 +115,8 @@ static err_t place_later(struct control *c, struct schema *base, struct schema_c
     const struct keyspace *was = schema_keyspace(base, name),
                           *is = schema_keyspace(change->schema, name);
     size_t i = 0;
-    if (was == NULL || is == NULL || replication_is_same(&was->replication, &is->replication) ||
+    if (was == NULL || is == NULL || was->is_access ||
+        replication_is_same(&was->replication, &is->replication) ||
         schema_next_table(base, was, &i) == NULL)
         return OK;
     if (!metadata_has_replica(s, &s->changes, &is->replication))
@@ -145,7 +145,7 @@ static err_t change_schema(struct control *c, struct message_change *m, const st
 {
     struct schema_env env = {
         .now = c->now.wall,
-        .new_table_id = new_table_id(c),
+        .new_table_id = change_new_table_id(c),
         .index_class = c->options.index_class ? bytes_str(c->options.index_class) : BYTES_NULL,
         .index_class_required = c->options.index_class != NULL && !c->options.index_class_optional,
         .streams_to_new_replicas = can_move_data(c),
@@ -170,7 +170,9 @@ static err_t change_schema(struct control *c, struct message_change *m, const st
     TRY(plan_ddl(s->ast, base, m->keyspace, &env, m->arena, &change, &m->fail));
     if (change.schema == NULL)
         return OK;
-    err_t err = check_tables_count(change.schema, &m->fail);
+    err_t err = rounds_follow_tables(c, change.event.keyspace, &change.schema, &m->fail);
+    if (err == OK)
+        err = change_check_tables_count(change.schema, &m->fail);
     if (err == OK)
         err = check_replicas(c, change.schema, &m->fail);
     if (err == OK)
@@ -288,10 +290,16 @@ static err_t make_change(void *tag, struct schema *base, struct now now, struct 
         *out = expiry_advance(c);
         return OK;
     }
+    if (m->used_rounds) {
+        *out = schema_use_rounds(base, m->used_rounds, now.wall);
+        return OK;
+    }
+    if (rounds_is_proposal(c, m))
+        return rounds_reserve_missing(c, base, out, &m->fail);
     if (m->step) {
-        struct schema_env env = {.now = now.wall, .new_table_id = new_table_id(c)};
+        struct schema_env env = {.now = now.wall, .new_table_id = change_new_table_id(c)};
         if (m->step->action == DIRECTORY_BEGIN || m->step->action == DIRECTORY_RESTART)
-            TRY(check_tables_count(base, &m->fail));
+            TRY(change_check_tables_count(base, &m->fail));
         return schema_step_directory(base, m->step, &env, out, &m->fail);
     }
     if (replicas_is_proposal(c, m) && !replicas_make_statement(c, base))
@@ -679,7 +687,7 @@ void change_outcome(struct control *c, const struct metadata_event *e)
     x->epoch = metadata_current(c->metadata)->epoch;
     x->until.us = c->now.mono.us + (m->truncate ? c->truncate_timeout_us : AGREEMENT_US);
     /* The next step waits for the others. */
-    if (m->advances_ttl_limits || replicas_is_proposal(c, m) ||
-        (m->step && m->step->action != DIRECTORY_HOLD))
+    if (m->advances_ttl_limits || replicas_is_proposal(c, m) || m->used_rounds ||
+        rounds_is_proposal(c, m) || (m->step && m->step->action != DIRECTORY_HOLD))
         x->until = c->now.mono;
 }

@@ -76,6 +76,11 @@ struct control {
         struct mono_us review_due;
         struct own_change *proposal; /* or NULL */
     } replicas;
+    /* control_rounds.c */
+    struct {
+        struct mono_us review_due;
+        struct own_change *proposal; /* or NULL */
+    } rounds;
     struct uuid announced_schema;
     /* The version of the schema that older programs compute, and the epoch that it was computed
      * at. */
@@ -193,6 +198,10 @@ void control_note_outcome(struct control_outcome *o, const struct metadata_event
 /* --- control_change.c: clients' changes to the schema ----------------------------------------- */
 
 void change_begin(struct control *c, struct message_change *m);
+/* Returns a fresh time UUID. */
+struct uuid change_new_table_id(struct control *c);
+/* Returns ERR_INVALID if a node cannot hold all tables of the schema. */
+err_t change_check_tables_count(const struct schema *s, struct fail *fail) MUST_USE;
 /* A statement of this node's own. Both messages are from control to itself. */
 struct own_change {
     struct arena arena;
@@ -228,7 +237,7 @@ struct schema *expiry_advance(struct control *c);
 void expiry_propose(struct control *c);
 void expiry_free(struct control *c);
 
-/* --- control_replicas.c: keyspaces with an automatic replication ------------------------------ */
+/* --- control_replicas.c: keyspaces that follow the members ------------------------------------ */
 
 void replicas_tick(struct control *c);
 /* True if m is the change that replicas_tick() has proposed. */
@@ -238,8 +247,21 @@ bool replicas_is_proposal(const struct control *c, const struct message_change *
 bool replicas_make_statement(struct control *c, const struct schema *base);
 /* Takes the outcome of that change. */
 void replicas_reply(struct control *c);
-/* True if such a keyspace has more replicas in force in the datacenter than nodes will stay. */
+/* True if a decommission in the datacenter must wait for such a change: an automatic replication
+ * has more replicas in force there than nodes will stay, or a keyspace would lose its last one. */
 bool replicas_must_fall(const struct control *c, struct bytes dc);
+
+/* --- control_rounds.c: the Paxos tables of keyspaces ------------------------------------------ */
+
+/* Replaces *schema, a reference, if the keyspace has to gain or lose its reserved table there. */
+err_t rounds_follow_tables(struct control *c, struct bytes keyspace, struct schema **schema,
+                           struct fail *fail) MUST_USE;
+void rounds_tick(struct control *c);
+/* True if m is the change that rounds_tick() has proposed. */
+bool rounds_is_proposal(const struct control *c, const struct message_change *m);
+/* Makes the schema of that change. *out is NULL if there is nothing to do any more. */
+err_t rounds_reserve_missing(struct control *c, struct schema *base, struct schema **out,
+                             struct fail *fail) MUST_USE;
 
 /* --- control_found.c: a node that knows no cluster -------------------------------------------- */
 

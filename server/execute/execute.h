@@ -279,6 +279,8 @@ struct message_change {
     const struct confirmation *confirms;
     /* NULL, or the forced purges to record instead of a statement. */
     const struct forced_change *forced;
+    /* NULL, or the id of a reserved table of rounds that has votes, to record that instead. */
+    const struct uuid *used_rounds;
     /* The TTL limits of tables take their next steps instead (cql/schema/expiry.h). */
     bool advances_ttl_limits;
     /* NULL, or the CIDR group to set or drop instead of a statement. It needs about_roles. */

@@ -3,7 +3,6 @@
  * here. All else happens in the shard of this node that owns the first partition's token
  * (server/paxos), which gets the checks of what is read and built with the message (checks.h). */
 #include "cql/data/consistency.h"
-#include "cql/lang/parse.h"
 #include "cql/schema/items.h"
 #include "cql/schema/rounds.h"
 #include "server/cluster/features.h"
@@ -105,17 +104,17 @@ static void send(struct request *r)
     message_push(h->out, &c->head);
 }
 
-/* The first operation of a keyspace that needs votes makes the table for them. */
+/* Until an upgrade to the feature CONFIRMED is complete, a keyspace may lack its table for votes
+ * (cql/schema/rounds.h). The first operation that needs the table then makes it. */
 static void make_rounds_table(struct request *r, struct bytes keyspace)
 {
     struct buf text = buf_in(&r->arena);
-    buf_put_str(&text, "CREATE TABLE IF NOT EXISTS ");
-    cql_quote_identifier(&text, keyspace);
-    buf_put_str(&text, "." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
-    if (r->host->coord.view->features >= FEATURE_FLOORED_PURGES)
-        buf_put_str(&text, " WITH comment = '" ROUNDS_COMMENT_FLOORED "'");
-    else if (r->host->coord.view->features >= FEATURE_FLOORS)
-        buf_put_str(&text, " WITH comment = '" ROUNDS_COMMENT "'");
+    uint32_t features = r->host->coord.view->features;
+    rounds_put_creation(keyspace,
+                        features >= FEATURE_FLOORED_PURGES ? ROUNDS_COMMENT_FLOORED
+                        : features >= FEATURE_FLOORS       ? ROUNDS_COMMENT
+                                                           : "",
+                        &text);
     r->deadline.us = r->started.us + r->host->limits->request_timeout_us;
     execute_ask_control(r, buf_bytes(&text), keyspace);
 }

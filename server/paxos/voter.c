@@ -24,6 +24,7 @@
 #include "server/paxos/ceiling.h"
 #include "server/paxos/cells.h"
 #include "server/paxos/combined.h"
+#include "server/paxos/first_votes.h"
 #include "server/paxos/recall.h"
 #include "server/paxos/receipts.h"
 #include "server/shard/attached.h"
@@ -51,6 +52,7 @@ struct voter {
     struct claims claims;
     struct leftovers *leftovers;
     struct floor_store *floors;
+    struct first_votes *first_votes;
     struct arena arena; /* of the question at hand */
     struct cursor cursor;
     struct bytes rows; /* of the answer; they are the cursor's */
@@ -64,6 +66,7 @@ struct voter *voter_new(struct shard *s, struct leftovers *l, struct floor_store
     v->shard = s;
     v->leftovers = l;
     v->floors = floors;
+    v->first_votes = first_votes_new(s);
     ceiling_begin(&v->ceiling, s);
     v->seals = (struct seals){.shard = s, .ceiling = &v->ceiling, .leftovers = l};
     v->seed = prng_u64(&s->host.random);
@@ -149,6 +152,7 @@ static err_t write_mutation(struct vote *x, struct bytes mutation, enum data_sou
         x->ask.is_for_read ? WRITE_CLASS_FOR_READ_CONTINUED : WRITE_CLASS_CONTINUED;
     struct write_options how = {x->has_written ? further : first, true, source,
                                 x->voter->shard->host.now.wall};
+    first_votes_note(x->voter->first_votes, x->rounds);
     err_t err = store_write_as(x->voter->shard->store, mutation, how, seq, NULL);
     x->has_written |= err == OK;
     return err;

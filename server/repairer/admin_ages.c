@@ -139,7 +139,7 @@ void auto_repair_ages(const struct auto_repair *a, struct shard *s, struct messa
         /* Without grace there is nothing that a repair must come in time for. Request tokens are
          * never deleted, and expire on each replica by themselves. */
         if (placed == NULL || placed->placement == NULL || t->options.gc_grace_seconds <= 0 ||
-            t->kind == TABLE_KIND_TOKENS)
+            t->kind == TABLE_KIND_TOKENS || table_is_reserved(t))
             continue;
         if (own.placement != placed->placement)
             find_ranges(&own, v, placed->placement);

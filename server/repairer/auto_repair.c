@@ -281,6 +281,8 @@ static int64_t repaired_s(const struct auto_repair *a, const struct auto_repair_
     const struct keyspace *ks = u->is_whole ? schema_keyspace(schema, u->keyspace) : NULL;
     int64_t recorded_s = t || ks ? frozen_of(a, u, t) : INT64_MIN, least = INT64_MAX;
     for (size_t i = 0; ks && (t = schema_next_table(schema, ks, &i));) {
+        if (table_is_reserved(t))
+            continue;
         int64_t frozen_s = frozen_of(a, u, t);
         if (frozen_s <= recorded_s)
             return recorded_s;
@@ -760,7 +762,7 @@ bool auto_repair_stats(const struct auto_repair *a, struct schedule_stats *out)
 
 int64_t auto_repair_born_s(const struct auto_repair *a, const struct table *t)
 {
-    int64_t created_s = auto_repair_created_s(&t->id);
+    int64_t created_s = auto_repair_created_s(t);
     if (a->schedule == NULL || !table_traits(t)->is_repaired ||
         (table_is_rounds(t) && replication_factor_total(&t->ks->replication) == 1 &&
          repair_plan_floors_obstacle(env_of(a)->view)))

@@ -95,8 +95,9 @@ void auto_repair_list(const struct auto_repair *a,
 
 /* --- auto_repair_units.c: pure, of a view ----------------------------------------------------- */
 
-/* Returns when the table with this id was created, or 0 if the id is no time UUID. */
-int64_t auto_repair_created_s(const struct uuid *id);
+/* Returns when the table was created, or 0 if its id is no time UUID. A table of rounds that was
+ * reserved counts from its first use. */
+int64_t auto_repair_created_s(const struct table *t);
 
 struct auto_repair_plan {
     struct auto_repair_unit *units;

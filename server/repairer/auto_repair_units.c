@@ -135,8 +135,11 @@ static uint16_t rank_of(const struct planner *p, const struct auto_repair_unit *
     return (uint16_t)((own + count - (u->key >> 32) % count) % count);
 }
 
-int64_t auto_repair_created_s(const struct uuid *id)
+int64_t auto_repair_created_s(const struct table *t)
 {
+    const struct uuid *id = &t->id;
+    if (table_is_rounds(t) && rounds_began_reserved(t))
+        return t->purged.floored_s;
     if ((id->b[6] & 0xf0) != 0x10)
         return 0;
     uint64_t ticks = (uint64_t)load_be32(id->b) | (uint64_t)load_be16(id->b + 4) << 32 |
@@ -185,15 +188,17 @@ static void add_units(struct planner *p, const struct buf *sets, struct auto_rep
 static bool is_whole(const struct schema *s, const struct keyspace *ks, struct schedule_unit *out)
 {
     const struct table *t;
-    size_t votes = 0;
-    *out = (struct schedule_unit){.born_s = INT64_MAX,
-                                  .enabled = schema_tables_count(s, ks) > AUTO_REPAIR_TABLES_FEW};
+    size_t votes = 0, count = schema_tables_count(s, ks);
+    count -= rounds_of(s, ks->name) != rounds_in_use(s, ks->name);
+    *out = (struct schedule_unit){.born_s = INT64_MAX, .enabled = count > AUTO_REPAIR_TABLES_FEW};
     for (size_t i = 0; out->enabled && (t = schema_next_table(s, ks, &i));) {
+        if (table_is_reserved(t))
+            continue;
         if (votes == 0)
             out->gc_grace_s = t->options.gc_grace_seconds;
         votes = out->gc_grace_s == t->options.gc_grace_seconds ? votes + 1 : votes - 1;
-        if (auto_repair_created_s(&t->id) < out->born_s)
-            out->born_s = auto_repair_created_s(&t->id);
+        if (auto_repair_created_s(t) < out->born_s)
+            out->born_s = auto_repair_created_s(t);
         out->enabled = t->options.auto_repair.enabled;
     }
     return out->enabled;
@@ -203,6 +208,12 @@ static bool is_more_urgent(const struct table *t, const struct schedule_unit *wh
 {
     return t->options.auto_repair.priority > 0 ||
            schedule_grace_s(t->options.gc_grace_seconds) < schedule_grace_s(whole->gc_grace_s);
+}
+
+/* A rebuild must also bring back the votes of a reserved table. */
+static bool is_planned(const struct planner *p, const struct table *t)
+{
+    return table_traits(t)->is_repaired && !(p->is_scheduled && table_is_reserved(t));
 }
 
 static void add_keyspace(struct planner *p, const struct keyspace *ks)
@@ -230,7 +241,7 @@ static void add_keyspace(struct planner *p, const struct keyspace *ks)
                                             .table = bytes_str("*")},
                   whole);
     for (size_t n = 0; (t = schema_next_table(p->v->schema, ks, &n));)
-        if (table_traits(t)->is_repaired && (is_replicated || table_is_rounds(t)) &&
+        if (is_planned(p, t) && (is_replicated || table_is_rounds(t)) &&
             (!has_whole || is_more_urgent(t, &whole)))
             add_units(p, &sets,
                       (struct auto_repair_unit){.is_rounds = table_is_rounds(t),
@@ -238,7 +249,7 @@ static void add_keyspace(struct planner *p, const struct keyspace *ks)
                                                 .keyspace = t->keyspace,
                                                 .table = t->name},
                       (struct schedule_unit){.gc_grace_s = t->options.gc_grace_seconds,
-                                             .born_s = auto_repair_created_s(&t->id),
+                                             .born_s = auto_repair_created_s(t),
                                              .priority = t->options.auto_repair.priority,
                                              .enabled = t->options.auto_repair.enabled});
 }

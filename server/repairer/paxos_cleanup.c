@@ -100,7 +100,7 @@ static void view_changed(struct part *p)
     c->schema = schema_ref(c->shard->host.coord.view->schema);
     struct schema_changes changes = schema_changes(old, c->schema);
     while ((old->marks & SCHEMA_HAS_ROUNDS) && schema_next_change(&changes, &was, &is)) {
-        const struct table *rounds = was ? rounds_of(old, was->keyspace) : NULL;
+        const struct table *rounds = was ? rounds_in_use(old, was->keyspace) : NULL;
         if (rounds && table_is_lost(was, is) && !table_traits(was)->is_derived)
             want_soon(c, rounds)->lost = c->shard->host.now.mono;
         if (rounds && is && !bytes_equal(is->purged.forced, was->purged.forced))
@@ -221,8 +221,8 @@ static void look_if_due(struct paxos_cleanup *c)
         return;
     c->look_due.us = c->shard->host.now.mono.us + LOOK_S * 1000000;
     for (size_t i = 0; (ks = schema_next_keyspace(c->schema, &i));)
-        if (rounds_of(c->schema, ks->name))
-            want(c, rounds_of(c->schema, ks->name));
+        if (rounds_in_use(c->schema, ks->name))
+            want(c, rounds_in_use(c->schema, ks->name));
 }
 
 /* Returns OK also if this node has nothing to repair. */

@@ -1,6 +1,7 @@
 /* See rebuild.h. */
 #include "server/repairer/rebuild.h"
 
+#include "cql/schema/rounds.h"
 #include "cql/types/value.h"
 #include "server/coord/replicas.h"
 #include "server/parts/counters.h"
@@ -29,7 +30,10 @@ static bool is_back(const struct shard *s, const struct auto_repair_unit *u)
     if (t && store_has_holes(s->store, t) && store_holes_s(s->store) > lost_s)
         lost_s = store_holes_s(s->store);
     for (size_t i = 0; t && lost_s != INT64_MIN && i < u->ranges_count; i++) {
-        if (horizon_repaired_s(s->horizons, t, u->ranges[i].after, u->ranges[i].to) <= lost_s)
+        struct repair_range x = u->ranges[i];
+        /* A repair of the whole keyspace leaves out a table of rounds while it is reserved. */
+        if ((table_is_rounds(t) ? horizon_frozen_s(s->horizons, &t->id, x.after, x.to)
+                                : horizon_repaired_s(s->horizons, t, x.after, x.to)) <= lost_s)
             return false;
     }
     return true;
@@ -47,7 +51,7 @@ static size_t lost_tables(const struct shard *s, const struct message_rebuild *m
         bool is_newer =
             (t->id.b[6] & 0xf0) == 0x10 && /* a time UUID */
             uuid_time_ms(bytes_of(t->id.b, sizeof t->id.b)) / 1000 > store_damaged_s(s->store);
-        if (!t->ks->is_system && !is_newer)
+        if (!t->ks->is_system && !table_is_reserved(t) && !is_newer)
             out[count++] = t;
     }
     return count;

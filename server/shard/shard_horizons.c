@@ -64,7 +64,7 @@ static bool loses_tables(struct shard *s, const struct schema *schema)
         const struct table *any_of_both = is ? is : was;
         if (table_is_rounds(any_of_both)) /* the keyspace may be back already, with another one */
             horizons_set_votes(s->horizons, any_of_both->keyspace,
-                               rounds_of(schema, any_of_both->keyspace));
+                               rounds_in_use(schema, any_of_both->keyspace));
     }
     return any;
 }
@@ -125,7 +125,7 @@ void shard_horizons_init(struct shard *s, const struct view *view)
     const struct table *t;
     for (size_t i = 0; view->schema->marks & SCHEMA_HAS_ROUNDS &&
                        (t = schema_next_table(view->schema, NULL, &i)) != NULL;)
-        if (table_is_rounds(t))
+        if (table_is_rounds(t) && !table_is_reserved(t))
             horizons_set_votes(s->horizons, t->keyspace, t);
     s->records = repair_records_new();
     store_set_horizons(s->store, s->horizons);

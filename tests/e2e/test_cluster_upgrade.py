@@ -453,3 +453,27 @@ def test_a_stream_is_read_through_an_upgrade_and_a_rollback(make_cluster, earlie
                 count += 1
             reader.poll()
         clusters.eventually(lambda count=count: counts() == list(range(1, count + 1)), 60)
+
+
+def test_an_old_keyspace_needs_no_voters_for_its_first_conditional_write(make_cluster, earlier):
+    cluster = make_cluster({'east': 2, 'west': 1}, program=earlier)
+    (node,) = cluster.of('west')
+    cluster.wire(node).query("CREATE KEYSPACE ks WITH replication = "
+                             "{'class': 'NetworkTopologyStrategy', 'east': 2, 'west': 1}")
+    cluster.wire(node).query('CREATE TABLE ks.t (k int PRIMARY KEY)')
+
+    def has_paxos_table():
+        """The statement is always refused, and its error tells."""
+        with pytest.raises(Exception, match='is kept for a table|already existing') as refusal:
+            cluster.wire(node).query('CREATE TABLE ks.helenus_rounds (k int PRIMARY KEY)')
+        return 'already existing' in str(refusal.value)
+
+    cluster.use(helenus.binary())
+    for upgraded in cluster.nodes:
+        cluster.stop(upgraded)
+        cluster.start(upgraded)
+    clusters.eventually(has_paxos_table, 60, 'the Paxos table', 0.2)
+    cluster.kill(*cluster.of('east'))
+    applied = cluster.wire(node).query('INSERT INTO ks.t (k) VALUES (1) IF NOT EXISTS',
+                                       cl='LOCAL_QUORUM', serial='LOCAL_SERIAL')
+    assert applied.rows == [[b'\1']]

@@ -173,7 +173,7 @@ static void ask_about_rounds(const struct admin_request *r, json_t *names)
     for (size_t i = 0, shown = json_array_size(names); i < shown; i++) {
         const struct table *t = table_asked(r, names, i);
         const struct table *rounds =
-            t ? rounds_of(control_view(r->admin->control)->schema, t->keyspace) : NULL;
+            t ? rounds_in_use(control_view(r->admin->control)->schema, t->keyspace) : NULL;
         if (rounds && rounds != last)
             json_array_append_new(names,
                                   json_sprintf("%.*s." ROUNDS_TABLE, BYTES_FMT(t->keyspace)));

@@ -328,6 +328,8 @@ err_t metadata_check_room_placed(struct metadata *m, const struct keyspace *ks,
 /* True if a change may need so many features: they are in force, or all members that are up know
  * them. Only where metadata_current() is not NULL. */
 bool metadata_can_use(struct metadata *m, uint32_t features);
+/* Likewise for a change that no user has asked for, which waits for members that are down too. */
+bool metadata_may_use_unasked(struct metadata *m, uint32_t feature);
 
 /* --- What comes in and goes out --------------------------------------------------------------- */
 

@@ -33,7 +33,7 @@ uint32_t metadata_schema_features(const struct schema *before, const struct sche
         {SCHEMA_HAS_DIRECTORIES, FEATURE_DIRECTORIES},
         {SCHEMA_HAS_FORCED_PURGES, FEATURE_FORCED_PURGES},
         {SCHEMA_HAS_TTL_LIMITS, FEATURE_EXPIRY},
-        {SCHEMA_HAS_KEPT_LOGS | SCHEMA_HAS_TAGGED_STREAMS, FEATURE_CONFIRMED},
+        {SCHEMA_HAS_KEPT_LOGS | SCHEMA_HAS_TAGGED_STREAMS | SCHEMA_HAS_RESERVED, FEATURE_CONFIRMED},
     };
     /* A feature includes all that have lower numbers. */
     uint32_t needed = FEATURE_NONE;
@@ -67,6 +67,12 @@ static bool metadata_all_know(struct metadata *m, uint32_t feature)
             return false;
     }
     return feature <= m->o.features;
+}
+
+bool metadata_may_use_unasked(struct metadata *m, uint32_t feature)
+{
+    return feature <= m->state->features ||
+           (metadata_all_know(m, feature) && metadata_can_use(m, feature));
 }
 
 uint32_t metadata_features_for(struct metadata *m, const struct schema *s)
@@ -199,8 +205,7 @@ static void propose_credit(struct metadata *m)
 static void propose_floors(struct metadata *m)
 {
     bool is_in_force = m->state->features >= FEATURE_FLOORED_PURGES;
-    if (!is_in_force && (!metadata_all_know(m, FEATURE_FLOORED_PURGES) ||
-                         !metadata_can_use(m, FEATURE_FLOORED_PURGES)))
+    if (!metadata_may_use_unasked(m, FEATURE_FLOORED_PURGES))
         return;
     struct proposal *p =
         metadata_proposal_new(m, is_in_force ? METADATA_SCHEMA : METADATA_FEATURES);

@@ -103,11 +103,11 @@ static void make_keyspace(const char *name)
              "'replication_factor': 1}",
              name);
     client_query(&c, text);
+    snprintf(text, sizeof text, "CREATE TABLE %s." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")", name);
+    client_query(&c, text);
     snprintf(text, sizeof text,
              "CREATE TABLE %s.t (a int PRIMARY KEY, v int) WITH transactional_mode = 'mixed_reads'",
              name);
-    client_query(&c, text);
-    snprintf(text, sizeof text, "CREATE TABLE %s." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")", name);
     client_query(&c, text);
 }
 

@@ -86,8 +86,8 @@ static void begin(struct world *w)
     client_open(&c, w, 1, 4);
     client_query(&c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
                      "'replication_factor': 1}");
-    client_query(&c, "CREATE TABLE k.t (a int PRIMARY KEY, v int)");
     client_query(&c, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    client_query(&c, "CREATE TABLE k.t (a int PRIMARY KEY, v int)");
     client_close(&c);
     uint16_t shard = topology_shard(&w->node.topology, token_of_key(bytes_of(key, 4)));
     do

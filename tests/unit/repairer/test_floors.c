@@ -67,7 +67,11 @@ static int start(void **state)
         prng_init(&r.nodes[i].shards[0].host.random, i);
         r.nodes[i].shards[0].host.coord.clock_seq_node += i;
     }
+    change_schema("DROP TABLE k.t"); // the reserved table of rounds goes with the last one
+    change_schema("DROP TABLE k.u");
     create_rounds("", NOT_UPGRADED);
+    change_schema("CREATE TABLE k.t (a int, b int, v text, PRIMARY KEY (a, b))");
+    change_schema("CREATE TABLE k.u (a int, b int, v text, PRIMARY KEY (a, b))");
     return 0;
 }
 

@@ -148,6 +148,16 @@ static void paxos_is_safe_from_purges_that_wait_for_floors(void **state)
     expect(R + G, PURGE_TIMEOUT);
 }
 
+static void a_reserved_table_spares_only_proposals_that_are_not_late(void **state)
+{
+    (void)state;
+    set_up(SOURCE_PROPOSAL, PURGE_IMMEDIATE);
+    rounds.options.comment = bytes_str(ROUNDS_COMMENT_RESERVED);
+    expect(ROUNDS_LATE_S, PURGE_IMMEDIATE);
+    rounds.purged.floored_s = NOW_S - R;
+    expect(R + ROUNDS_LATE_S, PURGE_IMMEDIATE);
+}
+
 static void a_raised_ttl_limit_counts_for_copies(void **state)
 {
     (void)state;
@@ -205,6 +215,7 @@ int main(void)
         cmocka_unit_test(every_pair_has_its_limit),
         cmocka_unit_test(records_count_in_every_mode),
         cmocka_unit_test(paxos_is_safe_from_purges_that_wait_for_floors),
+        cmocka_unit_test(a_reserved_table_spares_only_proposals_that_are_not_late),
         cmocka_unit_test(a_raised_ttl_limit_counts_for_copies),
         cmocka_unit_test(the_only_replica_keeps_its_own_data),
         cmocka_unit_test(a_table_that_only_expires_takes_late_writes),
