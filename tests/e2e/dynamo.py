@@ -142,9 +142,11 @@ def column(items, name):
 class Reader:
     """Reads all shards of a table's latest stream, or of the one with this ARN."""
 
-    def __init__(self, url, table=None, start='TRIM_HORIZON', arn=None):
-        self.streams = client(url, 'dynamodbstreams')
-        self.arn = arn or client(url).describe_table(TableName=table)['Table']['LatestStreamArn']
+    def __init__(self, url, table=None, start='TRIM_HORIZON', arn=None, key=()):
+        """key: an access key and its secret."""
+        self.streams = client(url, 'dynamodbstreams', *key)
+        self.arn = arn or client(url, 'dynamodb', *key).describe_table(
+            TableName=table)['Table']['LatestStreamArn']
         self.shards = [s['ShardId'] for s in self.streams.describe_stream(
             StreamArn=self.arn)['StreamDescription']['Shards']]
         self.iterators = {shard: self.iterator(shard, start) for shard in self.shards}

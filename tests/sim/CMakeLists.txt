@@ -9,7 +9,7 @@ set(wraps store_tree_stream coord_write_reply commitlog_sync store_synced_seq co
     context_eval_selector modify_cells_push request_id_follow schema_patch_apply shard_syncs alive_stale_table batch_of_row kv_write_commit
     replicas_have view_new schema_ask_replication missed_add catch_up_tick
     link_clock_moment gate_judge gate_put store_read_whole shard_message window_answered latency_score_us latency_is_silent
-    round_state_promise proposal_has common_time_judge
+    round_state_promise proposal_has rounds_follow_tables rounds_tick first_votes_note common_time_judge
     joint_answer joint_attempt round_answer ask_put proposer_finish
     proposal_decode modify_element_ticks write_back_take view_refuses_outdated
     kv_write_begin kv_slot_empty kv_copy_note store_copy_end reserve_lend reserve_is_enough
@@ -93,6 +93,7 @@ simulate(sim_cidr_drain --small --token-moves --cidrs --seed 115000185)
 simulate(sim_held_formats --only --upgrade --ddl --access --seeds 3)
 # Repair meets decisions from before and after the feature that clears votes.
 simulate(sim_votes_across_upgrade --cas --upgrade --seed 7700482)
+simulate(sim_rehearsal --rehearsal --seeds 2)
 simulate(sim_deletions --deletions --cause forcecompact --seeds 12)
 simulate(sim_ttl_limits --deletions --cause ttl_limit --seeds 12)
 if(NOT HELENUS_SANITIZE)
@@ -114,7 +115,7 @@ if(NOT HELENUS_SANITIZE)
         credit-too-long expired-by-clock outlived-by-own-ttl long-ttl-taken raise-unconfirmed
         limit-without-look bound-without-credit look-too-soon
         unavailable-unreported unavailable-kept behind-unreported
-        candidates-asked-once ranked-twice
+        candidates-asked-once ranked-twice rounds-not-reserved first-votes-unnoted
         unknown-as-refused item-read-at-one item-condition-ignored token-ignored seal-ignored
         streams-share-tag
         record-skipped generation-kept item-not-indexed expiry-unconditional expiry-unmarked

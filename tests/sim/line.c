@@ -51,6 +51,8 @@ void sim_line_open(struct sim_line *l, struct sim_node *n, const struct connecti
 void sim_line_ask(struct sim_line *l, const char *text, uint64_t tag)
 {
     struct query_params params = query_params_of(l->level);
+    if (l->level == CL_LOCAL_QUORUM)
+        params.serial_consistency = CL_LOCAL_SERIAL;
     struct buf *body = connection_begin(l->cql, OPCODE_QUERY, 0, tag);
     if (body == NULL)
         sim_fail(l->sim, "a connection has no stream left");

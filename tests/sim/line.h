@@ -9,7 +9,7 @@ struct sim_line {
     struct sim *sim;
     struct sim_conn *conn;
     struct connection *cql;
-    uint16_t level; /* of its queries; QUORUM at first */
+    uint16_t level; /* of its queries; QUORUM at first. A local one makes LWTs local too */
     void (*answered)(struct sim *s, uint64_t tag, const struct response *r);
 };
 

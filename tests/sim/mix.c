@@ -106,7 +106,8 @@ static mix_set excludes(enum mix_feature f)
     case MIX_SPACE: /* it leads one node through stages, and gives it a disk of its own size */
         return MIX(DATACENTERS) | MIX(ORACLE) | MIX(SLOPPY) | MIX(NODETOOL) | MIX(SNAPSHOTS) |
                MIX(REPAIR_CONSOLE) | MIX(DOWNTIME) | quiet;
-    case MIX_DELETIONS: /* its steps must not be disturbed, and its clocks skip days */
+    case MIX_REHEARSAL:
+    case MIX_DELETIONS: /* their steps must not be disturbed */
         return ~(MIX(SMALL) | MIX(COLD_PAGES) | MIX(RUNS) | MIX(SLICES));
     case MIX_PRESSURE:
     case MIX_SHARES: /* these are measurements */ return ~(mix_set)0;

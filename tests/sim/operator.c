@@ -29,7 +29,10 @@ static bool knows_who_is_up(const struct sim *s, const struct view *v)
     for (uint32_t i = 0; i < v->members_count; i++)
         if (v->members[i].up != s->nodes[sim_node_at(v->members[i].internode)].up)
             return false;
-    return v->members_count == s->options.nodes_count;
+    uint32_t members_count = 0;
+    for (uint32_t i = 0; i < s->options.nodes_count; i++)
+        members_count += !s->nodes[i].is_gone;
+    return v->members_count == members_count;
 }
 
 static bool nodes_disagree(const struct sim *s)
@@ -120,6 +123,13 @@ static struct {
     uint64_t values;
 } statement;
 
+static const char *role;
+
+void operator_use_role(const char *name)
+{
+    role = name;
+}
+
 static void statement_done(struct sim *s, uint64_t tag, const struct response *r)
 {
     struct response rest = *r;
@@ -140,7 +150,12 @@ bool operator_execute(struct sim_node *n, uint16_t level, const char *text, uint
 {
     struct sim *s = n->sim;
     struct sim_line line;
-    sim_line_open(&line, n, &(struct connection_options){.version = 4}, statement_done);
+    struct connection_options o = {.version = 4};
+    if (role)
+        o.username = o.password = bytes_str(role);
+    else if (n->node.access.authenticates)
+        access_log_in_as_admin(&o);
+    sim_line_open(&line, n, &o, statement_done);
     while (connection_state(line.cql) != CONNECTION_READY)
         sim_step(s);
     sim_trace(s, "operator: node %u at %s: %s", n->index, consistency_name(level), text);

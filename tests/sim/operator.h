@@ -27,6 +27,9 @@ void operator_start(struct sim_node *n);
 /* Restarts the node with the newest release. */
 void operator_upgrade(struct sim_node *n);
 
+/* Where nodes ask for passwords, the next statements use this role, whose password is its name.
+ * NULL is the superuser, as at first. */
+void operator_use_role(const char *name);
 /* True if the statement succeeds. A SELECT must return one int below 64 in each row, and these are
  * the bits of *values_out, which may be NULL. */
 bool operator_execute(struct sim_node *n, uint16_t level, const char *text, uint64_t *values_out);

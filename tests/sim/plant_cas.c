@@ -1,4 +1,5 @@
 /* Planted bugs of votes on conditional updates: see plant.c. */
+#include "server/paxos/first_votes.h"
 #include "server/paxos/state.h"
 #include "tests/sim/sim.h"
 #include "tests/wrap.h"
@@ -19,4 +20,34 @@ WRAPS(proposal_has);
 bool __wrap_proposal_has(const struct proposal *p, struct ballot b)
 {
     return !plant_is(PLANT_JUDGED_ANEW) && __real_proposal_has(p, b);
+}
+
+/* --- The first conditional update of a keyspace has to create its table of rounds ------------- */
+
+err_t rounds_follow_tables(struct control *c, struct bytes keyspace, struct schema **schema,
+                           struct fail *fail);
+WRAPS(rounds_follow_tables);
+err_t __wrap_rounds_follow_tables(struct control *c, struct bytes keyspace, struct schema **schema,
+                                  struct fail *fail)
+{
+    return plant_is(PLANT_ROUNDS_NOT_RESERVED)
+               ? OK
+               : __real_rounds_follow_tables(c, keyspace, schema, fail);
+}
+
+void rounds_tick(struct control *c);
+WRAPS(rounds_tick);
+void __wrap_rounds_tick(struct control *c)
+{
+    if (!plant_is(PLANT_ROUNDS_NOT_RESERVED))
+        __real_rounds_tick(c);
+}
+
+/* --- A table of rounds stays reserved although it has votes ----------------------------------- */
+
+WRAPS(first_votes_note);
+void __wrap_first_votes_note(struct first_votes *f, const struct table *rounds)
+{
+    if (!plant_is(PLANT_FIRST_VOTES_UNNOTED))
+        __real_first_votes_note(f, rounds);
 }

@@ -556,6 +556,9 @@ struct sim_client {
     struct map prepared; /* text → id, of this connection */
 };
 void sim_clients_start(struct sim *s);
+/* sim_http.c: sends an operation's text on a connection of its own, and runs the simulation until
+ * it is answered. Returns the status, and appends the body. It must not be called from an event. */
+long sim_http_call(struct sim_node *n, const char *text, struct buf *body_out);
 /* Gives the client the answer to its operation. */
 void sim_client_take(struct sim_client *c, const struct sim_answer *a);
 /* workload_access.c: whose name and password a new connection gives, and what came of it. */

@@ -145,7 +145,7 @@ void sim_node_init(struct sim *s, uint32_t index)
         n->node.limits.requests_max = 1024;
         n->node.limits.memory_bytes_max = 64 << 20;
     }
-    if (sim_has(s, MIX(ACCESS)) || sim_has(s, MIX(SHARES)))
+    if (sim_has(s, MIX(ACCESS) | MIX(SHARES) | MIX(REHEARSAL)))
         n->node.access = (struct execute_access){.authenticates = true,
                                                  .cidr_mode = CIDR_ENFORCE,
                                                  .authorizes = true,
@@ -298,7 +298,7 @@ static void start_control(struct sim_node *n, struct fail *fail)
         o.replaces.host_id = n->former_id;
     else if (n->replaces)
         o.replaces.address = n->node.internode;
-    if (sim_has(s, MIX(ACCESS)) || sim_has(s, MIX(SHARES))) {
+    if (sim_has(s, MIX(ACCESS) | MIX(SHARES) | MIX(REHEARSAL))) {
         o.trust = INTERNODE_CLOSED;
         o.superuser.name = bytes_str("admin");
         o.superuser.hash = bytes_str(access_admin_hash());
@@ -417,7 +417,7 @@ void sim_node_boot(struct sim_node *n)
     sim_hold_hints(n, o->holds_hints);
     if (sim_has(s, MIX(BACKUPS) | MIX(SNAPSHOTS) | MIX(NODETOOL) | MIX(DIRECTORIES) |
                        MIX(FORCED_PURGES) | MIX(CIDRS) | MIX(REPAIR_CONSOLE) | MIX(DELETIONS) |
-                       MIX(DYNAMODB)))
+                       MIX(DYNAMODB) | MIX(REHEARSAL)))
         sim_admin_start(n);
     for (uint32_t i = 0; i < n->threads_count; i++)
         start_thread(n, i, view);

@@ -99,7 +99,7 @@ static long number_after(struct sim_client *c, const char *head, const char *lab
 }
 
 /* Returns false if no response is complete. */
-static bool read_response(struct sim_client *c)
+static bool read_response(struct sim_client *c, long *status_out, struct bytes *body_out)
 {
     struct buf *in = &c->http.in;
     const uint8_t *end = in->n ? memmem(in->p, in->n, "\r\n\r\n", 4) : NULL;
@@ -116,7 +116,8 @@ static bool read_response(struct sim_client *c)
     memmove(in->p, in->p + head_bytes + body_bytes, in->n);
     if (number_after(c, head, "x-amz-crc32: ") != (long)crc32_z(0, body.p, body.n))
         sim_fail(c->sim, "client %u: a response has a wrong checksum", c->index);
-    take_response(c, number_after(c, head, "HTTP/1.1 "), body);
+    *status_out = number_after(c, head, "HTTP/1.1 ");
+    *body_out = body;
     return true;
 }
 
@@ -127,8 +128,9 @@ static void on_bytes(struct sim *s, void *ctx, struct bytes in)
     struct sim_client *c = ctx;
     (void)s;
     buf_put_bytes(&c->http.in, in);
-    while (read_response(c)) {
-    }
+    long status;
+    for (struct bytes body; read_response(c, &status, &body);)
+        take_response(c, status, body);
 }
 
 static void on_closed(struct sim *s, void *ctx)
@@ -253,6 +255,41 @@ bool sim_http_send(struct sim_client *c)
     if (s->phase == SIM_RUN && sim_chance(&s->work, ABANDONED_PERCENT))
         sim_in(s, sim_between(&s->work, 0, 8 * s->options.latency_us_max), abandon, c, h->requests);
     return true;
+}
+
+static void collect(struct sim *s, void *ctx, struct bytes in)
+{
+    (void)s;
+    buf_put_bytes(&((struct sim_client *)ctx)->http.in, in);
+}
+
+static void fail_call(struct sim *s, void *ctx)
+{
+    sim_fail(s, "the connection is closed during %s", ((struct sim_client *)ctx)->op.text);
+}
+
+long sim_http_call(struct sim_node *n, const char *text, struct buf *body_out)
+{
+    struct sim_client c = {.sim = n->sim, .node = n->index};
+    struct buf out = {0};
+    struct bytes body;
+    long status;
+    arena_init(&c.arena, 0);
+    sim_op_say(&c.op, "%s", text);
+    sim_trace(c.sim, "operator: node %u: %s", n->index, text);
+    struct sim_conn *conn =
+        sim_node_connect_http(n, (struct sim_end){&c, collect, fail_call, NULL});
+    ensure(conn != NULL);
+    put_request(&c, &out);
+    sim_send(conn, 0, buf_bytes(&out));
+    while (!read_response(&c, &status, &body))
+        sim_step(c.sim);
+    sim_close(conn, 0);
+    buf_put_bytes(body_out, body);
+    buf_free(&out);
+    buf_free(&c.http.in);
+    arena_free(&c.arena);
+    return status;
 }
 
 /* --- Attempts --------------------------------------------------------------------------------- */

@@ -1,6 +1,7 @@
 /* One run from its seed to its end. */
 #include "tests/sim/deletions.h"
 #include "tests/sim/faults.h"
+#include "tests/sim/rehearsal.h"
 #include "tests/sim/sim_vectors.h"
 #include "tests/unit/storage/remove_directory.h"
 
@@ -382,6 +383,8 @@ uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s)
         sim_node_boot(&s->nodes[i]);
     if (sim_has(s, MIX(DELETIONS)))
         deletions_run(s);
+    else if (sim_has(s, MIX(REHEARSAL)))
+        rehearsal_run(s);
     else
         run_workloads(s);
     uint64_t hash = s->hash;
