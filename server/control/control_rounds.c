@@ -79,7 +79,9 @@ void rounds_tick(struct control *c)
         c->view == NULL || view_self(c->view) == NULL || !metadata_is_first_voter(c->metadata))
         return;
     c->rounds.review_due.us = c->now.mono.us + REVIEW_US;
-    if (next_lacking(s->schema, &(size_t){0}) == NULL ||
+    /* A single node is its own majority, so it need not give up its way back for this. */
+    if ((s->members_count == 1 && s->features < FEATURE_CONFIRMED) ||
+        next_lacking(s->schema, &(size_t){0}) == NULL ||
         !metadata_may_use_unasked(c->metadata, FEATURE_CONFIRMED))
         return;
     c->rounds.proposal = change_new_own();

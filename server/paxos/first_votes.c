@@ -56,6 +56,13 @@ static void take_outcome(struct sender *sender, struct message *m)
     arena_reset(&f->arena);
 }
 
+static void add(struct first_votes *f, const struct table *rounds)
+{
+    f->ids = xrealloc(f->ids, (f->count + 1) * sizeof *f->ids);
+    f->ids[f->count++] = rounds->id;
+    horizons_set_votes(f->shard->horizons, rounds->keyspace, rounds);
+}
+
 void first_votes_note(struct first_votes *f, const struct table *rounds)
 {
     if (!table_is_reserved(rounds))
@@ -63,9 +70,8 @@ void first_votes_note(struct first_votes *f, const struct table *rounds)
     for (size_t i = 0; i < f->count; i++)
         if (uuid_equal(&f->ids[i], &rounds->id))
             return;
-    f->ids = xrealloc(f->ids, (f->count + 1) * sizeof *f->ids);
-    f->ids[f->count++] = rounds->id;
-    horizons_set_votes(f->shard->horizons, rounds->keyspace, rounds);
+    add(f, rounds);
+    tick(&f->part);
 }
 
 static bool has_votes(struct store *store, const struct table *rounds)
@@ -99,6 +105,6 @@ struct first_votes *first_votes_new(struct shard *s)
     shard_add_part(s, &f->part);
     for (size_t i = 0; (t = schema_next_table(s->host.schema, NULL, &i));)
         if (table_is_reserved(t) && has_votes(s->store, t))
-            first_votes_note(f, t);
+            add(f, t);
     return f;
 }

@@ -31,6 +31,8 @@ def load(cluster, table, count, condition='IF NOT EXISTS', mark=KEPT, options=''
     insert.consistency_level = ConsistencyLevel.ALL
     rows = [(k, mark.encode() + rng.randbytes(1000)) for k in range(count)]
     execute_concurrent_with_args(session, insert, rows, concurrency=8)
+    for node in cluster.nodes if condition else []:  # first votes are recorded in the background
+        eventually(lambda node=node: 'paxos_state_bytes' in stats(node))
 
 
 def make(make_cluster, nodes, *settings):

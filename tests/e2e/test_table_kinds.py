@@ -25,7 +25,7 @@ EXAMPLES = {
     'USER': ('ks.t', '1', None, None),
     'VIEW': ('ks.by_c', '1', 'is a materialized view', 'is a materialized view'),
     'ENTRIES': ('ks.by_v', '01', 'Unknown keyspace/cf pair', 'Unknown table'),
-    'DIRECTORY': ('ks.by_c-directory-133', '01', 'is the directory of a view', NOT_WRITTEN),
+    'DIRECTORY': ('ks.by_c-directory-134', '01', 'is the directory of a view', NOT_WRITTEN),
     'CHANGE_LOG': ('ks.t_scylla_cdc_log', '01' * 16, 'is a change log', NOT_WRITTEN),
     'ROUNDS': ('lwt.helenus_rounds', '01', 'is Paxos state', NOT_WRITTEN),
     'TOKENS': ('dyn.request-tokens', '1', 'is the table of request tokens', NOT_WRITTEN),

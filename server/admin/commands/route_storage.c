@@ -1,4 +1,5 @@
 /* What is stored: written to disk, and told of. */
+#include "cql/schema/rounds.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
 
@@ -30,7 +31,8 @@ json_t *request_tables(struct admin_request *r)
         json_array_append_new(list, json_sprintf("%s.%s", ks, tables[i]));
     const struct table *t;
     for (size_t i = 0; count == 0 && (t = schema_next_table(s, NULL, &i));)
-        if (!table_is_made(t) && (ks == NULL || bytes_equal_str(t->keyspace, ks)))
+        if (!table_is_made(t) && !table_is_reserved(t) &&
+            (ks == NULL || bytes_equal_str(t->keyspace, ks)))
             json_array_append_new(
                 list, json_sprintf("%.*s.%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name)));
     return list;

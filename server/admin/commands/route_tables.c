@@ -51,7 +51,8 @@ static json_t *tables_asked(struct admin_request *r)
     json_t *list = json_array();
     const struct table *t;
     for (size_t i = 0; (t = schema_next_table(s, NULL, &i));)
-        if (!table_is_made(t) && (count == 0 || is_named(t, names, count) != others))
+        if (!table_is_made(t) && !table_is_reserved(t) &&
+            (count == 0 || is_named(t, names, count) != others))
             json_array_append_new(
                 list, json_sprintf("%.*s.%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name)));
     return list;

@@ -3,6 +3,7 @@
 
 #include "cql/base/order.h"
 #include "cql/schema/index.h"
+#include "cql/schema/rounds.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -193,7 +194,7 @@ static struct bytes ids_of_tables(const struct schema *schema, struct arena *a)
     struct buf ids = buf_in(a);
     const struct table *t;
     for (size_t i = 0; (t = schema_next_table(schema, NULL, &i));)
-        if (!table_is_local(t))
+        if (!table_is_local(t) && !table_is_reserved(t))
             buf_put(&ids, &t->id, sizeof t->id);
     return buf_bytes(&ids);
 }

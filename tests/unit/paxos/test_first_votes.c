@@ -1,7 +1,9 @@
 // A keyspace's table of rounds, from its reservation to its first use.
+#include "cql/schema/purge_records.h"
 #include "cql/schema/rounds.h"
 #include "storage/horizon.h"
 #include "tests/unit/node/world.h"
+#include "tests/wrap.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,6 +13,14 @@
 
 static struct world w;
 static struct client c;
+static bool can_record;
+
+WRAPS(schema_use_rounds);
+struct schema *__wrap_schema_use_rounds(const struct schema *s, const struct uuid *id,
+                                        struct wall_us now)
+{
+    return can_record ? __real_schema_use_rounds(s, id, now) : NULL;
+}
 
 static const struct schema *schema(void)
 {
@@ -20,6 +30,7 @@ static const struct schema *schema(void)
 static int start(void **state)
 {
     (void)state;
+    can_record = false;
     world_start(&w);
     client_open(&c, &w, 1, 4);
     client_query(&c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
@@ -70,6 +81,7 @@ static void purges_wait_from_the_first_vote_on(void **state)
     vote();
     assert_null(rounds_in_use(schema(), bytes_str("k")));
     assert_true(holds_back_purges());
+    can_record = true;
     world_advance(&w, 1000 * 1000);
     assert_non_null(rounds_in_use(schema(), bytes_str("k")));
     assert_true(holds_back_purges());
@@ -85,6 +97,7 @@ static void a_start_finds_the_first_vote(void **state)
     world_power_loss(&w, 1);
     client_open(&c, &w, 1, 4);
     assert_true(holds_back_purges());
+    can_record = true;
     world_advance(&w, 1000 * 1000);
     assert_non_null(rounds_in_use(schema(), bytes_str("k")));
 }
