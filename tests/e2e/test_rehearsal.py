@@ -132,7 +132,7 @@ class Outage:
 
 
 @pytest.mark.parametrize('losses', [
-    pytest.param(['most'], marks=pytest.mark.slow, id='removed'),
+    pytest.param(['most', 'most'], marks=pytest.mark.slow, id='most'),
     pytest.param(['fewest', 'most', 'most'], marks=pytest.mark.long, id='each-then-most'),
     pytest.param(['most', 'fewest', 'fewest'], marks=pytest.mark.long, id='each-then-fewest')])
 def test_datacenters_are_lost(make_cluster, losses):
