@@ -51,11 +51,12 @@ static err_t choose_cidr_parameter(struct config_values *v, const char *key, con
 
 static err_t set_cidr_authorizer(struct config_values *v, struct execute_access *a)
 {
-    static const char *const modes[] = {"MONITOR", "ENFORCE"}, *const flags[] = {"false", "true"};
+    static const char *const modes[] = {"ENFORCE", "MONITOR"}, *const flags[] = {"true", "false"};
     const char *mode = "cidr_authorizer_mode", *superusers = "cidr_checks_for_superusers";
-    bool checks, enforces;
-    TRY(choose(v, "cidr_authorizer.class_name", "AllowAllCIDRAuthorizer", "AllowAllCIDRAuthorizer",
-               "CassandraCIDRAuthorizer", &checks));
+    bool checks, monitors, exempts_superusers;
+    TRY(choose(v, "cidr_authorizer.class_name",
+               a->authenticates ? "CassandraCIDRAuthorizer" : "AllowAllCIDRAuthorizer",
+               "AllowAllCIDRAuthorizer", "CassandraCIDRAuthorizer", &checks));
     if (!checks)
         return OK;
     if (!a->authenticates)
@@ -63,9 +64,11 @@ static err_t set_cidr_authorizer(struct config_values *v, struct execute_access 
             v, "cidr_authorizer.class_name",
             "CassandraCIDRAuthorizer needs PasswordAuthenticator: it restricts only "
             "clients that have logged in");
-    TRY(choose_cidr_parameter(v, mode, superusers, modes, &enforces));
-    a->cidr_mode = enforces ? CIDR_ENFORCE : CIDR_MONITOR;
-    return choose_cidr_parameter(v, superusers, mode, flags, &a->cidr_checks_superusers);
+    TRY(choose_cidr_parameter(v, mode, superusers, modes, &monitors));
+    TRY(choose_cidr_parameter(v, superusers, mode, flags, &exempts_superusers));
+    a->cidr_mode = monitors ? CIDR_MONITOR : CIDR_ENFORCE;
+    a->cidr_checks_superusers = !exempts_superusers;
+    return OK;
 }
 
 err_t config_set_access(struct config_values *v, struct config *c)
@@ -73,6 +76,8 @@ err_t config_set_access(struct config_values *v, struct config *c)
     struct execute_access *a = &c->access;
     TRY(choose(v, "authenticator.class_name", "AllowAllAuthenticator", "AllowAllAuthenticator",
                "PasswordAuthenticator", &a->authenticates));
+    a->is_open_by_default = config_class(v, "authenticator.class_name", NULL) == NULL &&
+                            !config_number(v, "allow_open_access");
     /* In Cassandra every login may drop everything unless this is set, too. */
     TRY(choose(v, "authorizer.class_name",
                a->authenticates ? "CassandraAuthorizer" : "AllowAllAuthorizer",
@@ -93,7 +98,6 @@ err_t config_set_access(struct config_values *v, struct config *c)
     if (config_number(v, "native_transport_rate_limiting_enabled"))
         a->requests_per_second_max =
             (uint32_t)config_number(v, "native_transport_max_requests_per_second");
-    a->masks = config_number(v, "dynamic_data_masking_enabled") != 0;
     a->credentials_validity_us = config_number(v, "credentials_validity");
     c->superuser_name = config_text(v, "auth_superuser_name");
     c->superuser_hash = config_text(v, "auth_superuser_salted_password");

@@ -347,9 +347,22 @@ static bool is_joining(const struct control *c)
                                  metadata_self(c->metadata));
 }
 
+/* A node without an authenticator would enforce nothing that the roles say. One that is running
+ * goes on, so that roles can be prepared before authentication is turned on. */
+static void refuse_open_start(struct control *c)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    if (c->stage == STAGE_STARTING && c->node->access.is_open_by_default && s && s->access &&
+        c->failed.n == 0)
+        buf_put_str(&c->failed,
+                    "the cluster has roles, but this node would give every client full access: set "
+                    "authenticator to PasswordAuthenticator, or to AllowAllAuthenticator if that "
+                    "is intended");
+}
+
 static void maybe_ready(struct control *c)
 {
-    if (c->stage != STAGE_STARTING || metadata_current(c->metadata) == NULL ||
+    if (c->failed.n || c->stage != STAGE_STARTING || metadata_current(c->metadata) == NULL ||
         metadata_self(c->metadata) == MEMBER_NONE || view_self(c->view) == NULL || c->pending ||
         c->view_is_old || is_joining(c) || superuser_is_awaited(c) || !identity_is_settled(c))
         return;
@@ -646,6 +659,7 @@ void control_settle(struct control *c)
     handle_machines(c);
     maybe_publish(c);
     superuser_tick(c);
+    refuse_open_start(c);
     maybe_ready(c);
     maybe_give_up(c);
     keep_generation(c);

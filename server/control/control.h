@@ -72,7 +72,7 @@ struct control_options {
     bool functions_enabled;
     /* materialized_views_enabled. */
     bool views_enabled;
-    /* dynamic_data_masking_enabled. */
+    /* dynamic_data_masking_enabled: masks may be created. */
     bool masks_enabled;
     /* Changes of membership go on without a member that has been down for so long; 0: 30 s. */
     int64_t pass_over_us;

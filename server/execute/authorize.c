@@ -10,7 +10,7 @@ enum { SAY_US = 1000 * 1000 };
 bool authorize_any_masks(const struct execute_host *h)
 {
     const struct execute_access *a = h->access;
-    return a && a->masks && a->authorizes && !a->only_counts && h->schema->marks & SCHEMA_HAS_MASKS;
+    return a && a->authorizes && !a->only_counts && h->schema->marks & SCHEMA_HAS_MASKS;
 }
 
 static struct requester asker_of(const struct caller *x, struct bytes keyspace)
@@ -89,7 +89,7 @@ bool authorize_masks(const struct request *r, const struct statement *s)
 {
     const struct execute_access *a = r->host->access;
     struct requester who = asker_of(r->caller, BYTES_NULL);
-    return a && a->masks && !a->only_counts && who.checks_permissions && needs_masks(s, &who);
+    return a && !a->only_counts && who.checks_permissions && needs_masks(s, &who);
 }
 
 bool authorize_masks_table(const struct request *r, const struct table *t)

@@ -17,6 +17,8 @@ static bool is_checked(const struct execute_access *rules, const struct access *
 const char *cidr_filter_exemption(const struct execute_access *rules, const struct access *a,
                                   const struct access_role *role)
 {
+    if (!rules->authenticates)
+        return "its clients do not log in";
     if (rules->cidr_mode == CIDR_ALLOW_ALL)
         return "cidr_authorizer is AllowAllCIDRAuthorizer";
     if (!is_checked(rules, a, role))

@@ -12,7 +12,9 @@ struct execute_access {
     bool authenticates; /* PasswordAuthenticator */
     bool authorizes;    /* CassandraAuthorizer */
     bool only_counts;   /* its mode is MONITOR: what it would refuse is told in the log */
-    bool masks;         /* dynamic_data_masking_enabled: masks of columns hide */
+    /* The node does not authenticate, and no option says that this is wanted. It does not start in
+     * a cluster that has roles. */
+    bool is_open_by_default;
     /* The network_authorizer is CassandraNetworkAuthorizer. */
     bool has_network_authorizer;
     /* The cidr_authorizer and its parameters: see cidr_filter.h. */

@@ -52,7 +52,7 @@ def admits(node, login=APP):
 
 
 def test_groups_decide_who_logs_in(make_node):
-    node = make_node(*options(ENFORCE)).start()
+    node = make_node(*options('cidr_checks_for_superusers: false')).start()
     root = node.connect(login=ROOT)
     with pytest.raises(cqlwire.CqlError, match=r'Invalid CIDR group\(s\): \[here\]. Available'):
         root.query(CREATE_APP)
@@ -101,7 +101,7 @@ def test_groups_decide_who_logs_in(make_node):
 
 
 def test_admin_logins_and_a_lockout(make_node):
-    node = make_node(*options(ENFORCE + ', cidr_checks_for_superusers: true')).start()
+    node = make_node(*PASSWORDS).start()
     as_root, as_app = ('-u', 'cassandra', '-pw', 'cassandra'), ('-u', 'app', '-pw', 'app')
     nodetool(node, *as_root, 'updatecidrgroup', 'here', '127.0.0.0/8')
     as_owner(node, CREATE_APP + '; GRANT SELECT, EXECUTE ON ALL MBEANS TO app; '
@@ -136,7 +136,7 @@ def test_an_ipv6_client(make_node):
 
 
 def test_monitoring_and_a_restore(make_node, tmp_path):
-    node = make_node(*options('ip_cache_max_size: 100')).start()
+    node = make_node(*options('ip_cache_max_size: 100, cidr_authorizer_mode: MONITOR')).start()
     root, backup = node.connect(login=ROOT), tmp_path / 'backup'
     for group, cidr in ('here', '127.0.0.0/8'), ('inner', '127.0.0.0/24'), ('gone', '::/0'):
         nodetool(node, 'updatecidrgroup', group, cidr)
@@ -164,7 +164,7 @@ def test_without_the_authorizer(make_node):
     node = make_node().start()
     assert 'has none' in nodetool(node, 'updatecidrgroup', 'here', '::/0', status=1)
     assert node.terminate() == 0
-    node.options += PASSWORDS
+    node.options += (*PASSWORDS, '--cidr-authorizer', 'AllowAllCIDRAuthorizer')
     node.start()
     nodetool(node, 'updatecidrgroup', 'here', '::/0')
     assert 'AllowAllCIDRAuthorizer' in node.connect(login=ROOT).query(CREATE_APP).warnings[0]
@@ -173,17 +173,15 @@ def test_without_the_authorizer(make_node):
 
 def test_wrong_parameters(tmp_path):
     for parameters, error in (('mode: ENFORCE', 'unknown parameter "mode"'),
-                              ('cidr_authorizer_mode: ENFORCED', 'MONITOR or ENFORCE'),
-                              ('cidr_authorizer_mode: [ENFORCE]', 'MONITOR or ENFORCE'),
-                              ('cidr_checks_for_superusers: 2', 'false or true')):
+                              ('cidr_authorizer_mode: ENFORCED', 'ENFORCE or MONITOR'),
+                              ('cidr_authorizer_mode: [ENFORCE]', 'ENFORCE or MONITOR'),
+                              ('cidr_checks_for_superusers: 2', 'true or false')):
         assert error in run(helenus.binary().name, '--directory', tmp_path, *options(parameters),
                             '--print-config', status=2)
 
 
 def test_changes_reach_all_nodes(make_cluster):
-    cluster = make_cluster({'dc1': 3}, 'authenticator=PasswordAuthenticator',
-                           'cidr_authorizer={class_name: CassandraCIDRAuthorizer, '
-                           f'parameters: {{{ENFORCE}}}}}')
+    cluster = make_cluster({'dc1': 3}, 'authenticator=PasswordAuthenticator')
     first, second, third = cluster.nodes
     cluster.run('nodetool', first, 'updatecidrgroup', 'here', '127.0.0.0/8')
     cluster.wire(second, login=ROOT).query(CREATE_APP)

@@ -2,6 +2,7 @@
 how they are declared, test_access.py what each query shows to whom."""
 
 import re
+import subprocess
 
 import pytest
 from cassandra import Unauthorized
@@ -9,7 +10,7 @@ from cassandra.query import BatchStatement, SimpleStatement
 
 import access_cells
 import clusters
-from helenus import cqlwire
+from helenus import binary, cqlwire
 from test_access import FEATURES, PASSWORDS, closed, connect
 from test_snapshots import nodetool
 
@@ -137,6 +138,44 @@ def test_another_node_judges(make_cluster, mask):
         assert tuple(root.execute(insert).one()) == (False, k, 'secret')
     closed(bob)
     closed(root)
+
+
+def test_no_default_turns_a_mask_off(make_node):
+    node = make_node(*PASSWORDS, '--dynamic-data-masking-enabled', 'true').start()
+    root = node.connect(login=('cassandra', 'cassandra'))
+    for statement in (
+            "CREATE KEYSPACE s WITH replication = {'class': 'SimpleStrategy', "
+            "'replication_factor': 1}",
+            'CREATE TABLE s.t (k int PRIMARY KEY, v text MASKED WITH DEFAULT)',
+            "INSERT INTO s.t (k, v) VALUES (1, 'secret')",
+            "CREATE ROLE bob WITH PASSWORD = 'bob' AND LOGIN = true", 'GRANT SELECT ON s.t TO bob'):
+        root.query(statement)
+
+    def restart(*options):
+        node.kill()
+        node.options = list(options)
+        return node.start()
+    bob = restart(*PASSWORDS).connect(login=('bob', 'bob'))
+    assert bob.query('SELECT v FROM s.t').rows == [[b'****']]
+    with pytest.raises(cqlwire.CqlError, match='UNMASK'):
+        bob.query("SELECT k FROM s.t WHERE v = 'secret' ALLOW FILTERING")
+    with pytest.raises(RuntimeError, match='the cluster has roles'):
+        restart()
+    anyone = restart('--authenticator', 'AllowAllAuthenticator').connect()
+    assert anyone.query('SELECT v FROM s.t').rows == [[b'secret']]
+
+
+def test_a_node_without_an_authenticator_does_not_join_roles(make_node):
+    first = make_node().start()
+    subprocess.run([binary().with_name('cqlsh'), first.directory / 'cql.sock', '-e',
+                    'CREATE ROLE bob'], check=True, timeout=60)
+    assert 'gives every client full access' in nodetool(first, 'health', status=1)
+    second = make_node('--seeds', f'{first.host}:{first.storage_port}', '--internode-key-file',
+                       str(first.directory / 'internode.key'), host='127.0.0.2')
+    with pytest.raises(RuntimeError, match='the cluster has roles'):
+        second.start()
+    second.options += PASSWORDS
+    second.start()
 
 
 SECRET = 'secret-1234'

@@ -14,7 +14,7 @@ set(wraps store_tree_stream coord_write_reply commitlog_sync store_synced_seq co
     proposal_decode modify_element_ticks write_back_take view_refuses_outdated
     kv_write_begin kv_slot_empty kv_copy_note store_copy_end reserve_lend reserve_is_enough
     shard_place_attached replicas_lack_attached mend_send change_log_attach uuid_of_ticks
-    needs_check access_drop_role access_add_role change_outcome
+    needs_check needs_masks access_drop_role access_add_role change_outcome
     mend_copy kv_set_aside lost_log_settle log_line control_twin gossip_announce metadata_open
     retry_policy_delay_us metadata_features_tell kv_page_is_in_memory extent_get log_bundle_decompress
     entries_purge level_filter_may_have kv_patch

@@ -24,6 +24,14 @@ err_t __wrap_needs_check(const struct statement *s, const struct requester *who,
     return err;
 }
 
+/* --- Every role sees the values of masked columns --------------------------------------------- */
+
+WRAPS(needs_masks);
+bool __wrap_needs_masks(const struct statement *s, const struct requester *who)
+{
+    return !plant_is(PLANT_MASKS_IGNORED) && __real_needs_masks(s, who);
+}
+
 /* --- A role is made again, and has what the one before was given ------------------------------ */
 
 static char dropped[32];

@@ -152,7 +152,6 @@ void sim_node_init(struct sim *s, uint32_t index)
                                                  .datacenter = n->node.data_center,
                                                  .passwords_count = 1,
                                                  .credentials_validity_us = 2000000};
-    n->node.access.masks = !plant_is(PLANT_MASKS_IGNORED);
     n->threads_count = o->node_loops[index] + TURN_SERVICES +
                        job_threads_count(n->node.job_threads) + n->node.access.passwords_count;
     for (uint32_t i = 0; i < n->threads_count; i++)

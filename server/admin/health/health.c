@@ -361,6 +361,11 @@ static void judge_logins(struct judge *j)
         note(j, HEALTH_WARN, ITEM_passwords_in_clear,
              json_string("clients on other machines send their passwords without TLS"),
              "Enable TLS with client_encryption_options; see tls.md in the manual");
+    if (access->is_open_by_default && control_view(j->a->control)->access)
+        note(j, HEALTH_WARN, ITEM_roles_not_enforced,
+             json_string("the cluster has roles, but this node gives every client full access"),
+             "Set authenticator to PasswordAuthenticator, or to AllowAllAuthenticator if that is "
+             "intended, and restart the node. It does not start again without that option");
 }
 
 /* A clock that its node does not go by does no harm: that is clock_wrong. */
