@@ -78,12 +78,18 @@ void catalogue_count_slots(struct catalogue *c)
         catalogue_take(c, c->kept[i].kv_slot);
 }
 
+static int compare_kept(const void *a, const void *b)
+{
+    const struct kept_table *x = a, *y = b;
+    int order = memcmp(x->id.b, y->id.b, sizeof x->id.b);
+    return order ? order : (x->incarnation > y->incarnation) - (x->incarnation < y->incarnation);
+}
+
 bool kept_list_has(const struct kept_list *l, const struct level_table *t)
 {
-    for (size_t i = 0; i < l->count; i++)
-        if (record_is_of(t, &l->tables[i].id, l->tables[i].incarnation))
-            return true;
-    return false;
+    return t && l->count &&
+           bsearch(&(struct kept_table){t->id, t->incarnation}, l->tables, l->count,
+                   sizeof *l->tables, compare_kept);
 }
 
 struct kept_list kept_list_copy(const struct kept_list *l)
@@ -92,6 +98,7 @@ struct kept_list kept_list_copy(const struct kept_list *l)
                              .count = l->count};
     if (l->count)
         memcpy(copy.tables, l->tables, l->count * sizeof *copy.tables);
+    qsort(copy.tables, copy.count, sizeof *copy.tables, compare_kept);
     return copy;
 }
 

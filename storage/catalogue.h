@@ -77,8 +77,9 @@ struct kept_list {
     struct kept_table *tables;
     size_t count;
 };
+/* The list must be empty or come from kept_list_copy(). */
 bool kept_list_has(const struct kept_list *l, const struct level_table *t);
-/* Returns a copy whose tables the caller frees. */
+/* Returns a sorted copy whose tables the caller frees. */
 struct kept_list kept_list_copy(const struct kept_list *l);
 
 #endif

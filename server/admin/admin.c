@@ -46,6 +46,7 @@ static void request_end(struct admin_request *r)
         r->clean_up(r);
     if (r->holds_directories)
         control_hold_directories(r->admin->control, false);
+    relay_free(r->relay);
     admin_gather_free(&r->asked);
     list_remove(&r->item);
     r->admin->requests_bytes -= r->charged_bytes;
@@ -286,6 +287,8 @@ static void run_command(struct admin_request *r)
 void admin_begin(struct admin_request *r, struct now now, struct bytes command)
 {
     const struct admin_command *known = admin_command_named(command);
+    if (known && known->is_internal && !r->caller.is_node)
+        known = NULL;
     r->admin->now = now;
     r->command = known && known->method == r->method ? known : NULL;
     r->delivering++;

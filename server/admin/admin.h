@@ -49,6 +49,8 @@ struct admin_snapshots {
                    const char **out, struct fail *fail);
     err_t (*end)(void *ctx, const char *directory, const struct snapshot_manifest *manifest,
                  struct bytes cql, struct bytes schema, const char **out, struct fail *fail);
+    err_t (*try_out)(void *ctx, const struct snapshot_manifest *manifest, struct bytes cql,
+                     struct bytes schema, struct fail *fail);
     err_t (*sync_dumps)(const char *directory, struct fail *fail);
     err_t (*sync_places)(void *ctx, const struct snapshot_manifest *manifest, struct fail *fail);
     err_t (*remove)(void *ctx, const char *directory, struct fail *fail);
@@ -185,6 +187,7 @@ struct admin {
 /* Who has sent a request. It is zeroed for the node's own requests. */
 struct admin_caller {
     bool is_client;
+    bool is_node;   /* a member has relayed the request */
     bool has_token; /* it has sent the admin token, or a proof of it */
     struct address address;
     /* ROLE_NOBODY and no name, unless the client has logged in. The name is in the request's
@@ -233,6 +236,7 @@ struct admin_request {
     json_t *kept; /* a reference that is dropped with the request */
     /* NULL, or it is called before the request is freed, to free what the state holds. */
     admin_route *clean_up;
+    struct relay *relay; /* belongs to relay.h */
     /* These belong to directories.h. */
     struct directory_steps *directory_steps;
     bool holds_directories;
@@ -284,6 +288,9 @@ void admin_message(struct admin *a, struct now now, struct message *m);
  * is being kept first: then control_go_on() is called when that is done. The driver carries what is
  * in a->out afterwards. */
 bool admin_before_schema(struct admin *a, struct now now, struct schema *was, struct schema *is);
+/* Is called by control before it proposes such a schema: see control_listener.check_loss. */
+bool admin_check_loss(struct admin *a, struct now now, const struct schema *was,
+                      const struct schema *is, struct message_change *m);
 
 /* Returns an empty request, in which the caller fills in method, args (which belong to the request
  * from then on), done and ctx. */

@@ -12,6 +12,9 @@ void admin_tell_load(struct admin *a);
 void admin_begin_guardrails(struct admin *a);
 /* Removes the snapshots that have expired, and sets a->snapshot_due. In route_clearsnapshot.c. */
 void admin_expire_snapshots(struct admin *a);
+/* Tells control how many tables the snapshots keep, and returns them as the data of ADMIN_KEEP. In
+ * auto_snapshot.c. */
+struct bytes admin_note_kept(struct admin *a, const struct snapshot_list *all, struct arena *arena);
 /* Tells the shards what to keep, which follows from the snapshots that are there now, and goes on
  * with then(). In auto_snapshot.c. */
 void admin_tell_kept(struct admin_request *r, admin_route *then);

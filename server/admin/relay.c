@@ -27,17 +27,19 @@ struct target {
     member_number node; /* 0 for this one */
 };
 
-/* The state of a request, in its arena. */
+/* In the request's arena. */
 struct relay {
+    const struct admin_command *command;
     struct buf text;
     struct target *targets;
     uint32_t targets_count, sent_count, done_count;
     json_t *sum, *missing;
 };
 
-static void free_relay(struct admin_request *r)
+void relay_free(struct relay *x)
 {
-    struct relay *x = r->state;
+    if (x == NULL)
+        return;
     for (uint32_t i = 0; i < x->sent_count; i++) {
         buf_free(&x->targets[i].message.request);
         buf_free(&x->targets[i].message.reply);
@@ -56,7 +58,7 @@ static void note_missing(struct relay *x, struct address address, const char *er
 static void ask_next(struct admin_request *r)
 {
     struct admin *a = r->admin;
-    struct relay *x = r->state;
+    struct relay *x = r->relay;
     if (x->sent_count == x->targets_count || a->is_stopping)
         return;
     struct target *t = &x->targets[x->sent_count++];
@@ -70,7 +72,7 @@ static void ask_next(struct admin_request *r)
                          .verb = VERB_RELAY,
                          .needs_reply = true,
                          .epoch = control_view(a->control)->epoch,
-                         .deadline = {a->now.mono.us + r->command->relay.timeout_s * 1000000LL}};
+                         .deadline = {a->now.mono.us + x->command->relay.timeout_s * 1000000LL}};
     r->asked.missing++;
     message_push(&a->out, &t->message.head);
 }
@@ -78,7 +80,7 @@ static void ask_next(struct admin_request *r)
 struct admin_request *relay_take_reply(struct message_bytes *m)
 {
     const struct target *t = container_of(m, struct target, message);
-    struct relay *x = t->request->state;
+    struct relay *x = t->request->relay;
     json_t *answer = parse(&m->reply);
     const char *error = m->head.err == ERR_TIMED_OUT ? "it has not answered in time"
                         : m->head.err != OK          ? err_text(m->head.err)
@@ -90,7 +92,7 @@ struct admin_request *relay_take_reply(struct message_bytes *m)
         if (text_at(answer, "_note") && t->request->note.n == 0)
             buf_put_str(&t->request->note, text_at(answer, "_note"));
         json_object_del(answer, "_note");
-        t->request->command->relay.merge(x->sum, answer);
+        x->command->relay.merge(x->sum, answer);
         x->done_count++;
     }
     json_decref(answer);
@@ -118,7 +120,9 @@ static void refuse_incomplete(struct admin_request *r, const struct relay *x)
 
 static void finish(struct admin_request *r)
 {
-    struct relay *x = r->state;
+    struct relay *x = r->relay;
+    if (x->targets_count + json_array_size(x->missing) == 0)
+        return admin_refuse(r, 400, RELAY_ARGUMENT ": \"all\" or a member's host ID is expected");
     for (uint32_t i = x->sent_count; i < x->targets_count; i++)
         note_missing(x, x->targets[i].address, "it was not asked, because this node is stopping");
     if (r->method == ADMIN_METHOD_POST && json_array_size(x->missing))
@@ -149,32 +153,12 @@ static const char *obstacle_of(const struct admin_request *r, const struct view 
     return !m->up ? "it is down" : m->features < FEATURE_RELAY ? "it runs an older version" : NULL;
 }
 
-static void put_request(const struct admin_request *r, struct buf *out)
-{
-    json_t *args = json_copy(r->args);
-    json_object_del(args, RELAY_ARGUMENT);
-    json_t *request = json_pack("{s:s,s:o,s:o}", "command", r->command->name, "args", args, "user",
-                                json_of_text(r->caller.name));
-    json_put(out, request, JSON_COMPACT);
-    json_decref(request);
-}
-
-void relay_begin(struct admin_request *r)
+static void add_targets(struct admin_request *r, const char *run_on)
 {
     const struct view *v = control_view(r->admin->control);
-    const char *run_on = admin_text(r, RELAY_ARGUMENT);
-    if (r->command->relay.merge == NULL)
-        return admin_refuse(r, 400, "%s cannot be run on other nodes", r->command->name);
-    if (view_self(v) == NULL)
-        return admin_refuse(r, 409, "this node is not a member of a cluster");
-    struct relay *x = r->state = arena_new(&r->arena, struct relay);
-    *x = (struct relay){.text = buf_in(&r->arena),
-                        .targets = arena_array(&r->arena, struct target, v->members_count),
-                        .sum = json_object(),
-                        .missing = json_array()};
-    r->clean_up = free_relay;
-    r->then = finish;
-    for (const struct member *m = v->members; run_on && m < v->members + v->members_count; m++) {
+    struct relay *x = r->relay;
+    x->targets = arena_array(&r->arena, struct target, v->members_count);
+    for (const struct member *m = v->members; m < v->members + v->members_count; m++) {
         if (!is_meant(run_on, m))
             continue;
         const char *obstacle = obstacle_of(r, v, m);
@@ -184,13 +168,56 @@ void relay_begin(struct admin_request *r)
             x->targets[x->targets_count++] = (struct target){
                 .request = r, .address = m->internode, .node = m == view_self(v) ? 0 : m->number};
     }
-    if (x->targets_count + json_array_size(x->missing) == 0)
-        return admin_refuse(r, 400, RELAY_ARGUMENT ": \"all\" or a member's host ID is expected");
-    put_request(r, &x->text);
+}
+
+/* Takes over the reference to args. */
+static void ask(struct admin_request *r, const struct admin_command *command, json_t *args,
+                const char *run_on, admin_route *then)
+{
+    relay_free(r->relay);
+    struct relay *x = r->relay = arena_new(&r->arena, struct relay);
+    *x = (struct relay){.command = command,
+                        .text = buf_in(&r->arena),
+                        .sum = json_object(),
+                        .missing = json_array()};
+    json_t *request = json_pack("{s:s,s:o,s:o}", "command", command->name, "args", args, "user",
+                                json_of_text(r->caller.name));
+    json_put(&x->text, request, JSON_COMPACT);
+    json_decref(request);
+    add_targets(r, run_on);
+    r->then = then;
     for (int i = 0; i < NODES_AT_ONCE; i++)
         ask_next(r);
     if (x->sent_count == 0)
-        finish(r);
+        then(r);
+}
+
+void relay_begin(struct admin_request *r)
+{
+    const char *run_on = admin_text(r, RELAY_ARGUMENT);
+    if (r->command->relay.merge == NULL)
+        return admin_refuse(r, 400, "%s cannot be run on other nodes", r->command->name);
+    if (view_self(control_view(r->admin->control)) == NULL)
+        return admin_refuse(r, 409, "this node is not a member of a cluster");
+    json_t *args = json_copy(r->args);
+    json_object_del(args, RELAY_ARGUMENT);
+    ask(r, r->command, args, run_on ? run_on : "", finish);
+}
+
+void relay_ask_all(struct admin_request *r, const char *command, json_t *args, admin_route *then)
+{
+    ask(r, admin_command_named(bytes_str(command)), args, "all", then);
+}
+
+const json_t *relay_sum(const struct admin_request *r)
+{
+    return r->relay->sum;
+}
+
+bool relay_is_complete(const struct admin_request *r)
+{
+    return r->relay->done_count == r->relay->targets_count &&
+           json_array_size(r->relay->missing) == 0;
 }
 
 /* --- Serving ---------------------------------------------------------------------------------- */
@@ -218,6 +245,7 @@ void relay_serve(struct admin *a, struct message_bytes *m)
         r->method = command->method;
         r->args = json_incref(args);
         r->caller = (struct admin_caller){.is_client = true,
+                                          .is_node = true,
                                           .address = m->from_address,
                                           .name = arena_dup(&r->arena, bytes_str(user))};
         r->done = served;

@@ -313,8 +313,12 @@ bool control_is_idle(const struct control *c);
 /* True if the change of membership goes on without some members, by the decision of this node. */
 bool control_passes_members_over(const struct control *c);
 
-/* Both functions may be NULL. */
+/* The functions may be NULL. */
 struct control_listener {
+    /* Is asked before a DROP or TRUNCATE is proposed that would turn `was` into `is`. If it returns
+     * true, the change waits for a later call of control_loss_checked(). */
+    bool (*check_loss)(void *ctx, struct now now, const struct schema *was, const struct schema *is,
+                       struct message_change *m);
     /* Is told of a new schema before the shards are. If it returns true, they get the schema when
      * control_go_on() is called. */
     bool (*before_schema)(void *ctx, struct now now, struct schema *was, struct schema *is);
@@ -323,6 +327,11 @@ struct control_listener {
     void *ctx;
 };
 void control_set_listener(struct control *c, struct control_listener listener);
+/* Goes on with the change if `obstacle` is NULL, and otherwise refuses it with that text. */
+void control_loss_checked(struct control *c, struct now now, struct message_change *m,
+                          const char *obstacle);
+/* Says how many tables this node's automatic snapshots keep. They take the room of new ones. */
+void control_set_kept_tables(struct control *c, size_t count);
 void control_set_truncate_timeout(struct control *c, int64_t us);
 
 #endif

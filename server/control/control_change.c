@@ -27,8 +27,9 @@ enum { AGREEMENT_US = 10 * 1000 * 1000 };
 /* A voter that seems down for less time may be one that this node has not heard from yet. */
 enum { VOTER_ABSENT_US = 3 * 1000 * 1000 };
 /* The level has so many slots on every shard; some are kept for built-in tables and for tables that
- * are being emptied. */
-enum { TABLES_MAX = 15000 };
+ * are being emptied. The tables of automatic snapshots have slots too. Up to KEPT_SPARE of them
+ * take none from the schema. */
+enum { TABLES_MAX = 15000, KEPT_SPARE = 256 };
 
 struct control_change {
     struct list link;
@@ -77,11 +78,21 @@ static err_t truncate_table(struct message_change *m, const struct statement *s,
     return schema_truncate_table(base, &t->id, out, &m->fail);
 }
 
-static err_t check_tables_count(const struct schema *s, struct fail *fail)
+void control_set_kept_tables(struct control *c, size_t count)
 {
-    if (s->by_id.count <= TABLES_MAX)
-        return OK;
-    return fail_set(fail, ERR_INVALID, "A node holds at most %d tables", TABLES_MAX);
+    c->kept_tables_count = count;
+}
+
+static err_t check_tables_count(const struct control *c, const struct schema *s, struct fail *fail)
+{
+    if (s->by_id.count > TABLES_MAX)
+        return fail_set(fail, ERR_INVALID, "A node holds at most %d tables", TABLES_MAX);
+    if (s->by_id.count + c->kept_tables_count > TABLES_MAX + KEPT_SPARE)
+        return fail_set(fail, ERR_INVALID,
+                        "A node holds at most %d tables, and its automatic snapshots keep %zu: "
+                        "delete some with nodetool clearsnapshot on every node",
+                        TABLES_MAX, c->kept_tables_count);
+    return OK;
 }
 
 /* While nodes join, a range has the replicas before and after it, for which there must be room. */
@@ -170,7 +181,8 @@ static err_t change_schema(struct control *c, struct message_change *m, const st
     TRY(plan_ddl(s->ast, base, m->keyspace, &env, m->arena, &change, &m->fail));
     if (change.schema == NULL)
         return OK;
-    err_t err = check_tables_count(change.schema, &m->fail);
+    bool grows = change.schema->by_id.count > base->by_id.count;
+    err_t err = grows ? check_tables_count(c, change.schema, &m->fail) : OK;
     if (err == OK)
         err = check_replicas(c, change.schema, &m->fail);
     if (err == OK)
@@ -291,7 +303,7 @@ static err_t make_change(void *tag, struct schema *base, struct now now, struct 
     if (m->step) {
         struct schema_env env = {.now = now.wall, .new_table_id = new_table_id(c)};
         if (m->step->action == DIRECTORY_BEGIN || m->step->action == DIRECTORY_RESTART)
-            TRY(check_tables_count(base, &m->fail));
+            TRY(check_tables_count(c, base, &m->fail));
         return schema_step_directory(base, m->step, &env, out, &m->fail);
     }
     if (replicas_is_proposal(c, m) && !replicas_make_statement(c, base))
@@ -532,24 +544,35 @@ static bool is_majority_absent(const struct control *c)
     return present <= s->voters_count / 2;
 }
 
+/* Applies the change to this node's state without proposing it, and leaves no message in it. The
+ * caller releases *schema and *access, which may be NULL. */
+static err_t try_out(struct control_change *x, struct schema **schema, struct access **access)
+{
+    struct control *c = x->control;
+    struct message_change *m = x->m;
+    const struct metadata_state *s = metadata_current(c->metadata);
+    *access = NULL;
+    err_t err = depends_on_roles(m) ? make_by_role(x, s, c->now, schema, access)
+                                    : make_change(x, s->schema, c->now, schema);
+    if (err != OK || *schema || *access)
+        m->warnings.n = 0;
+    m->fail = (struct fail){.arena = m->fail.arena};
+    return err;
+}
+
 /* Answers x and returns true if its statement is permitted and changes nothing in this node's
  * state. An error is not reported, because that state may be out of date. */
 static bool answer_unconfirmed(struct control *c, struct control_change *x)
 {
     struct message_change *m = x->m;
+    struct schema *schema;
+    struct access *access;
     if (!m->may_be_unconfirmed)
         return false;
-    const struct metadata_state *s = metadata_current(c->metadata);
-    struct schema *schema = NULL;
-    struct access *access = NULL;
-    err_t err = depends_on_roles(m) ? make_by_role(x, s, c->now, &schema, &access)
-                                    : make_change(x, s->schema, c->now, &schema);
-    if (err != OK || schema || access) {
+    if (try_out(x, &schema, &access) != OK || schema || access) {
         if (schema)
             schema_unref(schema);
         access_unref(access);
-        m->warnings.n = 0;
-        m->fail = (struct fail){.arena = m->fail.arena};
         return false;
     }
     value_put(&m->warnings,
@@ -581,6 +604,34 @@ void control_hold_directories(struct control *c, bool begins)
     c->directory_holds += begins ? 1 : -1;
 }
 
+/* True if the change waits for control_loss_checked(). A statement that fails here is proposed all
+ * the same, and gets its error there. */
+static bool awaits_loss_check(struct control *c, struct message_change *m)
+{
+    struct schema *is;
+    struct access *none;
+    if (!m->needs_loss_check || c->listener.check_loss == NULL)
+        return false;
+    m->needs_loss_check = false;
+    if (try_out(&(struct control_change){.control = c, .m = m}, &is, &none) != OK || is == NULL)
+        return false;
+    bool waits = c->listener.check_loss(c->listener.ctx, c->now,
+                                        metadata_current(c->metadata)->schema, is, m);
+    schema_unref(is);
+    return waits;
+}
+
+void control_loss_checked(struct control *c, struct now now, struct message_change *m,
+                          const char *obstacle)
+{
+    c->now = now;
+    if (obstacle)
+        message_reply(&c->out, &m->head, fail_set(&m->fail, ERR_INVALID, "%s", obstacle));
+    else
+        change_begin(c, m);
+    control_settle(c);
+}
+
 void change_begin(struct control *c, struct message_change *m)
 {
     trace(c, m, STEP_CHANGE, 0);
@@ -596,7 +647,7 @@ void change_begin(struct control *c, struct message_change *m)
         message_reply(&c->out, &m->head, err);
         return;
     }
-    if (room_ask(c, m))
+    if (room_ask(c, m) || awaits_loss_check(c, m))
         return;
     struct control_change *x = xcalloc(1, sizeof *x);
     x->control = c;

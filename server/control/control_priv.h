@@ -169,6 +169,7 @@ struct control {
     struct troubles troubles;
     struct mono_us troubles_told, troubles_began[TROUBLES_COUNT];
     struct control_listener listener;
+    size_t kept_tables_count;
     /* The epoch of the last schema that it was told of, and whether that is held. */
     uint64_t before_epoch;
     bool held;

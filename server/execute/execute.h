@@ -285,6 +285,8 @@ struct message_change {
     const struct cidr_group *cidr_group;
     /* The id and the secret for a CREATE ACCESS KEY. They are never part of a text. */
     const struct access_key *new_key;
+    /* It drops or truncates tables, and control_listener.check_loss is still to be asked. */
+    bool needs_loss_check;
     /* Of ALTER KEYSPACE: its name, and what control has found that it takes on this node. */
     struct bytes places;
     bool places_asked;

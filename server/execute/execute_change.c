@@ -35,6 +35,8 @@ void execute_change(struct request *r, struct bytes text, struct bytes keyspace)
     const struct ast_statement *ast = r->statement->ast;
     if (r->statement->kind == STATEMENT_DDL && ast->kind == AST_ALTER_KEYSPACE)
         c->places = arena_dup(&r->arena, ast->keyspace.name.text);
+    c->needs_loss_check =
+        c->truncate || ast->kind == AST_DROP_TABLE || ast->kind == AST_DROP_KEYSPACE;
     if (ast->kind == AST_CREATE_ACCESS_KEY)
         c->new_key = r->password->key;
     c->checks_permissions = r->caller->guarded && r->host->access->authorizes &&

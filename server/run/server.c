@@ -603,6 +603,15 @@ static bool before_schema(void *ctx, struct now now, struct schema *was, struct 
     return held;
 }
 
+static bool check_loss(void *ctx, struct now now, const struct schema *was, const struct schema *is,
+                       struct message_change *m)
+{
+    struct server *s = ctx;
+    bool is_checking = admin_check_loss(&s->admin, now, was, is, m);
+    send_questions(s);
+    return is_checking;
+}
+
 static struct bytes snapshots_of(void *ctx, struct arena *a)
 {
     struct snapshot_list all = server_admin_driver.snapshots->list(ctx, a);
@@ -634,7 +643,7 @@ static err_t open_admin(struct server *s, struct fail *fail)
     };
     admin_init(&s->admin, &o, thread_clocks());
     s->machines.admin = &s->admin_sender;
-    control_set_listener(control, (struct control_listener){before_schema, snapshots_of, s});
+    control_set_listener(control, (struct control_listener){check_loss, before_schema, snapshots_of, s});
     if (s->admin_http == NULL)
         return OK;
     TRY(admin_http_open(s->admin_http, s->config, &s->admin, send_questions, s, &s->arena, fail));

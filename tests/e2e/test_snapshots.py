@@ -11,6 +11,7 @@ import pytest
 
 import clusters
 from faults import Faults
+from helenus import cqlwire
 from test_nodetool import nodetool as at, program
 
 pytestmark = pytest.mark.timeout(300)
@@ -168,31 +169,87 @@ def test_what_is_dropped_is_kept(make_node):
     assert 'There are no snapshots' in nodetool(node, 'listsnapshots')
 
 
+@pytest.mark.parametrize('count', [pytest.param(300, marks=pytest.mark.slow),
+                                   pytest.param(2600, marks=pytest.mark.long)])
+def test_a_keyspace_of_many_tables_is_kept(make_node, count):
+    node = make_node().start()
+    c = node.connect()
+    fill(c, 'other', rows=1)
+    fill(c, tables=[f't{i}' for i in range(count)], rows=1)
+    c.query('DROP KEYSPACE ks')
+    c.query('TRUNCATE other.t')  # a later snapshot does not displace it
+    nodetool(node, 'flush')
+    node.kill()
+    c = node.start().connect()
+    tag, = {key[0] for key in listed(node) if key[1] == 'ks'}
+    assert f': {count} rows' in nodetool(node, 'restoresnapshot', '-t', tag)
+    assert len(content(c, f'ks.t{count - 1}')) == 1
+
+
+def test_nothing_is_deleted_if_a_node_cannot_keep_it(make_cluster):
+    cluster = make_cluster({'dc1': 2})
+    first, second = cluster.nodes
+    c = cluster.wire(first)
+    fill(c, rows=500)
+    before = content(c)
+    obstacle = cluster.directory / second / 'data/snapshots'
+    obstacle.write_text('not a directory')
+    for statement in 'TRUNCATE ks.t', 'DROP TABLE ks.t', 'DROP KEYSPACE ks':
+        with pytest.raises(cqlwire.CqlError, match=f'{second} cannot keep.*allow_auto_snapshot'):
+            c.query(statement)
+    assert content(c) == before
+    assert not list((cluster.directory / first / 'data/snapshots').iterdir())
+    c.query('ALTER TABLE ks.t WITH allow_auto_snapshot = false')
+    c.query('DROP KEYSPACE ks')
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize('is_killed', [False, True])
-def test_a_slow_flush_does_not_cost_the_automatic_snapshot(make_node, tmp_path, is_killed):
+def test_a_drop_is_refused_while_the_flush_hangs(make_node, tmp_path):
     faults = Faults(tmp_path)
     node = make_node('--shards', '2', '--loops', '1').start(env=faults.environment)
     c = node.connect()
     fill(c, rows=500)
-    c.query('CREATE TABLE ks.u (k int PRIMARY KEY)')
-    nodetool(node, 'flush')
-    nodetool(node, 'garbagecollect')  # a walk that got stuck would keep the flush from beginning
-    flushed = content(c)
-    c.query('INSERT INTO ks.u (k) VALUES (1)')
-    c.query('INSERT INTO ks.t (k, c) VALUES (-1, 0)')
     written = content(c)
     with faults.stuck(node.process.pid, 'jobs'):
         clusters.eventually(lambda: faults.get('thread_has_stopped'))
-        c.query('DROP KEYSPACE ks')
-        if is_killed:
-            node.kill()
-            node.start()
+        with pytest.raises(cqlwire.CqlError, match='flush of the newest rows has not ended'):
+            c.query('DROP KEYSPACE ks')
+    c.query('DROP KEYSPACE ks')
     tag, = {key[0] for key in listed(node)}
-    assert 'may lack the newest writes' in nodetool(node, 'restoresnapshot', '-t', tag, status=2)
-    c = node.connect()
-    assert content(c) == (flushed if is_killed else written)
-    assert len(c.query('SELECT k FROM ks.u').rows) == (0 if is_killed else 1)
+    nodetool(node, 'restoresnapshot', '-t', tag)
+    assert content(c) == written
+
+
+@pytest.mark.long
+@pytest.mark.parametrize('is_killed', [False, True])
+def test_a_slow_flush_does_not_cost_the_automatic_snapshot(make_cluster, tmp_path, is_killed):
+    """The node misses the rehearsal, so it learns of the DROP when that is decided."""
+    faults = Faults(tmp_path)
+    cluster = make_cluster({'dc1': 3})
+    first, _, node = cluster.nodes
+    cluster.stop(node)
+    cluster.start(node, env=faults.environment)
+    session = cluster.session(node)
+    cluster.keyspace(session, 'ks')
+    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY)')
+    session.execute(clusters.statement('INSERT INTO ks.t (k) VALUES (1)', 'ALL'))
+    at(node, 'flush')
+    at(node, 'garbagecollect')  # a walk that got stuck would keep the flush from beginning
+    session.execute(clusters.statement('INSERT INTO ks.t (k) VALUES (2)', 'ALL'))
+    with faults.stuck(cluster.pid(node), 'jobs'):
+        clusters.eventually(lambda: faults.get('thread_has_stopped'))
+        at(node, 'disablegossip')
+        clusters.eventually(lambda: 'DN ' in at(first, 'status'))
+        cluster.wire(first).query('DROP KEYSPACE ks')
+        at(node, 'enablegossip')
+        clusters.eventually(lambda: 'dropped-' in at(node, 'listsnapshots'), 60)
+        if is_killed:
+            cluster.kill(node)
+            cluster.start(node)
+    tag = re.search(r'^dropped-\S+', at(node, 'listsnapshots'), re.M)[0]
+    assert 'may lack the newest writes' in at(node, 'restoresnapshot', '-t', tag, status=2)
+    rows = cluster.session(first).execute(clusters.statement('SELECT k FROM ks.t', 'ALL'))
+    assert len(list(rows)) == (1 if is_killed else 2)
 
 
 @pytest.mark.slow

@@ -6,13 +6,20 @@
  * Nothing is copied: the shards leave the tables in their files (store_keep()) until the snapshot
  * is cleared or expires. So DROP waits for a flush, however large the table is. The shards get no
  * new view of the cluster meanwhile, so that wait is limited. After it, the snapshot has what is on
- * disk and what the flushes under way still write. Every node does this for its own part. */
+ * disk and what the flushes under way still write. Every node does this for its own part.
+ *
+ * By then the statement is decided, and cannot be refused. So it is rehearsed before it is
+ * proposed: every node that is up flushes in the same way, and tries to write the snapshot's files.
+ * If one of them cannot, the statement is refused. */
 #include "server/admin/admin_priv.h"
+#include "server/admin/relay.h"
+#include "server/admin/route_tools.h"
 #include "server/backup/commands/route_snapshot.h"
+#include "server/backup/rows/backup.h"
 
-/* A shard's file has room for some more tables than there may be in the schema: the oldest are let
- * go. */
-enum { KEPT_MAX = 256, WAIT_US = 10 * 1000 * 1000 };
+/* Each snapshot has a copy of the schema, and all manifests are read at each DROP. So the oldest
+ * beyond SNAPSHOTS_MAX are deleted. The timeout of cankeep in routes.def is above WAIT_US. */
+enum { SNAPSHOTS_MAX = 256, WAIT_US = 10 * 1000 * 1000 };
 
 static void note(struct admin *a, const char *what, struct bytes why)
 {
@@ -42,48 +49,78 @@ static struct snapshot_list kept_manifests(struct admin_request *r)
 static void let_oldest_go(struct admin_request *r)
 {
     struct snapshot_list kept = kept_manifests(r);
-    size_t count = 0;
-    snapshot_list_for_each (m, &kept)
-        count += m->tables.count;
-    snapshot_list_for_each (m, &kept) {
+    for (size_t i = 0; i + SNAPSHOTS_MAX < kept.count; i++) {
+        const struct snapshot_manifest *m = &kept.items[i];
         struct fail fail = {.arena = &r->arena};
-        if (count <= KEPT_MAX)
-            break;
         if (files(r)->remove(ctx_of(r), m->directory, &fail) != OK)
             note(r->admin, m->tag, fail.message);
         else
-            control_log(
-                r->admin->control, EVENT_DELETION, EVENT_INFO,
-                "snapshot %s was deleted, because automatic snapshots held more than %d tables",
-                m->tag, KEPT_MAX);
-        count -= m->tables.count;
+            control_log(r->admin->control, EVENT_DELETION, EVENT_INFO,
+                        "snapshot %s was deleted, because there are %d newer automatic snapshots",
+                        m->tag, SNAPSHOTS_MAX);
     }
+}
+
+struct bytes admin_note_kept(struct admin *a, const struct snapshot_list *all, struct arena *arena)
+{
+    struct bytes kept = snapshot_list_kept(all, arena);
+    control_set_kept_tables(a->control, kept.n / sizeof(struct kept_table));
+    return kept;
 }
 
 void admin_tell_kept(struct admin_request *r, admin_route *then)
 {
     struct snapshot_list all = snapshot_list_all(r->admin, &r->arena);
-    snapshot_ask_shards(r, ADMIN_KEEP, snapshot_list_kept(&all, &r->arena), then);
+    snapshot_ask_shards(r, ADMIN_KEEP, admin_note_kept(r->admin, &all, &r->arena), then);
 }
 
 /* --- A schema that lacks tables --------------------------------------------------------------- */
 
-/* The state of the request that takes an automatic snapshot. */
+/* The state of a request that takes or rehearses an automatic snapshot. */
 struct lost {
+    admin_route *sized; /* gets the holdings of the shards after the flush */
     struct snapshot_tables tables;
     struct names truncated;      /* the other tables were dropped */
     struct admin_request *flush; /* NULL unless it is awaited */
     struct mono_us flush_deadline;
     bool is_flushed;
+    struct bytes flush_error; /* empty unless the flush has failed */
 };
 
-static bool is_kept(const struct snapshot_list *kept, const struct table *t)
+static bool is_keeping(const struct admin *a)
 {
-    snapshot_list_for_each (m, kept)
-        snapshot_tables_for_each (entry, &m->tables)
-            if (uuid_equal(&entry->id, &t->id) && entry->incarnation == t->incarnation)
-                return true;
+    const struct admin_driver *d = a->options.driver;
+    return a->options.auto_snapshot && !a->drained && d && d->snapshots;
+}
+
+/* Sets *t to the next table whose rows the change loses, and which wants a snapshot of them. */
+static bool next_lost(struct schema_changes *c, const struct table **t)
+{
+    const struct table *next;
+    while (schema_next_change(c, t, &next))
+        if (*t && table_is_lost(*t, next) && table_traits(*t)->is_in_backups &&
+            (*t)->options.allow_auto_snapshot)
+            return true;
     return false;
+}
+
+static struct bytes key_of(struct uuid id, uint64_t incarnation, struct arena *a)
+{
+    struct buf key = buf_in(a);
+    buf_put(&key, id.b, sizeof id.b);
+    buf_be64(&key, incarnation);
+    return buf_bytes(&key);
+}
+
+/* Returns the set of the kept tables, by key_of(). The caller frees it. */
+static struct map kept_tables(struct admin_request *r)
+{
+    struct snapshot_list kept = kept_manifests(r);
+    struct map set = {0};
+    snapshot_list_for_each (m, &kept)
+        snapshot_tables_for_each (t, &m->tables)
+            map_put(&set, key_of(t->id, t->incarnation, &r->arena), t);
+    return set;
 }
 
 static struct lost *lost_tables(struct admin_request *r, const struct schema *was,
@@ -91,23 +128,21 @@ static struct lost *lost_tables(struct admin_request *r, const struct schema *wa
 {
     struct lost *lost = arena_new(&r->arena, struct lost);
     struct buf tables = buf_in(&r->arena);
-    struct snapshot_list kept = {0};
     struct schema_changes c = schema_changes(was, is);
-    const struct table *t, *next;
+    const struct table *t;
     lost->truncated = names_in(&r->arena);
-    while (schema_next_change(&c, &t, &next)) {
-        if (t == NULL || !table_is_lost(t, next) || !table_traits(t)->is_in_backups ||
-            !t->options.allow_auto_snapshot)
-            continue;
-        if (kept.items == NULL)
-            kept = kept_manifests(r);
-        if (is_kept(&kept, t))
+    if (!next_lost(&c, &t))
+        return lost;
+    struct map kept = kept_tables(r);
+    do {
+        if (map_get(&kept, key_of(t->id, t->incarnation, &r->arena)))
             continue;
         struct snapshot_table entry = snapshot_table_new(r, t);
         buf_put(&tables, &entry, sizeof entry);
         if (schema_table_by_id(is, &t->id))
             names_add(&lost->truncated, bytes_str(entry.name));
-    }
+    } while (next_lost(&c, &t));
+    map_free(&kept);
     lost->tables =
         (struct snapshot_tables){(void *)tables.p, tables.n / sizeof(struct snapshot_table)};
     return lost;
@@ -187,11 +222,7 @@ static void sized(struct admin_request *r)
     bool is_unflushed = add_shards(r, lost);
     snapshot_tables_remove_empty(&lost->tables);
     size_t count = lost->tables.count;
-    err_t err = OK;
-    if (count > KEPT_MAX)
-        err = fail_set(&fail, ERR_FULL, "there are %zu tables, more than %d", count, KEPT_MAX);
-    else if (count)
-        err = write_snapshot(r, lost, is_unflushed, &fail);
+    err_t err = count ? write_snapshot(r, lost, is_unflushed, &fail) : OK;
     if (err != OK) {
         admin_refuse_err(r, err, fail.message);
     } else if (count == 0) {
@@ -208,8 +239,12 @@ static void flushed(struct admin_request *flush)
     struct admin_request *r = flush->state;
     struct lost *lost = r->state;
     lost->is_flushed = true;
-    for (uint32_t i = 0; i < flush->answers_count; i++)
-        lost->is_flushed &= flush->answers[i].head.err == OK;
+    for (const struct message_admin *m = flush->answers; m < flush->answers + flush->answers_count; m++) {
+        if (m->head.err == OK)
+            continue;
+        lost->is_flushed = false;
+        lost->flush_error = arena_dup(&r->arena, m->fail.message.n ? m->fail.message : bytes_str(err_text(m->head.err)));
+    }
     lost->flush = NULL;
     admin_request_free(flush);
     admin_wake(r);
@@ -225,7 +260,7 @@ static void await_flush(struct admin_request *r)
     if (lost->flush)
         admin_request_free(lost->flush);
     lost->flush = NULL;
-    snapshot_ask_holdings(r, &lost->tables, sized);
+    snapshot_ask_holdings(r, &lost->tables, lost->sized);
 }
 
 /* Only shards that have some of it in memory need to flush. */
@@ -243,7 +278,7 @@ static void held(struct admin_request *r)
             endpoints[count++] = shard;
     }
     if (count == 0) {
-        sized(r);
+        lost->sized(r);
         return;
     }
     lost->flush = admin_request_of_own(r->admin, NULL, NULL);
@@ -255,8 +290,7 @@ static void held(struct admin_request *r)
 
 bool admin_before_schema(struct admin *a, struct now now, struct schema *was, struct schema *is)
 {
-    const struct admin_driver *d = a->options.driver;
-    if (!a->options.auto_snapshot || a->keeping || a->drained || d == NULL || d->snapshots == NULL)
+    if (!is_keeping(a) || a->keeping)
         return false;
     struct admin_request *r = admin_request_new(a);
     struct lost *lost = lost_tables(r, was, is);
@@ -268,8 +302,102 @@ bool admin_before_schema(struct admin *a, struct now now, struct schema *was, st
     a->keeping = schema_ref(was);
     r->args = json_object();
     r->state = lost;
+    lost->sized = sized;
     r->done = keeping_done;
     r->ctx = a;
     snapshot_ask_holdings(r, &lost->tables, held);
+    return true;
+}
+
+/* --- The rehearsal ---------------------------------------------------------------------------- */
+
+static err_t try_snapshot(struct admin_request *r, struct lost *lost, struct fail *fail)
+{
+    const struct schema *s = control_view(r->admin->control)->schema;
+    bool is_unflushed = add_shards(r, lost);
+    if (is_unflushed && lost->flush_error.n)
+        return fail_set(fail, ERR_IO, "the newest rows cannot be flushed: %.*s",
+                        BYTES_FMT(lost->flush_error));
+    if (is_unflushed)
+        return fail_set(fail, ERR_TIMED_OUT, "the flush of the newest rows has not ended in %d s; try again later",
+                        WAIT_US / 1000000);
+    snapshot_tables_remove_empty(&lost->tables);
+    if (lost->tables.count == 0)
+        return OK;
+    struct snapshot_manifest m = snapshot_manifest_new(r, lost->tables, "rehearsal", 0);
+    struct buf schema = buf_in(&r->arena);
+    schema_encode(s, &schema);
+    return files(r)->try_out(ctx_of(r), &m, snapshot_describe(s, &m.tables, &r->arena),
+                             buf_bytes(&schema), fail);
+}
+
+static void rehearsed(struct admin_request *r)
+{
+    struct fail fail = {.arena = &r->arena};
+    if (admin_refuse_failed(r))
+        return;
+    if (try_snapshot(r, r->state, &fail) == OK)
+        admin_answer(r, json_object());
+    else
+        admin_answer(r, json_pack("{s:o,s:o}", "address", json_of_ip(r->admin->node->internode),
+                                  "obstacle", json_of_text(fail.message)));
+}
+
+/* GET {"tables": ["keyspace.table"]} → {}, or {"address", "obstacle"} if this node could not keep
+ * their rows now. */
+void route_cankeep(struct admin_request *r)
+{
+    struct lost *lost = r->state = arena_new(&r->arena, struct lost);
+    lost->sized = rehearsed;
+    lost->tables = snapshot_named_tables(r);
+    if (is_keeping(r->admin))
+        snapshot_ask_holdings(r, &lost->tables, held);
+    else
+        admin_answer(r, json_object());
+}
+
+void cankeep_merge(json_t *sum, json_t *answer)
+{
+    json_object_update_missing(sum, answer);
+}
+
+/* A node that has not answered counts as one that is down, which does not hold up a DROP. */
+static void rehearsals_done(struct admin_request *r)
+{
+    const char *obstacle = text_at(relay_sum(r), "obstacle"),
+               *address = text_at(relay_sum(r), "address");
+    if (obstacle)
+        obstacle = arena_cstr(
+            &r->arena,
+            arena_printf(&r->arena,
+                         "Nothing was deleted, because %s cannot keep the automatic snapshot: %s. "
+                         "To go on without a snapshot, first run ALTER TABLE ... WITH "
+                         "allow_auto_snapshot = false for each table, or set auto_snapshot to "
+                         "false on that node",
+                         address ? address : "a node", obstacle));
+    control_loss_checked(r->admin->control, r->admin->now, r->state, obstacle);
+    admin_request_free(r);
+}
+
+static void ask_for_rehearsals(struct admin_request *r)
+{
+    relay_ask_all(r, "cankeep", json_incref(r->args), rehearsals_done);
+}
+
+bool admin_check_loss(struct admin *a, struct now now, const struct schema *was,
+                      const struct schema *is, struct message_change *m)
+{
+    struct schema_changes c = schema_changes(was, is);
+    const struct table *t;
+    if (!next_lost(&c, &t))
+        return false;
+    json_t *names = json_array();
+    struct admin_request *r = admin_request_of_own(a, json_pack("{s:o}", "tables", names), NULL);
+    do
+        json_array_append_new(names, json_string(backup_table_of(t, &r->arena).name));
+    while (next_lost(&c, &t));
+    r->state = m;
+    a->now = now;
+    admin_sleep(r, now.mono, ask_for_rehearsals); /* control must not be called back from here */
     return true;
 }

@@ -132,6 +132,7 @@ void admin_expire_snapshots(struct admin *a)
     bool any = false;
     arena_init(&arena, 0);
     struct snapshot_list all = snapshot_list_all(a, &arena);
+    admin_note_kept(a, &all, &arena); /* for the first time after the start */
     snapshot_list_for_each (m, &all) {
         if (m->expires_ms == 0)
             continue;

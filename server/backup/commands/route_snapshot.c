@@ -152,6 +152,19 @@ struct snapshot_table snapshot_table_new(struct admin_request *r, const struct t
                                    .dumped.ids = arena_array(&r->arena, uint32_t, shards_count)};
 }
 
+struct snapshot_tables snapshot_named_tables(struct admin_request *r)
+{
+    const char *const *names;
+    size_t count = admin_list(r, "tables", &names);
+    struct snapshot_tables tables = {.items = arena_array(&r->arena, struct snapshot_table, count)};
+    for (size_t i = 0; i < count; i++) {
+        const struct table *t = admin_find_table(control_view(r->admin->control)->schema, names[i]);
+        if (t)
+            tables.items[tables.count++] = snapshot_table_new(r, t);
+    }
+    return tables;
+}
+
 /* The tables asked for that clients' rows are in: a node's own (hints, batches), votes, and logs
  * of changes say nothing later. */
 static struct snapshot_tables tables_to_take(struct admin_request *r)

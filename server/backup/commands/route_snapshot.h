@@ -57,6 +57,8 @@ static inline struct snapshot_holding snapshot_holding_of(const struct admin_req
 /* Returns the entry for a table, in the request's arena. Its lists of shards are empty, and have
  * room for all shards. */
 struct snapshot_table snapshot_table_new(struct admin_request *r, const struct table *t);
+/* Returns such entries for the tables of the argument "tables" that exist. */
+struct snapshot_tables snapshot_named_tables(struct admin_request *r);
 /* Returns the manifest of a snapshot that is taken now. It never expires if ttl_ms is 0. */
 struct snapshot_manifest snapshot_manifest_new(struct admin_request *r,
                                                struct snapshot_tables tables, const char *tag,

@@ -276,6 +276,28 @@ err_t snapshots_begin(const char *data_directory, const char *tag,
     return err;
 }
 
+static err_t write_files(const char *directory, const struct snapshot_manifest *manifest,
+                         struct bytes cql, struct bytes schema, bool syncs, struct fail *fail)
+{
+    TRY(write_file(directory, "schema.cql", cql, syncs, fail));
+    TRY(write_file(directory, "schema", schema, syncs, fail));
+    return write_manifest(directory, codec_encode(snapshot_manifest_members, manifest), schema,
+                          syncs, fail);
+}
+
+err_t snapshots_try_out(const char *data_directory, const struct snapshot_manifest *manifest,
+                        struct bytes cql, struct bytes schema, struct fail *fail)
+{
+    const char *directory;
+    struct fail ignored = {.arena = fail->arena};
+    TRY(snapshots_begin(data_directory, manifest->tag, &(struct snapshot_tables){0}, &directory,
+                        fail));
+    err_t err = write_files(directory, manifest, cql, schema, false, fail);
+    if (whole_file_remove(directory, &ignored) != OK)
+        log_warn("snapshot", "%.*s", BYTES_FMT(ignored.message));
+    return err;
+}
+
 static err_t complete(const char *data_directory, const char *directory,
                       const struct snapshot_manifest *manifest, struct bytes cql,
                       struct bytes schema, const char **out, struct fail *fail)
@@ -283,10 +305,7 @@ static err_t complete(const char *data_directory, const char *directory,
     struct arena *a = fail->arena;
     const char *top = join(a, data_directory, "snapshots");
     *out = join(a, top, strrchr(directory, '/') + 1 + strlen(BEING_MADE));
-    TRY(write_file(directory, "schema.cql", cql, true, fail));
-    TRY(write_file(directory, "schema", schema, true, fail));
-    TRY(write_manifest(directory, codec_encode(snapshot_manifest_members, manifest), schema, true,
-                       fail));
+    TRY(write_files(directory, manifest, cql, schema, true, fail));
     TRY(make_places(data_directory, directory, strrchr(*out, '/') + 1, manifest, schema, fail));
     if (rename(directory, *out) != 0)
         return whole_file_fail(fail, "rename", directory);
