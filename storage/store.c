@@ -295,6 +295,11 @@ bool store_copied_has(const struct store *s, const struct table *t, const struct
     return copied_has(buf_bytes(&s->copied), t, tokens) || copied_has(s->copying, t, tokens);
 }
 
+bool store_has_flushed(const struct store *s, const struct table *t)
+{
+    return catalogue_record(&s->tables, t) != NULL;
+}
+
 void store_holds(const struct store *s, const struct table *t, bool *memory, bool *level)
 {
     const struct level_table *x = catalogue_record(&s->tables, t);

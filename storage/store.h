@@ -139,6 +139,8 @@ struct kept_table {
 void store_keep(struct store *s, const struct kept_table *tables, size_t count);
 /* Tells whether something of the table is in memory, and in the level or its runs. */
 void store_holds(const struct store *s, const struct table *t, bool *memory, bool *level);
+/* True if anything of this incarnation of the table has reached the level, even if it is gone. */
+bool store_has_flushed(const struct store *s, const struct table *t);
 /* Opens a store that reads one kept table alone, with the schema of then. The caller closes *out
  * before s, and before s is compacted. Returns ERR_NOT_FOUND if nothing of the table is stored. */
 err_t store_open_kept(struct store *s, const struct table *t, struct store **out,

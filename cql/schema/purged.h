@@ -34,7 +34,7 @@ enum source_guard {
     GUARD_STORE,
     /* Purges wait for the Paxos floor. The voter asks about the purges that did not. */
     GUARD_FLOOR,
-    /* The operator's command asks. It warns, leaves the data out, or fails. */
+    /* The operator's command asks. It is refused, leaves the data out, or fails. */
     GUARD_COMMAND,
     /* The data is discarded, whatever its age. */
     GUARD_DISCARD,

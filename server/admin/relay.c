@@ -204,9 +204,11 @@ void relay_begin(struct admin_request *r)
     ask(r, r->command, args, run_on ? run_on : "", finish);
 }
 
-void relay_ask_all(struct admin_request *r, const char *command, json_t *args, admin_route *then)
+void relay_ask(struct admin_request *r, const char *command, enum relay_scope scope, json_t *args,
+               admin_route *then)
 {
-    ask(r, admin_command_named(bytes_str(command)), args, "all", then);
+    ask(r, admin_command_named(bytes_str(command)), args,
+        scope == RELAY_TO_ALL ? "all" : uuid_text(r->admin->node->host_id.b, &r->arena), then);
 }
 
 const json_t *relay_sum(const struct admin_request *r)
@@ -216,7 +218,7 @@ const json_t *relay_sum(const struct admin_request *r)
 
 bool relay_is_complete(const struct admin_request *r)
 {
-    return r->relay->done_count == r->relay->targets_count &&
+    return r->relay->done_count && r->relay->done_count == r->relay->targets_count &&
            json_array_size(r->relay->missing) == 0;
 }
 

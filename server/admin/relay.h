@@ -22,12 +22,14 @@
 void relay_add_counts(json_t *sum, json_t *answer);
 /* Takes the place of the command's route. */
 void relay_begin(struct admin_request *r);
-/* Runs a command on all members as one step of another route, and takes over the reference to args.
- * then() reads the result with the next two functions. It may be called at once. */
-void relay_ask_all(struct admin_request *r, const char *command, json_t *args, admin_route *then);
+/* Runs a command as one step of another route, and takes over the reference to args. then() reads
+ * the result with the next two functions. It may be called at once. */
+enum relay_scope { RELAY_TO_ALL, RELAY_TO_SELF };
+void relay_ask(struct admin_request *r, const char *command, enum relay_scope scope, json_t *args,
+               admin_route *then);
 /* Returns the merged answers, which belong to the request. */
 const json_t *relay_sum(const struct admin_request *r);
-/* True if every member has run the command. */
+/* True if every node that was meant has run the command. */
 bool relay_is_complete(const struct admin_request *r);
 /* x may be NULL. */
 void relay_free(struct relay *x);

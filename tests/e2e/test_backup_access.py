@@ -101,7 +101,7 @@ def test_a_copy_is_protected_as_its_original_is_now(shop):
         assert [shop.card(r, table) for r in ('app', 'op', 'cassandra')] == [
             'refused', '****', '4111']
     shop.cql('CREATE TABLE shop.plain (id int PRIMARY KEY, card text)')
-    assert 'card of shop.plain has no mask' in shop.run(*shop.into('shop.plain'))
+    assert 'card of shop.plain has no mask' in shop.run(*shop.into('shop.plain'), status=1)
     shop.cql('CREATE TABLE shop.narrow (id int PRIMARY KEY)')
     assert 'card of shop.narrow does not exist' in shop.run(*shop.into('shop.narrow'), status=2)
     assert 'the result is incomplete' in shop.log()

@@ -11,6 +11,7 @@ from test_backup import begin_nodetool, load, nodetool, pieces
 from test_backup_time import OFTEN, moment, rows, single, turn_on, wait_until  # noqa: F401
 
 pytestmark = [pytest.mark.timeout(300), pytest.mark.slow]
+ALLOW = '--allow-reappearing-rows'
 CRAWL = 'backup_throughput=1KiB/s'
 
 
@@ -30,7 +31,7 @@ def purge_by_lower_grace(nodes, session):
 
 @pytest.mark.parametrize('purge, cause', [(purge_by_force, 'forcecompact'),
                                           (purge_by_lower_grace, 'was lower')])
-def test_a_copy_from_before_a_purge_warns(single, tmp_path, purge, cause):  # noqa: F811
+def test_a_copy_from_before_a_purge_is_refused(single, tmp_path, purge, cause):  # noqa: F811
     cluster, node, session = single()
     place, files = str(tmp_path / 'backups'), tmp_path / 'files'
     files.mkdir()
@@ -42,30 +43,39 @@ def test_a_copy_from_before_a_purge_warns(single, tmp_path, purge, cause):  # no
         nodetool(node, 'snapshot', '-t', tag, 'ks')
         nodetool(node, 'backup', '-t', tag, place)
 
-    def warnings(tag):
-        said = (nodetool(node, 'restorebackup', '-t', tag, place),
-                nodetool(node, 'restoresnapshot', '-t', tag),
-                nodetool(node, 'import', '-cd', 'ks', 'q', str(files)))
-        assert all(('reappear' in text) == (cause in text) for text in said)
-        return ['reappear' in text for text in said]
+    def is_refused(*words):
+        before = rows(session, 'ks.q', 'k, c')
+        command = begin_nodetool(node, *words)
+        said, _ = command.communicate(timeout=60)
+        assert ('reappear' in said) == (cause in said) == (command.returncode != 0), said
+        if command.returncode:
+            assert 'new table' in said and rows(session, 'ks.q', 'k, c') == before
+            assert 'may have reappeared' in nodetool(node, *words, ALLOW)
+        return command.returncode != 0
+
+    def refusals(tag):
+        return [is_refused('restorebackup', '-t', tag, place),
+                is_refused('restoresnapshot', '-t', tag),
+                is_refused('import', '-cd', 'ks', 'q', str(files))]
     save('before')
     session.execute('DELETE FROM ks.q WHERE k = 1 AND c = 0')
-    assert warnings('before') == [False, False, False]
+    assert refusals('before') == [False, False, False]
     purge([node], session)
     save('after')
-    assert warnings('after') == [False, False, True]
-    assert warnings('before') == [True, True, True]
+    assert refusals('after') == [False, False, True]
+    assert refusals('before') == [True, True, True]
 
     # The table is created from a schema that has the record of the purge.
     session.execute('DROP TABLE ks.q')
-    assert warnings('after') == warnings('before') == [False, False, False]
+    nodetool(node, 'restorebackup', '-t', 'after', place)
+    assert refusals('after') == refusals('before') == [False, False, False]
     save('again')
     schemas = {p.parent.name: p.read_bytes() for p in cluster.directory.rglob('snapshots/*/schema')}
     record = re.compile(b'purged_(?!credit)')
     assert record.search(schemas['after']) and not record.search(schemas['again'])
 
 
-def test_a_purge_during_a_restore_warns(single, tmp_path):  # noqa: F811
+def test_a_purge_during_a_restore_fails_it(single, tmp_path):  # noqa: F811
     cluster, node, session = single(CRAWL)
     load(session, 'ks.q', 4)
     nodetool(node, 'setbackupthroughput', '0')
@@ -77,6 +87,71 @@ def test_a_purge_during_a_restore_warns(single, tmp_path):  # noqa: F811
     purge_by_force([node], None)
     nodetool(node, 'setbackupthroughput', '0')
     assert 'reappeared, because nodetool forcecompact' in restore.communicate(timeout=60)[0]
+    assert restore.returncode == 2
+
+
+def test_only_the_first_rows_of_a_table_need_no_option(make_cluster, tmp_path):
+    """With tombstone_gc immediate, any copy is too old."""
+    cluster = make_cluster({'dc1': 2})
+    place, files = str(tmp_path / 'backups'), tmp_path / 'files'
+    files.mkdir()
+    write.write(files, 1, importing.one_row(1))
+    session = cluster.session(cluster.nodes[0])
+    cluster.keyspace(session, 'ks', dc1=1)
+    create = ('CREATE TABLE ks.q (k int, c int, v blob, PRIMARY KEY (k, c)) '
+              "WITH tombstone_gc = {'mode': 'immediate'}")
+    session.execute(create)
+    session.execute('INSERT INTO ks.q (k, c) VALUES (1, 0)')
+    nodetool(cluster.nodes[0], 'backup', place)
+    for words in ('restorebackup', place), ('import', '-cd', 'ks', 'q', str(files)):
+        session.execute('DROP TABLE ks.q')
+        session.execute(create)
+        assert 'reappear' not in nodetool(cluster.nodes[0], *words)
+        session.execute('TRUNCATE ks.q')
+        assert 'reappear' not in nodetool(cluster.nodes[1], *words)
+        session.execute('DELETE FROM ks.q WHERE k = 1')
+        for node in cluster.nodes:  # one of them has never held a row
+            nodetool(node, 'flush')
+            nodetool(node, 'garbagecollect', 'ks', 'q')
+        for node in cluster.nodes:
+            assert ALLOW in nodetool(node, *words, status=1)
+        assert rows(session, 'ks.q', 'k') == []
+
+
+def test_a_drop_is_undone_on_each_node_without_an_option(make_cluster):
+    cluster = make_cluster({'dc1': 2}, 'auto_repair.enabled=false')
+    session = cluster.session(cluster.nodes[0])
+    cluster.keyspace(session, 'ks')
+    session.execute('CREATE TABLE ks.q (k int PRIMARY KEY) WITH gc_grace_seconds = 0')
+    session.execute(clusters.statement('INSERT INTO ks.q (k) VALUES (1)', 'ALL'))
+    session.execute('DROP TABLE ks.q')
+    for node in cluster.nodes:
+        tag = re.search(r'^dropped-\S+', nodetool(node, 'listsnapshots'), re.M)[0]
+        assert '1 rows' in nodetool(node, 'restoresnapshot', '-t', tag)
+
+
+def test_masked_values_need_a_masked_column(single, tmp_path):  # noqa: F811
+    _, node, session = single('dynamic_data_masking_enabled=true')
+    place, files = str(tmp_path / 'backups'), tmp_path / 'files'
+    files.mkdir()
+    write.write(files, 1, importing.one_row(1))
+    create = 'CREATE TABLE ks.q (\n k int,\n c int,\n v blob{},\n PRIMARY KEY (k, c)\n)'
+    masked = create.format(' MASKED WITH system.mask_default()')
+    (files / 'schema.cql').write_text(f"{masked} WITH comment = ';';\n")
+    session.execute(masked)
+    session.execute('UPDATE ks.q SET v = 0x00 WHERE k = 1 AND c = 0')
+    nodetool(node, 'snapshot', '-t', 's', 'ks')
+    nodetool(node, 'backup', place)
+    for words in (('restorebackup', place), ('restoresnapshot', '-t', 's'),
+                  ('import', '-cd', 'ks', 'q', str(files))):
+        session.execute('DROP TABLE ks.q')
+        session.execute(create.format(''))
+        assert 'v of ks.q has no mask' in nodetool(node, *words, status=1)
+        assert rows(session, 'ks.q', 'k') == []
+        nodetool(node, *words, '--allow-unmasked-values')
+        assert rows(session, 'ks.q', 'k') == [(1,)]
+        session.execute('ALTER TABLE ks.q ALTER v MASKED WITH DEFAULT')
+        nodetool(node, *words)
 
 
 @pytest.mark.parametrize('purge', [purge_by_force, purge_by_lower_grace])
@@ -138,6 +213,7 @@ def test_rows_that_were_restored_just_before_a_base_warn(single, tmp_path):  # n
     nodetool(node, 'restoresnapshot', '-t', 'old')
     turn_on(node, place)
     words = '--time', moment(), place, 'ks'
-    assert 'name an earlier base' in nodetool(node, 'restorebackup', '--into', 'a', *words)
+    assert 'name an earlier base' in nodetool(node, 'restorebackup', '--into', 'a', *words,
+                                              status=2)
     assert 'reappear' not in nodetool(node, 'restorebackup', '--into', 'b', '-t', 'first', *words)
     assert rows(session, 'a.t', 'k') == rows(session, 'b.t', 'k') == [(1,)]

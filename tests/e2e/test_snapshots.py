@@ -481,7 +481,7 @@ def test_compact_gives_free_pages_back(make_node):
     assert 'Keyspace [nosuch] does not exist.' in nodetool(node, 'compact', 'nosuch', status=1)
 
 
-def test_a_copy_older_than_tombstones_warns(make_node, tmp_path):
+def test_a_copy_older_than_tombstones_needs_an_option(make_node, tmp_path):
     node = make_node()
     c = node.start().connect()
     fill(c, tables=('old', 'young', 'at_once', 'never'), rows=10)
@@ -490,7 +490,10 @@ def test_a_copy_older_than_tombstones_warns(make_node, tmp_path):
     c.query("ALTER TABLE ks.never WITH gc_grace_seconds = 0 AND tombstone_gc = {'mode': 'disabled'}")
     for what, where in ('snapshot', ('-t', 'x')), ('backup', (str(tmp_path / 'backups'),)):
         nodetool(node, what, *where, 'ks')
-        done, *lines = nodetool(node, f'restore{what}', *where).splitlines()
+        said = nodetool(node, f'restore{what}', *where, status=1)
+        assert set(re.findall(r'ks\.(\w+)', said)) == {'at_once', 'old'}
+        done, *lines = nodetool(node, f'restore{what}', *where,
+                                '--allow-reappearing-rows').splitlines()
         assert done.startswith('Restored')
         assert sorted(line for line in lines if line.startswith('Warning')) == [
             f'Warning: rows that were deleted from ks.{table} since the {what} was made may have '
@@ -499,3 +502,10 @@ def test_a_copy_older_than_tombstones_warns(make_node, tmp_path):
                                  ('old', 'gc_grace_seconds have passed')]]
         c.query('DROP KEYSPACE ks')
         assert 'reappear' not in nodetool(node, f'restore{what}', *where)
+
+
+def test_a_backup_in_the_data_directory_warns(make_node, tmp_path):
+    node = make_node().start()
+    (tmp_path / 'link').symlink_to(node.directory)
+    assert 'inside the data directory' in nodetool(node, 'backup', str(tmp_path / 'link/backups'))
+    assert 'Warning' not in nodetool(node, 'backup', f'{node.directory}-backups')

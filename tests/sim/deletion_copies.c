@@ -1,15 +1,28 @@
 /* The sources of old data that an operator merges into the table: snapshots, backups and SSTables.
- * Their rows may reappear only if the command warns of that. */
+ * Their rows may reappear only if the command was first refused for that reason, or warns of it. */
 #include "tests/sim/deletions_priv.h"
 #include "tests/sim/sim_sstable.h"
 
 enum { TRIES_MAX = 10 };
 
+/* Runs the command again with the option that a refusal names. It takes over args. */
+static bool insist(struct hunt *h, struct sim_node *n, const char *name, json_t *args)
+{
+    bool is_done = operator_command(n, name, json_deep_copy(args));
+    if (is_done || !strstr(operator_answer(), "--allow-reappearing-rows")) {
+        json_decref(args);
+        return is_done;
+    }
+    h->sets.may_return |= h->copied & h->sets.deleted;
+    json_object_set_new(args, "allow_reappearing_rows", json_true());
+    return operator_command(n, name, args);
+}
+
 void copies_command(struct hunt *h, const char *name, json_t *args)
 {
     struct sim_node *n = hunt_draw_node(h, ALL_NODES);
     json_object_set_new(args, "directory", json_string(h->location));
-    for (int i = 0; !operator_command(n, name, json_deep_copy(args)); i++) {
+    for (int i = 0; !insist(h, n, name, json_deep_copy(args)); i++) {
         if (i == TRIES_MAX)
             hunt_fail(h, "%s keeps failing: %s", name, operator_answer());
         operator_wait(h->sim, 3 * SECOND_US);
@@ -48,7 +61,7 @@ static void take_snapshot(struct hunt *h)
 
 static void restore_snapshot(struct hunt *h)
 {
-    operator_command(h->holder, "restoresnapshot", json_pack("{s:s}", "tag", "s"));
+    insist(h, h->holder, "restoresnapshot", json_pack("{s:s}", "tag", "s"));
     note_restore(h);
 }
 
@@ -70,8 +83,7 @@ const struct old_source source_backup = {.create = take_backup, .release = resto
 
 static void import_sstable(struct hunt *h)
 {
-    operator_command(
-        hunt_draw_node(h, ALL_NODES), "import",
+    insist(h, hunt_draw_node(h, ALL_NODES), "import",
         json_pack("{s:s,s:s,s:s}", "keyspace", "ks", "table", "t", "file", "/Data.db"));
     if (h->sets.deleted & ROW(TARGET))
         note_restore(h);

@@ -147,6 +147,14 @@ static bool takes_option(struct nodetool *n, const char *option, int64_t revisio
     return is_known;
 }
 
+void nodetool_add_allowed_risks(const struct nodetool *n, json_t *args)
+{
+    if (nodetool_has(n, "--allow-reappearing-rows"))
+        json_object_set_new(args, "allow_reappearing_rows", json_true());
+    if (nodetool_has(n, "--allow-unmasked-values"))
+        json_object_set_new(args, "allow_unmasked_values", json_true());
+}
+
 static json_t *ask(struct nodetool *n, const char *command)
 {
     json_t *keyspaces = json_array(), *args = json_pack("{s:o}", "keyspaces", keyspaces);
@@ -170,6 +178,7 @@ static json_t *ask(struct nodetool *n, const char *command)
         json_decref(args);
         return NULL;
     }
+    nodetool_add_allowed_risks(n, args);
     n->meanwhile = tell_progress;
     return nodetool_ask(n, NODETOOL_POST, command, args);
 }

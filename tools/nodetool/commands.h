@@ -148,4 +148,8 @@ void table_print_rows(const struct table *t, uint32_t first, uint32_t end, const
 #define NOMINAL(name, words, least, most, help, why) nodetool_function command_##name;
 #include "tools/nodetool/commands.def"
 
+/* Adds the options --allow-reappearing-rows and --allow-unmasked-values to the arguments of a
+ * restore or import. A node that does not know them refuses neither risk. In backup.c. */
+void nodetool_add_allowed_risks(const struct nodetool *n, json_t *args);
+
 #endif

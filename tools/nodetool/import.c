@@ -7,6 +7,7 @@ enum { PROGRESS_MS = 10 * 1000 };
 struct import {
     struct nodetool *n;
     bool verifies, checks, removes, has_one_file;
+    bool is_first; /* the node has found that nothing was ever written to the table */
     int64_t began_ms, said_ms;
     const char *purged, *outlasted; /* NULL, or the first such message of the node */
     long long rows, files, failed;
@@ -14,7 +15,10 @@ struct import {
 
 static json_t *of_table(const struct nodetool *n)
 {
-    return json_pack("{s:s,s:s}", "keyspace", nodetool_word(n, 0), "table", nodetool_word(n, 1));
+    json_t *args =
+        json_pack("{s:s,s:s}", "keyspace", nodetool_word(n, 0), "table", nodetool_word(n, 1));
+    nodetool_add_allowed_risks(n, args);
+    return args;
 }
 
 static void say_progress(struct import *x, const char *path, bool checks, const json_t *answer)
@@ -50,6 +54,8 @@ static bool go_through(struct import *x, const char *path, bool checks, long lon
                                                "position", position, "verify",
                                                x->verifies && position == 0, "check", checks,
                                                "remove", x->removes, "only_file", x->has_one_file));
+        if (x->is_first)
+            json_object_set_new(args, "first", json_true());
         int64_t running_ms = n->now_ms ? n->now_ms(n) - x->began_ms : 0;
         json_object_set_new(args, "running_ms", json_integer(running_ms > 0 ? running_ms : 0));
         json_t *a = nodetool_ask(n, NODETOOL_POST, "import", args);
@@ -90,7 +96,7 @@ static void import_file(struct import *x, const char *path)
         n->flush(n);
 }
 
-/* POST sstables: {"files", "notes", "place"} */
+/* POST sstables: {"files", "notes", "place", "first"} */
 static int import_all(struct import *x)
 {
     struct nodetool *n = x->n;
@@ -106,6 +112,7 @@ static int import_all(struct import *x)
     for (size_t i = 0; i < json_array_size(notes); i++)
         if (json_is_string(json_array_get(notes, i)))
             buf_printf(n->out, "Warning: %s\n", json_string_value(json_array_get(notes, i)));
+    x->is_first = json_flag(a, "first");
     x->has_one_file = json_array_size(files) == 1;
     x->began_ms = x->said_ms = n->now_ms ? n->now_ms(n) : 0;
     for (size_t i = 0; i < json_array_size(files) && n->status == EXIT_FINE; i++)
@@ -119,8 +126,10 @@ static int import_all(struct import *x)
                    nodetool_word(n, 1), *json_text(a, "place") ? " in " : "",
                    json_text(a, "place"));
     json_decref(a);
-    if (x->purged)
+    if (x->purged && nodetool_has(n, "--allow-reappearing-rows"))
         buf_printf(n->out, "Warning: %s\n", x->purged);
+    else if (x->purged)
+        n->status = nodetool_error(n, "%s", x->purged);
     if (x->outlasted)
         n->status = nodetool_error(n, "%s", x->outlasted);
     return x->failed && n->status == EXIT_FINE ? (n->status = EXIT_REFUSED) : n->status;

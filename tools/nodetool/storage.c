@@ -361,6 +361,7 @@ int command_restoresnapshot(struct nodetool *n)
         json_object_set_new(args, "consistency", json_string(nodetool_option(n->options, "-cl")));
     if (nodetool_has(n, "--all-ranges"))
         json_object_set_new(args, "all_ranges", json_true());
+    nodetool_add_allowed_risks(n, args);
     json_t *a = nodetool_ask(n, NODETOOL_POST, "restoresnapshot", args), *v;
     size_t i;
     if (a == NULL)

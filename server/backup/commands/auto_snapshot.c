@@ -381,7 +381,7 @@ static void rehearsals_done(struct admin_request *r)
 
 static void ask_for_rehearsals(struct admin_request *r)
 {
-    relay_ask_all(r, "cankeep", json_incref(r->args), rehearsals_done);
+    relay_ask(r, "cankeep", RELAY_TO_ALL, json_incref(r->args), rehearsals_done);
 }
 
 bool admin_check_loss(struct admin *a, struct now now, const struct schema *was,

@@ -141,6 +141,9 @@ struct backup_io {
     struct names runs;
     int64_t now_ms;
     bool time_is_unsure; /* no record of another backup may be taken for abandoned by it */
+    /* NULL, or the node's. A task that begins a backup finds out whether the location is in it. */
+    const char *data_directory;
+    bool is_in_data_directory;
 
     enum backup_task task;
     union {

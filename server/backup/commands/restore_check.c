@@ -15,6 +15,18 @@ static bool was_dropped(const struct table *t, struct bytes column)
     return false;
 }
 
+err_t restore_check_unmasked(struct admin_request *r, const struct table *t, struct bytes column,
+                             struct fail *fail)
+{
+    if (admin_flag(r, "allow_unmasked_values"))
+        return OK;
+    return fail_set(fail, ERR_INVALID,
+                    "the column %.*s of %.*s.%.*s has no mask, although its source has one, so the "
+                    "values would be exposed. Mask the column, use a new table, or accept that "
+                    "with --allow-unmasked-values",
+                    BYTES_FMT(column), BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+}
+
 /* Dropping a column is a later deletion, which only a restore with --time is meant to undo. */
 err_t restore_check_table(struct admin_request *r, const struct table *saved, const char *into,
                           json_t *warnings, uint32_t *shortfalls, struct fail *fail)
@@ -47,6 +59,7 @@ err_t restore_check_table(struct admin_request *r, const struct table *saved, co
             *shortfalls += admin_text(r, "time") != NULL;
         } else if (!now->mask && !uuid_equal(&t->id, &saved->id) &&
                    permissions_mask_of_copy(is, saved, c)) {
+            TRY(restore_check_unmasked(r, t, c->name, fail));
             problem = "has no mask, although its source has one";
         }
         if (problem)

@@ -457,6 +457,11 @@ static void begun(struct job *j)
         job_end(j, NULL);
         return;
     }
+    if (j->io.is_in_data_directory)
+        job_warn(j,
+                 "%s is inside the data directory, and would be lost with it: copy the backup to "
+                 "another machine",
+                 j->io.place.location);
     j->phase = "copying rows";
     j->total = (double)x->record.tables_count;
     recorded(j);
@@ -590,6 +595,8 @@ void route_backup(struct admin_request *r)
     if (j == NULL)
         return;
     struct backing *x = j->state;
+    const struct admin_options *o = &r->admin->options;
+    j->io.data_directory = o->driver->directory ? o->driver->directory(o->ctx) : NULL;
     if (resumes) {
         j->io.run = job_new_id(j);
         x->record.head.cluster.id = job_cluster_id(j);

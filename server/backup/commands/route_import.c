@@ -10,6 +10,7 @@
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/pace.h"
 #include "server/backup/commands/permissions.h"
+#include "server/backup/commands/restore_check.h"
 #include "server/backup/commands/restore_purges.h"
 #include "server/backup/commands/sstable_work.h"
 #include "server/backup/rows/backup.h"
@@ -44,26 +45,95 @@ static bool is_absolute(struct admin_request *r, const char *path)
 
 /* --- Which files there are -------------------------------------------------------------------- */
 
+/* An SSTable knows none of this cluster's deletions, so its oldest write stands for its age. */
+static struct restored_copy copy_of(struct admin_request *r, const struct table *t,
+                                    int64_t least_timestamp, int64_t began_ms)
+{
+    int64_t least_ms = least_timestamp / 1000;
+    return (struct restored_copy){.table = backup_table_of(t, &r->arena).name,
+                                  .source = SOURCE_IMPORT,
+                                  .created_ms = least_ms < began_ms ? least_ms : began_ms,
+                                  .began_ms = began_ms};
+}
+
+struct listing {
+    struct sstable_search search;
+    struct restored_copy copy;
+};
+
+static void free_listing(struct admin_request *r)
+{
+    struct listing *l = r->state;
+    json_decref(l->search.found);
+    json_decref(l->search.notes);
+    arena_free(&l->search.arena);
+}
+
+static void answer_listing(struct admin_request *r)
+{
+    const struct listing *l = r->state;
+    const struct sstable_search *x = &l->search;
+    if (x->err != OK)
+        admin_refuse_err(r, x->err, x->fail.message);
+    else
+        admin_answer(r, json_pack("{s:O,s:O,s:o,s:b}", "files", x->found, "notes", x->notes, "place",
+                                  json_of(bytes_str(x->place ? x->place : "")), "first",
+                                  l->copy.is_first));
+}
+
+static err_t check_masks(struct admin_request *r, struct listing *l, struct fail *fail)
+{
+    const struct table *t = admin_find_table(control_view(r->admin->control)->schema, l->copy.table);
+    names_for_each (name, &l->search.masked) {
+        const struct column *c = t ? table_column(t, bytes_str(name)) : NULL;
+        if (c && c->mask == NULL)
+            TRY(restore_check_unmasked(r, t, c->name, fail));
+    }
+    return OK;
+}
+
+/* Leftovers are deleted by a second search, so that a refusal changes no file. */
+static void check_listing(struct admin_request *r)
+{
+    struct listing *l = r->state;
+    struct fail fail = {.arena = &r->arena};
+    if (check_masks(r, l, &fail) != OK ||
+        restore_purges_check(r, (struct restored_copies){&l->copy, 1}, &fail) != OK) {
+        admin_refuse_err(r, fail.err, fail.message);
+    } else if (admin_flag(r, "remove")) {
+        json_decref(l->search.found);
+        json_decref(l->search.notes);
+        l->search.removes_leftovers = true;
+        admin_do_aside(r, r->admin->options.driver->sstables->find, &l->search, answer_listing);
+    } else {
+        answer_listing(r);
+    }
+}
+
 static void listed(struct admin_request *r)
 {
-    struct sstable_search *x = r->state;
-    if (r->done && x->err != OK)
-        admin_refuse_err(r, x->err, x->fail.message);
-    else if (r->done)
-        admin_answer(r, json_pack("{s:O,s:O,s:o}", "files", x->found, "notes", x->notes, "place",
-                                  json_of(bytes_str(x->place ? x->place : ""))));
-    json_decref(x->found);
-    json_decref(x->notes);
-    arena_free(&x->arena);
+    struct listing *l = r->state;
+    if (l->search.err != OK) {
+        answer_listing(r);
+        return;
+    }
+    const struct table *t = take_table(r);
+    if (t == NULL)
+        return;
+    l->copy = copy_of(r, t, l->search.least_timestamp, r->admin->now.wall.us / 1000);
+    l->copy.is_first = json_array_size(l->search.found) == 0;
+    restore_purges_ask(r, (struct restored_copies){&l->copy, 1}, check_listing);
 }
 
 /* POST {"keyspace", "table", "directories": […], or none for the table's own, "remove": delete what
- * Cassandra's start would delete} → {"files": [paths of Data.db], "notes": [lines about what is
- * skipped], "place": the table's own directory} */
+ * Cassandra's start would delete, "allow_reappearing_rows", "allow_unmasked_values"} → {"files":
+ * [paths of Data.db], "notes": [lines about what is skipped], "place": the table's own directory,
+ * "first": see struct restored_copy} */
 void route_sstables(struct admin_request *r)
 {
     const struct table *t = take_table(r);
-    struct sstable_search *x = arena_new(&r->arena, struct sstable_search);
+    struct listing *l = arena_new(&r->arena, struct listing);
+    struct sstable_search *x = &l->search;
     if (t == NULL)
         return;
     x->directories_count = admin_list(r, "directories", &x->directories);
@@ -75,11 +145,10 @@ void route_sstables(struct admin_request *r)
     x->keyspace = admin_text(r, "keyspace");
     x->table = admin_text(r, "table");
     x->id = t->id;
-    x->removes_leftovers = admin_flag(r, "remove");
     arena_init(&x->arena, 0);
     x->fail.arena = &x->arena;
-    r->state = x;
-    r->goes_on = true;
+    r->state = l;
+    r->clean_up = free_listing;
     admin_do_aside(r, o->driver->sstables->find, x, listed);
 }
 
@@ -109,16 +178,23 @@ static void closed(struct admin_request *r)
     (void)r;
 }
 
-/* An SSTable knows none of this cluster's deletions, so its oldest write stands for its age. */
+static struct restored_copy copy_of_file(struct admin_request *r, const struct table *t)
+{
+    const struct importing *x = r->state;
+    struct restored_copy copy = copy_of(r, t, x->file.least_timestamp, x->began_ms);
+    copy.is_first = admin_flag(r, "first");
+    return copy;
+}
+
 static void report_purges(struct admin_request *r, json_t *answer)
 {
     const struct importing *x = r->state;
     const struct table *t = schema_table_by_id(control_view(r->admin->control)->schema, &x->table);
     if (t == NULL || x->only_checks || x->file.position == x->began_at)
         return;
-    struct restored_copy copy = {SOURCE_IMPORT, x->file.least_timestamp / 1000, x->began_ms};
+    struct restored_copy copy = copy_of_file(r, t);
     json_object_update_new(
-        answer, json_pack("{s:s*,s:s*}", "purged", restore_purges_warning(r, t, copy), "outlasted",
+        answer, json_pack("{s:s*,s:s*}", "purged", restore_purges_warning(r, &copy), "outlasted",
                           restore_purges_outlasted(r, t, SOURCE_IMPORT,
                                                    restore_purges_renewed_ms(t, x->began_ms))));
 }
@@ -218,9 +294,27 @@ static void pieces_read(struct admin_request *r)
         write_pieces(r);
 }
 
+/* Tombstones may have been purged since the files were listed. */
+static void first_pieces_read(struct admin_request *r)
+{
+    struct importing *x = r->state;
+    const struct table *t = schema_table_by_id(control_view(r->admin->control)->schema, &x->table);
+    struct fail fail = {.arena = &r->arena};
+    if (t && r->done && x->file.err == OK && x->began_at == 0 && !x->only_checks) {
+        struct restored_copy copy = copy_of_file(r, t);
+        if (restore_purges_check(r, (struct restored_copies){&copy, 1}, &fail) != OK) {
+            admin_refuse_err(r, fail.err, fail.message);
+            end_well(r);
+            return;
+        }
+    }
+    pieces_read(r);
+}
+
 /* POST {"keyspace", "table", "file": the path of a Data.db, "position": where to go on, "verify":
  * check the whole file's checksum first, "check": write nothing, "remove": the files once all is
- * written, "only_file": the import has no other file, "running_ms": since the import began} →
+ * written, "only_file": the import has no other file, "running_ms": since the import began,
+ * "first": as the listing has said, "allow_reappearing_rows"} →
  * {"position": reached, "length": at which it ends, "rows": of this request, "problem": why the
  * file cannot be imported, or "", "warning", and possibly "purged" and "outlasted": see
  * restore_purges.h}. What fails in the cluster is an error. */
@@ -245,5 +339,5 @@ void route_import(struct admin_request *r)
     x->warning = bytes_str("");
     r->state = x;
     r->goes_on = true;
-    do_with_file(r, SSTABLE_READ, pieces_read);
+    do_with_file(r, SSTABLE_READ, first_pieces_read);
 }

@@ -6,6 +6,7 @@
  * same command is run again after a failure, it goes on from there. */
 #include "cql/base/base64.h"
 #include "cql/base/sha256.h"
+#include "cql/schema/expiry.h"
 #include "cql/types/calendar.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/command_log.h"
@@ -21,6 +22,7 @@ struct restoring {
     struct restore_source source;
     struct restore_progress progress;
     struct restore_plan plan;
+    struct restored_copies copies; /* those that could bring deleted rows back */
     int64_t began_ms; /* of this attempt */
     size_t statement;
     struct feed feed;
@@ -69,6 +71,7 @@ static void load_progress(struct job *j)
     struct buf args = {0};
     json_t *relevant = json_copy(j->request->args);
     json_object_del(relevant, "consistency");
+    json_object_del(relevant, ALLOW_REAPPEARING);
     json_put(&args, relevant, JSON_COMPACT);
     json_decref(relevant);
     const char *command = digest_of(j, &args);
@@ -125,37 +128,46 @@ static bool prepare(struct job *j)
     return feed_add_tasks(&x->feed, j, job_work);
 }
 
+static void warn_of_reappearing(struct job *j, const char *text)
+{
+    job_warn(j, "%s", text);
+    j->shortfalls += !admin_flag(j->request, ALLOW_REAPPEARING);
+}
+
 static bool take_reply(struct job *j, struct job_task *t, const struct step_reply *reply)
 {
     struct restoring *x = j->state;
     x->replayed += reply->kind == STEP_REPLAY ? reply->rows : 0;
     if (reply->may_uncover && !x->may_uncover)
-        job_warn(j,
-                 "deleted rows may have reappeared, because a restore or an import wrote old rows "
-                 "while the base %s was taken, and their tombstones may have been purged. To avoid "
-                 "that, name an earlier base with -t, and give --time",
-                 j->io.tag);
+        warn_of_reappearing(
+            j, (const char *)arena_printf(
+                   j->arena,
+                   "deleted rows may have reappeared, because a restore or an import wrote old "
+                   "rows while the base %s was taken, and their tombstones may have been purged. "
+                   "To avoid that, name an earlier base with -t, and give --time",
+                   j->io.tag)
+                   .p);
     x->may_uncover |= reply->may_uncover;
     return feed_take_reply(j, t, reply);
 }
 
-/* A restore to a given time is meant to undo later deletions. */
-static void report_purges(struct job *j, const struct restore_target *target, bool has_pieces)
+static void report_purges(struct job *j)
 {
     const struct restoring *x = j->state;
-    const struct table *t =
-        backup_find_table(control_view(j->admin->control)->schema, &target->table);
-    int64_t at_ms = x->source.choice.at_ms;
-    bool is_replayed = at_ms && target->was->ks->durable_writes;
-    struct restored_copy copy = {
-        SOURCE_BACKUP, is_replayed ? at_ms : x->source.manifest.head.created_ms, x->began_ms};
-    const char *outlasted =
-                   restore_purges_outlasted(j->request, t, SOURCE_BACKUP, target->renewed_ms),
-               *warning = restore_purges_warning(j->request, t, copy);
-    if (outlasted && at_ms)
-        job_fall_short(j, "%s", outlasted);
-    else if (warning && (is_replayed || has_pieces) && x->source.when != RESTORE_AT)
-        job_warn(j, "%s", warning);
+    for (size_t i = 0; x->source.choice.at_ms && i < x->plan.count; i++) {
+        const struct restore_target *target = &x->plan.targets[i];
+        const struct table *t =
+            backup_find_table(control_view(j->admin->control)->schema, &target->table);
+        const char *outlasted =
+            restore_purges_outlasted(j->request, t, SOURCE_BACKUP, target->renewed_ms);
+        if (outlasted)
+            job_fall_short(j, "%s", outlasted);
+    }
+    for (size_t i = 0; i < x->copies.count; i++) {
+        const char *warning = restore_purges_warning(j->request, &x->copies.items[i]);
+        if (warning)
+            warn_of_reappearing(j, warning);
+    }
 }
 
 static void end_work(struct job *j)
@@ -170,8 +182,7 @@ static void end_work(struct job *j)
         job_end(j, NULL);
         return;
     }
-    for (size_t i = 0; i < x->plan.count; i++)
-        report_purges(j, &x->plan.targets[i], x->plan.tables[i].files.count > 0);
+    report_purges(j);
     if (x->plan.count && j->bytes + x->feed.skipped == 0)
         restore_source_check_older(&x->source, j);
     job_state_save(j->admin, PROGRESS_KEY, restore_progress_members, NULL);
@@ -310,6 +321,43 @@ static void checked(struct job *j)
     begin_statements(j);
 }
 
+/* A restore to a given time is meant to undo later deletions. One that goes on soon after an
+ * interruption finds its own rows in the tables. */
+static void list_copies(struct job *j)
+{
+    struct restoring *x = j->state;
+    int64_t at_ms = x->source.choice.at_ms;
+    bool goes_on = x->progress.targets &&
+                   x->began_ms - x->progress.began_ms < TABLE_LOADED_DELETIONS_KEPT_S * 1000ll;
+    x->copies.items = arena_array(j->arena, struct restored_copy, x->plan.count + 1);
+    for (size_t i = 0; x->source.when != RESTORE_AT && i < x->plan.count; i++) {
+        const struct restore_target *target = &x->plan.targets[i];
+        bool is_replayed = at_ms && target->was->ks->durable_writes;
+        if (!is_replayed && x->plan.tables[i].files.count == 0)
+            continue;
+        struct restored_copy *copy = &x->copies.items[x->copies.count++];
+        *copy = (struct restored_copy){
+            .table = target->table.name,
+            .source = SOURCE_BACKUP,
+            .created_ms = is_replayed ? at_ms : x->source.manifest.head.created_ms,
+            .began_ms = x->began_ms};
+        restore_purges_compare(j->request, target->was, copy);
+        copy->is_first = goes_on && !copy->is_of_target;
+    }
+}
+
+static void check_purges(struct admin_request *r)
+{
+    struct job *j = r->state;
+    struct restoring *x = j->state;
+    struct fail fail = {.arena = j->arena};
+    if (restore_purges_check(r, x->copies, &fail) != OK)
+        job_fail(j, fail.err, "%.*s", BYTES_FMT(fail.message));
+    j->io.check = (struct io_check){x->plan.tables, x->plan.count};
+    if (!job_end_if_failed(j))
+        job_do(j, IO_CHECK, "checking that all files are there", checked);
+}
+
 static void opened(struct job *j)
 {
     struct restoring *x = j->state;
@@ -330,9 +378,10 @@ static void opened(struct job *j)
     if (j->err == OK && p->choice.at_ms)
         restore_replay_check_gaps(&x->source.survey, j, &x->plan);
     restore_advice_add_to_failure(&x->source, j);
-    j->io.check = (struct io_check){x->plan.tables, x->plan.count};
-    if (!job_end_if_failed(j))
-        job_do(j, IO_CHECK, "checking that all files are there", checked);
+    if (job_end_if_failed(j))
+        return;
+    list_copies(j);
+    restore_purges_ask(j->request, x->copies, check_purges);
 }
 
 static void free_restoring(struct job *j)
@@ -353,7 +402,7 @@ static bool parse_time(const char *text, int64_t *ms)
 
 /* POST {"directory", "tag": or the newest, "keyspaces": [names, or "keyspace.table"],
  * "consistency": or QUORUM, "key_file", "into": a new name, "replication", "roles", "cluster",
- * "time": or "latest"} → {"directory", "tag", "cluster", "cluster_id", "created_ms": when the
+ * "time": or "latest", "allow_reappearing_rows", "allow_unmasked_values"} → {"directory", "tag", "cluster", "cluster_id", "created_ms": when the
  * backup began, "at_ms": the moment or 0, "tables", "rows", "replayed": rows of the
  * logs, "skipped": pieces that an earlier attempt has written, "omitted": comments, roles or grants
  * that could not be restored, "nodes", "warnings": [texts], "shortfalls"} */

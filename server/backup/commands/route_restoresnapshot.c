@@ -19,6 +19,7 @@ struct restoring {
     size_t questions_count;
     size_t next, statement;       /* of the questions, and of the statements */
     struct statements statements; /* that make the missing tables */
+    struct buf copies;            /* a struct restored_copy for each table with rows */
     struct names found;           /* the wanted tables and their keyspaces */
     bool is_unflushed;            /* of any question */
     enum consistency cl;
@@ -39,12 +40,41 @@ static void restoring_free(struct admin_request *r)
     json_decref(x->warnings);
 }
 
+static struct restored_copies copies_of(const struct restoring *x)
+{
+    return (struct restored_copies){(void *)x->copies.p,
+                                    x->copies.n / sizeof(struct restored_copy)};
+}
+
+/* True if the keyspace has the replicas that it had when the snapshot was taken. */
+static bool has_same_ranges(struct admin_request *r, const struct snapshot_manifest *m,
+                            struct bytes keyspace)
+{
+    const struct snapshot_ranges *then = snapshot_manifest_ranges(m, keyspace);
+    return then && then->digest ==
+                       snapshot_ranges_of(control_view(r->admin->control), keyspace, &r->arena).digest;
+}
+
+static void add_copy(struct admin_request *r, const struct snapshot_manifest *m,
+                     const struct snapshot_table *entry, const struct table *saved, bool exists)
+{
+    struct restoring *x = r->state;
+    struct restored_copy copy = {.table = entry->name,
+                                 .source = SOURCE_SNAPSHOT,
+                                 .created_ms = m->created_ms,
+                                 .began_ms = x->began_ms};
+    restore_purges_compare(r, saved, &copy);
+    copy.is_local = exists && !copy.is_of_target && has_same_ranges(r, m, saved->keyspace);
+    buf_put(&x->copies, &copy, sizeof copy);
+}
+
 /* Checks a wanted table of the manifest, and notes the statements that create it if it is missing.
  * The snapshot's schema is read into *was unless it has been. */
 static err_t plan_table(struct admin_request *r, const struct snapshot_manifest *m,
-                        const char *name, struct schema **was, struct fail *fail)
+                        const struct snapshot_table *entry, struct schema **was, struct fail *fail)
 {
     struct restoring *x = r->state;
+    const char *name = entry->name;
     if (*was == NULL) {
         struct bytes bytes;
         TRY(files(r)->schema(m->directory, &r->arena, &bytes, fail));
@@ -58,6 +88,8 @@ static err_t plan_table(struct admin_request *r, const struct snapshot_manifest 
     TRY(restore_check_table(r, t, name, x->warnings, &x->shortfalls, fail));
     names_add(&x->found, bytes_str(name));
     names_add(&x->found, t->keyspace);
+    if (entry->shards.count && !t->is_system) /* even a new cluster has written to those */
+        add_copy(r, m, entry, t, exists);
     if (exists)
         return OK;
     x->statements.was = *was;
@@ -94,7 +126,7 @@ static err_t plan_manifest(struct admin_request *r, const struct snapshot_manife
     struct schema *was = NULL;
     err_t err = OK;
     for (size_t i = 0; err == OK && i < wanted.count; i++)
-        err = plan_table(r, m, wanted.items[i].name, &was, fail);
+        err = plan_table(r, m, &wanted.items[i], &was, fail);
     if (was)
         schema_unref(was);
     TRY(err);
@@ -190,15 +222,16 @@ static void report_routes(struct admin_request *r, const struct question *q)
                            "the snapshot, run the command again with --all-ranges"));
 }
 
-static void report_purges(struct admin_request *r, const struct question *q)
+static void report_purges(struct admin_request *r)
 {
-    const struct restoring *x = r->state;
-    const struct schema *s = control_view(r->admin->control)->schema;
-    struct restored_copy copy = {SOURCE_SNAPSHOT, q->manifest->created_ms, x->began_ms};
-    snapshot_tables_for_each (t, &q->asked.tables) {
-        const char *warning = restore_purges_warning(r, admin_find_table(s, t->name), copy);
-        if (warning)
-            json_array_append_new(x->warnings, json_string(warning));
+    struct restoring *x = r->state;
+    struct restored_copies copies = copies_of(x);
+    for (size_t i = 0; i < copies.count; i++) {
+        const char *warning = restore_purges_warning(r, &copies.items[i]);
+        if (warning == NULL)
+            continue;
+        json_array_append_new(x->warnings, json_string(warning));
+        x->shortfalls += !admin_flag(r, ALLOW_REAPPEARING);
     }
 }
 
@@ -250,7 +283,6 @@ static void restored(struct admin_request *r)
         return;
     for (uint32_t i = 0; i < r->answers_count; i++)
         x->rows += (json_int_t)r->answers[i].number;
-    report_purges(r, &x->questions[x->next]);
     report_routes(r, &x->questions[x->next++]);
     restore_next(r);
 }
@@ -260,6 +292,7 @@ static void restore_next(struct admin_request *r)
     const struct restoring *x = r->state;
     struct fail fail = {.arena = &r->arena};
     if (x->next == x->questions_count) {
+        report_purges(r);
         snapshot_list_for_each (m, &x->manifests)
             report_departed(r, m);
         /* A view may have got a directory in the meantime. */
@@ -375,8 +408,20 @@ static bool find_wanted(struct admin_request *r, const char *tag)
     return err == OK;
 }
 
-/* POST {"tag", "keyspaces": […], "tables": ["keyspace.table"], "consistency", "all_ranges"} →
- * {"tables": [those that had rows], "made": [those that were created], "rows", "sent": true if rows
+static void check_purges(struct admin_request *r)
+{
+    struct restoring *x = r->state;
+    struct fail fail = {.arena = &r->arena};
+    if (restore_purges_check(r, copies_of(x), &fail) != OK)
+        admin_refuse_err(r, fail.err, fail.message);
+    else if (x->is_unflushed)
+        restore_unflushed(r);
+    else
+        make_next(r);
+}
+
+/* POST {"tag", "keyspaces": […], "tables": ["keyspace.table"], "consistency", "all_ranges",
+ * "allow_reappearing_rows", "allow_unmasked_values"} → {"tables": [those that had rows], "made": [those that were created], "rows", "sent": true if rows
  * went to all of their replicas, "shortfalls", "warnings": [texts]} */
 void route_restoresnapshot(struct admin_request *r)
 {
@@ -401,6 +446,7 @@ void route_restoresnapshot(struct admin_request *r)
                                            .created = json_object()},
                             .cl = cl,
                             .began_ms = snapshot_now_ms(r->admin),
+                            .copies = buf_in(&r->arena),
                             .found = names_in(&r->arena),
                             .tables = json_array(),
                             .made = json_array(),
@@ -408,10 +454,6 @@ void route_restoresnapshot(struct admin_request *r)
     x->statements.warnings = x->warnings;
     r->state = x;
     r->clean_up = restoring_free;
-    if (!find_wanted(r, tag))
-        return;
-    if (x->is_unflushed)
-        restore_unflushed(r);
-    else
-        make_next(r);
+    if (find_wanted(r, tag))
+        restore_purges_ask(r, copies_of(x), check_purges);
 }

@@ -4,6 +4,7 @@
 #define SERVER_BACKUP_COMMANDS_SSTABLE_WORK_H
 
 #include "cql/schema/schema.h"
+#include "server/backup/documents/names.h"
 
 #include <jansson.h>
 
@@ -17,6 +18,8 @@ struct sstable_search {
     /* What came of it: the paths of the live SSTables, and lines about what was skipped. The asker
      * frees both arrays and the arena. */
     json_t *found, *notes;
+    int64_t least_timestamp; /* of those that can be opened, or INT64_MAX */
+    struct names masked;     /* the columns that a schema.cql beside them masks */
     const char *place; /* the table's own directory; NULL if others were named */
     err_t err;
     struct fail fail;

@@ -2,7 +2,7 @@
 #include "server/backup/files/backups.h"
 
 #include "server/backup/files/backups_priv.h"
-#include "server/backup/files/private_tmp.h"
+#include "server/backup/files/risky_paths.h"
 #include "server/os/monotonic.h"
 
 #include <stdlib.h>
@@ -68,7 +68,10 @@ static err_t check_key(struct repository *r, const struct manifest_entry *e, voi
 static err_t check_location(struct repository *r)
 {
     struct objects *o = r->objects;
-    if (!location_scheme(r->io->place.location)->is_shared && private_tmp_holds(o->location))
+    bool is_directory = !location_scheme(r->io->place.location)->is_shared;
+    r->io->is_in_data_directory =
+        is_directory && r->io->data_directory && path_is_inside(o->location, r->io->data_directory);
+    if (is_directory && path_is_in_private_tmp(o->location))
         return fail_set(r->fail, ERR_INVALID,
                         "%s is in the service's private temporary directory, which nobody else "
                         "sees and which a restart deletes: use a directory such as "

@@ -3,6 +3,7 @@
 
 #include "cql/base/ascii.h"
 #include "cql/base/utf8.h"
+#include "cql/lang/parse.h"
 #include "cql/sstable/files.h"
 #include "cql/sstable/files_live.h"
 #include "server/backup/files/snapshot_links.h"
@@ -88,6 +89,36 @@ static err_t check_manifest(struct sstable_search *x, const char *const *directo
     return err;
 }
 
+/* A file that cannot be opened is reported when it is imported. */
+static void note_age(struct sstable_search *x, const char *path)
+{
+    struct sstable_files files;
+    struct fail ignored = {.arena = &x->arena};
+    if (sstable_files_open(path, (struct sstable_options){0}, &files, &ignored) == OK &&
+        files.reader.layout.least_timestamp < x->least_timestamp)
+        x->least_timestamp = files.reader.layout.least_timestamp;
+    sstable_files_close(&files);
+}
+
+/* Cassandra ends the columns of CREATE TABLE with a line that begins with the parenthesis. A schema
+ * that cannot be read is reported when its files are imported. */
+static void note_masks(struct sstable_search *x, const char *directory)
+{
+    struct fail ignored = {.arena = &x->arena};
+    struct bytes schema;
+    struct ast_statement *s;
+    if (read_text(join(&x->arena, directory, "schema.cql"), &x->arena, &schema, &ignored) != OK)
+        return;
+    const char *begin = schema.n ? strstr(arena_cstr(&x->arena, schema), "CREATE TABLE") : NULL,
+               *end = begin ? strstr(begin, "\n)") : NULL;
+    size_t length = end ? (size_t)(end + 2 - begin) : begin ? strcspn(begin, ";") : 0;
+    if (length == 0 || cql_parse(bytes_of(begin, length), &x->arena, &s, &ignored) != OK)
+        return;
+    for (size_t i = 0; s->kind == AST_CREATE_TABLE && i < s->create_table.columns_count; i++)
+        if (s->create_table.columns[i].mask)
+            names_add(&x->masked, s->create_table.columns[i].name.text);
+}
+
 static err_t add_files(struct sstable_search *x, const char *const *directories, size_t count)
 {
     struct live_listing live;
@@ -108,6 +139,10 @@ static err_t add_files(struct sstable_search *x, const char *const *directories,
         if (json_array_append_new(x->found, json_string(live.sstables[i].path)))
             return fail_set(&x->fail, ERR_INVALID, "the name of a file in %s is not UTF-8",
                             directories[live.sstables[i].directory]);
+    for (size_t i = 0; i < live.sstables_count; i++)
+        note_age(x, live.sstables[i].path);
+    for (size_t i = 0; live.sstables_count && i < count; i++)
+        note_masks(x, directories[i]);
     for (size_t i = 0; i < live.notes_count; i++)
         add_note(x, bytes_str(live.notes[i]));
     /* A manifest that stayed would keep an interrupted import from being repeated. */
@@ -173,6 +208,8 @@ static void find(void *arg)
     struct sstable_search *x = arg;
     x->found = json_array();
     x->notes = json_array();
+    x->least_timestamp = INT64_MAX;
+    x->masked = names_in(&x->arena);
     x->err = x->directories_count ? add_files(x, x->directories, x->directories_count)
                                   : add_own_files(x);
 }

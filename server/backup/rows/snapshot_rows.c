@@ -296,6 +296,7 @@ void upkeep_admin_holds(struct shard *s, struct message_admin *m)
             continue;
         store_holds(s->store, t, &all[i].is_in_memory, &all[i].is_on_disk);
         all[i].disk_bytes = all[i].is_on_disk ? store_table_bytes(s->store, t) : 0;
+        all[i].was_written = all[i].is_in_memory || store_has_flushed(s->store, t);
         all[i].has_holes = store_has_holes(s->store, t);
     }
     m->data = bytes_of(all, tables->count * sizeof *all);

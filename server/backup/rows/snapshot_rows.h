@@ -70,6 +70,7 @@ struct snapshot_restore {
 struct snapshot_holding {
     uint64_t disk_bytes;
     bool is_in_memory, is_on_disk, has_holes;
+    bool was_written; /* also if all of it has been deleted and purged */
 };
 
 /* ADMIN_KEEP: the data is an array of struct kept_table, for store_keep(). */

@@ -1,9 +1,10 @@
-/* See private_tmp.h. Such a directory is a bind mount of .../systemd-private-<id>/tmp. */
-#include "server/backup/files/private_tmp.h"
+/* See risky_paths.h. */
+#include "server/backup/files/risky_paths.h"
 
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 /* Resolves the longest part of the path that exists. */
 static bool resolve(const char *path, char real[PATH_MAX])
@@ -25,8 +26,17 @@ static bool is_below(const char *path, const char *point)
     return strncmp(path, point, n) == 0 && (n == 1 || path[n] == '/' || path[n] == 0);
 }
 
-/* A line of mountinfo begins: id, parent, device, root, mount point. See proc(5). */
-bool private_tmp_holds(const char *path)
+bool path_is_inside(const char *path, const char *directory)
+{
+    char real[PATH_MAX], top[PATH_MAX];
+    struct stat of_real, of_top;
+    return resolve(path, real) && realpath(directory, top) && is_below(real, top) &&
+           stat(real, &of_real) == 0 && stat(top, &of_top) == 0 && of_real.st_dev == of_top.st_dev;
+}
+
+/* Such a directory is a bind mount of .../systemd-private-<id>/tmp. A line of mountinfo begins: id,
+ * parent, device, root, mount point. See proc(5). */
+bool path_is_in_private_tmp(const char *path)
 {
     char real[PATH_MAX], *line = NULL;
     size_t cap = 0, longest = 0;
