@@ -227,7 +227,7 @@ def test_collectors_and_alerts_find_what_they_look_for(make_node):
 
     # Cassandra's way back in after a lost password leads to ours.
     node.kill()
-    node.options = list(SMALL)
+    node.options = [*SMALL, '--authenticator', 'AllowAllAuthenticator']
     c = node.start().connect()
     change = "ALTER ROLE anna WITH PASSWORD = 'found again'"
     for statement in "UPDATE system_auth.roles SET salted_hash = '' WHERE role = 'anna'", change:
@@ -370,3 +370,31 @@ def test_what_the_container_makes_of_cassandras_command(tmp_path):
     assert run(HELENUS_DYNAMODB_PORT='8000')[0] == ['--dynamodb-port', '8000', *plain]
     assert run(HELENUS_DYNAMODB_PORT='tcp://10.0.0.7:8000')[0] == plain
     assert 'cassandra.join_ring has no effect' in run(JVM_OPTS='-Dcassandra.join_ring=false')[1]
+
+
+def test_the_container_needs_a_password_or_open_access(tmp_path):
+    (tmp_path / 'id').write_text('#!/bin/sh\necho 1000\n')
+    (tmp_path / 'id').chmod(0o755)
+    (tmp_path / 'mktemp').write_text(f'#!/bin/sh\necho {tmp_path}/copy\n')
+    (tmp_path / 'mktemp').chmod(0o755)
+    (tmp_path / 'secret').write_text('from a file\n')
+
+    def run(*words, **variables):
+        done = subprocess.run(
+            ['sh', helenus.ROOT / 'tools/install/image/entrypoint.sh', '--print-config', *words],
+            env={'PATH': f'{tmp_path}:{helenus.binary().parent}:/usr/bin:/bin',
+                 'CASSANDRA_LISTEN_ADDRESS': '127.0.0.9', **variables},
+            capture_output=True, text=True, timeout=60)
+        return done.stdout if done.returncode == 0 else f'refused: {done.stderr}'
+
+    for variables in {}, {'HELENUS_PASSWORD': ''}, {'HELENUS_ALLOW_OPEN_ACCESS': 'false'}:
+        assert 'refused: helenus: anyone who can reach' in run(**variables)
+    assert 'true or false' in run(HELENUS_ALLOW_OPEN_ACCESS='no')
+    assert 'never accepts' in run(HELENUS_PASSWORD='cassandra')
+    assert 'only one of' in run(HELENUS_PASSWORD='a', HELENUS_PASSWORD_FILE='b')
+    assert run(HELENUS_PASSWORD_FILE=str(tmp_path / 'missing')).startswith('refused')
+    assert 'allow_open_access: true' in run(HELENUS_ALLOW_OPEN_ACCESS='true')
+    for said in (run('--authenticator', 'PasswordAuthenticator'), run(HELENUS_PASSWORD='a'),
+                 run(HELENUS_PASSWORD_FILE=str(tmp_path / 'secret'))):
+        assert ': PasswordAuthenticator' in said and 'allow_open_access: true' not in said
+    assert (tmp_path / 'copy').read_text() == 'from a file\n'

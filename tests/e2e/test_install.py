@@ -271,7 +271,8 @@ def test_image_serves_and_stops(image, tmp_path):
         'CASSANDRA_CLUSTER_NAME': "Anna's cluster", 'CASSANDRA_NUM_TOKENS': '3',
         'CASSANDRA_DC': 'eu', 'CASSANDRA_RACK': 'r7',
         'CASSANDRA_ENDPOINT_SNITCH': 'GossipingPropertyFileSnitch',
-        'CASSANDRA_SEEDS': 'first,second', 'CASSANDRA_START_RPC': 'true'}
+        'CASSANDRA_SEEDS': 'first,second', 'CASSANDRA_START_RPC': 'true',
+        'HELENUS_PASSWORD': "it's mine"}
     (root / 'etc/hosts').write_text(f'127.0.0.1 localhost\n{rooms.ADDRESS} first\n{rooms.ADDRESS} '
                                     f'second\n')
     with open(tmp_path / 'log', 'w') as log:
@@ -281,10 +282,12 @@ def test_image_serves_and_stops(image, tmp_path):
         assert health[0] == 'CMD-SHELL'
         wait_for(lambda: room.run('sh', '-c', f'{health[1]} 2>/dev/null && echo yes || true')
                  == 'yes\n', 'the container is not healthy')
-        row = room.run('cqlsh', '-e', 'SELECT cluster_name, data_center, rack, broadcast_address '
-                                      'FROM system.local')
-        assert [w.strip() for w in row.splitlines()[3].split('|')] == ["Anna's cluster", 'eu', 'r7',
-                                                                       rooms.ADDRESS]
+        assert 'Connected' not in room.run('cqlsh', '-e', 'SHOW HOST', check=False)
+        row = room.run(
+            'cqlsh', '-u', 'cassandra', '-p', "it's mine", '-e',
+            'SELECT cluster_name, data_center, rack, broadcast_address FROM system.local')
+        assert [w.strip() for w in row.splitlines()[-3].split('|')] == [
+            "Anna's cluster", 'eu', 'r7', rooms.ADDRESS]
         assert room.run('nodetool', 'info', '-T').count('Token') == 3
         assert pathlib.Path(f'/proc/{room.first}/exe').readlink().name == 'helenusd'
         assert pathlib.Path(f'/proc/{room.first}').stat().st_uid == 999
@@ -304,7 +307,7 @@ def test_image_runs_other_programs_and_names_what_has_no_effect(image, tmp_path)
     try:
         assert room.run('docker-entrypoint.sh', 'cqlsh', '--version').startswith('cqlsh ')
         said = room.run('docker-entrypoint.sh', '--print-config', CASSANDRA_DC='eu',
-                        CASSANDRA_LISTEN_ADDRESS='127.0.0.5')
+                        CASSANDRA_LISTEN_ADDRESS='127.0.0.5', HELENUS_ALLOW_OPEN_ACCESS='true')
         assert 'CASSANDRA_DC and CASSANDRA_RACK count only with' in said
         assert '\ndata_center: datacenter1' in said and '\nlisten_address: 127.0.0.5' in said
     finally:
@@ -361,7 +364,7 @@ def test_containers_of_a_compose_file(image, tmp_path):
             'enabled', 'keystore /etc/older.p12', 'keystore-password secret'))
         for n, more in (1, ''), (2, tls):
             room.shell(f'docker-entrypoint.sh cassandra -f --directory /data{n} {more} '
-                       f'>/tmp/log{n} 2>&1 &', CASSANDRA_SEEDS='node1',
+                       f'>/tmp/log{n} 2>&1 &', CASSANDRA_SEEDS='node1', HELENUS_PASSWORD='secret',
                        CASSANDRA_LISTEN_ADDRESS=f'127.0.0.{n}',
                        CASSANDRA_RPC_ADDRESS=f'127.0.0.{n}')
             wait_for(lambda n=n: 'serving CQL' in room.run('cat', f'/tmp/log{n}', check=False),

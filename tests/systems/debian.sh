@@ -142,7 +142,8 @@ step_container()
     "${buildah[@]}" build --isolation chroot --pull-never --build-arg BASE=localhost/base \
         --file tools/install/Containerfile --tag localhost/helenus "$root/home/user/helenus"
     name=$("${buildah[@]}" from --pull-never localhost/helenus)
-    offline "${buildah[@]}" run --isolation chroot "$name" -- sh -exc "docker-entrypoint.sh &
+    offline "${buildah[@]}" run --isolation chroot "$name" -- sh -exc "
+        HELENUS_ALLOW_OPEN_ACCESS=true docker-entrypoint.sh &
         $query"
 }
 

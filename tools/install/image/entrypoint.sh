@@ -3,10 +3,13 @@
 # of helenusd, gives the data to its user, and becomes the server, so that `docker stop` drains the
 # node.
 #
-#   docker run helenus                     a node
-#   docker run helenus --log-level debug   a node with more options
-#   docker run helenus cassandra -f        a node, as compose files for Cassandra say it
-#   docker run -it helenus cqlsh HOST      another program
+#   docker run -e ... helenus                     a node
+#   docker run -e ... helenus --log-level debug   a node with more options
+#   docker run -e ... helenus cassandra -f        a node, as compose files for Cassandra say it
+#   docker run -it helenus cqlsh HOST             another program
+#
+# A node needs HELENUS_PASSWORD, HELENUS_PASSWORD_FILE or HELENUS_ALLOW_OPEN_ACCESS, unless its
+# options say how clients are admitted.
 set -eu
 
 case ${1-} in
@@ -27,6 +30,12 @@ own_address()
 note()
 {
     echo "helenus: $*" >&2
+}
+
+refuse()
+{
+    note "$@"
+    exit 2
 }
 
 # Of what Cassandra's script hands to Java, the dead node to be replaced counts here. Who is not
@@ -65,7 +74,7 @@ fi
 snitch=${CASSANDRA_ENDPOINT_SNITCH-}
 
 # As there, what the caller gives comes last and wins.
-set -- --directory /var/lib/helenus --allow-open-access --probe-port 7198 \
+set -- --directory /var/lib/helenus --probe-port 7198 \
     --listen-address "$listen" --broadcast-address "$broadcast" \
     --rpc-address "${CASSANDRA_RPC_ADDRESS:-0.0.0.0}" \
     --broadcast-rpc-address "${CASSANDRA_BROADCAST_RPC_ADDRESS:-$broadcast}" \
@@ -105,6 +114,42 @@ if [ "${CASSANDRA_START_RPC:-false}" = true ]; then
 fi
 if [ -e /etc/helenus/helenus.yaml ]; then
     set -- --config /etc/helenus/helenus.yaml "$@"
+fi
+
+if [ -n "${HELENUS_PASSWORD-}" ] && [ -n "${HELENUS_PASSWORD_FILE-}" ]; then
+    refuse "set only one of HELENUS_PASSWORD and HELENUS_PASSWORD_FILE"
+fi
+case ${HELENUS_ALLOW_OPEN_ACCESS:-false} in
+true) set -- --allow-open-access "$@" ;;
+false) ;;
+*) refuse "HELENUS_ALLOW_OPEN_ACCESS must be true or false" ;;
+esac
+password=${HELENUS_PASSWORD-}
+if [ -n "${HELENUS_PASSWORD_FILE-}" ]; then
+    password=$(cat "$HELENUS_PASSWORD_FILE")
+    [ -n "$password" ] || refuse "$HELENUS_PASSWORD_FILE is empty"
+fi
+unset HELENUS_PASSWORD
+if [ "$password" = cassandra ]; then
+    refuse "the password cannot be cassandra: a node that serves other machines never accepts it"
+fi
+if [ -n "$password" ]; then
+    # The node's user may be unable to read a secret, and any user can read a command line. The
+    # copy is in memory if the container has /dev/shm.
+    copy=$(mktemp -p /dev/shm 2>/dev/null || mktemp)
+    printf '%s\n' "$password" >"$copy"
+    if [ "$(id -u)" = 0 ]; then
+        chown helenus "$copy"
+    fi
+    set -- --authenticator PasswordAuthenticator --auth-superuser-password-file "$copy" "$@"
+fi
+
+# helenusd decides, as the configuration file and the options count too. Its own message does not
+# know the variables.
+if helenusd "$@" --print-config 2>&1 >/dev/null | grep -q 'authenticator that asks'; then
+    refuse "anyone who can reach this container could read and delete all data. Set" \
+        "HELENUS_PASSWORD or HELENUS_PASSWORD_FILE to require a login as the superuser" \
+        "cassandra, or set HELENUS_ALLOW_OPEN_ACCESS=true to serve clients without one"
 fi
 
 # A volume that the containers of a cluster share: the first one puts the key there, by which they
