@@ -11,6 +11,8 @@ enum opcode {
 #include "cql/wire/opcodes.def"
 #undef X
 };
+/* In place of the consistency level of an IMPORT: it only asks whether the import is safe. */
+enum { IMPORT_CHECK = 0xffff };
 
 enum {
     ENVELOPE_HEADER_BYTES = 9,

@@ -48,7 +48,7 @@ struct admin_command {
     /* The work may continue after the answer, which is logged as "accepted", not "finished". */
     bool goes_on;
 
-    /* Only nodes ask each other for it, with relay_ask(). To clients it is unknown. */
+    /* Only a VERB_RELAY can ask for it. To clients it is unknown. */
     bool is_internal;
     /* If merge is set, the command can run on other nodes: see relay.h. */
     struct {

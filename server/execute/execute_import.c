@@ -78,8 +78,51 @@ void execute_import(struct request *r, uint16_t consistency, struct bytes keyspa
     go_on(r, err == OK ? begin(r, t, piece) : err);
 }
 
+/* The admin interface decides, as it does for nodetool import. It is asked as another node would
+ * ask it (server/admin/relay.h). The names of a table that exists need no escapes. */
+void execute_import_check(struct request *r, struct bytes keyspace, struct bytes table,
+                          struct wall_us oldest)
+{
+    const struct table *t = NULL;
+    r->kind = REQUEST_IMPORT;
+    r->deadline.us = r->started.us + WAIT_US;
+    err_t err = find_table(r, keyspace, table, &t);
+    if (err != OK) {
+        go_on(r, err);
+        return;
+    }
+    struct message_bytes *m = arena_new(&r->arena, struct message_bytes);
+    *m = (struct message_bytes){.head = {.sender = &r->sender,
+                                         .from = r->host->shard,
+                                         .to = ENDPOINT_CONTROL,
+                                         .verb = VERB_RELAY,
+                                         .needs_reply = true},
+                                .request = buf_in(&r->arena)};
+    buf_printf(&m->request,
+               "{\"command\":\"canimport\",\"user\":\"\",\"args\":"
+               "{\"keyspace\":\"%.*s\",\"table\":\"%.*s\",\"oldest_us\":%lld}}",
+               BYTES_FMT(t->keyspace), BYTES_FMT(t->name), (long long)oldest.us);
+    r->refs = 1;
+    message_push(r->host->out, &m->head);
+}
+
+static void checked(struct request *r, struct message_bytes *m)
+{
+    err_t err = m->head.err;
+    if (err != OK)
+        fail_set(&r->fail, err, "The node cannot check the import now: %s", err_text(err));
+    else if (m->reply.n)
+        err = fail_set(&r->fail, ERR_INVALID, "%.*s", BYTES_FMT(buf_bytes(&m->reply)));
+    buf_free(&m->reply);
+    go_on(r, err);
+}
+
 void execute_import_reply(struct request *r, struct message *m)
 {
+    if (m->verb == VERB_RELAY) {
+        checked(r, container_of(m, struct message_bytes, head));
+        return;
+    }
     bool has_ended = coord_write_reply(&r->write, m, r->host->out) == COORD_ENDED;
     go_on(r, has_ended ? coord_write_err(&r->write, &r->fail) : OK);
 }

@@ -166,6 +166,10 @@ bool execute_is_permitted(const struct caller *x, const struct statement *s, str
 /* Writes a piece of one of Cassandra's SSTables (cql/sstable/piece.h) to a table. */
 void execute_import(struct request *r, uint16_t consistency, struct bytes keyspace,
                     struct bytes table, struct bytes piece);
+/* Writes nothing, and fails with ERR_INVALID if SSTables with writes from that time on could bring
+ * back rows that were deleted from the table. */
+void execute_import_check(struct request *r, struct bytes keyspace, struct bytes table,
+                          struct wall_us oldest);
 /* Gives r's caller that role, if the password is right. Neither contains a NUL, and the password is
  * overwritten afterwards. */
 void execute_login(struct request *r, struct bytes role, struct bytes password);

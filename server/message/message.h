@@ -285,7 +285,7 @@ struct message_slice {
  *
  * VERB_GOSSIP (one way), VERB_METADATA, VERB_BACKUP and VERB_RELAY go between the controls of two
  * nodes, VERB_REPAIR between the repairers of two nodes, on their shards 0. Only they know what the
- * bytes say. */
+ * bytes say. A shard also sends a VERB_RELAY to its own control, to check an import. */
 struct message_bytes {
     struct message head;
     struct address to_address; /* with NODE_BY_ADDRESS */

@@ -643,7 +643,8 @@ static err_t open_admin(struct server *s, struct fail *fail)
     };
     admin_init(&s->admin, &o, thread_clocks());
     s->machines.admin = &s->admin_sender;
-    control_set_listener(control, (struct control_listener){check_loss, before_schema, snapshots_of, s});
+    control_set_listener(control,
+                         (struct control_listener){check_loss, before_schema, snapshots_of, s});
     if (s->admin_http == NULL)
         return OK;
     TRY(admin_http_open(s->admin_http, s->config, &s->admin, send_questions, s, &s->arena, fail));

@@ -43,6 +43,7 @@ static void handle_options(struct session *s, const struct envelope *e)
     wire_put_cstring(out, "lz4");
     put_option(out, &count, "CQL_VERSION", bytes_str("3.4.7"));
     put_option(out, &count, "HELENUS_IMPORT", bytes_str("1"));
+    put_option(out, &count, "HELENUS_IMPORT_CHECK", bytes_str("1"));
     /* Shard-aware drivers (scylla-driver and its kin) route by these; the values are what they
      * parse. */
     struct arena a;
@@ -173,15 +174,22 @@ inline struct request *session_request(struct session *s, const struct envelope 
 
 /* IMPORT is a request of Helenus's own, which SUPPORTED announces as HELENUS_IMPORT:
  *
- *   body = [consistency], keyspace [string], table [string], the piece to the end */
+ *   body = [consistency], keyspace [string], table [string], the piece to the end
+ *
+ * If SUPPORTED has HELENUS_IMPORT_CHECK, the consistency may be IMPORT_CHECK. The piece is then
+ * replaced by the oldest timestamp of the files, as a [long]: see execute_import_check(). */
 static err_t start_import(struct request *r, struct bytes body)
 {
     struct cur c = cur_of(body);
     uint16_t consistency = cur_be16(&c);
     struct bytes keyspace = wire_string(&c), table = wire_string(&c);
+    int64_t oldest_us = consistency == IMPORT_CHECK ? (int64_t)cur_be64(&c) : 0;
     if (!cur_ok(&c))
         return fail_set(&r->fail, ERR_PROTOCOL, "Malformed IMPORT message");
-    execute_import(r, consistency, keyspace, table, bytes_of(c.p, cur_left(&c)));
+    if (consistency == IMPORT_CHECK)
+        execute_import_check(r, keyspace, table, (struct wall_us){oldest_us});
+    else
+        execute_import(r, consistency, keyspace, table, bytes_of(c.p, cur_left(&c)));
     return OK;
 }
 

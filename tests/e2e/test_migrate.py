@@ -375,6 +375,9 @@ def test_masks_are_not_copied_for_values(make_node, tmp_path):
     source.execute('GRANT UNMASK ON KEYSPACE m TO bob')
     moves.run(*login, '--from-username', 'bob', 'm')
     assert [tuple(r) for r in target.execute('SELECT k, v FROM m.t')] == [('key', 'secret')]
+    target.execute('ALTER TABLE m.t ALTER v DROP MASKED')
+    assert 'v has a mask in the source' in moves.run(*login, 'm', status=1).stderr
+    moves.run(*login, '--allow-unmasked-values', 'm')
     source.execute('ALTER TABLE t ADD w text MASKED WITH DEFAULT')
     assert 'add it with its mask' in moves.run(*login, 'm', status=1).stderr
     for s in (source, target):

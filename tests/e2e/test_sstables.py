@@ -57,7 +57,7 @@ def test_snapshots_of_three_nodes(node, files):
                         r'\d+ rows in .* s; (\d+) of \1 SSTables are at TO\n', said)
     node.kill()
     node.start()
-    migrate(node, files, 'counted', 'oa')  # a second time changes nothing
+    migrate(node, files, 'counted', 'oa', '--allow-reappearing-rows')  # this changes nothing
     compare(node.connect(), files, '.*')
 
 
@@ -144,8 +144,29 @@ def test_deletions_wait_for_what_they_delete(node, files):
     time.sleep(1.01 - time.time() % 1)  # what was deleted in this second may not go yet
     nodetool(node, 'flush')
     nodetool(node, 'garbagecollect')
-    migrate(node, older)
+    migrate(node, older, '--allow-reappearing-rows')
     compare(node.connect(), files, r'nb\.purged')
+
+
+def test_migrate_refuses_to_undo_deletions_and_masks(make_node, tmp_path):
+    node = make_node('--dynamic-data-masking-enabled', 'true').start()
+    c = plain_table(node)
+    path = write.write(tmp_path / 'ks/t', 1, one_row(1))
+    c.query("ALTER TABLE ks.t WITH tombstone_gc = {'mode': 'immediate'}")
+    migrate(node, tmp_path / 'ks')
+    c.query('DELETE FROM ks.t WHERE k = 1')
+    nodetool(node, 'flush')
+    said = migrate(node, tmp_path / 'ks', status=1)
+    assert 'deleted from ks.t since the SSTable was made could reappear' in said
+    (path.parent / 'schema.cql').write_text(
+        'CREATE TABLE IF NOT EXISTS ks.t (k int, c int, v blob MASKED WITH DEFAULT, '
+        'PRIMARY KEY (k, c));\n')
+    allow = '--allow-reappearing-rows'
+    assert 'v has a mask in the source' in migrate(node, tmp_path / 'ks', allow, status=1)
+    assert numbers(c, 'SELECT k FROM ks.t') == []
+    c.query('TRUNCATE ks.t')
+    migrate(node, tmp_path / 'ks', '--allow-unmasked-values')
+    assert numbers(c, 'SELECT k FROM ks.t') == [1]
 
 
 def medusa_backup(files, version, root, name, differential):

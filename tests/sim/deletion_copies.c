@@ -84,7 +84,7 @@ const struct old_source source_backup = {.create = take_backup, .release = resto
 static void import_sstable(struct hunt *h)
 {
     insist(h, hunt_draw_node(h, ALL_NODES), "import",
-        json_pack("{s:s,s:s,s:s}", "keyspace", "ks", "table", "t", "file", "/Data.db"));
+           json_pack("{s:s,s:s,s:s}", "keyspace", "ks", "table", "t", "file", "/Data.db"));
     if (h->sets.deleted & ROW(TARGET))
         note_restore(h);
 }

@@ -59,6 +59,8 @@ static err_t take_hosts(struct migrate_options *o, struct fail *fail)
         o->hosts[side] = *o->keyspaces++;
         o->keyspaces_count--;
     }
+    if (o->allow_reappearing_rows && !o->sstables)
+        return fail_set(fail, ERR_CONFIG, "--allow-reappearing-rows needs --sstables");
     if ((o->sstables || o->schema_only) && (o->verify || o->mirror))
         return fail_set(fail, ERR_CONFIG, "%s compares two servers and cannot be used with %s",
                         o->verify ? "--verify" : "--mirror",

@@ -16,6 +16,7 @@ struct migrate_options {
     struct arguments both;         /* what was given for both servers; login has it too */
 
     bool verify, schema_only, leave_out, mirror;
+    bool allow_reappearing_rows, allow_unmasked_values;
     const char *sstables, *tag, *replication, *state, *consistency; /* NULL: not given */
     int64_t threads, rate, latency, interval;
 };

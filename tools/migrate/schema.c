@@ -231,6 +231,39 @@ static err_t find_mask(struct schema *s, enum side side, const struct table *t, 
                                            : fail_set(fail, err, "%.*s", BYTES_FMT(why.message));
 }
 
+err_t schema_check_masked(struct schema *s, const struct table *to, struct bytes column, bool *fine,
+                          struct fail *fail)
+{
+    struct bytes found;
+    if (s->options->allow_unmasked_values || s->options->verify || s->options->schema_only ||
+        table_find_column(to, column) == NULL)
+        return OK;
+    TRY(find_mask(s, TO, to, column, &found, fail));
+    if (found.p)
+        return OK;
+    *fine = false;
+    schema_refuse_rows(
+        s, to->keyspace, to->name,
+        arena_printf(s->arena,
+                     "its column %.*s has a mask in the source, but none at TO. Mask "
+                     "it, use a new table, or give --allow-unmasked-values",
+                     BYTES_FMT(column)));
+    return OK;
+}
+
+static err_t match_masks(struct schema *s, const struct table *from, const struct table *to,
+                         bool *same, struct fail *fail)
+{
+    struct bytes any, masked;
+    TRY(find_mask(s, FROM, from, BYTES_NULL, &any, fail));
+    for (uint16_t i = 0; any.p && *same && i < from->count; i++) {
+        TRY(find_mask(s, FROM, from, from->columns[i].name, &masked, fail));
+        if (masked.p)
+            TRY(schema_check_masked(s, to, masked, same, fail));
+    }
+    return OK;
+}
+
 /* Whether the rows of one fit into the other; adds columns that TO lacks. */
 static err_t match_columns(struct schema *s, const struct table *from, const struct table *to,
                            bool *same, struct fail *fail)
@@ -479,6 +512,8 @@ static err_t find_table(struct schema *s, struct table *from, struct fail *fail)
     TRY(match_columns(s, from, &to, &same, fail));
     if (same && !s->options->schema_only)
         TRY(check_masks(s, from, &same, fail));
+    if (same)
+        TRY(match_masks(s, from, &to, &same, fail));
     if (!same)
         return OK;
     struct fail why = {.arena = s->arena};

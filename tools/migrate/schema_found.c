@@ -108,6 +108,10 @@ static err_t check_table(struct schema *s, const struct found *f, struct found_t
         if (from->create_table.primary_keys_count != 1)
             break;
         check_keys(s, from->create_table.primary_keys, &to, t);
+        for (size_t k = 0; t->is_at_to && k < from->create_table.columns_count; k++)
+            if (from->create_table.columns[k].mask)
+                TRY(schema_check_masked(s, &to, from->create_table.columns[k].name.text,
+                                        &t->is_at_to, fail));
         if (t->may_lack_columns || s->options->schema_only)
             check_columns(s, &from->create_table, &to);
         break;

@@ -21,6 +21,10 @@ void schema_refuse(struct schema *s, const char *what, struct bytes keyspace, st
 /* The same for a table whose rows cannot be copied. */
 void schema_refuse_rows(struct schema *s, struct bytes keyspace, struct bytes name,
                         struct bytes why);
+/* For a column that the source masks. If TO has it without a mask, the table's rows are refused and
+ * *fine is cleared, unless an option allows that. */
+err_t schema_check_masked(struct schema *s, const struct table *to, struct bytes column, bool *fine,
+                          struct fail *fail) MUST_USE;
 /* Creates one thing, and names the properties that TO does not know. With --leave-out, it is
  * created without them. */
 err_t schema_create(struct schema *s, const char *what, struct bytes keyspace, struct bytes name,

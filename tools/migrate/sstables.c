@@ -4,6 +4,7 @@
 #include "client/shell/files.h"
 #include "cql/base/hash.h"
 #include "cql/base/map.h"
+#include "cql/sstable/files.h"
 #include "cql/types/value.h"
 #include "tools/migrate/rows.h"
 #include "tools/migrate/sender.h"
@@ -223,6 +224,60 @@ static err_t connect_to(struct schema *s, struct fail *fail)
     return OK;
 }
 
+/* A file that cannot be opened is reported when its turn comes. */
+static int64_t oldest_write_us(const struct found *f, const struct found_table *t, struct arena *a)
+{
+    int64_t oldest_us = INT64_MAX;
+    for (const struct found_file *x = f->files; x < f->files + f->files_count; x++) {
+        struct sstable_files files;
+        if (x->table != t)
+            continue;
+        if (sstable_files_open(x->path, (struct sstable_options){0}, &files,
+                               &(struct fail){.arena = a}) == OK &&
+            files.reader.layout.least_timestamp < oldest_us)
+            oldest_us = files.reader.layout.least_timestamp;
+        sstable_files_close(&files);
+    }
+    return oldest_us;
+}
+
+static err_t check_purges_of(struct schema *s, const struct found_table *t, int64_t oldest_us,
+                             struct fail *fail)
+{
+    struct net_connection *to = s->connections[TO];
+    uint64_t tag = net_tag(to);
+    struct response answer;
+    struct buf *out = connection_begin(net_machine(to), OPCODE_IMPORT, 0, tag);
+    if (out == NULL)
+        return fail_set(fail, ERR_LOST, "TO: the connection was lost");
+    buf_be16(out, IMPORT_CHECK);
+    wire_put_string(out, t->keyspace);
+    wire_put_string(out, t->name);
+    buf_be64(out, (uint64_t)oldest_us);
+    connection_end(net_machine(to));
+    net_flush(to);
+    TRY(net_wait(to, tag, s->servers[TO]->timeout_s, NULL, s->arena, &answer, fail));
+    return answer.opcode == OPCODE_ERROR
+               ? fail_set(fail, answer.error.err, "TO: %.*s", BYTES_FMT(answer.error.message))
+               : OK;
+}
+
+/* A run that resumes another one has passed this check. */
+static err_t check_purges(const struct run *r, struct schema *s, const struct found *f,
+                          struct fail *fail)
+{
+    struct connection *to = net_machine(s->connections[TO]);
+    if (r->resumed || r->options->allow_reappearing_rows ||
+        bytes_is_null(connection_supported(to, "HELENUS_IMPORT_CHECK")))
+        return OK;
+    for (size_t i = 0; i < f->tables_count; i++) {
+        const struct found_table *t = f->tables[i];
+        if (t->is_at_to)
+            TRY(check_purges_of(s, t, oldest_write_us(f, t, s->arena), fail));
+    }
+    return OK;
+}
+
 err_t sstables_run(struct run *r, struct schema *s, int *status, struct fail *fail)
 {
     const struct migrate_options *o = r->options;
@@ -248,6 +303,7 @@ err_t sstables_run(struct run *r, struct schema *s, int *status, struct fail *fa
     plan(&all, &f, a);
     all.began_s = time(NULL);
     TRY(load_state(&all, path, a, fail));
+    TRY(check_purges(r, s, &f, fail));
     /* Several tags can hold both the input and the output of a compaction, which must not be added
      * to each other. Files with local shards are then refused. */
     err_t err = o->tag && strchr(o->tag, ',') ? OK : found_sum_local_shards(&f, &r->stop, fail);

@@ -239,11 +239,13 @@ static void flushed(struct admin_request *flush)
     struct admin_request *r = flush->state;
     struct lost *lost = r->state;
     lost->is_flushed = true;
-    for (const struct message_admin *m = flush->answers; m < flush->answers + flush->answers_count; m++) {
+    for (const struct message_admin *m = flush->answers; m < flush->answers + flush->answers_count;
+         m++) {
         if (m->head.err == OK)
             continue;
         lost->is_flushed = false;
-        lost->flush_error = arena_dup(&r->arena, m->fail.message.n ? m->fail.message : bytes_str(err_text(m->head.err)));
+        lost->flush_error = arena_dup(
+            &r->arena, m->fail.message.n ? m->fail.message : bytes_str(err_text(m->head.err)));
     }
     lost->flush = NULL;
     admin_request_free(flush);
@@ -319,7 +321,8 @@ static err_t try_snapshot(struct admin_request *r, struct lost *lost, struct fai
         return fail_set(fail, ERR_IO, "the newest rows cannot be flushed: %.*s",
                         BYTES_FMT(lost->flush_error));
     if (is_unflushed)
-        return fail_set(fail, ERR_TIMED_OUT, "the flush of the newest rows has not ended in %d s; try again later",
+        return fail_set(fail, ERR_TIMED_OUT,
+                        "the flush of the newest rows has not ended in %d s; try again later",
                         WAIT_US / 1000000);
     snapshot_tables_remove_empty(&lost->tables);
     if (lost->tables.count == 0)

@@ -71,7 +71,8 @@ void restore_purges_compare(struct admin_request *r, const struct table *saved,
                             struct restored_copy *copy)
 {
     const struct table *t = target_of(r, copy);
-    copy->is_of_target = t && uuid_equal(&t->id, &saved->id) && t->incarnation == saved->incarnation;
+    copy->is_of_target =
+        t && uuid_equal(&t->id, &saved->id) && t->incarnation == saved->incarnation;
 }
 
 /* A table of which the copy was made has been written to, even if its nodes are newer. */

@@ -76,14 +76,15 @@ static void answer_listing(struct admin_request *r)
     if (x->err != OK)
         admin_refuse_err(r, x->err, x->fail.message);
     else
-        admin_answer(r, json_pack("{s:O,s:O,s:o,s:b}", "files", x->found, "notes", x->notes, "place",
-                                  json_of(bytes_str(x->place ? x->place : "")), "first",
+        admin_answer(r, json_pack("{s:O,s:O,s:o,s:b}", "files", x->found, "notes", x->notes,
+                                  "place", json_of(bytes_str(x->place ? x->place : "")), "first",
                                   l->copy.is_first));
 }
 
 static err_t check_masks(struct admin_request *r, struct listing *l, struct fail *fail)
 {
-    const struct table *t = admin_find_table(control_view(r->admin->control)->schema, l->copy.table);
+    const struct table *t =
+        admin_find_table(control_view(r->admin->control)->schema, l->copy.table);
     names_for_each (name, &l->search.masked) {
         const struct column *c = t ? table_column(t, bytes_str(name)) : NULL;
         if (c && c->mask == NULL)
@@ -150,6 +151,27 @@ void route_sstables(struct admin_request *r)
     r->state = l;
     r->clean_up = free_listing;
     admin_do_aside(r, o->driver->sstables->find, x, listed);
+}
+
+static void answer_check(struct admin_request *r)
+{
+    struct fail fail = {.arena = &r->arena};
+    if (restore_purges_check(r, (struct restored_copies){r->state, 1}, &fail) != OK)
+        buf_put_bytes(&r->body, fail.message);
+    admin_answer_text(r, 200, "text/plain");
+}
+
+/* GET {"keyspace", "table", "oldest_us"} → why SSTables with writes from that time on are refused,
+ * as text. It is empty if they are not. See execute_import_check(). */
+void route_canimport(struct admin_request *r)
+{
+    int64_t oldest_us;
+    const struct table *t = take_table(r);
+    if (t == NULL || !admin_number(r, "oldest_us", 0, INT64_MIN, INT64_MAX, &oldest_us))
+        return;
+    struct restored_copy *copy = r->state = arena_new(&r->arena, struct restored_copy);
+    *copy = copy_of(r, t, oldest_us, r->admin->now.wall.us / 1000);
+    restore_purges_ask(r, (struct restored_copies){copy, 1}, answer_check);
 }
 
 /* --- One file --------------------------------------------------------------------------------- */

@@ -23,7 +23,7 @@ struct restoring {
     struct restore_progress progress;
     struct restore_plan plan;
     struct restored_copies copies; /* those that could bring deleted rows back */
-    int64_t began_ms; /* of this attempt */
+    int64_t began_ms;              /* of this attempt */
     size_t statement;
     struct feed feed;
     bool may_uncover; /* in the reply of any step */
@@ -336,11 +336,11 @@ static void list_copies(struct job *j)
         if (!is_replayed && x->plan.tables[i].files.count == 0)
             continue;
         struct restored_copy *copy = &x->copies.items[x->copies.count++];
-        *copy = (struct restored_copy){
-            .table = target->table.name,
-            .source = SOURCE_BACKUP,
-            .created_ms = is_replayed ? at_ms : x->source.manifest.head.created_ms,
-            .began_ms = x->began_ms};
+        *copy = (struct restored_copy){.table = target->table.name,
+                                       .source = SOURCE_BACKUP,
+                                       .created_ms =
+                                           is_replayed ? at_ms : x->source.manifest.head.created_ms,
+                                       .began_ms = x->began_ms};
         restore_purges_compare(j->request, target->was, copy);
         copy->is_first = goes_on && !copy->is_of_target;
     }
@@ -402,10 +402,11 @@ static bool parse_time(const char *text, int64_t *ms)
 
 /* POST {"directory", "tag": or the newest, "keyspaces": [names, or "keyspace.table"],
  * "consistency": or QUORUM, "key_file", "into": a new name, "replication", "roles", "cluster",
- * "time": or "latest", "allow_reappearing_rows", "allow_unmasked_values"} → {"directory", "tag", "cluster", "cluster_id", "created_ms": when the
- * backup began, "at_ms": the moment or 0, "tables", "rows", "replayed": rows of the
- * logs, "skipped": pieces that an earlier attempt has written, "omitted": comments, roles or grants
- * that could not be restored, "nodes", "warnings": [texts], "shortfalls"} */
+ * "time": or "latest", "allow_reappearing_rows", "allow_unmasked_values"} → {"directory", "tag",
+ * "cluster", "cluster_id", "created_ms": when the backup began, "at_ms": the moment or 0, "tables",
+ * "rows", "replayed": rows of the logs, "skipped": pieces that an earlier attempt has written,
+ * "omitted": comments, roles or grants that could not be restored, "nodes", "warnings": [texts],
+ * "shortfalls"} */
 void route_restorebackup(struct admin_request *r)
 {
     static const struct job_calls calls = {.command = "restorebackup",

@@ -51,8 +51,9 @@ static bool has_same_ranges(struct admin_request *r, const struct snapshot_manif
                             struct bytes keyspace)
 {
     const struct snapshot_ranges *then = snapshot_manifest_ranges(m, keyspace);
-    return then && then->digest ==
-                       snapshot_ranges_of(control_view(r->admin->control), keyspace, &r->arena).digest;
+    return then &&
+           then->digest ==
+               snapshot_ranges_of(control_view(r->admin->control), keyspace, &r->arena).digest;
 }
 
 static void add_copy(struct admin_request *r, const struct snapshot_manifest *m,
@@ -421,8 +422,9 @@ static void check_purges(struct admin_request *r)
 }
 
 /* POST {"tag", "keyspaces": […], "tables": ["keyspace.table"], "consistency", "all_ranges",
- * "allow_reappearing_rows", "allow_unmasked_values"} → {"tables": [those that had rows], "made": [those that were created], "rows", "sent": true if rows
- * went to all of their replicas, "shortfalls", "warnings": [texts]} */
+ * "allow_reappearing_rows", "allow_unmasked_values"} → {"tables": [those that had rows], "made":
+ * [those that were created], "rows", "sent": true if rows went to all of their replicas,
+ * "shortfalls", "warnings": [texts]} */
 void route_restoresnapshot(struct admin_request *r)
 {
     const char *tag = admin_text(r, "tag"), *level = admin_text(r, "consistency");

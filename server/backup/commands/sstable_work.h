@@ -20,7 +20,7 @@ struct sstable_search {
     json_t *found, *notes;
     int64_t least_timestamp; /* of those that can be opened, or INT64_MAX */
     struct names masked;     /* the columns that a schema.cql beside them masks */
-    const char *place; /* the table's own directory; NULL if others were named */
+    const char *place;       /* the table's own directory; NULL if others were named */
     err_t err;
     struct fail fail;
     struct arena arena;
