@@ -210,6 +210,9 @@ static json_t *arguments(struct sim *s)
                        ? json_pack("{s:b}", "resume", true)
                        : json_pack("{s:[s],s:o,s:s}", "keyspaces", "ks.saved", "into",
                                    json_sprintf("ks.restored%u", b->tag), "consistency", "ALL");
+    /* Another node may have begun the restore longer ago than a short grace period. */
+    if (m->stage == TO_RESTORE)
+        json_object_set_new(args, "allow_reappearing_rows", json_true());
     if (b->is_latest) {
         json_object_set_new(args, "time", json_string("latest"));
         return args;
