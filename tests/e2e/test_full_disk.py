@@ -164,6 +164,8 @@ def test_full_level(make_node, way):
     assert 'space' in nodetool(node, 'flush', status=1)
     assert not takes_writes()
     assert 'shard 0 has reached level_map_size' in nodetool(node, 'health', status=1)
+    with pytest.raises(cqlwire.CqlError, match='cannot be flushed.*space.*allow_auto_snapshot'):
+        c.query('TRUNCATE ks.other')
     if way == 'clearsnapshot':
         assert node.terminate() == 0  # what finds no room is left to the log
         c = node.start().connect()

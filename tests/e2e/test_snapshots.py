@@ -194,12 +194,13 @@ def test_nothing_is_deleted_if_a_node_cannot_keep_it(make_cluster):
     before = content(c)
     obstacle = cluster.directory / second / 'data/snapshots'
     obstacle.write_text('not a directory')
+    cure = 'ALTER TABLE ks.t WITH allow_auto_snapshot = false'
     for statement in 'TRUNCATE ks.t', 'DROP TABLE ks.t', 'DROP KEYSPACE ks':
-        with pytest.raises(cqlwire.CqlError, match=f'{second} cannot keep.*allow_auto_snapshot'):
+        with pytest.raises(cqlwire.CqlError, match=f'{second} cannot keep.*{cure}'):
             c.query(statement)
     assert content(c) == before
     assert not list((cluster.directory / first / 'data/snapshots').iterdir())
-    c.query('ALTER TABLE ks.t WITH allow_auto_snapshot = false')
+    c.query(cure)
     c.query('DROP KEYSPACE ks')
 
 

@@ -11,6 +11,7 @@
  * By then the statement is decided, and cannot be refused. So it is rehearsed before it is
  * proposed: every node that is up flushes in the same way, and tries to write the snapshot's files.
  * If one of them cannot, the statement is refused. */
+#include "cql/types/type.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/relay.h"
 #include "server/admin/route_tools.h"
@@ -364,20 +365,31 @@ void cankeep_merge(json_t *sum, json_t *answer)
     json_object_update_missing(sum, answer);
 }
 
+static const char *refusal_of(struct admin_request *r, const char *obstacle, const char *address)
+{
+    const char *const *tables;
+    size_t count = admin_list(r, "tables", &tables), dot = strcspn(tables[0], ".");
+    struct buf text = buf_in(&r->arena);
+    buf_printf(&text,
+               "Nothing was deleted, because %s cannot keep the automatic snapshot: %s. To go on "
+               "without a snapshot, first run ALTER TABLE ",
+               address ? address : "a node", obstacle);
+    identifier_print(bytes_of(tables[0], dot), &text);
+    buf_u8(&text, '.');
+    identifier_print(bytes_str(tables[0] + dot + 1), &text);
+    buf_put_str(&text, " WITH allow_auto_snapshot = false");
+    if (count > 1)
+        buf_put_str(&text, ", and the same for the other tables, or restart that node with "
+                           "auto_snapshot: false");
+    return arena_cstr(&r->arena, buf_bytes(&text));
+}
+
 /* A node that has not answered counts as one that is down, which does not hold up a DROP. */
 static void rehearsals_done(struct admin_request *r)
 {
-    const char *obstacle = text_at(relay_sum(r), "obstacle"),
-               *address = text_at(relay_sum(r), "address");
+    const char *obstacle = text_at(relay_sum(r), "obstacle");
     if (obstacle)
-        obstacle = arena_cstr(
-            &r->arena,
-            arena_printf(&r->arena,
-                         "Nothing was deleted, because %s cannot keep the automatic snapshot: %s. "
-                         "To go on without a snapshot, first run ALTER TABLE ... WITH "
-                         "allow_auto_snapshot = false for each table, or set auto_snapshot to "
-                         "false on that node",
-                         address ? address : "a node", obstacle));
+        obstacle = refusal_of(r, obstacle, text_at(relay_sum(r), "address"));
     control_loss_checked(r->admin->control, r->admin->now, r->state, obstacle);
     admin_request_free(r);
 }
