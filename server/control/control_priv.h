@@ -174,6 +174,7 @@ struct control {
     struct troubles troubles;
     struct mono_us troubles_told, troubles_began[TROUBLES_COUNT];
     struct control_listener listener;
+    size_t kept_tables_count;
     /* The epoch of the last schema that it was told of, and whether that is held. */
     uint64_t before_epoch;
     bool held;
@@ -201,7 +202,8 @@ void change_begin(struct control *c, struct message_change *m);
 /* Returns a fresh time UUID. */
 struct uuid change_new_table_id(struct control *c);
 /* Returns ERR_INVALID if a node cannot hold all tables of the schema. */
-err_t change_check_tables_count(const struct schema *s, struct fail *fail) MUST_USE;
+err_t change_check_tables_count(const struct control *c, const struct schema *s,
+                                struct fail *fail) MUST_USE;
 /* A statement of this node's own. Both messages are from control to itself. */
 struct own_change {
     struct arena arena;

@@ -66,7 +66,7 @@ err_t rounds_reserve_missing(struct control *c, struct schema *base, struct sche
          n++)
         err = add_table(c, ks->name, &next, fail);
     if (err == OK)
-        err = change_check_tables_count(next, fail);
+        err = change_check_tables_count(c, next, fail);
     *out = err == OK && next != base ? schema_ref(next) : NULL;
     schema_unref(next);
     return err;
