@@ -22,7 +22,7 @@ struct horizons;
 struct repair_records;
 struct sampler;
 
-enum { SHARD_WRITES = 32, SHARD_PARTS_MAX = 30 };
+enum { SHARD_WRITES = 32, SHARD_PARTS_MAX = 40 };
 
 struct shard {
     struct sender log_sender;
