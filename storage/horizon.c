@@ -27,6 +27,7 @@ struct facts {
 struct votes {
     struct uuid rounds_id;
     int64_t floored_s; /* as in struct purge_records */
+    bool is_reserved;
 };
 
 struct hold {
@@ -116,7 +117,8 @@ static void put_votes(struct horizons *h, struct bytes keyspace, struct votes vo
 void horizons_set_votes(struct horizons *h, struct bytes keyspace, const struct table *rounds)
 {
     if (rounds)
-        put_votes(h, keyspace, (struct votes){rounds->id, rounds->purged.floored_s});
+        put_votes(h, keyspace,
+                  (struct votes){rounds->id, rounds->purged.floored_s, table_is_reserved(rounds)});
     else
         map_del(&h->voting, keyspace);
 }
@@ -388,7 +390,7 @@ static const struct votes *votes_of(const struct horizons *h, const struct table
 
 static bool goes_by_floor(const struct votes *v, const struct table *t)
 {
-    return v && v->floored_s && !table_is_rounds(t);
+    return v && (v->floored_s || v->is_reserved) && !table_is_rounds(t);
 }
 
 /* A proposal above the floor may carry one that is not late yet. */
@@ -406,6 +408,9 @@ static int64_t paxos_limit(const struct horizons *h, const struct table *t, stru
         return INT64_MAX;
     if (!goes_by_floor(v, t) || now_s < v->floored_s)
         return less(now_s, ROUNDS_AGAIN_S + ROUNDS_CLOCKS_S);
+    /* The metadata log may have recorded the first use long ago, without this node. */
+    if (v->is_reserved)
+        return INT64_MIN;
     int64_t floor_s = least_freeze_of(&h->floors, &v->rounds_id, after, to);
     if (!floor_limits_purges(floor_s, v->floored_s)) {
         int64_t reached_s = v->floored_s - ROUNDS_AGAIN_S - ROUNDS_CLOCKS_S;

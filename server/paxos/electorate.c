@@ -1,6 +1,7 @@
 /* See electorate.h. */
 #include "server/paxos/electorate.h"
 
+#include "cql/schema/rounds.h"
 #include "server/coord/outcome.h"
 #include "server/execute/seal.h"
 #include "server/paxos/proposal_pointers.h"
@@ -80,15 +81,18 @@ uint32_t electorate_nearest(const struct electorate *e, uint32_t voters)
 
 /* A replica that is away for longer than the table's grace period may get a decision by repair when
  * that is too old to be written (voter.h). Its rows must then be on a majority already. With a long
- * grace period, such an absence is no longer an ordinary outage, and the level alone counts. */
+ * grace period, such an absence is no longer an ordinary outage, and the level alone counts.
+ * The same goes for any table while its table of rounds is reserved. */
 bool electorate_is_written(const struct electorate *e, uint32_t replicas)
 {
     if (!level_reached(e->asker->commit, &e->all, replicas, true))
         return false;
     const struct table *t = schema_table_by_id(e->all.view->schema, &e->table_id);
-    return t == NULL || t->options.transactional_mode == TRANSACTIONAL_OFF ||
-           table_grace_us(t) >= (int64_t)SHORT_GRACE_S * 1000000 ||
-           (replicas && level_reached(CL_SERIAL, &e->all, replicas, false));
+    if (t == NULL || table_grace_us(t) >= (int64_t)SHORT_GRACE_S * 1000000)
+        return true;
+    if (t->options.transactional_mode != TRANSACTIONAL_OFF)
+        return replicas && level_reached(CL_SERIAL, &e->all, replicas, false);
+    return rounds_in_use(e->all.view->schema, t->keyspace) || electorate_is_majority(e, replicas);
 }
 
 bool electorate_lacks_room(const struct electorate *e, uint32_t voters)

@@ -1,6 +1,7 @@
 // A keyspace's table of rounds, from its reservation to its first use.
 #include "cql/schema/purge_records.h"
 #include "cql/schema/rounds.h"
+#include "server/paxos/electorate.h"
 #include "storage/horizon.h"
 #include "tests/unit/node/world.h"
 #include "tests/wrap.h"
@@ -56,7 +57,8 @@ static bool holds_back_purges(void)
     const struct shard *s = &w.shards[topology_shard(&w.node.topology, token)];
     const struct table *t = schema_table(s->host.schema, bytes_str("k"), bytes_str("t"));
     int64_t now_s = wall_s(w.now.wall);
-    return horizon_at(s->horizons, t, token, now_s) < now_s - ROUNDS_AGAIN_S;
+    /* Also a day later: the shard cannot know since when the others have relied on it. */
+    return horizon_at(s->horizons, t, token, now_s + 24 * 3600) < now_s - ROUNDS_AGAIN_S;
 }
 
 static void vote(void)
@@ -102,6 +104,31 @@ static void a_start_finds_the_first_vote(void **state)
     assert_non_null(rounds_in_use(schema(), bytes_str("k")));
 }
 
+/* True if a write at ANY may be acknowledged when these replicas have its rows. */
+static bool is_written(const char *table, uint32_t replicas)
+{
+    const struct execute_host *h = &w.shards[0].host;
+    const struct table *t = schema_table(h->schema, bytes_str("k"), bytes_str(table));
+    struct asker a = {.serial = CL_SERIAL, .commit = CL_ANY};
+    struct electorate e = {.asker = &a, .table_id = t->id};
+    replicas_of(&h->coord, t->ks, e.token, &e.all);
+    return electorate_is_written(&e, replicas);
+}
+
+static void a_write_that_is_soon_too_old_waits_for_a_majority(void **state)
+{
+    (void)state;
+    client_query(&c, "CREATE TABLE k.brief (a int PRIMARY KEY) WITH gc_grace_seconds = 0");
+    client_query(&c, "CREATE TABLE k.usual (a int PRIMARY KEY)");
+    assert_false(is_written("brief", 0));
+    assert_true(is_written("brief", 1));
+    assert_true(is_written("usual", 0));
+    can_record = true;
+    vote();
+    world_advance(&w, 1000 * 1000);
+    assert_true(is_written("brief", 0));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 int main(void)
@@ -110,6 +137,7 @@ int main(void)
         TEST(a_reserved_table_comes_and_goes_with_the_others),
         TEST(purges_wait_from_the_first_vote_on),
         TEST(a_start_finds_the_first_vote),
+        TEST(a_write_that_is_soon_too_old_waits_for_a_majority),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
