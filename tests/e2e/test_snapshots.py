@@ -10,6 +10,7 @@ import time
 import pytest
 
 import clusters
+import dynamo
 from faults import Faults
 from helenus import cqlwire
 from test_nodetool import nodetool as at, program
@@ -202,6 +203,24 @@ def test_nothing_is_deleted_if_a_node_cannot_keep_it(make_cluster):
     assert not list((cluster.directory / first / 'data/snapshots').iterdir())
     c.query(cure)
     c.query('DROP KEYSPACE ks')
+
+
+def test_a_table_with_a_stream_stays_if_it_cannot_be_kept(make_cluster):
+    cluster = make_cluster({'dc1': 1}, f'dynamodb_port={dynamo.PORT}')
+    node, = cluster.nodes
+    c, db = cluster.wire(node), dynamo.client(dynamo.url_of(node))
+    dynamo.create(db, 'items', {'p': 'S'},
+                  StreamSpecification={'StreamEnabled': True, 'StreamViewType': 'KEYS_ONLY'})
+    db.put_item(TableName='items', Item={'p': dynamo.S('before')})
+    (cluster.directory / node / 'data/snapshots').write_text('not a directory')
+    with pytest.raises(cqlwire.CqlError, match='cannot keep'):
+        c.query('DROP TABLE dynamodb.items')
+    with pytest.raises(db.exceptions.ClientError, match='cannot keep'):
+        db.delete_table(TableName='items')
+    db.put_item(TableName='items', Item={'p': dynamo.S('after')})
+    c.query('ALTER TABLE dynamodb.items WITH allow_auto_snapshot = false')
+    db.delete_table(TableName='items')
+    assert db.list_tables()['TableNames'] == []
 
 
 @pytest.mark.slow
