@@ -455,6 +455,33 @@ def test_a_stream_is_read_through_an_upgrade_and_a_rollback(make_cluster, earlie
         clusters.eventually(lambda count=count: counts() == list(range(1, count + 1)), 60)
 
 
+@pytest.mark.parametrize('earlier', [WITH_ITEMS], ids=[WITH_ITEMS[:8]], indirect=True)
+def test_a_reader_that_is_ahead_of_the_clock_misses_nothing_after_a_rollback(make_cluster, earlier):
+    cluster = make_cluster({'dc1': 3}, f'dynamodb_port={dynamo.PORT}', 'hold_new_formats=true',
+                           program=earlier)
+    url, keys = dynamo.url_of(cluster.nodes[0]), []
+    table = dynamo.create(dynamo.client(url), types={'p': 'S'}, StreamSpecification={
+        'StreamEnabled': True, 'StreamViewType': 'KEYS_ONLY'})
+    cluster.agree()
+    reader = dynamo.Reader(url, table)
+
+    def write_and_read():
+        db = dynamo.client(url)
+        for key in map(str, range(len(keys), len(keys) + 50)):
+            db.put_item(TableName=table, Item={'p': dynamo.S(key)})
+            keys.append(key)
+        assert len(reader.wait_for(len(keys))) == len(keys)
+
+    # Records are dated ahead after a restart. Their times go back with the older version.
+    for program in helenus.binary(), helenus.binary(), earlier:
+        cluster.use(program)
+        cluster.stop(*cluster.nodes)
+        cluster.start(*cluster.nodes)
+        for node in cluster.nodes:
+            cluster.sees(node, f'dynamodb."{table}"')
+        write_and_read()
+
+
 def test_an_old_keyspace_needs_no_voters_for_its_first_conditional_write(make_cluster, earlier):
     cluster = make_cluster({'east': 2, 'west': 1}, program=earlier)
     (node,) = cluster.of('west')
