@@ -20,16 +20,13 @@ err_t restore_items_check_target(const struct table *t, struct fail *fail)
                     BYTES_FMT(t->items->ttl_attribute));
 }
 
-/* Every member of a definition that is about streams or the TTL says so in its name. */
 static struct bytes plain_definition(const struct json *saved, struct arena *a)
 {
     struct json *kept = json_copy_map(a, saved);
     struct buf text = buf_in(a);
-    for (const struct json *member = saved->first; member; member = member->next) {
-        const char *name = arena_cstr(a, json_key(member));
-        if (strstr(name, "Stream") || strstr(name, "TimeToLive"))
-            json_set(a, kept, name, NULL);
-    }
+    for (const char *const *name = item_stream_members; *name; name++)
+        json_set(a, kept, *name, NULL);
+    json_set(a, kept, "TimeToLiveAttribute", NULL);
     json_put_canonical(&text, kept);
     return buf_bytes(&text);
 }
