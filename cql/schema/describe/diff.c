@@ -22,7 +22,7 @@ static void tell(const struct diff *d, enum schema_event_kind kind, const struct
                                                  [RECORD_VIEW] = SCHEMA_TARGET_TABLE};
     struct schema_event e = {
         .kind = kind, .target = targets[key->kind], .keyspace = key->keyspace, .name = key->name};
-    if (key->kind == RECORD_TABLE && ((const struct table *)r->item)->kind == TABLE_KIND_DIRECTORY)
+    if (key->kind == RECORD_TABLE && !table_traits(r->item)->is_visible)
         return;
     if (key->kind == RECORD_FUNCTION) {
         const struct user_function *f = r->item;
