@@ -236,9 +236,8 @@ static void test_our_own_answers(void **state)
          "all its data has a TTL, use the mode 'ttl'"},
         {"ALTER TABLE o.t WITH tombstone_gc = {'mode': 'immediate'}", "VOID"},
         {"ALTER TABLE o.t WITH tombstone_gc = {'mode': 'never'}",
-         "ERR 2300 Invalid value 'never' for tombstone_gc sub-option 'mode': only 'timeout', "
-         "'repair', 'ttl', 'immediate' and "
-         "'disabled' are allowed"},
+         "ERR 2300 Invalid value 'never' for tombstone_gc sub-option 'mode': only 'repair', "
+         "'timeout', 'immediate', 'disabled' and 'ttl' are allowed"},
         {"ALTER TABLE o.t WITH auto_repair = {'enabled': 'false', 'priority': '3'}",
          "CHANGE UPDATED TABLE o t"},
         {"ALTER TABLE o.t WITH auto_repair = {'full_enabled': 'False', 'incremental_enabled': "

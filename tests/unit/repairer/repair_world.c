@@ -106,9 +106,11 @@ static void remote(struct world *w, struct message *m)
     } else if (m->verb == VERB_READ || m->verb == VERB_SCAN) {
         endpoint = read_begin(&r->nodes[to], f, container_of(m, struct message_read, head));
     } else {
-        assert_true(m->verb == VERB_REPAIR || is_paxos);
-        endpoint = is_paxos ? topology_shard(&r->nodes[to].node.topology, ask.token) : 0;
+        assert_true(m->verb == VERB_REPAIR || m->verb == VERB_JUDGE || is_paxos);
         const struct message_bytes *b = container_of(m, const struct message_bytes, head);
+        if (m->verb != VERB_REPAIR) /* these begin with their token */
+            endpoint = topology_shard(&r->nodes[to].node.topology,
+                                      (struct token){(int64_t)load_be64(b->request.p)});
         buf_put_bytes(&f->copy.bytes.request, buf_bytes(&b->request));
         f->copy.bytes.from_member = (member_number)(from + 1);
         r->repair_messages++;
@@ -136,7 +138,7 @@ static void answered(struct world *w, struct message *m)
         f->back = true;
         return;
     }
-    if (m->verb == VERB_REPAIR || m->verb == VERB_PAXOS) {
+    if (m->verb == VERB_REPAIR || m->verb == VERB_PAXOS || m->verb == VERB_JUDGE) {
         struct message_bytes *b = container_of(f->original, struct message_bytes, head);
         r->repair_bytes += f->copy.bytes.reply.n;
         if (err == OK)
