@@ -90,6 +90,27 @@ def test_a_purge_during_a_restore_fails_it(single, tmp_path):  # noqa: F811
     assert restore.returncode == 2
 
 
+def test_a_purge_between_two_attempts_is_refused(single, tmp_path):  # noqa: F811
+    cluster, node, session = single(CRAWL)
+    load(session, 'ks.q', 4)
+    nodetool(node, 'setbackupthroughput', '0')
+    nodetool(node, 'backup', str(tmp_path / 'backups'))
+    session.execute('DROP TABLE ks.q')
+    cluster.stop(node)
+    cluster.start(node)
+    words = 'restorebackup', str(tmp_path / 'backups')
+    restore = begin_nodetool(node, *words)
+    clusters.eventually(lambda: 'writing rows' in nodetool(node, 'backupstatus'))
+    cluster.stop(node)
+    restore.communicate(timeout=60)
+    cluster.start(node)
+    nodetool(node, 'setbackupthroughput', '0')
+    cluster.session(node).execute('DELETE FROM ks.q WHERE k = 1')
+    purge_by_force([node], None)
+    assert 'could reappear, because nodetool forcecompact' in nodetool(node, *words, status=1)
+    assert 'may have reappeared' in nodetool(node, *words, ALLOW)
+
+
 def test_only_the_first_rows_of_a_table_need_no_option(make_cluster, tmp_path):
     """With tombstone_gc immediate, any copy is too old."""
     cluster = make_cluster({'dc1': 2})

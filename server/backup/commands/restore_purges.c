@@ -38,7 +38,8 @@ static enum purge_cause cause_of(const struct admin_request *r, const struct res
         return PURGE_NONE;
     struct wall_us now = r->admin->now.wall;
     int64_t table_ms = creation_ms(t, now),
-            since_ms = copy->is_first ? copy->began_ms : copy->created_ms;
+            began_ms = copy->resumed_ms ? copy->resumed_ms : copy->began_ms,
+            since_ms = copy->is_first ? began_ms : copy->created_ms;
     since_ms = table_ms > since_ms ? table_ms : since_ms;
     return ask(t, copy->source, since_ms, copy->is_first ? (struct wall_us){since_ms * 1000} : now);
 }
@@ -121,9 +122,11 @@ err_t restore_purges_check(struct admin_request *r, struct restored_copies copie
     enum purge_cause first = PURGE_NONE;
     for (size_t i = 0; i < copies.count; i++) {
         struct restored_copy *c = &copies.items[i];
-        c->is_first |=
-            c->is_asked && relay_is_complete(r) && !json_object_get(relay_sum(r), c->table);
-        enum purge_cause cause = c->is_first ? PURGE_NONE : cause_of(r, c);
+        if (c->is_asked && relay_is_complete(r) && !json_object_get(relay_sum(r), c->table)) {
+            c->is_first = true;
+            c->resumed_ms = 0;
+        }
+        enum purge_cause cause = c->is_first && !c->resumed_ms ? PURGE_NONE : cause_of(r, c);
         if (cause != PURGE_NONE)
             names_add(&at_risk, bytes_str(c->table));
         first = first ? first : cause;

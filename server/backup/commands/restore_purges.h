@@ -15,6 +15,9 @@ struct restored_copy {
     enum data_source source; /* SOURCE_SNAPSHOT, SOURCE_BACKUP or SOURCE_IMPORT */
     int64_t created_ms;      /* the copy knows of no later deletion */
     int64_t began_ms;        /* of the command */
+    /* 0, or when the interrupted attempt began that this command continues. is_first then refers to
+     * that moment. */
+    int64_t resumed_ms;
     /* The copy was made of the target itself, which has not been dropped or truncated since. */
     bool is_of_target;
     /* This node is a replica of all the rows, so it has had their deletions. */

@@ -343,6 +343,7 @@ static void list_copies(struct job *j)
                                        .began_ms = x->began_ms};
         restore_purges_compare(j->request, target->was, copy);
         copy->is_first = goes_on && !copy->is_of_target;
+        copy->resumed_ms = copy->is_first ? x->progress.began_ms : 0;
     }
 }
 
