@@ -367,7 +367,8 @@ err_t convert_timestamp(const struct conversion *c, struct bytes given, struct b
             parts.offset_s =
                 c->options->zone_offset_s(c->options->zone, floor_div(parts.local_ms, 1000));
         ms = parts.local_ms - parts.offset_s * INT64_C(1000);
-    } else if (!plain_number(text, &ms)) {
+    } else if (!plain_number(text, &ms) ||
+               (bytes_equal_str(format, "%s") && __builtin_mul_overflow(ms, 1000, &ms))) {
         return fail_set(c->fail, ERR_INVALID,
                         "can't interpret '%.*s' as a date with format %.*s or as int",
                         BYTES_FMT(given), BYTES_FMT(format));

@@ -373,14 +373,6 @@ static const char *whole_time_advice(const struct custom *c, struct bytes text)
     return advice && !strptime_parse(c->time_format, text, &ignored) ? advice : NULL;
 }
 
-static bool plain_whole_time(const struct custom *c, struct bytes text, struct bytes *out,
-                             struct arena *a)
-{
-    const char *advice = whole_time_advice(c, text);
-    *out = advice ? bytes_str(advice) : arena_printf(a, "%.*s000", BYTES_FMT(text));
-    return advice == NULL;
-}
-
 /* --- Cells ------------------------------------------------------------------------------------ */
 
 struct custom custom_of(struct bytes time_format, bool numbers_are_told)
@@ -400,9 +392,7 @@ static bool is_date(const struct type *t)
 enum custom_cell custom_note(struct custom *c, const struct type *t, struct bytes cell)
 {
     if (is_whole_time(t, text_trim(cell)))
-        return bytes_equal_str(c->time_format, "%s") || whole_time_advice(c, text_trim(cell))
-                   ? CUSTOM_READ
-                   : CUSTOM_PLAIN;
+        return whole_time_advice(c, text_trim(cell)) ? CUSTOM_READ : CUSTOM_PLAIN;
     if (is_date(t))
         return note_date(c, text_trim(cell));
     return is_number(t) && !c->numbers_are_told ? note_number(c, t, text_trim(cell)) : CUSTOM_PLAIN;
@@ -412,8 +402,10 @@ bool custom_read(struct custom *c, const struct type *t, struct bytes *cell, str
 {
     if (custom_note(c, t, *cell) == CUSTOM_PLAIN)
         return true;
-    if (is_whole_time(t, text_trim(*cell)))
-        return plain_whole_time(c, text_trim(*cell), cell, a);
+    if (is_whole_time(t, text_trim(*cell))) {
+        *cell = bytes_str(whole_time_advice(c, text_trim(*cell)));
+        return false;
+    }
     return is_date(t) ? plain_date(c, text_trim(*cell), cell, a)
                       : plain_number(c, t, text_trim(*cell), cell, a);
 }

@@ -190,10 +190,13 @@ uint32_t paint_timestamp(struct painter *p, int64_t ms, bool quote)
     if (quote)
         buf_u8(p->out, '\'');
     struct moment m;
-    if (!moment_of(p, ms, &m)) {
-        if (ms < 0)
+    bool in_seconds = p->o->csv && bytes_equal_str(p->o->timestamp_format, "%s"),
+         in_ms = p->o->csv && bytes_equal_str(p->o->timestamp_format, "%Q");
+    if (in_seconds || in_ms || !moment_of(p, ms, &m)) {
+        int64_t n = in_seconds ? floor_div(ms, 1000) : ms;
+        if (n < 0)
             buf_u8(p->out, '-');
-        digits_put(p->out, ms < 0 ? 0 - (uint64_t)ms : (uint64_t)ms, 0);
+        digits_put(p->out, n < 0 ? 0 - (uint64_t)n : (uint64_t)n, 0);
     } else {
         size_t start = p->out->n;
         if (bytes_is_null(p->o->timestamp_format))

@@ -3,6 +3,7 @@
  * order in which pages arrive, as in cqlsh. A page that fails is asked for again by its paging
  * state, so no row is written twice. Memory: the pages under way. */
 #include "client/copy/cell.h"
+#include "client/copy/custom.h"
 #include "client/shell/copy_priv.h"
 #include "client/shell/files.h"
 #include "cql/base/utf8.h"
@@ -436,7 +437,7 @@ static void warn_of_times(struct export *ex)
         any |= type_contains(ex->types[i], TYPE_TIMESTAMP);
     if (!any || j->quiet)
         return;
-    if (!has_directive(format, "zZ"))
+    if (!has_directive(format, "zZ") && !custom_names_unit(format))
         copy_warn(j,
                   "DATETIMEFORMAT '%.*s' has no time zone: times are written in UTC, but COPY FROM "
                   "reads them as local times; add %%z to include the zone\n",

@@ -421,6 +421,22 @@ def test_times_that_are_hardly_milliseconds(shell, cql, keyspace, tmp_path, cell
     assert rows(cql, 'a, toUnixTimestamp(b)', 'when_') == [(1, ms), (2, 1704153600000)]
 
 
+@pytest.mark.parametrize('form', ['%s', '%Q'])
+def test_times_as_numbers_make_the_round_trip(shell, cql, keyspace, form):
+    times = [-62135596801000, -1000, 0, 1704164645000, 253402300800000]
+    for table in 'there', 'back':
+        cql.execute(f'CREATE TABLE {table} (a int PRIMARY KEY, b timestamp, '
+                    'c map<int, timestamp>)')
+    for a, ms in enumerate(times):
+        cql.execute(f'INSERT INTO there (a, b, c) VALUES ({a}, {ms}, {{0: {ms}}})')
+    for words in 'there TO', 'back FROM':
+        done = shell(f"COPY {keyspace}.{words} 't.csv' WITH DATETIMEFORMAT = '{form}'",
+                     zone='America/New_York')
+        assert done.status == 0 and b'time zone' not in done.err, done
+    assert rows(cql, 'a, toUnixTimestamp(b), toUnixTimestamp(c[0])', 'back') == [
+        (a, ms, ms) for a, ms in enumerate(times)]
+
+
 @pytest.mark.parametrize('line, warns', [('1, a,"[1, 2]"', True), ('1," a","[1, 2]"', False)])
 def test_spaces_after_delimiters_beside_a_quoted_field(shell, cql, keyspace, tmp_path, line, warns):
     cql.execute('CREATE TABLE s (a int PRIMARY KEY, b text, c list<int>)')
