@@ -173,7 +173,7 @@ static err_t change_schema(struct control *c, struct message_change *m, const st
         .gives_credit = metadata_current(c->metadata)->features >= FEATURE_EXPIRY,
         .approximates_vectors = metadata_current(c->metadata)->features >= FEATURE_VECTOR_LISTS,
         .defers_drops = !m->finishes_drop,
-        .masks_enabled = c->options.masks_enabled};
+        .masks_enabled = c->options.masks_enabled || m->is_restore};
     schema_env_from_view(c->view, m->arena, &env);
     uint8_t secret[SHA256_BYTES];
     hmac_sha256(bytes_of(c->options.secret, sizeof c->options.secret),

@@ -159,6 +159,12 @@ def test_no_default_turns_a_mask_off(make_node):
     assert bob.query('SELECT v FROM s.t').rows == [[b'****']]
     with pytest.raises(cqlwire.CqlError, match='UNMASK'):
         bob.query("SELECT k FROM s.t WHERE v = 'secret' ALLOW FILTERING")
+    # The option is not needed to undo a DROP either.
+    node.connect(login=('cassandra', 'cassandra')).query('DROP TABLE s.t')
+    nodetool(node, 'restoresnapshot', '-t',
+             re.search(r'dropped-\S+', nodetool(node, 'listsnapshots'))[0])
+    node.connect(login=('cassandra', 'cassandra')).query('GRANT SELECT ON s.t TO bob')
+    assert bob.query('SELECT v FROM s.t').rows == [[b'****']]
     with pytest.raises(RuntimeError, match='the cluster has roles'):
         restart()
     anyone = restart('--authenticator', 'AllowAllAuthenticator').connect()
