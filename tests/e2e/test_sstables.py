@@ -321,6 +321,10 @@ def test_goes_on_where_it_was(node, tmp_path):
     state.write_text(interrupted)
     os.utime(state, (0, time.time() - 13 * 3600))
     assert f'{count} rows in' in migrate(node, tmp_path / 'ks', '--state', state)
+    c.query('ALTER TABLE ks.t WITH gc_grace_seconds = 0')
+    state.write_text(interrupted)
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode and '--allow-reappearing-rows' in done.stderr
 
 
 def test_only_superusers_import(make_node, tmp_path):

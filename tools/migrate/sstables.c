@@ -262,18 +262,20 @@ static err_t check_purges_of(struct schema *s, const struct found_table *t, int6
                : OK;
 }
 
-/* A run that resumes another one has passed this check. */
-static err_t check_purges(const struct run *r, struct schema *s, const struct found *f,
+/* For a run that resumes another one, only the purges since that one's check count. */
+static err_t check_purges(const struct sending *all, struct schema *s, const struct found *f,
                           struct fail *fail)
 {
+    const struct run *r = all->run;
     struct connection *to = net_machine(s->connections[TO]);
-    if (r->resumed || r->options->allow_reappearing_rows ||
+    if (r->options->allow_reappearing_rows ||
         bytes_is_null(connection_supported(to, "HELENUS_IMPORT_CHECK")))
         return OK;
     for (size_t i = 0; i < f->tables_count; i++) {
         const struct found_table *t = f->tables[i];
         if (t->is_at_to)
-            TRY(check_purges_of(s, t, oldest_write_us(f, t, s->arena), fail));
+            TRY(check_purges_of(
+                s, t, r->resumed ? all->began_s * 1000000 : oldest_write_us(f, t, s->arena), fail));
     }
     return OK;
 }
@@ -303,7 +305,7 @@ err_t sstables_run(struct run *r, struct schema *s, int *status, struct fail *fa
     plan(&all, &f, a);
     all.began_s = time(NULL);
     TRY(load_state(&all, path, a, fail));
-    TRY(check_purges(r, s, &f, fail));
+    TRY(check_purges(&all, s, &f, fail));
     /* Several tags can hold both the input and the output of a compaction, which must not be added
      * to each other. Files with local shards are then refused. */
     err_t err = o->tag && strchr(o->tag, ',') ? OK : found_sum_local_shards(&f, &r->stop, fail);
