@@ -8,6 +8,8 @@ enum {
     STEP_ROWS = 4000,
     /* The pause after a pass is this long for each of its steps. */
     PAUSE_US = 2 * 1000 * 1000,
+    /* Between the steps of the first pass, before which there is no count at all. */
+    FIRST_STEP_US = 20 * 1000,
 };
 
 void hint_sizes_free(struct hint_sizes *z)
@@ -60,10 +62,11 @@ static bool measure(struct hint_sizes *z, struct coord_env *e, const struct memb
         if (hint_of_row(hints, z->cursor.row.op.body, &mutation, &(int64_t){0}) == OK)
             z->found =
                 (struct hint_amount){z->found.count + 1, z->found.bytes + (int64_t)mutation.n};
+    if (z->cursor.err == OK &&
+        (!z->cursor.more || z->found.count > hint_amount_of(e, m->number).count))
+        hint_amount_set(e, m->number, z->found);
     if (z->cursor.err == OK && z->cursor.more)
         return true;
-    if (z->cursor.err == OK)
-        hint_amount_set(e, m->number, z->found);
     bool has_hints = z->found.count > 0;
     move_to(z, m->number + 1u);
     return has_hints;
@@ -75,6 +78,7 @@ void hint_sizes_step(struct hint_sizes *z)
     if (e->now.mono.us < z->due.us)
         return;
     z->steps++;
+    z->due.us = e->now.mono.us + FIRST_STEP_US;
     for (const struct member *m; (m = next_member(z, e));)
         if (measure(z, e, m))
             return;
@@ -82,4 +86,9 @@ void hint_sizes_step(struct hint_sizes *z)
     e->has_measured_hints = true;
     z->steps = 0;
     move_to(z, 0);
+}
+
+struct mono_us hint_sizes_deadline(const struct hint_sizes *z)
+{
+    return z->steps && !z->shard->host.coord.has_measured_hints ? z->due : MONO_NEVER;
 }

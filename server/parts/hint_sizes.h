@@ -21,5 +21,7 @@ void hint_sizes_free(struct hint_sizes *z);
 void hint_sizes_take_out(struct hint_sizes *z, member_number member, struct hint_amount amount);
 /* Reads about a megabyte of hints, if a pass is due. */
 void hint_sizes_step(struct hint_sizes *z);
+/* Returns when the first pass wants its next step. Later ones are in no hurry. */
+struct mono_us hint_sizes_deadline(const struct hint_sizes *z);
 
 #endif

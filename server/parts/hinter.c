@@ -689,12 +689,15 @@ static void hinter_tick(struct part *p)
         look_for_hints(h);
     else if (now.us >= h->next_batch.us && !h->shard->is_drained)
         tend_all(h);
+    if (now.us >= hint_sizes_deadline(&h->sizes).us && !h->shard->is_drained)
+        hint_sizes_step(&h->sizes);
 }
 
 static struct mono_us hinter_deadline(const struct part *p)
 {
     const struct hinter *h = container_of(p, const struct hinter, part);
-    return h->shard->is_drained ? MONO_NEVER : h->next_batch;
+    struct mono_us due = hint_sizes_deadline(&h->sizes);
+    return h->shard->is_drained ? MONO_NEVER : due.us < h->next_batch.us ? due : h->next_batch;
 }
 
 /* Members came, went, woke. */

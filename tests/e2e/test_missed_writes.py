@@ -162,8 +162,8 @@ def test_all_pending_hints_are_counted(make_cluster):
     cluster.stop(first)
     cluster.start(first)
     eventually(lambda: pending() == [(victim, str(count))])
-    listed, = admin(cluster, first).get('listpendinghints')['hints']
-    assert (listed['hints'], listed['more']) == (count, False)
+    eventually(lambda: [(listed['hints'], listed['more']) for listed in admin(cluster, first).get(
+        'listpendinghints')['hints']] == [(count, False)])
     cluster.start(victim)
     eventually(lambda: pending() == [])
 
