@@ -148,7 +148,7 @@ static bool try_here(struct operations *o, struct message_cas *c)
     /* Pointers are written between judging and writing, so these cannot be one turn. */
     if (c->run && cas_current_table(c, s->host.schema)->has_directories)
         err = ERR_BUSY;
-    else if (__builtin_expect(rounds_of(s->host.schema, c->table->keyspace) != NULL, 0))
+    else if (voter_may_have_state(o->voter, rounds_of(s->host.schema, c->table->keyspace)))
         err = voter_close(o->voter, c, &seq);
     if (err == ERR_OVERLOADED)
         return false;

@@ -58,6 +58,7 @@ struct voter {
     struct bytes rows; /* of the answer; they are the cursor's */
     struct buf bytes;
     uint64_t epoch; /* of the last view that it has seen */
+    bool was_asked; /* anything, so it may have promises and claims in memory */
 };
 
 struct voter *voter_new(struct shard *s, struct leftovers *l, struct floor_store *floors)
@@ -753,6 +754,15 @@ static err_t close_open(struct vote *x, struct ballot stored)
     return OK;
 }
 
+bool voter_may_have_state(const struct voter *v, const struct table *rounds)
+{
+    bool in_memory, in_level;
+    if (rounds == NULL || v->was_asked || !table_is_reserved(rounds))
+        return rounds != NULL;
+    store_holds(v->shard->store, rounds, &in_memory, &in_level);
+    return in_memory || in_level;
+}
+
 err_t voter_close(struct voter *v, struct message_cas *c, uint64_t *seq)
 {
     const struct table *t = cas_current_table(c, v->shard->host.schema);
@@ -850,6 +860,7 @@ bool voter_serve(struct voter *v, struct message *m)
         err = find_tables(&x, m);
     bool has_vote = err == OK;
     if (has_vote) {
+        v->was_asked = true;
         v->rows = BYTES_NULL;
         find_state(&x);
         err = vote(&x, m->epoch, &r);

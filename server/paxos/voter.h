@@ -27,6 +27,8 @@ uint32_t voter_ahead(struct voter *v, struct bytes request, struct store_ahead *
  * ERR_BUSY: a transaction has an intent there, or somebody a claim: only a round gets past them.
  * The partition is that of c, whose decided.time_s is set. */
 err_t voter_close(struct voter *v, struct message_cas *c, uint64_t *seq) MUST_USE;
+/* False if voter_close() would find nothing in that table of rounds, which may be NULL. */
+bool voter_may_have_state(const struct voter *v, const struct table *rounds);
 
 /* Makes sure that the store has the rows of a decision on a partition of t. Returns ERR_STALE if it
  * lacks some, and the decision is too old to be written. Returns
