@@ -4,6 +4,7 @@
 #ifndef STORAGE_INDEX_INDEX_CALLS_H
 #define STORAGE_INDEX_INDEX_CALLS_H
 
+#include "cql/schema/index.h"
 #include "cql/types/words.h"
 #include "storage/index/indexes.h"
 
