@@ -90,9 +90,13 @@ def test_a_purge_during_a_restore_fails_it(single, tmp_path):  # noqa: F811
     assert restore.returncode == 2
 
 
-def test_a_purge_between_two_attempts_is_refused(single, tmp_path):  # noqa: F811
+@pytest.mark.parametrize('cause', ['forcecompact', 'immediate'])
+def test_a_purge_between_two_attempts_is_refused(single, tmp_path, cause):  # noqa: F811
     cluster, node, session = single(CRAWL)
     load(session, 'ks.q', 4)
+    count = len(rows(session, 'ks.q', 'k'))
+    if cause == 'immediate':
+        session.execute("ALTER TABLE ks.q WITH tombstone_gc = {'mode': 'immediate'}")
     nodetool(node, 'setbackupthroughput', '0')
     nodetool(node, 'backup', str(tmp_path / 'backups'))
     session.execute('DROP TABLE ks.q')
@@ -106,9 +110,15 @@ def test_a_purge_between_two_attempts_is_refused(single, tmp_path):  # noqa: F81
     cluster.start(node)
     nodetool(node, 'setbackupthroughput', '0')
     cluster.session(node).execute('DELETE FROM ks.q WHERE k = 1')
-    purge_by_force([node], None)
-    assert 'could reappear, because nodetool forcecompact' in nodetool(node, *words, status=1)
-    assert 'may have reappeared' in nodetool(node, *words, ALLOW)
+    if cause == 'forcecompact':
+        purge_by_force([node], None)
+    assert re.search(f'could reappear, because .*{cause}', nodetool(node, *words, status=1))
+    if cause == 'forcecompact':
+        assert 'may have reappeared' in nodetool(node, *words, ALLOW)
+    else:
+        cluster.session(node).execute('TRUNCATE ks.q')
+        assert 'reappear' not in nodetool(node, *words)
+        assert len(rows(cluster.session(node), 'ks.q', 'k')) == count
 
 
 def test_only_the_first_rows_of_a_table_need_no_option(make_cluster, tmp_path):

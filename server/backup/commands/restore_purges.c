@@ -30,7 +30,8 @@ static const struct table *target_of(const struct admin_request *r,
 }
 
 /* Nothing was deleted from a table before it existed. For the first rows of a table, time is taken
- * to stand still, so that only purges that are recorded during the command count. */
+ * to stand still, so that only purges that are recorded during the command count. That does not
+ * hold after an interruption, in which the table may have been used. */
 static enum purge_cause cause_of(const struct admin_request *r, const struct restored_copy *copy)
 {
     const struct table *t = target_of(r, copy);
@@ -41,7 +42,9 @@ static enum purge_cause cause_of(const struct admin_request *r, const struct res
             began_ms = copy->resumed_ms ? copy->resumed_ms : copy->began_ms,
             since_ms = copy->is_first ? began_ms : copy->created_ms;
     since_ms = table_ms > since_ms ? table_ms : since_ms;
-    return ask(t, copy->source, since_ms, copy->is_first ? (struct wall_us){since_ms * 1000} : now);
+    if (copy->is_first && !copy->resumed_ms)
+        now = (struct wall_us){since_ms * 1000};
+    return ask(t, copy->source, since_ms, now);
 }
 
 /* --- Tables that have never been written to --------------------------------------------------- */
