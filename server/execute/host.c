@@ -58,6 +58,7 @@ void execute_host_free(struct execute_host *h)
     denylist_unref(h->denylist);
     latency_free(h->coord.latency);
     windows_free(&h->coord);
+    buf_free(&h->coord.hint_amounts);
     tables_metrics_free(&h->coord.tables);
     view_unref(h->coord.view);
 }

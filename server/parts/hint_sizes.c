@@ -15,7 +15,6 @@ enum {
 void hint_sizes_free(struct hint_sizes *z)
 {
     cursor_close(&z->cursor);
-    buf_free(&z->shard->host.coord.hint_amounts);
 }
 
 void hint_sizes_take_out(struct hint_sizes *z, member_number member, struct hint_amount amount)

@@ -141,6 +141,7 @@ void cluster_init_as(struct cluster *c, const char *nodes, const char *replicati
 
 void cluster_free(struct cluster *c)
 {
+    buf_free(&c->env.hint_amounts);
     view_unref(c->env.view);
     schema_unref(c->schema);
     arena_free(&c->arena);
