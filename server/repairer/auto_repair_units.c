@@ -219,11 +219,11 @@ static bool is_planned(const struct planner *p, const struct table *t)
 static void add_keyspace(struct planner *p, const struct keyspace *ks)
 {
     const struct view_keyspace *k = view_keyspace(p->v, ks->name);
-    const struct table *t;
+    const struct table *t, *rounds = rounds_of(p->v->schema, ks->name);
     size_t any = 0;
     bool is_replicated = replication_factor_total(&ks->replication) > 1;
     if (ks->is_virtual || k == NULL || k->placement == NULL ||
-        (!is_replicated && !rounds_of(p->v->schema, ks->name)) ||
+        (!is_replicated && !(rounds && is_planned(p, rounds))) ||
         schema_next_table(p->v->schema, ks, &any) == NULL)
         return;
     if (p->placement != k->placement)
