@@ -15,8 +15,8 @@
  * may use an environment; a write transaction stays on the thread that began it; a reader is used
  * by one thread at a time. Every function may return ERR_IO; ERR_NOT_FOUND where something is
  * looked up. */
-#ifndef STORAGE_LEVEL_KV_H
-#define STORAGE_LEVEL_KV_H
+#ifndef STORAGE_KV_KV_H
+#define STORAGE_KV_KV_H
 
 #include "cql/base/buf.h"
 

@@ -6,8 +6,8 @@
  * soon be in memory, and bad when it throws out what was needed: once a file is larger than its
  * part of the memory, or its flushes have read more than all of it, nothing is read around any
  * more, and what comes next is asked for. */
-#ifndef STORAGE_LEVEL_KV_AHEAD_H
-#define STORAGE_LEVEL_KV_AHEAD_H
+#ifndef STORAGE_KV_KV_AHEAD_H
+#define STORAGE_KV_KV_AHEAD_H
 
 #include "storage/kv/kv.h"
 

@@ -6,8 +6,8 @@
  * other slots still have names, but cannot be read, and it must not be written any more.
  *
  * One thread at a time may work at a clone. Others go on committing to the original. */
-#ifndef STORAGE_LEVEL_KV_CLONE_H
-#define STORAGE_LEVEL_KV_CLONE_H
+#ifndef STORAGE_KV_KV_CLONE_H
+#define STORAGE_KV_KV_CLONE_H
 
 #include "storage/kv/kv.h"
 

@@ -11,8 +11,8 @@
  * slower for a while after that, so the files clear their bitmaps at different times.
  *
  * Thread: the reader's. */
-#ifndef STORAGE_LEVEL_KV_COLD_H
-#define STORAGE_LEVEL_KV_COLD_H
+#ifndef STORAGE_KV_KV_COLD_H
+#define STORAGE_KV_KV_COLD_H
 
 #include "storage/kv/kv.h"
 

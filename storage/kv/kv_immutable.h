@@ -3,8 +3,8 @@
  * reader maps the file at its own size and keeps no file descriptor.
  *
  * Both a draft and an immutable environment are used through kv.h, and closed with kv_close(). */
-#ifndef STORAGE_LEVEL_KV_IMMUTABLE_H
-#define STORAGE_LEVEL_KV_IMMUTABLE_H
+#ifndef STORAGE_KV_KV_IMMUTABLE_H
+#define STORAGE_KV_KV_IMMUTABLE_H
 
 #include "storage/kv/kv.h"
 

@@ -3,8 +3,8 @@
  *   meta = header of a page, magic u32, version u32, address u64, bytes of the map u64,
  *          record of the tree of free pages, whose first u32 is the size of a page,
  *          record of the tree of names, number of the last page u64, number of the commit u64 */
-#ifndef STORAGE_LEVEL_KV_META_H
-#define STORAGE_LEVEL_KV_META_H
+#ifndef STORAGE_KV_KV_META_H
+#define STORAGE_KV_KV_META_H
 
 #include "storage/kv/kv_tree.h"
 

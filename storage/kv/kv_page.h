@@ -11,8 +11,8 @@
  *            each, count of entries u64, number of the root u64
  *
  * The first key of a branch page is not used: it stands for all that is less. */
-#ifndef STORAGE_LEVEL_KV_PAGE_H
-#define STORAGE_LEVEL_KV_PAGE_H
+#ifndef STORAGE_KV_KV_PAGE_H
+#define STORAGE_KV_KV_PAGE_H
 
 #include "storage/kv/kv.h"
 #include "storage/kv/kv_sums.h"

@@ -9,8 +9,8 @@
  * The environment remembers one damaged page that a reader or writer has met. Others are noticed
  * when they are met again. kv_write_begin() itself patches the tree of free pages, by emptying
  * it. */
-#ifndef STORAGE_LEVEL_KV_PATCH_H
-#define STORAGE_LEVEL_KV_PATCH_H
+#ifndef STORAGE_KV_KV_PATCH_H
+#define STORAGE_KV_KV_PATCH_H
 
 #include "storage/kv/kv.h"
 

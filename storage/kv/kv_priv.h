@@ -1,6 +1,6 @@
 /* Shared by the files kv*.c. */
-#ifndef STORAGE_LEVEL_KV_PRIV_H
-#define STORAGE_LEVEL_KV_PRIV_H
+#ifndef STORAGE_KV_KV_PRIV_H
+#define STORAGE_KV_KV_PRIV_H
 
 #include "storage/kv/kv_tree.h"
 

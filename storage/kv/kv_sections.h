@@ -1,7 +1,7 @@
 /* A file of sections, each with a number and a checksum. Sections are appended in the order of
  * their numbers. FORMAT.md specifies it, under "Snapshots". */
-#ifndef STORAGE_LEVEL_KV_SECTIONS_H
-#define STORAGE_LEVEL_KV_SECTIONS_H
+#ifndef STORAGE_KV_KV_SECTIONS_H
+#define STORAGE_KV_KV_SECTIONS_H
 
 #include "cql/base/buf.h"
 

@@ -9,8 +9,8 @@
  *
  * Any thread may get or adopt a checksum. The other functions are for the holder of the write
  * transaction. */
-#ifndef STORAGE_LEVEL_KV_SUMS_H
-#define STORAGE_LEVEL_KV_SUMS_H
+#ifndef STORAGE_KV_KV_SUMS_H
+#define STORAGE_KV_KV_SUMS_H
 
 #include "cql/base/buf.h"
 

@@ -1,7 +1,7 @@
 /* The committed trees of a data file, read without LMDB and only through checked pages
  * (kv_page.h). Functions return ERR_CORRUPT for a page that fails its check. */
-#ifndef STORAGE_LEVEL_KV_TREE_H
-#define STORAGE_LEVEL_KV_TREE_H
+#ifndef STORAGE_KV_KV_TREE_H
+#define STORAGE_KV_KV_TREE_H
 
 #include "storage/kv/kv_cold.h"
 #include "storage/kv/kv_page.h"

@@ -2,8 +2,8 @@
  * (kv_page.h), so with a library that has another page layout it would take intact files for
  * damaged. The build checks the library that it finds, and the server checks the one that is
  * loaded. */
-#ifndef STORAGE_LEVEL_KV_VERSION_H
-#define STORAGE_LEVEL_KV_VERSION_H
+#ifndef STORAGE_KV_KV_VERSION_H
+#define STORAGE_KV_KV_VERSION_H
 
 #include "storage/kv/kv.h"
 
