@@ -77,8 +77,6 @@ static err_t load_state(struct sending *all, const char *path, struct arena *a, 
     take_positions(all, lines, a);
     if (all->run->resumed && strncmp(lines, BEGAN, strlen(BEGAN)) == 0)
         all->began_s = strtoll(lines + strlen(BEGAN), NULL, 10);
-    if (all->run->resumed)
-        run_say(all->run, stderr, "the last run did not finish: resuming it");
     return OK;
 }
 
@@ -306,6 +304,8 @@ err_t sstables_run(struct run *r, struct schema *s, int *status, struct fail *fa
     all.began_s = time(NULL);
     TRY(load_state(&all, path, a, fail));
     TRY(check_purges(&all, s, &f, fail));
+    if (r->resumed)
+        run_say(r, stderr, "the last run did not finish: resuming it");
     /* Several tags can hold both the input and the output of a compaction, which must not be added
      * to each other. Files with local shards are then refused. */
     err_t err = o->tag && strchr(o->tag, ',') ? OK : found_sum_local_shards(&f, &r->stop, fail);
