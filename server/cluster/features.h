@@ -12,7 +12,8 @@ enum feature {
 #include "server/cluster/features.def"
 #undef X
     FEATURES_END,
-    FEATURES_KNOWN = FEATURES_END - 1 /* to this program */
+    FEATURES_KNOWN = FEATURES_END - 1, /* to this program */
+    FEATURES_FLOOR = 67,               /* all that the previous release knows */
 };
 
 #endif

@@ -386,14 +386,7 @@ static void draw_mishaps(struct sim *s, struct prng *r)
     o->returns = o->read_level != CL_ONE && sim_chance(r, 60);
     o->holds_hints = sim_has(s, MIX(SLOPPY)) && !sim_has(s, mix_of_kind(KIND_MEMBERS)) &&
                      !o->gc_grace_s && sim_chance(r, 20);
-    /* As the released versions have them. */
-    o->old_features = FEATURES_KNOWN;
-    if (sim_has(s, MIX(UPGRADE)))
-        o->old_features =
-            sim_has(s, MIX(DYNAMODB)) ? FEATURE_CLEARED_VOTES
-            : sim_has(s, MIX(TRANSACTIONS) | MIX(EDGES) | MIX(LOGS)) || sim_chance(r, 40)
-                ? FEATURE_MANY_TABLES
-                : FEATURE_TRUNCATED;
+    o->old_features = sim_has(s, MIX(UPGRADE)) ? FEATURES_FLOOR : FEATURES_KNOWN;
     if (sim_has(s, MIX(AGES)))
         o->hints = false;
     if (sim_has(s, MIX(LOST_WRITES)))

@@ -379,10 +379,10 @@ err_t metadata_found(struct metadata *m, struct now now, struct bytes dc, struct
     metadata_entry_begin(&b, METADATA_FOUND, 1, prng_u64(&m->random));
     metadata_entry_found(&b, &cluster_id, m->o.cluster_name, &self, m->found_schema);
     err_t err = metadata_log_commit(m, buf_bytes(&b), NULL, fail);
-    if (err == OK && m->o.holds_features && is_new) { /* there is no version to go back to */
+    if (err == OK) { /* A new cluster has no version to go back to. */
         b.n = 0;
         metadata_entry_begin(&b, METADATA_FEATURES, 1, prng_u64(&m->random));
-        metadata_entry_features(&b, m->o.features);
+        metadata_entry_features(&b, is_new ? m->o.features : FEATURES_FLOOR);
         err = metadata_log_commit(m, buf_bytes(&b), NULL, fail);
     }
     buf_free(&b);
