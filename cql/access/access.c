@@ -370,28 +370,6 @@ static bool is_there(const struct schema *s, struct bytes resource, bool detaile
             (detailed && schema_view(s, keyspace, table) != NULL));
 }
 
-bool access_has_shares(const struct access *a)
-{
-    for (uint32_t i = 0; i < a->roles_count; i++)
-        if (a->roles[i].shares)
-            return true;
-    return false;
-}
-
-bool access_is_detailed(const struct access *a, const struct schema *s)
-{
-    for (uint32_t i = 0; i < a->roles_count; i++) {
-        const struct access_role *r = &a->roles[i];
-        if (r->requests_per_second_max || r->connections_max)
-            return true;
-        for (uint32_t k = 0; k < r->grants_count; k++)
-            if (!bytes_is_null(resource_signature(r->grants[k].resource)) ||
-                !is_there(s, r->grants[k].resource, false))
-                return true;
-    }
-    return false;
-}
-
 static bool forget_lost(struct access *a, const struct schema *after, bool detailed)
 {
     bool any = false;

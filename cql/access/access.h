@@ -105,11 +105,6 @@ bool access_is_superuser(const struct access *a, uint32_t id);
 bool access_permits(const struct access *a, uint32_t id, enum permission p, struct bytes resource);
 /* True if the role may use nodes of that datacenter. */
 bool access_has_datacenter(const struct access *a, uint32_t id, struct bytes datacenter);
-/* True if a holds what nodes without FEATURE_MASKS cannot read: limits of roles, and permissions on
- * single functions and views. */
-bool access_is_detailed(const struct access *a, const struct schema *s);
-/* True if a role has shares, which nodes without FEATURE_SHARES cannot read. */
-bool access_has_shares(const struct access *a);
 /* True of the keyspaces that every node has. */
 bool access_is_system_keyspace(struct bytes name);
 /* True if the text is a whole hash of bcrypt, of a cost from 4 to 14. */
@@ -155,7 +150,7 @@ bool cidr_group_equal(const struct cidr_group *g, const struct cidr_group *other
 bool access_admits(const struct access *a, const struct access_role *r, struct cidr address);
 /* Returns a role whose restriction names that group, or NULL. */
 const struct access_role *access_cidr_group_user(const struct access *a, struct bytes name);
-/* True if a holds what nodes without FEATURE_CIDRS cannot read. */
+/* True if a has CIDR groups, or roles that are restricted to them. */
 bool access_has_cidrs(const struct access *a);
 /* Adds, replaces or drops a group in a snapshot that is being edited. It copies g, whose ranges may
  * be in any order and may repeat. ERR_INVALID for a bad name, or if there are too many groups. */
@@ -181,8 +176,6 @@ const struct access_key *access_find_key(const struct access *a, struct bytes id
 /* True if the text has the form of an id: 20 capital letters or digits. Other text that is given
  * as an id may be a secret, and must not be repeated. */
 bool access_is_key_id(struct bytes text);
-/* True if a holds what nodes without FEATURE_ACCESS_KEYS cannot read. */
-bool access_has_keys(const struct access *a);
 /* Gives a copy of the key to a role that is being edited. ERR_INVALID if the role has
  * ROLE_ACCESS_KEYS_MAX keys. */
 err_t access_add_key(struct access *a, struct access_role *r, const struct access_key *key,

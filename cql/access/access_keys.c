@@ -14,11 +14,6 @@ bool access_is_key_id(struct bytes text)
     return text.n == ACCESS_KEY_ID_BYTES;
 }
 
-bool access_has_keys(const struct access *a)
-{
-    return a && a->keys.count;
-}
-
 err_t access_add_key(struct access *a, struct access_role *r, const struct access_key *key,
                      struct fail *fail)
 {

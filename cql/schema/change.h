@@ -53,14 +53,8 @@ struct schema_env {
     bool takes_any_pattern;
     /* materialized_views_enabled: views may be created. */
     bool views_enabled;
-    /* All nodes know the entries of views. */
-    bool views_have_entries;
     /* A table with a stream is only marked as deleting (items.h): this is no drop's second step. */
     bool defers_drops;
-    /* All nodes know the credit of expiring atoms (expiry.h), so a new table gets it. */
-    bool gives_credit;
-    /* All nodes know INDEX_DEFAULT_RECALL (index.h), so a new vector index gets it. */
-    bool approximates_vectors;
     /* dynamic_data_masking_enabled: columns may be masked. */
     bool masks_enabled;
     /* A fresh secret, for a table that gets its first mask. */

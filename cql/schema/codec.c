@@ -388,28 +388,6 @@ void schema_put_text_of_table(struct bytes field, struct buf *out)
     buf_free(&text);
 }
 
-struct uuid schema_version_of_text(const struct schema *s)
-{
-    const struct keyspace *ks;
-    const struct schema_record *r;
-    struct buf all = {0}, record = {0};
-    for (size_t i = 0; (ks = schema_next_keyspace(s, &i)); record.n = 0) {
-        struct shared_range of_ks = schema_range(s, ks->name, RECORD_KEYSPACE, RECORD_END);
-        if (!schema_keyspace_is_encoded(ks))
-            continue;
-        while ((r = shared_next(&of_ks)))
-            if (r->key.kind != RECORD_TABLE)
-                buf_put_bytes(&record, r->field);
-            else if (r->field.n && !ks->is_system)
-                schema_put_text_of_table(r->field, &record);
-        buf_lstr(&all, buf_bytes(&record));
-    }
-    struct uuid version = uuid_of_name(buf_bytes(&all));
-    buf_free(&record);
-    buf_free(&all);
-    return version;
-}
-
 /* --- Reading --------------------------------------------------------------------------------- */
 
 struct reader {

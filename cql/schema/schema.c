@@ -530,9 +530,7 @@ void schema_seal_keyspace(struct schema *s, const struct keyspace *from)
     struct keyspace *ks = keyspace_copy(&r->arena, from);
     r->key = (struct record_key){ks->name, RECORD_KEYSPACE, BYTES_NULL};
     r->item = ks;
-    r->marks = (ks->asked.options.count ? SCHEMA_HAS_ASKED : 0) |
-               (ks->replication.votes.count + ks->asked.votes.count ? SCHEMA_HAS_VOTES : 0) |
-               (ks->notes.count ? SCHEMA_HAS_NOTES : 0);
+    r->marks = ks->asked.options.count ? SCHEMA_HAS_ASKED : 0;
     if (schema_keyspace_is_encoded(ks)) {
         /* The version is that of what users see. */
         struct keyspace shown = *ks;
@@ -571,8 +569,6 @@ void schema_seal_type(struct schema *s, const struct user_type *from)
     struct buf b = {0};
     r->key = (struct record_key){ut->keyspace, RECORD_TYPE, ut->name};
     r->item = ut;
-    r->marks = (ut->notes.count ? SCHEMA_HAS_NOTES : 0) |
-               (type_contains(ut->type, TYPE_CUSTOM) ? SCHEMA_HAS_CLASSES : 0);
     schema_encode_type(ut, &b);
     put_part(s, r, &b, ut->keyspace);
 }
@@ -689,43 +685,6 @@ static struct table *make_entries(const struct table *t, const struct index *x, 
     return e;
 }
 
-static bool has_element_forms(const struct table *t)
-{
-    for (uint16_t i = 0; t->has_collections && i < t->columns_count; i++) {
-        const struct type *type = t->columns[i].type;
-        if (type_is_multicell(type) && (type->id == TYPE_SET || type->id == TYPE_MAP) &&
-            !type_path_tells(type->params[0]))
-            return true;
-    }
-    return false;
-}
-
-static bool has_classes(const struct table *t)
-{
-    bool found = false;
-    for (size_t i = 0; i < t->columns_count; i++)
-        found |= type_contains(t->columns[i].type, TYPE_CUSTOM);
-    for (size_t i = 0; i < t->indexes_count; i++)
-        found |= t->indexes[i].split != 0;
-    return found;
-}
-
-static bool has_class_order(const struct table *t)
-{
-    bool found = false;
-    for (uint16_t i = 0; i < t->ck_count; i++)
-        found |= table_ck(t, i)->type->is_ordered;
-    return found;
-}
-
-static bool needs_directories(const struct table *t)
-{
-    bool found = t->has_directories;
-    for (size_t i = t->indexes_count; i < t->lists_count; i++)
-        found |= t->indexes[i].directories.mode == DIRECTORY_ON;
-    return found;
-}
-
 void schema_seal_table(struct schema *s, const struct table *from)
 {
     struct schema_record *r = record_new();
@@ -738,28 +697,25 @@ void schema_seal_table(struct schema *s, const struct table *from)
     r->key = (struct record_key){t->keyspace, RECORD_TABLE, t->name};
     r->item = t;
     r->marks =
-        (t->statics_in_rows ? SCHEMA_HAS_STATICS_IN_ROWS : 0) |
-        (table_is_rounds(t) ? SCHEMA_HAS_ROUNDS : 0) | (t->is_counter ? SCHEMA_HAS_COUNTERS : 0) |
+        
+        (table_is_rounds(t) ? SCHEMA_HAS_ROUNDS : 0) |
         (t->lists_count ? SCHEMA_HAS_INDEXES : 0) |
         (t->lists_count > t->indexes_count ? SCHEMA_HAS_VIEW_ENTRIES : 0) |
         own_options_marks(&t->options) | (t->has_masks ? SCHEMA_HAS_MASKS : 0) |
-        (!t->is_system && (t->has_forms || has_element_forms(t)) ? SCHEMA_HAS_FORMS : 0) |
+        
         (t->kind == TABLE_KIND_CHANGE_LOG ? SCHEMA_HAS_CHANGES : 0) |
         (t->is_deleting ? SCHEMA_HAS_DELETING : 0) | (t->dropped_items ? SCHEMA_HAS_KEPT_LOGS : 0) |
         (t->items && (t->items->streams.count > 1 || t->items->stream_tag)
              ? SCHEMA_HAS_TAGGED_STREAMS
              : 0) |
-        (t->is_system && t->incarnation ? SCHEMA_HAS_TRUNCATED : 0) |
-        (needs_directories(t) ? SCHEMA_HAS_DIRECTORIES : 0) |
+        
+        (t->has_directories ? SCHEMA_HAS_DIRECTORIES : 0) |
         (rounds_await_floors(t) ? SCHEMA_HAS_UNFLOORED : 0) |
         (table_is_reserved(t) ? SCHEMA_HAS_RESERVED : 0) |
         (table_lacks_credit(t) ? SCHEMA_LACKS_CREDIT : 0) |
-        (t->purged.ttl.accepted_s ? SCHEMA_HAS_TTL_LIMITS : 0) |
+        
         (table_ttl_stage(t) != TTL_SETTLED ? SCHEMA_HAS_TTL_STEPS : 0) |
-        (table_forced_count(t) ? SCHEMA_HAS_FORCED_PURGES : 0) |
-        (t->has_user_masks ? SCHEMA_HAS_USER_MASKS : 0) | (t->notes.count ? SCHEMA_HAS_NOTES : 0) |
-        (has_classes(t) ? SCHEMA_HAS_CLASSES : 0) |
-        (has_class_order(t) ? SCHEMA_HAS_CLASS_ORDER : 0);
+        (table_forced_count(t) ? SCHEMA_HAS_FORCED_PURGES : 0);
     if (!t->is_system) {
         struct buf field = {0}, text = {0};
         schema_encode_table(t, &field);

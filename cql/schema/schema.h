@@ -377,38 +377,25 @@ struct keyspace {
 #define SCHEMA_SLOTS_MAX (1u << 20)
 
 /* What some record of a schema has, as bits: schema.marks. */
-#define SCHEMA_HAS_STATICS_IN_ROWS 1u   /* a table whose COMPACT STORAGE was dropped */
-#define SCHEMA_HAS_ASKED           2u   /* a keyspace that waits for the replication it asked for */
-#define SCHEMA_HAS_FUNCTIONS       4u   /* functions of users */
-#define SCHEMA_HAS_VIEWS           8u   /* materialized views */
-#define SCHEMA_HAS_ROUNDS          16u  /* a keyspace's table of rounds: rounds.h */
-#define SCHEMA_HAS_SIBLINGS        32u  /* a table with siblings */
-#define SCHEMA_HAS_COUNTERS        64u  /* a table with counters */
-#define SCHEMA_HAS_INDEXES         128u /* a table with indexes, or entries of views */
-#define SCHEMA_HAS_SLOPPY          256u /* a table with sloppy_quorum */
-#define SCHEMA_HAS_VOTES           512u /* a keyspace whose datacenters have votes */
-#define SCHEMA_HAS_KEPT_LOGS       1024u      /* the log of a dropped table of items */
-#define SCHEMA_HAS_TAGGED_STREAMS  2048u      /* a table of items whose stream was replaced */
-#define SCHEMA_HAS_VIEW_ENTRIES    4096u      /* a table with entries of views */
-#define SCHEMA_HAS_DELETING        8192u      /* a table of items that is being dropped */
-#define SCHEMA_HAS_ITEMS           (1u << 14) /* a table of items: items.h */
-#define SCHEMA_LACKS_CREDIT        (1u << 15) /* see table_lacks_credit() */
-#define SCHEMA_HAS_TTL_LIMITS      (1u << 16) /* a table with a ttl_record */
-#define SCHEMA_HAS_TTL_STEPS       (1u << 17) /* such a table that is not TTL_SETTLED */
-#define SCHEMA_HAS_UNFLOORED       (1u << 18) /* see rounds_await_floors() */
-#define SCHEMA_HAS_FORCED_PURGES   (1u << 19) /* a table with forced purges: purge_records.h */
-#define SCHEMA_HAS_MASKS           (1u << 20) /* a table with masked columns */
-#define SCHEMA_HAS_FORMS           (1u << 22) /* a table whose keys have forms: types/key_form.h */
-#define SCHEMA_HAS_TRUNCATED       (1u << 23) /* a built-in table that was truncated */
-#define SCHEMA_HAS_CHANGES         (1u << 21) /* the option cdc = {…}, or a log: cdc.h */
-#define SCHEMA_HAS_NOTES           (1u << 24) /* comments, labels or constraints: notes.h */
-#define SCHEMA_HAS_CLASSES         (1u << 25) /* a custom type, or an index of words */
-#define SCHEMA_HAS_CLASS_ORDER     (1u << 26) /* a clustering column of a custom type */
-#define SCHEMA_HAS_RATE_LIMITS     (1u << 27) /* a table with per_partition_rate_limit */
-#define SCHEMA_HAS_USER_MASKS      (1u << 28) /* a mask whose function is user-defined */
-#define SCHEMA_HAS_DIRECTORIES     (1u << 29) /* a view with a directory, or with the option 'on' */
-#define SCHEMA_HAS_TRANSACTIONS    (1u << 30) /* a table whose transactional_mode is not off */
-#define SCHEMA_HAS_RESERVED        (1u << 31) /* see table_is_reserved() */
+#define SCHEMA_HAS_ASKED           (1u << 0)   /* a keyspace that waits for the replication it asked for */
+#define SCHEMA_HAS_FUNCTIONS       (1u << 1)   /* functions of users */
+#define SCHEMA_HAS_VIEWS           (1u << 2)   /* materialized views */
+#define SCHEMA_HAS_ROUNDS          (1u << 3)  /* a keyspace's table of rounds: rounds.h */
+#define SCHEMA_HAS_INDEXES         (1u << 4) /* a table with indexes, or entries of views */
+#define SCHEMA_HAS_KEPT_LOGS       (1u << 5)      /* the log of a dropped table of items */
+#define SCHEMA_HAS_TAGGED_STREAMS  (1u << 6)      /* a table of items whose stream was replaced */
+#define SCHEMA_HAS_VIEW_ENTRIES    (1u << 7)      /* a table with entries of views */
+#define SCHEMA_HAS_DELETING        (1u << 8)      /* a table of items that is being dropped */
+#define SCHEMA_HAS_ITEMS           (1u << 9) /* a table of items: items.h */
+#define SCHEMA_LACKS_CREDIT        (1u << 10) /* see table_lacks_credit() */
+#define SCHEMA_HAS_TTL_STEPS       (1u << 11) /* a table whose TTL limit is not TTL_SETTLED */
+#define SCHEMA_HAS_UNFLOORED       (1u << 12) /* see rounds_await_floors() */
+#define SCHEMA_HAS_FORCED_PURGES   (1u << 13) /* a table with forced purges: purge_records.h */
+#define SCHEMA_HAS_MASKS           (1u << 14) /* a table with masked columns */
+#define SCHEMA_HAS_CHANGES         (1u << 15) /* the option cdc = {…}, or a log: cdc.h */
+#define SCHEMA_HAS_RATE_LIMITS     (1u << 16) /* a table with per_partition_rate_limit */
+#define SCHEMA_HAS_DIRECTORIES     (1u << 17) /* a view with a directory */
+#define SCHEMA_HAS_RESERVED        (1u << 18) /* see table_is_reserved() */
 
 struct schema {
     /* Atomic. */
@@ -416,8 +403,7 @@ struct schema {
     struct shared_list items;
     struct table_index by_id;
     uint32_t next_slot;
-    /* Equal content, as users see it, has equal versions. Old versions of Helenus have
-     * schema_version_of_text() instead. */
+    /* Equal content, as users see it, has equal versions. */
     struct uuid version;
     /* Every change raises it. */
     uint64_t epoch;
@@ -593,9 +579,6 @@ static inline const struct replication *keyspace_shown_replication(const struct 
 /* Appends versioned flat bytes of everything but the built-in keyspaces: what a node keeps on
  * disk. */
 void schema_encode(const struct schema *s, struct buf *out);
-/* Returns the version that nodes of earlier programs compute and announce: a digest of all the text
- * of the schema, which takes time for all of it. */
-struct uuid schema_version_of_text(const struct schema *s);
 /* Gives the schema of these bytes, which may come from anywhere, with one reference. ERR_CORRUPT
  * with a message. */
 err_t schema_decode(struct bytes b, struct schema **out, struct fail *fail);

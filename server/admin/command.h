@@ -21,6 +21,8 @@ struct admin_command {
     admin_route *function;
     /* The states of node_states.h in which the node refuses the command, as bits. */
     uint32_t refused_in;
+    /* It needs no shard, and so runs while the node waits to finish an upgrade. */
+    bool needs_only_control;
 
     /* The argument that names tables: "keyspace.table", or tables of the argument "keyspace". If it
      * is NULL, the function gets the names of views unchanged. */

@@ -106,7 +106,7 @@ static void add_waiting(const struct control *c, struct shown_member *all, uint3
                                                              GOSSIP_RELEASE_VERSION),
                              .version = control_version_of(c, &m->host_id),
                              .schema_version = schema_of(c, &m->host_id),
-                             .up = gossip_is_up(control_gossip(c), &m->host_id)},
+                             .up = control_is_up(c, &m->host_id)},
             all, count);
     }
 }

@@ -81,6 +81,8 @@ struct member {
     struct uuid schema_version;
     /* How many features its program knows, as it announces. Ask member_knows() instead. */
     uint32_t features;
+    /* It is running, but counts as down, because it lacks a feature that is in force. */
+    bool is_too_old;
     /* How it divides its tokens among shards, as it announces. shards 0: that is not known. */
     uint16_t shards;
     uint8_t ignore_msb;

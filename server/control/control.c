@@ -208,6 +208,7 @@ err_t control_init(struct control *c, const struct control_options *o, struct sc
                             fail));
     control_make_view(c);
     c->served_epoch = c->view->epoch; /* shards and lanes begin with it */
+    c->floor.has_no_shards = control_awaits_floor(c);
     control_settle(c);
     return OK;
 }
@@ -216,6 +217,7 @@ void control_go_online(struct control *c, struct now now)
 {
     c->now = now;
     c->started = now.mono;
+    c->floor.has_no_shards = false;
 }
 
 void control_free(struct control *c)
@@ -224,7 +226,7 @@ void control_free(struct control *c)
         return;
     change_free_own(c, &c->superuser); /* no client waits for these changes */
     change_free_own(c, &c->replicas.proposal);
-    change_free_own(c, &c->rounds.proposal);
+    change_free_own(c, &c->migrations.proposal);
     change_free_own(c, &c->statement);
     expiry_free(c);
     room_free(c);
@@ -331,7 +333,7 @@ static bool has_caught_up(const struct control *c, bool *wait)
     bool anyone = false, awaited = false;
     for (uint32_t i = 0; i < s->members_count; i++) {
         const struct uuid *id = &s->members[i].host_id;
-        if (control_is_self(c, id) || !gossip_is_up(c->gossip, id))
+        if (control_is_self(c, id) || !control_is_up(c, id))
             continue;
         anyone = true;
         awaited |= gossip_is_awaited(c->gossip, id);
@@ -432,6 +434,8 @@ static void send_gossip(struct control *c)
 static void send_questions(struct control *c)
 {
     struct metadata_send s;
+    if (metadata_current(c->metadata) == NULL && !found_may_ask(c))
+        return;
     while (metadata_next_send(c->metadata, &s)) {
         struct question *q = xcalloc(1, sizeof *q);
         q->id = s.id;
@@ -492,10 +496,9 @@ static void tell_metadata(struct control *c, const struct uuid *id)
     struct address a = gossip_address(c->gossip, id);
     if (address_is_none(a))
         return;
-    struct bytes features = gossip_value(c->gossip, id, GOSSIP_FEATURES);
-    metadata_set_address(c->metadata, id, a, gossip_is_up(c->gossip, id));
-    metadata_set_features(c->metadata, id, features.n == 2 ? load_be16(features.p) : FEATURE_NONE);
-    metadata_set_holds(c->metadata, id, gossip_value(c->gossip, id, GOSSIP_HOLDS_FORMATS).n > 0);
+    metadata_set_address(c->metadata, id, a, control_is_up(c, id));
+    metadata_set_features(c->metadata, id, control_features_of(c, id),
+                          gossip_value(c->gossip, id, GOSSIP_HOLDS_FORMATS).n > 0);
     tell_room(c, id);
     if (c->options.note_route)
         c->options.note_route(c->options.route_ctx, a, control_route_to(c, id));
@@ -561,7 +564,8 @@ static bool handle_gossip_events(struct control *c)
         if (e.kind != GOSSIP_CHANGED || (e.key != GOSSIP_LOAD && e.key != GOSSIP_ROOM))
             control_note_heard(c, &e.host_id);
         if (e.kind != GOSSIP_CHANGED || e.key == GOSSIP_ADDRESS || e.key == GOSSIP_FEATURES ||
-            e.key == GOSSIP_PRIVATE_ADDRESS || e.key == GOSSIP_HOLDS_FORMATS)
+            e.key == GOSSIP_PRIVATE_ADDRESS || e.key == GOSSIP_HOLDS_FORMATS ||
+ e.key == GOSSIP_STATUS)
             tell_metadata(c, &e.host_id);
     }
     return any;
@@ -656,14 +660,18 @@ static void handle_machines(struct control *c)
 void control_settle(struct control *c)
 {
     handle_machines(c);
+    floor_settle(c);
     found_settle(c);
     handle_machines(c);
+    floor_note_reached(c);
+    keep_generation(c);
+    if (control_is_confined(c))
+        return;
     maybe_publish(c);
     superuser_tick(c);
     refuse_open_start(c);
     maybe_ready(c);
     maybe_give_up(c);
-    keep_generation(c);
     trust_settle(c);
     changes_settle(c);
     moves_settle(c);
@@ -762,10 +770,10 @@ void control_message(struct control *c, struct now now, struct message *m)
             change_begin(c, container_of(m, struct message_change, head));
         else if (container_of(m, struct message_change, head)->advances_ttl_limits)
             change_free_own(c, &c->expiry.proposal);
-        else if (replicas_is_proposal(c, container_of(m, struct message_change, head)))
+        else if (change_is_own(c->replicas.proposal, container_of(m, struct message_change, head)))
             replicas_reply(c);
-        else if (rounds_is_proposal(c, container_of(m, struct message_change, head)))
-            change_free_own(c, &c->rounds.proposal);
+        else if (change_is_own(c->migrations.proposal, container_of(m, struct message_change, head)))
+            change_free_own(c, &c->migrations.proposal);
         else if (!moves_statement_reply(c, m))
             superuser_reply(c, m);
         break;
@@ -846,10 +854,35 @@ void control_reached(struct control *c, struct now now, struct address peer,
     control_settle(c);
 }
 
+bool control_begin_review(struct control *c, struct review *r, int64_t period_us)
+{
+    if (r->proposal || c->now.mono.us < r->due.us || view_self(c->view) == NULL ||
+        !metadata_is_first_voter(c->metadata))
+        return false;
+    r->due.us = c->now.mono.us + period_us;
+    return true;
+}
+
+static void tick_duties(struct control *c)
+{
+    if (c->view_due.us && c->view_due.us <= c->now.mono.us) {
+        c->view_due.us = 0;
+        c->view_is_old = true;
+    }
+    peers_save(c);
+    missed_tick(c);
+    expiry_tick(c);
+    replicas_tick(c);
+    migrations_tick(c);
+    events_tick(c);
+    moves_tick(c);
+}
+
 void control_tick(struct control *c, struct now now)
 {
     c->now = now;
-    if (pulses_deadline(&c->pulses).us <= now.mono.us) {
+    c->floor.may_propose = true; /* not in control_init(), after which a start can be refused */
+    if (!control_is_confined(c) && pulses_deadline(&c->pulses).us <= now.mono.us) {
         pulses_beat(&c->pulses, now.mono, &c->out);
         troubles_review(c);
         unreached_review(c);
@@ -857,18 +890,9 @@ void control_tick(struct control *c, struct now now)
     identity_tick(c);
     gossip_tick(c->gossip, now);
     metadata_tick(c->metadata, now);
-    if (c->view_due.us && c->view_due.us <= now.mono.us) {
-        c->view_due.us = 0;
-        c->view_is_old = true;
-    }
     look_behind(c);
-    peers_save(c);
-    missed_tick(c);
-    expiry_tick(c);
-    replicas_tick(c);
-    rounds_tick(c);
-    events_tick(c);
-    moves_tick(c);
+    if (!control_is_confined(c))
+        tick_duties(c);
     control_settle(c);
 }
 
@@ -878,6 +902,8 @@ struct mono_us control_deadline(const struct control *c)
                    x = changes_deadline(c), y = moves_deadline(c);
     if (m.us < d.us)
         d = m;
+    if (control_is_confined(c))
+        return d;
     if (x.us < d.us)
         d = x;
     if (y.us < d.us)

@@ -142,6 +142,14 @@ void control_free(struct control *c);
 /* Is told that the node can talk to others from now on. Its wait for their answers counts from
  * here, however long the replay of the commit log took. */
 void control_go_online(struct control *c, struct now now);
+/* True while the cluster lacks features that this program assumes: see control_floor.c. If that is
+ * so after control_init(), the driver runs only control and its lane until it ends. It then boots
+ * the shards, and calls control_go_online(). */
+bool control_awaits_floor(const struct control *c);
+/* True until all that is over. Control sends nothing to other endpoints meanwhile. */
+bool control_is_confined(const struct control *c);
+/* True if the node is this one, or if it is running a program that knows the features in force. */
+bool control_is_up(const struct control *c, const struct uuid *host_id);
 /* Takes a request to ENDPOINT_CONTROL, or the reply to one of control's own. */
 void control_message(struct control *c, struct now now, struct message *m);
 /* Is told that control's lane could not connect to that address; is_refused: nobody listens. */

@@ -111,15 +111,9 @@ static err_t check_replicas(const struct control *c, const struct schema *s, str
     return OK;
 }
 
-static bool can_move_data(struct control *c)
-{
-    return metadata_current(c->metadata)->members_count > 1 &&
-           metadata_can_use(c->metadata, FEATURE_MOVES);
-}
-
 /* A keyspace that holds tables gets another replication when its data is where that says; the log
- * sees to it (server/cluster/metadata/change.h). Not while an older program is up, which knows no
- * way to do that, or if this node has everything. bytes: what it takes on this node. */
+ * sees to it (server/cluster/metadata/change.h). Not if this node has everything. bytes: what it
+ * takes on this node. */
 static err_t place_later(struct control *c, struct schema *base, struct schema_change *change,
                          uint64_t bytes, struct fail *fail)
 {
@@ -137,7 +131,7 @@ static err_t place_later(struct control *c, struct schema *base, struct schema_c
                         "Keyspace %.*s has tables and would be left without a replica, which would "
                         "delete all its rows. Nodes that are joining or leaving do not count",
                         BYTES_FMT(name));
-    if (!can_move_data(c))
+    if (s->members_count == 1)
         return OK;
     int before = replication_factor_total(&was->replication),
         after = replication_factor_total(&is->replication);
@@ -161,7 +155,7 @@ static err_t change_schema(struct control *c, struct message_change *m, const st
         .new_table_id = change_new_table_id(c),
         .index_class = c->options.index_class ? bytes_str(c->options.index_class) : BYTES_NULL,
         .index_class_required = c->options.index_class != NULL && !c->options.index_class_optional,
-        .streams_to_new_replicas = can_move_data(c),
+        .streams_to_new_replicas = metadata_current(c->metadata)->members_count > 1,
         .sasi_enabled = c->options.sasi_enabled,
         .warnings = &m->warnings,
         .functions_enabled = c->options.functions_enabled,
@@ -169,9 +163,6 @@ static err_t change_schema(struct control *c, struct message_change *m, const st
         .takes_any_java = m->is_restore,
         .takes_any_pattern = m->is_restore,
         .views_enabled = c->options.views_enabled,
-        .views_have_entries = metadata_can_use(c->metadata, FEATURE_SEARCHES),
-        .gives_credit = metadata_current(c->metadata)->features >= FEATURE_EXPIRY,
-        .approximates_vectors = metadata_current(c->metadata)->features >= FEATURE_VECTOR_LISTS,
         .defers_drops = !m->finishes_drop,
         .masks_enabled = c->options.masks_enabled || m->is_restore};
     schema_env_from_view(c->view, m->arena, &env);
@@ -234,7 +225,7 @@ static err_t check_all_up(struct control *c, const char *text, struct fail *fail
         if (!is_holder(state, x))
             continue;
         all++;
-        alive += control_is_self(c, &x->host_id) || gossip_is_up(c->gossip, &x->host_id);
+        alive += control_is_up(c, &x->host_id);
     }
     if (alive == all)
         return OK;
@@ -312,15 +303,15 @@ static err_t make_change(void *tag, struct schema *base, struct now now, struct 
         *out = schema_use_rounds(base, m->used_rounds, now.wall);
         return OK;
     }
-    if (rounds_is_proposal(c, m))
-        return rounds_reserve_missing(c, base, out, &m->fail);
+    if (change_is_own(c->migrations.proposal, m))
+        return migrations_make(c, base, out, &m->fail);
     if (m->step) {
         struct schema_env env = {.now = now.wall, .new_table_id = change_new_table_id(c)};
         if (m->step->action == DIRECTORY_BEGIN || m->step->action == DIRECTORY_RESTART)
             TRY(change_check_tables_count(c, base, &m->fail));
         return schema_step_directory(base, m->step, &env, out, &m->fail);
     }
-    if (replicas_is_proposal(c, m) && !replicas_make_statement(c, base))
+    if (change_is_own(c->replicas.proposal, m) && !replicas_make_statement(c, base))
         return OK;
     struct statement *s;
     TRY(statement_compile(m->text, base, m->keyspace, NULL, &s, &m->fail));
@@ -421,7 +412,7 @@ uint32_t changes_missing(const struct control *c, uint64_t epoch, bool all, uint
     for (uint32_t i = 0; i < s->members_count && n < most; i++) {
         const struct metadata_member *m = &s->members[i];
         bool must = all && is_holder(s, m);
-        if (control_is_self(c, &m->host_id) || (!must && !gossip_is_up(c->gossip, &m->host_id)))
+        if (control_is_self(c, &m->host_id) || (!must && !control_is_up(c, &m->host_id)))
             continue;
         n += control_peer_epoch(c, &m->host_id) < epoch;
     }
@@ -727,6 +718,11 @@ void change_begin_own(struct control *c, struct own_change *own, struct bytes te
     change_begin(c, m);
 }
 
+bool change_is_own(const struct own_change *own, const struct message_change *m)
+{
+    return own && m == &own->change;
+}
+
 void change_free_own(struct control *c, struct own_change **own)
 {
     if (*own == NULL)
@@ -769,7 +765,7 @@ void change_outcome(struct control *c, const struct metadata_event *e)
     x->until.us = c->now.mono.us + (m->truncate ? c->truncate_timeout_us : AGREEMENT_US);
     /* The next step waits for the others. */
     if (m->advances_ttl_limits || m->finishes_drop || m->used_rounds ||
-        replicas_is_proposal(c, m) || rounds_is_proposal(c, m) ||
+        change_is_own(c->replicas.proposal, m) || change_is_own(c->migrations.proposal, m) ||
         (m->step && m->step->action != DIRECTORY_HOLD))
         x->until = c->now.mono;
 }

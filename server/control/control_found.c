@@ -225,6 +225,17 @@ static void ask_members(struct control *c)
     }
 }
 
+bool found_may_ask(const struct control *c)
+{
+    for (size_t i = 0; i < gossip_nodes_count(c->gossip); i++) {
+        struct gossip_node n = gossip_node_at(c->gossip, i, c->now);
+        if (!n.is_self && n.up && is_of_cluster(c, &n.host_id) &&
+            control_features_of(c, &n.host_id) >= FEATURES_FLOOR)
+            return true;
+    }
+    return false;
+}
+
 void found_settle(struct control *c)
 {
     bool cluster;

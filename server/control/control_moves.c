@@ -88,11 +88,6 @@ void moves_take(struct control *c, const struct message_moved *m)
     announce(c);
 }
 
-static bool is_up(const struct control *c, const struct metadata_member *m)
-{
-    return control_is_self(c, &m->host_id) || gossip_is_up(c->gossip, &m->host_id);
-}
-
 /* True if the node has done its part of the step. */
 static bool has_done(const struct control *c, const struct metadata_member *m)
 {
@@ -122,7 +117,7 @@ static bool are_done(const struct control *c, bool but_leaving)
         if (!takes_part || (x && change_dead(x) == m->number) ||
             (but_leaving && x && x->kind == CHANGE_LEAVE && x->is_planned))
             continue;
-        if (is_up(c, m) ? !has_done(c, m) : is_needed(q, m->number))
+        if (control_is_up(c, &m->host_id) ? !has_done(c, m) : is_needed(q, m->number))
             return false;
     }
     return true;
@@ -193,7 +188,7 @@ static bool can_begin(const struct control *c, const struct change *x)
         return false;
     return x->kind == CHANGE_REMOVE ||
            (x->kind != CHANGE_PLACE &&
-            is_up(c, metadata_state_member(metadata_current(c->metadata), x->member)));
+            control_is_up(c, &metadata_state_member(metadata_current(c->metadata), x->member)->host_id));
 }
 
 /* Adds the change to the plan, if each range then has room for its replicas before and after. */
@@ -341,23 +336,16 @@ static bool misses_too_much(const struct control *c, const struct changes *q)
     return ranges > MISSED_RANGES_MAX;
 }
 
-/* True if the planned changes of q, which passes over nobody, may do without these members.
- * *givers: some of them give up ranges. */
-static bool may_pass_over(struct control *c, const struct changes *q, const struct change_passed *p,
-                          bool *givers)
+/* True if the planned changes of q, which passes over nobody, may do without these members. */
+static bool may_pass_over(struct control *c, const struct changes *q, const struct change_passed *p)
 {
     const struct metadata_state *s = metadata_current(c->metadata);
     struct view *both = control_view_with(c, q);
     bool may = both && moves_may_pass_over(both, p->members, p->count);
-    *givers = false;
-    for (uint8_t i = 0; may && i < p->count; i++) {
-        if (!moves_gives_up(both, p->members[i]))
-            continue;
-        *givers = true;
-        may = metadata_can_use(c->metadata, FEATURE_GIVERS) &&
+    for (uint8_t i = 0; may && i < p->count; i++)
+        may = !moves_gives_up(both, p->members[i]) ||
               metadata_down_us(c->metadata, &metadata_state_member(s, p->members[i])->host_id) >=
                   GIVER_TIMES * pass_over_us(c);
-    }
     if (both)
         view_unref(both);
     return may;
@@ -365,16 +353,15 @@ static bool may_pass_over(struct control *c, const struct changes *q, const stru
 
 /* True if the planned changes of q need nobody who is down, or can do without him for now: then he
  * is in q->passed. */
-static bool can_go(struct control *c, struct changes *q, bool *givers)
+static bool can_go(struct control *c, struct changes *q)
 {
-    *givers = false;
     q->passed = (struct change_passed){0};
     if (!waits(c, q, NULL))
         return true;
     struct change_passed absent = find_absent(c, q);
-    if (absent.count == 0 || !metadata_can_use(c->metadata, FEATURE_PASSED))
+    if (absent.count == 0)
         return false;
-    bool may = may_pass_over(c, q, &absent, givers);
+    bool may = may_pass_over(c, q, &absent);
     q->passed = absent;
     return may && !waits(c, q, NULL) && !misses_too_much(c, q);
 }
@@ -385,16 +372,15 @@ static void try_apart(struct control *c)
     struct changes *q = &c->apart.queue;
     struct change_plan *p = &c->apart.plan;
     struct change *x = &q->items[c->apart.done++];
-    bool place = x->kind == CHANGE_PLACE, givers;
+    bool place = x->kind == CHANGE_PLACE;
     if (place ? p->count : !can_begin(c, x))
         return;
     x->is_planned = true;
-    x->is_planned = can_go(c, q, &givers);
+    x->is_planned = can_go(c, q);
     if (!x->is_planned)
         return;
     p->ids[p->count++] = x->id;
     p->passed = q->passed;
-    p->passes_givers = givers;
     if (place) /* it goes alone */
         c->apart.done = q->count;
 }
@@ -429,11 +415,6 @@ static bool is_same_plan(const struct change_plan *a, const struct change_plan *
                   a->passed.count * sizeof *a->passed.members) == 0;
 }
 
-static bool knows_givers(const struct control *c)
-{
-    return metadata_current(c->metadata)->features >= FEATURE_GIVERS;
-}
-
 /* True if the plan has waited, and *out is one that need not. */
 static bool has_plan_apart(struct control *c, struct change_plan *out)
 {
@@ -444,7 +425,7 @@ static bool has_plan_apart(struct control *c, struct change_plan *out)
     c->moves_apart.us = c->now.mono.us + APART_US;
     *out = c->apart.plan;
     struct change_plan now = plan_under_way(c, CHANGE_COPY);
-    return out->count && (!is_same_plan(out, &now) || (out->passes_givers && !knows_givers(c)));
+    return out->count && !is_same_plan(out, &now);
 }
 
 /* Whether the plan may still do without those that it passes over: keyspaces may have been asked to
@@ -454,9 +435,7 @@ static bool may_still_pass_over(struct control *c)
     struct changes q = *queue_of(c);
     struct change_passed passed = q.passed;
     q.passed = (struct change_passed){0};
-    bool givers;
-    return passed.count == 0 ||
-           (may_pass_over(c, &q, &passed, &givers) && (!givers || knows_givers(c)));
+    return passed.count == 0 || may_pass_over(c, &q, &passed);
 }
 
 bool control_waits_for(struct control *c, const struct change *x, struct member *out)

@@ -45,6 +45,12 @@ struct expiry_look {
     int64_t expiry_s;
 };
 
+/* Something that the first voter looks at from time to time, and mends by a schema change. */
+struct review {
+    struct mono_us due;
+    struct own_change *proposal; /* or NULL */
+};
+
 struct control {
     const struct node *node;
     struct control_options options;
@@ -71,21 +77,16 @@ struct control {
     struct view *told;
     uint64_t served_epoch;
     struct control_expiry expiry;
-    /* control_replicas.c */
+    struct review replicas, migrations;
+    uint64_t migrated_epoch; /* at which no migration had anything to do */
+    /* control_floor.c */
     struct {
-        struct mono_us review_due;
-        struct own_change *proposal; /* or NULL */
-    } replicas;
-    /* control_rounds.c */
-    struct {
-        struct mono_us review_due;
-        struct own_change *proposal; /* or NULL */
-    } rounds;
+        struct mono_us due, tell_due;
+        uint32_t asked_count; /* asked.count when the last proposal has ended */
+        bool was_below, may_propose;
+        bool has_no_shards; /* they boot after the floor is reached */
+    } floor;
     struct uuid announced_schema;
-    /* The version of the schema that older programs compute, and the epoch that it was computed
-     * at. */
-    struct uuid text_version;
-    uint64_t text_epoch;
     /* When control_moves.c looks again, and when it last saw all up that a sync needs. */
     struct mono_us moves_due, moves_could_sync;
     /* When it looks again whether others are ahead; the highest epoch that any has told, and what
@@ -217,6 +218,7 @@ struct own_change *change_new_own(void);
 void change_begin_own(struct control *c, struct own_change *own, struct bytes text,
                       bool about_roles);
 /* Frees *own, answered or not, and makes it NULL. It may be NULL already. */
+bool change_is_own(const struct own_change *own, const struct message_change *m);
 void change_free_own(struct control *c, struct own_change **own);
 /* Takes the metadata log's decision on a change. */
 void change_outcome(struct control *c, const struct metadata_event *e);
@@ -242,8 +244,6 @@ void expiry_free(struct control *c);
 /* --- control_replicas.c: keyspaces that follow the members ------------------------------------ */
 
 void replicas_tick(struct control *c);
-/* True if m is the change that replicas_tick() has proposed. */
-bool replicas_is_proposal(const struct control *c, const struct message_change *m);
 /* Writes the statement of that change for the state on which it is decided. Returns false if there
  * is nothing to do any more, as after a user's ALTER KEYSPACE. */
 bool replicas_make_statement(struct control *c, const struct schema *base);
@@ -258,12 +258,26 @@ bool replicas_must_fall(const struct control *c, struct bytes dc);
 /* Replaces *schema, a reference, if the keyspace has to gain or lose its reserved table there. */
 err_t rounds_follow_tables(struct control *c, struct bytes keyspace, struct schema **schema,
                            struct fail *fail) MUST_USE;
-void rounds_tick(struct control *c);
-/* True if m is the change that rounds_tick() has proposed. */
-bool rounds_is_proposal(const struct control *c, const struct message_change *m);
-/* Makes the schema of that change. *out is NULL if there is nothing to do any more. */
+/* The migration that gives older keyspaces theirs. */
 err_t rounds_reserve_missing(struct control *c, struct schema *base, struct schema **out,
                              struct fail *fail) MUST_USE;
+
+/* --- control_migrations.c: the schema of earlier releases -------------------------------------- */
+
+void migrations_tick(struct control *c);
+/* Makes the schema of the next migration. *out is NULL if there is none, or if it fails. */
+err_t migrations_make(struct control *c, struct schema *base, struct schema **out,
+                      struct fail *fail) MUST_USE;
+
+/* --- control_floor.c: nodes and clusters of older releases ------------------------------------- */
+
+/* Returns how many features a node announces; FEATURE_NONE if it has not been heard. */
+uint32_t control_features_of(const struct control *c, const struct uuid *host_id);
+/* True if the node is known to lack a feature that is in force, or below the floor. */
+bool control_is_too_old(const struct control *c, const struct uuid *host_id);
+/* Proposes the floor, or lets this node fail, while it has no state or one below the floor. */
+void floor_settle(struct control *c);
+void floor_note_reached(struct control *c);
 
 /* --- control_found.c: a node that knows no cluster -------------------------------------------- */
 
@@ -271,6 +285,9 @@ err_t rounds_reserve_missing(struct control *c, struct schema *base, struct sche
 err_t found_or_join(struct control *c, bool has_schema, struct fail *fail) MUST_USE;
 /* Founds a cluster or joins one, when it is known whether there is one. */
 void found_settle(struct control *c);
+/* True once a member with a recent program has been heard. An older one would admit this node,
+ * which could then not stay. */
+bool found_may_ask(const struct control *c);
 /* Takes note that nobody listens there. */
 void found_refused(struct control *c, struct address peer);
 bool found_is_seed(const struct control *c, struct address a);
@@ -307,6 +324,8 @@ struct message_bytes *control_gossip_message(const struct control *c, struct add
 
 /* Runs the machines, publishes a new view, answers: after anything that may have moved them. */
 void control_settle(struct control *c);
+/* True if this node is the first voter and the review is due. The next is due after the period. */
+bool control_begin_review(struct control *c, struct review *r, int64_t period_us);
 
 /* Tells the others whether this node is ready, and whether clients should come. */
 void control_announce_status(struct control *c);

@@ -27,7 +27,7 @@ static struct supply supply_of(const struct control *c, struct bytes dc)
             (x && x->kind == CHANGE_LEAVE))
             continue;
         out.nodes_count++;
-        out.down_count += !control_is_self(c, &m->host_id) && !gossip_is_up(c->gossip, &m->host_id);
+        out.down_count += !control_is_up(c, &m->host_id);
     }
     return out;
 }
@@ -138,10 +138,8 @@ void replicas_tick(struct control *c)
 {
     const struct metadata_state *s = metadata_current(c->metadata);
     const struct keyspace *ks;
-    if (s == NULL || c->replicas.proposal || c->now.mono.us < c->replicas.review_due.us ||
-        c->view == NULL || view_self(c->view) == NULL || !metadata_is_first_voter(c->metadata))
+    if (!control_begin_review(c, &c->replicas, REVIEW_US))
         return;
-    c->replicas.review_due.us = c->now.mono.us + REVIEW_US;
     struct buf unused = {0};
     for (size_t i = 0; (ks = schema_next_keyspace(s->schema, &i)) && !put_next(c, ks, &unused);)
         continue;
@@ -151,11 +149,6 @@ void replicas_tick(struct control *c)
     struct own_change *own = c->replicas.proposal = change_new_own();
     own->places = arena_dup(&own->arena, ks->name);
     change_begin_own(c, own, BYTES_NULL, false);
-}
-
-bool replicas_is_proposal(const struct control *c, const struct message_change *m)
-{
-    return c->replicas.proposal && m == &c->replicas.proposal->change;
 }
 
 void replicas_reply(struct control *c)
@@ -169,7 +162,7 @@ void replicas_reply(struct control *c)
         control_log(c, EVENT_REPLICATION, EVENT_WARN,
                     "the replication of keyspace %.*s cannot follow its nodes: %.*s",
                     BYTES_FMT(m->places), BYTES_FMT(m->fail.message));
-        c->replicas.review_due.us = c->now.mono.us + RETRY_US;
+        c->replicas.due.us = c->now.mono.us + RETRY_US;
     }
     change_free_own(c, &c->replicas.proposal);
 }

@@ -1,12 +1,12 @@
 /* Gives each keyspace that has tables its reserved table of rounds (cql/schema/rounds.h), so that
  * no request has to create it. It comes in the same entry of the metadata log as the first table,
- * and goes with the last one unless it is in use. For keyspaces from before the feature CONFIRMED,
- * the first voter proposes it after the upgrade. */
+ * and goes with the last one unless it is in use. Keyspaces from before the feature CONFIRMED get
+ * it by a migration. */
 #include "cql/plan/ddl/ddl.h"
 #include "cql/schema/rounds.h"
 #include "server/control/control_priv.h"
 
-enum { REVIEW_US = 1000 * 1000, ENTRY_TABLES_MAX = 64 };
+enum { ENTRY_TABLES_MAX = 64 };
 
 static bool lacks_rounds(const struct schema *s, const struct keyspace *ks)
 {
@@ -17,8 +17,7 @@ static bool lacks_rounds(const struct schema *s, const struct keyspace *ks)
 static err_t add_table(struct control *c, struct bytes keyspace, struct schema **schema,
                        struct fail *fail)
 {
-    struct schema_env env = {
-        .now = c->now.wall, .new_table_id = change_new_table_id(c), .gives_credit = true};
+    struct schema_env env = {.now = c->now.wall, .new_table_id = change_new_table_id(c)};
     struct schema_change change = {0};
     struct buf text = buf_in(fail->arena);
     struct statement *s;
@@ -33,7 +32,6 @@ static err_t add_table(struct control *c, struct bytes keyspace, struct schema *
     return err;
 }
 
-/* A change that brings the feature into force is made again after that entry. */
 err_t rounds_follow_tables(struct control *c, struct bytes keyspace, struct schema **schema,
                            struct fail *fail)
 {
@@ -65,30 +63,9 @@ err_t rounds_reserve_missing(struct control *c, struct schema *base, struct sche
     for (size_t i = 0, n = 0; err == OK && n < ENTRY_TABLES_MAX && (ks = next_lacking(base, &i));
          n++)
         err = add_table(c, ks->name, &next, fail);
-    if (err == OK)
+    if (err == OK && next != base)
         err = change_check_tables_count(c, next, fail);
     *out = err == OK && next != base ? schema_ref(next) : NULL;
     schema_unref(next);
     return err;
-}
-
-void rounds_tick(struct control *c)
-{
-    const struct metadata_state *s = metadata_current(c->metadata);
-    if (s == NULL || c->rounds.proposal || c->now.mono.us < c->rounds.review_due.us ||
-        c->view == NULL || view_self(c->view) == NULL || !metadata_is_first_voter(c->metadata))
-        return;
-    c->rounds.review_due.us = c->now.mono.us + REVIEW_US;
-    /* A single node is its own majority, so it need not give up its way back for this. */
-    if ((s->members_count == 1 && s->features < FEATURE_CONFIRMED) ||
-        next_lacking(s->schema, &(size_t){0}) == NULL ||
-        !metadata_may_use_unasked(c->metadata, FEATURE_CONFIRMED))
-        return;
-    c->rounds.proposal = change_new_own();
-    change_begin_own(c, c->rounds.proposal, BYTES_NULL, false);
-}
-
-bool rounds_is_proposal(const struct control *c, const struct message_change *m)
-{
-    return c->rounds.proposal && m == &c->rounds.proposal->change;
 }

@@ -32,7 +32,7 @@ const struct metadata_member *control_least_trusted(const struct control *c, boo
     for (uint32_t i = 0; s && i < s->members_count; i++) {
         const struct uuid *id = &s->members[i].host_id;
         enum internode_trust trust = control_is_self(c, id) ? c->trust : trust_of(c, id);
-        if (trust < least && (!only_up || control_is_self(c, id) || gossip_is_up(c->gossip, id)))
+        if (trust < least && (!only_up || control_is_up(c, id)))
             return &s->members[i];
     }
     return NULL;
@@ -44,9 +44,7 @@ void trust_settle(struct control *c)
     const struct metadata_state *s = metadata_current(c->metadata);
     if (c->trust != INTERNODE_EITHER || s == NULL)
         return;
-    /* The first release knows no TLS, so closing would also end the way back to it. */
-    bool all = c->options.trust_settles && !metadata_holds_features(c->metadata) &&
-               control_least_trusted(c, false, INTERNODE_EITHER) == NULL;
+    bool all = c->options.trust_settles && control_least_trusted(c, false, INTERNODE_EITHER) == NULL;
     if (!all && s->access == NULL)
         return;
     /* Not written: the next start learns it again from the others. */

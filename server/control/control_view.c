@@ -40,34 +40,6 @@ static const struct member *unchanged_member(const struct control *c,
     return was && was->up_since.us == 0 && was->up == was->takes_clients ? was : NULL;
 }
 
-/* Older programs do not say how many features they know. Who was not heard of yet may be one. */
-static bool has_old_member(const struct control *c, const struct metadata_state *s)
-{
-    for (uint32_t i = 0; i < s->members_count; i++) {
-        const struct metadata_member *m = &s->members[i];
-        const struct member *same = unchanged_member(c, m);
-        if (same ? same->features == FEATURE_NONE
-                 : !control_is_self(c, &m->host_id) &&
-                       gossip_value(c->gossip, &m->host_id, GOSSIP_FEATURES).n == 0)
-            return true;
-    }
-    return false;
-}
-
-/* The version of the schema as the whole cluster shows it: drivers wait until all nodes have the
- * same. */
-static struct uuid shown_version(struct control *c)
-{
-    const struct metadata_state *s = metadata_current(c->metadata);
-    if (!has_old_member(c, s))
-        return s->schema->version;
-    if (c->text_epoch != s->epoch) {
-        c->text_epoch = s->epoch;
-        c->text_version = schema_version_of_text(s->schema);
-    }
-    return c->text_version;
-}
-
 void control_view_by(struct control *c, struct mono_us at)
 {
     if (c->view_due.us == 0 || at.us < c->view_due.us)
@@ -94,10 +66,9 @@ static struct mono_us unwell_at(const struct control *c, const struct member *m)
     return is_unwell ? c->now.mono : before->unwell_at;
 }
 
-/* shown: the version of the schema, as shown_version() has it. */
-static struct member make_member(struct control *c, const struct metadata_member *m,
-                                 const struct uuid *shown)
+static struct member make_member(struct control *c, const struct metadata_member *m)
 {
+    const struct uuid *shown = &metadata_current(c->metadata)->schema->version;
     const struct change *x = change_of_member(&metadata_current(c->metadata)->changes, m->number);
     bool is_dead = x && change_dead(x) == m->number;
     struct member out = {.number = m->number,
@@ -133,19 +104,19 @@ static struct member make_member(struct control *c, const struct metadata_member
     struct bytes version = gossip_value(c->gossip, &m->host_id, GOSSIP_SCHEMA);
     if (version.n == sizeof out.schema_version)
         memcpy(&out.schema_version, version.p, version.n);
-    /* Equal epochs have equal schemas. It may show the version in the other way for a moment, when
-     * the last older program is gone. */
+    /* Equal epochs have equal schemas. The previous release computes another version while it has
+     * not heard of all members. */
     if (control_peer_epoch(c, &m->host_id) == metadata_current(c->metadata)->epoch)
         out.schema_version = *shown;
-    struct bytes features = gossip_value(c->gossip, &m->host_id, GOSSIP_FEATURES);
-    out.features = features.n == 2 ? load_be16(features.p) : FEATURE_NONE;
+    out.features = control_features_of(c, &m->host_id);
+    out.is_too_old = gossip_is_up(c->gossip, &m->host_id) && control_is_too_old(c, &m->host_id);
     struct bytes shards = gossip_value(c->gossip, &m->host_id, GOSSIP_SHARDS);
     if (shards.n >= 3 && shards.p[2] < 64) {
         out.shards = load_be16(shards.p);
         out.ignore_msb = shards.p[2];
     }
     out.up =
-        !out.is_dead && !address_is_none(out.internode) && gossip_is_up(c->gossip, &m->host_id);
+        !out.is_dead && !address_is_none(out.internode) && control_is_up(c, &m->host_id);
     peers_note(c, &out);
     const struct member *before = c->view ? view_member(c->view, m->number) : NULL;
     if (out.up && before && !before->up)
@@ -266,16 +237,14 @@ static struct listed list_members(struct control *c, const struct changes *q, bo
                        .next = arena_array(a, const struct token *, s->members_count),
                        .tokens_count = arena_array(a, uint32_t, s->members_count),
                        .next_count = arena_array(a, uint32_t, s->members_count)};
-    struct uuid shown = shown_version(c);
-    bool shows_same = c->view && uuid_equal(&shown, view_schema_version(c->view));
     for (uint32_t i = 0; i < s->members_count; i++) {
         const struct metadata_member *m = &s->members[i];
         bool before = change_counts_before(q, m->number);
         bool after = change_counts_after(q, m->number);
         if (!before && !(both && after))
             continue;
-        const struct member *same = shows_same ? unchanged_member(c, m) : NULL;
-        l.members[l.count] = same ? *same : make_member(c, m, &shown);
+        const struct member *same = unchanged_member(c, m);
+        l.members[l.count] = same ? *same : make_member(c, m);
         l.members[l.count].is_passed = change_passes_over(&q->passed, m->number);
         l.tokens[l.count] = m->tokens;
         l.next[l.count] = change_tokens_after(q, m->number, m->tokens);

@@ -119,6 +119,18 @@ static err_t make_control(struct machines *m, const struct control_options *o, s
     return err;
 }
 
+void boot_services(struct machines *m)
+{
+    const struct node *n = m->node;
+    m->passwords = xcalloc(m->passwords_count + 1, sizeof *m->passwords);
+    for (uint32_t i = 0; i < m->passwords_count; i++)
+        passwords_init(&m->passwords[i], m->random(m->ctx), n->access.credentials_validity_us);
+    m->identity = (struct link_identity){.cluster_name = n->cluster_name,
+                                         .host_id = n->host_id,
+                                         .generation = (uint32_t)n->gossip_generation,
+                                         .address = n->internode};
+}
+
 err_t boot_control(struct machines *m, const struct control_options *o, struct now now,
                    struct fail *fail)
 {
@@ -126,6 +138,8 @@ err_t boot_control(struct machines *m, const struct control_options *o, struct n
     arena_init(&a, 0);
     err_t err = make_control(m, o, now, &a, fail);
     arena_free(&a);
+    if (err == OK)
+        boot_services(m);
     return err;
 }
 
@@ -223,14 +237,7 @@ void boot_shards(struct machines *m, struct store **stores, struct view *view,
     m->jobs = xcalloc(job_threads_count(n->job_threads), sizeof *m->jobs);
     for (uint32_t i = 0; i < job_threads_count(n->job_threads); i++)
         jobs_init(&m->jobs[i]);
-    m->passwords = xcalloc(m->passwords_count + 1, sizeof *m->passwords);
-    for (uint32_t i = 0; i < m->passwords_count; i++)
-        passwords_init(&m->passwords[i], m->random(m->ctx), n->access.credentials_validity_us);
     free(flushed);
-    m->identity = (struct link_identity){.cluster_name = n->cluster_name,
-                                         .host_id = n->host_id,
-                                         .generation = (uint32_t)n->gossip_generation,
-                                         .address = n->internode};
 }
 
 void machines_free(struct machines *m)

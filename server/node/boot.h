@@ -66,6 +66,9 @@ struct machines {
  * detector's threshold. Fails as control_init() does, and with the state's errors. */
 err_t boot_control(struct machines *m, const struct control_options *o, struct now now,
                    struct fail *fail) MUST_USE;
+/* Makes what the lanes and logins need, as boot_control() does. Only a node without control calls
+ * it. */
+void boot_services(struct machines *m);
 /* Gives the schema to the stores (one a shard), opens the vector indexes and the commit log, and
  * replays that into them. For threads, which may be NULL, and for *out see replay_log(). */
 err_t boot_log(struct machines *m, struct store **stores, struct schema *schema, struct disk *disk,

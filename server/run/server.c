@@ -1,7 +1,7 @@
 /* Start and stop: see server.h.
  *
  * Start: lock and format (directory.c) → the shards' stores → the node's state and schema
- * (node_state.c) → replay of the commit log → machines → listening sockets → threads. Stop: no more
+ * (node_state.c) → after an upgrade, the wait of server/control/control_floor.c → replay of the commit log → machines → listening sockets → threads. Stop: no more
  * input → requests in flight end → memtables flushed → threads joined → stores closed. */
 #include "server/run/server.h"
 
@@ -43,6 +43,7 @@
 #include <errno.h>
 #include <helenus_build.h>
 #include <malloc.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -486,6 +487,10 @@ static void send_message(struct server *s, struct message *m)
 static void adopt(void *ctx, uint16_t lane, int fd)
 {
     struct server *s = ctx;
+    if (s->awaits_floor && lane != LINK_LANE_CONTROL) {
+        close(fd);
+        return;
+    }
     struct message_socket *m = xcalloc(1, sizeof *m);
     uint32_t index =
         lane == LINK_LANE_CONTROL ? s->machines.loops_count : lane % s->machines.loops_count;
@@ -567,10 +572,18 @@ static void make_threads(struct server *s)
         half > LANE_RECEIVED_MIN ? half : LANE_RECEIVED_MIN;
     s->threads_count = turn_threads_count(&s->machines);
     s->threads = xcalloc(s->threads_count, sizeof *s->threads);
-    for (uint32_t i = 0; i < s->threads_count; i++) {
-        thread_init(&s->threads[i], s, i);
-        if (i <= s->machines.loops_count)
-            make_lane(s, &s->threads[i]);
+    for (uint32_t i = 0; i < s->threads_count; i++)
+        thread_init(&s->threads[i], s);
+    for (uint32_t i = s->machines.loops_count; i < s->threads_count; i++)
+        thread_init_turn(&s->threads[i]);
+    make_lane(s, server_thread_of(s, ENDPOINT_CONTROL));
+}
+
+static void make_loops(struct server *s)
+{
+    for (uint32_t i = 0; i < s->machines.loops_count; i++) {
+        thread_init_turn(&s->threads[i]);
+        make_lane(s, &s->threads[i]);
     }
 }
 
@@ -697,8 +710,9 @@ static void tune_malloc(bool opens_stores)
     mallopt(M_TRIM_THRESHOLD, 8 << 20);
 }
 
-static err_t open_all(struct server *s, struct directory *d, struct store **stores,
-                      struct fail *fail)
+/* After this, the version that wrote the directory can still open it. */
+static err_t open_state(struct server *s, struct directory *d, struct store **stores,
+                        bool *rolled_back, struct fail *fail)
 {
     TRY(lost_files_check(d, s->config->recover_lost_files, thread_clocks(), fail));
     s->directory = absolute(&s->arena, d->path);
@@ -709,7 +723,6 @@ static err_t open_all(struct server *s, struct directory *d, struct store **stor
                            .random = draw,
                            .keep_features = keep_features,
                            .ctx = s};
-    bool rolled_back;
     const char *new_key = begin_keys(s);
     open_room(s, d->shards);
     tune_malloc(true);
@@ -718,7 +731,7 @@ static err_t open_all(struct server *s, struct directory *d, struct store **stor
                         fail));
     tune_malloc(false);
     TRY(rolled_back_check(d->path, s->config->rolled_back_start, m->state, thread_clocks(),
-                          &rolled_back, fail));
+                          rolled_back, fail));
     keep_tables(s, stores, d->shards);
     fill_node(s, d);
     warn_of_few_shards(s);
@@ -745,7 +758,13 @@ static err_t open_all(struct server *s, struct directory *d, struct store **stor
     TRY(boot_control(&s->machines, &control, thread_clocks(), fail));
     if (new_key)
         TRY(check_new_key(s, new_key, fail));
-    TRY(check_alive(s, fail));
+    return check_alive(s, fail);
+}
+
+static err_t open_data(struct server *s, struct directory *d, struct store **stores,
+                       bool rolled_back, struct fail *fail)
+{
+    struct machines *m = &s->machines;
     TRY(open_log(s, d, stores, fail));
     TRY(complete_directory(d, fail));
     if (rolled_back)
@@ -799,26 +818,76 @@ static void probe_readahead(struct server *s)
         s->machines.shards[i].cold.is_off = true;
 }
 
+static err_t open_control(struct server *s, struct fail *fail)
+{
+    internode_keys_watch(s->keys, server_thread_of(s, ENDPOINT_CONTROL)->ev);
+    TRY(listen_for_nodes(s, fail));
+    s->seed_watch = seed_watch_start(s);
+    return open_admin(s, fail);
+}
+
+static void exit_at_once(int signal)
+{
+    (void)signal;
+    _exit(0);
+}
+
+/* Runs control, and the threads that check nodetool's passwords, until the cluster has the features
+ * that the shards assume. Nothing needs a drain meanwhile. */
+static err_t await_floor(struct server *s, struct fail *fail)
+{
+    sigset_t none, before;
+    s->awaits_floor = true;
+    make_threads(s);
+    TRY(open_control(s, fail));
+    for (uint32_t i = turn_first_passwords(&s->machines); i < s->threads_count; i++)
+        thread_start(&s->threads[i]);
+    thread_start(server_thread_of(s, ENDPOINT_CONTROL));
+    signal(SIGTERM, exit_at_once);
+    signal(SIGINT, exit_at_once);
+    sigemptyset(&none);
+    pthread_sigmask(SIG_SETMASK, &none, &before);
+    thread_join(server_thread_of(s, ENDPOINT_CONTROL));
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    s->awaits_floor = false;
+    return OK;
+}
+
+static err_t open_all(struct server *s, struct directory *d, struct fail *fail)
+{
+    struct store **stores = arena_array(&s->arena, struct store *, 4096);
+    bool rolled_back;
+    struct start_probes *probes = s->config->probe_port ? start_probes_begin(s->admin_http) : NULL;
+    err_t err = open_state(s, d, stores, &rolled_back, fail);
+    if (err == OK && control_awaits_floor(s->machines.control)) {
+        start_probes_end(probes);
+        probes = NULL;
+        err = await_floor(s, fail);
+    }
+    if (err == OK)
+        err = open_data(s, d, stores, rolled_back, fail);
+    start_probes_end(probes);
+    return err;
+}
+
 err_t server_start(struct server *s, const struct config *c, struct fail *fail)
 {
     *s = (struct server){.config = c, .lock_fd = -1};
     arena_init(&s->arena, 0);
     struct directory d;
-    struct store **stores = arena_array(&s->arena, struct store *, 4096);
     TRY(open_tls(s, fail));
     TRY(directory_open(c->directory, c->shards, c->shards_ignore_msb, &d, fail));
     s->lock_fd = d.lock_fd;
     TRY(admin_http_new(c, &s->admin_http, fail));
-    struct start_probes *probes = c->probe_port ? start_probes_begin(s->admin_http) : NULL;
-    err_t err = open_all(s, &d, stores, fail);
-    start_probes_end(probes);
-    TRY(err);
+    TRY(open_all(s, &d, fail));
     request_log_start_audit(&c->audit, s->directory);
     for (uint32_t i = 0; i < s->node.topology.shards; i++)
         s->machines.shards[i].host.write_queries = request_log_write_queries;
     probe_readahead(s);
-    make_threads(s);
-    internode_keys_watch(s->keys, server_thread_of(s, ENDPOINT_CONTROL)->ev);
+    bool has_waited = s->threads != NULL;
+    if (!has_waited)
+        make_threads(s);
+    make_loops(s);
     if (s->tls)
         tls_files_watch(s->tls, server_thread_of(s, ENDPOINT_CONTROL)->ev);
     TRY(listeners_open(s, fail));
@@ -827,9 +896,8 @@ err_t server_start(struct server *s, const struct config *c, struct fail *fail)
         log_warn("transport",
                  "%.*s: the owner of the data directory has to log in like any other client",
                  BYTES_FMT(fail->message));
-    TRY(listen_for_nodes(s, fail));
-    s->seed_watch = seed_watch_start(s);
-    TRY(open_admin(s, fail));
+    if (!has_waited)
+        TRY(open_control(s, fail));
     reserve_take_back(room_share(s->room, SHARE_STATE));
     struct control *control = s->machines.control;
     control_go_online(control, thread_clocks());
@@ -838,7 +906,8 @@ err_t server_start(struct server *s, const struct config *c, struct fail *fail)
         control_serve(control, thread_clocks(), true);
     }
     for (uint32_t i = 0; i < s->threads_count; i++)
-        thread_start(&s->threads[i]);
+        if (!s->threads[i].started)
+            thread_start(&s->threads[i]);
     return OK;
 }
 

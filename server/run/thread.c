@@ -322,6 +322,17 @@ static void set_time(struct control *c)
         time_offset_us = control_time(c)->offset_us;
 }
 
+static void see_to_node(struct thread *t)
+{
+    struct admin *a = &t->server->admin;
+    maybe_open(t);
+    admin_see_to_clients(a, t->turn.now);
+    admin_see_to_backup(a, t->turn.now);
+    note_alive(t);
+    if (admin_deadline(a).us <= t->turn.now.mono.us)
+        admin_tick(a, t->turn.now);
+}
+
 static void end_turn_control(struct thread *t)
 {
     struct admin *a = &t->server->admin;
@@ -331,20 +342,19 @@ static void end_turn_control(struct thread *t)
     if (internode_keys_trust(t->server->keys) != control_trust(t->server->machines.control))
         internode_keys_set_trust(t->server->keys, control_trust(t->server->machines.control));
     set_time(t->server->machines.control);
-    maybe_open(t);
     tell_start(t);
-    admin_see_to_clients(a, t->turn.now);
-    admin_see_to_backup(a, t->turn.now);
-    note_alive(t);
-    if (admin_deadline(a).us <= t->turn.now.mono.us)
-        admin_tick(a, t->turn.now);
+    if (!t->server->awaits_floor)
+        see_to_node(t);
+    else if (!control_awaits_floor(t->server->machines.control))
+        ev_break(t->ev, EVBREAK_ALL);
     node_events_drain(control_node_events(t->server->machines.control), write_event, NULL);
     if (a->is_stopping && !admin_is_archiving(a)) {
         http_give_up();
         __atomic_store_n(&t->server->is_archived, true, __ATOMIC_RELEASE);
     }
     turn_route(&t->turn, &a->out);
-    turn_wake_at(&t->turn, admin_deadline(a));
+    if (!t->server->awaits_floor)
+        turn_wake_at(&t->turn, admin_deadline(a));
     internode_end_turn(t->internode);
     note_lane(t);
 }
@@ -501,10 +511,15 @@ static void on_idle(struct ev_loop *ev, ev_idle *w, int events)
     (void)events;
 }
 
-void thread_init(struct thread *t, struct server *s, uint32_t index)
+void thread_init_turn(struct thread *t)
+{
+    turn_init(&t->turn, &t->server->machines, (uint32_t)(t - t->server->threads), thread_clocks(),
+              read_clock, take_own_message);
+}
+
+void thread_init(struct thread *t, struct server *s)
 {
     t->server = s;
-    turn_init(&t->turn, &s->machines, index, thread_clocks(), read_clock, take_own_message);
     t->timer_at = MONO_NEVER;
     t->ev = ev_loop_new(EVFLAG_NOENV | EVBACKEND_EPOLL);
     if (t->ev == NULL)

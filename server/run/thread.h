@@ -106,6 +106,7 @@ struct server {
     uint32_t drained;           /* atomic: shards that have drained */
     struct sender drain_sender; /* counts them */
     bool is_archived;           /* atomic: a stopping node sends no more of its log */
+    bool awaits_floor;          /* only control and the password threads run */
     bool open;                  /* loop 0's: the node is ready for clients */
 };
 
@@ -125,8 +126,10 @@ _Noreturn void server_exit(enum exit_code code, const char *component, const cha
 _Noreturn void server_die(const char *component, const char *what);
 
 /* thread.c */
-/* Makes thread number `index` of a node that has booted. */
-void thread_init(struct thread *t, struct server *s, uint32_t index);
+/* Makes one of s->threads. It can then get messages. */
+void thread_init(struct thread *t, struct server *s);
+/* Lets it take turns. A loop needs its shards for that. */
+void thread_init_turn(struct thread *t);
 void thread_start(struct thread *t);
 /* Waits until the thread has ended, if it was started. */
 void thread_join(struct thread *t);

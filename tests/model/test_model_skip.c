@@ -9,6 +9,7 @@
 #include "cql/data/digest.h"
 #include "storage/horizon.h"
 #include "storage/jobs/mortal.h"
+#include "tests/old_schema.h"
 
 enum { SEEDS = 6, ROUNDS = 14, SERIES = 3, READS = 3, CK_BYTES_MAX = 600 };
 enum { OLD, SKIPPING, PURGED, REPLICAS };
@@ -315,8 +316,8 @@ static void start(struct world *w)
         form.piece_bytes = w->seed % 2 ? 200 : 0;
         node_init_as(n, 64 << 20, form);
         node_table(n, "t", "gc_grace_seconds", "200");
-        if (w->seed % 5)
-            node_use_schema(n, schema_give_credit(n->schema));
+        if (w->seed % 5 == 0)
+            node_use_schema(n, old_schema_without_credit(n->schema));
         if (w->seed % 4 >= 2)
             node_allow_runs(n, RUNS_ALWAYS);
         store_set_horizons(n->store, w->horizons);

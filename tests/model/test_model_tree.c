@@ -5,6 +5,7 @@
 #include "tests/model/random_rows.h"
 
 #include "storage/repair_view.h"
+#include "tests/old_schema.h"
 
 enum { OPS = 200, WINDOWS = 60 };
 
@@ -186,6 +187,7 @@ static void run_one(uint64_t seed)
     node_init_as(&w.node, seed % 3 == 0 ? 64 << 10 : 8 << 20, form_of_seed(seed));
     node_table(&w.node, "kept", NULL, NULL);
     node_table(&w.node, "purged", "gc_grace_seconds", "20");
+    node_use_schema(&w.node, old_schema_without_credit(w.node.schema));
     for (int i = 0; i < OPS; i++) {
         uint64_t what = prng_below(&w.random, 100);
         if (what < 70)

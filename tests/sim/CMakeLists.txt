@@ -16,7 +16,7 @@ set(wraps store_tree_stream coord_write_reply commitlog_sync store_synced_seq co
     shard_place_attached replicas_lack_attached mend_send change_log_attach uuid_of_ticks
     needs_check needs_masks access_drop_role access_add_role change_outcome
     mend_copy kv_set_aside lost_log_settle log_line control_twin gossip_announce metadata_open
-    retry_policy_delay_us metadata_features_tell kv_page_is_in_memory extent_get log_bundle_decompress
+    retry_policy_delay_us kv_page_is_in_memory extent_get log_bundle_decompress
     entries_purge level_filter_may_have kv_patch
     store_run_job_end store_sweep_ask run_list_void kv_immutable_remove crypt_rn crypt_gensalt_rn
     slices_reply hot_partitions_check call_log_replay gate_takes_room

@@ -401,6 +401,7 @@ void sim_node_boot(struct sim_node *n)
     if (o->oracle) {
         memset(n->thinks_down, 0, sizeof n->thinks_down);
         view = sim_oracle_view(n, s->schema);
+        boot_services(&n->machines);
     } else {
         start_control(n, &fail);
         view = control_view(n->machines.control);

@@ -208,7 +208,6 @@ static struct schema *changed(struct sim *s, struct schema *before, struct sim_n
     struct view *v = view_of(n, before);
     struct buf warnings = buf_in(&a);
     struct schema_env env = {.views_enabled = true,
-                             .views_have_entries = true,
                              .masks_enabled = true,
                              .now = sim_node_now(n).wall,
                              .new_table_id = table_id(s),

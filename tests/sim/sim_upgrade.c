@@ -1,5 +1,5 @@
 /* A rolling upgrade: see faults.h. All nodes run this program, but at first they say that they know
- * only the features of a released version (server/cluster/features.h), and refuse entries of the
+ * only the features of the previous release (server/cluster/features.h), and refuse entries of the
  * metadata log that need more. A node that starts again knows all, so that newer features come into
  * force under load. In some runs it holds them back, until it has started once more after all are
  * upgraded. The linker puts the wrappers in front of the real functions. */
@@ -19,23 +19,9 @@ static uint32_t features_in_force(const struct sim_node *n)
     return v ? v->features : FEATURE_NONE;
 }
 
-/* A hold refuses the first LWT of a cluster, so the operator begins none before that LWT.
- * If no node is up, the operator cannot tell, and begins none either. */
-static bool is_too_early_to_hold(const struct sim *s)
-{
-    for (uint32_t i = 0; i < s->options.nodes_count; i++)
-        if (s->nodes[i].holds_formats || features_in_force(&s->nodes[i]) >= FEATURE_ROUNDS)
-            return false;
-    return sim_has(s, MIX(CAS));
-}
-
 bool sim_decide_hold(struct sim_node *n)
 {
-    struct sim *s = n->sim;
-    if (n->features < FEATURES_KNOWN)
-        return false;
-    s->holds_formats = s->holds_formats && !is_too_early_to_hold(s);
-    return s->holds_formats;
+    return n->features == FEATURES_KNOWN && n->sim->holds_formats;
 }
 
 void sim_end_hold(struct sim *s)
@@ -66,7 +52,7 @@ int64_t strike_upgrade(struct sim *s)
         struct sim_node *n = &s->nodes[i];
         if (!n->up || !sim_is_outdated(n))
             continue;
-        /* The others go on without the last one, which cannot follow them when it is back. */
+        /* The last one is down for long, and comes back with the old program. */
         n->is_overlooked =
             i > 1 && i + 1 == s->options.nodes_count && !n->kills && sim_chance(&s->faults, 50);
         int64_t us = n->is_overlooked ? STRAGGLES_US : sim_between(&s->faults, 10000, 1000000);
@@ -107,12 +93,4 @@ err_t __wrap_metadata_open(const struct metadata_options *o, load_value *load, v
     struct metadata_options own = *o;
     own.features = sim_booting()->features;
     return __real_metadata_open(&own, load, ctx, schema, out, fail);
-}
-
-void __real_metadata_features_tell(struct metadata *m);
-void __wrap_metadata_features_tell(struct metadata *m);
-void __wrap_metadata_features_tell(struct metadata *m)
-{
-    coverage_reach(SITUATION_OLD_NODE_STAYS_BEHIND);
-    __real_metadata_features_tell(m);
 }

@@ -477,8 +477,7 @@ static void add_index(struct schema *next, struct table *t, const struct index *
 /* What is to be done with a name that is taken, or an index that is there. */
 static err_t create_index(const struct schema *s, struct schema *next, const struct table *t,
                           const struct schema_index_def *def, bool is_custom, struct bytes class,
-                          const struct option_map *options, const struct schema_env *env,
-                          bool *exists, struct fail *fail)
+                          const struct option_map *options, bool *exists, struct fail *fail)
 {
     struct arena *a = &next->arena;
     struct buf target = buf_in(a);
@@ -501,7 +500,7 @@ static err_t create_index(const struct schema *s, struct schema *next, const str
     bool readable = index_read(t, &x);
     TRY(check_index(a, t, &x, fail));
     ensure(readable);
-    if (env->approximates_vectors && index_is_of_vectors(t, &x))
+    if (index_is_of_vectors(t, &x))
         option_map_put(a, &x.options, bytes_str(INDEX_DEFAULT_RECALL), bytes_str("0.95"));
     TRY(schema_check_room(s, fail));
     if (next->next_slot >= SCHEMA_SLOTS_MAX)
@@ -555,7 +554,7 @@ err_t schema_create_index(const struct schema *s, const struct schema_index_def 
         return fail_set(fail, ERR_INVALID, "Secondary indexes on counter tables aren't supported");
     struct schema *next = schema_clone(s);
     bool exists = false;
-    err_t err = create_index(s, next, t, def, is_custom, class, options, env, &exists, fail);
+    err_t err = create_index(s, next, t, def, is_custom, class, options, &exists, fail);
     if (err != OK || exists) {
         schema_unref(next);
         return err;

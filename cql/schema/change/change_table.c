@@ -355,8 +355,7 @@ static err_t create_table(const struct schema *s, struct schema *next,
     TRY(siblings_apply(a, &def->with, t, fail));
     TRY(check_transactional(t, fail));
     TRY(ttl_limit_check_options(&t->options, fail));
-    if (env->gives_credit)
-        expiry_give_credit(a, t);
+    expiry_give_credit(a, t);
     ttl_note_options(next, NULL, t);
     schema_add_table(next, t);
     return OK;

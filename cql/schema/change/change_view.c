@@ -66,14 +66,13 @@ static void set_entries(const struct schema *s, struct schema *next, const struc
 {
     const struct table *was = schema_table(s, v->keyspace, v->base);
     struct table *base = schema_edit_table(next, was);
-    if (env->views_have_entries)
-        table_add_view(next, base, v);
+    table_add_view(next, base, v);
     struct index *x = (struct index *)table_view_entries(base, v->name);
-    if (x && mode != DIRECTORY_UNSET) {
+    if (mode != DIRECTORY_UNSET) {
         x->directories.mode = mode;
         directories_encode(&next->arena, &x->directories, &x->options);
     }
-    const char *obstacle = x ? directory_obstacle(was, x) : "some nodes run an older version";
+    const char *obstacle = directory_obstacle(was, x);
     if (mode == DIRECTORY_ON && obstacle && env->warnings)
         value_put(env->warnings,
                   arena_printf(&next->arena, "%.*s.%.*s gets no directory, because %s",

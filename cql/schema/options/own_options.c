@@ -284,7 +284,7 @@ static const struct own_option {
 #define FIELD(f)                                       \
     .field_offset = offsetof(struct table_options, f), \
     .field_size = sizeof((struct table_options *)0)->f
-#define OPTION(option, value, words, views, mark, feature, ...) \
+#define OPTION(option, value, words, views, mark, ...) \
     {.name = #option, words, VALUE_##value, VIEWS_##views, mark, __VA_ARGS__},
 #include "cql/schema/options/table_options.def"
     {0},

@@ -53,7 +53,7 @@ static bool check_nodes(struct removal *x)
             continue;
         count++;
         if (m->number != metadata_self(control_metadata(x->c)) &&
-            !gossip_is_up(control_gossip(x->c), &m->host_id))
+            !control_is_up(x->c, &m->host_id))
             continue;
         address_format(gossip_address(control_gossip(x->c), &m->host_id), address);
         admin_refuse(x->r, 409,

@@ -167,10 +167,6 @@ void route_forcecompact(struct admin_request *r)
 {
     if (!take_partitions(r))
         return;
-    if (!metadata_can_use(control_metadata(r->admin->control), FEATURE_FORCED_PURGES))
-        return admin_refuse(r, 409,
-                            "forcecompact needs a new format: upgrade all nodes, and run nodetool "
-                            "releaseformats if hold_new_formats is set");
     if (admin_flag(r, "check"))
         admin_ask_shard(r, 0, ADMIN_FORCED_RECORD, json_incref(r->kept), force_checked);
     else

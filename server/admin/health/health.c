@@ -50,6 +50,13 @@ static void judge_members(struct judge *j)
             gossip_silence_us(control_gossip(j->a->control), &m->host_id, j->a->now);
         bool long_ago = down_us > window_us;
         address_format(m->internode, address);
+        if (m->is_too_old) {
+            note(j, HEALTH_ERROR, ITEM_mixed_versions,
+                 json_sprintf("%s runs %.*s, which is too old for this cluster, and counts as down",
+                              address, BYTES_FMT(m->version)),
+                 "Upgrade that node. Hints are stored for it in the meantime");
+            continue;
+        }
         if (silence_us >= 0 || down_us >= 0)
             duration(silence_us > down_us ? silence_us : down_us, since, sizeof since);
         note(j, long_ago ? HEALTH_ERROR : HEALTH_WARN, ITEM_node_unreachable,

@@ -84,8 +84,6 @@ struct change_plan {
     uint64_t ids[CHANGES_MAX];
     uint8_t count;
     struct change_passed passed; /* of COPY only; the later steps pass over the same ones */
-    /* Not stored: some of these give up ranges, so FEATURE_GIVERS comes into force first. */
-    bool passes_givers;
 };
 
 /* Returns the change that names the member, or NULL: then it is a member like any other. */

@@ -155,8 +155,8 @@ struct metadata_options {
      * program can be told that the directory is not for it; durable when it returns. May be
      * NULL. */
     err_t (*keep_features)(void *persist_ctx, uint32_t features);
-    /* While any member has this, no feature comes into force, unless all that this program knows
-     * are asked for with METADATA_FEATURES. A cluster that this node founds begins with all. */
+    /* While any member has this, features come into force only if they are asked for with
+     * METADATA_FEATURES. A cluster that this node founds begins with all. */
     bool holds_features;
 };
 
@@ -292,12 +292,10 @@ void metadata_set_streams(struct metadata *m, struct metadata_streams rules);
 int64_t metadata_down_us(struct metadata *m, const struct uuid *host_id);
 /* True if this node votes, and no voter before it is up: it looks after what one must. */
 bool metadata_is_first_voter(struct metadata *m);
-/* How many features the program of a host knows, as it announces; after metadata_set_address(). */
-void metadata_set_features(struct metadata *m, const struct uuid *host_id, uint32_t features);
-/* True if some member holds features back that are not in force yet. This node is a member. */
-bool metadata_holds_features(struct metadata *m);
-/* Says whether a node has metadata_options.holds_features. */
-void metadata_set_holds(struct metadata *m, const struct uuid *host_id, bool holds);
+/* How many features the program of a host knows, and whether it holds them back, as it announces.
+ * Call it after metadata_set_address(). */
+void metadata_set_features(struct metadata *m, const struct uuid *host_id, uint32_t features,
+                           bool holds);
 
 /* What a host stores, and what is free on its disk, as it announces; 0: that is not known. */
 void metadata_set_room(struct metadata *m, const struct uuid *host_id, uint64_t stored_bytes,
@@ -324,12 +322,6 @@ bool metadata_has_replica(const struct metadata_state *s, const struct changes *
 err_t metadata_check_room_placed(struct metadata *m, const struct keyspace *ks,
                                  const struct replication *is, uint64_t bytes,
                                  struct fail *fail) MUST_USE;
-
-/* True if a change may need so many features: they are in force, or all members that are up know
- * them. Only where metadata_current() is not NULL. */
-bool metadata_can_use(struct metadata *m, uint32_t features);
-/* Likewise for a change that no user has asked for, which waits for members that are down too. */
-bool metadata_may_use_unasked(struct metadata *m, uint32_t feature);
 
 /* --- What comes in and goes out --------------------------------------------------------------- */
 

@@ -56,22 +56,11 @@ err_t metadata_access_make(struct metadata *m, struct proposal *p, bool *done, s
     struct access *access = NULL;
     err_t err = p->schema.change_access(p->schema.tag, m->state, m->now, &schema, &access);
     *done = err == OK && schema == NULL && access == NULL;
-    if (err == OK && !*done) {
-        uint32_t needed = schema ? metadata_features_for(m, schema) : FEATURE_NONE;
-        if (needed < FEATURE_MASKS && access &&
-            access_is_detailed(access, schema ? schema : m->state->schema))
-            needed = FEATURE_MASKS;
-        if (needed < FEATURE_SHARES && access && access_has_shares(access))
-            needed = FEATURE_SHARES;
-        if (needed < FEATURE_CIDRS && access_has_cidrs(access))
-            needed = FEATURE_CIDRS;
-        if (needed < FEATURE_ACCESS_KEYS && access_has_keys(access))
-            needed = FEATURE_ACCESS_KEYS;
+    if (err == OK && !*done)
         put_entry(m, p, schema, access);
-        err =
-            metadata_features_first(m, p, needed > FEATURE_ACCESS ? needed : FEATURE_ACCESS, fail);
-        if (schema)
-            metadata_streams_first(m, p, schema);
+    if (err == OK && schema) {
+        err = metadata_features_check(m, schema, fail);
+        metadata_streams_first(m, p, schema);
     }
     schema_unref(schema);
     access_unref(access);

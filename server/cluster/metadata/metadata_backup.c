@@ -21,7 +21,7 @@ err_t metadata_backup_make(struct metadata *m, struct proposal *p, bool *done, s
                         METADATA_BACKUP_MAX);
     metadata_entry_begin(&p->value, METADATA_BACKUP, metadata_self(m), prng_u64(&m->random));
     buf_put_bytes(&p->value, p->backup);
-    return metadata_features_first(m, p, FEATURE_CONTINUOUS_BACKUP, fail);
+    return OK;
 }
 
 void metadata_propose_backup(struct metadata *m, struct now now, struct bytes setting)

@@ -357,9 +357,6 @@ static err_t make_change(struct metadata *m, struct proposal *p, bool *done, str
         TRY(check_move(s, &p->change, fail));
         TRY(metadata_check_room_moved(m, &p->change, fail));
     }
-    TRY(metadata_features_first(m, p, feature_of(p->change.kind), fail));
-    if (p->opens_gate)
-        return OK;
     cancel_voluntary(&q, &p->change, s->epoch + 1);
     if (changes_add(&q, &p->change, s->epoch + 1) != OK)
         return fail_set(fail, ERR_INVALID,
@@ -379,17 +376,7 @@ err_t metadata_change_make(struct metadata *m, struct proposal *p, bool *done, s
     metadata_entry_begin(&p->value, p->kind, metadata_self(m), prng_u64(&m->random));
     switch (p->kind) {
     case METADATA_CHANGE: return make_change(m, p, done, fail);
-    case METADATA_FEATURES:
-        *done = p->change.id <= m->state->features;
-        return p->is_asked && p->change.id == m->o.features
-                   ? metadata_features_release(m, p, fail)
-                   : metadata_features_first(m, p, (uint32_t)p->change.id, fail);
     case METADATA_STEP:
-        if (p->step.passed.count)
-            TRY(metadata_features_first(
-                m, p, p->step.passes_givers ? FEATURE_GIVERS : FEATURE_PASSED, fail));
-        if (p->opens_gate)
-            return OK;
         change_plan_put(&p->value, &p->step);
         *done = changes_step(&q, &p->step, m->state->epoch + 1) != OK;
         return OK;

@@ -52,7 +52,7 @@ static err_t check_request(const struct metadata *m, const struct metadata_reque
     if (!bytes_equal(r->cluster_name, m->state->cluster_name))
         return fail_set(fail, ERR_INVALID, "this cluster is named \"%.*s\", not \"%.*s\"",
                         BYTES_FMT(m->state->cluster_name), BYTES_FMT(r->cluster_name));
-    if (r->features < m->state->features)
+    if (r->features < m->state->features || r->features < FEATURES_FLOOR)
         return fail_set(fail, ERR_INVALID,
                         "this cluster uses features that only newer versions of Helenus support: "
                         "upgrade this node");
@@ -246,9 +246,6 @@ static err_t make_replace(struct metadata *m, struct proposal *p, struct fail *f
     const struct metadata_request *r = &p->join;
     const struct metadata_member *dead;
     TRY(find_replaced(m, r, &dead, fail));
-    TRY(metadata_features_first(m, p, FEATURE_MOVES, fail));
-    if (p->opens_gate)
-        return OK;
     struct metadata_member member = {.host_id = r->host_id,
                                      .dc = r->dc,
                                      .rack = r->rack,
@@ -274,12 +271,6 @@ err_t metadata_join_make(struct metadata *m, struct proposal *p, bool *done, str
     if (replaced_is_any(&r->replaces))
         return make_replace(m, p, fail);
     bool holds_data = metadata_state_holds_data(m->state);
-    if (holds_data) {
-        uint32_t schema = metadata_schema_features(NULL, m->state->schema);
-        TRY(metadata_features_first(m, p, schema > FEATURE_JOINS ? schema : FEATURE_JOINS, fail));
-        if (p->opens_gate)
-            return OK;
-    }
     struct token *tokens = arena_array(&p->arena, struct token, r->num_tokens);
     TRY(choose_tokens(m, r, &p->arena, tokens, fail));
     struct metadata_member member = {.host_id = r->host_id,

@@ -196,7 +196,7 @@ struct proposal {
     bool was_lent;      /* metadata_lend.c: a voter was asked to put it through */
     bool is_borrowed;   /* … of another node: it has that value, and nobody here hears of it */
     uint32_t overtaken; /* entries of others that came first */
-    /* value is not the change yet, but the entry FEATURES or STREAMS that has to come before it */
+    /* value is not the change yet, but the entry STREAMS that has to come before it */
     bool opens_gate;
 };
 
@@ -548,22 +548,15 @@ const struct metadata_member *metadata_full_members(const struct metadata_state 
                                                     size_t *count);
 
 /* metadata_features.c */
-/* What a schema needs all nodes to know; without what `before` has already, unless that is NULL. */
-uint32_t metadata_schema_features(const struct schema *before, const struct schema *s);
-/* Returns what is to come into force with a schema: what it needs, and what it does without at a
- * loss, where that can be used. */
-uint32_t metadata_features_for(struct metadata *m, const struct schema *s);
-/* Where the change needs more features than are in force: makes p->value the entry that brings them
- * into force, after which the change is made anew. ERR_INVALID: a member that is up does not know
- * them. */
-err_t metadata_features_first(struct metadata *m, struct proposal *p, uint32_t needed,
-                              struct fail *fail) MUST_USE;
-/* Does the same for all features of this program, whoever holds them back. All members must know
- * them, also those that are down. */
-err_t metadata_features_release(struct metadata *m, struct proposal *p, struct fail *fail) MUST_USE;
-/* If older versions have left Paxos state, brings FEATURE_FLOORED_PURGES into force as soon as that
- * is possible, and then records in the schema that purges wait for the floors. */
+/* On the first voter, proposes all features once all members know them and none holds them. */
 void metadata_features_tick(struct metadata *m);
+/* Makes the entry FEATURES for p->change.id. One that was asked for overrides holds. ERR_INVALID: a
+ * member may not know them. FEATURES_FLOOR is not checked: control has looked at the members. */
+err_t metadata_features_make(struct metadata *m, struct proposal *p, bool *done,
+                             struct fail *fail) MUST_USE;
+/* Returns ERR_INVALID, with the reason, if the schema needs a feature that is not in force. */
+err_t metadata_features_check(struct metadata *m, const struct schema *s,
+                              struct fail *fail) MUST_USE;
 /* ERR_CONFIG with a message: this node's program is too old for the state. */
 err_t metadata_features_fit(const struct metadata *m, const struct metadata_state *next,
                             struct fail *fail) MUST_USE;

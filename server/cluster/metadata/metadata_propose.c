@@ -197,12 +197,7 @@ static err_t make_schema(struct metadata *m, struct proposal *p, bool *done, str
     if (err == OK && next) {
         metadata_entry_begin(&p->value, METADATA_SCHEMA, metadata_self(m), prng_u64(&m->random));
         schema_patch_encode(base, next, &p->value);
-        /* What the schema had before there was a gate needs none, but it may come into force now:
-         * old tables with counters can be written then. */
-        uint32_t needed = metadata_features_for(m, next);
-        if (metadata_schema_features(base, next) > m->state->features ||
-            metadata_can_use(m, needed))
-            err = metadata_features_first(m, p, needed, fail);
+        err = metadata_features_check(m, next, fail);
         metadata_streams_first(m, p, next);
     }
     if (next)
@@ -234,6 +229,22 @@ bool metadata_proposal_try(struct metadata *m, struct proposal *p)
     return false;
 }
 
+static err_t make_entry(struct metadata *m, struct proposal *p, bool *done, struct fail *fail)
+{
+    if (p->kind != METADATA_FEATURES && m->state->features < FEATURES_FLOOR)
+        return fail_set(fail, ERR_UNAVAILABLE,
+                        "metadata change not possible: this node has not finished its upgrade");
+    switch (p->kind) {
+    case METADATA_SCHEMA: return make_schema(m, p, done, fail);
+    case METADATA_JOIN: return metadata_join_make(m, p, done, fail);
+    case METADATA_VOTERS: make_voters(m, p, done); return OK;
+    case METADATA_STREAMS: metadata_streams_make(m, p, done); return OK;
+    case METADATA_BACKUP: return metadata_backup_make(m, p, done, fail);
+    case METADATA_FEATURES: return metadata_features_make(m, p, done, fail);
+    default: return metadata_change_make(m, p, done, fail);
+    }
+}
+
 /* The first proposal's entry on the newest state. False: it has ended without one. */
 static bool make(struct metadata *m, struct proposal *p)
 {
@@ -245,18 +256,10 @@ static bool make(struct metadata *m, struct proposal *p)
     }
     forget_value(p);
     bool done = false;
-    err_t err = OK;
     struct arena arena;
     arena_init(&arena, 256);
     struct fail fail = {.arena = &arena};
-    switch (p->kind) {
-    case METADATA_SCHEMA: err = make_schema(m, p, &done, &fail); break;
-    case METADATA_JOIN: err = metadata_join_make(m, p, &done, &fail); break;
-    case METADATA_VOTERS: make_voters(m, p, &done); break;
-    case METADATA_STREAMS: metadata_streams_make(m, p, &done); break;
-    case METADATA_BACKUP: err = metadata_backup_make(m, p, &done, &fail); break;
-    default: err = metadata_change_make(m, p, &done, &fail);
-    }
+    err_t err = make_entry(m, p, &done, &fail);
     if (err == OK && p->value.n > METADATA_ENTRY_MAX)
         err = fail_set(&fail, ERR_SERVER, "metadata change not made: it is larger than %d bytes",
                        METADATA_ENTRY_MAX);

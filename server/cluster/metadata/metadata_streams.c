@@ -112,7 +112,7 @@ static void put_entry(struct metadata *m, struct proposal *p)
 
 void metadata_streams_first(struct metadata *m, struct proposal *p, const struct schema *next)
 {
-    if (p->opens_gate || m->state->streams || !(next->marks & SCHEMA_HAS_CHANGES))
+    if (m->state->streams || !(next->marks & SCHEMA_HAS_CHANGES))
         return;
     p->opens_gate = true;
     put_entry(m, p);

@@ -354,7 +354,7 @@ static void test_access_keys(void **state)
     access_encode(none, &before);
     access_encode(applied, &after);
     assert_true(bytes_equal(buf_bytes(&before), buf_bytes(&after)));
-    assert_true(access_has_keys(a) && !access_has_keys(applied));
+    assert_true(a->keys.count && applied->keys.count == 0);
 
     assert_int_equal(access_add_key(a, access_add_role(a, bytes_str("b")), &key, NULL), OK);
     assert_int_equal(access_finish(a, NULL), ERR_INVALID); // the id is taken

@@ -372,6 +372,7 @@ void machine_start(struct machine *x)
                                  .persist = persist,
                                  .persist_ctx = x,
                                  .features = x->features,
+ .holds_features = x->holds,
                                  .keep_features = keep_features};
     struct fail fail = {.arena = &w->arena};
     if (metadata_open(&o, load, x, x->schema, &x->m, &fail) != OK) {
@@ -453,34 +454,25 @@ void machine_recover(struct machine *x, bool force)
 
 /* --- Wishes ---------------------------------------------------------------------------------- */
 
-/* A table whose COMPACT STORAGE was dropped is a feature; one of decimals wants one. */
 static err_t add_table(struct cluster *w, struct schema **s, struct bytes ks, bool needs_feature)
 {
     struct bytes dc = bytes_str("dc1"), pk = bytes_str("k");
-    struct schema_env env = {
-        .datacenters = &dc, .datacenters_count = 1, .nodes_count = 1, .gives_credit = true};
+    struct schema_env env = {.datacenters = &dc, .datacenters_count = 1, .nodes_count = 1};
     env.new_table_id.b[0] = 1;
     struct schema_column_def columns[] = {{pk, type_native(TYPE_INT), false},
                                           {bytes_str("v"), type_native(TYPE_INT), false}};
-    if (bytes_starts_with(ks, bytes_str("data_decimals")))
-        columns[1].type = type_set(&w->arena, type_native(TYPE_DECIMAL), false);
     struct schema_table_def def = {.keyspace = ks,
                                    .name = bytes_str("t"),
                                    .columns = columns,
                                    .columns_count = 2,
                                    .pk = &pk,
-                                   .pk_count = 1,
-                                   .compact_storage = needs_feature};
+                                   .pk_count = 1};
     struct schema_change change = {0};
     struct fail fail = {.arena = &w->arena};
     TRY(schema_create_table(*s, &def, &env, &change, &fail));
     schema_unref(*s);
     *s = change.schema;
-    if (!needs_feature)
-        return OK;
-    TRY(schema_drop_compact_storage(*s, schema_table(*s, ks, def.name), &change, &fail));
-    schema_unref(*s);
-    *s = change.schema;
+    (*s)->marks |= needs_feature ? SCHEMA_HAS_RESERVED : 0;
     return OK;
 }
 
@@ -606,7 +598,7 @@ static void gossip(struct cluster *w)
                 continue;
             bool seen = y->m && !w->cut[i][k] && !w->cut[k][i];
             metadata_set_address(x->m, &y->id, y->address, seen);
-            metadata_set_features(x->m, &y->id, y->features);
+            metadata_set_features(x->m, &y->id, y->features, y->holds);
             if (!seen || !metadata_current(y->m))
                 continue;
             metadata_catch_up(x->m, w->now, y->address, metadata_current(y->m)->epoch);

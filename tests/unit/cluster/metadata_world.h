@@ -44,6 +44,7 @@ struct machine {
     char told_text[400]; /* the last */
     uint32_t num_tokens;
     uint64_t stored_bytes, free_bytes; /* as it tells by gossip */
+    bool holds;
     uint32_t features, features_kept; /* that its program knows; that its directory says it needs */
     const struct token *initial_tokens;
     const char *cluster_name; /* NULL: "test" */

@@ -621,7 +621,6 @@ static void test_joining_with_data(void **state)
     assert_true(w.machines[3].joined && !w.machines[3].was_refused);
     member_number joining = metadata_self(w.machines[3].m);
     assert_int_equal(joining, 4);
-    assert_true(state_of(0)->features >= FEATURE_JOINS);
     assert_false(change_counts_before(&state_of(0)->changes, joining));
     propose_step(1, CHANGE_BOTH); /* nothing was copied yet: it does not fit */
     assert_int_equal(state_of(0)->changes.step, CHANGE_WAITING);
@@ -901,109 +900,95 @@ static void test_moving(void **state)
 
 /* --- Features --------------------------------------------------------------------------------- */
 
-/* What only newer programs can read waits until all that are up know it. */
+static void restart_with(int i, uint32_t features, bool holds)
+{
+    machine_kill(&w.machines[i]);
+    w.machines[i].features = features;
+    w.machines[i].holds = holds;
+    machine_start(&w.machines[i]);
+    cluster_run(&w, 60 * SECOND, NULL);
+}
+
+/* Three members and a fourth machine, all of the previous release. */
+static void begin_old(uint64_t seed)
+{
+    cluster_init(&w, seed, 4);
+    for (int i = 0; i < 4; i++)
+        w.machines[i].features = FEATURES_FLOOR;
+    for (int i = 0; i < 3; i++) {
+        machine_start(&w.machines[i]);
+        (i ? machine_join : machine_found)(&w.machines[i]);
+    }
+    cluster_run(&w, 5 * SECOND, NULL);
+}
+
+static void assert_not_in_force(const char *why)
+{
+    static char names[8][16];
+    static int used;
+    snprintf(names[used], sizeof *names, "data_new%d", used);
+    const struct wish *a = wish(0, names[used++]);
+    assert_int_equal(a->err, ERR_INVALID);
+    assert_non_null(strstr(a->text, why));
+    assert_int_equal(state_of(0)->features, FEATURES_FLOOR);
+    assert_int_equal(w.machines[0].features_kept, FEATURES_FLOOR);
+}
+
+static void test_a_new_cluster_has_all_features(void **state)
+{
+    (void)state;
+    begin(59, 1);
+    machine_found(&w.machines[0]);
+    assert_int_equal(state_of(0)->features, FEATURES_KNOWN);
+    end();
+}
+
+/* Features take effect by themselves, when all members know them and none holds them. */
 static void test_an_upgrade(void **state)
 {
     (void)state;
-    cluster_init(&w, 60, 4);
-    w.machines[2].features = w.machines[3].features = FEATURE_NONE;
-    for (int i = 0; i < 3; i++)
-        machine_start(&w.machines[i]);
-    machine_found(&w.machines[0]);
-    machine_join(&w.machines[1]);
-    machine_join(&w.machines[2]);
-    cluster_run(&w, 5 * SECOND, NULL);
-    const struct wish *a = wish(0, "data_new");
-    assert_int_equal(a->err, ERR_INVALID);
-    assert_non_null(strstr(a->text, "127.0.0.3:7000 runs an older version of Helenus"));
+    begin_old(60);
+    restart_with(0, FEATURES_KNOWN, false);
+    restart_with(1, FEATURES_KNOWN, false);
+    assert_not_in_force("127.0.0.3:7000 runs an older version of Helenus");
     assert_int_equal(wish(0, "old")->outcome, WISH_OK);
-    assert_int_equal(state_of(0)->features, FEATURE_NONE);
-    assert_int_equal(w.machines[0].features_kept, FEATURE_NONE);
-    /* An old program has made a table with counters: that opens the gate to nothing else. */
-    state_of(0)->schema->marks |= SCHEMA_HAS_COUNTERS;
-    assert_int_equal(wish(0, "data_new2")->err, ERR_INVALID);
-
-    /* Without it the cluster goes on, and it cannot follow. */
     machine_kill(&w.machines[2]);
     w.machines[2].back_at = INT64_MAX;
-    cluster_run(&w, 2 * SECOND, NULL);
-    assert_int_equal(wish(1, "data_new")->outcome, WISH_OK);
-    assert_int_equal(wish(1, "more")->outcome, WISH_OK);
-    assert_int_equal(state_of(1)->epoch, 7); /* 3 members, 1 keyspace, the gate, 2 keyspaces */
-    assert_int_equal(state_of(1)->features, FEATURE_DROPPED_COMPACT);
+    cluster_run(&w, 60 * SECOND, NULL);
+    assert_not_in_force("127.0.0.3:7000 is down and may run an older version");
+    w.machines[2].features = FEATURES_KNOWN;
+    w.machines[2].holds = true;
     machine_start(&w.machines[2]);
-    cluster_run(&w, 2 * SECOND, NULL);
-    assert_int_equal(state_of(2)->epoch, 4);
-    assert_non_null(strstr(w.machines[2].told_text, "upgrade the node"));
+    cluster_run(&w, 60 * SECOND, NULL);
+    assert_not_in_force("hold_new_formats is set");
+    restart_with(2, FEATURES_KNOWN, false);
+    assert_int_equal(state_of(2)->features, FEATURES_KNOWN);
+    assert_int_equal(wish(1, "data_new")->outcome, WISH_OK);
     check_refused(&w.machines[3],
                   "this cluster uses features that only newer versions of Helenus support");
-
-    machine_kill(&w.machines[2]);
-    w.machines[2].features = FEATURES_KNOWN;
-    w.machines[3].features = FEATURES_KNOWN;
-    machine_start(&w.machines[2]);
-    cluster_run(&w, 2 * SECOND, NULL);
-    assert_int_equal(state_of(2)->epoch, 7);
     assert_sound();
 
-    /* Nor can its directory be taken back. */
+    /* Nor can a directory be taken back. */
     machine_kill(&w.machines[2]);
-    w.machines[2].features = FEATURE_NONE;
+    w.machines[2].features = FEATURES_FLOOR;
     machine_start(&w.machines[2]);
     assert_null(w.machines[2].m);
     assert_non_null(strstr(w.violation, "need a newer version of Helenus"));
     cluster_free(&w);
 }
 
-/* Where older programs lose what newer ones keep, no change waits for an upgrade; the first one
- * after it brings the feature. */
-static void test_a_feature_that_is_wanted(void **state)
+/* A request overrides a hold, but not an older member. */
+static void test_features_that_are_asked_for(void **state)
 {
     (void)state;
-    cluster_init(&w, 62, 3);
-    w.machines[2].features = FEATURE_MASKS;
-    for (int i = 0; i < 3; i++)
-        machine_start(&w.machines[i]);
-    machine_found(&w.machines[0]);
-    machine_join(&w.machines[1]);
-    machine_join(&w.machines[2]);
-    cluster_run(&w, 5 * SECOND, NULL);
-    assert_int_equal(wish(0, "data_decimals")->outcome, WISH_OK);
-    assert_true(state_of(0)->features < FEATURE_KEY_FORMS);
-
-    machine_kill(&w.machines[2]);
-    w.machines[2].features = FEATURE_BLOCKS - 1;
-    machine_start(&w.machines[2]);
-    cluster_run(&w, 5 * SECOND, NULL);
-    assert_true(state_of(0)->features < FEATURE_KEY_FORMS);
-    assert_int_equal(wish(1, "more")->outcome, WISH_OK);
-    assert_int_equal(state_of(0)->features, FEATURE_KEY_FORMS);
-
-    /* Blocks wait also for who is down. */
-    machine_kill(&w.machines[2]);
-    cluster_run(&w, 30 * SECOND, NULL);
-    assert_int_equal(wish(0, "while_down")->outcome, WISH_OK);
-    assert_int_equal(state_of(0)->features, FEATURE_KEY_FORMS);
-    w.machines[2].features = FEATURE_ROUND_TIME - 1;
-    machine_start(&w.machines[2]);
-    cluster_run(&w, 5 * SECOND, NULL);
-    assert_int_equal(wish(1, "last")->outcome, WISH_OK);
-    assert_int_equal(state_of(0)->features, FEATURE_BLOCKS);
-
-    /* A note is not wanted but needed: older programs cannot read the schema then. */
-    const struct schema *s = state_of(0)->schema;
-    const struct keyspace *ks = schema_keyspace(s, bytes_str("data_decimals"));
-    const struct note label = {NOTE_LABEL, NOTE_ITSELF, bytes_str("secret")};
-    struct schema_change noted[2];
-    schema_note_keyspace(s, ks, label, &noted[0]);
-    schema_note_table(s, schema_table(s, ks->name, bytes_str("t")), &label, 1, &noted[1]);
-    for (int i = 0; i < 2; i++) {
-        assert_int_equal(metadata_schema_features(s, noted[i].schema), FEATURE_CQL6);
-        schema_unref(noted[i].schema);
+    begin_old(62);
+    for (int i = 0; i < 3; i++) {
+        restart_with(i, FEATURES_KNOWN, true);
+        metadata_propose_asked(w.machines[0].m, w.now, METADATA_FEATURES,
+                               &(struct change){.id = FEATURES_KNOWN});
+        cluster_run(&w, 2 * SECOND, NULL);
+        assert_int_equal(state_of(i)->features, i < 2 ? FEATURES_FLOOR : FEATURES_KNOWN);
     }
-    /* They would take the intent of a transaction for a decision. */
-    state_of(0)->schema->marks |= SCHEMA_HAS_TRANSACTIONS;
-    assert_int_equal(metadata_schema_features(NULL, s), FEATURE_TRANSACTIONS);
     end();
 }
 
@@ -1450,7 +1435,8 @@ int main(void)
         cmocka_unit_test(test_removed),
         cmocka_unit_test(test_moving),
         cmocka_unit_test(test_an_upgrade),
-        cmocka_unit_test(test_a_feature_that_is_wanted),
+        cmocka_unit_test(test_a_new_cluster_has_all_features),
+        cmocka_unit_test(test_features_that_are_asked_for),
         cmocka_unit_test(test_fields_of_a_newer_version),
         cmocka_unit_test(test_recover),
         cmocka_unit_test(test_recover_takes_the_newest),

@@ -615,6 +615,65 @@ static void test_a_silent_node_is_down_in_ten_seconds(void **state)
 }
 
 /* It is a member when it has its part of the data, which nobody copies here. */
+/* --- Older releases --------------------------------------------------------------------------- */
+
+static void announce_features(struct cluster *c, size_t node, uint8_t features)
+{
+    gossip_announce(c->nodes[node].control->gossip, GOSSIP_FEATURES,
+                    bytes_of((const uint8_t[]){0, features}, 2));
+}
+
+static bool has_failed_with(const struct cluster *c, size_t node, const char *text)
+{
+    const struct buf *failed = &c->nodes[node].control->failed;
+    return failed->n && memmem(failed->p, failed->n, text, strlen(text));
+}
+
+static void test_a_member_that_is_too_old_counts_as_down(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 3);
+    announce_features(c, 2, FEATURES_KNOWN - 1);
+    UNTIL(c, !seen(c, 0, 2)->up && seen(c, 0, 2)->is_too_old, 2);
+    assert_int_equal(change(c, 0, KEYSPACE), OK);
+    assert_int_equal(c->nodes[0].control->failed.n, 0);
+    announce_features(c, 2, FEATURES_KNOWN);
+    UNTIL(c, seen(c, 0, 2)->up && !seen(c, 0, 2)->is_too_old, 2);
+    end(c);
+}
+
+static void test_a_node_below_the_floor_stops_if_an_older_one_runs(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 3);
+    announce_features(c, 2, FEATURES_FLOOR - 1);
+    UNTIL(c, seen(c, 0, 2)->is_too_old, 2);
+    struct metadata_state *s = (void *)metadata_current(c->nodes[0].control->metadata);
+    s->features = FEATURES_FLOOR - 1;
+    UNTIL(c, has_failed_with(c, 0, "127.0.0.3:7000 runs Helenus"), 2);
+    assert_true(has_failed_with(c, 0, "upgrade all nodes to release " FEATURES_FLOOR_RELEASE));
+    assert_true(has_failed_with(c, 0, "stop all nodes"));
+    assert_ptr_equal(metadata_current(c->nodes[0].control->metadata), s);
+    end(c);
+}
+
+static void test_a_new_node_does_not_join_an_older_cluster(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 1);
+    announce_features(c, 0, FEATURES_FLOOR - 1);
+    start(c, 1);
+    UNTIL(c, has_failed_with(c, 1, "stop all nodes"), 2);
+    step(c, 5000000);
+    assert_int_equal(metadata_current(c->nodes[0].control->metadata)->members_count, 1);
+    end(c);
+}
+
+/* --- Changes of membership -------------------------------------------------------------------- */
+
 static void test_a_node_joins_where_there_is_data(void **state)
 {
     (void)state;
@@ -807,10 +866,6 @@ static void test_who_gives_up_ranges_is_passed_over(void **state)
         bool joins = turn >= 2, goes_on = joins && factor == 3;
         char text[200];
         begin_apart(c, 4, 20000);
-        /* One knows no later feature: else the first table would bring this one into force. */
-        gossip_announce(c->nodes[1].control->gossip, GOSSIP_FEATURES,
-                        bytes_of((const uint8_t[]){0, FEATURE_GIVERS}, 2));
-        UNTIL(c, seen(c, 0, 1)->features == FEATURE_GIVERS, 20);
         snprintf(text, sizeof text, "CREATE KEYSPACE k WITH replication = {'class': %s}",
                  factor == 1 ? "'NetworkTopologyStrategy', 'dc1': 1, 'dc2': 1"
                              : "'SimpleStrategy', 'replication_factor': 3");
@@ -838,7 +893,6 @@ static void test_who_gives_up_ranges_is_passed_over(void **state)
             assert_true(ms > 15000 || metadata_current(m)->changes.count);
         }
         assert_int_equal(metadata_current(m)->changes.count, !goes_on);
-        assert_int_equal(metadata_current(m)->features >= FEATURE_GIVERS, goes_on);
         end(c);
     }
 }
@@ -1517,6 +1571,9 @@ int main(void)
         cmocka_unit_test(test_who_was_away_catches_up_before_it_serves),
         cmocka_unit_test(test_a_full_disk_catches_up_when_there_is_room),
         cmocka_unit_test(test_a_silent_node_is_down_in_ten_seconds),
+        cmocka_unit_test(test_a_member_that_is_too_old_counts_as_down),
+        cmocka_unit_test(test_a_node_below_the_floor_stops_if_an_older_one_runs),
+        cmocka_unit_test(test_a_new_node_does_not_join_an_older_cluster),
         cmocka_unit_test(test_a_node_joins_where_there_is_data),
         cmocka_unit_test(test_two_leave_at_once),
         cmocka_unit_test(test_who_leaves_stays_up_until_all_know),

@@ -293,7 +293,7 @@ static void make_state(struct schema *schema, uint8_t joiners)
                                .next_number = (member_number)(count + 1),
                                .voters = {1, 2, 3, 4, 5},
                                .voters_count = 5,
-                               .features = FEATURE_GIVERS,
+                               .features = FEATURES_KNOWN,
                                .changes = {.count = joiners, .changed_epoch = 10000},
                                .schema = schema};
     struct prng random;

@@ -16,7 +16,7 @@ static const struct wall_us now = {(int64_t)NOW_S * SECOND};
 static struct schema_env next_env(void)
 {
     static uint32_t ids;
-    struct schema_env env = {.now = now, .views_enabled = true, .views_have_entries = true};
+    struct schema_env env = {.now = now, .views_enabled = true};
     store_be32(env.new_table_id.b, ++ids);
     return env;
 }

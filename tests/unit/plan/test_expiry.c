@@ -2,6 +2,7 @@
 #include "cql/data/bucket.h"
 #include "cql/lang/parse.h"
 #include "cql/plan/ddl/ddl.h"
+#include "tests/old_schema.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -59,7 +60,9 @@ static struct schema *create(int32_t limit_s)
 static void an_atom_is_kept_for_the_longer_of_ttl_and_grace(void **state)
 {
     (void)state;
-    struct schema *without = create(0), *with = schema_give_credit(without);
+    struct schema *made = create(0), *without = old_schema_without_credit(made);
+    struct schema *with = schema_give_credit(without);
+    schema_unref(made);
     const struct table *t = table_in(with);
     assert_null(schema_give_credit(with));
     for (int32_t ttl_s = 1; ttl_s < 100 * GRACE_S; ttl_s += ttl_s / 3 + 1) {
@@ -87,10 +90,10 @@ static void buckets_follow_the_time_for_which_the_mode_keeps_tombstones(void **s
         int width_s;
     } cases[] = {{plain, 4096}, {limited, 32}, {immediate, 16}};
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct schema *upgraded = schema_give_credit(cases[i].schema);
-        assert_int_equal(1 << table_buckets(table_in(cases[i].schema)).shift, 4096);
-        assert_int_equal(1 << table_buckets(table_in(upgraded)).shift, cases[i].width_s);
-        schema_unref(upgraded);
+        struct schema *old = old_schema_without_credit(cases[i].schema);
+        assert_int_equal(1 << table_buckets(table_in(old)).shift, 4096);
+        assert_int_equal(1 << table_buckets(table_in(cases[i].schema)).shift, cases[i].width_s);
+        schema_unref(old);
         schema_unref(cases[i].schema);
     }
 }

@@ -4,6 +4,7 @@
 #include "cql/schema/describe/describe.h"
 #include "cql/schema/describe/vtables.h"
 #include "cql/schema/index.h"
+#include "cql/schema/schema_priv.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,14 +13,12 @@
 
 static struct arena arena;
 static struct schema *schema;
-static bool approximates;
 static struct fail failure;
 
 /* The schema is encoded and decoded after each change, as it is for other nodes. */
 static err_t ddl(const char *text)
 {
-    struct schema_env env = {
-        .nodes_count = 1, .new_table_id = {{1}}, .approximates_vectors = approximates};
+    struct schema_env env = {.nodes_count = 1, .new_table_id = {{1}}};
     struct ast_statement *st;
     struct schema_change change = {0};
     struct buf bytes = buf_in(&arena);
@@ -52,7 +51,6 @@ static int setup(void **state)
     (void)state;
     arena_init(&arena, 0);
     schema = schema_initial();
-    approximates = true;
     return ddl("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
                "'replication_factor': 1}") != OK ||
            ddl("CREATE TABLE k.t (p int PRIMARY KEY, w int, v vector<float, 3>)") != OK;
@@ -128,12 +126,21 @@ static void the_default_is_hidden(void **state)
 }
 
 /* An index from before approximate search lacks the hidden option. */
+static void make_index_old(void)
+{
+    struct schema *old = schema_clone(schema);
+    option_map_del(&schema_edit_table(old, table())->indexes->options,
+                   bytes_str(INDEX_DEFAULT_RECALL));
+    schema_finish(old);
+    schema_unref(schema);
+    schema = old;
+}
+
 static void an_old_index_stays_exact(void **state)
 {
     (void)state;
-    approximates = false;
     assert_int_equal(ddl("CREATE INDEX x ON k.t (v) USING 'sai'"), OK);
-    approximates = true;
+    make_index_old();
     assert_int_equal(ddl("ALTER TABLE k.t ADD more int"), OK);
     assert_true(table()->indexes->recall == 1);
 }
@@ -142,9 +149,9 @@ static void if_not_exists_finds_old_and_new_indexes(void **state)
 {
     (void)state;
     for (int is_new = 0; is_new < 2; is_new++) {
-        approximates = is_new;
         assert_int_equal(ddl("CREATE INDEX x ON k.t (v) USING 'sai'"), OK);
-        approximates = true;
+        if (!is_new)
+            make_index_old();
         assert_int_equal(ddl("CREATE INDEX IF NOT EXISTS ON k.t (v) USING 'sai'"), OK);
         assert_int_equal(ddl("CREATE INDEX y ON k.t (v) USING 'sai'"), ERR_INVALID);
         assert_int_equal(table()->indexes_count, 1);

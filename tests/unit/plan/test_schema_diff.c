@@ -175,29 +175,6 @@ static void test_several_at_once(void **state)
           "CREATE TYPE n.y (a int)", "CREATE TABLE n.x (a int PRIMARY KEY, b frozen<y>)");
 }
 
-/* Older programs would misread these: the mark makes them wait for the feature. */
-static void test_classes_mark_the_schema(void **state)
-{
-    (void)state;
-    static const char *const texts[] = {
-        "ALTER TABLE k.t ADD c list<'LexicalUUIDType'>", "CREATE TYPE k.v (a 'LexicalUUIDType')",
-        "CREATE TABLE k.ordered (k int, c 'LexicalUUIDType', PRIMARY KEY (k, c))",
-        ("CREATE CUSTOM INDEX ON k.t (b) USING 'org.apache.cassandra.index.sasi.SASIIndex' WITH "
-         "OPTIONS = {'analyzed': 'true'}")};
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
-        struct schema *s = schema_initial();
-        for (size_t k = 0; k < sizeof base / sizeof *base; k++)
-            s = apply(s, base[k]);
-        assert_false(s->marks & SCHEMA_HAS_CLASSES);
-        s = apply(s, texts[i]);
-        struct schema *read = copy(s);
-        assert_true(s->marks & read->marks & SCHEMA_HAS_CLASSES);
-        assert_int_equal((read->marks & SCHEMA_HAS_CLASS_ORDER) != 0, i == 2);
-        schema_unref(read);
-        schema_unref(s);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -207,7 +184,6 @@ int main(void)
         cmocka_unit_test(test_views),
         cmocka_unit_test(test_a_table_made_anew_is_another),
         cmocka_unit_test(test_several_at_once),
-        cmocka_unit_test(test_classes_mark_the_schema),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -77,7 +77,7 @@ static void check_value(const struct option_row *r, const char *value, struct by
     assert_int_equal(t->options.extensions.count, 1);
     assert_true(bytes_equal_str(t->options.extensions.items[0].key, r->name));
     assert_true(bytes_equal(t->options.extensions.items[0].value, stored));
-    assert_int_equal(f.schema->marks & ~SCHEMA_LACKS_CREDIT, r->mark);
+    assert_int_equal(f.schema->marks, r->mark);
 
     fixture_ddl(&f, "DROP TABLE t");
     assert_string_equal(described(&f, changed(&f, text)), text);
@@ -92,7 +92,7 @@ static void check_value(const struct option_row *r, const char *value, struct by
         t = changed(&f, FORMAT(&f, "ALTER TABLE t WITH %s = '%s'", r->name, default_value));
         assert_string_equal(described(&f, t), plain);
         assert_int_equal(t->options.extensions.count, 0);
-        assert_int_equal(f.schema->marks & ~SCHEMA_LACKS_CREDIT, 0);
+        assert_int_equal(f.schema->marks, 0);
     }
     fixture_close(&f);
 }

@@ -275,7 +275,6 @@ static void test_a_truncated_table_stays_so(void **state)
     schema_encode(truncated, &whole);
     assert_int_equal(schema_decode(buf_bytes(&whole), &read, NULL), OK);
     assert_int_equal(schema_table_by_id(read, &t->id)->incarnation, t->incarnation + 1);
-    assert_true(read->marks & SCHEMA_HAS_TRUNCATED);
     schema_unref(read);
     schema_patch_encode(s, truncated, &patch);
     assert_int_equal(schema_patch_apply(s, buf_bytes(&patch), &read, NULL), OK);

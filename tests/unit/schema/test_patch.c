@@ -25,15 +25,6 @@ static struct schema_properties with_factor(const char *factor)
     return (struct schema_properties){p, 1};
 }
 
-static void put_uuid(struct uuid id, char *out)
-{
-    struct buf b = {0};
-    uuid_print(id.b, &b);
-    memcpy(out, b.p, b.n);
-    out[b.n] = 0;
-    buf_free(&b);
-}
-
 static struct bytes ks_name(struct prng *r)
 {
     return arena_printf(&arena, "k%d", (int)prng_below(r, 6));
@@ -281,45 +272,6 @@ static void test_a_change_costs_what_it_changes(void **state)
     schema_unref(s);
 }
 
-/* What nodes of the first versions announce for this schema: theirs and ours must agree. */
-static void test_version_of_text(void **state)
-{
-    (void)state;
-    struct fail fail = {.arena = &arena};
-    struct schema_change change = {0};
-    struct schema *s = schema_initial();
-    struct schema_properties with = with_factor("2");
-    struct bytes ks = bytes_str("ks"), pk = bytes_str("k");
-    struct uuid version = schema_version_of_text(s);
-    char text[37];
-    put_uuid(version, text);
-    assert_string_equal(text, "8eb543e1-161a-3d4f-a0d8-d1ed68860bab");
-    assert_int_equal(schema_create_keyspace(s, ks, false, &with, &env, &change, &fail), OK);
-    schema_unref(s);
-    s = change.schema;
-    struct bytes field = bytes_str("f");
-    const struct type *type = type_native(TYPE_INT);
-    assert_int_equal(schema_create_type(s, ks, bytes_str("u"), &field, &type, 1, &change, &fail),
-                     OK);
-    schema_unref(s);
-    s = change.schema;
-    struct schema_column_def columns[] = {{bytes_str("k"), type_native(TYPE_INT), false},
-                                          {bytes_str("v"), type_native(TYPE_TEXT), false}};
-    struct schema_table_def def = {
-        .keyspace = ks, .columns = columns, .columns_count = 2, .pk = &pk, .pk_count = 1};
-    for (uint8_t i = 0; i < 2; i++) {
-        def.name = bytes_str(i ? "a" : "b");
-        env.new_table_id = (struct uuid){{1, i}};
-        assert_int_equal(schema_create_table(s, &def, &env, &change, &fail), OK);
-        schema_unref(s);
-        s = change.schema;
-    }
-    version = schema_version_of_text(s);
-    put_uuid(version, text);
-    assert_string_equal(text, "0ef63965-d94c-381e-ad31-fde3082ade12");
-    schema_unref(s);
-}
-
 /* Damaged or cut bytes are refused, or make a sound schema. */
 static void test_damaged(void **state)
 {
@@ -408,7 +360,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_follower_has_the_same_bytes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_small_change_is_small, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_change_costs_what_it_changes, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_version_of_text, setup, teardown),
         cmocka_unit_test_setup_teardown(test_damaged, setup, teardown),
         cmocka_unit_test_setup_teardown(test_too_many_tables, setup, teardown),
     };

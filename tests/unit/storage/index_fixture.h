@@ -39,7 +39,7 @@ UNUSED static void node_view(struct node *n)
 {
     const struct table *t = node_find(n, "t");
     struct fail f = {.arena = &n->arena};
-    struct schema_env env = {.views_enabled = true, .views_have_entries = true, .nodes_count = 1};
+    struct schema_env env = {.views_enabled = true, .nodes_count = 1};
     struct schema_properties with = {0};
     struct schema_change change = {0};
     struct mview_column columns[] = {

@@ -418,7 +418,6 @@ static void test_expiring_atoms_are_renewed(void **state)
     uint64_t rows = 0;
     node_init(&n, 1 << 20);
     node_table(&n, "t", NULL, NULL);
-    node_use_schema(&n, schema_give_credit(n.schema));
     const struct table *t = node_find(&n, "t");
     int64_t now_s = wall_s(n.now.wall), expiry_s = now_s + LEFT_S;
     row_begin(&b, &body, 10, (struct liveness){10, TTL_S, expiry_s, NULL}, DELETION_NONE);

@@ -194,7 +194,7 @@ static void test_an_early_pass_interrupts_the_walk(void **state)
 static void use_table_in_mode(struct world *w, const char *mode)
 {
     struct fail f = {.arena = &w->node.arena};
-    struct schema_env env = {.nodes_count = 1, .gives_credit = true, .new_table_id = {{0xCD}}};
+    struct schema_env env = {.nodes_count = 1, .new_table_id = {{0xCD}}};
     const struct type *blob = type_native(TYPE_BLOB);
     struct bytes pk = bytes_str("p"), ck = bytes_str("c");
     struct schema_column_def columns[] = {

@@ -1,0 +1,122 @@
+/* The step by which a node enters a cluster that lacks some features up to FEATURES_FLOOR, which
+ * all other code assumes (server/cluster/features.h).
+ *
+ * Until they are in force, control runs only gossip and the metadata log, and publishes no view. It
+ * proposes them regardless of holds, because the previous release knows them all. If a node of an
+ * even older release is running, this node stops instead, and its directory stays as it was. */
+#include "server/control/control_priv.h"
+
+enum {
+    /* A member whose program is not known is taken to be down after so long. */
+    UNHEARD_US = 3 * 1000 * 1000,
+    RETRY_US = 500 * 1000,
+    TELL_US = 60 * 1000 * 1000,
+};
+
+uint32_t control_features_of(const struct control *c, const struct uuid *host_id)
+{
+    struct bytes value = gossip_value(c->gossip, host_id, GOSSIP_FEATURES);
+    return value.n == 2 ? load_be16(value.p) : FEATURE_NONE;
+}
+
+bool control_is_too_old(const struct control *c, const struct uuid *host_id)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    uint32_t needed = s && s->features > FEATURES_FLOOR ? s->features : FEATURES_FLOOR;
+    /* The first release announces no features. All others do so before their status. */
+    return control_features_of(c, host_id) < needed &&
+           gossip_value(c->gossip, host_id, GOSSIP_STATUS).n > 0;
+}
+
+bool control_is_up(const struct control *c, const struct uuid *host_id)
+{
+    return control_is_self(c, host_id) ||
+           (gossip_is_up(c->gossip, host_id) && !control_is_too_old(c, host_id));
+}
+
+bool control_awaits_floor(const struct control *c)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    return s && s->features < FEATURES_FLOOR;
+}
+
+bool control_is_confined(const struct control *c)
+{
+    return c->floor.has_no_shards || control_awaits_floor(c);
+}
+
+/* Returns true if a node of an older release is running. This node then stops, unless the other one
+ * lags: the cluster may have left it behind, which the missing entries will show. */
+static bool meets_old_node(struct control *c, const struct metadata_state *s)
+{
+    for (size_t i = 0; i < gossip_nodes_count(c->gossip); i++) {
+        struct gossip_node n = gossip_node_at(c->gossip, i, c->now);
+        if (n.is_self || !n.up || !control_is_too_old(c, &n.host_id) ||
+            (s && metadata_state_member_by_id(s, &n.host_id) == NULL))
+            continue;
+        char address[ADDRESS_TEXT_MAX];
+        address_format(gossip_address(c->gossip, &n.host_id), address);
+        struct bytes version = control_version_of(c, &n.host_id);
+        if (control_peer_epoch(c, &n.host_id) >= c->heard_epoch)
+            buf_printf(&c->failed,
+                       "%s runs Helenus %.*s, which cannot be in one cluster with this version. "
+                       "Either upgrade all nodes to release " FEATURES_FLOOR_RELEASE " first, or "
+                       "stop all nodes and then start them with this version. The previous "
+                       "version can still open this node's data",
+                       address, BYTES_FMT(version));
+        return true;
+    }
+    return false;
+}
+
+static bool are_all_known(const struct control *c, const struct metadata_state *s)
+{
+    for (uint32_t i = 0; i < s->members_count; i++)
+        if (control_features_of(c, &s->members[i].host_id) < FEATURES_FLOOR)
+            return false;
+    return true;
+}
+
+static void tell_failure(struct control *c)
+{
+    if (c->asked.err == OK || c->now.mono.us < c->floor.tell_due.us)
+        return;
+    c->floor.tell_due.us = c->now.mono.us + TELL_US;
+    control_log(c, EVENT_CLUSTER, EVENT_WARN,
+                "this node waits to finish its upgrade (%.*s). Start more nodes, or run nodetool "
+                "metadata recover if they are lost",
+                BYTES_FMT(buf_bytes(&c->asked.text)));
+}
+
+static void propose(struct control *c, const struct metadata_state *s)
+{
+    if (c->asked.count < c->floor.asked_count || c->now.mono.us < c->floor.due.us ||
+        metadata_self(c->metadata) == MEMBER_NONE || !identity_is_settled(c) ||
+        (c->now.mono.us < c->started.us + UNHEARD_US && !are_all_known(c, s)))
+        return;
+    tell_failure(c);
+    c->floor.due.us = c->now.mono.us + RETRY_US;
+    c->floor.asked_count = c->asked.count + 1;
+    metadata_propose_asked(c->metadata, c->now, METADATA_FEATURES,
+                           &(struct change){.id = FEATURES_FLOOR});
+}
+
+void floor_settle(struct control *c)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    if (c->failed.n || (s && !control_awaits_floor(c)))
+        return;
+    c->floor.was_below |= s != NULL;
+    if (!meets_old_node(c, s) && s && c->floor.may_propose)
+        propose(c, s);
+}
+
+void floor_note_reached(struct control *c)
+{
+    if (!c->floor.was_below || control_awaits_floor(c))
+        return;
+    c->floor.was_below = false;
+    control_log(c, EVENT_CLUSTER, EVENT_INFO,
+                "the cluster now uses all formats of release " FEATURES_FLOOR_RELEASE
+                ": a rollback to an earlier release is no longer possible");
+}
