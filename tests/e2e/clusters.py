@@ -131,6 +131,13 @@ class Cluster:
         self.expected_dead -= set(nodes or self.nodes)
         return self.run('start', '--timeout', str(self.timeout_s), *nodes, env=env)
 
+    def launch(self, node):
+        """Returns the process of a node that may never take clients. The caller ends it."""
+        program = json.loads((self.directory / 'cluster.json').read_text())['helenusd']
+        with open(self.directory / node / 'helenusd.log', 'a') as log:
+            return subprocess.Popen([program, '--config', self.directory / node / 'helenus.yaml'],
+                                    stdout=log, stderr=log)
+
     def stop(self, *nodes):
         self.expected_dead |= set(nodes or self.nodes)
         return self.run('stop', *nodes)

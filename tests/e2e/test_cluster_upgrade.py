@@ -1,8 +1,8 @@
-"""Three nodes of an earlier version get this one, one by one, under a load that uses its features:
-no request that the driver may retry fails, and nothing is lost. Then the cluster grows and shrinks.
+"""Upgrades with the real programs of earlier releases. From the previous one, nodes are upgraded one
+by one, under a load that uses its features: no request that the driver may retry fails, and nothing
+is lost. From older ones, a rolling upgrade is refused, and all nodes are stopped.
 
-HELENUS_UPGRADE_FROM names the earlier helenusd, or the commit to build it from. Without it the test
-runs once for each of RELEASES. What is none of these gets the load of the latest one."""
+HELENUS_UPGRADE_FROM names the previous helenusd, or the commit to build it from."""
 
 import os
 import pathlib
@@ -27,34 +27,32 @@ from directories import record_cluster, record_pieces
 from test_backup import digest, load as load_table
 from test_backup_time import OFTEN, moment, turn_on
 from test_nodetool import nodetool, program as nodetool_program
+from test_old_directory import PREVIOUS_VERSION
 from test_view_directories import await_directory, state, view
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 
-# Each released commit, and the workloads that it can serve beside plain rows.
-RELEASES = {
-    'aefcd1d4806b247e4a1cad69bf5d574a015612e9': (mixed.LargeRows,),
-    '563ed6ae5be721efed7d93fd601514f85ffe77aa': (
-        mixed.LargeRows, mixed.Counters, mixed.Conditions, mixed.Indexes, mixed.Views,
-        mixed.Siblings),
-    '96b775a3f9d4784deaaf841e7dc25156056d9419': (
-        mixed.LargeRows, mixed.Counters, mixed.Conditions, mixed.Indexes, mixed.Views,
-        mixed.Siblings, mixed.Transactions, mixed.ChangeLogs),
-}
-WITH_BACKUPS = '1c597a3c582c55bac01c0ab9a46a232a60c471e9'  # the first with continuous ones
-RELEASES[WITH_BACKUPS] = list(RELEASES.values())[-1]
-WITH_PLANES = '7ad5839f6eaa8b0656bc6ee7ff72d06395a59e8f'  # the last that writes them
-RELEASES[WITH_PLANES] = RELEASES[WITH_BACKUPS]
-WITH_ITEMS = 'e874b9a8b777a9e981e00eb83bf46ccaea0dfcf8'  # the first with DynamoDB's API
-RELEASES[WITH_ITEMS] = RELEASES[WITH_BACKUPS]
-WANTED = [os.environ['HELENUS_UPGRADE_FROM']] if 'HELENUS_UPGRADE_FROM' in os.environ else RELEASES
+OLDER = ['aefcd1d4806b247e4a1cad69bf5d574a015612e9', '563ed6ae5be721efed7d93fd601514f85ffe77aa',
+         '96b775a3f9d4784deaaf841e7dc25156056d9419',
+         WITH_BACKUPS := '1c597a3c582c55bac01c0ab9a46a232a60c471e9',
+         WITH_PLANES := '7ad5839f6eaa8b0656bc6ee7ff72d06395a59e8f']  # the last that writes them
+PREVIOUS = os.environ.get('HELENUS_UPGRADE_FROM', 'e874b9a8b777a9e981e00eb83bf46ccaea0dfcf8')
+WORKLOADS = (mixed.LargeRows, mixed.Counters, mixed.Conditions, mixed.Indexes, mixed.Views,
+             mixed.Siblings, mixed.Transactions, mixed.ChangeLogs)
+HOLD = 'hold_new_formats: true\n'
 
 
-@pytest.fixture(scope='module', params=list(WANTED),
-                ids=lambda wanted: pathlib.Path(wanted).name[:8])
+def upgrades_from(*commits):
+    return pytest.mark.parametrize('earlier', commits, ids=[c[:8] for c in commits], indirect=True)
+
+
+@pytest.fixture(scope='module')
 def earlier(request, tmp_path_factory):
-    """The earlier helenusd. What is built is kept in build/earlier."""
-    wanted = request.param
+    return program_of(getattr(request, 'param', PREVIOUS), tmp_path_factory)
+
+
+def program_of(wanted, tmp_path_factory):
+    """An earlier helenusd. What is built is kept in build/earlier."""
     if os.access(wanted, os.X_OK):
         return pathlib.Path(wanted).resolve()
 
@@ -96,16 +94,19 @@ def all_answers(cluster, nodes):
     return [[own(n, q) for q in record_cluster.QUESTIONS] for n in nodes]
 
 
-@pytest.fixture
-def workloads(request):
-    wanted = request.node.callspec.params['earlier']
-    return next((kinds for commit, kinds in RELEASES.items() if commit.startswith(wanted)),
-                list(RELEASES.values())[-1])
+def format_of(cluster, node):
+    return int((cluster.directory / node / 'data' / 'format').read_text().split()[2])
 
 
-def test_one_by_one(make_cluster, earlier, workloads):
+def restart_all(cluster, program):
+    cluster.stop(*cluster.nodes)
+    cluster.use(program)
+    cluster.start(*cluster.nodes)
+
+
+def test_one_by_one(make_cluster, earlier):
     cluster = make_cluster({'dc1': 3}, 'dynamic_snitch=false', 'num_tokens=8',
-                           *mixed.settings(workloads), program=earlier)
+                           *mixed.settings(WORKLOADS), program=earlier)
     first, second, third = cluster.nodes
     # Repaired data, a dropped table, and hints that the earlier version keeps for the third.
     record_cluster.write(cluster, record_cluster.before(), 'ALL')
@@ -122,7 +123,7 @@ def test_one_by_one(make_cluster, earlier, workloads):
     session = cluster.aware('dc1', retry=RetryPolicy())
     session.execute(ledger.TABLE)
     unretried = cluster.aware('dc1')
-    features = mixed.Mixed(cluster, unretried, workloads)
+    features = mixed.Mixed(cluster, unretried, WORKLOADS)
     with ledger.Ledger([session] * 3) as load, features:
         def progress():
             load.progress()
@@ -173,14 +174,12 @@ def test_all_nodes_go_back_while_new_formats_are_held(make_cluster, earlier):
         done = subprocess.run([nodetool_program(), '-h', first, *words], capture_output=True,
                               text=True, check=False)
         return done.stdout + done.stderr
-    hold = 'hold_new_formats: true\n'
-    restart(cluster.nodes[:2], helenus.binary(), hold)
-    version = '0.2.0' if earlier.parent.name in list(RELEASES)[3:] else '0.1.0'
-    assert f'{cluster.nodes[2]}:7000 runs {version}' in ask('health')
-    assert re.search(rf'{version}(\+\S+)?: \[{cluster.nodes[2]}:7000\]', ask('describecluster'))
+    restart(cluster.nodes[:2], helenus.binary(), HOLD)
+    assert f'{cluster.nodes[2]}:7000 runs 0.2.0' in ask('health')
+    assert re.search(rf'0.2.0(\+\S+)?: \[{cluster.nodes[2]}:7000\]', ask('describecluster'))
     assert 'upgrade it first' in ask('releaseformats')
-    restart(cluster.nodes[2:], helenus.binary(), hold)
-    assert '0.1.0' not in ask('health') + ask('describecluster')
+    restart(cluster.nodes[2:], helenus.binary(), HOLD)
+    assert 'another version' not in ask('health')
 
     cluster.session(first).execute('CREATE TABLE ks.later (k int PRIMARY KEY)')
     record_cluster.write(cluster, record_cluster.without_the_third(), 'ALL')
@@ -189,14 +188,113 @@ def test_all_nodes_go_back_while_new_formats_are_held(make_cluster, earlier):
     restart(cluster.nodes, earlier)
     assert all_answers(cluster, cluster.nodes) == expected
 
-    restart(cluster.nodes, helenus.binary(), hold)
+    restart(cluster.nodes, helenus.binary(), HOLD)
     assert ask('releaseformats') == ''
     with pytest.raises(RuntimeError, match='format'):
         restart([first], earlier)
     cluster.expected_dead.add(first)
 
 
-@pytest.mark.parametrize('earlier', [WITH_PLANES], ids=[WITH_PLANES[:8]], indirect=True)
+def test_a_cluster_that_has_held_its_formats_since_an_older_release(make_cluster, earlier,
+                                                                    tmp_path_factory):
+    older = program_of(WITH_PLANES, tmp_path_factory)
+    cluster = make_cluster({'dc1': 3}, 'num_tokens=8', 'hold_new_formats=true',
+                           *mixed.settings(WORKLOADS), program=older)
+    restart_all(cluster, earlier)
+    first = cluster.nodes[0]
+    session, unretried = cluster.aware('dc1', retry=RetryPolicy()), cluster.aware('dc1')
+    cluster.keyspace(session, 'ks', dc1=3)
+    session.execute(ledger.TABLE)
+    features = mixed.Mixed(cluster, unretried, WORKLOADS)
+    assert format_of(cluster, first) < PREVIOUS_VERSION
+    with ledger.Ledger([session] * 3) as load, features:
+        for program in helenus.binary(), earlier:
+            cluster.use(program)
+            for node in cluster.nodes:
+                cluster.stop(node)
+                cluster.start(node)
+                cluster.reached_by(session)
+                cluster.reached_by(unretried)
+                load.progress()
+                features.progress()
+                assert {format_of(cluster, n) for n in cluster.nodes} == {PREVIOUS_VERSION}
+    assert not load.failures, (len(load.failures), load.failures[:5])
+    load.check(cluster.session(first), 'ALL', 'after the rollback')
+    features.check(cluster.session(first))
+
+
+def test_a_new_node_joins_a_cluster_that_holds_its_formats(make_cluster, earlier, tmp_path_factory):
+    cluster = make_cluster({'dc1': 3}, 'num_tokens=8', 'hold_new_formats=true',
+                           program=program_of(WITH_PLANES, tmp_path_factory))
+    record_cluster.write(cluster, [*record_cluster.before(), *record_cluster.without_the_third()],
+                         'ALL')
+    restart_all(cluster, earlier)
+    expected = all_answers(cluster, cluster.nodes[:1])
+    cluster.use(helenus.binary())
+    added, = cluster.add('dc1:1')
+    cluster.decommission(cluster.nodes[0])
+    assert all_answers(cluster, [added]) == expected
+
+
+@upgrades_from(*OLDER)
+def test_an_older_cluster_is_upgraded_only_with_all_nodes_stopped(make_cluster, earlier):
+    cluster = make_cluster({'dc1': 3}, 'num_tokens=8', program=earlier)
+    first = cluster.nodes[0]
+    record_cluster.write(cluster, [*record_cluster.before(), *record_cluster.without_the_third()],
+                         'ALL')
+    expected, before = all_answers(cluster, cluster.nodes), format_of(cluster, first)
+    cluster.kill(first)
+    cluster.use(helenus.binary())
+    with pytest.raises(RuntimeError):
+        cluster.start(first)
+    assert re.search('upgrade all nodes to release e874b9a8 first, or stop all nodes',
+                     cluster.log_text(first))
+    assert format_of(cluster, first) == before
+    cluster.use(earlier)
+    cluster.start(first)
+    assert all_answers(cluster, cluster.nodes) == expected
+
+    restart_all(cluster, helenus.binary())
+    assert all_answers(cluster, cluster.nodes) == expected
+    clusters.eventually(lambda: min(format_of(cluster, n) for n in cluster.nodes)
+                        > PREVIOUS_VERSION)
+
+
+@upgrades_from(*OLDER)
+def test_a_new_node_does_not_join_an_older_cluster(make_cluster, earlier):
+    cluster = make_cluster({'dc1': 1}, program=earlier)
+    first, = cluster.nodes
+    cluster.use(helenus.binary())
+    with pytest.raises(RuntimeError, match='stop all nodes'):
+        cluster.add('dc1:1')
+    assert cluster.wire(first).query('SELECT peer FROM system.peers').rows == []
+
+
+@upgrades_from(*OLDER[1:])
+def test_an_older_node_that_returns_counts_as_down(make_cluster, earlier):
+    cluster = make_cluster({'dc1': 3}, 'num_tokens=8', program=earlier)
+    first, second, third = cluster.nodes
+    record_cluster.write(cluster, record_cluster.before(), 'ALL')
+    cluster.stop(*cluster.nodes)
+    cluster.use(helenus.binary())
+    cluster.start(first, second)
+    cluster.use(earlier)
+    old = cluster.launch(third)
+    try:
+        clusters.eventually(lambda: re.search(f'{third}:7000 runs .*too old', cluster.run(
+            'nodetool', first, 'health', check=False)))
+        assert re.search(f'^DN +{third}', nodetool(first, 'status'), re.M)
+        cluster.use(helenus.binary())
+        cluster.stop(second)
+        cluster.start(second)
+        record_cluster.write(cluster, record_cluster.without_the_third(), 'QUORUM')
+    finally:
+        clusters.terminate(old)
+    cluster.start(third)
+    clusters.eventually(lambda: all_answers(cluster, [third]) == all_answers(cluster, [first]), 60)
+
+
+@upgrades_from(WITH_PLANES)
 def test_replicas_repair_however_their_rows_are_packed(make_cluster, earlier):
     cluster = make_cluster({'dc1': 2}, 'hinted_handoff_enabled=false', 'auto_repair.enabled=false',
                            program=earlier)
@@ -210,20 +308,20 @@ def test_replicas_repair_however_their_rows_are_packed(make_cluster, earlier):
     cluster.stop(new)
     record_pieces.write(cluster.wire(old), lambda number: number % 50)
     ask(old, 'flush')
+    cluster.stop(old)
     cluster.use(helenus.binary())
-    cluster.start(new)
+    cluster.start(old, new)
     cluster.sees(new, 'ks.points')
     cluster.sees(old, 'ks.points')
     ask(new, 'repair', '-full', 'ks')
     ask(new, 'flush')
 
-    # The first node is upgraded and keeps its planes. The second gets further rows, and columns.
+    # The first node keeps its planes. The second gets further rows, and columns.
     cluster.stop(old)
     record_pieces.write(cluster.wire(new), lambda number: number % 50 == 0)
     cluster.start(old)
     cluster.sees(new, 'ks.points')
-    ask(new, 'releaseformats')
-    clusters.eventually(lambda: 'Packed' in ask(new, 'recompress_sstables', 'ks'))
+    ask(new, 'recompress_sstables', 'ks')
     ask(old, 'repair', '-full', 'ks')
     for node, other in (old, new), (new, old):
         cluster.stop(other)
@@ -231,7 +329,6 @@ def test_replicas_repair_however_their_rows_are_packed(make_cluster, earlier):
         cluster.start(other)
 
 
-@pytest.mark.parametrize('earlier', [WITH_PLANES], ids=[WITH_PLANES[:8]], indirect=True)
 @pytest.mark.parametrize('joiner', ['new', 'old'])
 def test_both_versions_stream_to_each_other(make_cluster, earlier, joiner):
     cluster, first, second = stream.start_first(make_cluster, program=earlier)
@@ -248,7 +345,7 @@ def test_both_versions_stream_to_each_other(make_cluster, earlier, joiner):
     assert stream.answers(cluster, second) == expected
 
 
-@pytest.mark.parametrize('earlier', [WITH_PLANES], ids=[WITH_PLANES[:8]], indirect=True)
+@upgrades_from(WITH_PLANES)
 def test_expired_rows_of_an_earlier_release_go_sooner(make_cluster, earlier):
     cluster = make_cluster({'dc1': 2}, 'auto_repair.enabled=false', program=earlier)
     a, b = cluster.nodes
@@ -257,22 +354,13 @@ def test_expired_rows_of_an_earlier_release_go_sooner(make_cluster, earlier):
     def ask(node, *words):
         return ask_earlier(cluster, node, *words)
 
-    def upgrade(node):
-        cluster.stop(node)
-        cluster.start(node)
-        cluster.sees(node, 'k.t')
-
     c = expiry.create(cluster.wire(a), expiry.options('repair', ttl_s, grace=ttl_s), factor=2)
     c.query(f'{expiry.INSERT % 0} USING TTL 9000', cl='ALL')
     c.batch([(expiry.INSERT % i, []) for i in range(1, 101)], cl='ALL')
     expired_s = time.time() + ttl_s
     ask(a, 'repair', 'k')
-    cluster.use(helenus.binary())
-    upgrade(b)
+    restart_all(cluster, helenus.binary())
     c = cluster.wire(b)
-    expiry.refused(c, "ALTER TABLE k.t WITH tombstone_gc = {'mode': 'ttl'}", 'upgrade it first')
-    upgrade(a)
-    ask(b, 'releaseformats')
     clusters.eventually(lambda: time.time() > expired_s + 3, ttl_s + 10)
     ask(b, 'repair', 'k')
     for node in a, b:
@@ -281,8 +369,8 @@ def test_expired_rows_of_an_earlier_release_go_sooner(make_cluster, earlier):
     assert time.time() < expired_s + ttl_s and expiry.rows(c, 'ALL') == [0]
 
 
-@pytest.mark.parametrize('earlier', [WITH_PLANES], ids=[WITH_PLANES[:8]], indirect=True)
-def test_both_versions_answer_vector_searches(make_cluster, earlier):
+@upgrades_from(WITH_PLANES)
+def test_an_old_vector_index_stays_exact(make_cluster, earlier):
     cluster = make_cluster({'dc1': 3}, 'num_tokens=8', program=earlier)
     first = cluster.nodes[0]
     cluster.wire(first).query(vectors.KEYSPACE % 2)
@@ -306,47 +394,17 @@ def test_both_versions_answer_vector_searches(make_cluster, earlier):
         return table['vector_indexes']['t_v_idx']
 
     write_and_search()
-    cluster.use(helenus.binary())
-    for node in cluster.nodes:
-        cluster.stop(node)
-        cluster.start(node)
-        write_and_search()
+    restart_all(cluster, helenus.binary())
+    write_and_search()
     for node in cluster.nodes:
         clusters.eventually(lambda node=node: index_at(node)['state'] == 'ready', 30, 'the index')
         assert index_at(node)['wanted_recall'] == 1
 
-    def new_index_is_approximate():
-        cluster.wire(first).query('DROP INDEX k.t_v_idx')
-        cluster.wire(first).query(vectors.INDEXES[0] % 'cosine')
-        return index_at(first)['wanted_recall'] == 0.95
-    clusters.eventually(new_index_is_approximate, 30, 'the features of this version', 0.5)
+    cluster.wire(first).query('DROP INDEX k.t_v_idx')
+    cluster.wire(first).query(vectors.INDEXES[0] % 'cosine')
+    assert index_at(first)['wanted_recall'] == 0.95
 
 
-@pytest.mark.parametrize('earlier', [WITH_BACKUPS], ids=[WITH_BACKUPS[:8]], indirect=True)
-def test_an_index_goes_back_and_forth(make_cluster, earlier):
-    """The earlier release keeps entries exact, and knows no stamps."""
-    cluster = make_cluster({'dc1': 1}, 'hold_new_formats=true', program=earlier)
-    node, = cluster.nodes
-    session = cluster.session(node)
-    cluster.keyspace(session, 'ks', dc1=1)
-    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY, v int)')
-    session.execute('CREATE INDEX ON ks.t (v)')
-    values = {}
-    for turn, program in enumerate([helenus.binary(), earlier] * 3):
-        cluster.use(program)
-        cluster.stop(node)
-        cluster.start(node)
-        query = cluster.wire(node).query
-        for k in range(0, 60, 1 + turn % 3):
-            values[k] = (k + turn) % 2
-            query(f'INSERT INTO ks.t (k, v) VALUES ({k}, {values[k]})')
-        ask_earlier(cluster, node, 'compact' if turn == 2 else 'flush')
-        for v in 0, 1:
-            rows = query(f'SELECT k FROM ks.t WHERE v = {v}').rows
-            assert {int.from_bytes(k) for k, in rows} == {k for k in values if values[k] == v}
-
-
-@pytest.mark.parametrize('earlier', [WITH_BACKUPS], ids=[WITH_BACKUPS[:8]], indirect=True)
 def test_both_versions_share_a_backup(make_cluster, earlier, tmp_path):
     cluster = make_cluster({'dc1': 2}, OFTEN, program=earlier)
     old, new = cluster.nodes
@@ -374,7 +432,7 @@ def test_both_versions_share_a_backup(make_cluster, earlier, tmp_path):
         assert 'Problem' not in nodetool(node, 'backupstatus')
 
 
-@pytest.mark.parametrize('earlier', [WITH_BACKUPS], ids=[WITH_BACKUPS[:8]], indirect=True)
+@upgrades_from(WITH_BACKUPS)
 def test_an_old_view_gets_a_directory_when_altered(make_cluster, earlier):
     cluster = make_cluster({'dc1': 7}, 'materialized_views_enabled=true', program=earlier)
     first, last = cluster.nodes[0], cluster.nodes[-1]
@@ -383,24 +441,15 @@ def test_an_old_view_gets_a_directory_when_altered(make_cluster, earlier):
     session.execute('CREATE TABLE ks.t (k int PRIMARY KEY, v int)')
     session.execute(view('old', 'v, k'))
     session.execute(clusters.statement(f'UPDATE ks.t SET v = 1 WHERE k IN {(*range(50),)}', 'ALL'))
-    cluster.use(helenus.binary())
+    restart_all(cluster, helenus.binary())
 
     def check(node):
         for name in 'old', 'new':
             assert len(cluster.wire(node).query(f'SELECT k FROM ks.{name} WHERE v = 1').rows) == 50
 
-    for node in cluster.nodes:
-        if node == last:
-            cluster.wire(first).query(view('new', 'v, k'))
-            with pytest.raises(Exception, match=last):
-                cluster.wire(first).query(alter)
-            check(first)
-            check(last)
-        cluster.stop(node)
-        cluster.start(node)
+    cluster.wire(first).query(view('new', 'v, k'))
     admin = Admin(first, cluster.directory / first / 'data')
     assert 'view ks.old asks' in str(admin.get('health'))
-    cluster.run('nodetool', first, 'releaseformats')
     await_directory(admin, 'new')
     assert state(admin, 'old') is None
     cluster.wire(first).query(alter)
@@ -409,24 +458,6 @@ def test_an_old_view_gets_a_directory_when_altered(make_cluster, earlier):
     assert 'view_without_directory' not in str(admin.get('health'))
 
 
-@pytest.mark.parametrize('earlier', [WITH_PLANES], ids=[WITH_PLANES[:8]], indirect=True)
-def test_dynamodb_tables_wait_for_the_last_node(make_cluster, earlier):
-    cluster = make_cluster({'dc1': 2}, program=earlier)
-    cluster.use(helenus.binary())
-    db = dynamo.client(dynamo.url_of(cluster.nodes[0]))
-    for node in cluster.nodes:
-        if node == cluster.nodes[1]:
-            assert node in dynamo.refused(dynamo.INVALID, dynamo.create, db)['Error']['Message']
-        cluster.stop(node)
-        with open(cluster.directory / node / 'helenus.yaml', 'a') as file:
-            file.write(f'dynamodb_port: {dynamo.PORT}\n')
-        cluster.start(node)
-    table, item = clusters.eventually(lambda: dynamo.create(db)), {'p': {'S': 'a'}, 's': {'N': '1'}}
-    db.put_item(TableName=table, Item=item)
-    assert dynamo.client(dynamo.url_of(cluster.nodes[1])).scan(TableName=table)['Items'] == [item]
-
-
-@pytest.mark.parametrize('earlier', [WITH_ITEMS], ids=[WITH_ITEMS[:8]], indirect=True)
 def test_a_stream_is_read_through_an_upgrade_and_a_rollback(make_cluster, earlier):
     cluster = make_cluster({'dc1': 3}, f'dynamodb_port={dynamo.PORT}', 'hold_new_formats=true',
                            program=earlier)
@@ -455,7 +486,6 @@ def test_a_stream_is_read_through_an_upgrade_and_a_rollback(make_cluster, earlie
         clusters.eventually(lambda count=count: counts() == list(range(1, count + 1)), 60)
 
 
-@pytest.mark.parametrize('earlier', [WITH_ITEMS], ids=[WITH_ITEMS[:8]], indirect=True)
 def test_a_reader_that_is_ahead_of_the_clock_misses_nothing_after_a_rollback(make_cluster, earlier):
     cluster = make_cluster({'dc1': 3}, f'dynamodb_port={dynamo.PORT}', 'hold_new_formats=true',
                            program=earlier)

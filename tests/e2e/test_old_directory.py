@@ -1,7 +1,8 @@
 """Directories that earlier versions wrote open with this one and hold every row: one node's
 (directories/v*.tar.gz) and those of three (directories/three-*.tar.gz). Those named v2 are of
 commit 563ed6ae, and have the keyspace `more` of directories/record_features.py. Those named v3
-are of commit 96b775a3, and also have the keyspace `packed` of directories/record_packed.py."""
+are of commit 96b775a3, and also have the keyspace `packed` of directories/record_packed.py, as have
+those that are named after their commit."""
 
 import json
 import pathlib
@@ -13,15 +14,14 @@ import pytest
 
 import admin
 import clusters
-import cqlwire
 import shard_file
-import test_cidrs
-from test_snapshots import fill, nodetool
+from test_snapshots import nodetool
 
 DIRECTORIES = sorted((pathlib.Path(__file__).resolve().parent / 'directories').glob('v*.tar.gz'))
 
 
 THREES = sorted(DIRECTORIES[0].parent.glob('three-*.tar.gz'))
+PREVIOUS_VERSION = 68  # of the directories of e874b9a8
 
 
 def test_directories_are_recorded():
@@ -79,8 +79,6 @@ def test_every_row_is_there_in_blocks(make_node, recorded):
     node = make_node('--cluster-name', 'recorded', directory_of_node=recorded / 'data').start()
     nodetool(node, 'flush')
     ratios = r'Compression Ratio: (\S+)'
-    if not has_keyspace(answers, 'packed'):  # the version that recorded it had no blocks
-        assert set(re.findall(ratios, nodetool(node, 'tablestats', 'ks'))) == {'-1.00000'}
     nodetool(node, 'upgradesstables')
     assert any(0 < float(r) < 1 for r in re.findall(ratios, nodetool(node, 'tablestats', 'ks')))
     assert not differences(node.connect(), answers)
@@ -149,11 +147,12 @@ def transactions_go_on(c, level):
     assert numbers(logged) == sorted([*before, 2, 9])  # an insert and its postimage
 
 
-@pytest.fixture
-def packed(tmp_path):
-    return extracted(DIRECTORIES[0].parent / 'v3.tar.gz', tmp_path)
+@pytest.fixture(params=['v3', 'v-e874b9a8'])
+def packed(request, tmp_path):
+    return extracted(DIRECTORIES[0].parent / f'{request.param}.tar.gz', tmp_path)
 
 
+@pytest.mark.parametrize('packed', ['v3'], indirect=True)
 def test_blocks_of_each_form_are_recorded(packed):
     forms = set()
     for path in packed.glob('data/shards/*/data.mdb'):
@@ -172,38 +171,25 @@ def test_a_snapshot_is_restored(make_node, packed):
     assert not differences(c, saved)
 
 
-def test_cidr_groups_are_a_new_format(make_node, packed):
+def test_only_formats_after_the_previous_release_are_held_back(make_node, packed):
     node = make_node('--cluster-name', 'recorded', '--hold-new-formats', 'true',
-                     *test_cidrs.PASSWORDS, directory_of_node=packed / 'data').start()
-    update = ('updatecidrgroup', 'office', '10.0.0.0/8')
-    assert 'nodetool releaseformats' in test_cidrs.nodetool(node, *update, status=1)
-    nodetool(node, 'releaseformats')
-    nodetool(node, *update)
-
-
-def test_new_formats_are_held_back_until_they_are_released(make_node, packed):
-    node = make_node('--cluster-name', 'recorded', '--hold-new-formats', 'true',
-                     directory_of_node=packed / 'data')
+                     directory_of_node=packed / 'data').start()
 
     def version():
-        return (node.directory / 'format').read_text().splitlines()[0]
-    before = version()
-    c = node.start().connect()
-    limited = ('CREATE TABLE packed.limited (k int PRIMARY KEY) WITH per_partition_rate_limit = '
-               "{'max_reads_per_second': 10}")
-    c.query('CREATE TABLE packed.later (k int PRIMARY KEY)')
-    with pytest.raises(cqlwire.CqlError, match='nodetool releaseformats'):
-        c.query(limited)
-    nodetool(node, 'snapshot', '-t', 'held', 'packed')
-    assert not list(node.directory.glob('snapshots/held/*/*/shards.dump'))
-    assert version() == before
+        return int((node.directory / 'format').read_text().splitlines()[0].split()[-1])
+    node.connect().query('CREATE TABLE packed.later (k int PRIMARY KEY)')
+    assert version() == PREVIOUS_VERSION
     nodetool(node, 'releaseformats')
-    assert version() != before
-    c.query(limited)
+    assert version() > PREVIOUS_VERSION
 
-    new = make_node('--hold-new-formats', 'true').start().connect()
-    fill(new, 'packed', tables=())
-    new.query(limited)
+
+def test_an_idle_node_gets_all_features(make_node, packed):
+    def version(node):
+        return (node.directory / 'format').read_text().splitlines()[0]
+    newest = version(make_node().start())
+    node = make_node('--cluster-name', 'recorded', directory_of_node=packed / 'data').start()
+    clusters.eventually(lambda: version(node) == newest)
+    assert not newest.endswith(f' {PREVIOUS_VERSION}')
 
 
 def test_a_backup_is_restored(make_node, packed):
@@ -229,7 +215,8 @@ def test_the_check_finds_a_lost_commit_log(make_node, recorded):
     assert differences(node.connect(), json.loads((recorded / 'answers.json').read_text()))
 
 
-def test_a_later_format_is_refused(make_node, recorded):
+def test_a_later_format_is_refused(make_node, tmp_path):
+    recorded = extracted(DIRECTORIES[0].parent / 'v3.tar.gz', tmp_path)  # without a checksum
     path = recorded / 'data' / 'format'
     path.write_text(re.sub(r'version \d+', 'version 999', path.read_text()))
     node = make_node(directory_of_node=recorded / 'data')
@@ -248,12 +235,7 @@ def own_rows(cluster, node, query):
         c.close()
 
 
-@pytest.mark.timeout(300)
-@pytest.mark.parametrize('archive', THREES, ids=lambda p: p.name.split('.')[0])
-@pytest.mark.slow
-def test_three_nodes_come_back(make_cluster, tmp_path, archive):
-    """At other addresses. The two that were last alive serve everything; what they kept for the
-    third reaches it."""
+def recorded_cluster(make_cluster, tmp_path, archive):
     extracted(archive, tmp_path)
     cluster = make_cluster({'dc1': 3}, 'dynamic_snitch=false', 'num_tokens=4', 'shards=2',
                            start=False)
@@ -262,6 +244,16 @@ def test_three_nodes_come_back(make_cluster, tmp_path, archive):
         if data.exists():
             data.rmdir()
         shutil.move(tmp_path / str(number), data)
+    return cluster
+
+
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize('archive', THREES, ids=lambda p: p.name.split('.')[0])
+@pytest.mark.slow
+def test_three_nodes_come_back(make_cluster, tmp_path, archive):
+    """At other addresses. The two that were last alive serve everything; what they kept for the
+    third reaches it."""
+    cluster = recorded_cluster(make_cluster, tmp_path, archive)
     first, second, third = cluster.nodes
     answers = json.loads((tmp_path / 'answers.json').read_text())
     assert sum(len(a['rows']) for a in answers) > 300

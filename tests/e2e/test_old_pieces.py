@@ -27,9 +27,8 @@ def test_planes_and_strides_are_read_and_converted(make_node, tmp_path):
     directory = recorded('7ad5839f', tmp_path)
     version, forms = version_and_forms(directory)
     assert version < 7 and forms >= OLD_FORMS
-    node = make_node(*OPTIONS, '--hold-new-formats', 'true', directory_of_node=directory).start()
+    node = make_node(*OPTIONS, directory_of_node=directory).start()
     check(node.connect())
-    nodetool(node, 'releaseformats')
     assert 'Packed' in nodetool(node, 'recompress_sstables', 'ks')
     check(node.connect())
     # The Merkle trees were made from the old pieces, and still match the rows.
@@ -38,18 +37,6 @@ def test_planes_and_strides_are_read_and_converted(make_node, tmp_path):
     version, forms = version_and_forms(directory)
     assert version == 7 and 'columns' in forms and not forms & OLD_FORMS
     assert nodetool(node.start(), 'recompress_sstables', 'ks') == ''
-
-
-def test_no_columns_are_written_while_new_formats_are_held(make_node, tmp_path):
-    directory = recorded('7ad5839f', tmp_path)
-    before, _ = version_and_forms(directory)
-    node = make_node(*OPTIONS, '--hold-new-formats', 'true', directory_of_node=directory).start()
-    node.connect().query("ALTER TABLE ks.points WITH comment = 'This would start new formats.'")
-    assert 'Packed' in nodetool(node, 'upgradesstables', '-a', 'ks')
-    check(node.connect())
-    assert node.terminate() == 0
-    version, forms = version_and_forms(directory)
-    assert version == before and 'columns' not in forms
 
 
 def test_columns_of_each_form_are_recorded_and_read(make_node, tmp_path):

@@ -1,0 +1,63 @@
+"""A cluster of a release before the previous one starts with this version after all its nodes were
+stopped. Each node waits for a majority of the metadata voters before it touches its data."""
+
+import hashlib
+import json
+import signal
+
+import pytest
+
+from clusters import eventually, terminate
+from test_nodetool import nodetool
+from test_old_directory import THREES, own_rows, recorded_cluster
+
+pytestmark = pytest.mark.slow
+
+
+def data_files(cluster, node):
+    data = cluster.directory / node / 'data'
+    return {path: hashlib.sha256(path.read_bytes()).hexdigest()
+            for pattern in ('format', 'shards/*/data.mdb', 'commitlog/*')
+            for path in data.glob(pattern)}
+
+
+@pytest.fixture
+def waiting(make_cluster, tmp_path):
+    """The cluster, and a function that starts its second node alone. That has a log to replay."""
+    cluster = recorded_cluster(make_cluster, tmp_path, THREES[0].with_name('three-7ad5839f.tar.gz'))
+    cluster.expected_dead |= set(cluster.nodes)
+    node, processes = cluster.nodes[1], []
+
+    def start():
+        processes.append(cluster.launch(node))
+        eventually(lambda: 'waits to finish its upgrade' in cluster.log_text(node))
+        return node, processes[-1]
+    yield cluster, start
+    for process in processes:
+        terminate(process)
+
+
+def test_a_node_without_a_majority_changes_nothing(waiting):
+    cluster, start = waiting
+    before = data_files(cluster, cluster.nodes[1])
+    node, process = start()
+    assert 'it needs 2 of 3 metadata voters' in cluster.log_text(node)
+    assert 'finishing its upgrade' in nodetool(node, 'flush', status=1)
+    with pytest.raises(ConnectionRefusedError):
+        cluster.wire(node)
+    process.send_signal(signal.SIGTERM)
+    assert process.wait(30) == 0
+    assert len(before) > 3 and data_files(cluster, node) == before
+
+
+@pytest.mark.parametrize('way', ['another node', 'recovery'])
+def test_it_serves_when_there_is_one(waiting, tmp_path, way):
+    cluster, start = waiting
+    node, _ = start()
+    if way == 'recovery':
+        nodetool(node, 'metadata', 'recover')
+    else:
+        cluster.start(cluster.nodes[0])
+    for answer in json.loads((tmp_path / 'answers.json').read_text()):
+        eventually(lambda a=answer: own_rows(cluster, node, a['query']) == a['rows'])
+    assert 'a rollback to an earlier release is no longer possible' in cluster.log_text(node)
