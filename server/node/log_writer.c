@@ -55,7 +55,6 @@ static void sort_arrived(struct log_writer *w, size_t count, err_t err)
             continue;
         }
         count -= l->batch.n > 0;
-        l->takes_bundles = commitlog_takes_bundles(w->log);
         l->syncs_begun = w->syncs_begun;
         l->appended_at.us = 0;
         message_push(&w->appended, m);
@@ -147,8 +146,6 @@ void log_writer_message(struct log_writer *w, struct message *m)
         return;
     }
     if (m->verb == VERB_LOG_APPEND) {
-        if (container_of(m, struct message_log, head)->wants_bundles)
-            commitlog_allow_bundles(w->log);
         message_push(&w->arrived, m);
         return;
     }

@@ -106,10 +106,8 @@ struct message_log {
     uint64_t last_seq;
     struct log_cost cost;
     bool sync;
-    /* The shard would compress its batches: see commitlog_allow_bundles(). */
-    bool wants_bundles;
-    /* Reply. takes_bundles is commitlog_takes_bundles(). */
-    bool synced, takes_bundles;
+    /* Reply. */
+    bool synced;
     /* The log's own: how many syncs had begun when it was appended, and when that was, or 0. */
     uint32_t syncs_begun;
     struct mono_us appended_at;

@@ -1,8 +1,6 @@
 /* Group commit: a shard's batches for the commit log, and the answers that wait for them. */
 #include "server/shard/shard_priv.h"
 
-#include "server/cluster/features.h"
-
 enum { LOG_RETRY_US = 500 * 1000 };
 
 /* A write that waits for the log up to seq. While there is no room for more of them it counts as of
@@ -166,20 +164,11 @@ bool shard_wants_log(const struct shard *s)
            (flush_awaits_log(s) && waits_for_sync(s) && wanted_seq(s) > store_synced_seq(s->store));
 }
 
-/* Once the feature is in force, the shard tells the log with each batch. It begins to compress when
- * the log has answered that its segment takes bundles. */
-static void compress_batch(struct shard *s, struct log_compressor *compressor)
-{
-    size_t from_bytes = s->node->compress_log_from_bytes;
-    s->log.wants_bundles = from_bytes && s->host.coord.view->features >= FEATURE_LOG_BUNDLES;
-    if (s->log.wants_bundles && s->log.takes_bundles && s->log.batch.n >= from_bytes)
-        log_bundle_compress(compressor, &s->log.batch);
-}
-
 void shard_send_log(struct shard *s, struct log_compressor *compressor)
 {
     s->log.batch = store_log_take(s->store, &s->log.last_seq);
     s->log.cost = log_cost_of_batch(s->host.coord.view->schema, buf_bytes(&s->log.batch));
-    compress_batch(s, compressor);
+    if (s->node->compress_log_from_bytes && s->log.batch.n >= s->node->compress_log_from_bytes)
+        log_bundle_compress(compressor, &s->log.batch);
     shard_log_send(s);
 }

@@ -343,8 +343,7 @@ static err_t next_segment_of(struct commitlog *l, uint64_t bytes, struct fail *f
     const struct segment *last = l->segments_count ? &l->segments[l->segments_count - 1] : NULL;
     struct log_segment_header h = {.directory_id = l->options.directory_id,
                                    .number = next_number(l),
-                                   .previous_end = last ? last->end : 0,
-                                   .takes_bundles = l->allows_bundles};
+                                   .previous_end = last ? last->end : 0};
     struct commitlog_next x = {.disk = l->disk};
     struct segment made;
     err_t err = new_file(l, bytes, &x.file, &made, x.path);
@@ -404,8 +403,7 @@ static err_t go_on(struct commitlog *l, struct fail *fail)
     struct log_segment_header h = {.directory_id = l->options.directory_id,
                                    .number = l->segments[l->segments_count - 1].number + 1,
                                    .previous_end = l->segments[l->segments_count - 1].end,
-                                   .is_early = true,
-                                   .takes_bundles = l->allows_bundles};
+                                   .is_early = true};
     struct disk_file *before = l->current;
     uint8_t header[LOG_HEADER_BYTES];
     log_header_store(header, &h);
@@ -494,16 +492,6 @@ static err_t write_batches(struct commitlog *l, const struct commitlog_batch *ba
         commitlog_time_add(s, b->shard, b->cost);
     }
     return OK;
-}
-
-void commitlog_allow_bundles(struct commitlog *l)
-{
-    l->allows_bundles = true;
-}
-
-bool commitlog_takes_bundles(const struct commitlog *l)
-{
-    return l->current && l->segments[l->segments_count - 1].header.takes_bundles;
 }
 
 err_t commitlog_append_all(struct commitlog *l, const struct commitlog_batch *batches, size_t count,

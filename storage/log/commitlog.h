@@ -115,12 +115,6 @@ err_t commitlog_restart(struct commitlog *l, const uint64_t *flushed_seq,
 
 /* --- Writing --- */
 
-/* Lets all segments that are begun from now on take bundles (log_bundle.h). Older programs refuse a
- * log that has such a segment. */
-void commitlog_allow_bundles(struct commitlog *l);
-/* True if batches may have bundles from now on: the segment that is being written takes them. */
-bool commitlog_takes_bundles(const struct commitlog *l);
-
 /* One shard's records as made by store_log_take(), and perhaps by log_bundle_compress(). */
 struct commitlog_batch {
     uint32_t shard;

@@ -64,7 +64,7 @@ struct commitlog {
     } * unsent;
     size_t unsent_count;
     uint64_t unsent_from;
-    bool replayed, failed, is_cramped, allows_bundles;
+    bool replayed, failed, is_cramped;
 };
 
 /* out has LOG_PATH_BYTES. */

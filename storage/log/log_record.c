@@ -8,6 +8,7 @@
 
 static const uint8_t header_magic[] = "HelenLog";
 
+/* Segments of the first version have no bundles, and are only read. */
 enum { VERSION_PLAIN = 1, VERSION_BUNDLES = 2 };
 enum { HEADER_USED = 48, AT_LENGTH = 4, AT_KIND = 8, AT_RESERVED = 9, AT_SHARD = 10, AT_SEQ = 12 };
 
@@ -15,7 +16,7 @@ void log_header_store(uint8_t *out, const struct log_segment_header *h)
 {
     memset(out, 0, LOG_HEADER_BYTES);
     memcpy(out, header_magic, 8);
-    store_be32(out + 8, h->takes_bundles ? VERSION_BUNDLES : VERSION_PLAIN);
+    store_be32(out + 8, VERSION_BUNDLES);
     store_be32(out + 12, h->is_early);
     store_be64(out + 16, h->number);
     memcpy(out + 24, h->directory_id.b, 16);
@@ -36,7 +37,6 @@ err_t log_header_load(struct bytes b, struct log_segment_header *out, const char
     uint32_t version = load_be32(b.p + 8);
     if (version != VERSION_PLAIN && version != VERSION_BUNDLES)
         return ERR_CONFIG;
-    out->takes_bundles = version == VERSION_BUNDLES;
     out->is_early = load_be32(b.p + 12) & 1;
     out->number = load_be64(b.p + 16);
     memcpy(out->directory_id.b, b.p + 24, 16);
@@ -96,7 +96,7 @@ bool log_batch_seal(uint8_t *batch, size_t n, const struct log_segment_header *h
         if (n - at < LOG_RECORD_HEADER_BYTES)
             return false;
         size_t length = padded(LOG_RECORD_HEADER_BYTES + (size_t)load_be32(batch + at + AT_LENGTH));
-        if (length > n - at || (batch[at + AT_KIND] == LOG_BUNDLE && !h->takes_bundles))
+        if (length > n - at)
             return false;
         store_be32(batch + at, crc_of_place(load_be32(batch + at), h, offset + at));
         at += length;

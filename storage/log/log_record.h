@@ -22,8 +22,6 @@ struct log_segment_header {
     uint64_t previous_end;
     /* This one was begun before the one before was synced up to there. */
     bool is_early;
-    /* It may hold bundles (log_bundle.h), and has a version that older programs refuse. */
-    bool takes_bundles;
 };
 
 struct log_record {
@@ -50,7 +48,7 @@ void log_mark_put(struct buf *out, uint64_t synced);
 /* Takes the first record off a batch that this process has made, and that is not empty. */
 struct log_record log_batch_next(struct bytes *batch);
 /* Makes the checksum of every record of a batch good for its place: from `offset` on, in segment h.
- * False if the batch does not consist of whole records, or has a bundle that h does not take. */
+ * False if the batch does not consist of whole records. */
 bool log_batch_seal(uint8_t *batch, size_t n, const struct log_segment_header *h, uint64_t offset);
 
 /* What a scan finds: offsets in the segment. */

@@ -115,12 +115,13 @@ static void append_some(struct prng *r, struct buf *batch, uint32_t shard, uint6
 }
 
 static unsigned compressed_count;
+static bool compresses;
 
 /* As a shard does it, but every batch is tried. */
-static void compress(const struct commitlog *l, struct buf *batch)
+static void compress(struct buf *batch)
 {
     size_t before = batch->n;
-    if (commitlog_takes_bundles(l))
+    if (compresses)
         log_bundle_compress(&(struct log_compressor){0}, batch);
     compressed_count += batch->n < before;
 }
@@ -223,7 +224,7 @@ static err_t append_shards(struct commitlog *l, struct prng *r, struct world *w,
         if ((count > 0 || shard + 1 < SHARDS) && prng_below(r, 2))
             continue;
         append_some(r, &bytes[shard], shard, &w->issued[shard]);
-        compress(l, &bytes[shard]);
+        compress(&bytes[shard]);
         batches[count++] =
             (struct commitlog_batch){shard, buf_bytes(&bytes[shard]), w->issued[shard], {0}};
     }
@@ -277,8 +278,7 @@ static void live(struct disk_sim *s, uint64_t seed, struct world *w, int images)
     bool periodic = seed % 4 == 1;
     for (int step = 0; step < STEPS && err == OK; step++) {
         uint64_t what = prng_below(&r, 10);
-        if (step == 10 && seed % 5 != 0)
-            commitlog_allow_bundles(l);
+        compresses = step >= 10 && seed % 5 != 0;
         if (what < 6) {
             err = append_shards(l, &r, w, &b, &f);
         } else if (what < 9 && periodic) {
@@ -657,7 +657,7 @@ static void append_synced(struct commitlog *l, uint32_t shard, uint64_t first, u
         content(shard, i, &one);
         log_record_put(&batch, shard, i, buf_bytes(&one));
     }
-    compress(l, &batch);
+    compress(&batch);
     check_error(append_one(l, shard, buf_bytes(&batch), seq, &f), &f);
     check_error(commitlog_sync(l, &f), &f);
     buf_free(&batch);
@@ -705,8 +705,7 @@ static void test_losses_are_known(void **state)
         prng_init(&r, seed);
         check_error(commitlog_open(disk_sim_disk(s), &options, &l, &f), &f);
         check_error(commitlog_replay(l, find, NULL, &found, &f), &f);
-        if (has_bundles)
-            commitlog_allow_bundles(l);
+        compresses = has_bundles;
         for (uint64_t n = SALVAGE_RECORDS - prng_below(&r, 40); n > 0;) {
             uint64_t count = has_bundles ? 1 + prng_below(&r, n < 4 ? n : 4) : 1;
             last = (uint32_t)prng_below(&r, SHARDS);
@@ -957,7 +956,7 @@ static void write_and_trim(struct commitlog *l, struct prng *r, struct world *w)
     struct fail f = {.arena = &fail_arena};
     struct buf batch = {0};
     append_some(r, &batch, 0, &w->issued[0]);
-    compress(l, &batch);
+    compress(&batch);
     check_error(append_one(l, 0, buf_bytes(&batch), w->issued[0], &f), &f);
     check_error(commitlog_sync(l, &f), &f);
     w->flushed[0] = w->acked[0] = w->issued[0];

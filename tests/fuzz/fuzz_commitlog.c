@@ -8,8 +8,7 @@
 
 #include <stdlib.h>
 
-static const struct log_segment_header header = {
-    .directory_id = {{1, 2, 3}}, .number = 7, .takes_bundles = true};
+static const struct log_segment_header header = {.directory_id = {{1, 2, 3}}, .number = 7};
 
 struct seen {
     uint64_t count, bytes;

@@ -207,14 +207,8 @@ static int64_t disk_us(struct sim_node *n)
     return sim_between(&s->schedule, 30, s->options.sync_us_max);
 }
 
-/* Until the feature is in force, the node may go back to a program that refuses such a log. */
-static void check_bundles(struct sim_node *n, const struct log_writer *w)
+static void note_bundles(const struct log_writer *w)
 {
-    /* With the oracle there is no control. */
-    const struct view *view = n->machines.control ? control_view(n->machines.control) : n->view;
-    if (commitlog_takes_bundles(w->log) && view->features < FEATURE_LOG_BUNDLES)
-        sim_fail(n->sim, "node %u: its log takes bundles before that feature is in force",
-                 n->index);
     for (struct message *m = w->appended.head; m; m = m->next) {
         struct bytes batch = buf_bytes(&container_of(m, struct message_log, head)->batch);
         if (batch.n && log_batch_next(&batch).kind == LOG_BUNDLE)
@@ -238,7 +232,7 @@ static bool waits_for_sync(struct sim_thread *t)
     if (!t->syncing) {
         turn_deliver(&t->turn);
         log_writer_append(w);
-        check_bundles(n, w);
+        note_bundles(w);
         if (n->node.sync_mode != SYNC_PERIODIC && w->dirty && w->syncs_begun != w->syncs_ended)
             coverage_reach(SITUATION_LOG_SYNC_OVERLAPS);
         t->syncing = w->failed == OK && w->appended.head;

@@ -2,6 +2,7 @@
  * are forged or expand hugely. tests/fault/test_fault_log.c has crashes and damage. */
 #include "storage/log/log_bundle.h"
 
+#include "cql/base/hash.h"
 #include "cql/base/prng.h"
 #include "storage/log/commitlog.h"
 #include "storage/log/disk.h"
@@ -131,7 +132,6 @@ static void assert_all_is_found(void)
 static void test_what_is_compressed(void **state)
 {
     (void)state;
-    commitlog_allow_bundles(f.log);
     for (size_t n = 0; n < 100; n++)
         put(n, 4);
     assert_string_equal(compress(NULL), "B");
@@ -195,7 +195,6 @@ static void test_bundles_of_one_compressor_are_independent(void **state)
     struct log_compressor c = {0};
     struct prng r;
     prng_init(&r, 1);
-    commitlog_allow_bundles(f.log);
     for (int i = 0; i < 300; i++) {
         size_t n = 600 + prng_below(&r, i % 20 ? 1000 : 100000);
         bool is_random = prng_below(&r, 3) == 0;
@@ -209,38 +208,29 @@ static void test_bundles_of_one_compressor_are_independent(void **state)
     assert_all_is_found();
 }
 
-static uint32_t version_of(int number)
-{
-    struct bytes path = arena_printf(&f.arena, "log/commitlog-%020d.log", number);
-    return load_be32(disk_sim_content(f.disk, arena_cstr(&f.arena, path)).p + 8);
-}
-
-/* Older programs refuse every version but 1. */
-static void test_only_segments_of_version_2_take_bundles(void **state)
+/* A log that an older release began goes on with bundles. */
+static void test_segments_of_version_1_are_replayed(void **state)
 {
     (void)state;
-    uint64_t number;
     put(600, 0);
     append();
-    commitlog_allow_bundles(f.log);
-    assert_false(commitlog_takes_bundles(f.log));
-    put(600, 0);
-    assert_string_equal(compress(NULL), "B");
-    assert_false(log_batch_seal(f.batch.p, f.batch.n, &(struct log_segment_header){0}, 512));
-    assert_int_equal(commitlog_rotate(f.log, &number, &f.fail), OK);
-    assert_true(commitlog_takes_bundles(f.log));
-    append();
+    uint8_t *header =
+        (uint8_t *)disk_sim_content(f.disk, "log/commitlog-00000000000000000001.log").p;
+    assert_int_equal(load_be32(header + 8), 2);
+    store_be32(header + 8, 1);
+    store_be32(header + 48, crc32c(0, header, 48));
     assert_int_equal(reopen(), OK);
     assert_all_is_found();
     put(600, 0);
+    assert_string_equal(compress(NULL), "B");
     append();
-    assert_true(version_of(1) == 1 && version_of(2) == 2 && version_of(3) == 1);
+    assert_int_equal(reopen(), OK);
+    assert_all_is_found();
 }
 
 static void test_a_replay_holds_little_of_what_expands(void **state)
 {
     (void)state;
-    commitlog_allow_bundles(f.log);
     for (int i = 0; i < 60; i++) {
         put(MIB - 100 - (size_t)i, 100);
         assert_string_equal(compress(NULL), "B");
@@ -277,7 +267,6 @@ static void test_forged_bundles_are_damage(void **state)
                  {2, 4, "\1x\2y", 0},   {2, 4, "\1x\xff\xff", 0},  {UINT64_MAX, 4, "\1x\1y", 0}};
     for (size_t i = 0; i < 2 * sizeof cases / sizeof *cases; i++) {
         bool is_last = i % 2;
-        commitlog_allow_bundles(f.log);
         put(10, 10);
         forge(cases[i / 2].seq, cases[i / 2].claimed, bytes_str(cases[i / 2].laid),
               cases[i / 2].cut);
@@ -293,7 +282,6 @@ static void test_forged_bundles_are_damage(void **state)
         setup(state);
     }
     /* The same bundle with the right numbers. */
-    commitlog_allow_bundles(f.log);
     forge(1, 4, bytes_str("\1x\1y"), 0);
     append();
     log_record_put(&f.written, 0, 1, bytes_str("x"));
@@ -309,7 +297,7 @@ int main(void)
         T(test_what_is_compressed),
         T(test_random_data_is_seldom_tried),
         T(test_bundles_of_one_compressor_are_independent),
-        T(test_only_segments_of_version_2_take_bundles),
+        T(test_segments_of_version_1_are_replayed),
         T(test_a_replay_holds_little_of_what_expands),
         T(test_forged_bundles_are_damage),
     };
