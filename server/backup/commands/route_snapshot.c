@@ -10,7 +10,6 @@
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/permissions.h"
-#include "server/cluster/features.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -359,8 +358,7 @@ static void copies_synced(struct admin_request *r)
     if (sync_failed(r))
         return;
     drop_empty(&t->manifest.tables, control_view(r->admin->control)->schema);
-    if (t->copy.may_dump)
-        t->manifest.version = SNAPSHOT_WITH_DUMPS;
+    t->manifest.version = SNAPSHOT_WITH_DUMPS;
     err_t err = files(r)->end(ctx_of(r), t->copy.directory, &t->manifest, t->cql, t->schema,
                               &t->copy.directory, &t->fail);
     if (err != OK) {
@@ -516,7 +514,6 @@ void route_snapshot(struct admin_request *r)
         .cql = snapshot_describe(control_view(r->admin->control)->schema, &tables, &r->arena),
         .schema = buf_bytes(&schema),
         .copy = {.tables = tables,
-                 .may_dump = control_view(r->admin->control)->features >= FEATURE_DUMPS,
                  .parts = arena_array(&r->arena, struct snapshot_part, tables.count)},
         .options = &r->admin->options,
         .fail = {.arena = &r->arena}};

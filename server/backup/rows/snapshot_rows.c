@@ -134,7 +134,7 @@ void upkeep_begin_table_copy(struct upkeep *u)
             0);
         return;
     }
-    bool dumps = copy_of(u)->may_dump && !u->dumps && name_at(u, 0);
+    bool dumps = !u->dumps && name_at(u, 0);
     struct copy_job *j = refuse_holes(u) != OK ? NULL : dumps ? begin_dumps(u) : begin_next_copy(u);
     if (j)
         upkeep_begin_copy(u, j, &m->fail);

@@ -35,7 +35,6 @@ struct snapshot_tables {
 struct snapshot_copy {
     const char *directory;
     struct snapshot_tables tables;
-    bool may_dump; /* small tables */
     /* The reply, with one element for each table. The asker zeroes them. */
     struct snapshot_part {
         bool is_stored, is_dump;
