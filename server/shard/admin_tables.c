@@ -1,5 +1,4 @@
 /* The admin calls that measure a keyspace and pack tables. */
-#include "server/cluster/features.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/shard.h"
 #include "storage/sample.h"
@@ -15,18 +14,17 @@ void admin_keyspace_bytes(struct shard *s, struct message_admin *m)
 }
 
 /* args: {"tables": ["keyspace.table"], "anew": all their rows are to be packed again} → {"bytes":
- * of them with their indexes, "bytes_left": to be packed, "without_blocks": 1 while the shard does
- * not know yet that it may}. Tables with pieces of an older format are packed again in any case. */
+ * of them with their indexes, "bytes_left": to be packed}.
+ * Tables with pieces of an older format are packed again in any case. */
 void admin_pack(struct shard *s, struct message_admin *m)
 {
     uint64_t bytes = 0, left = 0;
-    bool has_blocks = s->host.coord.view->features >= FEATURE_BLOCKS;
     size_t i;
     json_t *v;
     json_array_foreach(json_object_get(m->args, "tables"), i, v)
     {
         const struct table *t = admin_find_table(s->host.schema, json_string_value(v));
-        for (size_t k = 0; t && has_blocks && k <= t->lists_count; k++) {
+        for (size_t k = 0; t && k <= t->lists_count; k++) {
             const struct table *part = k ? t->indexes[k - 1].entries : t;
             if (json_is_true(json_object_get(m->args, "anew")))
                 store_pack_anew(s->store, part);
@@ -36,8 +34,7 @@ void admin_pack(struct shard *s, struct message_admin *m)
             left += store_bytes_to_pack(s->store, part);
         }
     }
-    m->result = json_pack("{s:I,s:I,s:i}", "bytes", (json_int_t)bytes, "bytes_left",
-                          (json_int_t)left, "without_blocks", !has_blocks);
+    m->result = json_pack("{s:I,s:I}", "bytes", (json_int_t)bytes, "bytes_left", (json_int_t)left);
     err_t err = left ? shard_walk_failure(s) : OK;
     if (err != OK)
         fail_set(&m->fail, err,

@@ -5,7 +5,6 @@
 
 #include "cql/schema/index.h"
 #include "server/admin/commands/directories.h"
-#include "server/cluster/features.h"
 
 /* --- verify, scrub ---------------------------------------------------------------------------- */
 
@@ -97,37 +96,20 @@ void route_scrub(struct admin_request *r)
 static void packing_told(struct admin_request *r)
 {
     if (!admin_refuse_failed(r))
-        admin_answer(r, json_pack("{s:b,s:I,s:I}", "has_blocks",
-                                  admin_sum(r, "without_blocks") == 0, "bytes",
+        admin_answer(r, json_pack("{s:b,s:I,s:I}", "has_blocks", true, "bytes",
                                   admin_sum(r, "bytes"), "bytes_left", admin_sum(r, "bytes_left")));
 }
 
-/* Arguments: keyspace, tables; anew: all their rows are to be packed again; asked: as the last
- * answer told. Answers at once, and is asked again until nothing is left: {"has_blocks", "bytes":
- * of the tables, "bytes_left": of them, which are not packed as they should be}. A cluster that
- * writes no blocks yet is asked to: {"asked"}. */
+/* Arguments: keyspace, tables; anew: all their rows are to be packed again. Answers at once, and is
+ * asked again until nothing is left: {"has_blocks": true, for which nodetool waits, "bytes": of the
+ * tables, "bytes_left": of them, which are not packed as they should be}. */
 void route_upgradesstables(struct admin_request *r)
 {
-    struct control *c = r->admin->control;
-    const struct metadata_state *s = metadata_current(control_metadata(c));
-    int64_t asked;
-    if (!request_check_tables(r) || !admin_number(r, "asked", -1, 0, UINT32_MAX, &asked))
-        return;
-    if (s->features >= FEATURE_BLOCKS) {
+    if (request_check_tables(r))
         admin_ask_shards(
             r, ADMIN_PACK,
             json_pack("{s:o,s:b}", "tables", request_tables(r), "anew", (int)admin_flag(r, "anew")),
             packing_told);
-    } else if (asked >= 0 && control_asked(c)->count != asked && control_asked(c)->err != OK) {
-        admin_refuse_err(r, control_asked(c)->err, buf_bytes(&control_asked(c)->text));
-    } else {
-        if (asked != control_asked(c)->count) {
-            asked = control_asked(c)->count;
-            control_ask(c, r->admin->now, METADATA_FEATURES,
-                        &(struct change){.id = FEATURE_BLOCKS});
-        }
-        admin_answer(r, json_pack("{s:I}", "asked", (json_int_t)asked));
-    }
 }
 
 /* --- rebuild_index ---------------------------------------------------------------------------- */
