@@ -31,11 +31,12 @@ static err_t put_state(struct kv_txn *txn, const struct store_state *values, siz
     return OK;
 }
 
+/* Files of every version may have state, so an older release can still open the file afterwards. */
 static err_t commit_state(struct store *s, const struct store_state *values, size_t count)
 {
     struct kv_txn *txn;
     store_reader_reset(s);
-    TRY(store_write_begin(s, &txn));
+    TRY(store_write_begin_as(s, LEVEL_FORMAT_VALUES, &txn));
     err_t err = put_state(txn, values, count);
     if (err != OK) {
         kv_write_abort(txn);
@@ -105,7 +106,7 @@ err_t store_state_copy(struct store *from, struct store *to)
     TRY(kv_reader_renew(from->reader));
     err_t err = kv_cursor_new(from->reader, LEVEL_META_SLOT, &c);
     if (err == OK) {
-        err = store_write_begin(to, &txn);
+        err = store_write_begin_as(to, LEVEL_FORMAT_VALUES, &txn);
         if (err == OK) {
             err = copy_state(c, txn);
             err = kv_write_end(txn, err);

@@ -34,27 +34,42 @@ err_t store_tables_load(struct store *s)
 
 /* format = version be32, shard be32, hash seed be64. Put by the first transaction that writes
  * anything else: a new directory, with its many shards, then opens without a sync. */
-err_t store_format_put(struct kv_txn *txn, uint32_t shard, uint64_t hash_seed)
+err_t store_format_raise(const struct store *s, struct kv_txn *txn, uint32_t version)
 {
     uint8_t format[16];
     struct bytes found;
+    ensure(version <= __atomic_load_n(&s->file_version_max, __ATOMIC_RELAXED));
     TRY(kv_slot_create(txn, LEVEL_META_SLOT));
     err_t err = level_meta_get(txn, bytes_str(LEVEL_KEY_FORMAT), &found);
-    if (err != ERR_NOT_FOUND)
+    if (err == OK && found.n != sizeof format)
+        return ERR_CORRUPT;
+    if (err == OK ? load_be32(found.p) >= version : err != ERR_NOT_FOUND)
         return err;
-    store_be32(format, LEVEL_FORMAT_VALUES);
-    store_be32(format + 4, shard);
-    store_be64(format + 8, hash_seed);
+    store_be32(format, version);
+    store_be32(format + 4, s->options.shard);
+    store_be64(format + 8, s->hash_seed);
     return level_meta_put(txn, bytes_str(LEVEL_KEY_FORMAT), bytes_of(format, sizeof format));
+}
+
+void store_allow_file_version(struct store *s, uint32_t version)
+{
+    ensure(version <= LEVEL_FORMAT_NEWEST);
+    if (version > s->file_version_max)
+        __atomic_store_n(&s->file_version_max, version, __ATOMIC_RELAXED);
+}
+
+err_t store_write_begin_as(const struct store *s, uint32_t version, struct kv_txn **out)
+{
+    TRY(kv_write_begin(s->env, out));
+    err_t err = store_format_raise(s, *out, version);
+    if (err != OK)
+        kv_write_abort(*out);
+    return err;
 }
 
 err_t store_write_begin(const struct store *s, struct kv_txn **out)
 {
-    TRY(kv_write_begin(s->env, out));
-    err_t err = store_format_put(*out, s->options.shard, s->hash_seed);
-    if (err != OK)
-        kv_write_abort(*out);
-    return err;
+    return store_write_begin_as(s, LEVEL_FORMAT_WRITTEN, out);
 }
 
 static err_t read_format(struct store *s, struct fail *fail)
@@ -68,9 +83,6 @@ static err_t read_format(struct store *s, struct fail *fail)
         return OK;
     }
     uint32_t version = err == OK && v.n >= 4 ? load_be32(v.p) : LEVEL_FORMAT_VALUES;
-    s->has_blocks = version >= LEVEL_FORMAT_BLOCKS;
-    s->has_extents = version >= LEVEL_FORMAT_EXTENTS;
-    s->has_columns = version >= LEVEL_FORMAT_COLUMNS;
     if (version < LEVEL_FORMAT_VALUES || version > LEVEL_FORMAT_NEWEST)
         err = fail_set(fail, ERR_CONFIG, "%s has format version %u, this program reads %d to %d",
                        s->options.directory, version, LEVEL_FORMAT_VALUES, LEVEL_FORMAT_NEWEST);
@@ -83,6 +95,7 @@ static err_t read_format(struct store *s, struct fail *fail)
     else
         s->hash_seed = load_be64(v.p + 8);
     if (err == OK) {
+        store_allow_file_version(s, version);
         err = level_meta_get(s->reader, bytes_str(STORE_KEY_FLUSHED), &v);
         if (err == OK && v.n == 8)
             s->flushed_seq = load_be64(v.p);
@@ -105,7 +118,8 @@ static struct store *store_new(const struct store_options *o)
                         .indexes = index_state_new(),
                         .room = room_state_new(),
                         .active = memtable_new(),
-                        .merged_s = INT64_MIN};
+                        .merged_s = INT64_MIN,
+                        .file_version_max = LEVEL_FORMAT_WRITTEN};
     return s;
 }
 
@@ -324,7 +338,6 @@ err_t store_open_table(struct kv_env *e, uint32_t shard, uint64_t hash_seed,
     k->env = e;
     k->borrows = true;
     k->hash_seed = hash_seed;
-    k->has_blocks = record->blocks.packing.way != PACK_NONE;
     err_t err = kv_reader_new(e, &k->reader);
     if (err != OK) {
         store_close(k);
@@ -345,7 +358,6 @@ err_t store_open_kept(struct store *s, const struct table *t, struct store **out
     err_t err = store_open_table(s->env, s->options.shard, s->hash_seed, record, &k);
     if (err != OK)
         return fail_set(fail, err, "shard %u: %s", s->options.shard, kv_error_text(s->env));
-    k->has_blocks = s->has_blocks;
     k->has_writer = true; /* that of s: the reader is renewed for each read */
     const struct run_list *runs = run_lists_find(&s->tables.runs, record->kv_slot);
     if (runs) {

@@ -73,6 +73,10 @@ struct store_options {
 err_t store_open(const struct store_options *o, struct store **out, struct fail *fail) MUST_USE;
 /* Frees the store, which may be NULL, without a flush. No job may be running. */
 void store_close(struct store *s);
+/* Lets the store write what files up to this version have (FORMAT.md). It may always write version
+ * 7, and the version that its file has. Opening a store, closing it and store_state_put() leave the
+ * file's version as it is. */
+void store_allow_file_version(struct store *s, uint32_t version);
 
 /* --- A shard that lacks data --- */
 
@@ -390,9 +394,6 @@ uint64_t store_count_rows(const struct store *s, const struct table *t);
 
 /* --- Vector indexes: see vectors/generation.h --- */
 
-/* Lets flushes store the record with which these indexes survive a restart. Older releases would
- * not keep it up to date. */
-void store_allow_vector_records(struct store *s);
 /* Advances to the node's newest state, and publishes what holds for the shard. Call it a few times
  * a second. Returns true if it should be called again within milliseconds. */
 bool store_follow_vectors(struct store *s);
@@ -405,15 +406,8 @@ err_t store_vectors_failure(const struct store *s);
 
 /* --- Blocks --- */
 
-/* Lets the store pack rows into blocks from now on, as each table's `compression` says; programs
- * that know none refuse its file then. A file that has blocks needs no call. */
-void store_allow_blocks(struct store *s);
-/* Likewise lets it store the large values of cells apart from their rows. */
-void store_allow_extents(struct store *s);
-/* Likewise lets it give large tables a Bloom filter (level/level_filter.h). */
-void store_allow_filters(struct store *s);
-/* Likewise lets it write the pieces that only files of version 7 have, in the level and in runs. */
-void store_allow_columns(struct store *s);
+/* While `defers` holds, no table gets its first Bloom filter (level/level_filter.h). */
+void store_defer_filters(struct store *s, bool defers);
 /* True if a walk is to begin now, and not to pause: an index is to be built, rows are to be packed
  * in another way, damage was met, or an eighth of what is stored can be purged. Where only the
  * memtable keeps that from being purged, it makes store_flush_wanted() true instead. */
@@ -427,7 +421,7 @@ enum store_renewal { RENEW_NOTHING, RENEW_DICTIONARIES, RENEW_BLOCKS };
 void store_renew(struct store *s, enum store_renewal renewal);
 /* Has the walk's next steps pack all rows of the table anew. */
 void store_pack_anew(struct store *s, const struct table *t);
-/* Does that if the table may have pieces from before store_allow_columns(). */
+/* Does that if the table may have pieces from before version 7 of the file. */
 void store_convert(struct store *s, const struct table *t);
 /* Returns about how many bytes of the table are still to be packed; 0: all is as it should be. */
 uint64_t store_bytes_to_pack(struct store *s, const struct table *t);

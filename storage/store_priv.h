@@ -86,9 +86,9 @@ struct store {
     /* Rows that reads have passed since the last freeze as a deletion in memory covers them. */
     uint64_t covered_read;
 
-    /* Atomic: true if blocks are written, and so may be met; and the same for extents and for new
-     * filters. */
-    bool has_blocks, has_extents, has_filters, has_columns;
+    /* Atomic: see store_allow_file_version() and store_defer_filters(). */
+    uint32_t file_version_max;
+    bool defers_filters;
     /* True if the file is larger than its share of the page cache. Only then do filters pay. */
     bool exceeds_cache;
     /* A sum that changes with each new hole, and is 0 without any; and when it was seen to. */
@@ -168,8 +168,9 @@ static inline void store_note_period(struct store *s, const struct table *t)
 err_t store_state_put_in(struct kv_txn *txn, struct bytes key, struct bytes value) MUST_USE;
 /* Likewise store_state_get(). The value is valid until the transaction writes. */
 err_t store_state_get_in(struct kv_txn *txn, struct bytes key, struct bytes *value) MUST_USE;
-/* Writes the record of the format, unless it is there. */
-err_t store_format_put(struct kv_txn *txn, uint32_t shard, uint64_t hash_seed) MUST_USE;
+/* Gives the transaction's file at least this version, which must not exceed file_version_max. No
+ * other function changes a file's version. */
+err_t store_format_raise(const struct store *s, struct kv_txn *txn, uint32_t version) MUST_USE;
 /* Reads which tables are lost (store_rebuilt()). */
 err_t store_lost_load(struct store *s) MUST_USE;
 
@@ -205,8 +206,11 @@ void store_charge_memtable(struct store *s);
 /* A job takes and gives back its turn to write the level: see store_is_busy(). */
 void store_take_turn(struct store *s);
 void store_give_turn(struct store *s);
-/* Begins to write the store's level. The caller commits or aborts *out. */
+/* Begins to write the store's level, which gets LEVEL_FORMAT_WRITTEN. The caller commits or aborts
+ * *out. */
 err_t store_write_begin(const struct store *s, struct kv_txn **out) MUST_USE;
+/* Does the same for what files of that version may have. */
+err_t store_write_begin_as(const struct store *s, uint32_t version, struct kv_txn **out) MUST_USE;
 /* Lets the next read see the newest commit. */
 void store_reader_reset(struct store *s);
 /* Frees the reader and its cursors. */

@@ -68,8 +68,7 @@ err_t store_level_view(struct store *s, const struct table *t, struct level_view
                                     .slot = stored->kv_slot,
                                     .kv = *cursor,
                                     .state = &stored->blocks,
-                                    .memory = s->memory,
-                                    .has_blocks = s->has_blocks},
+                                    .memory = s->memory},
                             .hash_seed = s->hash_seed,
                             .uses_filter = s->exceeds_cache && stored->filter.state != FILTER_NONE};
     return OK;

@@ -53,7 +53,7 @@ static uint32_t shard_of(const struct sending *s, struct token t)
     return token_shard(t, s->receiver.shards, s->receiver.ignore_msb);
 }
 
-/* Pieces from before FEATURE_COLUMNS have no times, and so stay behind. */
+/* Pieces from before version 7 of the file have no times, and so stay behind. */
 static bool has_nothing_to_purge(const struct sending *s, const struct block_piece *head)
 {
     struct piece_times times = times_take(head->times);

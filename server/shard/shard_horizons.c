@@ -1,7 +1,6 @@
 /* Decides which tombstones a shard may purge, by deriving horizons from the records of repairs. */
 #include "cql/schema/rounds.h"
 #include "repair/record.h"
-#include "server/cluster/features.h"
 #include "server/cluster/metadata/change.h"
 #include "server/shard/shard_priv.h"
 #include "storage/cursor.h"
@@ -102,24 +101,19 @@ static bool is_being_filled(const struct view *v)
     return self == NULL || (self->is_joining && v->changes.step != CHANGE_BOTH);
 }
 
+/* Returns the newest version of shard files that the features in force allow. */
+static uint32_t features_file_version(uint32_t in_force)
+{
+    (void)in_force;
+    return 7;
+}
+
 /* Tells the store what a view means for it. While members change nothing is forgotten that a node
  * may lack which copies ranges. Nor is anything by a clock that may be years ahead. */
 static void tell_store(struct shard *s, const struct view *v)
 {
-    if (v->features >= FEATURE_BLOCKS)
-        store_allow_blocks(s->store);
-    if (v->features >= FEATURE_RUNS)
-        store_allow_runs(s->store);
-    if (v->features >= FEATURE_EXTENTS)
-        store_allow_extents(s->store);
-    if (v->features >= FEATURE_INDEX_RUNS)
-        store_allow_index_runs(s->store);
-    if (v->features >= FEATURE_FILTERS && !is_being_filled(v))
-        store_allow_filters(s->store);
-    if (v->features >= FEATURE_COLUMNS)
-        store_allow_columns(s->store);
-    if (v->features >= FEATURE_VECTOR_LISTS)
-        store_allow_vector_records(s->store);
+    store_allow_file_version(s->store, features_file_version(v->features));
+    store_defer_filters(s->store, is_being_filled(v));
     horizons_doubt_clock(s->horizons, v->changes.time_is_unsure);
     horizons_stand(s->horizons, v->changes.since_epoch      ? v->changes.since_s
                                 : v->changes.time_is_unsure ? 0

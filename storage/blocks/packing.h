@@ -4,7 +4,7 @@
 
 #include "cql/base/buf.h"
 
-/* PACK_NONE: no blocks are written, each entry is a value of LMDB. The numbers are stored. */
+/* PACK_NONE: the table has no blocks yet, each entry is a value of LMDB. The numbers are stored. */
 enum pack_way { PACK_NONE, PACK_PLAIN, PACK_LZ4, PACK_ZSTD };
 
 struct packing {

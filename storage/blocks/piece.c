@@ -186,7 +186,7 @@ struct layout piece_choose(struct piece_maker *m, const struct block_entry *e, s
     size_t bytes = m->packer.packing.way == PACK_ZSTD ? 2 * m->bytes : m->bytes;
     if (!tries(m))
         return layout_choose(e, count, m->bytes / 2);
-    if (!m->makes_columns || !columns_may_take(e, count, bytes))
+    if (!columns_may_take(e, count, bytes))
         return layout_choose(e, count, bytes);
     struct layout l =
         tries_columns(m) ? columns_choose(e, count, bytes, &m->fields) : (struct layout){0};

@@ -16,8 +16,6 @@ struct piece_maker {
     uint32_t dictionary_id;
     /* About so much is laid out in a piece. */
     size_t bytes;
-    /* True if it may make the pieces that only files of version 7 have. */
-    bool makes_columns;
     /* NULL, or stores the packed value of a large cell as an *extent*, apart from the piece. The
      * id is the same in each version of the row. False: the value is to stay in the piece. */
     bool (*put_extent)(void *ctx, struct bytes bound, uint64_t id, struct bytes packed);

@@ -97,8 +97,7 @@ struct index_state {
     uint32_t cap;
     /* Of the next entry. It grows with each dead entry and each build. */
     int64_t stamp;
-    bool may_have_runs;
-    /* As of the start. Releases without FEATURE_INDEX_RUNS made no entries for rows in runs. */
+    /* As of the start. Files before version 5 have no entries for rows in runs. */
     bool runs_had_entries;
     /* A bit for each enum build_phase that a build is in, as of store_indexes_look(). */
     uint32_t phases;
@@ -107,7 +106,6 @@ struct index_state {
     /* NULL: the node keeps no vector indexes. See store_resume_vectors(). */
     struct vector_state *vector_state;
     uint32_t vector_indexes;
-    bool may_record_vectors;
     /* True if the record has keys for an index that is gone, or a generation that was not
      * resumed. */
     bool has_stale_record;

@@ -57,16 +57,6 @@ const struct table *index_status_table(const struct store *s, const struct index
     return schema_table_by_id(s->schema, &x->entries_id);
 }
 
-void store_allow_index_runs(struct store *s)
-{
-    s->indexes->may_have_runs = true;
-}
-
-bool store_indexes_may_have_runs(const struct store *s)
-{
-    return s->indexes->may_have_runs;
-}
-
 /* --- The schema ------------------------------------------------------------------------------- */
 
 static void add_status(struct store *s, const struct index *x, uint32_t leaves, bool is_stored)

@@ -121,15 +121,13 @@ static bool level_has_rows(const struct store *s, const struct table *t)
     return in_level;
 }
 
-/* Without the record, a start builds the index again whatever the shard does. */
 static bool is_durable(const struct store *s, const struct index_status *x,
                        const struct vector_part *p)
 {
     const struct table *t = index_status_table(s, x)->base;
     bool may_need_record =
         level_has_rows(s, t) || (!p->is_in_flush && store_memtable_holds(s->frozen, t));
-    return p->is_complete &&
-           (p->is_recorded || !s->indexes->may_record_vectors || !may_need_record);
+    return p->is_complete && (p->is_recorded || !may_need_record);
 }
 
 static uint64_t rows_in(const struct memtable *m, const struct index *index)
@@ -247,14 +245,9 @@ void vectors_write(struct store *s, struct index_status *status, const struct in
 
 /* --- The record ------------------------------------------------------------------------------- */
 
-void store_allow_vector_records(struct store *s)
-{
-    s->indexes->may_record_vectors = true;
-}
-
 static bool can_record(const struct store *s, const struct vector_part *p)
 {
-    return s->indexes->may_record_vectors && p->is_complete &&
+    return p->is_complete &&
            tail_bytes(s, p) <= (store_has_pressure(s, DISK_FAILED_FLUSH) ? SCARCE_RECORD_BYTES_MAX
                                                                          : RECORD_BYTES_MAX);
 }
@@ -395,9 +388,6 @@ void store_resume_vectors(struct store *s, struct vector_state *state)
     s->indexes->vector_state = vector_state_ref(state);
     err_t err = read_record(s, &tails);
     size_t unused = tails.n / sizeof(struct recorded_tail);
-    /* A flush before the node knows its features must not leave an outdated record. */
-    if (err != ERR_NOT_FOUND)
-        store_allow_vector_records(s);
     for (uint32_t slot = 0; (x = index_status_next(s, &slot));) {
         struct vector_set *set = vector_state_find(state, index_status_table(s, x)).current;
         if (set == NULL)

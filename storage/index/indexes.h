@@ -20,8 +20,6 @@ void store_indexes_look(struct store *s);
  * t NULL: of all tables. With a renewal (store_renew()), a refresh that is under way starts
  * again. */
 void store_refresh_indexes(struct store *s, const struct table *t, enum store_renewal renewal);
-/* True once FEATURE_INDEX_RUNS is in force: see store_allow_index_runs(). */
-bool store_indexes_may_have_runs(const struct store *s);
 
 /* --- Writes: index_write.c --- */
 

@@ -13,7 +13,6 @@ struct terms_flush {
     const struct store *store;
     const struct memtable *memtable;
     int64_t stamp;
-    bool may_have_runs;
     size_t count;
     struct flushed_index {
         const struct table *entries;
@@ -33,7 +32,7 @@ err_t store_indexes_load(struct store *s)
     if (value.n != STATE_BYTES)
         return ERR_CORRUPT;
     state->stamp = (int64_t)load_be64(value.p);
-    state->may_have_runs = state->runs_had_entries = value.p[8];
+    state->runs_had_entries = value.p[8];
     return OK;
 }
 
@@ -77,10 +76,7 @@ void *terms_flush_new(struct store *s, const struct memtable *m)
 {
     struct index_status *x;
     struct terms_flush *f = xmalloc(sizeof *f + s->indexes->cap * sizeof *f->indexes);
-    *f = (struct terms_flush){.store = s,
-                              .memtable = m,
-                              .stamp = s->indexes->stamp,
-                              .may_have_runs = s->indexes->may_have_runs && s->has_blocks};
+    *f = (struct terms_flush){.store = s, .memtable = m, .stamp = s->indexes->stamp};
     for (uint32_t slot = 0; (x = index_status_next(s, &slot));)
         if (x->calls == &term_calls)
             f->indexes[f->count++] = (struct flushed_index){
@@ -106,7 +102,7 @@ static err_t put_leaves(const struct terms_flush *f, struct kv_txn *txn, struct 
 err_t terms_flush_begin(const void *flush, struct kv_txn *txn, struct catalogue *tables)
 {
     const struct terms_flush *f = flush;
-    uint8_t value[STATE_BYTES] = {[8] = f->may_have_runs};
+    uint8_t value[STATE_BYTES] = {[8] = true};
     if (f->count == 0)
         return OK;
     for (const struct flushed_index *x = f->indexes; x < f->indexes + f->count; x++) {
@@ -118,8 +114,6 @@ err_t terms_flush_begin(const void *flush, struct kv_txn *txn, struct catalogue 
         if (x->needs_refresh)
             TRY(index_refresh_put(txn, t, true));
     }
-    if (f->may_have_runs)
-        TRY(level_format_raise(txn, LEVEL_FORMAT_INDEX_RUNS));
     store_be64(value, (uint64_t)f->stamp);
     return store_state_put_in(txn, bytes_str(STATE_KEY), bytes_of(value, sizeof value));
 }

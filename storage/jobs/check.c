@@ -254,13 +254,15 @@ err_t store_heal(struct store *s, const struct table *t, const struct tree_entry
     TRY(store_write_begin(s, &txn));
     __atomic_add_fetch(&s->heals, 1, __ATOMIC_RELAXED);
     err_t err = read_record(txn, t, &record);
-    if (err != OK) {
+    /* The record is not stored here, so the packing cannot change. A table that has none yet gets
+     * one from its next flush or walk, and keeps its marks until the repair after that. */
+    if (err != OK || record.blocks.packing.way == PACK_NONE) {
         kv_write_abort(txn);
         return err == ERR_NOT_FOUND ? OK : err;
     }
     struct level_setup setup = store_setup(s, t);
     uint32_t damages = record.blocks.damages;
-    setup.packing.way = PACK_NONE;
+    setup.packing = record.blocks.packing;
     err = level_writer_begin(&w, txn, &record, &setup);
     for (size_t i = 0; i < count && err == OK; i++)
         err = heal_one(&w, &keys[i]);

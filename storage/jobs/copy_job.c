@@ -161,7 +161,7 @@ void copy_job_progress(const struct copy_job *j, size_t *bytes, size_t *total)
 
 /* --- Steps ------------------------------------------------------------------------------------ */
 
-/* Writes what a store looks for when it is opened. */
+/* Writes what a store looks for when it is opened. The table may have whatever its store writes. */
 static err_t finish_table(struct copy_job *j, struct kv_env *e)
 {
     struct kv_txn *txn;
@@ -170,7 +170,8 @@ static err_t finish_table(struct copy_job *j, struct kv_env *e)
     record.tree_leaves = 0; /* the hash trees stay behind */
     err_t err = j->clone ? kv_slot_empty(txn, LEVEL_META_SLOT) : OK;
     if (err == OK)
-        err = store_format_put(txn, j->store->options.shard, j->store->hash_seed);
+        err = store_format_raise(j->store, txn,
+                                 __atomic_load_n(&j->store->file_version_max, __ATOMIC_RELAXED));
     if (err == OK)
         err = level_table_put(txn, &record);
     return kv_write_end(txn, err);

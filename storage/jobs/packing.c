@@ -10,17 +10,13 @@ struct level_setup store_setup(const struct store *s, const struct table *t)
 {
     static const uint8_t ways[] = {
         [COMPRESSED_NOT] = PACK_PLAIN, [COMPRESSED_LZ4] = PACK_LZ4, [COMPRESSED_ZSTD] = PACK_ZSTD};
-    struct level_setup setup = {.hash_seed = s->hash_seed,
-                                .has_blocks = __atomic_load_n(&s->has_blocks, __ATOMIC_RELAXED),
-                                .has_extents = __atomic_load_n(&s->has_extents, __ATOMIC_RELAXED),
-                                .has_columns = __atomic_load_n(&s->has_columns, __ATOMIC_RELAXED),
-                                .piece_bytes = s->options.piece_bytes,
-                                .index = t->base ? index_of_entries(t) : NULL};
     struct table_compression c = compression_of(t);
-    if (setup.has_blocks)
-        setup.packing =
-            (struct packing){ways[c.kind], (int8_t)(c.level < INT8_MIN ? INT8_MIN : c.level)};
-    return setup;
+    return (struct level_setup){
+        .hash_seed = s->hash_seed,
+        .makes_extents = true,
+        .packing = {ways[c.kind], (int8_t)(c.level < INT8_MIN ? INT8_MIN : c.level)},
+        .piece_bytes = s->options.piece_bytes,
+        .index = t->base ? index_of_entries(t) : NULL};
 }
 
 const struct table *record_table(const struct schema *schema, const struct level_table *t)
@@ -34,8 +30,8 @@ static bool wants_filter(const struct store *s, const struct level_table *t,
 {
     if (t->filter.state != FILTER_NONE)
         return level_filter_is_due(&t->filter);
-    return __atomic_load_n(&s->has_filters, __ATOMIC_RELAXED) && !table_is_local(table) &&
-           t->blocks.block_bytes > s->options.runs->filter_bytes_min;
+    return s->options.runs && !__atomic_load_n(&s->defers_filters, __ATOMIC_RELAXED) &&
+           !table_is_local(table) && t->blocks.block_bytes > s->options.runs->filter_bytes_min;
 }
 
 bool store_wants_upkeep(const struct store *s, const struct level_table *t,
@@ -71,31 +67,10 @@ void store_table_may_need_upkeep(struct store *s, const struct table *table)
     s->purge->needs_upkeep |= t && store_wants_upkeep(s, t, table);
 }
 
-void store_allow_blocks(struct store *s)
+void store_defer_filters(struct store *s, bool defers)
 {
-    if (s->has_blocks)
-        return;
-    __atomic_store_n(&s->has_blocks, true, __ATOMIC_RELAXED);
-    store_reader_reset(s);
-    store_upkeep_look(s);
-}
-
-void store_allow_extents(struct store *s)
-{
-    __atomic_store_n(&s->has_extents, true, __ATOMIC_RELAXED);
-}
-
-void store_allow_filters(struct store *s)
-{
-    if (s->has_filters || s->options.runs == NULL)
-        return;
-    __atomic_store_n(&s->has_filters, true, __ATOMIC_RELAXED);
-    store_upkeep_look(s);
-}
-
-void store_allow_columns(struct store *s)
-{
-    __atomic_store_n(&s->has_columns, true, __ATOMIC_RELAXED);
+    if (__atomic_exchange_n(&s->defers_filters, defers, __ATOMIC_RELAXED) != defers)
+        store_upkeep_look(s);
 }
 
 void store_renew(struct store *s, enum store_renewal renewal)
@@ -120,8 +95,7 @@ static bool is_asked(const struct store *s, const struct table *table)
 void store_convert(struct store *s, const struct table *table)
 {
     const struct level_table *t = catalogue_record(&s->tables, table);
-    if (s->has_columns && t && t->blocks.block_bytes && !t->blocks.is_converted &&
-        !is_asked(s, table))
+    if (t && t->blocks.block_bytes && !t->blocks.is_converted && !is_asked(s, table))
         store_pack_anew(s, table);
 }
 

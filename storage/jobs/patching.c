@@ -27,9 +27,11 @@ static struct level_table *owner_of(const struct catalogue *tables, uint32_t kv_
 }
 
 /* Ends the transaction. If err is OK, it commits a changed record, which then replaces *t. */
-static err_t commit_record(struct kv_txn *txn, err_t err, struct level_table *t,
-                           const struct level_table *changed)
+static err_t commit_record(const struct patching *p, struct kv_txn *txn, err_t err,
+                           struct level_table *t, const struct level_table *changed)
 {
+    if (err == OK)
+        err = store_format_raise(p->store, txn, LEVEL_FORMAT_WRITTEN);
     TRY(kv_write_end(txn, err == OK ? level_table_put(txn, changed) : err));
     *t = *changed;
     return OK;
@@ -76,7 +78,7 @@ static err_t step(struct patching *p)
     TRY(kv_write_begin(p->store->env, &txn));
     err_t err = kv_loss_find(txn, &loss);
     if (err == OK && (t = find_lost_tree(p->tables, &loss, &shortened)))
-        return commit_record(txn, OK, t, &shortened);
+        return commit_record(p, txn, OK, t, &shortened);
     if (err == OK)
         err = patch(p, txn, &loss);
     kv_write_abort(txn);
@@ -101,7 +103,7 @@ static err_t make_holes(const struct patching *p)
         err = entry_map_seek(&w.view.map, MAP_ROWS, buf_bytes(&p->from), &key);
     }
     err = level_writer_end(&w, err == ERR_NOT_FOUND ? OK : err);
-    return commit_record(txn, err, p->patched, &changed);
+    return commit_record(p, txn, err, p->patched, &changed);
 }
 
 static err_t patch_all(struct patching *p)

@@ -35,9 +35,8 @@ enum { PLACE_KEPT_US = 300 * 1000000, PLACE_BYTES = 16 };
 
 /* Less that may have expired is not worth a walk before its time. */
 enum { MORTAL_BYTES_MIN = 4 << 20 };
-/* An early pass begins when one of so many parts of the level can be purged. In a file whose pieces
- * have no times it has to read everything, so it waits longer. */
-enum { MORTAL_PARTS = 8, MORTAL_PARTS_WITHOUT_TIMES = 3 };
+/* An early pass begins when one of so many parts of the level can be purged. */
+enum { MORTAL_PARTS = 8 };
 
 struct purge_job {
     struct store *store;
@@ -144,12 +143,10 @@ int64_t store_purge_time_s(const struct store *s, const struct table *t, int64_t
     return time_with_runs(&s->tables, t, purge_time_s(s, now_s));
 }
 
-/* Returns the expired bytes that are worth an early pass. A file without blocks does not count its
- * entries' bytes. */
+/* Returns the expired bytes that are worth an early pass. */
 static uint64_t bytes_worth_pass(const struct store *s)
 {
-    uint64_t parts = s->has_blocks && s->has_columns ? MORTAL_PARTS : MORTAL_PARTS_WITHOUT_TIMES;
-    uint64_t bytes = (s->has_blocks ? s->purge->stored_bytes : kv_bytes(s->env)) / parts;
+    uint64_t bytes = s->purge->stored_bytes / MORTAL_PARTS;
     return bytes > MORTAL_BYTES_MIN ? bytes : MORTAL_BYTES_MIN;
 }
 

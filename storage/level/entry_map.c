@@ -93,12 +93,11 @@ void map_parse(const struct entry_map *m, struct bytes key, struct bytes value, 
     out->key = bytes_of(key.p, key.n < KV_KEY_MAX ? key.n : KV_KEY_MAX);
     out->count = 1;
     out->newest = bytes_str("");
-    out->pieces[0] =
-        (struct block_piece){.stored = bytes_of(key.p, 0),
-                             .own = bytes_str(""),
-                             .shared = (uint16_t)out->key.n,
-                             .kind = m->has_blocks ? PIECE_ENTRIES : PIECE_MARKED_VALUE,
-                             .count = 1};
+    out->pieces[0] = (struct block_piece){.stored = bytes_of(key.p, 0),
+                                          .own = bytes_str(""),
+                                          .shared = (uint16_t)out->key.n,
+                                          .kind = PIECE_ENTRIES,
+                                          .count = 1};
 }
 
 /* Checks a piece, and finds its dictionary. The owner of r is its bound. */
@@ -633,13 +632,14 @@ struct bytes entry_map_keep(const struct entry_map *m, struct bytes b)
 err_t entry_map_begin(struct entry_map *m, struct map_state *state, struct packing packing,
                       size_t piece_bytes)
 {
+    ensure(packing.way != PACK_NONE);
     m->state = state;
     m->passes_holes = true;
     m->memory = map_memory_new();
     m->memory->state = state;
     m->memory->piece_bytes = piece_bytes;
     TRY(kv_cursor_new(m->txn, m->slot, &m->kv));
-    if (packing.way == PACK_NONE || memcmp(&packing, &state->packing, sizeof packing) == 0)
+    if (memcmp(&packing, &state->packing, sizeof packing) == 0)
         return OK;
     state->packing = packing;
     state->trained_bytes = 0;

@@ -21,16 +21,14 @@
 
 /* What is kept of a table's blocks, in its record. */
 struct map_state {
-    /* How new pieces are packed. */
+    /* How new pieces are packed. PACK_NONE until a writer has begun on the table. */
     struct packing packing;
     /* Of all blocks and extents, and of the keys and payloads in them. */
     uint64_t block_bytes, entry_bytes;
     /* True once it has had an extent (entry_map_extents.c). */
     bool has_extents;
-    /* True once a writer with makes_columns has stored a piece. Older releases must then refuse
-     * the table. */
-    bool has_columns;
-    /* True if all pieces are from such writers, or will be when the repacking has ended. */
+    /* True if no piece is older than version 7 of the file, or none will be when the repacking has
+     * ended. */
     bool is_converted;
     /* Ids of the dictionary for new pieces, and of the one before while pieces have it; 0: none. */
     uint32_t dictionary, old_dictionary;
@@ -81,15 +79,10 @@ struct entry_map {
     struct kv_cursor *kv;
     const struct map_state *state;
     struct map_memory *memory;
-    /* True if the file may have blocks. In others a damaged value is one entry, whose key is
-     * known. */
-    bool has_blocks;
     /* False: who comes to a hole gets ERR_CORRUPT. True: it has what was written there since. */
     bool passes_holes;
     /* True if a writer stores large values of cells as extents. */
     bool makes_extents;
-    /* True if a writer may store the pieces that only files of version 7 have. */
-    bool makes_columns;
 };
 
 /* Each of the three stands where it was led last, in whatever table of the memory. A walk begins
@@ -143,8 +136,8 @@ struct bytes entry_map_keep(const struct entry_map *m, struct bytes b);
 
 /* --- Writing --- */
 
-/* Makes m, of which txn, slot and has_blocks are set, a writer's, which changes *state. New pieces
- * have about piece_bytes, and are packed so; with PACK_NONE as they were so far. entry_map_end()
+/* Makes m, of which txn and slot are set, a writer's, which changes *state. New pieces
+ * have about piece_bytes, and are packed so, which is not PACK_NONE. entry_map_end()
  * follows in any case. */
 err_t entry_map_begin(struct entry_map *m, struct map_state *state, struct packing packing,
                       size_t piece_bytes) MUST_USE;

@@ -229,7 +229,7 @@ err_t entry_map_repack(const struct entry_map *m)
     m->memory->state->repacks = true;
     m->memory->state->repacked = 0;
     m->memory->state->repacks_for_dictionary = false;
-    m->memory->state->is_converted = m->makes_columns;
+    m->memory->state->is_converted = true;
     return place_put(m, BYTES_NULL);
 }
 
@@ -340,8 +340,7 @@ static err_t repack_some(const struct entry_map *m, size_t bytes_max)
 
 bool map_state_wants_upkeep(const struct map_state *s, struct packing packing)
 {
-    return packing.way != PACK_NONE &&
-           (memcmp(&packing, &s->packing, sizeof packing) != 0 || s->repacks || wants_training(s));
+    return memcmp(&packing, &s->packing, sizeof packing) != 0 || s->repacks || wants_training(s);
 }
 
 err_t entry_map_keep_up(const struct entry_map *m, int64_t now_s, size_t bytes_max)

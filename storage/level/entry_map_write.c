@@ -128,7 +128,7 @@ static struct bytes bound_between(struct bytes last, struct bytes next)
 static struct bytes times_of(struct writing *w, const struct block_entry *e, size_t count)
 {
     struct piece_times times = {0};
-    if (!w->map->makes_columns || w->hole)
+    if (w->hole)
         return BYTES_NULL;
     if (w->is_undying)
         return TIMES_UNDYING;
@@ -545,24 +545,6 @@ static err_t write_run(struct writing *w)
     return OK;
 }
 
-/* In a file without blocks each entry is a value. */
-static void write_values(struct writing *w, const struct piece *p)
-{
-    const struct unpacked *u = &p->unpacked;
-    if (p->address &&
-        (!u->count || !bytes_equal(entry_key(&u->entries[u->count - 1]), piece_bound(p))))
-        map_note_change(&w->changes, piece_bound(p), BYTES_NULL);
-    for (const struct block_entry *e = u->entries; e < u->entries + u->count; e++) {
-        if (e->payload == p->address)
-            continue;
-        size_t bytes = VALUE_HEAD_BYTES + e->payload_n;
-        struct buf value = {.p = arena_alloc(w->arena, bytes), .cap = bytes};
-        value_encode(&value, entry_key(e), entry_payload(e), e->state == ENTRY_MARKED);
-        map_note_change(&w->changes, entry_key(e), buf_bytes(&value));
-    }
-    w->open_at++;
-}
-
 static int compare_pieces(const void *a, const void *b)
 {
     return bytes_compare(piece_bound(*(struct piece *const *)a),
@@ -617,16 +599,12 @@ static err_t write_all(struct writing *w)
     const struct entry_map *m = w->map;
     struct map_state *s = w->state;
     TRY(find_dictionary(w));
-    s->is_converted |= m->makes_columns && s->block_bytes == 0;
+    s->is_converted |= s->block_bytes == 0;
     while (next_open(w))
-        if (s->packing.way == PACK_NONE)
-            write_values(w, next_open(w));
-        else
-            TRY(write_run(w));
+        TRY(write_run(w));
     if (s->has_extents)
         TRY(collect_extents(w));
     s->has_extents |= w->extents.kept.count > 0;
-    s->has_columns |= m->makes_columns && s->packing.way != PACK_NONE;
     const struct change *c = ITEMS(w->changes, struct change);
     for (size_t i = 0; i < COUNT(w->changes, struct change); i++) {
         give_way(2);
@@ -653,7 +631,6 @@ err_t entry_map_finish(const struct entry_map *m)
     y->is_finished = true;
     w.extents = (struct extent_writer){.map = m, .changes = &w.changes};
     w.maker.put_extent = m->makes_extents ? extent_put : NULL;
-    w.maker.makes_columns = m->makes_columns;
     w.maker.ctx = &w.extents;
     sort_open(&w, y);
     err_t err = w.open_count ? write_all(&w) : OK;

@@ -251,11 +251,8 @@ struct level_writer {
 /* How a shard writes a table. */
 struct level_setup {
     uint64_t hash_seed;
-    /* True if the file may have blocks; and extents. */
-    bool has_blocks, has_extents;
-    /* True if it may have the pieces of LEVEL_FORMAT_COLUMNS. */
-    bool has_columns;
-    /* PACK_NONE: as the table was written so far. */
+    /* True if large values of cells are stored apart from their rows. */
+    bool makes_extents;
     struct packing packing;
     size_t piece_bytes;
     /* NULL, or the index whose entries the table has. */
@@ -340,13 +337,9 @@ enum {
     LEVEL_FORMAT_INDEX_RUNS,
     LEVEL_FORMAT_FILTERS,
     LEVEL_FORMAT_COLUMNS,
+    /* The version that every cluster can read, and which a file gets with its first job. */
+    LEVEL_FORMAT_WRITTEN = LEVEL_FORMAT_COLUMNS,
     LEVEL_FORMAT_NEWEST = LEVEL_FORMAT_COLUMNS
 };
-/* Sets the version to `to`, if it is between least and most. */
-err_t level_format_change(struct kv_txn *t, uint32_t least, uint32_t most, uint32_t to) MUST_USE;
-MUST_USE static inline err_t level_format_raise(struct kv_txn *t, uint32_t to)
-{
-    return level_format_change(t, 0, to - 1, to);
-}
 
 #endif

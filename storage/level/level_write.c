@@ -32,13 +32,10 @@ err_t level_writer_begin(struct level_writer *w, struct kv_txn *txn, struct leve
     w->table = t;
     w->index = setup->index;
     w->packing = t->blocks.packing;
-    w->view = (struct level_view){.table = t,
-                                  .map = {.txn = txn,
-                                          .slot = t->kv_slot,
-                                          .has_blocks = setup->has_blocks,
-                                          .makes_extents = setup->has_extents,
-                                          .makes_columns = setup->has_columns},
-                                  .hash_seed = setup->hash_seed};
+    w->view = (struct level_view){
+        .table = t,
+        .map = {.txn = txn, .slot = t->kv_slot, .makes_extents = setup->makes_extents},
+        .hash_seed = setup->hash_seed};
     return entry_map_begin(&w->view.map, &t->blocks, setup->packing, setup->piece_bytes);
 }
 
@@ -309,40 +306,11 @@ static void take_filter(struct cur *c, bool is_optional, struct level_filter *f)
     c->bad |= (f->state == FILTER_NONE && !is_optional) || f->state > FILTER_OUTDATED;
 }
 
-err_t level_format_change(struct kv_txn *t, uint32_t least, uint32_t most, uint32_t to)
-{
-    struct bytes found;
-    uint8_t format[16];
-    TRY(level_meta_get(t, bytes_str(LEVEL_KEY_FORMAT), &found));
-    if (found.n != sizeof format)
-        return ERR_CORRUPT;
-    uint32_t version = load_be32(found.p);
-    if (version < least || version > most)
-        return OK;
-    store_be32(memcpy(format, found.p, sizeof format), to);
-    return level_meta_put(t, bytes_str(LEVEL_KEY_FORMAT), bytes_of(format, sizeof format));
-}
-
-/* Returns the oldest version of a record that can describe the table. */
-static uint8_t record_version(const struct level_table *table)
-{
-    if (table->blocks.has_columns)
-        return RECORD_WITH_COLUMNS;
-    if (table->filter.state != FILTER_NONE)
-        return RECORD_WITH_FILTER;
-    return table->blocks.packing.way != PACK_NONE ? RECORD_WITH_BLOCKS : RECORD_WITH_TREE;
-}
-
 static err_t put_record(struct kv_txn *t, struct bytes key, const struct level_table *table)
 {
     struct buf b = {0};
-    uint8_t version = record_version(table);
-    if (version >= RECORD_WITH_BLOCKS)
-        TRY(level_format_raise(t, version == RECORD_WITH_COLUMNS  ? LEVEL_FORMAT_COLUMNS
-                                  : version == RECORD_WITH_FILTER ? LEVEL_FORMAT_FILTERS
-                                  : table->blocks.has_extents     ? LEVEL_FORMAT_EXTENTS
-                                                                  : LEVEL_FORMAT_BLOCKS));
-    buf_u8(&b, version);
+    bool has_blocks = table->blocks.packing.way != PACK_NONE;
+    buf_u8(&b, has_blocks ? RECORD_WITH_COLUMNS : RECORD_WITH_TREE);
     buf_be32(&b, table->kv_slot);
     buf_put(&b, table->id.b, 16);
     buf_be64(&b, table->incarnation);
@@ -355,10 +323,10 @@ static err_t put_record(struct kv_txn *t, struct bytes key, const struct level_t
     if (table->tree_buckets.credit_s)
         buf_be32(&b, (uint32_t)table->tree_buckets.credit_s);
     buf_be32(&b, table->tree_leaves);
-    if (version >= RECORD_WITH_BLOCKS)
+    if (has_blocks) {
         put_blocks(&table->blocks, &b);
-    if (version >= RECORD_WITH_FILTER)
         put_filter(&table->filter, &b);
+    }
     err_t err = level_meta_put(t, key, buf_bytes(&b));
     buf_free(&b);
     return err;
@@ -417,7 +385,6 @@ err_t level_table_decode(struct bytes key, struct bytes value, struct level_tabl
         take_blocks(&c, &out->blocks);
     if (version >= RECORD_WITH_FILTER)
         take_filter(&c, version == RECORD_WITH_COLUMNS, &out->filter);
-    out->blocks.has_columns = version == RECORD_WITH_COLUMNS;
     return cur_ok(&c) && cur_at_end(&c) && version >= RECORD_FIRST &&
                    version <= RECORD_WITH_COLUMNS && level_is_slot_of_table(out->kv_slot) &&
                    out->tree_leaves <= TREE_LEAVES

@@ -129,8 +129,6 @@ err_t level_adopt(struct level_writer *w, const struct offered_piece *p, bool *i
     const struct entry_map *m = &w->view.map;
     bool is_covered;
     *is_adopted = false;
-    if (!m->makes_columns || m->state->packing.way == PACK_NONE)
-        return OK;
     TRY(may_be_covered(w, p->first_key, &is_covered));
     if (!is_covered)
         TRY(map_adopt(m, p, is_adopted));

@@ -46,7 +46,6 @@ static err_t open_map(struct entry_map *m, struct kv_env *env)
     if (err != OK)
         return err == ERR_NOT_FOUND ? ERR_CORRUPT : err;
     m->slot = RUN_KV_SLOT;
-    m->has_blocks = true;
     m->memory = map_memory_new();
     return OK;
 }

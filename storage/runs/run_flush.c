@@ -41,8 +41,6 @@ static bool wants_run(const struct store *s, const struct table *t, uint64_t byt
     const struct run_list *l = catalogue_runs(&s->tables, t);
     if (partitions == 0 || !table_may_have_runs(s, t))
         return false;
-    if ((t->lists_count || t->base) && !store_indexes_may_have_runs(s))
-        return false;
     if (l && l->count)
         return l->count < RUNS_MAX && has_maps(s->options.runs, planned, 3);
     return has_maps(s->options.runs, planned, 2) && !rows_are_dense(s, t, bytes, partitions);
@@ -68,8 +66,6 @@ static uint64_t count_keys(const struct memtable *m, const struct table *t,
 void run_flush_plan(struct run_flush *f, struct store *s, struct now now)
 {
     struct memtable_table m;
-    if (!s->runs.is_allowed || !s->has_blocks)
-        return;
     for (size_t i = 0; memtable_table_next(s->frozen, &i, &m);) {
         const struct table *t = schema_table_by_id(s->schema, &m.table_id);
         uint64_t bytes = memtable_bytes(s->frozen);

@@ -222,11 +222,7 @@ err_t run_lists_drop(struct run_lists *all, struct kv_txn *txn, uint32_t kv_slot
     run_list_free(l);
     *l = all->items[--all->count];
     err_t err = kv_del(txn, LEVEL_META_SLOT, key_of(key, kv_slot));
-    if (err != OK && err != ERR_NOT_FOUND)
-        return err;
-    return all->count ? OK
-                      : level_format_change(txn, LEVEL_FORMAT_RUNS, LEVEL_FORMAT_RUNS,
-                                            LEVEL_FORMAT_BLOCKS);
+    return err == ERR_NOT_FOUND ? OK : err;
 }
 
 err_t run_lists_store(struct run_lists *all, struct kv_txn *txn, struct run_list *l)
@@ -238,11 +234,6 @@ err_t run_lists_store(struct run_lists *all, struct kv_txn *txn, struct run_list
             remove_run(l, i);
     if (l->count == 0 && l->lost.count == 0)
         return run_lists_drop(all, txn, l->kv_slot);
-    /* A run has no version of its own: that of the file which lists it counts. */
-    bool has_columns = false;
-    for (size_t i = 0; i < l->count; i++)
-        has_columns |= l->runs[i].content.blocks.has_columns;
-    TRY(level_format_raise(txn, has_columns ? LEVEL_FORMAT_COLUMNS : LEVEL_FORMAT_RUNS));
     token_set_put(&b, &l->lost);
     for (size_t i = 0; i < l->count; i++)
         put_run(&b, &l->runs[i]);

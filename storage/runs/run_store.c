@@ -19,11 +19,6 @@ struct run_policy run_policy_default(size_t shard_bytes_min)
                                .sweeps_max = 1};
 }
 
-void store_allow_runs(struct store *s)
-{
-    s->runs.is_allowed = s->options.runs != NULL;
-}
-
 /* --- Files ------------------------------------------------------------------------------------ */
 
 static void files_add(struct run_files *all, struct run_file *f)

@@ -22,7 +22,7 @@ err_t run_writer_open(struct run_writer *w, const struct store *s, uint64_t byte
 err_t run_writer_begin(struct run_writer *w, const struct store *s, const struct table *t)
 {
     struct level_setup setup = store_setup(s, t);
-    setup.has_extents = false; /* its rows never change */
+    setup.makes_extents = false; /* its rows never change */
     /* A run is soon rewritten, so it is not worth slow compression. One packing serves for all of
      * it, though the table's options may change meanwhile. */
     if (w->run.content.blocks.packing.way != PACK_NONE)

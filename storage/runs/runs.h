@@ -41,12 +41,6 @@ struct run_policy {
 /* Returns the thresholds of a server. */
 struct run_policy run_policy_default(size_t shard_bytes_min);
 
-/* Lets flushes write runs from now on. Older programs refuse a shard while it has any. */
-void store_allow_runs(struct store *s);
-/* Likewise for indexes and views, and the tables that have some. Older programs refuse the shard
- * for good once it has flushed while it had an index. */
-void store_allow_index_runs(struct store *s);
-
 /* --- Sweeps that somebody waits for --- */
 
 /* Asks that the rows which are in runs now be merged into the level. t NULL: of all tables, without

@@ -48,7 +48,6 @@ struct run_files {
 struct store_runs {
     /* Where the files are; malloc'ed. */
     char *directory;
-    bool is_allowed;
     /* Of the next flush into a run. */
     uint64_t next_number;
     struct run_files listed, retired;

@@ -85,8 +85,7 @@ static void pack_and_read(struct cur *c, struct dictionary *d)
     uint8_t how = cur_u8(c), width = cur_u8(c), change = cur_u8(c);
     size_t at = cur_be16(c), count = 0;
     struct piece_maker m = {.packer.packing.way = (uint8_t)(PACK_PLAIN + how % 3),
-                            .bytes = how & 4 ? 64 : PIECE_BYTES_DEFAULT,
-                            .makes_columns = how & 32};
+                            .bytes = how & 4 ? 64 : PIECE_BYTES_DEFAULT};
     if (how & 8) {
         m.dictionary_id = d->id;
         m.packer.dictionary = buf_bytes(&d->bytes);

@@ -71,8 +71,7 @@ static size_t read_rows(struct cur *c, struct block_entry *entries)
 static void pack(uint8_t how, const struct block_entry *entries, size_t count, struct buf *item)
 {
     struct piece_maker m = {.packer.packing.way = (uint8_t)(PACK_PLAIN + how % 3),
-                            .bytes = PIECE_BYTES_DEFAULT,
-                            .makes_columns = how & 4};
+                            .bytes = PIECE_BYTES_DEFAULT};
     struct layout l = piece_choose(&m, entries, count);
     const struct block_entry *last = &entries[l.count - 1];
     struct stream_piece p = {.first = token_load(entries->key),

@@ -336,12 +336,10 @@ static void make_sample(struct table_rows *t, enum sample sample)
 
 /* Packs a sample and reads it again. Returns the bytes for a row, in tenths, and counts the rows
  * that were in columns. */
-static size_t pack_sample(enum sample sample, bool makes_columns, size_t *in_columns_out)
+static size_t pack_sample(enum sample sample, size_t *in_columns_out)
 {
     struct table_rows t;
-    struct piece_maker m = {.packer.packing.way = PACK_LZ4,
-                            .bytes = PIECE_BYTES_DEFAULT,
-                            .makes_columns = makes_columns};
+    struct piece_maker m = {.packer.packing.way = PACK_LZ4, .bytes = PIECE_BYTES_DEFAULT};
     struct buf stored = {0};
     struct unpacked u = {0};
     size_t bytes = 0;
@@ -381,18 +379,16 @@ static void test_numbers_take_few_bytes(void **state)
         [POINTS] = 40, [EXPIRING_POINTS] = 47, [POINTS_WITH_NULLS] = 43, [WIDE_ROWS] = 1300};
     size_t in_columns;
     for (enum sample sample = POINTS; sample <= WIDE_ROWS; sample++) {
-        assert_in_range(pack_sample(sample, true, &in_columns), 30, tenths_max[sample]);
+        assert_in_range(pack_sample(sample, &in_columns), 30, tenths_max[sample]);
         assert_int_equal(in_columns, ROWS);
     }
 }
 
-static void test_rows_are_kept_where_columns_gain_little_or_are_not_allowed(void **state)
+static void test_rows_are_kept_where_columns_gain_little(void **state)
 {
     (void)state;
     size_t in_columns;
-    pack_sample(RANDOM_BYTES, true, &in_columns);
-    assert_int_equal(in_columns, 0);
-    pack_sample(POINTS, false, &in_columns);
+    pack_sample(RANDOM_BYTES, &in_columns);
     assert_int_equal(in_columns, 0);
 }
 
@@ -402,7 +398,7 @@ int main(void)
         cmocka_unit_test(test_any_entries_come_back),
         cmocka_unit_test(test_decimals_are_exact),
         cmocka_unit_test(test_numbers_take_few_bytes),
-        cmocka_unit_test(test_rows_are_kept_where_columns_gain_little_or_are_not_allowed),
+        cmocka_unit_test(test_rows_are_kept_where_columns_gain_little),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

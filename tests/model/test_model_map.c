@@ -12,7 +12,6 @@ struct world {
     struct map_state state;
     struct packing packing;
     size_t piece_bytes;
-    bool makes_columns;
     /* By key. */
     struct buf payloads[KEYS];
     bool is_there[KEYS];
@@ -70,10 +69,7 @@ static void begin_writing(struct world *w)
 {
     struct kv_txn *txn;
     CHECK(w, kv_write_begin(w->env, &txn) == OK && kv_slot_create(txn, SLOT) == OK);
-    w->map = (struct entry_map){.txn = txn,
-                                .slot = SLOT,
-                                .has_blocks = w->packing.way != PACK_NONE,
-                                .makes_columns = w->makes_columns};
+    w->map = (struct entry_map){.txn = txn, .slot = SLOT};
     CHECK(w, entry_map_begin(&w->map, &w->state, w->packing, w->piece_bytes) == OK);
 }
 
@@ -88,10 +84,7 @@ static void end_writing(struct world *w)
 /* With a memory of its own, so that no dictionary is known. */
 static void begin_reading(struct world *w)
 {
-    w->map = (struct entry_map){.slot = SLOT,
-                                .state = &w->state,
-                                .memory = map_memory_new(),
-                                .has_blocks = w->packing.way != PACK_NONE};
+    w->map = (struct entry_map){.slot = SLOT, .state = &w->state, .memory = map_memory_new()};
     CHECK(w, kv_reader_new(w->env, &w->map.txn) == OK && kv_reader_renew(w->map.txn) == OK);
     CHECK(w, kv_cursor_new(w->map.txn, SLOT, &w->map.kv) == OK);
 }
@@ -187,6 +180,25 @@ static void write_some(struct world *w)
     end_writing(w);
 }
 
+/* Fills the new map as a release without blocks did. */
+static void write_values(struct world *w)
+{
+    struct kv_txn *txn;
+    struct buf value = {0};
+    uint8_t space[KEY_BYTES_MAX];
+    CHECK(w, kv_write_begin(w->env, &txn) == OK && kv_slot_create(txn, SLOT) == OK);
+    for (size_t i = 0; i < KEYS; i += 1 + prng_below(&w->random, 3)) {
+        make_payload(w, i, &w->payloads[i]);
+        w->is_there[i] = true;
+        value.n = 0;
+        value_encode(&value, key_of(i, space), buf_bytes(&w->payloads[i]), false);
+        CHECK(w, kv_put(txn, SLOT, key_of(i, space), buf_bytes(&value)) == OK);
+    }
+    CHECK(w, kv_write_commit(txn) == OK);
+    buf_free(&value);
+    check_all(w);
+}
+
 static void keep_up(struct world *w, size_t bytes)
 {
     begin_writing(w);
@@ -220,7 +232,6 @@ static struct world *world_new(uint64_t seed, enum pack_way way)
     assert_int_equal(kv_open(&o, &w->env, &fail), OK);
     prng_init(&w->random, w->seed = seed);
     w->packing.way = (uint8_t)way;
-    w->makes_columns = true;
     w->piece_bytes = seed % 2 ? 64 : PIECE_BYTES_DEFAULT;
     return w;
 }
@@ -245,10 +256,11 @@ static void test_random(void **state)
     static const struct packing ways[] = {
         {PACK_PLAIN, 0}, {PACK_LZ4, 0}, {PACK_LZ4, 3}, {PACK_ZSTD, 1}};
     for (uint64_t seed = 1; seed <= seeds(8); seed++) {
-        struct world *w = world_new(seed, (enum pack_way)(seed / 2 % 4));
+        struct world *w = world_new(seed, (enum pack_way)(PACK_PLAIN + seed / 2 % 3));
+        if (seed % 4 == 0)
+            write_values(w);
         for (int round = 0; round < 30; round++) {
             uint64_t what = prng_below(&w->random, 20);
-            w->makes_columns = seed % 3 || round >= 10;
             if (what == 0 && round > 5)
                 w->packing = ways[prng_below(&w->random, 4)];
             if (what < 4 && map_state_wants_upkeep(&w->state, w->packing))
@@ -260,7 +272,7 @@ static void test_random(void **state)
         }
         while (map_state_wants_upkeep(&w->state, w->packing))
             keep_up(w, 100000);
-        CHECK(w, count_values(w, w->packing.way == PACK_NONE) == 0);
+        CHECK(w, count_values(w, false) == 0);
         check_all(w);
         world_free(w);
     }

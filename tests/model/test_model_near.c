@@ -599,8 +599,6 @@ static void restart(struct world *w)
     const struct index *x;
     uint64_t kind = w->has_faults ? draw(&w->n, KINDS + 2) : KINDS;
     bool must_resume = !w->has_faults && schemas_agree(w);
-    /* A shard that does not know of the feature yet says that it is durable. */
-    each_shard(s, &w->n) must_resume &= s->node.store->indexes->may_record_vectors;
     each_shard(s, &w->n)(void) store_follow_vectors(s->node.store);
     must_resume &= all_say(sets_of(w, &x).current, SHARD_IS_SEARCHABLE | SHARD_IS_DURABLE);
     crash(&w->n, draw(&w->n, 2));
@@ -651,10 +649,8 @@ static void step_seldom(struct world *w, struct vector_shard *s)
         rebuild_index(s);
     else if (what < 46 && s->flush)
         end_flush(s, ERR_IO);
-    else if (what < 56)
-        check_read_near(w);
     else if (what < 60)
-        w->n.may_record = true;
+        check_read_near(w);
     else if (what < 75)
         end_rebuild(s);
     else if (what < 85)
@@ -866,7 +862,6 @@ static void test_index_has_all_rows(void **state)
 static struct vector_shard *begin_history(struct world *w)
 {
     world_init(w, 1);
-    w->n.may_record = true;
     w->n.policy.pack_entries = 1;
     w->n.policy.train_entries = UINT64_MAX;
     open_stores(&w->n);
@@ -974,23 +969,6 @@ static void test_write_leaves_generation_during_its_build(void **state)
     end_history(&w);
 }
 
-static void test_flush_without_record_is_not_durable(void **state)
-{
-    (void)state;
-    struct world w;
-    const struct index *x;
-    struct vector_shard *s = begin_history(&w);
-    w.n.may_record = false;
-    create_index(&w);
-    settle(&w);
-    write_rows(&w, 20, LOGGED);
-    step_flush(&w.n, s, true);
-    w.n.may_record = true;
-    step_follow(&w.n, s);
-    assert_false(all_say(sets_of(&w, &x).current, SHARD_IS_DURABLE));
-    end_history(&w);
-}
-
 /* No write follows the DROP INDEX, so the flush of garbagecollect has no rows. */
 static void test_dropped_index_leaves_no_keys(void **state)
 {
@@ -1062,7 +1040,6 @@ int main(void)
         cmocka_unit_test(test_lost_data_file_uncovers_old_vectors),
         cmocka_unit_test(test_record_covers_writes_that_the_log_has_lost),
         cmocka_unit_test(test_write_leaves_generation_during_its_build),
-        cmocka_unit_test(test_flush_without_record_is_not_durable),
         cmocka_unit_test(test_dropped_index_leaves_no_keys),
         cmocka_unit_test(test_disk_errors_leave_no_files),
         cmocka_unit_test(test_planted_bugs_are_found)};

@@ -311,7 +311,7 @@ static void start(struct world *w)
 {
     for (int i = 0; i < REPLICAS; i++) {
         struct node *n = &w->nodes[i];
-        struct form form = i == OLD ? FORM_BEFORE_COLUMNS : FORM_BLOCKS;
+        struct form form = FORM_BLOCKS;
         form.piece_bytes = w->seed % 2 ? 200 : 0;
         node_init_as(n, 64 << 20, form);
         node_table(n, "t", "gc_grace_seconds", "200");
@@ -341,6 +341,7 @@ static const char *run(uint64_t seed)
             if (sweeps)
                 node_sweep(n);
         }
+        store_make_old(w.nodes[OLD].store, OLD_WITHOUT_TIMES);
         pass_time(&w, 1 + below(&w, 300));
         purge_early(&w, &w.nodes[PURGED]);
         for (int i = 0; i < READS; i++)

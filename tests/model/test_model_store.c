@@ -914,7 +914,7 @@ static void test_steps_over_damaged_rows(void **state)
         line_put(l, at, 1);
     line_flush(l);
     for (size_t i = 0; i < DAMAGED; i++)
-        assert_true(node_flip(&l->node, 1, i + !is_first));
+        assert_true(node_spoil(&l->node, 1, i + !is_first, MARK_VALUE));
     for (uint32_t at = 0; at < NEW; at++)
         line_put(l, at, 3);
     line_delete(l, 0, POINTS, 2);

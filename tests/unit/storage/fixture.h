@@ -10,6 +10,7 @@
 #include "storage/repair_view.h"
 #include "storage/runs/runs.h"
 #include "storage/store.h"
+#include "tests/unit/storage/old_formats.h"
 #include "tests/unit/storage/remove_directory.h"
 
 #include <dirent.h>
@@ -33,35 +34,27 @@ struct form {
     /* The class of its tables' compression. */
     const char *compressor;
     size_t piece_bytes;
-    /* It writes blocks once it was opened so often. */
-    unsigned blocks_from;
-    /* The same for the pieces of version 7, once it writes blocks. */
-    unsigned columns_from;
+    /* Each node_close() leaves its tables in this format, as if an older release had run. */
+    enum old_format leaves;
 };
-#define FORM_VALUES         ((struct form){"LZ4Compressor", 0, UINT32_MAX, 0})
-#define FORM_PLAIN          ((struct form){"NoopCompressor", 0, 0, 0})
-#define FORM_BLOCKS         ((struct form){"LZ4Compressor", 0, 0, 0})
-#define FORM_BEFORE_COLUMNS ((struct form){"LZ4Compressor", 0, 0, UINT32_MAX})
+#define FORM_VALUES ((struct form){"LZ4Compressor", 0, OLD_VALUES})
+#define FORM_PLAIN  ((struct form){"NoopCompressor", 0, OLD_NONE})
+#define FORM_BLOCKS ((struct form){"LZ4Compressor", 0, OLD_NONE})
 
-/* Each way of packing in turn, half of the time with pieces so small that every boundary is met; a
- * file that gets blocks at its second start; and one that gets none. Some files get columns only at
- * their third start. */
+/* Each way of packing in turn, half of the time with pieces so small that every boundary is met.
+ * Some nodes find an old format at each start. */
 UNUSED static struct form form_of_seed(uint64_t seed)
 {
     static const char *const compressors[] = {"LZ4Compressor", "ZstdCompressor", "NoopCompressor"};
     return (struct form){compressors[seed / 2 % 3], seed % 2 ? 64 : 0,
-                         seed % 7 == 5   ? 2
-                         : seed % 7 == 6 ? UINT32_MAX
-                                         : 0,
-                         seed % 5 == 3 ? 3 : 0};
+                         seed % 7 >= 5   ? OLD_VALUES
+                         : seed % 5 == 3 ? OLD_WITHOUT_TIMES
+                                         : OLD_NONE};
 }
 
 struct node {
     struct form form;
     uint32_t shard;
-    unsigned opened;
-    /* True while the features after number 49 are not in force. */
-    bool is_upgrading;
     char directory[512];
     struct arena arena;
     struct schema *schema;
@@ -123,16 +116,6 @@ UNUSED static void node_open_store(struct node *n)
                               .hash_seed = 42};
     check_ok(store_open(&o, &n->store, &f), &f, "open");
     store_set_schema(n->store, n->schema);
-    if (++n->opened >= n->form.blocks_from)
-        store_allow_blocks(n->store);
-    store_allow_runs(n->store);
-    store_allow_extents(n->store);
-    if (!n->is_upgrading) {
-        store_allow_index_runs(n->store);
-        store_allow_filters(n->store);
-        if (n->opened >= n->form.blocks_from && n->opened >= n->form.columns_from)
-            store_allow_columns(n->store);
-    }
 }
 
 UNUSED static void node_replay(struct node *n)
@@ -182,8 +165,16 @@ UNUSED static void node_init(struct node *n, size_t memtable_bytes_max)
 
 UNUSED static void node_close(struct node *n)
 {
+    if (n->store)
+        store_make_old(n->store, n->form.leaves);
     store_close(n->store);
     n->store = NULL;
+}
+
+UNUSED static void node_restart(struct node *n)
+{
+    node_close(n);
+    node_open(n);
 }
 
 /* Thresholds at which every flush of a table that has a level writes a run, and no job is due for
@@ -206,6 +197,7 @@ UNUSED static void node_allow_runs(struct node *n, struct run_policy policy)
 
 UNUSED static void node_free(struct node *n)
 {
+    n->form.leaves = OLD_NONE;
     node_close(n);
     schema_unref(n->schema);
     for (size_t i = 0; i < n->log_count; i++)
@@ -490,10 +482,11 @@ UNUSED static size_t count_rows(struct bytes result)
     return n;
 }
 
-enum spoiling { FLIP_VALUE, FLIP_BYTE, TAKE_AWAY };
+enum spoiling { FLIP_VALUE, FLIP_BYTE, TAKE_AWAY, MARK_VALUE };
 
 /* Behind the store's back: takes the value at that place of a slot of LMDB's away, or changes a bit
- * of it, or of that byte of all its values. False: there are not so many. */
+ * of it, or of that byte of all its values. MARK_VALUE leaves what a release without blocks made of
+ * a damaged value. False: there are not so many. */
 UNUSED static bool node_spoil(struct node *n, uint32_t slot, size_t at, enum spoiling how)
 {
     struct fail f = {.arena = &n->arena};
@@ -517,6 +510,10 @@ UNUSED static bool node_spoil(struct node *n, uint32_t slot, size_t at, enum spo
         buf_put_bytes(&good_key, key);
         buf_put_bytes(&bad, value);
         bad.p[how == FLIP_BYTE ? left : at * 7 % bad.n] ^= (uint8_t)(1u << at % 8);
+        if (how == MARK_VALUE) {
+            bad.n = 0;
+            value_encode(&bad, key, bytes_str(""), true);
+        }
         if (how == TAKE_AWAY)
             check_ok(kv_del(txn, slot, buf_bytes(&good_key)), NULL, "del");
         else

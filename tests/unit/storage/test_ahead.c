@@ -92,6 +92,7 @@ static void check_form(struct form form)
     fill(&n, t[0], 1);
     fill(&n, t[1], 1);
     node_flush(&n);
+    store_make_old(n.store, form.leaves);
     check_reads(&n, t, 1);
     fill(&n, t[0], 2);
     fill(&n, t[1], 2);

@@ -41,7 +41,7 @@ static void begin(struct form form)
     prng_init(&r, 1);
     for (size_t i = 0; i < 2 * BLOB_BYTES; i += 2)
         blobs[i / BLOB_BYTES][i % BLOB_BYTES] = (uint8_t)prng_u64(&r);
-    form.columns_from = form.columns_from ? UINT32_MAX : 0;
+    form.leaves = OLD_NONE;
     node_init_as(&n, 64 << 20, form);
     t = node_table(&n, "t", "gc_grace_seconds", "0");
     for (uint8_t row = 1; row <= ROWS; row++)
@@ -91,7 +91,7 @@ static void assert_extents(size_t wanted)
     struct kv_env *env;
     struct kv_txn *txn;
     struct kv_cursor *c;
-    struct bytes key, value, format;
+    struct bytes key, value;
     size_t count = 0, bytes = 0;
     store_table_stats(n.store, t, &stats);
     node_close(&n);
@@ -104,9 +104,6 @@ static void assert_extents(size_t wanted)
         count += is_extent;
         bytes += is_extent || value_is_block(value) ? value.n : 0;
     }
-    check_ok(level_meta_get(txn, bytes_str(LEVEL_KEY_FORMAT), &format), NULL, "format");
-    assert_int_equal(load_be32(format.p),
-                     n.form.columns_from ? LEVEL_FORMAT_EXTENTS : LEVEL_FORMAT_COLUMNS);
     kv_cursor_free(c);
     kv_write_abort(txn);
     kv_close(env);

@@ -57,24 +57,6 @@ static void test_a_new_index_needs_no_sweep(void **state)
     bench_free(b);
 }
 
-/* An earlier release may get the file back until the feature is in force. */
-static void test_no_runs_during_an_upgrade(void **state)
-{
-    (void)state;
-    struct bench *b = bench_new(RUNS_ALWAYS);
-    b->node.is_upgrading = true;
-    restart(b);
-    node_index(&b->node, "by_v", "v1", INDEX_VALUE);
-    node_purge(&b->node);
-    flush_values(b, 0, 3, 2, "a");
-    assert_int_equal(runs_of(b).count, 0);
-    store_allow_index_runs(b->node.store);
-    flush_values(b, 3, 6, 2, "a");
-    assert_int_equal(runs_of(b).count, 2);
-    assert_int_equal(hits(b, "a"), 6);
-    bench_free(b);
-}
-
 static void test_dead_entries_outlive_flushes(void **state)
 {
     (void)state;
@@ -268,7 +250,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_new_index_needs_no_sweep),
-        cmocka_unit_test(test_no_runs_during_an_upgrade),
         cmocka_unit_test(test_dead_entries_outlive_flushes),
         cmocka_unit_test(test_searches_for_a_range_hide_stale_entries),
         cmocka_unit_test(test_a_lookup_skips_the_runs_of_other_terms),

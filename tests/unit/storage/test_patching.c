@@ -126,6 +126,7 @@ static void fill(struct world *w)
 {
     put_rows(w, 1);
     node_purge(&w->node);
+    store_make_old(w->node.store, w->node.form.leaves);
     w->pages = tree_pages_of(w->node.directory);
     for (size_t i = 0; i < 3; i++) {
         int fd = open_file(w, i, O_RDONLY);

@@ -15,7 +15,7 @@ static void start(struct twins *w, uint64_t seed, size_t piece_bytes)
 {
     prng_init(&w->random, seed);
     for (int i = 0; i < 2; i++) {
-        struct form form = i ? FORM_BEFORE_COLUMNS : FORM_BLOCKS;
+        struct form form = FORM_BLOCKS;
         form.piece_bytes = piece_bytes;
         node_init_as(&w->nodes[i], 64 << 20, form);
         w->tables[i] = node_table(&w->nodes[i], "t", NULL, NULL);
@@ -26,6 +26,7 @@ static void flush(struct twins *w)
 {
     node_flush(&w->nodes[0]);
     node_flush(&w->nodes[1]);
+    store_make_old(w->nodes[1].store, OLD_WITHOUT_TIMES);
 }
 
 static void end(struct twins *w)

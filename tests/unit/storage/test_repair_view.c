@@ -348,25 +348,26 @@ static void delete_more(struct node *n, const struct table *t)
     buf_free(&ops);
 }
 
-#define FORM_SMALL_BLOCKS ((struct form){"NoopCompressor", 64, 0, 0})
+#define FORM_SMALL_BLOCKS ((struct form){"NoopCompressor", 64, OLD_NONE})
 
-/* What happens between the damage and its repair. */
-enum { CHECKS = 1, WRITES = 2, DELETES = 4 };
+/* What happens between the damage and its repair. MARKS: a release without blocks has met the
+ * damage, so it makes no hole. */
+enum { CHECKS = 1, WRITES = 2, DELETES = 4, MARKS = 8 };
 
 static void run_damage(struct form form, unsigned steps)
 {
     bool checks = steps & CHECKS, writes = steps & WRITES;
     for (size_t at = 0;; at++) {
         struct node n, m;
-        bool has_blocks = form.blocks_from == 0;
+        bool has_blocks = form.leaves != OLD_VALUES, makes_hole = !(steps & MARKS);
         node_init_as(&n, 8 << 20, form);
         node_init(&m, 8 << 20);
         const struct table *t = node_table(&n, "t", NULL, NULL),
                            *u = node_table(&m, "t", NULL, NULL);
         fill_small(&n, t);
         fill_small(&m, u);
-        bool flipped =
-            has_blocks ? at < 60 && node_flip_byte(&n, 1, 23 * at) : node_flip(&n, 1, at);
+        bool flipped = has_blocks ? at < 60 && node_flip_byte(&n, 1, 23 * at)
+                                  : node_spoil(&n, 1, at, makes_hole ? FLIP_VALUE : MARK_VALUE);
         /* Only who looks at the bytes finds it. */
         assert_sums_equal(sum_all(&n, t, INT64_MIN), sum_all(&m, u, INT64_MIN));
         if (writes) {
@@ -376,9 +377,9 @@ static void run_damage(struct form form, unsigned steps)
         if (checks && flipped) {
             struct check_result r = node_check(&n, t);
             assert_true(r.damaged > 0);
-            assert_true(has_blocks || r.leaves_wrong <= 1);
+            assert_true(makes_hole || r.leaves_wrong <= 1);
             /* All that a hole had may have been written again. */
-            assert_true((has_blocks && writes) ||
+            assert_true((makes_hole && writes) ||
                         !tree_sum_equal(sum_all(&n, t, INT64_MIN), sum_all(&m, u, INT64_MIN)));
             assert_int_equal(node_check(&n, t).leaves_wrong, 0);
         }
@@ -386,7 +387,7 @@ static void run_damage(struct form form, unsigned steps)
             delete_more(&n, t);
             delete_more(&m, u);
         }
-        for (int round = 0; round < 2 + has_blocks; round++)
+        for (int round = 0; round < 2 + makes_hole; round++)
             repair(&n, &m, t, u);
         if (store_has_holes(n.store, t)) {
             assert_true(store_holes(n.store, t).lost > 0 && node_check(&n, t).damaged > 0);
@@ -447,9 +448,11 @@ static void test_mutations_of_damage(void **state)
 static void test_damage(void **state)
 {
     (void)state;
-    run_damage(FORM_VALUES, CHECKS);
-    run_damage(FORM_VALUES, CHECKS | WRITES);
-    run_damage(FORM_VALUES, WRITES);
+    for (unsigned marks = 0; marks <= MARKS; marks += MARKS) {
+        run_damage(FORM_VALUES, marks | CHECKS);
+        run_damage(FORM_VALUES, marks | CHECKS | WRITES);
+        run_damage(FORM_VALUES, marks | WRITES);
+    }
     run_damage(FORM_SMALL_BLOCKS, CHECKS);
     run_damage(FORM_SMALL_BLOCKS, CHECKS | WRITES);
 }
@@ -458,8 +461,10 @@ static void test_damage(void **state)
 static void test_deletions_reach_what_damage_has_collected(void **state)
 {
     (void)state;
-    run_damage(FORM_VALUES, WRITES | DELETES);
-    run_damage(FORM_VALUES, CHECKS | DELETES);
+    for (unsigned marks = 0; marks <= MARKS; marks += MARKS) {
+        run_damage(FORM_VALUES, marks | WRITES | DELETES);
+        run_damage(FORM_VALUES, marks | CHECKS | DELETES);
+    }
     run_damage(FORM_SMALL_BLOCKS, WRITES | DELETES);
     run_damage(FORM_SMALL_BLOCKS, CHECKS | DELETES);
 }

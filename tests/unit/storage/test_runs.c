@@ -84,54 +84,6 @@ static void test_old_runs_are_swept(void **state)
     bench_free(b);
 }
 
-static uint32_t format_of(struct bench *b)
-{
-    struct fail f = {.arena = &b->node.arena};
-    struct kv_options o = {
-        .directory = b->node.directory, .map_bytes = 1 << 30, .slots_max = LEVEL_SLOTS_MAX};
-    struct kv_env *env;
-    struct kv_txn *txn;
-    struct bytes value;
-    node_close(&b->node);
-    check_ok(kv_open(&o, &env, &f), &f, "open");
-    check_ok(kv_write_begin(env, &txn), NULL, "begin");
-    check_ok(level_meta_get(txn, bytes_str("format"), &value), NULL, "format");
-    uint32_t format = load_be32(value.p);
-    kv_write_abort(txn);
-    kv_close(env);
-    node_open(&b->node);
-    return format;
-}
-
-/* An older release must refuse a file whose rows are partly in runs, and only such a file. */
-static void test_format_follows_runs(void **state)
-{
-    (void)state;
-    struct bench *b = bench_new_as(RUNS_ALWAYS, FORM_BEFORE_COLUMNS);
-    assert_int_equal(format_of(b), 2);
-    put_run(b, 0, 3, 2);
-    assert_int_equal(format_of(b), 3);
-    node_sweep(&b->node);
-    assert_int_equal(format_of(b), 2);
-    bench_free(b);
-}
-
-/* Only the version of the level tells an older release that it cannot read a run. */
-static void test_format_follows_columns_in_runs(void **state)
-{
-    (void)state;
-    struct bench *b = bench_new_as(RUNS_ALWAYS, FORM_BEFORE_COLUMNS);
-    store_allow_columns(b->node.store);
-    assert_int_equal(format_of(b), LEVEL_FORMAT_BLOCKS);
-    store_allow_columns(b->node.store);
-    put_run(b, 0, 3, 2);
-    assert_int_equal(runs_of(b).count, 1);
-    assert_int_equal(format_of(b), LEVEL_FORMAT_COLUMNS);
-    node_sweep(&b->node);
-    assert_int_equal(format_of(b), LEVEL_FORMAT_COLUMNS);
-    bench_free(b);
-}
-
 static void test_the_stores_of_a_node_share_its_maps(void **state)
 {
     (void)state;
@@ -655,8 +607,6 @@ int main(void)
         cmocka_unit_test(test_small_shards_have_no_runs),
         cmocka_unit_test(test_dense_rows_go_into_the_level),
         cmocka_unit_test(test_old_runs_are_swept),
-        cmocka_unit_test(test_format_follows_runs),
-        cmocka_unit_test(test_format_follows_columns_in_runs),
         cmocka_unit_test(test_the_stores_of_a_node_share_its_maps),
         cmocka_unit_test(test_crash_after_each_step),
         cmocka_unit_test(test_a_flush_during_a_sweep_stays),

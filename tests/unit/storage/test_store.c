@@ -621,15 +621,11 @@ static void test_table_stats(void **state)
     node_free(&n);
 }
 
-/* Flips a bit in every stored value in turn, behind the store's back: each is told, none is a wrong
- * or a missing row. */
-static void test_damage(void **state)
+/* Flips a bit in one value of a table without blocks. False: it has not so many. */
+static bool check_damage(size_t at)
 {
-    (void)state;
     struct node n;
-    struct fail f;
     node_init_as(&n, 8 << 20, FORM_VALUES);
-    f = (struct fail){.arena = &n.arena};
     const struct table *t = node_table(&n, "t", NULL, NULL);
     struct buf ops = {0}, out = {0};
     uint8_t long_ck[900];
@@ -651,84 +647,44 @@ static void test_damage(void **state)
     op_put_static_row(&ops, buf_bytes(&body));
     check_ok(node_write(&n, t, bytes_str("p"), &ops), NULL, "write");
     node_flush(&n);
+    node_restart(&n);
     struct read_command cmd = whole(t, &n);
     cmd.with_tombstones = cmd.want_static = true;
     check_ok(node_read(&n, &cmd, UINT32_MAX, &out), NULL, "read");
     assert_int_equal(count_rows(buf_bytes(&out)), 22);
 
-    size_t told = 0;
-    for (size_t at = 0;; at++) {
-        struct kv_options o = {
-            .directory = n.directory, .map_bytes = 1 << 30, .slots_max = LEVEL_SLOTS_MAX};
-        struct kv_env *env;
-        struct kv_txn *txn;
-        struct kv_cursor *c;
-        struct bytes key, value;
-        struct buf good_key = {0}, good = {0}, bad = {0};
-        node_close(&n);
-        check_ok(kv_open(&o, &env, &f), &f, "open");
-        check_ok(kv_write_begin(env, &txn), NULL, "begin");
-        check_ok(kv_cursor_new(txn, 1, &c), NULL, "cursor");
-        err_t err = kv_seek(c, bytes_of("", 1), &key, &value);
-        for (size_t i = 0; i < at && err == OK; i++)
-            err = kv_next(c, &key, &value);
-        if (err == OK) {
-            buf_put_bytes(&good_key, key);
-            buf_put_bytes(&good, value);
-            buf_put_bytes(&bad, value);
-            bad.p[at % bad.n] ^= (uint8_t)(1u << at % 8);
-        }
-        kv_cursor_free(c);
-        if (err == OK)
-            check_ok(kv_put(txn, 1, buf_bytes(&good_key), buf_bytes(&bad)), NULL, "put");
-        check_ok(kv_write_commit(txn), NULL, "commit");
-        kv_close(env);
-        node_open(&n);
-        bool last = err != OK;
-        if (!last) {
-            buf_free(&out);
-            assert_int_equal(node_read(&n, &cmd, 3, &out), ERR_CORRUPT);
-            told++;
-            struct store_stats stats;
-            store_stats(n.store, &stats);
-            assert_true(stats.corrupt_values > 0);
-            /* A write into it and a flush do not heal it by themselves, and do not fail. */
-            if (at % 3 == 0) {
-                put_numbers(&n, t, bytes_str("p"), 0, 20, 2);
-                put_simple(&n, t, bytes_str("p"), bytes_of(long_ck, sizeof long_ck), 2,
-                           bytes_str("new"));
-                put_simple(&n, t, bytes_of(long_pk, sizeof long_pk), number(1), 2,
-                           bytes_str("new"));
-                ops.n = 0;
-                op_put_static_row(&ops, buf_bytes(&body));
-                op_put_range_tombstone(&ops, number(5), number(6),
-                                       (struct deletion){0, wall_s(n.now.wall)});
-                check_ok(node_write(&n, t, bytes_str("p"), &ops), NULL, "write");
-                node_flush(&n);
-                out.n = 0;
-                assert_int_equal(node_read(&n, &cmd, UINT32_MAX, &out), ERR_CORRUPT);
-            }
-            node_close(&n);
-            check_ok(kv_open(&o, &env, &f), &f, "open");
-            check_ok(kv_write_begin(env, &txn), NULL, "begin");
-            check_ok(kv_put(txn, 1, buf_bytes(&good_key), buf_bytes(&good)), NULL, "put");
-            check_ok(kv_write_commit(txn), NULL, "commit");
-            kv_close(env);
-            node_open(&n);
-            out.n = 0;
-            check_ok(node_read(&n, &cmd, UINT32_MAX, &out), NULL, "read healed");
-        }
-        buf_free(&good_key);
-        buf_free(&good);
-        buf_free(&bad);
-        if (last)
-            break;
+    bool is_flipped = node_flip(&n, 1, at);
+    if (is_flipped) {
+        struct store_stats stats;
+        out.n = 0;
+        assert_int_equal(node_read(&n, &cmd, 3, &out), ERR_CORRUPT);
+        store_stats(n.store, &stats);
+        assert_true(stats.corrupt_values > 0);
+        /* A write into it and a flush do not heal it by themselves, and do not fail. */
+        put_numbers(&n, t, bytes_str("p"), 0, 20, 2);
+        put_simple(&n, t, bytes_str("p"), bytes_of(long_ck, sizeof long_ck), 2, bytes_str("new"));
+        put_simple(&n, t, bytes_of(long_pk, sizeof long_pk), number(1), 2, bytes_str("new"));
+        check_ok(node_write(&n, t, bytes_str("p"), &ops), NULL, "write");
+        node_flush(&n);
+        out.n = 0;
+        assert_int_equal(node_read(&n, &cmd, UINT32_MAX, &out), ERR_CORRUPT);
     }
-    assert_true(told >= 26); /* 20 + 1 rows, a chunk, two headers, a range, a static row */
     buf_free(&ops);
-    buf_free(&body);
     buf_free(&out);
+    buf_free(&body);
     node_free(&n);
+    return is_flipped;
+}
+
+/* Each stored value is damaged in turn, behind the store's back: each is told, none is a wrong or a
+ * missing row. */
+static void test_damage(void **state)
+{
+    (void)state;
+    size_t told = 0;
+    while (check_damage(told))
+        told++;
+    assert_true(told >= 26); /* 20 + 1 rows, a chunk, two headers, a range, a static row */
 }
 
 static void test_refused_directories(void **state)
@@ -1208,6 +1164,7 @@ static void check_pages_of_a_step(struct form form)
     const struct table *t = node_plain_table(&n, "t");
     for (int64_t ts = 1; ts <= 2; ts++) {
         /* At first everything; then a row of each page: there are some 1,500. */
+        store_make_old(n.store, form.leaves);
         put_numbered(&n, t, ts == 1 ? 1 : 10, ts);
         struct flush_job *j = store_flush_begin(n.store, n.now);
         int steps = 0;

@@ -307,7 +307,7 @@ static void stream_with_changes(struct node *from, struct node *to, struct node 
 static void test_against_a_model(void **state)
 {
     (void)state;
-    size_t adopted = 0, merged = 0, converted = 0;
+    size_t adopted = 0, merged = 0;
     for (uint64_t seed = 0; seed < 60; seed++) {
         struct node from, to, model;
         struct prng r;
@@ -339,12 +339,11 @@ static void test_against_a_model(void **state)
             assert_int_equal(rows_of(&to, key_of(&to, i)), rows_of(&model, key_of(&to, i)));
         adopted += pieces.adopted;
         merged += pieces.merged;
-        converted += pieces.converted;
         node_free(&from);
         node_free(&to);
         node_free(&model);
     }
-    assert_true(adopted > 1000 && merged > 1000 && converted > 100);
+    assert_true(adopted > 1000 && merged > 1000);
 }
 
 static void test_a_series_arrives_as_it_is_stored(void **state)
@@ -537,21 +536,6 @@ static void test_an_index_gets_the_rows(void **state)
     node_free(&to);
 }
 
-static void test_formats_that_are_held_back_are_not_stored(void **state)
-{
-    (void)state;
-    struct node from, to;
-    begin(&from, FORM_BLOCKS);
-    begin(&to, FORM_BEFORE_COLUMNS);
-    put_series(&from, 2, 500);
-    stream_all(&from, &to);
-    node_flush(&to);
-    assert_true(pieces.converted > 0 && pieces.adopted == 0 && !blocks_of(&to)->has_columns);
-    assert_same(&to, &from, INT64_MIN);
-    node_free(&from);
-    node_free(&to);
-}
-
 /* The receiver trains its own dictionary after the first half. Its walk then leaves the pieces of
  * the second half as they are. */
 static void test_pieces_with_a_dictionary_are_packed_once(void **state)
@@ -679,7 +663,6 @@ int main(void)
         cmocka_unit_test(test_stored_tombstones_cover_pieces),
         cmocka_unit_test(test_schema_changes),
         cmocka_unit_test(test_an_index_gets_the_rows),
-        cmocka_unit_test(test_formats_that_are_held_back_are_not_stored),
         cmocka_unit_test(test_pieces_with_a_dictionary_are_packed_once),
         cmocka_unit_test(test_flawed_pieces_are_refused),
     };

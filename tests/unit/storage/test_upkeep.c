@@ -70,40 +70,50 @@ static double ratio_of(struct node *n, const struct table *t)
 
 static uint32_t format_of(struct node *n)
 {
-    struct fail f = {.arena = &n->arena};
-    struct kv_options o = {
-        .directory = n->directory, .map_bytes = 1 << 30, .slots_max = LEVEL_SLOTS_MAX};
-    struct kv_env *env;
     struct kv_txn *txn;
     struct bytes format;
-    node_close(n);
-    check_ok(kv_open(&o, &env, &f), &f, "open");
-    check_ok(kv_write_begin(env, &txn), NULL, "begin");
+    check_ok(kv_write_begin(n->store->env, &txn), NULL, "begin");
     check_ok(level_meta_get(txn, bytes_str(LEVEL_KEY_FORMAT), &format), NULL, "format");
     uint32_t version = load_be32(format.p);
     kv_write_abort(txn);
-    kv_close(env);
-    node_open(n);
     return version;
 }
 
-/* The node is stopped after every few steps, and goes on where it was. */
+static void make_first_version(struct node *n)
+{
+    struct kv_txn *txn;
+    struct bytes found, key = bytes_str(LEVEL_KEY_FORMAT);
+    uint8_t format[16];
+    store_make_old(n->store, OLD_VALUES);
+    check_ok(kv_write_begin(n->store->env, &txn), NULL, "begin");
+    check_ok(level_meta_get(txn, key, &found), NULL, "format");
+    store_be32(memcpy(format, found.p, sizeof format), LEVEL_FORMAT_VALUES);
+    check_ok(kv_write_end(txn, level_meta_put(txn, key, bytes_of(format, sizeof format))), NULL,
+             "put");
+    node_restart(n);
+}
+
+/* Only a job changes the file's version. The node is stopped after every few steps, and goes on
+ * where it was. */
 static void test_a_file_of_before_is_converted(void **state)
 {
     (void)state;
     struct node n;
-    node_init_as(&n, 64 << 20, FORM_VALUES);
+    node_init(&n, 64 << 20);
     const struct table *t = node_table(&n, "t", NULL, NULL);
     put_texts(&n, t, ROWS, 1);
-    assert_int_equal(walk(&n, 1), 0);
+    make_first_version(&n);
+    check_ok(store_state_put(n.store, bytes_str("key"), bytes_str("value")), NULL, "state");
+    node_restart(&n);
+    assert_int_equal(rows_stored(&n, t), ROWS);
     assert_int_equal(format_of(&n), LEVEL_FORMAT_VALUES);
     uint64_t before = store_table_bytes(n.store, t);
-    store_allow_blocks(n.store);
     assert_true(store_bytes_to_pack(n.store, t) >= before);
     int starts = 0;
     for (; walk(&n, 3) == 3; starts++) {
         assert_true(starts < 20);
-        assert_int_equal(format_of(&n), LEVEL_FORMAT_BLOCKS);
+        node_restart(&n);
+        assert_int_equal(format_of(&n), LEVEL_FORMAT_WRITTEN);
         assert_int_equal(rows_stored(&n, t), ROWS);
     }
     assert_true(starts > 1);
@@ -414,7 +424,7 @@ static void check_no_key_is_left(struct form form)
     rewrite_file(&n);
     assert_false(file_has(&n, "ERASED"));
     assert_int_equal(rows_stored(&n, t), ROWS / 2 + 1);
-    assert_true(parts[0] > 200 && (parts[1] > 0 || form.blocks_from));
+    assert_true(parts[0] > 200 && parts[1] > 0);
     buf_free(&ops);
     node_free(&n);
 }

@@ -37,8 +37,6 @@ struct vector_node {
     struct vector_policy policy;
     struct vector_upkeep *upkeep;
     struct vector_lane_task lanes[VECTOR_LANES];
-    /* False while FEATURE_VECTOR_LISTS is not in force. */
-    bool may_record;
     bool walk_has_failed;
 };
 
@@ -74,8 +72,6 @@ static void step_follow(struct vector_node *n, struct vector_shard *s)
     if (s->node.schema != n->schema)
         node_use_schema(&s->node, schema_ref(n->schema));
     store_tell_time(s->node.store, n->now);
-    if (n->may_record)
-        store_allow_vector_records(s->node.store);
     (void)store_follow_vectors(s->node.store);
 }
 
@@ -250,7 +246,6 @@ static void vector_node_init(struct vector_node *n, uint64_t seed)
     prng_init(&n->random, seed);
     arena_init(&n->arena, 0);
     n->count = 1 + (uint32_t)draw(n, SHARDS_MAX);
-    n->may_record = draw(n, 6) != 0;
     n->policy.pack_entries = (uint64_t)1 << draw(n, 7);
     n->policy.train_entries = 10 + draw(n, 200);
     n->policy.exact_vectors = draw(n, 3) ? 100000 : 100;
