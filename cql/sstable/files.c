@@ -78,6 +78,16 @@ void sstable_files_close(struct sstable_files *f)
             close(f->fds[i]);
 }
 
+int64_t sstable_files_oldest_us(const char *path, struct arena *a)
+{
+    struct sstable_files f;
+    err_t err =
+        sstable_files_open(path, (struct sstable_options){0}, &f, &(struct fail){.arena = a});
+    int64_t oldest_us = err == OK ? f.reader.layout.least_timestamp : INT64_MAX;
+    sstable_files_close(&f);
+    return oldest_us;
+}
+
 static int compare_names(const void *a, const void *b)
 {
     return strverscmp(*(const char *const *)a, *(const char *const *)b);

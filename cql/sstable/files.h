@@ -16,6 +16,8 @@ struct sstable_files {
 err_t sstable_files_open(const char *path, struct sstable_options o, struct sstable_files *out,
                          struct fail *fail) MUST_USE;
 void sstable_files_close(struct sstable_files *f);
+/* Returns the least write timestamp of an SSTable, or INT64_MAX if it cannot be opened. */
+int64_t sstable_files_oldest_us(const char *path, struct arena *a);
 
 /* Gives the names in a directory, in order and in a, without those that begin with a dot. Returns
  * ERR_NOT_FOUND or ERR_IO with a message. */

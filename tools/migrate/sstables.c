@@ -227,14 +227,8 @@ static int64_t oldest_write_us(const struct found *f, const struct found_table *
 {
     int64_t oldest_us = INT64_MAX;
     for (const struct found_file *x = f->files; x < f->files + f->files_count; x++) {
-        struct sstable_files files;
-        if (x->table != t)
-            continue;
-        if (sstable_files_open(x->path, (struct sstable_options){0}, &files,
-                               &(struct fail){.arena = a}) == OK &&
-            files.reader.layout.least_timestamp < oldest_us)
-            oldest_us = files.reader.layout.least_timestamp;
-        sstable_files_close(&files);
+        int64_t us = x->table == t ? sstable_files_oldest_us(x->path, a) : INT64_MAX;
+        oldest_us = us < oldest_us ? us : oldest_us;
     }
     return oldest_us;
 }

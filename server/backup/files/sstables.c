@@ -89,17 +89,6 @@ static err_t check_manifest(struct sstable_search *x, const char *const *directo
     return err;
 }
 
-/* A file that cannot be opened is reported when it is imported. */
-static void note_age(struct sstable_search *x, const char *path)
-{
-    struct sstable_files files;
-    struct fail ignored = {.arena = &x->arena};
-    if (sstable_files_open(path, (struct sstable_options){0}, &files, &ignored) == OK &&
-        files.reader.layout.least_timestamp < x->least_timestamp)
-        x->least_timestamp = files.reader.layout.least_timestamp;
-    sstable_files_close(&files);
-}
-
 /* Cassandra ends the columns of CREATE TABLE with a line that begins with the parenthesis. A schema
  * that cannot be read is reported when its files are imported. */
 static void note_masks(struct sstable_search *x, const char *directory)
@@ -139,8 +128,11 @@ static err_t add_files(struct sstable_search *x, const char *const *directories,
         if (json_array_append_new(x->found, json_string(live.sstables[i].path)))
             return fail_set(&x->fail, ERR_INVALID, "the name of a file in %s is not UTF-8",
                             directories[live.sstables[i].directory]);
-    for (size_t i = 0; i < live.sstables_count; i++)
-        note_age(x, live.sstables[i].path);
+    /* A file that cannot be opened is reported when it is imported. */
+    for (size_t i = 0; i < live.sstables_count; i++) {
+        int64_t oldest_us = sstable_files_oldest_us(live.sstables[i].path, &x->arena);
+        x->least_timestamp = oldest_us < x->least_timestamp ? oldest_us : x->least_timestamp;
+    }
     for (size_t i = 0; live.sstables_count && i < count; i++)
         note_masks(x, directories[i]);
     for (size_t i = 0; i < live.notes_count; i++)
