@@ -97,8 +97,6 @@ static void add_entries(struct summary *s, const struct block_entry *entries, si
         ensure(atom_sum_body(&s->leaf, &atom, entry_payload(e), false,
                              s->facts.dropped_count ? note_cell : NULL, s) == OK);
         entry_add_times(e, &s->times);
-        uint32_t unit = stamp_unit(entry_stamp((enum level_kind)k.kind, entry_payload(e)));
-        s->facts.newest = unit > s->facts.newest ? unit : s->facts.newest;
         s->facts.statics += k.kind == LEVEL_STATIC;
     }
     end_leaf(s);
@@ -129,7 +127,8 @@ bool copied_put_piece(struct buf *copied, const struct table *t, struct bytes it
                                   .first = first,
                                   .last = first,
                                   .buckets = table_buckets(t),
-                                  .dropped_count = t->dropped_count},
+                                  .dropped_count = t->dropped_count,
+                                  .newest = entries_newest(u->entries, u->count)},
                         .leaf.rule = table_buckets(t),
                         .scratch = scratch};
     scratch->times.n = scratch->tokens.n = scratch->sums.n = 0;
