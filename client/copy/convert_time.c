@@ -4,6 +4,7 @@
  * read: 20210704 would be one too. */
 #include "client/copy/convert_priv.h"
 
+#include "client/format/format.h"
 #include "cql/types/calendar.h"
 
 struct clock {
@@ -362,13 +363,13 @@ err_t convert_timestamp(const struct conversion *c, struct bytes given, struct b
     struct time_parts parts;
     int64_t ms;
     struct bytes format = c->options->timestamp_format;
+    int64_t unit_ms = format_time_unit_ms(format);
     if (strptime_parse(format, text, &parts) || cql_time(text, &parts)) {
         if (!parts.has_zone && c->options->zone_offset_s)
             parts.offset_s =
                 c->options->zone_offset_s(c->options->zone, floor_div(parts.local_ms, 1000));
         ms = parts.local_ms - parts.offset_s * INT64_C(1000);
-    } else if (!plain_number(text, &ms) ||
-               (bytes_equal_str(format, "%s") && __builtin_mul_overflow(ms, 1000, &ms))) {
+    } else if (!plain_number(text, &ms) || (unit_ms && __builtin_mul_overflow(ms, unit_ms, &ms))) {
         return fail_set(c->fail, ERR_INVALID,
                         "can't interpret '%.*s' as a date with format %.*s or as int",
                         BYTES_FMT(given), BYTES_FMT(format));

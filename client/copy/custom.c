@@ -2,6 +2,7 @@
 #include "client/copy/custom.h"
 
 #include "client/copy/convert_priv.h"
+#include "client/format/format.h"
 
 /* The ways: of numbers by their decimal mark, of dates by what comes first. */
 enum { POINT = 1, COMMA = 2, DAY_FIRST = 1, MONTH_FIRST = 2, BOTH = 3 };
@@ -310,12 +311,8 @@ static bool plain_date(struct custom *c, struct bytes text, struct bytes *out, s
 
 /* --- Whole numbers as timestamps -------------------------------------------------------------- */
 
+/* Unless the format gives its unit, a number that looks like another form of time has two ways. */
 #define OR_MS ", and WITH DATETIMEFORMAT = '%Q' reads milliseconds since 1970"
-
-bool custom_names_unit(struct bytes time_format)
-{
-    return bytes_equal_str(time_format, "%s") || bytes_equal_str(time_format, "%Q");
-}
 
 static bool is_compact_date(struct bytes digits)
 {
@@ -369,7 +366,7 @@ static const char *whole_time_advice(const struct custom *c, struct bytes text)
 {
     struct time_parts ignored;
     const char *advice =
-        text.p[0] == '-' || custom_names_unit(c->time_format) ? NULL : other_meaning(text);
+        text.p[0] == '-' || format_time_unit_ms(c->time_format) ? NULL : other_meaning(text);
     return advice && !strptime_parse(c->time_format, text, &ignored) ? advice : NULL;
 }
 

@@ -25,9 +25,6 @@ struct custom {
 };
 /* time_format: DATETIMEFORMAT. One that begins with day or month decides for all dates. */
 struct custom custom_of(struct bytes time_format, bool numbers_are_told);
-/* True for the two formats that give the unit of whole numbers: %s for seconds since 1970, and %Q
- * for milliseconds. Without them, a number that looks like another form of time has two ways. */
-bool custom_names_unit(struct bytes time_format);
 
 enum custom_cell {
     CUSTOM_PLAIN, /* there is nothing to do for it: it is as convert.h takes it, or no value */

@@ -102,6 +102,13 @@ void format_error(const struct response *r, struct buf *out);
  * {<Host: HOST>: …})". host: "127.0.0.1:9042 datacenter1". */
 void format_error_at(const struct response *r, const char *host, struct buf *out);
 
+/* Two formats of times stand for whole numbers since 1970: %s for seconds, and %Q for milliseconds.
+ * Returns their unit in milliseconds, and 0 for any other format. */
+static inline int64_t format_time_unit_ms(struct bytes format)
+{
+    return format.n != 2 || format.p[0] != '%' ? 0 : format.p[1] == 's' ? 1000 : format.p[1] == 'Q';
+}
+
 /* The table of a traced request, from rows of system_traces.events and .sessions as cqlsh's TRACING
  * and SHOW SESSION print it. */
 struct trace_event {

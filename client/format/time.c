@@ -190,10 +190,9 @@ uint32_t paint_timestamp(struct painter *p, int64_t ms, bool quote)
     if (quote)
         buf_u8(p->out, '\'');
     struct moment m;
-    bool in_seconds = p->o->csv && bytes_equal_str(p->o->timestamp_format, "%s"),
-         in_ms = p->o->csv && bytes_equal_str(p->o->timestamp_format, "%Q");
-    if (in_seconds || in_ms || !moment_of(p, ms, &m)) {
-        int64_t n = in_seconds ? floor_div(ms, 1000) : ms;
+    int64_t unit_ms = p->o->csv ? format_time_unit_ms(p->o->timestamp_format) : 0;
+    if (unit_ms || !moment_of(p, ms, &m)) {
+        int64_t n = unit_ms ? floor_div(ms, unit_ms) : ms;
         if (n < 0)
             buf_u8(p->out, '-');
         digits_put(p->out, n < 0 ? 0 - (uint64_t)n : (uint64_t)n, 0);

@@ -649,7 +649,7 @@ static bool set_up(struct import *im)
                                    .zone_offset_s = local_offset};
     char unknown = strptime_unknown(o->text[COPY_DATETIMEFORMAT]);
     if (unknown && o->given[COPY_DATETIMEFORMAT] &&
-        !custom_names_unit(o->text[COPY_DATETIMEFORMAT])) {
+        !format_time_unit_ms(o->text[COPY_DATETIMEFORMAT])) {
         copy_fail(j, "DATETIMEFORMAT: %%%c is not supported by COPY FROM\n", unknown);
         return false;
     }

@@ -437,7 +437,7 @@ static void warn_of_times(struct export *ex)
         any |= type_contains(ex->types[i], TYPE_TIMESTAMP);
     if (!any || j->quiet)
         return;
-    if (!has_directive(format, "zZ") && !custom_names_unit(format))
+    if (!has_directive(format, "zZ") && !format_time_unit_ms(format))
         copy_warn(j,
                   "DATETIMEFORMAT '%.*s' has no time zone: times are written in UTC, but COPY FROM "
                   "reads them as local times; add %%z to include the zone\n",
