@@ -86,6 +86,25 @@ static void test_it_is_built_again_when_the_keys_have_doubled(void **state)
     node_free(&n);
 }
 
+/* As on a node that is still being filled. */
+static void test_a_deferred_filter_is_built_afterwards(void **state)
+{
+    (void)state;
+    struct node n;
+    node_init_as(&n, 64 << 20, FORM_PLAIN);
+    node_table(&n, "t", NULL, NULL);
+    node_allow_runs(&n, (struct run_policy){.fan_in = 2, .shard_bytes_min = SIZE_MAX});
+    store_defer_filters(n.store, true);
+    flush_rows(&n, 0, KEYS);
+    node_purge(&n);
+    assert_int_equal(record_of(&n)->filter.state, FILTER_NONE);
+    store_defer_filters(n.store, false);
+    assert_true(store_wants_walk(n.store, n.now));
+    node_purge(&n);
+    assert_filters(&n, KEYS, 10);
+    node_free(&n);
+}
+
 /* All new terms fall into the last piece. */
 static void test_growing_terms(void **state)
 {
@@ -155,6 +174,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_it_is_built_again_when_the_keys_have_doubled),
+        cmocka_unit_test(test_a_deferred_filter_is_built_afterwards),
         cmocka_unit_test(test_growing_terms),
         cmocka_unit_test(test_writes_and_restarts_during_a_build),
         cmocka_unit_test(test_a_damaged_piece_hides_no_key),
