@@ -101,13 +101,6 @@ static bool is_being_filled(const struct view *v)
     return self == NULL || (self->is_joining && v->changes.step != CHANGE_BOTH);
 }
 
-/* Returns the newest version of shard files that the features in force allow. */
-static uint32_t features_file_version(uint32_t in_force)
-{
-    (void)in_force;
-    return 7;
-}
-
 /* Tells the store what a view means for it. While members change nothing is forgotten that a node
  * may lack which copies ranges. Nor is anything by a clock that may be years ahead. */
 static void tell_store(struct shard *s, const struct view *v)

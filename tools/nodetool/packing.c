@@ -1,5 +1,5 @@
 /* upgradesstables and recompress_sstables. A node packs rows as their tables ask by itself: these
- * commands let it begin, where the cluster writes no blocks yet, and follow it to the end. */
+ * commands follow that to the end. */
 #include "tools/nodetool/commands.h"
 
 enum { POLL_MS = 50, TELL_MS = 2000 };
@@ -14,8 +14,7 @@ static void put_progress(struct nodetool *n, const json_t *a)
     buf_put_str(n->out, " left\n");
 }
 
-/* POST upgradesstables {"keyspace", "tables", "anew", "asked"} → {"asked"}, or {"has_blocks",
- * "bytes", "bytes_left"} */
+/* POST upgradesstables {"keyspace", "tables", "anew"} → {"bytes", "bytes_left"} */
 static int follow_packing(struct nodetool *n, bool anew)
 {
     json_t *a = NULL;
@@ -24,25 +23,17 @@ static int follow_packing(struct nodetool *n, bool anew)
         return n->status;
     for (int64_t waited_ms = 0;; waited_ms += POLL_MS) {
         json_t *args = nodetool_tables(n);
-        if (anew)
+        if (anew && waited_ms == 0)
             json_object_set_new(args, "anew", json_true());
-        if (json_object_get(a, "asked"))
-            json_object_set_new(args, "asked",
-                                json_sprintf("%lld", (long long)json_int(a, "asked")));
         json_decref(a);
         if ((a = nodetool_ask(n, NODETOOL_POST, "upgradesstables", args)) == NULL)
             return n->status;
-        bool has_begun = json_flag(a, "has_blocks");
-        anew &= !has_begun;
-        if (has_begun && before < 0)
+        if (before < 0)
             before = json_int(a, "bytes_left") ? json_number(a, "bytes") : 0;
-        if ((has_begun && json_int(a, "bytes_left") == 0) || n->pause == NULL)
+        if (json_int(a, "bytes_left") == 0 || n->pause == NULL)
             break;
-        if (has_begun && waited_ms && waited_ms % TELL_MS == 0)
+        if (waited_ms && waited_ms % TELL_MS == 0)
             put_progress(n, a);
-        if (!has_begun && waited_ms == TELL_MS)
-            nodetool_note(
-                n, "waits for the metadata voters to enable packed rows: see nodetool metadata");
         if (n->flush)
             n->flush(n);
         n->pause(n, POLL_MS);
