@@ -97,7 +97,7 @@ struct repair_session *repair_session_new(const struct repair_session_options *o
     if (s->o.memory_max == 0)
         s->o.memory_max = MEMORY_DEFAULT;
     s->outcome.grid_bits = o->grid_bits;
-    s->in_bulk = o->in_bulk && !o->preview && o->participants_count == 2;
+    s->in_bulk = !o->preview && o->participants_count == 2;
     s->leaf_parts = o->leaf_entries / PART_ENTRIES;
     if (s->leaf_parts > LEAF_PARTS_MAX)
         s->leaf_parts = LEAF_PARTS_MAX;
@@ -307,7 +307,7 @@ static size_t suspects_now(const struct repair_session *s)
     return left < REPAIR_RANGES_MAX ? left : REPAIR_RANGES_MAX;
 }
 
-static void step_message(const struct repair_session *s, size_t part, struct repair_message *m)
+static void step_message(const struct repair_session *s, struct repair_message *m)
 {
     const struct repair_session_options *o = &s->o;
     switch (s->phase) {
@@ -351,7 +351,7 @@ static void step_message(const struct repair_session *s, size_t part, struct rep
     case PHASE_END:
         *m = (struct repair_message){
             .kind = REPAIR_END, .well = !s->failed, .frozen_s = s->frozen_s};
-        m->is_whole = o->whole_for >> part & 1;
+        m->is_whole = o->is_whole;
         if (m->is_whole && o->whole_frozen_s < m->frozen_s)
             m->frozen_s = o->whole_frozen_s;
         break;
@@ -374,7 +374,7 @@ static void step_pump(struct repair_session *s, struct now now)
             p->prepared = true;
         p->step = ASK_OUT;
         struct repair_message m;
-        step_message(s, i, &m);
+        step_message(s, &m);
         repair_session_send(s, OWNER_PHASE, i, (uint32_t)s->phase, &m);
     }
 }
@@ -548,7 +548,8 @@ void repair_session_advance(struct repair_session *s)
         if (s->outcome.grid_bits > s->o.grid_bits)
             repair_session_fail(s, SIZE_MAX, ERR_FULL, "found too much data for one session");
         else
-            repair_session_begin_phase(s, s->o.has_floors ? PHASE_FLOORS : PHASE_FLUSH);
+            repair_session_begin_phase(
+                s, table_is_rounds(s->o.table) && !s->o.preview ? PHASE_FLOORS : PHASE_FLUSH);
         break;
     case PHASE_FLOORS: floors_begin_fence(s); break;
     case PHASE_FENCE: repair_session_begin_phase(s, PHASE_FLUSH); break;

@@ -64,9 +64,9 @@ struct repair_session_options {
     const uint16_t *participants; /* member numbers; self first */
     size_t participants_count;
     bool all_replicas; /* every replica of the ranges takes part: the outcome moves the horizon */
-    /* Not 0: all other tables of the keyspace have just been repaired, and none froze before
-     * whole_frozen_s. These participants, a bit for each in their order, record that for all. */
-    uint64_t whole_for;
+    /* All other tables of the keyspace have just been repaired, and none froze before
+     * whole_frozen_s. The participants record that for all. */
+    bool is_whole;
     int64_t whole_frozen_s;
     bool preview; /* count, move nothing */
     /* Every participant recomputes its leaves from what is stored, before sums are asked for */
@@ -74,21 +74,16 @@ struct repair_session_options {
     uint32_t leaf_entries; /* about how many entries a leaf has; 0: few, or not known */
     /* Write timestamps since which the participants may differ, the latest first; 0 ends the list.
      * The search for the first one leaps (struct recency), so it is worth repeating as the second.
-     * They only affect the cost. With any, all participants must know FEATURE_RECENT. */
+     * They only affect the cost. */
     int64_t since_us[REPAIR_HINTS_MAX];
     /* True if a participant is known to lack writes since the first of them. */
     bool is_behind;
-    /* There are two participants, and the other one knows LEAVES: what only that one has is copied
-     * in bulk */
-    bool in_bulk;
-    /* The shards of this node, if the other one knows FEATURE_STREAMED_PIECES. Otherwise zero. */
+    /* The shards of this node, for what is copied in bulk. Zero: it comes as mutations only. */
     struct stream_receiver receiver;
     /* A participant that refuses rows for want of space only gives; the outcome names it. Not with
      * all_replicas. */
     bool spares_full;
     bool incremental; /* skip leaves unchanged since they were last repaired in agreement */
-    /* It is a table of rounds, and FEATURE_FLOORS is in force. */
-    bool has_floors;
     /* All replicas take part and no range moves, so the floors may rise. They stay floor_age_s
      * behind the slowest clock. */
     bool raises_floors;

@@ -17,7 +17,7 @@
 /*   PREPARE  parent 16, table 16, incarnation varint, gc_grace varint, flags u8, ranges → u8, or
  *            nothing for 0: registers, holds all purging there. Bit 0 of the reply: it lacks rows
  *            that it had there (store_lacks()). Flag 8: TABLES will be asked, so FLUSH is of all
- *            tables. Flag 16 (FEATURE_SESSION_GRID): if the ranges have too much data for one
+ *            tables. Flag 16: if the ranges have too much data for one
  *            session, the other bits of the reply are the grid_bits that it needs
  *   FLUSH    round varint → horizon_s zigzag, frozen_s zigzag; ERR_BUSY until a freeze of that
  *            round or a later one is flushed. Round 1 is the session's freeze: frozen_s is no later
@@ -34,25 +34,24 @@
  *            operations, one each (OP_END: no such entry)
  *   LEAVES   bytes varint, position lstr, ranges, [shards be16, ignore_msb u8] → more u8, position
  *            lstr, rows varint, items (storage/stream_piece.h): all that is stored there. The items
- *            are mutations, and also pieces if the request has the asker's shards
- *            (FEATURE_STREAMED_PIECES). ERR_CORRUPT: some of it cannot be read, ask for
+ *            are mutations, and also pieces if the request has the asker's shards.
+ *            ERR_CORRUPT: some of it cannot be read, ask for
  *            ENTRIES. A position begins with the number of a part, be16: what one shard has of all
  *            ranges; nothing behind it: the begin of the first part from there on that has some
  *   TAKE     such items → nothing: writes them there
  *   HEAL     pk lstr, keys → nothing
  *   CHECK    round varint, ranges → nothing; ERR_BUSY until their leaves are recomputed
  *   END      flags u8 (1: all went well; 2: so did the sessions of all other tables of the
- *            keyspace for these ranges, none of which froze before; only to who knows
- *            FEATURE_WHOLE_REPAIRS), frozen_s zigzag → nothing: records the fact where it counts,
- *            lets go of everything
+ *            keyspace for these ranges, none of which froze before), frozen_s zigzag → nothing:
+ *            records the fact where it counts, lets go of everything
  *
- * Only to participants that know FEATURE_RECENT. `since` is a positive timestamp, as a varint:
+ * To compare recent writes first. `since` is a positive timestamp, as a varint:
  *
  *   RANGE_SUMS      ranges → 16 bytes each
  *   RECENT_ENTRIES  since, leaps u8, then as ENTRIES → as ENTRIES, but only recent entries, with
  *                   hashes that add up (storage/repair_view.h)
  *
- * Only for a table of rounds, once FEATURE_FLOORS is in force:
+ * Only for a table of rounds:
  *
  *   FLOORS   floors (floors.h), or nothing → the participant's wall second zigzag, floors: stores
  *            them durably, and tells those that it then has in the session's ranges
@@ -68,9 +67,9 @@ enum repair_kind {
     REPAIR_HEAL,
     REPAIR_END,
     REPAIR_CHECK,
-    REPAIR_LEAVES, /* only to who knows it: FEATURE_LEAVES */
+    REPAIR_LEAVES,
     REPAIR_TAKE,
-    REPAIR_TABLES, /* likewise: FEATURE_MANY_TABLES */
+    REPAIR_TABLES,
     REPAIR_FLOORS,
     REPAIR_SETTLE,
     REPAIR_ERASE,

@@ -196,7 +196,6 @@ struct exec_env {
     const struct change_logs *logs; /* of the thread on which mutations are built */
     struct buf *warnings;           /* value_put() each; may be NULL */
     bool masks;                     /* masked columns are not shown as they are: see mask.h */
-    bool key_forms;                 /* all nodes know forms of keys: cql/types/key_form.h */
     bool deletes_expired;           /* the server deletes an item whose TTL has passed */
     bool is_now_given;              /* now_s is the client's now_in_seconds */
     /* The timestamps were chosen by a node, not the client. They may be ahead of `now`: they come

@@ -79,7 +79,7 @@ static err_t encode_key(struct walk *w, const struct layout_item *item)
     struct conversion *x = &w->x;
     const struct table *t = x->to->table;
     const struct bytes *values = x->layout.values;
-    bool has_forms = item->kind == LAYOUT_ROW && t->has_forms && x->to->keeps_forms;
+    bool has_forms = item->kind == LAYOUT_ROW && t->has_forms;
     uint16_t count = item->values_count;
     while (count > 1 && bytes_is_null(values[count - 1]))
         count--;

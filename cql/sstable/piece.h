@@ -34,8 +34,6 @@ void piece_put_drop(struct buf *out, struct bytes column, int64_t dropped_us);
 struct piece_target {
     const struct table *table;
     struct wall_us now;
-    /* All nodes know forms of keys (cql/types/key_form.h). */
-    bool keeps_forms;
 };
 struct piece_rows {
     /* Valid mutations, at most PIECE_PARTITIONS_MAX. */

@@ -174,7 +174,7 @@ static err_t convert_path(struct conversion *x, const struct column *c, struct c
         TRY(conversion_check(x, c, key, cell->path));
     else if (cell->path.n != 16)
         return ERR_CORRUPT;
-    if (x->to->keeps_forms && !type_path_tells(key))
+    if (!type_path_tells(key))
         key_form_put(key, cell->path, &x->cell_form);
     x->path.n = 0;
     type_key_encode(key, cell->path, false, &x->path);

@@ -2,7 +2,6 @@
 #include "server/admin/relay.h"
 
 #include "server/admin/route_tools.h"
-#include "server/cluster/features.h"
 
 enum { NODES_AT_ONCE = 16, FAILURES_SHOWN = 3 };
 
@@ -148,11 +147,7 @@ static const char *obstacle_of(const struct admin_request *r, const struct view 
         return "the role has no access to its datacenter";
     if (member_has(m, TROUBLE_STUCK))
         return "one of its threads is stuck";
-    if (m == view_self(v))
-        return NULL;
-    return !m->up                               ? "it is down"
-           : !member_knows(v, m, FEATURE_RELAY) ? "it runs an older version"
-                                                : NULL;
+    return m == view_self(v) || m->up ? NULL : "it is down";
 }
 
 static void add_targets(struct admin_request *r, const char *run_on)

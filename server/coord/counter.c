@@ -8,7 +8,6 @@
  * proves that nothing was done. When an answer is lost or late nobody knows, and the client is told
  * of a timeout. */
 #include "cql/data/consistency.h"
-#include "server/cluster/features.h"
 #include "server/coord/outcome.h"
 #include "server/coord/write_priv.h"
 
@@ -190,10 +189,6 @@ static err_t check(const struct counting *n, const struct member **leaders, stru
             TRY(coord_check(o->cl, o->mutations[i].table->ks, o->env->topology, true, fail));
         return OK;
     }
-    if (o->env->view->features < FEATURE_COUNTERS)
-        return fail_set(fail, ERR_INVALID,
-                        "Counters need support on all nodes: upgrade those that run an older "
-                        "version of Helenus, then make any change to the schema");
     for (size_t i = 0; i < o->count; i++)
         TRY(choose_leader(o, &n->parts[i], &leaders[i], fail));
     return OK;

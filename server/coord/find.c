@@ -10,7 +10,6 @@
 
 #include "cql/base/order.h"
 #include "cql/schema/index.h"
-#include "server/cluster/features.h"
 
 #include <stdlib.h>
 
@@ -29,14 +28,8 @@ struct found {
 
 void unit_fit_find(struct unit *u)
 {
-    uint32_t known = unit_features(u);
-    struct find f = *u->command.find;
-    if ((known < FEATURE_SEARCHES && f.ranges_count) || (known < FEATURE_VECTORS && f.near)) {
-        u->command.find = NULL;
-        return;
-    }
-    f.or_fail = known >= FEATURE_SEARCHES && !u->lone;
-    u->find = f;
+    u->find = *u->command.find;
+    u->find.or_fail = !u->lone;
     u->command.find = &u->find;
 }
 

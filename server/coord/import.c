@@ -2,14 +2,11 @@
 #include "server/coord/import.h"
 
 #include "cql/sstable/piece.h"
-#include "server/cluster/features.h"
 
 err_t import_convert(const struct table *t, struct bytes piece, struct coord_write_options *o,
                      struct bytes *warning, struct fail *fail)
 {
-    struct piece_target to = {.table = t,
-                              .now = o->env->now.wall,
-                              .keeps_forms = o->env->view->features >= FEATURE_KEY_FORMS};
+    struct piece_target to = {.table = t, .now = o->env->now.wall};
     struct piece_rows rows;
     TRY(piece_convert(piece, &to, o->arena, &rows, fail));
     struct coord_mutation *all = arena_array(o->arena, struct coord_mutation, rows.count);

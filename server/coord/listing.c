@@ -14,7 +14,6 @@
 
 #include "cql/base/order.h"
 #include "cql/data/nearest.h"
-#include "server/cluster/features.h"
 
 #include <stdlib.h>
 
@@ -67,16 +66,15 @@ static void add(struct listing *l, uint16_t node)
     l->asked[l->count++].node = node;
 }
 
-/* Returns the replicas that are too old to be asked, or are no substitute for a slow one. */
+/* Returns the replicas that are no substitute for a slow one. */
 static uint32_t unusable(const struct listing *l, const struct replicas *all)
 {
-    uint32_t set = 0, feature = is_of_candidates(l) ? FEATURE_VECTOR_LISTS : FEATURE_SEARCHES;
+    uint32_t set = 0;
     for (uint16_t i = 0; i < all->count; i++) {
         const struct member *m = &l->view->members[all->nodes[i]];
         enum doubt d =
             replica_plan_is_empty(&l->plan) ? DOUBT_NONE : replica_plan_doubt(&l->plan, m->number);
-        bool is_too_old = !member_knows(l->view, m, feature);
-        set |= is_too_old || d == DOUBT_READ_FAILED || d == DOUBT_READ_OVERDUE ? bit(i) : 0;
+        set |= d == DOUBT_READ_FAILED || d == DOUBT_READ_OVERDUE ? bit(i) : 0;
     }
     return set;
 }

@@ -7,7 +7,6 @@
  * return a large chunk that is read ahead. The query then continues with the sliding window, and so
  * do later queries of that table for a while. */
 #include "cql/base/order.h"
-#include "server/cluster/features.h"
 #include "server/coord/read_unit_priv.h"
 
 /* How long a table is not read ahead after it has returned a large chunk. */
@@ -57,14 +56,9 @@ bool read_ahead_refill(struct replicated *r)
     return r->units_count <= r->concurrency / 2;
 }
 
-uint32_t read_ahead_limit(struct unit *u)
+uint32_t read_ahead_limit(const struct unit *u)
 {
-    if (!u->is_ahead)
-        return 0;
-    if (unit_features(u) >= FEATURE_READ_BATCHES)
-        return (uint32_t)u->budget.bytes_max + FAR_CHUNK_BYTES_MIN;
-    fall_back(u->r);
-    return 0;
+    return u->is_ahead ? (uint32_t)u->budget.bytes_max + FAR_CHUNK_BYTES_MIN : 0;
 }
 
 void read_ahead_pause(struct replicated *r)

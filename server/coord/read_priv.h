@@ -295,8 +295,8 @@ void read_ahead_begin(struct replicated *r);
 /* Updates the concurrency of such a read. Returns true if further keys should be requested now,
  * and false if it should wait until more of them can be sent together. */
 bool read_ahead_refill(struct replicated *r);
-/* Returns ahead_bytes_max for a read of u. Ends the read-ahead if a replica is too old for that. */
-uint32_t read_ahead_limit(struct unit *u);
+/* Returns ahead_bytes_max for a read of u. */
+uint32_t read_ahead_limit(const struct unit *u);
 /* Ends the read-ahead because of a large chunk, and suspends it for the table. */
 void read_ahead_pause(struct replicated *r);
 
@@ -311,8 +311,6 @@ void unit_reply(struct unit *u, struct contact *c, struct message_queue *out);
 void unit_tick(struct unit *u, struct message_queue *out);
 /* Gives up the contacts that are back; the others come to nothing. */
 void unit_drop_contacts(struct unit *u);
-/* Returns the newest feature that all its replicas know. */
-uint32_t unit_features(const struct unit *u);
 
 /* --- read_repair.c ---------------------------------------------------------------------------- */
 
@@ -327,7 +325,7 @@ err_t sloppy_contacts(struct unit *u, struct contacts *out) MUST_USE;
 
 /* --- find.c: a chunk of a search in an index, where one replica is not enough --- */
 
-/* Makes of u's search what all of its replicas know, which may be none. */
+/* Gives u its own copy of the search. If several replicas are asked, each may refuse it. */
 void unit_fit_find(struct unit *u);
 /* Goes on with u, which is of a key, as a search in its token. */
 void unit_search_key(struct unit *u);

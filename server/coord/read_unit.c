@@ -11,23 +11,12 @@
 #include "cql/data/bucket.h"
 #include "cql/data/consistency.h"
 #include "cql/data/read_wire.h"
-#include "server/cluster/features.h"
 #include "server/coord/outcome.h"
 
 #include <stdlib.h>
 
 /* Speculation that has to wait looks again at the next multiple of this, with all others. */
 enum { SPECULATE_AGAIN_US = 50 * 1000 };
-
-uint32_t unit_features(const struct unit *u)
-{
-    uint32_t least = FEATURES_KNOWN;
-    for (uint16_t i = 0; i < u->all.count; i++) {
-        uint32_t features = member_features(u->view, &u->view->members[u->all.nodes[i]]);
-        least = features < least ? features : least;
-    }
-    return least;
-}
 
 /* --- Contacts --------------------------------------------------------------------------------- */
 
@@ -360,12 +349,11 @@ static void plan_speculation(struct unit *u, uint32_t passed_over, struct messag
         unit_plan_long_wait(u);
 }
 
-/* True if all replicas can leave out what the reader does not look at, and that is worth it. */
+/* True if it is worth having the replicas leave out what the reader does not look at. */
 static bool may_share_pick(const struct unit *u)
 {
     const struct projection *p = &u->command.projection;
-    return p->leaves_much && p->pick->count <= READ_SPANS_MAX && (u->keyed || u->lone) &&
-           unit_features(u) >= FEATURE_PICKS;
+    return p->leaves_much && p->pick->count <= READ_SPANS_MAX && (u->keyed || u->lone);
 }
 
 static void read_without(struct unit *u, uint32_t without, struct message_queue *out)

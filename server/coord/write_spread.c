@@ -21,7 +21,6 @@
 #include "cql/schema/outdated.h"
 #include "repair/hints.h"
 #include "repair/local.h"
-#include "server/cluster/features.h"
 #include "server/coord/hint_limit.h"
 #include "server/coord/hint_news.h"
 #include "server/coord/outcome.h"
@@ -317,8 +316,6 @@ static struct spread_write *write_to(const struct spread *s, struct part *p, uin
                                         .log = p->mutation->table->ks->durable_writes,
                                         .kind = s->o.replay ? WRITE_BATCH : s->o.kind,
                                         .role = s->o.role};
-    if (__builtin_expect(s->o.kind == WRITE_IMPORT, 0) && s->view->features < FEATURE_DIRECTORIES)
-        x->message.kind = WRITE_REPAIR;
     return x;
 }
 

@@ -8,7 +8,6 @@
 #include "cql/data/expiry.h"
 #include "cql/plan/write/transaction.h"
 #include "cql/schema/outdated.h"
-#include "server/cluster/features.h"
 #include "server/coord/coord_read.h"
 #include "server/coord/replicas.h"
 #include "server/execute/execute.h"
@@ -52,8 +51,7 @@ struct message_cas {
      * answer, and references to what `run` uses. Null, or 0, of this node's own. */
     struct bytes dc;
     uint8_t version;
-    bool tells_all;  /* its node reads warnings and all kinds of errors: FEATURE_JUDGED_CHECKS */
-    bool takes_rows; /* its node wants the rows with ERR_LONG_CALLS: FEATURE_JUDGED_CALLS */
+    bool takes_rows; /* its node wants the rows with ERR_LONG_CALLS */
     struct schema *schema;
     struct statement **statements;
     size_t statements_count;
@@ -94,13 +92,10 @@ static inline int64_t cas_believe_time(const struct execute_host *h, int64_t rec
 {
     return recorded_s <= wall_s(h->now.wall) + NODES_APART_S ? recorded_s : 0;
 }
-/* Returns the second at which to judge, and which to record; 0 until FEATURE_ROUND_TIME is in
- * force. */
+/* Returns the second at which to judge, and which to record. */
 static inline int64_t cas_time(const struct execute_host *h, int64_t recorded_s)
 {
     int64_t now_s = wall_s(h->now.wall);
-    if (h->coord.view->features < FEATURE_ROUND_TIME)
-        return 0;
     return recorded_s > now_s ? recorded_s : now_s;
 }
 /* Returns the second up to which all nodes agree on what has expired. */
@@ -145,14 +140,10 @@ static inline const struct table *cas_current_table(const struct message_cas *c,
     return t ? t : c->table;
 }
 
-/* Returns the only replica of a range, which judges alone: nobody votes. NULL: there are others, or
- * it runs an older program. */
+/* Returns the only replica of a range, which judges alone: nobody votes. NULL: there are others. */
 static inline const struct member *cas_sole_replica(const struct replicas *all)
 {
-    if (all->count != 1)
-        return NULL;
-    const struct member *m = &all->view->members[all->nodes[0]];
-    return member_knows(all->view, m, FEATURE_JUDGES) ? m : NULL;
+    return all->count == 1 ? &all->view->members[all->nodes[0]] : NULL;
 }
 
 #endif

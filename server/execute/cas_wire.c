@@ -4,7 +4,6 @@
 #include "cql/base/md5.h"
 #include "cql/plan/write/round_calls.h"
 #include "cql/schema/items.h"
-#include "server/cluster/features.h"
 #include "server/execute/checks.h"
 #include "server/execute/execute_priv.h"
 #include "server/execute/own_statements.h"
@@ -67,15 +66,6 @@ static bool sum_up(const struct cas_run *run, const struct statement *first, uin
     return true;
 }
 
-bool cas_may_go_to(const struct message_cas *c, uint32_t features)
-{
-    /* Older judges would skip the checks, and may put masked values into their errors. */
-    bool is_checked = c->run && (c->env->guard || c->env->masks);
-    if (c->has_receipt)
-        return features >= FEATURE_CONFIRMED;
-    return features >= (is_checked ? FEATURE_JUDGED_CHECKS : FEATURE_JUDGES);
-}
-
 static void put_table(struct buf *out, const struct table *t)
 {
     buf_put(out, t->id.b, sizeof t->id.b);
@@ -110,20 +100,18 @@ static void put_steps(struct buf *out, const struct item_step *steps, size_t cou
     buf_free(&json);
 }
 
-void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc, uint32_t features)
+void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc)
 {
     const struct modify_part *parts = c->parts;
     const struct exec_env *env = c->env;
     const struct item_step *steps = NULL;
     size_t steps_count = c->run ? items_steps(c->run, &steps) : 0;
-    const struct round_calls *calls =
-        parts && features >= FEATURE_JUDGED_CALLS ? transaction_calls(c->run) : NULL;
+    const struct round_calls *calls = parts ? transaction_calls(c->run) : NULL;
     buf_be64(out, (uint64_t)c->token.value);
     buf_u8(out, (uint8_t)((c->run ? 0 : IS_READ) | (steps ? IS_OF_ITEMS : 0) |
                           (env->masks ? IS_MASKED : 0) | (c->has_receipt ? HAS_RECEIPT : 0) |
-                          (features >= FEATURE_JUDGED_CHECKS ? TELLS_ALL : 0) |
-                          (c->run && env->guard ? HAS_CHECKS : 0) | (calls ? HAS_CALLS : 0) |
-                          (env->is_now_given && features >= FEATURE_ROUND_TIME ? HAS_NOW : 0)));
+                          TELLS_ALL | (c->run && env->guard ? HAS_CHECKS : 0) |
+                          (calls ? HAS_CALLS : 0) | (env->is_now_given ? HAS_NOW : 0)));
     buf_u8(out, (uint8_t)c->serial);
     buf_u8(out, (uint8_t)c->commit);
     buf_u8(out, env->protocol_version);
@@ -302,7 +290,6 @@ err_t cas_take(struct execute_host *h, struct bytes b, struct message_cas *c)
         return ERR_NOT_FOUND;
     c->schema = schema_ref(h->schema);
     c->version = version;
-    c->tells_all = (flags & TELLS_ALL) != 0;
     c->takes_rows = (flags & HAS_CALLS) != 0;
     c->has_receipt = (flags & HAS_RECEIPT) != 0;
     if (c->has_receipt && (flags & (IS_READ | IS_OF_ITEMS)) != IS_OF_ITEMS)
@@ -316,10 +303,8 @@ err_t cas_take(struct execute_host *h, struct bytes b, struct message_cas *c)
                            .protocol_version = version,
                            .batch_limits = &h->limits->batches,
                            .function_limits = &h->limits->functions,
-                           /* An older node does not say whose second it is. */
-                           .is_now_given = (flags & HAS_NOW) || !c->tells_all,
+                           .is_now_given = (flags & HAS_NOW) != 0,
                            .masks = (flags & IS_MASKED) != 0,
-                           .key_forms = h->coord.view->features >= FEATURE_KEY_FORMS,
                            .fail = &c->fail};
     if (flags & HAS_CHECKS) {
         struct checks *checks = arena_new(&c->memory, struct checks);
@@ -423,9 +408,9 @@ bool cas_put_outcome(struct buf *out, const struct message_cas *c, err_t err)
         return true;
     }
     if (err != OK)
-        return c->tells_all && c->fail.err == err && put_failure(out, &c->fail);
+        return c->fail.err == err && put_failure(out, &c->fail);
     struct buf specs = {0};
-    bool warns = c->tells_all && v->warnings.n > 0;
+    bool warns = v->warnings.n > 0;
     columns_put(&specs, v->columns, v->columns_count, c->version);
     buf_u8(out, warns ? OUTCOME_WARNED : OUTCOME_ANSWER);
     if (warns)

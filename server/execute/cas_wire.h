@@ -6,7 +6,7 @@
  *               key lstr; of an update also [checks], [calls lstr], now_s zigzag, timestamp
  *               zigzag, count varint, (keyspace value, text lstr, count varint, value *) *, and
  *               with transactional tables 16 bytes that sum up its partitions and columns
- *   flags     = 1: a read | 2: masks are in force | 4: outcomes 3 and 4 are understood |
+ *   flags     = 1: a read | 2: masks are in force | 4: always set, and ignored |
  *               8: it has checks (checks.h) | 16: now_s is the client's now_in_seconds |
  *               32: it has a record of calls (round_calls.h), and outcome 5 is understood |
  *               64: it is of items. After the timestamp come count varint and so many steps |
@@ -24,19 +24,16 @@
  *             | 5 (its calls are too long), the rows that were read: an lstr for each partition
  *   answer    = columns be16, rows be32, specs lstr, rows to the end
  *
- * The flags 4 and 8 go only to nodes that know FEATURE_JUDGED_CHECKS, 16 to those that know
- * FEATURE_ROUND_TIME, 32 to those that know FEATURE_JUDGED_CALLS, and 128 to those that know
- * FEATURE_CONFIRMED. No table of items exists before all nodes know 64. */
+ * The previous release needs flag 4 to answer with the outcomes 3 and 4. Flag 128 goes only to
+ * nodes that know FEATURE_CONFIRMED. */
 #ifndef SERVER_EXECUTE_CAS_WIRE_H
 #define SERVER_EXECUTE_CAS_WIRE_H
 
 #include "server/execute/cas.h"
 #include "server/execute/execute.h"
 
-/* True if a node that knows these features can judge an operation of a client of this node. */
-bool cas_may_go_to(const struct message_cas *c, uint32_t features);
-/* Appends such an operation for it. This node is in the datacenter dc. */
-void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc, uint32_t features);
+/* Appends an operation of a client of this node, which is in the datacenter dc. */
+void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc);
 /* Makes the operation of another node's client, whose bytes may be hostile, by this node's schema.
  * *out was zeroed, and its memory is made here; cas_forget() frees it, also after an error. Returns
  * ERR_CORRUPT, or ERR_NOT_FOUND when the statements do not mean the same here: the table is another

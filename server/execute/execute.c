@@ -1,6 +1,5 @@
 /* From a statement's text or id to the file that executes its kind; replies and time limits. A
  * request waits for the messages that it has sent, and execute_reply() continues it. */
-#include "server/cluster/features.h"
 #include "server/coord/outcome.h"
 #include "server/execute/checks.h"
 #include "server/execute/query_log.h"
@@ -96,7 +95,6 @@ void execute_set_env(struct request *r, const struct query_params *p)
         .logs = &h->logs,
         .function_limits = &h->limits->functions,
         .warnings = &r->warnings,
-        .key_forms = h->coord.view->features >= FEATURE_KEY_FORMS,
         .fail = &r->fail,
     };
 }

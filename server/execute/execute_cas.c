@@ -5,7 +5,6 @@
 #include "cql/data/consistency.h"
 #include "cql/schema/items.h"
 #include "cql/schema/rounds.h"
-#include "server/cluster/features.h"
 #include "server/coord/outcome.h"
 #include "server/execute/checks.h"
 #include "server/execute/denylist.h"
@@ -111,12 +110,7 @@ static void send(struct request *r)
 static void make_rounds_table(struct request *r, struct bytes keyspace)
 {
     struct buf text = buf_in(&r->arena);
-    uint32_t features = r->host->coord.view->features;
-    rounds_put_creation(keyspace,
-                        features >= FEATURE_FLOORED_PURGES ? ROUNDS_COMMENT_FLOORED
-                        : features >= FEATURE_FLOORS       ? ROUNDS_COMMENT
-                                                           : "",
-                        &text);
+    rounds_put_creation(keyspace, ROUNDS_COMMENT_FLOORED, &text);
     r->deadline.us = r->started.us + r->host->limits->request_timeout_us;
     execute_ask_control(r, buf_bytes(&text), keyspace);
 }
@@ -143,7 +137,7 @@ static bool is_judged_alone(const struct request *r)
     if (view_is_alone(h->coord.view))
         return true;
     replicas_of(&h->coord, p->table->ks, p->token, &all);
-    return cas_sole_replica(&all) != NULL;
+    return all.count == 1;
 }
 
 static void send_or_prepare(struct request *r)
@@ -338,7 +332,7 @@ struct coord_whole execute_whole(struct request *r, const struct read_command *c
     uint32_t rows = select_rows_in_all(r->run);
     bool may_be_short = select_may_be_short(r->run);
     int64_t recorded_s = r->cas ? r->cas->decided.time_s : 0, now_s = r->env.now_s;
-    bool keeps_time = !r->env.is_now_given && !c->table->ks->is_system && cas_time(r->host, 0);
+    bool keeps_time = !r->env.is_now_given && !c->table->ks->is_system;
     return (struct coord_whole){
         .rows_max = rows,
         .bytes_max = may_be_short && rows != UINT32_MAX ? page_bytes : COORD_WHOLE_BYTES_MAX,

@@ -1,7 +1,6 @@
 /* The links of a thread and what is sent on them: see lane.h. What peers ask is lane_serve.c's. */
 #include "server/internode/lane.h"
 
-#include "server/cluster/features.h"
 #include "server/cluster/metadata/metadata.h"
 #include "server/internode/lane_priv.h"
 #include "server/internode/trace_wire.h"
@@ -232,7 +231,7 @@ static struct mono_us deadline_of(const struct message *m, struct now now)
     return m->deadline.us ? m->deadline : (struct mono_us){now.mono.us + TIMEOUT_US_DEFAULT};
 }
 
-static enum wire_kind kind_of(const struct lane *l, const struct peer *p, const struct message *m)
+static enum wire_kind kind_of(const struct message *m)
 {
     uint8_t to = wire_verbs[m->verb].to;
     if (!m->needs_reply)
@@ -240,9 +239,7 @@ static enum wire_kind kind_of(const struct lane *l, const struct peer *p, const 
     if (m->trace)
         return WIRE_TRACED_REQUEST;
     bool is_work = to == TO_MUTATION || to == TO_READER || to == TO_COUNTER;
-    return is_work && p->member && member_knows(l->view, p->member, FEATURE_PRESSURE)
-               ? WIRE_LIMITED_REQUEST
-               : WIRE_REQUEST;
+    return is_work ? WIRE_LIMITED_REQUEST : WIRE_REQUEST;
 }
 
 /* Who asks for no replicas has no epoch of its own. */
@@ -269,7 +266,7 @@ put_request_head(struct lane *l, struct now now, const struct peer *p, struct bu
     } else if (m->verb == VERB_WRITE) {
         role = container_of(m, struct message_write, head)->role;
     }
-    bool has_role = role != ROLE_NOBODY && member_knows(l->view, p->member, FEATURE_SHARES);
+    bool has_role = role != ROLE_NOBODY;
     buf_u8(b, (may_be_refused ? WIRE_MAY_BE_REFUSED : 0) | (has_role ? WIRE_HAS_ROLE : 0));
     if (has_role)
         buf_varint(b, role);
@@ -347,7 +344,7 @@ static err_t send_on(struct lane *l, struct now now, struct peer *p, struct mess
     if (m->needs_reply)
         id = pending_add(&l->pending, m, &p->pending, deadline, now);
     m->came = now.mono;
-    put_request_head(l, now, p, b, m, kind_of(l, p, m), deadline, id);
+    put_request_head(l, now, p, b, m, kind_of(m), deadline, id);
     if (w) {
         add_forwards(l, now, p, w, deadline, forward_ids);
         wire_put_write(b, w, forward_ids);

@@ -17,15 +17,15 @@
  *     one-way  by verb
  *     limited  id be64, time it has left in ms varint, its end in µs by the receiver's monotonic
  *              clock be64 (0: not known, see link_clock.h), flags u8 (1: may be refused, 2: has a
- *              role), [id of the role varint, only to a member with FEATURE_SHARES], by verb
+ *              role), [id of the role varint], by verb
  *     marked   id be64, err u8, that clock be64, load u8 (0 none, 1 told, 2 told and marked),
  *              [work in µs varint, shards be16, ignore_msb u8], by verb when err is 0
  *     batch    a limited request of the verb READ with further reads (lane_codec.h), each of which
- *              gets a marked reply. Only to a member with FEATURE_READ_BATCHES
+ *              gets a marked reply
  *
- * Reads, writes and updates of counters are limited requests to a member that announces
- * FEATURE_PRESSURE, unless they are traced. Of other requests the time counts from their arrival,
- * and a refusal is told as ERR_TIMED_OUT.
+ * Reads, writes and updates of counters are limited requests, unless they are traced. The previous
+ * release also sends them as plain requests, to a member that it has not heard from. Of requests
+ * that are not limited the time counts from their arrival, and a refusal is told as ERR_TIMED_OUT.
  *
  * A request comes by the link that its sender dialled, the reply goes back on the same; any other
  * direction closes the link. Only gossip and metadata may go in both directions, and only on a link

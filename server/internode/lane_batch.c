@@ -2,7 +2,6 @@
  * the command are encoded, checked and decoded once. Each read keeps its own id and gets its own
  * reply, so that a read which waits for the disk or is refused does not affect the others. */
 #include "cql/data/read_wire.h"
-#include "server/cluster/features.h"
 #include "server/internode/lane_priv.h"
 
 /* A batch takes no further read once its request has about this size. */
@@ -82,8 +81,7 @@ void lane_send_batch(struct lane *l, struct now now, struct message *m, struct m
     struct batch b = {0};
     ensure(m->verb == VERB_READ && !m->is_reply);
     add(&b, m);
-    if (p && p->member && member_knows(l->view, p->member, FEATURE_READ_BATCHES) &&
-        m->trace == NULL)
+    if (p && m->trace == NULL)
         gather(&b, rest);
     if (b.count > 1 && send_batch(l, now, p, &b))
         return;

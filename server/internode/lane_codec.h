@@ -3,8 +3,8 @@
  *
  *   WRITE     request: kind u8, log u8, forward count varint, (member number be16, id be64) *,
  *             [member number be16: for whom it is kept, of WRITE_KEEP], mutation
- *             reply: empty; or, to who knows it (FEATURE_LOSSES), what the write lost to: reason
- *             u8, its timestamp zigzag, that of what won zigzag, the cells that have won as a body
+ *             reply: empty; or what the write lost to: reason u8, its timestamp zigzag,
+ *             that of what won zigzag, the cells that have won as a body
  *   READ      request: options, command (cql/data/read_wire.h)
  *             options: flags u8 (1: digest wanted, 2: marks wanted, 4: a horizon, 8: a limit),
  *             [horizon zigzag], [ahead_bytes_max varint], position, budget
@@ -30,10 +30,8 @@ enum wire_kind {
     WIRE_ONE_WAY = 2,
     WIRE_TRACED_REQUEST = 3,
     WIRE_TRACED_REPLY = 4,
-    /* Between nodes that know FEATURE_PRESSURE: see lane.h. */
     WIRE_LIMITED_REQUEST = 5,
     WIRE_MARKED_REPLY = 6,
-    /* Between nodes that know FEATURE_READ_BATCHES. */
     WIRE_BATCH_REQUEST = 7
 };
 enum { WIRE_BATCH_READS_MAX = 128 };

@@ -5,7 +5,6 @@
  * decoded where they lie: the mutation that a shard is lent, the keys and slices of a command. A
  * request that is held for its epoch is only bytes, so that it is decoded by the schema that it was
  * made with. */
-#include "server/cluster/features.h"
 #include "server/internode/lane_priv.h"
 #include "server/internode/trace_wire.h"
 
@@ -129,19 +128,11 @@ void serve_free_all(struct lane *l)
 
 /* --- Answers ---------------------------------------------------------------------------------- */
 
-/* Older programs take no body in the reply to a write. */
-static bool knows_losses(const struct lane *l, const struct peer *p)
-{
-    struct uuid id = link_peer_id(p->link);
-    const struct member *m = l->view ? view_member_by_id(l->view, &id) : NULL;
-    return m && member_knows(l->view, m, FEATURE_LOSSES);
-}
-
-static void put_reply_body(const struct lane *l, struct buf *out, const struct served *s)
+static void put_reply_body(struct buf *out, const struct served *s)
 {
     switch (wire_verbs[s->head.verb].body) {
     case BODY_WRITE:
-        if (s->write.loss && knows_losses(l, s->in->peer))
+        if (s->write.loss)
             wire_put_loss(out, s->write.loss);
         return;
     case BODY_READ: wire_put_read_reply(out, &s->read); return;
@@ -187,7 +178,7 @@ static void put_reply(struct lane *l, struct now now, struct served *s, err_t er
     else if (in->limited)
         put_marks(out, now, s, in->out > 0);
     if (err == OK)
-        put_reply_body(l, out, s);
+        put_reply_body(out, s);
     /* Longer than any message may be */
     if (!link_end_message(p->link))
         put_reply(l, now, s, ERR_INVALID);
@@ -335,7 +326,7 @@ static err_t serve_read(struct lane *l, struct inbound *in, struct message_queue
     const struct uuid *id = &r->command->table->id;
     if (is_stale(l, in->epoch, id) || view_refuses_unvoted(l->view, in->epoch, id))
         return ERR_STALE_EPOCH;
-    /* Of older programs it is guessed. */
+    /* Only a limited request says it. Of others it is guessed. */
     r->may_be_refused =
         in->limited ? in->may_be_refused : !r->position.set && !r->command->table->ks->is_system;
     r->role = in->role;

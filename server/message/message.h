@@ -149,7 +149,7 @@ enum write_kind {
      * for it in a sloppy quorum. It is answered when it is synced, in every mode. */
     WRITE_KEEP,
     /* Rows of a backup or an SSTable. They are stored like a repair, but no replica has had them
-     * before. Without FEATURE_DIRECTORIES they are sent as WRITE_REPAIR. */
+     * before. */
     WRITE_IMPORT,
 };
 /* True if the rows have been stored before, so that the mutation can have any size. */
@@ -243,8 +243,8 @@ struct message_read {
     /* Its scan has begun, and waits for this message only. Not sent to other nodes. */
     bool is_awaited_alone;
     /* 0, or the chunk may be read ahead of its use, and is cut or refused if it has more bytes: see
-     * coord_read_limit_ahead(). Other nodes accept the limit only for a key, and only with
-     * FEATURE_READ_BATCHES. With needs_first the first partition of a range is needed now. */
+     * coord_read_limit_ahead(). Other nodes accept the limit only for a key. With needs_first the
+     * first partition of a range is needed now. */
     bool needs_first;
     uint32_t ahead_bytes_max;
     /* What has expired when it is read is left out, too. Not sent to other nodes. */

@@ -1,7 +1,6 @@
 /* See directory_steps.h. */
 #include "server/parts/directory_steps.h"
 
-#include "server/cluster/features.h"
 #include "server/parts/directory_build.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/shard.h"
@@ -63,8 +62,6 @@ bool directory_would_pay(const struct view *v, const struct table *base, const s
 bool directory_is_wanted(const struct view *v, const struct table *base, const struct index *view)
 {
     const struct view_directories *d = &view->directories;
-    if (v->features < FEATURE_DIRECTORIES)
-        return false;
     /* A cluster that shrinks keeps the directories that it has. */
     if (d->mode == DIRECTORY_ON ||
         (d->mode == DIRECTORY_AUTO && directories_find(d, DIRECTORY_READ)))

@@ -5,7 +5,6 @@
  * Numbers are varints; storage/token_map.c has the maps. */
 #include "server/parts/ranges_given_up.h"
 
-#include "server/cluster/features.h"
 #include "server/cluster/metadata/change.h"
 #include "server/coord/moves.h"
 #include "server/message/event.h"
@@ -272,7 +271,7 @@ static void note_coming(struct ranges_given_up *g, const struct view *v)
     }
     struct token_map coming = moving_tokens(moves_view(v), TOKENS_COMING);
     /* This node may have given them up while it was down. */
-    if (v->features >= FEATURE_GIVERS && !is_both(v)) {
+    if (!is_both(v)) {
         struct token_map fresh = combine(TOKENS_OF_FIRST_ALONE, &coming, &g->coming);
         replace(&g->given, combine(TOKENS_OF_EITHER, &g->given, &fresh));
         token_map_free(&fresh);

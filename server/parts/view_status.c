@@ -1,6 +1,5 @@
 /* `nodetool viewbuildstatus`: each member is asked for the first entry of the view
  * (server/coord/listing.c), which it gives only when it has the entries of all its rows. */
-#include "server/cluster/features.h"
 #include "server/parts/view_teller.h"
 #include "server/shard/shard.h"
 
@@ -67,7 +66,7 @@ static void ask_whether_built(struct view_status *x, uint32_t i)
     struct message_read *r = &x->reads[i];
     arena_init(&r->arena, 0);
     r->head.err = ERR_UNAVAILABLE;
-    if (!member->up || !member_knows(x->view, member, FEATURE_SEARCHES))
+    if (!member->up)
         return;
     r->head = (struct message){.sender = &x->sender,
                                .from = s->id,

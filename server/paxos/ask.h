@@ -14,9 +14,8 @@
  *             bound ballot, promised ballot, accepted lstr, committed lstr,
  *             if pinned: earliest us be64, [receipts lstr], rows to the end
  *
- * These two bits of ask, intents, FORGET and a LOOK for rows need FEATURE_TRANSACTIONS. Its bits
- * 0x20 (is_for_read) and 0x10 (is_recent) need FEATURE_ROUND_TIME. Its bit 0x08, SETTLE
- * and WITHDRAW need FEATURE_CONFIRMED. */
+ * The bit 0x20 of ask is is_for_read, and 0x10 is is_recent. Its bit 0x08, SETTLE and WITHDRAW need
+ * FEATURE_CONFIRMED. */
 #ifndef SERVER_PAXOS_ASK_H
 #define SERVER_PAXOS_ASK_H
 
@@ -36,7 +35,7 @@ struct ask {
     uint64_t incarnation;
     struct bytes key;
     /* Of PREPARE. Of LOOK: the voter refuses all up to there from now on, for any partition. None:
-     * it need not; FEATURE_REFUSALS is for others. Of SETTLE and WITHDRAW: see pins.h. */
+     * it need not. Of SETTLE and WITHDRAW: see pins.h. */
     struct ballot ballot;
     struct bytes command; /* encoded; empty: no rows are wanted */
     struct proposal proposal, base;

@@ -2,7 +2,6 @@
  * judges the operations one after another. */
 #include "cql/data/read_wire.h"
 #include "cql/schema/rounds.h"
-#include "server/cluster/features.h"
 #include "server/paxos/combined.h"
 #include "server/paxos/proposal_pointers.h"
 #include "server/paxos/proposer_priv.h"
@@ -19,7 +18,7 @@ static struct batch *of_round(const struct round *r)
 static bool find_pick(struct batch *b, struct row_pick *out)
 {
     struct buf spans = buf_in(&b->asker.told);
-    if (b->wants_whole || b->asker.view->features < FEATURE_PICKS)
+    if (b->wants_whole)
         return false;
     list_for_each(it, &b->operations)
     {
@@ -69,7 +68,7 @@ static void ask(struct round *r, enum round_ask what, uint32_t voters)
     struct ask a = {.what = (uint8_t)what,
                     .incarnation = b->incarnation,
                     .ballot = r->ballot,
-                    .is_for_read = b->only_reads && b->asker.view->features >= FEATURE_ROUND_TIME};
+                    .is_for_read = b->only_reads};
     bool is_first = voters == r->asked; /* else others have answered already */
     if (is_first && (what == ROUND_PREPARE || what == ROUND_LOOK)) {
         arena_reset(&b->asker.told);
@@ -80,7 +79,7 @@ static void ask(struct round *r, enum round_ask what, uint32_t voters)
         a.command = command_of(b);
         a.receipts = receipts_of(b);
     }
-    if (what == ROUND_LOOK && b->round.everybody)
+    if (what == ROUND_LOOK)
         a.ballot = b->refused = b->proposer->refused;
     if (what == ROUND_ACCEPT || what == ROUND_COMMIT)
         a.proposal = r->proposal;
@@ -267,8 +266,7 @@ static bool renew_voters(struct batch *b)
     r->voters = electorate_find(e, ks);
     r->replicas = replicas_up(&e->all);
     r->first = r->contentions || r->must_decide ? 0 : electorate_nearest(e, r->voters);
-    r->everybody =
-        b->asker.view->features >= FEATURE_REFUSALS ? level_voters(b->asker.serial, &e->all) : 0;
+    r->everybody = level_voters(b->asker.serial, &e->all);
     b->again_at = MONO_NEVER;
     b->is_too_large = b->is_certain = false;
     return e->all.count > 0;

@@ -138,7 +138,7 @@ static void avoid(struct forwards *f, member_number member)
 bool forwards_can(const struct forwards *f, const struct message_cas *c, const struct member *m)
 {
     return !c->stays && c->env && m->up &&
-           cas_may_go_to(c, member_features(f->shard->host.coord.view, m)) &&
+           (!c->has_receipt || member_knows(f->shard->host.coord.view, m, FEATURE_CONFIRMED)) &&
            !is_avoided(f, m->number);
 }
 
@@ -302,8 +302,7 @@ void forwards_send(struct forwards *f, struct message_cas *c, const struct membe
     x->is_joint = cas_is_joint(c);
     x->began = s->host.now.mono;
     x->slow_at.us = x->began.us + slow_us(f, m->number);
-    cas_put(&x->message.request, c, s->host.topology->local_dc,
-            member_features(s->host.coord.view, m));
+    cas_put(&x->message.request, c, s->host.topology->local_dc);
     const struct peer_clock unknown = {0};
     peer_clock_put_limit(&x->message.request, x->is_probe ? &unknown : clock_of(f, m->number),
                          c->head.deadline, s->host.now.mono);
@@ -379,7 +378,7 @@ static void begin_race(struct sent *rival)
     struct served *x = served_new(f, &c->head, answer_twin);
     rival->cas = NULL;
     struct buf copy = buf_in(&c->memory);
-    cas_put(&copy, c, f->shard->host.topology->local_dc, FEATURES_KNOWN);
+    cas_put(&copy, c, f->shard->host.topology->local_dc);
     if (cas_take(&f->shard->host, buf_bytes(&copy), &x->cas) != OK) {
         served_free(x);
         lead_here(f, c);

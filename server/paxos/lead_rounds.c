@@ -20,8 +20,7 @@ static struct ask ask_of(const struct lead *l, const struct lead_part *part, enu
     claim.finishes = !ballot_is_none(l->joint.id);
     return (struct ask){.what = (uint8_t)what,
                         .claim = claim,
-                        .is_for_read = (l->joint.only_reads || !l->joint.leads) &&
-                                       l->asker.view->features >= FEATURE_ROUND_TIME,
+                        .is_for_read = l->joint.only_reads || !l->joint.leads,
                         .is_joint = true,
                         .rounds_id = part->rounds_id,
                         .about = l->joint.id,

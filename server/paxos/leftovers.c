@@ -549,11 +549,10 @@ static void begin_walk_if_wanted(struct leftovers *l)
 void leftovers_tick(struct leftovers *l)
 {
     const struct execute_host *h = &l->shard->host;
-    if ((h->schema->marks & SCHEMA_HAS_ROUNDS) && h->coord.view->features >= FEATURE_TRANSACTIONS)
+    if (h->schema->marks & SCHEMA_HAS_ROUNDS)
         begin_walk_if_wanted(l);
-    /* Until that feature is in force, a release that stores no notes may run here again. */
-    if (l->coverage == NOTES_COMPLETE && h->coord.view->features >= FEATURE_FLOORS &&
-        !l->shard->draining && leftover_rows_write(&l->rows, bytes_str(""), &(uint64_t){0}) == OK)
+    if (l->coverage == NOTES_COMPLETE && !l->shard->draining &&
+        leftover_rows_write(&l->rows, bytes_str(""), &(uint64_t){0}) == OK)
         l->coverage = NOTES_MARKED;
     if (h->now.mono.us < l->due.us)
         return;

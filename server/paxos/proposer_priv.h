@@ -108,7 +108,7 @@ struct batch {
     bool is_picked, wants_whole;
     bool is_over;
     /* In this attempt a voter could not read the rows of all operations, as they are too large; and
-     * it has said so for certain, which older programs cannot. */
+     * it has said so for certain: ERR_INVALID has other causes, too. */
     bool is_too_large, is_certain;
     struct batch *next_over;
 };

@@ -62,7 +62,7 @@ struct proposal {
     /* Of an intent: all partitions of its transaction (intent.h). Else empty. */
     struct bytes parts;
     /* No later operation judges what has expired by an earlier second (server/execute/cas.h). It is
-     * 0 without FEATURE_ROUND_TIME. */
+     * 0 in what early releases have proposed. */
     int64_t time_s;
 };
 /* True if p is one partition's share of a transaction. That a majority has accepted it does not

@@ -19,7 +19,6 @@
 #include "cql/schema/items.h"
 #include "cql/schema/purged.h"
 #include "cql/schema/rounds.h"
-#include "server/cluster/features.h"
 #include "server/paxos/ask.h"
 #include "server/paxos/ceiling.h"
 #include "server/paxos/cells.h"
@@ -294,7 +293,7 @@ static err_t write_state(struct vote *x, struct ballots before)
     if (ballot_compare(s->accepted.ballot, before.accepted) != 0)
         cells[count++] = cells_make(x->rounds, "accepted", s->accepted.ballot.us,
                                     bytes_of_proposal(&s->accepted, a));
-    else if (has_decision && x->voter->shard->host.coord.view->features >= FEATURE_CLEARED_VOTES)
+    else if (has_decision)
         cells[count++] = cells_make(x->rounds, "accepted", s->committed.ballot.us,
                                     cells_cleared(s->committed.ballot, a));
     if (has_decision)
@@ -359,15 +358,14 @@ static void refuse_older(struct vote *x)
     note_seq(x, ceiling_seq(c, ballot_max(x->state.promised, x->state.refused)));
 }
 
-/* Keeps a new promise, in memory if that may be: older programs do not know the ceiling. */
+/* Keeps a new promise, in memory if the ceiling can cover it. */
 static err_t keep_promise(struct vote *x, struct ballots before)
 {
     struct voter *v = x->voter;
     struct recalled *r = recall_add(&v->recall, x->partition, v->shard->host.now);
     recalled_take(r, &x->state);
     r->is_stored = false;
-    if (v->shard->host.coord.view->features >= FEATURE_PROMISES &&
-        ceiling_covers(&v->ceiling, x->state.promised))
+    if (ceiling_covers(&v->ceiling, x->state.promised))
         return ceiling_raise(&v->ceiling, x->state.promised, &x->seq);
     TRY(write_state(x, before));
     r->is_stored = true;

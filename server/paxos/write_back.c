@@ -3,7 +3,6 @@
 
 #include "cql/data/result_diff.h"
 #include "cql/schema/rounds.h"
-#include "server/cluster/features.h"
 #include "server/coord/mend.h"
 #include "server/paxos/combined.h"
 #include "server/paxos/voter.h"
@@ -243,6 +242,5 @@ bool write_back_next(struct write_back *w, uint32_t *voter, const struct round_r
 
 bool write_back_is_recent(const struct write_back *w, const struct ask *a)
 {
-    return ballot_compare(ask_decision(a), w->old) > 0 &&
-           w->shard->host.coord.view->features >= FEATURE_ROUND_TIME;
+    return ballot_compare(ask_decision(a), w->old) > 0;
 }

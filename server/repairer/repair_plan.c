@@ -6,7 +6,6 @@
 #include "storage/level/leaves.h"
 
 #include "cql/base/order.h"
-#include "server/cluster/features.h"
 
 #include <stdlib.h>
 
@@ -390,9 +389,7 @@ static err_t check_built(const struct planner *p)
 
 const char *repair_plan_floors_obstacle(const struct view *v)
 {
-    return v->features < FEATURE_FLOORS ? "until all nodes are upgraded and allow new formats"
-           : v->changes.since_epoch     ? "while nodes join or leave, or a replication changes"
-                                        : NULL;
+    return v->changes.since_epoch ? "while nodes join or leave, or a replication changes" : NULL;
 }
 
 /* Without other replicas, a repair can only purge Paxos state. */

@@ -288,29 +288,15 @@ uint8_t repairer_grid_bits(const struct repairer *r, const struct uuid *table_id
     return repair_plan_grid_bits(v, t->keyspace, (double)bytes_max / (double)bytes, ranges, count);
 }
 
-bool repairer_group_knows(const struct view *v, const struct repair_group *g, enum feature feature)
-{
-    for (size_t i = 1; i < g->participants_count; i++) {
-        const struct member *m = view_member(v, g->participants[i]);
-        if (m == NULL || !member_knows(v, m, feature))
-            return false;
-    }
-    return true;
-}
-
-/* Of the sessions of a whole keyspace only the last is recorded, for all. An older program records
- * its table, and repairs the others by itself. The pieces of a large table are recorded, too, so
- * that they need not be repeated after a failure. */
+/* Of the sessions of a whole keyspace only the last is recorded, for all. The pieces of a large
+ * table are recorded, too, so that they need not be repeated after a failure. */
 static void record_whole(const struct command *c, bool is_part, struct repair_session_options *o)
 {
     bool is_last;
     if (!command_is_whole(c, &is_last, &o->whole_frozen_s))
         return;
     o->all_replicas &= is_last || is_part;
-    for (size_t i = 0; is_last && o->all_replicas && i < o->participants_count; i++)
-        if (i == 0 ||
-            view_member(command_view(c), o->participants[i])->features >= FEATURE_WHOLE_REPAIRS)
-            o->whole_for |= UINT64_C(1) << i;
+    o->is_whole = is_last && o->all_replicas;
 }
 
 struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_t group,
@@ -339,8 +325,7 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
         .ranges = (const struct repair_range *)(void *)piece->ranges.p,
         .ranges_count = piece->ranges.n / sizeof(struct repair_range),
         .grid_bits = piece->grid_bits,
-        .asks_grid = r->shard->node->repair_session_bytes &&
-                     repairer_group_knows(command_view(c), g, FEATURE_SESSION_GRID),
+        .asks_grid = r->shard->node->repair_session_bytes != 0,
         .participants = g->participants,
         .participants_count = g->participants_count,
         .all_replicas = g->all_replicas,
@@ -348,22 +333,16 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
         .full = !o->incremental,
         .incremental = o->incremental,
         .spares_full = command_move(c) == MOVE_SYNC,
-        .in_bulk =
-            g->participants_count == 2 && repairer_group_knows(command_view(c), g, FEATURE_LEAVES),
+        .receiver = {r->shard->node->topology.shards, r->shard->node->topology.ignore_msb},
         .leaf_entries = leaf_entries(r->shard, plan->tables[table]),
         .memory_max = command_session_memory(c, group),
         .request_us = REQUEST_US,
     };
-    so.has_floors = table_is_rounds(so.table) && !so.preview &&
-                    repairer_env(r)->view->features >= FEATURE_FLOORS;
     so.raises_floors = o->repair_paxos && g->all_replicas && command_move(c) == MOVE_NONE &&
                        repair_plan_floors_obstacle(command_view(c)) == NULL;
     so.floor_age_s = command_floor_age_s(c);
-    if (repairer_group_knows(command_view(c), g, FEATURE_STREAMED_PIECES))
-        so.receiver = (struct stream_receiver){r->shard->node->topology.shards,
-                                               r->shard->node->topology.ignore_msb};
     record_whole(c, piece->is_part, &so);
-    if (!so.full && repairer_group_knows(command_view(c), g, FEATURE_RECENT))
+    if (!so.full)
         repairer_choose_hints(r, command_equal_until(c), &so);
     x->machine = repair_session_new(&so);
     x->due = true;

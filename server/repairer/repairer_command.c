@@ -396,8 +396,6 @@ static size_t others_to_compare(const struct command *c)
     if (!c->is_whole || c->next == units(c))
         return 0;
     const struct repair_group *g = &c->plan.groups[0];
-    if (!repairer_group_knows(c->view, g, FEATURE_MANY_TABLES))
-        return 0;
     size_t left = units(c) - c->next - 1, most = OTHERS_RANGES_MAX / g->ranges_count;
     most = most < REPAIR_TABLES_MAX ? most : REPAIR_TABLES_MAX;
     return left < most ? left : most;

@@ -7,7 +7,6 @@
 
 #include "cql/base/list.h"
 #include "repair/pace.h"
-#include "server/cluster/features.h"
 #include "server/coord/coord.h"
 #include "server/repairer/repair_plan.h"
 #include "server/repairer/repair_shard.h"
@@ -96,8 +95,6 @@ void repairer_serve_waiting(struct repairer *r);
  * repair_session_size; 0 if the ranges need no division, or the table is gone. */
 uint8_t repairer_grid_bits(const struct repairer *r, const struct uuid *table_id,
                            const struct repair_range *ranges, size_t count);
-/* True if all other participants of the group know the feature. */
-bool repairer_group_knows(const struct view *v, const struct repair_group *g, enum feature feature);
 /* Makes a session, which asks for the first time at the end of this turn or the next. */
 struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_t group,
                                     size_t table, size_t others, const struct repair_piece *piece);

@@ -6,7 +6,6 @@
  * The first byte: 1 as messages in frames, 2 to the side that asked, 4 no handshake first, 8 shards
  * answer late, 16 LZ4, 32 control's lanes, whose link is shared; the second: size of the reads. */
 #include "cql/base/list.h"
-#include "server/cluster/features.h"
 #include "server/internode/lane.h"
 #include "server/internode/link_queue.h"
 
@@ -44,7 +43,6 @@ static void prepare(void)
             .dc = bytes_str("dc"),
             .rack = bytes_str("r"),
             .internode = {.ip = {127, 0, 0, (uint8_t)(i + 1)}, .ip_bytes = 4, .port = 7000},
-            .features = FEATURE_PRESSURE,
             .up = true};
         selves[i] = (struct link_identity){.cluster_name = bytes_str("c"),
                                            .host_id = members[i].host_id,

@@ -46,7 +46,6 @@ static struct repair_session *session_new(uint8_t flags)
                                          .preview = flags & 2,
                                          .full = flags & 4,
                                          .since_us = {flags & 8, flags >> 2 & 4},
-                                         .in_bulk = flags & 32,
                                          .receiver.shards = flags >> 6 & 1,
                                          .memory_max = 100000,
                                          .request_us = 1000000});

@@ -179,8 +179,7 @@ static bool read_all(struct memory *m, struct sstable_options o, struct arena *a
     for (bool done = false; err == OK && !done;)
         err = sstable_verify(&s, &done, &fail);
     struct piece_target to = {.table = err == OK ? table_of(&s.layout, m->flags, a) : NULL,
-                              .now = {INT64_C(1800000000000000)},
-                              .keeps_forms = true};
+                              .now = {INT64_C(1800000000000000)}};
     while (to.table && err == OK && !sstable_is_done(&s)) {
         struct arena scratch;
         struct piece_rows rows;

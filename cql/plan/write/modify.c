@@ -73,7 +73,7 @@ static err_t eval_single_pk(struct work *w)
 /* Whether it must be said how the clustering keys were written. */
 static bool has_forms(const struct work *w)
 {
-    return w->modify->table->has_forms && w->env.key_forms && w->modify->kind != MODIFY_DELETE;
+    return w->modify->table->has_forms && w->modify->kind != MODIFY_DELETE;
 }
 
 /* Of the single row whose values are given. */

@@ -174,7 +174,7 @@ static struct bytes encoded_path(struct modify_cells *l, const struct type *type
     type_key_encode(type, v, false, &b);
     l->data_bytes -= b.n - v.n; /* modify_cells_push() counts the path as it is stored */
     l->path_form = BYTES_NULL;
-    if (__builtin_expect(!type_path_tells(type), 0) && l->env->key_forms) {
+    if (__builtin_expect(!type_path_tells(type), 0)) {
         struct buf form = buf_in(l->arena);
         key_form_put(type, v, &form);
         l->path_form = key_forms_trimmed(buf_bytes(&form));

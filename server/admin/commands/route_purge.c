@@ -2,7 +2,6 @@
 #include "cql/schema/purge_records.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
-#include "server/cluster/features.h"
 #include "server/coord/replicas.h"
 
 /* --- Reports ---------------------------------------------------------------------------------- */
@@ -151,8 +150,7 @@ static void force_checked(struct admin_request *r)
             if (all.nodes[k] != v->self && !is_listed[all.nodes[k]])
                 json_array_append_new(
                     others, json_pack("{s:o,s:o,s:b}", "address", json_of_ip(m->internode),
-                                      "host_id", json_of_uuid(&m->host_id), "can_report",
-                                      member_knows(v, m, FEATURE_FLOORED_PURGES)));
+                                      "host_id", json_of_uuid(&m->host_id), "can_report", true));
             is_listed[all.nodes[k]] = true;
         }
     }
@@ -162,15 +160,12 @@ static void force_checked(struct admin_request *r)
 /* {"keyspace", "table", "tokens": [number]} → as garbagecollect, of this node. All replicas purge
  * as far as the last repair of each token allows. With "check": true it changes nothing, and
  * answers {"wait_s": how long after a deletion the repair must begin, "needs_repair",
- * "other_replicas": [{"address", "host_id", "can_report": it has the two routes below}]}. */
+ * "other_replicas": [{"address", "host_id", "can_report": true, which the nodetool of the
+ * previous release asks for}]}. */
 void route_forcecompact(struct admin_request *r)
 {
     if (!take_partitions(r))
         return;
-    if (!metadata_can_use(control_metadata(r->admin->control), FEATURE_FORCED_PURGES))
-        return admin_refuse(r, 409,
-                            "forcecompact needs a new format: upgrade all nodes, and run nodetool "
-                            "releaseformats if hold_new_formats is set");
     if (admin_flag(r, "check"))
         admin_ask_shard(r, 0, ADMIN_FORCED_RECORD, json_incref(r->kept), force_checked);
     else

@@ -116,8 +116,7 @@ void admin_see_to_backup(struct admin *a, struct now now)
     const struct backup_setting *setting = continuous_setting(a, &arena);
     struct continuous *c = a->continuous;
     /* Segments may be left from before this start. */
-    bool may_have_kept =
-        c || (a->continuous_epoch == 0 && s->features >= FEATURE_CONTINUOUS_BACKUP);
+    bool may_have_kept = c || a->continuous_epoch == 0;
     a->continuous_epoch = control_view(a->control)->epoch;
     if (c && (setting == NULL || strcmp(setting->id, c->setting->id) != 0)) {
         end(c);

@@ -59,7 +59,7 @@ void continuous_announce(struct continuous *c)
 
 /* --- The cluster ------------------------------------------------------------------------------ */
 
-/* A node that is up and has never reported runs an older version, and is assumed to be current. */
+/* A node that is up and has never reported has just begun, and is assumed to be current. */
 static struct archive_report report_of(const struct continuous *c, const struct member *m,
                                        struct arena *a)
 {

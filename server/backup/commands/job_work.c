@@ -7,7 +7,6 @@
 #include "server/backup/commands/pace.h"
 #include "server/backup/commands/step.h"
 #include "server/backup/rows/backup.h"
-#include "server/cluster/features.h"
 #include "server/coord/replicas.h"
 
 #include <stdlib.h>
@@ -99,10 +98,9 @@ static bool can_work(struct job *j, const struct view *v, uint32_t member)
 {
     const struct member *m = &v->members[member];
     const struct job_worker *w = worker_of(j, number_of(v, member));
-    return member == v->self ||
-           (m->up && member_knows(v, m, FEATURE_BACKUP_STEPS) && !m->is_joining &&
-            !member_lags(m) && (m->is_local_dc || !level_is_local(j->cl)) && !j->works_alone &&
-            !w->is_excluded && w->avoided_until.us <= j->admin->now.mono.us);
+    return member == v->self || (m->up && !m->is_joining && !member_lags(m) &&
+                                 (m->is_local_dc || !level_is_local(j->cl)) && !j->works_alone &&
+                                 !w->is_excluded && w->avoided_until.us <= j->admin->now.mono.us);
 }
 
 static bool has_room(struct job *j, member_number node)

@@ -4,7 +4,6 @@
 
 #include "cql/base/backoff.h"
 #include "cql/base/list.h"
-#include "server/cluster/features.h"
 #include "server/coord/import.h"
 #include "server/shard/shard.h"
 #include "storage/jobs/restore_map.h"
@@ -482,7 +481,6 @@ static void begin_write(struct task *t)
     t->map.body = (struct buf){0}; /* the scratch space is not borrowed */
     t->map.cells = NULL;
     t->map.cells_cap = 0;
-    t->map.drops_forms = t->b->shard->host.coord.view->features < FEATURE_KEY_FORMS;
     if (t->source->renews_deletions) {
         int64_t now_s = wall_s(t->b->shard->host.now.wall);
         int64_t least_s = table_least_deletion_s(t->table, now_s);

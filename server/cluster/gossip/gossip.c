@@ -13,7 +13,6 @@
  *
  * In a large cluster a node talks with its neighbours (gossip_near.c), in briefs (gossip_brief.c),
  * and asks others itself only when it has a reason to doubt them. */
-#include "server/cluster/features.h"
 #include "server/cluster/gossip/gossip_priv.h"
 
 #include <stdlib.h>
@@ -436,8 +435,7 @@ static void exchange(struct gossip *g, struct address to, struct node *n)
 {
     if (n && !contact_may_ask(g, n))
         return;
-    struct bytes features = n ? node_value(n, GOSSIP_FEATURES) : BYTES_NULL;
-    if (gossip_is_large(g) && features.n == 2 && load_be16(features.p) >= FEATURE_BRIEFS)
+    if (n && gossip_is_large(g))
         brief_say(g, to, false);
     else
         say_syn(g, to);

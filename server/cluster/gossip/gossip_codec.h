@@ -5,7 +5,7 @@
  *     SYN     flags u8 (1: the digests are of all that the sender knows), digests
  *     ACK     digests (what the sender asks for: everything after these versions), states
  *     STATES  states
- *     BRIEF   flags u8 (1: it answers one), bits u8, 2^bits buckets; only to who knows FEATURE_BRIEFS
+ *     BRIEF   flags u8 (1: it answers one), bits u8, 2^bits buckets
  *   sender  = host id 16, generation be32, heartbeat varint, address
  *   digests = count be16, each: host id 16, generation be32 (0: knows nothing of it), version
  *   varint

@@ -2,8 +2,6 @@
 #include "tests/unit/admin/pretended.h"
 #include "tests/wrap.h"
 
-#include "server/cluster/features.h"
-
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -32,7 +30,6 @@ static int set_up(void **state)
     for (uint8_t i = 0; i < NODES; i++) {
         members[i] = cluster.members[0];
         members[i].number = members[i].internode.ip[3] = members[i].host_id.b[0] = i + 1;
-        members[i].features = FEATURE_RELAY;
         members[i].up = true;
     }
     cluster.members = members;
@@ -105,14 +102,14 @@ static void test_a_change_succeeds_only_on_all_nodes(void **state)
     assert_int_equal(number_at(answer, "units"), 2 * NODES);
 
     members[4].up = false;
-    members[5].features--;
+    members[5].up = false;
     run(ADMIN_METHOD_POST, "autorepair", "all");
     const char *texts[NODES + 1] = {[7] = "{\"error\": \"no\"}", [8] = "", [9] = "{\"uni"};
     assert_int_equal(reply("{}", texts), NODES - 2);
     assert_int_equal(status, 503);
     assert_string_equal(text_at(answer, "error"),
                         "the command has succeeded on 95 of 100 nodes; 127.0.0.5: it is down; "
-                        "127.0.0.6: it runs an older version; 127.0.0.7: no; and 2 more");
+                        "127.0.0.6: it is down; 127.0.0.7: no; and 2 more");
 }
 
 static void test_a_change_outlasts_its_client_but_not_its_node(void **state)

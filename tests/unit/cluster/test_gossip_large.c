@@ -1,6 +1,5 @@
 // Large clusters of gossip machines, in five datacenters and virtual time: what a node sends and to
 // how many, and that this is enough to know who lives. GOSSIP_NODES=1000 has them at that size.
-#include "server/cluster/features.h"
 #include "server/cluster/gossip/gossip.h"
 
 #include <setjmp.h>
@@ -62,7 +61,7 @@ static void announce_number(struct crowd *c, int i, enum gossip_key key, uint64_
 static void start(struct crowd *c, int i)
 {
     const struct address seeds[] = {address_of(0), address_of(1)};
-    uint8_t dc = (uint8_t)('a' + i % DCS), features[2];
+    uint8_t dc = (uint8_t)('a' + i % DCS);
     struct gossip_options o = {.host_id = id_of(i),
                                .generation = ++c->generation,
                                .address = address_of(i),
@@ -73,8 +72,6 @@ static void start(struct crowd *c, int i)
                                .silent_us_max = 10 * SECOND,
                                .seed = c->generation};
     struct gossip *g = c->machines[i].g = gossip_new(&o, c->now);
-    store_be16(features, FEATURE_BRIEFS);
-    gossip_announce(g, GOSSIP_FEATURES, bytes_of(features, sizeof features));
     gossip_announce(g, GOSSIP_DC, bytes_of(&dc, 1));
 }
 

@@ -2,7 +2,6 @@
 // may have been counted is never sent again.
 #include "cql/base/list.h"
 #include "cql/data/consistency.h"
-#include "server/cluster/features.h"
 #include "tests/unit/coord/cluster.h"
 
 #include <setjmp.h>
@@ -31,7 +30,6 @@ static void begin_while(struct run *r, uint32_t key, uint16_t cl, uint32_t joini
     for (uint32_t i = 0; i < r->c.members_count; i++)
         r->c.members[i].is_joining = joining >> (i + 1) & 1;
     cluster_set_up(&r->c, UINT32_MAX);
-    r->c.env.view->features = FEATURES_KNOWN;
     r->fail.arena = &r->c.arena;
     r->mutation = cluster_mutation(&r->c, key);
     struct coord_write_options o = {.env = &r->c.env,
@@ -152,7 +150,6 @@ static void half_a_batch_is_a_timeout(void **state)
     (void)state;
     struct run r = {0};
     cluster_init(&r.c, "dc1/r1 dc1/r1 dc1/r1 dc1/r1", "SimpleStrategy replication_factor 3");
-    r.c.env.view->features = FEATURES_KNOWN;
     r.fail.arena = &r.c.arena;
     struct coord_mutation both[] = {cluster_mutation(&r.c, 1), cluster_mutation(&r.c, 2)};
     struct coord_write_options o = {.env = &r.c.env,

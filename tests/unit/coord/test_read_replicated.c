@@ -3,7 +3,6 @@
  * any order, late, or not at all. What the sink gets has to be what one node that saw everything
  * would give: wherever the level of the writes and that of the read overlap, and whatever gets lost
  * on the way. */
-#include "server/cluster/features.h"
 #include "server/coord/latency.h"
 #include "server/coord/read_priv.h"
 #include "server/coord/window.h"
@@ -1036,7 +1035,6 @@ static struct coord_read *start_listing(struct world *w)
     static struct table view;
     static const struct find entries;
     three_speculating(w, &c, false);
-    w->members[1].features = w->members[2].features = FEATURE_SEARCHES;
     world_set_view(w, 7);
     latency_sample(w->env.latency, 2, 100);
     latency_sample(w->env.latency, 3, 1000);
@@ -1712,13 +1710,6 @@ static struct read_command named_rows(struct world *w, uint32_t count)
                                  .key_slices = key_slices};
 }
 
-static void announce_features(struct world *w, uint32_t features)
-{
-    for (uint32_t i = 0; i < w->nodes_count; i++)
-        w->members[i].features = features;
-    world_set_view(w, 5);
-}
-
 static void reading_ahead_gives_the_same_rows(void **state)
 {
     (void)state;
@@ -1728,7 +1719,7 @@ static void reading_ahead_gives_the_same_rows(void **state)
         struct fail fail;
         struct read_position from = {0};
         world_init(&w, seed);
-        announce_features(&w, FEATURE_READ_BATCHES);
+        world_set_view(&w, 5);
         const uint16_t *cl = overlapping[below(&w, OVERLAPPING)];
         world_write(&w, cl[0], 100, false);
         random_policy(&w);
@@ -1788,9 +1779,7 @@ static void read_ahead_is_bounded(void **state)
     struct read_command c = named_rows(&w, NAMED_MAX), partitions = c;
     partitions.key_slices = NULL;
     partitions.slices_count = 1;
-    announce_features(&w, FEATURE_READ_BATCHES - 1);
-    assert_int_equal(keys_at_once(&w, &c, 1000), KEYS_WINDOW);
-    announce_features(&w, FEATURE_READ_BATCHES);
+    world_set_view(&w, 5);
     assert_int_equal(keys_at_once(&w, &c, 1000), AHEAD_WINDOW);
     assert_int_equal(keys_at_once(&w, &partitions, 1000), KEYS_WINDOW);
     assert_int_equal(keys_at_once(&w, &c, 50), 50);

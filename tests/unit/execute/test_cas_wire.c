@@ -75,7 +75,7 @@ static const char transaction[] = "BEGIN TRANSACTION LET x = (SELECT * FROM t WH
                                   "COMMIT TRANSACTION";
 
 /* As its client's node sends it: v = 8 where k = 1, if there is no v. */
-static struct bytes sent_to(uint32_t features, const struct checks *checks, const char *text)
+static struct bytes sent_with(const struct checks *checks, const char *text)
 {
     static const struct bytes values[] = {
         {(const uint8_t *)"\0\0\0\10", 4}, {(const uint8_t *)"\0\0\0\1", 4}, {NULL, 0}};
@@ -103,16 +103,14 @@ static struct bytes sent_to(uint32_t features, const struct checks *checks, cons
     c.key = cas_command(c.run)->keys[0];
     c.token = token_of_key(c.key);
     struct buf b = buf_in(&arena);
-    bool may_go = cas_may_go_to(&c, features);
-    if (may_go)
-        cas_put(&b, &c, bytes_str("eu-west"), features);
+    cas_put(&b, &c, bytes_str("eu-west"));
     statement_unref(s);
-    return may_go ? buf_bytes(&b) : BYTES_NULL;
+    return buf_bytes(&b);
 }
 
 static struct bytes sent(const char *text)
 {
-    return sent_to(FEATURES_KNOWN, NULL, text);
+    return sent_with(NULL, text);
 }
 
 /* first: the rows of its first partition. The others are empty. */
@@ -194,7 +192,7 @@ static void malformed_ones_are_refused(void **state)
     (void)state;
     struct checks checks = checks_none();
     refuse_malformed(sent(update));
-    refuse_malformed(sent_to(FEATURES_KNOWN, &checks, update));
+    refuse_malformed(sent_with(&checks, update));
 }
 
 /* Takes an outcome as its client's node does; what *c gets lives in `arena`. */
@@ -235,8 +233,7 @@ static void thresholds_go_there_and_warnings_come_back(void **state)
     struct buf outcome = buf_in(&arena);
     struct checks checks = checks_none();
     checks.thresholds[CHECKED_VALUE_BYTES].warn = 3;
-    assert_true(bytes_is_null(sent_to(FEATURE_JUDGED_CHECKS - 1, &checks, update)));
-    assert_int_equal(cas_take(&host, sent_to(FEATURES_KNOWN, &checks, update), &there), OK);
+    assert_int_equal(cas_take(&host, sent_with(&checks, update), &there), OK);
     assert_true(judge(&there).applied);
     assert_true(cas_put_outcome(&outcome, &there, OK));
     assert_int_equal(take_back(buf_bytes(&outcome), &back), OK);
@@ -247,21 +244,19 @@ static void thresholds_go_there_and_warnings_come_back(void **state)
     cas_forget(&there);
 }
 
-static void function_failures_come_back_to_nodes_that_read_them(void **state)
+static void function_failures_come_back(void **state)
 {
     (void)state;
     const struct bytes args[] = {bytes_str("int"), bytes_str("text")};
-    struct message_cas there = {0}, older = {0}, back;
+    struct message_cas there = {0}, back;
     struct buf outcome = buf_in(&arena);
     assert_int_equal(cas_take(&host, sent(update), &there), OK);
-    assert_int_equal(cas_take(&host, sent_to(FEATURE_JUDGED_CHECKS - 1, NULL, update), &older), OK);
-    there.fail = older.fail = (struct fail){.err = ERR_FUNCTION_FAILURE,
-                                            .message = bytes_str("why"),
-                                            .keyspace = bytes_str("ks"),
-                                            .name = bytes_str("f"),
-                                            .args = args,
-                                            .args_count = 2};
-    assert_false(cas_put_outcome(&outcome, &older, ERR_FUNCTION_FAILURE));
+    there.fail = (struct fail){.err = ERR_FUNCTION_FAILURE,
+                               .message = bytes_str("why"),
+                               .keyspace = bytes_str("ks"),
+                               .name = bytes_str("f"),
+                               .args = args,
+                               .args_count = 2};
     assert_true(cas_put_outcome(&outcome, &there, ERR_FUNCTION_FAILURE));
     assert_int_equal(take_back(buf_bytes(&outcome), &back), ERR_FUNCTION_FAILURE);
     assert_true(bytes_equal_str(back.fail.message, "why") && bytes_equal_str(back.fail.name, "f") &&
@@ -269,7 +264,6 @@ static void function_failures_come_back_to_nodes_that_read_them(void **state)
     assert_true(back.fail.args_count == 2 && bytes_equal(back.fail.args[1], args[1]));
     survive_malformed(buf_bytes(&outcome));
     cas_forget(&there);
-    cas_forget(&older);
 }
 
 static void a_transaction_has_the_same_partitions_elsewhere(void **state)
@@ -330,7 +324,7 @@ int main(void)
         cmocka_unit_test(it_means_the_same_elsewhere),
         cmocka_unit_test(malformed_ones_are_refused),
         cmocka_unit_test(thresholds_go_there_and_warnings_come_back),
-        cmocka_unit_test(function_failures_come_back_to_nodes_that_read_them),
+        cmocka_unit_test(function_failures_come_back),
         cmocka_unit_test(a_transaction_has_the_same_partitions_elsewhere),
         cmocka_unit_test(calls_may_become_long_after_forwarding),
     };

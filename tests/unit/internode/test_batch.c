@@ -9,12 +9,10 @@ static struct world w;
 static struct ask asks[ASKS_MAX];
 static uint32_t asks_count;
 
-/* Node 0 asks. Node 3 runs an older version. */
+/* Node 0 asks. */
 static void begin(const struct lane_options *o)
 {
     world_init(&w, 1, 4, o);
-    w.knows_pressure = ALL;
-    w.knows_batches = 7;
     world_set_views(&w, 5, ALL, ALL);
 }
 
@@ -69,7 +67,7 @@ static void one_request_for_each_node(void **state)
     for (int i = 0; i < 30; i++)
         add_reads(1 + i % 3, 1);
     w.faults.answer = 1;
-    assert_int_equal(send_reads(), 2 + 10);
+    assert_int_equal(send_reads(), 3);
     world_run(&w, 1000);
     assert_non_null(w.nodes[1].serving.head);
     for (struct message *m = w.nodes[1].serving.head; m; m = m->next) {

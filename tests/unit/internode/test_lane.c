@@ -67,7 +67,6 @@ static void test_marks_and_moments(void **state)
     struct world w;
     struct ask a;
     world_init(&w, 1, 2, NULL);
-    w.knows_pressure = ALL;
     w.is_over = true;
     world_set_views(&w, 5, 3, ALL);
     for (int may_be_refused = 0; may_be_refused < 2; may_be_refused++) {
@@ -177,7 +176,6 @@ static void chaos(uint64_t seed)
                              .inbound_bytes_max = seed % 5 == 0 ? 4000 : 0,
                              .is_control = seed % 7 == 0};
     world_init(&w, seed, 2 + (int)(seed % 3), &o);
-    w.knows_pressure = (uint32_t)(seed / 3) & ALL;
     world_set_views(&w, 5, ALL, ALL);
     w.faults = any_faults(&w);
     size_t sent = 0;

@@ -2,7 +2,6 @@
 #include "tests/unit/internode/world.h"
 
 #include "cql/base/hash.h"
-#include "server/cluster/features.h"
 
 #include <stdio.h>
 
@@ -61,13 +60,6 @@ void world_init(struct world *w, uint64_t seed, int nodes, const struct lane_opt
     }
 }
 
-static uint32_t features_of(const struct world *w, int node)
-{
-    if (w->knows_batches >> node & 1)
-        return FEATURE_READ_BATCHES;
-    return w->knows_pressure >> node & 1 ? FEATURE_PRESSURE : 0;
-}
-
 void world_set_view(struct world *w, int node, uint64_t epoch, uint32_t members, uint32_t up)
 {
     struct world_node *n = &w->nodes[node];
@@ -85,7 +77,6 @@ void world_set_view(struct world *w, int node, uint64_t epoch, uint32_t members,
                                      .rack = bytes_str("r1"),
                                      .internode = world_address(i),
                                      .native = world_address(i),
-                                     .features = features_of(w, i),
                                      .up = i == node || (up >> i & 1)};
         tokens[count].value = i * 1000;
         of[count] = &tokens[count];

@@ -62,9 +62,7 @@ struct world {
     struct topology topology;
     struct schema *schema;
     uint64_t epoch;
-    uint32_t knows_pressure; /* the nodes that announce FEATURE_PRESSURE, a bit each */
-    uint32_t knows_batches;  /* likewise for FEATURE_READ_BATCHES */
-    bool is_over;            /* shards mark reads, and refuse those that may be */
+    bool is_over; /* shards mark reads, and refuse those that may be */
     uint64_t bytes_passed, frames_broken, flips;
     size_t in_pipes_max;
 };

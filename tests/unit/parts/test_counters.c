@@ -1,7 +1,6 @@
 // Under which ids a shard counts: the same ones as long as it remembers what it has counted under
 // them, and new ones from then on.
 #include "cql/data/counter.h"
-#include "server/cluster/features.h"
 #include "server/parts/counters.h"
 #include "server/shard/shard.h"
 #include "tests/unit/node/world.h"
@@ -271,7 +270,6 @@ static void placed_anew_means_new_ids(void **state)
     struct view *v = w.shards[0].host.coord.view;
     assert_true(view_keyspace(v, bytes_str("k"))->placed_epoch >
                 view_keyspace(alone, bytes_str("k"))->placed_epoch);
-    v->features = FEATURES_KNOWN;
     count(&w, 1); // its token is of this node still
     struct counted after = read_counter(&w);
     assert_int_equal(after.total, 2);
@@ -303,7 +301,6 @@ static void an_update_for_a_non_replica_is_sent_again(void **state)
     w.remote = misdirect_first_update;
     w.remote_ctx = &sent;
     world_show_owner(&w, false, 100);
-    w.shards[0].host.coord.view->features = FEATURES_KNOWN;
     client_open(&c, &w, 1, 4);
     client_query_send(&c, "UPDATE k.t SET n = n + 1 WHERE a = 1");
     world_pump(&w);

@@ -1,6 +1,5 @@
 /* Ranges that a node gave up as another one joined: what it held of them does not return with them,
  * whatever happens in between; what comes later stays. */
-#include "server/cluster/features.h"
 #include "server/cluster/metadata/change.h"
 #include "server/parts/ranges_given_up.h"
 #include "server/shard/admin_call.h"
@@ -228,7 +227,6 @@ static void test_given_up_while_down(void **state)
     begin(&w, &c);
     show(&w, JOINED, 101);
     struct view *copying = view_of(&w, JOINED, 102);
-    copying->features = FEATURE_GIVERS;
     copying->changes = (struct view_changes){CHANGE_COPY, 102, 102, 1, false};
     copying->next = view_of(&w, LEAVING, 102);
     world_show(&w, copying);

@@ -122,7 +122,6 @@ static void promises_outlast_power(void **state)
     (void)state;
     struct world w;
     begin(&w);
-    assert_true(control_view(w.machines.control)->features >= FEATURE_REFUSALS);
     struct ballot older = in(&w, 500), promised = in(&w, 1000);
     struct bytes k = bytes_of(key, 4), other = bytes_of(other_key, 4);
     assert_false(ask(&w, ROUND_PREPARE, k, promised).refused);
@@ -235,7 +234,6 @@ static void a_decision_clears_only_votes_up_to_its_ballot(void **state)
     struct world w;
     struct bytes k = bytes_of(key, 4);
     begin(&w);
-    assert_true(control_view(w.machines.control)->features >= FEATURE_CLEARED_VOTES);
     for (int i = 0; i < 6; i++) {
         struct ballot decided = in(&w, second_us),
                       vote = {decided.us, decided.proposer - 1 + i % 3};
@@ -287,23 +285,6 @@ static void a_bound_that_repair_brought(void **state)
     struct round_reply r = ask(&w, ROUND_LOOK, k, (struct ballot){0});
     assert_int_equal(ballot_compare(r.bound, decided), 0);
     assert_true(ask(&w, ROUND_ACCEPT, k, in(&w, 700)).refused);
-    end(&w);
-}
-
-// An older version does not know the ceiling: while this node may go back to one, each promise is
-// written down.
-static void promises_for_older_programs(void **state)
-{
-    (void)state;
-    struct world w;
-    struct bytes k = bytes_of(key, 4);
-    begin(&w);
-    struct view *v = control_view(w.machines.control);
-    v->features = FEATURE_PROMISES - 1;
-    assert_false(ask(&w, ROUND_PREPARE, k, in(&w, 500)).refused);
-    w.log_stuck = true;
-    assert_false(is_answered(&w, ROUND_PREPARE, k, in(&w, 1000)));
-    lose_power(&w, 1);
     end(&w);
 }
 
@@ -790,7 +771,6 @@ int main(void)
         cmocka_unit_test(a_decision_clears_only_votes_up_to_its_ballot),
         cmocka_unit_test(a_cleared_vote_needs_its_decision),
         cmocka_unit_test(a_bound_that_repair_brought),
-        cmocka_unit_test(promises_for_older_programs),
         cmocka_unit_test(promises_ahead_of_the_clock),
         cmocka_unit_test(promises_outlast_the_file),
         cmocka_unit_test(promises_outlast_a_damaged_ceiling),

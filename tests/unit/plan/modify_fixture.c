@@ -225,7 +225,6 @@ static struct exec_env env_of(struct fixture *f)
         .arena = &f->arena,
         .protocol_version = f->version,
         .warnings = &f->warnings,
-        .key_forms = f->key_forms,
         .fail = &f->fail,
     };
 }

@@ -15,7 +15,6 @@ struct fixture {
     struct buf warnings;
     struct fail fail;
     uint8_t version;
-    bool key_forms;
 };
 
 // Keyspace ks and the given statements, NULL-terminated.

@@ -502,11 +502,7 @@ static void long_keys_and_many_cells(void **state)
     memset(buf_extend(&cql, TEXT_BYTES), 'x', TEXT_BYTES);
     buf_put_str(&cql, "')");
     buf_u8(&cql, 0);
-    f.key_forms = true;
-    size_t with = mutation_of(&f, (const char *)cql.p).n;
-    f.key_forms = false;
-    size_t without = mutation_of(&f, (const char *)cql.p).n;
-    assert_in_range(with, without + TEXT_BYTES, without + 3 * TEXT_BYTES);
+    assert_in_range(mutation_of(&f, (const char *)cql.p).n, 2 * TEXT_BYTES, 5 * TEXT_BYTES);
     buf_free(&cql);
 }
 

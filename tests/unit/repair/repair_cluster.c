@@ -1265,7 +1265,6 @@ struct repair_session_options cluster_options(struct cluster *w)
                                        .participants_count = w->replicas_count,
                                        .all_replicas = true,
                                        .incremental = true,
-                                       .in_bulk = true,
                                        .memory_max = 1 << 20,
                                        .request_us = 10000000};
     store_be64(o.id.b, prng_u64(&w->random));

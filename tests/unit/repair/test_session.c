@@ -650,13 +650,12 @@ static void what_only_the_other_has_is_copied_in_bulk(void **state)
         struct cluster w;
         fill_one(&w, seed);
         struct repair_session_options o = cluster_options(&w);
-        o.in_bulk = seed % 4 != 0; /* else the other participant does not know of it */
         o.memory_max = seed % 2 ? 64 << 10 : 4 << 20;
         struct repair_outcome out = cluster_repair(&w, &o);
         assert_true(out.progress.rows_moved > 50);
         cluster_expect_equal(&w);
-        assert_int_equal(w.replicas[1].asked[ASK_LEAVES] > 0, o.in_bulk);
-        assert_int_equal(w.replicas[1].asked[ASK_ROWS] > 0, !o.in_bulk);
+        assert_true(w.replicas[1].asked[ASK_LEAVES] > 0);
+        assert_int_equal(w.replicas[1].asked[ASK_ROWS], 0);
         expect_quiet(&w);
         cluster_free(&w);
     }

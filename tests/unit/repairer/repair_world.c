@@ -262,7 +262,6 @@ void repair_world_views(struct repair_world *r, bool moved)
                 .rack = bytes_str("rack1"),
                 .internode = {.ip = {127, 0, 0, (uint8_t)(i + 1)}, .ip_bytes = 4, .port = 7000},
                 .up = i == n || !r->down[i],
-                .features = r->features,
                 .down_since = r->down[i] && r->views[n] && !r->views[n]->members[i].up
                                   ? r->views[n]->members[i].down_since
                                   : r->nodes[n].now.mono,
@@ -272,7 +271,6 @@ void repair_world_views(struct repair_world *r, bool moved)
             before[i] = r->joins && i == REPAIR_NODES - 1 ? 0 : counts[i];
         }
         struct view_input in = {.epoch = r->epoch,
-                                .features = r->features_in_force,
                                 .schema = schema,
                                 .self = id_of(n),
                                 .members = members,

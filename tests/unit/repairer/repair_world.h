@@ -20,8 +20,6 @@ struct repair_world {
     uint64_t epoch, asks_epoch, writes, write_bytes, repair_messages, repair_bytes;
     uint64_t rows_written[REPAIR_NODES]; /* WRITE_REPAIR that came to it */
     int rf;
-    uint32_t features; /* that the nodes know of each other */
-    uint32_t features_in_force;
     /* Paxos requests of these kinds are lost on their way to the node: bits of enum round_ask. */
     unsigned loses_asks[REPAIR_NODES];
     bool joins; /* the last node is about to get its ranges: it was no replica before */

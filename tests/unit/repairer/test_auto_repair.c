@@ -3,7 +3,6 @@
 #include "server/repairer/auto_repair.h"
 
 #include "repair/record.h"
-#include "server/cluster/features.h"
 #include "server/repairer/repairer_priv.h"
 #include "server/shard/shard.h"
 #include "storage/horizon.h"
@@ -293,12 +292,11 @@ static size_t facts_at(struct repair_world *r, int node)
     return i;
 }
 
-static void start_with_many_tables(struct repair_world *r, uint32_t features)
+static void start_with_many_tables(struct repair_world *r)
 {
     repair_world_start(r, 3);
     for (int i = 0; i < AUTO_REPAIR_TABLES_FEW; i++)
         repair_world_query(r, 0, "CREATE TABLE k.m%d (a int PRIMARY KEY)", i);
-    r->features = features;
     repair_world_views(r, false);
     repair_world_advance(r, second_us);
 }
@@ -318,7 +316,7 @@ static void test_many_tables(void **state)
 {
     (void)state;
     struct repair_world r;
-    start_with_many_tables(&r, FEATURE_WHOLE_REPAIRS);
+    start_with_many_tables(&r);
     diverge(&r, 0);
     force_keyspace(&r, 1);
     assert_true(repair_world_is_level(&r, "t"));
@@ -348,7 +346,7 @@ static void test_many_tables_repaired_by_hand(void **state)
 {
     (void)state;
     struct repair_world r;
-    start_with_many_tables(&r, FEATURE_WHOLE_REPAIRS);
+    start_with_many_tables(&r);
     force_keyspace(&r, 1);
     int64_t before_s = found(&r, 0, "*").repaired_s;
     assert_true(before_s > 0);
@@ -384,7 +382,7 @@ static void test_many_tables_in_one_session(void **state)
 {
     (void)state;
     struct repair_world r;
-    start_with_many_tables(&r, FEATURE_MANY_TABLES);
+    start_with_many_tables(&r);
     for (int i = 0; i < AUTO_REPAIR_TABLES_FEW; i++)
         repair_world_query(&r, 0, "INSERT INTO k.m%d (a) VALUES (%d)", i, i);
     assert_repaired_in(&r, 2);
@@ -405,9 +403,6 @@ static void test_many_tables_in_one_session(void **state)
     repair_world_views(&r, false);
     repair_world_advance(&r, second_us);
     assert_repaired_in(&r, 3);
-    r.features = FEATURE_MANY_TABLES - 1;
-    repair_world_views(&r, false);
-    assert_repaired_in(&r, REPAIR_TABLES_MAX + AUTO_REPAIR_TABLES_FEW + 2);
     repair_world_stop(&r);
 }
 
@@ -417,7 +412,10 @@ static void test_one_of_many_is_held(void **state)
     (void)state;
     struct repair_world r;
     struct buf request = {0}, reply = {0};
-    start_with_many_tables(&r, FEATURE_WHOLE_REPAIRS);
+    start_with_many_tables(&r);
+    repair_world_only(&r, 2); /* a table that differs needs a session of its own */
+    repair_world_query(&r, 1, "INSERT INTO k.m3 (a) VALUES (3)");
+    repair_world_heal(&r);
     const struct table *t =
         schema_table(r.nodes[0].shards[0].host.schema, bytes_str("k"), bytes_str("m3"));
     repair_message_put(
@@ -436,19 +434,6 @@ static void test_one_of_many_is_held(void **state)
     assert_in_range(frozen_at(&r, 2, "m3"), began_s, began_s + 25);
     buf_free(&request);
     buf_free(&reply);
-    repair_world_stop(&r);
-}
-
-/* Older programs take part, and record the last table alone. */
-static void test_many_tables_with_older_nodes(void **state)
-{
-    (void)state;
-    struct repair_world r;
-    start_with_many_tables(&r, FEATURE_WHOLE_REPAIRS - 1);
-    force_keyspace(&r, 1);
-    assert_true(frozen_at(&r, 0, "m0") > 0);
-    assert_int_equal(frozen_at(&r, 1, "m0"), INT64_MIN);
-    assert_true(frozen_at(&r, 1, "u") > 0);
     repair_world_stop(&r);
 }
 
@@ -718,7 +703,6 @@ int main(void)
         cmocka_unit_test(test_many_tables_repaired_by_hand),
         cmocka_unit_test(test_many_tables_in_one_session),
         cmocka_unit_test(test_one_of_many_is_held),
-        cmocka_unit_test(test_many_tables_with_older_nodes),
         cmocka_unit_test(test_clients_are_spared),
         cmocka_unit_test(test_new_rate_holds_at_once),
         cmocka_unit_test(test_each_piece_has_its_own_time_limit),

@@ -1,7 +1,6 @@
 // Repairs purge Paxos state, on three whole nodes. The votes are put there by hand, as a proposer
 // that has died halfway would have left them.
 #include "cql/schema/rounds.h"
-#include "server/cluster/features.h"
 #include "server/paxos/ask.h"
 #include "server/paxos/cells.h"
 #include "tests/unit/repairer/repair_world.h"
@@ -62,7 +61,6 @@ static int start(void **state)
 {
     (void)state;
     repair_world_start(&r, 3);
-    r.features_in_force = FEATURE_FLOORS;
     for (unsigned i = 0; i < REPAIR_NODES; i++) { // they all start repairs, and have had one seed
         prng_init(&r.nodes[i].shards[0].host.random, i);
         r.nodes[i].shards[0].host.coord.clock_seq_node += i;
@@ -301,17 +299,13 @@ static void a_new_keyspace_does_not(void **state)
     assert_int_equal(having_value_after_late_repair(), ALL);
 }
 
-static void nothing_is_purged_without_all_replicas_or_the_feature(void **state)
+static void nothing_is_purged_without_all_replicas(void **state)
 {
     (void)state;
     leave_votes(ALL, ALL);
     repair("hosts=127.0.0.1,127.0.0.2");
     assert_non_null(
         strstr(try_repair("paxosOnly=true hosts=127.0.0.1,127.0.0.2").text, "needs all replicas"));
-    r.features_in_force = FEATURE_FLOORS - 1;
-    repair_world_views(&r, false);
-    repair("");
-    assert_non_null(strstr(try_repair("paxosOnly=true").text, "until all nodes are upgraded"));
     assert_int_equal(having_value(ROUNDS_TABLE), ALL);
 }
 
@@ -452,7 +446,7 @@ int main(void)
         TEST(a_longer_grace_period_revives_no_decision),
         TEST(the_first_floor_trusts_a_later_repair),
         TEST(a_new_keyspace_does_not),
-        TEST(nothing_is_purged_without_all_replicas_or_the_feature),
+        TEST(nothing_is_purged_without_all_replicas),
         TEST(a_drop_waits_for_an_absent_replica),
         TEST(a_purge_waits_for_the_floor_which_rises_by_itself),
         TEST(a_late_decision_does_not_outlive_its_tombstone),

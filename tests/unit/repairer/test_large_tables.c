@@ -13,7 +13,7 @@
 enum { ROWS = 1000, VALUE_BYTES = 400, SESSION_BYTES = 36 << 10, PIECES = 16 };
 enum { EMPTY = 2, SECOND_US = 1000 * 1000 };
 
-static void start(struct repair_world *r, uint32_t features, bool joins)
+static void start(struct repair_world *r, bool joins)
 {
     repair_world_start(r, 3);
     repair_world_only(r, 3);
@@ -27,7 +27,6 @@ static void start(struct repair_world *r, uint32_t features, bool joins)
     }
     repair_world_advance(r, SECOND_US);
     repair_world_heal(r);
-    r->features = features;
     r->joins = joins;
     repair_world_views(r, false);
 }
@@ -59,23 +58,15 @@ static void test_the_largest_replica_divides_a_repair(void **state)
 {
     (void)state;
     struct repair_world r;
-    start(&r, FEATURE_SESSION_GRID, false);
+    start(&r, false);
     assert_int_equal(repair(&r), 1 + PIECES);
-}
-
-static void test_older_nodes_are_not_asked(void **state)
-{
-    (void)state;
-    struct repair_world r;
-    start(&r, FEATURE_SESSION_GRID - 1, false);
-    assert_int_equal(repair(&r), 1);
 }
 
 static void test_the_coordinator_can_disable_it(void **state)
 {
     (void)state;
     struct repair_world r;
-    start(&r, FEATURE_SESSION_GRID, false);
+    start(&r, false);
     r.nodes[EMPTY].node.repair_session_bytes = 0;
     assert_int_equal(repair(&r), 1);
 }
@@ -86,11 +77,11 @@ static void test_streaming_repeats_only_the_piece_that_failed(void **state)
     (void)state;
     static const err_t errors[] = {ERR_LOST, ERR_OVERLAPS};
     struct repair_world r;
-    start(&r, FEATURE_SESSION_GRID, true);
+    start(&r, true);
     uint64_t undisturbed = finish(&r, repair_world_begin_copy(&r, EMPTY, (struct wall_us){0}));
     assert_in_range(undisturbed, PIECES, 2 * PIECES);
     for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
-        start(&r, FEATURE_SESSION_GRID, true);
+        start(&r, true);
         r.nodes[EMPTY].shards[0].stream_bytes_per_s = SESSION_BYTES;
         uint32_t number = repair_world_begin_copy(&r, EMPTY, (struct wall_us){0});
         for (int ms = 0; r.muted_count == 0; ms += 10) {
@@ -107,7 +98,7 @@ static void test_streaming_repeats_only_the_piece_that_failed(void **state)
 static uint64_t bytes_of_second_pass(bool knows_the_first)
 {
     struct repair_world r;
-    start(&r, FEATURE_RECENT, true);
+    start(&r, true);
     repair_world_only(&r, 3);
     for (int i = 0; i < 4 * ROWS; i++)
         repair_world_query(&r, 0, "INSERT INTO k.t (a, b) VALUES (%d, %d)", i % 4, i);
@@ -140,7 +131,7 @@ static void test_progress_rises_with_the_pieces(void **state)
     struct repair_end e;
     char text[256];
     err_t err;
-    start(&r, FEATURE_SESSION_GRID, false);
+    start(&r, false);
     r.nodes[EMPTY].shards[0].stream_bytes_per_s = SESSION_BYTES;
     uint32_t number = repair_world_begin(&r, EMPTY, "columnFamilies=t", text, sizeof text, &err);
     for (int ms = 0; sessions_of(&r) <= 1 + PIECES / 2; ms += 10) {
@@ -168,7 +159,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_largest_replica_divides_a_repair),
-        cmocka_unit_test(test_older_nodes_are_not_asked),
         cmocka_unit_test(test_the_coordinator_can_disable_it),
         cmocka_unit_test(test_streaming_repeats_only_the_piece_that_failed),
         cmocka_unit_test(test_a_later_pass_compares_what_was_written_since_the_first),

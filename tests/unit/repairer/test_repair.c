@@ -1,5 +1,4 @@
 /* Repair between three whole nodes: they are made to differ, repaired, and compared, row by row. */
-#include "server/cluster/features.h"
 #include "server/repairer/repairer_priv.h"
 #include "storage/horizon.h"
 #include "tests/unit/repairer/repair_world.h"
@@ -834,8 +833,6 @@ static void test_large_rows(void **state)
     for (int rf = 2; rf <= 3; rf++) {
         struct repair_world r;
         repair_world_start(&r, rf);
-        r.features = FEATURE_LEAVES; /* of two replicas one copies in bulk */
-        repair_world_views(&r, false);
         struct request_limits *limits = &r.nodes[1].node.limits;
         limits->frame_bytes_max = limits->memory_bytes_max = 128 << 20;
         int a = shared_key(&r);

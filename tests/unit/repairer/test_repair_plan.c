@@ -5,7 +5,6 @@
 
 #include "cql/base/prng.h"
 #include "cql/schema/rounds.h"
-#include "server/cluster/features.h"
 #include "tests/unit/cluster/six_members.h"
 
 #include <setjmp.h>
@@ -141,7 +140,6 @@ static const char *plan(struct fixture *f, const char *ks, const char *options,
     }
     struct view *v = six_view(&f->six, f->schema, SIX);
     assert_non_null(v);
-    v->features = FEATURES_KNOWN;
     err_t err = repair_plan_make(v, bytes_str(ks), &o, out, &fail);
     if (err != OK)
         buf_printf(&b, "%s: %.*s", err_name(err), BYTES_FMT(fail.message));
