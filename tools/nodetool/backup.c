@@ -119,33 +119,20 @@ int command_backupstatus(struct nodetool *n)
 static const struct {
     const char *option, *argument;
     bool is_flag;
-    /* The first revision of the backup commands that knows it. 1 has introduced backupstatus. */
-    int64_t revision;
 } options[] = {
-    {"-t", "tag", false, 0},
-    {"-cl", "consistency", false, 0},
-    {"--key-file", "key_file", false, 1},
-    {"--into", "into", false, 1},
-    {"--replication", "replication", false, 1},
-    {"--roles", "roles", true, 1},
-    {"--resume", "resume", true, 1},
-    {"--continuous", "continuous", true, 1},
-    {"--keep", "keep", false, 1},
-    {"--base-interval", "base_interval", false, 1},
-    {"--time", "time", false, 1},
-    {"--cluster", "cluster", false, 2},
+    {"-t", "tag", false},
+    {"-cl", "consistency", false},
+    {"--key-file", "key_file", false},
+    {"--into", "into", false},
+    {"--replication", "replication", false},
+    {"--roles", "roles", true},
+    {"--resume", "resume", true},
+    {"--continuous", "continuous", true},
+    {"--keep", "keep", false},
+    {"--base-interval", "base_interval", false},
+    {"--time", "time", false},
+    {"--cluster", "cluster", false},
 };
-
-/* An older node would ignore the option, and for example restore into the original table. */
-static bool takes_option(struct nodetool *n, const char *option, int64_t revision)
-{
-    json_t *status = nodetool_ask_if_known(n, NODETOOL_GET, "backupstatus", NULL);
-    bool is_known = status && (revision == 1 || json_int(status, "revision") >= revision);
-    if (!is_known && n->status == EXIT_FINE)
-        n->status = nodetool_refuse(n, "the node runs an older version, which has no %s", option);
-    json_decref(status);
-    return is_known;
-}
 
 void nodetool_add_allowed_risks(const struct nodetool *n, json_t *args)
 {
@@ -159,7 +146,6 @@ static json_t *ask(struct nodetool *n, const char *command)
 {
     json_t *keyspaces = json_array(), *args = json_pack("{s:o}", "keyspaces", keyspaces);
     bool is_text = json_object_set_new(args, "directory", json_string(nodetool_word(n, 0))) == 0;
-    size_t newest = 0;
     for (uint32_t i = 1; i < n->options->words_count; i++)
         is_text &= json_array_append_new(keyspaces, json_string(nodetool_word(n, i))) == 0;
     for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
@@ -169,12 +155,9 @@ static json_t *ask(struct nodetool *n, const char *command)
                             ? json_true()
                             : json_string(nodetool_option(n->options, options[i].option));
         is_text &= json_object_set_new(args, options[i].argument, value) == 0;
-        newest = options[i].revision >= options[newest].revision ? i : newest;
     }
-    if (!is_text)
+    if (!is_text) {
         n->status = nodetool_refuse(n, "the arguments are not valid UTF-8");
-    if (!is_text || (options[newest].revision &&
-                     !takes_option(n, options[newest].option, options[newest].revision))) {
         json_decref(args);
         return NULL;
     }
@@ -227,24 +210,17 @@ static void put_cluster(struct nodetool *n, const json_t *c)
                json_flag(c, "is_own") ? " (this cluster)" : "");
 }
 
-/* An older node names neither the cluster nor the moment. */
 static void put_source(struct nodetool *n, const json_t *a)
 {
-    const char *moment = json_int(a, "at_ms") ? exact_time_text(n, json_int(a, "at_ms"))
-                                              : nodetool_option(n->options, "--time");
-    if (json_int(a, "created_ms"))
-        put_cluster(n, a);
-    if (json_int(a, "created_ms") && json_int(a, "at_ms") == 0)
+    put_cluster(n, a);
+    if (json_int(a, "at_ms") == 0)
         buf_printf(n->out, "The rows are those of the backup that began at %s\n",
                    exact_time_text(n, json_int(a, "created_ms")));
-    else if (moment)
+    else
         buf_printf(n->out,
                    "The commit logs were replayed up to %s: %lld more rows, counting the copy of "
                    "each replica\n",
-                   moment, (long long)json_int(a, "replayed"));
-    else
-        buf_put_str(n->out, "Warning: the node runs an older version, which replays the commit "
-                            "logs of a continuous backup only with --time\n");
+                   exact_time_text(n, json_int(a, "at_ms")), (long long)json_int(a, "replayed"));
 }
 
 /* POST restorebackup: {"directory", "tag", "cluster", "cluster_id", "created_ms", "at_ms",
@@ -383,7 +359,6 @@ int command_listbackups(struct nodetool *n)
         put_spans(n, json_object_get(a, "spans"), json_text(cluster, "cluster_id"));
         put_spans(n, json_object_get(a, "keyspace_spans"), json_text(cluster, "cluster_id"));
     }
-    put_spans(n, json_object_get(a, "spans"), ""); /* of an older node */
     return a ? finish(n, a) : n->status;
 }
 

@@ -368,13 +368,11 @@ static void put_keyspaces(struct nodetool *n, const json_t *keyspaces)
     }
 }
 
-/* An older node does not tell the versions of Helenus. */
 static void put_versions(struct nodetool *n, const char *of, json_t *versions)
 {
     const char *version;
     json_t *nodes;
-    if (versions)
-        buf_printf(n->out, "\n%s versions:\n", of);
+    buf_printf(n->out, "\n%s versions:\n", of);
     json_object_foreach(versions, version, nodes)
     {
         buf_printf(n->out, "\t%s: ", version);

@@ -49,9 +49,6 @@ int nodetool_run(struct nodetool *n);
  * user, sets n->status and returns NULL. */
 json_t *nodetool_ask(struct nodetool *n, enum nodetool_method method, const char *command,
                      json_t *args);
-/* Likewise, but it is no error if the node is of an older version that lacks the command. */
-json_t *nodetool_ask_if_known(struct nodetool *n, enum nodetool_method method, const char *command,
-                              json_t *args);
 /* Tells the user what is his to mend, as "nodetool: words" and where to read on. Returns
  * EXIT_REFUSED. */
 int nodetool_refuse(struct nodetool *n, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

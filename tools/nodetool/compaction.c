@@ -70,8 +70,7 @@ int command_compactionstats(struct nodetool *n)
     double up = json_number(a, "uptime_s");
     table_cell(&t, "mean rate");
     table_cell(&t, "%.2f/hour", up > 0 ? 3600 * json_number(a, "completed") / up : 0.0);
-    if (json_object_get(a, "runs")) /* older nodes do not tell */
-        put_runs(&t, a);
+    put_runs(&t, a);
     table_print(&t, " ", n->out);
     if (json_array_size(json_object_get(a, "active")))
         put_active(n, json_object_get(a, "active"));
@@ -126,12 +125,11 @@ static void put_history(struct nodetool *n, const json_t *rows)
     table_print(&t, " ", n->out);
 }
 
-/* GET compactionhistory: see server/admin/commands/route_runs.c. Nodes of older releases keep no
- * history. */
+/* GET compactionhistory: see server/admin/commands/route_runs.c. */
 int command_compactionhistory(struct nodetool *n)
 {
-    json_t *a = nodetool_ask_if_known(n, NODETOOL_GET, "compactionhistory", NULL);
-    if (n->status != EXIT_FINE)
+    json_t *a = nodetool_ask(n, NODETOOL_GET, "compactionhistory", NULL);
+    if (a == NULL)
         return n->status;
     const json_t *all = json_object_get(a, "compactions");
     size_t count = json_array_size(all);
@@ -154,12 +152,6 @@ int command_getcompactionthroughput(struct nodetool *n)
     json_t *a = nodetool_ask(n, NODETOOL_GET, "settings", NULL);
     if (a == NULL)
         return n->status;
-    if (!json_object_get(a, "compaction_throughput_bytes")) { /* the node is of an older release */
-        json_decref(a);
-        return nodetool_show_option(
-            n, "Current compaction throughput: ", "compaction_throughput_mb_per_sec", "0",
-            nodetool_has(n, "-d") ? ".0 MiB/s\n" : " MB/s\n");
-    }
     double mib = json_number(a, "compaction_throughput_bytes") / (1024 * 1024);
     buf_put_str(n->out, "Current compaction throughput: ");
     if (!nodetool_has(n, "-d"))
@@ -170,36 +162,24 @@ int command_getcompactionthroughput(struct nodetool *n)
     return EXIT_FINE;
 }
 
-/* Nodes of older releases have no compaction, and took these commands without effect. */
-static int control_compaction(struct nodetool *n, const char *command, json_t *args)
-{
-    json_t *a = nodetool_ask_if_known(n, NODETOOL_POST, command, args);
-    if (a == NULL && n->status == EXIT_FINE)
-        nodetool_note(n, "this node's release has no compaction: nothing was changed");
-    json_decref(a);
-    return n->status;
-}
-
 int command_enableautocompaction(struct nodetool *n)
 {
-    return control_compaction(n, "enableautocompaction", nodetool_tables(n));
+    return nodetool_post(n, "enableautocompaction", nodetool_tables(n));
 }
 
 int command_disableautocompaction(struct nodetool *n)
 {
-    return control_compaction(n, "disableautocompaction", nodetool_tables(n));
+    return nodetool_post(n, "disableautocompaction", nodetool_tables(n));
 }
 
 /* GET statusautocompaction: {"keyspace.table": whether it runs} */
 int command_statusautocompaction(struct nodetool *n)
 {
-    json_t *a = nodetool_ask_if_known(n, NODETOOL_GET, "statusautocompaction", nodetool_tables(n));
+    json_t *a = nodetool_ask(n, NODETOOL_GET, "statusautocompaction", nodetool_tables(n));
     json_t *v;
     const char *name;
     size_t running = 0;
     struct table t = table_new(n->arena, 3);
-    if (a == NULL && n->status == EXIT_FINE) /* an older node lists its tables this way */
-        a = nodetool_ask(n, NODETOOL_GET, "compactionoptions", nodetool_tables(n));
     if (a == NULL)
         return n->status;
     table_row(&t, "Keyspace", "Table", "Status", NULL);
@@ -227,10 +207,9 @@ int command_stop(struct nodetool *n)
     unsigned shard;
     char rest;
     if (id && sscanf(id, "shard-%9u%c", &shard, &rest) == 1)
-        return control_compaction(n, "stopcompaction",
-                                  json_pack("{s:I}", "shard", (json_int_t)shard));
+        return nodetool_post(n, "stopcompaction", json_pack("{s:I}", "shard", (json_int_t)shard));
     if (id == NULL && type && strcasecmp(type, "COMPACTION") == 0)
-        return control_compaction(n, "stopcompaction", NULL);
+        return nodetool_post(n, "stopcompaction", NULL);
     /* As in Cassandra, it is no error to stop what does not run. */
     nodetool_note(n, id ? "there is no compaction with that id: see nodetool compactionstats"
                         : "only jobs of type COMPACTION can be stopped");

@@ -102,10 +102,10 @@ static err_t prove(struct nodetool *n, struct http_connection *c, const struct h
                         "token with -pw or -pwf",
                         c->host, c->port);
     if (!login_is_token(nonce))
-        return fail_set(fail, ERR_UNAUTHORIZED,
-                        "%s:%u does not accept a proof of its token. If the node runs an older "
-                        "version, -pwf %s sends it the token itself",
-                        c->host, c->port, path);
+        return fail_set(
+            fail, ERR_UNAUTHORIZED,
+            "%s:%u does not accept a proof of its token. -pwf %s sends it the token itself",
+            c->host, c->port, path);
     TRY(login_read_file(path, "the admin token in", n->arena, &token, fail));
     if (!login_is_token(token))
         return fail_set(fail, ERR_UNAUTHORIZED, "%s does not contain an admin token", path);

@@ -189,10 +189,6 @@ static bool finish_on(struct nodetool *n, json_t *tokens, const json_t *replica)
 {
     const char *address = json_text(replica, "address"), *host_id = json_text(replica, "host_id"),
                *reason;
-    if (!json_flag(replica, "can_report")) {
-        buf_printf(n->out, "%s runs an older version, and may still be purging\n", address);
-        return false;
-    }
     await_replica(n, address, host_id);
     json_t *a =
         nodetool_ask(n, NODETOOL_POST, "forcecompact_finish",

@@ -450,9 +450,7 @@ int command_autorepair(struct nodetool *n)
     if (is_everywhere)
         json_object_update_new(args, json_pack("{s:s,s:b}", "run_on", "all", "primary", forces));
     json_t *a = nodetool_ask(n, NODETOOL_POST, "autorepair", args);
-    if (a && is_everywhere && json_int(a, "nodes_count") == 0)
-        nodetool_error(n, "this node runs an older version, and has changed only itself");
-    else if (a && (forces || cancels))
+    if (a && (forces || cancels))
         buf_printf(n->out, "%lld %s\n", (long long)json_int(a, "units"),
                    forces ? "due now" : "cancelled");
     json_decref(a);

@@ -43,8 +43,8 @@ static json_t *take_note(struct nodetool *n, json_t *answer)
     return answer;
 }
 
-static json_t *ask(struct nodetool *n, enum nodetool_method method, const char *command,
-                   json_t *args, bool may_be_unknown)
+json_t *nodetool_ask(struct nodetool *n, enum nodetool_method method, const char *command,
+                     json_t *args)
 {
     struct fail fail = {.arena = n->arena};
     json_t *out = NULL;
@@ -54,8 +54,6 @@ static json_t *ask(struct nodetool *n, enum nodetool_method method, const char *
     static const char unknown[] = "unknown command";
     if (err == ERR_INVALID && fail.message.n >= sizeof unknown - 1 &&
         memcmp(fail.message.p, unknown, sizeof unknown - 1) == 0) {
-        if (may_be_unknown)
-            return NULL;
         buf_printf(n->err, "nodetool: %s: this node does not support this command\n",
                    n->options->command->name);
         n->status = EXIT_REFUSED;
@@ -66,18 +64,6 @@ static json_t *ask(struct nodetool *n, enum nodetool_method method, const char *
         n->status = EXIT_REFUSED;
     }
     return NULL;
-}
-
-json_t *nodetool_ask(struct nodetool *n, enum nodetool_method method, const char *command,
-                     json_t *args)
-{
-    return ask(n, method, command, args, false);
-}
-
-json_t *nodetool_ask_if_known(struct nodetool *n, enum nodetool_method method, const char *command,
-                              json_t *args)
-{
-    return ask(n, method, command, args, true);
 }
 
 int nodetool_post(struct nodetool *n, const char *command, json_t *args)

@@ -149,8 +149,7 @@ int command_getdefaultrf(struct nodetool *n)
     json_t *a = settings(n);
     if (a == NULL)
         return n->status;
-    long long rf = json_int(a, "default_rf");
-    buf_printf(n->out, "%lld\n", rf ? rf : 1); /* older nodes have no such setting */
+    buf_printf(n->out, "%lld\n", (long long)json_int(a, "default_rf"));
     json_decref(a);
     return EXIT_FINE;
 }

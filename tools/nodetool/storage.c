@@ -376,8 +376,6 @@ int command_restoresnapshot(struct nodetool *n)
         buf_printf(n->out, " from snapshot %s: %lld rows\n", tag, (long long)json_int(a, "rows"));
     if (json_flag(a, "sent"))
         buf_put_str(n->out, "Rows were sent to their current replicas\n");
-    if (nodetool_has(n, "--all-ranges") && json_object_get(a, "sent") == NULL)
-        nodetool_error(n, "the node runs an older version, which has sent no rows to other nodes");
     nodetool_put_warnings(n, a);
     if (json_int(a, "shortfalls"))
         nodetool_error(n, "the restore is incomplete: see the warnings");

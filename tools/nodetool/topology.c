@@ -289,8 +289,7 @@ static void wait_for_data(struct nodetool *n, struct nodetool_wait *wait)
 int nodetool_await_replicas(struct nodetool *n, const char *keyspace, bool accepts_old)
 {
     for (struct nodetool_wait wait = {0};; wait_for_data(n, &wait)) {
-        /* A node that lacks the command moves no ranges. */
-        json_t *moves = nodetool_ask_if_known(n, NODETOOL_GET, "moves", NULL);
+        json_t *moves = nodetool_ask(n, NODETOOL_GET, "moves", NULL);
         bool waits = is_placing(moves, keyspace) && !json_flag(moves, "left");
         const char *obstacle = json_text(moves, "placing_obstacle");
         if (waits && *obstacle) {
