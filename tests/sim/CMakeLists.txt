@@ -108,8 +108,8 @@ if(NOT HELENUS_SANITIZE)
         ack-before-sync acknowledged-one-short hint-dropped no-fence promise-forgotten
         counter-sent-again entries-kept no-speculation parked-read-without-timer
         snapshot-before-flush only-recent-writes-repaired
-        purge-passes-floor old-purge-too-soon floor-not-raised written-below-floor
-        old-proposal-carried late-without-tombstones old-proposal-finished old-hint-taken
+        purge-passes-floor floor-not-raised written-below-floor
+        old-proposal-carried late-without-tombstones old-hint-taken
         old-batch-taken old-log-replayed old-archive-replayed import-unwarned
         lowered-grace-forgotten forced-purge-forgotten hint-not-noted restore-not-noted
         credit-too-long expired-by-clock outlived-by-own-ttl long-ttl-taken raise-unconfirmed

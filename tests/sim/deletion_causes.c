@@ -3,11 +3,10 @@
 #include "tests/sim/deletions_priv.h"
 
 /* Waits until the deletion is that old. In a keyspace with Paxos state, it must also be older than
- * the next floor, or than the fixed time of older releases. */
+ * the next floor. */
 static void wait_for_age(struct hunt *h, int64_t age_s)
 {
-    int64_t paxos_s =
-        ROUNDS_CLOCKS_S + (h->has_old_release ? ROUNDS_AGAIN_S : h->sim->options.paxos_grace_s);
+    int64_t paxos_s = ROUNDS_CLOCKS_S + h->sim->options.paxos_grace_s;
     bool is_hasty = h->is_wild && hunt_chance(h, 60);
     if (h->has_paxos && age_s < paxos_s && !is_hasty)
         age_s = paxos_s;
@@ -141,20 +140,6 @@ static void purge_by_force(struct hunt *h, enum repair_scope scope)
         operator_try_command(n, "forcecompact", forcecompact_arguments(h, false), 20 * SECOND_US);
     else if (operator_command(n, "forcecompact", forcecompact_arguments(h, false)))
         await_other_replicas(h, n);
-}
-
-static void upgrade(struct hunt *h)
-{
-    uint32_t nodes = ALL_NODES;
-    for (uint32_t i = 0; i < h->sim->options.nodes_count; i++)
-        if (!h->sim->nodes[i].up)
-            h->sim->nodes[i].features = FEATURES_KNOWN;
-    for (struct sim_node *n; (n = hunt_take_node(h, &nodes));) {
-        operator_upgrade(n);
-        steps_take(h, h->is_wild);
-    }
-    operator_wait(h->sim, 3 * SECOND_US);
-    h->has_old_release = false;
 }
 
 const struct purge_method purge_methods[DELETION_CAUSES] = {

@@ -67,10 +67,8 @@ static void rebuild_holder(struct hunt *h)
     step_lose_files(h, h->holder);
 }
 
-const struct old_source source_commit_log = {.create = write_target,
-                                             .after_deletion = log_late_write,
-                                             .release = rebuild_holder,
-                                             .ends_with_restart = true};
+const struct old_source source_commit_log = {
+    .create = write_target, .after_deletion = log_late_write, .release = rebuild_holder};
 
 /* --- The logs of a continuous backup ---------------------------------------------------------- */
 

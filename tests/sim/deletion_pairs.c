@@ -21,8 +21,9 @@ enum {
 #include "tests/sim/deletion_sources.def"
 #undef X
 };
+/* No simulated node purges as the older releases did: see tests/e2e/test_old_purges.py. */
 enum {
-    COVERED_CAUSES = 1 << PURGE_NONE
+    COVERED_CAUSES = 1 << PURGE_NONE | 1 << PURGE_OLDER_RELEASE
 #define X(name, row, ...) | 1 << PURGE_##row
 #include "tests/sim/deletion_causes.def"
 #undef X

@@ -220,8 +220,6 @@ static void check_atomic(struct hunt *h, uint64_t group, uint64_t found)
                     "another row of its transaction was written", "is missing");
 }
 
-/* After the purges of an older release, an old intent is dropped if its table has stopped being
- * transactional. Each partition decides that for itself. */
 void rows_verify(struct hunt *h)
 {
     for (uint32_t i = 0; h->has_paxos && i < PARTITIONS; i++) {
@@ -230,9 +228,6 @@ void rows_verify(struct hunt *h)
         check(h, &h->sets, op.text, insist(h, CL_SERIAL, op.text), rows_of(h, i));
     }
     uint64_t found = rows_check_table(h, "ks.t", &h->sets);
-    bool may_drop_intents = h->cause->has_old_release && !h->is_transactional;
-    for (uint32_t i = 0; i < h->rows_count; i++) {
-        uint64_t scope = may_drop_intents ? rows_of(h, h->rows[i].partition) : UINT64_MAX;
-        check_atomic(h, h->rows[i].group & scope, found & ~h->overwritten);
-    }
+    for (uint32_t i = 0; i < h->rows_count; i++)
+        check_atomic(h, h->rows[i].group, found & ~h->overwritten);
 }

@@ -44,9 +44,6 @@ static void draw_cluster(struct hunt *h, struct sim_options *o)
     o->replay_us_max = 0;
     o->paxos_grace_s = hunt_chance(h, 70) ? MINUTE_S : hunt_between(h, 0, 2);
     o->has_no_auto_repair = !h->is_wild || hunt_chance(h, 70);
-    /* The last release without floors, and the last one whose purges do not wait for them. */
-    if (h->cause->has_old_release)
-        o->old_features = hunt_chance(h, 60) ? FEATURE_SESSION_GRID : FEATURE_RELAY;
 }
 
 static struct grace draw_grace(struct hunt *h)
@@ -70,12 +67,9 @@ void deletions_options(struct sim *s)
     h->source = sources[h->pair.source];
     h->cause = &purge_methods[h->pair.cause];
     h->is_wild = pass % 2;
-    h->has_old_release = h->cause->has_old_release;
     h->has_paxos = h->source->needs_paxos || hunt_chance(h, 30);
     h->is_transactional = h->source->needs_transactions || (h->has_paxos && hunt_chance(h, 25));
     h->grace = h->first_grace = draw_grace(h);
-    if (plant_is_sought(PLANT_OLD_PURGE_TOO_SOON))
-        h->grace = h->first_grace = (struct grace){"timeout", MINUTE_S, 1, 0};
     h->first_key = (uint32_t)hunt_between(h, 0, 99) * 10;
     rows_add(h, 0);
     snprintf(h->location, sizeof h->location, "%s/backups", s->directory);
@@ -172,8 +166,7 @@ static enum outcome purge_and_release(struct hunt *h)
     try_purge(h);
     bool was_purged = is_purged(h), has_existed = has_old_data(h);
     sim_trace(h->sim, "--- the tombstone is %s", was_purged ? "purged" : "kept");
-    bool may_finish = was_purged && !(h->cause->has_old_release && h->source->ends_with_restart);
-    if (may_finish && hunt_chance(h, 80)) {
+    if (was_purged && hunt_chance(h, 80)) {
         finish_cause(h);
         if (hunt_chance(h, 30))
             keep_tombstones_longer(h);

@@ -65,7 +65,6 @@ struct hunt {
     const struct purge_method *cause;
     /* Random steps may use up the old data before the purge. Otherwise they leave it alone. */
     bool is_wild;
-    bool has_old_release; /* the upgrade has not ended */
     bool has_paxos, is_transactional, is_released;
     struct grace grace, first_grace;
 
@@ -101,8 +100,6 @@ struct old_source {
     void (*release)(struct hunt *h);
     /* The product may keep the tombstone for as long as the copy exists. */
     bool may_hold_purge;
-    /* A restart of the holder, as for an upgrade, discards the copy. */
-    bool ends_with_restart;
     bool needs_paxos, needs_transactions, needs_spare_node;
 };
 #define X(name, ...) extern const struct old_source source_##name;
@@ -112,7 +109,7 @@ struct old_source {
 struct purge_method {
     const char *mode; /* of tombstone_gc; NULL: drawn */
     bool is_early;    /* it purges within the table's grace period */
-    bool has_old_release, needs_all_nodes;
+    bool needs_all_nodes;
     /* Runs before the source, and leaves the table's options as they were. May be NULL. */
     void (*prepare)(struct hunt *h);
     /* Hides the target. NULL: a DELETE does. */

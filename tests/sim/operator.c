@@ -106,15 +106,6 @@ void operator_start(struct sim_node *n)
     operator_await_agreement(n->sim);
 }
 
-void operator_upgrade(struct sim_node *n)
-{
-    if (n->up)
-        sim_node_kill(n, false);
-    sim_trace(n->sim, "operator: node %u is upgraded", n->index);
-    n->features = FEATURES_KNOWN;
-    operator_start(n);
-}
-
 /* --- Statements ------------------------------------------------------------------------------- */
 
 static struct {

@@ -24,8 +24,6 @@ void operator_jump_time(struct sim *s, int64_t seconds);
 /* These do nothing if the node is already down, or up. A start keeps the node's release. */
 void operator_stop(struct sim_node *n);
 void operator_start(struct sim_node *n);
-/* Restarts the node with the newest release. */
-void operator_upgrade(struct sim_node *n);
 
 /* Where nodes ask for passwords, the next statements use this role, whose password is its name.
  * NULL is the superuser, as at first. */

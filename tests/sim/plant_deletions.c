@@ -12,8 +12,7 @@ WRAPS(horizons_set_votes);
 void __wrap_horizons_set_votes(struct horizons *h, struct bytes keyspace,
                                const struct table *rounds)
 {
-    bool is_ignored = rounds && plant_is(rounds->purged.floored_s ? PLANT_PURGE_PASSES_FLOOR
-                                                                  : PLANT_OLD_PURGE_TOO_SOON);
+    bool is_ignored = rounds && rounds->purged.floored_s && plant_is(PLANT_PURGE_PASSES_FLOOR);
     __real_horizons_set_votes(h, keyspace, is_ignored ? NULL : rounds);
 }
 
@@ -60,8 +59,6 @@ static bool is_trusted(enum data_source source)
     switch (source) {
     case SOURCE_HINT:
     case SOURCE_BATCH: return plant_is(PLANT_OLD_HINT_TAKEN) || plant_is(PLANT_OLD_BATCH_TAKEN);
-    case SOURCE_PROPOSAL:
-    case SOURCE_INTENT: return plant_is(PLANT_OLD_PROPOSAL_FINISHED);
     case SOURCE_COMMIT_LOG: return plant_is(PLANT_OLD_LOG_REPLAYED);
     case SOURCE_ARCHIVED_LOG: return plant_is(PLANT_OLD_ARCHIVE_REPLAYED);
     case SOURCE_IMPORT: return plant_is(PLANT_IMPORT_UNWARNED);

@@ -164,9 +164,6 @@ static const struct admin_snapshots snapshot_files = {
 static void take_message(struct sender *sender, struct message *m)
 {
     struct sim_admin *a = container_of(sender, struct sim_admin, sender);
-    uint32_t needed = m->verb == VERB_BACKUP ? FEATURE_BACKUP_STEPS : FEATURE_RELAY;
-    if (a->node->features < needed && m->from != ENDPOINT_CONTROL && !m->is_reply)
-        sim_fail(a->node->sim, "node %u is sent a verb that it does not know", a->node->index);
     admin_message(&a->admin, thread_of(a)->turn.now, m);
     turn_route(&thread_of(a)->turn, &a->admin.out);
 }

@@ -305,7 +305,7 @@ static void see_to_control(struct sim_thread *t)
         t->node->sim->phase == SIM_RUN)
         coverage_reach(SITUATION_FEATURE_IN_FORCE);
     /* What it alone has of the ranges that it gives up is lost, but never by ALTER KEYSPACE. */
-    if (control_passes_members_over(c) && control_view(c)->features >= FEATURE_GIVERS) {
+    if (control_passes_members_over(c)) {
         const struct change *alter =
             change_of_keyspaces(&metadata_current(control_metadata(c))->changes);
         if (alter == NULL || !alter->is_planned)

@@ -183,8 +183,6 @@ static mix_set draw_features(struct sim *s, const struct sim_table_kind *k)
             has |= MIX_BIT(f);
     if ((has & TABLE_COMPRESSIONS) == TABLE_COMPRESSIONS)
         has &= sim_chance(&s->work, 50) ? ~MIX(ZSTD) : ~MIX(UNCOMPRESSED);
-    if (s->options.old_features < FEATURE_CHANGES)
-        has &= ~(MIX(TRANSACTIONAL) | TABLE_LOG);
     return has & MIX(LOGGED) ? has : has & ~MIX(IMAGES);
 }
 
@@ -197,9 +195,8 @@ static void add_table(struct sim *s, const struct sim_table_kind *k)
     t->ever = t->has;
     t->has_directory = sim_has(s, MIX(DIRECTORIES));
     t->is_full = sim_chance(&s->work, 50);
-    t->is_masked_by_function = k->prefers & s->options.mix & MIX(MASKED) &&
-                               sim_has(s, MIX(FUNCTIONS)) &&
-                               s->options.old_features >= FEATURE_USER_MASKS;
+    t->is_masked_by_function =
+        k->prefers & s->options.mix & MIX(MASKED) && sim_has(s, MIX(FUNCTIONS));
     if (k->is_pattern)
         return;
     if (t->is_masked_by_function) /* It runs for long enough to be paused. */

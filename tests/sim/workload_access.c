@@ -292,7 +292,7 @@ static void change(struct sim *s, struct sim_op *op, struct role *r)
     struct state next = r->states[r->count - 1];
     const char *group = next.is_away ? "here" : "away";
     if (next.life == 0) {
-        bool has_shares = r->number % 2 && s->options.old_features >= FEATURE_SHARES;
+        bool has_shares = r->number % 2;
         next.life = ++r->lives;
         snprintf(op->text, sizeof op->text,
                  "CREATE ROLE r%u WITH HASHED PASSWORD = '%s' AND LOGIN = true%s", r->number,

@@ -245,7 +245,7 @@ static void take_probe(struct sim *s, const struct sim_op *op, struct response *
     if (r->rows_count)
         row_next(&r->rows, columns, v);
     bool is_alive = v[columns - 1].n == 4;
-    if (!keeps_time(s) || sim_is_upgrading(s, op)) /* older versions record no time */
+    if (!keeps_time(s))
         return;
     if (is_alive && lease->seen_us < op->start_us)
         sim_fail(s, "lease %d is alive, and was seen expired at %.6f s", (int)op->a,
