@@ -76,10 +76,9 @@ void first_votes_note(struct first_votes *f, const struct table *rounds)
 
 static bool has_votes(struct store *store, const struct table *rounds)
 {
-    struct table_sample sample = {0};
-    store_sample_memtables(
-        store, rounds, &(struct sample_options){.partitions_max = 1, .entries_max = 1}, &sample);
-    return sample.partitions || store_table_bytes(store, rounds);
+    bool in_memory, in_level;
+    store_holds(store, rounds, &in_memory, &in_level);
+    return in_memory || in_level;
 }
 
 static bool is_idle(const struct part *p)
