@@ -548,17 +548,27 @@ static void tend_all(struct hinter *h)
 
 /* --- Looking for nodes with hints ------------------------------------------------------------- */
 
-static void target_add(struct hinter *h, struct bytes id)
+static struct target *target_of(const struct hinter *h, const struct uuid *host_id)
 {
-    if (id.n != sizeof(struct uuid) || h->targets_count >= TARGETS_MAX)
+    struct target *t = h->targets;
+    while (t && !uuid_equal(&t->id, host_id))
+        t = t->next;
+    return t;
+}
+
+static void target_add(struct hinter *h, struct bytes key)
+{
+    struct uuid id;
+    if (key.n != sizeof id.b || h->targets_count >= TARGETS_MAX)
         return;
-    for (struct target *t = h->targets; t; t = t->next)
-        if (memcmp(t->id.b, id.p, id.n) == 0) {
-            t->at_end = false; /* there may be new ones behind those that are on their way */
-            return;
-        }
-    struct target *t = xcalloc(1, sizeof *t);
-    memcpy(t->id.b, id.p, id.n);
+    memcpy(id.b, key.p, key.n);
+    struct target *t = target_of(h, &id);
+    if (t) {
+        t->at_end = false; /* there may be new ones behind those that are on their way */
+        return;
+    }
+    t = xcalloc(1, sizeof *t);
+    t->id = id;
     list_init(&t->batches);
     /* What is found first, after a start, waits since before it. */
     t->since.us = env_of(h)->now.mono.us - (h->scanned ? 0 : BEHIND_US);
@@ -600,21 +610,13 @@ static void keeps_told(struct sender *sender, struct message *m)
     container_of(sender, struct hinter, keeps_sender)->tells_keeps = false;
 }
 
-static const struct target *target_of(const struct hinter *h, const struct member *m)
-{
-    const struct target *t = h->targets;
-    while (t && !uuid_equal(&t->id, &m->host_id))
-        t = t->next;
-    return t;
-}
-
 /* Lists the members that have hints, and are or are not behind. */
 static void list_members(struct hinter *h, bool are_behind, struct message_keeps *out)
 {
     const struct coord_env *e = env_of(h);
     for (uint32_t i = 0; i < e->view->members_count && out->count < KEEPS_MAX; i++) {
         const struct member *m = &e->view->members[i];
-        const struct target *t = target_of(h, m);
+        const struct target *t = target_of(h, &m->host_id);
         if ((t || hint_amount_of(e, m->number).count) &&
             are_behind == (t && e->now.mono.us - t->since.us >= BEHIND_US))
             out->members[out->count++] = m->number;
