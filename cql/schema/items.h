@@ -98,8 +98,8 @@ err_t items_check_basis(const struct schema *s, const struct items_basis *basis,
  * it, so that a restored table is not dropped again. */
 #define ITEMS_DELETING "dynamodb_deleting"
 struct bytes items_deleting_mark(const struct table *t);
-/* Returns err, with a message that says that t is deleting. */
-err_t items_refuse_deleting(const struct table *t, err_t err, struct fail *fail);
+/* Returns ERR_INVALID, with a message that says that t is deleting. */
+err_t items_refuse_deleting(const struct table *t, struct fail *fail);
 /* Drops a table of items with its views. Its streams stay (kept_logs.h). If it has any, and
  * env->defers_drops is set, it is only marked as deleting: see server/parts/item_drops.h. */
 err_t items_drop_table(const struct schema *s, const struct table *t, const struct schema_env *env,

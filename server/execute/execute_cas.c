@@ -81,7 +81,7 @@ static err_t check_partition(struct request *r, const struct transaction_partiti
     if (table_is_local(t))
         return checks_refuse_table(r, t);
     if (t->is_deleting && transaction_may_write(r->cas->run))
-        return items_refuse_deleting(t, ERR_INVALID, &r->fail);
+        return items_refuse_deleting(t, &r->fail);
     TRY(check_kinds(r->cas, t->ks, &r->fail));
     replicas_of(&r->host->coord, t->ks, p->token, &all);
     err_t err = check_replicas(r->cas, &all, &r->fail);

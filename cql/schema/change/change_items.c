@@ -112,9 +112,9 @@ static err_t mark_deleting(const struct schema *s, const struct table *t,
     return OK;
 }
 
-err_t items_refuse_deleting(const struct table *t, err_t err, struct fail *fail)
+err_t items_refuse_deleting(const struct table *t, struct fail *fail)
 {
-    return fail_set(fail, err, "%.*s.%.*s is being deleted", BYTES_FMT(t->keyspace),
+    return fail_set(fail, ERR_INVALID, "%.*s.%.*s is being deleted", BYTES_FMT(t->keyspace),
                     BYTES_FMT(t->name));
 }
 
@@ -314,7 +314,7 @@ err_t items_follow_tables(const struct schema *before, const struct schema *afte
             continue;
         if (was && is->is_deleting) {
             if (bytes_equal(items_deleting_mark(was), items_deleting_mark(is)))
-                err = items_refuse_deleting(was, ERR_INVALID, fail);
+                err = items_refuse_deleting(was, fail);
             continue;
         }
         err = check_table(was, is, sets_options, fail);
