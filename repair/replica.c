@@ -367,8 +367,7 @@ static enum repair_step content(struct member *x, const struct repair_message *m
     else if (m->kind == REPAIR_TABLES)
         within = x->with_others;
     else if (m->kind != REPAIR_TAKE)
-        within =
-            m->token.value > INT64_MIN && covers(x, (struct token){m->token.value - 1}, m->token);
+        within = m->token.value > INT64_MIN && covers(x, token_before(m->token), m->token);
     if (!within)
         return refuse(err, ERR_INVALID);
     ask_begin(x, asks[m->kind], ask);

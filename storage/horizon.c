@@ -449,8 +449,7 @@ static int64_t horizon_of_token(const struct horizons *h, const struct table *t,
         return horizon_by_time(h, t, now_s);
     if (h->tables.count == 0 || token.value == INT64_MIN)
         return INT64_MIN;
-    return horizon_by_repair(
-        t, least_freeze(h, &h->tables, t, (struct token){token.value - 1}, token));
+    return horizon_by_repair(t, least_freeze(h, &h->tables, t, token_before(token), token));
 }
 
 /* Raises a horizon to what is outlived. That depends on nothing but the clock. */
@@ -547,7 +546,7 @@ struct kept_cause horizon_why_kept(const struct horizons *h, const struct table 
     if (goes_by_time(t) && horizon_by_clock(t, now_s) < gone_s)
         return kept_until(KEPT_GRACE, gone_s, -horizon_by_clock(t, 0));
     if (token.value > INT64_MIN)
-        frozen_s = horizon_repaired_s(h, t, (struct token){token.value - 1}, token);
+        frozen_s = horizon_repaired_s(h, t, token_before(token), token);
     if (!goes_by_time(t) && horizon_by_repair(t, frozen_s) < gone_s)
         return kept_until(is_lapsed ? KEPT_REPAIR : KEPT_GRACE_REPAIR, gone_s,
                           -horizon_by_repair(t, 0));

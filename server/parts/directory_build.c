@@ -290,7 +290,7 @@ static void pointed(struct own_request *r, err_t err)
     b->pk.n = b->ck.n = 0;
     buf_put_bytes(&b->pk, x->last_pk);
     buf_put_bytes(&b->ck, x->last_ck);
-    b->scanned = b->pk.n ? (struct token){token_of_key(x->last_pk).value - 1} : b->range.to;
+    b->scanned = b->pk.n ? token_before(token_of_key(x->last_pk)) : b->range.to;
     b->pause_us = 0;
     if (!is_within_range(b) || has_old_records(x, b))
         b->next = BUILD_RECORD;

@@ -122,7 +122,7 @@ static err_t plan_purge(const struct shard *s, const struct table *t, struct tok
                         "command on a node that nodetool getendpoints names",
                         (long long)token.value);
     if (all.count > 1 && !is_check)
-        frozen_s = horizon_repaired_s(s->horizons, t, (struct token){token.value - 1}, token);
+        frozen_s = horizon_repaired_s(s->horizons, t, token_before(token), token);
     if (frozen_s == INT64_MIN)
         return fail_set(fail, ERR_INVALID, "Token %lld has not been repaired with all replicas",
                         (long long)token.value);
@@ -179,7 +179,7 @@ static void include_if_own(const struct shard *s, const struct table *t, struct 
     replicas_of(&s->host.coord, t->ks, token, &all);
     if (token.value > INT64_MIN && replicas_have(&all, all.view->self) &&
         topology_shard(s->host.topology, token) == s->id)
-        token_set_include(set, (struct token){token.value - 1}, token);
+        token_set_include(set, token_before(token), token);
 }
 
 /* Takes over the tokens. */

@@ -189,7 +189,7 @@ static void add_forced(const struct paxos_cleanup *c, const struct table *rounds
             if (token.value > INT64_MIN &&
                 horizon_forced_waits(s->horizons, t, token, wall_s(s->host.now.wall)) &&
                 can_repair(s->host.coord.view, rounds, token))
-                repair_plan_add_range(ranges, (struct token){token.value - 1}, token);
+                repair_plan_add_range(ranges, token_before(token), token);
         }
     }
 }
