@@ -125,24 +125,19 @@ static size_t useful(struct replay *x, const struct buf *list, struct coord_muta
     return count;
 }
 
-static void begin_replay(struct batch_replay *b, struct bytes id, struct bytes body)
+static void begin_replay(struct batch_replay *b, struct bytes id, const struct buf *list,
+                         size_t bytes)
 {
     struct coord_env *e = &b->shard->host.coord;
     struct replay *x = xcalloc(1, sizeof *x);
     x->sender.reply = reply;
     x->owner = b;
-    x->bytes = body.n;
+    x->bytes = bytes;
     memcpy(x->id, id.p, sizeof x->id);
     arena_init(&x->arena, 0);
-    struct buf list = buf_in(&x->arena);
-    /* What does not decode is of no use to anybody, now or later. */
-    if (batch_of_row(local_batches_table(e->view->schema), body, &list) != OK) {
-        hint_lost_by_all(e, local_id_time(id.p));
-        list.n = 0;
-    }
     struct coord_mutation *mutations =
-        arena_alloc(&x->arena, sizeof *mutations * (list.n / sizeof(struct bytes) + 1));
-    x->mutations = useful(x, &list, mutations);
+        arena_alloc(&x->arena, sizeof *mutations * (list->n / sizeof(struct bytes) + 1));
+    x->mutations = useful(x, list, mutations);
     b->mutations_in_flight += x->mutations;
     b->bytes_in_flight += x->bytes;
     if (x->mutations == 0) {
@@ -181,17 +176,6 @@ static bool is_urgent(const struct batch_replay *b, const struct bytes *mutation
     return false;
 }
 
-static bool row_is_urgent(const struct batch_replay *b, struct bytes body)
-{
-    const struct table *batches = local_batches_table(b->shard->host.coord.view->schema);
-    struct buf list = {0};
-    bool urgent =
-        batch_of_row(batches, body, &list) == OK &&
-        is_urgent(b, (const struct bytes *)(const void *)list.p, list.n / sizeof(struct bytes));
-    buf_free(&list);
-    return urgent;
-}
-
 /* Left by a coordinator that could not settle it, or died: of a node that is alone the one that was
  * it before this start. How old a batch of the future is nobody knows, as a clock was wrong: to
  * replay it too early does no harm. */
@@ -203,6 +187,22 @@ static bool is_due(struct batch_replay *b, struct bytes id)
     int64_t age_us = e->now.wall.us - local_id_time(id.p).us,
             least_us = 2 * b->shard->host.limits->write_timeout_us;
     return age_us >= least_us || age_us <= -least_us;
+}
+
+static void replay_if_wanted(struct batch_replay *b, struct bytes id, struct bytes body)
+{
+    struct coord_env *e = &b->shard->host.coord;
+    struct buf list = {0};
+    bool due = is_due(b, id);
+    /* What does not decode is of no use to anybody, now or later. */
+    if (batch_of_row(local_batches_table(e->view->schema), body, &list) != OK) {
+        if (due)
+            hint_lost_by_all(e, local_id_time(id.p));
+        list.n = 0;
+    }
+    if (due || is_urgent(b, (const void *)list.p, list.n / sizeof(struct bytes)))
+        begin_replay(b, id, &list, body.n);
+    buf_free(&list);
 }
 
 /* One batch further. False: the walk is over, or has to pause because it met only dead rows. */
@@ -219,9 +219,8 @@ static bool walk_batches(struct batch_replay *b)
         b->is_hurried = false;
     cursor_aim(c, b->shard->store, command, budget, 1);
     bool found = cursor_next(c);
-    if (found && c->row.pk.n == LOCAL_ID_BYTES &&
-        (is_due(b, c->row.pk) || row_is_urgent(b, c->row.op.body)))
-        begin_replay(b, c->row.pk, c->row.op.body);
+    if (found && c->row.pk.n == LOCAL_ID_BYTES)
+        replay_if_wanted(b, c->row.pk, c->row.op.body);
     b->walking = c->err == OK && c->more;
     if (b->walking)
         return found;
