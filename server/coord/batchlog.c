@@ -140,8 +140,7 @@ err_t batchlog_choose(struct spread *s, struct fail *fail)
     struct keepers k = live_others(s, &all);
     bool is_own = all <= 1 || (k.count == 0 && s->o.cl == CL_ANY);
     if (k.count == 0 && !is_own)
-        return outcome_in_keyspace(outcome_unavailable(CL_ONE, BYTES_NULL, 1, 0, fail),
-                                   s->o.mutations[0].table->ks, fail);
+        return outcome_unavailable(CL_ONE, s->o.mutations[0].table->ks, BYTES_NULL, 1, 0, fail);
     if (is_own || k.count == 1) {
         s->batch.count = 1;
         add_keeper(s, is_own ? self : k.nodes[0]);

@@ -124,9 +124,7 @@ static err_t choose_leader(const struct coord_write_options *o, const struct cou
     struct contacts nearest;
     replicas_of(o->env, p->mutation->table->ks, p->mutation->token, &all);
     uint32_t without = who_refused(p, &all);
-    err_t err = level_check(o->cl == CL_ANY ? CL_ONE : o->cl, &all, replicas_up(&all), true, fail);
-    if (err != OK)
-        return outcome_in_keyspace(err, p->mutation->table->ks, fail);
+    TRY(level_check(o->cl == CL_ANY ? CL_ONE : o->cl, &all, replicas_up(&all), true, fail));
     for (uint16_t i = 0; i < all.count; i++)
         if (all.nodes[i] == all.view->self && !(without >> i & 1)) {
             *out = view_self(all.view);
@@ -264,7 +262,9 @@ static void try_another(struct coord_write *w, struct counter_part *p, err_t err
     if (err == ERR_BOOTSTRAPPING) { /* the last one that was asked is up, but has not joined yet */
         int32_t needed = (int32_t)level_block_for(n->o.cl, &p->mutation->table->ks->replication,
                                                   n->o.env->topology->local_dc);
-        give_up_part(n, p, outcome_unavailable(n->o.cl, BYTES_NULL, needed, needed - 1, &n->fail));
+        give_up_part(n, p,
+                     outcome_unavailable(n->o.cl, p->mutation->table->ks, BYTES_NULL, needed,
+                                         needed - 1, &n->fail));
         return;
     }
     give_up_part(n, p,

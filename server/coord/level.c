@@ -371,7 +371,7 @@ err_t level_check(uint16_t cl, const struct replicas *all, uint32_t up, bool wri
     /* Of ANY a hint will do, and this node is alive. */
     if (cl == CL_ANY || satisfies(cl, all, up, &missing))
         return OK;
-    return outcome_unavailable(cl, missing.dc, missing.needed, votes(up, &missing), fail);
+    return outcome_unavailable(cl, all->ks, missing.dc, missing.needed, votes(up, &missing), fail);
 }
 
 /* --- A node that is alone: the same without looking at replicas ------------------------------- */
@@ -391,11 +391,10 @@ err_t coord_check(uint16_t cl, const struct keyspace *ks, const struct topology 
         int32_t needed = r->dcs[i].factor / 2 + 1;
         int32_t present = bytes_equal(r->dcs[i].dc, t->local_dc) ? here : 0;
         if (present < needed)
-            return outcome_in_keyspace(outcome_unavailable(cl, r->dcs[i].dc, needed, present, fail),
-                                       ks, fail);
+            return outcome_unavailable(cl, ks, r->dcs[i].dc, needed, present, fail);
     }
     int32_t needed = level_block_for(cl, r, t->local_dc);
     if (is_per_dc(cl, r) || here >= needed || (here && level_is_serial(cl)))
         return OK;
-    return outcome_in_keyspace(outcome_unavailable(cl, BYTES_NULL, needed, here, fail), ks, fail);
+    return outcome_unavailable(cl, ks, BYTES_NULL, needed, here, fail);
 }

@@ -150,11 +150,12 @@ static err_t tell(const struct outcome *o, struct fail *fail)
 
 /* --- Before anything is sent ------------------------------------------------------------------ */
 
-err_t outcome_unavailable(uint16_t cl, struct bytes dc, int32_t required, int32_t alive,
-                          struct fail *fail)
+err_t outcome_unavailable(uint16_t cl, const struct keyspace *ks, struct bytes dc, int32_t required,
+                          int32_t alive, struct fail *fail)
 {
     if (fail == NULL)
         return ERR_UNAVAILABLE;
+    fail->keyspace = ks->name;
     fail->consistency = cl;
     fail->required = required;
     /* Cassandra 5.0 says that of EACH_QUORUM's datacenter none is alive, whatever is. */
@@ -164,13 +165,6 @@ err_t outcome_unavailable(uint16_t cl, struct bytes dc, int32_t required, int32_
                         consistency_name(cl));
     return fail_set(fail, ERR_UNAVAILABLE, "Cannot achieve consistency level %s in DC %.*s",
                     consistency_name(cl), BYTES_FMT(dc));
-}
-
-err_t outcome_in_keyspace(err_t err, const struct keyspace *ks, struct fail *fail)
-{
-    if (fail && err == ERR_UNAVAILABLE)
-        fail->keyspace = ks->name;
-    return err;
 }
 
 /* --- Requests that end in other ways ---------------------------------------------------------- */

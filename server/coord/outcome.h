@@ -10,12 +10,9 @@
 /* True if a replica that fails so may only have been late, or gone. */
 bool outcome_is_silence(err_t err);
 /* Too few replicas are up for the level. dc: the one whose quorum is short, of EACH_QUORUM; else
- * null. */
-err_t outcome_unavailable(uint16_t cl, struct bytes dc, int32_t required, int32_t alive,
-                          struct fail *fail) MUST_USE;
-/* Returns err. If it is ERR_UNAVAILABLE, notes in `fail` which keyspace lacks replicas, because a
- * batch or a transaction may have several. */
-err_t outcome_in_keyspace(err_t err, const struct keyspace *ks, struct fail *fail) MUST_USE;
+ * null. `fail` names the keyspace, because a batch or a transaction may have several. */
+err_t outcome_unavailable(uint16_t cl, const struct keyspace *ks, struct bytes dc, int32_t required,
+                          int32_t alive, struct fail *fail) MUST_USE;
 /* Time is up, and no replica has answered. write_type: "SIMPLE", "BATCH", … of a write; NULL of a
  * read. */
 err_t outcome_silence(uint16_t cl, const char *write_type, struct fail *fail) MUST_USE;

@@ -18,6 +18,7 @@ void replicas_in(const struct view *v, const struct keyspace *ks, struct token t
                  struct replicas *out)
 {
     out->view = v;
+    out->ks = ks;
     out->replication = out->next_replication = &ks->replication;
     out->before = out->after = 0;
     out->local_dc = BYTES_NULL;

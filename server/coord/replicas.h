@@ -133,7 +133,8 @@ void coord_hint_read(struct coord_env *e, const uint8_t *id);
  * in that order. */
 enum { REPLICAS_MAX = PLACEMENT_SETS_MAX };
 struct replicas {
-    const struct view *view; /* must outlive this */
+    const struct view *view;   /* must outlive this */
+    const struct keyspace *ks; /* which level_check() names in its error */
     /* While the range changes its replicas two sets of them count, each by its replication. Else
      * the two are the same. */
     const struct replication *replication, *next_replication;

@@ -149,9 +149,7 @@ static err_t check_replicas(const struct coord_write_options *o, const struct ga
         struct replicas r;
         replicas_of(o->env, all[i].directory->ks, token_of_key(all[i].pointer.pk), &r);
         r.local_dc = o->local_dc;
-        err_t err = level_check(required_level(o), &r, replicas_up(&r), true, fail);
-        if (err != OK)
-            return outcome_in_keyspace(err, all[i].directory->ks, fail);
+        TRY(level_check(required_level(o), &r, replicas_up(&r), true, fail));
     }
     return OK;
 }

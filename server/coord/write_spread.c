@@ -536,9 +536,7 @@ static err_t check(struct spread *s, struct fail *fail)
         uint32_t up = replicas_up(&p->all);
         if (__builtin_expect(sloppy_applies(s, p), 0))
             up |= sloppy_choose(s, p, nodes);
-        err_t err = level_check(s->o.cl, &p->all, up, true, fail);
-        if (err != OK)
-            return outcome_in_keyspace(err, s->o.mutations[i].table->ks, fail);
+        TRY(level_check(s->o.cl, &p->all, up, true, fail));
     }
     return s->o.count > 1 && strcmp(s->o.type, "BATCH") == 0 ? batchlog_choose(s, fail) : OK;
 }

@@ -50,7 +50,7 @@ static err_t check_replicas(const struct message_cas *c, const struct replicas *
     int32_t needed = __builtin_popcount(voters) / 2 + 1, alive = __builtin_popcount(voters & up);
     /* While the range moves a majority of each set will do, though it is none of both together. */
     if (alive < needed && !(all->before != all->after && level_reached(c->serial, all, up, false)))
-        return outcome_unavailable(c->serial, BYTES_NULL, needed, alive, fail);
+        return outcome_unavailable(c->serial, all->ks, BYTES_NULL, needed, alive, fail);
     return level_check(c->commit, all, up, true, fail);
 }
 
@@ -84,8 +84,7 @@ static err_t check_partition(struct request *r, const struct transaction_partiti
         return items_refuse_deleting(t, &r->fail);
     TRY(check_kinds(r->cas, t->ks, &r->fail));
     replicas_of(&r->host->coord, t->ks, p->token, &all);
-    err_t err = check_replicas(r->cas, &all, &r->fail);
-    return err == OK ? OK : outcome_in_keyspace(err, t->ks, &r->fail);
+    return check_replicas(r->cas, &all, &r->fail);
 }
 
 /* --- The request ------------------------------------------------------------------------------ */

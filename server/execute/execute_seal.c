@@ -69,11 +69,9 @@ static err_t ask_replicas(struct request *r)
         at = ring_walk_step(x->view, x->ks, at, x->request.last, &all);
         uint32_t up = replicas_up(&all);
         if (!level_reached(CL_SERIAL, &all, up, false))
-            return outcome_in_keyspace(
-                outcome_unavailable(CL_SERIAL, BYTES_NULL,
-                                    level_block_for(CL_SERIAL, all.replication, BYTES_NULL),
-                                    __builtin_popcount(up), &r->fail),
-                x->ks, &r->fail);
+            return outcome_unavailable(CL_SERIAL, all.ks, BYTES_NULL,
+                                       level_block_for(CL_SERIAL, all.replication, BYTES_NULL),
+                                       __builtin_popcount(up), &r->fail);
         for (uint16_t i = 0; i < all.count; i++)
             if (up & bit(i) && x->asked[all.nodes[i]] == NULL)
                 ask(r, all.nodes[i]);
