@@ -24,10 +24,11 @@ uint64_t execute_estimate_bytes(const struct execute_host *h, const struct table
 err_t execute_view_plan(struct request *r, const struct read_command **c,
                         const struct read_position **position)
 {
-    struct select_view_options o = {.base_rows =
-                                        execute_estimate_rows(r->host, r->statement->base->table),
-                                    .may_use_directory = !level_is_serial(r->consistency),
-                                    .stale = r->host->stale_pointers};
+    struct select_view_options o = {
+        .base_rows = execute_estimate_rows(r->host, r->statement->base->table),
+        .may_use_directory = !level_is_serial(r->consistency),
+        .may_split_place = r->host->coord.view->features >= FEATURE_CONFIRMED,
+        .stale = r->host->stale_pointers};
     return select_view_begin(r->run, &o, c, position);
 }
 

@@ -146,18 +146,25 @@ def test_pages_that_end_between_equal_keys(lone):
     c.query('CREATE TABLE ks.u (k decimal PRIMARY KEY, v int)')
     c.query(view('equal', 'v, k', 'on', 'u'))
     await_directory(api(node), 'equal')
-    keys = ['0', '1', '1.0', '2', '3']
+    keys = ['0', '1', '1.0', '1.00', '2', '3']
+    queries = (
+        'WHERE v = 7 ORDER BY k ASC',
+        'WHERE v = 7 ORDER BY k DESC',
+        'WHERE v IN (6, 7, 8)',
+        'PER PARTITION LIMIT 6',
+    )
     for ttl in 1000, 9000, 90000, 0:
         for k in keys:
             c.query(f'INSERT INTO ks.u (k, v) VALUES ({k}, 7) USING TTL {ttl}')
-        for order in 'ASC', 'DESC':
-            text = f'SELECT toJson(k) FROM ks.equal WHERE v = 7 ORDER BY k {order}'
+        for query in queries:
+            text = f'SELECT toJson(k) FROM ks.equal {query}'
             for size in range(1, 10):
                 pages = [c.query(text, page_size=size)]
                 while position := pages[-1].paging_state:
                     pages.append(c.query(text, page_size=size, paging_state=position))
                 found = sorted(k.decode() for page in pages for k, in page.rows)
-                assert found == keys, (ttl, order, size)
+                assert found == keys, (ttl, query, size)
+                assert max(len(page.rows) for page in pages) <= size, (ttl, query, size)
 
 
 @pytest.mark.sanitized

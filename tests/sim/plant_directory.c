@@ -12,12 +12,12 @@ struct select_run;
 /* --- Reads and writes ------------------------------------------------------------------------- */
 
 bool view_search_has(const struct select_run *r, size_t key, struct bytes pk, struct bytes ck,
-                     struct arena *a);
+                     struct bytes form, struct arena *a);
 WRAPS(view_search_has);
 bool __wrap_view_search_has(const struct select_run *r, size_t key, struct bytes pk,
-                            struct bytes ck, struct arena *a)
+                            struct bytes ck, struct bytes form, struct arena *a)
 {
-    return plant_is(PLANT_POINTER_TRUSTED) || __real_view_search_has(r, key, pk, ck, a);
+    return plant_is(PLANT_POINTER_TRUSTED) || __real_view_search_has(r, key, pk, ck, form, a);
 }
 
 err_t pointers_write(struct coord_write *w, struct message_queue *out);

@@ -60,6 +60,8 @@ struct stale_pointer_sink {
 struct select_view_options {
     uint64_t base_rows; /* about how many rows the base table has; 0: nobody knows */
     bool may_use_directory;
+    /* All nodes read the paging state of a page that ends between keys such as 1.5 and 1.50. */
+    bool may_split_place;
     struct stale_pointer_sink *stale; /* or NULL */
 };
 /* Begins to read a materialized view (statement->base is set): what is to be read first is

@@ -115,6 +115,7 @@ static err_t resume(struct select_run *r, struct bytes state)
         TRY(skip_keys(r, &page));
     buf_put_bytes(&r->position_pk, page.position.pk);
     buf_put_bytes(&r->position_ck, page.position.ck);
+    r->next_form = arena_dup(r->env->arena, page.next_form);
     r->position = page.position;
     r->position.pk = buf_bytes(&r->position_pk);
     r->position.ck = buf_bytes(&r->position_ck);

@@ -3,13 +3,16 @@
  * may send anything: every byte is checked.
  *
  *   state = version u8 (1), flags u8, pk lstr, ck lstr, remaining varint, rows of pk already given
- *   varint */
+ *   varint, [form lstr]
+ *
+ * The form is there if the page has ended between rows of a view that share a place. */
 #include "cql/plan/read/select_priv.h"
 
 #include "cql/data/mutation.h"
 
 enum { PAGE_VERSION = 1 };
-enum { PAGE_PARTITION_DONE = 1, PAGE_ROWS_BEGUN = 2, PAGE_LIMITED = 4, PAGE_FLAGS = 7 };
+enum { PAGE_PARTITION_DONE = 1, PAGE_ROWS_BEGUN = 2, PAGE_LIMITED = 4, PAGE_HAS_FORM = 8 };
+enum { PAGE_FLAGS = 15 };
 
 struct bytes page_state_encode(const struct page_state *p, struct arena *a)
 {
@@ -18,11 +21,13 @@ struct bytes page_state_encode(const struct page_state *p, struct arena *a)
     buf_u8(&out, PAGE_VERSION);
     buf_u8(&out, (uint8_t)((p->position.partition_done ? PAGE_PARTITION_DONE : 0) |
                            (p->position.rows_begun ? PAGE_ROWS_BEGUN : 0) |
-                           (p->limited ? PAGE_LIMITED : 0)));
+                           (p->limited ? PAGE_LIMITED : 0) | (p->next_form.n ? PAGE_HAS_FORM : 0)));
     buf_lstr(&out, p->position.pk);
     buf_lstr(&out, p->position.rows_begun ? p->position.ck : bytes_str(""));
     buf_varint(&out, p->limited ? p->remaining : 0);
     buf_varint(&out, p->partition_done);
+    if (p->next_form.n)
+        buf_lstr(&out, p->next_form);
     return buf_bytes(&out);
 }
 
@@ -76,10 +81,12 @@ err_t page_state_decode(struct bytes b, const struct select *s, struct page_stat
     out->limited = flags & PAGE_LIMITED;
     out->remaining = cur_varint(&c);
     out->partition_done = cur_varint(&c);
+    out->next_form = flags & PAGE_HAS_FORM ? cur_lstr(&c) : BYTES_NULL;
     bool good =
         cur_ok(&c) && cur_at_end(&c) && version == PAGE_VERSION && (flags & ~PAGE_FLAGS) == 0;
     good = good && valid_pk(s->table, out->position.pk);
     good = good && (!out->position.rows_begun || valid_clustering(s->table, out->position.ck));
+    good = good && (!(flags & PAGE_HAS_FORM) || s->table->kind == TABLE_KIND_VIEW);
     good = good && out->remaining <= INT32_MAX && out->partition_done <= INT32_MAX;
     if (!good)
         return fail_set(fail, ERR_PROTOCOL, "Invalid value for the paging state");

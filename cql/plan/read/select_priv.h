@@ -253,7 +253,10 @@ struct page_state {
     bool limited;            /* remaining counts */
     uint64_t remaining;      /* result rows of LIMIT */
     uint64_t partition_done; /* result rows of position.pk already given: PER PARTITION LIMIT */
+    struct bytes next_form;  /* see struct select_run */
 };
+/* Returns the form of the key of a row that select_view.c has made. Null: it has none. */
+struct bytes select_view_form(struct bytes body);
 struct bytes page_state_encode(const struct page_state *p, struct arena *a);
 /* Decodes a paging state. Everything is copied or points into b. Returns ERR_PROTOCOL "Invalid
  * value for the paging state". */
@@ -282,6 +285,10 @@ struct select_run { /* the scratch block is right behind it */
     struct read_command command;
     struct read_position position; /* of the last row taken */
     struct buf position_pk, position_ck;
+    /* Rows of a view that share a place, as of the keys 1.5 and 1.50, are ordered by the forms of
+     * their keys. Unless this is empty, those at `position` from this form on are yet to come. */
+    struct bytes next_form;
+    bool may_split_place; /* a page may end between such rows */
     struct filters filters;
     /* What indexes can find, the best by its looks first: command.find is one of them. */
     struct find *finds;

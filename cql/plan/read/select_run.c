@@ -330,8 +330,8 @@ static err_t take_projected(struct select_run *r, struct cur *ops)
     return OK;
 }
 
-/* True if the next row of a view has the place of the last one: no page could begin between them,
- * so this one takes it in. */
+/* True if the next row of a view has the place of the last one, and the page must take it in
+ * because the next one could not begin between them. */
 static bool shares_place(struct select_run *r, const struct cur *ops)
 {
     struct cur next = *ops;
@@ -339,6 +339,10 @@ static bool shares_place(struct select_run *r, const struct cur *ops)
     if (__builtin_expect(r->statement->base == NULL, 1) || r->finished || !r->position.rows_begun ||
         op_next(&next, &op) != OK || op.kind != OP_ROW || !bytes_equal(op.ck, r->position.ck))
         return false;
+    if (r->may_split_place) {
+        r->next_form = arena_dup(r->env->arena, select_view_form(op.body));
+        return false;
+    }
     r->page_left += r->page_left == 0;
     return true;
 }
@@ -540,6 +544,7 @@ err_t select_finish(struct select_run *r, uint32_t *count, struct bytes *paging_
         .limited = r->limit_left != UINT64_MAX,
         .remaining = r->limit_left,
         .partition_done = r->partition_emitted,
+        .next_form = r->next_form,
     };
     page.position.partition_done |= r->partition_skip;
     *paging_state = page_state_encode(&page, r->env->arena);

@@ -60,6 +60,17 @@ static struct bytes ck_of(const struct view_read *v, const struct held *h)
     return bytes_of(v->rows.p + h->at + h->pk_bytes, h->ck_bytes);
 }
 
+static struct bytes body_of(const struct view_read *v, const struct held *h)
+{
+    return bytes_of(v->rows.p + h->at + h->pk_bytes + h->ck_bytes, h->body_bytes);
+}
+
+struct bytes select_view_form(struct bytes body)
+{
+    struct row row;
+    return row_decode(body, &row) == OK ? liveness_form(row.marker) : BYTES_NULL;
+}
+
 struct order {
     const struct view_read *view;
     const struct read_command *command;
@@ -78,14 +89,21 @@ static int compare(const void *pa, const void *pb, void *ctx)
     return o->command->reversed ? -c : c;
 }
 
+static int compare_with_forms(const void *a, const void *b, void *ctx)
+{
+    const struct view_read *v = ((const struct order *)ctx)->view;
+    int c = compare(a, b, ctx);
+    return c ? c : bytes_compare(select_view_form(body_of(v, a)), select_view_form(body_of(v, b)));
+}
+
 static size_t bytes_of_held(const struct held *h)
 {
     return (size_t)h->pk_bytes + h->ck_bytes + h->body_bytes;
 }
 
 /* How many rows are given together: in the view's order, up to what is of use at a time. Rows that
- * share a place, as of the keys 1.5 and 1.50, stay together, as a page can begin behind both
- * only. */
+ * share a place, as of the keys 1.5 and 1.50, stay together, as the next read begins behind
+ * both. */
 static size_t count_wanted(const struct view_read *v, const struct order *o)
 {
     size_t n = 0, bytes = 0;
@@ -103,7 +121,7 @@ static void shrink(struct select_run *r, struct view_read *v)
 {
     struct order o = {v, &r->command};
     if (v->count > 1)
-        qsort_r(v->held, v->count, sizeof *v->held, compare, &o);
+        qsort_r(v->held, v->count, sizeof *v->held, compare_with_forms, &o);
     size_t count = count_wanted(v, &o);
     if (v->bound)
         v->bound = count; /* they were sorted: the last one is another */
@@ -294,16 +312,16 @@ err_t select_view_take(struct select_run *r, const struct row_view *row, struct 
         return OK;
     TRY(make_key(r, row, a, &pk, &ck, &forms, &fits));
     struct bytes key = buf_bytes(&pk), clustering = ck.n ? buf_bytes(&ck) : bytes_str("");
+    struct bytes trimmed = key_forms_trimmed(buf_bytes(&forms));
     if (fits && has_pointer)
         view_search_confirm(r, key, clustering, a);
     if (!fits || !is_wanted || !find_partition(r, key, &h) ||
         !read_command_slices_have(&r->command, clustering) ||
-        !view_search_has(r, h.key, key, clustering, a))
+        !view_search_has(r, h.key, key, clustering, trimmed, a))
         return OK;
     buf_put_bytes(&v->rows, key);
     buf_put_bytes(&v->rows, clustering);
     size_t body_at = v->rows.n;
-    struct bytes trimmed = key_forms_trimmed(buf_bytes(&forms));
     if (trimmed.n)
         buf_lstr(&form, trimmed);
     TRY(put_body(r, body, trimmed.n ? form.p : NULL, &v->rows));
@@ -457,6 +475,7 @@ err_t select_view_begin(struct select_run *r, const struct select_view_options *
     v->no_rows = v->rows = v->other = buf_in(r->env->arena);
     v->keys = arena_array(r->env->arena, struct wanted_key, r->command.keys_count);
     r->view_read = v;
+    r->may_split_place = o->may_split_place && !r->select->groups;
     sort_keys(r);
     TRY(begin_base(r));
     take_filters(r);
@@ -501,8 +520,7 @@ static err_t give(struct select_run *r, bool more, bool *want_more)
             op_put_end(chunk);
         if (first)
             result_begin_partition(chunk, pk_of(v, h));
-        op_put_row(chunk, ck_of(v, h),
-                   bytes_of(v->rows.p + h->at + h->pk_bytes + h->ck_bytes, h->body_bytes));
+        op_put_row(chunk, ck_of(v, h), body_of(v, h));
     }
     if (v->count)
         op_put_end(chunk);

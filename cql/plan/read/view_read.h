@@ -58,6 +58,7 @@ struct view_search {
     size_t key; /* of a query that names partitions: the one in hand */
     /* Rows with entries behind `from`, up to `until`, are those in hand; empty: no bound. */
     struct buf from, until;
+    struct bytes from_form; /* unless it is empty, so are the rows at `from` from this form on */
     /* What was found, one behind the other. Those from `first` up to `next` are being read. */
     struct buf found;
     struct found_entry *items;
@@ -114,7 +115,7 @@ const struct read_command *view_search_scan(struct select_run *r);
 err_t view_search_rows(struct select_run *r, bool is_over, bool *any) MUST_USE;
 /* True if a row with that key in the view is one of those in hand. key: which of the query's. */
 bool view_search_has(const struct select_run *r, size_t key, struct bytes pk, struct bytes ck,
-                     struct arena *a);
+                     struct bytes form, struct arena *a);
 /* Notes that a row in hand is where its pointer says. */
 void view_search_confirm(struct select_run *r, struct bytes pk, struct bytes ck, struct arena *a);
 /* Goes behind a row of the view. */

@@ -32,7 +32,7 @@ void view_search_go_to(struct select_run *r, size_t key, struct bytes pk, struct
 {
     struct view_search *s = &r->view_read->search;
     s->key = key;
-    s->from.n = 0;
+    s->from.n = s->from_form.n = 0;
     put_entry(&s->from, pk, ck);
 }
 
@@ -81,6 +81,12 @@ void view_search_init(struct select_run *r)
     s->source = s->directory ? SOURCE_POINTERS : s->entries ? SOURCE_LOCAL : SOURCE_NONE;
     s->batch_rows = BATCH_FIRST;
     start(r);
+    /* Entries do not tell apart the rows that share a place. */
+    if (r->next_form.n) {
+        s->from_form = r->next_form;
+        s->source = SOURCE_NONE;
+        r->next_form.n = 0;
+    }
 }
 
 /* --- The search ------------------------------------------------------------------------------- */
@@ -349,7 +355,7 @@ err_t view_search_rows(struct select_run *r, bool is_over, bool *any)
 }
 
 bool view_search_has(const struct select_run *r, size_t key, struct bytes pk, struct bytes ck,
-                     struct arena *a)
+                     struct bytes form, struct arena *a)
 {
     const struct view_search *s = &r->view_read->search;
     struct bytes from = buf_bytes(&s->from), until = buf_bytes(&s->until);
@@ -359,6 +365,8 @@ bool view_search_has(const struct select_run *r, size_t key, struct bytes pk, st
         return true;
     struct buf entry = buf_in(a);
     put_entry(&entry, pk, ck);
+    if (s->from_form.n && bytes_equal(buf_bytes(&entry), from))
+        return bytes_compare(form, s->from_form) >= 0;
     int behind = r->command.reversed ? -1 : 1;
     return (from.n == 0 || bytes_compare(buf_bytes(&entry), from) * behind > 0) &&
            (until.n == 0 || bytes_compare(buf_bytes(&entry), until) * behind <= 0);
