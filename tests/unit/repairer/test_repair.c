@@ -669,6 +669,8 @@ static void test_damage_is_healed(void **state)
     (void)state;
     struct repair_world r;
     repair_world_start(&r, 3);
+    repair_world_query(&r, 0, "ALTER TABLE k.t WITH compression = {'enabled': 'false'}");
+    repair_world_views(&r, false);
     fill(&r, 0, ROWS, "value");
     struct repair_end e = repair_world_repair(&r, 0, ""); /* flushes */
     assert_completed(&e);
@@ -677,7 +679,8 @@ static void test_damage_is_healed(void **state)
     assert_true(flip(&r, 2, "value45") > 0);
     e = repair_world_repair(&r, 0, "columnFamilies=t");
     assert_completed(&e);
-    assert_true(e.info.progress.rows_healed >= 2);
+    assert_true(e.info.progress.rows_moved >= 2);
+    repair_world_advance(&r, 120 * 1000 * 1000);
     for (int i = 0; i < REPAIR_NODES; i++) {
         struct buf rows = repair_world_rows(&r, i, "t");
         assert_true(bytes_equal(buf_bytes(&rows), buf_bytes(&good)));
