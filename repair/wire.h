@@ -17,8 +17,8 @@
 /*   PREPARE  parent 16, table 16, incarnation varint, gc_grace varint, flags u8, ranges → u8, or
  *            nothing for 0: registers, holds all purging there. Bit 0 of the reply: it lacks rows
  *            that it had there (store_lacks()). Flag 8: TABLES will be asked, so FLUSH is of all
- *            tables. Flag 16: if the ranges have too much data for one
- *            session, the other bits of the reply are the grid_bits that it needs
+ *            tables. Flag 16: if the ranges have too much data for one session, the other
+ *            bits of the reply are the grid_bits that it needs
  *   FLUSH    round varint → horizon_s zigzag, frozen_s zigzag; ERR_BUSY until a freeze of that
  *            round or a later one is flushed. Round 1 is the session's freeze: frozen_s is no later
  *            than it, horizon_s is as of this reply
@@ -35,9 +35,9 @@
  *   LEAVES   bytes varint, position lstr, ranges, [shards be16, ignore_msb u8] → more u8, position
  *            lstr, rows varint, items (storage/stream_piece.h): all that is stored there. The items
  *            are mutations, and also pieces if the request has the asker's shards.
- *            ERR_CORRUPT: some of it cannot be read, ask for
- *            ENTRIES. A position begins with the number of a part, be16: what one shard has of all
- *            ranges; nothing behind it: the begin of the first part from there on that has some
+ *            ERR_CORRUPT: some of it cannot be read, ask for ENTRIES. A position begins with the
+ *            number of a part, be16: what one shard has of all ranges; nothing behind it: the begin
+ *            of the first part from there on that has some
  *   TAKE     such items → nothing: writes them there
  *   HEAL     pk lstr, keys → nothing
  *   CHECK    round varint, ranges → nothing; ERR_BUSY until their leaves are recomputed

@@ -25,8 +25,8 @@ err_t cells_id_of_ck(const struct table *rounds, struct bytes ck, struct arena *
 const struct table *cells_table_of_ck(const struct schema *s, const struct table *rounds,
                                       struct bytes ck, struct arena *a);
 /* Returns a value of `accepted` that holds no proposal. In a merge it replaces the proposals up to
- * this ballot, and no later one. It must be written in one row with the decision that
- * has this ballot. */
+ * this ballot, and no later one. It must be written in one row with the decision that has this
+ * ballot. */
 struct bytes cells_cleared(struct ballot decided, struct arena *a);
 /* Sets what a row of a table of rounds has of a state, which points into it. ERR_CORRUPT. */
 err_t cells_get_state(const struct table *rounds, struct bytes body,

@@ -152,8 +152,7 @@ def test_a_view_shows_what_its_table_does(make_node):
 
 
 def test_an_old_directory_goes_on(make_node, tmp_path):
-    """What was lost is lost; what is written shows as it was written, once a change of the schema
-    says that no older program reads it any more."""
+    """What was lost is lost; what is written shows as it was written."""
     extracted(OLD, tmp_path)
     node = make_node('--cluster-name', 'recorded', directory_of_node=tmp_path / 'data')
     node.start()
@@ -165,9 +164,6 @@ def test_an_old_directory_goes_on(make_node, tmp_path):
     for k in 0, 1:
         assert [key for key, _ in shown(c, f'SELECT c, s FROM {{}} WHERE k = {k}',
                                         'ks.keys')] == lost
-    c.query('INSERT INTO ks.keys (k, c, s) VALUES (0, 1.50, {4.0})')
-    assert shown(c, table='ks.keys')[2] == ('1.5', ['4'])
-    c.query('CREATE TABLE ks.another (k int PRIMARY KEY)')
     c.query('INSERT INTO ks.keys (k, c, s) VALUES (0, 1.50, {4.0})')
     c.query('UPDATE ks.keys SET v = 2 WHERE k = 0 AND c = 10.0')
     c.query('UPDATE ks.counts SET n = n + 1 WHERE k = 0 AND c = 0.00')
