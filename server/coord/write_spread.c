@@ -21,7 +21,6 @@
 #include "cql/schema/outdated.h"
 #include "repair/hints.h"
 #include "repair/local.h"
-#include "server/cluster/features.h"
 #include "server/coord/hint_limit.h"
 #include "server/coord/hint_news.h"
 #include "server/coord/outcome.h"
@@ -317,8 +316,6 @@ static struct spread_write *write_to(const struct spread *s, struct part *p, uin
                                         .log = p->mutation->table->ks->durable_writes,
                                         .kind = s->o.replay ? WRITE_BATCH : s->o.kind,
                                         .role = s->o.role};
-    if (__builtin_expect(s->o.kind == WRITE_IMPORT, 0) && s->view->features < FEATURE_DIRECTORIES)
-        x->message.kind = WRITE_REPAIR;
     return x;
 }
 
@@ -539,9 +536,7 @@ static err_t check(struct spread *s, struct fail *fail)
         uint32_t up = replicas_up(&p->all);
         if (__builtin_expect(sloppy_applies(s, p), 0))
             up |= sloppy_choose(s, p, nodes);
-        err_t err = level_check(s->o.cl, &p->all, up, true, fail);
-        if (err != OK)
-            return outcome_in_keyspace(err, s->o.mutations[i].table->ks, fail);
+        TRY(level_check(s->o.cl, &p->all, up, true, fail));
     }
     return s->o.count > 1 && strcmp(s->o.type, "BATCH") == 0 ? batchlog_choose(s, fail) : OK;
 }
