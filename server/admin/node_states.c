@@ -36,8 +36,9 @@ static bool is_in(const struct admin *a, enum node_state state)
 bool node_states_allow(struct admin_request *r)
 {
     if (control_is_confined(r->admin->control) && !r->command->needs_only_control) {
-        admin_refuse(r, 503, "this node is finishing its upgrade, which needs a majority of the "
-                             "metadata voters: see nodetool metadata, and its server log");
+        admin_refuse(r, 503,
+                     "this node is finishing its upgrade, which needs a majority of the "
+                     "metadata voters: see nodetool metadata, and its server log");
         return false;
     }
     for (enum node_state state = 0; state < NODE_STATES; state++)

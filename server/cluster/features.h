@@ -27,7 +27,7 @@ enum feature {
 static inline uint32_t features_file_version(uint32_t in_force)
 {
     uint32_t newest = 0;
-#define X(name, number, marks, version, ...)                           \
+#define X(name, number, marks, version, ...)                         \
     if ((number <= FEATURES_FLOOR || number <= in_force) && version) \
         newest = version;
 #include "server/cluster/features.def"

@@ -294,17 +294,11 @@ static inline bool view_is_alone(const struct view *v)
     return v->members_count == 1;
 }
 
-/* Returns how many features a member's program knows. One that has not been heard from has
- * announced none, but cannot come back without those that are in force. */
-static inline uint32_t member_features(const struct view *v, const struct member *m)
-{
-    return m == view_self(v)           ? FEATURES_KNOWN
-           : m->features > v->features ? m->features
-                                       : v->features;
-}
+/* True if a member's program knows the feature. One that has not been heard from has announced
+ * none, but cannot come back without those that are in force. */
 static inline bool member_knows(const struct view *v, const struct member *m, enum feature feature)
 {
-    return member_features(v, m) >= (uint32_t)feature;
+    return m == view_self(v) || m->features >= feature || v->features >= feature;
 }
 
 /* True if this node is the only replica of some range of the keyspace. */

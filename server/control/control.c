@@ -565,7 +565,7 @@ static bool handle_gossip_events(struct control *c)
             control_note_heard(c, &e.host_id);
         if (e.kind != GOSSIP_CHANGED || e.key == GOSSIP_ADDRESS || e.key == GOSSIP_FEATURES ||
             e.key == GOSSIP_PRIVATE_ADDRESS || e.key == GOSSIP_HOLDS_FORMATS ||
- e.key == GOSSIP_STATUS)
+            e.key == GOSSIP_STATUS)
             tell_metadata(c, &e.host_id);
     }
     return any;
@@ -772,7 +772,8 @@ void control_message(struct control *c, struct now now, struct message *m)
             change_free_own(c, &c->expiry.proposal);
         else if (change_is_own(c->replicas.proposal, container_of(m, struct message_change, head)))
             replicas_reply(c);
-        else if (change_is_own(c->migrations.proposal, container_of(m, struct message_change, head)))
+        else if (change_is_own(c->migrations.proposal,
+                               container_of(m, struct message_change, head)))
             change_free_own(c, &c->migrations.proposal);
         else if (!moves_statement_reply(c, m))
             superuser_reply(c, m);

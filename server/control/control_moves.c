@@ -188,7 +188,8 @@ static bool can_begin(const struct control *c, const struct change *x)
         return false;
     return x->kind == CHANGE_REMOVE ||
            (x->kind != CHANGE_PLACE &&
-            control_is_up(c, &metadata_state_member(metadata_current(c->metadata), x->member)->host_id));
+            control_is_up(
+                c, &metadata_state_member(metadata_current(c->metadata), x->member)->host_id));
 }
 
 /* Adds the change to the plan, if each range then has room for its replicas before and after. */

@@ -44,7 +44,8 @@ void trust_settle(struct control *c)
     const struct metadata_state *s = metadata_current(c->metadata);
     if (c->trust != INTERNODE_EITHER || s == NULL)
         return;
-    bool all = c->options.trust_settles && control_least_trusted(c, false, INTERNODE_EITHER) == NULL;
+    bool all =
+        c->options.trust_settles && control_least_trusted(c, false, INTERNODE_EITHER) == NULL;
     if (!all && s->access == NULL)
         return;
     /* Not written: the next start learns it again from the others. */

@@ -115,8 +115,7 @@ static struct member make_member(struct control *c, const struct metadata_member
         out.shards = load_be16(shards.p);
         out.ignore_msb = shards.p[2];
     }
-    out.up =
-        !out.is_dead && !address_is_none(out.internode) && control_is_up(c, &m->host_id);
+    out.up = !out.is_dead && !address_is_none(out.internode) && control_is_up(c, &m->host_id);
     peers_note(c, &out);
     const struct member *before = c->view ? view_member(c->view, m->number) : NULL;
     if (out.up && before && !before->up)

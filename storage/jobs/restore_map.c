@@ -164,8 +164,6 @@ static err_t translate(struct restore_map *m, const struct table *t, int64_t now
             m->cells = xrealloc(m->cells, m->cells_cap * sizeof *m->cells);
         }
         c.column_id = id;
-        if (m->drops_forms)
-            c.flags &= (uint8_t)~CELL_FORM;
         if (cell_is_live(&c, now_s))
             TRY(table_check_loaded(t, c.ttl, c.local_deletion_s, now_s, fail));
         renew_cell(m, t, now_s, &c);
@@ -177,8 +175,6 @@ static err_t translate(struct restore_map *m, const struct table *t, int64_t now
         qsort(m->cells, count, sizeof *m->cells, compare_cells);
     struct row_builder b;
     m->body.n = 0;
-    if (m->drops_forms)
-        row.marker.form = NULL;
     if (row.marker.timestamp != TIMESTAMP_NONE)
         TRY(table_check_loaded(t, row.marker.ttl, row.marker.local_deletion_s, now_s, fail));
     /* A marker has no tombstone. It expires as late as it can without being live on any node. */
@@ -200,8 +196,7 @@ static err_t put_op(struct restore_map *m, const struct table *t, int64_t now_s,
 {
     struct bytes body = op->body;
     bool is_row = op->kind == OP_ROW || op->kind == OP_STATIC_ROW;
-    if (is_row &&
-        (!m->same_columns || m->drops_forms || m->least_deletion_s || !table_takes_ttl(t, 0))) {
+    if (is_row && (!m->same_columns || m->least_deletion_s || !table_takes_ttl(t, 0))) {
         TRY(translate(m, t, now_s, body, fail));
         body = buf_bytes(&m->body);
     }

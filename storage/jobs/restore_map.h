@@ -14,9 +14,6 @@ struct restore_map {
     uint32_t columns_count;
     bool same_columns; /* bodies can stay as they are */
     bool rows_to_static;
-    /* Set by who restores into a cluster of which some nodes do not know forms of keys
-     * (cql/types/key_form.h): they are left out. */
-    bool drops_forms;
     /* Unless it is 0, tombstones and expiring atoms get at least this deletion time, and cells that
      * have expired earlier become tombstones. They are then not purged before the rows that they
      * delete arrive. */

@@ -70,8 +70,7 @@ static err_t add_view(struct steps *s, const struct table *t, const struct item_
                       const struct schema_env *env, struct fail *fail)
 {
     struct mview v = view_of(t, x, fail->arena);
-    struct schema_env own = {.now = env->now,
-                             .new_table_id = derive_id(env, v.name, fail->arena)};
+    struct schema_env own = {.now = env->now, .new_table_id = derive_id(env, v.name, fail->arena)};
     struct schema_change step;
     if (schema_table(s->now, v.keyspace, v.name) || schema_view(s->now, v.keyspace, v.name) ||
         s->now->next_slot >= SCHEMA_SLOTS_MAX)

@@ -52,8 +52,7 @@ static bool check_nodes(struct removal *x)
         if (!bytes_equal(m->dc, x->dc))
             continue;
         count++;
-        if (m->number != metadata_self(control_metadata(x->c)) &&
-            !control_is_up(x->c, &m->host_id))
+        if (m->number != metadata_self(control_metadata(x->c)) && !control_is_up(x->c, &m->host_id))
             continue;
         address_format(gossip_address(control_gossip(x->c), &m->host_id), address);
         admin_refuse(x->r, 409,

@@ -16,10 +16,10 @@ static json_t *member_json(const struct control *c, const struct metadata_state 
     bool is_self = m->number == metadata_self(control_metadata(c));
     uint64_t epoch = is_self ? control_served_epoch(c) : control_peer_epoch(c, &m->host_id);
     return json_pack("{s:o,s:o,s:o,s:b,s:b,s:I,s:I,s:b}", "address", json_of_address(m->internode),
-                     "dc", json_of(m->dc), "host_id", json_of_uuid(&m->host_id), "up", (int)(control_is_confined(c) ? control_is_up(c, &m->host_id) : m->up),
-                     "voter", (int)is_voter(s, m->number), "generation",
-                     (json_int_t)epoch_generation(epoch), "entry", (json_int_t)epoch_entry(epoch),
-                     "behind", (int)(epoch < s->epoch));
+                     "dc", json_of(m->dc), "host_id", json_of_uuid(&m->host_id), "up",
+                     (int)(control_is_confined(c) ? control_is_up(c, &m->host_id) : m->up), "voter",
+                     (int)is_voter(s, m->number), "generation", (json_int_t)epoch_generation(epoch),
+                     "entry", (json_int_t)epoch_entry(epoch), "behind", (int)(epoch < s->epoch));
 }
 
 /* {"generation", "entry": together the epoch, "begun_by": "ip:port" of who began the generation,

@@ -53,7 +53,7 @@ err_t metadata_check_room(struct metadata *m, const struct metadata_request *r, 
 {
     uint64_t bytes = bytes_to_come(m, r);
     const struct host *h = metadata_host_find(m, &r->host_id);
-    if (bytes < BYTES_LEAST || r->features < FEATURE_LEAVES)
+    if (bytes < BYTES_LEAST)
         return OK;
     /* What it told before it was started again counts no more. */
     if (h == NULL || !h->up || (h->free_bytes == 0 && m->now.mono.us - h->up_since.us < WAIT_US))

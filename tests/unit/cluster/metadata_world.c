@@ -372,7 +372,7 @@ void machine_start(struct machine *x)
                                  .persist = persist,
                                  .persist_ctx = x,
                                  .features = x->features,
- .holds_features = x->holds,
+                                 .holds_features = x->holds,
                                  .keep_features = keep_features};
     struct fail fail = {.arena = &w->arena};
     if (metadata_open(&o, load, x, x->schema, &x->m, &fail) != OK) {

@@ -378,27 +378,23 @@ static void test_forms_are_dropped(void **state)
     op_put_end(&partition);
     struct fail f = {.arena = &n.arena};
     check_ok(restore_map_init(&map, t, t, &f), &f, "map");
-    for (int drops = 0; drops < 2; drops++) {
-        struct cur ops = cur_of(buf_bytes(&partition));
-        struct mutation m;
-        struct op op;
-        struct row row;
-        struct cell cell;
-        map.drops_forms = drops;
-        out.n = 0;
-        check_ok(restore_map_put(&map, t, n.now.wall, bytes_str("p"), &ops, &out, &rows, NULL),
-                 NULL, "put");
-        assert_int_equal(mutation_validate(buf_bytes(&out)), OK);
-        assert_int_equal(mutation_decode(buf_bytes(&out), &m), OK);
-        ops = cur_of(m.ops);
-        assert_int_equal(op_next(&ops, &op), OK);
-        assert_int_equal(row_decode(op.body, &row), OK);
-        struct cell_iter it = row_cells(&row);
-        assert_true(cell_next(&it, &cell));
-        assert_int_equal(liveness_form(row.marker).n, !drops);
-        assert_int_equal(cell_form(&cell).n, !drops);
-        assert_true(bytes_equal_str(cell.value, "one"));
-    }
+    struct cur ops = cur_of(buf_bytes(&partition));
+    struct mutation m;
+    struct op op;
+    struct row row;
+    struct cell cell;
+    check_ok(restore_map_put(&map, t, n.now.wall, bytes_str("p"), &ops, &out, &rows, NULL), NULL,
+             "put");
+    assert_int_equal(mutation_validate(buf_bytes(&out)), OK);
+    assert_int_equal(mutation_decode(buf_bytes(&out), &m), OK);
+    ops = cur_of(m.ops);
+    assert_int_equal(op_next(&ops, &op), OK);
+    assert_int_equal(row_decode(op.body, &row), OK);
+    struct cell_iter it = row_cells(&row);
+    assert_true(cell_next(&it, &cell));
+    assert_int_equal(liveness_form(row.marker).n, 1);
+    assert_int_equal(cell_form(&cell).n, 1);
+    assert_true(bytes_equal_str(cell.value, "one"));
     restore_map_free(&map);
     buf_free(&partition);
     buf_free(&body);
