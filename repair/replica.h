@@ -24,7 +24,7 @@ void repair_replica_free(struct repair_replica *r);
 /* What shards are to do; every shard does it for its part, but for ROWS and HEAL, which go to the
  * shard of the token. */
 enum repair_ask_kind {
-    ASK_FLUSH,    /* freeze now; done when all that the ranges had is in the level */
+    ASK_FLUSH,    /* freeze now; done when all that the ranges had is flushed and summed */
     ASK_CHECK,    /* recompute the leaves of the ranges (store_check_begin) */
     ASK_HOLD,     /* horizons_hold() of the ranges */
     ASK_SUMS,     /* store_tree_sums() */

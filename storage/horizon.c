@@ -372,6 +372,11 @@ static int64_t horizon_by_repair(const struct table *t, int64_t frozen_s)
                 t->options.tombstone_gc.propagation_delay_s);
 }
 
+int64_t horizon_of_anyone(const struct table *t, int64_t now_s)
+{
+    return goes_by_time(t) ? horizon_by_clock(t, now_s) : horizon_by_repair(t, now_s);
+}
+
 /* The earliest freeze that is recorded in a range under an id, INT64_MIN if some of it has none. */
 static int64_t least_freeze_of(const struct map *tables, const struct uuid *id, struct token after,
                                struct token to)
@@ -484,8 +489,7 @@ static int64_t below_holds(const struct horizons *h, const struct table *t, stru
     return horizon_s;
 }
 
-/* True if a write from before the grace period, such as an old hint, may be in a memtable or
- * run. */
+/* True if a write from before the grace period, such as an old hint, may be in a memtable. */
 static bool awaits_merge(const struct table *t, int64_t merged_s)
 {
     return merged_s == INT64_MIN || (t->purged.shortened_s && merged_s < t->purged.shortened_s);

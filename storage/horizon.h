@@ -82,12 +82,14 @@ bool horizon_forced_waits(const struct horizons *h, const struct table *t, struc
 /* Returns the greatest horizon that any replica may have by its clock alone; INT64_MIN if the table
  * goes by repair. */
 int64_t horizon_by_clock(const struct table *t, int64_t now_s);
+/* Returns the greatest horizon that any replica may have, whatever has been repaired. */
+int64_t horizon_of_anyone(const struct table *t, int64_t now_s);
 /* Returns the horizon that this replica vouches for, without holds: what reads and repairs are
  * told. */
 int64_t horizon_at(const struct horizons *h, const struct table *t, struct token token,
                    int64_t now_s);
 /* Returns the horizon with holds, for flush and purge. All writes that had arrived by merged_s are
- * in the level; INT64_MIN: that is known of no time. */
+ * flushed; INT64_MIN: that is known of no time. */
 int64_t horizon_for_purge(const struct horizons *h, const struct table *t, struct token token,
                           int64_t merged_s, int64_t now_s);
 /* Returns the horizon of a forced purge (cql/schema/purge_records.h), lowered to the limits that
@@ -108,7 +110,7 @@ enum kept_reason {
     KEPT_VOTES,        /* until a time, by Paxos state whose floors do not limit purges */
     KEPT_FLOOR,        /* until the Paxos floor has passed a time */
     KEPT_HELD,         /* by a session */
-    KEPT_RUNS,         /* until the sorted runs that bar a purge are swept */
+    KEPT_RUNS,         /* until the sorted runs that may have older rows are swept */
     KEPT_RECENT,       /* the purge began too early for it */
     KEPT_REASONS
 };
@@ -134,7 +136,7 @@ int64_t horizon_repaired_s(const struct horizons *h, const struct table *t, stru
 int64_t horizon_of_range(const struct horizons *h, const struct table *t, struct token after,
                          struct token to, int64_t now_s, int64_t *frozen_s);
 /* True if the horizon of the whole range is later than time_s. Unless the table has outlived atoms,
- * all writes from before then are in the level, and no other can still arrive. */
+ * all writes from before then are flushed, and no other can still arrive. */
 bool horizon_has_passed(const struct horizons *h, const struct table *t, struct token after,
                         struct token to, int64_t merged_s, int64_t time_s);
 /* Returns that earliest freeze as it is recorded under the id of a table or a keyspace alone. */

@@ -6,14 +6,14 @@
 #include "storage/store_priv.h"
 
 /* Returns the horizon by which a purge would go, or INT64_MIN. The tombstones of a transactional
- * table also wait for their timestamps (merge.c), which heads do not have. Copied rows that are
- * being flushed may overtake runs, and the store learns that only when the flush ends. */
+ * table also wait for their timestamps (merge.c), which heads do not have. Runs need no
+ * look, because a skip ends at their next row. */
 static int64_t skip_horizon_s(const struct store *s, const struct table *t, struct token token,
                               int64_t now_s)
 {
-    if (s->horizons == NULL || t->base || table_is_transactional(t) || s->copying.n)
+    if (s->horizons == NULL || t->base || table_is_transactional(t))
         return INT64_MIN;
-    int64_t merged_s = store_purge_time_s(s, t, now_s);
+    int64_t merged_s = store_purge_time_s(s, now_s);
     return horizon_for_purge(s->horizons, t, token, merged_s < now_s ? merged_s : now_s, now_s);
 }
 

@@ -7,8 +7,8 @@
 #include "cql/base/order.h"
 #include "cql/data/reconcile.h"
 #include "storage/level/entry_times.h"
-#include "storage/level/hash_tree.h"
 #include "storage/repair_view_priv.h"
+#include "storage/runs/corrections.h"
 #include "storage/store_priv.h"
 
 #define XXH_INLINE_ALL
@@ -33,6 +33,9 @@ err_t tree_view_begin(struct store *s, const struct table *t, struct tree_view *
 {
     struct level_view shared;
     *has = false;
+    v->merged.table = t;
+    v->merged.level = &v->level;
+    v->merged.runs_count = 0;
     TRY(store_level_view(s, t, &shared, has));
     if (!*has)
         return OK;
@@ -52,11 +55,15 @@ err_t tree_view_begin(struct store *s, const struct table *t, struct tree_view *
     v->level.map.passes_holes = true;
     v->records = NULL;
     v->leaves = 0;
+    v->runs = *has ? catalogue_runs(&s->tables, t) : NULL;
+    TRY(runs_show(s, v->runs, &v->merged));
     if (!*has || !bucket_rule_equal(v->table.tree_buckets, table_buckets(t)) ||
         v->table.tree_leaves == 0)
         return OK;
     if (!s->tree_cursor)
         err = kv_cursor_new(s->reader, LEVEL_TREE_SLOT, &s->tree_cursor);
+    if (err == OK && !s->corrections_cursor)
+        err = kv_cursor_new(s->reader, LEVEL_TREE_SLOT, &s->corrections_cursor);
     if (err == ERR_NOT_FOUND)
         return OK;
     TRY(err);
@@ -65,8 +72,13 @@ err_t tree_view_begin(struct store *s, const struct table *t, struct tree_view *
     return OK;
 }
 
-void tree_view_end(struct store *s, err_t err)
+void tree_view_end(struct store *s, const struct tree_view *v, struct token after, struct token to,
+                   err_t err)
 {
+    if (err == ERR_WOULD_BLOCK)
+        store_runs_note_miss(s, v->merged.runs, v->merged.runs_count);
+    if (err == ERR_CORRUPT)
+        store_runs_sweep_soon(s, v->merged.table, after, to);
     /* As after a read: a job that writes must not wait for this snapshot's pages. */
     if (s->has_writer || err != OK)
         store_reader_reset(s);
@@ -115,6 +127,8 @@ static bool entry_sum(struct scan_entry *e, const struct atom_partition *p, cons
                       struct bucket_sums *scratch, struct tree_sum *out)
 {
     bool filter = !dropped_too && t->dropped_count > 0;
+    if (e->state == SCAN_GONE)
+        return false;
     bucket_sums_clear(scratch);
     if (e->state == SCAN_GOOD &&
         scan_entry_sum(e, p, filter ? store_keep_cell : NULL, t, scratch) == OK)
@@ -131,6 +145,8 @@ struct sum_task {
     int64_t horizon_s;
     uint64_t salt, work, work_max;
     struct tree_position *pos;
+    /* NULL unless the snapshot has the corrections that the list of runs claims. */
+    struct kv_cursor *corrections;
 };
 
 static void behind_token(struct tree_position *pos, struct token t)
@@ -143,13 +159,13 @@ static void behind_token(struct tree_position *pos, struct token t)
 /* Adds entries of (after, to] from the position on, which is moved, to its sum. */
 static err_t sum_entries(struct sum_task *s, struct token after, struct token to)
 {
-    struct entry_scan scan = {0};
+    struct merged_scan scan = {0};
     struct bucket_sums scratch = {.rule = table_buckets(s->table)};
     struct lazy_partition partition = {0};
     struct scan_entry e;
     err_t err = OK;
-    scan_from(&scan, &s->view->level, s->pos, after, to);
-    while ((err = entry_scan_next(&scan, &e)) == OK) {
+    scan_from(&scan, s->view, s->pos, after, to, ALL_ENTRIES);
+    while ((err = merged_scan_next(&scan, &e)) == OK) {
         struct tree_sum sum;
         partition.is_made &= !e.new_partition;
         if (entry_sum(&e, partition_of(&partition, s->table, &e), s->table, true, s->horizon_s,
@@ -160,7 +176,7 @@ static err_t sum_entries(struct sum_task *s, struct token after, struct token to
             break;
         }
     }
-    entry_scan_end(&scan);
+    merged_scan_end(&scan);
     bucket_sums_free(&scratch);
     if (err == ERR_NOT_FOUND) {
         behind_token(s->pos, to);
@@ -169,24 +185,34 @@ static err_t sum_entries(struct sum_task *s, struct token after, struct token to
     return err;
 }
 
-/* Adds whole leaves, from the first to the one before end. */
-static err_t sum_leaves(struct sum_task *s, uint32_t first, uint32_t end)
+/* Adds whole leaves from the first on, and stops before `end` or before one that lacks a
+ * correction. If that is the first, it returns ERR_NOT_FOUND, and may raise *scan_to. */
+static err_t sum_leaves(struct sum_task *s, uint32_t first, uint32_t end, struct token *scan_to)
 {
-    struct bucket_sums sums = {.rule = table_buckets(s->table)};
-    struct kv_cursor *c = s->view->records;
-    uint32_t slot = s->table->slot, leaf;
-    bool trusted;
-    err_t err = hash_tree_seek(c, slot, first, &leaf, &sums, &trusted);
-    for (; err == OK && leaf < end; err = hash_tree_next(c, slot, &leaf, &sums, &trusted)) {
-        struct tree_sum sum;
-        if (bucket_sums_total(&sums, s->horizon_s, &sum) || !tree_sum_is_zero(sum))
-            tree_sum_add(&s->pos->sum, sum);
-        if (!trusted)
-            tree_sum_add(&s->pos->sum, tree_salted(s->salt, tree_leaf_last(leaf), 2));
+    const struct tree_view *v = s->view;
+    struct leaf_stretch runs = leaf_stretch_at(v->runs, v->merged.runs_count, first, end);
+    if (runs.unsummed || (runs.summed && s->corrections == NULL)) {
+        *scan_to = tree_leaf_last(runs.end - 1);
+        return ERR_NOT_FOUND;
     }
-    bucket_sums_free(&sums);
-    if (err != OK && err != ERR_NOT_FOUND)
-        return err;
+    struct leaf_walk w = {.table = s->table,
+                          .kv_slot = v->table.kv_slot,
+                          .tree = v->records,
+                          .records = runs.summed ? s->corrections : NULL};
+    err_t err = leaf_walk_seek(&w, first);
+    for (; err == OK && w.leaf < runs.end && !w.is_outdated; err = leaf_walk_next(&w)) {
+        struct tree_sum sum;
+        corrections_add(w.corrections, v->runs, runs.summed, &w.sums);
+        if (bucket_sums_total(&w.sums, s->horizon_s, &sum) || !tree_sum_is_zero(sum))
+            tree_sum_add(&s->pos->sum, sum);
+        if (!w.is_trusted)
+            tree_sum_add(&s->pos->sum, tree_salted(s->salt, tree_leaf_last(w.leaf), 2));
+    }
+    leaf_walk_free(&w);
+    TRY(err);
+    end = w.leaf < runs.end ? w.leaf : runs.end;
+    if (end <= first)
+        return ERR_NOT_FOUND;
     behind_token(s->pos, tree_leaf_last(end - 1));
     return OK;
 }
@@ -209,10 +235,13 @@ static err_t sum_range(struct sum_task *s, struct token after, struct token to, 
         if (end > leaves)
             end = leaves;
         struct tree_sum before = pos->sum;
-        err_t err =
-            between && leaf < end && tree_leaf_after(leaf).value == pos->token.value
-                ? sum_leaves(s, leaf, end)
-                : sum_entries(s, pos->token, leaves == 0 || last.value > to.value ? to : last);
+        err_t err = between && leaf < end && tree_leaf_after(leaf).value == pos->token.value
+                        ? sum_leaves(s, leaf, end, &last)
+                        : ERR_NOT_FOUND;
+        if (err == ERR_NOT_FOUND) {
+            s->work += s->view->merged.runs_count;
+            err = sum_entries(s, pos->token, leaves == 0 || last.value > to.value ? to : last);
+        }
         if (err != OK) {
             pos->sum = before; /* the position has not moved */
             return err;
@@ -236,6 +265,8 @@ err_t store_tree_sums(struct store *s, const struct table *t, const struct token
                             .salt = salt,
                             .work_max = work_max,
                             .pos = pos};
+    if (err == OK && has && v.merged.runs_count && run_list_has_summed(v.runs, s->reader))
+        task.corrections = s->corrections_cursor;
     while (err == OK && has && pos->range < count && done) {
         err = sum_range(&task, bounds[pos->range], bounds[pos->range + 1], &done);
         if (err == OK && done) {
@@ -246,7 +277,7 @@ err_t store_tree_sums(struct store *s, const struct table *t, const struct token
         }
     }
     *more = !done;
-    tree_view_end(s, err);
+    tree_view_end(s, &v, bounds[0], bounds[count], err);
     return err;
 }
 
@@ -290,7 +321,7 @@ static void list_put(struct entry_list *l, const struct scan_entry *e, uint64_t 
 }
 
 /* Lists the entry that reports a change of the range tombstone at *pos. See the header. */
-static err_t list_change(struct entry_list *l, const struct level_view *v, uint64_t salt,
+static err_t list_change(struct entry_list *l, const struct merged_view *v, uint64_t salt,
                          struct tree_position *pos)
 {
     if (!pos->begun || pos->kind != LEVEL_RANGE || l->recent.since_us || pos->hash == salt)
@@ -300,14 +331,16 @@ static err_t list_change(struct entry_list *l, const struct level_view *v, uint6
                            .pk = buf_bytes(&pos->pk),
                            .kind = LEVEL_RANGE,
                            .ck = buf_bytes(&pos->ck)};
-    struct level_prefix prefix;
+    struct merged_partition p = {0};
     uint64_t hash = 0;
-    bool found;
-    err_t err = level_prefix_find(v, e.token, e.pk, &prefix, &found);
-    if (err == OK && !found) /* it is another shard's partition */
-        return OK;
-    if (err == OK && (err = level_get(v, &prefix, LEVEL_RANGE, e.ck, &e.payload)) == OK)
+    merged_begin(&p, v, e.token, e.pk);
+    err_t err = merged_find(&p, 1 + v->runs_count);
+    bool is_stored = err != OK || p.count;
+    if (err == OK && (err = merged_get(&p, LEVEL_RANGE, e.ck, &e.payload)) == OK)
         (void)list_hash(l, &e, &hash);
+    merged_partition_free(&p);
+    if (!is_stored) /* it is another shard's partition */
+        return OK;
     if (err != OK && err != ERR_NOT_FOUND) /* damage makes the sums differ until it is healed */
         return err == ERR_CORRUPT ? OK : err;
     if (hash == pos->hash)
@@ -320,17 +353,17 @@ static err_t list_change(struct entry_list *l, const struct level_view *v, uint6
 }
 
 /* Returns ERR_NOT_FOUND at the end of the range. */
-static err_t list_range(struct entry_list *l, struct entry_scan *scan, size_t end_bytes,
+static err_t list_range(struct entry_list *l, struct merged_scan *scan, size_t end_bytes,
                         struct tree_position *pos)
 {
     uint64_t work_max = l->recent.since_us ? RECENT_SCANNED_MAX : SCANNED_MAX;
     do {
         struct scan_entry e;
-        TRY(entry_scan_next(scan, &e));
+        TRY(merged_scan_next(scan, &e));
         if (list_hash(l, &e, &pos->hash))
             list_put(l, &e, pos->hash);
         position_set(pos, &e); /* e does not outlive a wait for the disk */
-    } while (l->out->n < end_bytes && ++pos->work + scan->skipped < work_max);
+    } while (l->out->n < end_bytes && ++pos->work + merged_scan_skipped(scan) < work_max);
     return OK;
 }
 
@@ -344,19 +377,18 @@ err_t store_tree_entries(struct store *s, const struct table *t, struct token af
     bool has;
     *more = false;
     err_t err = tree_view_begin(s, t, &v, &has);
-    if (err == OK && has && (err = list_change(&list, &v.level, salt, pos)) == OK) {
-        struct entry_scan scan = {0};
-        scan_from(&scan, &v.level, pos, after, to);
-        scan.recent = recent;
+    if (err == OK && has && (err = list_change(&list, &v.merged, salt, pos)) == OK) {
+        struct merged_scan scan = {0};
+        scan_from(&scan, &v, pos, after, to, recent);
         pos->work += RANGE_WORK;
         err = list_range(&list, &scan, end_bytes, pos);
         *more = err == OK;
-        pos->work = *more ? 0 : pos->work + scan.skipped;
-        entry_scan_end(&scan);
+        pos->work = *more ? 0 : pos->work + merged_scan_skipped(&scan);
+        merged_scan_end(&scan);
     }
     bucket_sums_free(&list.scratch);
     buf_free(&list.last_pk);
-    tree_view_end(s, err);
+    tree_view_end(s, &v, after, to, err);
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
@@ -378,7 +410,7 @@ static enum tree_expiry expiry_of_leaves(const struct tree_view *v, const struct
             found = TREE_UNDYING;
         else if (last_s + sums.rule.credit_s > *expiry_s)
             *expiry_s = last_s + sums.rule.credit_s;
-        err = hash_tree_next(v->records, t->slot, &leaf, &sums, &trusted);
+        err = hash_tree_seek(v->records, t->slot, HASH_TREE_NEXT, &leaf, &sums, &trusted);
     }
     bucket_sums_free(&sums);
     return err == OK || err == ERR_NOT_FOUND ? found : TREE_UNKNOWN;
@@ -393,7 +425,7 @@ enum tree_expiry store_tree_expiry(struct store *s, const struct table *t, uint3
     enum tree_expiry found = err != OK || (has && v.leaves < end) ? TREE_UNKNOWN
                              : has ? expiry_of_leaves(&v, t, first, end, expiry_s)
                                    : TREE_EXPIRES;
-    tree_view_end(s, err);
+    tree_view_end(s, &v, TOKEN_MIN, TOKEN_MAX, err);
     return found;
 }
 
@@ -443,13 +475,13 @@ err_t tree_put_op(const struct table *t, enum level_kind kind, struct bytes ck,
     return ERR_NOT_FOUND;
 }
 
-static err_t put_row(const struct level_view *v, const struct level_prefix *p,
-                     const struct table *t, const struct tree_entry *key, int64_t horizon_s,
+static err_t put_row(struct merged_partition *p, const struct tree_entry *key, int64_t horizon_s,
                      struct buf *scratch, struct buf *out)
 {
     struct bytes payload;
-    TRY(level_get(v, p, (enum level_kind)key->kind, key->ck, &payload));
-    return tree_put_op(t, (enum level_kind)key->kind, key->ck, payload, horizon_s, scratch, out);
+    TRY(merged_get(p, (enum level_kind)key->kind, key->ck, &payload));
+    return tree_put_op(p->view->table, (enum level_kind)key->kind, key->ck, payload, horizon_s,
+                       scratch, out);
 }
 
 err_t store_tree_rows(struct store *s, const struct table *t, const struct tree_entry *keys,
@@ -458,13 +490,15 @@ err_t store_tree_rows(struct store *s, const struct table *t, const struct tree_
 {
     struct tree_view v;
     bool has, found = false;
-    struct level_prefix prefix;
+    struct merged_partition p = {0};
     struct buf scratch = {0};
     size_t start = out->n;
     *done = 0;
     err_t err = tree_view_begin(s, t, &v, &has);
     if (err == OK && has && count > 0) {
-        err = level_prefix_find(&v.level, keys[0].token, keys[0].pk, &prefix, &found);
+        merged_begin(&p, &v.merged, keys[0].token, keys[0].pk);
+        err = merged_find(&p, 1 + v.merged.runs_count);
+        found = err == OK;
         if (err == ERR_CORRUPT) /* its header is damaged: nothing of it can be sent */
             err = OK;
     }
@@ -473,15 +507,15 @@ err_t store_tree_rows(struct store *s, const struct table *t, const struct tree_
         if (!bytes_equal(key->pk, keys[0].pk))
             break;
         ++*done;
-        err = has && found ? put_row(&v.level, &prefix, t, key, horizon_s, &scratch, out)
-                           : ERR_NOT_FOUND;
+        err = has && found ? put_row(&p, key, horizon_s, &scratch, out) : ERR_NOT_FOUND;
         if (err == ERR_NOT_FOUND || err == ERR_CORRUPT) {
             op_put_end(out);
             err = OK;
         }
     }
     buf_free(&scratch);
-    tree_view_end(s, err);
+    merged_partition_free(&p);
+    tree_view_end(s, &v, TOKEN_MIN, TOKEN_MAX, err);
     return err;
 }
 

@@ -1,6 +1,11 @@
-/* What repair asks of one shard's level: sums of its hash tree, hashes of its entries, entries as
- * operations of mutations; and the job that checks a level against itself. Nothing here looks at
- * memtables: repair flushes first.
+/* What repair asks of one shard: sums of its hash tree, hashes of its entries, entries as operations
+ * of mutations; and the job that checks a level against itself. Nothing here looks at memtables:
+ * repair flushes first.
+ *
+ * Sums, entries, rows and streams are those of the level merged with its runs, and so the same
+ * wherever a row lies. Only after the merge does the horizon apply. A leaf's sum is found quickly
+ * once store_sums_ask() has ended (runs/runs.h). If a run cannot be read, or the level where a run
+ * has the same keys, these functions return ERR_CORRUPT and begin a sweep.
  *
  * The tree is a grid of TREE_LEAVES leaves over the token space. Of each leaf a shard keeps one
  * 128-bit sum of the hashes of its undying atoms, and one for each bucket of deletion times

@@ -2,20 +2,25 @@
 #ifndef STORAGE_REPAIR_VIEW_PRIV_H
 #define STORAGE_REPAIR_VIEW_PRIV_H
 
-#include "storage/level/entry_scan.h"
 #include "storage/repair_view.h"
+#include "storage/runs/merged_scan.h"
 
 struct tree_view {
     struct level_view level;
     struct level_table table;
     struct kv_cursor *records; /* of the hash tree; NULL: there is none */
     uint32_t leaves;           /* that the tree has */
+    /* The level with the first runs of this list, which may be NULL. */
+    struct merged_view merged;
+    const struct run_list *runs;
 };
 
 /* *has: something of the table is stored. tree_view_end() follows in any case. */
 err_t tree_view_begin(struct store *s, const struct table *t, struct tree_view *v,
                       bool *has) MUST_USE;
-void tree_view_end(struct store *s, err_t err);
+/* After ERR_CORRUPT it asks for a sweep of (after, to], which deals with the damage. */
+void tree_view_end(struct store *s, const struct tree_view *v, struct token after, struct token to,
+                   err_t err);
 
 enum { BEHIND_TOKEN = 0 }; /* for a kind: all of the token's is done */
 
@@ -31,16 +36,18 @@ static inline void position_set(struct tree_position *pos, const struct scan_ent
     buf_put_bytes(&pos->ck, e->ck);
 }
 
-static inline void scan_from(struct entry_scan *scan, const struct level_view *v,
-                             const struct tree_position *pos, struct token after, struct token to)
+/* *pos must not change before the first entry is taken. */
+static inline void scan_from(struct merged_scan *scan, const struct tree_view *v,
+                             const struct tree_position *pos, struct token after, struct token to,
+                             struct recency recent)
 {
-    if (pos->begun && pos->kind == BEHIND_TOKEN)
-        entry_scan_begin(scan, v, pos->token, to);
-    else if (pos->begun)
-        entry_scan_resume(scan, v, pos->token, buf_bytes(&pos->pk), (enum level_kind)pos->kind,
-                          buf_bytes(&pos->ck), to);
-    else
-        entry_scan_begin(scan, v, after, to);
+    struct scan_entry behind = {.token = pos->begun ? pos->token : after, .pk = BYTES_NULL};
+    if (pos->begun && pos->kind != BEHIND_TOKEN) {
+        behind.pk = pos->pk.n ? buf_bytes(&pos->pk) : bytes_str("");
+        behind.kind = (enum level_kind)pos->kind;
+        behind.ck = buf_bytes(&pos->ck);
+    }
+    merged_scan_begin(scan, &v->merged, &behind, to, recent);
 }
 
 /* Appends what is left of an entry behind the horizon as an operation of a mutation. Returns

@@ -330,9 +330,9 @@ struct purge_job;
  * leaves what expired since the last flush. When that began longer than lag_s ago, a new walk asks
  * for one, which costs as much as any other, however little there is to write. */
 struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag_s);
-/* Returns the wall second by which all writes to the table that had arrived are in the level, or
- * INT64_MIN if that is known of no time. */
-int64_t store_purge_time_s(const struct store *s, const struct table *t, int64_t now_s);
+/* Returns the wall second by which all writes that had arrived are flushed, or INT64_MIN if that is
+ * known of no time. */
+int64_t store_purge_time_s(const struct store *s, int64_t now_s);
 /* Asks for a flush, so that this time advances. */
 void store_flush_for_purge(struct store *s);
 /* *done: the walk is at its end, and the next begin starts a new one. */

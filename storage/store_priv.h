@@ -74,7 +74,7 @@ struct store {
     /* NULL: none. With the wall second of its freeze. */
     struct memtable *frozen;
     int64_t frozen_s;
-    /* What came before this wall second is in the level; INT64_MIN: not known. */
+    /* What came before this wall second is flushed; INT64_MIN: not known. */
     int64_t merged_s;
     /* The start of the second that store_tell_time() was told last. */
     struct wall_us second_began;
@@ -122,7 +122,7 @@ struct store {
     /* Of the reader: by database, up to the highest that was read, and that of the hash trees. */
     struct kv_cursor **cursors;
     uint32_t cursors_count;
-    struct kv_cursor *tree_cursor;
+    struct kv_cursor *tree_cursor, *corrections_cursor;
     /* NULL until the first read. */
     struct map_memory *memory;
 

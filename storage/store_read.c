@@ -25,7 +25,8 @@ void store_reader_close(struct store *s)
     s->cursors = NULL;
     s->cursors_count = 0;
     kv_cursor_free(s->tree_cursor);
-    s->tree_cursor = NULL;
+    kv_cursor_free(s->corrections_cursor);
+    s->tree_cursor = s->corrections_cursor = NULL;
     kv_reader_free(s->reader);
     s->reader = NULL;
 }
@@ -131,6 +132,7 @@ read_with_runs(struct store *s, const struct run_list *l, struct read_sources *s
 void store_leave_cold(struct store *s, bool is_on)
 {
     kv_reader_leave_cold(s->reader, is_on);
+    s->runs.leaves_cold = is_on;
     s->runs.missed = NULL;
 }
 

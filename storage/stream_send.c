@@ -1,5 +1,6 @@
 /* The sender's side of a stream: store_tree_stream() of repair_view.h. A piece is sent whole if the
- * receiver can take it (stream_piece.h). The entries of all other pieces become mutations. */
+ * receiver can take it (stream_piece.h), and no run has anything within its keys. All other
+ * entries become mutations. */
 #include "storage/repair_view_priv.h"
 
 #include "storage/blocks/times.h"
@@ -39,6 +40,7 @@ static void open_mutation(struct open_mutation *m, const struct table *t, struct
 struct sending {
     const struct table *table;
     const struct entry_map *map;
+    struct merged_scan scan;
     struct token to;
     int64_t horizon_s;
     struct wall_us created;
@@ -61,12 +63,27 @@ static bool has_nothing_to_purge(const struct sending *s, const struct block_pie
     return !times.is_unknown && times_bucket_ends(&times, &buckets).least_s > s->horizon_s;
 }
 
+static struct scan_entry entry_at(const struct stream_key *key)
+{
+    return (struct scan_entry){
+        .token = key->token, .pk = key->pk, .kind = (enum level_kind)key->kind, .ck = key->ck};
+}
+
+static bool is_untouched(const struct sending *s, const struct unpacked *u, struct stream_key *last)
+{
+    if (!stream_key_parse(entry_key(u->entries + u->count - 1), last))
+        return false;
+    struct scan_entry e = entry_at(last);
+    return merged_scan_is_of_level(&s->scan, &e);
+}
+
 /* Looks only at the keys. *last is that of the last entry. */
 static bool may_send(const struct sending *s, const struct whole_piece *p, struct stream_key *last)
 {
     const struct unpacked *u = p->unpacked;
     if (p->head.bytes > STREAM_PIECE_BYTES_MAX || u->laid.n > STREAM_PIECE_BYTES_MAX ||
-        !has_nothing_to_purge(s, &p->head) || !stream_key_parse(entry_key(u->entries), last))
+        !has_nothing_to_purge(s, &p->head) || !is_untouched(s, u, last) ||
+        !stream_key_parse(entry_key(u->entries), last))
         return false;
     uint32_t shard = shard_of(s, last->token);
     for (const struct block_entry *e = u->entries; e < u->entries + u->count; e++) {
@@ -108,42 +125,42 @@ static err_t send_from(struct sending *s, struct scan_entry *e)
 {
     struct whole_piece p;
     struct stream_key last;
-    if (e->state != SCAN_GOOD)
+    if (e->state != SCAN_GOOD && e->state != SCAN_GONE)
         return ERR_CORRUPT;
-    if (s->receiver.shards && whole_piece_at(s->map, MAP_ROWS, &p) && may_send(s, &p, &last)) {
+    if (s->receiver.shards && s->scan.is_of_level && whole_piece_at(s->map, MAP_ROWS, &p) &&
+        may_send(s, &p, &last)) {
         put_piece(s, &p, last.token);
         s->rows += p.head.count;
         s->work += p.head.count;
         entry_map_pass(s->map, MAP_ROWS, p.head.count - 1);
-        *e = (struct scan_entry){
-            .token = last.token, .pk = last.pk, .kind = (enum level_kind)last.kind, .ck = last.ck};
+        *e = entry_at(&last);
         return OK;
     }
     if (e->new_partition || s->mutation.head_end == 0)
         open_mutation(&s->mutation, s->table, s->created, e->pk);
-    err_t err =
-        tree_put_op(s->table, e->kind, e->ck, e->payload, s->horizon_s, &s->scratch, s->out);
+    err_t err = e->state == SCAN_GONE ? ERR_NOT_FOUND
+                                      : tree_put_op(s->table, e->kind, e->ck, e->payload,
+                                                    s->horizon_s, &s->scratch, s->out);
     s->rows += err == OK;
     s->work += err == OK ? ENTRY_WORK : 1;
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
 /* Returns ERR_NOT_FOUND at the end of the range. */
-static err_t send_range(struct sending *s, struct level_view *v, struct token after,
+static err_t send_range(struct sending *s, struct tree_view *v, struct token after,
                         size_t bytes_max, struct tree_position *pos, bool *more)
 {
-    struct entry_scan scan = {0};
     struct scan_entry e;
     size_t start = s->out->n;
     err_t err = OK;
-    v->map.passes_holes = false;
-    scan_from(&scan, v, pos, after, s->to);
-    while (!*more && (err = entry_scan_next(&scan, &e)) == OK && (err = send_from(s, &e)) == OK)
+    v->level.map.passes_holes = false;
+    scan_from(&s->scan, v, pos, after, s->to, ALL_ENTRIES);
+    while (!*more && (err = merged_scan_next(&s->scan, &e)) == OK && (err = send_from(s, &e)) == OK)
         *more = s->out->n - start >= bytes_max || s->work >= WORK_MAX;
     if (*more)
         position_set(pos, &e);
     close_mutation(&s->mutation);
-    entry_scan_end(&scan);
+    merged_scan_end(&s->scan);
     buf_free(&s->scratch);
     return err;
 }
@@ -166,8 +183,8 @@ err_t store_tree_stream(struct store *s, const struct table *t, struct token aft
     err_t err = tree_view_begin(s, t, &v, &has);
     *more = false;
     if (err == OK && has)
-        err = send_range(&sending, &v.level, after, bytes_max, pos, more);
+        err = send_range(&sending, &v, after, bytes_max, pos, more);
     *rows += sending.rows;
-    tree_view_end(s, err);
+    tree_view_end(s, &v, after, to, err);
     return err == ERR_NOT_FOUND ? OK : err;
 }

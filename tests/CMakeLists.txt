@@ -48,6 +48,9 @@ foreach(test map store)
 endforeach()
 target_link_options(test_model_model_skip PRIVATE
     -Wl,--wrap=horizon_for_purge,--wrap=mortal_due_bytes)
+foreach(function horizon_for_purge leaf_walk_next merged_scan_begin run_delta_some runs_least_us)
+    target_link_options(test_model_model_merged PRIVATE -Wl,--wrap=${function})
+endforeach()
 foreach(function entries_merge entries_put entries_filter_key index_build_advance index_flush_begin
         index_scan_some level_filter_finish run_flush_list store_holds store_indexes_load
         store_runs_for_read)

@@ -210,8 +210,8 @@ static err_t range_sums_chunk(struct repair_shard *r, const struct table *t,
     return OK;
 }
 
-/* The sum of a table with runs would lack their rows. It gets a session of its own, which
- * sweeps. */
+/* The sum of a table with runs needs their corrections. It gets a session of its own, which
+ * asks for them. */
 static bool is_small(const struct repair_shard *r, const struct table *t)
 {
     struct store_table_stats x;
@@ -356,6 +356,7 @@ static size_t work_on(struct repair_shard *r, struct message_repair *m)
     bool more = false;
     err_t err;
     store_leave_cold(s->store, shard_may_park(s));
+    store_runs_read_for(s->store, &m->ask->session);
     if (t == NULL)
         err = ERR_NOT_FOUND;
     else if (m->ask->kind == ASK_SUMS)
@@ -368,6 +369,7 @@ static size_t work_on(struct repair_shard *r, struct message_repair *m)
         err = entries_chunk(r, t, m);
     else
         err = rows_chunk(r, t, m, &more);
+    store_runs_read_for(s->store, NULL);
     store_leave_cold(s->store, false);
     size_t bytes = m->sums ? TURN_BYTES : ANSWER_BYTES + m->bytes.n - before;
     if (err == ERR_WOULD_BLOCK) {
@@ -482,9 +484,28 @@ static struct mono_us deadline(const struct part *p)
 
 /* --- Checks ----------------------------------------------------------------------------------- */
 
+/* Answers when the sums of the ask's ranges include the runs. */
+static void sum_runs(struct repair_shard *r, struct message_repair *m, struct sweep_ask how)
+{
+    const struct repair_ask *a = m->ask;
+    struct token_set tokens = {0};
+    for (size_t i = 0; i < a->ranges_count; i++)
+        token_set_include(&tokens, a->ranges[i].after, a->ranges[i].to);
+    how.tables = &a->table_id;
+    how.tables_count = 1;
+    how.tokens = &tokens;
+    how.only_sums = true;
+    shard_sweep(r->shard, &m->head, &how);
+    token_set_free(&tokens);
+}
+
 static void end_check(struct repair_shard *r, err_t err)
 {
-    answer(r, repair_of(message_pop(&r->checks)), err);
+    struct message_repair *m = repair_of(message_pop(&r->checks));
+    if (err == OK && !m->only_look)
+        sum_runs(r, m, (struct sweep_ask){.skips_flush = true, .sums_again = true});
+    else
+        answer(r, m, err);
 }
 
 /* A part of the range under way, up to the end of a leaf. */
@@ -624,8 +645,8 @@ static err_t heal(struct repair_shard *r, const struct repair_ask *a)
     return t ? counters_heal(r->shard, t, a->keys, a->keys_count) : ERR_NOT_FOUND;
 }
 
-/* True if all that there is of the table is in the level, and no job writes that began before now:
- * it may still purge what the session holds since. Else each session of an idle table would write
+/* True if all that there is of the table is flushed, and no job writes that began before now: it
+ * may still purge what the session holds since. Else each session of an idle table would write
  * what the one before has recorded. */
 static bool is_flushed(const struct repair_shard *r, const struct repair_ask *a)
 {
@@ -634,18 +655,7 @@ static bool is_flushed(const struct repair_shard *r, const struct repair_ask *a)
     bool in_memory = true, in_level;
     if (t)
         store_holds(s->store, t, &in_memory, &in_level);
-    return !a->with_others && !in_memory && s->file.writer == NULL && !store_has_runs(s->store, t);
-}
-
-static void flush_ranges(struct repair_shard *r, struct message_repair *m)
-{
-    const struct repair_ask *a = m->ask;
-    struct token_set tokens = {0};
-    for (size_t i = 0; i < a->ranges_count; i++)
-        token_set_include(&tokens, a->ranges[i].after, a->ranges[i].to);
-    shard_sweep(r->shard, &m->head,
-                &(struct sweep_ask){.tables = &a->table_id, .tables_count = 1, .tokens = &tokens});
-    token_set_free(&tokens);
+    return !a->with_others && !in_memory && s->file.writer == NULL;
 }
 
 static void take_ask(struct repair_shard *r, struct message *m)
@@ -658,10 +668,7 @@ static void take_ask(struct repair_shard *r, struct message *m)
     }
     switch (a->kind) {
     case ASK_FLUSH:
-        if (is_flushed(r, a))
-            answer(r, x, OK);
-        else
-            flush_ranges(r, x);
+        sum_runs(r, x, (struct sweep_ask){.skips_flush = is_flushed(r, a), .session = &a->session});
         return;
     case ASK_CHECK: ask_check(r, x); return;
     case ASK_TAKE: message_push(&r->takes, m); return;
@@ -673,6 +680,7 @@ static void take_ask(struct repair_shard *r, struct message *m)
     case ASK_ROWS: message_push(&r->work, m); return;
     case ASK_HOLD: hold(r, x); return;
     case ASK_RELEASE:
+        store_runs_unpin(r->shard->store, &a->session);
         horizons_release(r->shard->horizons, &a->session);
         answer(r, x, OK);
         return;

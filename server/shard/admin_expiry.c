@@ -18,12 +18,12 @@ static bool has_passed(const struct shard *s, const struct table *t, int64_t mer
     return true;
 }
 
-/* True if all writes from before the limit are in the level, in all of this node's ranges. If only
+/* True if all writes from before the limit are flushed, in all of this node's ranges. If only
  * a flush is missing for that, it is requested. */
 static bool has_all_older_writes(struct shard *s, const struct table *t)
 {
     int64_t now_s = wall_s(s->host.now.wall);
-    if (has_passed(s, t, store_purge_time_s(s->store, t, now_s)))
+    if (has_passed(s, t, store_purge_time_s(s->store, now_s)))
         return true;
     if (has_passed(s, t, now_s))
         store_flush_for_purge(s->store);
@@ -39,7 +39,8 @@ static enum expiry_wait look(struct shard *s, const struct table *t, uint32_t le
         return EXPIRY_AWAITS_DELETION;
     if (!has_all_older_writes(s, t))
         return EXPIRY_AWAITS_REPAIR;
-    return found == TREE_EXPIRES ? EXPIRY_BOUNDED : EXPIRY_AWAITS_TREE;
+    return found == TREE_EXPIRES && store_runs_expire(s->store, t, expiry_s) ? EXPIRY_BOUNDED
+                                                                             : EXPIRY_AWAITS_TREE;
 }
 
 void admin_expiry(struct shard *s, struct message_admin *m)

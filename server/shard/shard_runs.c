@@ -30,6 +30,8 @@ struct sweep_wait {
     } * tables;
     size_t tables_count;
     bool has_all_tables, has_all_tokens;
+    bool only_sums, sums_again, has_session;
+    struct uuid session;
 };
 
 /* --- Requests that wait ----------------------------------------------------------------------- */
@@ -83,7 +85,10 @@ static void begin_sweeps(struct sweep_wait *w)
     w->is_flushing = false;
     for (size_t i = 0; i < w->tables_count; i++) {
         const struct table *t = schema_table_by_id(s->host.schema, &w->tables[i].id);
-        if (t || w->has_all_tables)
+        if (t && w->only_sums)
+            w->tables[i].ticket = store_sums_ask(
+                s->store, t, tokens, w->has_session ? &w->session : NULL, w->sums_again);
+        else if (t || w->has_all_tables)
             w->tables[i].ticket = store_sweep_ask(s->store, w->has_all_tables ? NULL : t, tokens);
     }
     if (!is_pending(w))
@@ -124,7 +129,13 @@ void shard_sweep(struct shard *s, struct message *m, const struct sweep_ask *ask
                              .tables = xcalloc(count + 1, sizeof *w->tables),
                              .tables_count = count,
                              .has_all_tables = ask->tables == NULL,
-                             .has_all_tokens = ask->tokens == NULL};
+                             .has_all_tokens = ask->tokens == NULL,
+                             .only_sums = ask->only_sums,
+                             .sums_again = ask->sums_again,
+                             .has_session = ask->session != NULL,
+                             .session = ask->session ? *ask->session : (struct uuid){{0}}};
+    if (ask->session)
+        store_runs_pin(s->store, ask->session);
     for (size_t i = 0; ask->tables && i < count; i++)
         w->tables[i].id = ask->tables[i];
     list_push_back(&s->runs.waits, &w->item);
@@ -195,13 +206,11 @@ static void end(struct file_job *job, err_t err)
         shard_each_part(p, s, flushed) p->calls->flushed(p);
 }
 
-/* A horizon that goes by repair has not passed what is in a run, since repair sweeps first. */
 static void tell_horizon(struct shard *s, struct run_job *j)
 {
     const struct table *t = run_job_swept_table(j);
-    int64_t horizon_s = t ? horizon_by_clock(t, wall_s(s->host.now.wall)) : INT64_MIN;
-    if (horizon_s != INT64_MIN && !view_is_only_replica(s->host.coord.view, t->ks))
-        run_job_set_others_horizon(j, horizon_s);
+    if (t && !view_is_only_replica(s->host.coord.view, t->ks))
+        run_job_set_others_horizon(j, horizon_of_anyone(t, wall_s(s->host.now.wall)));
 }
 
 /* Sends the next slice. Returns true if there is none, because the next one must write the level

@@ -28,6 +28,9 @@ struct sweep_ask {
     const struct token_set *tokens;
     /* Leaves out what is only in memory. */
     bool skips_flush;
+    /* For one table: store_sums_ask() takes the place of the sweep, with these arguments. */
+    bool only_sums, sums_again;
+    const struct uuid *session;
 };
 /* Answers a lent message when all that was written to these tables and tokens before is in the
  * level, or when a flush or a sweep has failed. The ask is copied. Set flush_now for a flush that

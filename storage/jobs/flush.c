@@ -289,10 +289,9 @@ static err_t merge_table(struct flush_job *j, struct progress *p, struct kv_txn 
                          const struct table *table, uint64_t work_max, uint64_t *work)
 {
     struct level_table *stored;
-    bool has_runs;
     TRY(table_merge_record(&p->tables, table, &stored));
     ensure(stored->incarnation == table->incarnation); /* others were emptied first */
-    TRY(runs_are_overtaken(&p->tables, txn, table, &has_runs));
+    const struct run_list *runs = catalogue_runs(&p->tables, table);
     struct table_merge m = {.rules = flush_rules(table, j->now_s, &j->counters)};
     m.rules.mortal = &j->mortal;
     err_t err = table_merge_begin(&m, j->store, txn, stored);
@@ -300,7 +299,7 @@ static err_t merge_table(struct flush_job *j, struct progress *p, struct kv_txn 
         err = p->phase == FLUSH_COPIED
                   ? copied_write(&j->copied, p->copied_pass, &p->copied_at[p->copied_pass], &m.w,
                                  &m.rules, work_max, work, &j->corrupt_values)
-                  : merge_memtable(j, p, &m, !has_runs, work_max, work);
+                  : merge_memtable(j, p, &m, runs == NULL || runs->count == 0, work_max, work);
     return table_merge_end(&m, txn, err);
 }
 

@@ -97,18 +97,15 @@ static err_t purge_some(struct forced_job *j, struct table_merge *m, uint64_t wo
     struct level_partition p = {.token = j->token, .pk = buf_bytes(&j->pk)};
     rules.buckets = (struct bucket_rule){0};
     rules.measures = true;
-    bool is_barred = run_list_since_s(catalogue_runs(&j->tables, j->table)) == RUN_BARS_PURGE;
-    if (!is_barred)
-        rules.horizon_s = horizon_forced(j->horizons, j->table, j->token, j->horizon_s, j->now_s);
+    rules.runs = catalogue_runs(&j->tables, j->table);
+    rules.horizon_s = horizon_forced(j->horizons, j->table, j->token, j->horizon_s, j->now_s);
     TRY(purge_partition(&m->w, &rules, &p, &j->position, work_max, &work, &done));
     j->in_partition = !done;
     if (done)
         large_add(&j->measured, j->table, p.pk, left);
     if (done && left->tombstones)
-        kept_add(j->kept, j->table,
-                 is_barred
-                     ? (struct kept_cause){KEPT_RUNS, 0}
-                     : horizon_why_limited(j->horizons, j->table, j->token, left->gone_s, j->now_s),
+        kept_add(j->kept, &rules, j->token,
+                 horizon_why_limited(j->horizons, j->table, j->token, left->gone_s, j->now_s),
                  left->tombstones);
     return OK;
 }

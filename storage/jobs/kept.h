@@ -4,7 +4,7 @@
 #define STORAGE_JOBS_KEPT_H
 
 #include "storage/horizon.h"
-#include "storage/store.h"
+#include "storage/jobs/merge.h"
 
 struct kept_count {
     struct uuid table_id;
@@ -12,11 +12,13 @@ struct kept_count {
     uint64_t count;
 };
 
-/* Adds to a list. The counts of a table are joined as long as no other table comes between. */
-void kept_add(struct buf *list, const struct table *t, struct kept_cause cause, uint64_t count);
+/* Adds tombstones of a token to a list. If the horizon has passed them, runs may be the reason. The
+ * counts of a table are joined as long as no other table comes between. */
+void kept_add(struct buf *list, const struct merge_rules *rules, struct token token,
+              struct kept_cause cause, uint64_t count);
 /* Adds what a walk has left of a partition. */
-void kept_add_partition(struct buf *list, const struct horizons *h, const struct table *t,
-                        struct token token, const struct partition_extent *left, int64_t now_s);
+void kept_add_partition(struct buf *list, const struct horizons *h, const struct merge_rules *rules,
+                        struct token token, const struct partition_extent *left);
 /* Returns the list of the last completed walk. It is valid until the next turn of a walk ends. */
 struct bytes store_kept(const struct store *s);
 

@@ -3,6 +3,7 @@
 
 #include "cql/base/give_way.h"
 #include "cql/data/bucket.h"
+#include "cql/schema/expiry.h"
 #include "storage/level/hash_tree.h"
 #include "storage/level/skip.h"
 #include "storage/store_priv.h"
@@ -50,6 +51,7 @@ struct merge {
     struct level_writer *w;
     const struct merge_rules *rules;
     const struct memtable_partition *mem; /* NULL when purging */
+    struct token token;
     struct level_prefix prefix;
     struct level_header header; /* as stored */
     bool has_header, header_damaged;
@@ -59,6 +61,8 @@ struct merge {
     struct buf merged, cleaned;
     struct body_scratch layers;
     uint64_t work, *corrupt;
+    bool has_runs_from;
+    int64_t runs_from_us;
     struct partition_extent *extent; /* NULL: it is not counted */
     int64_t *covers_from_us;         /* of the position; NULL where rows are copied */
 };
@@ -109,28 +113,42 @@ static bool covers(struct deletion d, struct deletion other)
     return !deletion_is_none(d) && other.timestamp <= d.timestamp;
 }
 
+/* Returns the timestamp from which on tombstones may cover something in a run. Outlived atoms cover
+ * only what has expired. */
+static int64_t runs_from_us(struct merge *m)
+{
+    const struct merge_rules *r = m->rules;
+    if (r->runs == NULL || r->drops_all || r->horizon_s <= table_outlived_s(r->table, r->now_s))
+        return INT64_MAX;
+    if (!m->has_runs_from)
+        m->runs_from_us = runs_least_us(r->runs, m->token);
+    m->has_runs_from = true;
+    return m->runs_from_us;
+}
+
 /* Returns the timestamp from which on tombstones stay though the horizon has passed them; or NULL.
  *
  * A transaction writes above all timestamps that its majority shows. If that had purged a tombstone
  * from the future, the copy on another replica would cover what the transaction writes. So in
  * transactional tables the timestamp must be behind the horizon, too. */
-static const int64_t *kept_from(const struct merge_rules *r, int64_t covers_from_us, int64_t *us)
+static const int64_t *kept_from(struct merge *m, int64_t covers_from_us, int64_t *us)
 {
-    int64_t horizon_us;
-    *us = covers_from_us;
+    const struct merge_rules *r = m->rules;
+    int64_t horizon_us, runs_us = runs_from_us(m);
+    *us = covers_from_us < runs_us ? covers_from_us : runs_us;
     if (table_is_transactional(r->table) &&
         !__builtin_mul_overflow(r->horizon_s, 1000000, &horizon_us) && horizon_us < *us)
         *us = horizon_us;
     return *us == INT64_MAX ? NULL : us;
 }
 
-static bool is_purged(const struct merge *m, struct deletion d)
+static bool is_purged(struct merge *m, struct deletion d)
 {
     const struct merge_rules *r = m->rules;
     int64_t us;
     return !deletion_is_none(d) &&
            bucket_is_purgeable(d.local_deletion_s, 0, r->buckets, r->horizon_s) &&
-           (kept_from(r, *m->covers_from_us, &us) == NULL || d.timestamp < us);
+           (kept_from(m, *m->covers_from_us, &us) == NULL || d.timestamp < us);
 }
 
 /* Returns the oldest timestamp of what lives in a body; INT64_MAX if nothing does. */
@@ -279,8 +297,8 @@ static err_t put_body(struct merge *m, enum level_kind kind, struct bytes ck, st
         struct row_filter f = filter_of(m->rules);
         bool may_cover = m->mem && stored.n && !row_is_plain(stored, f.now_s);
         int64_t us;
-        f.kept_from_us =
-            kept_from(m->rules, may_cover ? oldest_live(added, f.now_s) : INT64_MAX, &us);
+        if (m->rules->runs == NULL || !row_is_plain(buf_bytes(&m->merged), f.now_s))
+            f.kept_from_us = kept_from(m, may_cover ? oldest_live(added, f.now_s) : INT64_MAX, &us);
         TRY(row_clean(buf_bytes(&m->merged), &f, &m->cleaned, &empty));
     }
     /* stored points into the transaction: it is hashed before anything is put. */
@@ -789,6 +807,7 @@ static err_t merge_header(struct merge *m, struct bytes pk)
 
 static err_t enter(struct merge *m, struct token token, struct bytes pk)
 {
+    m->token = token;
     TRY(hash_tree_partition(m->w->tree, token, pk));
     return merge_init(m, token, pk);
 }

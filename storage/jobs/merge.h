@@ -17,6 +17,8 @@
 #include "storage/memory/memtable.h"
 #include "storage/store.h"
 
+struct run_list;
+
 /* What a merge does besides merging. */
 struct merge_rules {
     const struct table *table;
@@ -25,6 +27,8 @@ struct merge_rules {
     int64_t merged_s;
     /* Of the partition's token; INT64_MIN: nothing is purged. */
     int64_t horizon_s;
+    /* NULL, or the table's runs. An atom stays if one of them may have something that it covers. */
+    const struct run_list *runs;
     struct bucket_rule buckets;
     /* The extent of each partition is to be counted: merge_position.extent. */
     bool measures;

@@ -54,6 +54,22 @@ static struct level_table *find_lost_tree(const struct catalogue *tables,
     return NULL;
 }
 
+/* A leaf without a record of corrections has none, so no run stays summed when some are lost.
+ * Returns ERR_NOT_FOUND if none is. Otherwise it ends the transaction. */
+static err_t clear_summed(const struct patching *p, struct kv_txn *txn)
+{
+    struct run_lists runs = run_lists_copy(&p->tables->runs);
+    size_t i = 0;
+    while (i < runs.count && !run_list_clear_summed(&runs.items[i]))
+        i++;
+    err_t err = i < runs.count ? kv_write_end(txn, run_lists_store(&runs, txn, &runs.items[i]))
+                               : ERR_NOT_FOUND;
+    if (err == OK)
+        (void)run_list_clear_summed(&p->tables->runs.items[i]);
+    run_lists_free(&runs);
+    return err;
+}
+
 static err_t patch(struct patching *p, struct kv_txn *txn, const struct kv_loss *loss)
 {
     if (loss->slot == LEVEL_TREE_SLOT)
@@ -69,7 +85,7 @@ static err_t patch(struct patching *p, struct kv_txn *txn, const struct kv_loss 
     return p->patched ? level_patch_table(txn, loss, p->patched) : ERR_CORRUPT;
 }
 
-/* Shortens one hash tree or writes one patch. ERR_NOT_FOUND: nothing is left to do. */
+/* Changes one record or writes one patch. ERR_NOT_FOUND: nothing is left to do. */
 static err_t step(struct patching *p)
 {
     struct kv_txn *txn;
@@ -79,6 +95,10 @@ static err_t step(struct patching *p)
     err_t err = kv_loss_find(txn, &loss);
     if (err == OK && (t = find_lost_tree(p->tables, &loss, &shortened)))
         return commit_record(p, txn, OK, t, &shortened);
+    err_t cleared =
+        err == OK && loss.slot == LEVEL_TREE_SLOT ? clear_summed(p, txn) : ERR_NOT_FOUND;
+    if (cleared != ERR_NOT_FOUND)
+        return cleared;
     if (err == OK)
         err = patch(p, txn, &loss);
     kv_write_abort(txn);

@@ -44,7 +44,7 @@ struct purge_job {
     struct horizons *horizons; /* likewise */
     struct table_counters counters;
     bool has_passed_tables, finished;
-    int64_t wall_s, now_s;   /* the latter is purge_time_s() */
+    int64_t wall_s, now_s;   /* the latter is store_purge_time_s() */
     struct catalogue tables; /* copies */
     /* Where it began: it goes to the last table, and from the first one on to there. */
     struct purge_place from;
@@ -123,24 +123,11 @@ static bool all_is_merged(const struct store *s)
     return memtable_is_empty(s->active) && !s->frozen && s->copied.n == 0;
 }
 
-/* Returns the wall second as of which a walk purges. A tombstone may cover what is in the memtable
- * only: those that could be purged when all older writes had been merged may go. What came since
- * and is older still was refused (DESIGN: purge horizon). */
-static int64_t purge_time_s(const struct store *s, int64_t now_s)
+/* A tombstone may cover what is in the memtable only. Those that could be purged when all older
+ * writes had been flushed may go: what came since and is older still was refused. */
+int64_t store_purge_time_s(const struct store *s, int64_t now_s)
 {
     return all_is_merged(s) ? now_s : s->merged_s;
-}
-
-/* Runs count as memtables do. Returns RUN_BARS_PURGE if nothing may be purged. */
-static int64_t time_with_runs(const struct catalogue *tables, const struct table *t, int64_t time_s)
-{
-    int64_t since_s = run_list_since_s(catalogue_runs(tables, t));
-    return since_s < time_s ? since_s : time_s;
-}
-
-int64_t store_purge_time_s(const struct store *s, const struct table *t, int64_t now_s)
-{
-    return time_with_runs(&s->tables, t, purge_time_s(s, now_s));
 }
 
 /* Returns the expired bytes that are worth an early pass. */
@@ -156,29 +143,15 @@ static uint64_t bytes_worth_pass(const struct store *s)
 bool store_expiry_wants_sweep(const struct store *s, const struct run_list *l, int64_t now_s)
 {
     const struct mortal *m = &s->purge->mortal;
-    int64_t since_s = run_list_since_s(l), early_s = s->purge->early_s;
-    return (l->runs[0].made_s < early_s && early_s <= now_s) ||
+    int64_t since_s = l->runs[0].made_s, early_s = s->purge->early_s;
+    return (since_s < early_s && early_s <= now_s) ||
            mortal_due_bytes(m, now_s) >= mortal_due_bytes(m, since_s) + bytes_worth_pass(s) / 3 * 2;
-}
-
-/* Returns the time as of which a pass at time_s would purge all tables. The estimate does not know
- * to which table its bytes belong. Runs do not count if they are paused, since they may stay
- * forever, nor in the mode ttl, where they do not delay the purge of expired rows. */
-static int64_t early_time_s(const struct store *s, int64_t time_s)
-{
-    for (size_t i = 0; i < s->tables.runs.count; i++) {
-        const struct table *t = store_table_of_runs(s, &s->tables.runs.items[i]);
-        if (t && t->base == NULL && !store_runs_are_paused(s, t) &&
-            table_outlived_after_s(t) == INT64_MAX)
-            time_s = time_with_runs(&s->tables, t, time_s);
-    }
-    return time_s;
 }
 
 /* True if an early pass as of that time would purge enough. */
 static bool much_has_expired(const struct store *s, int64_t time_s)
 {
-    return mortal_due_bytes(&s->purge->mortal, early_time_s(s, time_s)) >= bytes_worth_pass(s);
+    return mortal_due_bytes(&s->purge->mortal, time_s) >= bytes_worth_pass(s);
 }
 
 bool store_wants_walk(struct store *s, struct now now)
@@ -189,7 +162,7 @@ bool store_wants_walk(struct store *s, struct now now)
         return store_index_work(s) != INDEX_WORK_WAITING;
     if (s->purge->mortal.count == 0 || !much_has_expired(s, wall_s(now.wall)))
         return false;
-    if (much_has_expired(s, purge_time_s(s, wall_s(now.wall))))
+    if (much_has_expired(s, store_purge_time_s(s, wall_s(now.wall))))
         return true;
     if (!s->frozen) /* it has expired since the last flush */
         store_flush_for_purge(s);
@@ -201,7 +174,7 @@ static void begin_early_pass(struct store *s, struct purge_job *j)
     if (j->is_early || s->purge->is_rewound || !much_has_expired(s, j->now_s))
         return;
     s->purge->early_s = j->wall_s;
-    mortal_remove_due(&s->purge->mortal, early_time_s(s, j->now_s));
+    mortal_remove_due(&s->purge->mortal, j->now_s);
     early_purge_enter(&j->early, 0);
     s->purge->is_early = j->is_early = true;
 }
@@ -223,7 +196,7 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
         j->renewal = s->purge->renewal;
         s->purge->renewal = RENEW_NOTHING;
         s->purge->at = j->from;
-        j->begun_s = early_time_s(s, purge_time_s(s, wall_s(now.wall)));
+        j->begun_s = store_purge_time_s(s, wall_s(now.wall));
         if (now.mono.us < s->purge->scrub_due.us)
             j->scrub.part = SCRUB_DONE;
         else
@@ -246,7 +219,7 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
         j->indexes = index_turn_begin(s, j->index_work);
     j->horizons = flush_horizons(s);
     j->wall_s = wall_s(now.wall);
-    j->now_s = purge_time_s(s, wall_s(now.wall));
+    j->now_s = store_purge_time_s(s, wall_s(now.wall));
     begin_early_pass(s, j);
     if (!all_is_merged(s) && !j->has_begun && s->merged_s <= wall_s(now.wall) - lag_s)
         store_flush_for_purge(s); /* one flush a walk, between its steps */
@@ -453,7 +426,8 @@ static bool is_round(const struct purge_job *j, struct token next)
 static struct merge_rules rules_of(struct purge_job *j, const struct table *table)
 {
     struct merge_rules rules = flush_rules(table, j->wall_s, &j->counters);
-    rules.merged_s = time_with_runs(&j->tables, table, j->now_s);
+    rules.merged_s = j->now_s;
+    rules.runs = catalogue_runs(&j->tables, table);
     return rules;
 }
 
@@ -486,8 +460,7 @@ static err_t purge_table(struct purge_job *j, struct level_writer *w, const stru
         if (done) {
             j->in_partition = false;
             large_note(&j->large, table, p.pk, &j->position.extent);
-            kept_add_partition(&j->kept, j->horizons, table, p.token, &j->position.extent,
-                               j->now_s);
+            kept_add_partition(&j->kept, j->horizons, &rules, p.token, &j->position.extent);
         }
     }
     return OK;

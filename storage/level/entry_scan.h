@@ -17,6 +17,8 @@ enum scan_state {
     SCAN_DAMAGED,
     /* Its partition is not known either: only token says where it is. */
     SCAN_NAMELESS,
+    /* Only of a walk that merges several sources: it has passed this key, which has no entry. */
+    SCAN_GONE,
 };
 
 struct scan_entry {

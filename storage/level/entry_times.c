@@ -75,12 +75,9 @@ void entry_add_times(const struct block_entry *e, struct piece_times *t)
 
 int64_t entry_stamp(enum level_kind kind, struct bytes payload)
 {
-    struct level_header h;
-    struct range_tombstone r;
-    if (kind == LEVEL_HEADER)
-        return level_header_decode(payload, &h) == OK ? h.deletion.timestamp : INT64_MAX;
-    if (kind == LEVEL_RANGE)
-        return level_range_decode(BYTES_NULL, payload, &r) == OK ? r.deletion.timestamp : INT64_MAX;
+    struct deletion d;
+    if (kind == LEVEL_HEADER || kind == LEVEL_RANGE)
+        return level_deletion_decode(kind, payload, &d) == OK ? d.timestamp : INT64_MAX;
     struct cur c = cur_of(payload);
     cur_u8(&c);
     int64_t base_timestamp = cur_zigzag(&c);

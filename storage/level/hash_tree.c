@@ -24,24 +24,48 @@ static void sum_put(uint8_t *out, struct tree_sum s)
     store_be64(out + 8, s.low);
 }
 
-static void decode(struct bytes key, struct bytes value, struct bucket_sums *out, bool *trusted)
+size_t hash_tree_stored_bytes(const struct bucket_sums *sums)
 {
-    struct bytes payload;
-    bucket_sums_clear(out);
-    *trusted = false;
-    if (value_decode(key, value, &payload) != OK)
-        return;
-    struct cur c = cur_of(payload);
-    uint8_t flags = cur_u8(&c);
-    out->undying = sum_get(&c);
+    return SUM_BYTES + sums->count * (8 + SUM_BYTES);
+}
+
+void hash_tree_put_stored(const struct bucket_sums *sums, struct buf *out)
+{
+    uint8_t *p = buf_extend(out, hash_tree_stored_bytes(sums));
+    sum_put(p, sums->undying);
+    p += SUM_BYTES;
+    for (size_t i = 0; i < sums->count; i++, p += 8 + SUM_BYTES) {
+        store_be64(p, (uint64_t)sums->items[i].end_s);
+        sum_put(p + 8, sums->items[i].sum);
+    }
+}
+
+bool hash_tree_add_stored(struct bytes stored, struct bucket_sums *sums)
+{
+    struct cur c = cur_of(stored);
+    tree_sum_add(&sums->undying, sum_get(&c));
     while (!cur_at_end(&c)) {
         int64_t end_s = (int64_t)cur_be64(&c);
         struct tree_sum sum = sum_get(&c);
         if (cur_ok(&c))
-            *bucket_sums_at(out, end_s) = sum;
+            tree_sum_add(bucket_sums_at(sums, end_s), sum);
     }
-    *trusted = cur_ok(&c) && flags == 0;
-    if (!cur_ok(&c) || flags > RECORD_UNTRUSTED)
+    return cur_ok(&c);
+}
+
+static struct bytes payload_of(struct bytes key, struct bytes value)
+{
+    struct bytes payload;
+    return value_decode(key, value, &payload) == OK ? payload : BYTES_NULL;
+}
+
+static void decode(struct bytes payload, struct bucket_sums *out, bool *trusted)
+{
+    bucket_sums_clear(out);
+    bool is_sound = payload.n && payload.p[0] <= RECORD_UNTRUSTED &&
+                    hash_tree_add_stored(bytes_skip(payload, 1), out);
+    *trusted = is_sound && payload.p[0] == 0;
+    if (!is_sound)
         bucket_sums_clear(out);
 }
 
@@ -56,33 +80,36 @@ err_t hash_tree_get(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf, stru
     if (err == ERR_NOT_FOUND)
         return OK;
     TRY(err);
-    decode(key, value, out, trusted);
+    decode(payload_of(key, value), out, trusted);
     return OK;
+}
+
+err_t hash_tree_store(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf, struct bytes payload)
+{
+    uint8_t k[KEY_BYTES];
+    struct bytes key = key_make(k, table_slot, leaf);
+    if (payload.n == 0) {
+        err_t err = kv_del(txn, LEVEL_TREE_SLOT, key);
+        return err == ERR_NOT_FOUND ? OK : err;
+    }
+    struct buf value = {0};
+    value_encode(&value, key, payload, false);
+    err_t err = kv_put(txn, LEVEL_TREE_SLOT, key, buf_bytes(&value));
+    buf_free(&value);
+    return err;
 }
 
 err_t hash_tree_put(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf,
                     struct bucket_sums *sums, bool trusted)
 {
-    uint8_t k[KEY_BYTES];
-    struct bytes key = key_make(k, table_slot, leaf);
+    struct buf payload = {0};
     bucket_sums_trim(sums);
-    if (trusted && sums->count == 0 && tree_sum_is_zero(sums->undying)) {
-        err_t err = kv_del(txn, LEVEL_TREE_SLOT, key);
-        return err == ERR_NOT_FOUND ? OK : err;
+    if (!trusted || sums->count || !tree_sum_is_zero(sums->undying)) {
+        buf_u8(&payload, trusted ? 0 : RECORD_UNTRUSTED);
+        hash_tree_put_stored(sums, &payload);
     }
-    struct buf payload = {0}, value = {0};
-    uint8_t *p = buf_extend(&payload, 1 + SUM_BYTES + sums->count * (8 + SUM_BYTES));
-    *p++ = trusted ? 0 : RECORD_UNTRUSTED;
-    sum_put(p, sums->undying);
-    p += SUM_BYTES;
-    for (size_t i = 0; i < sums->count; i++, p += 8 + SUM_BYTES) {
-        store_be64(p, (uint64_t)sums->items[i].end_s);
-        sum_put(p + 8, sums->items[i].sum);
-    }
-    value_encode(&value, key, buf_bytes(&payload), false);
-    err_t err = kv_put(txn, LEVEL_TREE_SLOT, key, buf_bytes(&value));
+    err_t err = hash_tree_store(txn, table_slot, leaf, buf_bytes(&payload));
     buf_free(&payload);
-    buf_free(&value);
     return err;
 }
 
@@ -121,32 +148,27 @@ err_t hash_tree_drop(struct kv_txn *txn, uint32_t table_slot)
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-static err_t met(struct kv_cursor *cursor, err_t err, struct bytes key, struct bytes value,
-                 uint32_t table_slot, uint32_t *found, struct bucket_sums *out, bool *trusted)
+err_t hash_tree_find(struct kv_cursor *cursor, uint32_t table_slot, uint32_t leaf, uint32_t *found,
+                     struct bytes *payload)
 {
-    TRY(err);
+    uint8_t k[KEY_BYTES];
+    struct bytes key, value;
+    TRY(leaf == HASH_TREE_NEXT ? kv_next(cursor, &key, &value)
+                               : kv_seek(cursor, key_make(k, table_slot, leaf), &key, &value));
     if (!of_table(key, table_slot))
         return ERR_NOT_FOUND;
     *found = load_be16(key.p + 4);
-    decode(key, kv_cursor_checked(cursor, key, value), out, trusted);
+    *payload = payload_of(key, kv_cursor_checked(cursor, key, value));
     return OK;
 }
 
 err_t hash_tree_seek(struct kv_cursor *cursor, uint32_t table_slot, uint32_t leaf, uint32_t *found,
                      struct bucket_sums *out, bool *trusted)
 {
-    uint8_t k[KEY_BYTES];
-    struct bytes key = BYTES_NULL, value = BYTES_NULL;
-    err_t err = kv_seek(cursor, key_make(k, table_slot, leaf), &key, &value);
-    return met(cursor, err, key, value, table_slot, found, out, trusted);
-}
-
-err_t hash_tree_next(struct kv_cursor *cursor, uint32_t table_slot, uint32_t *found,
-                     struct bucket_sums *out, bool *trusted)
-{
-    struct bytes key = BYTES_NULL, value = BYTES_NULL;
-    err_t err = kv_next(cursor, &key, &value);
-    return met(cursor, err, key, value, table_slot, found, out, trusted);
+    struct bytes payload;
+    TRY(hash_tree_find(cursor, table_slot, leaf, found, &payload));
+    decode(payload, out, trusted);
+    return OK;
 }
 
 /* --- The writer ------------------------------------------------------------------------------- */
@@ -160,7 +182,7 @@ static err_t find_first_mortal(struct kv_txn *txn, const struct level_table *tab
     TRY(kv_cursor_new(txn, LEVEL_TREE_SLOT, &records));
     err_t err = hash_tree_seek(records, table->slot, 0, leaf, &sums, &trusted);
     while (err == OK && sums.count == 0)
-        err = hash_tree_next(records, table->slot, leaf, &sums, &trusted);
+        err = hash_tree_seek(records, table->slot, HASH_TREE_NEXT, leaf, &sums, &trusted);
     if (err != OK || *leaf > table->tree_leaves)
         *leaf = table->tree_leaves;
     bucket_sums_free(&sums);

@@ -37,13 +37,23 @@ uint32_t hash_tree_first_between(uint32_t table_slot, struct bytes from, struct 
 /* Deletes all records of a table. */
 err_t hash_tree_drop(struct kv_txn *txn, uint32_t table_slot) MUST_USE;
 
+/* As the leaf to seek: the record behind the one that the cursor stands on. */
+#define HASH_TREE_NEXT UINT32_MAX
 /* Returns the table's first record at or behind a leaf, or ERR_NOT_FOUND. cursor is one over
  * LEVEL_TREE_SLOT. */
 err_t hash_tree_seek(struct kv_cursor *cursor, uint32_t table_slot, uint32_t leaf, uint32_t *found,
                      struct bucket_sums *out, bool *trusted) MUST_USE;
-/* Returns the record behind the one that the cursor stands on, or ERR_NOT_FOUND. */
-err_t hash_tree_next(struct kv_cursor *cursor, uint32_t table_slot, uint32_t *found,
-                     struct bucket_sums *out, bool *trusted) MUST_USE;
+
+/* Do what hash_tree_seek() and hash_tree_put() do, with any payload. An empty one stands for a
+ * record that is damaged, or is to be deleted. */
+err_t hash_tree_find(struct kv_cursor *cursor, uint32_t table_slot, uint32_t leaf, uint32_t *found,
+                     struct bytes *payload) MUST_USE;
+err_t hash_tree_store(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf,
+                      struct bytes payload) MUST_USE;
+/* The stored form of sums. Adding returns false if it is malformed. */
+size_t hash_tree_stored_bytes(const struct bucket_sums *sums);
+void hash_tree_put_stored(const struct bucket_sums *sums, struct buf *out);
+bool hash_tree_add_stored(struct bytes stored, struct bucket_sums *sums);
 
 /* Collects what changes, one leaf at a time. hash_tree_partition(), _body() and _deletion() take a
  * NULL writer, and do nothing then. */

@@ -442,6 +442,16 @@ err_t level_range_decode(struct bytes lower, struct bytes payload, struct range_
     return cur_ok(&c) && cur_at_end(&c) ? OK : ERR_CORRUPT;
 }
 
+err_t level_deletion_decode(enum level_kind kind, struct bytes payload, struct deletion *out)
+{
+    struct level_header h;
+    struct range_tombstone r;
+    err_t err = kind == LEVEL_HEADER ? level_header_decode(payload, &h)
+                                     : level_range_decode(BYTES_NULL, payload, &r);
+    *out = kind == LEVEL_HEADER ? h.deletion : r.deletion;
+    return err;
+}
+
 err_t level_range_at(const struct level_view *v, const struct level_prefix *p, struct bytes ck,
                      struct deletion *out)
 {

@@ -124,6 +124,8 @@ struct level_header {
     /* BYTES_NULL unless the key is long. */
     struct bytes pk;
 };
+/* Appends its payload. */
+void level_header_encode(const struct level_header *h, struct buf *out);
 /* Returns the header, or ERR_NOT_FOUND. */
 err_t level_header_get(const struct level_view *v, const struct level_prefix *p,
                        struct level_header *out) MUST_USE;
@@ -221,7 +223,8 @@ MUST_USE static inline err_t level_iter_next(struct level_iter *it, struct level
 /* Frees what the walk holds. */
 void level_iter_end(struct level_iter *it);
 
-/* Decodes the payload of a LEVEL_RANGE entry, whose key is its lower bound. */
+/* Append and decode the payload of a LEVEL_RANGE entry, whose key is its lower bound. */
+void level_range_encode(const struct range_tombstone *r, struct buf *out);
 err_t level_range_decode(struct bytes lower, struct bytes payload,
                          struct range_tombstone *out) MUST_USE;
 /* Returns the deletion of the range tombstone that covers ck, or DELETION_NONE. */
@@ -242,6 +245,8 @@ struct level_writer {
     uint64_t puts, put_bytes;
     /* Told of every change by who makes it (merge.c); NULL: none. */
     struct hash_tree_writer *tree;
+    /* NULL, or is called for each entry that is put. */
+    void (*sees_entry)(struct level_writer *w, enum level_kind kind, struct bytes payload);
     /* For the filter: see level_setup.index; and the keys that it is to get, each behind its
      * length. */
     const struct index *index;

@@ -77,6 +77,8 @@ err_t level_put(struct level_writer *w, const struct level_prefix *p, enum level
 {
     if (is_new)
         count(w->table, kind, 1);
+    if (w->sees_entry)
+        w->sees_entry(w, kind, payload);
     if (w->table->filter.state != FILTER_NONE && (is_new || kind != LEVEL_ROW))
         level_filter_note(w, p, ck);
     if (level_ck_is_long(p, ck))
@@ -100,6 +102,18 @@ err_t level_del(struct level_writer *w, const struct level_prefix *p, enum level
     return entry_map_del(&w->view.map, level_key_bytes(&key));
 }
 
+void level_header_encode(const struct level_header *h, struct buf *out)
+{
+    bool has_deletion = !deletion_is_none(h->deletion);
+    buf_u8(out, (uint8_t)((has_deletion ? 1 : 0) | (bytes_is_null(h->pk) ? 0 : 2)));
+    if (has_deletion) {
+        buf_zigzag(out, h->deletion.timestamp);
+        buf_varint(out, (uint64_t)h->deletion.local_deletion_s);
+    }
+    if (!bytes_is_null(h->pk))
+        buf_lstr(out, h->pk);
+}
+
 err_t level_header_put(struct level_writer *w, const struct level_prefix *p,
                        const struct level_header *h, const struct level_header *old, bool damaged)
 {
@@ -109,13 +123,7 @@ err_t level_header_put(struct level_writer *w, const struct level_prefix *p,
     if (p->is_long && !old)
         w->table->long_pks++;
     struct buf payload = {0};
-    buf_u8(&payload, (uint8_t)((has_deletion ? 1 : 0) | (bytes_is_null(h->pk) ? 0 : 2)));
-    if (has_deletion) {
-        buf_zigzag(&payload, h->deletion.timestamp);
-        buf_varint(&payload, (uint64_t)h->deletion.local_deletion_s);
-    }
-    if (!bytes_is_null(h->pk))
-        buf_lstr(&payload, h->pk);
+    level_header_encode(h, &payload);
     err_t err = level_put(w, p, LEVEL_HEADER, BYTES_NULL, buf_bytes(&payload), false, damaged);
     buf_free(&payload);
     return err;
@@ -131,13 +139,18 @@ err_t level_header_del(struct level_writer *w, const struct level_prefix *p,
     return level_del(w, p, LEVEL_HEADER, BYTES_NULL);
 }
 
+void level_range_encode(const struct range_tombstone *r, struct buf *out)
+{
+    buf_lstr(out, r->upper);
+    buf_zigzag(out, r->deletion.timestamp);
+    buf_varint(out, (uint64_t)r->deletion.local_deletion_s);
+}
+
 err_t level_range_put(struct level_writer *w, const struct level_prefix *p,
                       const struct range_tombstone *r, bool damaged)
 {
     struct buf payload = {0};
-    buf_lstr(&payload, r->upper);
-    buf_zigzag(&payload, r->deletion.timestamp);
-    buf_varint(&payload, (uint64_t)r->deletion.local_deletion_s);
+    level_range_encode(r, &payload);
     err_t err = level_put(w, p, LEVEL_RANGE, r->lower, buf_bytes(&payload), !damaged, damaged);
     buf_free(&payload);
     return err;

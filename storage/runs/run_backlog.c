@@ -141,7 +141,8 @@ static bool crosses_sweep(const struct store *s, const struct table *t, const st
     return false;
 }
 
-/* Takes the cheapest neighbors of similar size; among many runs, the cheapest of any size. */
+/* Takes the cheapest neighbors of similar size; among many runs, the cheapest of any size. The
+ * output lacks corrections where an input does, which would slow down a repair that sees it. */
 size_t runs_to_compact(const struct store *s, const struct table *t, const struct run_list *l,
                        size_t *first)
 {
@@ -156,7 +157,8 @@ size_t runs_to_compact(const struct store *s, const struct table *t, const struc
             largest = own > largest ? own : largest;
         }
         bool are_similar = 2 * largest * fan_in <= 3 * bytes;
-        if ((are_similar || l->count >= 3 * fan_in) && bytes < least &&
+        bool is_welcome = are_similar && !runs_cross_pin(s, r, r + fan_in - 1);
+        if ((is_welcome || l->count >= 3 * fan_in) && bytes < least &&
             !crosses_sweep(s, t, r, r + fan_in - 1)) {
             least = bytes;
             *first = at;
@@ -302,7 +304,7 @@ static void add_stats(const struct store *s, const struct run_list *l, struct ru
     out->pending += (c && uuid_equal(&c->table_id, &t->id)) || runs_to_compact(s, t, l, &first);
     out->pending += runs_sweep_need(s, t, l, s->runs.wall_s) != SWEEP_NOT_DUE;
     for (size_t i = 0; i < s->runs.sweeps_count; i++)
-        out->pending += is_of(s->runs.sweeps[i], t);
+        out->pending += is_of(s->runs.sweeps[i], t) && !s->runs.sweeps[i]->only_sums;
 }
 
 struct run_stats store_run_stats(const struct store *s, const struct table *t)

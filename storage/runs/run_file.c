@@ -14,6 +14,7 @@ struct run_file *run_file_new(uint64_t first, uint64_t last)
     f->first = first;
     f->last = last;
     f->err = ERR_IO;
+    f->times = RUN_TIMES_UNKNOWN;
     return f;
 }
 
@@ -98,6 +99,18 @@ bool run_excludes(const struct run *r, struct token token, bool leaves_cold)
     const struct kv_txn *txn = f->reader.view.map.txn;
     return txn && (!leaves_cold || kv_reader_knows_warm(txn, bloom_line(f->filter, token).p)) &&
            !bloom_may_have(f->filter, r->first, token);
+}
+
+int64_t runs_least_us(const struct run_list *l, struct token token)
+{
+    int64_t least_us = INT64_MAX;
+    for (size_t i = 0; l && i < l->count; i++) {
+        const struct run *r = &l->runs[i];
+        if (r->file->times.least_us < least_us && !token_set_has(&r->void_tokens, token) &&
+            (r->file->env == NULL || bloom_may_have(r->file->filter, r->first, token)))
+            least_us = r->file->times.least_us;
+    }
+    return least_us;
 }
 
 /* Returns the tokens that a range read has left. They may be none. */

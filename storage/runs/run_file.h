@@ -8,6 +8,7 @@
 
 #include "cql/data/read.h"
 #include "storage/runs/run_list.h"
+#include "storage/runs/run_times.h"
 
 enum { RUN_NAME_BYTES = 48 };
 
@@ -25,6 +26,7 @@ struct run_file {
     struct kv_env *env;
     err_t err;
     struct bytes filter;
+    struct run_times times;
     /* The shard's. */
     struct run_reader reader;
     bool is_listed;
@@ -52,6 +54,9 @@ err_t run_reader_may_have(const struct run_reader *r, struct token token, bool *
 /* A quick test for the shard's thread, which needs no reader: true if the run's filter excludes the
  * token. With leaves_cold it is false unless that part of the filter is known to be in memory. */
 bool run_excludes(const struct run *r, struct token token, bool leaves_cold);
+/* Returns the least timestamp that the live runs may have at a token, or INT64_MAX. l may be NULL.
+ * It is for the thread that has the turn to write the level. */
+int64_t runs_least_us(const struct run_list *l, struct token token);
 /* False if the run is void in all that the command reads from pos on, or its clustering keys are
  * outside the command's slices. */
 bool run_concerns(const struct run *r, const struct read_command *cmd,

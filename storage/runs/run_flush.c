@@ -33,8 +33,8 @@ static bool has_maps(const struct run_policy *p, size_t planned, uint32_t quarte
            __atomic_load_n(&p->runs_count, __ATOMIC_RELAXED) + planned < p->maps_max / 4 * quarters;
 }
 
-/* A table that has runs goes on with them, since rows that overtake a run keep it from being
- * purged. */
+/* A table that has runs goes on with them, since rows that overtake them would rewrite the
+ * level before its sweep. */
 static bool wants_run(const struct store *s, const struct table *t, uint64_t bytes,
                       uint64_t partitions, size_t planned)
 {
@@ -79,15 +79,12 @@ void run_flush_plan(struct run_flush *f, struct store *s, struct now now)
             return;
         uint64_t number = s->runs.next_number++;
         f->runs = xrealloc(f->runs, (f->count + 1) * sizeof *f->runs);
-        f->runs[f->count++] =
-            (struct planned_run){.slot = m.slot,
-                                 .is_of_index = t->base != NULL,
-                                 .bytes = memtable_bytes(s->frozen),
-                                 .keys = keys,
-                                 .run = {.first = number,
-                                         .last = number,
-                                         .since_s = s->merged_s > 0 ? s->merged_s : 0,
-                                         .made_s = wall_s(now.wall)}};
+        f->runs[f->count++] = (struct planned_run){
+            .slot = m.slot,
+            .is_of_index = t->base != NULL,
+            .bytes = memtable_bytes(s->frozen),
+            .keys = keys,
+            .run = {.first = number, .last = number, .made_s = wall_s(now.wall)}};
     }
 }
 
@@ -160,17 +157,4 @@ void run_flush_end(struct run_flush *f, struct store *s, err_t err)
     }
     free(f->runs);
     buf_free(&f->walk.position.ck);
-}
-
-/* The rows may have tombstones of any age, and the runs the rows that these cover. */
-err_t runs_are_overtaken(struct catalogue *tables, struct kv_txn *txn, const struct table *t,
-                         bool *has_runs)
-{
-    struct run_list *l = catalogue_runs(tables, t);
-    *has_runs = l && l->count;
-    if (!*has_runs)
-        return OK;
-    for (size_t i = 0; i < l->count; i++)
-        l->runs[i].since_s = RUN_BARS_PURGE;
-    return run_lists_store(&tables->runs, txn, l);
 }

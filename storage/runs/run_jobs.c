@@ -2,6 +2,8 @@
  * follows from a job that has ended. run_steps.c has the steps. */
 #include "storage/jobs/flush_priv.h"
 
+#include "cql/schema/rounds.h"
+
 #include <stdlib.h>
 
 /* Passing so many covered rows costs about as much as a small sweep. */
@@ -78,6 +80,22 @@ uint64_t store_sweep_ask(struct store *s, const struct table *t, const struct to
     return any ? ticket : 0;
 }
 
+uint64_t store_sums_ask(struct store *s, const struct table *t, const struct token_set *tokens,
+                        const struct uuid *session, bool again)
+{
+    const struct run_list *l = catalogue_runs(&s->tables, t);
+    runs_move_pin(s, session, l && l->count ? l->runs[l->count - 1].last : 0);
+    uint64_t ticket = store_sweep_ask(s, t, tokens);
+    if (ticket && s->file_version_max >= LEVEL_FORMAT_CORRECTIONS && !table_is_rounds(t) &&
+        !store_has_holes(s, t) && !store_lacks(s, t)) {
+        struct sweep *w = s->runs.sweeps[s->runs.sweeps_count - 1];
+        w->only_sums = true;
+        w->sums_again = again;
+        w->is_whole = false;
+    }
+    return ticket;
+}
+
 bool store_sweep_is_pending(const struct store *s, uint64_t ticket)
 {
     for (size_t i = 0; i < s->runs.sweeps_count; i++)
@@ -92,11 +110,36 @@ void store_sweep_cancel(struct store *s, uint64_t ticket)
         s->runs.sweeps[i]->is_cancelled |= s->runs.sweeps[i]->ticket == ticket;
 }
 
+bool store_runs_expire(struct store *s, const struct table *t, int64_t *expiry_s)
+{
+    const struct run_list *l = catalogue_runs(&s->tables, t);
+    int64_t last_s = *expiry_s;
+    for (size_t i = 0; l && i < l->count; i++)
+        if (l->runs[i].file->times.last_deletion_s > last_s)
+            last_s = l->runs[i].file->times.last_deletion_s;
+    if (last_s <= INT64_MAX / 1000000)
+        *expiry_s = last_s;
+    else if (!runs_being_swept(s, t))
+        (void)store_sweep_ask(s, t, NULL);
+    return *expiry_s == last_s;
+}
+
 void store_runs_stop(struct store *s)
 {
     store_sweep_cancel(s, 0);
     if (s->runs.compaction)
         s->runs.compaction->is_cancelled = true;
+}
+
+void store_runs_sweep_soon(struct store *s, const struct table *t, struct token after,
+                           struct token to)
+{
+    for (size_t i = 0; i < s->runs.sweeps_count; i++)
+        if (s->runs.sweeps[i]->ticket == 0 && !s->runs.sweeps[i]->is_whole)
+            return;
+    struct token_set tokens = token_set_of(after, to);
+    (void)add_sweep(s, t, &tokens, 0);
+    token_set_free(&tokens);
 }
 
 void store_runs_note_covered(struct store *s, const struct table *t, struct token from,
@@ -105,13 +148,7 @@ void store_runs_note_covered(struct store *s, const struct table *t, struct toke
     if ((s->runs.covered_read += rows) < COVERED_ROWS_MIN)
         return;
     s->runs.covered_read = 0;
-    for (size_t i = 0; i < s->runs.sweeps_count; i++)
-        if (s->runs.sweeps[i]->ticket == 0 && !s->runs.sweeps[i]->is_whole)
-            return;
-    struct token_set tokens =
-        token_set_of((struct token){from.value - (from.value > INT64_MIN)}, to);
-    (void)add_sweep(s, t, &tokens, 0);
-    token_set_free(&tokens);
+    store_runs_sweep_soon(s, t, token_before(from), to);
 }
 
 /* --- The compaction --------------------------------------------------------------------------- */
@@ -168,6 +205,13 @@ void store_run_jobs_close(struct store *s)
 
 /* --- What there is to do ---------------------------------------------------------------------- */
 
+/* Without a tree, sums are computed from the entries anyway. */
+static bool has_summed(const struct store *s, const struct sweep *w, const struct table *t)
+{
+    return w->only_sums && (w->place.done.value == INT64_MAX ||
+                            !level_table_has_tree(catalogue_record(&s->tables, t), t));
+}
+
 static void remove_finished(struct store *s)
 {
     struct run_list *l;
@@ -178,9 +222,10 @@ static void remove_finished(struct store *s)
         remove_compaction(s);
     for (size_t i = s->runs.sweeps_count; i-- > 0;) {
         const struct sweep *w = s->runs.sweeps[i];
-        s->runs.totals.aborted += w->is_cancelled;
-        if (w->is_cancelled || !find_table(s, &w->table_id, w->incarnation, &l) ||
-            !run_list_is_live_in(l, w->last, &w->tokens) ||
+        const struct table *t = find_table(s, &w->table_id, w->incarnation, &l);
+        s->runs.totals.aborted += w->is_cancelled && !w->only_sums;
+        if (w->is_cancelled || t == NULL || has_summed(s, w, t) ||
+            !run_list_is_live_in(l, w->only_sums ? UINT64_MAX : w->last, &w->tokens) ||
             (w->ticket == 0 && store_runs_are_paused(s, store_table_of_runs(s, l))))
             remove_sweep(s, i);
     }
@@ -285,18 +330,27 @@ static bool purges_too(const struct run_job *j)
            w->purge_work < TRIAL_WORK + WORK_PER_ROW_MAX * w->purged_rows;
 }
 
+/* True if it is to sum, and has asked for a sweep first. */
+static bool awaits_sweep(const struct store *s, const struct sweep *w)
+{
+    for (size_t i = 0; w->only_sums && i < s->runs.sweeps_count; i++)
+        if (s->runs.sweeps[i] != w && s->runs.sweeps[i]->ticket == w->ticket)
+            return true;
+    return false;
+}
+
 static struct run_job *begin_sweep(struct store *s, struct sweep *w, bool may_write, bool *waits)
 {
     struct run_list *l;
     const struct table *t = find_table(s, &w->table_id, w->incarnation, &l);
-    if (!files_are_known(l))
+    if (!files_are_known(l) || awaits_sweep(s, w))
         return NULL;
     /* A copy of the file repeats each change on the thread of the flushes, which wait meanwhile. */
     may_write = may_write && !kv_copy_is_behind(s->env);
     *waits |= !may_write;
     if (!may_write)
         return NULL;
-    struct run_job *j = job_new(s, RUN_SWEEP);
+    struct run_job *j = job_new(s, w->only_sums ? RUN_SUM : RUN_SWEEP);
     take_table(j, t, 0, w->last);
     j->sweep = w;
     j->others_horizon_s = INT64_MIN;
@@ -309,7 +363,8 @@ static struct run_job *begin_sweep(struct store *s, struct sweep *w, bool may_wr
     if (purges_too(j)) {
         j->horizons = flush_horizons(s);
         j->wall_s = s->runs.wall_s;
-        j->purge_time_s = store_purge_time_s(s, t, j->wall_s);
+        j->purge_time_s = store_purge_time_s(s, j->wall_s);
+        j->list = run_list_copy(l);
         j->purged_to = w->place.done;
     }
     return j;
@@ -367,7 +422,7 @@ struct run_job *store_run_job_begin(struct store *s, struct now now, bool may_wr
 
 bool run_job_writes_level(const struct run_job *j)
 {
-    return j->kind == RUN_REPLACE || j->kind == RUN_SWEEP;
+    return j->kind == RUN_REPLACE || j->kind == RUN_SWEEP || j->kind == RUN_SUM;
 }
 
 const struct table *run_job_swept_table(const struct run_job *j)
@@ -427,6 +482,19 @@ static void end_sweep(struct store *s, struct run_job *j, err_t err, struct run_
                                   .written_bytes = w->written_bytes};
 }
 
+/* If a sweep cannot help, the rest stays unsummed. */
+static void end_summing(struct store *s, struct run_job *j)
+{
+    struct sweep *w = j->sweep;
+    struct token_set tokens = token_set_of(j->sums.to_sweep.after, j->sums.to_sweep.to);
+    w->place.done = j->place.done;
+    w->level_lookups = w->level_lookups / 2 + j->sums.delta.level_lookups;
+    w->summed_leaves = w->summed_leaves / 2 + j->sums.leaves;
+    if (tokens.count && !w->is_cancelled && !add_sweep(s, j->table, &tokens, w->ticket))
+        w->place.done = TOKEN_MAX;
+    token_set_free(&tokens);
+}
+
 /* A damaged input gets a sweep, which passes over the damage. */
 static void end_compaction(struct store *s, struct run_job *j, err_t err)
 {
@@ -458,6 +526,8 @@ struct run_result store_run_job_end(struct store *s, struct run_job *j, err_t er
     }
     if (j->kind == RUN_SWEEP)
         end_sweep(s, j, err, &result);
+    if (j->kind == RUN_SUM && err == OK)
+        end_summing(s, j);
     if (j->kind == RUN_COMPACT)
         end_compaction(s, j, err);
     if (j->kind == RUN_REPLACE && err == OK)
@@ -469,6 +539,7 @@ struct run_result store_run_job_end(struct store *s, struct run_job *j, err_t er
     runs_judge_backlog(s, now.mono);
     free(j->files.items);
     run_slices_free(&j->slices);
+    run_sums_free(&j->sums);
     run_list_free(&j->list);
     catalogue_free(&j->tables);
     run_place_free(&j->place);
@@ -503,7 +574,7 @@ bool store_next_run_task(const struct store *s, size_t *i, struct run_task *out)
     }
     while (*i <= s->runs.sweeps_count) {
         const struct sweep *w = s->runs.sweeps[(*i)++ - 1];
-        if ((t = find_table(s, &w->table_id, w->incarnation, &l))) {
+        if (!w->only_sums && (t = find_table(s, &w->table_id, w->incarnation, &l))) {
             *out = task_of(t, l, 0, w->last, w->place.done);
             return true;
         }

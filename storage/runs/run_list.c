@@ -1,6 +1,8 @@
 /* See run_list.h. */
 #include "storage/runs/run_list.h"
 
+#include "storage/runs/corrections.h"
+
 #include <stdlib.h>
 
 enum { KEY_BYTES = 5 };
@@ -21,6 +23,7 @@ void run_list_add(struct run_list *l, const struct run *r)
 {
     l->runs = xrealloc(l->runs, (l->count + 1) * sizeof *l->runs);
     l->runs[l->count] = *r;
+    l->runs[l->count].summed = token_set_copy(&r->summed);
     l->runs[l->count++].void_tokens = token_set_copy(&r->void_tokens);
 }
 
@@ -43,10 +46,16 @@ struct run_lists run_lists_copy(const struct run_lists *all)
     return copy;
 }
 
+static void run_free(struct run *r)
+{
+    token_set_free(&r->void_tokens);
+    token_set_free(&r->summed);
+}
+
 void run_list_free(struct run_list *l)
 {
     for (size_t i = 0; i < l->count; i++)
-        token_set_free(&l->runs[i].void_tokens);
+        run_free(&l->runs[i]);
     free(l->runs);
     token_set_free(&l->lost);
     *l = (struct run_list){.kv_slot = l->kv_slot};
@@ -62,12 +71,12 @@ void run_lists_free(struct run_lists *all)
 
 static void remove_run(struct run_list *l, size_t at)
 {
-    token_set_free(&l->runs[at].void_tokens);
+    run_free(&l->runs[at]);
     memmove(l->runs + at, l->runs + at + 1, (--l->count - at) * sizeof *l->runs);
 }
 
 /* What became void in all inputs while they were compacted is void in the output. What is void in
- * only some was so before, and was left out. */
+ * only some was so before, and was left out. The corrections of the inputs add up to its own. */
 void run_list_replace(struct run_list *l, const struct run *output)
 {
     size_t at = 0;
@@ -78,29 +87,57 @@ void run_list_replace(struct run_list *l, const struct run *output)
     struct run *r = &l->runs[at];
     struct run merged = *output;
     merged.void_tokens = r->void_tokens;
-    merged.since_s = r->since_s;
+    merged.summed = r->summed;
     merged.made_s = r->made_s;
     for (; at + 1 < l->count && r[1].last <= output->last; remove_run(l, at + 1)) {
         token_set_change(TOKENS_OF_BOTH, &merged.void_tokens, &r[1].void_tokens);
-        merged.since_s = r[1].since_s < merged.since_s ? r[1].since_s : merged.since_s;
+        token_set_change(TOKENS_OF_BOTH, &merged.summed, &r[1].summed);
     }
     *r = merged;
 }
 
-static bool is_live_in(const struct run *r, const struct token_set *tokens)
+static bool includes(const struct token_set *all, const struct token_set *some)
 {
-    struct token_set live = token_set_combine(TOKENS_OF_FIRST_ALONE, tokens, &r->void_tokens);
-    bool is_live = live.count > 0;
-    token_set_free(&live);
-    return is_live;
+    struct token_set others = token_set_combine(TOKENS_OF_FIRST_ALONE, some, all);
+    bool has_others = others.count > 0;
+    token_set_free(&others);
+    return !has_others;
+}
+
+bool run_list_set_summed(struct run_list *l, size_t count, const struct token_set *tokens)
+{
+    bool changes = false;
+    for (size_t i = 0; i < count; i++) {
+        changes |= !includes(&l->runs[i].summed, tokens);
+        token_set_change(TOKENS_OF_EITHER, &l->runs[i].summed, tokens);
+    }
+    return changes;
+}
+
+bool run_list_clear_summed(struct run_list *l)
+{
+    bool changes = false;
+    for (size_t i = 0; i < l->count; i++) {
+        changes |= l->runs[i].summed.count > 0;
+        l->runs[i].summed.count = 0;
+    }
+    return changes;
 }
 
 bool run_list_is_live_in(const struct run_list *l, uint64_t last, const struct token_set *tokens)
 {
     for (size_t i = 0; i < l->count && l->runs[i].last <= last; i++)
-        if (is_live_in(&l->runs[i], tokens))
+        if (!includes(&l->runs[i].void_tokens, tokens))
             return true;
     return false;
+}
+
+void run_list_void_one(struct run_list *l, size_t at, const struct token_set *tokens)
+{
+    token_set_change(TOKENS_OF_EITHER, &l->runs[at].void_tokens, tokens);
+    for (size_t i = 0; i < l->count; i++)
+        if (l->runs[i].summed.count)
+            token_set_change(TOKENS_OF_FIRST_ALONE, &l->runs[i].summed, tokens);
 }
 
 bool run_list_void(struct run_list *l, uint64_t last, const struct token_set *tokens)
@@ -108,16 +145,8 @@ bool run_list_void(struct run_list *l, uint64_t last, const struct token_set *to
     if (!run_list_is_live_in(l, last, tokens))
         return false;
     for (size_t i = 0; i < l->count && l->runs[i].last <= last; i++)
-        token_set_change(TOKENS_OF_EITHER, &l->runs[i].void_tokens, tokens);
+        run_list_void_one(l, i, tokens);
     return true;
-}
-
-int64_t run_list_since_s(const struct run_list *l)
-{
-    int64_t since_s = INT64_MAX;
-    for (size_t i = 0; l && i < l->count; i++)
-        since_s = l->runs[i].since_s < since_s ? l->runs[i].since_s : since_s;
-    return since_s;
 }
 
 static uint64_t void_width(const struct run *r)
@@ -137,9 +166,9 @@ uint64_t run_live_part(const struct run *r, uint64_t bytes)
 
 /* --- In the meta slot ------------------------------------------------------------------------- */
 
-static struct bytes key_of(uint8_t key[KEY_BYTES], uint32_t kv_slot)
+static struct bytes key_of(uint8_t key[KEY_BYTES], uint8_t kind, uint32_t kv_slot)
 {
-    key[0] = 'r';
+    key[0] = kind;
     store_be32(key + 1, kv_slot);
     return bytes_of(key, KEY_BYTES);
 }
@@ -163,7 +192,7 @@ static void put_run(struct buf *b, struct run *r)
     for (size_t i = 0; i < NUMBERS; i++)
         buf_varint(b, *numbers.of[i]);
     buf_be32(b, r->identity.stamp);
-    buf_zigzag(b, r->since_s);
+    buf_zigzag(b, INT64_MIN); /* an earlier release then purges nothing until it has swept */
     buf_zigzag(b, r->made_s);
     buf_lstr(b, run_bound_bytes(&r->least_ck));
     buf_lstr(b, run_bound_bytes(&r->greatest_ck));
@@ -185,7 +214,7 @@ static void take_run(struct cur *c, struct run *r)
     for (size_t i = 0; i < NUMBERS; i++)
         *numbers.of[i] = cur_varint(c);
     r->identity.stamp = cur_be32(c);
-    r->since_s = cur_zigzag(c);
+    cur_zigzag(c);
     r->made_s = cur_zigzag(c);
     take_bound(c, &r->least_ck);
     take_bound(c, &r->greatest_ck);
@@ -213,31 +242,70 @@ err_t run_lists_decode(struct run_lists *all, struct bytes key, struct bytes val
     return cur_ok(&c) ? OK : ERR_CORRUPT;
 }
 
-err_t run_lists_drop(struct run_lists *all, struct kv_txn *txn, uint32_t kv_slot)
+err_t run_lists_decode_summed(struct run_lists *all, struct bytes key, struct bytes value)
+{
+    struct bytes payload;
+    struct run_list *l = key.n == KEY_BYTES ? run_lists_find(all, load_be32(key.p + 1)) : NULL;
+    if (l == NULL)
+        return ERR_CORRUPT;
+    TRY(value_decode(key, value, &payload));
+    struct cur c = cur_of(payload);
+    for (size_t i = 0; i < l->count; i++)
+        token_set_read(&c, &l->runs[i].summed);
+    return cur_ok(&c) && cur_at_end(&c) ? OK : ERR_CORRUPT;
+}
+
+bool run_list_has_summed(const struct run_list *l, struct kv_txn *txn)
 {
     uint8_t key[KEY_BYTES];
+    struct bytes value;
+    return kv_get(txn, LEVEL_META_SLOT, key_of(key, 'u', l->kv_slot), &value) == OK;
+}
+
+/* An empty payload deletes the record. */
+static err_t store_record(struct kv_txn *txn, uint8_t kind, uint32_t kv_slot, struct buf *payload)
+{
+    uint8_t key[KEY_BYTES];
+    err_t err = payload->n ? level_meta_put(txn, key_of(key, kind, kv_slot), buf_bytes(payload))
+                           : kv_del(txn, LEVEL_META_SLOT, key_of(key, kind, kv_slot));
+    buf_free(payload);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+err_t run_lists_drop(struct run_lists *all, struct kv_txn *txn, uint32_t kv_slot)
+{
     struct run_list *l = run_lists_find(all, kv_slot);
     if (l == NULL)
         return OK;
     run_list_free(l);
     *l = all->items[--all->count];
-    err_t err = kv_del(txn, LEVEL_META_SLOT, key_of(key, kv_slot));
-    return err == ERR_NOT_FOUND ? OK : err;
+    TRY(corrections_drop(txn, kv_slot));
+    TRY(store_record(txn, 'u', kv_slot, &(struct buf){0}));
+    return store_record(txn, 'r', kv_slot, &(struct buf){0});
+}
+
+static err_t store_summed(struct kv_txn *txn, const struct run_list *l)
+{
+    struct buf b = {0};
+    bool has_any = false;
+    for (size_t i = 0; i < l->count; i++)
+        has_any |= l->runs[i].summed.count > 0;
+    for (size_t i = 0; has_any && i < l->count; i++)
+        token_set_put(&b, &l->runs[i].summed);
+    return store_record(txn, 'u', l->kv_slot, &b);
 }
 
 err_t run_lists_store(struct run_lists *all, struct kv_txn *txn, struct run_list *l)
 {
-    uint8_t key[KEY_BYTES];
     struct buf b = {0};
     for (size_t i = l->count; i-- > 0;)
         if (void_width(&l->runs[i]) == UINT64_MAX)
             remove_run(l, i);
     if (l->count == 0 && l->lost.count == 0)
         return run_lists_drop(all, txn, l->kv_slot);
+    TRY(store_summed(txn, l));
     token_set_put(&b, &l->lost);
     for (size_t i = 0; i < l->count; i++)
         put_run(&b, &l->runs[i]);
-    err_t err = level_meta_put(txn, key_of(key, l->kv_slot), buf_bytes(&b));
-    buf_free(&b);
-    return err;
+    return store_record(txn, 'r', l->kv_slot, &b);
 }

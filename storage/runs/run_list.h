@@ -16,8 +16,6 @@ enum {
     /* The database of a run's file that has its entries. */
     RUN_KV_SLOT = 1,
 };
-/* As run.since_s: nothing may be purged in the table while the run exists. */
-#define RUN_BARS_PURGE INT64_MIN
 
 struct run_bound {
     uint8_t n, b[RUN_BOUND_BYTES];
@@ -31,9 +29,8 @@ struct run {
     /* The numbers of the flushes whose rows it has. They name its file. */
     uint64_t first, last;
     struct kv_identity identity;
-    /* Wall seconds: none of its writes arrived before since_s, and its first flush was at
-     * made_s. */
-    int64_t since_s, made_s;
+    /* The wall second of its first flush. All rows of older runs had arrived by then. */
+    int64_t made_s;
     /* For an index, its entries count too. */
     uint64_t partitions;
     /* Only the counts and the sizes of its blocks are used. */
@@ -42,6 +39,8 @@ struct run {
     /* Where the run is *void*: its rows there are in the level, or were emptied. Nobody reads it at
      * these tokens. */
     struct token_set void_tokens;
+    /* The tokens for which the hash tree has its corrections (corrections.h). */
+    struct token_set summed;
     /* The store's open file (run_file.h); NULL in a list that the store has not taken yet. */
     struct run_file *file;
 };
@@ -81,6 +80,10 @@ err_t run_lists_store(struct run_lists *all, struct kv_txn *txn, struct run_list
 err_t run_lists_drop(struct run_lists *all, struct kv_txn *txn, uint32_t kv_slot) MUST_USE;
 /* Adds the list that a record of the meta slot holds. Returns ERR_CORRUPT. */
 err_t run_lists_decode(struct run_lists *all, struct bytes key, struct bytes value) MUST_USE;
+/* Does the same for a record of summed tokens, after all lists. */
+err_t run_lists_decode_summed(struct run_lists *all, struct bytes key, struct bytes value) MUST_USE;
+/* True if the transaction has that record for the list. */
+bool run_list_has_summed(const struct run_list *l, struct kv_txn *txn);
 /* The caller frees the copies. */
 struct run_lists run_lists_copy(const struct run_lists *all);
 struct run_list run_list_copy(const struct run_list *l);
@@ -93,10 +96,14 @@ void run_list_add(struct run_list *l, const struct run *r);
 void run_list_replace(struct run_list *l, const struct run *output);
 /* Makes the runs up to flush `last` void at these tokens. True if that changed anything. */
 bool run_list_void(struct run_list *l, uint64_t last, const struct token_set *tokens);
+/* Does that for one run. No run is summed at these tokens any more. */
+void run_list_void_one(struct run_list *l, size_t at, const struct token_set *tokens);
+/* Notes that so many first runs are summed at these tokens. True if that changed anything. */
+bool run_list_set_summed(struct run_list *l, size_t count, const struct token_set *tokens);
+/* Notes that no run is summed anywhere. True if that changed anything. */
+bool run_list_clear_summed(struct run_list *l);
 /* True if one of the runs up to flush `last` is not void at all of these tokens. */
 bool run_list_is_live_in(const struct run_list *l, uint64_t last, const struct token_set *tokens);
-/* Returns the purge clock: the least since_s, or INT64_MAX. l may be NULL. */
-int64_t run_list_since_s(const struct run_list *l);
 /* Returns about how many of so many bytes of the run are not void. */
 uint64_t run_live_part(const struct run *r, uint64_t bytes);
 

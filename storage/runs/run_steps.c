@@ -5,9 +5,6 @@
 /* A transaction takes no further slice unless it can expect to finish it, and may then do so much
  * more work than its budget. */
 enum { WORK_TIMES = 4 };
-/* A sweep reads the level sequentially if it changes one in so many blocks. One I/O costs as much
- * as ten more pages, and a change on its own reads about four pages. */
-enum { SEQUENTIAL_GAP_MAX = 40 };
 /* Few gaps between changed blocks are longer than so many times the average. */
 enum { GAP_TIMES = 4 };
 
@@ -144,6 +141,7 @@ static err_t purge_swept(struct run_job *j, struct table_merge *m, uint64_t work
     j->purged_to = span.to;
     rules.now_s = j->wall_s;
     rules.merged_s = j->purge_time_s;
+    rules.runs = &j->list;
     rules.mortal = NULL;
     rules.skips = true;
     rules.purged = &j->purged_atoms;
@@ -154,28 +152,33 @@ static err_t purge_swept(struct run_job *j, struct table_merge *m, uint64_t work
     return OK;
 }
 
+/* If the run's times are lost too, its age has to tell. */
+static int64_t first_deletion_s(const struct run *r)
+{
+    int64_t first_s = r->file->times.first_deletion_s;
+    return first_s == INT64_MIN ? r->made_s : first_s;
+}
+
 /* The lost tokens become a hole of the table, which repair closes. If they may have had tombstones
  * that the other replicas have purged, repair would spread the rows that these covered. Then the
- * level and the older runs give these tokens up, too. */
+ * level and all runs give these tokens up, too: such a row may have arrived after its tombstone. */
 static err_t pass_damage(struct run_job *j, struct table_merge *m, uint64_t work_max,
                          struct token to)
 {
     struct run_list *l = j->slices.list;
     struct run_damage d = run_slices_find_damage(&j->slices, &j->place, to);
     struct token_span passed = d.lost;
-    size_t emptied = 0;
-    for (size_t i = 0; i < l->count; i++) {
-        const struct run *r = &l->runs[i];
-        int64_t since_s = r->since_s == RUN_BARS_PURGE ? r->made_s : r->since_s;
-        if (d.ends[i].value != d.lost.after.value && since_s <= j->others_horizon_s)
-            emptied = i + 1;
-    }
-    if (emptied)
+    bool empties = false;
+    for (size_t i = 0; i < l->count; i++)
+        empties |= d.ends[i].value != d.lost.after.value &&
+                   first_deletion_s(&l->runs[i]) <= j->others_horizon_s;
+    if (empties)
         TRY(empty_span(m, work_max, &passed));
     for (size_t i = 0; i < l->count; i++) {
-        bool reaches_end = i < emptied || d.ends[i].value > passed.to.value;
-        token_set_include(&l->runs[i].void_tokens, passed.after,
-                          reaches_end ? passed.to : d.ends[i]);
+        bool reaches_end = empties || d.ends[i].value > passed.to.value;
+        struct token_set lost = token_set_of(passed.after, reaches_end ? passed.to : d.ends[i]);
+        run_list_void_one(l, i, &lost);
+        token_set_free(&lost);
     }
     token_set_include(&l->lost, d.lost.after, d.lost.to);
     map_state_count_loss(&m->w.table->blocks, (uint64_t)d.lost.after.value ^ (uint64_t)1 << 63,
@@ -289,16 +292,19 @@ err_t run_job_step(struct run_job *j, int64_t budget_us, bool *done, struct fail
     reserve_lend(reserve, RESERVE_FOR_JOB);
     err_t err = j->kind == RUN_COMPACT ? compact(j, work_max)
                 : j->kind == RUN_SWEEP ? sweep(j, work_max)
+                : j->kind == RUN_SUM   ? run_sums_step(j, work_max)
                                        : replace(j);
     reserve_take_back(reserve);
-    *done = err == OK && j->slices.memtable == NULL;
+    *done = err == OK && j->slices.memtable == NULL && j->sums.lacking == 0;
     if (err == OK)
         return OK;
     /* A new run that cannot be written does no harm to what is stored. */
     bool is_of_draft = j->kind == RUN_COMPACT;
     return fail_set(fail, is_of_draft && err == ERR_IO ? ERR_UNAVAILABLE : err,
                     "%s the runs of %.*s.%.*s in shard %u: %s: %s",
-                    j->kind == RUN_SWEEP ? "sweeping" : "compacting", BYTES_FMT(j->table->keyspace),
-                    BYTES_FMT(j->table->name), s->options.shard, err_name(err),
-                    is_of_draft ? err_text(err) : kv_error_text(s->env));
+                    j->kind == RUN_SWEEP ? "sweeping"
+                    : j->kind == RUN_SUM ? "summing"
+                                         : "compacting",
+                    BYTES_FMT(j->table->keyspace), BYTES_FMT(j->table->name), s->options.shard,
+                    err_name(err), is_of_draft ? err_text(err) : kv_error_text(s->env));
 }

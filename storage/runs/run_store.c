@@ -15,7 +15,7 @@ struct run_policy run_policy_default(size_t shard_bytes_min)
                                .dense_block_bytes = 16 << 10,
                                .fan_in = 8,
                                .slice_rows = 256,
-                               .age_max_s = 5 * 24 * 3600,
+                               .age_max_s = 30 * 24 * 3600,
                                .sweeps_max = 1};
 }
 
@@ -89,6 +89,7 @@ void store_runs_close(struct store *s)
     files_close(&s->runs.listed);
     files_close(&s->runs.retired);
     buf_free(&s->runs.paused_ids);
+    free(s->runs.pins);
     free(s->runs.directory);
 }
 
@@ -105,8 +106,10 @@ static void take_run(struct store *s, struct run *r)
     struct run_file *f = find_listed(s, r->first, r->last);
     if (f == NULL)
         add_listed(s, f = run_file_new(r->first, r->last));
-    if (f->err == ERR_IO) /* it is new, or the last attempt may not be final */
+    if (f->err == ERR_IO) { /* it is new, or the last attempt may not be final */
         f->err = kv_immutable_open(s->runs.directory, f->name, r->identity, &f->env, &f->filter);
+        f->times = f->env ? run_times_get(f->env) : RUN_TIMES_UNKNOWN;
+    }
     f->is_listed = true;
     r->file = f;
     if (r->last >= s->runs.next_number)
@@ -175,7 +178,7 @@ void store_runs_tell_time(struct store *s, struct now now)
             kv_tell_time(f->env, now.mono.us / 1000000);
         run_reader_renew(&f->reader);
     }
-    if (has_closed)
+    if (has_closed && !store_is_busy(s)) /* a purge looks at the files */
         store_runs_look(s);
 }
 

@@ -14,9 +14,15 @@ err_t run_writer_open(struct run_writer *w, const struct store *s, uint64_t byte
 {
     w->draft = run_file_new(w->run.first, w->run.last);
     w->run.content = (struct level_table){.kv_slot = RUN_KV_SLOT};
+    w->times = RUN_TIMES_EMPTY;
     bloom_begin(&w->filter, partitions);
     return kv_draft_open(s->runs.directory, w->draft->name, MAP_TIMES * bytes + MAP_BYTES_MIN,
                          RUN_KV_SLOT + 1, &w->draft->env);
+}
+
+static void note_times(struct level_writer *level, enum level_kind kind, struct bytes payload)
+{
+    run_times_add(&container_of(level, struct run_writer, level)->times, kind, payload);
 }
 
 err_t run_writer_begin(struct run_writer *w, const struct store *s, const struct table *t)
@@ -30,7 +36,7 @@ err_t run_writer_begin(struct run_writer *w, const struct store *s, const struct
     else if (setup.packing.way != PACK_PLAIN)
         setup.packing = (struct packing){.way = PACK_LZ4};
     w->rules = (struct merge_rules){.table = t, .horizon_s = INT64_MIN, .purged = &w->purged};
-    w->level = (struct level_writer){0};
+    w->level = (struct level_writer){.sees_entry = t->base ? NULL : note_times};
     w->work = 0;
     w->txn = NULL;
     TRY(kv_write_begin(w->draft->env, &w->txn));
@@ -89,6 +95,8 @@ err_t run_writer_add(struct run_writer *w, struct memtable_walk *walk, struct la
 err_t run_writer_commit(struct run_writer *w, err_t err)
 {
     err = level_writer_end(&w->level, err);
+    if (err == OK && w->level.sees_entry)
+        err = run_times_put(w->txn, &w->times);
     /* The disk has given back something else than was just written. */
     if (err == OK && (w->corrupt || w->run.content.blocks.damages))
         err = ERR_CORRUPT;

@@ -12,6 +12,7 @@ struct run_writer {
     /* The draft; NULL before it is opened and after it is finished. */
     struct run_file *draft;
     struct buf filter;
+    struct run_times times;
     struct token last_token;
     bool has_row;
     /* While a transaction is open. */
@@ -31,7 +32,7 @@ err_t run_writer_add(struct run_writer *w, struct memtable_walk *walk, struct la
                      uint64_t work_max, bool *done) MUST_USE;
 /* Commits if err is OK, and returns the first error. */
 err_t run_writer_commit(struct run_writer *w, err_t err) MUST_USE;
-/* Makes the file durable, and closes it. w->run is then complete but for its times. */
+/* Makes the file durable, and closes it. w->run is then complete but for made_s. */
 err_t run_writer_finish(struct run_writer *w) MUST_USE;
 /* Frees the writer. Returns its file for the caller to remove, open or not. */
 struct run_file *run_writer_abandon(struct run_writer *w) MUST_USE;

@@ -53,10 +53,28 @@ bool store_sweep_is_pending(const struct store *s, uint64_t ticket);
 void store_sweep_cancel(struct store *s, uint64_t ticket);
 /* True if rows of the table are in runs. */
 bool store_has_runs(const struct store *s, const struct table *t);
+/* True if all atoms in the table's runs expire. *expiry_s is then raised to a second by which they
+ * have. Otherwise it begins a sweep, after which the level tells. */
+bool store_runs_expire(struct store *s, const struct table *t, int64_t *expiry_s);
+
+/* --- Repair --- */
+
+/* Does what store_sweep_ask() does, but leaves the rows where they are, and only brings the sums of
+ * their tokens up to date (storage/repair_view.h). It sweeps if the table is damaged, holds Paxos
+ * state, or if the file may not have such sums yet.
+ *
+ * session: NULL, or one that is to see the runs that exist now. again: no stored sum is trusted. */
+uint64_t store_sums_ask(struct store *s, const struct table *t, const struct token_set *tokens,
+                        const struct uuid *session, bool again);
+/* From the pin to its end, a session sees only the runs of its last store_sums_ask(). */
+void store_runs_pin(struct store *s, const struct uuid *session);
+void store_runs_unpin(struct store *s, const struct uuid *session);
+/* Says which session reads, or with NULL, that none does. No pin may change meanwhile. */
+void store_runs_read_for(struct store *s, const struct uuid *session);
 
 /* --- Jobs: begin, steps, end --- */
 
-/* A piece of a compaction or a sweep, or the removal of a file. A store has one at a time. */
+/* A piece of a compaction, a sweep or a summing, or the removal of a file. A store has one at a time. */
 struct run_job;
 /* False if there is certainly no job. */
 bool store_has_run_work(const struct store *s);

@@ -4,6 +4,7 @@
 
 #include "storage/catalogue.h"
 #include "storage/runs/run_slice.h"
+#include "storage/runs/run_sums.h"
 #include "storage/runs/run_writer.h"
 #include "storage/runs/runs.h"
 
@@ -17,6 +18,9 @@ struct sweep {
     /* True if `tokens` are all tokens. */
     bool is_whole;
     bool is_cancelled;
+    /* It only computes their corrections (run_sums.h), and with sums_again also those that exist. */
+    bool only_sums, sums_again;
+    uint64_t level_lookups, summed_leaves;
     struct run_place place;
     /* Of its runs, when it began. */
     uint64_t file_bytes;
@@ -45,6 +49,13 @@ struct run_files {
     size_t count;
 };
 
+/* A repair session sees the runs that began by this flush. */
+struct run_pin {
+    struct uuid session;
+    uint64_t last;
+};
+enum { RUN_PINS_MAX = 64 };
+
 struct store_runs {
     /* Where the files are; malloc'ed. */
     char *directory;
@@ -67,6 +78,13 @@ struct store_runs {
     /* The compaction and the sweeps take turns. */
     size_t turn;
     uint64_t last_ticket;
+    /* The oldest is first. */
+    struct run_pin *pins;
+    size_t pins_count;
+    /* NULL, or the pin of the session that is reading. */
+    const struct run_pin *shown;
+    /* See store_leave_cold(). */
+    bool leaves_cold;
     /* Tables are paused if they are in the list, or, with all_paused, if they are not. */
     bool all_paused;
     struct buf paused_ids;
@@ -167,10 +185,6 @@ err_t run_flush_list(struct run_flush *f, bool of_indexes, struct kv_txn *txn,
                      struct catalogue *tables) MUST_USE;
 /* Frees it, when the store has taken the flush's catalogue. */
 void run_flush_end(struct run_flush *f, struct store *s, err_t err);
-/* For a transaction that writes rows of the table directly into the level, past its runs.
- * *has_runs: it has some, and so must not purge. */
-err_t runs_are_overtaken(struct catalogue *tables, struct kv_txn *txn, const struct table *t,
-                         bool *has_runs) MUST_USE;
 
 /* --- run_backlog.c: what is due, and how far behind the jobs are --- */
 
@@ -201,13 +215,25 @@ void runs_judge_backlog(struct store *s, struct mono_us now);
 /* While the throttle is on: adds the credit for the time that has passed. */
 void runs_give_credit(struct store *s, struct mono_us now);
 
+/* --- run_pins.c --- */
+
+/* Sets what the session sees, if it is pinned. session may be NULL. */
+void runs_move_pin(struct store *s, const struct uuid *session, uint64_t last);
+/* True if a session sees the first run, and not the last. */
+bool runs_cross_pin(const struct store *s, const struct run *first, const struct run *last);
+/* Gives the view the runs that the reading session sees, or all. */
+err_t runs_show(struct store *s, const struct run_list *l, struct merged_view *v) MUST_USE;
+
 /* --- run_jobs.c, run_steps.c --- */
 
 /* A sweep that changes one in so many blocks rewrites nearly all of them. That costs less than a
  * write for each, and keeps the level sequential. */
 enum { REWRITING_GAP_MAX = 12 };
+/* A job reads the level sequentially if it needs one in so many blocks. One I/O costs as much as
+ * ten more pages, and a block on its own takes about four pages. */
+enum { SEQUENTIAL_GAP_MAX = 40 };
 
-enum run_job_kind { RUN_REMOVE, RUN_COMPACT, RUN_REPLACE, RUN_SWEEP };
+enum run_job_kind { RUN_REMOVE, RUN_COMPACT, RUN_REPLACE, RUN_SWEEP, RUN_SUM };
 struct run_job {
     struct store *store;
     enum run_job_kind kind;
@@ -219,13 +245,15 @@ struct run_job {
     const struct table *table;
     struct run_slices slices;
     uint64_t written_bytes;
-    /* COMPACT has a copy of the table's list, and works on the store's compaction. */
+    /* COMPACT has a copy of the table's list, and works on the store's compaction. A SWEEP that
+     * purges has one too, because readers use that list until the job ends. */
     struct run_list list;
-    /* REPLACE and SWEEP have a copy of the catalogue. */
+    /* REPLACE, SWEEP and SUM have a copy of the catalogue. */
     struct catalogue tables;
-    /* SWEEP. It changes a copy of the sweep's place. */
+    /* SWEEP and SUM. They change a copy of the sweep's place. */
     struct sweep *sweep;
     struct run_place place;
+    struct run_sums sums;
     /* About so many blocks of the level lie between two that get rows. */
     uint64_t block_gap;
     /* NULL unless it purges too. It then has purged up to that token. The times are for
@@ -239,6 +267,9 @@ struct run_job {
     struct mortal mortal;
     uint64_t changed_blocks, corrupt_values, written_stretches;
 };
+/* Begins a sweep of (after, to] that nobody waits for, unless such a one is under way. */
+void store_runs_sweep_soon(struct store *s, const struct table *t, struct token after,
+                           struct token to);
 /* Counts rows that a read has passed because they are covered. Many of them get a sweep of the
  * tokens that it has read, which are `from`, `to` and those between. */
 void store_runs_note_covered(struct store *s, const struct table *t, struct token from,

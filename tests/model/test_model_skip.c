@@ -224,7 +224,7 @@ static void check_live_rows(struct world *w, struct read_command cmd)
 static void check_tombstones(struct world *w, struct read_command cmd)
 {
     struct node *n = &w->nodes[SKIPPING];
-    int64_t merged_s = store_purge_time_s(n->store, table_of(n), w->now_s);
+    int64_t merged_s = store_purge_time_s(n->store, w->now_s);
     int64_t horizon_s = horizon_for_purge(w->horizons, table_of(n), TOKEN_MAX, merged_s, w->now_s);
     struct read_budget budget = budget_of(1 + below(w, 100), 3 + below(w, 200), w->now_s);
     struct answer expected = read_all(w, OLD, cmd, &budget, horizon_s);

@@ -1,6 +1,7 @@
 /* Runs: which flushes write them, and the histories of storage/runs/README.md in which rows could
  * be lost or come back. test_runs_damage.c has damaged files, and test_runs_backlog.c the order of
  * jobs. */
+#include "tests/unit/storage/moving_fixture.h"
 #include "tests/unit/storage/runs_fixture.h"
 
 #include "storage/horizon.h"
@@ -342,8 +343,8 @@ static void test_a_sweep_purges_by_the_rule_of_the_walk(void **state)
     delete_rows(b, 0, 10, 5);
     node_flush(&b->node);
     node_sweep(&b->node);
-    sweep_by_age(b, 5, KEYS, 4); /* these rows have arrived within the grace period */
-    assert_int_equal(level_deletions(b), 10);
+    sweep_by_age(b, 5, KEYS, 4); /* the run counts until its sweep has ended */
+    assert_int_equal(level_deletions(b), 5);
     node_flush(&b->node);
     sweep_by_age(b, 10, KEYS, 6);
     assert_int_equal(level_deletions(b), 0);
@@ -414,29 +415,13 @@ static void test_no_compaction_crosses_a_sweep(void **state)
 
 /* --- Rows that are given up ------------------------------------------------------------------- */
 
-static void empty_range(struct bench *b, struct token after, struct token to)
-{
-    struct fail f = {.arena = &b->node.arena};
-    struct token_map tokens = {0};
-    token_map_set(&tokens, bytes_str("ks"), token_set_of(after, to));
-    struct emptying *e = emptying_new(b->node.store);
-    for (bool done = false; !done;) {
-        assert_true(emptying_begin(e, &tokens));
-        check_ok(emptying_step(e, 0, &done, &f), &f, "emptying");
-        check_ok(emptying_end(e), NULL, "end");
-    }
-    emptying_free(e);
-    assert_false(store_has_tokens(b->node.store, &tokens, &(bool){0}));
-    token_map_free(&tokens);
-}
-
 static void test_emptied_ranges_leave_the_runs(void **state)
 {
     (void)state;
     struct bench *b = bench_new(RUNS_ALWAYS);
     put_run(b, 0, KEYS, 2);
     assert_true(store_sweep_ask(b->node.store, NULL, NULL) && node_run_job(&b->node));
-    empty_range(b, token_at(b, 99), token_at(b, 199));
+    empty_range(&b->node, token_at(b, 99), token_at(b, 199));
     run_all_jobs(b);
     assert_rows(b, 0, 100, 2);
     assert_rows(b, 100, 200, NO_ROW);
@@ -452,9 +437,9 @@ static void test_emptying_meets_a_partition_without_a_name(void **state)
     (void)state;
     struct bench *b = bench_new(RUNS_ALWAYS);
     struct token nameless = add_nameless_partition(b);
-    empty_range(b, TOKEN_MIN, (struct token){nameless.value - 1});
+    empty_range(&b->node, TOKEN_MIN, (struct token){nameless.value - 1});
     assert_true(has_token(b, nameless));
-    empty_range(b, TOKEN_MIN, nameless);
+    empty_range(&b->node, TOKEN_MIN, nameless);
     assert_false(has_token(b, nameless));
     for (size_t k = 0; k < KEYS; k++)
         assert_rows(b, k, k + 1, token_at(b, k).value < nameless.value ? NO_ROW : 1);

@@ -128,7 +128,7 @@ static void test_a_compaction_meets_damage(void **state)
 }
 
 /* The lost run had tombstones. If the other replicas may have purged them, this one must not keep
- * the rows that they covered, in the level or in an older run. */
+ * the rows that they covered, in the level or in any other run. */
 static void test_lost_tombstones(void **state)
 {
     (void)state;
@@ -161,7 +161,7 @@ static void test_lost_tombstones(void **state)
         assert_int_equal(has_token(b, nameless), !may_be_purged);
         assert_rows(b, 0, 100, may_be_purged ? NO_ROW : 2);
         assert_rows(b, 100, 250, may_be_purged ? NO_ROW : 1);
-        assert_rows(b, 250, KEYS, 4);
+        assert_rows(b, 250, KEYS, may_be_purged ? NO_ROW : 4);
         bench_free(b);
     }
 }

@@ -248,7 +248,7 @@ static void test_swept_rows_start_an_early_pass(void **state)
     }
 }
 
-/* Without a sweep, the run would stay for days, and in most modes so would the expired rows. */
+/* Without a sweep, the run would stay for weeks. */
 static void test_expiry_starts_a_sweep(void **state)
 {
     (void)state;
@@ -268,8 +268,7 @@ static void test_expiry_starts_a_sweep(void **state)
         assert_int_equal(store_run_stats(w.node.store, w.table).count, 1);
 
         pass_seconds(&w, LONG_TTL_S * 3 / 4);
-        /* A pass that can purge nothing would use up the estimate. */
-        assert_int_equal(store_wants_walk(w.node.store, w.node.now), is_ttl);
+        assert_true(store_wants_walk(w.node.store, w.node.now));
         while (passes_first && store_wants_walk(w.node.store, w.node.now))
             step(&w);
         while (node_run_job(&w.node))

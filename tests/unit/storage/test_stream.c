@@ -1,5 +1,6 @@
 /* Streams from one store to another: whole pieces, and the mutations for all else. */
 #include "tests/unit/storage/index_fixture.h"
+#include "tests/unit/storage/moving_fixture.h"
 
 #include "storage/jobs/purge_state.h"
 #include "storage/level/whole_piece.h"
@@ -10,7 +11,6 @@
 enum { MEMTABLE_BYTES = 64 << 20, NOW_S = 1700000000, TTL_S = 100000 };
 
 static const struct stream_receiver one_shard = {.shards = 1};
-static const struct token_owner owns_all = {0};
 
 /* How many pieces were adopted, how many were merged by a flush, and how many became mutations when
  * they arrived. */
@@ -99,56 +99,11 @@ static const struct map_state *blocks_of(const struct node *n)
 
 /* --- Streaming -------------------------------------------------------------------------------- */
 
-/* Appends the items of (after, to], which it asks for in small parts. Returns their rows. */
-static size_t items_of(struct node *n, struct token after, struct token to, int64_t horizon_s,
-                       struct stream_receiver receiver, struct buf *out)
-{
-    struct tree_position pos = {0};
-    size_t rows = 0;
-    for (bool more = true; more;)
-        check_ok(store_tree_stream(n->store, table_of(n), after, to, horizon_s, n->now.wall,
-                                   receiver, 3000, &pos, out, &rows, &more),
-                 NULL, "stream");
-    tree_position_free(&pos);
-    return rows;
-}
-
-/* Writes what was copied in the smallest steps. The job fails after steps_max of them. */
-static void flush_copied(struct node *n, size_t steps_max)
-{
-    struct fail f = {.arena = &n->arena};
-    struct flush_job *j = store_flush_copied(n->store, n->now);
-    bool done = false;
-    for (; j && !done && steps_max; steps_max--)
-        check_ok(flush_job_step(j, 0, &done, &f), &f, "flush");
-    if (j)
-        store_flush_end(n->store, j, done ? OK : ERR_IO);
-}
-
-static void take_items(struct node *n, struct bytes items)
-{
-    struct piece_taker taker = {0};
-    for (struct cur c = cur_of(items); !cur_at_end(&c);) {
-        struct bytes item = cur_take(&c, cur_be32(&c));
-        err_t err;
-        while ((err = item_is_piece(item) ? store_take_piece(n->store, table_of(n), item, &owns_all,
-                                                             n->now.wall, &taker)
-                                          : store_write_copied(n->store, item)) == ERR_OVERLOADED)
-            flush_copied(n, SIZE_MAX);
-        check_ok(err, NULL, "take");
-        if (item_is_piece(item) && taker.mutations.n) {
-            pieces.converted++;
-            take_items(n, buf_bytes(&taker.mutations));
-        }
-    }
-    piece_taker_free(&taker);
-}
-
 static void stream_all(struct node *from, struct node *to)
 {
     struct buf items = {0};
     items_of(from, TOKEN_MIN, TOKEN_MAX, INT64_MIN, one_shard, &items);
-    take_items(to, buf_bytes(&items));
+    pieces.converted += take_items(to, buf_bytes(&items));
     buf_free(&items);
 }
 
@@ -291,7 +246,7 @@ static void stream_with_changes(struct node *from, struct node *to, struct node 
         uint64_t part = (first + i * step) % 8;
         items_of(from, eighth(part), eighth(part + 1), INT64_MIN, receiver, &items);
         for (uint64_t times = 1 + (prng_below(r, 6) == 0); times; times--)
-            take_items(to, buf_bytes(&items));
+            pieces.converted += take_items(to, buf_bytes(&items));
         change(to, model, r, prng_below(r, 3), 2);
         buf_free(&items);
         if (prng_below(r, 4) == 0)
@@ -357,7 +312,7 @@ static void test_a_series_arrives_as_it_is_stored(void **state)
     put_series(&from, 5, 2000);
     assert_int_equal(items_of(&from, TOKEN_MIN, TOKEN_MAX, INT64_MIN, one_shard, &items), 10000);
     assert_true(items.n < 2 * stats_of(&from).block_bytes);
-    take_items(&to, buf_bytes(&items));
+    pieces.converted += take_items(&to, buf_bytes(&items));
     node_flush(&to);
     assert_same(&to, &from, INT64_MIN);
     assert_true(pieces.adopted > 50 && pieces.merged + pieces.converted == 0);
@@ -381,7 +336,7 @@ static void test_nothing_behind_the_cut_off_is_sent(void **state)
     begin(&to, FORM_BLOCKS);
     put_series(&from, 2, 1000);
     size_t rows = items_of(&from, TOKEN_MIN, TOKEN_MAX, horizon_s, one_shard, &items);
-    take_items(&to, buf_bytes(&items));
+    pieces.converted += take_items(&to, buf_bytes(&items));
     node_flush(&to);
     assert_true(pieces.adopted > 0);
     assert_in_range(rows, 900, 1100);
@@ -559,7 +514,7 @@ static void test_pieces_with_a_dictionary_are_packed_once(void **state)
     node_purge(&from);
     assert_true(blocks_of(&from)->dictionary != 0);
     items_of(&from, TOKEN_MIN, eighth(3), INT64_MIN, one_shard, &items);
-    take_items(&to, buf_bytes(&items));
+    pieces.converted += take_items(&to, buf_bytes(&items));
     node_flush(&to);
     for (bool done; blocks_of(&to)->dictionary == 0;) {
         struct purge_job *j = store_purge_begin(to.store, to.now, 0);
@@ -570,7 +525,7 @@ static void test_pieces_with_a_dictionary_are_packed_once(void **state)
     assert_true(blocks_of(&to)->repacks_for_dictionary);
     items.n = 0;
     items_of(&from, eighth(3), TOKEN_MAX, INT64_MIN, one_shard, &items);
-    take_items(&to, buf_bytes(&items));
+    pieces.converted += take_items(&to, buf_bytes(&items));
     node_flush(&to);
     node_purge(&to);
     assert_true(pieces.adopted > 0 && pieces.merged == 0 && !blocks_of(&to)->repacks);

@@ -1,0 +1,195 @@
+/* Repair, streams and purges of a table that has runs. tests/model/test_model_merged.c compares
+ * their results with a sweep's; these tests pin down what they cost, and the rare cases. */
+#include "tests/unit/storage/moving_fixture.h"
+#include "tests/unit/storage/runs_fixture.h"
+
+static struct bench *bench_for_repair(struct run_policy policy)
+{
+    struct bench *b = bench_new(policy);
+    store_allow_file_version(b->node.store, LEVEL_FORMAT_CORRECTIONS);
+    return b;
+}
+
+static void sum_runs(struct bench *b, const struct uuid *session)
+{
+    uint64_t ticket = store_sums_ask(b->node.store, table_of(b), NULL, session, false);
+    run_all_jobs(b);
+    assert_false(store_sweep_is_pending(b->node.store, ticket));
+}
+
+/* Fails unless the sum is found without reading entries. */
+static uint64_t sum_of(struct bench *b, const struct uuid *session)
+{
+    struct tree_position pos = {0};
+    struct tree_sum sum = {0};
+    bool more;
+    store_runs_read_for(b->node.store, session);
+    check_ok(store_tree_sums(b->node.store, table_of(b), (struct token[]){TOKEN_MIN, TOKEN_MAX}, 1,
+                             INT64_MIN, 7, 1, &pos, &sum, &more),
+             NULL, "sums");
+    store_runs_read_for(b->node.store, NULL);
+    assert_false(more);
+    tree_position_free(&pos);
+    return sum.low;
+}
+
+static void assert_sum_of_a_sweep(struct bench *b)
+{
+    uint64_t sum = sum_of(b, NULL);
+    node_sweep(&b->node);
+    assert_int_equal(runs_of(b).count, 0);
+    assert_int_equal(sum_of(b, NULL), sum);
+}
+
+/* --- Sums ------------------------------------------------------------------------------------- */
+
+static void test_sums_need_no_sweep_and_are_computed_once(void **state)
+{
+    (void)state;
+    struct bench *b = bench_for_repair(RUNS_ALWAYS);
+    put_run(b, 0, KEYS, 2);
+    delete_rows(b, 10, 20, 3);
+    put_run(b, 15, 30, 4);
+    sum_runs(b, NULL);
+    assert_int_equal(runs_of(b).count, 2);
+    assert_int_equal(runs_of(b).sweep_written_bytes, 0);
+    restart(b);
+    store_allow_file_version(b->node.store, LEVEL_FORMAT_CORRECTIONS);
+    uint64_t written = kv_written_bytes(b->node.store->env);
+    sum_runs(b, NULL);
+    assert_int_equal(kv_written_bytes(b->node.store->env), written);
+    assert_sum_of_a_sweep(b);
+    bench_free(b);
+}
+
+static void test_a_file_that_must_stay_old_is_swept(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(RUNS_ALWAYS);
+    put_run(b, 0, KEYS, 2);
+    sum_runs(b, NULL);
+    assert_int_equal(runs_of(b).count, 0);
+    bench_free(b);
+}
+
+static void test_a_session_ignores_later_runs(void **state)
+{
+    (void)state;
+    struct run_policy policy = RUNS_ALWAYS;
+    policy.fan_in = 2;
+    struct bench *b = bench_for_repair(policy);
+    struct uuid session = {{1}};
+    store_runs_pin(b->node.store, &session);
+    put_run(b, 0, 100, 2);
+    sum_runs(b, &session);
+    uint64_t sum = sum_of(b, &session);
+    put_run(b, 50, 150, 3);
+    run_all_jobs(b);
+    assert_int_equal(runs_of(b).count, 2);
+    assert_int_equal(sum_of(b, &session), sum);
+    sum_runs(b, &session);
+    assert_int_not_equal(sum_of(b, &session), sum);
+    run_all_jobs(b);
+    assert_int_equal(runs_of(b).count, 1);
+    assert_sum_of_a_sweep(b);
+    bench_free(b);
+}
+
+static void test_only_a_large_deletion_is_swept(void **state)
+{
+    (void)state;
+    struct bench *b = bench_for_repair(RUNS_ALWAYS);
+    uint8_t ck[4];
+    for (uint32_t i = 0; i < 40000; i++) {
+        store_be32(ck, i);
+        put_simple(&b->node, table_of(b), bytes_str(b->keys[7]), bytes_of(ck, 4), 1, bytes_str(""));
+    }
+    node_flush(&b->node);
+    node_sweep(&b->node);
+    delete_rows(b, 5, 10, 2);
+    node_flush(&b->node);
+    sum_runs(b, NULL);
+    assert_int_equal(catalogue_record(&b->node.store->tables, table_of(b))->rows, KEYS - 1);
+    assert_sum_of_a_sweep(b);
+    bench_free(b);
+}
+
+/* --- Streams ---------------------------------------------------------------------------------- */
+
+static void test_a_stream_merges_before_it_cuts_off(void **state)
+{
+    (void)state;
+    struct bench *b = bench_for_repair(RUNS_ALWAYS), *to = bench_new(RUNS_ALWAYS);
+    struct buf items = {0};
+    size_t pieces = 0;
+    empty_range(&to->node, TOKEN_MIN, TOKEN_MAX);
+    put_rows(b, 50, 51, 2);
+    delete_rows(b, 150, 151, 2);
+    node_flush(&b->node);
+    items_of(&b->node, TOKEN_MIN, TOKEN_MAX, wall_s(b->node.now.wall) + 10 * GRACE_S,
+             (struct stream_receiver){.shards = 1}, &items);
+    for (struct cur c = cur_of(buf_bytes(&items)); !cur_at_end(&c);)
+        pieces += item_is_piece(cur_take(&c, cur_be32(&c)));
+    assert_true(pieces > 0);
+    take_items(&to->node, buf_bytes(&items));
+    flush_copied(&to->node, SIZE_MAX);
+    node_flush(&to->node);
+    for (size_t key = 0; key < KEYS; key++)
+        assert_int_equal(row_at(to, key), key == 50 ? 2 : key == 150 ? NO_ROW : 1);
+    assert_int_equal(runs_of(b).count, 1);
+    buf_free(&items);
+    bench_free(b);
+    bench_free(to);
+}
+
+/* --- Purges ----------------------------------------------------------------------------------- */
+
+static void test_a_run_keeps_only_the_tombstones_that_may_cover_its_rows(void **state)
+{
+    (void)state;
+    struct bench *b = bench_for_repair(RUNS_ALWAYS);
+    delete_rows(b, 0, 100, 5);
+    node_flush(&b->node);
+    node_sweep(&b->node);
+    put_run(b, 0, 10, 4);
+    put_run(b, 10, 20, 6);
+    pass_s(b, 10 * GRACE_S);
+    restart(b);
+    store_runs_pause(b->node.store, NULL, true);
+    node_purge(&b->node);
+    assert_int_equal(runs_of(b).count, 2);
+    assert_rows(b, 0, 10, NO_ROW);
+    assert_rows(b, 10, 20, 6);
+    assert_in_range(catalogue_record(&b->node.store->tables, table_of(b))->deletions, 10, 15);
+    bench_free(b);
+}
+
+static void test_runs_tell_when_they_expire(void **state)
+{
+    (void)state;
+    struct bench *b = bench_for_repair(RUNS_ALWAYS);
+    int64_t expiry_s = 0;
+    delete_rows(b, 0, 10, 5);
+    node_flush(&b->node);
+    assert_true(store_runs_expire(b->node.store, table_of(b), &expiry_s));
+    assert_int_equal(expiry_s, wall_s(b->node.now.wall));
+    put_run(b, 20, 21, 6);
+    assert_false(store_runs_expire(b->node.store, table_of(b), &expiry_s));
+    run_all_jobs(b);
+    assert_int_equal(runs_of(b).count, 0);
+    bench_free(b);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_sums_need_no_sweep_and_are_computed_once),
+        cmocka_unit_test(test_a_file_that_must_stay_old_is_swept),
+        cmocka_unit_test(test_a_session_ignores_later_runs),
+        cmocka_unit_test(test_only_a_large_deletion_is_swept),
+        cmocka_unit_test(test_a_stream_merges_before_it_cuts_off),
+        cmocka_unit_test(test_a_run_keeps_only_the_tombstones_that_may_cover_its_rows),
+        cmocka_unit_test(test_runs_tell_when_they_expire),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
