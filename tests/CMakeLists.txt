@@ -36,7 +36,7 @@ target_link_options(test_parts_ranges_given_up PRIVATE -Wl,--wrap=store_state_pu
 target_link_options(test_paxos_first_votes PRIVATE -Wl,--wrap=schema_use_rounds)
 foreach(test forward proposer)
     target_link_options(test_paxos_${test} PRIVATE
-        -Wl,--wrap=rounds_follow_tables,--wrap=rounds_tick)
+        -Wl,--wrap=rounds_follow_tables,--wrap=rounds_reserve_missing)
 endforeach()
 target_link_libraries(test_coord_mend PRIVATE test_world)
 target_link_libraries(test_internode_lane PRIVATE plan)

@@ -9,7 +9,7 @@ set(wraps store_tree_stream coord_write_reply commitlog_sync store_synced_seq co
     context_eval_selector modify_cells_push request_id_follow schema_patch_apply shard_syncs alive_stale_table batch_of_row kv_write_commit
     replicas_have view_new schema_ask_replication missed_add catch_up_tick
     link_clock_moment gate_judge gate_put store_read_whole shard_message window_answered latency_score_us latency_is_silent
-    round_state_promise proposal_has rounds_follow_tables rounds_tick first_votes_note common_time_judge
+    round_state_promise proposal_has rounds_follow_tables rounds_reserve_missing first_votes_note common_time_judge
     joint_answer joint_attempt round_answer ask_put proposer_finish
     proposal_decode modify_element_ticks write_back_take view_refuses_outdated
     kv_write_begin kv_slot_empty kv_copy_note store_copy_end reserve_lend reserve_is_enough

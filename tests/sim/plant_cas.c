@@ -35,12 +35,15 @@ err_t __wrap_rounds_follow_tables(struct control *c, struct bytes keyspace, stru
                : __real_rounds_follow_tables(c, keyspace, schema, fail);
 }
 
-void rounds_tick(struct control *c);
-WRAPS(rounds_tick);
-void __wrap_rounds_tick(struct control *c)
+err_t rounds_reserve_missing(struct control *c, struct schema *base, struct schema **out,
+                             struct fail *fail);
+WRAPS(rounds_reserve_missing);
+err_t __wrap_rounds_reserve_missing(struct control *c, struct schema *base, struct schema **out,
+                                    struct fail *fail)
 {
-    if (!plant_is(PLANT_ROUNDS_NOT_RESERVED))
-        __real_rounds_tick(c);
+    *out = NULL;
+    return plant_is(PLANT_ROUNDS_NOT_RESERVED) ? OK
+                                               : __real_rounds_reserve_missing(c, base, out, fail);
 }
 
 /* --- A table of rounds stays reserved although it has votes ----------------------------------- */

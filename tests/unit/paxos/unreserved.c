@@ -11,8 +11,12 @@ err_t __wrap_rounds_follow_tables(struct control *c, struct bytes keyspace, stru
     return OK;
 }
 
-void __wrap_rounds_tick(struct control *c);
-void __wrap_rounds_tick(struct control *c)
+err_t __wrap_rounds_reserve_missing(struct control *c, struct schema *base, struct schema **out,
+                                    struct fail *fail);
+err_t __wrap_rounds_reserve_missing(struct control *c, struct schema *base, struct schema **out,
+                                    struct fail *fail)
 {
-    (void)c;
+    (void)c, (void)base, (void)fail;
+    *out = NULL;
+    return OK;
 }
