@@ -161,10 +161,11 @@ static err_t write_row(struct ceiling *c, int64_t us, uint64_t *seq)
     return err;
 }
 
+/* The row replaces that of the last process, which a seal at the present time may be below. */
 static err_t write_ceiling(struct ceiling *c, int64_t us)
 {
     uint64_t written = 0;
-    TRY(write_row(c, us, &written));
+    TRY(write_row(c, us > c->floor.us ? us : c->floor.us, &written));
     c->before = c->last;
     c->last.us = us;
     c->last.seq = written;

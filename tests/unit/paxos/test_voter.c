@@ -745,6 +745,25 @@ static void a_seal_dates_later_writes_and_outlasts_power(void **state)
     end(&w);
 }
 
+// The seal in between is lower than what the first process has promised and sealed.
+static void a_lower_seal_does_not_lower_the_ceiling(void **state)
+{
+    (void)state;
+    struct world w;
+    begin_sealed(&w);
+    struct ballot promised = in(&w, 9 * second_us);
+    struct bytes other = bytes_of(other_key, 4);
+    assert_false(ask(&w, ROUND_PREPARE, other, promised).refused);
+    int64_t sealed_us = seal_up_to(&w, TOKEN_MAX, promised.us).sealed_us;
+    lose_power(&w, 1);
+    seal_up_to(&w, TOKEN_MAX, w.now.wall.us);
+    pin(&w, in(&w, 60 * second_us)); // syncs the log
+    lose_power(&w, 2);
+    assert_true(ask(&w, ROUND_PREPARE, other, (struct ballot){promised.us - 1, 7}).refused);
+    assert_true(pin(&w, in(&w, 61 * second_us)).earliest_us >= sealed_us);
+    end(&w);
+}
+
 static void malformed_seals_are_refused(void **state)
 {
     (void)state;
@@ -786,6 +805,7 @@ int main(void)
         cmocka_unit_test(many_writes_at_once_do_not_stop_readers),
         cmocka_unit_test(a_node_pins_its_own_promises_before_the_feature_is_in_force),
         cmocka_unit_test(a_seal_dates_later_writes_and_outlasts_power),
+        cmocka_unit_test(a_lower_seal_does_not_lower_the_ceiling),
         cmocka_unit_test(malformed_seals_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
