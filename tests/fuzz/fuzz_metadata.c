@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-enum { KEYS_MAX = 64, BEGUN_EPOCH = 3 };
+enum { KEYS_MAX = 64, BEGUN_EPOCH = 4 };
 
 struct item {
     char key[32];
@@ -156,7 +156,7 @@ static void join(struct node *n, uint8_t i)
     buf_u8(&b, 1);
     buf_u8(&b, 5); // JOIN
     buf_put(&b, (uint8_t[16]){0}, 16);
-    buf_be16(&b, 0);
+    buf_be16(&b, FEATURES_KNOWN);
     buf_lstr(&b, bytes_str("test"));
     buf_put(&b, id.b, sizeof id.b);
     buf_be16(&b, 7000);

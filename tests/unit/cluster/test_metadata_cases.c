@@ -39,7 +39,7 @@ static void make_cluster(uint64_t seed, int count)
     for (int i = 1; i < count; i++)
         machine_join(&w.machines[i]);
     assert_true(cluster_run(&w, 60 * SECOND, cluster_is_settled));
-    assert_true(count < 2 || w.epoch_max == (uint64_t)count);
+    assert_true(count < 2 || w.epoch_max == (uint64_t)count + 1); /* one entry has the features */
     assert_sound();
 }
 
@@ -87,12 +87,12 @@ static void test_all_start_at_once(void **state)
         assert_true(cluster_run(&w, 10 * SECOND, cluster_is_settled));
         assert_true(w.now.mono.us - begun < 3 * SECOND);
         const struct metadata_state *s = state_of(0);
-        assert_int_equal(s->epoch, 7);
+        assert_int_equal(s->epoch, 8);
         assert_int_equal(s->voters_count, 5);
         for (uint32_t i = 0; i < 7; i++) {
             assert_int_equal(s->members[i].number, i + 1);
             assert_int_equal(s->members[i].tokens_count, 4);
-            assert_int_equal(s->members[i].joined_epoch, i + 1);
+            assert_int_equal(s->members[i].joined_epoch, i ? i + 2 : 1);
         }
         for (int i = 0; i < 7; i++)
             assert_true(w.machines[i].joined && !w.machines[i].was_refused);
@@ -113,7 +113,7 @@ static void test_a_retry_joins_once(void **state)
     machine_put_back(x, &empty);
     machine_start(x);
     assert_true(cluster_run(&w, 10 * SECOND, cluster_is_settled));
-    assert_int_equal(state_of(0)->epoch, 3);
+    assert_int_equal(state_of(0)->epoch, 4);
     const struct metadata_member *after = metadata_state_member_by_id(state_of(2), &x->id);
     assert_int_equal(after->number, before.number);
     assert_memory_equal(after->tokens, before.tokens, 4 * sizeof *after->tokens);
@@ -327,7 +327,7 @@ static void test_an_only_voter_writes_once(void **state)
     machine_found(&w.machines[0]);
     uint64_t writes = w.machines[0].writes;
     int64_t now = w.now.mono.us;
-    assert_int_equal(writes, 1);
+    assert_int_equal(writes, 2);
     for (int i = 0; i < 20; i++) {
         char name[16];
         snprintf(name, sizeof name, "k%d", i);
@@ -375,8 +375,8 @@ static void test_minority(void **state)
     assert_true(a->ended - a->begun <= 10 * SECOND);
     assert_int_equal(wish(1, "majority")->outcome, WISH_OK);
     cluster_run(&w, SECOND / 10, NULL);
-    assert_int_equal(state_of(0)->epoch, 5);
-    assert_int_equal(state_of(3)->epoch, 6);
+    assert_int_equal(state_of(0)->epoch, 6);
+    assert_int_equal(state_of(3)->epoch, 7);
     /* Once it is known who is down it fails after one attempt. */
     w.with_gossip = true;
     cluster_run(&w, 2 * SECOND, NULL);
@@ -478,7 +478,7 @@ static void test_full_disk(void **state)
     a = wish(0, "a");
     assert_int_equal(a->outcome, WISH_BROKEN);
     assert_non_null(strstr(a->text, "no space left on the disk"));
-    assert_int_equal(state_of(0)->epoch, 1);
+    assert_int_equal(state_of(0)->epoch, 2);
     w.machines[0].disk_is_full = false;
     cluster_run(&w, SECOND, NULL);
     assert_int_equal(wish(0, "a")->outcome, WISH_OK);
@@ -540,10 +540,10 @@ static void test_a_voter_that_is_behind(void **state)
     cluster_heal(&w);
     machine_kill(&w.machines[1]);
     w.machines[1].back_at = INT64_MAX;
-    assert_int_equal(state_of(2)->epoch, 3);
+    assert_int_equal(state_of(2)->epoch, 4);
     assert_int_equal(wish(0, "c")->outcome, WISH_OK); /* needs the third */
     cluster_run(&w, SECOND / 10, NULL);
-    assert_int_equal(state_of(2)->epoch, 6);
+    assert_int_equal(state_of(2)->epoch, 7);
     end();
 }
 
@@ -559,7 +559,7 @@ static void test_a_proposer_that_is_behind(void **state)
     cluster_heal(&w);
     assert_int_equal(wish(2, "a")->outcome, WISH_EXISTS); /* on the newest, not on what it knew */
     assert_int_equal(wish(2, "c")->outcome, WISH_OK);
-    assert_int_equal(state_of(2)->epoch, 6);
+    assert_int_equal(state_of(2)->epoch, 7);
     end();
 }
 
@@ -576,10 +576,10 @@ static void test_dead_voter(void **state)
     w.machines[dead].back_at = INT64_MAX;
     cluster_run(&w, 590ll * SECOND, NULL);
     int alive = dead == 0 ? 1 : 0;
-    assert_int_equal(state_of(alive)->epoch, 6);
+    assert_int_equal(state_of(alive)->epoch, 7);
     cluster_run(&w, 120ll * SECOND, NULL);
     const struct metadata_state *s = state_of(alive);
-    assert_int_equal(s->epoch, 7);
+    assert_int_equal(s->epoch, 8);
     assert_int_equal(s->voters_count, 5);
     assert_int_equal(s->avoided_count, 1);
     assert_int_equal(s->avoided[0], 2);
@@ -588,7 +588,7 @@ static void test_dead_voter(void **state)
     machine_start(&w.machines[dead]);
     assert_true(cluster_run(&w, 5 * SECOND, cluster_is_settled));
     cluster_run(&w, 700ll * SECOND, NULL);
-    assert_int_equal(state_of(alive)->epoch, 7); /* and that was all */
+    assert_int_equal(state_of(alive)->epoch, 8); /* and that was all */
     end();
 }
 
@@ -760,7 +760,9 @@ static void test_more_replicas_on_small_disks(void **state)
     /* All that there is takes 100 GiB. */
     uint64_t bytes = (uint64_t)(had[0] * 100 * (double)gib);
     assert_int_equal(metadata_check_room_placed(m, ks, &five, bytes, &fail), OK);
-    w.machines[3].free_bytes = (uint64_t)(gains[3] * 99 * (double)gib);
+    double gain =
+        gains[metadata_state_member_by_id(state_of(0), &w.machines[3].id) - state_of(0)->members];
+    w.machines[3].free_bytes = (uint64_t)(gain * 99 * (double)gib);
     cluster_run(&w, SECOND, NULL);
     assert_int_equal(metadata_check_room_placed(m, ks, &five, bytes, &fail), ERR_INVALID);
     assert_non_null(
@@ -1121,7 +1123,7 @@ static void test_recover_takes_the_newest(void **state)
     cluster_cut(&w, side);
     assert_int_equal(wish(0, "a")->outcome, WISH_OK);
     cluster_run(&w, SECOND, NULL);
-    assert_int_equal(state_of(3)->epoch, 6);
+    assert_int_equal(state_of(3)->epoch, 7);
     /* Machine 0 decides b with the votes of 1, 2 and 3, and all but 3 are gone before anybody hears
      * of it. */
     w.delay_us = 1;
@@ -1129,16 +1131,16 @@ static void test_recover_takes_the_newest(void **state)
     for (int i = 0; i < 2000 && !w.machines[3].m->acceptor.accepted.round; i++)
         cluster_run(&w, 1, NULL);
     assert_true(w.machines[3].m->acceptor.accepted.round);
-    assert_int_equal(state_of(3)->epoch, 6);
+    assert_int_equal(state_of(3)->epoch, 7);
     (void)b;
     for (int i = 0; i < 3; i++)
         kill_for_good(i);
     cluster_heal(&w);
-    assert_int_equal(state_of(4)->epoch, 5);
+    assert_int_equal(state_of(4)->epoch, 6);
     recover(4, false);
     assert_int_equal(w.machines[4].recovery_err, OK);
     const struct metadata_state *s = state_of(4);
-    assert_int_equal(epoch_entry(s->epoch), 8);
+    assert_int_equal(epoch_entry(s->epoch), 9);
     assert_non_null(schema_keyspace(s->schema, bytes_str("a")));
     assert_non_null(schema_keyspace(s->schema, bytes_str("b")));
     end();
@@ -1201,7 +1203,7 @@ static void test_a_majority_left_behind(void **state)
     w.with_gossip = true;
     assert_true(cluster_run(&w, 10 * SECOND, cluster_is_settled));
     assert_null(schema_keyspace(state_of(1)->schema, bytes_str("old0")));
-    assert_non_null(strstr(w.machines[1].told_text, "(up to entry 14 of generation 0)"));
+    assert_non_null(strstr(w.machines[1].told_text, "(up to entry 15 of generation 0)"));
     end();
 }
 

@@ -592,6 +592,7 @@ static void start_with_voter(struct world *w, struct client *c, struct neighbour
     client_open(c, w, 1, 4);
     create_schema(c, 2,
                   "CREATE TABLE k.t (a int PRIMARY KEY, v int) WITH transactional_mode = 'full'");
+    world_advance(w, 1000 * 1000); /* the view of a later migration would have no neighbour */
     world_show_neighbour(w, true);
 }
 

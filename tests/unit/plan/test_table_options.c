@@ -1,4 +1,6 @@
 /* Takes every row of table_options.def through CREATE, ALTER, DESCRIBE and the schema's codec. */
+#include "cql/schema/expiry.h"
+#include "cql/schema/schema_priv.h"
 #include "tests/unit/plan/modify_fixture.h"
 
 #include "cql/schema/describe/describe.h"
@@ -74,9 +76,9 @@ static void check_value(const struct option_row *r, const char *value, struct by
     const char *text = described(&f, t);
     if (!strstr(text, option) || !strstr(text, "extensions = {}"))
         fail_msg("%s is described as %s", option, text);
-    assert_int_equal(t->options.extensions.count, 1);
-    assert_true(bytes_equal_str(t->options.extensions.items[0].key, r->name));
-    assert_true(bytes_equal(t->options.extensions.items[0].value, stored));
+    assert_int_equal(t->options.extensions.count, 2); /* the other is the credit */
+    assert_false(table_lacks_credit(t));
+    assert_true(bytes_equal(option_map_get_str(&t->options.extensions, r->name), stored));
     assert_int_equal(f.schema->marks, r->mark);
 
     fixture_ddl(&f, "DROP TABLE t");
@@ -91,7 +93,8 @@ static void check_value(const struct option_row *r, const char *value, struct by
     if (default_value) {
         t = changed(&f, FORMAT(&f, "ALTER TABLE t WITH %s = '%s'", r->name, default_value));
         assert_string_equal(described(&f, t), plain);
-        assert_int_equal(t->options.extensions.count, 0);
+        assert_int_equal(t->options.extensions.count, 1);
+        assert_false(table_lacks_credit(t));
         assert_int_equal(f.schema->marks, 0);
     }
     fixture_close(&f);

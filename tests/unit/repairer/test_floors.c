@@ -39,12 +39,16 @@ static void move_clocks(int64_t seconds)
 // older versions did.
 static void create_rounds(const char *comment, int64_t upgraded_in_s)
 {
+    struct world *w = &r.nodes[0];
+    struct uuid host_id = w->node.host_id; // control migrates only if it finds itself in its view
+    w->node.host_id = control_view(w->machines.control)->members[0].host_id;
     move_clocks(upgraded_in_s);
     repair_world_query(
         &r, 0, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ") WITH comment = '%s'", comment);
     r.epoch += 10; // ahead of the views that the first node's control makes
     repair_world_advance(&r, SECOND);
     move_clocks(-upgraded_in_s);
+    w->node.host_id = host_id;
     change_schema("CREATE TABLE k.one (a int PRIMARY KEY, v text)");
     assert_true(table(ROUNDS_TABLE)->purged.floored_s > 0);
 }

@@ -295,8 +295,8 @@ static void op_doomed(struct buf *ops, const struct table *t, enum doomed kind, 
     buf_free(&body);
 }
 
-/* Flushes 5 MiB of them. Returns the seconds until they expire. */
-static int64_t put_doomed(struct node *n, const struct table *t, enum doomed kind)
+/* Flushes 5 MiB of them. The grace period of each kind begins now. */
+static void put_doomed(struct node *n, const struct table *t, enum doomed kind)
 {
     struct buf ops = {0};
     uint8_t pk[250] = {0};
@@ -308,7 +308,6 @@ static int64_t put_doomed(struct node *n, const struct table *t, enum doomed kin
     }
     node_flush(n);
     buf_free(&ops);
-    return kind == CELLS_EXPIRING ? 50 : 0;
 }
 
 static void pass_seconds(struct node *n, int64_t seconds)
@@ -325,7 +324,8 @@ static void test_tombstones_of_every_kind_bring_a_walk_about(void **state)
     node_init_as(&n, 64 << 20, FORM_PLAIN);
     const struct table *t = node_table(&n, "t", "gc_grace_seconds", "100");
     for (enum doomed kind = 0; kind < DOOMED_KINDS; kind++) {
-        pass_seconds(&n, put_doomed(&n, t, kind) + 100);
+        put_doomed(&n, t, kind);
+        pass_seconds(&n, 100);
         assert_int_equal(walk(&n, 1), 0);
         node_purge(&n);
         assert_true(store_table_bytes(n.store, t) > 100 << 10);
