@@ -389,11 +389,8 @@ static void flush_nothing(void *ctx)
     (void)ctx;
 }
 
-err_t admin_http_new(const struct config *c, struct admin_http **out, struct fail *fail)
+static struct admin_http *http_new(void)
 {
-    *out = NULL;
-    if (c->admin_port == 0 && c->probe_port == 0)
-        return OK;
     struct admin_http *h = xcalloc(1, sizeof *h);
     for (size_t i = 0; i < PORTS; i++)
         h->ports[i] = (struct admin_port){{.component = "admin",
@@ -405,6 +402,15 @@ err_t admin_http_new(const struct config *c, struct admin_http **out, struct fai
     h->flush = flush_nothing;
     h->probes = (struct http_server){.has_only_probes = true, .put_start_step = start_step_put};
     list_init(&h->connections);
+    return h;
+}
+
+err_t admin_http_new(const struct config *c, struct admin_http **out, struct fail *fail)
+{
+    *out = NULL;
+    if (c->admin_port == 0 && c->probe_port == 0)
+        return OK;
+    struct admin_http *h = http_new();
     err_t err = open_tls(h, c, fail);
     if (err != OK) {
         admin_http_free(h);
@@ -414,6 +420,21 @@ err_t admin_http_new(const struct config *c, struct admin_http **out, struct fai
         listen_for_probes(h, c);
     *out = h;
     return OK;
+}
+
+struct admin_http *admin_http_borrow_probes(const struct admin_http *from)
+{
+    struct admin_http *h = http_new();
+    listener_use(&h->ports[PORT_PROBES].listener, from->ports[PORT_PROBES].listener.fd);
+    h->tls = from->tls;
+    return h;
+}
+
+void admin_http_return_probes(struct admin_http *h)
+{
+    h->ports[PORT_PROBES].listener.fd = -1;
+    h->tls = NULL;
+    admin_http_free(h);
 }
 
 err_t admin_http_open(struct admin_http *h, const struct config *c, struct admin *admin,

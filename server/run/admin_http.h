@@ -23,6 +23,10 @@ void admin_http_start(struct admin_http *h, struct ev_loop *ev, const struct now
 /* Before admin_http_open(): takes the sockets off their loop and keeps them open, so that
  * admin_http_start() can continue on another loop. */
 void admin_http_leave_loop(struct admin_http *h);
+/* Returns a server that answers the probes of `from` as during the start, for a time in which the
+ * loop of `from` does not run. Once it has left its own loop, admin_http_return_probes() frees it. */
+struct admin_http *admin_http_borrow_probes(const struct admin_http *from);
+void admin_http_return_probes(struct admin_http *h);
 /* Does what tls_files_reload() does, on the loop's thread; h may be NULL. */
 err_t admin_http_reload_tls(struct admin_http *h, struct fail *fail) MUST_USE;
 /* Ends all connections and stops listening. It is called on the loop's thread, or when that does

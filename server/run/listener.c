@@ -64,6 +64,14 @@ static void on_accept_again(struct ev_loop *ev, ev_timer *w, int events)
     listener_start(w->data, ev);
 }
 
+void listener_use(struct listener *l, int fd)
+{
+    l->fd = fd;
+    ev_io_init(&l->io, on_accept, fd, EV_READ);
+    ev_timer_init(&l->again, on_accept_again, 0, 0);
+    l->io.data = l->again.data = l;
+}
+
 bool listener_bind(struct listener *l, struct address at)
 {
     struct sockaddr_storage a;
@@ -71,9 +79,7 @@ bool listener_bind(struct listener *l, struct address at)
     l->fd = size ? socket(a.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0) : -1;
     if (l->fd < 0)
         return false;
-    ev_io_init(&l->io, on_accept, l->fd, EV_READ);
-    ev_timer_init(&l->again, on_accept_again, 0, 0);
-    l->io.data = l->again.data = l;
+    listener_use(l, l->fd);
     setsockopt(l->fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
     return bind(l->fd, (struct sockaddr *)&a, size) == 0;
 }

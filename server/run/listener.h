@@ -34,6 +34,8 @@ struct listener {
 /* Makes the socket and gives it the address. False: errno says why, and fd is -1 if there is no
  * socket. */
 bool listener_bind(struct listener *l, struct address at);
+/* Takes a socket that exists, instead. */
+void listener_use(struct listener *l, int fd);
 /* These are called on the loop's thread, or when that does not run. */
 void listener_start(struct listener *l, struct ev_loop *ev);
 void listener_stop(struct listener *l);

@@ -857,16 +857,21 @@ static err_t open_all(struct server *s, struct directory *d, struct fail *fail)
 {
     struct store **stores = arena_array(&s->arena, struct store *, 4096);
     bool rolled_back;
+    struct admin_http *borrowed = NULL;
     struct start_probes *probes = s->config->probe_port ? start_probes_begin(s->admin_http) : NULL;
     err_t err = open_state(s, d, stores, &rolled_back, fail);
     if (err == OK && control_awaits_floor(s->machines.control)) {
         start_probes_end(probes);
-        probes = NULL;
-        err = await_floor(s, fail);
+        TRY(await_floor(s, fail));
+        /* Control's loop has the probes now, and rests during the replay. */
+        borrowed = probes ? admin_http_borrow_probes(s->admin_http) : NULL;
+        probes = probes ? start_probes_begin(borrowed) : NULL;
     }
     if (err == OK)
         err = open_data(s, d, stores, rolled_back, fail);
     start_probes_end(probes);
+    if (borrowed)
+        admin_http_return_probes(borrowed);
     return err;
 }
 

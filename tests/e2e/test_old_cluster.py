@@ -1,13 +1,19 @@
 """A cluster of a release before the previous one starts with this version after all its nodes were
 stopped. Each node waits for a majority of the metadata voters before it touches its data."""
 
+import contextlib
 import hashlib
+import http.client
 import json
+import select
 import signal
+import socket
 
 import pytest
 
+import helenus
 from clusters import eventually, terminate
+from test_cluster_stream import configure
 from test_nodetool import nodetool
 from test_old_directory import THREES, own_rows, recorded_cluster
 
@@ -61,3 +67,34 @@ def test_it_serves_when_there_is_one(waiting, tmp_path, way):
     for answer in json.loads((tmp_path / 'answers.json').read_text()):
         eventually(lambda a=answer: own_rows(cluster, node, a['query']) == a['rows'])
     assert 'a rollback to an earlier release is no longer possible' in cluster.log_text(node)
+
+
+def test_probes_are_answered_during_the_replay_after_the_wait(waiting, tmp_path, monkeypatch):
+    """The replay reports its progress to systemd's socket, and waits there while that is full."""
+    cluster, start = waiting
+    node, port, path = cluster.nodes[1], helenus.free_port(), str(tmp_path / 'notify')
+    configure(cluster, node, f'probe_port: {port}')
+
+    def ask(route):
+        with contextlib.closing(http.client.HTTPConnection(node, port, timeout=2)) as c:
+            c.request('GET', route)
+            answer = c.getresponse()
+            return answer.status, answer.read().decode()
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(path)
+        systemd.settimeout(30)
+        with monkeypatch.context() as environment:
+            environment.setenv('NOTIFY_SOCKET', path)
+            start()
+        assert (ask('/live')[0], ask('/ready')[0]) == (200, 503)
+        while select.select([systemd], [], [], 0)[0]:
+            systemd.recv(4096)
+        assert b'waiting for the cluster' in systemd.recv(4096)  # the next is due in 5 s
+        with contextlib.suppress(BlockingIOError):
+            while True:  # a new socket each time, so that the receiver's limit is the one reached
+                with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as other:
+                    other.sendto(b'.', socket.MSG_DONTWAIT, path)
+        cluster.start(cluster.nodes[0])
+        eventually(lambda: 'not ready: replayed' in ask('/ready')[1], 10)
+        assert ask('/live') == (200, 'ok\n')
+    eventually(lambda: ask('/ready') == (200, 'ok\n'))
