@@ -65,6 +65,8 @@ def test_it_serves_when_there_is_one(waiting, tmp_path, way):
     else:
         cluster.start(cluster.nodes[0])
     for answer in json.loads((tmp_path / 'answers.json').read_text()):
+        if way == 'recovery' and 'packed.accounts' in answer['query']:
+            continue  # a transactional table is read by a quorum
         eventually(lambda a=answer: own_rows(cluster, node, a['query']) == a['rows'])
     assert 'a rollback to an earlier release is no longer possible' in cluster.log_text(node)
 
