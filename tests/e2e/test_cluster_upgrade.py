@@ -260,8 +260,9 @@ def test_an_older_cluster_is_upgraded_only_with_all_nodes_stopped(make_cluster, 
                         > PREVIOUS_VERSION)
 
 
-@upgrades_from(*OLDER)
+@upgrades_from(*OLDER[1:])
 def test_a_new_node_does_not_join_an_older_cluster(make_cluster, earlier):
+    """The first release has no TLS between nodes, so a new node cannot even connect to it."""
     cluster = make_cluster({'dc1': 1}, program=earlier)
     first, = cluster.nodes
     cluster.use(helenus.binary())
