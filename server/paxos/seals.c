@@ -29,12 +29,24 @@ static void note_scattering(struct seals *s)
     s->scattered_us = later(s->scattered_us, us);
 }
 
+/* A new replica must keep the seals of the one that it replaces, and none is further ahead. If the
+ * ceiling cannot be written, this holds only until a restart. */
+static void seal_ahead(struct seals *s)
+{
+    struct ballot floor, ahead = {s->shard->host.now.wall.us + PROMISE_AHEAD_US_MAX, 0};
+    uint64_t seq = 0;
+    s->sealed_us = later(s->sealed_us, ahead.us);
+    err_t err = ceiling_floor(s->ceiling, &floor);
+    if (err == OK)
+        err = ceiling_raise(s->ceiling, ahead, &seq);
+    (void)err;
+}
+
 void seals_see_view(struct seals *s, bool has_moved)
 {
     const struct view *v = s->shard->host.coord.view;
-    /* A new replica must keep the seals of the one that it replaces, and none is further ahead. */
     if (has_moved)
-        s->sealed_us = later(s->sealed_us, s->shard->host.now.wall.us + PROMISE_AHEAD_US_MAX);
+        seal_ahead(s);
     int64_t newest_ms = v->streams ? v->streams->generations[v->streams->count - 1].begins_ms : 0;
     if (newest_ms == s->generation_ms)
         return;

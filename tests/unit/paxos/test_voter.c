@@ -5,6 +5,7 @@
 #include "server/execute/seal.h"
 #include "server/paxos/ask.h"
 #include "server/paxos/cells.h"
+#include "server/paxos/seals.h"
 #include "storage/kv/kv.h"
 #include "tests/unit/node/world.h"
 
@@ -764,6 +765,22 @@ static void a_lower_seal_does_not_lower_the_ceiling(void **state)
     end(&w);
 }
 
+static void the_seal_of_a_move_outlasts_power(void **state)
+{
+    (void)state;
+    struct world w;
+    struct ceiling ceiling = {0};
+    begin(&w);
+    struct shard *s = &w.shards[topology_shard(&w.node.topology, token_of_key(bytes_of(key, 4)))];
+    struct seals seals = {.shard = s, .ceiling = &ceiling};
+    ceiling_begin(&ceiling, s);
+    seals_see_view(&seals, true);
+    pin(&w, in(&w, 60 * second_us)); // syncs the log
+    lose_power(&w, 1);
+    assert_true(pin(&w, in(&w, 61 * second_us)).earliest_us >= seals.sealed_us);
+    end(&w);
+}
+
 static void malformed_seals_are_refused(void **state)
 {
     (void)state;
@@ -806,6 +823,7 @@ int main(void)
         cmocka_unit_test(a_node_pins_its_own_promises_before_the_feature_is_in_force),
         cmocka_unit_test(a_seal_dates_later_writes_and_outlasts_power),
         cmocka_unit_test(a_lower_seal_does_not_lower_the_ceiling),
+        cmocka_unit_test(the_seal_of_a_move_outlasts_power),
         cmocka_unit_test(malformed_seals_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
