@@ -9,7 +9,7 @@
 #include "cql/data/digest.h"
 #include "storage/horizon.h"
 #include "storage/jobs/mortal.h"
-#include "tests/old_schema.h"
+#include "tests/unit/schema/old_schema.h"
 
 enum { SEEDS = 6, ROUNDS = 14, SERIES = 3, READS = 3, CK_BYTES_MAX = 600 };
 enum { OLD, SKIPPING, PURGED, REPLICAS };

@@ -5,7 +5,7 @@
 #include "tests/model/random_rows.h"
 
 #include "storage/repair_view.h"
-#include "tests/old_schema.h"
+#include "tests/unit/schema/old_schema.h"
 
 enum { OPS = 200, WINDOWS = 60 };
 

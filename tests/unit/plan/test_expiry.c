@@ -2,7 +2,7 @@
 #include "cql/data/bucket.h"
 #include "cql/lang/parse.h"
 #include "cql/plan/ddl/ddl.h"
-#include "tests/old_schema.h"
+#include "tests/unit/schema/old_schema.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

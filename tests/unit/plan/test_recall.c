@@ -4,7 +4,7 @@
 #include "cql/schema/describe/describe.h"
 #include "cql/schema/describe/vtables.h"
 #include "cql/schema/index.h"
-#include "cql/schema/schema_priv.h"
+#include "tests/unit/schema/old_schema.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -125,13 +125,9 @@ static void the_default_is_hidden(void **state)
     assert_shown("recall", false);
 }
 
-/* An index from before approximate search lacks the hidden option. */
 static void make_index_old(void)
 {
-    struct schema *old = schema_clone(schema);
-    option_map_del(&schema_edit_table(old, table())->indexes->options,
-                   bytes_str(INDEX_DEFAULT_RECALL));
-    schema_finish(old);
+    struct schema *old = old_schema_without_recall(schema, table());
     schema_unref(schema);
     schema = old;
 }

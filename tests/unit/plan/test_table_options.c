@@ -1,6 +1,5 @@
 /* Takes every row of table_options.def through CREATE, ALTER, DESCRIBE and the schema's codec. */
 #include "cql/schema/expiry.h"
-#include "cql/schema/schema_priv.h"
 #include "tests/unit/plan/modify_fixture.h"
 
 #include "cql/schema/describe/describe.h"
@@ -78,7 +77,10 @@ static void check_value(const struct option_row *r, const char *value, struct by
         fail_msg("%s is described as %s", option, text);
     assert_int_equal(t->options.extensions.count, 2); /* the other is the credit */
     assert_false(table_lacks_credit(t));
-    assert_true(bytes_equal(option_map_get_str(&t->options.extensions, r->name), stored));
+    const struct option_pair *own = t->options.extensions.items;
+    own += !bytes_equal_str(own->key, r->name);
+    assert_true(bytes_equal_str(own->key, r->name));
+    assert_true(bytes_equal(own->value, stored));
     assert_int_equal(f.schema->marks, r->mark);
 
     fixture_ddl(&f, "DROP TABLE t");
