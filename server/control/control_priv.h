@@ -262,14 +262,14 @@ err_t rounds_follow_tables(struct control *c, struct bytes keyspace, struct sche
 err_t rounds_reserve_missing(struct control *c, struct schema *base, struct schema **out,
                              struct fail *fail) MUST_USE;
 
-/* --- control_migrations.c: the schema of earlier releases -------------------------------------- */
+/* --- control_migrations.c: the schema of earlier releases ------------------------------------- */
 
 void migrations_tick(struct control *c);
 /* Makes the schema of the next migration. *out is NULL if there is none, or if it fails. */
 err_t migrations_make(struct control *c, struct schema *base, struct schema **out,
                       struct fail *fail) MUST_USE;
 
-/* --- control_floor.c: nodes and clusters of older releases ------------------------------------- */
+/* --- control_floor.c: nodes and clusters of older releases ------------------------------------ */
 
 /* Returns how many features a node announces; FEATURE_NONE if it has not been heard. */
 uint32_t control_features_of(const struct control *c, const struct uuid *host_id);

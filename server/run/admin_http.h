@@ -24,7 +24,7 @@ void admin_http_start(struct admin_http *h, struct ev_loop *ev, const struct now
  * admin_http_start() can continue on another loop. */
 void admin_http_leave_loop(struct admin_http *h);
 /* Returns a server that answers the probes of `from` as during the start, for a time in which the
- * loop of `from` does not run. Once it has left its own loop, admin_http_return_probes() frees it. */
+ * loop of `from` does not run. After admin_http_leave_loop(), the second function frees it. */
 struct admin_http *admin_http_borrow_probes(const struct admin_http *from);
 void admin_http_return_probes(struct admin_http *h);
 /* Does what tls_files_reload() does, on the loop's thread; h may be NULL. */

@@ -1,8 +1,9 @@
 /* Start and stop: see server.h.
  *
  * Start: lock and format (directory.c) → the shards' stores → the node's state and schema
- * (node_state.c) → after an upgrade, the wait of server/control/control_floor.c → replay of the commit log → machines → listening sockets → threads. Stop: no more
- * input → requests in flight end → memtables flushed → threads joined → stores closed. */
+ * (node_state.c) → after an upgrade, the wait of server/control/control_floor.c → replay of the
+ * commit log → machines → listening sockets → threads. Stop: no more input → requests in flight end
+ * → memtables flushed → threads joined → stores closed. */
 #include "server/run/server.h"
 
 #include "server/backup/files/s3/http_client.h"

@@ -1,6 +1,6 @@
-"""Upgrades with the real programs of earlier releases. From the previous one, nodes are upgraded one
-by one, under a load that uses its features: no request that the driver may retry fails, and nothing
-is lost. From older ones, a rolling upgrade is refused, and all nodes are stopped.
+"""Upgrades with the real programs of earlier releases. From the previous one, nodes are upgraded
+one by one, under a load that uses its features: no request that the driver may retry fails, and
+nothing is lost. From older ones, a rolling upgrade is refused, and all nodes are stopped.
 
 HELENUS_UPGRADE_FROM names the previous helenusd, or the commit to build it from."""
 

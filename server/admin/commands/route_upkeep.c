@@ -101,8 +101,8 @@ static void packing_told(struct admin_request *r)
 }
 
 /* Arguments: keyspace, tables; anew: all their rows are to be packed again. Answers at once, and is
- * asked again until nothing is left: {"has_blocks": true, which older nodetools need, "bytes": of the
- * tables, "bytes_left": of them, which are not packed as they should be}. */
+ * asked again until nothing is left: {"has_blocks": true, which older nodetools need, "bytes": of
+ * the tables, "bytes_left": of them, which are not packed as they should be}. */
 void route_upgradesstables(struct admin_request *r)
 {
     if (request_check_tables(r))
