@@ -33,6 +33,7 @@ def problems(lists: dict[str, str]) -> list[str]:
     names = collections.Counter(row[0] for macro, row in own if macro not in COMMANDS)
     found = [f"{OPTIONS}: {name} has {n} rows" for name, n in names.items() if n > 1]
     known = set(names) | {row[0].split(".")[-1] for macro, row in own if macro == "REPAIR"}
+    known.discard("NULL")  # stands for no name
     for path in sorted(set(lists) - FREE - {OPTIONS}):
         found += [f"{path}: {name} has its bounds and default in {OPTIONS}"
                   for _, row in rows(lists[path]) if any(map(VALUE.fullmatch, row))
