@@ -1,6 +1,6 @@
-"""Upgrades with the real programs of earlier releases. From the previous one, nodes are upgraded one
-by one, under a load that uses its features: no request that the driver may retry fails, and nothing
-is lost. From older ones, a rolling upgrade is refused, and all nodes are stopped.
+"""Upgrades with the real programs of earlier releases. From the previous one, nodes are upgraded
+one by one, under a load that uses its features: no request that the driver may retry fails, and
+nothing is lost. From older ones, a rolling upgrade is refused, and all nodes are stopped.
 
 HELENUS_UPGRADE_FROM names the previous helenusd, or the commit to build it from."""
 
@@ -260,8 +260,9 @@ def test_an_older_cluster_is_upgraded_only_with_all_nodes_stopped(make_cluster, 
                         > PREVIOUS_VERSION)
 
 
-@upgrades_from(*OLDER)
+@upgrades_from(*OLDER[1:])
 def test_a_new_node_does_not_join_an_older_cluster(make_cluster, earlier):
+    """The first release has no TLS between nodes, so a new node cannot even connect to it."""
     cluster = make_cluster({'dc1': 1}, program=earlier)
     first, = cluster.nodes
     cluster.use(helenus.binary())
