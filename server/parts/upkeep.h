@@ -10,9 +10,9 @@
  * other jobs write until its turn comes, and ends in that turn.
  *
  * Two things it does unasked. It has the rest of a large dropped table emptied, a piece at a time,
- * with a pause in which other jobs may begin. And it rewrites a file that has been mostly free for
- * long (node.auto_compact_us), or that sweeps have fragmented, if the disk has room and no other
- * shard does; any ask ends that. */
+ * with a pause in which other jobs may begin. And it rewrites a file a quarter of which has been
+ * free for long (node.auto_compact_us), or that sweeps have fragmented, if the disk has room and no
+ * other shard does; any ask ends that. */
 #ifndef SERVER_PARTS_UPKEEP_H
 #define SERVER_PARTS_UPKEEP_H
 

@@ -4,6 +4,9 @@
 #include "server/shard/compaction_history.h"
 
 enum { FOLLOW_US = 10 * 1000, STEP_BYTES = 1 << 20 };
+/* An unasked compaction writes at most so many bytes for each one that it gives back. So a file is
+ * *sparse* when a quarter of it is free. */
+enum { WRITTEN_PER_FREED_MAX = 3 };
 
 /* Returns the share of the time, and notes when it is to be updated. */
 static uint32_t next_share(struct upkeep *u)
@@ -35,7 +38,7 @@ void upkeep_begin_compact(struct upkeep *u)
         upkeep_answer(u, fail->err, 0);
 }
 
-/* After a failure the file has to be mostly free for as long again. */
+/* After a failure the file has to be sparse for as long again. */
 static void unasked_ended(struct upkeep *u, err_t err, const struct copy_result *result)
 {
     struct shard *s = u->shard;
@@ -44,7 +47,7 @@ static void unasked_ended(struct upkeep *u, err_t err, const struct copy_result 
     room_end_compaction(s->node->room);
     if (err == ERR_CANCELLED)
         return;
-    const char *state = u->sparse_since.us ? "mostly free space" : "fragmented";
+    const char *state = u->sparse_since.us ? "at least a quarter free space" : "fragmented";
     u->sparse_since.us = 0;
     u->unasked_has_failed = err != OK;
     store_forget_fragmentation(s->store);
@@ -65,7 +68,8 @@ void upkeep_compact_unasked(struct upkeep *u)
     struct store_room r = store_room(s->store);
     if (n->room == NULL || n->auto_compact_us == 0 || is_copying(u))
         return;
-    if (r.unused_bytes < n->auto_compact_bytes || r.unused_bytes <= r.used_bytes)
+    if (r.unused_bytes < n->auto_compact_bytes ||
+        r.unused_bytes < r.used_bytes / WRITTEN_PER_FREED_MAX)
         u->sparse_since.us = 0;
     else if (u->sparse_since.us == 0)
         u->sparse_since = s->host.now.mono;

@@ -39,7 +39,7 @@ struct upkeep {
     bool is_unasked, unasked_has_failed;
     struct arena arena;
     struct fail fail;
-    /* Since when the file is mostly free; 0: it is not. */
+    /* Since when a quarter of the file is free; 0: it is not. */
     struct mono_us sparse_since;
     struct mono_us release_due;
     struct message_repair check; /* … */
@@ -77,7 +77,8 @@ const struct table *upkeep_find_table(const struct schema *s, const char *name, 
 void upkeep_copy_init(struct upkeep *u);
 void upkeep_begin_copy(struct upkeep *u, struct copy_job *job, struct fail *fail);
 void upkeep_begin_compact(struct upkeep *u);
-/* Begins a compaction if the file has been mostly free for long, or the disk needs its space. */
+/* Begins a compaction if a quarter of the file has been free for long, or the disk needs its
+ * space. */
 void upkeep_compact_unasked(struct upkeep *u);
 /* Sends the copy's next step if that is due. */
 void upkeep_follow_copy(struct upkeep *u);

@@ -80,7 +80,7 @@ struct node {
     int64_t purge_lag_s;
     /* Is shared by the stores and the log; NULL: nobody looks at the disk. */
     struct room *room;
-    /* A shard's file is compacted when more than half of it, and so many bytes, have been free for
+    /* A shard's file is compacted when a quarter of it, and so many bytes, have been free for
      * so long; 0: never. */
     size_t auto_compact_bytes;
     int64_t auto_compact_us;

@@ -1,5 +1,5 @@
 /* With MIX_SPACE nodes have a room and a reserve, and files that are compacted as soon as they are
- * mostly free. A node's disk may get a size: log and reserve lie on it, and its levels count with
+ * partly free. A node's disk may get a size: log and reserve lie on it, and its levels count with
  * the sizes of their files. A commit fails if the file would grow by more than is free: the system
  * sees to that, by a limit. The bugs that prove the checks of workload_space.c are here too. */
 #include "storage/jobs/copy_job.h"
