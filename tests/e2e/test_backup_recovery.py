@@ -378,7 +378,7 @@ def test_any_node_reports_a_stalled_backup(make_cluster, tmp_path):
     assert backup_metrics(node) == {}
     turn_on(stalled, str(tmp_path / 'b'))
     clusters.eventually(lambda: 'can be restored up to 20' in nodetool(node, 'backupstatus'))
-    assert backup_metrics(node)['base_interval'] == 86400
+    assert backup_metrics(node)['base_interval'] == 14 * 86400
     host = session.execute('SELECT host_id FROM system.local').one()[0]
     (logs,) = tmp_path.glob(f'b/archive/*/logs/{host}')
     cluster.kill(stalled)

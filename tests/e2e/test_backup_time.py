@@ -227,6 +227,27 @@ def test_a_state_that_is_ahead_of_the_log_is_no_damage(single, make_cluster, tmp
     assert damaged(unsent) == set(statements)
 
 
+def test_a_base_is_due_when_the_logs_reach_half_its_size(make_cluster, tmp_path):
+    """Each node's log stays below that, and only their sum does not."""
+    cluster = make_cluster({'dc1': 2}, OFTEN)
+    node, place = cluster.nodes[0], str(tmp_path)
+    session = cluster.session(node)
+    session.execute("CREATE KEYSPACE ks WITH replication = "
+                    "{'class': 'SimpleStrategy', 'replication_factor': 2}")
+    load(session, 'ks.first', 6)
+    turn_on(node, '--keep', '5m', place)
+    assert 'when the logs reach half its size, or after 5m' in nodetool(node, 'backupstatus')
+    wait_for_archive(node, time.time() + 4)  # by then the other node has seen the base
+    count = len(bases(node, place))
+    load(session, 'ks.second', 1)
+    wait_for_archive(node, time.time())
+    assert len(bases(node, place)) == count
+    load(session, 'ks.third', 1)
+    clusters.eventually(lambda: len(bases(node, place)) > count, 60, 'another base', 0.2)
+    wait_for_archive(node, time.time())
+    assert len(bases(node, place)) == count + 1
+
+
 def test_bases_come_and_go(single, tmp_path):
     cluster, node, session = single()
     place = str(tmp_path)

@@ -74,7 +74,9 @@ static void put_continuous(struct nodetool *n, const json_t *c)
     }
     buf_printf(n->out, "Continuous backup: %s, kept for ", json_text(c, "directory"));
     put_duration(n->out, json_int(c, "keep_s"));
-    buf_put_str(n->out, ", with a base every ");
+    buf_put_str(n->out, json_is_true(json_object_get(c, "by_volume"))
+                            ? ", with a base when the logs reach half its size, or after "
+                            : ", with a base every ");
     put_duration(n->out, json_int(c, "base_interval_s"));
     buf_printf(n->out, "\nThe commit log of this node is archived up to %s; ",
                time_text(n, json_int(c, "sent_ms")));

@@ -463,7 +463,8 @@ function showBackups({ continuous: c }, now) {
   if (!c) return put('backups', note('Continuous backup is off. nodetool listbackups lists the backups at a location.'));
   const moment = ms => ms ? `${new Date(ms).toISOString().slice(0, 19)}Z, ${duration(Math.max(0, now - ms / 1000))} ago` : 'the first base backup is not complete';
   put('backups', facts([['Restorable up to', moment(c.restorable_ms)], c.problem && ['Problem', c.problem, 'bad'], c.base_ms && ['Newest base', moment(c.base_ms)], ['Location', c.directory],
-    ['Schedule', `a base every ${duration(c.base_interval_s)}, kept for ${duration(c.keep_s)}`]]));
+    ['Schedule', `a base ${c.by_volume ? 'when the logs reach half its size, or after' : 'every'} ` +
+      `${duration(c.base_interval_s)}, kept for ${duration(c.keep_s)}`]]));
 }
 
 // --- Hints

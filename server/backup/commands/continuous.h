@@ -22,8 +22,8 @@ struct continuous_health {
 };
 /* Returns false if the cluster has no continuous backup. */
 bool continuous_health(const struct admin *a, struct arena *arena, struct continuous_health *out);
-/* Returns {"directory", "keep_s", "base_interval_s", "sent_ms": up to when this node's log is sent,
- * "unsent_bytes", "restorable_ms", "base_ms", "problem"}, or null. */
+/* Returns {"directory", "keep_s", "base_interval_s", "by_volume", "sent_ms": up to when this node's
+ * log is sent, "unsent_bytes", "restorable_ms", "base_ms", "problem"}, or null. */
 json_t *continuous_status(const struct admin *a, struct arena *arena);
 
 /* True if the keyspace has tables, and too few replicas are up to read all of it at that level. */
@@ -99,6 +99,8 @@ void continuous_set_problem(struct continuous *c, struct continuous_loop *loop, 
 
 /* continuous_health.c: tells the other nodes of the progress and the problem. */
 void continuous_announce(struct continuous *c);
+/* Returns the size of the logs that all members have archived since the newest base. */
+uint64_t continuous_log_bytes(const struct continuous *c);
 /* Is called at each epoch. True if the logs will never have all writes since the last base,
  * although no node has lost a part of its own. */
 bool continuous_is_broken_by_epoch(struct continuous *c);

@@ -1,6 +1,7 @@
 /* Takes a base backup when the newest is older than the interval, or than a gap in this node's
- * archive, and removes the bases that have expired. Every node does this, but they wait in the
- * order of their numbers, so the later ones find the work done.
+ * archive, or when the logs since then are half as large as it is. It removes the bases that have
+ * expired. Every node does this, but they wait in the order of their numbers, so the later ones
+ * find the work done.
  *
  * A base leaves out the keyspaces that are unavailable. The next one is due as soon as all are
  * available again. */
@@ -10,13 +11,29 @@
 #include "server/coord/replicas.h"
 
 enum { TURN_US = 1000 * 1000, STAGGER_US = 5 * 1000 * 1000, RETRY_US = 30 * 1000 * 1000 };
-enum { LOOK_MS_MAX = 3600 * 1000 };
+enum { LOOK_MS_MAX = 3600 * 1000, LOOK_MS_MIN = 3000 };
+/* However small the tables are, the volume of the logs causes at most so many of the kept bases.
+ * That is one an hour in 14 days. */
+enum { BASES_BY_VOLUME_MAX = 336 };
 
 static admin_route wait_for_turn;
 
 static int64_t interval_ms(const struct continuous *c)
 {
     return c->setting->base_interval_s * 1000;
+}
+
+/* Returns the least time between two bases that are due by volume. */
+static int64_t spacing_ms(const struct continuous *c)
+{
+    int64_t ms = c->setting->keep_s * 1000 / BASES_BY_VOLUME_MAX;
+    return ms > LOOK_MS_MIN ? ms : LOOK_MS_MIN;
+}
+
+/* An operator may remove the bases meanwhile, so there is a look at least every hour. */
+static int64_t look_ms(const struct continuous *c)
+{
+    return c->setting->by_volume && spacing_ms(c) < LOOK_MS_MAX ? spacing_ms(c) : LOOK_MS_MAX;
 }
 
 static void look_again(struct continuous *c, int64_t us)
@@ -27,7 +44,8 @@ static void look_again(struct continuous *c, int64_t us)
 
 static void retry_later(struct continuous *c)
 {
-    look_again(c, interval_ms(c) * 1000 < RETRY_US ? interval_ms(c) * 1000 : RETRY_US);
+    int64_t us = (interval_ms(c) < look_ms(c) ? interval_ms(c) : look_ms(c)) * 1000;
+    look_again(c, us < RETRY_US ? us : RETRY_US);
 }
 
 /* --- Commands --------------------------------------------------------------------------------- */
@@ -116,20 +134,31 @@ static void note_base(struct continuous *c, const struct manifest_head *base)
         c->progress.base_ms = base->created_ms;
 }
 
+/* known_ms: the base that the node knew before it noted some. */
+static void restart_count(struct continuous *c, int64_t known_ms)
+{
+    if (c->progress.base_ms != known_ms)
+        c->progress.log_bytes = 0;
+    continuous_announce(c);
+}
+
 void continuous_note_base(struct admin *a, const char *location, const struct manifest_head *base)
 {
     struct continuous *c = a->continuous;
     if (c == NULL || strcmp(location, c->setting->location) != 0 ||
         base->created_ms < c->setting->since_ms || base->created_ms < c->progress.base_ms)
         return;
+    int64_t known_ms = c->progress.base_ms;
     note_base(c, base);
-    continuous_announce(c);
+    restart_count(c, known_ms);
 }
 
-/* Returns when the newest complete base of the present setting began, or 0. */
-static int64_t note_bases(struct continuous *c, int64_t now_ms, bool *is_running)
+/* Returns the newest complete base of the present setting, or NULL. */
+static const struct catalog_entry *note_bases(struct continuous *c, int64_t now_ms,
+                                              bool *is_running)
 {
-    int64_t newest_ms = 0;
+    const struct catalog_entry *newest = NULL;
+    int64_t known_ms = c->progress.base_ms;
     note_base(c, &(struct manifest_head){0});
     catalog_for_each (b, &c->catalog) {
         if (!b->head.is_base || strcmp(b->head.cluster.id, c->setting->cluster_id) != 0)
@@ -138,19 +167,31 @@ static int64_t note_bases(struct continuous *c, int64_t now_ms, bool *is_running
         if (b->state != BACKUP_COMPLETE || b->head.created_ms < c->setting->since_ms ||
             b->head.created_ms > now_ms + STAGGER_US / 1000)
             continue;
-        newest_ms = b->head.created_ms;
+        newest = b;
         note_base(c, &b->head);
     }
-    return newest_ms;
+    restart_count(c, known_ms);
+    return newest;
+}
+
+/* The nodes count from the newest base with all keyspaces. If a later one lacks some, another
+ * would lack them too. */
+static bool is_due_by_volume(const struct continuous *c, const struct catalog_entry *base,
+                             int64_t now_ms)
+{
+    return c->setting->by_volume && base->head.created_ms == c->progress.base_ms &&
+           base->head.created_ms <= now_ms - spacing_ms(c) &&
+           continuous_log_bytes(c) > base->totals.bytes / 2;
 }
 
 static void decide(struct continuous *c)
 {
     int64_t now_ms = c->admin->now.wall.us / 1000;
     bool is_running = false;
-    int64_t base_ms = note_bases(c, now_ms, &is_running);
+    const struct catalog_entry *base = note_bases(c, now_ms, &is_running);
+    int64_t base_ms = base ? base->head.created_ms : 0;
     bool is_due = base_ms <= now_ms - interval_ms(c) || base_ms < c->progress.gap_ms ||
-                  base_ms == 0 || can_complete_base(c);
+                  base == NULL || can_complete_base(c) || is_due_by_volume(c, base, now_ms);
     const struct catalog_entry *expired = catalog_expired_base(&c->catalog, c->setting->cluster_id,
                                                                now_ms - c->setting->keep_s * 1000);
     if (is_running || control_time_is_unsure(c->admin->control)) {
@@ -161,9 +202,8 @@ static void decide(struct continuous *c)
         run_command(c, "backup", "base", json_true());
     } else {
         continuous_set_problem(c, &c->bases, NULL);
-        /* An operator may remove the bases meanwhile. */
         int64_t left_ms = base_ms + interval_ms(c) - now_ms;
-        look_again(c, (left_ms < LOOK_MS_MAX ? left_ms : LOOK_MS_MAX) * 1000);
+        look_again(c, (left_ms < look_ms(c) ? left_ms : look_ms(c)) * 1000);
     }
 }
 

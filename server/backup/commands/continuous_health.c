@@ -38,6 +38,7 @@ static struct archive_report own_report(const struct continuous *c, struct arena
                                    .covered_ms =
                                        p->gap_ms > p->base_ms ? p->gap_began_ms : p->from_ms,
                                    .base_ms = p->base_ms,
+                                   .log_bytes = p->log_bytes,
                                    .problem = own_problem(c, a)};
 }
 
@@ -70,6 +71,20 @@ static struct archive_report report_of(const struct continuous *c, const struct 
         return report;
     return (struct archive_report){.covered_ms =
                                        m->up && text.n == 0 ? c->admin->now.wall.us / 1000 : 0};
+}
+
+/* A node that has not learned of the base yet still counts from an older one. */
+uint64_t continuous_log_bytes(const struct continuous *c)
+{
+    const struct view *v = control_view(c->admin->control);
+    struct arena a = {0};
+    uint64_t bytes = c->progress.log_bytes;
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        struct archive_report report = report_of(c, &v->members[i], &a);
+        bytes += i != v->self && report.base_ms == c->progress.base_ms ? report.log_bytes : 0;
+    }
+    arena_free(&a);
+    return bytes;
 }
 
 /* Returns up to when enough of these replicas have archived their logs. */
@@ -210,10 +225,10 @@ json_t *continuous_status(const struct admin *a, struct arena *arena)
     struct continuous_health h;
     if (!continuous_health(a, arena, &h))
         return json_null();
-    return json_pack("{s:s,s:I,s:I,s:I,s:I,s:I,s:I,s:s*}", "directory", c->setting->location,
+    return json_pack("{s:s,s:I,s:I,s:b,s:I,s:I,s:I,s:I,s:s*}", "directory", c->setting->location,
                      "keep_s", (json_int_t)c->setting->keep_s, "base_interval_s",
-                     (json_int_t)c->setting->base_interval_s, "sent_ms",
-                     (json_int_t)c->progress.from_ms, "unsent_bytes", c->unsent_bytes,
-                     "restorable_ms", (json_int_t)h.restorable_ms, "base_ms", (json_int_t)h.base_ms,
-                     "problem", h.problem);
+                     (json_int_t)c->setting->base_interval_s, "by_volume",
+                     (int)c->setting->by_volume, "sent_ms", (json_int_t)c->progress.from_ms,
+                     "unsent_bytes", c->unsent_bytes, "restorable_ms", (json_int_t)h.restorable_ms,
+                     "base_ms", (json_int_t)h.base_ms, "problem", h.problem);
 }

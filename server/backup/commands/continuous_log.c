@@ -275,7 +275,7 @@ static void chunks_sent(struct admin_request *r)
     const struct backup_io *first = &c->chunks[first_unsent(c)];
     uint32_t stored = 0;
     while (stored < r->answers_count && first[stored].err == OK)
-        stored++;
+        c->progress.log_bytes += first[stored++].bytes.n;
     if (stored) {
         const struct io_chunk *k = &first[stored - 1].send.chunk;
         move_to(c, k->end, k->span.to_ms, ends_round(first) ? 0 : k->part + 1);

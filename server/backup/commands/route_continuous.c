@@ -137,17 +137,17 @@ static void archive_begun(struct job *j)
     struct buf text = buf_in(j->arena);
     if (job_end_if_failed(j))
         return;
-    struct backup_setting setting = {
-        .id = io->run,
-        .since_ms = x->since_ms,
-        .cluster_id = job_cluster_id(j),
-        .location = io->place.location,
-        .key_file = io->place.key_file,
-        .key_id = io->key_id,
-        .cl = j->cl,
-        .keep_s = keep_s,
-        .base_interval_s =
-            seconds_of(j->request, "base_interval", keep_s < DAY_S ? keep_s : DAY_S)};
+    struct backup_setting setting = {.id = io->run,
+                                     .since_ms = x->since_ms,
+                                     .cluster_id = job_cluster_id(j),
+                                     .location = io->place.location,
+                                     .key_file = io->place.key_file,
+                                     .key_id = io->key_id,
+                                     .cl = j->cl,
+                                     .keep_s = keep_s,
+                                     .base_interval_s =
+                                         seconds_of(j->request, "base_interval", keep_s),
+                                     .by_volume = admin_text(j->request, "base_interval") == NULL};
     codec_write(backup_setting_members, &setting, &text);
     propose(j->admin, &x->proposing, buf_bytes(&text));
     await_setting(j);

@@ -18,6 +18,8 @@ struct archive_progress {
     int64_t gap_ms;
     /* When the newest base with all keyspaces began, and when the first gap after it did; or 0. */
     int64_t base_ms, gap_began_ms;
+    /* The size of the chunks that the node has stored since it learned of that base. */
+    uint64_t log_bytes;
     /* The epoch of the last state that was sent, and 1 if a later one is still to be sent. */
     uint64_t epoch;
     int64_t lacks_state;
@@ -28,6 +30,7 @@ struct archive_report {
     const char *setting_id;
     int64_t base_ms;
     int64_t covered_ms;  /* the node's log is archived without a gap from that base to this time */
+    uint64_t log_bytes;  /* as in struct archive_progress */
     const char *problem; /* or NULL */
 };
 

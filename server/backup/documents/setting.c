@@ -13,4 +13,5 @@ void backup_setting_members(struct codec *c, void *value)
     codec_consistency(c, "consistency", &s->cl);
     codec_int(c, "keep_s", &s->keep_s, 1, INT32_MAX);
     codec_int(c, "base_interval_s", &s->base_interval_s, 1, INT32_MAX);
+    codec_flag(c, "by_volume", &s->by_volume);
 }

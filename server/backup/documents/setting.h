@@ -13,6 +13,8 @@ struct backup_setting {
     const char *key_id;
     enum consistency cl;
     int64_t keep_s, base_interval_s;
+    /* True if a base is also due when the logs since the last one are half as large as that. */
+    bool by_volume;
 };
 
 codec_members backup_setting_members;

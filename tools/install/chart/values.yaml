@@ -90,7 +90,8 @@ backup:
   # If this is set, the cluster keeps a continuous backup there, for example in s3://bucket/prod.
   location: ""
   keep: 14d
-  baseInterval: 1d
+  # The time between two base backups. If it is empty, the volume of the commit logs decides.
+  baseInterval: ""
   # A Secret whose key `credentials` has the format of ~/.aws/credentials.
   credentialsSecret: ""
   # A Secret with the key backup.key. If it is set, the backup is encrypted.

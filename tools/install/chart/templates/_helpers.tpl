@@ -124,7 +124,10 @@ backup: {{ quote . }}
 {{/* The arguments of nodetool that turn the continuous backup on. */}}
 {{- define "helenus.backup" -}}
 {{- with .Values.backup }}
-{{- $words := list "backup" "--continuous" "--keep" .keep "--base-interval" .baseInterval }}
+{{- $words := list "backup" "--continuous" "--keep" .keep }}
+{{- if .baseInterval }}
+{{- $words = concat $words (list "--base-interval" .baseInterval) }}
+{{- end }}
 {{- if .keySecret }}
 {{- $words = concat $words (list "--key-file" "/etc/helenus-backup/backup.key") }}
 {{- end }}
