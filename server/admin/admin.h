@@ -127,6 +127,7 @@ struct admin_options {
     uint16_t port;
     bool auto_snapshot; /* see auto_snapshot.c */
     int64_t auto_snapshot_ttl_us;
+    bool lacks_reflinks;         /* snapshots may use them, but the file system has none */
     const struct s3_options *s3; /* only the driver looks into them */
     /* For a continuous backup: where the commit log is, on which disk (NULL: the real one), and how
      * often it is sent. */

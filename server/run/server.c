@@ -36,6 +36,7 @@
 #include "server/run/start_step.h"
 #include "server/run/zone_files.h"
 #include "storage/kv/kv_ahead.h"
+#include "storage/kv/kv_clone.h"
 #include "storage/log/disk.h"
 #include "storage/memory/memtable_pool.h"
 
@@ -647,6 +648,7 @@ static err_t open_admin(struct server *s, struct fail *fail)
         .port = s->config->admin_port,
         .auto_snapshot = s->config->auto_snapshot,
         .auto_snapshot_ttl_us = s->config->auto_snapshot_ttl_us,
+        .lacks_reflinks = s->config->snapshot_reflinks && kv_clone_is_unsupported(s->directory),
         .s3 = &s->config->s3,
         .query_log = s->config->query_log,
         .nodetool_may_archive = s->config->nodetool_may_archive,

@@ -41,6 +41,20 @@ static err_t share_range(const struct kv_clone *c, uint64_t offset, uint64_t byt
     return ioctl(c->fd, FICLONERANGE, &range) == 0 ? OK : kv_of_errno(errno);
 }
 
+/* The files are empty and have no names, so this takes no space and leaves nothing behind. */
+bool kv_clone_is_unsupported(const char *directory)
+{
+    int fds[2];
+    for (size_t i = 0; i < 2; i++)
+        fds[i] = open(directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    bool is_unsupported = fds[0] >= 0 && fds[1] >= 0 && ioctl(fds[1], FICLONE, fds[0]) != 0 &&
+                          (errno == EOPNOTSUPP || errno == ENOTTY);
+    for (size_t i = 0; i < 2; i++)
+        if (fds[i] >= 0)
+            close(fds[i]);
+    return is_unsupported;
+}
+
 static bool pin_commit(struct kv_clone *c)
 {
     struct stat st;

@@ -13,6 +13,9 @@
 
 struct kv_clone;
 
+/* True if the file system of that directory is known to have no reflinks. */
+bool kv_clone_is_unsupported(const char *directory);
+
 /* Begins a clone of the last commit, in the directory `to`, which is made. Nobody may be writing to
  * e during this call. Returns NULL, and leaves nothing there, if that fails for any reason, such as
  * a file system without reflinks. */

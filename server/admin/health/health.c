@@ -510,6 +510,19 @@ static void judge_disk(struct judge *j)
          "writes");
 }
 
+static void judge_reflinks(struct judge *j)
+{
+    const uint64_t large_bytes = (uint64_t)1 << 40;
+    uint64_t bytes = (uint64_t)store_stats_load(&j->s->shards.store);
+    if (j->a->options.lacks_reflinks && bytes >= large_bytes)
+        note(j, HEALTH_WARN, ITEM_no_reflinks,
+             json_sprintf("this node stores %llu GiB on a file system without reflinks, so a "
+                          "snapshot may need as much space again",
+                          (unsigned long long)(bytes >> 30)),
+             "Replace the node with one whose data directory is on XFS or Btrfs. If you take no "
+             "snapshots, or want them to be full copies, set snapshot_reflinks to false");
+}
+
 /* With an archive_command nothing else takes them away, as in Cassandra. */
 static void judge_audit(struct judge *j)
 {
@@ -697,6 +710,7 @@ json_t *health_judge(const struct admin *a, const struct snapshot *s, enum healt
     judge_admission(&j);
     judge_other_cluster(&j);
     judge_disk(&j);
+    judge_reflinks(&j);
     judge_audit(&j);
     judge_members(&j);
     judge_unreached(&j);

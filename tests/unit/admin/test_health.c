@@ -190,6 +190,13 @@ static void test_each_cause(void **state)
     check("disk_nearly_full", "error", "2.0 %");
     p.process.disk_free_bytes = 500ull << 30;
 
+    p.metrics.store.level_bytes = 2ull << 40;
+    check(NULL, NULL, NULL);
+    p.admin.options.lacks_reflinks = true;
+    check("no_reflinks", "warn", "2048 GiB");
+    p.metrics.store.level_bytes = 1 << 30;
+    check(NULL, NULL, NULL);
+
     p.metrics.store.corrupt_values = 3;
     check("damaged_values", "warn", "3 stored values");
     p.metrics.store.corrupt_values = 0;
