@@ -133,7 +133,7 @@ static void copy_ended(struct file_job *j, err_t shed_err)
         m->result = json_pack("{s:I}", "bytes_after", (json_int_t)result.bytes_after);
         upkeep_answer(u, OK, 0);
     } else {
-        upkeep_note_copy(u, result.bytes_after);
+        upkeep_note_copy(u, result);
     }
 }
 
@@ -167,6 +167,13 @@ static void copy_returned(struct file_job *j, err_t err)
     struct upkeep *u = container_of(j, struct upkeep, copier);
     if (err == OK && u->copy_is_given_up)
         err = ERR_CANCELLED;
+    bool has_more = false;
+    if (err == OK && file_job_is_writer(j))
+        err = store_copy_settle(u->shard->store, u->copy, &has_more, u->copy_fail);
+    if (err == OK && has_more) {
+        u->copy_due = u->shard->host.now.mono; /* it goes on without the file */
+        return;
+    }
     if (err != OK || file_job_is_writer(j)) {
         end_copy(u, err);
         return;

@@ -94,7 +94,7 @@ const char *upkeep_snapshot_table(const struct upkeep *u);
 /* The copier must be the writer of the data file. */
 void upkeep_begin_table_copy(struct upkeep *u);
 /* Notes the dumps, or the copy of a table, that have ended well. */
-void upkeep_note_copy(struct upkeep *u, size_t bytes);
+void upkeep_note_copy(struct upkeep *u, struct copy_result result);
 void upkeep_restore_some(struct upkeep *u);
 void upkeep_chunk_sent(struct upkeep *u, err_t err);
 void upkeep_admin_keep(struct shard *s, struct message_admin *m);

@@ -7,8 +7,8 @@
 /* One table of one snapshot. message_admin.data is an array of these, in the message's arena. */
 struct snapshot_entry {
     const char *tag;
-    const char *table; /* "keyspace.table" */
-    uint64_t bytes;
+    const char *table;          /* "keyspace.table" */
+    uint64_t bytes, true_bytes; /* the second is without the files that it shares */
     int64_t created_ms;
     int64_t expires_ms; /* 0: never */
 };

@@ -321,12 +321,11 @@ static void put_snapshot(struct maker *mk, const struct table *t, const struct s
 {
     struct made_row r = row_new(t, &mk->arena);
     const char *name = e->table, *dot = strchr(name, '.');
-    struct bytes size = value_of_i64(r.a, (int64_t)e->bytes);
     set_str(&r, "name", e->tag);
     set(&r, "keyspace_name", bytes_of(name, (size_t)(dot - name)));
     set_str(&r, "table_name", dot + 1);
-    set(&r, "size_on_disk", size);
-    set(&r, "true_size", size);
+    set(&r, "size_on_disk", value_of_i64(r.a, (int64_t)e->bytes));
+    set(&r, "true_size", value_of_i64(r.a, (int64_t)e->true_bytes));
     set(&r, "created_at", value_of_i64(r.a, e->created_ms));
     if (e->expires_ms)
         set(&r, "expires_at", value_of_i64(r.a, e->expires_ms));

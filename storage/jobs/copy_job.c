@@ -1,8 +1,12 @@
-/* See copy_job.h. kv_copy.c, kv_clone.c or dump.c does the copying. */
+/* See copy_job.h. kv_copy.c, kv_clone.c, saved_level.c or dump.c does the copying, and
+ * saved_runs.c adds the runs. */
 #include "storage/jobs/copy_job.h"
 
+#include "storage/jobs/saved_level.h"
+#include "storage/jobs/saved_runs.h"
 #include "storage/jobs/scrub.h"
 #include "storage/kv/kv_clone.h"
+#include "storage/kv/kv_links.h"
 #include "storage/store_priv.h"
 
 #include <stdlib.h>
@@ -17,15 +21,25 @@ struct copy_job {
     struct store *store;
     struct room *room;
     struct reserve *lender; /* NULL unless the copy is written to borrowed space */
-    /* One of these three is set. */
+    /* One of these four is set, until a copy is settled. A link that fails gives way to a copy. */
+    struct saved_level *link;
     struct kv_copy *copy;
     struct kv_clone *clone;
     struct dump_item *dumps;
     size_t dumps_count, dumped_count;
-    struct kv_txn *reader; /* which dumps read with */
+    struct kv_txn *reader; /* which dumps and fingerprints are read with */
     bool swaps, is_shared, done;
     struct level_table only; /* the one table that is copied or cloned */
-    size_t copied;           /* atomic: bytes so far */
+    struct table_copy to;
+    /* True once the commit is fixed, and `runs` are those that it lists. */
+    bool is_settled;
+    struct saved_runs *runs;
+    /* True while the reader holds that commit for its fingerprint. */
+    bool needs_fingerprint;
+    struct buf fingerprint;
+    /* True once the level's files are complete. */
+    bool has_level;
+    size_t copied; /* atomic: bytes so far */
     struct copy_result result;
 };
 
@@ -49,16 +63,8 @@ static void job_free(struct copy_job *j)
     j->store->is_copied = false;
     reserve_take_back(j->lender);
     kv_reader_free(j->reader);
+    buf_free(&j->fingerprint);
     free(j);
-}
-
-/* Returns j, or frees it and returns NULL. */
-static struct copy_job *begin_copy(struct copy_job *j, const char *directory, struct fail *fail)
-{
-    if (j == NULL || kv_copy_begin(j->store->env, directory, &j->copy, fail) == OK)
-        return j;
-    job_free(j);
-    return NULL;
 }
 
 /* Returns the disk space that a compaction needs, with a margin. */
@@ -89,7 +95,10 @@ struct copy_job *store_compact_begin(struct store *s, struct fail *fail)
         /* Twice its size, because the copy follows the flushes that go on meanwhile. */
         reserve_lend_bytes(j->lender, RESERVE_FOR_COMPACTION, 2 * compacted_bytes(s));
     }
-    return begin_copy(j, NULL, fail);
+    if (kv_copy_begin(s->env, NULL, &j->copy, fail) == OK)
+        return j;
+    job_free(j);
+    return NULL;
 }
 
 static err_t fail_copy(const struct store *s, err_t err, struct fail *fail)
@@ -118,8 +127,42 @@ bool store_can_copy(const struct store *s, const struct table *t)
     return catalogue_record(&s->tables, t) != NULL;
 }
 
+/* Fixes the last commit as that of the job. */
+static err_t settle(struct copy_job *j)
+{
+    j->is_settled = true;
+    j->needs_fingerprint = j->clone == NULL && j->store->options.clones_tables;
+    if (j->needs_fingerprint)
+        TRY(kv_reader_renew(j->reader));
+    return saved_runs_begin(j->store, j->only.kv_slot, j->to.directory, j->clone == NULL, &j->runs);
+}
+
+static err_t begin_copy_of_table(struct copy_job *j, struct fail *fail)
+{
+    TRY(kv_copy_begin(j->store->env, j->to.directory, &j->copy, fail));
+    kv_copy_only(j->copy, j->only.kv_slot, scrub_rows_are_sound);
+    return OK;
+}
+
+static err_t begin_table(struct copy_job *j, struct fail *fail)
+{
+    const struct store *s = j->store;
+    if (s->options.clones_tables && j->result.bytes_before >= kv_bytes(s->env) / CLONE_TIMES_MAX)
+        j->clone = kv_clone_begin(s->env, j->to.directory);
+    if (j->clone == NULL && !(s->options.clones_tables && j->to.with_runs && j->to.earlier))
+        return begin_copy_of_table(j, fail);
+    if (j->clone == NULL) {
+        j->link = xmalloc(sizeof *j->link);
+        *j->link = (struct saved_level){.earlier = j->to.earlier,
+                                        .directory = j->to.directory,
+                                        .map_bytes = kv_map_bytes(s->env)};
+    }
+    err_t err = j->to.with_runs ? settle(j) : OK;
+    return err == OK ? OK : fail_copy(s, err, fail);
+}
+
 struct copy_job *store_table_copy_begin(struct store *s, const struct table *t,
-                                        const char *directory, struct fail *fail)
+                                        struct table_copy to, struct fail *fail)
 {
     const struct level_table *stored = catalogue_record(&s->tables, t);
     if (!stored) {
@@ -133,12 +176,11 @@ struct copy_job *store_table_copy_begin(struct store *s, const struct table *t,
     j->only = *stored;
     j->result.bytes_before = kv_slot_bytes(j->reader, stored->kv_slot);
     kv_reader_reset(j->reader);
-    if (s->options.clones_tables && j->result.bytes_before >= kv_bytes(s->env) / CLONE_TIMES_MAX &&
-        (j->clone = kv_clone_begin(s->env, directory)) != NULL)
+    j->to = to;
+    if (begin_table(j, fail) == OK)
         return j;
-    if ((j = begin_copy(j, directory, fail)) != NULL)
-        kv_copy_only(j->copy, stored->kv_slot, scrub_rows_are_sound);
-    return j;
+    ensure(store_copy_end(s, j, false, NULL, fail) == OK);
+    return NULL;
 }
 
 struct copy_job *store_dump_begin(struct store *s, struct dump_item *items, size_t count,
@@ -187,9 +229,6 @@ static err_t copy_some(struct copy_job *j, size_t bytes_max, bool *done)
 static err_t clone_some(struct copy_job *j, bool *done)
 {
     struct kv_env *e;
-    *done = j->done;
-    if (*done)
-        return OK;
     if (j->is_shared) {
         TRY(kv_clone_trim(j->clone, j->only.kv_slot, LEVEL_META_SLOT, done));
         __atomic_store_n(&j->copied, kv_clone_bytes(j->clone), __ATOMIC_RELAXED);
@@ -198,6 +237,33 @@ static err_t clone_some(struct copy_job *j, bool *done)
     TRY(kv_clone_share(j->clone, &e));
     j->is_shared = e != NULL;
     return e ? finish_table(j, e) : OK;
+}
+
+static void end_link(struct copy_job *j, bool stays)
+{
+    saved_level_end(j->link, stays);
+    free(j->link);
+    j->link = NULL;
+}
+
+/* If the earlier copy is of another level or is damaged, the job starts again as a copy, which will
+ * be of a later commit. */
+static err_t link_some(struct copy_job *j, size_t bytes_max, bool *done, struct fail *fail)
+{
+    struct saved_level *l = j->link;
+    if ((l->check.env || saved_level_link(l, buf_bytes(&j->fingerprint), &j->only)) &&
+        file_check_step(&l->check, bytes_max, done) == OK) {
+        __atomic_store_n(&j->copied, *done ? l->file_bytes : l->check.bytes, __ATOMIC_RELAXED);
+        if (*done)
+            end_link(j, true);
+        return OK;
+    }
+    end_link(j, false);
+    saved_runs_end(j->runs, false);
+    j->runs = NULL;
+    j->is_settled = *done = false;
+    j->fingerprint.n = 0;
+    return begin_copy_of_table(j, fail);
 }
 
 static err_t dump_some(struct copy_job *j, size_t bytes_max, bool *done, struct fail *fail)
@@ -218,6 +284,26 @@ static err_t dump_some(struct copy_job *j, size_t bytes_max, bool *done, struct 
     return err;
 }
 
+/* A step of a table whose commit is fixed. */
+static err_t complete_some(struct copy_job *j, size_t bytes_max, bool *done, struct fail *fail)
+{
+    if (j->needs_fingerprint) {
+        kv_work_begin(kv_directory(j->store->env));
+        saved_level_fingerprint(j->store, j->reader, j->only.slot, &j->fingerprint);
+        kv_work_end();
+        kv_reader_reset(j->reader);
+        j->needs_fingerprint = false;
+        return OK;
+    }
+    if (!j->has_level)
+        return j->link ? link_some(j, bytes_max, &j->has_level, fail)
+                       : clone_some(j, &j->has_level);
+    *done = j->runs == NULL || j->done;
+    if (!*done)
+        TRY(saved_runs_step(j->runs, bytes_max, done));
+    return *done && !j->done ? saved_level_note(j->to.directory, buf_bytes(&j->fingerprint)) : OK;
+}
+
 err_t copy_job_step(struct copy_job *j, size_t bytes_max, bool *done, struct fail *fail)
 {
     bool copied = false;
@@ -226,10 +312,10 @@ err_t copy_job_step(struct copy_job *j, size_t bytes_max, bool *done, struct fai
                         "copying shard %u: the remaining disk space is reserved for writes",
                         j->store->options.shard);
     err_t err = j->copy    ? copy_some(j, bytes_max, &copied)
-                : j->clone ? clone_some(j, &copied)
-                           : dump_some(j, bytes_max, &copied, fail);
+                : j->dumps ? dump_some(j, bytes_max, &copied, fail)
+                           : complete_some(j, bytes_max, &copied, fail);
     *done = j->done = copied && err == OK;
-    return err == OK || (j->dumps && fail->err == err) ? err : fail_copy(j->store, err, fail);
+    return err == OK || (!j->copy && fail->err == err) ? err : fail_copy(j->store, err, fail);
 }
 
 /* --- The end ---------------------------------------------------------------------------------- */
@@ -262,15 +348,41 @@ static err_t finish(struct store *s, struct copy_job *j)
     return finish_table(j, kv_copy_env(j->copy));
 }
 
+err_t store_copy_settle(struct store *s, struct copy_job *j, bool *has_more, struct fail *fail)
+{
+    ensure(j->done && j->store == s);
+    *has_more = j->to.with_runs && !j->is_settled;
+    if (!*has_more)
+        return OK;
+    err_t err = finish(s, j);
+    if (err == OK)
+        err = settle(j);
+    if (err != OK)
+        return fail_copy(s, err, fail);
+    __atomic_store_n(&j->copied, kv_copy_bytes(j->copy), __ATOMIC_RELAXED);
+    ensure(kv_copy_end(j->copy, true) == NULL);
+    j->copy = NULL;
+    j->has_level = true;
+    j->done = false;
+    return OK;
+}
+
 err_t store_copy_end(struct store *s, struct copy_job *j, bool wanted, struct copy_result *out,
                      struct fail *fail)
 {
     ensure(s->is_copied && j->store == s);
+    ensure(!wanted || !j->done || j->is_settled == j->to.with_runs);
     err_t err = wanted && j->done ? finish(s, j) : OK;
     bool stays = wanted && j->done && !j->swaps && err == OK;
     j->result.bytes_after = !stays    ? kv_bytes(s->env)
                             : j->copy ? kv_copy_bytes(j->copy)
-                                      : j->copied;
+                                      : j->copied + saved_runs_bytes(j->runs);
+    j->result.has_runs = j->runs != NULL;
+    saved_runs_end(j->runs, stays);
+    if (j->link)
+        end_link(j, false);
+    else if (j->has_level && !j->clone && !stays)
+        kv_link_copy_end(j->to.directory, false);
     if (j->copy)
         s->shed = kv_copy_end(j->copy, stays);
     if (j->clone)

@@ -4,6 +4,7 @@
 #include "storage/cursor.h"
 #include "storage/jobs/dump.h"
 #include "storage/jobs/restore_map.h"
+#include "storage/jobs/saved_runs.h"
 #include "storage/store_priv.h"
 
 #include <stdlib.h>
@@ -133,7 +134,8 @@ static err_t open_source(struct store *s, struct restore_source source, const st
                               .directory = source.directory,
                               .map_bytes = kv_map_bytes(s->env),
                               .memtable_bytes_max = CHUNK_BYTES};
-    return store_open(&o, out, fail);
+    TRY(store_open(&o, out, fail));
+    return source.has_runs ? saved_runs_open(*out, t, source.directory, fail) : OK;
 }
 
 err_t store_restore_begin(struct store *s, struct restore_source source, struct schema *was,

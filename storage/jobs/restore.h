@@ -19,6 +19,8 @@ struct restore_map;
 struct restore_source {
     const char *directory;
     bool is_dump;
+    /* True if the copy has runs beside it (saved_runs.h), which are merged with it. */
+    bool has_runs;
     /* Partitions with other tokens are left out. NULL: none is. It must outlive the restore. */
     const struct token_set *tokens;
 };

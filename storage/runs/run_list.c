@@ -192,14 +192,9 @@ static void take_run(struct cur *c, struct run *r)
     token_set_read(c, &r->void_tokens);
 }
 
-err_t run_lists_decode(struct run_lists *all, struct bytes key, struct bytes value)
+err_t run_list_decode(struct run_list *l, struct bytes payload)
 {
-    struct bytes payload;
-    if (key.n != KEY_BYTES)
-        return ERR_CORRUPT;
-    TRY(value_decode(key, value, &payload));
     struct cur c = cur_of(payload);
-    struct run_list *l = run_lists_get(all, load_be32(key.p + 1));
     token_set_read(&c, &l->lost);
     for (uint64_t before = 0; cur_ok(&c) && !cur_at_end(&c);) {
         struct run r = {0};
@@ -211,6 +206,22 @@ err_t run_lists_decode(struct run_lists *all, struct bytes key, struct bytes val
         token_set_free(&r.void_tokens);
     }
     return cur_ok(&c) ? OK : ERR_CORRUPT;
+}
+
+err_t run_lists_decode(struct run_lists *all, struct bytes key, struct bytes value)
+{
+    struct bytes payload;
+    if (key.n != KEY_BYTES)
+        return ERR_CORRUPT;
+    TRY(value_decode(key, value, &payload));
+    return run_list_decode(run_lists_get(all, load_be32(key.p + 1)), payload);
+}
+
+void run_list_encode(const struct run_list *l, struct buf *out)
+{
+    token_set_put(out, &l->lost);
+    for (size_t i = 0; i < l->count; i++)
+        put_run(out, &l->runs[i]);
 }
 
 err_t run_lists_drop(struct run_lists *all, struct kv_txn *txn, uint32_t kv_slot)
@@ -234,9 +245,7 @@ err_t run_lists_store(struct run_lists *all, struct kv_txn *txn, struct run_list
             remove_run(l, i);
     if (l->count == 0 && l->lost.count == 0)
         return run_lists_drop(all, txn, l->kv_slot);
-    token_set_put(&b, &l->lost);
-    for (size_t i = 0; i < l->count; i++)
-        put_run(&b, &l->runs[i]);
+    run_list_encode(l, &b);
     err_t err = level_meta_put(txn, key_of(key, l->kv_slot), buf_bytes(&b));
     buf_free(&b);
     return err;

@@ -81,6 +81,10 @@ err_t run_lists_store(struct run_lists *all, struct kv_txn *txn, struct run_list
 err_t run_lists_drop(struct run_lists *all, struct kv_txn *txn, uint32_t kv_slot) MUST_USE;
 /* Adds the list that a record of the meta slot holds. Returns ERR_CORRUPT. */
 err_t run_lists_decode(struct run_lists *all, struct bytes key, struct bytes value) MUST_USE;
+/* Appends the payload of such a record. */
+void run_list_encode(const struct run_list *l, struct buf *out);
+/* Fills an empty list from it. Returns ERR_CORRUPT. */
+err_t run_list_decode(struct run_list *l, struct bytes payload) MUST_USE;
 /* The caller frees the copies. */
 struct run_lists run_lists_copy(const struct run_lists *all);
 struct run_list run_list_copy(const struct run_list *l);

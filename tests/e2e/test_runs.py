@@ -289,7 +289,7 @@ def test_copies_have_the_rows_of_runs(make_node, tmp_path, how):
 @pytest.mark.long
 @pytest.mark.timeout(1800)
 def test_snapshots_during_flushes_compactions_and_sweeps(make_node):
-    """The simulator takes no snapshots. In a snapshot, each row must be as it was at some time
+    """In a snapshot, each row must be as it was at some time
     between the start and the end of the command."""
     rng = random.Random(int(os.environ.get('HELENUS_SEED', 1)))
     node, wire, table = filled(make_node, 'concurrent_compactors=2', 'auto_snapshot=false')

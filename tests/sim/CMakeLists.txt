@@ -40,6 +40,7 @@ set(wraps store_tree_stream coord_write_reply commitlog_sync store_synced_seq co
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})
 # For check_invariants.c.
+list(APPEND wraps saved_runs_open saved_level_link)
 list(APPEND wraps coord_read_reply coord_read_tick shard_end_turn control_message control_tick
     voter_serve ask_put_reply columns_take_payloads)
 target_link_libraries(helenus-sim PRIVATE run connection helenus_quick_link)

@@ -3,6 +3,9 @@
 #include "server/backup/commands/restore_items.h"
 #include "server/backup/files/backups.h"
 #include "server/backup/files/seal.h"
+#include "storage/jobs/saved_level.h"
+#include "storage/jobs/saved_runs.h"
+#include "storage/kv/kv_sections.h"
 #include "tests/sim/sim.h"
 #include "tests/wrap.h"
 
@@ -74,6 +77,31 @@ void __wrap_shard_sweep(struct shard *s, struct message *m, const struct sweep_a
     struct sweep_ask bent = *ask;
     bent.skips_flush |= plant_is(PLANT_SNAPSHOT_UNFLUSHED);
     __real_shard_sweep(s, m, &bent);
+}
+
+/* A restore reads only the level of a snapshot. */
+WRAPS(saved_runs_open);
+err_t __wrap_saved_runs_open(struct store *copy, const struct table *t, const char *directory,
+                             struct fail *fail)
+{
+    return plant_is(PLANT_SNAPSHOT_WITHOUT_RUNS) ? OK
+                                                 : __real_saved_runs_open(copy, t, directory, fail);
+}
+
+/* An earlier copy is linked although a sweep has changed the level. */
+WRAPS(saved_level_link);
+bool __wrap_saved_level_link(struct saved_level *l, struct bytes fingerprint,
+                             const struct level_table *record)
+{
+    if (!plant_is(PLANT_SNAPSHOT_OF_OLD_LEVEL))
+        return __real_saved_level_link(l, fingerprint, record);
+    struct arena a = {0};
+    struct buf old = buf_in(&a);
+    const char *path = arena_cstr(&a, arena_printf(&a, "%s/fingerprint", l->earlier));
+    if (kv_section_read(path, 0, &old, &(struct fail){.arena = &a}) == OK)
+        (void)__real_saved_level_link(l, buf_bytes(&old), record);
+    arena_free(&a);
+    return l->check.env != NULL;
 }
 
 /* --- Tables of DynamoDB's API ----------------------------------------------------------------- */

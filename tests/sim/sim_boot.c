@@ -205,6 +205,7 @@ static void open_stores(struct sim_node *n, struct store **stores, struct fail *
             .copied_bytes = n->sim->options.memtable_bytes_max / 4,
             .piece_bytes = n->sim->seed % 2 ? 64 : 0,
             .hash_seed = (uint32_t)n->sim->seed,
+            .clones_tables = n->sim->seed % 4 != 3,
         };
         must(n, "opening a shard", shard_fault_open(&o, &stores[i], fail), fail);
     }

@@ -104,7 +104,7 @@ static err_t plan_table(struct admin_request *r, const struct snapshot_manifest 
 static bool check_manifest(struct admin_request *r, const struct snapshot_manifest *m)
 {
     const struct topology *now = &r->admin->node->topology;
-    if (m->version > SNAPSHOT_WITH_DUMPS)
+    if (m->version > SNAPSHOT_WITH_RUNS)
         admin_refuse(r, 409, "%s has version %lld of the format, which this program cannot read",
                      m->directory, (long long)m->version);
     else if (m->bad_key)

@@ -148,7 +148,8 @@ struct snapshot_table snapshot_table_new(struct admin_request *r, const struct t
                                    .id = t->id,
                                    .incarnation = t->incarnation,
                                    .shards.ids = arena_array(&r->arena, uint32_t, shards_count),
-                                   .dumped.ids = arena_array(&r->arena, uint32_t, shards_count)};
+                                   .dumped.ids = arena_array(&r->arena, uint32_t, shards_count),
+                                   .with_runs.ids = arena_array(&r->arena, uint32_t, shards_count)};
 }
 
 struct snapshot_tables snapshot_named_tables(struct admin_request *r)
@@ -299,6 +300,8 @@ static void note_copies(struct admin_request *r)
             table->shards.ids[table->shards.count++] = t->shard;
         if (part->is_dump)
             table->dumped.ids[table->dumped.count++] = t->shard;
+        if (part->has_runs)
+            table->with_runs.ids[table->with_runs.count++] = t->shard;
     }
 }
 
@@ -359,6 +362,9 @@ static void copies_synced(struct admin_request *r)
         return;
     drop_empty(&t->manifest.tables, control_view(r->admin->control)->schema);
     t->manifest.version = SNAPSHOT_WITH_DUMPS;
+    snapshot_tables_for_each (table, &t->manifest.tables)
+        if (table->with_runs.count)
+            t->manifest.version = SNAPSHOT_WITH_RUNS;
     err_t err = files(r)->end(ctx_of(r), t->copy.directory, &t->manifest, t->cql, t->schema,
                               &t->copy.directory, &t->fail);
     if (err != OK) {
@@ -434,6 +440,30 @@ static void leave_out_damaged(struct admin_request *r)
     }
 }
 
+/* Returns for each table the directory of the newest snapshot with a copy of it, or NULL. A level
+ * that has changed since that one is not what an older one has either. */
+static const char **find_earlier(struct admin_request *r, const struct snapshot_tables *tables)
+{
+    struct snapshot_list all = snapshot_list_all(r->admin, &r->arena);
+    const char **directories = arena_array(&r->arena, const char *, tables->count);
+    int64_t *created_ms = arena_array(&r->arena, int64_t, tables->count);
+    struct map wanted = snapshot_tables_by_name(tables);
+    snapshot_list_for_each (m, &all) {
+        if (m->is_kept || m->created_ms > snapshot_now_ms(r->admin))
+            continue;
+        snapshot_tables_for_each (t, &m->tables) {
+            const struct snapshot_table *now = map_get(&wanted, bytes_str(t->name));
+            if (now == NULL || t->shards.count <= t->dumped.count ||
+                m->created_ms < created_ms[now - tables->items])
+                continue;
+            directories[now - tables->items] = m->directory;
+            created_ms[now - tables->items] = m->created_ms;
+        }
+    }
+    map_free(&wanted);
+    return directories;
+}
+
 static void begin_copies(struct admin_request *r)
 {
     struct taking *t = r->state;
@@ -441,6 +471,7 @@ static void begin_copies(struct admin_request *r)
     if (taking_failed(r))
         return;
     leave_out_damaged(r);
+    t->copy.earlier = find_earlier(r, &t->manifest.tables);
     err_t err =
         files(r)->begin(ctx_of(r), t->manifest.tag, &t->manifest.tables, &t->copy.directory, &fail);
     if (err != OK)
@@ -449,22 +480,24 @@ static void begin_copies(struct admin_request *r)
         copy_next(r);
 }
 
-static void swept(struct admin_request *r)
+static void flushed(struct admin_request *r)
 {
     const struct taking *t = r->state;
     if (!taking_failed(r))
         snapshot_ask_holdings(r, &t->manifest.tables, begin_copies);
 }
 
-static void sweep(struct admin_request *r, const struct snapshot_tables *tables)
+/* Until all nodes can restore runs, these are swept into the level as well. */
+static void flush(struct admin_request *r)
 {
+    const struct taking *t = r->state;
     json_t *names = json_array();
-    snapshot_tables_for_each (t, tables)
-        json_array_append_new(names, json_string(t->name));
+    for (size_t i = 0; !t->copy.with_runs && i < t->manifest.tables.count; i++)
+        json_array_append_new(names, json_string(t->manifest.tables.items[i].name));
     admin_ask_shards(
         r, ADMIN_SWEEP,
         json_pack("{s:o,s:b}", "tables", names, "skip_flush", (int)admin_flag(r, "skip_flush")),
-        swept);
+        flushed);
 }
 
 /* The tag given, or the time; NULL after a refusal. */
@@ -514,12 +547,13 @@ void route_snapshot(struct admin_request *r)
         .cql = snapshot_describe(control_view(r->admin->control)->schema, &tables, &r->arena),
         .schema = buf_bytes(&schema),
         .copy = {.tables = tables,
+                 .with_runs = control_view(r->admin->control)->features >= FEATURE_MERGED_RUNS,
                  .parts = arena_array(&r->arena, struct snapshot_part, tables.count)},
         .options = &r->admin->options,
         .fail = {.arena = &r->arena}};
     r->state = t;
     r->goes_on = true;
-    sweep(r, &tables);
+    flush(r);
 }
 
 /* --- listsnapshots ---------------------------------------------------------------------------- */
@@ -533,8 +567,8 @@ static json_t *time_text(struct admin_request *r, int64_t ms)
 }
 
 /* ?no_ttl: {"snapshots": [{"tag", "keyspace", "table", "true_bytes", "disk_bytes", "created",
- * "expires": text or "", "directory"}], "true_bytes": of all}. Both sizes are the same, as it is
- * not known how many blocks a clone still shares with the live file. */
+ * "expires": text or "", "directory"}], "true_bytes": of all}. The true size counts a linked file
+ * once, and not at all while it is live. It is not known how many blocks a clone still shares. */
 void route_listsnapshots(struct admin_request *r)
 {
     if (!snapshot_has_files(r))
@@ -548,12 +582,12 @@ void route_listsnapshots(struct admin_request *r)
             continue;
         snapshot_tables_for_each (t, &m->tables) {
             const char *dot = strchr(t->name, '.');
-            json_int_t bytes = (json_int_t)t->bytes;
+            json_int_t bytes = (json_int_t)(t->bytes - t->shared_bytes);
             sum += bytes;
             json_array_append_new(
                 list, json_pack("{s:s,s:o,s:s,s:I,s:I,s:o,s:o,s:s}", "tag", m->tag, "keyspace",
                                 json_stringn(t->name, (size_t)(dot - t->name)), "table", dot + 1,
-                                "true_bytes", bytes, "disk_bytes", bytes, "created",
+                                "true_bytes", bytes, "disk_bytes", (json_int_t)t->bytes, "created",
                                 time_text(r, m->created_ms), "expires", time_text(r, m->expires_ms),
                                 "directory", m->directory));
         }
@@ -568,10 +602,9 @@ struct map snapshot_sizes(struct admin_request *r)
     snapshot_list_for_each (m, &all)
         snapshot_tables_for_each (t, &m->tables) {
             uint64_t *sum = map_get(&sizes, bytes_str(t->name));
-            if (sum)
-                *sum += t->bytes;
-            else
-                map_put(&sizes, bytes_str(t->name), &t->bytes);
+            if (sum == NULL)
+                map_put(&sizes, bytes_str(t->name), sum = arena_array(&r->arena, uint64_t, 1));
+            *sum += t->bytes - t->shared_bytes;
         }
     return sizes;
 }

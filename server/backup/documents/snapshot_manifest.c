@@ -25,6 +25,8 @@ static void table_members(struct codec *c, void *value)
     codec_array(c, "shards", codec_u32_element, &t->shards.ids, &t->shards.count);
     if (codec_has(c, "dumped", t->dumped.count > 0))
         codec_array(c, "dumped", codec_u32_element, &t->dumped.ids, &t->dumped.count);
+    if (codec_has(c, "with_runs", t->with_runs.count > 0))
+        codec_array(c, "with_runs", codec_u32_element, &t->with_runs.ids, &t->with_runs.count);
     if (codec_is_decoding(c))
         t->bad_key = c->bad_key;
     c->bad_key = NULL;
@@ -176,7 +178,9 @@ struct bytes snapshot_list_entries(const struct snapshot_list *list, struct aren
     struct buf all = buf_in(a);
     snapshot_list_for_each (m, list)
         snapshot_tables_for_each (t, &m->tables) {
-            struct snapshot_entry e = {m->tag, t->name, t->bytes, m->created_ms, m->expires_ms};
+            struct snapshot_entry e = {m->tag,        t->name,
+                                       t->bytes,      t->bytes - t->shared_bytes,
+                                       m->created_ms, m->expires_ms};
             buf_put(&all, &e, sizeof e);
         }
     return buf_bytes(&all);

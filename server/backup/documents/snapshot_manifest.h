@@ -7,7 +7,7 @@
 #include "server/backup/rows/snapshot_rows.h"
 
 /* The versions of a manifest. */
-enum { SNAPSHOT_WITHOUT_DUMPS = 1, SNAPSHOT_WITH_DUMPS = 2 };
+enum { SNAPSHOT_WITHOUT_DUMPS = 1, SNAPSHOT_WITH_DUMPS = 2, SNAPSHOT_WITH_RUNS = 3 };
 
 struct snapshot_manifest {
     int64_t version;

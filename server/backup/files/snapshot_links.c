@@ -4,6 +4,7 @@
 #include "cql/base/buf.h"
 #include "server/os/whole_file.h"
 #include "storage/jobs/dump.h"
+#include "storage/jobs/saved_runs.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -82,23 +83,58 @@ struct table_file {
     const char *deep, *flat;
 };
 
-/* Returns the dump and the file of each other shard. The last one has no names. */
-static const struct table_file *files_of(const struct snapshot_table *table, struct arena *a)
+static struct table_file file_of_shard(const char *below, uint32_t shard, const char *name,
+                                       struct arena *a)
+{
+    return (struct table_file){arena_cstr(a, arena_printf(a, "%s/%03u/%s", below, shard, name)),
+                               arena_cstr(a, arena_printf(a, "%03u-%s", shard, name))};
+}
+
+/* Appends the files in `directory` that are of a shard's runs and whose names have the prefix. The
+ * manifest does not name them: their list does, and a restore checks that none is missing. */
+static void add_runs(const char *directory, const char *prefix, const char *below, uint32_t shard,
+                     struct buf *all)
+{
+    struct arena *a = all->arena;
+    size_t suffix_n = strlen(SAVED_RUNS_SUFFIX), prefix_n = strlen(prefix);
+    DIR *d = opendir(directory);
+    for (struct dirent *e; d && (e = readdir(d));) {
+        size_t n = strlen(e->d_name);
+        if (n <= prefix_n + suffix_n || strncmp(e->d_name, prefix, prefix_n) != 0 ||
+            strcmp(e->d_name + n - suffix_n, SAVED_RUNS_SUFFIX) != 0)
+            continue;
+        struct table_file f = file_of_shard(below, shard, e->d_name + prefix_n, a);
+        buf_put(all, &f, sizeof f);
+    }
+    if (d)
+        closedir(d);
+}
+
+/* Returns the dump and the files of each other shard. The last one has no names. */
+static const struct table_file *files_of(const char *directory, bool is_place,
+                                         const struct snapshot_table *table, struct arena *a)
 {
     const char *name = table->name, *dot = strchr(name, '.');
     const char *below = arena_cstr(a, arena_printf(a, "%.*s/%s", (int)(dot - name), name, dot + 1));
-    struct table_file *all = arena_array(a, struct table_file, table->shards.count + 2), *f = all;
+    struct buf all = buf_in(a);
+    struct table_file f = {join(a, below, DUMP_FILE), DUMP_FILE};
     if (table->dumped.count)
-        *f++ = (struct table_file){join(a, below, DUMP_FILE), DUMP_FILE};
+        buf_put(&all, &f, sizeof f);
     for (size_t i = 0; i < table->shards.count; i++) {
-        uint32_t number = table->shards.ids[i];
-        if (!shard_list_has(&table->dumped, number))
-            *f++ = (struct table_file){
-                arena_cstr(a, arena_printf(a, "%s/%03u/data.mdb", below, number)),
-                arena_cstr(a, arena_printf(a, "%03u-data.mdb", number))};
+        uint32_t shard = table->shards.ids[i];
+        if (shard_list_has(&table->dumped, shard))
+            continue;
+        f = file_of_shard(below, shard, "data.mdb", a);
+        buf_put(&all, &f, sizeof f);
+        if (!shard_list_has(&table->with_runs, shard))
+            continue;
+        struct table_file top = file_of_shard(below, shard, "", a);
+        add_runs(is_place ? directory : join(a, directory, top.deep), is_place ? top.flat : "",
+                 below, shard, &all);
     }
-    *f = (struct table_file){0};
-    return all;
+    f = (struct table_file){0};
+    buf_put(&all, &f, sizeof f);
+    return (const void *)all.p;
 }
 
 err_t snapshot_links_make(const char *place, const char *directory,
@@ -107,7 +143,7 @@ err_t snapshot_links_make(const char *place, const char *directory,
     struct arena *a = fail->arena;
     TRY(link_as(join(a, directory, "schema"), place, "schema", fail));
     TRY(link_as(join(a, directory, "schema.cql"), place, "schema.cql", fail));
-    for (const struct table_file *f = files_of(table, a); f->flat; f++)
+    for (const struct table_file *f = files_of(directory, false, table, a); f->flat; f++)
         TRY(link_as(join(a, directory, f->deep), place, f->flat, fail));
     return OK;
 }
@@ -116,7 +152,7 @@ err_t snapshot_links_unfold(const char *directory, const struct snapshot_table *
                             struct fail *fail)
 {
     struct arena *a = fail->arena;
-    for (const struct table_file *f = files_of(table, a); f->flat; f++) {
+    for (const struct table_file *f = files_of(directory, true, table, a); f->flat; f++) {
         if (access(join(a, directory, f->flat), F_OK) != 0)
             continue;
         (void)unlink(join(a, directory, f->deep)); /* of an earlier time */

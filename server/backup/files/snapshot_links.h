@@ -1,7 +1,7 @@
 /* Each table of a snapshot is also where scripts for Cassandra look for it:
  *
  *   DATA/<keyspace>/<table>-<id, 32 digits>/snapshots/<tag>/
- *       manifest.json  schema  schema.cql  shards.dump  <shard>-data.mdb …
+ *       manifest.json  schema  schema.cql  shards.dump  <shard>-data.mdb  <shard>-*.run …
  *
  * That is a whole snapshot of this one table. Its files are hard links, as of a symbolic link tar
  * would pack nothing, and lie side by side, as scripts upload TAG/ file by file. So what a script

@@ -2,6 +2,7 @@
 #include "server/backup/files/snapshots.h"
 
 #include "server/backup/files/snapshot_links.h"
+#include "server/backup/files/snapshot_sharing.h"
 #include "server/os/log.h"
 #include "server/os/whole_file.h"
 
@@ -429,7 +430,9 @@ struct snapshot_list snapshots_list(const char *data_directory, struct arena *a)
     free(names);
     map_free(&listed);
     arena_free(&scratch);
-    return (struct snapshot_list){(void *)list.p, list.n / sizeof(struct snapshot_manifest)};
+    struct snapshot_list all = {(void *)list.p, list.n / sizeof(struct snapshot_manifest)};
+    snapshot_sharing_count(data_directory, &all);
+    return all;
 }
 
 /* A directory without the file `schema` is somebody else's, such as a snapshot of Cassandra. */

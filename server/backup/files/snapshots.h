@@ -5,6 +5,7 @@
  *                    schema            the schema of then (schema_encode()): the copies are read by
  *                                      it
  *                    <keyspace>/<table>/<shard, 3 digits>/data.mdb   a large part of a table
+ *                    <keyspace>/<table>/<shard, 3 digits>/….run      its runs, and their list
  *                    <keyspace>/<table>/shards.dump                  all its small parts
  *   snapshots/.new-<name>/             one that is being made; it gets its name when all of it is
  *                                      synced

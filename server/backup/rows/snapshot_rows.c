@@ -3,6 +3,7 @@
 #include "server/backup/rows/snapshot_rows.h"
 
 #include "server/parts/upkeep_priv.h"
+#include "storage/jobs/saved_runs.h"
 #include "storage/sample.h"
 
 bool shard_list_has(const struct shard_list *list, uint32_t shard)
@@ -55,20 +56,34 @@ static const char *name_at(const struct upkeep *u, size_t i)
     return i < copy_of(u)->tables.count ? copy_of(u)->tables.items[i].name : NULL;
 }
 
-static void note_table(struct upkeep *u, size_t i, size_t bytes, bool is_dump)
+void upkeep_note_copy(struct upkeep *u, struct copy_result result)
 {
-    copy_of(u)->parts[i] =
-        (struct snapshot_part){.is_stored = true, .is_dump = is_dump, .bytes = bytes};
-}
-
-void upkeep_note_copy(struct upkeep *u, size_t bytes)
-{
+    struct snapshot_part *parts = copy_of(u)->parts;
     if (u->dumps_count == 0)
-        note_table(u, u->next++, bytes, false);
+        parts[u->next++] = (struct snapshot_part){
+            .is_stored = true, .has_runs = result.has_runs, .bytes = result.bytes_after};
     for (size_t i = 0; i < u->dumps_count; i++)
         if (u->dumps[i].bytes)
-            note_table(u, i, u->dumps[i].bytes, true);
+            parts[i] = (struct snapshot_part){
+                .is_stored = true, .is_dump = true, .bytes = u->dumps[i].bytes};
     u->dumps_count = 0;
+}
+
+/* A dump has no place for runs. */
+static bool may_be_dumped(const struct upkeep *u, const struct table *t)
+{
+    const struct store *s = u->shard->store;
+    return store_can_copy(s, t) &&
+           !(copy_of(u)->with_runs && (store_has_runs(s, t) || store_has_damaged_runs(s, t)));
+}
+
+static struct table_copy place_of_copy(struct upkeep *u, const char *name)
+{
+    const struct snapshot_copy *c = copy_of(u);
+    const char *earlier = c->earlier[u->next];
+    return (struct table_copy){.directory = directory_of_shard(u, c->directory, name),
+                               .with_runs = c->with_runs,
+                               .earlier = earlier ? directory_of_shard(u, earlier, name) : NULL};
 }
 
 /* A table that has been dropped is left to begin_next_copy(), which reports it. */
@@ -80,7 +95,7 @@ static struct copy_job *begin_dumps(struct upkeep *u)
     for (size_t i = 0; i < u->dumps_count; i++) {
         const struct table *t = admin_find_table(u->shard->host.schema, name_at(u, i));
         u->dumps[i] = (struct dump_item){0};
-        if (t && store_can_copy(u->shard->store, t))
+        if (t && may_be_dumped(u, t))
             u->dumps[i] = (struct dump_item){
                 .slot = t->slot,
                 .directory = directory_of(&m->arena, copy_of(u)->directory, name_at(u, i))};
@@ -99,8 +114,7 @@ static struct copy_job *begin_next_copy(struct upkeep *u)
         if (t == NULL)
             return NULL;
         if (store_can_copy(u->shard->store, t))
-            return store_table_copy_begin(
-                u->shard->store, t, directory_of_shard(u, copy_of(u)->directory, name), &m->fail);
+            return store_table_copy_begin(u->shard->store, t, place_of_copy(u, name), &m->fail);
     }
     return NULL;
 }
@@ -160,6 +174,7 @@ static err_t open_copy(struct upkeep *u, const struct snapshot_table *entry)
     if (t == NULL || from == NULL)
         return ERR_NOT_FOUND;
     struct restore_source source = {.is_dump = shard_list_has(&entry->dumped, u->shard->id),
+                                    .has_runs = shard_list_has(&entry->with_runs, u->shard->id),
                                     .tokens = route_of(u)->tokens};
     u->sending = (struct snapshot_sending){.write = {.table = t->id, .cl = route_of(u)->cl}};
     if (!restore_of(u)->is_kept)
@@ -297,7 +312,7 @@ void upkeep_admin_holds(struct shard *s, struct message_admin *m)
         store_holds(s->store, t, &all[i].is_in_memory, &all[i].is_on_disk);
         all[i].disk_bytes = all[i].is_on_disk ? store_table_bytes(s->store, t) : 0;
         all[i].was_written = all[i].is_in_memory || store_has_flushed(s->store, t);
-        all[i].has_holes = store_has_holes(s->store, t);
+        all[i].has_holes = store_has_holes(s->store, t) || store_has_damaged_runs(s->store, t);
     }
     m->data = bytes_of(all, tables->count * sizeof *all);
     message_reply(&s->out, &m->head, OK);

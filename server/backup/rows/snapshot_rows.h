@@ -18,6 +18,11 @@ struct snapshot_table {
     uint64_t incarnation, bytes;
     /* The shards that have rows of the table, and those among them whose rows are in its dump. */
     struct shard_list shards, dumped;
+    /* Those that have runs beside their copy. */
+    struct shard_list with_runs;
+    /* Not stored, and set only in a list of the node's snapshots: the part of `bytes` that is in
+     * files of the live table or of a snapshot before this one in the list. */
+    uint64_t shared_bytes;
     /* NULL, or the first member of the table's entry in a manifest that is missing or malformed. */
     const char *bad_key;
 };
@@ -35,9 +40,13 @@ struct snapshot_tables {
 struct snapshot_copy {
     const char *directory;
     struct snapshot_tables tables;
+    /* True if runs are saved too. Otherwise the asker has had them swept. */
+    bool with_runs;
+    /* For each table: NULL, or the directory of a snapshot whose copies of it may be linked. */
+    const char **earlier;
     /* The reply, with one element for each table. The asker zeroes them. */
     struct snapshot_part {
-        bool is_stored, is_dump;
+        bool is_stored, is_dump, has_runs;
         uint64_t bytes;
     } * parts;
 };

@@ -199,10 +199,11 @@ static void test_table_copy(void **state)
     state_put(&n, "secret");
     make_directory(to, sizeof to);
     f = (struct fail){.arena = &n.arena};
-    assert_null(store_table_copy_begin(n.store, none, to, &f));
+    assert_null(store_table_copy_begin(n.store, none, (struct table_copy){.directory = to}, &f));
     assert_int_equal(f.err, ERR_NOT_FOUND);
     f = (struct fail){.arena = &n.arena};
-    struct copy_job *j = store_table_copy_begin(n.store, t, to, &f);
+    struct copy_job *j =
+        store_table_copy_begin(n.store, t, (struct table_copy){.directory = to}, &f);
     assert_non_null(j);
     int steps = 0;
     for (bool done = false; !done; steps++) {
@@ -214,7 +215,7 @@ static void test_table_copy(void **state)
     struct copy_result result;
     check_ok(store_copy_end(n.store, j, true, &result, &f), &f, "end");
     assert_true(result.bytes_after > 2000 * 600 && result.bytes_after < 2000 * 1200);
-    assert_null(store_table_copy_begin(n.store, t, to, &f));
+    assert_null(store_table_copy_begin(n.store, t, (struct table_copy){.directory = to}, &f));
     assert_int_equal(f.err, ERR_ALREADY_EXISTS);
     assert_int_equal(rows_of(&n, t), 2000);
     m = (struct node){.memtable_bytes_max = 64 << 20, .now = n.now};
@@ -244,7 +245,8 @@ static void test_table_changes_meanwhile(void **state)
         put_many(&n, t, 500, 1);
         m = (struct node){.memtable_bytes_max = 64 << 20, .now = n.now};
         make_directory(m.directory, sizeof m.directory);
-        struct copy_job *j = store_table_copy_begin(n.store, t, m.directory, &f);
+        struct copy_job *j =
+            store_table_copy_begin(n.store, t, (struct table_copy){.directory = m.directory}, &f);
         for (bool done = false; !done;)
             check_ok(copy_job_step(j, 100000, &done, &f), &f, "step");
         if (truncates) {

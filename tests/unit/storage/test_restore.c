@@ -111,7 +111,8 @@ static struct buf content(struct node *n, const struct table *t)
 static void copy_table(struct node *n, const char *name, const char *to)
 {
     struct fail f = {.arena = &n->arena};
-    struct copy_job *j = store_table_copy_begin(n->store, node_find(n, name), to, &f);
+    struct copy_job *j = store_table_copy_begin(n->store, node_find(n, name),
+                                                (struct table_copy){.directory = to}, &f);
     assert_non_null(j);
     for (bool done = false; !done;)
         check_ok(copy_job_step(j, 1 << 20, &done, &f), &f, "step");
@@ -258,8 +259,9 @@ static void test_damaged_rows_fail_a_snapshot(void **state)
     for (int dumps = 1; dumps >= 0; dumps--) {
         struct fail f = {.arena = &n.arena};
         struct dump_item item = {.slot = t->slot, .directory = to};
-        struct copy_job *j = dumps ? store_dump_begin(n.store, &item, 1, &f)
-                                   : store_table_copy_begin(n.store, t, to, &f);
+        struct copy_job *j =
+            dumps ? store_dump_begin(n.store, &item, 1, &f)
+                  : store_table_copy_begin(n.store, t, (struct table_copy){.directory = to}, &f);
         assert_int_equal(copy_job_step(j, 1 << 20, &(bool){false}, &f), ERR_CORRUPT);
         assert_int_equal(store_copy_end(n.store, j, false, NULL, &f), OK);
     }

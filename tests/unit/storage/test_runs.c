@@ -414,22 +414,6 @@ static void test_no_compaction_crosses_a_sweep(void **state)
 
 /* --- Rows that are given up ------------------------------------------------------------------- */
 
-static void empty_range(struct bench *b, struct token after, struct token to)
-{
-    struct fail f = {.arena = &b->node.arena};
-    struct token_map tokens = {0};
-    token_map_set(&tokens, bytes_str("ks"), token_set_of(after, to));
-    struct emptying *e = emptying_new(b->node.store);
-    for (bool done = false; !done;) {
-        assert_true(emptying_begin(e, &tokens));
-        check_ok(emptying_step(e, 0, &done, &f), &f, "emptying");
-        check_ok(emptying_end(e), NULL, "end");
-    }
-    emptying_free(e);
-    assert_false(store_has_tokens(b->node.store, &tokens, &(bool){0}));
-    token_map_free(&tokens);
-}
-
 static void test_emptied_ranges_leave_the_runs(void **state)
 {
     (void)state;
