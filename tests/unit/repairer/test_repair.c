@@ -1,5 +1,4 @@
 /* Repair between three whole nodes: they are made to differ, repaired, and compared, row by row. */
-#include "server/cluster/features.h"
 #include "server/repairer/repairer_priv.h"
 #include "storage/horizon.h"
 #include "tests/unit/repairer/repair_world.h"
@@ -670,6 +669,8 @@ static void test_damage_is_healed(void **state)
     (void)state;
     struct repair_world r;
     repair_world_start(&r, 3);
+    repair_world_query(&r, 0, "ALTER TABLE k.t WITH compression = {'enabled': 'false'}");
+    repair_world_views(&r, false);
     fill(&r, 0, ROWS, "value");
     struct repair_end e = repair_world_repair(&r, 0, ""); /* flushes */
     assert_completed(&e);
@@ -678,7 +679,8 @@ static void test_damage_is_healed(void **state)
     assert_true(flip(&r, 2, "value45") > 0);
     e = repair_world_repair(&r, 0, "columnFamilies=t");
     assert_completed(&e);
-    assert_true(e.info.progress.rows_healed >= 2);
+    assert_true(e.info.progress.rows_moved >= 2);
+    repair_world_advance(&r, 120 * 1000 * 1000);
     for (int i = 0; i < REPAIR_NODES; i++) {
         struct buf rows = repair_world_rows(&r, i, "t");
         assert_true(bytes_equal(buf_bytes(&rows), buf_bytes(&good)));
@@ -834,8 +836,6 @@ static void test_large_rows(void **state)
     for (int rf = 2; rf <= 3; rf++) {
         struct repair_world r;
         repair_world_start(&r, rf);
-        r.features = FEATURE_LEAVES; /* of two replicas one copies in bulk */
-        repair_world_views(&r, false);
         struct request_limits *limits = &r.nodes[1].node.limits;
         limits->frame_bytes_max = limits->memory_bytes_max = 128 << 20;
         int a = shared_key(&r);
