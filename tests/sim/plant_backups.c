@@ -70,12 +70,13 @@ void __wrap_backups_work(void *arg)
         coverage_reach(SITUATION_BACKUP_CHUNKS);
 }
 
-/* A snapshot does not wait for the flush that it has asked for. */
+/* A snapshot does not flush. */
 WRAPS(shard_sweep);
 void __wrap_shard_sweep(struct shard *s, struct message *m, const struct sweep_ask *ask)
 {
     struct sweep_ask bent = *ask;
     bent.skips_flush |= plant_is(PLANT_SNAPSHOT_UNFLUSHED);
+    s->flush_now &= !plant_is(PLANT_SNAPSHOT_UNFLUSHED);
     __real_shard_sweep(s, m, &bent);
 }
 

@@ -174,6 +174,11 @@ static void work_alone_and_far(struct sim_options *o)
     o->think_us = 300000;
 }
 
+static void flush_seldom(struct sim_options *o)
+{
+    o->memtable_bytes_max = 1 << 24;
+}
+
 static void fill_the_log(struct sim_options *o)
 {
     o->segment_bytes = 1 << 14;
@@ -519,6 +524,7 @@ static void expire_promptly(struct sim_options *o)
 void plant_options(struct sim_options *o)
 {
     static void (*const changes[PLANT_COUNT])(struct sim_options * o) = {
+        [PLANT_SNAPSHOT_UNFLUSHED] = flush_seldom,
         [PLANT_LOG_NOT_TRIMMED] = fill_the_log,
         [PLANT_DAMAGE_NOT_REBUILT] = read_at_one,
         [PLANT_PATCH_WITHOUT_HOLE] = read_at_one,
@@ -584,7 +590,6 @@ void plant_options(struct sim_options *o)
         [PLANT_LOST_STEP_SKIPPED] = reset_during_backups,
         [PLANT_TWIN_IGNORED] = clone_often,
         [PLANT_TTL_HASHED_BY_TIME] = expire_under_load,
-        [PLANT_SNAPSHOT_UNFLUSHED] = flush_during_sweeps,
         [PLANT_PAUSE_LOSES_ROWS] = scan_many_ranges,
         [PLANT_PURGED_UNWRITTEN] = lose_commits,
         [PLANT_POINTER_TRUSTED] = keep_directories,
