@@ -6,7 +6,6 @@
 #include "storage/jobs/saved_runs.h"
 #include "storage/jobs/scrub.h"
 #include "storage/kv/kv_clone.h"
-#include "storage/kv/kv_links.h"
 #include "storage/store_priv.h"
 
 #include <stdlib.h>
@@ -378,11 +377,9 @@ err_t store_copy_end(struct store *s, struct copy_job *j, bool wanted, struct co
                             : j->copy ? kv_copy_bytes(j->copy)
                                       : j->copied + saved_runs_bytes(j->runs);
     j->result.has_runs = j->runs != NULL;
-    saved_runs_end(j->runs, stays);
+    saved_runs_end(j->runs, true);
     if (j->link)
         end_link(j, false);
-    else if (j->has_level && !j->clone && !stays)
-        kv_link_copy_end(j->to.directory, false);
     if (j->copy)
         s->shed = kv_copy_end(j->copy, stays);
     if (j->clone)

@@ -65,7 +65,8 @@ struct copy_result {
 /* Frees the job, and gives it up unless it is `wanted` and done. Then store_is_busy() must be
  * false; what was written since the last step is copied, and the new file takes the place of the
  * old one. ERR_BUSY: the table was dropped or truncated meanwhile, and nothing is left of the copy.
- * out may be NULL. */
+ * A job with runs may leave files when it is given up, since deleting them can take long: the
+ * caller removes its directory. out may be NULL. */
 err_t store_copy_end(struct store *s, struct copy_job *j, bool wanted, struct copy_result *out,
                      struct fail *fail) MUST_USE;
 /* Gives back some blocks of the file that a copy has left, the old one or its own; true if there
