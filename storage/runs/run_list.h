@@ -80,7 +80,11 @@ err_t run_lists_store(struct run_lists *all, struct kv_txn *txn, struct run_list
 err_t run_lists_drop(struct run_lists *all, struct kv_txn *txn, uint32_t kv_slot) MUST_USE;
 /* Adds the list that a record of the meta slot holds. Returns ERR_CORRUPT. */
 err_t run_lists_decode(struct run_lists *all, struct bytes key, struct bytes value) MUST_USE;
-/* Does the same for a record of summed tokens, after all lists. */
+/* Appends the payload of such a record. */
+void run_list_encode(const struct run_list *l, struct buf *out);
+/* Fills an empty list from it. Returns ERR_CORRUPT. */
+err_t run_list_decode(struct run_list *l, struct bytes payload) MUST_USE;
+/* Adds a record of summed tokens, after all lists. Returns ERR_CORRUPT. */
 err_t run_lists_decode_summed(struct run_lists *all, struct bytes key, struct bytes value) MUST_USE;
 /* True if the transaction has that record for the list. */
 bool run_list_has_summed(const struct run_list *l, struct kv_txn *txn);
