@@ -516,8 +516,8 @@ static bool repeats_pass(struct repair_session *s)
 }
 
 /* In bulk first, as the flush behind it is needed for the others anyway. That flush lets the leaves
- * drop out that differ only by writes in flight. It can cost a sweep, which is not worth it if the
- * leaves are known to differ. */
+ * drop out that differ only by writes in flight. It can cost a pass over the table, which is not
+ * worth it if the leaves are known to differ. */
 static void copy_or_go_on(struct repair_session *s)
 {
     if (s->empty.count) {
