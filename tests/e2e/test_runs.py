@@ -465,6 +465,7 @@ def test_repair_and_bootstrap_send_the_rows_of_runs(make_cluster):
     cluster.start(b)
     cluster.sees(a, 'ks.t')
     at(b, 'repair', 'ks')
+    assert total(metrics(a, 7199), 'helenus_runs') == 2
     check_alone(cluster, table, b)
 
     cluster.start(a)
@@ -475,6 +476,7 @@ def test_repair_and_bootstrap_send_the_rows_of_runs(make_cluster):
         assert total(metrics(node, 7199), 'helenus_runs') > 0
     cluster.add('dc1:1')
     cluster.moved()
+    assert total(metrics(b, 7199), 'helenus_runs') > 0
     at(a, 'decommission', '--force')
     cluster.expected_dead.add(a)
     check_alone(cluster, table, cluster.nodes[-1])
