@@ -349,7 +349,7 @@ static bool goes_by_time(const struct table *t)
     return table_purges_by_time(t) || table_is_rounds(t);
 }
 
-int64_t horizon_by_clock(const struct table *t, int64_t now_s)
+static int64_t horizon_by_clock(const struct table *t, int64_t now_s)
 {
     if (!goes_by_time(t))
         return INT64_MIN;

@@ -79,9 +79,6 @@ bool horizon_waits_for_floor(const struct horizons *h, const struct table *t, st
 bool horizon_forced_waits(const struct horizons *h, const struct table *t, struct token token,
                           int64_t now_s);
 
-/* Returns the greatest horizon that any replica may have by its clock alone; INT64_MIN if the table
- * goes by repair. */
-int64_t horizon_by_clock(const struct table *t, int64_t now_s);
 /* Returns the greatest horizon that any replica may have, whatever has been repaired. */
 int64_t horizon_of_anyone(const struct table *t, int64_t now_s);
 /* Returns the horizon that this replica vouches for, without holds: what reads and repairs are

@@ -1,6 +1,6 @@
-/* What repair asks of one shard: sums of its hash tree, hashes of its entries, entries as operations
- * of mutations; and the job that checks a level against itself. Nothing here looks at memtables:
- * repair flushes first.
+/* What repair asks of one shard: sums of its hash tree, hashes of its entries, entries as
+ * operations of mutations; and the job that checks a level against itself. Nothing here looks at
+ * memtables: repair flushes first.
  *
  * Sums, entries, rows and streams are those of the level merged with its runs, and so the same
  * wherever a row lies. Only after the merge does the horizon apply. A leaf's sum is found quickly

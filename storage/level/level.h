@@ -227,6 +227,9 @@ void level_iter_end(struct level_iter *it);
 void level_range_encode(const struct range_tombstone *r, struct buf *out);
 err_t level_range_decode(struct bytes lower, struct bytes payload,
                          struct range_tombstone *out) MUST_USE;
+/* Returns the deletion in the payload of a header or of a range tombstone. */
+err_t level_deletion_decode(enum level_kind kind, struct bytes payload,
+                            struct deletion *out) MUST_USE;
 /* Returns the deletion of the range tombstone that covers ck, or DELETION_NONE. */
 err_t level_range_at(const struct level_view *v, const struct level_prefix *p, struct bytes ck,
                      struct deletion *out) MUST_USE;

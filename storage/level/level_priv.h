@@ -56,9 +56,6 @@ static inline bool level_rest_is_chunk(const struct level_prefix *p, struct byte
 }
 
 err_t level_header_decode(struct bytes payload, struct level_header *out) MUST_USE;
-/* Returns the deletion in the payload of a header or of a range tombstone. */
-err_t level_deletion_decode(enum level_kind kind, struct bytes payload,
-                            struct deletion *out) MUST_USE;
 
 /* Returns the header of a long key that is damaged and that a flush has written since: what it has
  * collected, with the key. False if there is none. */

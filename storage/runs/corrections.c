@@ -19,9 +19,9 @@ static bool has_leaf(const struct token_set *set, uint32_t leaf, uint32_t *end)
     struct token_span x;
     if (!token_set_next(set, tree_leaf_after(leaf), &x))
         return false;
-    bool has = x.after.value == tree_leaf_after(leaf).value &&
-               x.to.value >= tree_leaf_last(leaf).value;
-    uint32_t next = !has                        ? tree_leaf((struct token){x.after.value + 1})
+    bool has =
+        x.after.value == tree_leaf_after(leaf).value && x.to.value >= tree_leaf_last(leaf).value;
+    uint32_t next = !has                      ? tree_leaf((struct token){x.after.value + 1})
                     : x.to.value == INT64_MAX ? TREE_LEAVES
                                               : tree_leaf((struct token){x.to.value + 1});
     next = next > leaf ? next : leaf + 1;

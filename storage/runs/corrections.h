@@ -50,7 +50,7 @@ err_t leaf_walk_seek(struct leaf_walk *w, uint32_t leaf) MUST_USE;
 err_t leaf_walk_next(struct leaf_walk *w) MUST_USE;
 void leaf_walk_free(struct leaf_walk *w);
 
-/* Returns the runs that have one of these corrections. The bit RUNS_MAX stands for unlisted ones. */
+/* Returns the runs that have one of these corrections. Bit RUNS_MAX stands for unlisted ones. */
 uint64_t corrections_owners(struct bytes corrections, const struct run_list *l);
 /* Adds the corrections of these runs to the sums. */
 void corrections_add(struct bytes corrections, const struct run_list *l, uint64_t runs,

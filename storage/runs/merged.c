@@ -8,7 +8,7 @@
 
 void merged_partition_free(struct merged_partition *p)
 {
-    struct buf *all[] = {&p->pk,    p->bodies,  p->bodies + 1, &p->lower,
+    struct buf *all[] = {&p->pk,    p->bodies, p->bodies + 1, &p->lower,
                          &p->upper, &p->bound, &p->payload};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
         buf_free(all[i]);

@@ -128,8 +128,8 @@ static int compare(const struct scan_entry *a, const struct scan_entry *b)
 
 static bool is_in(const struct source_scan *x, struct token token, struct bytes pk)
 {
-    return x->has_entry && x->entry.token.value == token.value &&
-           x->entry.state != SCAN_NAMELESS && bytes_equal(x->entry.pk, pk);
+    return x->has_entry && x->entry.token.value == token.value && x->entry.state != SCAN_NAMELESS &&
+           bytes_equal(x->entry.pk, pk);
 }
 
 /* Finds the source with the least entry, the oldest of equal ones. */
@@ -175,7 +175,6 @@ static err_t enter(struct merged_scan *s, const struct scan_entry *e, bool is_wh
     return OK;
 }
 
-
 static err_t resume(struct merged_scan *s)
 {
     struct merged_partition *p = &s->partition;
@@ -186,7 +185,7 @@ static err_t resume(struct merged_scan *s)
     if (!s->in_ranges)
         return OK;
     err_t err = merged_next_range(p, 0, p->count, s->first.ck, UINT64_MAX, &r);
-    s->ranges_from = err != OK                          ? slice_all.upper
+    s->ranges_from = err != OK                           ? slice_all.upper
                      : bytes_equal(r.lower, s->first.ck) ? r.upper
                                                          : r.lower;
     return err == ERR_NOT_FOUND ? OK : err;

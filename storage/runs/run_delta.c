@@ -100,9 +100,10 @@ static err_t cover_rows(const struct step *s, struct bytes lower, struct bytes u
 {
     struct buf ck = {0}, behind = {0};
     err_t err;
-    while ((err = find_row(s, lower, upper, &ck)) == OK &&
-           (err = s->p->work > TOMBSTONE_WORK_MAX ? ERR_FULL
-                                                  : cover_row(s, LEVEL_ROW, buf_bytes(&ck))) == OK) {
+    while ((err = find_row(s, lower, upper, &ck)) == OK) {
+        err = s->p->work > TOMBSTONE_WORK_MAX ? ERR_FULL : cover_row(s, LEVEL_ROW, buf_bytes(&ck));
+        if (err != OK)
+            break;
         behind.n = 0;
         buf_put_bytes(&behind, buf_bytes(&ck));
         buf_u8(&behind, 0);

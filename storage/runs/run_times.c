@@ -1,8 +1,6 @@
 /* See run_times.h. */
 #include "storage/runs/run_times.h"
 
-#include "storage/level/level_priv.h"
-
 #define KEY bytes_str("times")
 enum { BYTES = 24 };
 

@@ -74,7 +74,8 @@ void store_runs_read_for(struct store *s, const struct uuid *session);
 
 /* --- Jobs: begin, steps, end --- */
 
-/* A piece of a compaction, a sweep or a summing, or the removal of a file. A store has one at a time. */
+/* A piece of a compaction, a sweep or a summing, or the removal of a file. A store has one at a
+ * time. */
 struct run_job;
 /* False if there is certainly no job. */
 bool store_has_run_work(const struct store *s);

@@ -18,7 +18,7 @@ struct sweep {
     /* True if `tokens` are all tokens. */
     bool is_whole;
     bool is_cancelled;
-    /* It only computes their corrections (run_sums.h), and with sums_again also those that exist. */
+    /* It only computes their corrections (run_sums.h), with sums_again also those that exist. */
     bool only_sums, sums_again;
     uint64_t level_lookups, summed_leaves;
     struct run_place place;

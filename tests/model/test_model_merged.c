@@ -8,7 +8,6 @@
 #include "tests/unit/storage/moving_fixture.h"
 
 #include "storage/horizon.h"
-#include "storage/level/level_priv.h"
 #include "storage/runs/corrections.h"
 #include "storage/runs/run_delta.h"
 #include "tests/wrap.h"
@@ -129,7 +128,9 @@ static struct token_span random_span(struct world *w)
     struct token t[2];
     for (size_t i = 0; i < 2; i++) {
         t[i] = token_of_key(keys[below(w, KEYS)]);
-        t[i] = below(w, 2) ? tree_leaf_last(tree_leaf(t[i])) : below(w, 2) ? token_before(t[i]) : t[i];
+        t[i] = below(w, 2)   ? tree_leaf_last(tree_leaf(t[i]))
+               : below(w, 2) ? token_before(t[i])
+                             : t[i];
     }
     return t[0].value == t[1].value  ? (struct token_span){TOKEN_MIN, t[0]}
            : t[0].value < t[1].value ? (struct token_span){t[0], t[1]}
@@ -151,7 +152,7 @@ static struct question random_question(struct world *w)
     int64_t now_s = wall_s(w->node.now.wall);
     x.after.value += x.after.value == INT64_MIN;
     return (struct question){{TOKEN_MIN, x.after, x.to, TOKEN_MAX},
-                             purges ? now_s - GRACE_S + below(w, 30)
+                             purges        ? now_s - GRACE_S + below(w, 30)
                              : below(w, 2) ? now_s - 60 + below(w, 90)
                                            : INT64_MIN};
 }
@@ -167,7 +168,7 @@ static void take_sums(struct world *w, struct node *n, const struct token *bound
     tree_position_free(&pos);
 }
 
-/* Lists the entries in chunks. Returns the total of their hashes, and fills *p unless it is NULL. */
+/* Lists the entries in chunks. Returns the sum of their hashes, and fills *p unless it is NULL. */
 static uint64_t take_entries(struct world *w, struct node *n, int64_t horizon_s,
                              struct recency recent, struct picture *p)
 {
@@ -185,9 +186,9 @@ static uint64_t take_entries(struct world *w, struct node *n, int64_t horizon_s,
             if (p == NULL)
                 continue;
             tree_entry_put(&p->entries, NULL, &e);
-            check_ok(store_tree_rows(n->store, table_of(n), &e, 1, horizon_s, 1, &p->rows,
-                                     &(size_t){0}),
-                     NULL, "rows");
+            check_ok(
+                store_tree_rows(n->store, table_of(n), &e, 1, horizon_s, 1, &p->rows, &(size_t){0}),
+                NULL, "rows");
         }
     }
     buf_free(&chunk);
@@ -200,8 +201,9 @@ static struct picture picture_of(struct world *w, struct node *n, const struct q
     struct picture p = {0};
     take_sums(w, n, q->bounds, 3, q->horizon_s, p.sums);
     take_entries(w, n, q->horizon_s, ALL_ENTRIES, &p);
-    expect(w, has_dropped(w) || take_entries(w, n, q->horizon_s, (struct recency){.since_us = 1}, NULL) ==
-               p.sums[0].low + p.sums[1].low + p.sums[2].low,
+    expect(w,
+           has_dropped(w) || take_entries(w, n, q->horizon_s, (struct recency){.since_us = 1},
+                                          NULL) == p.sums[0].low + p.sums[1].low + p.sums[2].low,
            "the sums are not those of the entries");
     return p;
 }
@@ -289,8 +291,7 @@ static void step_in_place(struct world *w)
     struct picture after = picture_of(w, &w->node, &q);
     if (what == 0 && has_dropped(w))
         memcpy(after.sums, before.sums, sizeof after.sums);
-    expect_same(w, before, after,
-                "a job has changed what repair sees");
+    expect_same(w, before, after, "a job has changed what repair sees");
 }
 
 static void stream(struct world *w)
