@@ -123,7 +123,7 @@ void identity_dialled(struct control *c, struct address peer)
     if (!c->identity.is_checking || c->failed.n || !address_equal(peer, c->identity.stored))
         return;
     c->identity.is_checking = false;
-    control_go_online(c, c->now);
+    c->started = c->now.mono; /* it talks to others from now on */
     address_format(peer, text);
     control_log(c, EVENT_CLUSTER, EVENT_INFO, "this node has a new address; it is no longer at %s",
                 text);
