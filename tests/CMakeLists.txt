@@ -33,6 +33,8 @@ foreach(library shard control parts views paxos repairer)
     helenus_tests(tests/unit/${library} test_${library} unit test_world ${library})
 endforeach()
 target_link_options(test_parts_ranges_given_up PRIVATE -Wl,--wrap=store_state_put)
+target_link_options(test_parts_upkeep PRIVATE
+    -Wl,--wrap=store_room,--wrap=store_has_room_to_compact,--wrap=store_compact_begin)
 target_link_options(test_paxos_first_votes PRIVATE -Wl,--wrap=schema_use_rounds)
 foreach(test forward proposer)
     target_link_options(test_paxos_${test} PRIVATE
