@@ -142,6 +142,7 @@ static err_t start_metadata(struct control *c, struct schema *schema, struct fai
         .features = FEATURES_KNOWN,
         .keep_features = c->options.keep_features,
         .holds_features = c->options.holds_features,
+        .keeps_before_loss = c->options.keeps_before_loss,
     };
     return metadata_open(&o, c->options.load, c->options.ctx, schema, &c->metadata, fail);
 }
@@ -206,9 +207,11 @@ err_t control_init(struct control *c, const struct control_options *o, struct sc
     if (o->check_access)
         TRY(o->check_access(o->access_ctx, metadata_current(c->metadata), &c->options.superuser,
                             fail));
-    control_make_view(c);
+    const struct metadata_state *before_loss = metadata_before_loss(c->metadata);
+    control_make_view(c, before_loss ? before_loss : metadata_current(c->metadata));
     c->served_epoch = c->view->epoch; /* shards and lanes begin with it */
-    c->floor.has_no_shards = control_awaits_floor(c);
+    c->view_is_old |= before_loss != NULL;
+    c->floor.has_no_shards = before_loss || control_awaits_floor(c);
     control_settle(c);
     return OK;
 }
@@ -289,11 +292,31 @@ void control_go_on(struct control *c, struct now now)
     control_settle(c);
 }
 
+static bool forget_before_loss(struct control *c)
+{
+    err_t err = metadata_forget_before_loss(c->metadata);
+    if (err != OK && !c->cannot_forget)
+        control_log(c, EVENT_CLUSTER, EVENT_WARN,
+                    "the node's state cannot be written (%s): until it can, this node serves the "
+                    "schema before the last DROP or TRUNCATE",
+                    err_name(err));
+    c->cannot_forget = err != OK;
+    return err == OK;
+}
+
+/* A schema that loses tables makes the shards flush, which must not begin after their drain. The
+ * drain comes only after the changes of this node's clients are answered. */
+static bool is_left_to_next_start(const struct control *c)
+{
+    return c->is_shut_down && metadata_before_loss(c->metadata) && list_empty(&c->changes);
+}
+
 static void maybe_publish(struct control *c)
 {
-    if (!c->view_is_old || c->pending || is_held(c))
+    if (!c->view_is_old || c->pending || is_left_to_next_start(c) || is_held(c) ||
+        !forget_before_loss(c))
         return;
-    control_make_view(c);
+    control_make_view(c, metadata_current(c->metadata));
     uint32_t shards = c->node->topology.shards, n = 0;
     for (uint32_t i = 0; i < c->options.lanes; i++) /* lanes first: they check epochs */
         send_view(c, n++, (uint16_t)(ENDPOINT_LANE + i));
@@ -940,6 +963,7 @@ void control_serve(struct control *c, struct now now, bool open)
 void control_shut_down(struct control *c, struct now now)
 {
     c->now = now;
+    c->is_shut_down = true;
     c->pulses.due = MONO_NEVER; /* threads end one after another */
     gossip_shut_down(c->gossip, now);
     send_gossip(c);

@@ -84,7 +84,7 @@ struct control {
         struct mono_us due, tell_due;
         uint32_t asked_count; /* asked.count when the last proposal has ended */
         bool was_below, may_propose;
-        bool has_no_shards; /* they boot after the floor is reached */
+        bool has_no_shards; /* they boot later, with the first view */
     } floor;
     struct uuid announced_schema;
     /* When control_moves.c looks again, and when it last saw all up that a sync needs. */
@@ -179,6 +179,8 @@ struct control {
     /* The epoch of the last schema that it was told of, and whether that is held. */
     uint64_t before_epoch;
     bool held;
+    bool is_shut_down;
+    bool cannot_forget; /* the log has said that metadata_forget_before_loss() fails */
     enum internode_trust trust;
     struct list room_questions; /* control_room.c */
     /* control_elsewhere.c */
@@ -436,7 +438,8 @@ void control_note_heard(struct control *c, const struct uuid *host_id);
 struct address control_route_to(const struct control *c, const struct uuid *id);
 /* Has the view made anew at that time at the latest. */
 void control_view_by(struct control *c, struct mono_us at);
-/* Makes the view anew from gossip and log, and events of what has changed since the last one. */
-void control_make_view(struct control *c);
+/* Makes the view anew from gossip and that state of the log, which is NULL before there is one, and
+ * events of what has changed since the last view. */
+void control_make_view(struct control *c, const struct metadata_state *s);
 
 #endif

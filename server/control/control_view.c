@@ -28,10 +28,11 @@ void control_note_heard(struct control *c, const struct uuid *host_id)
 /* Returns another member as the present view has it, if neither gossip, the log nor the time that
  * has passed can have made anything else of it; else NULL. Mostly that is so of all but one. */
 static const struct member *unchanged_member(const struct control *c,
+                                             const struct metadata_state *s,
                                              const struct metadata_member *m)
 {
-    if (c->view == NULL || c->view->epoch != metadata_current(c->metadata)->epoch ||
-        c->heard_count > CONTROL_HEARD_MAX || control_is_self(c, &m->host_id))
+    if (c->view == NULL || c->view->epoch != s->epoch || c->heard_count > CONTROL_HEARD_MAX ||
+        control_is_self(c, &m->host_id))
         return NULL;
     for (uint32_t i = 0; i < c->heard_count; i++)
         if (uuid_equal(&c->heard[i], &m->host_id))
@@ -66,10 +67,11 @@ static struct mono_us unwell_at(const struct control *c, const struct member *m)
     return is_unwell ? c->now.mono : before->unwell_at;
 }
 
-static struct member make_member(struct control *c, const struct metadata_member *m)
+static struct member make_member(struct control *c, const struct metadata_state *s,
+                                 const struct metadata_member *m)
 {
-    const struct uuid *shown = &metadata_current(c->metadata)->schema->version;
-    const struct change *x = change_of_member(&metadata_current(c->metadata)->changes, m->number);
+    const struct uuid *shown = &s->schema->version;
+    const struct change *x = change_of_member(&s->changes, m->number);
     bool is_dead = x && change_dead(x) == m->number;
     struct member out = {.number = m->number,
                          .host_id = m->host_id,
@@ -106,7 +108,7 @@ static struct member make_member(struct control *c, const struct metadata_member
         memcpy(&out.schema_version, version.p, version.n);
     /* Equal epochs have equal schemas. The previous release computes another version while it has
      * not heard of all members. */
-    if (control_peer_epoch(c, &m->host_id) == metadata_current(c->metadata)->epoch)
+    if (control_peer_epoch(c, &m->host_id) == s->epoch)
         out.schema_version = *shown;
     out.features = control_features_of(c, &m->host_id);
     out.is_too_old = gossip_is_up(c->gossip, &m->host_id) && control_is_too_old(c, &m->host_id);
@@ -227,10 +229,9 @@ struct listed {
     size_t count;
 };
 
-static struct listed list_members(struct control *c, const struct changes *q, bool both,
-                                  struct arena *a)
+static struct listed list_members(struct control *c, const struct metadata_state *s,
+                                  const struct changes *q, bool both, struct arena *a)
 {
-    const struct metadata_state *s = metadata_current(c->metadata);
     struct listed l = {.members = arena_array(a, struct member, s->members_count),
                        .tokens = arena_array(a, const struct token *, s->members_count),
                        .next = arena_array(a, const struct token *, s->members_count),
@@ -242,8 +243,8 @@ static struct listed list_members(struct control *c, const struct changes *q, bo
         bool after = change_counts_after(q, m->number);
         if (!before && !(both && after))
             continue;
-        const struct member *same = unchanged_member(c, m);
-        l.members[l.count] = same ? *same : make_member(c, m);
+        const struct member *same = unchanged_member(c, s, m);
+        l.members[l.count] = same ? *same : make_member(c, s, m);
         l.members[l.count].is_passed = change_passes_over(&q->passed, m->number);
         l.tokens[l.count] = m->tokens;
         l.next[l.count] = change_tokens_after(q, m->number, m->tokens);
@@ -255,11 +256,11 @@ static struct listed list_members(struct control *c, const struct changes *q, bo
 }
 
 /* By that queue. both: old and new replicas count. NULL: a range would have too many of them. */
-static struct view *view_of(struct control *c, const struct changes *q, bool both,
-                            const struct view *before, struct arena *a)
+static struct view *view_of(struct control *c, const struct metadata_state *s,
+                            const struct changes *q, bool both, const struct view *before,
+                            struct arena *a)
 {
-    const struct metadata_state *s = metadata_current(c->metadata);
-    struct listed l = list_members(c, q, both, a);
+    struct listed l = list_members(c, s, q, both, a);
     struct view_input in = {.self = c->node->host_id,
                             .local_dc = c->node->topology.local_dc,
                             .before = before,
@@ -291,9 +292,8 @@ static struct view *view_of(struct control *c, const struct changes *q, bool bot
     return view_new(&in, &v, NULL) == OK ? v : NULL;
 }
 
-static struct view *new_view(struct control *c, struct arena *a)
+static struct view *new_view(struct control *c, const struct metadata_state *s, struct arena *a)
 {
-    const struct metadata_state *s = metadata_current(c->metadata);
     struct view *v;
     if (s == NULL) {
         /* Many views come before there is a cluster: of all peers that are found. */
@@ -305,14 +305,14 @@ static struct view *new_view(struct control *c, struct arena *a)
         schema_unref(none);
         return v;
     }
-    v = view_of(c, &s->changes, s->changes.step == CHANGE_BOTH, c->view, a);
+    v = view_of(c, s, &s->changes, s->changes.step == CHANGE_BOTH, c->view, a);
     /* A plan without room is never begun, but who wrote the log may have been another program: the
      * replicas before it count until there is a better one. */
     if (v == NULL)
-        v = view_of(c, &s->changes, false, c->view, a);
+        v = view_of(c, s, &s->changes, false, c->view, a);
     ensure(v != NULL); /* the log admits no ring that is not one */
     if (s->changes.step == CHANGE_COPY)
-        v->next = view_of(c, &s->changes, true, c->view && c->view->next ? c->view->next : v, a);
+        v->next = view_of(c, s, &s->changes, true, c->view && c->view->next ? c->view->next : v, a);
     return v;
 }
 
@@ -320,7 +320,8 @@ struct view *control_view_with(struct control *c, const struct changes *q)
 {
     struct arena a;
     arena_init(&a, 4096);
-    struct view *v = view_of(c, q, true, c->view->next ? c->view->next : c->view, &a);
+    struct view *v = view_of(c, metadata_current(c->metadata), q, true,
+                             c->view->next ? c->view->next : c->view, &a);
     arena_free(&a);
     return v;
 }
@@ -345,11 +346,11 @@ static struct metadata_streams streams_for(const struct control *c, const struct
     return rules;
 }
 
-void control_make_view(struct control *c)
+void control_make_view(struct control *c, const struct metadata_state *s)
 {
     struct arena a;
     arena_init(&a, 4096);
-    struct view *v = new_view(c, &a);
+    struct view *v = new_view(c, s, &a);
     arena_free(&a);
     make_events(c, c->view, v);
     missed_note_view(c, c->view, v);

@@ -52,17 +52,39 @@ static err_t load_schema(struct store *state, struct arena *a, struct schema **o
     return schema_decode(b, out, fail);
 }
 
-static err_t next_generation(struct store *state, struct arena *a, struct now now, uint32_t *out,
-                             struct fail *fail)
+/* A value that is not there is empty. */
+static err_t get_optional(struct store *state, const char *key, struct arena *a, struct bytes *out,
+                          struct fail *fail)
 {
-    struct bytes b;
-    err_t err = boot_state_get(state, "generation", a, &b, fail);
-    if (err != OK && err != ERR_NOT_FOUND)
-        return err;
-    *out = gossip_next_generation(err == OK && b.n == 4 ? load_be32(b.p) : 0, now.wall);
+    *out = BYTES_NULL;
+    err_t err = boot_state_get(state, key, a, out, fail);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+/* The generation of the last process that kept METADATA_BEFORE_LOSS_KEY up to date. An earlier
+ * release gives the shards newer schemas and leaves that state on disk, but it does change
+ * "generation". The state is therefore valid only while the two generations are equal. */
+#define KEEPER_KEY "before_loss_generation"
+
+/* Sets o->generation and stores it. It erases a state before a loss that is not valid any more. */
+static err_t next_generation(struct store *state, struct arena *a, struct now now,
+                             struct control_options *o, struct fail *fail)
+{
+    struct bytes last, keeper, before_loss;
+    TRY(get_optional(state, "generation", a, &last, fail));
+    TRY(get_optional(state, KEEPER_KEY, a, &keeper, fail));
+    TRY(get_optional(state, METADATA_BEFORE_LOSS_KEY, a, &before_loss, fail));
+    o->generation = gossip_next_generation(last.n == 4 ? load_be32(last.p) : 0, now.wall);
     uint8_t value[4];
-    store_be32(value, *out);
-    err = store_state_put(state, bytes_str("generation"), bytes_of(value, 4));
+    store_be32(value, o->generation);
+    const struct store_state both[] = {{bytes_str("generation"), bytes_of(value, 4)},
+                                       {bytes_str(KEEPER_KEY), bytes_of(value, 4)}};
+    err_t err = OK;
+    if (before_loss.n && !bytes_equal(keeper, last))
+        err = store_state_put(state, bytes_str(METADATA_BEFORE_LOSS_KEY), bytes_str(""));
+    if (err == OK)
+        err = o->keeps_before_loss ? store_state_put_all(state, both, 2)
+                                   : store_state_put(state, both[0].key, both[0].value);
     return err == OK ? OK : fail_set(fail, err, "cannot write the node's state: %s", err_name(err));
 }
 
@@ -99,7 +121,7 @@ static err_t make_control(struct machines *m, const struct control_options *o, s
 {
     struct control_options all = *o;
     struct schema *schema;
-    TRY(next_generation(m->state, a, now, &all.generation, fail));
+    TRY(next_generation(m->state, a, now, &all, fail));
     TRY(load_schema(m->state, a, &schema, fail));
     m->node->gossip_generation = (int32_t)all.generation;
     all.node = m->node;

@@ -749,6 +749,7 @@ static err_t open_state(struct server *s, struct directory *d, struct store **st
     control.check_access = check_access;
     control.access_ctx = s;
     control.sends_pulses = true;
+    control.keeps_before_loss = s->config->auto_snapshot;
     if (has_private_address(s))
         control.private_address = listen_address(s);
     if (s->config->prefer_local) {

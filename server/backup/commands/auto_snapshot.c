@@ -6,7 +6,9 @@
  * Nothing is copied: the shards leave the tables in their files (store_keep()) until the snapshot
  * is cleared or expires. So DROP waits for a flush, however large the table is. The shards get no
  * new view of the cluster meanwhile, so that wait is limited. After it, the snapshot has what is on
- * disk and what the flushes under way still write. Every node does this for its own part.
+ * disk and what the flushes under way still write. Every node does this for its own part. A node
+ * that stops before the manifest is written does it again at its next start: see
+ * metadata_before_loss().
  *
  * By then the statement is decided, and cannot be refused. So it is rehearsed before it is
  * proposed: every node that is up flushes in the same way, and tries to write the snapshot's files.

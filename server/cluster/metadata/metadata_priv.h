@@ -16,7 +16,7 @@
  * On disk, each value whole: "metadata/state" (a snapshot), "metadata/entry/NN" (the entries since,
  * in order), "metadata/paxos" (what this node promised and accepted for the epoch after its
  * newest), "metadata/round" (no ballot of this node is above it, whatever it did before a
- * crash). */
+ * crash), METADATA_BEFORE_LOSS_KEY (an earlier state). */
 #ifndef SERVER_CLUSTER_METADATA_METADATA_PRIV_H
 #define SERVER_CLUSTER_METADATA_METADATA_PRIV_H
 
@@ -356,6 +356,7 @@ struct metadata {
     struct prng random;
     struct now now;
     struct metadata_state *state;
+    struct metadata_state *before_loss; /* a reference, or NULL if the disk surely has none */
     struct schema *found_schema;
     /* The newest entries without a hole, up to state->epoch. A ring buffer. */
     struct kept_entry kept[KEPT_MAX];
