@@ -57,8 +57,8 @@ struct control_options {
     bool ignores_missed_writes;
     /* hold_new_formats. */
     bool holds_features;
-    /* auto_snapshot. The view after control_init() may then be of metadata_before_loss(). The driver
-     * boots the shards with it, sets the listener, and calls control_go_online(). */
+    /* auto_snapshot. The view after control_init() may then be of metadata_before_loss(). The
+     * driver boots the shards with it, sets the listener, and calls control_go_online(). */
     bool keeps_before_loss;
     /* The node wants so many tokens. The cluster chooses them, unless initial_tokens are given, for
      * the replication factor local_factor (allocate_tokens_for_local_replication_factor). */
