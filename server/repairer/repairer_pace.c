@@ -12,8 +12,10 @@
 enum {
     RATE_LEAST = 24 << 20,
     REPAIR_RATE_LEAST = 1 << 20,
-    AT_ONCE = 4,          /* answers that are made, … */
-    ANSWER_BYTES = 256,   /* … each of which takes as long as so many bytes */
+    AT_ONCE = 64,         /* single rows that are being fetched */
+    CHUNK_ROWS = 16,      /* any other answer counts as so many */
+    ANSWER_BYTES = 256,   /* each answer takes as long as so many more bytes */
+    AHEAD_US = 2000,      /* timers are too coarse to pace each small answer */
     REST_US = 3000 * 1000 /* shorter than who asks waits */
 };
 
@@ -50,7 +52,7 @@ static bool may_go(const struct repairer *r, const struct message *m)
 {
     int64_t now_us = repairer_env(r)->now.mono.us;
     return r->pace.rate == 0 || !r->members_change || r->shard->is_drained ||
-           (r->answering < AT_ONCE && r->rest.us <= now_us) ||
+           (r->answering < AT_ONCE && r->rest.us <= now_us + AHEAD_US) ||
            (m->seq && (int64_t)m->seq <= now_us);
 }
 
@@ -59,12 +61,17 @@ static bool is_paced(const struct repair_ask *ask)
     return ask->kind == ASK_ENTRIES || ask->kind == ASK_ROWS || ask->kind == ASK_LEAVES;
 }
 
+static uint32_t weight_of(const struct repair_ask *ask)
+{
+    return ask->kind == ASK_ROWS && ask->keys_count == 1 ? 1 : CHUNK_ROWS;
+}
+
 bool repairer_pace_keeps(struct repairer *r, const struct repair_ask *ask, struct message_bytes *m)
 {
     if (!is_paced(ask))
         return false;
     if (may_go(r, &m->head)) {
-        r->answering++;
+        r->answering += weight_of(ask);
         return false;
     }
     if (m->head.seq == 0)
@@ -77,7 +84,7 @@ void repairer_pace_answered(struct repairer *r, const struct repair_ask *ask, si
 {
     if (!is_paced(ask))
         return;
-    r->answering--;
+    r->answering -= weight_of(ask);
     r->rest = rate_take(r->rest, repairer_env(r)->now.mono, bytes + ANSWER_BYTES, r->pace.rate);
 }
 
