@@ -57,6 +57,8 @@ err_t tree_view_begin(struct store *s, const struct table *t, struct tree_view *
     v->leaves = 0;
     v->runs = *has ? catalogue_runs(&s->tables, t) : NULL;
     TRY(runs_show(s, v->runs, &v->merged));
+    v->merged.level_arrived_s =
+        table_may_have_runs(s, t) ? table_counters_of(&s->counters, t->slot)->level_arrived_s : 0;
     if (!*has || !bucket_rule_equal(v->table.tree_buckets, table_buckets(t)) ||
         v->table.tree_leaves == 0)
         return OK;

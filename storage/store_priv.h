@@ -25,6 +25,8 @@ struct table_counters {
         uint64_t damaged_reads;
         /* How many stored blocks its last sweep or direct flush has changed. */
         uint64_t changed_blocks;
+        /* See merged_view.level_arrived_s. */
+        int64_t level_arrived_s;
         struct store_spread rows, tombstones, runs_searched;
         /* This period and the last one: what the counters were when it began, and the most of one
          * answer in it. */

@@ -70,6 +70,8 @@ err_t source_scan_next(struct source_scan *s)
 static bool is_older(const struct merged_view *v, size_t source, struct token after,
                      struct token to, int64_t since_us)
 {
+    if (source == 0 && v->level_arrived_s && v->level_arrived_s < since_us / 1000000)
+        return true;
     for (size_t i = source; i < v->runs_count; i++) {
         const struct run *next = v->runs[i]->run;
         struct token_span x;

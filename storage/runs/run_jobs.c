@@ -458,6 +458,7 @@ static void end_sweep(struct store *s, struct run_job *j, err_t err, struct run_
     if (j->block_gap < REWRITING_GAP_MAX)
         runs_note_swept(s, j->written_bytes, j->written_stretches);
     s->corrupt_values += j->corrupt_values;
+    table_counters_of(&s->counters, j->table->slot)->level_arrived_s = s->runs.wall_s;
     store_add_mortal(s, &j->mortal);
     /* Other stores get the turn. It begins again later, behind what is void by now. */
     w->is_cancelled |= err != OK && w->ticket == 0;

@@ -57,7 +57,7 @@ WRAPS(run_delta_some);
 err_t __wrap_run_delta_some(struct run_delta *d, const struct merged_view *v, size_t source,
                             struct token to, uint64_t work_max, uint64_t *work)
 {
-    struct merged_view alone = {v->table, v->level, {v->runs[source - 1]}, 1};
+    struct merged_view alone = {v->table, v->level, {v->runs[source - 1]}, .runs_count = 1};
     return plant == IGNORES_OLDER_RUNS ? __real_run_delta_some(d, &alone, 1, to, work_max, work)
                                        : __real_run_delta_some(d, v, source, to, work_max, work);
 }
