@@ -335,6 +335,9 @@ err_t store_purge_end(struct store *s, struct purge_job *j)
     ensure(s->purge->job == j);
     if (j->scrub.damaged_index)
         store_rebuild_index(s, j->scrub.damaged_index);
+    if (j->scrub.damaged_run) /* a sweep is then due at once */
+        j->scrub.damaged_run->is_damaged = true;
+    j->scrub.damaged_run = NULL;
     s->purge->pages_rewritten += j->scrub.rewritten;
     j->scrub.rewritten = j->scrub.damaged_index = 0;
     store_give_turn(s);

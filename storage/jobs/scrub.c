@@ -77,9 +77,56 @@ static err_t scrub_kept(struct scrub *s, struct kv_txn *txn, const struct catalo
         if (s->key_n)
             return OK;
     }
-    s->key_n = 0;
+    s->key_n = s->index = 0;
     s->part++;
     return OK;
+}
+
+/* Goes on with a run. The store knows already of a file that could not be opened. */
+static void scrub_run(struct scrub *s, struct run_file *f, size_t *left)
+{
+    struct kv_txn *txn = NULL;
+    bool is_damaged = false;
+    err_t err = f->env ? kv_reader_new(f->env, &txn) : ERR_IO;
+    if (err == OK && (err = kv_reader_renew(txn)) == OK)
+        err = scrub_slot(s, txn, RUN_KV_SLOT, left, &is_damaged);
+    kv_reader_free(txn);
+    if (is_damaged || err == ERR_CORRUPT)
+        s->damaged_run = f;
+    if (s->damaged_run || err != OK)
+        s->key_n = 0;
+}
+
+/* Returns the run to go on with, or NULL. A run that was compacted meanwhile has just been read. */
+static const struct run *next_run(struct scrub *s, const struct run_list *l)
+{
+    if (s->last_run == 0 && l->count)
+        s->last_run = l->runs[l->count - 1].last;
+    for (const struct run *r = l->runs; r < l->runs + l->count; r++)
+        if (r->first >= s->run && r->first <= s->last_run)
+            return r;
+    return NULL;
+}
+
+/* Only the runs of live tables can be swept, and so repaired. */
+static void scrub_runs(struct scrub *s, const struct catalogue *tables, size_t *left)
+{
+    while (s->index < tables->cap) {
+        const struct level_table *t = tables->by_slot[s->index];
+        const struct run_list *l = t ? run_lists_find(&tables->runs, t->kv_slot) : NULL;
+        const struct run *r = l ? next_run(s, l) : NULL;
+        if (r == NULL) {
+            s->index++;
+            s->run = s->last_run = s->key_n = 0;
+            continue;
+        }
+        if (*left == 0 || s->damaged_run)
+            return;
+        s->key_n = r->first == s->run ? s->key_n : 0;
+        scrub_run(s, r->file, left);
+        s->run = s->key_n ? r->first : r->last + 1;
+    }
+    s->part++;
 }
 
 static err_t scrub_some(struct scrub *s, struct kv_txn *txn, const struct schema *schema,
@@ -89,6 +136,8 @@ static err_t scrub_some(struct scrub *s, struct kv_txn *txn, const struct schema
         TRY(scrub_indexes(s, txn, schema, tables, &left));
     if (s->part == SCRUB_KEPT)
         TRY(scrub_kept(s, txn, tables, &left));
+    if (s->part == SCRUB_RUNS)
+        scrub_runs(s, tables, &left);
     while ((s->part == SCRUB_TREES || s->part == SCRUB_META) && left > 0) {
         bool is_damaged = false;
         TRY(scrub_slot(s, txn, s->part == SCRUB_TREES ? LEVEL_TREE_SLOT : LEVEL_META_SLOT, &left,
