@@ -2,6 +2,7 @@
  * follows from a job that has ended. run_steps.c has the steps. */
 #include "storage/jobs/flush_priv.h"
 
+#include "cql/schema/expiry.h"
 #include "cql/schema/rounds.h"
 
 #include <stdlib.h>
@@ -80,14 +81,20 @@ uint64_t store_sweep_ask(struct store *s, const struct table *t, const struct to
     return any ? ticket : 0;
 }
 
+/* A new TTL limit waits while the level has values without a TTL, even if a run deletes them. */
+static bool repair_must_sweep(const struct store *s, const struct table *t)
+{
+    return s->file_version_max < LEVEL_FORMAT_CORRECTIONS || table_is_rounds(t) ||
+           store_has_holes(s, t) || store_lacks(s, t) || table_ttl_stage(t) == TTL_AWAITS_BOUND;
+}
+
 uint64_t store_sums_ask(struct store *s, const struct table *t, const struct token_set *tokens,
                         const struct uuid *session, bool again)
 {
     const struct run_list *l = catalogue_runs(&s->tables, t);
     runs_move_pin(s, session, l && l->count ? l->runs[l->count - 1].last : 0);
     uint64_t ticket = store_sweep_ask(s, t, tokens);
-    if (ticket && s->file_version_max >= LEVEL_FORMAT_CORRECTIONS && !table_is_rounds(t) &&
-        !store_has_holes(s, t) && !store_lacks(s, t)) {
+    if (ticket && !repair_must_sweep(s, t)) {
         struct sweep *w = s->runs.sweeps[s->runs.sweeps_count - 1];
         w->only_sums = true;
         w->sums_again = again;
