@@ -57,6 +57,10 @@ err_t tree_view_begin(struct store *s, const struct table *t, struct tree_view *
     v->leaves = 0;
     v->runs = *has ? catalogue_runs(&s->tables, t) : NULL;
     TRY(runs_show(s, v->runs, &v->merged));
+    /* The runs have not given up the tokens of a hole that the store's catalogue does not have
+     * yet, and their rows may be deleted ones (run_losses.h). */
+    if (v->merged.runs_count)
+        v->level.map.first_barred_hole = shared.table->blocks.damages + 1;
     if (!*has || !bucket_rule_equal(v->table.tree_buckets, table_buckets(t)) ||
         v->table.tree_leaves == 0)
         return OK;

@@ -113,6 +113,7 @@ static err_t step_task(const struct store *s, struct task *k, struct kv_txn *txn
         return drop_entries(txn, tables, record, entries);
     }
     if (record) {
+        m.runs = &tables->runs;
         err_t err = table_merge_begin(&m, s, txn, record);
         if (err == OK)
             err = scans ? index_scan_some(&k->scan, &m.w.view, catalogue_runs(tables, t), work_max,

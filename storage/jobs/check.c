@@ -1,5 +1,6 @@
 /* Checks of a level against itself, and healing. See repair_view.h; leaf_check.h does the work. */
 #include "storage/jobs/leaf_check.h"
+#include "storage/runs/run_losses.h"
 #include "storage/store_priv.h"
 
 #include <stdlib.h>
@@ -73,7 +74,7 @@ static err_t check_some(struct check_job *j, struct kv_txn *txn, uint64_t work_m
     err = level_writer_begin(&w, txn, &record, &setup);
     if (err == OK)
         err = leaf_check_some(&j->walk, &w, j->table, work_max);
-    err = level_writer_end(&w, err);
+    err = runs_end_writer(j->store, j->table, NULL, &w, err, NULL);
     j->walk.puts += w.puts;
     j->walk.result.lost += record.blocks.lost - known;
     return err == OK ? level_table_put(txn, &record) : err;

@@ -4,6 +4,7 @@
 #include "storage/jobs/flush_priv.h"
 #include "storage/jobs/purge_state.h"
 #include "storage/level/level_filter.h"
+#include "storage/runs/run_losses.h"
 
 /* So often at most a dictionary goes by its age. */
 enum { RENEW_S_MIN = 24 * 3600 };
@@ -54,8 +55,8 @@ static struct level_table *next_chore(const struct store *s, const struct schema
 }
 
 static err_t do_table(const struct store *s, const struct table *table, struct kv_txn *txn,
-                      struct level_table *t, enum chore chore, const struct map_damage *damage,
-                      int64_t now_s, size_t bytes_max)
+                      struct run_lists *runs, struct level_table *t, enum chore chore,
+                      const struct map_damage *damage, int64_t now_s, size_t bytes_max)
 {
     struct level_writer w = {0};
     struct level_setup setup = store_setup(s, table);
@@ -65,7 +66,7 @@ static err_t do_table(const struct store *s, const struct table *table, struct k
     if (err == OK)
         err = is_for_filter ? level_filter_build(&w, FILTER_SCALE * bytes_max)
                             : do_chore(&w.view.map, chore, damage, now_s, bytes_max);
-    TRY(level_writer_end(&w, err));
+    TRY(runs_end_writer(s, table, runs, &w, err, NULL));
     return level_table_put(txn, t);
 }
 
@@ -84,7 +85,8 @@ err_t chores_step(const struct store *s, const struct schema *schema, struct cat
     do {
         size_t left = bytes_max - bytes;
         bytes += TABLE_WORK * WORK_BYTES + t->blocks.entry_bytes + kv_slot_bytes(txn, t->kv_slot);
-        err = do_table(s, record_table(schema, t), txn, t, chore, &asks->damage, now_s, left);
+        err = do_table(s, record_table(schema, t), txn, &tables->runs, t, chore, &asks->damage,
+                       now_s, left);
     } while (err == OK && chore == KEEP_UP && bytes < bytes_max &&
              kv_write_pages(txn) < TXN_PAGES_MAX &&
              (t = next_chore(s, schema, tables, asks, &chore)) != NULL);

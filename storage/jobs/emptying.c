@@ -304,6 +304,7 @@ static err_t empty_in(struct emptying *e, struct kv_txn *txn, struct level_table
                                       .buckets = table_buckets(table),
                                       .purged = &e->purged,
                                       .drops_all = true}};
+    m.runs = &e->tables.runs;
     /* First, so that no sweep fills the level again. */
     struct run_list *runs = catalogue_runs(&e->tables, table);
     if (runs && run_list_void(runs, UINT64_MAX, tokens)) {

@@ -294,6 +294,7 @@ static err_t merge_table(struct flush_job *j, struct progress *p, struct kv_txn 
     const struct run_list *runs = catalogue_runs(&p->tables, table);
     struct table_merge m = {.rules = flush_rules(table, j->now_s, &j->counters)};
     m.rules.mortal = &j->mortal;
+    m.runs = &p->tables.runs;
     err_t err = table_merge_begin(&m, j->store, txn, stored);
     if (err == OK)
         err = p->phase == FLUSH_COPIED

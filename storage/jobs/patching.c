@@ -4,6 +4,7 @@
 
 #include "storage/level/hash_tree.h"
 #include "storage/level/level_patch.h"
+#include "storage/runs/run_losses.h"
 #include "storage/store_priv.h"
 
 struct patching {
@@ -122,8 +123,13 @@ static err_t make_holes(const struct patching *p)
         entry_map_count_lost_extents(&w.view.map, buf_bytes(&p->from), buf_bytes(&p->to));
         err = entry_map_seek(&w.view.map, MAP_ROWS, buf_bytes(&p->from), &key);
     }
-    err = level_writer_end(&w, err == ERR_NOT_FOUND ? OK : err);
-    return commit_record(p, txn, err, p->patched, &changed);
+    struct run_lists runs = run_lists_copy(&p->tables->runs);
+    err = runs_end_writer(p->store, table, &runs, &w, err == ERR_NOT_FOUND ? OK : err, NULL);
+    err = commit_record(p, txn, err, p->patched, &changed);
+    run_lists_free(err == OK ? &p->tables->runs : &runs);
+    if (err == OK)
+        p->tables->runs = runs;
+    return err;
 }
 
 static err_t patch_all(struct patching *p)

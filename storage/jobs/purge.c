@@ -494,6 +494,7 @@ static err_t purge_in(struct purge_job *j, struct kv_txn *txn, struct level_tabl
                       bool *table_done)
 {
     struct table_merge m = {.rules = {.table = table, .buckets = table_buckets(table)}};
+    m.runs = &j->tables.runs;
     bool builds = !level_table_has_tree(t, table);
     err_t err = table_merge_begin(&m, j->store, txn, t);
     if (err == OK && builds)

@@ -3,6 +3,7 @@
 
 #include "storage/index/entries.h"
 #include "storage/jobs/flush_priv.h"
+#include "storage/runs/run_losses.h"
 
 err_t table_merge_record(struct catalogue *tables, const struct table *t, struct level_table **out)
 {
@@ -25,6 +26,7 @@ err_t table_merge_begin(struct table_merge *m, const struct store *s, struct kv_
 {
     const struct table *table = m->rules.table;
     struct level_setup setup = store_setup(s, table);
+    m->store = s;
     m->w = (struct level_writer){0};
     m->tree = (struct hash_tree_writer){0};
     TRY(kv_slot_create(txn, stored->kv_slot));
@@ -37,7 +39,8 @@ err_t table_merge_begin(struct table_merge *m, const struct store *s, struct kv_
 
 err_t table_merge_end(struct table_merge *m, struct kv_txn *txn, err_t err)
 {
-    err = level_writer_end(&m->w, hash_tree_end(&m->tree, err));
+    err = hash_tree_end(&m->tree, err);
+    err = runs_end_writer(m->store, m->rules.table, m->runs, &m->w, err, &m->runs_gave_up);
     return err == OK ? level_table_put(txn, m->w.table) : err;
 }
 

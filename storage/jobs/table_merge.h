@@ -14,6 +14,10 @@ struct table_merge {
     struct hash_tree_writer tree;
     /* Set by the caller. */
     struct merge_rules rules;
+    /* The arguments of runs_end_writer(). The caller sets `runs` if it has lists of its own. */
+    const struct store *store;
+    struct run_lists *runs;
+    bool runs_gave_up;
 };
 /* Returns the record in the table's slot, which is added if there is none. ERR_FULL: the file has
  * no database left. */

@@ -56,6 +56,7 @@ void map_memory_free(struct map_memory *m)
         piece_free(open->value);
     piece_free(m->tail);
     buf_free(&m->adopted);
+    buf_free(&m->losses);
     buf_free(&m->kept[0]);
     buf_free(&m->kept[1]);
     map_free(&m->open);
@@ -201,15 +202,21 @@ void map_state_count_loss(struct map_state *s, uint64_t from, uint64_t to, uint3
     s->lost += lost;
 }
 
-static void count_lost(struct map_memory *y, uint64_t from, uint64_t to, uint32_t lost)
+static void count_lost(struct map_memory *y, uint64_t from, uint64_t to, uint32_t lost,
+                       struct bytes stored_times)
 {
+    struct piece_times times = times_take(stored_times);
+    struct map_loss loss = {from, to, times.has_mortal ? times.expiry.least_s : INT64_MAX};
+    if (times.is_unknown)
+        loss.first_deletion_s = INT64_MIN;
+    buf_put(&y->losses, &loss, sizeof loss);
     y->holes_from = y->made_holes && y->holes_from < from ? y->holes_from : from;
     y->made_holes = true;
     map_state_count_loss(y->state, from, to, lost);
 }
 
 /* A damaged piece becomes an empty hole, which a writer stores. */
-static err_t make_hole(const struct entry_map *m, struct cursor *c, uint32_t lost)
+static err_t make_hole(const struct entry_map *m, struct cursor *c, const struct block_piece *head)
 {
     struct map_memory *y = m->memory;
     struct piece *p = c->piece;
@@ -224,7 +231,7 @@ static err_t make_hole(const struct entry_map *m, struct cursor *c, uint32_t los
     if (err != OK && err != ERR_NOT_FOUND)
         return err;
     count_lost(y, err == OK ? token_bytes(before) : 0, token_bytes(piece_bound(p)),
-               lost ? lost : 1);
+               head->count ? head->count : 1, head->times);
     map_open(m, c);
     return OK;
 }
@@ -247,7 +254,7 @@ void entry_map_count_loss(const struct entry_map *m, struct bytes key)
 {
     if (!awaits_no_repair(m))
         return;
-    count_lost(m->memory, token_bytes(key), token_bytes(key), 1);
+    count_lost(m->memory, token_bytes(key), token_bytes(key), 1, BYTES_NULL);
     m->memory->state->damages++;
 }
 
@@ -262,7 +269,7 @@ void entry_map_count_lost_extents(const struct entry_map *m, struct bytes from, 
     if (!m->state->has_extents || bytes_compare(from, MAP_FIRST_KEY) >= 0 ||
         (to.n && bytes_compare(to, EXTENTS_PREFIX) <= 0))
         return;
-    count_lost(m->memory, token_of_extent(from, 0), token_of_extent(to, UINT64_MAX), 1);
+    count_lost(m->memory, token_of_extent(from, 0), token_of_extent(to, UINT64_MAX), 1, BYTES_NULL);
     m->memory->state->damages++;
 }
 
@@ -283,12 +290,13 @@ static err_t load(const struct entry_map *m, struct cursor *c, const struct bloc
         return err;
     if (err == OK || err == ERR_CORRUPT)
         p->address = head->stored.p;
-    return err == ERR_CORRUPT ? make_hole(m, c, head->count) : err;
+    return err == ERR_CORRUPT ? make_hole(m, c, head) : err;
 }
 
 static bool is_barred(const struct entry_map *m, const struct piece *p)
 {
-    return __builtin_expect(p->hole > m->state->healed, 0) && !m->passes_holes;
+    return __builtin_expect(p->hole > m->state->healed, 0) &&
+           (!m->passes_holes || (m->first_barred_hole && p->hole >= m->first_barred_hole));
 }
 
 static err_t enter_piece(const struct entry_map *m, struct cursor *c, size_t piece_at)
@@ -768,6 +776,12 @@ bool entry_map_made_holes(const struct entry_map *m, uint64_t *from)
 {
     *from = m->memory->holes_from;
     return m->memory->made_holes;
+}
+
+size_t entry_map_losses(const struct entry_map *m, const struct map_loss **out)
+{
+    *out = (const struct map_loss *)m->memory->losses.p;
+    return m->memory->losses.n / sizeof **out;
 }
 
 uint64_t entry_map_changed_blocks(const struct entry_map *m)

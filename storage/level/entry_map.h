@@ -81,6 +81,8 @@ struct entry_map {
     struct map_memory *memory;
     /* False: who comes to a hole gets ERR_CORRUPT. True: it has what was written there since. */
     bool passes_holes;
+    /* Unless it is 0, holes from this number on are not passed (see map_state.damages). */
+    uint32_t first_barred_hole;
     /* True if a writer stores large values of cells as extents. */
     bool makes_extents;
 };
@@ -159,6 +161,15 @@ void entry_map_count_lost_extents(const struct entry_map *m, struct bytes from, 
 /* Returns the first eight bytes, as a number, of a key that is not above the holes that this writer
  * has made. False: it made none. */
 bool entry_map_made_holes(const struct entry_map *m, uint64_t *from);
+/* Entries that a writer has found lost. */
+struct map_loss {
+    /* The first eight bytes, as numbers, of two keys between which they lay. */
+    uint64_t from, to;
+    /* None of their atoms was deleted or has expired before this second. */
+    int64_t first_deletion_s;
+};
+/* Returns how many losses this writer has met. *out is valid until it meets another, or ends. */
+size_t entry_map_losses(const struct entry_map *m, const struct map_loss **out);
 /* Returns how many stored blocks this writer has changed so far. */
 uint64_t entry_map_changed_blocks(const struct entry_map *m);
 /* Has a writer also rewrite up to gap_max unchanged blocks between changed ones. LMDB then frees

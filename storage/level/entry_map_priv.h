@@ -107,6 +107,8 @@ struct map_memory {
     bool renews_bounds;
     bool is_finished, made_holes;
     uint64_t holes_from;
+    /* Of struct map_loss. */
+    struct buf losses;
 };
 
 /* Takes a value of LMDB apart. Where its head is damaged it is one piece that cannot be read. */

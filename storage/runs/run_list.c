@@ -266,6 +266,20 @@ err_t run_lists_decode_summed(struct run_lists *all, struct bytes key, struct by
     return cur_ok(&c) && cur_at_end(&c) ? OK : ERR_CORRUPT;
 }
 
+err_t run_lists_load(struct run_lists *all, struct kv_txn *txn, uint32_t kv_slot)
+{
+    uint8_t space[KEY_BYTES];
+    struct bytes key = key_of(space, 'r', kv_slot), value;
+    err_t err = kv_get(txn, LEVEL_META_SLOT, key, &value);
+    if (err == OK)
+        err = run_lists_decode(all, key, value);
+    if (err == OK)
+        err = kv_get(txn, LEVEL_META_SLOT, key = key_of(space, 'u', kv_slot), &value);
+    if (err == OK)
+        err = run_lists_decode_summed(all, key, value);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
 bool run_list_has_summed(const struct run_list *l, struct kv_txn *txn)
 {
     uint8_t key[KEY_BYTES];

@@ -86,7 +86,9 @@ void run_list_encode(const struct run_list *l, struct buf *out);
 err_t run_list_decode(struct run_list *l, struct bytes payload) MUST_USE;
 /* Adds a record of summed tokens, after all lists. Returns ERR_CORRUPT. */
 err_t run_lists_decode_summed(struct run_lists *all, struct bytes key, struct bytes value) MUST_USE;
-/* True if the transaction has that record for the list. */
+/* Adds the list that the transaction has for a table, if any. Returns ERR_CORRUPT or ERR_IO. */
+err_t run_lists_load(struct run_lists *all, struct kv_txn *txn, uint32_t kv_slot) MUST_USE;
+/* True if the transaction has a record of summed tokens for the list. */
 bool run_list_has_summed(const struct run_list *l, struct kv_txn *txn);
 /* The caller frees the copies. */
 struct run_lists run_lists_copy(const struct run_lists *all);

@@ -246,6 +246,24 @@ static err_t void_swept(struct run_job *j, struct kv_txn *txn, struct token swep
     return run_lists_store(&j->tables.runs, txn, j->slices.list);
 }
 
+/* The step has made a hole, and may have merged rows into it that the runs had to give up. So its
+ * transaction is dropped, and only the loss is stored. The next job begins where this one did.
+ * before: the table's record as it is committed. */
+static err_t keep_only_loss(struct run_job *j, struct kv_txn *txn, struct level_table before)
+{
+    struct level_table *t = catalogue_record(&j->tables, j->table);
+    kv_write_abort(txn);
+    map_state_count_loss(&before.blocks, t->blocks.holes_from, t->blocks.holes_to, 1);
+    before.blocks.damages++;
+    *t = before;
+    run_slices_drop(&j->slices);
+    run_place_copy(&j->place, &j->sweep->place);
+    TRY(store_write_begin(j->store, &txn));
+    err_t err = level_table_put(txn, t);
+    return kv_write_end(txn,
+                        err == OK ? run_lists_store(&j->tables.runs, txn, j->slices.list) : err);
+}
+
 /* The merge itself purges nothing. It tells the walk what there is to purge. */
 static err_t sweep(struct run_job *j, uint64_t work_max)
 {
@@ -263,6 +281,8 @@ static err_t sweep(struct run_job *j, uint64_t work_max)
         run_slices_drop(&j->slices);
         return OK;
     }
+    struct level_table before = *catalogue_record(&j->tables, j->table);
+    m.runs = &j->tables.runs;
     TRY(store_write_begin(j->store, &txn));
     err_t err = table_merge_begin(&m, j->store, txn, catalogue_record(&j->tables, j->table));
     if (err == OK)
@@ -270,6 +290,8 @@ static err_t sweep(struct run_job *j, uint64_t work_max)
     if (err == OK)
         j->changed_blocks += entry_map_changed_blocks(&m.w.view.map);
     err = table_merge_end(&m, txn, err);
+    if (err == OK && m.runs_gave_up)
+        return keep_only_loss(j, txn, before);
     TRY(kv_write_end(txn, err == OK ? void_swept(j, txn, swept) : err));
     j->written_bytes += kv_written_bytes(j->store->env) - written;
     j->written_stretches += kv_written_stretches(j->store->env) - stretches;

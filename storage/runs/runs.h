@@ -61,7 +61,7 @@ bool store_runs_expire(struct store *s, const struct table *t, int64_t *expiry_s
 
 /* Does what store_sweep_ask() does, but leaves the rows where they are, and only brings the sums of
  * their tokens up to date (storage/repair_view.h). It sweeps if the table is damaged, holds Paxos
- * state, or if the file may not have such sums yet.
+ * state or waits for a TTL limit, or if the file may not have such sums yet.
  *
  * session: NULL, or one that is to see the runs that exist now. again: no stored sum is trusted. */
 uint64_t store_sums_ask(struct store *s, const struct table *t, const struct token_set *tokens,
@@ -71,6 +71,13 @@ void store_runs_pin(struct store *s, const struct uuid *session);
 void store_runs_unpin(struct store *s, const struct uuid *session);
 /* Says which session reads, or with NULL, that none does. No pin may change meanwhile. */
 void store_runs_read_for(struct store *s, const struct uuid *session);
+
+/* Tells the time, and whether the rows in runs have other replicas. It matters only if the level is
+ * damaged (run_losses.h), and is to be called about once a second while there are runs. is_alone
+ * returns true if this node is the only replica of some of a keyspace's tokens. If it is for any
+ * keyspace that should have more, no run of the store gives up tokens. */
+void store_runs_tell_others(struct store *s, int64_t now_s,
+                            bool (*is_alone)(void *ctx, const struct keyspace *ks), void *ctx);
 
 /* --- Jobs: begin, steps, end --- */
 

@@ -66,6 +66,9 @@ struct store_runs {
     struct run_file *missed;
     /* The wall second of the last look for work. */
     int64_t wall_s;
+    /* The second of the last store_runs_tell_others(), and the same for jobs to read atomically.
+     * That is 0 before the first call, and INT64_MIN if rows may have no other replica. */
+    int64_t told_s, others_now_s;
     /* True if the last flush found no room for a run. */
     bool lacks_room;
     /* Rows that reads have passed because a deletion in another source covers them. */

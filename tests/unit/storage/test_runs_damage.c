@@ -166,6 +166,153 @@ static void test_lost_tombstones(void **state)
     }
 }
 
+/* --- The level loses a tombstone -------------------------------------------------------------- */
+
+static bool says(void *answer, const struct keyspace *ks)
+{
+    (void)ks;
+    return *(bool *)answer;
+}
+
+static void replicate(struct bench *b)
+{
+    struct fail f = {.arena = &b->node.arena};
+    struct bytes dc = bytes_str("dc1");
+    struct schema_env env = {.datacenters = &dc, .datacenters_count = 1, .nodes_count = 3};
+    struct option_pair pairs[] = {{bytes_str("class"), bytes_str("SimpleStrategy")},
+                                  {bytes_str("replication_factor"), bytes_str("3")}};
+    struct schema_property property = {
+        .name = bytes_str("replication"), .is_map = true, .map = {.items = pairs, .count = 2}};
+    struct schema *s = schema_initial();
+    struct schema_change change = {0};
+    struct schema_properties with = {&property, 1};
+    check_ok(schema_create_keyspace(s, bytes_str("ks"), false, &with, &env, &change, &f), &f, "ks");
+    schema_unref(s);
+    node_use_schema(&b->node, change.schema);
+    node_table(&b->node, "t", "gc_grace_seconds", "100");
+}
+
+enum { DELETED = 100 };
+
+/* The level has the tombstones of the first keys, and a run has rows that they cover. A piece of
+ * the level's first block is damaged, and so many seconds have passed. */
+static struct bench *lose_tombstones(int64_t age_s, bool is_alone)
+{
+    struct bench *b = bench_new(RUNS_ALWAYS);
+    replicate(b);
+    put_run(b, 0, KEYS, 1);
+    delete_rows(b, 0, DELETED, 3);
+    node_flush(&b->node);
+    node_sweep(&b->node);
+    put_run(b, 0, KEYS, 2);
+    assert_int_equal(runs_of(b).count, 1);
+    assert_rows(b, 0, DELETED, NO_ROW);
+    assert_true(node_flip_byte(
+        &b->node, catalogue_record(&b->node.store->tables, table_of(b))->kv_slot, 400));
+    pass_s(b, age_s);
+    store_runs_tell_others(b->node.store, wall_s(b->node.now.wall), says, &is_alone);
+    return b;
+}
+
+/* Closes the holes as a repair does that brings nothing. Returns how many deleted rows are back. */
+static size_t count_returned(struct bench *b)
+{
+    size_t count = 0;
+    assert_true(store_has_holes(b->node.store, table_of(b)));
+    check_ok(store_close_holes(b->node.store, table_of(b)), NULL, "close");
+    for (size_t key = 0; key < DELETED; key++) {
+        assert_true(row_at(b, key) != UNREADABLE);
+        count += row_at(b, key) != NO_ROW;
+    }
+    assert_rows(b, KEYS / 2, KEYS, 2);
+    return count;
+}
+
+enum finder { BY_WALK, BY_CHECK, BY_SWEEP, FINDERS };
+
+static void find_damage(struct bench *b, enum finder finder)
+{
+    if (finder == BY_WALK)
+        node_purge(&b->node);
+    if (finder == BY_CHECK)
+        node_check(&b->node, table_of(b));
+    if (finder != BY_SWEEP)
+        restart(b);
+    node_sweep(&b->node);
+    node_purge(&b->node); /* a sweep may leave the piece itself to the next writer */
+}
+
+static void test_the_level_loses_purged_tombstones(void **state)
+{
+    (void)state;
+    for (enum finder finder = 0; finder < FINDERS; finder++) {
+        struct bench *b = lose_tombstones(100 * GRACE_S, false);
+        find_damage(b, finder);
+        assert_int_equal(count_returned(b), 0);
+        bench_free(b);
+    }
+}
+
+/* Repair brings young tombstones back, and nothing replaces the rows of an only replica. */
+static void test_runs_keep_their_rows_otherwise(void **state)
+{
+    (void)state;
+    for (int is_alone = 0; is_alone < 2; is_alone++) {
+        struct bench *b = lose_tombstones(is_alone ? 100 * GRACE_S : 1, is_alone);
+        find_damage(b, BY_SWEEP);
+        assert_true(count_returned(b) > 0);
+        bench_free(b);
+    }
+}
+
+static err_t list_entries(struct bench *b)
+{
+    struct tree_position pos = {0};
+    struct buf out = {0};
+    err_t err = store_tree_entries(b->node.store, table_of(b), TOKEN_MIN, TOKEN_MAX, INT64_MIN,
+                                   ALL_ENTRIES, 7, SIZE_MAX / 2, &pos, &out, &(bool){0});
+    tree_position_free(&pos);
+    buf_free(&out);
+    return err;
+}
+
+/* It would offer the rows of the run to the other replicas. */
+static void test_repair_waits_until_the_hole_is_made(void **state)
+{
+    (void)state;
+    struct bench *b = lose_tombstones(100 * GRACE_S, false);
+    assert_int_equal(list_entries(b), ERR_CORRUPT);
+    node_purge(&b->node);
+    assert_int_equal(list_entries(b), OK);
+    bench_free(b);
+}
+
+/* --- Others ----------------------------------------------------------------------------------- */
+
+/* Nothing reads the runs but the scrub at the end of the walk. */
+static void test_the_scrub_finds_damaged_runs(void **state)
+{
+    (void)state;
+    static const char *const names[] = {NULL, "1-1.mdb", "2-2.mdb"};
+    for (size_t i = 0; i < 3; i++) {
+        struct bench *b = bench_new(RUNS_ALWAYS);
+        put_run(b, 0, KEYS, 2);
+        put_run(b, 0, KEYS, 2);
+        node_close(&b->node);
+        if (names[i])
+            flip(run_path(b, names[i]), size_of(run_path(b, names[i])) / 2, PAGE_BYTES);
+        node_open(&b->node);
+        run_all_jobs(b);
+        assert_int_equal(runs_of(b).count, 2);
+        node_purge(&b->node);
+        run_all_jobs(b);
+        assert_int_equal(runs_of(b).count, names[i] ? 0 : 2);
+        assert_int_equal(store_has_holes(b->node.store, table_of(b)), names[i] != NULL);
+        assert_in_range(count_unreadable(b), names[i] != NULL, KEYS / 4);
+        bench_free(b);
+    }
+}
+
 /* The runs may have rows that the level had deleted. */
 static void test_runs_are_set_aside_with_the_level(void **state)
 {
@@ -203,6 +350,10 @@ int main(void)
         cmocka_unit_test(test_missing_short_and_foreign_files),
         cmocka_unit_test(test_a_compaction_meets_damage),
         cmocka_unit_test(test_lost_tombstones),
+        cmocka_unit_test(test_the_level_loses_purged_tombstones),
+        cmocka_unit_test(test_runs_keep_their_rows_otherwise),
+        cmocka_unit_test(test_repair_waits_until_the_hole_is_made),
+        cmocka_unit_test(test_the_scrub_finds_damaged_runs),
         cmocka_unit_test(test_runs_are_set_aside_with_the_level),
         cmocka_unit_test(test_a_run_that_cannot_be_written),
     };
