@@ -39,6 +39,9 @@ set(wraps store_tree_stream coord_write_reply commitlog_sync store_synced_seq co
     shard_iterator_read streams_at leftovers_expect leftovers_pin receipt_recall seals_earliest)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})
+# For check_corrections.c, and the bugs of the level merged with its runs.
+list(APPEND wraps store_tree_sums leaf_stretch_at leaf_walk_next run_sums_step runs_least_us
+    runs_show store_tree_entries run_list_replace run_job_set_others_horizon)
 # For check_invariants.c.
 list(APPEND wraps saved_runs_open saved_level_link)
 list(APPEND wraps coord_read_reply coord_read_tick shard_end_turn control_message control_tick
@@ -97,6 +100,8 @@ simulate(sim_votes_across_upgrade --cas --upgrade --seed 7700482)
 simulate(sim_rehearsal --rehearsal --seeds 2)
 simulate(sim_deletions --deletions --cause forcecompact --seeds 12)
 simulate(sim_ttl_limits --deletions --cause ttl_limit --seeds 12)
+# A run deletes the last value without a TTL, for which a new TTL limit waits.
+simulate(sim_ttl_limit_with_runs --deletions --runs --seed 74 --seeds 1)
 if(NOT HELENUS_SANITIZE)
     # Five passes through all pairs of a source of old data and a cause of a purge. The long tier
     # runs more seeds of this test and of the next.
@@ -120,7 +125,8 @@ if(NOT HELENUS_SANITIZE)
         unknown-as-refused item-read-at-one item-condition-ignored token-ignored seal-ignored
         streams-share-tag drop-unsettled
         record-skipped generation-kept item-not-indexed expiry-unconditional expiry-unmarked
-        expiry-overlooks tokens-bar-start)
+        expiry-overlooks tokens-bar-start
+        cut-off-before-merge stale-correction purge-ignores-runs lost-run-uncovers)
     set_tests_properties(sim_plants PROPERTIES TIMEOUT 900)
     set_tests_properties(sim_deletion_pairs sim_plants PROPERTIES COST 100)
 endif()

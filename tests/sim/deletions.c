@@ -74,6 +74,8 @@ void deletions_options(struct sim *s)
     rows_add(h, 0);
     snprintf(h->location, sizeof h->location, "%s/backups", s->directory);
     draw_cluster(h, &s->options);
+    if (sim_has(s, MIX(RUNS)) && s->seed % 4)
+        runs_let_live(&s->options);
 }
 
 static void create_table(struct hunt *h)
@@ -215,6 +217,8 @@ void deletions_run(struct sim *s)
     steps_take(h, 2);
     outcome = purge_and_release(h);
     verify(h);
+    if (sim_has(s, MIX(RUNS)))
+        runs_take_history(h);
     sim_trace(s, "--- the pair is %s", outcome == NOT_REACHED ? "not reached" : "reached");
     coverage_happen(s->options.mix);
     s->phase = SIM_END;

@@ -209,6 +209,12 @@ void expiry_rebuild_replicas(struct hunt *h);
 /* Changes the limit of a table in the mode ttl, or tries to exceed it, around a missed deletion. */
 void expiry_try_limit(struct hunt *h);
 
+/* --- deletion_runs.c: histories of rows in runs, in a partition other than the target's --- */
+
+void runs_let_live(struct sim_options *o);
+/* Takes one of them, and checks all rows. It changes the table's grace period. */
+void runs_take_history(struct hunt *h);
+
 /* --- deletion_copies.c --- */
 
 /* Repeats a backup command with the run's location until it succeeds. Takes over args. */

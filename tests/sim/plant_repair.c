@@ -4,6 +4,7 @@
 #include "repair/session.h"
 #include "storage/horizon.h"
 #include "storage/jobs/merge.h"
+#include "storage/runs/runs_priv.h"
 #include "tests/sim/sim.h"
 #include "tests/wrap.h"
 
@@ -62,6 +63,36 @@ bool __wrap_recent_end_pass(struct repair_session *s)
 
 /* --- The first row of each copy in bulk is left out ------------------------------------------- */
 
+/* The cut-off of the stream, entries or rows that are being read, or INT64_MIN. */
+static int64_t cut_off_s = INT64_MIN;
+
+/* Planted: old tombstones of runs are cut off before they are merged with the level. */
+WRAPS(runs_show);
+err_t __wrap_runs_show(struct store *s, const struct run_list *l, struct merged_view *v)
+{
+    size_t kept = 0;
+    TRY(__real_runs_show(s, l, v));
+    for (size_t i = 0; i < v->runs_count; i++)
+        if (!plant_is(PLANT_CUT_OFF_FIRST) ||
+            v->runs[i]->run->file->times.last_deletion_s >= cut_off_s)
+            v->runs[kept++] = v->runs[i];
+    v->runs_count = plant_is(PLANT_REPAIR_SKIPS_RUNS) ? 0 : kept;
+    return OK;
+}
+
+WRAPS(store_tree_entries);
+err_t __wrap_store_tree_entries(struct store *s, const struct table *t, struct token after,
+                                struct token to, int64_t horizon_s, struct recency recent,
+                                uint64_t salt, size_t bytes_max, struct tree_position *pos,
+                                struct buf *out, bool *more)
+{
+    cut_off_s = horizon_s;
+    err_t err = __real_store_tree_entries(s, t, after, to, horizon_s, recent, salt, bytes_max, pos,
+                                          out, more);
+    cut_off_s = INT64_MIN;
+    return err;
+}
+
 WRAPS(store_tree_stream);
 err_t __wrap_store_tree_stream(struct store *s, const struct table *t, struct token after,
                                struct token to, int64_t horizon_s, struct wall_us created,
@@ -69,8 +100,10 @@ err_t __wrap_store_tree_stream(struct store *s, const struct table *t, struct to
                                struct tree_position *pos, struct buf *out, size_t *rows, bool *more)
 {
     size_t start = out->n;
+    cut_off_s = horizon_s;
     err_t err = __real_store_tree_stream(s, t, after, to, horizon_s, created, receiver, bytes_max,
                                          pos, out, rows, more);
+    cut_off_s = INT64_MIN;
     if (plant_is(PLANT_COPIED_IN_PART) && err == OK && out->n > start) {
         size_t first = 4 + load_be32(out->p + start);
         memmove(out->p + start, out->p + start + first, out->n - start - first);
@@ -102,7 +135,9 @@ err_t __wrap_store_tree_rows(struct store *s, const struct table *t, const struc
                              size_t *done)
 {
     size_t start = out->n;
+    cut_off_s = horizon_s;
     err_t err = __real_store_tree_rows(s, t, keys, count, horizon_s, bytes_max, out, done);
+    cut_off_s = INT64_MIN;
     if (plant_is(PLANT_TOMBSTONE_NOT_SENT) && err == OK)
         drop_tombstones(out, start);
     return err;

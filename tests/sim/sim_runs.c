@@ -2,7 +2,8 @@
  * here too. */
 #include "server/repairer/repair_plan.h"
 #include "storage/level/level_filter.h"
-#include "storage/runs/run_list.h"
+#include "storage/runs/run_file.h"
+#include "storage/runs/run_sums.h"
 #include "storage/runs/runs.h"
 #include "tests/sim/sim.h"
 #include "tests/wrap.h"
@@ -46,15 +47,48 @@ uint8_t __wrap_repair_plan_grid_bits(const struct view *v, struct bytes keyspace
                                         count);
 }
 
-/* Planted: repair and streaming do not see the rows in runs. */
 WRAPS(store_sweep_ask);
 uint64_t __wrap_store_sweep_ask(struct store *s, const struct table *t,
                                 const struct token_set *tokens)
 {
-    uint64_t ticket = plant_is(PLANT_REPAIR_SKIPS_RUNS) ? 0 : __real_store_sweep_ask(s, t, tokens);
+    uint64_t ticket = __real_store_sweep_ask(s, t, tokens);
     if (ticket)
         coverage_reach(SITUATION_RUNS_AWAITED);
     return ticket;
+}
+
+WRAPS(run_sums_step);
+err_t __wrap_run_sums_step(struct run_job *j, uint64_t work_max)
+{
+    coverage_reach(SITUATION_RUNS_SUMMED);
+    return __real_run_sums_step(j, work_max);
+}
+
+/* Planted: a purge does not ask what the runs have. */
+WRAPS(runs_least_us);
+int64_t __wrap_runs_least_us(const struct run_list *l, struct token token)
+{
+    int64_t least_us = __real_runs_least_us(l, token);
+    if (least_us != INT64_MAX)
+        coverage_reach(SITUATION_PURGE_BESIDE_RUN);
+    return plant_is(PLANT_PURGE_IGNORES_RUNS) ? INT64_MAX : least_us;
+}
+
+/* Planted: the corrections of a compaction's first input count for its whole output. */
+WRAPS(run_list_replace);
+void __wrap_run_list_replace(struct run_list *l, const struct run *output)
+{
+    for (size_t i = 1; plant_is(PLANT_STALE_CORRECTION) && i < l->count; i++)
+        if (l->runs[i].first > output->first && l->runs[i].last <= output->last)
+            token_set_change(TOKENS_OF_EITHER, &l->runs[i].summed, &l->runs[i - 1].summed);
+    __real_run_list_replace(l, output);
+}
+
+/* Planted: the level keeps the rows that the tombstones of a lost run have covered. */
+WRAPS(run_job_set_others_horizon);
+void __wrap_run_job_set_others_horizon(struct run_job *j, int64_t horizon_s)
+{
+    __real_run_job_set_others_horizon(j, plant_is(PLANT_LOST_RUN_UNCOVERS) ? INT64_MIN : horizon_s);
 }
 
 /* Planted: a sweep also makes the runs void that were written after it began. */
