@@ -2,6 +2,8 @@
  * be read, and leaves a hole there. */
 #include "tests/unit/storage/runs_fixture.h"
 
+#include "storage/jobs/scrub.h"
+
 #include <fcntl.h>
 #include <sys/stat.h>
 
@@ -313,6 +315,30 @@ static void test_the_scrub_finds_damaged_runs(void **state)
     }
 }
 
+/* Each step reads one block, so the scrub goes on in the middle of a run. */
+static void test_the_scrub_of_runs_in_small_steps(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(RUNS_ALWAYS);
+    struct scrub scrub = {0};
+    size_t steps = 0, found = 0;
+    put_run(b, 0, KEYS, 2);
+    put_run(b, 0, KEYS, 2);
+    node_close(&b->node);
+    flip(run_path(b, "2-2.mdb"), size_of(run_path(b, "2-2.mdb")) / 2, PAGE_BYTES);
+    node_open(&b->node);
+    struct store *s = b->node.store;
+    for (; scrub.part <= SCRUB_RUNS; steps++) {
+        assert_int_equal(scrub_step(&scrub, s->env, s->schema, &s->tables, 1), OK);
+        assert_true(steps < KEYS && (scrub.damaged_run == NULL || scrub.damaged_run->first == 2));
+        found += scrub.damaged_run != NULL;
+        scrub.damaged_run = NULL;
+    }
+    assert_int_equal(found, 1);
+    assert_true(steps > KEYS * VALUE_BYTES / PAGE_BYTES);
+    bench_free(b);
+}
+
 /* The runs may have rows that the level had deleted. */
 static void test_runs_are_set_aside_with_the_level(void **state)
 {
@@ -354,6 +380,7 @@ int main(void)
         cmocka_unit_test(test_runs_keep_their_rows_otherwise),
         cmocka_unit_test(test_repair_waits_until_the_hole_is_made),
         cmocka_unit_test(test_the_scrub_finds_damaged_runs),
+        cmocka_unit_test(test_the_scrub_of_runs_in_small_steps),
         cmocka_unit_test(test_runs_are_set_aside_with_the_level),
         cmocka_unit_test(test_a_run_that_cannot_be_written),
     };
