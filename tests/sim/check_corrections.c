@@ -2,7 +2,7 @@
  * entries. Wrong corrections could otherwise hide behind repairs that merely compare more. */
 #include "storage/repair_view.h"
 #include "storage/runs/corrections.h"
-#include "storage/store_priv.h"
+#include "storage/runs/runs.h"
 #include "tests/sim/sim.h"
 #include "tests/wrap.h"
 
@@ -43,14 +43,13 @@ err_t __wrap_store_tree_sums(struct store *s, const struct table *t, const struc
     err_t err =
         __real_store_tree_sums(s, t, bounds, count, horizon_s, salt, work_max, pos, sums, more);
     if (err == OK && !*more && has_used_corrections && !has_met_untrusted) {
-        bool has_more, leaves_cold = s->runs.leaves_cold;
+        bool has_more;
         coverage_reach(SITUATION_SUM_CORRECTED);
         ignores_corrections = true;
-        store_leave_cold(s, false);
+        store_leave_cold(s, false); /* as the caller does after its chunk */
         err_t scanned = __real_store_tree_sums(s, t, bounds, count, horizon_s, salt, UINT64_MAX,
                                                &again, expected, &has_more);
         ignores_corrections = false;
-        store_leave_cold(s, leaves_cold);
         tree_position_free(&again);
         bool corrected_sums_are_right = memcmp(expected, sums, count * sizeof *sums) == 0;
         ensure(corrected_sums_are_right || scanned != OK);

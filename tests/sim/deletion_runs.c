@@ -1,8 +1,10 @@
 /* Histories in which a row and its tombstone are in different files of a replica when the horizon
  * passes. The commands that the causes use sweep first, so these histories repair, and then wait
  * for the background purge. They use partition 1, and need the feature `runs`. */
-#include "storage/store_priv.h"
+#include "storage/repair_view.h"
+#include "storage/runs/run_file.h"
 #include "tests/sim/deletions_priv.h"
+#include "tests/wrap.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -57,22 +59,40 @@ static void stream_below_run(struct hunt *h, uint32_t row, uint32_t replicas)
     command_all(h, replicas, "garbagecollect");
 }
 
-/* Returns false if the table has no run in the partition's shard. */
+/* While find_run() looks: the token, and the first run that may have it. */
+static const struct token *sought;
+static const struct run *found;
+
+WRAPS(run_reader_begin);
+err_t __wrap_run_reader_begin(struct run_reader *r, const struct run *run, uint64_t hash_seed)
+{
+    TRY(__real_run_reader_begin(r, run, hash_seed));
+    if (sought && found == NULL && !run_excludes(run, *sought, false))
+        found = run;
+    return OK;
+}
+
+/* Returns false if no run of the node has the partition. A list of entries opens all runs. */
 static bool find_run(struct hunt *h, const struct sim_node *n, char *path, size_t bytes)
 {
     struct token token = hunt_token(h, PARTITION);
-    for (uint16_t i = 0; i < n->node.topology.shards; i++) {
-        const struct store *s = n->machines.shards[i].store;
-        const struct table *t = schema_table(s->schema, bytes_str("ks"), bytes_str("t"));
-        const struct run_list *l = catalogue_runs(&s->tables, t);
-        for (size_t k = 0; l && k < l->count; k++) {
-            if (run_excludes(&l->runs[k], token, false))
-                continue;
-            snprintf(path, bytes, "%s/%s", s->runs.directory, l->runs[k].file->name);
-            return true;
-        }
+    sought = &token;
+    found = NULL;
+    for (uint16_t i = 0; i < n->node.topology.shards && found == NULL; i++) {
+        const struct shard *s = &n->machines.shards[i];
+        const struct table *t = schema_table(s->host.schema, bytes_str("ks"), bytes_str("t"));
+        struct tree_position pos = {0};
+        struct buf out = {0};
+        ensure(store_tree_entries(s->store, t, token_before(token), token, INT64_MIN, ALL_ENTRIES,
+                                  0, 1, &pos, &out, &(bool){0}) == OK);
+        tree_position_free(&pos);
+        buf_free(&out);
+        if (found)
+            snprintf(path, bytes, "%s/%u/" KV_RUNS_DIRECTORY "/%s", n->directory, i,
+                     found->file->name);
     }
-    return false;
+    sought = NULL;
+    return found != NULL;
 }
 
 /* The run with the tombstone is lost after the other replicas have purged theirs. */

@@ -4,7 +4,7 @@
 #include "repair/session.h"
 #include "storage/horizon.h"
 #include "storage/jobs/merge.h"
-#include "storage/runs/runs_priv.h"
+#include "storage/runs/merged.h"
 #include "tests/sim/sim.h"
 #include "tests/wrap.h"
 
@@ -67,7 +67,8 @@ bool __wrap_recent_end_pass(struct repair_session *s)
 static int64_t cut_off_s = INT64_MIN;
 
 /* Planted: old tombstones of runs are cut off before they are merged with the level. */
-WRAPS(runs_show);
+err_t __real_runs_show(struct store *s, const struct run_list *l, struct merged_view *v);
+err_t __wrap_runs_show(struct store *s, const struct run_list *l, struct merged_view *v);
 err_t __wrap_runs_show(struct store *s, const struct run_list *l, struct merged_view *v)
 {
     size_t kept = 0;
