@@ -113,8 +113,8 @@ static void lose_run(struct hunt *h, uint32_t row, uint32_t replicas)
 
 void runs_take_history(struct hunt *h)
 {
-    static void (*const histories[])(struct hunt *, uint32_t, uint32_t) = {
-        purge_above_run, stream_below_run, lose_run};
+    static void (*const histories[])(struct hunt *, uint32_t,
+                                     uint32_t) = {purge_above_run, stream_below_run, lose_run};
     if (h->rows_count == ROWS_MAX || h->first_grace.default_ttl_s || hunt_nodes_down(h))
         return;
     sim_trace(h->sim, "--- a row and its tombstone in different files");
