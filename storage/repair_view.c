@@ -59,6 +59,10 @@ err_t tree_view_begin(struct store *s, const struct table *t, struct tree_view *
     TRY(runs_show(s, v->runs, &v->merged));
     v->merged.level_arrived_s =
         table_may_have_runs(s, t) ? table_counters_of(&s->counters, t->slot)->level_arrived_s : 0;
+    /* The runs have not given up the tokens of a hole that the store's catalogue does not have
+     * yet, and their rows may be deleted ones (run_losses.h). */
+    if (v->merged.runs_count)
+        v->level.map.first_barred_hole = shared.table->blocks.damages + 1;
     if (!*has || !bucket_rule_equal(v->table.tree_buckets, table_buckets(t)) ||
         v->table.tree_leaves == 0)
         return OK;

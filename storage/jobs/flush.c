@@ -297,6 +297,7 @@ static err_t merge_table(struct flush_job *j, struct progress *p, struct kv_txn 
     struct table_merge m = {.rules = flush_rules(table, j->now_s, &j->counters)};
     m.rules.mortal = &j->mortal;
     table_counters_of(&j->counters, table->slot)->level_arrived_s = j->now_s;
+    m.runs = &p->tables.runs;
     err_t err = table_merge_begin(&m, j->store, txn, stored);
     if (err == OK)
         err = p->phase == FLUSH_COPIED

@@ -335,6 +335,9 @@ err_t store_purge_end(struct store *s, struct purge_job *j)
     ensure(s->purge->job == j);
     if (j->scrub.damaged_index)
         store_rebuild_index(s, j->scrub.damaged_index);
+    if (j->scrub.damaged_run) /* a sweep is then due at once */
+        j->scrub.damaged_run->is_damaged = true;
+    j->scrub.damaged_run = NULL;
     s->purge->pages_rewritten += j->scrub.rewritten;
     j->scrub.rewritten = j->scrub.damaged_index = 0;
     store_give_turn(s);
@@ -491,6 +494,7 @@ static err_t purge_in(struct purge_job *j, struct kv_txn *txn, struct level_tabl
                       bool *table_done)
 {
     struct table_merge m = {.rules = {.table = table, .buckets = table_buckets(table)}};
+    m.runs = &j->tables.runs;
     bool builds = !level_table_has_tree(t, table);
     err_t err = table_merge_begin(&m, j->store, txn, t);
     if (err == OK && builds)
