@@ -206,13 +206,6 @@ static void end(struct file_job *job, err_t err)
         shard_each_part(p, s, flushed) p->calls->flushed(p);
 }
 
-static void tell_horizon(struct shard *s, struct run_job *j)
-{
-    const struct table *t = run_job_swept_table(j);
-    if (t && !view_is_only_replica(s->host.coord.view, t->ks))
-        run_job_set_others_horizon(j, horizon_of_anyone(t, wall_s(s->host.now.wall)));
-}
-
 /* Sends the next slice. Returns true if there is none, because the next one must write the level
  * and cannot now. */
 static bool send_slice(struct shard *s)
@@ -224,7 +217,6 @@ static bool send_slice(struct shard *s)
     end_waits(s, r->slice || waits ? OK : ERR_IO);
     if (r->slice == NULL)
         return waits;
-    tell_horizon(s, r->slice);
     file_job_set_urgent(&r->job, true); /* it rests between slices instead, without the file */
     file_job_send(&r->job, JOB_SHARE_HALF);
     return false;

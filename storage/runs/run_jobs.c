@@ -360,7 +360,6 @@ static struct run_job *begin_sweep(struct store *s, struct sweep *w, bool may_wr
     struct run_job *j = job_new(s, w->only_sums ? RUN_SUM : RUN_SWEEP);
     take_table(j, t, 0, w->last);
     j->sweep = w;
-    j->others_horizon_s = INT64_MIN;
     j->is_urgent |= w->ticket != 0;
     j->block_gap = block_gap(s, t, l);
     /* The blocks that a slice rewrites should fit into one transaction. */
@@ -435,11 +434,6 @@ bool run_job_writes_level(const struct run_job *j)
 const struct table *run_job_swept_table(const struct run_job *j)
 {
     return j->kind == RUN_SWEEP ? j->table : NULL;
-}
-
-void run_job_set_others_horizon(struct run_job *j, int64_t horizon_s)
-{
-    j->others_horizon_s = horizon_s;
 }
 
 bool run_job_is_urgent(const struct run_job *j)

@@ -25,8 +25,7 @@ void store_runs_tell_others(struct store *s, int64_t now_s,
     __atomic_store_n(&s->runs.others_now_s, now_s, __ATOMIC_RELAXED);
 }
 
-/* Returns the second up to which another replica may have purged, or INT64_MIN. */
-static int64_t others_horizon_s(const struct store *s, const struct table *t)
+int64_t runs_others_horizon_s(const struct store *s, const struct table *t)
 {
     int64_t now_s = __atomic_load_n(&s->runs.others_now_s, __ATOMIC_RELAXED);
     if (now_s == INT64_MIN || !is_replicated(t))
@@ -41,7 +40,7 @@ static struct token_set doubted_tokens(const struct store *s, const struct table
     struct token_set tokens = {0};
     const struct map_loss *losses;
     size_t count = entry_map_losses(m, &losses);
-    int64_t horizon_s = count ? others_horizon_s(s, t) : INT64_MIN;
+    int64_t horizon_s = count ? runs_others_horizon_s(s, t) : INT64_MIN;
     for (size_t i = 0; i < count && horizon_s != INT64_MIN; i++)
         if (losses[i].first_deletion_s <= horizon_s)
             token_set_include(&tokens, token_before(level_token(losses[i].from)),

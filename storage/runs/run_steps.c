@@ -1,6 +1,7 @@
 /* The steps of run jobs, on the job's thread: each is one transaction, of a run that is being
  * written or of the level. A job is done when it holds no slice that is written only in part. */
 #include "storage/jobs/flush_priv.h"
+#include "storage/runs/run_losses.h"
 
 /* A transaction takes no further slice unless it can expect to finish it, and may then do so much
  * more work than its budget. */
@@ -171,7 +172,7 @@ static err_t pass_damage(struct run_job *j, struct table_merge *m, uint64_t work
     bool empties = false;
     for (size_t i = 0; i < l->count; i++)
         empties |= d.ends[i].value != d.lost.after.value &&
-                   first_deletion_s(&l->runs[i]) <= j->others_horizon_s;
+                   first_deletion_s(&l->runs[i]) <= runs_others_horizon_s(j->store, j->table);
     if (empties)
         TRY(empty_span(m, work_max, &passed));
     for (size_t i = 0; i < l->count; i++) {

@@ -93,9 +93,6 @@ struct run_job *store_run_job_begin(struct store *s, struct now now, bool may_wr
 bool run_job_writes_level(const struct run_job *j);
 /* Returns the table if the job is a sweep, else NULL. */
 const struct table *run_job_swept_table(const struct run_job *j);
-/* Tells a sweep, before its first step, that all rows have other replicas, and that these may have
- * purged tombstones of up to that second. It matters only if a run is damaged. */
-void run_job_set_others_horizon(struct run_job *j, int64_t horizon_s);
 /* True if somebody waits for the job, or runs are made faster than they are merged. */
 bool run_job_is_urgent(const struct run_job *j);
 /* True if the job has the level's turn in the store that is to be flushed next. Any thread may

@@ -265,8 +265,6 @@ struct run_job {
     struct token purged_to;
     int64_t purge_time_s, wall_s;
     uint64_t purge_work, purged_rows, purged_atoms, purged_bytes;
-    /* See run_job_set_others_horizon(). */
-    int64_t others_horizon_s;
     struct mortal mortal;
     uint64_t changed_blocks, corrupt_values, written_stretches;
 };

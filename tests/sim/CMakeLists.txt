@@ -41,7 +41,7 @@ file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})
 # For check_corrections.c, and the bugs of the level merged with its runs.
 list(APPEND wraps store_tree_sums leaf_stretch_at leaf_walk_next run_sums_step runs_least_us
-    runs_show store_tree_entries run_list_replace run_job_set_others_horizon run_reader_begin)
+    runs_show store_tree_entries run_list_replace runs_others_horizon_s run_reader_begin)
 # For check_invariants.c.
 list(APPEND wraps saved_runs_open saved_level_link)
 list(APPEND wraps coord_read_reply coord_read_tick shard_end_turn control_message control_tick

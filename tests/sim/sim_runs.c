@@ -3,6 +3,7 @@
 #include "server/repairer/repair_plan.h"
 #include "storage/level/level_filter.h"
 #include "storage/runs/run_file.h"
+#include "storage/runs/run_losses.h"
 #include "storage/runs/run_sums.h"
 #include "storage/runs/runs.h"
 #include "tests/sim/sim.h"
@@ -85,10 +86,10 @@ void __wrap_run_list_replace(struct run_list *l, const struct run *output)
 }
 
 /* Planted: the level keeps the rows that the tombstones of a lost run have covered. */
-WRAPS(run_job_set_others_horizon);
-void __wrap_run_job_set_others_horizon(struct run_job *j, int64_t horizon_s)
+WRAPS(runs_others_horizon_s);
+int64_t __wrap_runs_others_horizon_s(const struct store *s, const struct table *t)
 {
-    __real_run_job_set_others_horizon(j, plant_is(PLANT_LOST_RUN_UNCOVERS) ? INT64_MIN : horizon_s);
+    return plant_is(PLANT_LOST_RUN_UNCOVERS) ? INT64_MIN : __real_runs_others_horizon_s(s, t);
 }
 
 /* Planted: a sweep also makes the runs void that were written after it began. */

@@ -129,45 +129,6 @@ static void test_a_compaction_meets_damage(void **state)
     bench_free(b);
 }
 
-/* The lost run had tombstones. If the other replicas may have purged them, this one must not keep
- * the rows that they covered, in the level or in any other run. */
-static void test_lost_tombstones(void **state)
-{
-    (void)state;
-    for (int may_be_purged = 0; may_be_purged < 2; may_be_purged++) {
-        struct bench *b = bench_new(RUNS_ALWAYS);
-        struct fail f = {.arena = &b->node.arena};
-        int64_t horizon_s = wall_s(b->node.now.wall) - (may_be_purged ? 0 : GRACE_S);
-        bool waits;
-        for (uint8_t i = 0; i < 200; i++) /* more than one step removes */
-            put_simple(&b->node, table_of(b), bytes_str(b->keys[9]),
-                       bytes_of((uint8_t[]){'x', i}, 2), 1, bytes_str("v"));
-        struct token nameless = add_nameless_partition(b);
-        put_run(b, 0, 100, 2);
-        delete_rows(b, 0, 200, 3);
-        node_flush(&b->node);
-        put_run(b, 250, KEYS, 4);
-        node_close(&b->node);
-        assert_int_equal(unlink(run_path(b, "3-3.mdb")), 0);
-        node_open(&b->node);
-        for (struct run_job *j;
-             (j = store_run_job_begin(b->node.store, b->node.now, true, &waits));) {
-            if (run_job_swept_table(j))
-                run_job_set_others_horizon(j, horizon_s);
-            for (bool done = false; !done;)
-                check_ok(run_job_step(j, 0, &done, &f), &f, "job");
-            store_run_job_end(b->node.store, j, OK, b->node.now);
-            assert_rows(b, 0, KEYS, UNREADABLE);
-        }
-        check_ok(store_close_holes(b->node.store, table_of(b)), NULL, "close");
-        assert_int_equal(has_token(b, nameless), !may_be_purged);
-        assert_rows(b, 0, 100, may_be_purged ? NO_ROW : 2);
-        assert_rows(b, 100, 250, may_be_purged ? NO_ROW : 1);
-        assert_rows(b, 250, KEYS, may_be_purged ? NO_ROW : 4);
-        bench_free(b);
-    }
-}
-
 /* --- The level loses a tombstone -------------------------------------------------------------- */
 
 static bool says(void *answer, const struct keyspace *ks)
@@ -192,6 +153,46 @@ static void replicate(struct bench *b)
     schema_unref(s);
     node_use_schema(&b->node, change.schema);
     node_table(&b->node, "t", "gc_grace_seconds", "100");
+}
+
+/* The lost run had tombstones. If the other replicas may have purged them, this one must not keep
+ * the rows that they covered, in the level or in any other run. */
+static void test_lost_tombstones(void **state)
+{
+    (void)state;
+    for (int may_be_purged = 0; may_be_purged < 2; may_be_purged++) {
+        struct bench *b = bench_new(RUNS_ALWAYS);
+        struct fail f = {.arena = &b->node.arena};
+        bool waits;
+        replicate(b);
+        put_run(b, 0, KEYS, 1);
+        for (uint8_t i = 0; i < 200; i++) /* more than one step removes */
+            put_simple(&b->node, table_of(b), bytes_str(b->keys[9]),
+                       bytes_of((uint8_t[]){'x', i}, 2), 1, bytes_str("v"));
+        struct token nameless = add_nameless_partition(b);
+        put_run(b, 0, 100, 2);
+        delete_rows(b, 0, 200, 3);
+        node_flush(&b->node);
+        put_run(b, 250, KEYS, 4);
+        node_close(&b->node);
+        assert_int_equal(unlink(run_path(b, "3-3.mdb")), 0);
+        node_open(&b->node);
+        pass_s(b, may_be_purged ? 24 * 3600 : 0);
+        store_runs_tell_others(b->node.store, wall_s(b->node.now.wall), says, &(bool){false});
+        for (struct run_job *j;
+             (j = store_run_job_begin(b->node.store, b->node.now, true, &waits));) {
+            for (bool done = false; !done;)
+                check_ok(run_job_step(j, 0, &done, &f), &f, "job");
+            store_run_job_end(b->node.store, j, OK, b->node.now);
+            assert_rows(b, 0, KEYS, UNREADABLE);
+        }
+        check_ok(store_close_holes(b->node.store, table_of(b)), NULL, "close");
+        assert_int_equal(has_token(b, nameless), !may_be_purged);
+        assert_rows(b, 0, 100, may_be_purged ? NO_ROW : 2);
+        assert_rows(b, 100, 250, may_be_purged ? NO_ROW : 1);
+        assert_rows(b, 250, KEYS, may_be_purged ? NO_ROW : 4);
+        bench_free(b);
+    }
 }
 
 enum { DELETED = 100 };
