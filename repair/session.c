@@ -65,9 +65,9 @@ static void *copy(const void *p, size_t n)
 static void budget(struct repair_session *s)
 {
     size_t half = s->o.memory_max / 2, n = s->parts_count;
-    size_t lanes = half / (n * LANE_BYTES_MIN);
+    size_t lanes = s->o.is_gentle ? 1 : half / (n * LANE_BYTES_MIN);
     s->lanes_count = lanes < 1 ? 1 : lanes > LANES_MAX ? LANES_MAX : lanes;
-    s->chunk_bytes = half / (s->lanes_count * n * 2);
+    s->chunk_bytes = (s->o.is_gentle ? n * LANE_BYTES_MIN : half) / (s->lanes_count * n * 2);
     if (s->chunk_bytes < CHUNK_MIN)
         s->chunk_bytes = CHUNK_MIN;
     if (s->chunk_bytes > REPAIR_CHUNK_MAX)

@@ -89,6 +89,8 @@ struct repair_session_options {
     bool raises_floors;
     int64_t floor_age_s;
     size_t memory_max; /* of entries and rows held; 4 MiB */
+    /* It has the fewest lanes, because clients wait behind what these read. */
+    bool is_gentle;
     /* time limit of a request; PREPARE and flushes get more by being asked again */
     int64_t request_us;
 };

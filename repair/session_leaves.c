@@ -60,7 +60,7 @@ void leaves_begin(struct repair_session *s)
     s->leaves_lanes_count = s->o.memory_max / ((1 + TAKES_MAX) * LEAVES_BYTES);
     if (s->leaves_lanes_count > LEAVES_LANES_MAX)
         s->leaves_lanes_count = LEAVES_LANES_MAX;
-    if (s->leaves_lanes_count < LANES_MIN)
+    if (s->leaves_lanes_count < LANES_MIN || s->o.is_gentle)
         s->leaves_lanes_count = LANES_MIN;
     s->empty_next = 0;
     group_begin(s);

@@ -336,6 +336,7 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
         .receiver = {r->shard->node->topology.shards, r->shard->node->topology.ignore_msb},
         .leaf_entries = leaf_entries(r->shard, plan->tables[table]),
         .memory_max = command_session_memory(c, group),
+        .is_gentle = command_is_gentle(c, group),
         .request_us = REQUEST_US,
     };
     so.raises_floors = o->repair_paxos && g->all_replicas && command_move(c) == MOVE_NONE &&

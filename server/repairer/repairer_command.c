@@ -21,8 +21,6 @@ enum {
     SESSION_MEMORY_MAX = 4 * 1024 * 1024,
     /* With other datacenters: what a round trip holds. */
     FAR_SESSION_MEMORY_MAX = 16 * 1024 * 1024,
-    /* Clients of near nodes that are copied from wait behind what is on the way at once. */
-    MOVE_MEMORY_MAX = 256 * 1024,
     /* Before a session is begun again whose ranges another repair had: a quarter of the time that
      * the command has waited, within these bounds. */
     AGAIN_US_MIN = 2 * 1000 * 1000,
@@ -778,9 +776,12 @@ static bool group_is_far(const struct command *c, const struct repair_group *g)
 size_t command_session_memory(const struct command *c, size_t group)
 {
     bool is_far = group_is_far(c, &c->plan.groups[group]);
-    if (c->moves)
-        return is_far ? SESSION_MEMORY_MAX : MOVE_MEMORY_MAX;
-    return is_far && !c->is_whole ? FAR_SESSION_MEMORY_MAX : SESSION_MEMORY_MAX;
+    return is_far && !c->is_whole && !c->moves ? FAR_SESSION_MEMORY_MAX : SESSION_MEMORY_MAX;
+}
+
+bool command_is_gentle(const struct command *c, size_t group)
+{
+    return c->moves && !group_is_far(c, &c->plan.groups[group]);
 }
 
 err_t repairer_start(struct repairer *r, const struct repairer_command *q, uint32_t *number,

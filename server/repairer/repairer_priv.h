@@ -143,6 +143,8 @@ struct uuid command_id(const struct command *c);
 int64_t command_session_rate(const struct command *c);
 /* Returns the memory that one session of that group may take. */
 size_t command_session_memory(const struct command *c, size_t group);
+/* Returns repair_session_options.is_gentle for it. */
+bool command_is_gentle(const struct command *c, size_t group);
 struct bytes command_keyspace(const struct command *c);
 /* Begins sessions again that another repair was in the way of, and says when the next is due. */
 void commands_tick(struct repairer *r);
