@@ -5,11 +5,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <sys/sendfile.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { UNSYNCED_BYTES_MAX = 16 << 20 };
+enum { CHUNK_BYTES = 1 << 20, UNSYNCED_BYTES_MAX = 16 << 20 };
 
 struct paths {
     char from[KV_FILE_PATH_BYTES], to[KV_FILE_PATH_BYTES];
@@ -42,13 +42,25 @@ err_t kv_link_begin(struct kv_link *l, struct kv_name from, struct kv_name to, b
     return l->to_fd < 0 ? kv_of_errno(errno) : OK;
 }
 
+/* Returns how many bytes it has copied, or -1 with errno. */
+static ssize_t copy_some(const struct kv_link *l, size_t bytes_max)
+{
+    size_t most = bytes_max < CHUNK_BYTES ? bytes_max : CHUNK_BYTES;
+    uint8_t *chunk = xmalloc(most);
+    ssize_t n = pread(l->from_fd, chunk, most, (off_t)l->copied_bytes);
+    if (n > 0)
+        n = write(l->to_fd, chunk, (size_t)n);
+    free(chunk);
+    return n;
+}
+
 /* It syncs now and then, so that dirty pages do not fill the page cache. */
 err_t kv_link_step(struct kv_link *l, size_t bytes_max)
 {
     if (!l->is_copying)
         return OK;
     uint64_t syncs = l->copied_bytes / UNSYNCED_BYTES_MAX;
-    ssize_t n = sendfile(l->to_fd, l->from_fd, NULL, bytes_max);
+    ssize_t n = copy_some(l, bytes_max);
     if (n < 0)
         return kv_of_errno(errno);
     l->copied_bytes += (uint64_t)n;
