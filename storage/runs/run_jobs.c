@@ -431,11 +431,6 @@ bool run_job_writes_level(const struct run_job *j)
     return j->kind == RUN_REPLACE || j->kind == RUN_SWEEP || j->kind == RUN_SUM;
 }
 
-const struct table *run_job_swept_table(const struct run_job *j)
-{
-    return j->kind == RUN_SWEEP ? j->table : NULL;
-}
-
 bool run_job_is_urgent(const struct run_job *j)
 {
     return j->is_urgent;

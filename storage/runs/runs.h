@@ -91,8 +91,6 @@ bool store_has_run_work(const struct store *s);
 struct run_job *store_run_job_begin(struct store *s, struct now now, bool may_write, bool *waits);
 /* True if the job has that turn: store_is_busy(). */
 bool run_job_writes_level(const struct run_job *j);
-/* Returns the table if the job is a sweep, else NULL. */
-const struct table *run_job_swept_table(const struct run_job *j);
 /* True if somebody waits for the job, or runs are made faster than they are merged. */
 bool run_job_is_urgent(const struct run_job *j);
 /* True if the job has the level's turn in the store that is to be flushed next. Any thread may

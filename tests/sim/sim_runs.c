@@ -13,11 +13,15 @@ WRAPS(store_run_job_end);
 struct run_result __wrap_store_run_job_end(struct store *s, struct run_job *j, err_t err,
                                            struct now now)
 {
-    if (err == OK && run_job_writes_level(j))
-        coverage_reach(run_job_swept_table(j) ? SITUATION_RUNS_SWEPT : SITUATION_RUNS_COMPACTED);
-    if (err == OK && run_job_swept_table(j) && run_job_swept_table(j)->base)
+    uint64_t sweeps = store_run_stats(s, NULL).sweeps;
+    struct run_result r = __real_store_run_job_end(s, j, err, now);
+    if (store_run_stats(s, NULL).sweeps > sweeps)
+        coverage_reach(SITUATION_RUNS_SWEPT);
+    if (r.table && !r.is_sweep)
+        coverage_reach(SITUATION_RUNS_COMPACTED);
+    if (r.table && r.is_sweep && r.table->base)
         coverage_reach(SITUATION_INDEX_SWEPT);
-    return __real_store_run_job_end(s, j, err, now);
+    return r;
 }
 
 WRAPS(level_filter_may_have);
