@@ -224,7 +224,7 @@ def test_every_kind_of_tombstone_stops_counting(make_cluster):
 
 
 @pytest.mark.slow
-def test_forcecompact_fails_while_runs_bar_the_purge(make_node):
+def test_forcecompact_purges_beside_many_runs(make_node):
     """When a table has too many runs, a flush overtakes them and goes into the data file."""
     node = make_node('--shards', '1', '--sorted-runs-from-size', '0MiB',
                      '--autocompaction-on-startup-enabled', 'false')
@@ -238,6 +238,5 @@ def test_forcecompact_fails_while_runs_bar_the_purge(make_node):
             c.query(f"INSERT INTO k.t (p, c, v) VALUES ({p}, {flush}, '{value}')")
         nodetool(node, 'flush')
     assert 'SSTable count: 48' in nodetool(node, 'tablestats', 'k.t')
-    assert 'sorted runs may hold' in nodetool(node, 'forcecompact', 'k', 't', '9999', status=2)
-    nodetool(node, 'garbagecollect')
     assert 'purged 10 tombstones' in nodetool(node, 'forcecompact', 'k', 't', '9999')
+    assert 'SSTable count: 48' in nodetool(node, 'tablestats', 'k.t')
