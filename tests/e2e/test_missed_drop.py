@@ -11,7 +11,6 @@ from faults import Faults
 from test_cluster_upgrade import earlier, program_of  # noqa: F401
 from test_nodetool import nodetool
 
-pytestmark = pytest.mark.slow
 ROWS = 60
 
 
@@ -70,6 +69,7 @@ def interrupted(make_cluster, tmp_path, founder=None):
     return cluster, node
 
 
+@pytest.mark.slow
 def test_the_next_start_takes_the_snapshot(make_cluster, tmp_path):
     cluster, node = interrupted(make_cluster, tmp_path)
     cluster.start(node)
@@ -78,6 +78,7 @@ def test_the_next_start_takes_the_snapshot(make_cluster, tmp_path):
     assert keys(cluster, node, 't') == list(range(ROWS))
 
 
+@pytest.mark.long  # it builds an earlier release
 def test_a_node_that_waits_to_finish_its_upgrade(make_cluster, tmp_path_factory):
     """Two of five voters are no majority, but one of them tells the other of the DROP."""
     cluster = make_cluster({'dc1': 5}, program=program_of('7ad5839f', tmp_path_factory))
@@ -102,6 +103,7 @@ def test_a_node_that_waits_to_finish_its_upgrade(make_cluster, tmp_path_factory)
     assert keys(cluster, node, 't') == list(range(ROWS))
 
 
+@pytest.mark.long
 def test_a_rollback_in_between_loses_no_later_writes(make_cluster, tmp_path, earlier):  # noqa: F811
     """The previous release gives its shards the newer schema, so they must not get the older."""
     cluster, node = interrupted(make_cluster, tmp_path, founder=earlier)
