@@ -238,9 +238,9 @@ err_t store_read(struct store *s, const struct read_command *cmd, struct read_po
 err_t store_read_whole(struct store *s, const struct read_command *cmd, struct read_position *pos,
                        const struct read_budget *budget, struct arena *a, struct buf *out,
                        bool *more, uint64_t *seq_used) MUST_USE;
-/* While this is on, what reads only the level returns ERR_WOULD_BLOCK too. Of the calls in
- * repair_view.h, sums can then go on from their position. What the others have appended and counted
- * is to be discarded. */
+/* While this is on, the calls in repair_view.h return ERR_WOULD_BLOCK too. Sums and lists of
+ * entries can then go on from their position. What the others have appended and counted is to be
+ * discarded. */
 void store_leave_cold(struct store *s, bool is_on);
 /* Right after ERR_WOULD_BLOCK: has the disk read what is missing, and returns a number for
  * store_has_fetched(), which may be called at any later time. */

@@ -133,7 +133,8 @@ void store_leave_cold(struct store *s, bool is_on)
 {
     kv_reader_leave_cold(s->reader, is_on);
     s->runs.leaves_cold = is_on;
-    s->runs.missed = NULL;
+    if (is_on) /* store_fetch() is called after it is turned off */
+        s->runs.missed = NULL;
 }
 
 uint64_t store_fetch(struct store *s)

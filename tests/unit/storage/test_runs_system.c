@@ -3,8 +3,10 @@
 #include "tests/unit/storage/runs_fixture.h"
 
 #include "storage/log/commitlog.h"
+#include "storage/repair_view.h"
 #include "storage/room.h"
 
+#include <inttypes.h>
 #include <sys/mman.h>
 
 /* A letter for each sync: of a run, of their directory, of the shard's directory, of the level. */
@@ -36,11 +38,24 @@ int fdatasync(int fd)
     return note_sync(fd);
 }
 
+static bool is_in_a_run(const void *address)
+{
+    FILE *maps = fopen("/proc/self/maps", "r");
+    char line[2048];
+    uintptr_t from, to;
+    bool is_in = false;
+    while (fgets(line, sizeof line, maps))
+        is_in |= sscanf(line, "%" SCNxPTR "-%" SCNxPTR, &from, &to) == 2 &&
+                 from <= (uintptr_t)address && (uintptr_t)address < to &&
+                 strstr(line, "/" KV_RUNS_DIRECTORY "/");
+    fclose(maps);
+    return is_in;
+}
+
 int mincore(void *address, size_t bytes, unsigned char *in_memory)
 {
-    (void)address;
     (void)bytes;
-    *in_memory = 0;
+    *in_memory = !is_in_a_run(address);
     return 0;
 }
 
@@ -96,6 +111,26 @@ static void test_a_parked_read_outlives_its_run(void **state)
     bench_free(b);
 }
 
+/* If it waited for another page, the clients' parked reads would wait behind it. */
+static void test_a_parked_repair_waits_for_the_page_of_its_run(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(RUNS_ALWAYS);
+    struct tree_position pos = {0};
+    struct buf out = {0};
+    bool more;
+    put_run(b, 0, 3, 2);
+    store_leave_cold(b->node.store, true);
+    assert_int_equal(store_tree_entries(b->node.store, table_of(b), TOKEN_MIN, TOKEN_MAX, INT64_MIN,
+                                        ALL_ENTRIES, 7, SIZE_MAX, &pos, &out, &more),
+                     ERR_WOULD_BLOCK);
+    store_leave_cold(b->node.store, false);
+    assert_false(store_has_fetched(b->node.store, store_fetch(b->node.store)));
+    tree_position_free(&pos);
+    buf_free(&out);
+    bench_free(b);
+}
+
 static bool takes_writes(struct bench *b)
 {
     for (int i = 0; i < 2; i++) { /* writes wait for a second before they are refused */
@@ -137,6 +172,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_run_is_durable_before_it_is_listed),
         cmocka_unit_test(test_a_parked_read_outlives_its_run),
+        cmocka_unit_test(test_a_parked_repair_waits_for_the_page_of_its_run),
         cmocka_unit_test(test_admission_keeps_room_for_a_sweep),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
