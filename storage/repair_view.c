@@ -36,6 +36,7 @@ err_t tree_view_begin(struct store *s, const struct table *t, struct tree_view *
     v->merged.table = t;
     v->merged.level = &v->level;
     v->merged.runs_count = 0;
+    v->merged.level_is_older = false;
     TRY(store_level_view(s, t, &shared, has));
     if (!*has)
         return OK;
@@ -57,8 +58,6 @@ err_t tree_view_begin(struct store *s, const struct table *t, struct tree_view *
     v->leaves = 0;
     v->runs = *has ? catalogue_runs(&s->tables, t) : NULL;
     TRY(runs_show(s, v->runs, &v->merged));
-    v->merged.level_arrived_s =
-        table_may_have_runs(s, t) ? table_counters_of(&s->counters, t->slot)->level_arrived_s : 0;
     /* The runs have not given up the tokens of a hole that the store's catalogue does not have
      * yet, and their rows may be deleted ones (run_losses.h). */
     if (v->merged.runs_count)
@@ -373,6 +372,17 @@ static err_t list_range(struct entry_list *l, struct merged_scan *scan, size_t e
     return OK;
 }
 
+/* Saves reading the head of every block in (after, to]. */
+static err_t judge_level(const struct store *s, struct tree_view *v, struct token after,
+                         struct token to, struct recency recent)
+{
+    if (recent.since_us == 0 || after.value >= to.value || tree_leaf(to) >= v->leaves ||
+        !store_allows_file_version(s, LEVEL_FORMAT_CORRECTIONS))
+        return OK;
+    return hash_tree_is_older(v->records, v->table.slot, tree_leaf((struct token){after.value + 1}),
+                              tree_leaf(to), recent.since_us, &v->merged.level_is_older);
+}
+
 err_t store_tree_entries(struct store *s, const struct table *t, struct token after,
                          struct token to, int64_t horizon_s, struct recency recent, uint64_t salt,
                          size_t bytes_max, struct tree_position *pos, struct buf *out, bool *more)
@@ -383,6 +393,8 @@ err_t store_tree_entries(struct store *s, const struct table *t, struct token af
     bool has;
     *more = false;
     err_t err = tree_view_begin(s, t, &v, &has);
+    if (err == OK && has)
+        err = judge_level(s, &v, after, to, recent);
     if (err == OK && has && (err = list_change(&list, &v.merged, salt, pos)) == OK) {
         struct merged_scan scan = {0};
         scan_from(&scan, &v, pos, after, to, recent);

@@ -38,7 +38,7 @@ err_t store_format_raise(const struct store *s, struct kv_txn *txn, uint32_t ver
 {
     uint8_t format[16];
     struct bytes found;
-    ensure(version <= __atomic_load_n(&s->file_version_max, __ATOMIC_RELAXED));
+    ensure(store_allows_file_version(s, version));
     TRY(kv_slot_create(txn, LEVEL_META_SLOT));
     err_t err = level_meta_get(txn, bytes_str(LEVEL_KEY_FORMAT), &found);
     if (err == OK && found.n != sizeof format)

@@ -25,8 +25,6 @@ struct table_counters {
         uint64_t damaged_reads;
         /* How many stored blocks its last sweep or direct flush has changed. */
         uint64_t changed_blocks;
-        /* See merged_view.level_arrived_s. */
-        int64_t level_arrived_s;
         struct store_spread rows, tombstones, runs_searched;
         /* This period and the last one: what the counters were when it began, and the most of one
          * answer in it. */
@@ -186,6 +184,12 @@ void store_recount_pages(struct store *s);
 /* Finds out whether the disk has become short, when unjudged_bytes have run out. */
 void store_judge_room(struct store *s);
 
+/* Any thread may ask. */
+static inline bool store_allows_file_version(const struct store *s, uint32_t version)
+{
+    return version <= __atomic_load_n(&s->file_version_max, __ATOMIC_RELAXED);
+}
+
 static inline bool store_has_pressure(const struct store *s, enum disk_pressure p)
 {
     return s->disk_pressures >> p & 1;
@@ -341,5 +345,8 @@ bool store_keep_cell(const void *table, uint32_t column_id, int64_t timestamp);
  * that has. */
 err_t store_admit_copied(struct store *s, struct bytes item) MUST_USE;
 void store_count_copied(struct store *s, const struct table *t);
+/* Writes a streamed mutation like one of repair. Only a flush makes it durable. */
+err_t store_write_copy_to_memtable(struct store *s, const struct table *t,
+                                   struct bytes mutation) MUST_USE;
 
 #endif

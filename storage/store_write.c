@@ -210,22 +210,25 @@ void store_count_copied(struct store *s, const struct table *t)
     s->copied_writes++;
 }
 
+err_t store_write_copy_to_memtable(struct store *s, const struct table *t, struct bytes mutation)
+{
+    struct write_options how = {WRITE_CLASS_REPEATED, copy_is_logged(s->schema, t),
+                                .source = SOURCE_REPLICA};
+    uint64_t seq;
+    return store_write_as(s, mutation, how, &seq, NULL);
+}
+
 /* What searches know of a table in memory follows its memtable, and so does what a deletion has to
  * look at: such mutations go there. */
 err_t store_write_copied(struct store *s, struct bytes mutation)
 {
     struct mutation m;
-    uint64_t seq;
     TRY(mutation_decode(mutation, &m));
     const struct table *t = store_table_of(s, &m.table_id);
     if (!t || t->incarnation != m.incarnation)
         return ERR_NOT_FOUND;
     if (t->lists_count || mutation_deletes_at_large(&m))
-        return store_write_as(s, mutation,
-                              (struct write_options){WRITE_CLASS_REPEATED,
-                                                     copy_is_logged(s->schema, t),
-                                                     .source = SOURCE_REPLICA},
-                              &seq, NULL);
+        return store_write_copy_to_memtable(s, t, mutation);
     TRY(store_admit_copied(s, mutation));
     store_count_copied(s, t);
     buf_be32(&s->copied, (uint32_t)mutation.n);

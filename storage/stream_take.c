@@ -2,6 +2,7 @@
 #include "storage/stream_take.h"
 
 #include "cql/schema/rounds.h"
+#include "storage/level/entry_times.h"
 #include "storage/store_priv.h"
 
 void piece_taker_free(struct piece_taker *taker)
@@ -34,4 +35,50 @@ err_t store_take_piece(struct store *s, const struct table *t, struct bytes item
     else
         stream_reader_mutations(&taker->reader, t, now, &taker->mutations);
     return OK;
+}
+
+static bool is_recent_row(const struct op *op, int64_t recent_us)
+{
+    return (op->kind == OP_ROW || op->kind == OP_STATIC_ROW) &&
+           entry_stamp(LEVEL_ROW, op->body) >= recent_us;
+}
+
+/* Returns how many ops are recent rows, or else how many are not. Unless out is NULL, it appends
+ * these ops. */
+static size_t select_ops(struct bytes ops, int64_t recent_us, bool are_recent, struct buf *out)
+{
+    size_t count = 0;
+    struct op op;
+    for (struct cur c = cur_of(ops); !cur_at_end(&c);) {
+        const uint8_t *from = c.p;
+        ensure(op_next(&c, &op) == OK);
+        if (op.kind == OP_END || is_recent_row(&op, recent_us) != are_recent)
+            continue;
+        count++;
+        if (out)
+            buf_put(out, from, (size_t)(c.p - from));
+    }
+    return count;
+}
+
+err_t store_take_mutation(struct store *s, const struct table *t, struct bytes mutation,
+                          int64_t recent_us)
+{
+    struct mutation m;
+    struct buf part = {0};
+    TRY(mutation_decode(mutation, &m));
+    if (select_ops(m.ops, recent_us, true, NULL) == 0)
+        return store_write_copied(s, mutation);
+    if (m.incarnation != t->incarnation)
+        return ERR_NOT_FOUND;
+    mutation_begin(&part, t, m.created, m.pk);
+    size_t head_bytes = part.n;
+    err_t err = OK;
+    if (select_ops(m.ops, recent_us, false, &part))
+        err = store_write_copied(s, buf_bytes(&part));
+    part.n = head_bytes;
+    if (err == OK && select_ops(m.ops, recent_us, true, &part))
+        err = store_write_copy_to_memtable(s, t, buf_bytes(&part));
+    buf_free(&part);
+    return err;
 }

@@ -1,5 +1,5 @@
-/* The receiver's side of a stream: the pieces among its items (stream_piece.h). Mutations go to
- * store_write_copied(). For the shard's thread. */
+/* The receiver's side of a stream: takes its pieces (stream_piece.h) and mutations. For the
+ * shard's thread. */
 #ifndef STORAGE_STREAM_TAKE_H
 #define STORAGE_STREAM_TAKE_H
 
@@ -22,5 +22,11 @@ void piece_taker_free(struct piece_taker *taker);
 err_t store_take_piece(struct store *s, const struct table *t, struct bytes item,
                        const struct token_owner *owner, struct wall_us now,
                        struct piece_taker *taker) MUST_USE;
+
+/* Does what store_write_copied() does with a valid mutation of the table. But rows with stamps from
+ * recent_us on go through the memtable, and so into a run if the table is large. A later search for
+ * recent entries then need not read the level. After an error, the call may be repeated. */
+err_t store_take_mutation(struct store *s, const struct table *t, struct bytes mutation,
+                          int64_t recent_us) MUST_USE;
 
 #endif

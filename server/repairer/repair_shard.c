@@ -2,6 +2,7 @@
 #include "server/repairer/repair_shard.h"
 
 #include "repair/record.h"
+#include "server/cluster/metadata/change.h"
 #include "server/parts/counters.h"
 #include "server/repairer/rebuild.h"
 #include "server/shard/shard.h"
@@ -351,7 +352,8 @@ static err_t rows_chunk(struct repair_shard *r, const struct table *t, struct me
 static size_t work_on(struct repair_shard *r, struct message_repair *m)
 {
     struct shard *s = r->shard;
-    size_t before = m->bytes.n;
+    size_t before = m->bytes.n, range = m->range;
+    struct token token = m->at.token;
     const struct table *t = table_of(r, m->ask);
     bool more = false;
     err_t err;
@@ -374,6 +376,11 @@ static size_t work_on(struct repair_shard *r, struct message_repair *m)
     size_t bytes = m->sums ? TURN_BYTES : ANSWER_BYTES + m->bytes.n - before;
     if (err == ERR_WOULD_BLOCK) {
         m->bytes.n = m->ask->kind == ASK_ENTRIES ? m->bytes.n : before;
+        /* A list that advances may be parked any number of times, and never blocks the thread. */
+        bool has_advanced =
+            m->bytes.n > before || m->range > range || m->at.token.value > token.value;
+        if (m->ask->kind == ASK_ENTRIES && has_advanced && s->cold.tries)
+            s->cold.tries = 1;
         cold_reads_park(s, &m->head);
     } else if (err == OK && more) {
         message_push(&r->work, &m->head); /* in turn, so that no long one holds up the short */
@@ -393,6 +400,15 @@ static void work(struct repair_shard *r)
 
 /* --- Rows that are taken ---------------------------------------------------------------------- */
 
+/* While ranges move, later passes compare what was written since the copy began. */
+static int64_t recent_us(const struct shard *s)
+{
+    const struct view_changes *c = &s->host.coord.view->changes;
+    return c->step == CHANGE_WAITING
+               ? INT64_MAX
+               : repair_in_flight_since_us((struct wall_us){c->since_s * 1000000});
+}
+
 static err_t take_mutation(struct shard *s, const struct table *t, struct bytes mutation)
 {
     struct mutation x;
@@ -400,7 +416,7 @@ static err_t take_mutation(struct shard *s, const struct table *t, struct bytes 
     if (mutation_decode(mutation, &x) != OK || !uuid_equal(&x.table_id, &t->id))
         return ERR_CORRUPT;
     TRY(shard_note_copy(s, mutation));
-    return store_write_copied(s->store, mutation);
+    return store_take_mutation(s->store, t, mutation, recent_us(s));
 }
 
 /* After ERR_OVERLOADED it goes on with the rows that are left, because a piece and its index

@@ -26,4 +26,10 @@ err_t repair_shard_position_entry(struct bytes position, struct tree_entry *out)
 bool repair_shard_owns(const struct topology *t, uint16_t shard, struct token after,
                        struct token to);
 
+/* Returns about the least timestamp of the writes that are still in flight at a time. */
+static inline int64_t repair_in_flight_since_us(struct wall_us at)
+{
+    return at.us - 10 * 1000 * 1000;
+}
+
 #endif

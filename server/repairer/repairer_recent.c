@@ -2,14 +2,11 @@
  * A wrong choice costs time, and nothing else. */
 #include "server/repairer/repairer_priv.h"
 
+#include "server/repairer/repair_shard.h"
 #include "storage/horizon.h"
 
-enum {
-    /* Writes that are in flight during a session are at most about so old when it begins. */
-    IN_FLIGHT_US = 10 * 1000 * 1000,
-    /* Clients' clocks differ from ours, so a time is moved back by this part of its age. */
-    MARGIN_PART = 32,
-};
+/* Clients' clocks differ from ours, so a time is moved back by this part of its age. */
+enum { MARGIN_PART = 32 };
 
 /* Returns the earlier of two times, of which 0 is none. */
 static int64_t earlier(int64_t a, int64_t b)
@@ -51,10 +48,14 @@ void repairer_choose_hints(const struct repairer *r, struct wall_us equal_until,
 {
     const struct coord_env *e = repairer_env(r);
     int64_t now_us = e->now.wall.us, repaired = repaired_us(r, o);
-    int64_t known = earlier(first_missed_us(e->view, o), equal_until.us);
-    int64_t likely = known ? known : now_us - IN_FLIGHT_US;
+    int64_t copied = equal_until.us ? repair_in_flight_since_us(equal_until) : 0;
+    int64_t known = earlier(first_missed_us(e->view, o), copied);
+    int64_t likely = known ? known : repair_in_flight_since_us(e->now.wall);
     o->is_behind = known != 0;
     /* What was missed before the last repair has been delivered by it. */
     o->since_us[0] = with_margin(likely > repaired ? likely : repaired, now_us);
+    /* A margin would reach the copied rows that went into the level (repair_shard.c). */
+    if (likely == copied && likely > repaired && likely > 0 && likely < now_us)
+        o->since_us[0] = copied;
     o->since_us[1] = with_margin(repaired ? repaired : likely, now_us);
 }

@@ -236,7 +236,7 @@ static err_t adopt_piece(struct copied_writer *w, struct bytes item, bool *is_ad
         *w->work += p.offered.head.count / REPACKED_ROWS;
     for (size_t at = 0; at < p.sums.n; at += sizeof sum) {
         memcpy(&sum, p.sums.p + at, sizeof sum);
-        TRY(hash_tree_add(w->level->tree, sum.token, sum.bucket));
+        TRY(hash_tree_add(w->level->tree, sum.token, sum.bucket, p.facts.newest));
     }
     for (size_t at = 0; at < p.mortal.n; at += sizeof group) {
         memcpy(&group, p.mortal.p + at, sizeof group);

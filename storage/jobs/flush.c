@@ -242,8 +242,6 @@ void flush_counters_take(struct store *s, struct table_counters *c)
             table_counters_of(&s->counters, i)->atoms_purged += own->atoms_purged;
         if (own && own->changed_blocks)
             table_counters_of(&s->counters, i)->changed_blocks = own->changed_blocks;
-        if (own && own->level_arrived_s)
-            table_counters_of(&s->counters, i)->level_arrived_s = own->level_arrived_s;
     }
     table_counters_free(c);
 }
@@ -296,7 +294,6 @@ static err_t merge_table(struct flush_job *j, struct progress *p, struct kv_txn 
     const struct run_list *runs = catalogue_runs(&p->tables, table);
     struct table_merge m = {.rules = flush_rules(table, j->now_s, &j->counters)};
     m.rules.mortal = &j->mortal;
-    table_counters_of(&j->counters, table->slot)->level_arrived_s = j->now_s;
     m.runs = &p->tables.runs;
     err_t err = table_merge_begin(&m, j->store, txn, stored);
     if (err == OK)

@@ -1,7 +1,17 @@
 /* See hash_tree.h. */
 #include "storage/level/hash_tree.h"
 
-enum { KEY_BYTES = HASH_TREE_KEY_BYTES, RECORD_UNTRUSTED = 1, SUM_BYTES = 16 };
+#include "storage/level/entry_times.h"
+
+enum { KEY_BYTES = HASH_TREE_KEY_BYTES, SUM_BYTES = 16 };
+enum { RECORD_UNTRUSTED = 1, RECORD_HAS_NEWEST = 2, RECORD_FLAGS = 3 };
+
+/* What a record has before its sums. */
+struct leaf_head {
+    bool is_trusted;
+    /* The stamp_unit() of the newest entry that was written to the leaf, or 0. */
+    uint32_t newest;
+};
 
 static struct bytes key_make(uint8_t out[KEY_BYTES], uint32_t table_slot, uint32_t leaf)
 {
@@ -59,29 +69,45 @@ static struct bytes payload_of(struct bytes key, struct bytes value)
     return value_decode(key, value, &payload) == OK ? payload : BYTES_NULL;
 }
 
-static void decode(struct bytes payload, struct bucket_sums *out, bool *trusted)
+static struct leaf_head head_take(struct cur *c)
 {
+    uint8_t flags = cur_u8(c);
+    uint32_t newest = flags & RECORD_HAS_NEWEST ? cur_be32(c) : 0;
+    c->bad |= flags > RECORD_FLAGS;
+    return (struct leaf_head){cur_ok(c) && !(flags & RECORD_UNTRUSTED), newest};
+}
+
+static struct leaf_head decode(struct bytes payload, struct bucket_sums *out)
+{
+    struct cur c = cur_of(payload);
+    struct leaf_head head = head_take(&c);
     bucket_sums_clear(out);
-    bool is_sound = payload.n && payload.p[0] <= RECORD_UNTRUSTED &&
-                    hash_tree_add_stored(bytes_skip(payload, 1), out);
-    *trusted = is_sound && payload.p[0] == 0;
-    if (!is_sound)
-        bucket_sums_clear(out);
+    if (cur_ok(&c) && hash_tree_add_stored(cur_take(&c, cur_left(&c)), out))
+        return head;
+    bucket_sums_clear(out);
+    return (struct leaf_head){0};
+}
+
+static err_t record_get(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf,
+                        struct bucket_sums *out, struct leaf_head *head)
+{
+    uint8_t k[KEY_BYTES];
+    struct bytes key = key_make(k, table_slot, leaf), value;
+    bucket_sums_clear(out);
+    *head = (struct leaf_head){.is_trusted = true};
+    err_t err = kv_get(txn, LEVEL_TREE_SLOT, key, &value);
+    if (err == OK)
+        *head = decode(payload_of(key, value), out);
+    return err == ERR_NOT_FOUND ? OK : err;
 }
 
 err_t hash_tree_get(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf, struct bucket_sums *out,
                     bool *trusted)
 {
-    uint8_t k[KEY_BYTES];
-    struct bytes key = key_make(k, table_slot, leaf), value;
-    bucket_sums_clear(out);
-    *trusted = true;
-    err_t err = kv_get(txn, LEVEL_TREE_SLOT, key, &value);
-    if (err == ERR_NOT_FOUND)
-        return OK;
-    TRY(err);
-    decode(payload_of(key, value), out, trusted);
-    return OK;
+    struct leaf_head head;
+    err_t err = record_get(txn, table_slot, leaf, out, &head);
+    *trusted = head.is_trusted;
+    return err;
 }
 
 err_t hash_tree_store(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf, struct bytes payload)
@@ -99,18 +125,32 @@ err_t hash_tree_store(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf, st
     return err;
 }
 
-err_t hash_tree_put(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf,
-                    struct bucket_sums *sums, bool trusted)
+static err_t record_put(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf,
+                        struct bucket_sums *sums, struct leaf_head head)
 {
     struct buf payload = {0};
     bucket_sums_trim(sums);
-    if (!trusted || sums->count || !tree_sum_is_zero(sums->undying)) {
-        buf_u8(&payload, trusted ? 0 : RECORD_UNTRUSTED);
+    if (!head.is_trusted || sums->count || !tree_sum_is_zero(sums->undying)) {
+        buf_u8(&payload,
+               (head.is_trusted ? 0 : RECORD_UNTRUSTED) | (head.newest ? RECORD_HAS_NEWEST : 0));
+        if (head.newest)
+            buf_be32(&payload, head.newest);
         hash_tree_put_stored(sums, &payload);
     }
     err_t err = hash_tree_store(txn, table_slot, leaf, buf_bytes(&payload));
     buf_free(&payload);
     return err;
+}
+
+err_t hash_tree_put(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf,
+                    struct bucket_sums *sums, bool trusted)
+{
+    struct bucket_sums before = {0};
+    struct leaf_head head;
+    err_t err = record_get(txn, table_slot, leaf, &before, &head);
+    bucket_sums_free(&before);
+    head.is_trusted = trusted;
+    return err == OK ? record_put(txn, table_slot, leaf, sums, head) : err;
 }
 
 static bool of_table(struct bytes key, uint32_t table_slot)
@@ -167,8 +207,26 @@ err_t hash_tree_seek(struct kv_cursor *cursor, uint32_t table_slot, uint32_t lea
 {
     struct bytes payload;
     TRY(hash_tree_find(cursor, table_slot, leaf, found, &payload));
-    decode(payload, out, trusted);
+    *trusted = decode(payload, out).is_trusted;
     return OK;
+}
+
+err_t hash_tree_is_older(struct kv_cursor *cursor, uint32_t table_slot, uint32_t first,
+                         uint32_t last, int64_t since_us, bool *is_older)
+{
+    struct bytes payload;
+    uint32_t leaf;
+    err_t err = hash_tree_find(cursor, table_slot, first, &leaf, &payload);
+    for (*is_older = true; err == OK && leaf <= last;) {
+        struct cur c = cur_of(payload);
+        struct leaf_head head = head_take(&c);
+        *is_older = head.is_trusted && head.newest < stamp_unit(since_us);
+        if (!*is_older || leaf == last)
+            break;
+        err = hash_tree_find(cursor, table_slot, HASH_TREE_NEXT, &leaf, &payload);
+    }
+    *is_older &= err != ERR_CORRUPT;
+    return err == ERR_NOT_FOUND || err == ERR_CORRUPT ? OK : err;
 }
 
 /* --- The writer ------------------------------------------------------------------------------- */
@@ -205,29 +263,41 @@ err_t hash_tree_follow(struct kv_txn *txn, struct level_table *table, struct buc
 }
 
 err_t hash_tree_begin(struct hash_tree_writer *w, struct kv_txn *txn, struct level_table *table,
-                      struct bucket_rule buckets)
+                      struct bucket_rule buckets, bool records_newest)
 {
-    *w = (struct hash_tree_writer){.txn = txn, .table = table};
+    *w = (struct hash_tree_writer){.txn = txn, .table = table, .records_newest = records_newest};
     w->delta.rule = w->stored.rule = buckets;
     return hash_tree_follow(txn, table, buckets, &w->puts);
 }
 
 static err_t leave(struct hash_tree_writer *w)
 {
-    bool changed = w->has_leaf && w->changed, untrusted = w->untrusted, trusted;
+    bool changed = w->has_leaf && w->changed, untrusted = w->untrusted;
+    uint32_t newest = w->newest;
+    struct leaf_head head;
     w->has_leaf = w->changed = w->untrusted = false;
+    w->newest = 0;
     if (!changed)
         return OK;
-    TRY(hash_tree_get(w->txn, w->table->slot, w->leaf, &w->stored, &trusted));
+    TRY(record_get(w->txn, w->table->slot, w->leaf, &w->stored, &head));
     bucket_sums_trim(&w->delta);
-    if ((!trusted || !untrusted) && w->delta.count == 0 && tree_sum_is_zero(w->delta.undying)) {
+    if ((!head.is_trusted || !untrusted) && w->delta.count == 0 &&
+        tree_sum_is_zero(w->delta.undying)) {
         bucket_sums_clear(&w->delta);
         return OK; /* as it was */
     }
     bucket_sums_add_all(&w->stored, &w->delta);
     bucket_sums_clear(&w->delta);
     w->puts++;
-    return hash_tree_put(w->txn, w->table->slot, w->leaf, &w->stored, trusted && !untrusted);
+    head.is_trusted &= !untrusted;
+    if (w->records_newest && newest > head.newest)
+        head.newest = newest;
+    return record_put(w->txn, w->table->slot, w->leaf, &w->stored, head);
+}
+
+static void note_newest(struct hash_tree_writer *w, uint32_t unit)
+{
+    w->newest = unit > w->newest ? unit : w->newest;
 }
 
 static err_t enter(struct hash_tree_writer *w, struct token token)
@@ -260,6 +330,8 @@ void hash_tree_body(struct hash_tree_writer *w, enum level_kind kind, struct byt
     w->changed = true;
     if (atom_sum_body(&w->delta, &e, body, subtract, NULL, NULL) != OK)
         w->untrusted = true;
+    if (!subtract)
+        note_newest(w, stamp_unit(entry_stamp(kind, body)));
 }
 
 void hash_tree_deletion(struct hash_tree_writer *w, enum level_kind kind, struct bytes ck,
@@ -270,15 +342,19 @@ void hash_tree_deletion(struct hash_tree_writer *w, enum level_kind kind, struct
     struct atom_entry e = atom_entry_of(&w->partition, (uint8_t)kind, ck);
     w->changed = true;
     atom_sum_deletion(&w->delta, &e, d, upper, subtract);
+    if (!subtract)
+        note_newest(w, stamp_unit(d.timestamp));
 }
 
-err_t hash_tree_add(struct hash_tree_writer *w, struct token token, struct bucket_sum sum)
+err_t hash_tree_add(struct hash_tree_writer *w, struct token token, struct bucket_sum sum,
+                    uint32_t newest)
 {
     TRY(enter(w, token));
     if (!w->active)
         return OK;
     w->changed = true;
     tree_sum_add(bucket_sums_at(&w->delta, sum.end_s), sum.sum);
+    note_newest(w, newest);
     return OK;
 }
 
@@ -295,7 +371,7 @@ err_t hash_tree_clear(struct hash_tree_writer *w)
     if (!w->active)
         return OK;
     w->puts++;
-    return hash_tree_put(w->txn, w->table->slot, w->leaf, &w->delta, true);
+    return hash_tree_store(w->txn, w->table->slot, w->leaf, BYTES_NULL);
 }
 
 err_t hash_tree_end(struct hash_tree_writer *w, err_t err)

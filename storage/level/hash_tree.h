@@ -27,7 +27,7 @@ static inline bool level_table_has_tree(const struct level_table *stored, const 
 err_t hash_tree_get(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf, struct bucket_sums *out,
                     bool *trusted) MUST_USE;
 /* Stores a leaf's record, or deletes it when the sums are empty and trusted. Buckets whose sum is
- * zero are dropped from sums. */
+ * zero are dropped from sums. The record keeps its newest stamp. */
 err_t hash_tree_put(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf,
                     struct bucket_sums *sums, bool trusted) MUST_USE;
 enum { HASH_TREE_KEY_BYTES = 6 };
@@ -43,6 +43,11 @@ err_t hash_tree_drop(struct kv_txn *txn, uint32_t table_slot) MUST_USE;
  * LEVEL_TREE_SLOT. */
 err_t hash_tree_seek(struct kv_cursor *cursor, uint32_t table_slot, uint32_t leaf, uint32_t *found,
                      struct bucket_sums *out, bool *trusted) MUST_USE;
+
+/* Finds out whether all that was written to these leaves has stamps (entry_times.h) before a time.
+ * It does not see what was written while no stamps were recorded, so it is only a hint. */
+err_t hash_tree_is_older(struct kv_cursor *cursor, uint32_t table_slot, uint32_t first,
+                         uint32_t last, int64_t since_us, bool *is_older) MUST_USE;
 
 /* Do what hash_tree_seek() and hash_tree_put() do, with any payload. An empty one stands for a
  * record that is damaged, or is to be deleted. */
@@ -63,7 +68,9 @@ struct hash_tree_writer {
     uint32_t leaf;
     /* active: the leaf in hand is one that the tree has. */
     bool has_leaf, active;
-    bool untrusted, changed;
+    bool untrusted, changed, records_newest;
+    /* The stamp_unit() of the newest entry that was added to the leaf in hand. */
+    uint32_t newest;
     /* How many records were written. */
     uint64_t puts;
     struct bucket_sums delta, stored;
@@ -74,9 +81,10 @@ struct hash_tree_writer {
  * be built anew. */
 err_t hash_tree_follow(struct kv_txn *txn, struct level_table *table, struct bucket_rule buckets,
                        uint64_t *puts) MUST_USE;
-/* Begins to write the tree of a table, after doing what hash_tree_follow() does. */
+/* Begins to write the tree of a table, after doing what hash_tree_follow() does. With
+ * records_newest, the file must have LEVEL_FORMAT_CORRECTIONS. */
 err_t hash_tree_begin(struct hash_tree_writer *w, struct kv_txn *txn, struct level_table *table,
-                      struct bucket_rule buckets) MUST_USE;
+                      struct bucket_rule buckets, bool records_newest) MUST_USE;
 /* Says of which partition the following changes are. It is cheap when partitions come in the order
  * of their tokens. */
 err_t hash_tree_partition(struct hash_tree_writer *w, struct token token, struct bytes pk) MUST_USE;
@@ -86,8 +94,10 @@ void hash_tree_body(struct hash_tree_writer *w, enum level_kind kind, struct byt
 /* Does the same for a partition's deletion, with ck and upper null, or a range tombstone. */
 void hash_tree_deletion(struct hash_tree_writer *w, enum level_kind kind, struct bytes ck,
                         struct deletion d, struct bytes upper, bool subtract);
-/* Adds the sum of some atoms of one bucket to the token's leaf, which becomes the one in hand. */
-err_t hash_tree_add(struct hash_tree_writer *w, struct token token, struct bucket_sum sum) MUST_USE;
+/* Adds the sum of some atoms of one bucket to the token's leaf, which becomes the one in hand.
+ * `newest` is that of their piece. */
+err_t hash_tree_add(struct hash_tree_writer *w, struct token token, struct bucket_sum sum,
+                    uint32_t newest) MUST_USE;
 /* Notes that something in the leaf in hand cannot be read. */
 void hash_tree_distrust(struct hash_tree_writer *w);
 /* Notes that the leaf in hand has no entries any more, whatever its record says. */

@@ -14,8 +14,8 @@ struct merged_view {
     const struct level_view *level;
     const struct run_reader *runs[RUNS_MAX];
     size_t runs_count;
-    /* A second by which all writes in the level had arrived, or 0 if that is unknown. */
-    int64_t level_arrived_s;
+    /* True if a search for recent entries need not look into the level. */
+    bool level_is_older;
 };
 
 static inline const struct level_view *merged_source(const struct merged_view *v, size_t source)

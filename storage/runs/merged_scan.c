@@ -65,20 +65,13 @@ err_t source_scan_next(struct source_scan *s)
 
 /* --- The beginning and the end ---------------------------------------------------------------- */
 
-/* True if all that the source has of these tokens had arrived before a time. Timestamps are mostly
- * older than the arrival, and a search for recent entries may miss some. */
-static bool is_older(const struct merged_view *v, size_t source, struct token after,
-                     struct token to, int64_t since_us)
+/* A run is older if the next one was made before that time. Timestamps are mostly older than the
+ * arrival, and a search for recent entries may miss some. */
+static bool is_older(const struct merged_view *v, size_t source, int64_t since_us)
 {
-    if (source == 0 && v->level_arrived_s && v->level_arrived_s < since_us / 1000000)
-        return true;
-    for (size_t i = source; i < v->runs_count; i++) {
-        const struct run *next = v->runs[i]->run;
-        struct token_span x;
-        if (source || !token_set_next(&next->void_tokens, after, &x) || x.after.value >= to.value)
-            return next->made_s < since_us / 1000000;
-    }
-    return false;
+    if (source == 0)
+        return v->level_is_older;
+    return source < v->runs_count && v->runs[source]->run->made_s < since_us / 1000000;
 }
 
 void merged_scan_begin(struct merged_scan *s, const struct merged_view *v,
@@ -92,7 +85,7 @@ void merged_scan_begin(struct merged_scan *s, const struct merged_view *v,
     s->first = *behind;
     for (size_t i = 0; i < s->count; i++) {
         s->sources[i].recent = recent;
-        if (!s->is_recent || !is_older(v, i, token_before(behind->token), to, recent.since_us))
+        if (!s->is_recent || !is_older(v, i, recent.since_us))
             source_scan_begin(&s->sources[i], v, i, behind, to);
     }
 }

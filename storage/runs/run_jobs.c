@@ -84,7 +84,7 @@ uint64_t store_sweep_ask(struct store *s, const struct table *t, const struct to
 /* A new TTL limit waits while the level has values without a TTL, even if a run deletes them. */
 static bool repair_must_sweep(const struct store *s, const struct table *t)
 {
-    return s->file_version_max < LEVEL_FORMAT_CORRECTIONS || table_is_rounds(t) ||
+    return !store_allows_file_version(s, LEVEL_FORMAT_CORRECTIONS) || table_is_rounds(t) ||
            store_has_holes(s, t) || store_lacks(s, t) || table_ttl_stage(t) == TTL_AWAITS_BOUND;
 }
 
@@ -454,7 +454,6 @@ static void end_sweep(struct store *s, struct run_job *j, err_t err, struct run_
     if (j->block_gap < REWRITING_GAP_MAX)
         runs_note_swept(s, j->written_bytes, j->written_stretches);
     s->corrupt_values += j->corrupt_values;
-    table_counters_of(&s->counters, j->table->slot)->level_arrived_s = s->runs.wall_s;
     store_add_mortal(s, &j->mortal);
     /* Other stores get the turn. It begins again later, behind what is void by now. */
     w->is_cancelled |= err != OK && w->ticket == 0;

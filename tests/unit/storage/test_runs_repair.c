@@ -114,6 +114,52 @@ static void test_only_a_large_deletion_is_swept(void **state)
     bench_free(b);
 }
 
+/* --- Entries ---------------------------------------------------------------------------------- */
+
+#define RECENT_US (INT64_C(100) << 20)
+
+/* Returns how many entries are listed. *work grows with the pieces whose heads were read. */
+static size_t list_recent(struct bench *b, size_t first, size_t last, uint64_t *work)
+{
+    struct tree_position pos = {0};
+    struct tree_entry e;
+    struct buf out = {0};
+    size_t count = 0;
+    bool more;
+    check_ok(store_tree_entries(b->node.store, table_of(b), token_before(token_at(b, first)),
+                                token_at(b, last), INT64_MIN,
+                                (struct recency){.since_us = RECENT_US}, 7, SIZE_MAX, &pos, &out,
+                                &more),
+             NULL, "entries");
+    assert_false(more);
+    for (struct tree_entry_iter it = {.cur = cur_of(buf_bytes(&out))}; tree_entry_next(&it, &e);)
+        count++;
+    *work = pos.work;
+    tree_position_free(&pos);
+    buf_free(&out);
+    return count;
+}
+
+static void test_a_search_skips_the_leaves_without_recent_stamps(void **state)
+{
+    (void)state;
+    struct bench *b = bench_for_repair(RUNS_ALWAYS);
+    uint64_t work, work_of_one;
+    put_run(b, 10, 13, RECENT_US);
+    delete_rows(b, 290, 291, RECENT_US);
+    put_run(b, 100, 200, 2);
+    assert_int_equal(list_recent(b, 0, KEYS - 1, &work), 4);
+    node_sweep(&b->node);
+    restart(b);
+    store_allow_file_version(b->node.store, LEVEL_FORMAT_CORRECTIONS);
+    assert_int_equal(list_recent(b, 0, 280, &work), 3);
+    assert_int_equal(list_recent(b, 20, KEYS - 1, &work), 1);
+    assert_int_equal(list_recent(b, 20, 20, &work_of_one), 0);
+    assert_int_equal(list_recent(b, 20, 280, &work), 0);
+    assert_int_equal(work, work_of_one);
+    bench_free(b);
+}
+
 /* --- Streams ---------------------------------------------------------------------------------- */
 
 static void test_a_stream_merges_before_it_cuts_off(void **state)
@@ -137,6 +183,35 @@ static void test_a_stream_merges_before_it_cuts_off(void **state)
     for (size_t key = 0; key < KEYS; key++)
         assert_int_equal(row_at(to, key), key == 50 ? 2 : key == 150 ? NO_ROW : 1);
     assert_int_equal(runs_of(b).count, 1);
+    buf_free(&items);
+    bench_free(b);
+    bench_free(to);
+}
+
+static void test_only_the_recent_rows_of_a_stream_go_into_a_run(void **state)
+{
+    (void)state;
+    struct bench *b = bench_for_repair(RUNS_ALWAYS), *to = bench_for_repair(RUNS_ALWAYS);
+    struct buf items = {0};
+    uint64_t work;
+    put_rows(b, 0, KEYS, 2);
+    for (size_t key = 50; key < 53; key++)
+        put_simple(&b->node, table_of(b), bytes_str(b->keys[key]), bytes_str("d"), RECENT_US,
+                   bytes_str("recent"));
+    node_flush(&b->node);
+    items_of(&b->node, TOKEN_MIN, TOKEN_MAX, INT64_MIN, (struct stream_receiver){0}, &items);
+    for (struct cur c = cur_of(buf_bytes(&items)); !cur_at_end(&c);) {
+        struct bytes item = cur_take(&c, cur_be32(&c));
+        check_ok(store_take_mutation(to->node.store, table_of(to), item, RECENT_US), NULL, "take");
+        flush_copied(&to->node, SIZE_MAX);
+    }
+    node_flush(&to->node);
+    assert_int_equal(catalogue_record(&to->node.store->tables, table_of(to))->rows, KEYS);
+    assert_int_equal(catalogue_rows(&to->node.store->tables, table_of(to)), KEYS + 3);
+    assert_int_equal(list_recent(to, 0, KEYS - 1, &work), 3);
+    sum_runs(b, NULL);
+    sum_runs(to, NULL);
+    assert_int_equal(sum_of(to, NULL), sum_of(b, NULL));
     buf_free(&items);
     bench_free(b);
     bench_free(to);
@@ -187,7 +262,9 @@ int main(void)
         cmocka_unit_test(test_a_file_that_must_stay_old_is_swept),
         cmocka_unit_test(test_a_session_ignores_later_runs),
         cmocka_unit_test(test_only_a_large_deletion_is_swept),
+        cmocka_unit_test(test_a_search_skips_the_leaves_without_recent_stamps),
         cmocka_unit_test(test_a_stream_merges_before_it_cuts_off),
+        cmocka_unit_test(test_only_the_recent_rows_of_a_stream_go_into_a_run),
         cmocka_unit_test(test_a_run_keeps_only_the_tombstones_that_may_cover_its_rows),
         cmocka_unit_test(test_runs_tell_when_they_expire),
     };
