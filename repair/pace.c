@@ -2,7 +2,6 @@
 #include "repair/pace.h"
 
 enum {
-    REQUESTS_LEAST = 50, /* fewer say nothing about latency */
     SLACK_US = 500,
     RATE_FROM = 64 << 20, /* where nothing was throttled */
 };
@@ -22,16 +21,14 @@ static void slow_down(struct pace *p, bool much)
     int64_t floor = p->least > 0 ? p->least : 1;
     if (p->most > 0 && floor > p->most)
         floor = p->most;
-    p->rate = (p->rate ? p->rate : RATE_FROM) / 2;
-    if (p->rate > floor)
-        return;
-    p->rate = floor;
-    p->held = much;
+    int64_t half = (p->rate ? p->rate : RATE_FROM) / 2;
+    p->held = much && half <= floor;
+    p->rate = much || half < floor ? floor : half;
 }
 
 void pace_note(struct pace *p, int64_t p99_us, uint64_t requests, bool quiet)
 {
-    bool says_something = requests >= REQUESTS_LEAST;
+    bool says_something = requests >= PACE_REQUESTS_LEAST;
     double known = p->quiet_p99_us, limit = known * p->factor + SLACK_US;
     if (quiet && says_something)
         p->quiet_p99_us += known > 0 ? ((double)p99_us - known) / 8 : (double)p99_us;

@@ -1,6 +1,7 @@
 /* The pace at which rows are moved between nodes, so that clients do not suffer. It rises by and by
- * while their requests take about as long as in quiet times. It is halved whenever they take much
- * longer. It never falls below a floor, so that what is begun also ends. */
+ * while their requests take about as long as in quiet times. It is halved whenever they take
+ * longer, and drops to a floor when they take much longer. It never falls below that, so that what
+ * is begun also ends. */
 #ifndef REPAIR_PACE_H
 #define REPAIR_PACE_H
 
@@ -9,6 +10,8 @@
 
 /* The factor of streaming and of background jobs. */
 #define PACE_FACTOR 1.5
+/* Fewer say nothing about latency. */
+enum { PACE_REQUESTS_LEAST = 50 };
 
 struct pace {
     /* Bytes a second, at most; 0: not throttled while clients do not suffer. */

@@ -46,6 +46,8 @@ void repairer_note_latency(struct repairer *r, int64_t p99_us, uint64_t requests
     pace_note(&r->pace, p99_us, requests, quiet);
     if (requests == 0)
         r->pace.rate = 0; /* there is nobody to spare */
+    else if (quiet && requests >= PACE_REQUESTS_LEAST)
+        r->pace.rate = r->pace.least; /* until it is known what the next repair does to clients */
 }
 
 static bool may_go(const struct repairer *r, const struct message *m)
