@@ -132,6 +132,7 @@ struct row_source {
     size_t asked; /* keys before are answered */
     size_t have;  /* answered, not used */
     bool out;
+    size_t expected_bytes; /* of the answer that is out */
     struct buf rows;
     struct cur cur;
     struct buf slice;  /* what the participant has of the keys under way */
@@ -245,6 +246,8 @@ struct repair_session {
     size_t row_bytes;         /* that a row took lately */
     int64_t bytes_per_s;      /* of rows moved; 0: not throttled */
     struct mono_us throttled; /* no rows are asked for before */
+    /* Of the rows that are asked for, and what the throttle has counted in advance. */
+    size_t expected_bytes, prepaid_bytes;
     bool throttle_waits;
     /* What one turn may do, in entries compared: the node's clients wait meanwhile. */
     uint32_t spent;

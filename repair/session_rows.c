@@ -11,6 +11,7 @@
  * ones (`carry`), which all have by then, cover its later rows. */
 #include "repair/session_priv.h"
 
+#include "cql/base/order.h"
 #include "cql/base/rate.h"
 #include "cql/data/read.h"
 #include "cql/data/result_diff.h"
@@ -25,7 +26,9 @@ enum {
     ROW_ROOM_MIN = 512,
     ROWS_BYTES_MAX = 64 << 10,
     WORK_BYTES_MAX = 32 << 10, /* of keys */
-    CARRY_MAX = 32 << 10
+    CARRY_MAX = 32 << 10,
+    /* Timers are too coarse to throttle each small row. */
+    THROTTLE_AHEAD_US = 1000
 };
 
 /* --- Works ------------------------------------------------------------------------------------ */
@@ -153,7 +156,22 @@ void work_start(struct repair_session *s, uint32_t work)
 
 void repair_session_throttle(struct repair_session *s, struct now now, size_t bytes)
 {
-    s->throttled = rate_take(s->throttled, now.mono, bytes, s->bytes_per_s);
+    size_t prepaid = bytes < s->prepaid_bytes ? bytes : s->prepaid_bytes;
+    s->prepaid_bytes -= prepaid;
+    if (bytes > prepaid)
+        s->throttled = rate_take(s->throttled, now.mono, bytes - prepaid, s->bytes_per_s);
+}
+
+/* Rows count as soon as they are asked for. Otherwise all works would ask at the same moment, and
+ * clients would wait behind these bursts. */
+static void prepay(struct repair_session *s, struct now now, struct row_source *src, size_t bytes)
+{
+    s->expected_bytes += src->expected_bytes = bytes;
+    if (s->expected_bytes <= s->prepaid_bytes)
+        return;
+    s->throttled =
+        rate_take(s->throttled, now.mono, s->expected_bytes - s->prepaid_bytes, s->bytes_per_s);
+    s->prepaid_bytes = s->expected_bytes;
 }
 
 void repair_session_set_rate(struct repair_session *s, int64_t bytes_per_s)
@@ -167,7 +185,7 @@ static bool is_source(const struct work *w, size_t key, size_t part)
 }
 
 /* Asks for the participant's next keys; false: it is source of no more. */
-static bool source_ask(struct repair_session *s, struct work *w, size_t part)
+static bool source_ask(struct repair_session *s, struct now now, struct work *w, size_t part)
 {
     struct row_source *src = &w->sources[part];
     struct buf keys = {0};
@@ -184,6 +202,7 @@ static bool source_ask(struct repair_session *s, struct work *w, size_t part)
     }
     if (any) {
         src->out = true;
+        prepay(s, now, src, min_u64(s->row_bytes * (w->count - src->asked), rows_bytes(w)));
         repair_session_send(s, OWNER_ROWS, part, (uint32_t)(w - s->works),
                             &(struct repair_message){.kind = REPAIR_ROWS,
                                                      .bytes_max = rows_bytes(w),
@@ -239,6 +258,7 @@ void rows_reply(struct repair_session *s, struct now now, uint32_t work, size_t 
     struct bytes operations;
     size_t left = 0, done;
     src->out = false;
+    s->expected_bytes -= src->expected_bytes;
     work_wake(s, w);
     for (size_t i = src->asked; i < w->count; i++)
         left += is_source(w, i, part);
@@ -274,10 +294,10 @@ static bool key_ready(struct repair_session *s, struct now now, struct work *w, 
         ready = false;
         if (src->out)
             continue;
-        if (s->throttled.us > now.mono.us)
+        if (s->throttled.us > now.mono.us + THROTTLE_AHEAD_US)
             *stall = true;
         else
-            ensure(source_ask(s, w, p));
+            ensure(source_ask(s, now, w, p));
     }
     return ready;
 }

@@ -18,7 +18,7 @@
 enum { SCANNED_MAX = 65536 };
 /* A search for recent entries mostly finds nothing, so it ends sooner. It counts each entry, each
  * piece that it skips, and so much for each range. */
-enum { RECENT_SCANNED_MAX = 4096, RANGE_WORK = 32 };
+enum { RECENT_SCANNED_MAX = 512, RANGE_WORK = 32 };
 
 void tree_position_free(struct tree_position *p)
 {

@@ -16,6 +16,7 @@ enum {
     SUMS_RUNS_MAX = 64,            /* … so many runs of ranges */
     SMALL_ENTRIES_MAX = 16 * 1024, /* of a table in a shard that is summed among others */
     CHUNK_BYTES = 32 * 1024,       /* of entries or rows at once */
+    LIST_TURNS_MAX = 8,            /* of one answer with recent entries */
     STREAM_BYTES = 128 * 1024,     /* of a stream's items, which cost less for each byte */
     TAKE_ROWS = 128,               /* written in a turn */
     PIECE_ROWS = 4,                /* of a piece, which count as one of those */
@@ -300,9 +301,10 @@ static err_t range_chunk(struct repair_shard *r, const struct table *t, struct m
                              &m->done, &m->more);
 }
 
-/* Makes one answer; who wants more asks again. After a wait for the disk, a list of entries
- * continues, and a stream begins again. */
-static err_t entries_chunk(struct repair_shard *r, const struct table *t, struct message_repair *m)
+/* Makes one answer; who wants more asks again. *more: it needs another turn. After a wait for the
+ * disk, a list of entries continues, and a stream begins again. */
+static err_t entries_chunk(struct repair_shard *r, const struct table *t, struct message_repair *m,
+                           bool *more)
 {
     const struct repair_ask *a = m->ask;
     size_t most = a->kind == ASK_LEAVES ? STREAM_BYTES : CHUNK_BYTES;
@@ -326,7 +328,9 @@ static err_t entries_chunk(struct repair_shard *r, const struct table *t, struct
             m->at.pk.n = m->at.ck.n = 0;
         }
         if (m->more) {
-            position_save(m);
+            *more = a->recent.since_us && m->bytes.n < max && ++m->turns < LIST_TURNS_MAX;
+            if (!*more)
+                position_save(m);
             return OK;
         }
         m->at.begun = false;
@@ -368,12 +372,13 @@ static size_t work_on(struct repair_shard *r, struct message_repair *m)
     else if (m->ask->kind == ASK_TABLES)
         err = tables_chunk(r, m, &more);
     else if (m->ask->kind == ASK_ENTRIES || m->ask->kind == ASK_LEAVES)
-        err = entries_chunk(r, t, m);
+        err = entries_chunk(r, t, m, &more);
     else
         err = rows_chunk(r, t, m, &more);
     store_runs_read_for(s->store, NULL);
     store_leave_cold(s->store, false);
-    size_t bytes = m->sums ? TURN_BYTES : ANSWER_BYTES + m->bytes.n - before;
+    bool is_long = m->sums || m->ask->kind == ASK_ENTRIES;
+    size_t bytes = is_long ? TURN_BYTES : ANSWER_BYTES + m->bytes.n - before;
     if (err == ERR_WOULD_BLOCK) {
         m->bytes.n = m->ask->kind == ASK_ENTRIES ? m->bytes.n : before;
         /* A list that advances may be parked any number of times, and never blocks the thread. */

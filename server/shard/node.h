@@ -160,6 +160,8 @@ struct message_repair {
     size_t range;
     struct token after;
     uint32_t leaves;
+    /* The shard's own: how many turns the answer to ENTRIES has had. */
+    uint32_t turns;
 };
 
 /* VERB_PULSE, control → the lane of a loop, the log or the jobs: the thread's turn answers it. */
