@@ -11,6 +11,8 @@
 
 #include <stdlib.h>
 
+enum { FLUSHED_PARENTS = 32 };
+
 struct task {
     uint64_t begun, done;
     bool running;
@@ -37,6 +39,9 @@ struct repair_replica {
     struct arena arena;  /* of the request at hand */
     repair_horizon_of *horizon_of;
     void *horizon_ctx;
+    /* The last parents of CURRENT_SUMS for which this node has flushed, as a ring. */
+    struct uuid flushed[FLUSHED_PARENTS];
+    size_t flushed_count;
 };
 
 struct repair_replica *repair_replica_new(const struct repair_replica_options *o)
@@ -393,6 +398,37 @@ static enum repair_step content(struct member *x, const struct repair_message *m
     return REPLICA_ASK;
 }
 
+static bool has_flushed_for(const struct repair_replica *r, const struct uuid *parent)
+{
+    for (size_t i = 0; i < r->flushed_count && i < FLUSHED_PARENTS; i++)
+        if (uuid_equal(&r->flushed[i], parent))
+            return true;
+    return false;
+}
+
+void repair_replica_flushed(struct repair_replica *r, const struct uuid *parent)
+{
+    if (!has_flushed_for(r, parent))
+        r->flushed[r->flushed_count++ % FLUSHED_PARENTS] = *parent;
+}
+
+/* It holds no purge and excludes no session: a sum that changes meanwhile merely differs. */
+static enum repair_step current_sums(const struct repair_replica *r, const struct repair_message *m,
+                                     struct repair_ask *ask)
+{
+    *ask = (struct repair_ask){.kind = ASK_FLUSH,
+                               .session = m->session,
+                               .table_id = m->table_id,
+                               .incarnation = m->incarnation,
+                               .ranges = m->ranges,
+                               .ranges_count = m->ranges_count,
+                               .horizon_s = m->cutoff_s,
+                               .is_sessionless = true,
+                               .skips_flush = has_flushed_for(r, &m->parent),
+                               .parent = m->parent};
+    return REPLICA_ASK;
+}
+
 enum repair_step repair_replica_request(struct repair_replica *r, struct now now, uint16_t from,
                                         const struct schema *schema, struct bytes request,
                                         struct repair_ask *ask, err_t *err, struct buf *reply)
@@ -404,6 +440,8 @@ enum repair_step repair_replica_request(struct repair_replica *r, struct now now
         return refuse(err, ERR_CORRUPT);
     if (m.kind == REPAIR_PREPARE)
         return prepare(r, now, from, schema, &m, ask, err);
+    if (m.kind == REPAIR_CURRENT_SUMS)
+        return current_sums(r, &m, ask);
     struct member *x = find_member(r, &m.session);
     /* To end what is not there is no mistake: it was ended before, or its lease was over. */
     if (x == NULL || x->s.coordinator != from)

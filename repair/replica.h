@@ -72,6 +72,11 @@ struct repair_ask {
     /* REPAIRED: the fact is one of the table's whole keyspace, which has this id. */
     bool is_whole;
     struct uuid keyspace_id;
+    /* It serves CURRENT_SUMS. The driver follows this FLUSH with RANGE_SUMS, and then RELEASE. */
+    bool is_sessionless;
+    /* Of such a FLUSH: an earlier one with this parent has flushed what is needed. */
+    bool skips_flush;
+    struct uuid parent;
 };
 
 static inline bool repair_ask_is_for_paxos(const struct repair_ask *a)
@@ -124,6 +129,8 @@ void repair_replica_answer(const struct repair_ask *ask, const struct repair_ans
  * under way or done. */
 void repair_replica_finished(struct repair_replica *r, const struct uuid *session,
                              enum repair_ask_kind kind, err_t err);
+/* A FLUSH without a session has succeeded. */
+void repair_replica_flushed(struct repair_replica *r, const struct uuid *parent);
 /* That node is down since then: the leases of its sessions end, but for those that it has asked for
  * since. Whoever asks is alive, though this node may hear of it late. May be told again and
  * again. */

@@ -116,15 +116,20 @@ static void put_leaves(struct buf *out, const struct repair_message *m)
     buf_u8(out, m->receiver.ignore_msb);
 }
 
+static void put_subject(struct buf *out, const struct repair_message *m)
+{
+    buf_put(out, m->parent.b, sizeof m->parent.b);
+    buf_put(out, m->table_id.b, sizeof m->table_id.b);
+    buf_varint(out, m->incarnation);
+}
+
 void repair_message_put(struct buf *out, const struct repair_message *m)
 {
     buf_u8(out, (uint8_t)m->kind);
     buf_put(out, m->session.b, sizeof m->session.b);
     switch (m->kind) {
     case REPAIR_PREPARE:
-        buf_put(out, m->parent.b, sizeof m->parent.b);
-        buf_put(out, m->table_id.b, sizeof m->table_id.b);
-        buf_varint(out, m->incarnation);
+        put_subject(out, m);
         buf_varint(out, (uint64_t)m->gc_grace_s);
         buf_u8(out, (uint8_t)((m->full ? FLAG_FULL : 0) | (m->preview ? FLAG_PREVIEW : 0) |
                               (m->all_replicas ? FLAG_ALL : 0) |
@@ -146,6 +151,10 @@ void repair_message_put(struct buf *out, const struct repair_message *m)
     case REPAIR_SUMS: put_bounds(out, m->bounds, m->bounds_count); break;
     case REPAIR_TAKE: buf_put_bytes(out, m->mutations); break;
     case REPAIR_LEAVES: put_leaves(out, m); break;
+    case REPAIR_CURRENT_SUMS:
+        put_subject(out, m);
+        buf_zigzag(out, m->cutoff_s);
+        __attribute__((fallthrough));
     case REPAIR_RANGE_SUMS: put_ranges(out, m->ranges, m->ranges_count); break;
     case REPAIR_RECENT_ENTRIES:
         buf_varint(out, (uint64_t)m->recent.since_us);
@@ -175,11 +184,16 @@ static void cur_uuid(struct cur *c, struct uuid *out)
         memcpy(out->b, b.p, sizeof out->b);
 }
 
-static void cur_prepare(struct cur *c, struct arena *a, struct repair_message *m)
+static void cur_subject(struct cur *c, struct repair_message *m)
 {
     cur_uuid(c, &m->parent);
     cur_uuid(c, &m->table_id);
     m->incarnation = cur_varint(c);
+}
+
+static void cur_prepare(struct cur *c, struct arena *a, struct repair_message *m)
+{
+    cur_subject(c, m);
     uint64_t gc_grace = cur_varint(c);
     uint8_t flags = cur_u8(c);
     if (gc_grace > INT32_MAX ||
@@ -290,6 +304,10 @@ err_t repair_message_decode(struct bytes b, struct arena *a, struct repair_messa
         break;
     case REPAIR_TAKE: out->mutations = cur_take(&c, cur_left(&c)); break;
     case REPAIR_LEAVES: cur_leaves(&c, a, out); break;
+    case REPAIR_CURRENT_SUMS:
+        cur_subject(&c, out);
+        out->cutoff_s = cur_zigzag(&c);
+        __attribute__((fallthrough));
     case REPAIR_RANGE_SUMS:
         cur_ranges(&c, a, out);
         c.bad |= out->ranges_count > REPAIR_SUMS_MAX;

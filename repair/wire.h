@@ -51,6 +51,12 @@
  *   RECENT_ENTRIES  since, leaps u8, then as ENTRIES → as ENTRIES, but only recent entries, with
  *                   hashes that add up (storage/repair_view.h)
  *
+ * Without a session, from FEATURE_MERGED_RUNS on. The session's id only has to be unique:
+ *
+ *   CURRENT_SUMS  parent 16, table 16, incarnation varint, cut-off zigzag, ranges → as RANGE_SUMS.
+ *                 They include all writes that arrived before the first request with that parent.
+ *                 ERR_CORRUPT: the participant lacks rows of the table that it had
+ *
  * Only for a table of rounds:
  *
  *   FLOORS   floors (floors.h), or nothing → the participant's wall second zigzag, floors: stores
@@ -74,7 +80,8 @@ enum repair_kind {
     REPAIR_SETTLE,
     REPAIR_ERASE,
     REPAIR_RANGE_SUMS,
-    REPAIR_RECENT_ENTRIES
+    REPAIR_RECENT_ENTRIES,
+    REPAIR_CURRENT_SUMS
 };
 
 enum {
@@ -109,7 +116,7 @@ struct repair_table {
 struct repair_message {
     enum repair_kind kind;
     struct uuid session;
-    /* PREPARE */
+    /* PREPARE; the first three also of CURRENT_SUMS */
     struct uuid parent, table_id;
     uint64_t incarnation;
     int32_t gc_grace_s;
@@ -118,7 +125,7 @@ struct repair_message {
     const struct repair_range *ranges;
     size_t ranges_count;
     uint64_t round;             /* FLUSH, CHECK */
-    int64_t cutoff_s;           /* HOLD; the floor of SETTLE */
+    int64_t cutoff_s;           /* HOLD, CURRENT_SUMS; the floor of SETTLE */
     int64_t frozen_s;           /* END */
     bool well, is_whole;        /* END */
     const struct token *bounds; /* SUMS: ascending */

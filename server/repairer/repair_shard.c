@@ -194,10 +194,25 @@ static err_t sum_next_range(struct repair_shard *r, const struct table *t, struc
                            salt_of(r), SUMS_WORK_MAX, &m->at, sum, more);
 }
 
+/* Sums without a session stand for a read, and are refused where a read could be. */
+static err_t check_sessionless(const struct repair_shard *r, const struct table *t,
+                               const struct message_repair *m)
+{
+    const struct shard *s = r->shard;
+    if (!m->ask->is_sessionless)
+        return OK;
+    if (t == NULL)
+        return ERR_NOT_FOUND;
+    if (view_refuses(s->host.coord.view, m->head.epoch, &t->id))
+        return ERR_STALE_EPOCH;
+    return store_lacks(s->store, t) || store_has_holes(s->store, t) ? ERR_CORRUPT : OK;
+}
+
 static err_t range_sums_chunk(struct repair_shard *r, const struct table *t,
                               struct message_repair *m, bool *more)
 {
     const struct repair_ask *a = m->ask;
+    TRY(check_sessionless(r, t, m));
     for (int runs = 0; m->range < a->ranges_count && runs < SUMS_RUNS_MAX; m->range++) {
         if (!owns_range(r, &a->ranges[m->range]))
             continue;
@@ -658,6 +673,18 @@ static bool is_flushed(const struct repair_shard *r, const struct repair_ask *a)
     return !a->with_others && !in_memory && s->file.writer == NULL;
 }
 
+static void flush(struct repair_shard *r, struct message_repair *m)
+{
+    const struct repair_ask *a = m->ask;
+    err_t err = check_sessionless(r, table_of(r, a), m);
+    if (err != OK)
+        answer(r, m, err);
+    else
+        sum_runs(r, m,
+                 (struct sweep_ask){.skips_flush = a->skips_flush || is_flushed(r, a),
+                                    .session = &a->session});
+}
+
 static void take_ask(struct repair_shard *r, struct message *m)
 {
     struct message_repair *x = repair_of(m);
@@ -667,9 +694,7 @@ static void take_ask(struct repair_shard *r, struct message *m)
         return;
     }
     switch (a->kind) {
-    case ASK_FLUSH:
-        sum_runs(r, x, (struct sweep_ask){.skips_flush = is_flushed(r, a), .session = &a->session});
-        return;
+    case ASK_FLUSH: flush(r, x); return;
     case ASK_CHECK: ask_check(r, x); return;
     case ASK_TAKE: message_push(&r->takes, m); return;
     case ASK_SUMS:

@@ -297,11 +297,30 @@ static void merged_ask_free(struct merged_ask *g)
     free(g);
 }
 
+/* Starts the ask that follows one without a session. Returns true if that takes over the reply. */
+static bool follow_sessionless(struct merged_ask *g, err_t err)
+{
+    struct repairer *r = g->repairer;
+    struct repair_ask next = g->ask;
+    bool has_flushed = g->ask.kind == ASK_FLUSH && err == OK;
+    if (has_flushed)
+        repair_replica_flushed(r->replica, &g->ask.parent);
+    next.kind = has_flushed ? ASK_RANGE_SUMS : ASK_RELEASE;
+    next.is_sessionless = has_flushed;
+    if (has_flushed || !r->shard->is_drained)
+        gather_start(r, &next, has_flushed ? g->to : NULL);
+    return has_flushed;
+}
+
 static void finish(struct merged_ask *g)
 {
     struct repairer *r = g->repairer;
     struct repair_answer a;
     merge(g, &a);
+    if (g->ask.is_sessionless && follow_sessionless(g, a.err)) {
+        merged_ask_free(g);
+        return;
+    }
     if (g->to == NULL) {
         bool is_task = g->ask.kind != ASK_RELEASE;
         if (is_task)
@@ -352,7 +371,9 @@ void gather_start(struct repairer *r, const struct repair_ask *ask, struct messa
                  .verb = VERB_REPAIR_ASK,
                  .deadline = {ask->kind == ASK_RELEASE ? 0
                                                        : repairer_env(r)->now.mono.us + EARLY_US},
-                 .epoch = ask->kind == ASK_TAKE ? to->head.epoch : repairer_env(r)->view->epoch},
+                 .epoch = ask->kind == ASK_TAKE || ask->is_sessionless
+                              ? to->head.epoch
+                              : repairer_env(r)->view->epoch},
         .ask = &g->ask};
     gather_ask(&g->asked, &question.head, sizeof question, shards, count, &r->shard->out);
     g->parts = g->asked.messages;

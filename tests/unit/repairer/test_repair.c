@@ -865,6 +865,46 @@ static struct repair_message prepare(struct repair_world *r, const struct repair
                                    .ranges_count = 1};
 }
 
+static struct tree_sum current_sum(struct repair_world *r, struct repair_message *m)
+{
+    struct buf reply = {0};
+    struct tree_sum sum;
+    assert_int_equal(ask(r, m, &reply), OK);
+    assert_int_equal(repair_sums_decode(buf_bytes(&reply), &sum, 1), OK);
+    buf_free(&reply);
+    return sum;
+}
+
+/* They need no session, and pass one. Only the first request of a parent flushes. */
+static void test_current_sums(void **state)
+{
+    (void)state;
+    struct repair_world r;
+    struct repair_range whole = {TOKEN_MIN, TOKEN_MAX};
+    struct buf reply = {0};
+    repair_world_start(&r, 3);
+    struct repair_message m = prepare(&r, &whole);
+    assert_int_equal(ask(&r, &m, &reply), OK);
+    m.kind = REPAIR_CURRENT_SUMS;
+    m.session.b[0]++;
+    repair_world_query(&r, 1, "INSERT INTO k.t (a, b, v) VALUES (1, 1, 'a')");
+    struct tree_sum first = current_sum(&r, &m);
+    assert_false(tree_sum_is_zero(first));
+    repair_world_query(&r, 1, "INSERT INTO k.t (a, b, v) VALUES (1, 2, 'b')");
+    assert_true(tree_sum_equal(current_sum(&r, &m), first));
+    m.parent.b[0]++;
+    assert_false(tree_sum_equal(current_sum(&r, &m), first));
+
+    m.incarnation++;
+    assert_int_equal(ask(&r, &m, &reply), ERR_NOT_FOUND);
+    m.incarnation--;
+    r.asks_epoch = r.views[0]->epoch;
+    repair_world_views(&r, true);
+    assert_int_equal(ask(&r, &m, &reply), ERR_STALE_EPOCH);
+    buf_free(&reply);
+    repair_world_stop(&r);
+}
+
 /* What is in the way stays there: the other says so in the end. */
 static void test_waits_in_vain(void **state)
 {
@@ -1019,6 +1059,7 @@ int main(void)
         cmocka_unit_test(test_a_coordinator_starts_again),
         cmocka_unit_test(test_two_at_a_time),
         cmocka_unit_test(test_the_pauses_of_a_waiting_repair_vary),
+        cmocka_unit_test(test_current_sums),
         cmocka_unit_test(test_waits_in_vain),
         cmocka_unit_test(test_refused_once_is_refused_again),
         cmocka_unit_test(test_a_late_shard_lets_go),
