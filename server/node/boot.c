@@ -2,6 +2,7 @@
 #include "server/node/boot.h"
 
 #include "server/backup/rows/backup.h"
+#include "server/backup/rows/comparisons.h"
 #include "server/parts/batch_replay.h"
 #include "server/parts/counters.h"
 #include "server/parts/damage.h"
@@ -219,6 +220,7 @@ void boot_add_parts(struct shard *s)
     sampler_new(s);
     stale_pointers_new(s);
     if (s->id == 0) {
+        backup_comparisons_new(s);
         directory_build_new(s);
         directory_steps_new(s);
         view_teller_new(s);

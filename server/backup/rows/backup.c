@@ -39,6 +39,11 @@ struct task {
     bool is_open, is_full; /* a partition is begun; the piece is at its end */
     bool has_rows;         /* the piece is not empty */
     struct buf passed;     /* the lower bound of the partition's last range tombstone */
+    /* With a sum, tombstones are read too, and a partition may have nothing for the piece. */
+    struct read_sum sum;
+    size_t partition_at, ops_at; /* in the piece */
+    bool is_dead;                /* the partition has been taken out again */
+    bool has_deletion;           /* an earlier chunk would have had the partition's */
     /* WRITE */
     struct backup_write *source;
     struct restore_map map;
@@ -77,6 +82,12 @@ struct backup_table backup_table_of(const struct table *t, struct arena *a)
     return (struct backup_table){(const char *)name.p, t->id};
 }
 
+/* A transactional table is written at QUORUM, whichever level its clients ask for. */
+uint16_t backup_level_of(const struct table *t, uint16_t cl)
+{
+    return t->options.transactional_mode == TRANSACTIONAL_FULL && cl != CL_ALL ? CL_QUORUM : cl;
+}
+
 static struct coord_env *env_of(const struct task *t)
 {
     return &t->b->shard->host.coord;
@@ -100,6 +111,7 @@ static void task_free(struct task *t)
     restore_map_free(&t->map);
     buf_free(&t->body);
     buf_free(&t->passed);
+    read_sum_free(&t->sum);
     arena_free(&t->arena);
     arena_free(&t->batch);
     if (t->view)
@@ -138,8 +150,12 @@ static err_t make_canonical(struct task *t, struct bytes *body)
     struct row_builder b;
     TRY(row_decode(*body, &row));
     int64_t base = own_base(&row);
-    if (base == row.base_timestamp && has_only_known_cells(t->table, &row))
+    bool is_known = has_only_known_cells(t->table, &row);
+    if (base == row.base_timestamp && is_known)
         return OK;
+    /* The replicas may know a newer column. The sum has its cells, and the piece lacks them. */
+    if (!is_known && t->piece->sum)
+        t->piece->sum->until_s = 0;
     struct cell_iter it = row_cells(&row);
     t->body.n = 0;
     row_begin(&b, &t->body, base, row.marker, row.deletion);
@@ -167,9 +183,11 @@ void backup_position_copy(struct backup_position *to, const struct backup_positi
 
 /* Every eighth partition may end a piece, always the same ones: behind a change the pieces are soon
  * those of before. */
-static bool ends_behind(const struct backup_read *x)
+static bool ends_behind(const struct task *t)
 {
-    return x->rows.n >= PIECE_BYTES && token_of_key(buf_bytes(&x->at.pk)).value % 8 == 0;
+    const struct backup_read *x = t->piece;
+    return x->rows.n >= PIECE_BYTES && !t->is_dead &&
+           token_of_key(buf_bytes(&x->at.pk)).value % 8 == 0;
 }
 
 static void end_piece(struct task *t, bool partition_done, bool *want_more)
@@ -179,13 +197,27 @@ static void end_piece(struct task *t, bool partition_done, bool *want_more)
     *want_more = false;
 }
 
+static void end_partition(struct task *t)
+{
+    struct backup_read *x = t->piece;
+    t->is_open = false;
+    t->is_dead = x->sum && x->rows.n == t->ops_at;
+    if (t->is_dead)
+        x->rows.n = t->partition_at;
+    else
+        op_put_end(&x->rows);
+}
+
 static void begin_partition(struct task *t, struct bytes pk)
 {
     struct backup_read *x = t->piece;
-    if (t->is_open)
-        op_put_end(&x->rows);
     t->is_open = true;
+    t->has_deletion = x->at.begun && bytes_equal(pk, buf_bytes(&x->at.pk));
+    t->partition_at = x->rows.n;
     result_begin_partition(&x->rows, pk);
+    t->ops_at = x->rows.n;
+    if (x->sum)
+        read_sum_begin_partition(&t->sum, pk);
     set_bytes(&x->at.pk, pk);
     x->at.ck.n = t->passed.n = 0;
     x->at.begun = true;
@@ -209,7 +241,8 @@ static void go_on_in_partition(struct task *t, struct cur ops, bool *want_more)
 {
     struct backup_read *x = t->piece;
     struct op op;
-    if (op_next(&ops, &op) != OK || op.kind == OP_ROW || op.kind == OP_END)
+    t->has_deletion = true;
+    if (x->sum || op_next(&ops, &op) != OK || op.kind == OP_ROW || op.kind == OP_END)
         return;
     if (x->rows.n >= PIECE_BYTES_MAX &&
         bytes_compare(buf_bytes(&t->passed), buf_bytes(&x->at.ck)) > 0) {
@@ -222,6 +255,33 @@ static void go_on_in_partition(struct task *t, struct cur ops, bool *want_more)
     result_begin_partition(&x->rows, buf_bytes(&x->at.pk));
 }
 
+static err_t take_row(struct task *t, const struct op *op, bool *want_more)
+{
+    struct backup_read *x = t->piece;
+    struct bytes body = op->body;
+    if (x->sum)
+        TRY(read_sum_keep_live(&t->sum, &body));
+    bool is_dead = x->sum && body.n == 0;
+    if (!is_dead)
+        TRY(make_canonical(t, &body));
+    /* A partition in it is to fit into one mutation; static rows cannot come later. */
+    if (op->kind == OP_ROW && !is_dead && t->has_rows && x->rows.n + body.n > PIECE_BYTES_MAX) {
+        end_piece(t, false, want_more);
+        return OK;
+    }
+    if (op->kind == OP_ROW) {
+        set_bytes(&x->at.ck, op->ck);
+        x->at.rows_begun = true;
+    }
+    if (!is_dead && op->kind == OP_ROW)
+        op_put_row(&x->rows, op->ck, body);
+    else if (!is_dead)
+        op_put_static_row(&x->rows, body);
+    t->has_rows |= !is_dead;
+    x->rows_count += !is_dead && op->kind == OP_ROW;
+    return x->sum ? read_sum_add(&t->sum, op) : OK;
+}
+
 static err_t take_ops(struct task *t, struct cur *ops, bool *want_more)
 {
     struct backup_read *x = t->piece;
@@ -230,25 +290,14 @@ static err_t take_ops(struct task *t, struct cur *ops, bool *want_more)
         TRY(op_next(ops, &op));
         if (op.kind == OP_END)
             return OK;
-        if (op.kind != OP_ROW && op.kind != OP_STATIC_ROW) {
+        if (op.kind == OP_ROW || op.kind == OP_STATIC_ROW)
+            TRY(take_row(t, &op, want_more));
+        else if (x->sum == NULL)
             put_deletion(t, &op);
-            continue;
-        }
-        TRY(make_canonical(t, &op.body));
-        /* A partition in it is to fit into one mutation; static rows cannot come later. */
-        if (op.kind == OP_ROW && t->has_rows && x->rows.n + op.body.n > PIECE_BYTES_MAX) {
-            end_piece(t, false, want_more);
+        else if (op.kind == OP_RANGE_TOMBSTONE || !t->has_deletion)
+            TRY(read_sum_add(&t->sum, &op));
+        if (t->is_full)
             return OK;
-        }
-        t->has_rows = true;
-        if (op.kind == OP_STATIC_ROW) {
-            op_put_static_row(&x->rows, op.body);
-            continue;
-        }
-        op_put_row(&x->rows, op.ck, op.body);
-        set_bytes(&x->at.ck, op.ck);
-        x->at.rows_begun = true;
-        x->rows_count++;
     }
 }
 
@@ -261,9 +310,12 @@ static err_t consume(void *ctx, struct bytes result, bool more, bool *want_more)
     (void)more;
     while (!t->is_full && result_next(&it, &pk, &ops)) {
         bool same = t->is_open && bytes_equal(pk, buf_bytes(&t->piece->at.pk));
-        if (!same && t->is_open && ends_behind(t->piece)) {
-            end_piece(t, true, want_more);
-            return OK;
+        if (!same && t->is_open) {
+            end_partition(t);
+            if (ends_behind(t)) {
+                end_piece(t, true, want_more);
+                return OK;
+            }
         }
         if (!same)
             begin_partition(t, pk);
@@ -298,12 +350,13 @@ static bool end_range(struct task *t)
 {
     struct backup_read *x = t->piece;
     if (t->is_open)
-        op_put_end(&x->rows);
-    t->is_open = false;
+        end_partition(t);
+    if (x->sum)
+        read_sum_end(&t->sum);
     if (t->is_full)
         return false;
     x->at.begun = false;
-    return ++x->range < x->ranges_count && !ends_behind(x);
+    return ++x->range < x->ranges_count && !ends_behind(t);
 }
 
 static void read_moved(struct task *t, enum coord_progress progress)
@@ -337,15 +390,15 @@ static void begin_read(struct task *t)
     t->command.start_inclusive = false;
     t->command.end = x->ranges[x->range].to;
     t->command.want_static = true;
-    t->command.with_tombstones = x->keeps_tombstones;
+    t->command.with_tombstones = x->keeps_tombstones || x->sum;
+    if (x->sum)
+        read_sum_begin(&t->sum, t->table, t->command.now_s, x->sum);
     t->position = (struct read_position){.set = x->at.begun,
                                          .pk = arena_dup(&t->arena, buf_bytes(&x->at.pk)),
                                          .partition_done = x->at.partition_done,
                                          .rows_begun = x->at.rows_begun,
                                          .ck = arena_dup(&t->arena, buf_bytes(&x->at.ck))};
-    /* Such a table is written at QUORUM, whichever level its clients ask for. */
-    bool needs_majority = t->table->options.transactional_mode == TRANSACTIONAL_FULL;
-    uint16_t cl = needs_majority && x->cl != CL_ALL ? CL_QUORUM : x->cl;
+    uint16_t cl = backup_level_of(t->table, x->cl);
     err_t err = coord_read_check(env_of(t), cl, t->table, &t->ask->fail);
     if (err != OK) {
         answer(t, err);
@@ -355,7 +408,7 @@ static void begin_read(struct task *t)
     struct coord_read_options o = {.env = env_of(t),
                                    .cl = cl,
                                    .any_tombstones = true,
-                                   .keeps_tombstones = x->keeps_tombstones,
+                                   .keeps_tombstones = t->command.with_tombstones,
                                    .command = &t->command,
                                    .position = &t->position,
                                    .sink = {t, consume, rows_wanted, false, NULL},

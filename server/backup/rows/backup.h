@@ -9,6 +9,7 @@
 #ifndef SERVER_BACKUP_ROWS_BACKUP_H
 #define SERVER_BACKUP_ROWS_BACKUP_H
 
+#include "server/backup/rows/read_sum.h"
 #include "server/shard/admin_call.h"
 
 struct restore_map;
@@ -31,6 +32,8 @@ struct backup_table {
 /* Returns NULL if the table has been dropped. */
 const struct table *backup_find_table(const struct schema *s, const struct backup_table *named);
 struct backup_table backup_table_of(const struct table *t, struct arena *a);
+/* Returns the consistency level at which a backup with that level reads the table. */
+uint16_t backup_level_of(const struct table *t, uint16_t cl);
 
 /* The tokens with after < token <= to. */
 struct backup_range {
@@ -50,6 +53,8 @@ struct backup_read {
     struct uuid table;
     uint16_t cl;
     bool keeps_tombstones;
+    /* NULL, or the sum to which the shard adds what it reads. Not with keeps_tombstones. */
+    struct backup_sum *sum;
     const struct backup_range *ranges;
     size_t ranges_count;
     /* Where it goes on; the shard moves it. Nothing is left when range is ranges_count. */
