@@ -82,8 +82,8 @@ def test_a_large_table_has_lists(one, tmp_path):
     for tag in 'ab':
         nodetool(node, 'backup', '-t', tag, directory)
     (table,) = json.loads((tmp_path / 'b/manifest.json').read_text())['tables']
-    assert table['pieces'] == [] and len(pieces(tmp_path)) == table['files'] + 1
-    assert ' 0 files' in nodetool(node, 'clearbackup', '-t', 'a', directory)
+    nodetool(node, 'clearbackup', '-t', 'a', directory)
+    assert table['pieces'] == [] and len(pieces(tmp_path)) == table['files'] + len(table['lists'])
     assert f'all {table["files"]} files' in nodetool(node, 'verifybackup', directory)
     nodetool(node, 'restorebackup', '--into', 'ks.copy', directory, 'ks.t')
     assert digest(session, 'ks.copy') == digest(session, 'ks.t')

@@ -183,7 +183,7 @@ static int finish(struct nodetool *n, json_t *answer)
 /* --- The commands ----------------------------------------------------------------------------- */
 
 /* POST backup: {"directory", "tag", "tables", "rows", "bytes", "pieces", "written",
- * "written_bytes", "nodes", "warnings"} */
+ * "written_bytes", "unread_bytes", "nodes", "warnings"} */
 int command_backup(struct nodetool *n)
 {
     n->stops_if_interrupted = true;
@@ -197,6 +197,9 @@ int command_backup(struct nodetool *n)
                (long long)json_int(a, "rows"), (long long)json_int(a, "bytes"),
                (long long)json_int(a, "written"), (long long)json_int(a, "pieces"),
                (long long)json_int(a, "written_bytes"));
+    if (json_int(a, "unread_bytes"))
+        buf_printf(n->out, "%lld bytes have not changed, and were not read again\n",
+                   (long long)json_int(a, "unread_bytes"));
     if (nodetool_has(n, "--continuous"))
         buf_put_str(n->out, "The continuous backup is on: see nodetool backupstatus\n");
     return finish(n, a);

@@ -35,6 +35,8 @@ enum backup_task {
     IO_COMMIT,
     /* manifest: reads that of `tag`. */
     IO_OPEN,
+    /* latest: reads the manifest of the last backup with sections in the series of a record. */
+    IO_OPEN_LATEST,
     /* Checks that this node sees the record of `run`, or else the manifest of `tag`.
      * ERR_NOT_FOUND: it does not. */
     IO_PROBE,
@@ -44,6 +46,8 @@ enum backup_task {
     IO_GET,
     /* get: does the same, and decodes its rows. */
     IO_VERIFY,
+    /* get: checks that a piece exists. If it is its turn, it does IO_GET. */
+    IO_REUSE,
     /* get: reads a list of pieces. */
     IO_GET_LIST,
     /* catalog: reads it. */
@@ -88,6 +92,7 @@ struct io_get {
     const char *name;
     union {
         struct names *list; /* IO_GET_LIST appends to it */
+        struct piece_check check;
         struct {
             const struct step_work *work;
             struct replay_piece *pieces; /* they live until the next task */
@@ -100,6 +105,11 @@ struct io_get {
 struct io_check {
     const struct manifest_table *tables;
     size_t count;
+};
+
+struct io_latest {
+    const struct manifest *record;
+    struct manifest *found; /* zeroed before, and after a failure */
 };
 
 struct io_send {
@@ -151,6 +161,7 @@ struct backup_io {
         struct manifest *manifest;
         struct catalog *catalog;
         struct survey *survey;
+        struct io_latest latest;
         struct io_put put;
         struct io_get get;
         struct io_check check;

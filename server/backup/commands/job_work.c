@@ -285,9 +285,10 @@ static void take_reply(struct job *j, struct job_task *t)
         j->more_steps += reply.steps - STEPS_MIN - w->more_steps;
         w->more_steps = reply.steps - STEPS_MIN;
     }
-    w->has_worked |= reply.bytes > 0;
+    w->has_worked |= reply.bytes > 0 || reply.checked > 0;
     if (t->node)
-        w->busy_until = rate_take(w->busy_until, t->sent, (uint32_t)reply.bytes, j->limit);
+        w->busy_until = rate_take(w->busy_until, t->sent,
+                                  (uint32_t)(reply.bytes + reply.checked_bytes), j->limit);
     if (reply.bytes || reply.error == NULL) {
         t->failures = 0;
         j->has_succeeded = true;

@@ -1,6 +1,7 @@
 /* nodetool backup. Each table is divided into one task for each node: the token ranges of which
  * that node is the first replica. The pieces therefore do not depend on which node was asked, or on
- * which nodes are up. A task of a large table is split further (share.h).
+ * which nodes are up. A task of a large table is split further (share.h). Ranges that
+ * the last backup has recorded as sections get tasks of their own (sections.h).
  *
  * The job keeps a record, which becomes the manifest in the end (server/backup/FORMAT.md). Its
  * schema is that of the end. Ids of columns are never given again, so it describes all that was
@@ -11,6 +12,7 @@
 #include "server/backup/commands/continuous.h"
 #include "server/backup/commands/permissions.h"
 #include "server/backup/commands/route_continuous.h"
+#include "server/backup/commands/sections.h"
 #include "server/backup/commands/statements.h"
 #include "server/coord/replicas.h"
 
@@ -21,6 +23,13 @@ enum {
     INLINE_PIECES_MAX = 32,
     COMMIT_PAUSE_US = 1000 * 1000,
     EPOCH_WAITS_MAX = 60,
+};
+
+/* A section whose list is still to be stored. */
+struct read_section {
+    size_t table;
+    struct backup_section section;
+    struct names pieces;
 };
 
 struct backing {
@@ -36,13 +45,19 @@ struct backing {
         struct buf *ranges;
         uint32_t count;
     } division;
+    bool has_sections;
+    struct manifest earlier;
+    struct map earlier_tables; /* by id */
+    /* The earlier sections of table next - 1 that have no tasks yet, as pointers. */
+    struct buf claimed;
+    struct buf read;   /* of struct read_section */
     struct buf shares; /* see note_shares() */
     struct mono_us record_due;
     uint32_t epoch_waits;
     /* NULL, or a reference to a schema whose forced purges precede the reads of their
      * partitions. */
     struct schema *followed;
-    uint64_t written, written_bytes;
+    uint64_t written, written_bytes, unread_bytes;
 };
 
 static bool takes_keyspace(const struct manifest *record, struct bytes keyspace)
@@ -80,13 +95,29 @@ static void leave_out_unavailable(struct job *j)
         m->head.left_out = left_out;
 }
 
+static size_t claimed_count(const struct backing *x)
+{
+    return x->claimed.n / sizeof(struct backup_section *);
+}
+
+static const struct backup_section *claimed_at(const struct backing *x, size_t i)
+{
+    return ((const struct backup_section *const *)(const void *)x->claimed.p)[i];
+}
+
+static struct backup_share share_of_section(const struct backup_section *s)
+{
+    return (struct backup_share){.ranges = s->ranges, .ranges_count = s->ranges_count};
+}
+
 /* Puts what the tasks have left to do into the record. At other times a table that has tasks keeps
  * only their number, in shares_count. */
 static void note_shares(struct job *j)
 {
     struct backing *x = j->state;
     x->shares.n = 0;
-    struct backup_share *next = (void *)buf_extend(&x->shares, j->tasks_count * sizeof *next);
+    struct backup_share *next =
+        (void *)buf_extend(&x->shares, (j->tasks_count + claimed_count(x)) * sizeof *next);
     for (size_t i = x->unlisted; i < x->next; i++) {
         x->record.tables[i].shares = next;
         next += x->record.tables[i].shares_count;
@@ -98,12 +129,16 @@ static void note_shares(struct job *j)
         struct manifest_table *table = &x->record.tables[t->index];
         table->shares[table->shares_count++] = t->share->left;
     }
+    for (size_t i = 0; i < claimed_count(x); i++) {
+        struct manifest_table *table = &x->record.tables[x->next - 1];
+        table->shares[table->shares_count++] = share_of_section(claimed_at(x, i));
+    }
 }
 
 static void do_with_record(struct job *j, enum backup_task task, const char *phase,
                            job_function *then)
 {
-    if (j->tasks_count)
+    if (j->tasks_count || claimed_count(j->state))
         note_shares(j);
     j->io.manifest = &((struct backing *)j->state)->record;
     job_do(j, task, phase, then);
@@ -151,27 +186,86 @@ static const struct division *divide_keyspace(struct job *j, struct bytes keyspa
     return d;
 }
 
-/* Gives the table a share for each node that owns some ranges. */
-static void divide(struct job *j, struct manifest_table *table, struct bytes keyspace)
+/* Claims the earlier sections that lie within the ranges of one member, and returns the ranges
+ * that each member has left. */
+static const struct buf *claim_sections(struct job *j, const struct table *t,
+                                        const struct manifest_table *earlier)
 {
-    const struct division *d = divide_keyspace(j, keyspace);
-    table->shares = arena_array(j->arena, struct backup_share, d->count);
-    for (uint32_t i = 0; i < d->count; i++)
-        if (d->ranges[i].n)
-            table->shares[table->shares_count++] =
-                (struct backup_share){.ranges = (const void *)d->ranges[i].p,
-                                      .ranges_count = d->ranges[i].n / sizeof(struct backup_range)};
+    struct backing *x = j->state;
+    const struct division *d = &x->division;
+    const struct view *v = control_view(j->admin->control);
+    const struct placement *p = view_keyspace(v, t->keyspace)->placement;
+    struct token_set *left = arena_array(j->arena, struct token_set, d->count);
+    struct buf *ranges = arena_array(j->arena, struct buf, d->count);
+    for (uint32_t i = 0; i < d->count; i++) {
+        const struct backup_range *own = (const void *)d->ranges[i].p;
+        for (size_t k = 0; k < d->ranges[i].n / sizeof *own; k++)
+            token_set_add(&left[i], own[k].after, own[k].to);
+    }
+    for (size_t i = earlier->sections_count; p && i--;) {
+        const struct backup_section *s = &earlier->sections[i];
+        if (section_claim(s, t, &left[owner_of(j, v, p, s->ranges->to)]))
+            buf_put(&x->claimed, &s, sizeof s);
+    }
+    for (uint32_t i = 0; i < d->count; i++) {
+        ranges[i] = buf_in(j->arena);
+        for (struct token_span s = {.to = TOKEN_MIN}; token_set_next(&left[i], s.to, &s);)
+            add_range(&ranges[i], (struct backup_range){s.after, s.to});
+        token_set_free(&left[i]);
+    }
+    return ranges;
 }
 
-static void add_task(struct job *j, size_t index, struct share *s)
+/* Gives the table a share for each node that owns some ranges outside the claimed sections. */
+static void divide(struct job *j, struct manifest_table *table, const struct table *t)
+{
+    const struct backing *x = j->state;
+    const struct division *d = divide_keyspace(j, t->keyspace);
+    const struct manifest_table *earlier =
+        map_get(&x->earlier_tables, bytes_of(t->id.b, sizeof t->id.b));
+    const struct buf *ranges = earlier && earlier->incarnation == t->incarnation
+                                   ? claim_sections(j, t, earlier)
+                                   : d->ranges;
+    table->shares = arena_array(j->arena, struct backup_share, d->count);
+    for (uint32_t i = 0; i < d->count; i++)
+        if (ranges[i].n)
+            table->shares[table->shares_count++] =
+                (struct backup_share){.ranges = (const void *)ranges[i].p,
+                                      .ranges_count = ranges[i].n / sizeof(struct backup_range)};
+}
+
+/* A share that was resumed inside a range cannot become a section. */
+static void begin_section(struct job *j, struct job_task *t)
+{
+    const struct backing *x = j->state;
+    const struct table *table = find_table(j, &x->record.tables[t->index]);
+    if (x->has_sections && table && !t->share->left.at.begun)
+        section_begin_read(t, table, wall_s(j->admin->now.wall));
+}
+
+static struct job_task *add_task(struct job *j, size_t index, struct share *s)
 {
     struct manifest *m = &((struct backing *)j->state)->record;
     struct step_work work = {
         .kind = STEP_BACKUP,
         .table = m->tables[index].table,
         .backup = {.share = &s->left, .keeps_tombstones = m->head.is_base, .check = m->run.check}};
-    job_add_task(j, work, index)->share = s;
+    struct job_task *t = job_add_task(j, work, index);
+    t->share = s;
+    begin_section(j, t);
     m->tables[index].shares_count++;
+    return t;
+}
+
+/* The table's shares_count includes the section already. */
+static void add_claimed_task(struct job *j)
+{
+    struct backing *x = j->state;
+    const struct backup_section *s = claimed_at(x, claimed_count(x) - 1);
+    struct backup_share share = share_of_section(s);
+    x->claimed.n -= sizeof s;
+    x->record.tables[x->next - 1].shares_count--;
+    section_begin_check(add_task(j, x->next - 1, share_new(&share)), s);
 }
 
 static void add_tasks(struct job *j, size_t index)
@@ -180,11 +274,13 @@ static void add_tasks(struct job *j, size_t index)
     struct manifest_table *table = &x->record.tables[index];
     const struct table *t = find_table(j, table);
     if (t && !table->is_divided)
-        divide(j, table, t->keyspace);
+        divide(j, table, t);
     size_t count = t ? table->shares_count : 0;
     table->is_divided = true;
-    table->shares_count = 0;
+    table->shares_count = claimed_count(x);
     j->done++;
+    for (size_t i = 0; i < claimed_count(x); i++)
+        j->done -= share_part_left(&(struct share){.left = share_of_section(claimed_at(x, i))});
     for (size_t i = 0; i < count; i++) {
         if (table->shares[i].ranges_count == 0)
             continue;
@@ -196,6 +292,8 @@ static void add_tasks(struct job *j, size_t index)
 
 static void split(struct job *j, struct job_task *t, struct step_request *request)
 {
+    if (t->share->earlier)
+        return;
     if (!t->share->is_measured)
         request->bytes_max = 1; /* one piece */
     struct share *rest = share_split(t->share);
@@ -203,12 +301,46 @@ static void split(struct job *j, struct job_task *t, struct step_request *reques
         add_task(j, t->index, rest);
 }
 
+/* Returns true if the earlier section has become part of this backup. */
+static bool take_check(struct job *j, struct job_task *t, const struct step_reply *reply)
+{
+    struct manifest_table *table = &((struct backing *)j->state)->record.tables[t->index];
+    const struct backup_section *s = t->share->earlier;
+    enum section_check outcome = section_take_check(t, reply);
+    if (outcome == SECTION_CHANGED)
+        begin_section(j, t);
+    if (outcome != SECTION_REUSED)
+        return false;
+    section_add(table, s, j->arena);
+    names_add(&table->files.lists, bytes_str(s->list));
+    table->files.count += s->pieces_count;
+    table->rows += s->rows;
+    table->bytes += s->bytes;
+    j->rows += s->rows;
+    j->bytes += s->bytes;
+    ((struct backing *)j->state)->unread_bytes += s->bytes;
+    return true;
+}
+
+static void end_section(struct job *j, struct job_task *t)
+{
+    struct read_section read = {t->index, section_of_task(t, j->arena), t->share->pieces};
+    if (!section_is_useful(&read.section))
+        return;
+    buf_put(&((struct backing *)j->state)->read, &read, sizeof read);
+    t->share->pieces = (struct names){0};
+}
+
 static bool take_reply(struct job *j, struct job_task *t, const struct step_reply *reply)
 {
     struct backing *x = j->state;
     struct manifest_table *table = &x->record.tables[t->index];
     j->done += share_part_left(t->share);
-    if (reply->has_progress) {
+    bool is_reused = false;
+    if (t->share->earlier) {
+        is_reused = take_check(j, t, reply);
+    } else if (reply->has_progress) {
+        section_take_read(t, reply);
         share_advance(t->share, &reply->left, reply->bytes,
                       control_view(j->admin->control)->members_count);
         names_add_all(&table->files.pieces, &reply->pieces);
@@ -218,7 +350,9 @@ static bool take_reply(struct job *j, struct job_task *t, const struct step_repl
         x->written += reply->written;
         x->written_bytes += reply->written_bytes;
     }
-    if (t->share->left.ranges_count == 0 || find_table(j, table) == NULL) {
+    if (t->share->left.ranges_count == 0 && t->work.backup.has_sum)
+        end_section(j, t);
+    if (is_reused || t->share->left.ranges_count == 0 || find_table(j, table) == NULL) {
         table->shares_count--;
         return true;
     }
@@ -245,20 +379,52 @@ static void list_stored(struct job *j)
     job_work(j);
 }
 
+static struct read_section *last_read(const struct backing *x)
+{
+    return (void *)(x->read.p + x->read.n - sizeof(struct read_section));
+}
+
+static void drop_last_read(struct backing *x)
+{
+    names_free(&last_read(x)->pieces);
+    x->read.n -= sizeof(struct read_section);
+}
+
+static void section_stored(struct job *j)
+{
+    struct backing *x = j->state;
+    struct read_section *read = last_read(x);
+    if (j->io.err == OK) {
+        read->section.list = arena_cstr(j->arena, bytes_str(j->io.put.name));
+        section_add(&x->record.tables[read->table], &read->section, j->arena);
+    }
+    drop_last_read(x);
+    job_work(j);
+}
+
+static void put_list(struct job *j, struct names *pieces, job_function *then)
+{
+    j->io.bytes.n = 0;
+    j->io.put = (struct io_put){0};
+    /* Replies arrive in any order, but the same pieces should give the same list. */
+    names_sort(pieces);
+    codec_write(piece_list_members, pieces, &j->io.bytes);
+    job_do(j, IO_PUT, NULL, then);
+}
+
 static bool store_list(struct job *j)
 {
     struct backing *x = j->state;
+    if (x->read.n) {
+        put_list(j, &last_read(x)->pieces, section_stored);
+        return true;
+    }
     for (size_t i = x->unlisted; i < x->next; i++) {
         struct manifest_table *t = &x->record.tables[i];
         bool is_complete = t->shares_count == 0;
         if (t->files.pieces.count > (is_complete ? INLINE_PIECES_MAX : LIST_PIECES - 1)) {
             x->listed = &t->files;
-            j->io.bytes.n = 0;
-            j->io.put = (struct io_put){0};
-            /* Replies arrive in any order, but the same pieces should give the same list. */
-            names_sort(&t->files.pieces);
-            codec_write(piece_list_members, &t->files.pieces, &j->io.bytes);
-            job_do(j, IO_PUT, NULL, list_stored);
+            put_list(j, &t->files.pieces, list_stored);
             return true;
         }
         x->unlisted += is_complete && i == x->unlisted;
@@ -279,8 +445,12 @@ static void recorded(struct job *j)
 static bool prepare(struct job *j)
 {
     struct backing *x = j->state;
-    while (job_wants_tasks(j) && x->next < x->record.tables_count)
-        add_tasks(j, x->next++);
+    while (job_wants_tasks(j) && (claimed_count(x) || x->next < x->record.tables_count)) {
+        if (claimed_count(x))
+            add_claimed_task(j);
+        else
+            add_tasks(j, x->next++);
+    }
     if (store_list(j))
         return true;
     if (j->admin->now.mono.us < x->record_due.us)
@@ -340,11 +510,11 @@ static void committed(struct job *j)
     } else if (err != OK && job_has_failed(j)) {
         stop(j);
     } else {
-        job_end(j,
-                json_pack("{s:s,s:I,s:I,s:I,s:I,s:I,s:I}", "tag", j->io.tag, "tables",
-                          (json_int_t)sum.tables, "rows", (json_int_t)sum.rows, "bytes",
-                          (json_int_t)sum.bytes, "pieces", (json_int_t)sum.files, "written",
-                          (json_int_t)x->written, "written_bytes", (json_int_t)x->written_bytes));
+        job_end(j, json_pack("{s:s,s:I,s:I,s:I,s:I,s:I,s:I,s:I}", "tag", j->io.tag, "tables",
+                             (json_int_t)sum.tables, "rows", (json_int_t)sum.rows, "bytes",
+                             (json_int_t)sum.bytes, "pieces", (json_int_t)sum.files, "written",
+                             (json_int_t)x->written, "written_bytes", (json_int_t)x->written_bytes,
+                             "unread_bytes", (json_int_t)x->unread_bytes));
     }
 }
 
@@ -450,6 +620,19 @@ static void end_work(struct job *j)
 
 /* --- The beginning ---------------------------------------------------------------------------- */
 
+/* Without an earlier manifest, all rows are read. */
+static void earlier_opened(struct job *j)
+{
+    struct backing *x = j->state;
+    j->io.err = OK;
+    for (size_t i = 0; i < x->earlier.tables_count; i++) {
+        struct manifest_table *t = &x->earlier.tables[i];
+        if (t->sections_count)
+            map_put(&x->earlier_tables, bytes_of(t->table.id.b, sizeof t->table.id.b), t);
+    }
+    recorded(j);
+}
+
 static void begun(struct job *j)
 {
     struct backing *x = j->state;
@@ -464,7 +647,15 @@ static void begun(struct job *j)
                  j->io.place.location);
     j->phase = "copying rows";
     j->total = (double)x->record.tables_count;
-    recorded(j);
+    /* The pieces of a base have tombstones, which a sum does not cover behind its cut-off. */
+    x->has_sections =
+        !x->record.head.is_base && control_view(j->admin->control)->features >= FEATURE_MERGED_RUNS;
+    if (!x->has_sections) {
+        recorded(j);
+        return;
+    }
+    j->io.latest = (struct io_latest){&x->record, &x->earlier};
+    job_do(j, IO_OPEN_LATEST, NULL, earlier_opened);
 }
 
 /* Tables that were created since the backup began would be restored as empty, so they are added. */
@@ -549,6 +740,12 @@ static void free_backing(struct job *j)
     manifest_free(&x->record);
     if (x->followed)
         schema_unref(x->followed);
+    manifest_free(&x->earlier);
+    map_free(&x->earlier_tables);
+    while (x->read.n)
+        drop_last_read(x);
+    buf_free(&x->read);
+    buf_free(&x->claimed);
     buf_free(&x->shares);
     arena_free(&x->catalog.arena);
 }
@@ -571,7 +768,8 @@ static bool check_keyspaces(struct admin_request *r, const char *const *names, s
 /* POST {"directory", "tag": or the time, "keyspaces": […], "consistency": or QUORUM, "key_file",
  * "resume"; "continuous", "keep", "base_interval"; "base": it is one of a continuous
  * backup} → {"directory", "tag", "tables", "rows", "bytes", "pieces", "written": how many of these
- * were new, "written_bytes", "nodes", "warnings", "shortfalls"} */
+ * were new, "written_bytes", "unread_bytes": of rows that were known to be unchanged, "nodes",
+ * "warnings", "shortfalls"} */
 void route_backup(struct admin_request *r)
 {
     static const struct job_calls calls = {.command = "backup",

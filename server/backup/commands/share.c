@@ -22,6 +22,7 @@ void share_free(struct share *s)
         return;
     buf_free(&s->left.at.pk);
     buf_free(&s->left.at.ck);
+    names_free(&s->pieces);
     free(s);
 }
 

@@ -16,6 +16,11 @@ struct share {
     bool is_measured;
     /* The ring has 2 to this power of cells. */
     uint8_t grid_bits;
+    /* NULL, or the section of an earlier backup with these ranges, while it may be reused. */
+    const struct backup_section *earlier;
+    /* The section that is being read, if the task's work has a sum. */
+    struct backup_section section;
+    struct names pieces;
     struct backup_range ranges[];
 };
 

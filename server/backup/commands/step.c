@@ -5,7 +5,7 @@
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/backup_io.h"
 #include "server/backup/commands/pace.h"
-#include "server/backup/rows/backup.h"
+#include "server/backup/rows/comparisons.h"
 
 #include <stdlib.h>
 
@@ -31,6 +31,8 @@ struct step {
     uint32_t count;
     uint64_t rows;
     struct backup_read read;
+    struct backup_comparison comparison;
+    struct names unchecked; /* of a section's list */
     struct backup_write writes[BATCH_PIECES_READ];
     size_t replayed; /* how many pieces of the chunk are written */
 };
@@ -52,6 +54,7 @@ static void free_step(struct admin_request *r)
     for (size_t i = 0; i < BATCH_PIECES; i++)
         backup_io_free(&x->io[i]);
     backup_read_free(&x->read);
+    names_free(&x->unchecked);
     r->admin->backup_steps_count--;
 }
 
@@ -174,6 +177,8 @@ static void batch_stored(struct admin_request *r)
     x->reply.left.ranges = x->read.ranges + x->read.range;
     x->reply.left.ranges_count = x->read.ranges_count - x->read.range;
     backup_position_copy(&x->reply.left.at, &x->read.at);
+    x->reply.has_sum = x->request.work.backup.has_sum;
+    x->reply.sum = x->request.work.backup.sum;
     end_batch(r, x->reply.left.ranges_count == 0);
 }
 
@@ -212,6 +217,109 @@ static void piece_came(struct admin_request *r)
         ask_piece(r);
     else
         store_batch(r);
+}
+
+/* --- Checking a section of an earlier backup -------------------------------------------------- */
+
+/* True if it has ended the step. The rows are read again unless the store is only away. */
+static bool has_check_failed(struct admin_request *r, const struct backup_io *io)
+{
+    struct step *x = r->state;
+    if (io->err == OK || io->err == ERR_TIMED_OUT)
+        return has_io_failed(r, io);
+    x->reply.is_unchanged = false;
+    reply(r);
+    return true;
+}
+
+static admin_route check_batch;
+
+static void pace_checked(struct admin_request *r)
+{
+    struct step *x = r->state;
+    uint64_t bytes_max = x->request.bytes_max;
+    if (!may_go_on(r, batch_bytes(x), pace_checked))
+        return;
+    if (r->admin->now.mono.us >= x->until.us || (bytes_max && x->reply.checked_bytes >= bytes_max))
+        reply(r);
+    else
+        check_batch(r);
+}
+
+static void batch_checked(struct admin_request *r)
+{
+    struct step *x = r->state;
+    for (uint32_t i = 0; i < x->count; i++)
+        if (has_check_failed(r, &x->io[i]))
+            return;
+    names_drop(&x->unchecked, x->count);
+    x->reply.checked += x->count;
+    x->reply.checked_bytes += batch_bytes(x);
+    pace_checked(r);
+}
+
+static void check_batch(struct admin_request *r)
+{
+    struct step *x = r->state;
+    x->count = 0;
+    for (const char *name = NULL;
+         x->count < BATCH_PIECES && (name = names_next(&x->unchecked, name));) {
+        x->io[x->count].bytes.n = 0;
+        x->io[x->count++].get =
+            (struct io_get){.name = name, .check = x->request.work.backup.check};
+    }
+    if (x->count)
+        start_io(r, IO_REUSE, batch_checked);
+    else
+        reply(r);
+}
+
+static void list_came(struct admin_request *r)
+{
+    struct step *x = r->state;
+    uint64_t checked = x->request.work.backup.checked;
+    if (has_check_failed(r, &x->io[0]))
+        return;
+    x->reply.is_unchanged = checked < x->unchecked.count;
+    names_drop(&x->unchecked, x->reply.is_unchanged ? checked : x->unchecked.count);
+    check_batch(r);
+}
+
+static void read_list(struct admin_request *r)
+{
+    struct step *x = r->state;
+    x->io[0].get = (struct io_get){.name = x->request.work.backup.list, .list = &x->unchecked};
+    start_io(r, IO_GET_LIST, list_came);
+}
+
+static void compared(struct admin_request *r)
+{
+    const struct step *x = r->state;
+    if (has_shard_failed(r))
+        return;
+    if (x->comparison.is_unchanged)
+        read_list(r);
+    else
+        reply(r);
+}
+
+/* Only the first step compares the sums. Later writes need not be in this backup. */
+static void check_section(struct admin_request *r)
+{
+    struct step *x = r->state;
+    const struct step_backup *w = &x->request.work.backup;
+    if (w->checked) {
+        read_list(r);
+        return;
+    }
+    x->comparison = (struct backup_comparison){.table = x->request.work.table.id,
+                                               .cl = (uint16_t)x->request.cl,
+                                               .run = strtoull(x->request.run, NULL, 16),
+                                               .ranges = w->share->ranges,
+                                               .ranges_count = w->share->ranges_count,
+                                               .sum = w->sum};
+    admin_ask_shard(r, 0, ADMIN_BACKUP_COMPARE, NULL, compared);
+    r->answers[0].data = bytes_of(&x->comparison, sizeof x->comparison);
 }
 
 /* --- Restoring and verifying ------------------------------------------------------------------ */
@@ -355,16 +463,21 @@ static void probed(struct admin_request *r)
     struct step *x = r->state;
     x->reply.is_unseen = x->io[0].err == ERR_NOT_FOUND;
     x->until.us = r->admin->now.mono.us + STEP_US;
-    if (!has_io_failed(r, &x->io[0]))
+    if (has_io_failed(r, &x->io[0]))
+        return;
+    if (x->request.work.kind == STEP_BACKUP && x->request.work.backup.list)
+        check_section(r);
+    else
         begin_batch(r);
 }
 
 static void prepare_backup(struct admin_request *r, struct step *x)
 {
-    const struct step_work *w = &x->request.work;
+    struct step_work *w = &x->request.work;
     x->read = (struct backup_read){.table = w->table.id,
                                    .cl = (uint16_t)x->request.cl,
                                    .keeps_tombstones = w->backup.keeps_tombstones,
+                                   .sum = w->backup.has_sum ? &w->backup.sum : NULL,
                                    .ranges = w->backup.share->ranges,
                                    .ranges_count = w->backup.share->ranges_count};
     backup_position_copy(&x->read.at, &w->backup.share->at);

@@ -13,9 +13,9 @@ struct location_scheme {
     const char *prefix;
     /* A location of this kind names the same objects on every node. A directory may not. */
     bool is_shared;
-    /* A piece that backups reuse is read back and compared once in so many backups. Downloads from
+    /* A backup that has made a piece again always compares it with the stored copy. Downloads from
      * an object store cost money. */
-    uint32_t check_period;
+    bool reads_are_free;
 };
 /* In the order of schemes.def. */
 extern const struct location_scheme location_schemes[];

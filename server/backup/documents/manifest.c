@@ -24,12 +24,17 @@ static void position_members(struct codec *c, void *value)
     codec_int(c, "token", &token, token, token);
 }
 
+static void ranges_member(struct codec *c, const struct backup_range **ranges, size_t *count)
+{
+    codec_array(c, "ranges", range_members, ranges, count);
+    for (size_t i = 1; i < *count; i++)
+        codec_require(c, "ranges", (*ranges)[i].after.value >= (*ranges)[i - 1].to.value);
+}
+
 void backup_share_members(struct codec *c, void *value)
 {
     struct backup_share *s = value;
-    codec_array(c, "ranges", range_members, &s->ranges, &s->ranges_count);
-    for (size_t i = 1; i < s->ranges_count; i++)
-        codec_require(c, "ranges", s->ranges[i].after.value >= s->ranges[i - 1].to.value);
+    ranges_member(c, &s->ranges, &s->ranges_count);
     if (s->ranges_count == 0 || !codec_has_noted(c, "position", &s->at.begun)) {
         /* A node that finds no such member in a reply keeps the position of its request. */
         codec_null(c, "position");
@@ -39,6 +44,31 @@ void backup_share_members(struct codec *c, void *value)
     int64_t token = token_of_key(buf_bytes(&s->at.pk)).value;
     codec_require(c, "position",
                   s->at.pk.n && token > s->ranges->after.value && token <= s->ranges->to.value);
+}
+
+/* --- Sections --------------------------------------------------------------------------------- */
+
+void backup_sum_members(struct codec *c, void *value)
+{
+    struct backup_sum *s = value;
+    codec_bits(c, "low", &s->atoms.low);
+    codec_bits(c, "high", &s->atoms.high);
+    codec_int(c, "cutoff_s", &s->cutoff_s, INT64_MIN, INT64_MAX);
+    codec_int(c, "from_s", &s->from_s, INT64_MIN, INT64_MAX);
+    codec_int(c, "until_s", &s->until_s, INT64_MIN, INT64_MAX);
+}
+
+static void section_members(struct codec *c, void *value)
+{
+    struct backup_section *s = value;
+    ranges_member(c, &s->ranges, &s->ranges_count);
+    codec_require(c, "ranges", s->ranges_count > 0);
+    codec_object(c, "sum", backup_sum_members, &s->sum);
+    codec_bits(c, "drops", &s->drops);
+    codec_text(c, "list", &s->list, backup_is_piece_name);
+    codec_count(c, "files", &s->pieces_count);
+    codec_count(c, "rows", &s->rows);
+    codec_count(c, "bytes", &s->bytes);
 }
 
 /* --- Tables ----------------------------------------------------------------------------------- */
@@ -78,6 +108,8 @@ static void table_members(struct codec *c, void *value)
     codec_bits(c, "incarnation", &t->incarnation);
     codec_count(c, "files", &t->files.count);
     codec_names(c, "lists", &t->files.lists, backup_is_piece_name);
+    if (codec_has(c, "sections", t->sections_count > 0))
+        codec_array(c, "sections", section_members, &t->sections, &t->sections_count);
 }
 
 static void unfinished_table_members(struct codec *c, void *value)

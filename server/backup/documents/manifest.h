@@ -24,10 +24,24 @@ struct manifest_files {
     uint64_t count;
 };
 
+/* Token ranges of a table whose pieces a later backup can reuse without reading the rows. */
+struct backup_section {
+    const struct backup_range *ranges; /* ascending */
+    size_t ranges_count;
+    struct backup_sum sum;
+    /* A hash of the table's dropped columns, whose cells a read leaves out. */
+    uint64_t drops;
+    const char *list; /* of its pieces */
+    uint64_t pieces_count, rows, bytes;
+};
+
 struct manifest_table {
     struct backup_table table;
     uint64_t incarnation, rows, bytes;
     struct manifest_files files;
+    /* A restore needs none of them: `files` has their pieces too. */
+    struct backup_section *sections;
+    size_t sections_count, sections_cap;
     /* Only in the manifest of a moment: the table was not created or truncated after its base
      * began. */
     bool is_in_base;
@@ -106,7 +120,7 @@ codec_members cluster_state_members;
 /* Only the value of the member "replicas" of a struct cluster_state. */
 codec_members cluster_replicas_members;
 codec_members piece_list_members; /* of struct names */
-codec_members backup_share_members, backup_table_members, piece_check_members;
+codec_members backup_share_members, backup_table_members, backup_sum_members, piece_check_members;
 /* A consistency level, stored by its name. */
 void codec_consistency(struct codec *c, const char *key, enum consistency *cl);
 

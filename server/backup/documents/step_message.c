@@ -64,6 +64,13 @@ static void backup_members(struct codec *c, struct step_work *w)
     codec_require(c, "ranges", w->backup.share->ranges_count > 0);
     codec_flag(c, "keeps_tombstones", &w->backup.keeps_tombstones);
     piece_check_members(c, &w->backup.check);
+    if (!codec_has_noted(c, "sum", &w->backup.has_sum))
+        return;
+    codec_require(c, "sum", !w->backup.keeps_tombstones);
+    codec_object(c, "sum", backup_sum_members, &w->backup.sum);
+    codec_optional_text(c, "list", &w->backup.list, backup_is_piece_name);
+    if (w->backup.list)
+        codec_count(c, "checked", &w->backup.checked);
 }
 
 static void restore_members(struct codec *c, struct step_work *w)
@@ -128,6 +135,8 @@ static void progress_members(struct codec *c, struct step_reply *p)
         return;
     }
     backup_share_members(c, &p->left);
+    if (codec_has_noted(c, "sum", &p->has_sum))
+        codec_object(c, "sum", backup_sum_members, &p->sum);
     codec_names(c, "pieces", &p->pieces, backup_is_piece_name);
     if (p->pieces.count) {
         codec_count(c, "written", &p->written);
@@ -146,6 +155,10 @@ void step_reply_members(struct codec *c, void *value)
         codec_bool(c, "may_pass", &p->may_pass);
         codec_bool(c, "is_unavailable", &p->is_unavailable);
         codec_flag(c, "is_unseen", &p->is_unseen);
+    }
+    if (codec_has_noted(c, "checked", &p->is_unchanged)) {
+        codec_count(c, "checked", &p->checked);
+        codec_count(c, "checked_bytes", &p->checked_bytes);
     }
     if (codec_has_noted(c, p->kind == STEP_BACKUP ? "ranges" : "done", &p->has_progress) ||
         codec_has(c, "bytes", false))

@@ -63,6 +63,13 @@ struct step_work {
             struct backup_share *share;
             bool keeps_tombstones;
             struct piece_check check;
+            /* The step adds what it reads to the sum. */
+            bool has_sum;
+            struct backup_sum sum;
+            /* If this is not NULL, the step reads no rows. It checks that they still have that sum,
+             * and that the pieces of this list are there, of which earlier steps have done some. */
+            const char *list;
+            uint64_t checked;
         } backup;
         /* Of a restore: how the columns of the backup map to those of the table. */
         struct restore_map map;
@@ -96,12 +103,18 @@ struct step_reply {
     bool is_unavailable; /* too few replicas are up */
     bool is_unseen;      /* the node does not see the backup */
 
+    /* Of a step with a list: it has found no change, and has checked so many more pieces. */
+    bool is_unchanged;
+    uint64_t checked, checked_bytes;
+
     bool has_progress; /* false: all that follows is empty */
     uint64_t rows, bytes;
     /* Of a backup: what is left, the pieces made, and how many of them were new. */
     struct backup_share left;
     struct names pieces;
     uint64_t written, written_bytes;
+    bool has_sum;
+    struct backup_sum sum;
     /* Of other kinds: how many files are done, and which of them failed their verification. */
     uint64_t done;
     struct step_problem *problems;

@@ -174,6 +174,7 @@ static err_t commit(struct repository *r)
     if (!r->key.is_set)
         TRY(o->calls->put(o, repository_key(r, io->tag, "schema.cql"), buf_bytes(&io->bytes),
                           false));
+    TRY(turns_note_latest(r));
     return records_visit(r, drop_needless_record, NULL);
 }
 
@@ -258,6 +259,18 @@ static err_t open_backup(struct repository *r)
     return OK;
 }
 
+static err_t open_latest(struct repository *r)
+{
+    struct manifest *m = r->io->latest.found;
+    const char *tag;
+    TRY(turns_find_latest(r, r->io->latest.record, &tag));
+    err_t err =
+        document_read(r, repository_key(r, tag, "manifest.json"), manifest_members, &m->arena, m);
+    if (err != OK)
+        manifest_free(m);
+    return err;
+}
+
 /* --- Tasks ------------------------------------------------------------------------------------ */
 
 static err_t open_location(struct repository *r)
@@ -296,9 +309,11 @@ static err_t run(struct repository *r)
     case IO_PUT: return backup_piece_put(r);
     case IO_GET: return backup_piece_get(r, io->get.name, &io->bytes);
     case IO_VERIFY: return backup_piece_verify(r);
+    case IO_REUSE: return backup_piece_reuse(r);
     case IO_GET_LIST: return backup_piece_get_list(r, io->get.name, io->get.list);
     case IO_CATALOG: return catalog(r);
     case IO_OPEN: return open_backup(r);
+    case IO_OPEN_LATEST: return open_latest(r);
     case IO_CHECK: return backup_pieces_check(r, io->check.tables, io->check.count);
     case IO_REMOVE: return removal_run(r);
     case IO_NOTE_DAMAGE: return turns_note_damage(r, io->is_damaged);
@@ -319,7 +334,8 @@ void backups_work(void *arg)
         .io = io, .fail = &io->fail, .began_ms = monotonic_ms(), .stored = io->stored};
     io->err = run(&r);
     explicit_bzero(&r.key, sizeof r.key);
-    if (io->task != IO_PUT && io->task != IO_GET && io->task != IO_SEND_CHUNK)
+    if (io->task != IO_PUT && io->task != IO_GET && io->task != IO_REUSE &&
+        io->task != IO_SEND_CHUNK)
         buf_free(&r.stored);
     io->stored = r.stored;
 }

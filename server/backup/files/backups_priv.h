@@ -35,6 +35,7 @@ err_t repository_put_number(struct repository *r, const char *key, int64_t n) MU
 
 err_t backup_piece_put(struct repository *r) MUST_USE;
 err_t backup_piece_get(struct repository *r, const char *name, struct buf *out) MUST_USE;
+err_t backup_piece_reuse(struct repository *r) MUST_USE;
 err_t backup_piece_verify(struct repository *r) MUST_USE;
 /* Appends the names that are in the list. */
 err_t backup_piece_get_list(struct repository *r, const char *name, struct names *out) MUST_USE;
@@ -53,6 +54,11 @@ err_t backup_pieces_check(struct repository *r, const struct manifest_table *tab
  * pieces. */
 err_t turns_take(struct repository *r) MUST_USE;
 err_t turns_end(struct repository *r) MUST_USE;
+/* Notes that io->manifest, which is stored, is the latest of its series, if it has sections. */
+err_t turns_note_latest(struct repository *r) MUST_USE;
+/* Finds the tag that was noted last in the series of a record. ERR_NOT_FOUND: there is none. */
+err_t turns_find_latest(struct repository *r, const struct manifest *record,
+                        const char **tag) MUST_USE;
 err_t turns_note_damage(struct repository *r, bool is_damaged) MUST_USE;
 
 /* --- manifests.c ------------------------------------------------------------------------------ */

@@ -49,7 +49,8 @@ static bool is_its_turn(const char *name, struct piece_check check)
 static err_t check_stored(struct repository *r)
 {
     struct backup_io *io = r->io;
-    if (!is_its_turn(io->put.name, io->put.check))
+    if (!location_scheme(io->place.location)->reads_are_free &&
+        !is_its_turn(io->put.name, io->put.check))
         return r->objects->calls->get(r->objects, key_of(io->put.name).text, NULL);
     TRY(read_contents(r, io->put.name, &io->plain));
     return bytes_equal(buf_bytes(&io->plain), buf_bytes(&io->bytes)) ? OK : ERR_CORRUPT;
@@ -75,6 +76,14 @@ err_t backup_piece_get(struct repository *r, const char *name, struct buf *out)
     TRY(read_contents(r, name, out));
     seal_name(&r->key, buf_bytes(out), found);
     return strcmp(name, found) == 0 ? OK : fail_damaged(r, name);
+}
+
+err_t backup_piece_reuse(struct repository *r)
+{
+    const struct io_get *get = &r->io->get;
+    return is_its_turn(get->name, get->check)
+               ? backup_piece_get(r, get->name, &r->io->bytes)
+               : r->objects->calls->get(r->objects, key_of(get->name).text, NULL);
 }
 
 static err_t decode_rows(struct bytes piece)

@@ -76,6 +76,14 @@ static err_t note_used(void *ctx, const char *name)
     return mark(x);
 }
 
+/* No restore needs the lists of sections, but the next backup does. */
+static void note_sections(struct removal *x, const struct manifest *m)
+{
+    for (size_t i = 0; i < m->tables_count; i++)
+        for (size_t k = 0; k < m->tables[i].sections_count; k++)
+            name_set_add(&x->used, m->tables[i].sections[k].list);
+}
+
 static err_t fail_unclear(struct repository *r, err_t err)
 {
     if (!backup_is_damage(err))
@@ -115,6 +123,8 @@ static err_t look_at(struct repository *r, const struct manifest_entry *e, void 
     }
     if (e->manifest && e->manifest->head.is_base)
         note_base(x, &e->manifest->head);
+    if (e->manifest)
+        note_sections(x, e->manifest);
     err_t err = e->manifest ? backup_pieces_visit(r, e->manifest->tables, e->manifest->tables_count,
                                                   note_used, x)
                             : e->err;

@@ -23,6 +23,7 @@
 #define SHARE                                                                          \
     "'ranges':[[-5000000000000000000,0],[1,2]],'position':{'pk':'00000001','ck':'ff'," \
     "'partition_done':false,'rows_begun':true,'token':-4069959284402364209}"
+#define SUM  "'sum':{'low':-1,'high':2,'cutoff_s':-3,'from_s':4,'until_s':5}"
 #define STEP "'location':'/b','key_id':'','consistency':4,'bytes_max':0"
 #define MAP  "'map':{'columns':[0,1],'dropped_us':[-1,7],'same_columns':true,'rows_to_static':false}"
 
@@ -45,6 +46,19 @@ static const struct sample {
          "{" HEAD_2
          ",'is_base':true,'finished_ms':6,'schema':'YQ==','roles':'YWI=','tables':[{" TABLE_2 "}]}",
      .optional = "'is_base'"},
+    {.members = manifest_members,
+     .text = "{" HEAD_2 ",'finished_ms':6,'schema':'','roles':'','tables':[{" TABLE_2
+             ",'sections':[{'ranges':[[1,2]]," SUM ",'drops':-1,'list':" PIECE
+             ",'files':1,'rows':2,'bytes':3}]}]}",
+     .optional = "'sections'"},
+    {.members = step_request_members,
+     .text = "{'kind':'backup'," STEP ",'run':" RUN "," NAMED "," SHARE "," SUM ",'list':" PIECE
+             ",'checked':1}",
+     .optional = "'position' 'sum' 'list'"},
+    {.members = step_reply_members,
+     .text = "{'epoch':1,'checked':2,'checked_bytes':3}",
+     .optional = "'checked'",
+     .reply_kind = STEP_BACKUP},
     {.members = record_members,
      .text =
          "{" HEAD_2 ",'tag':'a','run':" RUN ",'host':" ID
@@ -73,8 +87,8 @@ static const struct sample {
      .text = "{'kind':'verify'," STEP ",'tag':'a','pieces':[" PIECE "]}"},
     {.members = step_reply_members,
      .text = "{'epoch':1,'rows':2,'bytes':3," SHARE ",'pieces':[" PIECE
-             "],'written':1,'written_bytes':4}",
-     .optional = "'position'",
+             "],'written':1,'written_bytes':4," SUM "}",
+     .optional = "'position' 'sum'",
      .reply_kind = STEP_BACKUP},
     {.members = step_reply_members,
      .text = "{'epoch':1,'steps':8,'replayed':2,'bytes':3,'done':1,'problems':{'a/b':'damaged'},"
