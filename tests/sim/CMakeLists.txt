@@ -21,6 +21,7 @@ set(wraps store_tree_stream coord_write_reply commitlog_sync store_synced_seq co
     store_run_job_end store_sweep_ask run_list_void kv_immutable_remove crypt_rn crypt_gensalt_rn
     slices_reply hot_partitions_check call_log_replay gate_takes_room
     job_step_returned backups_work share_split shard_sweep repair_put_prepared repair_plan_grid_bits
+    section_is_useful section_take_check repair_replica_request
     upkeep_check_ended store_check_end overload_serve turn_end
     view_search_has pointers_write level_is_possible proposal_pointers_send pointer_of_row
     view_refuses_without_pointers own_request_read pointers_may_be_missing change_begin

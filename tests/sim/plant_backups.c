@@ -1,6 +1,7 @@
 /* The planted bugs of backups and snapshots. */
-#include "server/backup/commands/job.h"
+#include "repair/replica.h"
 #include "server/backup/commands/restore_items.h"
+#include "server/backup/commands/sections.h"
 #include "server/backup/files/backups.h"
 #include "server/backup/files/seal.h"
 #include "storage/jobs/saved_level.h"
@@ -40,6 +41,38 @@ struct share *__wrap_share_split(struct share *s)
         return rest;
     share_free(rest);
     return NULL;
+}
+
+/* No table here is large enough for sections either. */
+WRAPS(section_is_useful);
+bool __wrap_section_is_useful(const struct backup_section *s)
+{
+    struct backup_section large = *s;
+    large.bytes <<= 30;
+    return __real_section_is_useful(&large);
+}
+
+WRAPS(section_take_check);
+enum section_check __wrap_section_take_check(struct job_task *t, const struct step_reply *reply)
+{
+    enum section_check outcome = __real_section_take_check(t, reply);
+    if (outcome != SECTION_UNDECIDED)
+        coverage_reach(outcome == SECTION_REUSED ? SITUATION_SECTION_REUSED
+                                                 : SITUATION_SECTION_CHANGED);
+    return outcome;
+}
+
+/* The sums that a backup compares lack what is in memtables. */
+WRAPS(repair_replica_request);
+enum repair_step __wrap_repair_replica_request(struct repair_replica *r, struct now now,
+                                               uint16_t from, const struct schema *schema,
+                                               struct bytes request, struct repair_ask *ask,
+                                               err_t *err, struct buf *reply)
+{
+    enum repair_step step =
+        __real_repair_replica_request(r, now, from, schema, request, ask, err, reply);
+    ask->skips_flush |= plant_is(PLANT_BACKUP_SUMS_UNFLUSHED) && ask->is_sessionless;
+    return step;
 }
 
 static bool is_taken_as_intact(struct backup_io *io)

@@ -8,6 +8,7 @@
  * returned. */
 #include "cql/types/calendar.h"
 #include "server/backup/commands/backup_io.h"
+#include "server/backup/files/backups.h"
 #include "tests/sim/saved_rows.h"
 #include "tests/sim/tables.h"
 #include "tests/unit/storage/remove_directory.h"
@@ -81,15 +82,29 @@ static const struct sim_table_kind tables[] = {
 
 static sim_action operate;
 
+/* A backup must find a missing piece by itself, but a damaged one only after a verification. */
+static void note_damage(struct sim *s)
+{
+    struct backup_io io = {
+        .place.location = model(s)->location, .task = IO_NOTE_DAMAGE, .is_damaged = true};
+    backup_io_reset(&io);
+    backups_work(&io);
+    ensure(io.err == OK);
+    backup_io_free(&io);
+}
+
 static void damage_pieces(struct sim *s)
 {
     char pattern[160];
     glob_t found;
+    bool truncates = sim_chance(&s->work, 50);
+    if (truncates)
+        note_damage(s);
     snprintf(pattern, sizeof pattern, "%s/pieces/*/*", model(s)->location);
     bool has_any = glob(pattern, 0, NULL, &found) == 0;
     for (size_t i = 0; has_any && i < found.gl_pathc; i++)
-        if (sim_chance(&s->work, 50))
-            ensure(truncate(found.gl_pathv[i], 3) == 0);
+        if (sim_chance(&s->work, truncates ? 50 : 10))
+            ensure((truncates ? truncate(found.gl_pathv[i], 3) : unlink(found.gl_pathv[i])) == 0);
     globfree(&found);
 }
 
