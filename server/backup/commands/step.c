@@ -100,17 +100,24 @@ static bool has_shard_failed(struct admin_request *r)
     return false;
 }
 
+static bool has_stopped(struct admin_request *r)
+{
+    if (!r->admin->is_stopping)
+        return false;
+    fail_step(r, ERR_CANCELLED, bytes_str("the node is stopping"), true);
+    return true;
+}
+
 /* True if the step goes on now. Otherwise it has ended, or again() is called later. */
 static bool may_go_on(struct admin_request *r, size_t bytes, admin_route *again)
 {
     const struct step *x = r->state;
     const struct admin *a = r->admin;
-    if (a->is_stopping)
-        fail_step(r, ERR_CANCELLED, bytes_str("the node is stopping"), true);
-    else if (a->now.mono.us >= x->until.us && a->backup_busy_until.us > a->now.mono.us)
-        reply(r);
-    else
+    if (has_stopped(r))
+        return false;
+    if (a->now.mono.us < x->until.us || a->backup_busy_until.us <= a->now.mono.us)
         return backup_pace_allows(r, bytes, x->until, again);
+    reply(r);
     return false;
 }
 
@@ -278,7 +285,7 @@ static void list_came(struct admin_request *r)
 {
     struct step *x = r->state;
     uint64_t checked = x->request.work.backup.checked;
-    if (has_check_failed(r, &x->io[0]))
+    if (has_stopped(r) || has_check_failed(r, &x->io[0]))
         return;
     x->reply.is_unchanged = checked < x->unchecked.count;
     names_drop(&x->unchecked, x->reply.is_unchanged ? checked : x->unchecked.count);
@@ -295,7 +302,7 @@ static void read_list(struct admin_request *r)
 static void compared(struct admin_request *r)
 {
     const struct step *x = r->state;
-    if (has_shard_failed(r))
+    if (has_stopped(r) || has_shard_failed(r))
         return;
     if (x->comparison.is_unchanged)
         read_list(r);
@@ -308,6 +315,8 @@ static void check_section(struct admin_request *r)
 {
     struct step *x = r->state;
     const struct step_backup *w = &x->request.work.backup;
+    if (has_stopped(r))
+        return;
     if (w->checked) {
         read_list(r);
         return;
