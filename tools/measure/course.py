@@ -137,12 +137,16 @@ class Node:
         with contextlib.closing(self.connect()) as c:
             return c.query(statement)
 
-    def metric(self, name: str) -> int:
-        """The sum over its labels."""
-        url = f"http://{self.address}:{self.course.ports['admin-port']}/metrics"
+    def get(self, path: str) -> str:
+        """From the admin port."""
+        url = f"http://{self.address}:{self.course.ports['admin-port']}{path}"
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with direct.open(url, timeout=PATIENCE_S) as answer:
-            text = answer.read().decode()
+            return str(answer.read().decode())
+
+    def metric(self, name: str) -> int:
+        """The sum over its labels."""
+        text = self.get("/metrics")
         return int(
             sum(
                 map(

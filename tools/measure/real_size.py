@@ -71,12 +71,12 @@ class Table:
 
 
 class CassandraNode(Node):
-    def __init__(self, c: Course) -> None:
+    def __init__(self, c: Course, more_yaml: str = "") -> None:
         number = len(c.nodes) + 1
         super().__init__(c, number, [])
         self.address, self.pid = f"127.0.0.{number}", 0
         settings = c.directory / "cassandra.yaml"
-        settings.write_text(CASSANDRA_SETTINGS + "hinted_handoff_enabled: false\n")
+        settings.write_text(CASSANDRA_SETTINGS + "hinted_handoff_enabled: false\n" + more_yaml)
         self.environment = {
             **os.environ,
             "CLUSTER": "real_size",
