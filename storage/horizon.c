@@ -457,6 +457,12 @@ static int64_t horizon_of_token(const struct horizons *h, const struct table *t,
     return horizon_by_repair(t, least_freeze(h, &h->tables, t, token_before(token), token));
 }
 
+int64_t horizon_of_expiry(const struct horizons *h, int64_t now_s)
+{
+    enum { CLOCKS_DIFFER_S = 60 };
+    return h->is_clock_unsure ? INT64_MIN : now_s - CLOCKS_DIFFER_S;
+}
+
 /* Raises a horizon to what is outlived. That depends on nothing but the clock. */
 static int64_t or_outlived(const struct horizons *h, const struct table *t, int64_t horizon_s,
                            int64_t now_s)

@@ -81,6 +81,8 @@ bool horizon_forced_waits(const struct horizons *h, const struct table *t, struc
 
 /* Returns the greatest horizon that any replica may have, whatever has been repaired. */
 int64_t horizon_of_anyone(const struct table *t, int64_t now_s);
+/* Returns a second that the clocks of all nodes have passed, or INT64_MIN. */
+int64_t horizon_of_expiry(const struct horizons *h, int64_t now_s);
 /* Returns the horizon that this replica vouches for, without holds: what reads and repairs are
  * told. */
 int64_t horizon_at(const struct horizons *h, const struct table *t, struct token token,

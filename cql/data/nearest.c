@@ -44,7 +44,7 @@ struct vector_cells vector_cells_of(const struct column *c, struct bytes body)
     struct row row;
     if (row_decode(body, &row) != OK)
         return (struct vector_cells){0};
-    return (struct vector_cells){row_cells(&row), c};
+    return (struct vector_cells){row_cells(&row), c, INT64_MIN};
 }
 
 bool vector_cells_next(struct vector_cells *it, struct bytes *value)
@@ -52,8 +52,7 @@ bool vector_cells_next(struct vector_cells *it, struct bytes *value)
     struct cell c;
     while (it->column && cell_next(&it->cells, &c) && c.column_id <= it->column->id) {
         *value = c.value;
-        if (c.column_id == it->column->id &&
-            !(c.flags & (CELL_TOMBSTONE | CELL_COMPLEX_DELETION)) &&
+        if (c.column_id == it->column->id && cell_is_live(&c, it->now_s) &&
             c.value.n == sizeof(float) * it->column->type->dimension)
             return true;
     }

@@ -45,6 +45,8 @@ err_t row_key_read(struct bytes key, struct bytes *pk, struct bytes *ck) MUST_US
 struct vector_cells {
     struct cell_iter cells;
     const struct column *column;
+    /* Values that have expired by this second are left out. It is INT64_MIN at first. */
+    int64_t now_s;
 };
 struct vector_cells vector_cells_of(const struct column *c, struct bytes body);
 bool vector_cells_next(struct vector_cells *it, struct bytes *value);

@@ -169,8 +169,9 @@ static struct index_build build_copy(const struct index_build *b)
     return copy;
 }
 
-struct index_turn *index_turn_begin(struct store *s, enum index_work work)
+struct index_turn *index_turn_begin(struct store *s, enum index_work work, int64_t now_s)
 {
+    int64_t expired_s = s->horizons ? horizon_of_expiry(s->horizons, now_s) : INT64_MIN;
     const struct index_status *x;
     struct index_turn *t = xmalloc(sizeof *t + s->indexes->cap * sizeof *t->tasks);
     *t = (struct index_turn){.store = s, .schema = schema_ref(s->schema)};
@@ -182,7 +183,8 @@ struct index_turn *index_turn_begin(struct store *s, enum index_work work)
                            .wants_refresh = x->wants_refresh,
                            .scan = {.calls = x->calls,
                                     .index = index_of_entries(index_status_table(s, x)),
-                                    .build = &k->build}};
+                                    .build = &k->build,
+                                    .expired_s = expired_s}};
         if (x->calls->scan_begin)
             x->calls->scan_begin(x, &k->scan);
     }

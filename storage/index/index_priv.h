@@ -164,9 +164,11 @@ bool vectors_build_must_wait(const struct store *s, const struct index_status *x
 /* Tells the node's other threads what holds for the shard now. */
 void vectors_publish(struct store *s, const struct index_status *x);
 /* Appends the entries of a row to a buffer, on any thread. A null body stands for a damaged row,
- * which every search will then try to read. seq: see struct tail_entry. Resets `scratch`. */
+ * which every search will then try to read. seq: see struct tail_entry. Vectors that have expired
+ * by expired_s get no entry. Resets `scratch`. */
 void vectors_put_row(struct buf *out, const struct generation *g, const struct index *x,
-                     struct bytes pk, const struct op *row, uint64_t seq, struct arena *scratch);
+                     struct bytes pk, const struct op *row, uint64_t seq, int64_t expired_s,
+                     struct arena *scratch);
 void vectors_append(struct store *s, struct vector_part *p, struct bytes entries);
 /* seq: of the write; 0 if it is not logged. */
 void vectors_write(struct store *s, struct index_status *status, const struct index *x,
@@ -184,6 +186,8 @@ struct index_scan {
     struct index_build *build;
     /* See index_calls.scan_begin. */
     void *target;
+    /* No coordinator takes a value for live that has expired by this second. */
+    int64_t expired_s;
     /* Results: entries for index_calls.scan_take, and whether a run cannot be read,
      * so that the table needs a sweep first. */
     struct buf ops;

@@ -161,9 +161,11 @@ void vectors_publish(struct store *s, const struct index_status *x)
 /* --- Entries ---------------------------------------------------------------------------------- */
 
 void vectors_put_row(struct buf *out, const struct generation *g, const struct index *x,
-                     struct bytes pk, const struct op *row, uint64_t seq, struct arena *scratch)
+                     struct bytes pk, const struct op *row, uint64_t seq, int64_t expired_s,
+                     struct arena *scratch)
 {
     struct vector_cells cells = vector_cells_of(index_column(x), row->body);
+    cells.now_s = expired_s;
     struct bytes value = BYTES_NULL;
     for (bool is_damaged = bytes_is_null(row->body);
          is_damaged || vector_cells_next(&cells, &value); is_damaged = false) {
@@ -221,7 +223,7 @@ static bool write_part(struct store *s, struct vector_part *p, const struct inde
         if (tail_bytes(s, p) > state->vector_state->tail_bytes_max)
             return false;
         vectors_put_row(&state->ops, g, x, m->pk, &op, p->is_complete ? s->synced_seq : 0,
-                        &state->scratch);
+                        INT64_MIN, &state->scratch);
         vectors_append(s, p, buf_bytes(&state->ops));
         if (period && state->ops.n &&
             (p->end.number + period * s->options.shard / g->shards_count) % period == 0)

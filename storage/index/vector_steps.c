@@ -123,7 +123,7 @@ static size_t scan_row(struct index_scan *x, struct token token, struct bytes pk
 {
     (void)token;
     if (row->kind == OP_ROW)
-        vectors_put_row(&x->ops, x->target, x->index, pk, row, 0, scratch);
+        vectors_put_row(&x->ops, x->target, x->index, pk, row, 0, x->expired_s, scratch);
     return 0;
 }
 
@@ -132,7 +132,8 @@ static void scan_damaged(struct index_scan *x, struct bytes pk, struct bytes ck)
 {
     struct arena scratch;
     arena_init(&scratch, 0);
-    vectors_put_row(&x->ops, x->target, x->index, pk, &(struct op){.ck = ck}, 0, &scratch);
+    vectors_put_row(&x->ops, x->target, x->index, pk, &(struct op){.ck = ck}, 0, INT64_MIN,
+                    &scratch);
     arena_free(&scratch);
 }
 

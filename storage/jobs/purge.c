@@ -216,7 +216,7 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
     if (j->blocked_by == OK)
         j->blocked_by = store_vectors_failure(s);
     if (j->index_work >= (s->purge->needs_upkeep ? INDEX_WORK_BUILD : INDEX_WORK_REFRESH))
-        j->indexes = index_turn_begin(s, j->index_work);
+        j->indexes = index_turn_begin(s, j->index_work, wall_s(now.wall));
     j->horizons = flush_horizons(s);
     j->wall_s = wall_s(now.wall);
     j->now_s = store_purge_time_s(s, wall_s(now.wall));
