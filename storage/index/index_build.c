@@ -169,9 +169,8 @@ static struct index_build build_copy(const struct index_build *b)
     return copy;
 }
 
-struct index_turn *index_turn_begin(struct store *s, enum index_work work, int64_t now_s)
+struct index_turn *index_turn_begin(struct store *s, enum index_work work, int64_t expired_s)
 {
-    int64_t expired_s = s->horizons ? horizon_of_expiry(s->horizons, now_s) : INT64_MIN;
     const struct index_status *x;
     struct index_turn *t = xmalloc(sizeof *t + s->indexes->cap * sizeof *t->tasks);
     *t = (struct index_turn){.store = s, .schema = schema_ref(s->schema)};

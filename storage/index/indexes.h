@@ -94,8 +94,9 @@ bool store_indexes_want_walk(const struct store *s);
 struct purge_progress store_index_progress(const struct store *s);
 
 struct index_turn;
-/* Takes the builds for which store_index_work() has returned `work`. */
-struct index_turn *index_turn_begin(struct store *s, enum index_work work, int64_t now_s);
+/* Takes the builds for which store_index_work() has returned `work`. They may leave out values that
+ * have expired by expired_s. */
+struct index_turn *index_turn_begin(struct store *s, enum index_work work, int64_t expired_s);
 /* Runs one transaction. Further calls in the same turn do nothing. */
 err_t index_turn_step(struct index_turn *t, struct catalogue *tables, int64_t now_s,
                       uint64_t work_max) MUST_USE;

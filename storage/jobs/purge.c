@@ -210,15 +210,15 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
     j->now = now.mono;
     j->large.bounds = s->large.bounds;
     j->schema = schema_ref(s->schema);
+    j->horizons = flush_horizons(s);
+    j->wall_s = wall_s(now.wall);
     /* Queries wait for a new index. A refresh waits for the upkeep of blocks, as a purge does. */
     j->index_work = store_index_work(s);
     j->blocked_by = s->disk_pressures ? ERR_DISK_FULL : s->runs.throttle.job_err;
     if (j->blocked_by == OK)
         j->blocked_by = store_vectors_failure(s);
     if (j->index_work >= (s->purge->needs_upkeep ? INDEX_WORK_BUILD : INDEX_WORK_REFRESH))
-        j->indexes = index_turn_begin(s, j->index_work, wall_s(now.wall));
-    j->horizons = flush_horizons(s);
-    j->wall_s = wall_s(now.wall);
+        j->indexes = index_turn_begin(s, j->index_work, horizon_of_expiry(j->horizons, j->wall_s));
     j->now_s = store_purge_time_s(s, wall_s(now.wall));
     begin_early_pass(s, j);
     if (!all_is_merged(s) && !j->has_begun && s->merged_s <= wall_s(now.wall) - lag_s)

@@ -902,6 +902,25 @@ static void end_history(struct world *w)
         fail_msg("%s", w->fault);
 }
 
+/* A tenth of the rows have no vector, and another tenth expire. */
+static void test_a_build_leaves_out_expired_vectors(void **state)
+{
+    (void)state;
+    for (int64_t waited_s = 10; waited_s <= 100; waited_s += 90) {
+        struct world w;
+        const struct index *x;
+        begin_history(&w);
+        write_rows(&w, 2000, LOGGED);
+        pass_time(&w.n, waited_s * 1000000);
+        create_index(&w);
+        settle(&w);
+        uint64_t expected = waited_s < 60 ? 1800 : 1600;
+        assert_in_range(generation_totals(sets_of(&w, &x).current->generation).entries,
+                        expected - 70, expected + 70);
+        end_history(&w);
+    }
+}
+
 static void test_lost_data_file_uncovers_old_vectors(void **state)
 {
     (void)state;
@@ -1037,6 +1056,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_index_has_all_rows),
+        cmocka_unit_test(test_a_build_leaves_out_expired_vectors),
         cmocka_unit_test(test_lost_data_file_uncovers_old_vectors),
         cmocka_unit_test(test_record_covers_writes_that_the_log_has_lost),
         cmocka_unit_test(test_write_leaves_generation_during_its_build),
