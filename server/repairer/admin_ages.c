@@ -116,6 +116,9 @@ static void put_ages(const struct shard *s, const struct own_ranges *own, const 
                                          (int)t->options.gc_grace_seconds, "by_time",
                                          (int)table_purges_by_time(t), "born_s", born_s, "oldest_s",
                                          json_of_time(oldest_s), "bins", bins, "ranges", a.ranges));
+    if (t->purged.ttl.proven_s)
+        json_object_set_new(json_array_get(out, json_array_size(out) - 1), "ttl_limit_s",
+                            json_integer(t->purged.ttl.proven_s));
     if (table_is_rounds(t))
         json_object_set_new(json_array_get(out, json_array_size(out) - 1), "floor_s",
                             json_of_time(a.floor_s));
@@ -126,6 +129,7 @@ static void put_ages(const struct shard *s, const struct own_ranges *own, const 
  *   "born_s": since when it is there to be repaired, "oldest_s": wall seconds of the earliest last
  *   repair (null: some of it was never repaired), "bins": the same for each 32nd of the ring
  *   (false: not of this node), "ranges": the first 64 as [after, to, seconds or null],
+ *   "ttl_limit_s": only if one is in force,
  *   "floor_s": only of a table of rounds, its lowest Paxos floor or null}] */
 void auto_repair_ages(const struct auto_repair *a, struct shard *s, struct message_admin *m)
 {

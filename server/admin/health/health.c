@@ -623,6 +623,8 @@ static void judge_start(struct judge *j)
              "the manual. To keep it as it is, set loops to the number of its shards");
 }
 
+enum { TTL_REPAIR_LATE_S_MIN = 3600 };
+
 /* Automatic repair comes after half of gc_grace_seconds: who is at three quarters was forgotten, or
  * is held up, and there is time left. */
 static void judge_age(struct judge *j, const json_t *t, int64_t age_s)
@@ -630,10 +632,19 @@ static void judge_age(struct judge *j, const json_t *t, int64_t age_s)
     const char *ks = json_string_value(json_object_get(t, "keyspace")),
                *table = json_string_value(json_object_get(t, "table"));
     int64_t grace_s = json_integer_value(json_object_get(t, "gc_grace_s"));
+    int64_t limit_s = json_integer_value(json_object_get(t, "ttl_limit_s"));
     char age[32], left[32];
     if (age_s <= grace_s * 3 / 4)
         return;
     duration(age_s * 1000000, age, sizeof age);
+    if (limit_s) { /* no purge waits for the repair, so the grace period is no deadline */
+        if (age_s > limit_s * 3 / 4 && age_s > TTL_REPAIR_LATE_S_MIN)
+            note(j, HEALTH_WARN, ITEM_repair_late,
+                 json_sprintf("part of %s.%s has not been repaired for %s", ks, table, age),
+                 "Run nodetool autorepairstatus to see what is delaying it. Replicas may lack "
+                 "writes until it is repaired");
+        return;
+    }
     if (age_s <= grace_s) {
         duration((grace_s - age_s) * 1000000, left, sizeof left);
         note(j, HEALTH_WARN, ITEM_repair_late,

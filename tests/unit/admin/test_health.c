@@ -460,6 +460,12 @@ static void test_hints_and_repair(void **state)
     p.answers[ADMIN_REPAIR_AGES] = "[{\"keyspace\": \"k\", \"table\": \"t\", \"gc_grace_s\": 1000, "
                                    "\"born_s\": 1600000000, \"oldest_s\": 1699999200}]";
     check("repair_late", "warn", "for 13 min; it will be overdue in 3 min");
+    p.answers[ADMIN_REPAIR_AGES] = "[{\"keyspace\": \"k\", \"table\": \"t\", \"gc_grace_s\": 30, "
+                                   "\"ttl_limit_s\": 86400, \"oldest_s\": 1699950000}]";
+    check(NULL, NULL, NULL);
+    p.answers[ADMIN_REPAIR_AGES] = "[{\"keyspace\": \"k\", \"table\": \"t\", \"gc_grace_s\": 30, "
+                                   "\"ttl_limit_s\": 86400, \"oldest_s\": 1699900000}]";
+    check("repair_late", "warn", "k.t has not been repaired");
     /* Never: since it was made. */
     p.answers[ADMIN_REPAIR_AGES] = "[{\"keyspace\": \"k\", \"table\": \"t\", \"gc_grace_s\": 1000, "
                                    "\"born_s\": 1699999900, \"oldest_s\": null}]";
