@@ -410,43 +410,6 @@ err_t store_tree_entries(struct store *s, const struct table *t, struct token af
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-/* --- Expiry ----------------------------------------------------------------------------------- */
-
-static enum tree_expiry expiry_of_leaves(const struct tree_view *v, const struct table *t,
-                                         uint32_t first, uint32_t end, int64_t *expiry_s)
-{
-    struct bucket_sums sums = {.rule = table_buckets(t)};
-    enum tree_expiry found = TREE_EXPIRES;
-    uint32_t leaf;
-    bool trusted;
-    err_t err = hash_tree_seek(v->records, t->slot, first, &leaf, &sums, &trusted);
-    while (err == OK && leaf < end && found == TREE_EXPIRES) {
-        int64_t last_s = sums.count ? sums.items[sums.count - 1].end_s : 0;
-        if (!trusted)
-            found = TREE_UNKNOWN;
-        else if (!tree_sum_is_zero(sums.undying) || last_s > INT64_MAX / 1000000)
-            found = TREE_UNDYING;
-        else if (last_s + sums.rule.credit_s > *expiry_s)
-            *expiry_s = last_s + sums.rule.credit_s;
-        err = hash_tree_seek(v->records, t->slot, HASH_TREE_NEXT, &leaf, &sums, &trusted);
-    }
-    bucket_sums_free(&sums);
-    return err == OK || err == ERR_NOT_FOUND ? found : TREE_UNKNOWN;
-}
-
-enum tree_expiry store_tree_expiry(struct store *s, const struct table *t, uint32_t first,
-                                   uint32_t end, int64_t *expiry_s)
-{
-    struct tree_view v;
-    bool has;
-    err_t err = tree_view_begin(s, t, &v, &has);
-    enum tree_expiry found = err != OK || (has && v.leaves < end) ? TREE_UNKNOWN
-                             : has ? expiry_of_leaves(&v, t, first, end, expiry_s)
-                                   : TREE_EXPIRES;
-    tree_view_end(s, &v, TOKEN_MIN, TOKEN_MAX, err);
-    return found;
-}
-
 /* --- Rows ------------------------------------------------------------------------------------- */
 
 err_t tree_put_op(const struct table *t, enum level_kind kind, struct bytes ck,

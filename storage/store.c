@@ -220,6 +220,8 @@ void store_close(struct store *s)
     buf_free(&s->log);
     buf_free(&s->log_spare);
     buf_free(&s->won);
+    tree_position_free(&s->undying.behind);
+    tree_position_free(&s->undying.found);
     buf_free(&s->copied);
     table_counters_free(&s->counters);
     large_cut(&s->large, 0);

@@ -12,6 +12,7 @@
 #include "storage/memory/memtable.h"
 #include "storage/memory/memtable_pool.h"
 #include "storage/read_row.h"
+#include "storage/repair_view.h"
 #include "storage/runs/runs_priv.h"
 #include "storage/store.h"
 #include "storage/token_map.h"
@@ -127,6 +128,11 @@ struct store {
     struct map_memory *memory;
 
     struct read_scratch scratch;
+    /* How far store_find_undying() has got, and what it has found. */
+    struct undying_search {
+        struct uuid table_id;
+        struct tree_position behind, found;
+    } undying;
     /* For admission.h: a bit for each enum disk_pressure that holds, and the overdraft. */
     uint32_t disk_pressures;
     size_t overdrawn_bytes;

@@ -309,8 +309,10 @@ const struct control_outcome *control_recovered(const struct control *c);
 /* Returns since when a member may lack writes that have no hints, or 0. Unlike the view, it
  * includes what this node has not been able to tell the member yet. */
 int64_t control_missed_since_s(const struct control *c, const struct member *m);
-/* Returns what this node has found in its data of a table that is in the stage TTL_AWAITS_BOUND. */
-enum expiry_wait control_expiry_wait(const struct control *c, const struct table *t);
+/* Returns what this node has found in its data of a table that is in the stage TTL_AWAITS_BOUND.
+ * *row_out names a row without a TTL, or is empty. */
+enum expiry_wait control_expiry_wait(const struct control *c, const struct table *t,
+                                     const char **row_out);
 /* The messages that the driver has to carry. */
 struct message_queue *control_out(struct control *c);
 /* The node's events. The driver drains them into the server log. */

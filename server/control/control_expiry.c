@@ -51,7 +51,8 @@ static void list_tables(struct control *c, const struct metadata_state *s)
     for (size_t i = 0;
          s->schema->marks & SCHEMA_HAS_TTL_STEPS && (t = schema_next_table(s->schema, NULL, &i));)
         if (table_ttl_stage(t) == TTL_AWAITS_BOUND)
-            buf_put(&c->expiry.looks, &(struct expiry_look){t->id, t->slot, EXPIRY_AWAITS_TREE, 0},
+            buf_put(&c->expiry.looks,
+                    &(struct expiry_look){t->id, t->slot, EXPIRY_AWAITS_TREE, 0, ""},
                     sizeof(struct expiry_look));
     announce(c);
 }
@@ -81,6 +82,23 @@ static void ask(struct control *c)
     admin_gather(&e->asked, question, NULL, c->node->topology.shards, &c->out);
 }
 
+/* Takes the row that the first shard has named. Returns false if the shards are still searching. */
+static bool take_row(const struct control *c, struct expiry_look *x)
+{
+    const struct gather *g = &c->expiry.asked;
+    bool is_searching = false;
+    for (const struct message_admin *m = g->messages, *end = m + g->count; m < end; m++) {
+        const char *row = text_at(m->result, "row");
+        is_searching |= json_is_true(json_object_get(m->result, "is_searching"));
+        if (row == NULL)
+            continue;
+        snprintf(x->row, sizeof x->row, "%s", row);
+        return true;
+    }
+    x->row[0] = 0;
+    return !is_searching;
+}
+
 void expiry_take_answer(struct control *c)
 {
     struct control_expiry *e = &c->expiry;
@@ -100,6 +118,10 @@ void expiry_take_answer(struct control *c)
         e->wait = its > e->wait ? its : e->wait;
         x->expiry_s = expiry_s > x->expiry_s ? expiry_s : x->expiry_s;
     }
+    if (e->wait == EXPIRY_AWAITS_DELETION && !take_row(c, x)) {
+        ask(c);
+        return;
+    }
     e->leaf += EXPIRY_LEAVES;
     if (e->wait == EXPIRY_AWAITS_DELETION || e->leaf == TREE_LEAVES) {
         x->wait = e->wait;
@@ -109,12 +131,16 @@ void expiry_take_answer(struct control *c)
     ask(c);
 }
 
-enum expiry_wait control_expiry_wait(const struct control *c, const struct table *t)
+enum expiry_wait control_expiry_wait(const struct control *c, const struct table *t,
+                                     const char **row_out)
 {
     size_t count;
+    *row_out = "";
     for (const struct expiry_look *x = looks(c, &count); count--; x++)
-        if (x->slot == t->slot)
+        if (x->slot == t->slot) {
+            *row_out = x->row;
             return x->wait;
+        }
     return EXPIRY_AWAITS_TREE;
 }
 

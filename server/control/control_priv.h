@@ -43,6 +43,8 @@ struct expiry_look {
     uint32_t slot;
     enum expiry_wait wait;
     int64_t expiry_s;
+    /* Names a row without a TTL, or is empty. */
+    char row[EXPIRY_KEY_BYTES_MAX + 16];
 };
 
 /* Something that the first voter looks at from time to time, and mends by a schema change. */

@@ -12,8 +12,8 @@ static bool may_select(const struct shard *s, uint32_t reader, const struct tabl
                           resource_data(a, t->keyspace, t->name));
 }
 
-struct bytes shown_key(const struct shard *s, uint32_t reader, const struct table *t,
-                       struct bytes pk, struct arena *a)
+struct bytes shown_row(const struct shard *s, uint32_t reader, const struct table *t,
+                       struct bytes pk, struct bytes ck, struct arena *a)
 {
     struct bytes *parts = arena_array(a, struct bytes, t->pk_count);
     struct buf out = buf_in(a);
@@ -24,9 +24,24 @@ struct bytes shown_key(const struct shard *s, uint32_t reader, const struct tabl
         buf_put_str(&out, i ? ":" : "");
         type_to_text(t->columns[i].type, parts[i], &out);
     }
+    struct cur c = cur_of(ck);
+    for (uint16_t i = 0; ck.n && i < t->ck_count; i++) {
+        const struct column *column = table_ck(t, i);
+        struct bytes value;
+        if (type_key_decode(column->type, column->desc, &c, a, &value) != OK)
+            return BYTES_NULL;
+        buf_u8(&out, ':');
+        type_to_text(column->type, value, &out);
+    }
     for (size_t i = 0; i < out.n; i++)
         out.p[i] = out.p[i] < ' ' ? '?' : out.p[i];
     return utf8_is_well_formed(buf_bytes(&out)) ? buf_bytes(&out) : BYTES_NULL;
+}
+
+struct bytes shown_key(const struct shard *s, uint32_t reader, const struct table *t,
+                       struct bytes pk, struct arena *a)
+{
+    return shown_row(s, reader, t, pk, BYTES_NULL, a);
 }
 
 json_t *shown_key_json(const struct shard *s, struct message_admin *question, const struct table *t,

@@ -15,7 +15,10 @@
  * role, ROLE_OWNER for the server log and the admin token, or ROLE_NOBODY without a login. */
 struct bytes shown_key(const struct shard *s, uint32_t reader, const struct table *t,
                        struct bytes pk, struct arena *a);
-/* Returns that text or "token(N)", for the reader in the question's argument "reader". */
+/* Does the same, and appends the values of a clustering key, which may be empty. */
+struct bytes shown_row(const struct shard *s, uint32_t reader, const struct table *t,
+                       struct bytes pk, struct bytes ck, struct arena *a);
+/* Returns shown_key() or "token(N)", for the reader in the question's argument "reader". */
 json_t *shown_key_json(const struct shard *s, struct message_admin *question, const struct table *t,
                        struct bytes pk, struct token token);
 

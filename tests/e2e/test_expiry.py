@@ -118,7 +118,7 @@ def test_entering_the_mode_waits_for_stored_data(make_cluster):
     cluster.run('nodetool', a, 'flush')
     c.query(f"ALTER TABLE k.t {options('ttl', 1, grace=2)}")
     refused(c, f'{INSERT % 2} USING TTL 0')
-    waits_for('this node has values without a TTL')
+    waits_for('this node has values without a TTL, such as in the row 1:1')
     waits_for('it waits for a repair', b)
     c.query('DELETE FROM k.t WHERE k = 1', cl='ALL')
 
@@ -183,3 +183,20 @@ def test_restores_obey_the_limit(make_node, tmp_path):
         assert 'with its earlier tombstone_gc' in done.stdout + done.stderr
         assert rows(c) == [1]
         assert b"'mode': 'repair'" in bytes(c.query('DESC k.t').rows[0][-1])
+
+
+def test_health_names_the_row_that_blocks_the_limit(make_cluster):
+    """Only its marker lacks a TTL, and it lies behind more rows than one step of the search reads."""
+    cluster = make_cluster({'dc1': 1})
+    node, = cluster.nodes
+    c = create(cluster.wire(node), options('repair', 0, grace=2))
+    c.query(INSERT % 2500)
+    for first in range(0, 3000, 100):
+        c.query('BEGIN UNLOGGED BATCH ' + ' '.join(
+            f'UPDATE k.t USING TTL 600 SET v = 0x02 WHERE k = 1 AND c = {i};'
+            for i in range(first, first + 100)) + ' APPLY BATCH')
+    cluster.run('nodetool', node, 'flush')
+    c.query(f"ALTER TABLE k.t {options('ttl', 600, grace=2)}")
+    eventually(lambda: 'such as in the row 1:2500' in str(
+        admin.Admin(node, cluster.directory / node).get('health')), what='the row in health')
+    eventually(lambda: 'waits for the row 1:2500' in cluster.run('log', node), what='the log')

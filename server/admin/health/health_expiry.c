@@ -24,11 +24,15 @@ static void judge_bound(struct judge *j, const struct table *t)
 {
     int64_t repairable_s = t->purged.ttl.confirmed_s + t->options.gc_grace_seconds +
                            t->options.tombstone_gc.propagation_delay_s;
-    switch (control_expiry_wait(j->a->control, t)) {
+    const char *row;
+    char what[2 * EXPIRY_KEY_BYTES_MAX];
+    switch (control_expiry_wait(j->a->control, t, &row)) {
     case EXPIRY_AWAITS_DELETION:
-        say(j, HEALTH_WARN, t, "this node has values without a TTL", 0,
-            "Delete these rows, or write them again with a TTL. The function TTL() is null for "
-            "such values");
+        snprintf(what, sizeof what, "this node has values without a TTL%s%s",
+                 row[0] ? ", such as in " : "", row);
+        say(j, HEALTH_WARN, t, what, 0,
+            "Delete these rows, or INSERT them again with a TTL. An UPDATE is not enough for a row "
+            "that was inserted without one. The server log has the key of the row");
         break;
     case EXPIRY_AWAITS_REPAIR:
         if (repairable_s > wall_s(j->a->now.wall))
