@@ -83,6 +83,8 @@ simulate(sim_vector_restarts --only --one-node --vectors --kills --nodetool --se
 simulate(sim_large_piece --only --small --vectors --token-moves --seed 24000)
 # Hints become logged batches shortly before they are too old.
 simulate(sim_old_hints --small --directories --absences --vectors --seed 191)
+# A move and an outdated table each make distant Paxos rounds start again.
+simulate(sim_restarted_rounds --backups --seed 40)
 simulate(sim_dynamodb --only --small --dynamodb --seeds 3)
 simulate(sim_dynamodb_ring --only --small --dynamodb --joins --directories --no-faults --seeds 2)
 simulate(sim_dynamodb_purges --only --small --dynamodb --short-grace --floors --no-faults --seeds 1)

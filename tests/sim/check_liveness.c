@@ -17,7 +17,7 @@ enum {
      * attempt, and before that two trips of waiting and two to reach a leader. */
     UNCONTENDED_TRIPS = 2 * PAXOS_TRIPS + 4,
     CONTENDED_TRIPS = 12,
-    /* The rounds start again if the replicas change. */
+    /* The rounds start again if the replicas change, or a table becomes outdated. */
     CHANGE_TRIPS = PAXOS_TRIPS,
     /* After its answer an operation still commits on distant replicas. */
     COMMIT_TRIPS = 1,
@@ -93,6 +93,19 @@ uint64_t sim_mismatches(const struct sim_node *n)
     for (uint32_t i = 0; n->up && i < n->node.topology.shards; i++)
         count += n->machines.shards[i].host.coord.metrics.digest_mismatches;
     return count;
+}
+
+uint64_t sim_tables_epoch(const struct sim_node *n)
+{
+    const struct view *v = n->up ? n->machines.shards[0].host.coord.view : NULL;
+    const struct keyspace *ks;
+    uint64_t epoch = 0;
+    for (size_t i = 0; v && (ks = schema_next_keyspace(v->schema, &i));) {
+        const struct view_keyspace *k = view_keyspace(v, ks->name);
+        if (k && k->tables_epoch > epoch)
+            epoch = k->tables_epoch;
+    }
+    return epoch;
 }
 
 /* --- The rule --------------------------------------------------------------------------------- */
@@ -236,18 +249,20 @@ static bool is_contended(const struct sim *s, const struct sim_op *op)
 }
 
 /* Returns how long so many round trips of Paxos take. */
-static int64_t rounds_us(const struct sim *s, int64_t trips)
+static int64_t rounds_us(const struct outcome *x, int64_t trips)
 {
+    const struct sim *s = x->sim;
     bool changes = s->options.late_nodes || s->options.going || s->counts.gone ||
                    s->replication_is_altered || sim_has(s, MIX(TOKEN_MOVES));
-    return (trips + (changes ? CHANGE_TRIPS : 0)) * round_trip_us(s);
+    bool is_outdated = sim_tables_epoch(&s->nodes[x->op->node]) > x->op->tables_epoch;
+    return (trips + (changes + is_outdated) * CHANGE_TRIPS) * round_trip_us(s);
 }
 
 /* Returns how long an LWT may take on a partition that others want. Long function calls make it
  * wait for its turn twice. */
 static int64_t contended_us(const struct outcome *x)
 {
-    return rounds_us(x->sim, CONTENDED_TRIPS) * (x->op->call_loops > SHORT_CALL_LOOPS ? 2 : 1);
+    return rounds_us(x, CONTENDED_TRIPS) * (x->op->call_loops > SHORT_CALL_LOOPS ? 2 : 1);
 }
 
 /* True for a SERIAL read that meets only LWTs, and no transactions. */
@@ -278,7 +293,7 @@ static bool meets_move(const struct outcome *x)
 static bool is_too_far(const struct outcome *x)
 {
     return takes_rounds(x->sim, x->op) && !is_read_among_lwts(x) &&
-           rounds_us(x->sim, UNCONTENDED_TRIPS) > CAS_TIMEOUT_US;
+           rounds_us(x, UNCONTENDED_TRIPS) > CAS_TIMEOUT_US;
 }
 
 /* True if distance alone explains that a write with images has timed out. The reads of its

@@ -448,6 +448,7 @@ struct sim_op {
     int64_t first_start_us; /* of its first page */
     uint32_t node;          /* that coordinates it */
     uint64_t mismatches;    /* sim_mismatches() of that node at start_us */
+    uint64_t tables_epoch;  /* sim_tables_epoch() of that node at start_us */
     int kind;               /* the workload's own from here on */
     int64_t a, b;
     void *ctx;
@@ -819,6 +820,9 @@ bool sim_is_calm_since(const struct sim_node *n, int64_t since_us);
 bool sim_is_calm(const struct sim *s, const struct sim_op *op);
 /* Returns how many reads that n has coordinated since its start found replicas out of sync. */
 uint64_t sim_mismatches(const struct sim_node *n);
+/* Returns the last epoch in which n has seen a table become outdated (cql/schema/outdated.h), or 0
+ * if n is down. */
+uint64_t sim_tables_epoch(const struct sim_node *n);
 /* True if a level is reached while so many replicas of each datacenter are lacking. */
 bool sim_level_is_met(const struct sim_options *o, uint16_t level, uint32_t local_dc,
                       const uint32_t *lacking);

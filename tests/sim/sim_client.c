@@ -246,6 +246,7 @@ static void note_start(struct sim_client *c)
         op->first_start_us = op->start_us;
     op->node = c->node;
     op->mismatches = sim_mismatches(&c->sim->nodes[c->node]);
+    op->tables_epoch = sim_tables_epoch(&c->sim->nodes[c->node]);
     c->busy = true;
 }
 
