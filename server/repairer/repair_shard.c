@@ -329,6 +329,7 @@ static err_t entries_chunk(struct repair_shard *r, const struct table *t, struct
         m->bytes.n = m->done = m->range = 0;
         TRY(position_load(a, &m->at));
     }
+    m->more = false; /* the last turn may have ended behind the last token */
     for (; m->range < a->ranges_count; m->range++) {
         const struct repair_range *x = &a->ranges[m->range];
         if (is_done(&m->at, x) || !owns_range(r, x))

@@ -905,6 +905,55 @@ static void test_current_sums(void **state)
     repair_world_stop(&r);
 }
 
+/* The empty ranges use up the work of a turn, so that it ends with the damaged entry. That has only
+ * a token, and it is the last one of the request. */
+static void test_a_turn_ends_behind_the_last_token(void **state)
+{
+    (void)state;
+    enum { RANGES = 200 };
+    struct repair_world r;
+    struct repair_range whole = {TOKEN_MIN, TOKEN_MAX}, ranges[RANGES];
+    struct buf reply = {0};
+    repair_world_start(&r, 3);
+    repair_world_query(&r, 0, "DROP TABLE k.t");
+    repair_world_views(&r, false);
+    repair_world_query(&r, 0,
+                       "CREATE TABLE k.t (a text, b int, v text, PRIMARY KEY (a, b)) "
+                       "WITH compression = {'enabled': 'false'}");
+    repair_world_views(&r, false);
+    char key[601]; /* only the partition's header has all of a long key */
+    snprintf(key, sizeof key, "%600s", "ABCD");
+    for (int b = 0; b < ROWS; b++) /* more than the header's piece holds */
+        repair_world_query(&r, 0, "INSERT INTO k.t (a, b, v) VALUES ('%s', %d, '%1000d')", key, b,
+                           b);
+    struct repair_end e = repair_world_repair(&r, 0, ""); /* flushes */
+    assert_completed(&e);
+    assert_true(flip(&r, 1, "ABCD") > 0);
+    int64_t last = token_of_key(bytes_str(key)).value;
+    for (int i = 0; i < RANGES; i++)
+        ranges[RANGES - 1 - i] = (struct repair_range){{last - 2 * i - 1}, {last - 2 * i}};
+
+    struct repair_message m = prepare(&r, &whole);
+    assert_int_equal(ask(&r, &m, &reply), OK);
+    m.kind = REPAIR_FLUSH;
+    m.round = 1;
+    assert_int_equal(ask(&r, &m, &reply), OK);
+    m.kind = REPAIR_HOLD;
+    assert_int_equal(ask(&r, &m, &reply), OK);
+    m.kind = REPAIR_RECENT_ENTRIES;
+    m.ranges = ranges;
+    m.ranges_count = RANGES;
+    m.recent.since_us = 1;
+    m.bytes_max = 4096;
+    bool more;
+    struct bytes position, entries;
+    assert_int_equal(ask(&r, &m, &reply), OK);
+    assert_int_equal(repair_entries_decode(buf_bytes(&reply), &more, &position, &entries), OK);
+    assert_false(more);
+    buf_free(&reply);
+    repair_world_stop(&r);
+}
+
 /* What is in the way stays there: the other says so in the end. */
 static void test_waits_in_vain(void **state)
 {
@@ -1060,6 +1109,7 @@ int main(void)
         cmocka_unit_test(test_two_at_a_time),
         cmocka_unit_test(test_the_pauses_of_a_waiting_repair_vary),
         cmocka_unit_test(test_current_sums),
+        cmocka_unit_test(test_a_turn_ends_behind_the_last_token),
         cmocka_unit_test(test_waits_in_vain),
         cmocka_unit_test(test_refused_once_is_refused_again),
         cmocka_unit_test(test_a_late_shard_lets_go),
