@@ -93,7 +93,8 @@ def test_rows_count_as_in_cassandra(make_cluster):
 @pytest.mark.slow
 def test_the_limit_holds_when_replicas_take_turns(make_cluster):
     """The read takes several chunks, and constant speculation makes any replica answer first."""
-    cluster = make_cluster({'dc1': 3}, 'read_request_timeout=60s', 'write_request_timeout=60s')
+    cluster = make_cluster({'dc1': 3}, 'read_request_timeout=60s', 'write_request_timeout=60s',
+                           'tombstone_failure_threshold=100000')
     c = cluster.wire(cluster.nodes[0])
     c.query(KEYSPACE % 3)
     c.query("CREATE TABLE k.t (p int, c int, PRIMARY KEY (p, c)) WITH speculative_retry = 'ALWAYS'")
