@@ -155,6 +155,7 @@ static err_t discard_table(struct store *s, const struct table *table)
 {
     struct level_table *t = catalogue_record(&s->tables, table);
     memtable_drop_table(s->active, table->slot);
+    stretch_memory_forget(&s->stretches, &table->id, TOKEN_MIN, TOKEN_MAX);
     return t ? disown_record(s, *t) : OK;
 }
 

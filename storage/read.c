@@ -57,6 +57,9 @@ struct reader {
     /* The last row or place looked at; null: none. */
     struct bytes last_ck;
     uint32_t live_rows;
+    /* The slice in hand, and live_rows at its start. */
+    const struct slice *slice;
+    uint32_t live_rows_before;
     /* Its range tombstones, where they are wanted, and the bytes of those that were passed. */
     struct read_ranges ranges;
     size_t ranges_bytes;
@@ -346,6 +349,17 @@ static err_t project_rows(struct reader *r)
     return OK;
 }
 
+/* Tells the watch of a dead row or a range tombstone. */
+static __attribute__((noinline)) err_t watch_dead(struct reader *r, struct bytes ck)
+{
+    struct dead_place at = {ck, r->live_rows, BYTES_NULL};
+    if (r->from->watch == NULL)
+        return OK;
+    if (r->live_rows == r->live_rows_before)
+        at.slice_from = r->cmd->reversed ? r->slice->upper : r->slice->lower;
+    return dead_watch_note(r->from->watch, r->cmd->reversed, &at) ? ERR_BUSY : OK;
+}
+
 /* Passes the range tombstones before the row ck, or before the end of the slice if that is null. */
 static err_t pass_ranges(struct reader *r, struct bytes ck, enum rows_end *end)
 {
@@ -364,6 +378,7 @@ static err_t pass_ranges(struct reader *r, struct bytes ck, enum rows_end *end)
             count_unsure(r, step.looked_at);
             continue;
         }
+        TRY(watch_dead(r, step.place));
         r->ranges_bytes += t->lower.n + t->upper.n + RANGE_OP_BYTES;
         if (bucket_is_purgeable(t->deletion.local_deletion_s, 0, r->buckets, r->budget->horizon_s))
             count_unsure(r, 1);
@@ -415,19 +430,21 @@ static __attribute__((noinline)) err_t skip_dead(struct reader *r)
 }
 
 /* Reads the rows of one slice. */
-static err_t read_slice(struct reader *r, struct slice slice, bool *limit_reached,
+static err_t read_slice(struct reader *r, const struct slice *slice, bool *limit_reached,
                         enum rows_end *end)
 {
     const struct read_command *cmd = r->cmd;
     struct bytes ck, body;
-    TRY(begin_slice(r, slice.lower, slice.upper));
+    r->slice = slice;
+    r->live_rows_before = r->live_rows;
+    TRY(begin_slice(r, slice->lower, slice->upper));
     if (rows_may_pass(r)) {
         if (cmd->projection.put)
             TRY(project_rows(r));
         TRY(pass_rows(r));
     }
     if (cmd->with_tombstones)
-        read_ranges_begin(&r->ranges, slice);
+        read_ranges_begin(&r->ranges, *slice);
     while (pick_row(r, &ck)) {
         if (cmd->with_tombstones)
             TRY(pass_ranges(r, ck, end));
@@ -440,7 +457,8 @@ static err_t read_slice(struct reader *r, struct slice slice, bool *limit_reache
         r->steps++;
         count_tombstones(r, r->row.dead, r->row.lapsed);
         /* A row that is gone without an atom to tell of is covered by another's tombstone. */
-        r->from->covered_read += r->row.dead + r->row.lapsed == 0 && bytes_is_null(body);
+        bool is_covered = r->row.dead + r->row.lapsed == 0 && bytes_is_null(body);
+        r->from->covered_read += is_covered;
         bool is_live = true;
         if (cmd->with_tombstones)
             TRY(weigh_row(r, ck, body, &is_live));
@@ -451,6 +469,7 @@ static err_t read_slice(struct reader *r, struct slice slice, bool *limit_reache
             op_put_row(r->out, ck, body);
         }
         if (bytes_is_null(body) || !is_live) {
+            TRY(is_covered ? OK : watch_dead(r, ck));
             TRY(skip_dead(r));
             continue;
         }
@@ -501,7 +520,7 @@ static err_t read_slices(struct reader *r, struct slice span, bool *limit_reache
         if (i > 0 && r->last_ck.p != kept)
             kept = (r->last_ck = arena_dup(r->arena, r->last_ck)).p;
         if (bytes_compare(s.lower, s.upper) < 0)
-            TRY(read_slice(r, s, limit_reached, end));
+            TRY(read_slice(r, &s, limit_reached, end));
     }
     return OK;
 }
@@ -585,6 +604,8 @@ static err_t read_partition(struct reader *r, const struct read_position *resume
     if (r->begun)
         op_put_end(r->out);
     if (end == ROWS_BUDGET) {
+        if (r->from->watch && dead_watch_is_inside(r->from->watch, r->live_rows))
+            return ERR_BUSY;
         stop_inside(r, bytes_is_null(r->last_ck) && resume && resume->rows_begun ? resume->ck
                                                                                  : r->last_ck);
         *stopped = true;

@@ -181,10 +181,18 @@ bool store_is_busy(const struct store *s)
     return s->has_writer;
 }
 
+/* Reads see streamed rows as soon as the job has written them. */
+static void forget_copied_stretches(struct store *s)
+{
+    for (struct copied_item x = {0}; s->stretches.count && copied_item_at(s->copying, x.end, &x);)
+        stretch_memory_forget(&s->stretches, &x.table_id, x.first, x.last);
+}
+
 void store_take_turn(struct store *s)
 {
     ensure(!s->has_writer);
     s->has_writer = true;
+    forget_copied_stretches(s);
     store_reader_reset(s);
 }
 
@@ -217,6 +225,8 @@ void store_close(struct store *s)
         memtable_pool_free(s->pool);
     catalogue_free(&s->tables);
     read_scratch_free(&s->scratch);
+    stretch_memory_clear(&s->stretches);
+    dead_watch_free(&s->watch);
     buf_free(&s->log);
     buf_free(&s->log_spare);
     buf_free(&s->won);
@@ -234,6 +244,8 @@ void store_close(struct store *s)
 static void table_changed(struct store *s, const struct table *was, const struct table *is)
 {
     struct memtable_table m;
+    if (was)
+        stretch_memory_forget(&s->stretches, &was->id, TOKEN_MIN, TOKEN_MAX);
     if (was && table_is_lost(was, is) &&
         (store_memtable_holds(s->active, was) || store_memtable_holds(s->frozen, was)))
         s->lost_seq = s->seq;

@@ -228,7 +228,10 @@ uint64_t store_flushed_seq(const struct store *s);
  * fails its checksum (never "no row"), or ERR_IO.
  *
  * With budget->leaves_cold it returns ERR_WOULD_BLOCK if it needs a page that is not in memory.
- * out, *pos and the marks are then as they were. */
+ * out, *pos and the marks are then as they were.
+ *
+ * With budget->stretch it returns ERR_BUSY, and leaves these as they were too, if it has used up
+ * the call to remember dead stretches. The next call with the same arguments gets further. */
 err_t store_read(struct store *s, const struct read_command *cmd, struct read_position *pos,
                  const struct read_budget *budget, struct arena *a, struct buf *out, bool *more,
                  uint64_t *seq_used) MUST_USE;

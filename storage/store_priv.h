@@ -4,6 +4,7 @@
 
 #include "cql/schema/index.h"
 #include "storage/catalogue.h"
+#include "storage/dead_watch.h"
 #include "storage/horizon.h"
 #include "storage/index/indexes.h"
 #include "storage/jobs/chores.h"
@@ -14,6 +15,7 @@
 #include "storage/read_row.h"
 #include "storage/runs/runs_priv.h"
 #include "storage/store.h"
+#include "storage/stretch_memory.h"
 #include "storage/token_map.h"
 
 /* What was done with each table, by slot. */
@@ -129,6 +131,8 @@ struct store {
     struct map_memory *memory;
 
     struct read_scratch scratch;
+    struct stretch_memory stretches;
+    struct dead_watch watch;
     /* For admission.h: a bit for each enum disk_pressure that holds, and the overdraft. */
     uint32_t disk_pressures;
     size_t overdrawn_bytes;
@@ -291,6 +295,9 @@ struct read_sources {
     struct read_scratch *scratch;
     /* NULL, or the store by whose horizons the level's dead pieces are skipped (read_skip.h). */
     const struct store *store;
+    /* NULL, or what is told of dead rows. It may stop the read, which then returns ERR_BUSY and has
+     * not moved its position. */
+    struct dead_watch *watch;
     /* Raised by what the read meets. Rows that the deletion of a partition or a range covers are no
      * tombstones, as in Cassandra. */
     uint64_t rows_read, tombstones_read, covered_read, runs_searched;

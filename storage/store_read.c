@@ -1,4 +1,5 @@
 /* A store's reads: its reader of the level, and which sources or index a command is given to. */
+#include "storage/read_stretches.h"
 #include "storage/store_priv.h"
 
 #include <stdlib.h>
@@ -207,12 +208,22 @@ err_t store_read(struct store *s, const struct read_command *cmd, struct read_po
         }
     }
     s->reads++;
-    err_t err = read_merged(s, &sources, &view, cmd, pos, budget, a, out, more, seq_used);
+    bool takes_stretches = read_takes_stretches(cmd, budget);
+    bool has_stretches = __builtin_expect(s->stretches.count != 0, 0) && takes_stretches;
+    if (takes_stretches && budget->stretch.level == STRETCH_FIRST)
+        sources.watch = &s->watch;
+    err_t err = OK;
+    if (!has_stretches)
+        err = read_merged(s, &sources, &view, cmd, pos, budget, a, out, more, seq_used);
+    if (__builtin_expect(has_stretches || s->watch.is_used, 0)) {
+        struct stretch_read x = {s, &sources, cmd, pos, budget, a, out, begin, more, seq_used};
+        err = has_stretches ? read_around_stretches(&x) : read_learn_stretches(&x, err);
+    }
     if (__builtin_expect(cmd->table->base != NULL, 0) && cmd->find && err == OK)
         err = store_keep_true(s, cmd, budget->leaves_cold, out, begin);
     /* While nobody writes, the snapshot stays the newest and holds no page back. A parked read
      * keeps it too, because renewing it touches LMDB's meta page, which may have been evicted. */
-    if (s->has_writer || (err != OK && err != ERR_WOULD_BLOCK))
+    if (s->has_writer || (err != OK && err != ERR_WOULD_BLOCK && err != ERR_BUSY))
         store_reader_reset(s);
     if (__builtin_expect(err == ERR_WOULD_BLOCK, 0)) {
         if (s->reader_open)

@@ -62,6 +62,8 @@ static err_t apply_mutation(struct store *s, struct bytes bytes, const struct wr
     struct table_counter *c = table_counters_of(&s->counters, t->slot);
     c->writes++;
     store_note_period(s, t);
+    if (__builtin_expect(s->stretches.count != 0, 0))
+        stretch_memory_note_write(&s->stretches, &m);
     struct memtable_counts counts = {0};
     if (__builtin_expect(t->options.lost_writes == LOST_WRITES_LOG, 0)) {
         s->won.n = 0;

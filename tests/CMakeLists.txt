@@ -48,6 +48,8 @@ helenus_tests(tests/model test_model model storage plan coord)
 foreach(test map store)
     target_link_options(test_model_model_${test} PRIVATE -Wl,--wrap=columns_take_payloads)
 endforeach()
+target_link_options(test_model_model_stretches PRIVATE
+    -Wl,--wrap=stretch_memory_note_write,--wrap=stretch_memory_forget,--wrap=stretch_memory_add)
 target_link_options(test_model_model_skip PRIVATE
     -Wl,--wrap=horizon_for_purge,--wrap=mortal_due_bytes)
 foreach(function horizon_for_purge leaf_walk_next merged_scan_begin run_delta_some runs_least_us)

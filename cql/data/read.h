@@ -231,6 +231,19 @@ struct read_mark {
     uint32_t at, tombstones;
 };
 
+/* Which dead stretches (stretch.h) a replica may leave out of a read of one key. */
+enum { STRETCH_FIRST = 1, STRETCH_LAST = 24 };
+struct stretch_ask {
+    /* 0: none. At STRETCH_FIRST it may leave out all, and looks for new ones. A higher level
+     * follows when replicas differ: see stretch_rows_at_level(). */
+    uint8_t level;
+    /* Null, or the bound beyond which it leaves out nothing. */
+    struct bytes bound;
+    /* Where an answer with tombstones gets its list of them, if it has any. It stays on this
+     * node. */
+    struct bytes *list_out;
+};
+
 /* How much one call may do. It ends by what it has met, never by the clock, so replicas that hold
  * the same end at the same place. */
 struct read_budget {
@@ -249,6 +262,8 @@ struct read_budget {
     /* The store may return ERR_WOULD_BLOCK instead of waiting for the disk. It stays on this
      * node. */
     bool leaves_cold;
+    /* What is left out counts against no limit. */
+    struct stretch_ask stretch;
 };
 enum { READ_UNSURE_TIMES = 8, READ_DEAD_TIMES = 16, READ_DEAD_BYTES_MAX = 4 * 1024 * 1024 };
 

@@ -254,6 +254,7 @@ err_t store_heal(struct store *s, const struct table *t, const struct tree_entry
     struct level_writer w = {0};
     TRY(store_write_begin(s, &txn));
     __atomic_add_fetch(&s->heals, 1, __ATOMIC_RELAXED);
+    stretch_memory_forget(&s->stretches, &t->id, TOKEN_MIN, TOKEN_MAX);
     err_t err = read_record(txn, t, &record);
     /* The record is not stored here, so the packing cannot change. A table that has none yet gets
      * one from its next flush or walk, and keeps its marks until the repair after that. */

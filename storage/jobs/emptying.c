@@ -64,10 +64,19 @@ bool emptying_begin(struct emptying *e, const struct token_map *tokens)
     return true;
 }
 
+static bool is_emptied(const void *emptying, const struct uuid *table_id, struct token token)
+{
+    const struct emptying *e = emptying;
+    const struct table *t = schema_table_by_id(e->schema, table_id);
+    const struct token_set *tokens = t ? token_map_find(&e->tokens, t->keyspace) : NULL;
+    return tokens && token_set_has(tokens, token);
+}
+
 err_t emptying_end(struct emptying *e)
 {
     struct store *s = e->store;
     store_give_turn(s);
+    stretch_memory_forget_if(&s->stretches, is_emptied, e);
     schema_unref(e->schema);
     e->schema = NULL;
     token_map_free(&e->tokens);

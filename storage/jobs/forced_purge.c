@@ -64,6 +64,7 @@ err_t forced_job_end(struct forced_job *j)
 {
     struct store *s = j->store;
     store_give_turn(s);
+    stretch_memory_forget(&s->stretches, &j->table_id, TOKEN_MIN, TOKEN_MAX);
     flush_counters_take(s, &j->counters);
     large_move(&s->large, &j->measured);
     schema_unref(j->schema);

@@ -57,6 +57,8 @@ void store_upkeep_look(struct store *s)
         if (t->blocks.damages > t->blocks.healed && table->base == NULL)
             damages += (uint64_t)t->blocks.damages << 32 | (t->slot + 1);
     }
+    if (damages != s->holes_mark)
+        stretch_memory_clear(&s->stretches);
     s->holes_changed |= damages != s->holes_mark;
     s->holes_mark = damages;
 }
