@@ -25,6 +25,10 @@ struct coord_sink {
     bool any_order;
     /* Optional. Returns how many more bytes of rows are useful. */
     size_t (*bytes_wanted)(void *ctx);
+    /* Optional. From ends_after on, it is asked after each chunk that had no live row. It has then
+     * got all rows up to the position. If it returns true, the read ends there. */
+    bool (*ends_at)(void *ctx, const struct read_position *passed);
+    struct mono_us ends_after;
 };
 
 static inline bool table_has_read_repair(const struct table *t)

@@ -153,6 +153,7 @@ static void send_stream(struct coord_read *r, struct stream *s, uint16_t to,
         s->message.budget = read_whole_budget(&r->o.whole, false);
         s->message.is_of_now = r->o.whole.agreed_s != 0;
     }
+    s->message.budget.stretch.level = read_asks_stretches(&r->o) ? STRETCH_FIRST : 0;
     if (s->message.budget.marks)
         allow_cut(r, s, to);
     if (s->message.budget.rows_max == 0)
@@ -413,6 +414,17 @@ static void feed(struct coord_read *r, struct bytes chunk, bool more)
         stop(r, err);
 }
 
+/* The sink has all that comes before the position of s, whose chunk has had no row. */
+static bool ends_early(struct coord_read *r, const struct stream *s)
+{
+    const struct read_position *passed = &s->message.position;
+    if (!read_may_end_early(&r->o) || read_position_is_first(passed) ||
+        !r->o.sink.ends_at(r->o.sink.ctx, passed))
+        return false;
+    stop(r, OK);
+    return true;
+}
+
 static const struct read_mark *marks(const struct stream *s)
 {
     return (const struct read_mark *)(const void *)s->message.marks.p;
@@ -425,10 +437,15 @@ static int64_t head(const struct stream *s)
 }
 
 /* A chunk has come: what makes it also notes its marks, unless it was made elsewhere. */
-static err_t take_chunk(struct stream *s)
+static err_t take_chunk(const struct coord_read *r, struct stream *s)
 {
     if (s->message.marks.n == 0 && s->message.result.n)
         TRY(result_mark(buf_bytes(&s->message.result), &s->message.marks));
+    /* To end early, the merge must get as far as a shard that has found nothing. */
+    if (s->message.marks.n == 0 && s->message.more && read_may_end_early(&r->o)) {
+        struct read_mark passed = {.token = token_of_key(s->message.position.pk)};
+        buf_put(&s->message.marks, &passed, sizeof passed);
+    }
     s->mark = 0;
     s->marks_count = s->message.marks.n / sizeof(struct read_mark);
     s->knows_next = s->marks_count && marks(s)[s->marks_count - 1].at == s->message.result.n;
@@ -464,6 +481,8 @@ static struct bytes take_run(struct stream *s, const struct stream *limit)
 /* Asks for more of the stream that comes first. */
 static void send_first(struct coord_read *r, struct stream *s, struct message_queue *out)
 {
+    if (s->message.result.n == 0 && ends_early(r, s))
+        return;
     if (!send_inside(r, &s->message.position, out))
         send_stream(r, s, shard_of(r, s), out);
 }
@@ -515,7 +534,7 @@ static void take_inside(struct coord_read *r, struct message_queue *out)
     r->goes_on = s->message.more ? &s->message.position : NULL;
     if (s->message.result.n)
         feed(r, buf_bytes(&s->message.result), true);
-    if (r->stopped)
+    if (r->stopped || (s->message.result.n == 0 && s->message.more && ends_early(r, s)))
         return;
     if (s->message.more) {
         send_stream(r, s, shard_of(r, s), out);
@@ -550,7 +569,8 @@ static void take_keys(struct coord_read *r, struct message_queue *out)
         if (r->stopped)
             return;
         if (more) {
-            send_key(r, r->key, out);
+            if (s->message.result.n || !ends_early(r, s))
+                send_key(r, r->key, out);
             return;
         }
         r->key++;
@@ -707,7 +727,7 @@ enum coord_progress coord_read_reply(struct coord_read *r, struct message *m,
                 take_any(r, s, out);
             else if (r->inside)
                 take_inside(r, out);
-            else if ((err = take_chunk(s)) != OK)
+            else if ((err = take_chunk(r, s)) != OK)
                 stop(r, err);
             else if (is_used_up(s)) /* nothing alive among what was scanned: go on */
                 send_stream(r, s, shard_of(r, s), out);
@@ -822,9 +842,8 @@ void coord_read_end(struct coord_read *r)
 
 err_t coord_read_digest(struct message_read *m)
 {
-    err_t err = read_digest(m->command, buf_bytes(&m->result), m->more ? &m->position : NULL,
-                            m->budget.horizon_s, m->digest);
-    m->result.n = 0;
+    err_t err = read_message_digest(m->command, m, m->budget.horizon_s, m->digest);
+    m->result.n = m->stretches.n = 0;
     return err;
 }
 

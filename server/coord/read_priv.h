@@ -7,6 +7,7 @@
 #include "cql/base/list.h"
 #include "cql/data/digest.h"
 #include "cql/data/resolve.h"
+#include "cql/data/stretch.h"
 #include "server/coord/coord.h"
 #include "server/coord/latency.h"
 
@@ -130,6 +131,10 @@ struct unit {
     uint32_t wanted, uncounted;
     struct contact *contacts; /* of this round, in the order in which they were asked */
     struct read_budget budget;
+    struct buf stretch_bound; /* holds budget.stretch.bound */
+    /* The last chunk left out no dead stretch, and its replicas differed. The next one is likely to
+     * differ too, and leaves out none either. */
+    bool shuns_stretches;
     uint32_t surplus; /* rows that the next chunk asks for beyond those that are wanted */
     struct mono_us speculate_at;
     err_t errs[REPLICAS_MAX];
@@ -212,6 +217,24 @@ static inline struct read_budget read_whole_budget(const struct coord_whole *w, 
                                 .scanned_max = UINT32_MAX};
 }
 
+/* True if the sink is to be asked whether the read ends among dead rows. */
+static inline bool read_may_end_early(const struct coord_read_options *o)
+{
+    return o->sink.ends_at && o->env->now.mono.us >= o->sink.ends_after.us &&
+           o->command->find == NULL && !o->sink.any_order;
+}
+
+/* Computes the digest of the chunk that a reply holds. */
+static inline MUST_USE err_t read_message_digest(const struct read_command *cmd,
+                                                 const struct message_read *m, int64_t horizon_s,
+                                                 uint8_t out[DIGEST_BYTES])
+{
+    const struct read_position *end = m->more ? &m->position : NULL;
+    return __builtin_expect(m->stretches.n != 0, 0)
+               ? stretch_digest(cmd, buf_bytes(&m->result), m->stretches, end, horizon_s, out)
+               : read_digest(cmd, buf_bytes(&m->result), end, horizon_s, out);
+}
+
 /* True if these are more tombstones than a read may meet. */
 static inline bool too_many_tombstones(const struct coord_read_options *o, uint64_t met)
 {
@@ -219,7 +242,18 @@ static inline bool too_many_tombstones(const struct coord_read_options *o, uint6
     return l && l->tombstones_max > 0 && met > (uint64_t)l->tombstones_max && !o->any_tombstones;
 }
 
-/* The same for the bytes of its rows. What is read for the node itself may take any number. */
+/* True if replicas may leave out dead stretches of the read's keys. A read with a limit of
+ * tombstones passes them all, so that its outcome does not depend on what replicas remember. The
+ * deadline ends the work of a replica that has much to sum up. */
+static inline bool read_asks_stretches(const struct coord_read_options *o)
+{
+    const struct read_command *c = o->command;
+    return c->table->ck_count && !c->is_range && !c->with_tombstones && o->deadline.us &&
+           !too_many_tombstones(o, UINT64_MAX);
+}
+
+/* True if these are more bytes of rows than a read may take. What is read for the node itself may
+ * take any number. */
 static inline bool too_many_bytes(const struct coord_read_options *o, uint64_t met)
 {
     const struct coord_limits *l = o->env->limits;
@@ -315,6 +349,14 @@ void unit_drop_contacts(struct unit *u);
 /* --- read_repair.c ---------------------------------------------------------------------------- */
 
 void unit_repair_reply(struct unit *u, struct repair_write *w, struct message_queue *out);
+
+/* --- read_stretches.c ------------------------------------------------------------------------- */
+
+/* Compares the stretches of u's answers. If they agree, the answers are replaced by what is left to
+ * be merged, which is in rests. Otherwise it changes u->budget, with which the replicas are to be
+ * asked again. The caller frees rests. */
+bool unit_stretches_agree(struct unit *u, struct replica_answer *answers, const struct bytes *lists,
+                          size_t count, struct buf *rests);
 
 /* --- sloppy.c --------------------------------------------------------------------------------- */
 

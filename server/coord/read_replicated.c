@@ -108,7 +108,7 @@ static struct unit *unit_new(struct replicated *r)
         *p = u->next;
         uint32_t round = u->round;
         struct buf pk = u->pk, ck = u->ck, chunk = u->chunk;
-        struct buf start_pk = u->start_pk, start_ck = u->start_ck;
+        struct buf start_pk = u->start_pk, start_ck = u->start_ck, bound = u->stretch_bound;
         struct found *found = u->found;
         pk.n = ck.n = chunk.n = 0;
         *u = (struct unit){.round = round,
@@ -117,6 +117,7 @@ static struct unit *unit_new(struct replicated *r)
                            .chunk = chunk,
                            .start_pk = start_pk,
                            .start_ck = start_ck,
+                           .stretch_bound = bound,
                            .found = found};
     } else {
         u = arena_new(r->o.arena, struct unit);
@@ -476,6 +477,9 @@ static void advance(struct replicated *r, struct message_queue *out)
         note_excess(r, u);
         if (u->chunk.n || last)
             feed(r, buf_bytes(&u->chunk), !last);
+        else if (u->more && read_may_end_early(&r->o) &&
+                 r->o.sink.ends_at(r->o.sink.ctx, &u->position))
+            replicated_stop(r, OK);
         if (r->stopped)
             return;
         u->chunk.n = 0;
@@ -669,6 +673,8 @@ static void free_unit(struct unit *u)
     buf_free(&u->chunk);
     buf_free(&u->start_pk);
     buf_free(&u->start_ck);
+    if (__builtin_expect(u->stretch_bound.p != NULL, 0))
+        buf_free(&u->stretch_bound);
     unit_found_free(u);
     if (u->view)
         view_unref(u->view);

@@ -106,7 +106,9 @@ static struct contact *send_read(struct unit *u, uint16_t replica, bool digest, 
     m->digest_wanted = digest;
     m->position = position_in(&m->arena, &u->position);
     m->budget = u->budget;
-    m->result.n = m->marks.n = 0;
+    if (__builtin_expect(u->budget.stretch.level > STRETCH_FIRST, 0))
+        m->budget.stretch.bound = arena_dup(&m->arena, u->budget.stretch.bound);
+    m->result.n = m->marks.n = m->stretches.n = 0;
     m->more = false;
     m->horizon_s = u->horizon_s;
     m->tombstones = 0;
@@ -385,6 +387,9 @@ static void read_without(struct unit *u, uint32_t without, struct message_queue 
         u->horizon_s = r->o.env->horizon_at(r->o.env->horizon_ctx, u->command.table, u->token,
                                             u->command.now_s);
     set_budget(u);
+    if (read_asks_stretches(&r->o) && u->keyed && !u->shuns_stretches &&
+        u->view->features >= FEATURE_STRETCHES)
+        u->budget.stretch.level = STRETCH_FIRST;
     for (uint8_t i = 0; i < contacts.count; i++)
         ask_replica(u, contacts.replicas[i], u->keyed && i > 0, out);
     plan_speculation(u, without, out);
@@ -400,6 +405,7 @@ void unit_read_again(struct unit *u, struct message_queue *out)
 {
     memset(u->tombstones, 0, sizeof u->tombstones);
     memset(u->bytes, 0, sizeof u->bytes);
+    u->shuns_stretches = false;
     unit_read(u, out);
 }
 
@@ -531,12 +537,17 @@ static void view_has_come(struct unit *u, err_t err, struct message_queue *out)
 static void lose(struct unit *u, uint16_t replica, err_t err, struct message_queue *out);
 static void judge(struct unit *u, struct message_queue *out);
 
+static bool has_answered_in_full(const struct unit *u, const struct contact *c)
+{
+    return !c->out && !c->digest && (u->acked & bit(c->replica));
+}
+
 /* Answers in full of this round, and whose they are. */
 static size_t gather(const struct unit *u, struct replica_answer *answers, uint16_t *replicas)
 {
     size_t n = 0;
     for (const struct contact *c = u->contacts; c; c = c->next) {
-        if (c->out || c->digest || !(u->acked & bit(c->replica)))
+        if (!has_answered_in_full(u, c))
             continue;
         answers[n] = (struct replica_answer){buf_bytes(&c->message.result), c->message.more,
                                              c->message.position};
@@ -547,8 +558,7 @@ static size_t gather(const struct unit *u, struct replica_answer *answers, uint1
 
 static err_t digest_of(const struct unit *u, const struct contact *c, uint8_t *out)
 {
-    return read_digest(&u->command, buf_bytes(&c->message.result),
-                       c->message.more ? &c->message.position : NULL, u->horizon_s, out);
+    return read_message_digest(&u->command, &c->message, u->horizon_s, out);
 }
 
 /* Which answer cannot be taken apart is found by looking at each; the others may do. */
@@ -624,6 +634,7 @@ static void resolve(struct unit *u, const struct replica_answer *answers, const 
     if (repairs)
         keep_start(u);
     if (err == OK) {
+        u->shuns_stretches = u->budget.stretch.level == 0 && found.differing;
         note_short(u, &found);
         chunk_done(u, found.more, &found.end);
     } else {
@@ -643,8 +654,8 @@ static void resolve(struct unit *u, const struct replica_answer *answers, const 
         unit_ready(u);
 }
 
-/* They differ: what came as a digest, or with picked cells, is asked for in full; what came in full
- * is kept. */
+/* They differ: what came as a digest, with picked cells, or with stretches that are no longer
+ * wanted, is asked for in full; what came in full is kept. */
 static void begin_full(struct unit *u, struct message_queue *out)
 {
     struct contact *all = u->contacts;
@@ -660,7 +671,10 @@ static void begin_full(struct unit *u, struct message_queue *out)
         /* Comes back unwanted */
         if (c->out)
             continue;
-        if (ok && !c->digest && !c->command.shares_pick && !(u->acked & bit(c->replica))) {
+        bool is_full = !c->digest && !c->command.shares_pick &&
+                       (c->message.stretches.n == 0 ||
+                        c->message.budget.stretch.level == u->budget.stretch.level);
+        if (ok && is_full && !(u->acked & bit(c->replica))) {
             c->round = u->round;
             c->next = NULL;
             *end = c;
@@ -733,6 +747,36 @@ static void take_found(struct unit *u, const struct replica_answer *answers, siz
     unit_ready(u);
 }
 
+static void merge(struct unit *u, const struct replica_answer *answers, const uint16_t *replicas,
+                  size_t count, struct message_queue *out)
+{
+    note_merged(u, replicas, count);
+    u->is_merged = u->r->o.whole.can_ask && count > 1;
+    resolve(u, answers, replicas, count, out);
+}
+
+/* Merges answers in full, unless their dead stretches differ. */
+static void take_full(struct unit *u, struct replica_answer *answers, const uint16_t *replicas,
+                      size_t count, struct message_queue *out)
+{
+    struct bytes lists[REPLICAS_MAX];
+    size_t n = 0, bytes = 0;
+    for (const struct contact *c = u->contacts; c; c = c->next)
+        if (has_answered_in_full(u, c))
+            bytes += (lists[n++] = c->message.stretches).n;
+    if (bytes == 0) {
+        merge(u, answers, replicas, count, out);
+        return;
+    }
+    struct buf rests[REPLICAS_MAX] = {0};
+    if (unit_stretches_agree(u, answers, lists, count, rests))
+        merge(u, answers, replicas, count, out);
+    else
+        begin_full(u, out);
+    for (size_t i = 0; i < count; i++)
+        buf_free(&rests[i]);
+}
+
 /* After an answer, or a failure. */
 static void judge(struct unit *u, struct message_queue *out)
 {
@@ -753,9 +797,7 @@ static void judge(struct unit *u, struct message_queue *out)
     } else if (u->phase == UNIT_READ) {
         compare_digests(u, out);
     } else {
-        note_merged(u, replicas, in_full);
-        u->is_merged = u->r->o.whole.can_ask && in_full > 1;
-        resolve(u, answers, replicas, in_full, out);
+        take_full(u, answers, replicas, in_full, out);
     }
 }
 

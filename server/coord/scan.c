@@ -15,6 +15,8 @@
 enum { SCANS_KEPT = 8, SCAN_ARENA_BYTES = 4096 };
 /* Each scan holds a chunk of every shard. */
 enum { SCANS_MIN = 16, SCANS_MAX = 256, SCAN_CHUNKS_MAX = 1024 };
+/* After so long a chunk may end among dead rows, so that the coordinator sees progress. */
+enum { SCAN_DEAD_US = 250 * 1000 };
 
 struct scan {
     struct sender sender;
@@ -230,6 +232,19 @@ static err_t consume(void *ctx, struct bytes result, bool more, bool *want_more)
     return OK;
 }
 
+/* A chunk with tombstones has these as its rows, and ends by their number. */
+static bool ends_at(void *ctx, const struct read_position *passed)
+{
+    struct scan *x = ctx;
+    if (x->m->command->with_tombstones)
+        return false;
+    x->end = *passed;
+    x->end.pk = arena_dup(&x->arena, passed->pk);
+    x->end.ck = arena_dup(&x->arena, passed->ck);
+    x->more = true;
+    return true;
+}
+
 static size_t bytes_wanted(void *ctx)
 {
     const struct scan *x = ctx;
@@ -281,7 +296,9 @@ static void begin(struct scans *s, struct message_read *m)
                                    .sink = {.ctx = x,
                                             .consume = consume,
                                             .rows_wanted = rows_wanted,
-                                            .bytes_wanted = bytes_wanted},
+                                            .bytes_wanted = bytes_wanted,
+                                            .ends_at = ends_at,
+                                            .ends_after = {s->env->now.mono.us + SCAN_DEAD_US}},
                                    .arena = &x->arena,
                                    .sender = &x->sender,
                                    .spares = s->spares,

@@ -3,6 +3,7 @@
 
 #include "cql/base/list.h"
 #include "cql/data/read_wire.h"
+#include "cql/data/stretch.h"
 
 enum {
     READ_DIGEST_WANTED = 1,
@@ -11,7 +12,9 @@ enum {
     READ_MORE = 1,
     READ_DIGEST = 2,
     READ_HORIZON = 4, /* of both */
-    READ_TOMBSTONES = 8
+    READ_TOMBSTONES = 8,
+    READ_STRETCHES = 16, /* of both */
+    READ_FLAGS = 31
 };
 /* What a peer may ask of us at once: an answer may always be shorter than what was asked for. */
 enum { WRITE_KINDS = WRITE_IMPORT + 1, READ_BYTES_MAX = 32 * 1024 * 1024 };
@@ -99,7 +102,8 @@ size_t wire_request_bytes(const struct message *m)
     }
     case BODY_READ: {
         const struct message_read *r = container_of(m, struct message_read, head);
-        return SMALL + r->position.pk.n + r->position.ck.n + command_bytes(r->command);
+        return SMALL + r->position.pk.n + r->position.ck.n + r->budget.stretch.bound.n +
+               command_bytes(r->command);
     }
     default: return SMALL + container_of(m, struct message_bytes, head)->request.n;
     }
@@ -110,7 +114,7 @@ size_t wire_reply_bytes(const struct message *m)
     switch (wire_verbs[m->verb].body) {
     case BODY_READ: {
         const struct message_read *r = container_of(m, struct message_read, head);
-        return SMALL + r->position.pk.n + r->position.ck.n + r->result.n;
+        return SMALL + r->position.pk.n + r->position.ck.n + r->stretches.n + r->result.n;
     }
     case BODY_BYTES: return SMALL + container_of(m, struct message_bytes, head)->reply.n;
     case BODY_WRITE: {
@@ -194,11 +198,16 @@ static inline void put_read_options(struct buf *out, const struct message_read *
     buf_u8(out, (uint8_t)((r->digest_wanted ? READ_DIGEST_WANTED : 0) |
                           (r->budget.marks ? READ_MARKS_WANTED : 0) |
                           (r->horizon_s != INT64_MIN ? READ_HORIZON : 0) |
-                          (r->ahead_bytes_max ? READ_LIMIT : 0)));
+                          (r->ahead_bytes_max ? READ_LIMIT : 0) |
+                          (r->budget.stretch.level ? READ_STRETCHES : 0)));
     if (r->horizon_s != INT64_MIN)
         buf_zigzag(out, r->horizon_s);
     if (r->ahead_bytes_max)
         buf_varint(out, r->ahead_bytes_max);
+    if (r->budget.stretch.level)
+        buf_u8(out, r->budget.stretch.level);
+    if (r->budget.stretch.level > STRETCH_FIRST)
+        buf_lstr(out, r->budget.stretch.bound);
     read_position_encode(&r->position, out);
     read_budget_encode(&r->budget, out);
 }
@@ -225,10 +234,20 @@ void wire_put_batch(struct buf *out, struct message_read *const *reads, const ui
     }
 }
 
+static inline err_t get_stretch_ask(struct cur *c, struct stretch_ask *out)
+{
+    out->level = cur_u8(c);
+    if (__builtin_expect(out->level == STRETCH_FIRST, 1))
+        return OK;
+    struct bytes bound = cur_lstr(c);
+    out->bound = bound.n ? bound : BYTES_NULL;
+    return out->level == 0 || out->level > STRETCH_LAST ? ERR_CORRUPT : OK;
+}
+
 static inline err_t get_read_options(struct cur *c, bool is_scan, struct message_read *out)
 {
     uint8_t flags = cur_u8(c);
-    if (flags > (READ_DIGEST_WANTED | READ_MARKS_WANTED | READ_HORIZON | READ_LIMIT))
+    if (flags > READ_FLAGS)
         return ERR_CORRUPT;
     out->horizon_s = flags & READ_HORIZON ? cur_zigzag(c) : INT64_MIN;
     out->digest_wanted = flags & READ_DIGEST_WANTED;
@@ -238,8 +257,13 @@ static inline err_t get_read_options(struct cur *c, bool is_scan, struct message
             return ERR_CORRUPT;
         out->ahead_bytes_max = (uint32_t)limit;
     }
+    struct stretch_ask stretch = {0};
+    if (flags & READ_STRETCHES)
+        TRY(is_scan ? ERR_CORRUPT : get_stretch_ask(c, &stretch));
     TRY(read_position_decode(c, &out->position));
     TRY(read_budget_decode(c, &out->budget));
+    if (flags & READ_STRETCHES)
+        out->budget.stretch = stretch;
     if (out->budget.bytes_max > READ_BYTES_MAX)
         out->budget.bytes_max = READ_BYTES_MAX;
     /* Marks help whoever merges on this node; the asker makes its own. */
@@ -282,11 +306,14 @@ void wire_put_read_reply(struct buf *out, const struct message_read *r)
 {
     buf_u8(out, (uint8_t)((r->more ? READ_MORE : 0) | (r->digest_wanted ? READ_DIGEST : 0) |
                           (r->horizon_s != INT64_MIN ? READ_HORIZON : 0) |
-                          (r->tombstones ? READ_TOMBSTONES : 0)));
+                          (r->tombstones ? READ_TOMBSTONES : 0) |
+                          (r->stretches.n ? READ_STRETCHES : 0)));
     if (r->horizon_s != INT64_MIN)
         buf_zigzag(out, r->horizon_s);
     if (r->tombstones)
         buf_varint(out, r->tombstones);
+    if (r->stretches.n)
+        buf_lstr(out, r->stretches);
     read_position_encode(&r->position, out);
     if (r->digest_wanted)
         buf_put(out, r->digest, sizeof r->digest);
@@ -319,6 +346,16 @@ bool wire_get_load(struct cur *c, struct read_load *out)
     return true;
 }
 
+static __attribute__((noinline)) err_t get_stretches(struct cur *c, struct message_read *r)
+{
+    struct bytes list = cur_lstr(c);
+    if (r->budget.stretch.level == 0 || list.n == 0)
+        return ERR_CORRUPT;
+    TRY(stretches_validate(list));
+    r->stretches = arena_dup(&r->arena, list);
+    return OK;
+}
+
 err_t wire_get_read_reply(struct bytes body, struct message_read *r)
 {
     struct cur c = cur_of(body);
@@ -326,9 +363,11 @@ err_t wire_get_read_reply(struct bytes body, struct message_read *r)
     struct read_position position;
     int64_t horizon_s = flags & READ_HORIZON ? cur_zigzag(&c) : INT64_MIN;
     uint64_t tombstones = flags & READ_TOMBSTONES ? cur_varint(&c) : 0;
+    if (flags & READ_STRETCHES)
+        TRY(get_stretches(&c, r));
     TRY(read_position_decode(&c, &position));
-    if (flags > (READ_MORE | READ_DIGEST | READ_HORIZON | READ_TOMBSTONES) ||
-        tombstones > UINT32_MAX || !(flags & READ_DIGEST) != !r->digest_wanted)
+    if (flags > READ_FLAGS || tombstones > UINT32_MAX ||
+        !(flags & READ_DIGEST) != !r->digest_wanted)
         return ERR_CORRUPT;
     struct bytes rest = cur_take(&c, cur_left(&c));
     if (r->digest_wanted) {

@@ -6,13 +6,15 @@
  *             reply: empty; or what the write lost to: reason u8, its timestamp zigzag,
  *             that of what won zigzag, the cells that have won as a body
  *   READ      request: options, command (cql/data/read_wire.h)
- *             options: flags u8 (1: digest wanted, 2: marks wanted, 4: a horizon, 8: a limit),
- *             [horizon zigzag], [ahead_bytes_max varint], position, budget
+ *             options: flags u8 (1: digest wanted, 2: marks wanted, 4: a horizon, 8: a limit,
+ *             16: stretches), [horizon zigzag], [ahead_bytes_max varint], [level of stretches u8,
+ *             and above level 1 their bound lstr, or an empty one], position, budget
  *             batch: count of further reads u8, their ids be64 *, length be32, the first read's
  *             request, and for each further read: options, keys, slices
- *             reply: flags u8 (1: more, 2: a digest, 4: a horizon, 8: tombstones), [horizon
- *             zigzag], [tombstones varint], position, digest (16 bytes) or result. Marks are made
- *             anew from the result: they are offsets, which no peer is believed
+ *             reply: flags u8 (1: more, 2: a digest, 4: a horizon, 8: tombstones, 16: stretches),
+ *             [horizon zigzag], [tombstones varint], [stretches lstr], position, digest (16 bytes)
+ *             or result. Marks are made anew from the result: they are offsets, which no peer is
+ *             believed
  *   BYTES     request and reply: what the two ends have put there (struct message_bytes)
  *   ONE_WAY   the same without a reply
  *

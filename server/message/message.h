@@ -235,6 +235,8 @@ struct message_read {
      * that this replica vouches for (storage/horizon.h). */
     int64_t horizon_s;
     uint64_t tombstones; /* reply: the tombstones and expired atoms that the chunk met */
+    /* Reply: the dead stretches that `result` lacks (cql/data/stretch.h), in `arena`. */
+    struct bytes stretches;
     /* Nothing has been done yet for the client's request that it is of: a shard that is overloaded
      * may answer ERR_BUSY. */
     bool may_be_refused;

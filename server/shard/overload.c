@@ -59,6 +59,14 @@ void overload_put(struct shard *s, struct message_read *r)
     put(s, &r->head, r->role, is_long, r->may_be_refused);
 }
 
+/* The time that it has worked is no sign of an overload, so it arrives anew. */
+void overload_put_again(struct shard *s, struct message_read *r)
+{
+    r->may_be_refused = false;
+    r->head.came = s->host.now.mono;
+    put(s, &r->head, r->role, true, false);
+}
+
 void overload_put_write(struct shard *s, struct message *m, uint32_t role)
 {
     s->queued_writes++;

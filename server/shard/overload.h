@@ -20,6 +20,8 @@ static inline bool overload_holds(const struct shard *s, const struct message_re
     return gate_holds(s->gate, &r->head, s->host.now.mono) || overload_has_rivals(s, r->role);
 }
 void overload_put(struct shard *s, struct message_read *r);
+/* Queues a read that has used up its slice to remember dead stretches (store_read()). */
+void overload_put_again(struct shard *s, struct message_read *r);
 /* Queues a VERB_WRITE or a VERB_COUNTER. */
 void overload_put_write(struct shard *s, struct message *m, uint32_t role);
 void overload_put_slice(struct shard *s, struct message_slice *m);

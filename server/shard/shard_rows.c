@@ -295,6 +295,8 @@ static inline bool read_stored(struct shard *s, struct message_read *r, uint32_t
         r->budget.horizon_s = own_s > r->horizon_s ? own_s : r->horizon_s;
     }
     r->budget.leaves_cold = shard_may_park(s);
+    r->stretches.n = 0; /* a trial may have left some */
+    r->budget.stretch.list_out = &r->stretches;
     err_t err = trial_entries ? read_if_short(s, r, trial_entries, &seq)
                 : m->trace    ? traced_read(s, r, &seq)
                               : read_store(s, r, &seq);
@@ -303,12 +305,16 @@ static inline bool read_stored(struct shard *s, struct message_read *r, uint32_t
         cold_reads_park(s, m);
         return true;
     }
-    if (trial_entries && err == ERR_FULL)
+    if (trial_entries && (err == ERR_FULL || err == ERR_BUSY))
         return false;
     entries = store_entries_read(s->store) - entries;
     if (__builtin_expect(entries > s->gate->short_entries || r->result.n > s->gate->short_bytes, 0))
         overload_met_long(s, entries, r->result.n);
-    r->tombstones = store_tombstones_read(s->store) - tombstones;
+    r->tombstones += store_tombstones_read(s->store) - tombstones;
+    if (__builtin_expect(err == ERR_BUSY, 0)) {
+        overload_put_again(s, r);
+        return true;
+    }
     r->horizon_s = own_s;
     if (__builtin_expect(s->sampler != NULL, 0))
         sampler_note_read(s->sampler, r);

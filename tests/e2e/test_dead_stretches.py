@@ -1,0 +1,120 @@
+"""Queues with a long past: no read fails for its tombstones, and only the first one passes them.
+The warning about tombstones tells what a read had to pass."""
+
+import pytest
+
+import dynamo
+from clusters import eventually
+
+DEAD = 6000
+KEYSPACE = "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': %d}"
+TABLE = 'CREATE TABLE k.t (p int, c int, v int, PRIMARY KEY (p, c)) '
+DELETE, EXPIRE = 'DELETE FROM k.t', 'UPDATE k.t USING TTL 1 SET v = 0'
+
+
+def write(c, statement, p, places, cl='ALL'):
+    places = list(places)
+    for start in range(0, len(places), 2000):
+        keys = ', '.join(map(str, places[start:start + 2000]))
+        c.query(f'{statement} WHERE p = {p} AND c IN ({keys})', cl=cl)
+
+
+def add(c, p, places, cl='ALL'):
+    write(c, 'UPDATE k.t SET v = 1', p, places, cl)
+
+
+def head(c, p, cl, order='ASC'):
+    """Returns the first three jobs, and whether the read has passed over a thousand tombstones."""
+    answer = c.query(f'SELECT c FROM k.t WHERE p = {p} ORDER BY c {order} LIMIT 3', cl=cl)
+    return [int.from_bytes(row[0], signed=True) for row in answer.rows], bool(answer.warnings)
+
+
+def finds_cheaply(c, p, jobs, order='ASC'):
+    """The first SERIAL read changes the table, after which its stretches are found again."""
+    def is_cheap():
+        answers = [head(c, p, level, order) for level in ('ONE', 'QUORUM', 'ALL', 'SERIAL')]
+        assert [found for found, _ in answers] == [jobs] * len(answers)
+        return not any(has_passed_many for _, has_passed_many in answers)
+
+    eventually(is_cheap, what='reads that skip the dead rows')
+
+
+def test_no_read_fails_by_default(make_node):
+    c = make_node().start().connect()
+    c.query(KEYSPACE % 1)
+    c.query(TABLE)
+    write(c, DELETE, 1, range(102_000))
+    add(c, 1, [200_000])
+    assert len(c.query('SELECT * FROM k.t', page_size=10).rows) == 1
+    assert head(c, 1, 'ONE') == ([200_000], True)
+    finds_cheaply(c, 1, [200_000])
+    c.query('TRUNCATE k.t')
+    add(c, 1, [7])
+    assert head(c, 1, 'ONE') == ([7], False)
+
+
+@pytest.mark.parametrize('options', ['', "WITH transactional_mode = 'full'"])
+def test_the_past_is_passed_once(make_cluster, options):
+    cluster = make_cluster({'dc1': 2})
+    c = cluster.wire(cluster.nodes[0])
+    c.query(KEYSPACE % 2)
+    c.query(TABLE + options)
+    queues = [(0, DELETE, 1, 'ASC'), (1, EXPIRE, 1, 'ASC'), (2, DELETE, -1, 'DESC')]
+    for p, end, sign, _ in queues:
+        write(c, end, p, range(0, sign * 2 * DEAD, sign * 2))
+        add(c, p, [sign * (2 * DEAD + i) for i in range(3)])
+    eventually(lambda: head(c, 1, 'ALL')[0][0] == 2 * DEAD)
+    for p, _, sign, order in queues:
+        jobs = [sign * (2 * DEAD + i) for i in range(3)]
+        finds_cheaply(c, p, jobs, order)
+        cluster.run('nodetool', cluster.nodes[0], 'flush')
+        add(c, p, [sign * 4001])
+        finds_cheaply(c, p, [sign * 4001, *jobs[:2]], order)
+
+
+@pytest.mark.slow
+def test_a_stale_replica_gets_the_tombstones_of_a_stretch(make_cluster):
+    """It has missed the deletion of a row that it never had, and those of the newest jobs."""
+    cluster = make_cluster({'dc1': 2}, 'hinted_handoff_enabled=false')
+    first, stale = cluster.nodes
+    c = cluster.wire(first)
+    c.query(KEYSPACE % 2)
+    c.query(TABLE)
+    write(c, DELETE, 1, range(0, 80_000, 2))
+    add(c, 1, range(80_000, 80_503))
+    cluster.stop(stale)
+    write(c, DELETE, 1, [30_001, *range(80_000, 80_500)], 'ONE')
+    jobs = [80_500, 80_501, 80_502]
+    assert head(c, 1, 'ONE')[0] == jobs
+    cluster.start(stale)
+    cluster.sees(first, 'k.t')
+    assert head(c, 1, 'ALL')[0] == jobs
+    cluster.stop(first)
+    c = cluster.wire(stale)
+    c.query('INSERT INTO k.t (p, c) VALUES (1, 30001) USING TIMESTAMP 1')
+    assert head(c, 1, 'ONE')[0] == jobs
+
+
+def test_items():
+    with dynamo.own_node() as node:
+        db = dynamo.client(node.url)
+        db.create_table(TableName='jobs', BillingMode='PAY_PER_REQUEST',
+                        AttributeDefinitions=[{'AttributeName': name, 'AttributeType': 'N'}
+                                              for name in 'qn'],
+                        KeySchema=[{'AttributeName': 'q', 'KeyType': 'HASH'},
+                                   {'AttributeName': 'n', 'KeyType': 'RANGE'}])
+
+        def key(n):
+            return {'q': {'N': '1'}, 'n': {'N': str(n)}}
+
+        def first(**options):
+            return db.query(TableName='jobs', KeyConditionExpression='q = :q', Limit=1,
+                            ExpressionAttributeValues={':q': {'N': '1'}}, **options)['Items']
+
+        for start in range(0, 300, 25):
+            for kind, member in ('PutRequest', 'Item'), ('DeleteRequest', 'Key'):
+                db.batch_write_item(RequestItems={
+                    'jobs': [{kind: {member: key(start + i)}} for i in range(25)]})
+        for n in 1000, 100:
+            db.put_item(TableName='jobs', Item=key(n))
+            assert first() == first() == first(ConsistentRead=True) == [key(n)]
