@@ -209,6 +209,29 @@ static err_t keep_last_key(struct call *c, struct bytes text)
     return OK;
 }
 
+/* A page without an item has ended among deleted ones. Behind a partition, any sort key will do,
+ * because none of its items was returned. */
+static err_t keep_passed_key(struct call *c)
+{
+    struct search *s = c->state;
+    struct bytes values[2];
+    struct buf key = buf_in(&c->arena);
+    TRY(select_state_key(s->table, s->paging_state, &c->arena, values));
+    buf_u8(&key, '{');
+    for (size_t i = 0; i < s->key->count; i++) {
+        enum item_type type = s->key->attributes[i].type;
+        struct item_value v = {.type = (uint8_t)type, .bytes = bytes_str("0")};
+        if (!bytes_is_null(values[i]) && !item_of_column_value(type, values[i], &c->arena, &v))
+            return ERR_CORRUPT;
+        put_member(&key, s->key->attributes[i].name);
+        item_value_put(&key, &v);
+    }
+    buf_u8(&key, '}');
+    s->last_key = buf_bytes(&key);
+    s->is_full = true;
+    return OK;
+}
+
 static err_t take_page(struct call *c, const struct request *r, const struct request_result *answer)
 {
     struct search *s = c->state;
@@ -227,6 +250,8 @@ static err_t take_page(struct call *c, const struct request *r, const struct req
     }
     s->paging_state = arena_dup(&c->arena, answer->paging_state);
     bool has_more = !bytes_is_null(s->paging_state);
+    if (has_more && answer->rows_count == 0 && s->index == NULL)
+        return keep_passed_key(c);
     s->is_full |= has_more && last.n && c->host->now.wall.us - c->began.us > PAGE_US_MAX;
     return s->is_full ? keep_last_key(c, last) : OK;
 }
@@ -276,6 +301,7 @@ static err_t read_page(struct call *c)
                          : s->paging_state;
     struct request *r = call_request(c, 0);
     r->page_bytes = wanted_page_bytes(s);
+    r->page_may_be_empty = s->index == NULL;
     c->then = after_page;
     call_select(r, statement, &p);
     return OK;

@@ -121,6 +121,12 @@ static uint32_t sink_rows_wanted(void *ctx)
     return select_rows_wanted(((struct request *)ctx)->run);
 }
 
+static bool sink_ends_at(void *ctx, const struct read_position *passed)
+{
+    struct request *r = ctx;
+    return select_end_among_dead(r->run, passed, r->page_may_be_empty);
+}
+
 /* The read gets a copy of the command, because it may still be out when the run moves on. */
 static void read_serial(struct request *r)
 {
@@ -221,8 +227,13 @@ void execute_select_read(struct request *r, const struct read_command *c,
         read.is_unpaged = r->kind == REQUEST_SELECT && c->find == NULL && select_reads_all(r->run);
         read.has_short_timeout = r->deadline.us - r->started.us < h->limits->range_timeout_us;
     }
-    if (__builtin_expect(level_is_serial(r->consistency), 0))
+    if (__builtin_expect(level_is_serial(r->consistency), 0)) {
         read.whole = execute_whole(r, c, PAGE_BYTES_MAX);
+    } else if ((c->is_range || c->table->ck_count) && select_may_be_short(r->run)) {
+        /* A page that has used half of its time does not risk a timeout for further rows. */
+        read.sink.ends_at = sink_ends_at;
+        read.sink.ends_after.us = r->started.us + (r->deadline.us - r->started.us) / 2;
+    }
     r->read = coord_read_start(&read, h->out);
 }
 

@@ -66,6 +66,7 @@ struct request {
     /* The protocol may set these before it has the request executed. */
     struct bytes request_id; /* see cql/plan/write/request_id.h; or null */
     bool knows_columns;      /* its client has the statement's result columns */
+    bool page_may_be_empty;  /* see select_end_among_dead() */
     uint32_t page_bytes;     /* a page ends with the row that makes it so large; 0: the default */
     const struct items_basis *basis; /* of a schema change: see struct message_change */
     /* These go with the answer. Each may be empty. */

@@ -40,6 +40,11 @@ err_t select_begin(const struct statement *s, struct exec_env *env, const struct
 /* Returns the paging state with which a SELECT from t continues after the row whose primary key
  * has these values. */
 struct bytes select_state_after(const struct table *t, const struct bytes *key, struct arena *a);
+/* The reverse, for the state of an empty page. Where that has ended behind a partition, the
+ * clustering values are null, and the partition has had no row in any page. Returns ERR_CORRUPT for
+ * another state. */
+err_t select_state_key(const struct table *t, struct bytes state, struct arena *a,
+                       struct bytes *key_out) MUST_USE;
 
 /* Returns how many rows an index has under some terms, or `most` when there are no fewer. It may
  * count in a sample, such as one shard. */
@@ -106,6 +111,11 @@ bool select_may_be_short(const struct select_run *r);
 /* Ends the answer or the page with the chunk that was consumed last, though more was wanted.
  * Returns false if that cannot be: then there may be more that belongs to it. */
 bool select_end_here(struct select_run *r);
+/* Ends the page if it can, because the read is passing many dead rows, and has come to a position.
+ * A page without a row ends only with may_be_empty, because applications take the first row of the
+ * first page. Returns false if the read has to go on. */
+bool select_end_among_dead(struct select_run *r, const struct read_position *passed,
+                           bool may_be_empty);
 
 /* Takes a chunk of the merged, live-only answer (cql/data/read.h), in order. more tells that the
  * reader may have more. *want_more is cleared when the page, the limit or the data is at its end.

@@ -108,7 +108,7 @@ static err_t resume(struct select_run *r, struct bytes state)
         return fail_set(r->env->fail, ERR_PROTOCOL,
                         "Invalid value for the paging state: if a key column has got or lost its "
                         "mask since the last page, begin again with the first one");
-    TRY(page_state_decode(state, r->select, &page, r->env->fail));
+    TRY(page_state_decode(state, r->select->table, &page, r->env->fail));
     if (c->is_range && !read_command_range_has(c, token_of_key(page.position.pk)))
         return invalid_state(r->env);
     if (!c->is_range)

@@ -67,7 +67,7 @@ static bool valid_pk(const struct table *t, struct bytes pk)
     return pk_decode(pk, t->pk_count, small);
 }
 
-err_t page_state_decode(struct bytes b, const struct select *s, struct page_state *out,
+err_t page_state_decode(struct bytes b, const struct table *t, struct page_state *out,
                         struct fail *fail)
 {
     struct cur c = cur_of(b);
@@ -84,11 +84,60 @@ err_t page_state_decode(struct bytes b, const struct select *s, struct page_stat
     out->next_form = flags & PAGE_HAS_FORM ? cur_lstr(&c) : BYTES_NULL;
     bool good =
         cur_ok(&c) && cur_at_end(&c) && version == PAGE_VERSION && (flags & ~PAGE_FLAGS) == 0;
-    good = good && valid_pk(s->table, out->position.pk);
-    good = good && (!out->position.rows_begun || valid_clustering(s->table, out->position.ck));
-    good = good && (!(flags & PAGE_HAS_FORM) || s->table->kind == TABLE_KIND_VIEW);
+    good = good && valid_pk(t, out->position.pk);
+    good = good && (!out->position.rows_begun || valid_clustering(t, out->position.ck));
+    good = good && (!(flags & PAGE_HAS_FORM) || t->kind == TABLE_KIND_VIEW);
     good = good && out->remaining <= INT32_MAX && out->partition_done <= INT32_MAX;
     if (!good)
         return fail_set(fail, ERR_PROTOCOL, "Invalid value for the paging state");
     return OK;
+}
+
+err_t select_state_key(const struct table *t, struct bytes state, struct arena *a,
+                       struct bytes *key_out)
+{
+    struct page_state p;
+    struct fail fail = {.arena = a};
+    if (page_state_decode(state, t, &p, &fail) != OK ||
+        !pk_decode(p.position.pk, t->pk_count, key_out))
+        return ERR_CORRUPT;
+    struct cur ck = cur_of(p.position.ck);
+    for (uint16_t i = 0; i < t->ck_count; i++) {
+        struct bytes *value = &key_out[t->pk_count + i];
+        *value = BYTES_NULL;
+        if (!p.position.partition_done)
+            TRY(type_key_decode(table_ck(t, i)->type, table_ck(t, i)->desc, &ck, a, value));
+    }
+    return OK;
+}
+
+/* True if the next page can begin at the position instead of behind the last row. That is not so
+ * where the run counts the rows of a partition, or may still owe a row for its static columns. A
+ * chunk may also end at the bound of a range tombstone, which is no row's key. */
+static bool can_resume_at(const struct select_run *r, const struct read_position *at)
+{
+    const struct table *t = r->select->table;
+    if (t->static_count || r->select->distinct || r->per_partition != UINT64_MAX)
+        return false;
+    if (at->partition_done)
+        return !r->position.set || !bytes_equal(r->position.pk, at->pk);
+    return at->rows_begun && valid_clustering(t, at->ck);
+}
+
+bool select_end_among_dead(struct select_run *r, const struct read_position *passed,
+                           bool may_be_empty)
+{
+    if (!select_may_be_short(r) || r->select->post_order || r->rank || r->view_read ||
+        (r->emitted == 0 && !may_be_empty))
+        return false;
+    if (can_resume_at(r, passed)) {
+        r->position = *passed;
+        r->position.pk = arena_dup(r->env->arena, passed->pk);
+        r->position.ck = arena_dup(r->env->arena, passed->ck);
+        r->partition_emitted = 0;
+    } else if (r->emitted == 0 || !r->position.rows_begun) {
+        return false;
+    }
+    r->page_full = true;
+    return true;
 }

@@ -260,7 +260,7 @@ struct bytes select_view_form(struct bytes body);
 struct bytes page_state_encode(const struct page_state *p, struct arena *a);
 /* Decodes a paging state. Everything is copied or points into b. Returns ERR_PROTOCOL "Invalid
  * value for the paging state". */
-err_t page_state_decode(struct bytes b, const struct select *s, struct page_state *out,
+err_t page_state_decode(struct bytes b, const struct table *t, struct page_state *out,
                         struct fail *fail) MUST_USE;
 
 /* A sorted result row in the making. */
