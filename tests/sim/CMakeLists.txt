@@ -42,6 +42,8 @@ add_executable(helenus-sim ${sources})
 # For check_corrections.c, and the bugs of the level merged with its runs.
 list(APPEND wraps store_tree_sums leaf_stretch_at leaf_walk_next run_sums_step runs_least_us
     runs_show store_tree_entries run_list_replace runs_others_horizon_s run_reader_begin)
+# For sim_stretches.c.
+list(APPEND wraps stretch_memory_note_write stretch_memory_add stretches_compare)
 # For check_invariants.c.
 list(APPEND wraps saved_runs_open saved_level_link)
 list(APPEND wraps coord_read_reply coord_read_tick shard_end_turn control_message control_tick
@@ -91,6 +93,7 @@ simulate(sim_floors --only --small --floors --cas --transactions --no-one-node -
 simulate(sim_token_moves --only --small --token-moves --rows --cas --counters --seeds 2)
 simulate(sim_forced_purges --only --small --forced-purges --seeds 2)
 simulate(sim_catch_up --only --small --catch-up --rows --cas --counters --no-kills --seeds 3)
+simulate(sim_queue --only --small --queue --short-grace --joins --seeds 3)
 simulate(sim_cidrs --only --small --cidrs --seeds 3)
 simulate(sim_repair_console --only --small --rows --kills --repair-console --seeds 2)
 simulate(sim_cidr_drain --small --token-moves --cidrs --seed 115000185)
@@ -126,7 +129,8 @@ if(NOT HELENUS_SANITIZE)
         streams-share-tag drop-unsettled
         record-skipped generation-kept item-not-indexed expiry-unconditional expiry-unmarked
         expiry-overlooks tokens-bar-start
-        cut-off-before-merge stale-correction purge-ignores-runs lost-run-uncovers)
+        cut-off-before-merge stale-correction purge-ignores-runs lost-run-uncovers
+        stretch-hides-row stretch-hides-tombstone)
     set_tests_properties(sim_plants PROPERTIES TIMEOUT 900)
     set_tests_properties(sim_deletion_pairs sim_plants PROPERTIES COST 100)
 endif()

@@ -122,8 +122,8 @@ static mix_set excludes(enum mix_feature f)
     case MIX_CLOCK_LEAPS:
     case MIX_STUCK: /* their checks say what each node thinks of the others */ return quiet;
     case MIX_AGES: /* nothing but requests is to mend replicas; these models count real seconds */
-        return scenes | members | LOSSES | REPAIRING | MIX(ROWS) | MIX(ONCE) | MIX(LOGGED) |
-               MIX(SLOPPY) | MIX(VIEWED) /* its table needs a grace period */;
+        return scenes | members | LOSSES | REPAIRING | MIX(ROWS) | MIX(QUEUE) | MIX(ONCE) |
+               MIX(LOGGED) | MIX(SLOPPY) | MIX(VIEWED) /* its table needs a grace period */;
     case MIX_LOST_WRITES: /* only the counters' model allows for it; the others must sync in time */
         return (mix_of_kind(KIND_WORKLOAD) & ~(MIX(COUNTERS) | MIX(ALTERS))) | MIX(AUTO_REPAIR) |
                MIX(SHORT_GRACE) |

@@ -569,6 +569,7 @@ void plant_options(struct sim_options *o)
         [PLANT_REPAIR_NEWER] = reset_often,
         [PLANT_ACK_ONE_SHORT] = reset_often,
         [PLANT_COUNTER_SENT_AGAIN] = reset_often,
+        [PLANT_STRETCH_HIDES_TOMBSTONE] = reset_often,
         [PLANT_DEAD_ROWS_COUNT] = read_tombstones_far,
         [PLANT_BATCH_NOT_REPLAYED] = orphan_batches,
         [PLANT_COPY_FALLS_BEHIND] = flush_during_jobs,

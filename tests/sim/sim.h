@@ -493,7 +493,7 @@ extern const struct sim_workload workload_schema, workload_registers, workload_r
     workload_cas, workload_indexes, workload_lookups, workload_sloppy, workload_access,
     workload_transactions, workload_edges, workload_logs, workload_alters, workload_space,
     workload_pressure, workload_shares, workload_functions, workload_backups, workload_snapshots,
-    workload_vectors, workload_items, workload_item_lists, workload_item_streams,
+    workload_vectors, workload_queue, workload_items, workload_item_lists, workload_item_streams,
     workload_item_tables, workload_item_restores, workload_ended_streams, workload_flood,
     workload_contents;
 /* All of them, in the order of set-up and verification, and NULL. */
@@ -609,6 +609,7 @@ enum {
     MODEL_ITEM_STREAMS,
     MODEL_ITEM_TABLES,
     MODEL_ENDED_STREAMS,
+    MODEL_QUEUE,
     MODELS_COUNT,
 };
 

@@ -13,17 +13,23 @@ enum { VERIFY_TRIES_MAX = 60, SETUP_TRIES_MAX = 60, SHARE_MAX = 8, CALM_THINK_US
 /* --- Workloads -------------------------------------------------------------------------------- */
 
 const struct sim_workload *const sim_workloads[] = {
-    &workload_schema,        &workload_registers,     &workload_rows,
-    &workload_collections,   &workload_ddl,           &workload_siblings,
-    &workload_once,          &workload_counters,      &workload_cas,
-    &workload_indexes,       &workload_lookups,       &workload_sloppy,
-    &workload_access,        &workload_transactions,  &workload_edges,
-    &workload_logs,          &workload_functions,     &workload_backups,
-    &workload_snapshots,     &workload_vectors,       &workload_items,
-    &workload_item_lists,    &workload_item_streams,  &workload_item_tables,
-    &workload_item_restores, &workload_ended_streams, &workload_alters,
-    &workload_space,         &workload_pressure,      &workload_shares,
-    &workload_flood,         &workload_contents,      NULL};
+    &workload_schema,        &workload_registers,
+    &workload_rows,          &workload_collections,
+    &workload_ddl,           &workload_siblings,
+    &workload_once,          &workload_counters,
+    &workload_cas,           &workload_indexes,
+    &workload_lookups,       &workload_sloppy,
+    &workload_access,        &workload_transactions,
+    &workload_edges,         &workload_logs,
+    &workload_functions,     &workload_backups,
+    &workload_snapshots,     &workload_vectors,
+    &workload_items,         &workload_item_lists,
+    &workload_item_streams,  &workload_item_tables,
+    &workload_item_restores, &workload_ended_streams,
+    &workload_queue,         &workload_alters,
+    &workload_space,         &workload_pressure,
+    &workload_shares,        &workload_flood,
+    &workload_contents,      NULL};
 
 void sim_workloads_draw(struct sim *s)
 {
