@@ -139,7 +139,7 @@ def test_tables(tmp_path):
     found = {(r['workload'], r['server']): r
              for r in json.loads((tmp_path / 'result.json').read_text())['results']}
     tables = ('metrics', 'sensors', 'messages', 'documents', 'catalogue', 'features', 'random',
-              'followers', 'files')
+              'followers', 'files', 'queue')
     assert set(found) == {(t, s) for t in tables for s in ('Helenus', 'Helenus, Zstd')}
     for r in found.values():
         assert 0 < r['tree_bytes_per_row'] < r['bytes_per_row'] and r['cpu_us'], r

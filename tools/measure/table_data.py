@@ -43,6 +43,9 @@ class Table:
     requests: list[Request]
     options: tuple[str, ...] = ()
     is_series: bool = False
+    # After the load, the rows that this condition names with each of these values are deleted.
+    deleted_where: str = ""
+    deleted: list[Values] = dataclasses.field(default_factory=list)
 
 
 def read_packages(installed_only: bool) -> list[Package]:
@@ -290,6 +293,25 @@ def random_values(r: Random, count: int) -> Table:
     )
 
 
+def queue(r: Random, done: int) -> Table:
+    """Cassandra fails a read that meets more than 100,000 tombstones."""
+    jobs = [(b"old", i) for i in range(done + 20)] + [(b"new", i) for i in range(20)]
+    head = "SELECT id, job FROM {} WHERE name = ? LIMIT 10"
+    return Table(
+        "queue",
+        "name text, id bigint, job text, PRIMARY KEY (name, id)",
+        "name, id, job",
+        ([name, int64(i), b"job %d" % r.randrange(10**9), in_a_rush(i, r)] for name, i in jobs),
+        50,
+        [
+            Request("head of a new one", head, 4, 10, lambda _: [b"new"]),
+            Request("head behind the deleted", head, 4, 10, lambda _: [b"old"]),
+        ],
+        deleted_where="name = ? AND id = ?",
+        deleted=[[b"old", int64(i)] for i in range(done)],
+    )
+
+
 def tables(rows: int, packages: list[Package]) -> list[Table]:
     """With too few packages the tables of texts are smaller: repeated ones would pack too well."""
 
@@ -307,4 +329,5 @@ def tables(rows: int, packages: list[Package]) -> list[Table]:
         random_values(Random(7), rows),
         followers(Random(8), scaled(10_000)),
         files(Random(9), scaled(200)),
+        queue(Random(10), min(scaled(90_000), 90_000)),
     ]

@@ -29,7 +29,7 @@ sys.path.append(str(ROOT / "tests/e2e"))
 FLUSHES, LOAD_IN_FLIGHT, REQUESTS = 4, 16, 50_000
 DEFAULT, ZSTD, CASSANDRA = "Helenus", "Helenus, Zstd", "Cassandra"
 RANDOM, SERIES = "random", "metrics"
-MADE_UP = RANDOM, "followers", "files"  # their bytes say nothing of applications
+MADE_UP = RANDOM, "followers", "files", "queue"  # their bytes say nothing of applications
 RANDOM_BYTES_MAX = 170
 # A shard trains a dictionary once it has half a megabyte of a table. The texts that are at hand
 # would not fill the default 16 shards so far.
@@ -173,6 +173,10 @@ class Tables:
             before = written_bytes(store.server) if table.name == SERIES else None
             for first, end in itertools.pairwise(ends):
                 c.batches(insert, rows[first:end], table.batch, LOAD_IN_FLIGHT)
+                store.flush()
+            if table.deleted:
+                delete = f"DELETE FROM {name} WHERE {table.deleted_where}"
+                c.batches(delete, [encoded(v) for v in table.deleted], table.batch, LOAD_IN_FLIGHT)
                 store.flush()
         store.finish(table.name)
         if before:
