@@ -198,15 +198,30 @@ static struct read_position end_of_answer(const struct stretch_read *x, uint32_t
     return end;
 }
 
-static void report(const struct plan *p, uint32_t rows_before)
+static void report(const struct plan *p, const struct read_position *end)
 {
     const struct stretch_read *x = p->read;
-    struct read_position end = end_of_answer(x, rows_before);
     struct buf list = buf_in(x->arena);
     for (size_t i = 0; i < p->stretches_count; i++)
-        if (!stretch_is_beyond(x->cmd, p->stretches[i].span, &end))
+        if (!stretch_is_beyond(x->cmd, p->stretches[i].span, end))
             stretch_put(&list, &p->stretches[i]);
     *x->budget->stretch.list_out = buf_bytes(&list);
+}
+
+/* Replicas that hold the same have different sums if one remembers atoms that it has purged, and
+ * the horizon has fallen since. So what had to be sent after a mismatch is summed up anew. */
+static void forget_sent(const struct plan *p, const struct read_position *end)
+{
+    const struct stretch_read *x = p->read;
+    const struct read_command *cmd = x->cmd;
+    if (!end->rows_begun && !end->partition_done)
+        return;
+    struct slice sent = end->partition_done
+                            ? p->span
+                            : between(cmd, cmd->reversed ? p->span.upper : p->span.lower, end->ck);
+    for (size_t i = 0; i <= p->stretches_count; i++)
+        stretch_memory_forget_span(&x->store->stretches, cmd->table, cmd->keys[0],
+                                   intersect(sent, p->slices[i]));
 }
 
 /* --- Remembering ------------------------------------------------------------------------------ */
@@ -372,8 +387,13 @@ err_t read_around_stretches(const struct stretch_read *x)
         err = learn_found(&p, err, may_use);
     if (err == OK)
         *x->seq_used = max_u64(*x->seq_used, p.seq);
-    if (err == OK && p.stretches_count && x->cmd->with_tombstones)
-        report(&p, rows_before);
+    bool follows_mismatch = x->budget->stretch.level > STRETCH_FIRST;
+    if (err == OK && x->cmd->with_tombstones && (p.stretches_count || follows_mismatch)) {
+        struct read_position end = end_of_answer(x, rows_before);
+        report(&p, &end);
+        if (follows_mismatch)
+            forget_sent(&p, &end);
+    }
     arena_free(&p.arena);
     return err;
 }

@@ -239,12 +239,27 @@ void store_close(struct store *s)
     free(s);
 }
 
+/* True if reads see the same atoms in both versions of a table, and sum them up alike. */
+static bool has_same_stretches(const struct table *was, const struct table *is)
+{
+    if (table_is_lost(was, is) || was->columns_count != is->columns_count ||
+        was->dropped_count != is->dropped_count || was->statics_in_rows != is->statics_in_rows)
+        return false;
+    for (uint16_t i = 0; i < was->columns_count; i++)
+        if (was->columns[i].id != is->columns[i].id ||
+            was->columns[i].dropped_us != is->columns[i].dropped_us)
+            return false;
+    return bucket_rule_equal(table_buckets(was), table_buckets(is)) &&
+           was->options.gc_grace_seconds == is->options.gc_grace_seconds &&
+           was->options.tombstone_gc.mode == is->options.tombstone_gc.mode;
+}
+
 /* What the change of a table means for what is stored; `was` and `is` as schema_next_change() gives
  * them. */
 static void table_changed(struct store *s, const struct table *was, const struct table *is)
 {
     struct memtable_table m;
-    if (was)
+    if (was && !has_same_stretches(was, is))
         stretch_memory_forget(&s->stretches, &was->id, TOKEN_MIN, TOKEN_MAX);
     if (was && table_is_lost(was, is) &&
         (store_memtable_holds(s->active, was) || store_memtable_holds(s->frozen, was)))

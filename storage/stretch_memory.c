@@ -320,6 +320,14 @@ void stretch_memory_note_write(struct stretch_memory *m, const struct mutation *
     forget(m, p);
 }
 
+void stretch_memory_forget_span(struct stretch_memory *m, const struct table *t, struct bytes pk,
+                                struct slice span)
+{
+    struct dead_partition *p = find(m, &t->id, token_of_key(pk), pk);
+    if (p && bytes_compare(span.lower, span.upper) < 0)
+        cut_out(m, p, span);
+}
+
 void stretch_memory_forget_if(struct stretch_memory *m,
                               bool (*is_stale)(const void *ctx, const struct uuid *table_id,
                                                struct token token),

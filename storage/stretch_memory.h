@@ -75,6 +75,9 @@ bool stretch_memory_add(struct stretch_memory *m, const struct segment_finder *b
 
 /* Forgets the segments in which the mutation may change something. */
 void stretch_memory_note_write(struct stretch_memory *m, const struct mutation *w);
+/* Forgets the partition's segments that reach into the span. */
+void stretch_memory_forget_span(struct stretch_memory *m, const struct table *t, struct bytes pk,
+                                struct slice span);
 /* Forgets the table's partitions with a token in [first, last]. */
 void stretch_memory_forget(struct stretch_memory *m, const struct uuid *table_id,
                            struct token first, struct token last);

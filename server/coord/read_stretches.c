@@ -27,7 +27,7 @@ static void leave_out_less(struct unit *u, const struct bytes *lists, size_t cou
     struct bytes bound = BYTES_NULL;
     for (size_t i = 0; i < count; i++) {
         if (lists[i].n == 0 || ask->level >= STRETCH_LAST) {
-            *ask = (struct stretch_ask){0};
+            *ask = (struct stretch_ask){.level = ask->level < STRETCH_LAST ? STRETCH_LAST : 0};
             return;
         }
         struct bytes end = far_end(&u->command, lists[i]);

@@ -634,7 +634,8 @@ static void resolve(struct unit *u, const struct replica_answer *answers, const 
     if (repairs)
         keep_start(u);
     if (err == OK) {
-        u->shuns_stretches = u->budget.stretch.level == 0 && found.differing;
+        u->shuns_stretches = found.differing && (u->budget.stretch.level == 0 ||
+                                                 u->budget.stretch.level == STRETCH_LAST);
         note_short(u, &found);
         chunk_done(u, found.more, &found.end);
     } else {

@@ -30,7 +30,7 @@ def head(c, p, cl, order='ASC'):
 
 
 def finds_cheaply(c, p, jobs, order='ASC'):
-    """The first SERIAL read changes the table, after which its stretches are found again."""
+    """Each replica passes the dead rows when it is first asked."""
     def is_cheap():
         answers = [head(c, p, level, order) for level in ('ONE', 'QUORUM', 'ALL', 'SERIAL')]
         assert [found for found, _ in answers] == [jobs] * len(answers)

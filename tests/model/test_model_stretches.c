@@ -162,6 +162,22 @@ static void lengthen_grace(struct world *w)
     node_use_schema(n, change.schema);
 }
 
+/* The cells that the column has had so far are hidden. */
+static void replace_column(struct world *w)
+{
+    struct node *n = &w->node;
+    struct fail f = {.arena = &n->arena};
+    struct schema_column_def column = {bytes_str("v1"), type_native(TYPE_BLOB), false};
+    struct schema_change dropped = {0}, added = {0};
+    check_ok(schema_drop_columns(n->schema, table_of(w), &column.name, 1, false, w->timestamp,
+                                 &dropped, &f),
+             &f, "drop");
+    const struct table *t = schema_table_by_id(dropped.schema, &table_of(w)->id);
+    check_ok(schema_add_columns(dropped.schema, t, &column, 1, false, &added, &f), &f, "add");
+    schema_unref(dropped.schema);
+    node_use_schema(n, added.schema);
+}
+
 static void give_up_all_ranges(struct world *w)
 {
     struct fail f = {.arena = &w->node.arena};
@@ -193,12 +209,14 @@ static void change_something(struct world *w, uint32_t queue)
         pass_time(w, below(w, 4) ? below(w, 30) : below(w, GRACE_S));
     } else if (draw < 90) {
         node_flush(&w->node);
-    } else if (draw < 96) {
+    } else if (draw < 95) {
         node_flush(&w->node);
         node_sweep(&w->node);
         node_purge(&w->node);
-    } else if (draw < 98) {
+    } else if (draw < 97) {
         delete_partition(w, queue);
+    } else if (draw < 98) {
+        replace_column(w);
     } else if (draw < 99) {
         lengthen_grace(w);
     } else {
@@ -369,14 +387,14 @@ static void test_planted_bugs_are_found(void **state)
 }
 
 /* Returns how many entries a read of the first row looks at. */
-static uint64_t cost_of_head(struct world *w, uint32_t queue, bool with_tombstones)
+static uint64_t cost_at_level(struct world *w, uint32_t queue, bool with_tombstones, uint8_t level)
 {
     struct read_command cmd = read_command_of_partition(table_of(w), &queues[queue], w->now_s);
     struct read_budget budget = {.rows_max = 1,
                                  .bytes_max = 1 << 20,
                                  .scanned_max = 1 << 15,
                                  .horizon_s = INT64_MIN,
-                                 .stretch.level = STRETCH_FIRST};
+                                 .stretch.level = level};
     struct chunk c = {0};
     uint64_t before = store_entries_read(w->node.store);
     cmd.reversed = queue;
@@ -384,6 +402,30 @@ static uint64_t cost_of_head(struct world *w, uint32_t queue, bool with_tombston
     read_chunk(w, &cmd, budget, &c);
     buf_free(&c.result);
     return store_entries_read(w->node.store) - before;
+}
+
+static uint64_t cost_of_head(struct world *w, uint32_t queue, bool with_tombstones)
+{
+    return cost_at_level(w, queue, with_tombstones, STRETCH_FIRST);
+}
+
+static void test_what_was_sent_after_a_mismatch_is_summed_up_again(void **state)
+{
+    (void)state;
+    struct world w;
+    start(&w, 1);
+    for (uint32_t queue = 0; queue < QUEUES; queue++) {
+        for (uint32_t place = 0; place <= 3000; place++)
+            write_place(&w, queue, place, place < 3000 ? ROW_DELETED : LIVE, false);
+        cost_of_head(&w, queue, true);
+        assert_in_range(cost_of_head(&w, queue, true), 0, 200);
+        assert_in_range(cost_at_level(&w, queue, true, STRETCH_FIRST + 1), 200, 3000);
+        assert_in_range(cost_of_head(&w, queue, true), 200, 4000);
+        assert_in_range(cost_at_level(&w, queue, true, STRETCH_LAST), 6000, 7000);
+        assert_in_range(cost_of_head(&w, queue, true), 6000, 10000);
+        assert_in_range(cost_of_head(&w, queue, true), 0, 200);
+    }
+    finish(&w);
 }
 
 /* The queue moves, and now and then a row of its past is written and deleted again. That costs one
@@ -438,9 +480,10 @@ static void test_the_memory_is_bounded(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_reads_agree),
-                                       cmocka_unit_test(test_planted_bugs_are_found),
-                                       cmocka_unit_test(test_a_moving_queue_stays_cheap),
-                                       cmocka_unit_test(test_the_memory_is_bounded)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_reads_agree), cmocka_unit_test(test_planted_bugs_are_found),
+        cmocka_unit_test(test_a_moving_queue_stays_cheap),
+        cmocka_unit_test(test_what_was_sent_after_a_mismatch_is_summed_up_again),
+        cmocka_unit_test(test_the_memory_is_bounded)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
