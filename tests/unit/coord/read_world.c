@@ -313,6 +313,10 @@ static err_t serve_scan(struct world *w, struct node *n, struct message_read *m)
         struct message_read *part = container_of(x, struct message_read, head);
         if (!w->uncut && below(w, 4) == 0) /* parts end where they like, too */
             part->budget.rows_max = 1 + below(w, 3);
+        if (w->crawls) {
+            part->budget.scanned_max = 1 + below(w, 3);
+            n->env.now.mono.us += below(w, 200000);
+        }
         err_t err = serve_read(n->memtables[x->to], part);
         struct message_queue reply = {0};
         message_reply(&reply, x, err);
@@ -368,6 +372,8 @@ err_t world_serve(struct world *w, struct message *m)
         return failure;
     if (w->cut)
         x->budget.rows_max = x->budget.rows_max < w->cut ? x->budget.rows_max : w->cut;
+    if (w->crawls && m->verb == VERB_READ)
+        x->budget.scanned_max = 1 + below(w, 3);
     if (m->verb == VERB_SCAN) {
         TRY(serve_scan(w, n, x));
         m->is_reply = false; /* it is replied to by the caller */

@@ -53,6 +53,7 @@ struct world {
     uint32_t mute;   /* … and of each that answers no read meanwhile */
     uint32_t cut;    /* answers end after so many rows at most; 0: as the budget says */
     bool uncut;      /* … and so do those of a node's shards */
+    bool crawls;     /* a shard's chunk looks at a few rows only, and takes long */
     /* What was seen. */
     uint32_t reads, digests, scans, repairs, failures, speculated;
     /* The sink. */

@@ -191,7 +191,8 @@ static uint32_t rows_wanted(void *ctx)
 static struct coord_read *start(struct world *w, const struct read_command *c,
                                 const struct read_position *position, bool local)
 {
-    struct coord_sink sink = {w, consume, rows_wanted, w->any_order, NULL};
+    struct coord_sink sink = {
+        .ctx = w, .consume = consume, .rows_wanted = rows_wanted, .any_order = w->any_order};
     static struct view alone = {.members_count = 1};
     w->env = (struct coord_env){.self = SELF, .topology = &w->topology, .view = &alone};
     struct coord_read_options o = {.env = &w->env,

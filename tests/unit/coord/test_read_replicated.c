@@ -99,6 +99,20 @@ static uint32_t rows_wanted(void *ctx)
     return ((struct world *)ctx)->wanted;
 }
 
+static uint32_t early_ends;
+
+static bool ends_at(void *ctx, const struct read_position *passed)
+{
+    struct world *w = ctx;
+    if (!w->crawls || !(passed->rows_begun || passed->partition_done) || below(w, 3) == 0)
+        return false;
+    keep_position(w, passed->pk, passed->ck, passed->partition_rows);
+    w->last.partition_done = passed->partition_done;
+    w->wanted = 0;
+    early_ends++;
+    return true;
+}
+
 static void sort_lines(struct buf *b)
 {
     struct bytes lines[256];
@@ -237,7 +251,7 @@ static struct coord_read *start(struct world *w, uint16_t cl, const struct read_
                   .can_ask = in_one_chunk,
                   .is_unvoted = is_unvoted,
                   .decided = {.is_known = true, .us = 1, .proposer = 1}},
-        .sink = {w, consume, rows_wanted, w->any_order, NULL},
+        .sink = {w, consume, rows_wanted, w->any_order, NULL, ends_at},
         .deadline = {w->env.now.mono.us + 60000000},
         .arena = &w->arena,
         .sender = &asker,
@@ -385,6 +399,30 @@ static void gives_what_one_node_would(void **state)
         world_free(&w);
     }
     assert_true(s.repairs > 200 && s.digests > 200 && s.scans > 200 && s.speculated > 20);
+}
+
+/* Pages, and the chunks of nodes, end where a shard has found nothing. No row is lost or repeated
+ * for that. */
+static void goes_on_after_an_end_among_dead_rows(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 20000; seed < 22000; seed++) {
+        struct world w;
+        struct bytes keys[PKS];
+        struct read_command c;
+        struct fail fail;
+        world_init(&w, seed);
+        const uint16_t *cl = overlapping[below(&w, OVERLAPPING)];
+        world_write(&w, cl[0], 1 + below(&w, 60), false);
+        random_policy(&w);
+        random_command(&w, &c, keys);
+        c.static_only = false;
+        w.crawls = true;
+        assert_int_equal(read_all(&w, cl[1], &c, true, &fail), OK);
+        expect_text(&w, &c);
+        world_free(&w);
+    }
+    assert_true(early_ends > 200);
 }
 
 /* What is lost, late or damaged may cost the answer, never its truth. */
@@ -1804,6 +1842,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(goes_on_while_replicas_answer),
         cmocka_unit_test(gives_what_one_node_would),
+        cmocka_unit_test(goes_on_after_an_end_among_dead_rows),
         cmocka_unit_test(never_lies_when_things_go_wrong),
         cmocka_unit_test(is_monotonic_after_a_blocking_repair),
         cmocka_unit_test(does_without_a_replica_that_is_not_mended),

@@ -336,6 +336,8 @@ static err_t run_page(struct data *d, const struct statement *s, const struct as
             memcpy(chunk, r.out.p ? r.out.p : (const uint8_t *)"", r.out.n);
             err = select_consume(run, bytes_of(chunk, r.out.n), more, &want);
             free(chunk);
+            if (want && d->hurry)
+                want = !select_end_among_dead(run, &r.position, d->hurry == HURRIES_EVEN_IF_EMPTY);
         }
         buf_free(&r.out);
     }

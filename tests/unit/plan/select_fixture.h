@@ -27,7 +27,9 @@ struct data {
     struct buf text;     // of the last query
     uint32_t chunk_rows; // rows in a chunk; 0: all
     int64_t now_s;
-    size_t page_bytes;  // select_options.page_bytes
+    size_t page_bytes; // select_options.page_bytes
+    // After each chunk, the page is asked to end as it is among dead rows.
+    enum { WAITS, HURRIES, HURRIES_EVEN_IF_EMPTY } hurry;
     uint32_t commands;  // reads of the last query
     bool projects;      // rows come as RESULT_PROJECTED where they can
     uint32_t projected; // … and did, in the last query

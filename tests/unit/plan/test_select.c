@@ -217,6 +217,7 @@ static void test_paging(void **state)
         for (uint32_t chunk = 1; chunk < 6; chunk++)
             for (int32_t page = 1; page < 16; page++) {
                 d->chunk_rows = chunk;
+                d->hurry = page % 3 ? WAITS : HURRIES;
                 // the others end by their bytes
                 d->page_bytes = page < 8 ? 0 : 1 + 12 * ((size_t)page - 8);
                 char *pages = strdup(query_pages(d, queries[i], page < 8 ? page : 1000)), *at;
@@ -232,11 +233,30 @@ static void test_paging(void **state)
             }
         free(whole);
     }
+    d->hurry = WAITS;
     d->chunk_rows = 0;
     d->page_bytes = 10;
     PAGES("SELECT v FROM t", 1000, "11; 12 / 21; 31 / 5; null / ");
     PAGES("SELECT count(*) FROM t", 1000, "6");
     d->page_bytes = 0;
+}
+
+static void test_pages_that_end_among_dead_rows(void **state)
+{
+    (void)state;
+    struct data data, *d = &data;
+    data_open(d, (const char *const[]){"CREATE TABLE t (k int, c int, v int, PRIMARY KEY (k, c))",
+                                       "UPDATE t SET v = 0 WHERE k = 1 AND c IN (1, 2, 4, 6)",
+                                       "UPDATE t SET v = 1 WHERE k = 1 AND c IN (3, 5)", NULL});
+    const char *cql = "SELECT c FROM t WHERE k = 1 AND v = 1 ALLOW FILTERING";
+    d->chunk_rows = 1;
+    d->hurry = HURRIES;
+    PAGES(cql, 100, "3 / 5 / ");
+    PAGES("SELECT count(*) FROM t", 100, "6");
+    EQ(cql, "3; 5");
+    d->hurry = HURRIES_EVEN_IF_EMPTY;
+    PAGES(cql, 100, " /  / 3 /  / 5 / ");
+    data_close(d);
 }
 
 static void test_hostile_paging_state(void **state)
@@ -387,6 +407,7 @@ int main(void)
         cmocka_unit_test(test_selectors),
         cmocka_unit_test(test_aggregates),
         cmocka_unit_test(test_paging),
+        cmocka_unit_test(test_pages_that_end_among_dead_rows),
         cmocka_unit_test(test_hostile_paging_state),
         cmocka_unit_test(test_binds),
         cmocka_unit_test(test_errors),
