@@ -132,6 +132,7 @@ static mix_set excludes(enum mix_feature f)
         return MIX(ONE_NODE) | MIX(ORACLE) | MIX(SLOPPY) | MIX(LOST_WRITES) | scenes;
     case MIX_DYNAMODB: /* its tables need the metadata log, and its models count real seconds */
         return MIX(ORACLE) | MIX(SPACE) | MIX(AGES);
+    case MIX_QUEUE: /* each move copies its thousands of rows */ return MIX(MOVES);
     case MIX_DOWNTIME: /* it waits for gossip */ return MIX(ORACLE);
     case MIX_JOINS: /* both take the nodes with the highest numbers */ return DEPARTURES;
     case MIX_MOVES: /* a repair would compare nodes that are no replicas any more when it ends */
