@@ -4,7 +4,7 @@
  * what remains is read as usual. That read reports the dead rows that it had to pass
  * (dead_watch.h). They are read once more, with their tombstones, to be summed up and remembered.
  *
- * Included by store_read.c only. The thread is the store's. */
+ * The thread is the store's. */
 #ifndef STORAGE_READ_STRETCHES_H
 #define STORAGE_READ_STRETCHES_H
 
@@ -31,6 +31,10 @@ static inline bool read_takes_stretches(const struct read_command *cmd, const st
     return b->stretch.level && cmd->slices_count == 1 && !cmd->is_range && cmd->keys_count == 1 &&
            !cmd->static_only && cmd->find == NULL && cmd->table->base == NULL;
 }
+
+/* store_stats.c: counts the work of a call that has returned ERR_BUSY, which is no read yet. */
+void store_count_stopped_read(struct store *s, const struct table *t,
+                              const struct read_sources *from);
 
 /* Reads without the stretches that the store remembers, and remembers further ones. */
 err_t read_around_stretches(const struct stretch_read *x) MUST_USE;

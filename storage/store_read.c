@@ -225,8 +225,10 @@ err_t store_read(struct store *s, const struct read_command *cmd, struct read_po
      * keeps it too, because renewing it touches LMDB's meta page, which may have been evicted. */
     if (s->has_writer || (err != OK && err != ERR_WOULD_BLOCK && err != ERR_BUSY))
         store_reader_reset(s);
-    if (__builtin_expect(err == ERR_WOULD_BLOCK, 0)) {
-        if (s->reader_open)
+    if (__builtin_expect(err == ERR_WOULD_BLOCK || err == ERR_BUSY, 0)) {
+        if (err == ERR_BUSY)
+            store_count_stopped_read(s, cmd->table, &sources);
+        else if (s->reader_open)
             map_memory_forget(s->memory);
         s->reads--; /* it is counted when it is served */
         return err;

@@ -1,4 +1,5 @@
 /* What a store counts, of itself and of each table. */
+#include "storage/read_stretches.h"
 #include "storage/store_priv.h"
 
 #include "storage/index/find.h"
@@ -96,6 +97,14 @@ void store_count_read(struct store *s, const struct table *t, const struct read_
     spread_count(&c->tombstones, from->tombstones_read);
     if (from->runs_searched) /* store_table_spreads() derives the reads that searched none */
         spread_count(&c->runs_searched, from->runs_searched);
+}
+
+void store_count_stopped_read(struct store *s, const struct table *t,
+                              const struct read_sources *from)
+{
+    s->entries_read += from->scanned + from->tombstones_read + from->lapsed_read;
+    s->tombstones_read += from->tombstones_read;
+    table_counters_of(&s->counters, t->slot)->tombstones_read += from->tombstones_read;
 }
 
 void store_stats(const struct store *s, struct store_stats *out)
