@@ -43,7 +43,7 @@ add_executable(helenus-sim ${sources})
 list(APPEND wraps store_tree_sums leaf_stretch_at leaf_walk_next run_sums_step runs_least_us
     runs_show store_tree_entries run_list_replace runs_others_horizon_s run_reader_begin)
 # For sim_stretches.c.
-list(APPEND wraps stretch_memory_note_write stretch_memory_add stretches_compare)
+list(APPEND wraps stretch_memory_note_write stretches_compare)
 # For check_invariants.c.
 list(APPEND wraps saved_runs_open saved_level_link)
 list(APPEND wraps coord_read_reply coord_read_tick shard_end_turn control_message control_tick

@@ -15,15 +15,24 @@ void __wrap_stretch_memory_note_write(struct stretch_memory *m, const struct mut
         coverage_reach(SITUATION_STRETCH_WRITTEN);
 }
 
-/* A stretch has no sum. Replicas that both leave it out agree, although one lacks a tombstone. */
-WRAPS(stretch_memory_add);
-bool __wrap_stretch_memory_add(struct stretch_memory *m, const struct segment_finder *by,
-                               const struct dead_segment *s)
+/* Stretches agree whatever their sums are, unless a replica has a live row there. */
+static bool agrees_without_sums(const struct read_command *cmd,
+                                const struct replica_answer *answers, size_t count,
+                                struct bytes list, struct buf *rests)
 {
-    struct dead_segment copy = *s;
-    if (plant_is(PLANT_STRETCH_HIDES_TOMBSTONE))
-        copy.sum = (struct tree_sum){0};
-    return __real_stretch_memory_add(m, by, &copy);
+    struct stretch_tally tally = {0};
+    struct buf spans = {0};
+    struct cur c = cur_of(list);
+    for (struct stretch s; stretch_next(&c, &s);)
+        buf_put(&spans, &s.span, sizeof s.span);
+    for (size_t i = 0; i < count; i++) {
+        rests[i].n = 0;
+        ensure(stretch_split(cmd, answers[i].result, (const struct slice *)(void *)spans.p,
+                             spans.n / sizeof(struct slice), &tally, &rests[i]) == OK);
+    }
+    buf_free(&spans);
+    bucket_sums_free(&tally.sums);
+    return tally.live_rows == 0;
 }
 
 WRAPS(stretches_compare);
@@ -33,5 +42,7 @@ err_t __wrap_stretches_compare(const struct read_command *cmd, const struct repl
 {
     err_t err = __real_stretches_compare(cmd, answers, lists, count, horizon_s, rests, agree_out);
     coverage_reach(*agree_out ? SITUATION_STRETCHES_AGREE : SITUATION_STRETCHES_DIFFER);
+    if (err == OK && !*agree_out && lists[0].n && plant_is(PLANT_STRETCH_HIDES_TOMBSTONE))
+        *agree_out = agrees_without_sums(cmd, answers, count, lists[0], rests);
     return err;
 }
