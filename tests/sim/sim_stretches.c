@@ -42,7 +42,10 @@ err_t __wrap_stretches_compare(const struct read_command *cmd, const struct repl
 {
     err_t err = __real_stretches_compare(cmd, answers, lists, count, horizon_s, rests, agree_out);
     coverage_reach(*agree_out ? SITUATION_STRETCHES_AGREE : SITUATION_STRETCHES_DIFFER);
-    if (err == OK && !*agree_out && lists[0].n && plant_is(PLANT_STRETCH_HIDES_TOMBSTONE))
-        *agree_out = agrees_without_sums(cmd, answers, count, lists[0], rests);
+    if (err != OK || *agree_out || !plant_is(PLANT_STRETCH_HIDES_TOMBSTONE))
+        return err;
+    *agree_out = true;
+    for (size_t i = 0; i < count && *agree_out; i++)
+        *agree_out = lists[i].n == 0 || agrees_without_sums(cmd, answers, count, lists[i], rests);
     return err;
 }
