@@ -1,8 +1,9 @@
 /* What a store remembers of its dead stretches (cql/data/stretch.h). It is a cache: it is not
  * stored, and anything in it may be forgotten at any time.
  *
- * A stretch is kept as adjacent *segments* of at most DEAD_SEGMENT_ROWS_MAX dead rows, each with its own
- * sum. A write into a stretch, or a read that begins inside one, therefore costs one segment.
+ * A stretch is kept as adjacent *segments* of at most DEAD_SEGMENT_ROWS_MAX dead rows, each with
+ * its own sum. A write into a stretch, or a read that begins inside one, therefore costs one
+ * segment.
  *
  * Whatever changes the atoms of a partition must tell this memory before the next read. The only
  * exception is a purge by the horizon: until a segment is forgotten, reads are answered as by a
