@@ -181,10 +181,18 @@ bool store_is_busy(const struct store *s)
     return s->has_writer;
 }
 
+/* Reads see streamed rows as soon as the job has written them. */
+static void forget_copied_stretches(struct store *s)
+{
+    for (struct copied_item x = {0}; s->stretches.count && copied_item_at(s->copying, x.end, &x);)
+        stretch_memory_forget(&s->stretches, &x.table_id, x.first, x.last);
+}
+
 void store_take_turn(struct store *s)
 {
     ensure(!s->has_writer);
     s->has_writer = true;
+    forget_copied_stretches(s);
     store_reader_reset(s);
 }
 
@@ -217,6 +225,8 @@ void store_close(struct store *s)
         memtable_pool_free(s->pool);
     catalogue_free(&s->tables);
     read_scratch_free(&s->scratch);
+    stretch_memory_clear(&s->stretches);
+    dead_watch_free(&s->watch);
     buf_free(&s->log);
     buf_free(&s->log_spare);
     buf_free(&s->won);
@@ -231,11 +241,28 @@ void store_close(struct store *s)
     free(s);
 }
 
+/* True if reads see the same atoms in both versions of a table, and sum them up alike. */
+static bool has_same_stretches(const struct table *was, const struct table *is)
+{
+    if (table_is_lost(was, is) || was->columns_count != is->columns_count ||
+        was->dropped_count != is->dropped_count || was->statics_in_rows != is->statics_in_rows)
+        return false;
+    for (uint16_t i = 0; i < was->columns_count; i++)
+        if (was->columns[i].id != is->columns[i].id ||
+            was->columns[i].dropped_us != is->columns[i].dropped_us)
+            return false;
+    return bucket_rule_equal(table_buckets(was), table_buckets(is)) &&
+           was->options.gc_grace_seconds == is->options.gc_grace_seconds &&
+           was->options.tombstone_gc.mode == is->options.tombstone_gc.mode;
+}
+
 /* What the change of a table means for what is stored; `was` and `is` as schema_next_change() gives
  * them. */
 static void table_changed(struct store *s, const struct table *was, const struct table *is)
 {
     struct memtable_table m;
+    if (was && !has_same_stretches(was, is))
+        stretch_memory_forget(&s->stretches, &was->id, TOKEN_MIN, TOKEN_MAX);
     if (was && table_is_lost(was, is) &&
         (store_memtable_holds(s->active, was) || store_memtable_holds(s->frozen, was)))
         s->lost_seq = s->seq;

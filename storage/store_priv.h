@@ -4,6 +4,7 @@
 
 #include "cql/schema/index.h"
 #include "storage/catalogue.h"
+#include "storage/dead_watch.h"
 #include "storage/horizon.h"
 #include "storage/index/indexes.h"
 #include "storage/jobs/chores.h"
@@ -15,6 +16,7 @@
 #include "storage/repair_view.h"
 #include "storage/runs/runs_priv.h"
 #include "storage/store.h"
+#include "storage/stretch_memory.h"
 #include "storage/token_map.h"
 
 /* What was done with each table, by slot. */
@@ -133,6 +135,8 @@ struct store {
         struct uuid table_id;
         struct tree_position behind, found;
     } undying;
+    struct stretch_memory stretches;
+    struct dead_watch watch;
     /* For admission.h: a bit for each enum disk_pressure that holds, and the overdraft. */
     uint32_t disk_pressures;
     size_t overdrawn_bytes;
@@ -301,6 +305,9 @@ struct read_sources {
     struct read_scratch *scratch;
     /* NULL, or the store by whose horizons the level's dead pieces are skipped (read_skip.h). */
     const struct store *store;
+    /* NULL, or what is told of dead rows. It may stop the read, which then returns ERR_BUSY and has
+     * not moved its position. */
+    struct dead_watch *watch;
     /* Raised by what the read meets. Rows that the deletion of a partition or a range covers are no
      * tombstones, as in Cassandra. */
     uint64_t rows_read, tombstones_read, covered_read, runs_searched;
