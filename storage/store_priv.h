@@ -358,6 +358,9 @@ bool store_keep_cell(const void *table, uint32_t column_id, int64_t timestamp);
  * that has. */
 err_t store_admit_copied(struct store *s, struct bytes item) MUST_USE;
 void store_count_copied(struct store *s, const struct table *t);
+/* Appends a mutation that was admitted, and that needs no memtable. */
+void store_add_copied(struct store *s, struct bytes mutation);
+bool copy_needs_memtable(const struct table *t, const struct mutation *m);
 /* Writes a streamed mutation like one of repair. Only a flush makes it durable. */
 err_t store_write_copy_to_memtable(struct store *s, const struct table *t,
                                    struct bytes mutation) MUST_USE;

@@ -221,7 +221,18 @@ err_t store_write_copy_to_memtable(struct store *s, const struct table *t, struc
 }
 
 /* What searches know of a table in memory follows its memtable, and so does what a deletion has to
- * look at: such mutations go there. */
+ * look at. */
+bool copy_needs_memtable(const struct table *t, const struct mutation *m)
+{
+    return t->lists_count || mutation_deletes_at_large(m);
+}
+
+void store_add_copied(struct store *s, struct bytes mutation)
+{
+    buf_be32(&s->copied, (uint32_t)mutation.n);
+    buf_put_bytes(&s->copied, mutation);
+}
+
 err_t store_write_copied(struct store *s, struct bytes mutation)
 {
     struct mutation m;
@@ -229,12 +240,11 @@ err_t store_write_copied(struct store *s, struct bytes mutation)
     const struct table *t = store_table_of(s, &m.table_id);
     if (!t || t->incarnation != m.incarnation)
         return ERR_NOT_FOUND;
-    if (t->lists_count || mutation_deletes_at_large(&m))
+    if (copy_needs_memtable(t, &m))
         return store_write_copy_to_memtable(s, t, mutation);
     TRY(store_admit_copied(s, mutation));
     store_count_copied(s, t);
-    buf_be32(&s->copied, (uint32_t)mutation.n);
-    buf_put_bytes(&s->copied, mutation);
+    store_add_copied(s, mutation);
     return OK;
 }
 

@@ -67,18 +67,18 @@ err_t store_take_mutation(struct store *s, const struct table *t, struct bytes m
     struct mutation m;
     struct buf part = {0};
     TRY(mutation_decode(mutation, &m));
-    if (select_ops(m.ops, recent_us, true, NULL) == 0)
+    if (m.incarnation != t->incarnation || select_ops(m.ops, recent_us, true, NULL) == 0 ||
+        copy_needs_memtable(t, &m))
         return store_write_copied(s, mutation);
-    if (m.incarnation != t->incarnation)
-        return ERR_NOT_FOUND;
+    /* It takes both parts or none. Else one could keep filling the room that the other waits for. */
+    TRY(store_admit_copied(s, mutation));
     mutation_begin(&part, t, m.created, m.pk);
     size_t head_bytes = part.n;
-    err_t err = OK;
-    if (select_ops(m.ops, recent_us, false, &part))
-        err = store_write_copied(s, buf_bytes(&part));
+    (void)select_ops(m.ops, recent_us, true, &part);
+    err_t err = store_write_copy_to_memtable(s, t, buf_bytes(&part));
     part.n = head_bytes;
-    if (err == OK && select_ops(m.ops, recent_us, true, &part))
-        err = store_write_copy_to_memtable(s, t, buf_bytes(&part));
+    if (err == OK && select_ops(m.ops, recent_us, false, &part))
+        store_add_copied(s, buf_bytes(&part));
     buf_free(&part);
     return err;
 }

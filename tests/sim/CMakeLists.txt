@@ -87,6 +87,9 @@ simulate(sim_large_piece --only --small --vectors --token-moves --seed 24000)
 simulate(sim_old_hints --small --directories --absences --vectors --seed 191)
 # A move and an outdated table each make distant Paxos rounds start again.
 simulate(sim_restarted_rounds --backups --seed 40)
+# A streamed partition has old and recent rows, and the memtable has room for only one of them.
+simulate(sim_recent_copies --only --small --runs --joins --repairs --registers --collections
+    --seed 950000)
 simulate(sim_dynamodb --only --small --dynamodb --seeds 3)
 simulate(sim_dynamodb_ring --only --small --dynamodb --joins --directories --no-faults --seeds 2)
 simulate(sim_dynamodb_purges --only --small --dynamodb --short-grace --floors --no-faults --seeds 1)
