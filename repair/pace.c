@@ -21,9 +21,9 @@ static void slow_down(struct pace *p, bool much)
     int64_t floor = p->least > 0 ? p->least : 1;
     if (p->most > 0 && floor > p->most)
         floor = p->most;
-    int64_t half = (p->rate ? p->rate : RATE_FROM) / 2;
-    p->held = much && half <= floor;
-    p->rate = much || half < floor ? floor : half;
+    int64_t before = p->rate ? p->rate : RATE_FROM, after = before / (much ? 8 : 2);
+    p->held = much && before / 2 <= floor;
+    p->rate = after > floor ? after : floor;
 }
 
 void pace_note(struct pace *p, int64_t p99_us, uint64_t requests, bool quiet)

@@ -1,7 +1,7 @@
 /* The pace at which rows are moved between nodes, so that clients do not suffer. It rises by and by
  * while their requests take about as long as in quiet times. It is halved whenever they take
- * longer, and drops to a floor when they take much longer. It never falls below that, so that what
- * is begun also ends. */
+ * longer, and falls to an eighth when they take much longer. It never falls below a floor, so that
+ * what is begun also ends. */
 #ifndef REPAIR_PACE_H
 #define REPAIR_PACE_H
 

@@ -35,10 +35,12 @@ static void who_suffers_is_spared_down_to_the_floor(void **state)
     assert_int_equal(p.quiet_p99_us, 10000); /* what is met meanwhile is not the usual */
 }
 
-static void who_suffers_much_is_spared_at_once(void **state)
+static void who_suffers_much_is_spared_sooner(void **state)
 {
     (void)state;
     struct pace p = learned(0);
+    pace_note(&p, 90000, 1000, false);
+    assert_int_equal(p.rate, 8 << 20);
     pace_note(&p, 90000, 1000, false);
     assert_int_equal(p.rate, 1 << 20);
     assert_false(p.held);
@@ -62,7 +64,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(who_suffers_is_spared_down_to_the_floor),
-        cmocka_unit_test(who_suffers_much_is_spared_at_once),
+        cmocka_unit_test(who_suffers_much_is_spared_sooner),
         cmocka_unit_test(it_goes_faster_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
