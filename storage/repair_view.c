@@ -16,9 +16,8 @@
 
 /* A call that finds nothing to tell still ends. */
 enum { SCANNED_MAX = 65536 };
-/* A search for recent entries mostly finds nothing, so it ends sooner. It counts each entry, each
- * piece that it skips, and so much for each range. */
-enum { RECENT_SCANNED_MAX = 512, RANGE_WORK = 32 };
+/* Each range counts as so much towards RECENT_SCANNED_MAX. */
+enum { RANGE_WORK = 32 };
 
 void tree_position_free(struct tree_position *p)
 {

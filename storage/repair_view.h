@@ -72,6 +72,9 @@ static inline uint64_t tree_entry_hash(struct tree_sum sum, struct recency recen
 {
     return recent.since_us ? sum.low : sum.low ^ sum.high;
 }
+/* A search for recent entries mostly finds nothing, so a call ends after about so many entries and
+ * skipped pieces. */
+enum { RECENT_SCANNED_MAX = 512 };
 /* Appends the entries of (after, to] in the order of tree_entry_compare(), as tree_entry_put()
  * does, until bytes_max is reached; *more says that there are others. Entries without atoms that
  * count are left out, and a list of recent entries has only those that can be read. After

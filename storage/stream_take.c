@@ -70,7 +70,7 @@ err_t store_take_mutation(struct store *s, const struct table *t, struct bytes m
     if (m.incarnation != t->incarnation || select_ops(m.ops, recent_us, true, NULL) == 0 ||
         copy_needs_memtable(t, &m))
         return store_write_copied(s, mutation);
-    /* It takes both parts or none. Else one could keep filling the room that the other waits for. */
+    /* Both parts or none: one could keep filling the room that the other waits for. */
     TRY(store_admit_copied(s, mutation));
     mutation_begin(&part, t, m.created, m.pk);
     size_t head_bytes = part.n;

@@ -101,9 +101,10 @@ def test_a_file_is_read_by_its_description(make_node):
     [path] = node.directory.glob('shards/*/data.mdb')
     assert not shard_file.without_checksum(path.parent)
     with shard_file.ShardFile(path.parent) as f:
-        assert struct.unpack('>IIQ', f.payloads(shard_file.META)[b'format'])[:2] == (7, 0)
+        assert struct.unpack('>IIQ', f.payloads(shard_file.META)[b'format'])[:2] == (8, 0)
         leaves, records = f.payloads(shard_file.TREES), f.records()
-        assert all(len(key) == 6 and len(leaf) % 24 == 17 for key, leaf in leaves.items())
+        assert all(len(key) == 6 and leaf[0] == 2 and len(leaf) % 24 == 21
+                   for key, leaf in leaves.items())
         slots = {record.id: slot for slot, record in records.items()}
         for name, (compression, rows, forms) in written.items():
             slot = slots[ids[name]]

@@ -35,7 +35,7 @@ def test_planes_and_strides_are_read_and_converted(make_node, tmp_path):
     assert 'no errors found' in nodetool(node, 'verify', '-f')
     assert node.terminate() == 0
     version, forms = version_and_forms(directory)
-    assert version == 7 and 'columns' in forms and not forms & OLD_FORMS
+    assert version >= 7 and 'columns' in forms and not forms & OLD_FORMS
     assert nodetool(node.start(), 'recompress_sstables', 'ks') == ''
 
 

@@ -152,16 +152,16 @@ static void write_series(struct twins *w, bool descends)
     flush(w);
 }
 
-/* Returns how many entries and pieces a search looks at, if that takes only one call. */
+/* Returns how many entries and pieces a search looks at. */
 static uint64_t work_of_search(struct twins *w, struct recency recent)
 {
     struct tree_position pos = {0};
     struct buf out = {0};
-    bool more;
-    check_ok(store_tree_entries(w->nodes[0].store, w->tables[0], TOKEN_MIN, TOKEN_MAX, INT64_MIN,
-                                recent, 7, SIZE_MAX, &pos, &out, &more),
-             NULL, "entries");
-    uint64_t work = more ? UINT64_MAX : pos.work;
+    uint64_t work = 0;
+    for (bool more = true; more; work += more ? RECENT_SCANNED_MAX : pos.work)
+        check_ok(store_tree_entries(w->nodes[0].store, w->tables[0], TOKEN_MIN, TOKEN_MAX,
+                                    INT64_MIN, recent, 7, SIZE_MAX, &pos, &out, &more),
+                 NULL, "entries");
     tree_position_free(&pos);
     buf_free(&out);
     return work;
