@@ -22,6 +22,7 @@ def hot_partition(make_cluster, nodes, deleted, *settings):
     """A cluster, the query of a partition that is dear to read, its only replica, and the node to
     ask, which is another one if there is one."""
     cluster = make_cluster({'dc1': nodes}, 'tombstone_warn_threshold=100000',
+                           'tombstone_failure_threshold=100000',
                            'write_request_timeout=60s', *settings)
     with contextlib.closing(cluster.wire(cluster.nodes[0])) as c:
         c.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "

@@ -22,7 +22,7 @@ STREAMS = 32_000
 
 def make_partition(c: Any, table: str, key: int, deleted: int) -> str:
     """Puts one row behind so many deleted ones, in a table (k int, c int, PRIMARY KEY (k, c)).
-    Returns the query that finds it."""
+    Returns the query that finds it, which is slow only if tombstone_failure_threshold is set."""
     for first in range(0, deleted, 500):
         rows = ", ".join(map(str, range(first, first + 500)))
         c.query(f"DELETE FROM {table} WHERE k = {key} AND c IN ({rows})", cl="ALL")

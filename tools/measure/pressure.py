@@ -20,7 +20,7 @@ from measure import flood, overload
 from measure.flood import cqlwire  # type: ignore[attr-defined]
 from measure.goals import Row
 from measure.said import say
-from measure.servers import KEYSPACE, ROOT, Cluster
+from measure.servers import KEYSPACE, ROOT, Cluster, HelenusCluster
 
 if TYPE_CHECKING:
     from measure.run import Bench
@@ -177,6 +177,8 @@ class Pressure:
     def run(self) -> str:
         lines: list[str] = []
         for server in self.bench.clusters():
+            if isinstance(server, HelenusCluster):  # as in Cassandra, so that it skips no dead rows
+                server.configure(tombstone_failure_threshold=100_000)
             server.start()
             lines.append(server.title)
             for situation in SITUATIONS:
