@@ -193,12 +193,12 @@ static void load(struct builder *x, const struct table *directory)
     x->command.slices = records;
     x->covered = TOKEN_MIN;
     x->build->gaps.n = 0;
-    own_request_read(
-        &x->request,
-        (struct coord_read_options){.cl = CL_QUORUM,
-                                    .command = &x->command,
-                                    .sink = {x, take_records, rows_wanted, false, NULL}},
-        loaded);
+    own_request_read(&x->request,
+                     (struct coord_read_options){
+                         .cl = CL_QUORUM,
+                         .command = &x->command,
+                         .sink = {.ctx = x, .consume = take_records, .rows_wanted = rows_wanted}},
+                     loaded);
 }
 
 static void recorded(struct own_request *r, err_t err)
@@ -326,12 +326,13 @@ static void scan(struct builder *x, const struct table *base)
     x->mutations = buf_in(&x->request.arena);
     x->rows = x->bytes = x->last_pk.n = x->last_ck.n = 0;
     own_request_read(&x->request,
-                     (struct coord_read_options){.cl = CL_ALL,
-                                                 .command = &x->command,
-                                                 .position = position->set ? position : NULL,
-                                                 .any_tombstones = true,
-                                                 .always_repairs = true,
-                                                 .sink = {x, take_rows, rows_wanted, false, NULL}},
+                     (struct coord_read_options){
+                         .cl = CL_ALL,
+                         .command = &x->command,
+                         .position = position->set ? position : NULL,
+                         .any_tombstones = true,
+                         .always_repairs = true,
+                         .sink = {.ctx = x, .consume = take_rows, .rows_wanted = rows_wanted}},
                      scanned);
 }
 

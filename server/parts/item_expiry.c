@@ -257,11 +257,12 @@ static void scan_chunk(struct expiry *x, const struct table *t)
     x->chunk_began = host_of(x)->now.mono;
     choose_basis(x);
     own_request_read(&x->request,
-                     (struct coord_read_options){.cl = CL_ONE,
-                                                 .command = &x->command,
-                                                 .position = position->set ? position : NULL,
-                                                 .any_tombstones = true,
-                                                 .sink = {x, take_rows, rows_wanted, false, NULL}},
+                     (struct coord_read_options){
+                         .cl = CL_ONE,
+                         .command = &x->command,
+                         .position = position->set ? position : NULL,
+                         .any_tombstones = true,
+                         .sink = {.ctx = x, .consume = take_rows, .rows_wanted = rows_wanted}},
                      scanned);
 }
 

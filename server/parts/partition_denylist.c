@@ -203,15 +203,16 @@ static void begin_read(struct partition_denylist *d)
         end_read(d);
         return;
     }
-    struct coord_read_options o = {.env = &s->host.coord,
-                                   .cl = d->o.cl,
-                                   .command = &d->command,
-                                   .position = &start,
-                                   .sink = {d, consume, rows_wanted, false, NULL},
-                                   .deadline = {s->host.now.mono.us + WAIT_US},
-                                   .arena = &d->arena,
-                                   .sender = &d->sender,
-                                   .spares = &s->host.spares};
+    struct coord_read_options o = {
+        .env = &s->host.coord,
+        .cl = d->o.cl,
+        .command = &d->command,
+        .position = &start,
+        .sink = {.ctx = d, .consume = consume, .rows_wanted = rows_wanted},
+        .deadline = {s->host.now.mono.us + WAIT_US},
+        .arena = &d->arena,
+        .sender = &d->sender,
+        .spares = &s->host.spares};
     d->read = coord_read_start(&o, &s->out);
     moved(d, coord_read_progress(d->read));
 }

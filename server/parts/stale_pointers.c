@@ -165,11 +165,12 @@ static err_t begin_check(struct remover *x, const struct queued *q)
     x->command.with_tombstones = true;
     x->result = buf_in(a);
     own_request_read(&x->request,
-                     (struct coord_read_options){.cl = CL_ALL,
-                                                 .command = &x->command,
-                                                 .keeps_tombstones = true,
-                                                 .always_repairs = true,
-                                                 .sink = {x, take_row, rows_wanted, false, NULL}},
+                     (struct coord_read_options){
+                         .cl = CL_ALL,
+                         .command = &x->command,
+                         .keeps_tombstones = true,
+                         .always_repairs = true,
+                         .sink = {.ctx = x, .consume = take_row, .rows_wanted = rows_wanted}},
                      remove_if_superseded);
     return OK;
 }

@@ -405,17 +405,18 @@ static void begin_read(struct task *t)
         task_free(t);
         return;
     }
-    struct coord_read_options o = {.env = env_of(t),
-                                   .cl = cl,
-                                   .any_tombstones = true,
-                                   .keeps_tombstones = t->command.with_tombstones,
-                                   .command = &t->command,
-                                   .position = &t->position,
-                                   .sink = {t, consume, rows_wanted, false, NULL},
-                                   .deadline = {s->host.now.mono.us + WAIT_US},
-                                   .arena = &t->arena,
-                                   .sender = &t->sender,
-                                   .spares = &s->host.spares};
+    struct coord_read_options o = {
+        .env = env_of(t),
+        .cl = cl,
+        .any_tombstones = true,
+        .keeps_tombstones = t->command.with_tombstones,
+        .command = &t->command,
+        .position = &t->position,
+        .sink = {.ctx = t, .consume = consume, .rows_wanted = rows_wanted},
+        .deadline = {s->host.now.mono.us + WAIT_US},
+        .arena = &t->arena,
+        .sender = &t->sender,
+        .spares = &s->host.spares};
     t->read = coord_read_start(&o, &s->out);
     read_moved(t, coord_read_progress(t->read));
 }

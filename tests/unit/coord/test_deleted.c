@@ -161,15 +161,16 @@ static uint32_t trips_past(struct world *w, enum shape shape, uint32_t last)
     c.partition_limit = shape == KEY_PER_PARTITION || shape == SCAN_DISTINCT;
     w->wanted = c.partition_limit ? 5000 : 1;
     w->text.n = w->reads = 0;
-    struct coord_read_options o = {.env = &w->env,
-                                   .cl = CL_ALL,
-                                   .command = &c,
-                                   .position = &start,
-                                   .sink = {w, consume, rows_wanted, false, NULL},
-                                   .deadline = {w->env.now.mono.us + 5000000},
-                                   .arena = &w->arena,
-                                   .sender = &asker,
-                                   .spares = &w->spares};
+    struct coord_read_options o = {
+        .env = &w->env,
+        .cl = CL_ALL,
+        .command = &c,
+        .position = &start,
+        .sink = {.ctx = w, .consume = consume, .rows_wanted = rows_wanted},
+        .deadline = {w->env.now.mono.us + 5000000},
+        .arena = &w->arena,
+        .sender = &asker,
+        .spares = &w->spares};
     struct coord_read *r = coord_read_start(&o, &w->out);
     for (struct message *m; (m = message_pop(&w->out)) != NULL;) {
         struct message_queue reply = {0};

@@ -138,7 +138,7 @@ static err_t read_once(struct scenario *s)
                                    .cl = s->cl,
                                    .command = &c,
                                    .position = &from,
-                                   .sink = {w, discard, all_rows, false, NULL},
+                                   .sink = {.ctx = w, .consume = discard, .rows_wanted = all_rows},
                                    .deadline = {s->deadline_us},
                                    .arena = &w->arena,
                                    .sender = &asker,

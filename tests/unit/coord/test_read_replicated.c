@@ -251,7 +251,7 @@ static struct coord_read *start(struct world *w, uint16_t cl, const struct read_
                   .can_ask = in_one_chunk,
                   .is_unvoted = is_unvoted,
                   .decided = {.is_known = true, .us = 1, .proposer = 1}},
-        .sink = {w, consume, rows_wanted, w->any_order, NULL, ends_at},
+        .sink = {w, consume, rows_wanted, w->any_order, .ends_at = ends_at},
         .deadline = {w->env.now.mono.us + 60000000},
         .arena = &w->arena,
         .sender = &asker,
