@@ -132,7 +132,6 @@ struct row_source {
     size_t asked; /* keys before are answered */
     size_t have;  /* answered, not used */
     bool out;
-    size_t expected_bytes; /* of the answer that is out */
     struct buf rows;
     struct cur cur;
     struct buf slice;  /* what the participant has of the keys under way */

@@ -11,7 +11,6 @@
  * ones (`carry`), which all have by then, cover its later rows. */
 #include "repair/session_priv.h"
 
-#include "cql/base/order.h"
 #include "cql/base/rate.h"
 #include "cql/data/read.h"
 #include "cql/data/result_diff.h"
@@ -28,7 +27,9 @@ enum {
     WORK_BYTES_MAX = 32 << 10, /* of keys */
     CARRY_MAX = 32 << 10,
     /* Timers are too coarse to throttle each small row. */
-    THROTTLE_AHEAD_US = 1000
+    THROTTLE_AHEAD_US = 1000,
+    /* About the least that an answer has. */
+    PREPAID_BYTES = 64
 };
 
 /* --- Works ------------------------------------------------------------------------------------ */
@@ -162,11 +163,11 @@ void repair_session_throttle(struct repair_session *s, struct now now, size_t by
         s->throttled = rate_take(s->throttled, now.mono, bytes - prepaid, s->bytes_per_s);
 }
 
-/* Rows count as soon as they are asked for. Otherwise all works would ask at the same moment, and
- * clients would wait behind these bursts. */
-static void prepay(struct repair_session *s, struct now now, struct row_source *src, size_t bytes)
+/* A part of each answer counts as soon as it is asked for. Otherwise all works would ask at the
+ * same moment, and clients would wait behind these bursts. */
+static void prepay(struct repair_session *s, struct now now)
 {
-    s->expected_bytes += src->expected_bytes = bytes;
+    s->expected_bytes += PREPAID_BYTES;
     if (s->expected_bytes <= s->prepaid_bytes)
         return;
     s->throttled =
@@ -202,7 +203,7 @@ static bool source_ask(struct repair_session *s, struct now now, struct work *w,
     }
     if (any) {
         src->out = true;
-        prepay(s, now, src, min_u64(s->row_bytes * (w->count - src->asked), rows_bytes(w)));
+        prepay(s, now);
         repair_session_send(s, OWNER_ROWS, part, (uint32_t)(w - s->works),
                             &(struct repair_message){.kind = REPAIR_ROWS,
                                                      .bytes_max = rows_bytes(w),
@@ -258,7 +259,7 @@ void rows_reply(struct repair_session *s, struct now now, uint32_t work, size_t 
     struct bytes operations;
     size_t left = 0, done;
     src->out = false;
-    s->expected_bytes -= src->expected_bytes;
+    s->expected_bytes -= PREPAID_BYTES;
     work_wake(s, w);
     for (size_t i = src->asked; i < w->count; i++)
         left += is_source(w, i, part);

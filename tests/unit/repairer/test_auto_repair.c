@@ -621,7 +621,7 @@ static void test_an_interrupted_repair_resumes(void **state)
     for (int attempt = 0; attempt < 2; attempt++) {
         uint64_t before = sessions_of(&r);
         assert_int_equal(repairer_start(repairer, &c, &number, &id, &skipped, NULL), OK);
-        repair_world_advance(&r, 13 * second_us);
+        repair_world_advance(&r, 25 * second_us);
         sessions[attempt] = sessions_of(&r) - before;
         assert_int_equal(repairer_cancel(repairer, number) == OK, attempt == 0);
         repair_world_advance(&r, second_us);
