@@ -99,7 +99,8 @@ def test_a_store_that_fails_now_and_then(make, store, proxy):
     assert proxy.met >= set(Proxy.FAULTS)
 
     proxy.share = 0
-    damaged, missing, *_ = store.keys(f'{prefix}/pieces/')
+    *_, damaged, missing = sorted(store.keys(f'{prefix}/pieces/'),  # not lists, which are small
+                                  key=lambda key: len(store.request('GET', key)))
     store.request('PUT', damaged, store.request('GET', damaged)[:-1])
     store.request('DELETE', missing)
     said = nodetool(node, 'verifybackup', location, status=2)

@@ -42,7 +42,9 @@ def test_damage_is_named_and_mended(one, tmp_path):
     before, directory = digest(session, 'ks.t'), str(tmp_path)
     nodetool(node, 'backup', '-t', 'a', directory)
     assert 'files are intact' in nodetool(node, 'verifybackup', directory)
-    flipped, emptied, missing, *_ = sorted(tmp_path.glob('pieces/*/*'))
+    # The smallest file is the list of a section, which no restore needs.
+    *_, flipped, emptied, missing = sorted(tmp_path.glob('pieces/*/*'),
+                                           key=lambda p: p.stat().st_size)
     flip(flipped, 100)
     emptied.write_bytes(b'')
     missing.unlink()
