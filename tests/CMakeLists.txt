@@ -11,7 +11,7 @@ target_link_options(fuzz_s3 PRIVATE -Wl,--wrap=http_call)
 if(HELENUS_FUZZ)
     return()
 endif()
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
+find_package(Python3 3.14 REQUIRED COMPONENTS Interpreter)
 
 foreach(library base types func schema data access lang wire plan storage repair cluster coord
                 internode execute session node admin config run connection client_io format edit copy

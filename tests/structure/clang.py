@@ -31,8 +31,9 @@ def complaints(root, build, file, flags):
     environment = {**os.environ, 'CCACHE_BASEDIR': root, 'CCACHE_DEPEND': '1',
                    'CCACHE_NOHASHDIR': '1'}
     with tempfile.NamedTemporaryFile(suffix='.d') as dependencies:
-        done = subprocess.run(['ccache', 'clang', '-fsyntax-only', '-MD', '-MF', dependencies.name,
-                               '-MT', 'x', '-Wno-unknown-warning-option', *flags, file],
+        done = subprocess.run(['ccache', 'clang-22', '-fsyntax-only', '-MD', '-MF',
+                               dependencies.name, '-MT', 'x', '-Wno-unknown-warning-option', *flags,
+                               file],
                               cwd=build, env=environment, capture_output=True, text=True)
     return (done.stderr or f'{file}: clang has failed\n') if done.returncode else ''
 

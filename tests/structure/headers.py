@@ -16,7 +16,7 @@ TOP = ["cql", "storage", "repair", "server", "client", "tools", "tests"]
 
 def compiles(compiler, includes, text):
     """The compiler's complaint, or None."""
-    command = [*compiler, "-std=gnu17", "-D_GNU_SOURCE", "-fsyntax-only", "-Wall", "-Wextra",
+    command = [*compiler, "-std=gnu23", "-D_GNU_SOURCE", "-fsyntax-only", "-Wall", "-Wextra",
                "-Werror=implicit", "-xc", "-"] + [f"-I{i}" for i in includes]
     run = subprocess.run(command, input=text, capture_output=True, text=True)
     return run.stderr if run.returncode else None
