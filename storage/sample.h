@@ -29,7 +29,7 @@ struct table_sample {
     /* In the arena. */
     struct sample_partition {
         uint64_t bytes, cells;
-    } * list;
+    } *list;
 };
 
 /* Returns the bytes of the pages that the table's entries take; 0 when nothing of it is stored, or

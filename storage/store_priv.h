@@ -34,7 +34,7 @@ struct table_counters {
         struct table_period {
             uint64_t reads, rows_read, tombstones_read, rows_max, tombstones_max;
         } now, before;
-    } * *by_slot;
+    } **by_slot;
     size_t cap;
 };
 

@@ -97,11 +97,10 @@ static err_t read_unless_cold(struct store *s, struct read_sources *sources,
 }
 
 /* Reads a table that has runs, and so a level. */
-static __attribute__((noinline)) err_t
-read_with_runs(struct store *s, const struct run_list *l, struct read_sources *sources,
-               const struct read_command *cmd, struct read_position *pos,
-               const struct read_budget *budget, struct arena *a, struct buf *out, bool *more,
-               uint64_t *seq_used)
+static __attribute__((noinline)) err_t read_with_runs(
+    struct store *s, const struct run_list *l, struct read_sources *sources,
+    const struct read_command *cmd, struct read_position *pos, const struct read_budget *budget,
+    struct arena *a, struct buf *out, bool *more, uint64_t *seq_used)
 {
     const struct run_reader *runs[RUNS_MAX];
     struct bytes from = pos->set ? pos->pk : BYTES_NULL;
@@ -150,11 +149,10 @@ bool store_has_fetched(struct store *s, uint64_t fetch)
     return s->reader == NULL || kv_reader_has_fetched(s->reader, fetch);
 }
 
-static inline __attribute__((always_inline)) err_t
-read_merged(struct store *s, struct read_sources *sources, struct level_view *view,
-            const struct read_command *cmd, struct read_position *pos,
-            const struct read_budget *budget, struct arena *a, struct buf *out, bool *more,
-            uint64_t *seq_used)
+static inline __attribute__((always_inline)) err_t read_merged(
+    struct store *s, struct read_sources *sources, struct level_view *view,
+    const struct read_command *cmd, struct read_position *pos, const struct read_budget *budget,
+    struct arena *a, struct buf *out, bool *more, uint64_t *seq_used)
 {
     const struct run_list *runs = NULL;
     bool has_level;

@@ -47,7 +47,7 @@ struct token_map {
     struct token_map_entry {
         struct bytes keyspace; /* malloc'ed */
         struct token_set tokens;
-    } * entries;
+    } *entries;
     size_t count, cap;
 };
 

@@ -20,7 +20,7 @@ struct tree_pages {
         int slot;
         /* 1: a leaf. */
         uint32_t height;
-    } * items;
+    } *items;
     size_t count;
 };
 

@@ -16,7 +16,7 @@
  * takes a pass over the text. */
 enum { ASK_ALWAYS_BYTES = 256 << 10 };
 
-#define CTRL(c) ((c)&0x1f)
+#define CTRL(c) ((c) & 0x1f)
 
 struct edit *edit_new(struct edit_owner owner)
 {

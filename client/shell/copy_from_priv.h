@@ -44,7 +44,7 @@ struct chunk {
     struct buf values, raw;
     struct row_end {
         size_t values, raw;
-    } * rows;
+    } *rows;
     struct token *tokens;
     uint64_t *keys;     /* hash of each row's primary key, odd; 0: its order does not matter */
     bool keys_repeated; /* some are there again: see find_replaced() */

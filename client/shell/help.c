@@ -10,12 +10,12 @@ static const struct topic {
 #define X(name, usage, text) {#name, usage, text, NULL},
 #include "client/shell/help.def"
 #undef X
-},
+    },
   statements[] = {
 #define X(name, usage, text, example) {#name, usage, text, example},
 #include "client/shell/help_cql.def"
 #undef X
-};
+  };
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
 
 static void list(void)

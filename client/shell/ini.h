@@ -10,7 +10,7 @@
 struct ini {
     struct ini_entry {
         struct bytes section, name, value; /* name in lower case */
-    } * entries;
+    } *entries;
     size_t count, cap;
 };
 

@@ -18,9 +18,9 @@ struct names {
         struct name {
             struct bytes name, kind, type; /* kind, type: of a column */
             int32_t position;              /* of a column in its key */
-        } * items;
+        } *items;
         size_t count, cap;
-    } * lists;
+    } *lists;
 };
 
 void names_free(struct names *n);

@@ -22,8 +22,7 @@ uint16_t err_protocol_code(err_t err)
 {
     switch (err) {
 #define X(name, code, text) \
-    case ERR_##name:        \
-        return code;
+    case ERR_##name: return code;
 #include "cql/base/errors.def"
 #undef X
     default: return 0;
@@ -35,8 +34,7 @@ const char *err_name(err_t err)
     switch (err) {
     case OK: return "OK";
 #define X(name, code, text) \
-    case ERR_##name:        \
-        return #name;
+    case ERR_##name: return #name;
 #include "cql/base/errors.def"
 #undef X
     default: return "?";
@@ -48,8 +46,7 @@ const char *err_text(err_t err)
     switch (err) {
     case OK: return "no error";
 #define X(name, code, text) \
-    case ERR_##name:        \
-        return text;
+    case ERR_##name: return text;
 #include "cql/base/errors.def"
 #undef X
     default: return "an unknown error";

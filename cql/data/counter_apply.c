@@ -116,7 +116,7 @@ struct existing {
     struct bytes static_body;
     struct {
         struct bytes ck, body;
-    } * rows;
+    } *rows;
     size_t count, cap, at;
 };
 

@@ -45,7 +45,7 @@ struct resolution {
         uint32_t answer;
         struct token token;
         struct bytes mutation;
-    } * repairs;
+    } *repairs;
     size_t repairs_count, repairs_cap;
     /* How many partitions the answers did not say the same of. */
     uint64_t differing;

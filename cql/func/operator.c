@@ -90,10 +90,8 @@ static err_t call_concat(const struct func *f, struct func_env *env, const struc
 #define RESULT(l, r) \
     (FLOATING(l) || FLOATING(r) ? OF_FLOATS(WIDER(l, r)) : OF_INTEGERS(WIDER(l, r)))
 
-#define ROW(name, l, r, result, call, op)                             \
-    {                                                                 \
-        name, NULL, 2, {l, r}, result, false, call, 0, NULL, NULL, op \
-    }
+#define ROW(name, l, r, result, call, op) \
+    {name, NULL, 2, {l, r}, result, false, call, 0, NULL, NULL, op}
 #define NUMBERS(name, op, l, r) ROW(name, l, r, RESULT(l, r), call_numbers, op)
 #define WITH_ALL(name, op, l)                                                  \
     NUMBERS(name, op, l, TYPE_TINYINT), NUMBERS(name, op, l, TYPE_SMALLINT),   \

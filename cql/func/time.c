@@ -203,24 +203,14 @@ static err_t call_floor(const struct func *f, struct func_env *env, const struct
     return OK;
 }
 
-#define NOW(name, alias, type)                                             \
-    {                                                                      \
-        name, alias, 0, {0}, TYPE_##type, true, call_now, 0, NULL, NULL, 0 \
-    }
-#define CONVERT(name, alias, from, to)                                                  \
-    {                                                                                   \
-        name, alias, 1, {TYPE_##from}, TYPE_##to, false, call_convert, 0, NULL, NULL, 0 \
-    }
-#define FLOOR2(from, to)                                                                       \
-    {                                                                                          \
-        "floor", NULL, 2, {TYPE_##from, TYPE_DURATION}, TYPE_##to, false, call_floor, 0, NULL, \
-            NULL, 0                                                                            \
-    }
+#define NOW(name, alias, type) {name, alias, 0, {0}, TYPE_##type, true, call_now, 0, NULL, NULL, 0}
+#define CONVERT(name, alias, from, to) \
+    {name, alias, 1, {TYPE_##from}, TYPE_##to, false, call_convert, 0, NULL, NULL, 0}
+#define FLOOR2(from, to) \
+    {"floor", NULL, 2, {TYPE_##from, TYPE_DURATION}, TYPE_##to, false, call_floor, 0, NULL, NULL, 0}
 #define FLOOR3(from, to)                                                                         \
-    {                                                                                            \
-        "floor", NULL, 3, {TYPE_##from, TYPE_DURATION, TYPE_##to}, TYPE_##to, false, call_floor, \
-            0, NULL, NULL, 0                                                                     \
-    }
+    {"floor", NULL, 3, {TYPE_##from, TYPE_DURATION, TYPE_##to}, TYPE_##to, false, call_floor, 0, \
+     NULL,    NULL, 0}
 
 static const struct signature time_functions[] = {
     NOW("now", NULL, TIMEUUID),

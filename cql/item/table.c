@@ -35,7 +35,7 @@ static void put_hash(struct buf *out, struct bytes text)
     uint8_t digest[16];
     md5(text, digest);
     for (size_t i = 0; i < 16; i++)
-        buf_u8(out, (uint8_t) "0123456789abcdef"[digest[i / 2] >> (i % 2 ? 0 : 4) & 15]);
+        buf_u8(out, (uint8_t)"0123456789abcdef"[digest[i / 2] >> (i % 2 ? 0 : 4) & 15]);
 }
 
 struct bytes item_table_cql_name(struct bytes name, struct arena *a)

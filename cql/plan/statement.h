@@ -85,7 +85,7 @@ struct statement {
     struct used_function {
         struct bytes resource; /* empty for those of masks, which need no permission */
         struct used_function *next;
-    } * functions;
+    } *functions;
     struct select *select;
     /* Of a SELECT from a materialized view: the one of its base table; a reference. */
     struct statement *base;
@@ -137,10 +137,8 @@ struct batch_limits {
     int64_t unlogged_partitions_warn;
 };
 /* Cassandra's own. */
-#define BATCH_LIMITS_DEFAULT                                                         \
-    {                                                                                \
-        .bytes_warn = 5 << 10, .bytes_max = 50 << 10, .unlogged_partitions_warn = 10 \
-    }
+#define BATCH_LIMITS_DEFAULT \
+    {.bytes_warn = 5 << 10, .bytes_max = 50 << 10, .unlogged_partitions_warn = 10}
 
 /* user_defined_functions_warn_timeout and …_fail_timeout. */
 struct function_limits {

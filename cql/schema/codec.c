@@ -572,7 +572,7 @@ static err_t read_bytes_option(struct reader *r, struct bytes body, struct bytes
 }
 
 #define read_int_or_bool(r, body, out) \
-    _Generic((out), bool * : read_bool_option, int32_t * : read_int_option)(r, body, out)
+    _Generic((out), bool *: read_bool_option, int32_t *: read_int_option)(r, body, out)
 #define read_option_int(r, body, out)    read_int_or_bool(r, body, out)
 #define read_option_double(r, body, out) read_double_option(r, body, out)
 #define read_option_bytes(r, body, out)  read_bytes_option(r, body, out)

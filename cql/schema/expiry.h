@@ -126,7 +126,7 @@ struct ttl_facts {
     const struct ttl_bound {
         uint32_t slot;
         int64_t expiry_s;
-    } * bounds;
+    } *bounds;
     size_t bounds_count;
 };
 /* Takes the next step for each table for which the facts and the time allow one. Returns NULL if

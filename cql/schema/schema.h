@@ -37,7 +37,7 @@ struct column_mask {
     struct mask_arg {
         const struct type *type;
         struct bytes value;
-    } * args;
+    } *args;
 };
 
 enum column_kind { COLUMN_PARTITION_KEY, COLUMN_CLUSTERING, COLUMN_STATIC, COLUMN_REGULAR };
@@ -81,7 +81,7 @@ struct dropped_column {
 struct option_map {
     struct option_pair {
         struct bytes key, value;
-    } * items;
+    } *items;
     size_t count;
 };
 
@@ -303,7 +303,7 @@ struct mview {
     struct mview_column {
         uint32_t id;
         bool desc;
-    } * columns;
+    } *columns;
     uint16_t pk_count, ck_count, columns_count;
     /* The WHERE: columns, in parentheses if is_tuple, and then the rest, such as " > 5". */
     struct mview_relation {
@@ -311,7 +311,7 @@ struct mview {
         uint16_t columns_count;
         bool is_tuple, is_not_null;
         struct bytes rest;
-    } * relations;
+    } *relations;
     size_t relations_count;
     struct table_options options;
     /* Only while it is being created: its computed columns, which its entries then store. */
@@ -349,7 +349,7 @@ struct replication {
         struct bytes dc;
         int32_t factor;
         int32_t extra_votes; /* that each replica there has at QUORUM, besides its one */
-    } * dcs;
+    } *dcs;
     size_t dcs_count;
     /* The option `quorum`: how many votes a replica of each datacenter has. Empty: one. */
     struct option_map votes;
@@ -377,12 +377,12 @@ struct keyspace {
 #define SCHEMA_SLOTS_MAX (1u << 20)
 
 /* What some record of a schema has, as bits: schema.marks. */
-#define SCHEMA_HAS_ASKED          (1u << 0) /* a keyspace that waits for the replication it asked for */
-#define SCHEMA_HAS_FUNCTIONS      (1u << 1)  /* functions of users */
-#define SCHEMA_HAS_VIEWS          (1u << 2)  /* materialized views */
-#define SCHEMA_HAS_ROUNDS         (1u << 3)  /* a keyspace's table of rounds: rounds.h */
-#define SCHEMA_HAS_INDEXES        (1u << 4)  /* a table with indexes, or entries of views */
-#define SCHEMA_HAS_KEPT_LOGS      (1u << 5)  /* the log of a dropped table of items */
+#define SCHEMA_HAS_ASKED     (1u << 0) /* a keyspace that waits for the replication it asked for */
+#define SCHEMA_HAS_FUNCTIONS (1u << 1) /* functions of users */
+#define SCHEMA_HAS_VIEWS     (1u << 2) /* materialized views */
+#define SCHEMA_HAS_ROUNDS    (1u << 3) /* a keyspace's table of rounds: rounds.h */
+#define SCHEMA_HAS_INDEXES   (1u << 4) /* a table with indexes, or entries of views */
+#define SCHEMA_HAS_KEPT_LOGS (1u << 5) /* the log of a dropped table of items */
 #define SCHEMA_HAS_TAGGED_STREAMS (1u << 6)  /* a table of items whose stream was replaced */
 #define SCHEMA_HAS_VIEW_ENTRIES   (1u << 7)  /* a table with entries of views */
 #define SCHEMA_HAS_DELETING       (1u << 8)  /* a table of items that is being dropped */

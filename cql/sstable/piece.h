@@ -40,7 +40,7 @@ struct piece_rows {
     struct piece_mutation {
         struct token token;
         struct bytes bytes;
-    } * mutations;
+    } *mutations;
     size_t count;
     /* A line for the user about what was left out or mended; empty if nothing was. */
     struct bytes warning;

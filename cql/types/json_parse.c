@@ -7,7 +7,7 @@
 #include "cql/types/number.h"
 #include "cql/types/ops.h"
 
-#define SOURCE    "[Source: REDACTED (`StreamReadFeature.INCLUDE_SOURCE_IN_LOCATION` disabled); line: "
+#define SOURCE "[Source: REDACTED (`StreamReadFeature.INCLUDE_SOURCE_IN_LOCATION` disabled); line: "
 #define ANY_VALUE "(JSON String, Number, Array, Object or token 'null', 'true' or 'false')"
 /* Of an unknown word so many characters are shown. */
 #define WORD_MAX 256

@@ -13,7 +13,7 @@ static void put_escape(struct buf *out, uint8_t c)
         return;
     }
     buf_put_str(out, c < 0x10 ? "u000" : "u001");
-    buf_u8(out, (uint8_t) "0123456789ABCDEF"[c & 15]);
+    buf_u8(out, (uint8_t)"0123456789ABCDEF"[c & 15]);
 }
 
 void json_put_string(struct buf *out, struct bytes text)

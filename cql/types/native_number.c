@@ -57,7 +57,7 @@ bool integer_parse(struct bytes text, int64_t min, int64_t max, int64_t *out)
         negative = text.p[at++] == '-';
     if (at == text.n)
         return false;
-    uint64_t limit = negative ? (uint64_t) - (min + 1) + 1 : (uint64_t)max, x = 0;
+    uint64_t limit = negative ? (uint64_t)-(min + 1) + 1 : (uint64_t)max, x = 0;
     for (; at < text.n; at++) {
         unsigned digit = (unsigned)(text.p[at] - '0');
         if (digit > 9 || x > (limit - digit) / 10)

@@ -30,8 +30,7 @@ const char *opcode_name(uint8_t opcode)
 {
     switch (opcode) {
 #define X(name, code, client) \
-    case code:                \
-        return #name;
+    case code: return #name;
 #include "cql/wire/opcodes.def"
 #undef X
     default: return NULL;
@@ -42,8 +41,7 @@ bool opcode_is_request(uint8_t opcode)
 {
     switch (opcode) {
 #define X(name, code, client) \
-    case code:                \
-        return client;
+    case code: return client;
 #include "cql/wire/opcodes.def"
 #undef X
     default: return false;

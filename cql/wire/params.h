@@ -40,7 +40,7 @@ struct request_batch {
         struct bytes text_or_id;
         uint16_t values_count;
         const struct bytes *values;
-    } * items;
+    } *items;
     struct query_params params; /* values unused */
 };
 

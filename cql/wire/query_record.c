@@ -25,8 +25,8 @@ static void put_hex(struct buf *out, struct bytes b)
 {
     uint8_t *to = buf_extend(out, 2 * b.n);
     for (size_t i = 0; i < b.n; i++) {
-        *to++ = (uint8_t) "0123456789abcdef"[b.p[i] >> 4];
-        *to++ = (uint8_t) "0123456789abcdef"[b.p[i] & 15];
+        *to++ = (uint8_t)"0123456789abcdef"[b.p[i] >> 4];
+        *to++ = (uint8_t)"0123456789abcdef"[b.p[i] & 15];
     }
 }
 

@@ -62,7 +62,7 @@ static err_t read_params(struct cur *c, uint8_t version, bool batch, struct aren
         return malformed(fail, "query parameters");
     if (batch)
         out->flags &=
-            (uint32_t) ~(QUERY_VALUES | QUERY_SKIP_METADATA | QUERY_PAGE_SIZE | QUERY_PAGING_STATE);
+            (uint32_t)~(QUERY_VALUES | QUERY_SKIP_METADATA | QUERY_PAGE_SIZE | QUERY_PAGING_STATE);
     if (out->flags & QUERY_VALUES) {
         out->values_count = cur_be16(c);
         if (!read_values(c, version, out->values_count, (out->flags & QUERY_NAMES) != 0, a,

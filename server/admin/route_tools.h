@@ -43,7 +43,7 @@ static inline json_t *json_of_hex(struct bytes b)
 {
     struct buf text = {0};
     for (size_t i = 0; i < 2 * b.n; i++)
-        buf_u8(&text, (uint8_t) "0123456789abcdef"[(b.p[i / 2] >> (i % 2 ? 0 : 4)) & 15]);
+        buf_u8(&text, (uint8_t)"0123456789abcdef"[(b.p[i / 2] >> (i % 2 ? 0 : 4)) & 15]);
     json_t *s = json_of_text(buf_bytes(&text));
     buf_free(&text);
     return s;

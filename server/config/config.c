@@ -608,7 +608,7 @@ void config_fit_memory(struct config_values *v, uint64_t memory_bytes, uint32_t 
 }
 
 /* What a field gets of a value, by its type. */
-#define NUMBER_FOR(field, value) _Generic(field, double : (value)->real, default : (value)->number)
+#define NUMBER_FOR(field, value) _Generic(field, double: (value)->real, default: (value)->number)
 
 /* Sets the fields that options.def names. */
 static void set_fields(const struct config_values *v, struct config *c)

@@ -43,14 +43,11 @@ struct shape {
 /* Stands for what cql/item checks, and for what nothing reads. */
 static const struct shape unchecked;
 
-#define MEMBER(name, shape, presence)                      \
-    {                                                      \
-        name, sizeof name - 1, &shape, PRESENCE_##presence \
-    }
-#define MAY(name, shape)   MEMBER(#name, shape, MAY)
-#define MUST(name, shape)  MEMBER(#name, shape, MUST)
-#define FIRST(name, shape) MEMBER(#name, shape, FIRST)
-#define NO_MEMBERS         MEMBER("", unchecked, MAY)
+#define MEMBER(name, shape, presence) {name, sizeof name - 1, &shape, PRESENCE_##presence}
+#define MAY(name, shape)              MEMBER(#name, shape, MAY)
+#define MUST(name, shape)             MEMBER(#name, shape, MUST)
+#define FIRST(name, shape)            MEMBER(#name, shape, FIRST)
+#define NO_MEMBERS                    MEMBER("", unchecked, MAY)
 
 #define SCALAR(id, kind)            NUMBER(id, kind, INT64_MIN, UNLIMITED)
 #define NUMBER(id, kind, low, high) SHAPE(id, ITEM_EXPECT_##kind, .min = low, .max = high)

@@ -16,7 +16,7 @@ struct sealing {
     struct asked {
         struct message_bytes message;
         bool has_confirmed;
-    } * *asked; /* by the index of the member; NULL for one that is not asked */
+    } **asked; /* by the index of the member; NULL for one that is not asked */
 };
 
 static uint32_t confirming(const struct sealing *x, const struct replicas *all)

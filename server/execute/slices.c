@@ -28,7 +28,7 @@ struct slices {
     struct kept_view {
         struct view *view;
         struct kept_view *next;
-    } * views;
+    } *views;
     bool is_done;
 };
 

@@ -40,10 +40,7 @@ struct http_reader {
 };
 
 static const struct bytes header_names[HEADERS] = {
-#define NAME(text)                             \
-    {                                          \
-        (const uint8_t *)text, sizeof text - 1 \
-    }
+#define NAME(text) {(const uint8_t *)text, sizeof text - 1}
     [HEADER_HOST] = NAME("host"),
     [HEADER_ORIGIN] = NAME("origin"),
     [HEADER_AUTHORIZATION] = NAME("authorization"),

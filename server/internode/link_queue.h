@@ -31,14 +31,14 @@ struct link_queue {
         uint32_t payload_bytes, messages_count;
         /* FRAME_FIRST_PART or FRAME_NEXT_PART of a long message. */
         uint8_t flags;
-    } * frames;
+    } *frames;
     size_t frames_head, frames_count, frames_cap;
     /* The messages of these frames, in order. */
     struct queued_message {
         struct mono_us deadline;
         /* With the header. A message in parts counts with its first one. */
         uint32_t bytes;
-    } * messages;
+    } *messages;
     size_t messages_head, messages_count, messages_cap;
     /* A message was begun, and its header is at begun_at. */
     bool begun;

@@ -10,7 +10,7 @@ struct replay_list {
     struct replay_record {
         uint64_t seq;
         struct bytes mutation; /* in the log's memory */
-    } * records;
+    } *records;
     size_t count, cap, bytes;
 };
 

@@ -26,7 +26,7 @@ struct pinning {
     struct pin_holder {
         member_number member;
         struct ballot ballot;
-    } * holders;
+    } *holders;
     uint32_t holders_count;
 };
 

@@ -78,7 +78,7 @@ struct operation {
         uint32_t judged_as;
         err_t err;
         struct cas_verdict verdict;
-    } * earlier;
+    } *earlier;
 };
 
 /* The intent that somebody has met last, and since when. */

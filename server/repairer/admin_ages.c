@@ -73,7 +73,7 @@ struct own_ranges {
     struct own_range {
         struct token after, to;
         bool is_shared;
-    } * items;
+    } *items;
     size_t count;
 };
 

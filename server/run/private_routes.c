@@ -11,7 +11,7 @@ struct private_routes {
     pthread_mutex_t lock;
     struct route {
         struct address known, at;
-    } * all;
+    } *all;
     size_t count;
 };
 

@@ -213,7 +213,7 @@ static err_t use_ciphers(SSL_CTX *c, const struct tls_options *o, struct fail *f
     if (any)
         ok = SSL_CTX_set_cipher_list(c, "ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES:!aNULL") == 1;
     bool has_old = any || (*old && SSL_CTX_set_cipher_list(c, old) == 1);
-    bool has_new = any || (*new &&SSL_CTX_set_ciphersuites(c, new) == 1);
+    bool has_new = any || (*new && SSL_CTX_set_ciphersuites(c, new) == 1);
     if (!has_old)
         ok = has_new && o->version_most >= TLS1_3_VERSION &&
              SSL_CTX_set_min_proto_version(c, TLS1_3_VERSION) == 1;

@@ -37,7 +37,7 @@ json_t *settings_of_node(const struct node *n)
 {
     json_t *o = json_object();
 #define SETTING(name, type, field) json_object_set_new(o, #name, tell_##type(n->field));
-#define LIST(name, field)          json_object_set_new(o, #name, tell_list(n->field, n->field##_count));
+#define LIST(name, field) json_object_set_new(o, #name, tell_list(n->field, n->field##_count));
 #include "server/shard/settings.def"
     return o;
 }

@@ -27,7 +27,7 @@ struct sweep_wait {
     struct swept_table {
         struct uuid id;
         uint64_t ticket;
-    } * tables;
+    } *tables;
     size_t tables_count;
     bool has_all_tables, has_all_tokens;
     bool only_sums, sums_again, has_session;

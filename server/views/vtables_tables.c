@@ -403,17 +403,23 @@ static void make_index_info(struct maker *mk, const struct table *t, const struc
         }
 }
 
-#define NUMBERS(table, shown, parts)                                                               \
-    {                                                                                              \
-        .name = table, .call = ADMIN_TABLE_FIGURES, .all = true, .of_tables = true, .what = shown, \
-        .number = parts, .lend = lend_ids, .make_of = make_numbers                                 \
-    }
+#define NUMBERS(table, shown, parts) \
+    {.name = table,                  \
+     .call = ADMIN_TABLE_FIGURES,    \
+     .all = true,                    \
+     .of_tables = true,              \
+     .what = shown,                  \
+     .number = parts,                \
+     .lend = lend_ids,               \
+     .make_of = make_numbers}
 #define LATENCY(table, kind) NUMBERS(table, kind, FIGURES_RATES | FIGURES_LATENCY << (kind))
-#define ESTIMATES(table)                                                           \
-    {                                                                              \
-        .name = table, .keyspace = "system", .call = ADMIN_ESTIMATES, .all = true, \
-        .of_tables = true, .make_of = make_estimates                               \
-    }
+#define ESTIMATES(table)      \
+    {.name = table,           \
+     .keyspace = "system",    \
+     .call = ADMIN_ESTIMATES, \
+     .all = true,             \
+     .of_tables = true,       \
+     .make_of = make_estimates}
 
 static const struct asked_table tables[] = {
     {"IndexInfo", ADMIN_BUILT_INDEXES, .all = true, .keyspace = "system", .make = make_index_info},

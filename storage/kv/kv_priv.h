@@ -106,7 +106,7 @@ struct kv_txn {
     struct created {
         uint32_t slot;
         MDB_dbi dbi;
-    } * created; /* by this writer: published at commit */
+    } *created; /* by this writer: published at commit */
     size_t created_count;
     /* Where the last values of two pages went: rows and hash trees take turns */
     uintptr_t last_put[2];

@@ -61,7 +61,7 @@ struct commitlog {
     /* The renamed segments, oldest first, and the first number that is kept. */
     struct unsent_segment {
         uint64_t number, bytes;
-    } * unsent;
+    } *unsent;
     size_t unsent_count;
     uint64_t unsent_from;
     bool replayed, failed, is_cramped;

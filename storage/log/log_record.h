@@ -102,7 +102,7 @@ struct log_checkpoint {
     struct log_checkpoint_shard {
         /* The shard's last record before `end`, and the last one that its file had. */
         uint64_t seq, flushed_seq;
-    } * shards;
+    } *shards;
     uint32_t shards_count;
 };
 

@@ -163,7 +163,7 @@ struct run_flush {
         struct run run;
         /* False after a failure: the table's rows then go directly into the level. */
         bool is_written;
-    } * runs;
+    } *runs;
     size_t count;
     /* The next one to be written. */
     size_t at;

@@ -314,7 +314,7 @@ struct coded codebook_code(const struct codebook *b, struct bytes value, struct 
     const struct vector_space *s = &b->space;
     uint32_t width = s->width;
     float *point = lanes_alloc(a, sizeof(float) * 2 * width), *centroid = point + width;
-    struct coded out = {.bits = arena_array(a, uint8_t, (size_t)b->copies * width / 8)};
+    struct coded out = {.bits = arena_array(a, uint8_t, (size_t)b->copies *width / 8)};
     vector_floats(value, point);
     memset(point + s->dimension, 0, (width - s->dimension) * sizeof *point);
     float squares = value.n ? point_squares(point, width) : NAN;

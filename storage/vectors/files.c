@@ -60,7 +60,7 @@ struct listing {
     struct listed {
         struct cache_name name;
         bool is_used;
-    } * files;
+    } *files;
     size_t count;
 };
 

@@ -12,7 +12,7 @@ typedef int32_t ints8 __attribute__((vector_size(32), aligned(1), may_alias));
 typedef int16_t shorts8 __attribute__((vector_size(16), aligned(1), may_alias));
 
 #define FLOATS8(p)     (*(floats8 *)(uintptr_t)(p))
-#define FLOATS8_ABS(x) ((floats8)((ints8)(x)&INT32_MAX))
+#define FLOATS8_ABS(x) ((floats8)((ints8)(x) & INT32_MAX))
 #define FLOATS8_TOTAL(x) \
     ((((x)[0] + (x)[4]) + ((x)[1] + (x)[5])) + (((x)[2] + (x)[6]) + ((x)[3] + (x)[7])))
 #define FLOATS8_MAX(a, b) ((floats8)INTS8_CHOOSE((a) > (b), (ints8)(a), (ints8)(b)))

@@ -71,7 +71,7 @@ def test_streams_are_independent(make_cluster, version):
                 if had_large_answer:
                     answer = c.query(f'SELECT v FROM ks.t WHERE k = {here}')
                     assert len(answer.rows[0][0]) == 3_000_000
-                best = tuple(map(min, best, measure(c, there, small)))
+                best = tuple(map(min, best, measure(c, there, small), strict=True))
                 if max(best) < LIMIT_S:
                     break
             assert max(best) < LIMIT_S

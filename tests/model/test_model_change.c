@@ -181,7 +181,7 @@ static void nodes_go_on(struct search *x, const struct state *s)
         }
         if (m->steps[s->knows[i]] == CHANGE_DONE && !(m->new >> i & 1) && (s->has >> i & 1)) {
             n = *s;
-            n.has &= (uint8_t) ~(1u << i);
+            n.has &= (uint8_t)~(1u << i);
             go(x, n);
         }
     }

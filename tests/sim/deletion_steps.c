@@ -177,7 +177,7 @@ static void rest(struct hunt *h)
 
 void steps_take(struct hunt *h, uint32_t most)
 {
-    static void (*const steps[])(struct hunt * h) = {
+    static void (*const steps[])(struct hunt *h) = {
         step_write, step_write, delete_other_row, read_partition, read_partition, maintain,
         maintain,   repair,     repair,           restart,        lose_files,     rest};
     for (int64_t left = hunt_between(h, 0, most); left > 0; left--)

@@ -523,7 +523,7 @@ static void expire_promptly(struct sim_options *o)
 
 void plant_options(struct sim_options *o)
 {
-    static void (*const changes[PLANT_COUNT])(struct sim_options * o) = {
+    static void (*const changes[PLANT_COUNT])(struct sim_options *o) = {
         [PLANT_SNAPSHOT_UNFLUSHED] = flush_seldom,
         [PLANT_LOG_NOT_TRIMMED] = fill_the_log,
         [PLANT_DAMAGE_NOT_REBUILT] = read_at_one,

@@ -50,7 +50,7 @@ void report_put_status(const struct plan *p, const struct report_node *nodes, st
         snprintf(rows[0].cells[c], CELL_BYTES, "%s", titles[c]);
     for (uint32_t i = 0; i < p->nodes_count; i++) {
         const struct report_node *n = &nodes[i];
-        char(*cells)[CELL_BYTES] = rows[i + 1].cells;
+        char (*cells)[CELL_BYTES] = rows[i + 1].cells;
         snprintf(cells[0], CELL_BYTES, "%s", p->nodes[i].dc);
         snprintf(cells[1], CELL_BYTES, "%s", p->nodes[i].rack);
         snprintf(cells[2], CELL_BYTES, "%s", p->nodes[i].address);

@@ -13,7 +13,7 @@ class Counts:
     written_bytes: int
     requests: int  # reads and writes
 
-    def __sub__(self, other: "Counts") -> "Counts":
+    def __sub__(self, other: Counts) -> Counts:
         return Counts(self.written_bytes - other.written_bytes, self.requests - other.requests)
 
 

@@ -8,18 +8,10 @@
 enum { STATEMENT_BYTES_MAX = 1 << 20 };
 
 #define TUNING(name) "the option " name " is left out, because it only tunes ScyllaDB's engine"
-#define OPTION(name)               \
-    {                              \
-        name, .note = TUNING(name) \
-    }
-#define ENTRY(option, key)                                  \
-    {                                                       \
-        option, key, .note = TUNING("'" key "' of " option) \
-    }
-#define CLASS(option, old, new, more)                                      \
-    {                                                                      \
-        option, "class", old, new, .note = old " is replaced by " new more \
-    }
+#define OPTION(name) {name, .note = TUNING(name)}
+#define ENTRY(option, key) {option, key, .note = TUNING("'" key "' of " option)}
+#define CLASS(option, old, new, more) \
+    {option, "class", old, new, .note = old " is replaced by " new more}
 
 /* A rule removes an option, or one key of its map, or it replaces a class. Options that change what
  * a table stores or protects, such as encryption, have no rule: TO refuses them. */

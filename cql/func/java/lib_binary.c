@@ -154,10 +154,10 @@ static struct value put_buffer(struct machine *m, struct value to, struct value 
 static const struct {
     enum type_id type;
     uint8_t length;
-} numbers[] = {
-    [K_BYTE] = {TYPE_TINYINT, 1}, [K_SHORT] = {TYPE_SMALLINT, 2}, [K_CHAR] = {TYPE_SMALLINT, 2},
-    [K_INT] = {TYPE_INT, 4},      [K_LONG] = {TYPE_BIGINT, 8},    [K_FLOAT] = {TYPE_FLOAT, 4},
-    [K_DOUBLE] = {TYPE_DOUBLE, 8}};
+} numbers[] = {[K_BYTE] = {TYPE_TINYINT, 1},  [K_SHORT] = {TYPE_SMALLINT, 2},
+               [K_CHAR] = {TYPE_SMALLINT, 2}, [K_INT] = {TYPE_INT, 4},
+               [K_LONG] = {TYPE_BIGINT, 8},   [K_FLOAT] = {TYPE_FLOAT, 4},
+               [K_DOUBLE] = {TYPE_DOUBLE, 8}};
 
 static struct value get_number(struct machine *m, struct value buffer, struct value index,
                                enum kind kind)

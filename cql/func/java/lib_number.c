@@ -103,7 +103,7 @@ static int64_t floored(struct machine *m, const struct value *v, bool rest)
     if (y == 0)
         java_throw(m, "java.lang.ArithmeticException: / by zero");
     if (y == -1)
-        return rest ? 0 : (int64_t) - (uint64_t)x;
+        return rest ? 0 : (int64_t)-(uint64_t)x;
     bool below = x % y && (x < 0) != (y < 0);
     return rest ? x % y + (below ? y : 0) : x / y - below;
 }

@@ -188,7 +188,7 @@ struct node *javac_choice(struct compiler *c, struct node *test, struct node *x,
     else
         type =
             javac_reference(c, javac_fits(s, javac_reference(c, t), true) && t->kind != K_NULL ? t
-                               : javac_fits(t, javac_reference(c, s), true)                    ? s
+                               : javac_fits(t, javac_reference(c, s), true) ? s
                                                                             : NULL);
     test = javac_assigned(c, test, javac_plain(K_BOOLEAN));
     x = javac_assigned(c, x, type);

@@ -12,10 +12,10 @@
 
 static const char *kind_name(enum change_kind kind)
 {
-    static const char *const names[] = {
-        [CHANGE_JOIN] = "JOIN",       [CHANGE_LEAVE] = "LEAVE", [CHANGE_REMOVE] = "REMOVE",
-        [CHANGE_REPLACE] = "REPLACE", [CHANGE_PLACE] = "PLACE", [CHANGE_CATCH_UP] = "CATCH_UP",
-        [CHANGE_MOVE] = "MOVE"};
+    static const char *const names[] = {[CHANGE_JOIN] = "JOIN",     [CHANGE_LEAVE] = "LEAVE",
+                                        [CHANGE_REMOVE] = "REMOVE", [CHANGE_REPLACE] = "REPLACE",
+                                        [CHANGE_PLACE] = "PLACE",   [CHANGE_CATCH_UP] = "CATCH_UP",
+                                        [CHANGE_MOVE] = "MOVE"};
     return names[kind];
 }
 

@@ -299,7 +299,7 @@ static void put_criteo(struct writer *w)
         }
     if (!(w->namings & NAMES_EARLIER))
         return;
-        /* Cassandra reports the same if its key cache is off and it writes to no view. */
+    /* Cassandra reports the same if its key cache is off and it writes to no view. */
 #define NAME(text) ",name=\"org:apache:cassandra:metrics:" text "\""
     w->labels.n = 0;
     buf_put_bytes(&w->labels, buf_bytes(&w->criteo_labels));

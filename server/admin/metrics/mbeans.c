@@ -37,7 +37,7 @@ const struct mbean_attribute mbean_attributes[] = {
 
 const struct mbean_row mbean_rows[] = {
 #define X(owners, type, name, kind, instaclustr, figure) \
-    {(owners)&OF_SAMPLE ? OF_TABLE : (owners), MBEAN_##kind, type, name, instaclustr},
+    {(owners) & OF_SAMPLE ? OF_TABLE : (owners), MBEAN_##kind, type, name, instaclustr},
 #include "server/admin/metrics/mbeans.def"
 #undef X
 };

@@ -15,7 +15,7 @@ struct restoring {
     struct question {
         struct snapshot_restore asked;
         const struct snapshot_manifest *manifest;
-    } * questions;
+    } *questions;
     size_t questions_count;
     size_t next, statement;       /* of the questions, and of the statements */
     struct statements statements; /* that make the missing tables */

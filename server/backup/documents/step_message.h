@@ -21,7 +21,7 @@ struct replay_limits {
     /* The tokens that have a later limit, ascending. */
     struct token_limit {
         int64_t token, before_ms;
-    } * tokens;
+    } *tokens;
     size_t tokens_count;
     /* The base has seen the mutations that were created before this time. For these, a timestamp
      * before the limit is enough. */

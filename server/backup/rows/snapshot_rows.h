@@ -48,7 +48,7 @@ struct snapshot_copy {
     struct snapshot_part {
         bool is_stored, is_dump, has_runs;
         uint64_t bytes;
-    } * parts;
+    } *parts;
 };
 
 /* Which rows of a table are restored, and where they go. While the digest of the node's ranges is

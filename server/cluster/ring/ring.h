@@ -95,7 +95,7 @@ struct placement {
      * all are in both. */
     struct placement_sets {
         uint32_t before, after; /* a bit for each replica, in their order */
-    } * sets;
+    } *sets;
     /* With sets: references to the two placements that it was joined of. */
     struct placement *before, *after;
 };

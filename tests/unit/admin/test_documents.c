@@ -25,7 +25,7 @@
     "'partition_done':false,'rows_begun':true,'token':-4069959284402364209}"
 #define SUM  "'sum':{'low':-1,'high':2,'cutoff_s':-3,'from_s':4,'until_s':5}"
 #define STEP "'location':'/b','key_id':'','consistency':4,'bytes_max':0"
-#define MAP  "'map':{'columns':[0,1],'dropped_us':[-1,7],'same_columns':true,'rows_to_static':false}"
+#define MAP "'map':{'columns':[0,1],'dropped_us':[-1,7],'same_columns':true,'rows_to_static':false}"
 
 #define SNAPSHOT       "'tag':'a b','created_ms':5,'shards':4,'ignore_msb':8,'product':'p'"
 #define SNAPSHOT_TABLE NAMED ",'incarnation':-3,'bytes':2,'shards':[0,3]"

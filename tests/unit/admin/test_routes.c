@@ -299,7 +299,7 @@ static void test_the_sum_of_shards_has_every_figure_of_a_table(void **state)
         table_figures_sum(&(struct gather){.messages = shards, .count = 3}, 0, NULL, &sum);
 #define FIGURE(name, part, combine, value, ...)  \
     assert_int_equal(sum.numbers[FIGURE_##name], \
-                     (parts & FIGURES_##part) ? (value)*BY_##combine : 0);
+                     (parts & FIGURES_##part) ? (value) * BY_##combine : 0);
 #include "server/coord/table_figures.def"
         for (size_t i = 0; parts == FIGURES_SPREADS && i < SPREAD_BUCKETS; i++) {
             assert_int_equal(sum.rows.counts[i], 2 * x->spreads.rows.counts[i]);

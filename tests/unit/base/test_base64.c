@@ -9,8 +9,8 @@
 
 #define ALPHANUMERICS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 
-static const char *const alphabets[] = {
-    [BASE64_STANDARD] = ALPHANUMERICS "+/", [BASE64_FOR_URLS] = ALPHANUMERICS "-_"};
+static const char *const alphabets[] = {[BASE64_STANDARD] = ALPHANUMERICS "+/",
+                                        [BASE64_FOR_URLS] = ALPHANUMERICS "-_"};
 
 /* RFC 4648, section 10. */
 static void test_vectors(void **state)

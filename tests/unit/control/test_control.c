@@ -398,12 +398,12 @@ static bool all_agree(const struct cluster *c)
     return true;
 }
 
-#define UNTIL(c, condition, limit_s)                             \
-    do {                                                         \
-        int64_t until_ = (c)->now.mono.us + (limit_s)*1000000ll; \
-        while (!(condition) && (c)->now.mono.us < until_)        \
-            step(c, 1000);                                       \
-        assert_true(condition);                                  \
+#define UNTIL(c, condition, limit_s)                               \
+    do {                                                           \
+        int64_t until_ = (c)->now.mono.us + (limit_s) * 1000000ll; \
+        while (!(condition) && (c)->now.mono.us < until_)          \
+            step(c, 1000);                                         \
+        assert_true(condition);                                    \
     } while (0)
 
 static void begin_apart(struct cluster *c, size_t count, int64_t far_us)

@@ -94,7 +94,7 @@ static struct bytes some_text(struct world *w, bool ascii)
         "a",    "B",  "7",  " ",    "\"", "\"\"", "'",        "''",       ",",           ";",
         "|",    "\t", "\\", "\\\\", "\n", "\r\n", "\r",       "\\n",      "\\x1b",       "{",
         "}",    "[",  "]",  "(",    ")",  ":",    "\x01",     "\x7f",     "\x1b",        "-",
-        "NULL", "%",  "ä",  "€",    "😀",  "§",    "\xC2\x85", "\xC2\xA0", "\xEF\xBB\xBF"};
+        "NULL", "%",  "ä",  "€",    "😀", "§",    "\xC2\x85", "\xC2\xA0", "\xEF\xBB\xBF"};
     if (below(w, 4) == 0)
         return bytes_str(whole[below(w, sizeof whole / sizeof *whole)]);
     struct buf out = buf_in(&w->a);

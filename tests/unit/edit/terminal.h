@@ -278,7 +278,7 @@ struct model {
     int cursor_row, cursor_column;
     struct model_place { /* of the cursor, for each offset in the text */
         int row, column;
-    } * places;
+    } *places;
     size_t places_cap;
 };
 

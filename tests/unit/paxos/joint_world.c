@@ -689,7 +689,7 @@ static void let_clients_ask(struct schedule *s)
 // --- The schedule --------------------------------------------------------------------------------
 
 #define ONE_OF(w, ...) \
-    ((const uint32_t[]){__VA_ARGS__})[draw(w, sizeof(uint32_t[]){__VA_ARGS__} / sizeof(uint32_t))]
+    ((const uint32_t[]){__VA_ARGS__})[draw(w, sizeof (uint32_t[]){__VA_ARGS__} / sizeof(uint32_t))]
 
 // A transaction whose leader has died while its intents were on their way.
 static void leave_orphan(struct schedule *s)

@@ -88,7 +88,7 @@ struct joint_world {
         struct birth *next;
         const uint8_t *mutation;
         int64_t us;
-    } * births;
+    } *births;
     // Of a thousand commits: in so many the power fails.
     uint32_t tears;
     // All that any replica has ever written.

@@ -20,10 +20,7 @@ static const struct option_row {
 };
 
 /* A value as DESCRIBE prints it, and its stored bytes, which must never change. */
-#define STORED(text)                           \
-    {                                          \
-        (const uint8_t *)text, sizeof text - 1 \
-    }
+#define STORED(text) {(const uint8_t *)text, sizeof text - 1}
 static const struct example {
     const char *name, *value;
     struct bytes stored;

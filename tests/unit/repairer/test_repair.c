@@ -579,7 +579,7 @@ static void truncate_later(struct repair_world *r, uint32_t number)
 static void test_joins_while_tables_go(void **state)
 {
     (void)state;
-    void (*const changes[])(struct repair_world * r,
+    void (*const changes[])(struct repair_world *r,
                             uint32_t number) = {truncate_table, drop_keyspace, truncate_later};
     for (size_t i = 0; i < sizeof changes / sizeof *changes; i++) {
         struct repair_world r;

@@ -21,7 +21,7 @@ static struct stress_options options_of(int count, const char *const *args)
     return o;
 }
 #define OPTIONS(...) \
-    options_of(sizeof(const char *[]){__VA_ARGS__} / sizeof(char *), (const char *[]){__VA_ARGS__})
+    options_of(sizeof (const char *[]){__VA_ARGS__} / sizeof(char *), (const char *[]){__VA_ARGS__})
 
 static struct prepared prepared_of(const struct stress_options *o, enum statement s,
                                    uint16_t values, uint8_t version)
