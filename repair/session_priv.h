@@ -245,8 +245,8 @@ struct repair_session {
     size_t row_bytes;         /* that a row took lately */
     int64_t bytes_per_s;      /* of rows moved; 0: not throttled */
     struct mono_us throttled; /* no rows are asked for before */
-    /* Of the rows that are asked for, and what the throttle has counted in advance. */
-    size_t expected_bytes, prepaid_bytes;
+    size_t row_asks_out;      /* requests for rows that await their answer */
+    size_t prepaid_bytes;     /* what the throttle has counted in advance */
     bool throttle_waits;
     /* What one turn may do, in entries compared: the node's clients wait meanwhile. */
     uint32_t spent;

@@ -167,12 +167,11 @@ void repair_session_throttle(struct repair_session *s, struct now now, size_t by
  * same moment, and clients would wait behind these bursts. */
 static void prepay(struct repair_session *s, struct now now)
 {
-    s->expected_bytes += PREPAID_BYTES;
-    if (s->expected_bytes <= s->prepaid_bytes)
+    size_t due = ++s->row_asks_out * PREPAID_BYTES;
+    if (due <= s->prepaid_bytes)
         return;
-    s->throttled =
-        rate_take(s->throttled, now.mono, s->expected_bytes - s->prepaid_bytes, s->bytes_per_s);
-    s->prepaid_bytes = s->expected_bytes;
+    s->throttled = rate_take(s->throttled, now.mono, due - s->prepaid_bytes, s->bytes_per_s);
+    s->prepaid_bytes = due;
 }
 
 void repair_session_set_rate(struct repair_session *s, int64_t bytes_per_s)
@@ -259,7 +258,7 @@ void rows_reply(struct repair_session *s, struct now now, uint32_t work, size_t 
     struct bytes operations;
     size_t left = 0, done;
     src->out = false;
-    s->expected_bytes -= PREPAID_BYTES;
+    s->row_asks_out--;
     work_wake(s, w);
     for (size_t i = src->asked; i < w->count; i++)
         left += is_source(w, i, part);

@@ -66,6 +66,8 @@ err_t store_take_mutation(struct store *s, const struct table *t, struct bytes m
 {
     struct mutation m;
     struct buf part = {0};
+    if (recent_us == INT64_MAX)
+        return store_write_copied(s, mutation);
     TRY(mutation_decode(mutation, &m));
     if (m.incarnation != t->incarnation || select_ops(m.ops, recent_us, true, NULL) == 0 ||
         copy_needs_memtable(t, &m))

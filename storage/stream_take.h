@@ -25,7 +25,7 @@ err_t store_take_piece(struct store *s, const struct table *t, struct bytes item
 
 /* Does what store_write_copied() does with a valid mutation of the table. But rows with stamps from
  * recent_us on go through the memtable, and so into a run if the table is large. A later search for
- * recent entries then need not read the level. */
+ * recent entries then need not read the level. INT64_MAX means that no row is recent. */
 err_t store_take_mutation(struct store *s, const struct table *t, struct bytes mutation,
                           int64_t recent_us) MUST_USE;
 
