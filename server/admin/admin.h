@@ -33,7 +33,6 @@ struct admin_process {
     double cpu_s;     /* user and system */
     double started_s; /* wall clock */
     uint64_t rss_bytes, virtual_bytes;
-    uint64_t memory_bytes; /* that it may use */
     uint64_t fds, fds_max;
     /* Of the file system of the data directory; both are 0 when they are not known. */
     uint64_t disk_bytes, disk_free_bytes;
@@ -114,7 +113,8 @@ struct admin_driver {
 
 struct admin_options {
     struct control *control;
-    uint16_t lanes; /* of the node; control's own is the last */
+    uint16_t lanes;        /* of the node; control's own is the last */
+    uint64_t memory_bytes; /* that the process may use */
     /* Gets the replies to what is in admin.out, and calls admin_message() with them. */
     struct sender *sender;
     /* Fills *out. NULL: nothing is known of the process. */

@@ -1,8 +1,6 @@
 /* What the system says of this process: for metrics and health. See admin_http.h. */
 #include "server/run/admin_http.h"
 
-#include "server/config/machine.h"
-
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,7 +32,6 @@ static void read_memory(struct admin_process *out)
         uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
         out->virtual_bytes = size * page;
         out->rss_bytes = resident * page;
-        out->memory_bytes = machine_of_process().memory_bytes;
     }
     fclose(f);
 }

@@ -641,6 +641,7 @@ static err_t open_admin(struct server *s, struct fail *fail)
     struct admin_options o = {
         .control = control,
         .lanes = (uint16_t)(s->machines.loops_count + 1),
+        .memory_bytes = machine_of_process().memory_bytes,
         .sender = &s->admin_sender,
         .process = process_of,
         .driver = &server_admin_driver,

@@ -183,6 +183,7 @@ void sim_admin_start(struct sim_node *n)
     admin_init(&a->admin,
                &(struct admin_options){.control = n->machines.control,
                                        .lanes = (uint16_t)(n->machines.loops_count + 1),
+                                       .memory_bytes = 4ull << 30,
                                        .sender = &a->sender,
                                        .driver = &driver,
                                        .ctx = a,

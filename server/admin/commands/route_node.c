@@ -64,7 +64,7 @@ static void info_answer(struct admin_request *r)
         {"load_bytes", store_stats_load(x)},
         {"memtable_bytes", x->memtable_bytes + x->frozen_bytes},
         {"rss_bytes", s->process.rss_bytes},
-        {"memory_bytes", s->process.memory_bytes},
+        {"memory_bytes", a->options.memory_bytes},
         {"disk_free_bytes", s->process.disk_free_bytes},
         {"corrupt_values", x->corrupt_values},
     };

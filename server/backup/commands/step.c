@@ -15,6 +15,9 @@ enum {
     BACKUPS_MAX = 4,
     /* A loop reads a batch in about a quarter of the time that a distant store takes for it. */
     UPLOADS_PER_LOOP = 4,
+    /* The steps of one command take at most an eighth of the node's memory. */
+    STEP_MEMORY_BYTES = 24 * 1024 * 1024,
+    MEMORY_PART = 8,
     BATCH_PIECES = 8,
     BATCH_BYTES = 8 * 1024 * 1024,
     /* The sizes of pieces that are to be read are not known, and may be 8 MB each. */
@@ -39,8 +42,10 @@ struct step {
 
 static uint32_t steps_of_loops(const struct admin *a, uint32_t each)
 {
-    uint32_t steps = (a->options.lanes - 1u) * each;
-    return steps < STEPS_MIN ? STEPS_MIN : steps < STEPS_MAX ? steps : STEPS_MAX;
+    uint64_t steps = (a->options.lanes - 1u) * each;
+    uint64_t fitting = a->options.memory_bytes / MEMORY_PART / STEP_MEMORY_BYTES;
+    steps = steps < fitting ? steps : fitting;
+    return steps < STEPS_MIN ? STEPS_MIN : steps < STEPS_MAX ? (uint32_t)steps : STEPS_MAX;
 }
 
 uint32_t backup_uploads_max(const struct admin *a)

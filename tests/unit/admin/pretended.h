@@ -263,6 +263,7 @@ UNUSED static void pretended_begin(struct pretended *p)
                                       .backups = pretended_backups};
     struct admin_options ao = {.control = p->control,
                                .lanes = 2,
+                               .memory_bytes = 4ull << 30,
                                .process = pretended_process,
                                .driver = &p->driver,
                                .query_log = {.directory = "queries",

@@ -1,7 +1,8 @@
-/* How the token ranges of a backup's task are split. */
+/* How the token ranges of a backup's task are split, and how many parts a node runs at once. */
 #include "server/backup/commands/share.h"
 
 #include "cql/base/prng.h"
+#include "server/backup/commands/step.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -81,10 +82,27 @@ static void test_the_grid_follows_the_size_of_the_table(void **state)
     }
 }
 
+static uint32_t uploads(uint16_t loops, uint64_t memory_mib)
+{
+    struct admin a = {.options = {.lanes = loops + 1, .memory_bytes = memory_mib << 20}};
+    return backup_uploads_max(&a);
+}
+
+static void test_uploads_follow_loops_and_memory(void **state)
+{
+    (void)state;
+    assert_int_equal(uploads(2, 4096), 8);
+    assert_int_equal(uploads(2, 1024), 5);
+    assert_int_equal(uploads(2, 100), STEPS_MIN);
+    assert_int_equal(uploads(16, 2048), 10);
+    assert_int_equal(uploads(64, 256 * 1024), STEPS_MAX);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_parts_cover_the_ranges),
+        cmocka_unit_test(test_uploads_follow_loops_and_memory),
         cmocka_unit_test(test_the_grid_follows_the_size_of_the_table),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
