@@ -483,6 +483,34 @@ def test_repair_and_bootstrap_send_the_rows_of_runs(make_cluster):
 
 
 @pytest.mark.slow
+def test_a_dropped_column_stays_dropped_through_repair_and_bootstrap(make_cluster):
+    """Its cells are in the level and in runs that were summed before the drop."""
+    cluster, table, a, b = two_nodes(make_cluster)
+    table.change(cluster.wire(a), 'ALL')
+    at(a, 'repair', 'ks')
+    cluster.stop(b)
+    table.change(cluster.wire(a))
+    at(a, 'flush')
+    cluster.start(b)
+    cluster.sees(a, 'ks.t')
+    cluster.wire(a).query('ALTER TABLE ks.t DROP n')
+    cluster.wire(a).query('ALTER TABLE ks.t ADD n int')
+    cluster.agree()
+    written = table.change(cluster.wire(a), 'ALL')
+    at(b, 'repair', 'ks')
+    assert total(metrics(a, 7199), 'helenus_runs') > 0
+    cluster.add('dc1:1')
+    cluster.moved()
+    at(a, 'decommission', '--force')
+    cluster.expected_dead.add(a)
+    new = cluster.nodes[-1]
+    for cl in 'ONE', 'ALL':
+        rows = cluster.wire(new).query('SELECT k, n FROM ks.t', cl=cl).rows
+        assert sorted(int.from_bytes(k) for k, n in rows if n is not None) == sorted(written)
+    check_alone(cluster, table, new)
+
+
+@pytest.mark.slow
 def test_a_lost_run_brings_no_deleted_row_back(make_cluster):
     """The other replica has purged the tombstones that only the lost run had here."""
     cluster, table, a, b = two_nodes(
