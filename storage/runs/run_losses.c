@@ -10,25 +10,37 @@ static bool is_replicated(const struct table *t)
            replication_factor_total(&t->ks->replication) > 1;
 }
 
+static size_t word_of(const struct table *t)
+{
+    return t->slot / 64 % ALONE_WORDS;
+}
+
 void store_runs_tell_others(struct store *s, int64_t now_s,
                             bool (*is_alone)(void *ctx, const struct keyspace *ks), void *ctx)
 {
-    const struct keyspace *asked = NULL;
     if (s->schema == NULL || s->runs.told_s == now_s)
         return;
-    s->runs.told_s = now_s;
-    for (size_t i = 0; i < s->tables.runs.count && now_s != INT64_MIN; i++) {
+    const struct keyspace *asked = NULL;
+    uint64_t alone[ALONE_WORDS] = {0};
+    bool answer = false;
+    for (size_t i = 0; i < s->tables.runs.count; i++) {
         const struct table *t = store_table_of_runs(s, &s->tables.runs.items[i]);
-        if (t && t->ks != asked && is_replicated(t) && is_alone(ctx, asked = t->ks))
-            now_s = INT64_MIN;
+        if (t == NULL || !is_replicated(t))
+            continue;
+        if (t->ks != asked)
+            answer = is_alone(ctx, asked = t->ks);
+        alone[word_of(t)] |= (uint64_t)answer << t->slot % 64;
     }
-    __atomic_store_n(&s->runs.others_now_s, now_s, __ATOMIC_RELAXED);
+    for (size_t i = 0; i < ALONE_WORDS; i++)
+        __atomic_store_n(&s->runs.alone[i], alone[i], __ATOMIC_RELAXED);
+    __atomic_store_n(&s->runs.told_s, now_s, __ATOMIC_RELAXED);
 }
 
 int64_t runs_others_horizon_s(const struct store *s, const struct table *t)
 {
-    int64_t now_s = __atomic_load_n(&s->runs.others_now_s, __ATOMIC_RELAXED);
-    if (now_s == INT64_MIN || !is_replicated(t))
+    int64_t now_s = __atomic_load_n(&s->runs.told_s, __ATOMIC_RELAXED);
+    uint64_t alone = __atomic_load_n(&s->runs.alone[word_of(t)], __ATOMIC_RELAXED);
+    if (!is_replicated(t) || (alone >> t->slot % 64 & 1))
         return INT64_MIN;
     return now_s ? horizon_of_anyone(t, now_s) : INT64_MAX - 1;
 }

@@ -74,8 +74,8 @@ void store_runs_read_for(struct store *s, const struct uuid *session);
 
 /* Tells the time, and whether the rows in runs have other replicas. It matters only if the level is
  * damaged (run_losses.h), and is to be called about once a second while there are runs. is_alone
- * returns true if this node is the only replica of some of a keyspace's tokens. If it is for any
- * keyspace that should have more, no run of the store gives up tokens. */
+ * returns true if this node is the only replica of some of a keyspace's tokens. The runs of such a
+ * keyspace give up no tokens. */
 void store_runs_tell_others(struct store *s, int64_t now_s,
                             bool (*is_alone)(void *ctx, const struct keyspace *ks), void *ctx);
 

@@ -54,7 +54,7 @@ struct run_pin {
     struct uuid session;
     uint64_t last;
 };
-enum { RUN_PINS_MAX = 64 };
+enum { RUN_PINS_MAX = 64, ALONE_WORDS = 64 };
 
 struct store_runs {
     /* Where the files are; malloc'ed. */
@@ -66,9 +66,10 @@ struct store_runs {
     struct run_file *missed;
     /* The wall second of the last look for work. */
     int64_t wall_s;
-    /* The second of the last store_runs_tell_others(), and the same for jobs to read atomically.
-     * That is 0 before the first call, and INT64_MIN if rows may have no other replica. */
-    int64_t told_s, others_now_s;
+    /* What store_runs_tell_others() last said, for jobs to read atomically: its second, or 0, and a
+     * bit for each table whose rows may have no other replica, by its slot modulo the bits. */
+    int64_t told_s;
+    uint64_t alone[ALONE_WORDS];
     /* True if the last flush found no room for a run. */
     bool lacks_room;
     /* Rows that reads have passed because a deletion in another source covers them. */

@@ -208,8 +208,9 @@ UNUSED static void node_free(struct node *n)
 }
 
 /* (p blob, c blob, s blob static, v1 blob, v2 blob, m map<blob, blob>, PRIMARY KEY (p, c)) */
-UNUSED static const struct table *node_table(struct node *n, const char *name, const char *option,
-                                             const char *value)
+UNUSED static const struct table *node_table_in(struct node *n, const char *keyspace,
+                                                const char *name, const char *option,
+                                                const char *value)
 {
     struct fail f = {.arena = &n->arena};
     struct schema_env env = {.nodes_count = 1};
@@ -229,7 +230,7 @@ UNUSED static const struct table *node_table(struct node *n, const char *name, c
     if (option)
         properties[1] =
             (struct schema_property){.name = bytes_str(option), .text = bytes_str(value)};
-    struct schema_table_def def = {.keyspace = bytes_str("ks"),
+    struct schema_table_def def = {.keyspace = bytes_str(keyspace),
                                    .name = bytes_str(name),
                                    .columns = columns,
                                    .columns_count = 6,
@@ -242,7 +243,13 @@ UNUSED static const struct table *node_table(struct node *n, const char *name, c
     env.new_table_id = (struct uuid){{0xAB, ++n->next_table}};
     check_ok(schema_create_table(n->schema, &def, &env, &change, &f), &f, "table");
     node_use_schema(n, change.schema);
-    return schema_table(n->schema, bytes_str("ks"), bytes_str(name));
+    return schema_table(n->schema, def.keyspace, def.name);
+}
+
+UNUSED static const struct table *node_table(struct node *n, const char *name, const char *option,
+                                             const char *value)
+{
+    return node_table_in(n, "ks", name, option, value);
 }
 
 /* (p blob PRIMARY KEY, v1 blob) */

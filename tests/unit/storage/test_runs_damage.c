@@ -3,6 +3,7 @@
 #include "tests/unit/storage/runs_fixture.h"
 
 #include "storage/jobs/scrub.h"
+#include "storage/runs/run_losses.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -137,7 +138,7 @@ static bool says(void *answer, const struct keyspace *ks)
     return *(bool *)answer;
 }
 
-static void replicate(struct bench *b)
+static void add_replicated_keyspace(struct bench *b, struct schema *s, const char *name)
 {
     struct fail f = {.arena = &b->node.arena};
     struct bytes dc = bytes_str("dc1");
@@ -146,12 +147,17 @@ static void replicate(struct bench *b)
                                   {bytes_str("replication_factor"), bytes_str("3")}};
     struct schema_property property = {
         .name = bytes_str("replication"), .is_map = true, .map = {.items = pairs, .count = 2}};
-    struct schema *s = schema_initial();
     struct schema_change change = {0};
     struct schema_properties with = {&property, 1};
-    check_ok(schema_create_keyspace(s, bytes_str("ks"), false, &with, &env, &change, &f), &f, "ks");
-    schema_unref(s);
+    check_ok(schema_create_keyspace(s, bytes_str(name), false, &with, &env, &change, &f), &f, name);
     node_use_schema(&b->node, change.schema);
+}
+
+static void replicate(struct bench *b)
+{
+    struct schema *s = schema_initial();
+    add_replicated_keyspace(b, s, "ks");
+    schema_unref(s);
     node_table(&b->node, "t", "gc_grace_seconds", "100");
 }
 
@@ -268,6 +274,31 @@ static void test_runs_keep_their_rows_otherwise(void **state)
     }
 }
 
+static bool is_other(void *ctx, const struct keyspace *ks)
+{
+    (void)ctx;
+    return bytes_equal(ks->name, bytes_str("other"));
+}
+
+static void test_an_only_replica_of_another_keyspace(void **state)
+{
+    (void)state;
+    struct bench *b = lose_tombstones(100 * GRACE_S, false);
+    add_replicated_keyspace(b, b->node.schema, "other");
+    const struct table *other = node_table_in(&b->node, "other", "t", NULL, NULL);
+    for (int64_t ts = 1; ts <= 2; ts++) { /* the first flush goes into the level */
+        put_simple(&b->node, other, bytes_str("p"), bytes_str("c"), ts, bytes_str("v"));
+        node_flush(&b->node);
+    }
+    assert_int_equal(store_run_stats(b->node.store, other).count, 1);
+    pass_s(b, 1);
+    store_runs_tell_others(b->node.store, wall_s(b->node.now.wall), is_other, NULL);
+    assert_true(runs_others_horizon_s(b->node.store, other) == INT64_MIN);
+    find_damage(b, BY_SWEEP);
+    assert_int_equal(count_returned(b), 0);
+    bench_free(b);
+}
+
 static err_t list_entries(struct bench *b)
 {
     struct tree_position pos = {0};
@@ -379,6 +410,7 @@ int main(void)
         cmocka_unit_test(test_lost_tombstones),
         cmocka_unit_test(test_the_level_loses_purged_tombstones),
         cmocka_unit_test(test_runs_keep_their_rows_otherwise),
+        cmocka_unit_test(test_an_only_replica_of_another_keyspace),
         cmocka_unit_test(test_repair_waits_until_the_hole_is_made),
         cmocka_unit_test(test_the_scrub_finds_damaged_runs),
         cmocka_unit_test(test_the_scrub_of_runs_in_small_steps),
