@@ -246,7 +246,7 @@ static void send_used_up(struct coord_read *r, struct message_queue *out)
 }
 
 /* If a merging scan at position p is inside a partition, asks that partition's shard for the rest
- * of its token, and returns true. No message may be out. */
+ * of its token, and returns true. The sink must have all before p, and no message may be out. */
 static bool send_inside(struct coord_read *r, const struct read_position *p,
                         struct message_queue *out)
 {
@@ -478,12 +478,20 @@ static struct bytes take_run(struct stream *s, const struct stream *limit)
     return bytes_of(s->message.result.p + m[start].at, end - m[start].at);
 }
 
+/* False if the chunk has gone on among the dead rows of a partition behind its last mark. Other
+ * shards may have partitions before that one. */
+static bool ends_at_last_mark(const struct stream *s)
+{
+    const struct read_mark *last = &marks(s)[s->marks_count + s->knows_next - 1];
+    return last->token.value == token_of_key(s->message.position.pk).value;
+}
+
 /* Asks for more of the stream that comes first. */
 static void send_first(struct coord_read *r, struct stream *s, struct message_queue *out)
 {
     if (s->message.result.n == 0 && ends_early(r, s))
         return;
-    if (!send_inside(r, &s->message.position, out))
+    if (!ends_at_last_mark(s) || !send_inside(r, &s->message.position, out))
         send_stream(r, s, shard_of(r, s), out);
 }
 

@@ -7,6 +7,7 @@ import dynamo
 from clusters import eventually
 
 DEAD = 6000
+CHUNK = 8192  # LOCAL_CHUNK_SCANNED_MAX
 KEYSPACE = "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': %d}"
 TABLE = 'CREATE TABLE k.t (p int, c int, v int, PRIMARY KEY (p, c)) '
 DELETE, EXPIRE = 'DELETE FROM k.t', 'UPDATE k.t USING TTL 1 SET v = 0'
@@ -51,6 +52,20 @@ def test_no_read_fails_by_default(make_node):
     c.query('TRUNCATE k.t')
     add(c, 1, [7])
     assert head(c, 1, 'ONE') == ([7], False)
+
+
+def test_a_scan_keeps_its_order_when_a_chunk_ends_among_dead_rows(make_node):
+    """A shard's chunk has live partitions, and ends in a later one of which it has nothing yet.
+    Other shards have partitions between these."""
+    c = make_node().start().connect()
+    c.query(KEYSPACE % 1)
+    c.query(TABLE)
+    for p in range(4):
+        write(c, DELETE, p, range(CHUNK))
+    c.query(f'UPDATE k.t SET v = 1 WHERE p IN {tuple(range(200))} AND c = {CHUNK}')
+    rows = c.query('SELECT token(p) FROM k.t').rows
+    tokens = [int.from_bytes(row[0], signed=True) for row in rows]
+    assert len(tokens) == 200 and tokens == sorted(tokens)
 
 
 @pytest.mark.parametrize('options', ['', "WITH transactional_mode = 'full'"])
