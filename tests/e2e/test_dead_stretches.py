@@ -1,16 +1,22 @@
 """Queues with a long past: no read fails for its tombstones, and only the first one passes them.
 The warning about tombstones tells what a read had to pass."""
 
+import itertools
+import json
+
 import pytest
 
 import dynamo
 from clusters import eventually
+import cqlwire  # noqa: I001 (helenus puts it on the path)
 
 DEAD = 6000
 CHUNK = 8192  # LOCAL_CHUNK_SCANNED_MAX
 KEYSPACE = "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': %d}"
 TABLE = 'CREATE TABLE k.t (p int, c int, v int, PRIMARY KEY (p, c)) '
 DELETE, EXPIRE = 'DELETE FROM k.t', 'UPDATE k.t USING TTL 1 SET v = 0'
+# With a limit, which is never reached here, reads pass all dead rows each time.
+NO_STRETCHES = 10**9
 
 
 def write(c, statement, p, places, cl='ALL'):
@@ -66,6 +72,47 @@ def test_a_scan_keeps_its_order_when_a_chunk_ends_among_dead_rows(make_node):
     rows = c.query('SELECT token(p) FROM k.t').rows
     tokens = [int.from_bytes(row[0], signed=True) for row in rows]
     assert len(tokens) == 200 and tokens == sorted(tokens)
+
+
+def hurried_pages(c, query, cl):
+    """Reads each page with the shortest timeout that does."""
+    pages, state = [], None
+    while state or not pages:
+        for ms in (2**i for i in itertools.count()):
+            try:
+                page = c.query(f'{query} USING TIMEOUT {ms}ms', cl=cl, page_size=1000,
+                               paging_state=state)
+                break
+            except cqlwire.CqlError:
+                if ms > 10_000:
+                    raise
+        pages.append(page.rows)
+        state = page.paging_state
+    return pages
+
+
+@pytest.mark.parametrize('nodes', [1, 2])
+def test_pages_end_among_dead_rows(make_cluster, nodes):
+    cluster = make_cluster({'dc1': nodes}, f'tombstone_failure_threshold={NO_STRETCHES}')
+    c = cluster.wire(cluster.nodes[0])
+    c.query(KEYSPACE % nodes)
+    c.query(TABLE)
+    dead = 12 * CHUNK
+    write(c, DELETE, 1, range(dead))
+    add(c, 1, [-1, dead])
+    c.query(f'UPDATE k.t SET v = 1 WHERE p IN {tuple(range(30))} AND c = {CHUNK}', cl='ALL')
+
+    def ends_early(query, rows):
+        pages = hurried_pages(c, query, 'ALL')
+        if sum(pages, []) != rows or not all(pages[:-1]):  # eventually() would retry an assert
+            pytest.fail(f'{query}: the pages {pages}, and not the rows {rows}')
+        return len(pages) > 1
+
+    for clause in ('', 'LIMIT 29', 'PER PARTITION LIMIT 3', 'WHERE p IN (0, 1, 2)',
+                   'WHERE p = 1 ORDER BY c DESC LIMIT 2'):
+        query = f'SELECT p, c FROM k.t {clause}'
+        rows = c.query(query, cl='ALL').rows
+        eventually(lambda: ends_early(query, rows), 60, f'an early end of {query}')
 
 
 @pytest.mark.parametrize('options', ['', "WITH transactional_mode = 'full'"])
@@ -133,3 +180,39 @@ def test_items():
         for n in 1000, 100:
             db.put_item(TableName='jobs', Item=key(n))
             assert first() == first() == first(ConsistentRead=True) == [key(n)]
+
+
+@pytest.mark.slow
+def test_empty_pages_of_items(make_cluster):
+    cluster = make_cluster({'dc1': 1}, f'tombstone_failure_threshold={NO_STRETCHES}',
+                           f'dynamodb_port={dynamo.PORT}')
+    node = cluster.nodes[0]
+    url = dynamo.url_of(node)
+    db = dynamo.client(url)
+    table = dynamo.create(db)
+    keys = [{'p': dynamo.S('q'), 's': dynamo.N(n)} for n in range(4 * CHUNK)]
+    live = [keys[0], keys[-1]]
+    for kind, member, some in ('PutRequest', 'Item', keys), ('DeleteRequest', 'Key', keys[1:-1]):
+        for batch in itertools.batched(some, 25, strict=False):
+            body = {'RequestItems': {table: [{kind: {member: key}} for key in batch]}}
+            assert dynamo.post(url, 'BatchWriteItem', json.dumps(body))[0] == 200
+    timeouts_ms = itertools.cycle(2**i for i in range(10))
+
+    def has_empty_page(function, items, parameters):
+        """A page that times out raises an error, and the next timeout is tried."""
+        pages, ms = [], next(timeouts_ms)
+
+        def read_page(**parameters):
+            pages.append(function(**parameters))
+            return pages[-1]
+
+        for kind in 'read', 'range':
+            cluster.run('nodetool', node, 'settimeout', kind, str(ms))
+        if (found := dynamo.items_of(read_page, TableName=table, Limit=1, **parameters)) != items:
+            pytest.fail(f'the items {found}, and not {items}')
+        return not all(page['Items'] for page in pages[:-1])
+
+    query = {'KeyConditionExpression': 'p = :p', **dynamo.values(p=dynamo.S('q'))}
+    for case in ((db.scan, live, {}), (db.query, live, query),
+                 (db.query, live[::-1], {**query, 'ScanIndexForward': False})):
+        eventually(lambda: has_empty_page(*case), 60, 'an empty page')
