@@ -349,11 +349,13 @@ static err_t project_rows(struct reader *r)
     return OK;
 }
 
-/* Tells the watch of a dead row or a range tombstone. */
-static __attribute__((noinline)) err_t watch_dead(struct reader *r, struct bytes ck)
+/* Tells the watch of a dead row or a range tombstone. A replica that has flushed has no covered
+ * rows, so these count only in a read that leaves out a stretch anyway, which divides its slice. */
+static __attribute__((noinline)) err_t watch_dead(struct reader *r, struct bytes ck,
+                                                  bool is_covered)
 {
     struct dead_place at = {ck, r->live_rows, BYTES_NULL};
-    if (r->from->watch == NULL)
+    if (r->from->watch == NULL || (is_covered && r->cmd->slices_count == 1))
         return OK;
     if (r->live_rows == r->live_rows_before)
         at.slice_from = r->cmd->reversed ? r->slice->upper : r->slice->lower;
@@ -378,7 +380,7 @@ static err_t pass_ranges(struct reader *r, struct bytes ck, enum rows_end *end)
             count_unsure(r, step.looked_at);
             continue;
         }
-        TRY(watch_dead(r, step.place));
+        TRY(watch_dead(r, step.place, false));
         r->ranges_bytes += t->lower.n + t->upper.n + RANGE_OP_BYTES;
         if (bucket_is_purgeable(t->deletion.local_deletion_s, 0, r->buckets, r->budget->horizon_s))
             count_unsure(r, 1);
@@ -469,7 +471,7 @@ static err_t read_slice(struct reader *r, const struct slice *slice, bool *limit
             op_put_row(r->out, ck, body);
         }
         if (bytes_is_null(body) || !is_live) {
-            TRY(is_covered ? OK : watch_dead(r, ck));
+            TRY(watch_dead(r, ck, is_covered));
             TRY(skip_dead(r));
             continue;
         }

@@ -452,6 +452,34 @@ static void test_a_moving_queue_stays_cheap(void **state)
     }
 }
 
+/* The deletions are in the memtable, so the rows that they cover are still there. */
+static void test_batches_that_were_deleted_as_ranges_are_cheap(void **state)
+{
+    (void)state;
+    enum { BATCHES = 200, BATCH_ROWS = 50, ROWS = BATCHES * BATCH_ROWS };
+    for (uint32_t queue = 0; queue < QUEUES; queue++) {
+        struct world w;
+        struct buf ops = {0};
+        start(&w, 1);
+        for (uint32_t place = 1; place <= ROWS + 1; place++)
+            write_place(&w, queue, place, LIVE, false);
+        node_flush(&w.node);
+        for (uint32_t from = 1 - queue; from < ROWS; from += BATCH_ROWS) {
+            struct slice batch = slice_of(&w, queue, from, from + BATCH_ROWS);
+            ops.n = 0;
+            op_put_range_tombstone(&ops, batch.lower, batch.upper,
+                                   (struct deletion){++w.timestamp, w.now_s});
+            check_ok(node_write(&w.node, table_of(&w), queues[queue], &ops), NULL, "write");
+        }
+        buf_free(&ops);
+        cost_of_head(&w, queue, true); /* finds the stretch of the tombstones */
+        cost_of_head(&w, queue, true); /* adds the rows of the last batches */
+        assert_in_range(cost_of_head(&w, queue, true), 0, 200);
+        assert_in_range(cost_of_head(&w, queue, false), 0, 200);
+        finish(&w);
+    }
+}
+
 /* Many partitions, and one that is larger than the whole memory. */
 static void test_the_memory_is_bounded(void **state)
 {
@@ -481,9 +509,11 @@ static void test_the_memory_is_bounded(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_reads_agree), cmocka_unit_test(test_planted_bugs_are_found),
+        cmocka_unit_test(test_reads_agree),
+        cmocka_unit_test(test_planted_bugs_are_found),
         cmocka_unit_test(test_a_moving_queue_stays_cheap),
         cmocka_unit_test(test_what_was_sent_after_a_mismatch_is_summed_up_again),
+        cmocka_unit_test(test_batches_that_were_deleted_as_ranges_are_cheap),
         cmocka_unit_test(test_the_memory_is_bounded)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
