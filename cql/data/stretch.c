@@ -38,6 +38,15 @@ err_t stretches_validate(struct bytes list)
     return cur_ok(&c) ? OK : ERR_CORRUPT;
 }
 
+bool stretches_have_atoms(struct bytes list)
+{
+    struct cur c = cur_of(list);
+    for (struct stretch s; stretch_next(&c, &s);)
+        if (!tree_sum_is_zero(s.sum))
+            return true;
+    return false;
+}
+
 bool stretch_is_beyond(const struct read_command *cmd, struct slice span,
                        const struct read_position *end)
 {

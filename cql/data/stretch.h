@@ -27,6 +27,8 @@ void stretch_put(struct buf *list, const struct stretch *s);
 bool stretch_next(struct cur *list, struct stretch *out);
 /* Checks a list that has come from a peer. */
 err_t stretches_validate(struct bytes list) MUST_USE;
+/* True if a sum of the list is not zero. Otherwise nothing that counts was left out. */
+bool stretches_have_atoms(struct bytes list);
 
 /* True if a chunk that ends at `end` has not entered the span. */
 bool stretch_is_beyond(const struct read_command *cmd, struct slice span,

@@ -224,13 +224,14 @@ static inline bool read_may_end_early(const struct coord_read_options *o)
            o->command->find == NULL && !o->sink.any_order;
 }
 
-/* Computes the digest of the chunk that a reply holds. */
+/* Computes the digest of the chunk that a reply holds. Stretches behind the horizon do not change
+ * it, because a replica that has purged them may remember none. */
 static inline MUST_USE err_t read_message_digest(const struct read_command *cmd,
                                                  const struct message_read *m, int64_t horizon_s,
                                                  uint8_t out[DIGEST_BYTES])
 {
     const struct read_position *end = m->more ? &m->position : NULL;
-    return __builtin_expect(m->stretches.n != 0, 0)
+    return __builtin_expect(m->stretches.n != 0, 0) && stretches_have_atoms(m->stretches)
                ? stretch_digest(cmd, buf_bytes(&m->result), m->stretches, end, horizon_s, out)
                : read_digest(cmd, buf_bytes(&m->result), end, horizon_s, out);
 }

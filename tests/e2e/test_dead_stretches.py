@@ -8,6 +8,7 @@ import pytest
 
 import dynamo
 from clusters import eventually
+from test_queue import total
 import cqlwire  # noqa: I001 (helenus puts it on the path)
 
 DEAD = 6000
@@ -132,6 +133,28 @@ def test_the_past_is_passed_once(make_cluster, options):
         cluster.run('nodetool', cluster.nodes[0], 'flush')
         add(c, p, [sign * 4001])
         finds_cheaply(c, p, [sign * 4001, *jobs[:2]], order)
+
+
+def test_a_stretch_behind_the_horizon_is_no_mismatch(make_cluster):
+    """One replica remembers it. The other has nothing there, as after a purge and a restart."""
+    cluster = make_cluster({'dc1': 2}, 'hinted_handoff_enabled=false', 'allow_stale_start=true',
+                           'auto_repair.enabled=false')
+    first, second = cluster.nodes
+    c = cluster.wire(first)
+    c.query(KEYSPACE % 2)
+    c.query(TABLE + "WITH gc_grace_seconds = 0 AND tombstone_gc = {'mode': 'timeout'} "
+                    "AND read_repair = 'NONE'")
+    add(c, 1, [DEAD])
+    cluster.stop(second)
+    write(c, DELETE, 1, range(DEAD), 'ONE')
+    cluster.start(second)
+
+    def digests_agree():
+        before = total(cluster, 'helenus_digest_mismatches_total')
+        assert [head(c, 1, 'ALL')[0] for _ in range(3)] == [[DEAD]] * 3
+        return total(cluster, 'helenus_digest_mismatches_total') - before == 0
+
+    eventually(digests_agree)
 
 
 @pytest.mark.slow
