@@ -86,8 +86,9 @@ struct store {
     /* True if one of them has changed, so that all are to be looked at again. */
     bool period_is_stale;
 
-    /* Rows that reads have passed since the last freeze as a deletion in memory covers them. */
-    uint64_t covered_read;
+    /* Rows that reads have passed since the last freeze as a deletion in memory covers them, and
+     * those of them that were passed by the thousand. */
+    uint64_t covered_read, covered_in_bulk;
 
     /* Atomic: see store_allow_file_version() and store_defer_filters(). */
     uint32_t file_version_max;

@@ -77,6 +77,7 @@ uint64_t store_spread_quantile(const struct store_spread *x, double q)
 
 void store_count_read(struct store *s, const struct table *t, const struct read_sources *from)
 {
+    enum { BULK_ROWS_MIN = 4096 };
     if (__builtin_expect(s->uncounted != NULL, 0)) {
         *s->uncounted = *from;
         return;
@@ -84,6 +85,8 @@ void store_count_read(struct store *s, const struct table *t, const struct read_
     s->entries_read += from->scanned + from->tombstones_read + from->lapsed_read;
     s->rows_read += from->rows_read;
     s->covered_read += from->covered_read;
+    if (__builtin_expect(from->covered_read >= BULK_ROWS_MIN, 0))
+        s->covered_in_bulk += from->covered_read;
     s->tombstones_read += from->tombstones_read;
     struct table_counter *c = table_counters_of(&s->counters, t->slot);
     c->reads++;

@@ -550,7 +550,7 @@ struct flush_job *store_flush_begin(struct store *s, struct now now)
         s->flush->frozen_seq = s->seq;
         s->frozen_s = wall_s(now.wall);
         s->flush->purge_waits = false;
-        s->covered_read = 0;
+        s->covered_read = s->covered_in_bulk = 0;
         s->active = memtable_new();
         memtable_take_huge(s->active, s->options.take_huge);
         s->flush->active_since = MONO_NEVER;

@@ -36,12 +36,15 @@ static void note_all_periods(struct store *s)
 }
 
 /* A flush takes out the rows that deletions in memory cover. That is worth it once reads have spent
- * as much on passing these as it costs: it writes at most a page for each entry. */
+ * as much on passing these as it costs: it writes at most a page for each entry. Reads that pass
+ * thousands of them are too slow to wait for that, and most entries may be those very rows. */
 static bool covers_much(const struct store *s)
 {
     enum { ROWS_MIN = 100000, ROWS_OF_PAGE = 100 };
-    return s->covered_read >= ROWS_MIN &&
-           s->covered_read >= ROWS_OF_PAGE * (uint64_t)memtable_entries(s->active);
+    if (s->covered_read < ROWS_MIN)
+        return false;
+    uint64_t entries = memtable_entries(s->active);
+    return s->covered_read >= ROWS_OF_PAGE * entries || s->covered_in_bulk >= entries;
 }
 
 bool store_flush_wanted(struct store *s, struct now now)

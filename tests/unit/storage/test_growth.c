@@ -138,6 +138,34 @@ static void test_rows_under_a_deletion(void **state)
     node_free(&n);
 }
 
+/* The flush need not write these rows, so their number is no reason to put it off. */
+static void test_many_rows_under_a_deletion_in_the_same_memtable(void **state)
+{
+    (void)state;
+    enum { ROWS = 60000 };
+    struct node n;
+    struct buf out = {0};
+    node_init(&n, 64 << 20);
+    const struct table *t = table_at(&n, 0);
+    struct bytes pk = bytes_str("p");
+    for (uint32_t i = 0; i < ROWS; i++) {
+        uint8_t ck[4];
+        store_be32(ck, i);
+        put_simple(&n, t, pk, bytes_of(ck, sizeof ck), 1, bytes_str("v"));
+    }
+    op_put_range_tombstone(&out, slice_all.lower, slice_all.upper,
+                           (struct deletion){2, wall_s(n.now.wall)});
+    check_ok(node_write(&n, t, pk, &out), NULL, "delete");
+    struct read_command cmd = read_command_of_partition(t, &pk, wall_s(n.now.wall));
+    for (int reads = 0; reads < 2; reads++) {
+        assert_false(store_flush_wanted(n.store, n.now));
+        check_ok(node_read(&n, &cmd, UINT32_MAX, &out), NULL, "read");
+    }
+    assert_true(store_flush_wanted(n.store, n.now));
+    buf_free(&out);
+    node_free(&n);
+}
+
 static void count_yield(void *ctx)
 {
     ++*(size_t *)ctx;
@@ -171,6 +199,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_purge_of_many_tables), cmocka_unit_test(test_emptying_of_many_tables),
         cmocka_unit_test(test_drop_of_many_tables),  cmocka_unit_test(test_rows_under_a_deletion),
+        cmocka_unit_test(test_many_rows_under_a_deletion_in_the_same_memtable),
         cmocka_unit_test(test_a_flush_gives_way),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
