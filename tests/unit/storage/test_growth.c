@@ -197,8 +197,10 @@ static void test_a_flush_gives_way(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_purge_of_many_tables), cmocka_unit_test(test_emptying_of_many_tables),
-        cmocka_unit_test(test_drop_of_many_tables),  cmocka_unit_test(test_rows_under_a_deletion),
+        cmocka_unit_test(test_purge_of_many_tables),
+        cmocka_unit_test(test_emptying_of_many_tables),
+        cmocka_unit_test(test_drop_of_many_tables),
+        cmocka_unit_test(test_rows_under_a_deletion),
         cmocka_unit_test(test_many_rows_under_a_deletion_in_the_same_memtable),
         cmocka_unit_test(test_a_flush_gives_way),
     };
