@@ -4,6 +4,7 @@ import itertools
 import os
 import pathlib
 import shutil
+import subprocess
 import sys
 import tempfile
 
@@ -208,3 +209,12 @@ def cql(driver, keyspace):
     session = driver()
     session.set_keyspace(keyspace)
     return session
+
+
+@pytest.fixture(scope='session')
+def java17():
+    """The `java` of a JDK 17, on which Cassandra 5.0 runs user-defined functions."""
+    done = subprocess.run([helenus.ROOT / 'tools/cassandra/java17'], capture_output=True, text=True)
+    if done.returncode != 0:
+        pytest.skip(done.stderr.strip())
+    return done.stdout.strip()

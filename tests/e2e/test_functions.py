@@ -5,7 +5,6 @@ import itertools
 import random
 import re
 import select
-import shutil
 import subprocess
 
 import cqlwire
@@ -415,9 +414,7 @@ def random_expression(r, depth, whole=False):
 
 
 @pytest.mark.long
-def test_random_expressions_give_what_java_gives(make_node, tmp_path):
-    if not shutil.which('javac'):
-        pytest.skip('needs a JDK')
+def test_random_expressions_give_what_java_gives(java17, make_node, tmp_path):
     r = random.Random(1)
     bodies = [VARIABLES + ' String all = "";' + ''.join(
         f'all += {random_expression(r, r.randint(1, 3))} * 1 + " ";' for _ in range(50)) +
@@ -426,7 +423,7 @@ def test_random_expressions_give_what_java_gives(make_node, tmp_path):
         'class All { public static void main(String[] a) {' +
         ''.join(f'System.out.println(f{n}());' for n in range(len(bodies))) + '}' +
         ''.join(f'static String f{n}() {{ {body} }}\n' for n, body in enumerate(bodies)) + '}')
-    lines = subprocess.check_output(['java', '-XX:TieredStopAtLevel=1', tmp_path / 'All.java'],
+    lines = subprocess.check_output([java17, '-XX:TieredStopAtLevel=1', tmp_path / 'All.java'],
                                     text=True).splitlines()
     c = with_one_row(make_node)
     for body, line in zip(bodies, lines, strict=True):
@@ -444,9 +441,7 @@ def mutated(r, body):
 
 
 @pytest.mark.long
-def test_only_what_javac_refuses_is_refused(make_node):
-    if not shutil.which('javac'):
-        pytest.skip('needs a JDK')
+def test_only_what_javac_refuses_is_refused(java17, make_node):
     goldens = ''.join(p.read_text() for p in sorted(helenus.HERE.glob('../golden/function_*.cql')))
     bodies = re.findall(r'\(k int\) CALLED .* RETURNS text LANGUAGE java AS \$\$(.*)\$\$', goldens)
     r, c, refused = random.Random(1), with_one_row(make_node), []
@@ -455,7 +450,7 @@ def test_only_what_javac_refuses_is_refused(make_node):
             define(c, body)
         except cqlwire.CqlError as e:
             refused.append((body, e.message))
-    verdicts = subprocess.run(['java', helenus.HERE / '../jdk/Compiles.java'], text=True,
+    verdicts = subprocess.run([java17, helenus.HERE / '../jdk/Compiles.java'], text=True,
                               input=''.join(body + '\n' for body, _ in refused),
                               stdout=subprocess.PIPE, check=True).stdout.split()
     assert len(refused) > 5000

@@ -1,6 +1,5 @@
 """Patterns and dates in the bodies of functions, compared with the JDK: see tests/jdk."""
 
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -13,9 +12,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 
 @pytest.mark.parametrize('subject', ['patterns', 'dates'])
-def test_the_interpreter_answers_as_the_jdk(subject):
-    if not shutil.which('java'):
-        pytest.skip('java is not installed')
+def test_the_interpreter_answers_as_the_jdk(java17, subject):
     subprocess.run(['cmake', '--build', '--preset', 'release', '--target', 'jdk_answer'], cwd=ROOT,
                    check=True)
     done = subprocess.run([sys.executable, 'tests/jdk/compare.py', 'build/release/tests/jdk_answer',

@@ -17,6 +17,7 @@ import patterns
 
 HERE = Path(__file__).resolve().parent
 RECORDED = HERE / 'recorded.jsonl'
+JAVA17 = HERE.parents[1] / 'tools/cassandra/java17'
 SUBJECTS = {'patterns': patterns.case, 'dates': dates.case}
 # The default time zone of both sides.
 ZONE = 'America/New_York'
@@ -40,7 +41,8 @@ def run(command: list[str], cases: list[Case]) -> list[str]:
 
 
 def ask_jdk(cases: list[Case]) -> list[str]:
-    return run(['java', f'-Duser.timezone={ZONE}', '-XX:TieredStopAtLevel=1',
+    java = subprocess.check_output([JAVA17], text=True).strip()
+    return run([java, f'-Duser.timezone={ZONE}', '-XX:TieredStopAtLevel=1',
                 '-XX:+UseSerialGC', str(HERE / 'Answer.java'), *BODIES], cases)
 
 

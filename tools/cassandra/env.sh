@@ -9,7 +9,7 @@ NODE_DIR=${NODE_DIR:-$CASSANDRA_HOME/$CLUSTER/node$NODE}
 case $CASSANDRA_VERSION in
   3.*) # tools/setup --tier long installs this Java
     JAVA=${JAVA:-$(cd "$here/../.." && pwd)/build/java8/bin/java} java_versions='1.8' ;;
-  *) JAVA=${JAVA:-${JAVA_HOME:+$JAVA_HOME/bin/}java} java_versions='11 or 17' ;;
+  *) JAVA=${JAVA:-$("$here/java17" 2>/dev/null || echo java)} java_versions='11 or 17' ;;
 esac
 lib=$CASSANDRA_HOME/lib/$CASSANDRA_VERSION
 
