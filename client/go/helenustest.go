@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gocql/gocql"
+	gocql "github.com/apache/cassandra-gocql-driver/v2"
 )
 
 const createKeyspace = "CREATE KEYSPACE %s WITH replication = " +
@@ -23,7 +23,8 @@ var (
 	keyspaces  int64
 
 	templatesLock sync.Mutex
-	templates     = map[string]string{}
+	// If a Node were garbage collected, its pipe would close, and its keeper would remove the data.
+	templates = map[string]*Node{}
 )
 
 // Connect gives a session of gocql, which ends with the test.
@@ -79,8 +80,8 @@ func templateOf(t testing.TB, files []string) (string, error) {
 	templatesLock.Lock()
 	defer templatesLock.Unlock()
 	key := strings.Join(files, "\x00")
-	if found := templates[key]; found != "" {
-		return found, nil
+	if found := templates[key]; found != nil {
+		return found.data(), nil
 	}
 	node, err := start("127.0.0.1", 0, 0, "")
 	if err != nil {
@@ -98,8 +99,9 @@ func templateOf(t testing.TB, files []string) (string, error) {
 			return "", err
 		}
 	}
-	templates[key] = node.rest()
-	return templates[key], nil
+	node.rest()
+	templates[key] = node
+	return node.data(), nil
 }
 
 // Datacenter says how many nodes one has.

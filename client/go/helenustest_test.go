@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 )
 
@@ -44,6 +45,13 @@ func TestSchemaIsCopied(t *testing.T) {
 				t.Fatal(err)
 			}
 		})
+	}
+}
+
+func TestSchemaOutlivesGarbageCollection(t *testing.T) {
+	for range 3 {
+		SessionWith(t, os.DevNull)
+		runtime.GC()
 	}
 }
 

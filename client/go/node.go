@@ -107,7 +107,7 @@ func (n *Node) run(storagePort int, template string, options []string) error {
 	if n.directory, err = os.MkdirTemp("", "helenus-test."); err != nil {
 		return err
 	}
-	data, said := filepath.Join(n.directory, "data"), filepath.Join(n.directory, "log")
+	data, said := n.data(), filepath.Join(n.directory, "log")
 	if template != "" {
 		if out, err := exec.Command("cp", "-r", template, data).CombinedOutput(); err != nil {
 			return fmt.Errorf("cp: %s", out)
@@ -164,9 +164,12 @@ func (n *Node) load(file, keyspace string) error {
 }
 
 // rest ends the node and leaves what it stored, until this process ends.
-func (n *Node) rest() string {
+func (n *Node) rest() {
 	_ = syscall.Kill(n.pid, syscall.SIGTERM)
 	_, _ = io.Copy(io.Discard, n.output)
+}
+
+func (n *Node) data() string {
 	return filepath.Join(n.directory, "data")
 }
 
