@@ -5,9 +5,13 @@
 cmake_minimum_required(VERSION 4.4)
 project(helenus VERSION 0.2.0 LANGUAGES C)
 
-if(CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_C_COMPILER_VERSION VERSION_LESS 16)
-    message(FATAL_ERROR "${CMAKE_C_COMPILER} is GCC ${CMAKE_C_COMPILER_VERSION}, but 16 or later is \
-needed: see \"Requirements\" in tools/manual/install.md")
+set(gcc_minimum 16)
+if(CMAKE_CROSSCOMPILING) # the newest cross compiler that tools/compilers has been run with
+    set(gcc_minimum 15)
+endif()
+if(CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_C_COMPILER_VERSION VERSION_LESS gcc_minimum)
+    message(FATAL_ERROR "${CMAKE_C_COMPILER} is GCC ${CMAKE_C_COMPILER_VERSION}, but ${gcc_minimum} \
+or later is needed: see \"Requirements\" in tools/manual/install.md")
 endif()
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/tools/cmake)

@@ -113,6 +113,25 @@ def test_setup_fails_if_the_packages_do_not_help(system):
     assert status == 1 and '\n    frob 3.1' in said
 
 
+@pytest.mark.parametrize('version, is_old', [
+    ('2.9.9', True), ('3.0.12', True), ('3.1', False), ('3.10.0', False), ('10.0', False)])
+def test_setup_installs_nothing_if_a_program_is_too_old(system, version, is_old):
+    system.manager('dnf')
+    system.script('frob', f'echo "frob (x86_64) {version}"')
+    status, said = system.setup()
+    assert status == is_old and (system.folder / 'asked').exists() != is_old
+    assert (f'frob 3.1 or later is needed, but {system.bin}/frob is {version}.' in said) == is_old
+
+
+def test_setup_says_how_to_get_gcc_and_cmake_if_the_packages_are_too_old(system):
+    (system.folder / 'tools/dependencies.txt').write_text(
+        ''.join(' '.join(row) + '\n' for row in ROWS if row[0] in ('gcc', 'cmake')))
+    system.script('old', 'echo 3.25.1')
+    system.script('dnf', f'cd {system.bin}; cp old gcc; cp old cmake')
+    status, said = system.setup()
+    assert status == 1 and 'pipx install cmake' in said and 'tools/compilers' in said
+
+
 def test_setup_finds_a_library_through_pkg_config(system):
     system.script('frob', '')
     system.script('pkg-config', '[ "$*" = "--exists foo-1" ]')

@@ -1,4 +1,4 @@
-# Builds for arm64 on another processor, with Debian's gcc-aarch64-linux-gnu and the libraries that
+# Builds for arm64 on another processor, with aarch64-linux-gnu-gcc and the libraries that
 # tools/sysroot unpacks. Tests run under qemu-user, and HELENUS_EMULATED tells them so.
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR aarch64)
