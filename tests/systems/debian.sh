@@ -1,9 +1,12 @@
 #!/usr/bin/env bash
 # Follows the README on a fresh Debian, as an ordinary user with sudo. Needs root and debootstrap.
 #
-#   tests/systems/debian.sh RELEASE STEP...      such as: trixie fresh try test package container
+#   tests/systems/debian.sh RELEASE STEP...      such as: testing fresh try test package container
 #
-# fresh      makes a minimal system in build/systems/RELEASE, and clones HEAD into the user's home
+# The release must have GCC 16.
+#
+# fresh      makes a minimal system in build/systems/RELEASE, clones HEAD into the user's home, and
+#            installs CMake as the manual says
 # try        runs tools/try, and uses its six nodes
 # test       runs tools/test
 # package    runs tools/package; then installs the package on another minimal system, and queries it
@@ -72,11 +75,12 @@ step_fresh()
     rm -f "$base"/var/cache/apt/archives/*.deb
     cp -a "$base" "$root"
     inside "$root" sh -ec 'apt-get update -q
-        DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends sudo git
+        DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends sudo git pipx
         useradd --create-home --shell /bin/bash user
         echo "user ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/user'
     git bundle create -q "$root/tmp/helenus.bundle" HEAD
     inside "$root" su --login user --command 'git clone -q /tmp/helenus.bundle helenus'
+    as_user <<<'pipx install cmake && pipx ensurepath'
 }
 
 step_try()
