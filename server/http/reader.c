@@ -7,6 +7,7 @@
 
 #include <llhttp.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum {
     /* Limits a head, a chunk's size line or the trailers as they are sent. Unlike
@@ -69,6 +70,11 @@ static int refuse_malformed(struct http_reader *r)
     return refuse(r, 400, "this is not HTTP");
 }
 
+static int refuse_repeated(struct http_reader *r)
+{
+    return refuse(r, 400, "a header is given twice");
+}
+
 /* --- llhttp's callbacks ----------------------------------------------------------------------- */
 
 static int count_head(struct http_reader *r, size_t n)
@@ -109,7 +115,7 @@ static int on_url_complete(llhttp_t *p)
 }
 
 /* White space after a value is not part of it (RFC 9110, 5.5), but llhttp passes it on. */
-static void end_value(struct http_reader *r)
+static int end_value(struct http_reader *r)
 {
     struct buf *fields = &r->message->fields;
     if (r->name_ended && r->section == SECTION_HEADERS) {
@@ -117,17 +123,21 @@ static void end_value(struct http_reader *r)
                (fields->p[fields->n - 1] == ' ' || fields->p[fields->n - 1] == '\t'))
             fields->n--;
         buf_u8(fields, 0);
+        const char *text = (const char *)fields->p;
+        if (r->header == HEADER_CONTENT_TYPE &&
+            strcmp(text + r->value_at, text + r->message->value_at[r->header]) != 0)
+            return refuse_repeated(r);
     }
     if (r->name_ended)
         r->name_bytes = 0;
     r->name_ended = false;
+    return 0;
 }
 
 static int on_field(llhttp_t *p, const char *at, size_t n)
 {
     struct http_reader *r = p->data;
-    end_value(r);
-    if (count_head(r, n))
+    if (end_value(r) || count_head(r, n))
         return -1;
     r->name_bytes += n;
     if (r->section != SECTION_HEADERS)
@@ -152,8 +162,9 @@ static int begin_value(struct http_reader *r)
     r->value_at = m->fields.n;
     if (r->header == HEADER_OTHER)
         return 0;
+    /* Jolokia's Java client sends Content-Type twice. end_value() checks that the two are equal. */
     if (m->seen[r->header])
-        return refuse(r, 400, "a header is given twice");
+        return r->header == HEADER_CONTENT_TYPE ? 0 : refuse_repeated(r);
     m->seen[r->header] = true;
     m->value_at[r->header] = (uint32_t)r->value_at;
     return 0;
@@ -190,7 +201,8 @@ static int on_head(llhttp_t *p)
                 : p->method == HTTP_HEAD ? METHOD_HEAD
                 : p->method == HTTP_POST ? METHOD_POST
                                          : METHOD_OTHER;
-    end_value(r);
+    if (end_value(r))
+        return -1;
     m->version_major = p->http_major;
     m->version_minor = p->http_minor;
     m->content_length = p->flags & F_CONTENT_LENGTH ? p->content_length : 0;

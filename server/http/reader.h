@@ -17,7 +17,8 @@ enum {
 
 enum http_method { METHOD_OTHER, METHOD_GET, METHOD_HEAD, METHOD_POST };
 
-/* The headers that are looked up directly. A request may have each of them once. */
+/* The headers that are looked up directly. A request may have each of them once, except that it
+ * may repeat Content-Type with the same value. */
 enum http_header {
     HEADER_OTHER,
     HEADER_HOST,

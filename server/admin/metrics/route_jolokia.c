@@ -302,15 +302,16 @@ static const char *class_of(enum mbean_kind kind)
     }
 }
 
+/* Jolokia's JMX adapter 2.6 takes an attribute without "r" for one that cannot be read. */
 static json_t *description_of(enum mbean_kind kind)
 {
     json_t *attributes = json_object();
     for (const struct mbean_attribute *a = mbean_attributes;
          a < mbean_attributes + MBEAN_ATTRIBUTES; a++)
         if (a->kinds & kind)
-            json_object_set_new(
-                attributes, a->name,
-                json_pack("{s:s,s:s,s:b}", "type", a->java_type, "desc", a->name, "rw", 0));
+            json_object_set_new(attributes, a->name,
+                                json_pack("{s:s,s:s,s:b,s:b,s:b,s:b}", "type", a->java_type, "desc",
+                                          a->name, "rw", 0, "r", 1, "w", 0, "is", 0));
     return json_pack("{s:s,s:s,s:o}", "class", class_of(kind), "desc", "A metric", "attr",
                      attributes);
 }

@@ -86,6 +86,9 @@ static void test_requests(void **state)
         {"GET / HTTP/1.1\r\nA: b\r\n c\r\n\r\n", "400"},
         {"GET / HTTP/1.1\r\nHost : x\r\n\r\n", "400"},
         {"GET / HTTP/1.1\r\nHost:\r\nHost: x\r\n\r\n", "400"},
+        {"GET / HTTP/1.1\r\nContent-Type: a\r\nHost: x\r\ncontent-type: a \r\n\r\n", "[/|x|]"},
+        {"GET / HTTP/1.1\r\nContent-Type: a\r\nContent-Type: ab\r\n\r\n", "400"},
+        {"GET / HTTP/1.1\r\nContent-Type: a\r\nContent-Type:\r\nHost: x\r\n\r\n", "400"},
         {"POST / HTTP/1.1\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\n{}", "400"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
