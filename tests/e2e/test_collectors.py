@@ -31,8 +31,8 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 
 # An address that no other test uses.
 NODE = 214
-AGENT = 'jolokia-jvm-1.7.2.jar'
-EXPORTER = 'jmx_prometheus_httpserver-0.20.0.jar'
+AGENT = 'jolokia-agent-jvm-2.6.5-javaagent.jar'
+EXPORTER = 'jmx_prometheus_httpserver-1.0.1.jar'
 NOT_IN_CASSANDRA = re.compile(
     # These kinds of messages are Helenus's own.
     'scope=(PAXOS|PAXOS_FORWARD|STREAM_SEAL|REPAIR|GOSSIP|METADATA|BACKUP|ADMIN)_REQ'
@@ -75,7 +75,7 @@ def test_jmx_exporter(jars, make_node, tmp_path):
         finally:
             exporter.kill()
     assert '\njmx_scrape_error 0.0' in text
-    assert '\ntable_WriteLatency{table="shop.carts",} 30.0' in text
+    assert '\ntable_WriteLatency{table="shop.carts"} 30.0' in text
     numbers = [value for mbean in jolokia(url_of(node), 'read/*:*')['value'].values()
                for value in mbean.values() if not isinstance(value, str)]
     assert len(re.findall('(?m)^(table_|org_apache_)', text)) == len(numbers)

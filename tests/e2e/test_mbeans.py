@@ -26,7 +26,8 @@ def url_of(node):
 
 def fetch(url, body=None):
     data = None if body is None else json.dumps(body).encode()
-    with urllib.request.urlopen(url, data, timeout=120) as answer:
+    headers = {'Content-Type': 'application/json'} if data else {}
+    with urllib.request.urlopen(urllib.request.Request(url, data, headers), timeout=120) as answer:
         return answer.read().decode()
 
 

@@ -8,17 +8,17 @@
     <dependency>
       <groupId>org.jolokia</groupId>
       <artifactId>jolokia-client-jmx-adapter</artifactId>
-      <version>2.1.2</version>
+      <version>2.6.5</version>
     </dependency>
     <dependency>
       <groupId>io.prometheus.jmx</groupId>
       <artifactId>jmx_prometheus_httpserver</artifactId>
-      <version>0.20.0</version>
+      <version>1.0.1</version>
     </dependency>
     <dependency>
       <groupId>com.datadoghq</groupId>
       <artifactId>jmxfetch</artifactId>
-      <version>0.32.0</version>
+      <version>0.52.0</version>
       <exclusions>
         <!-- Java has had no tools.jar since version 9. -->
         <exclusion><groupId>*</groupId><artifactId>tools</artifactId></exclusion>
@@ -26,11 +26,21 @@
     </dependency>
     <dependency>
       <groupId>org.jolokia</groupId>
-      <artifactId>jolokia-jvm</artifactId>
-      <version>1.7.2</version>
+      <artifactId>jolokia-agent-jvm</artifactId>
+      <version>2.6.5</version>
+      <classifier>javaagent</classifier>
       <exclusions>
         <exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion>
       </exclusions>
     </dependency>
   </dependencies>
+  <build>
+    <plugins>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-dependency-plugin</artifactId>
+        <version>3.11.0</version>
+      </plugin>
+    </plugins>
+  </build>
 </project>
