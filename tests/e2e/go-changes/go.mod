@@ -1,6 +1,6 @@
 module helenus/changes
 
-go 1.25.0
+go 1.27
 
 require (
 	github.com/gocql/gocql v1.17.0
@@ -8,10 +8,9 @@ require (
 )
 
 require (
-	github.com/google/uuid v1.6.0 // indirect
-	github.com/klauspost/compress v1.18.4 // indirect
-	golang.org/x/sync v0.19.0 // indirect
+	github.com/klauspost/compress v1.21.1 // indirect
+	golang.org/x/sync v0.25.0 // indirect
 	gopkg.in/inf.v0 v0.9.1 // indirect
 )
 
-replace github.com/gocql/gocql => github.com/scylladb/gocql v1.17.3
+replace github.com/gocql/gocql => github.com/scylladb/gocql v1.21.0

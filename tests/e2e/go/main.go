@@ -18,7 +18,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/gocql/gocql"
+	gocql "github.com/apache/cassandra-gocql-driver/v2"
+	"github.com/apache/cassandra-gocql-driver/v2/lz4"
+	"github.com/apache/cassandra-gocql-driver/v2/snappy"
 	"gopkg.in/inf.v0"
 )
 
@@ -137,6 +139,11 @@ func schema(s *gocql.Session, keyspace string) {
 		"PRIMARY KEY ((p1, p2), c1, c2)) WITH CLUSTERING ORDER BY (c1 DESC, c2 ASC)").Exec())
 	must("agree", s.AwaitSchemaAgreement(context.Background()))
 	meta, err := s.KeyspaceMetadata(keyspace)
+	// The driver refreshes its copy of the schema a second after the node's event.
+	for end := time.Now().Add(30 * time.Second); err == nil && meta.Tables["wide"] == nil && time.Now().Before(end); {
+		time.Sleep(100 * time.Millisecond)
+		meta, err = s.KeyspaceMetadata(keyspace)
+	}
 	must("metadata", err)
 	check("strategy", meta.StrategyClass == "org.apache.cassandra.locator.SimpleStrategy", meta.StrategyClass)
 	t := meta.Tables["wide"]
@@ -259,10 +266,11 @@ func main() {
 	port, err := strconv.Atoi(os.Args[2])
 	must("port", err)
 	for _, version := range []int{3, 4, 5} {
-		if version == 5 && os.Getenv("GOCQL_V5") == "" {
-			continue // gocql 1.7 speaks no final version 5
+		var compressing gocql.Compressor = snappy.SnappyCompressor{}
+		if version == 5 {
+			compressing = lz4.LZ4Compressor{} // version 5 has no Snappy
 		}
-		for _, compressor := range []gocql.Compressor{nil, gocql.SnappyCompressor{}} {
+		for _, compressor := range []gocql.Compressor{nil, compressing} {
 			keyspace := fmt.Sprintf("go_%d_%d_%v", os.Getpid(), version, compressor != nil)
 			tables = 0
 			s := open(host, port, version, "", nil)

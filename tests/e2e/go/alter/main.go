@@ -2,7 +2,7 @@
 //
 //	go run ./alter DRIVER VERSION PORT HOST DDL_HOST     prints "ok" at the end, or fails
 //
-// DRIVER is gocql (1.7) or apache (2.1), VERSION the protocol's; the changes come through DDL_HOST.
+// DRIVER is gocql (1.7) or apache (2.2), VERSION the protocol's; the changes come through DDL_HOST.
 package main
 
 import (

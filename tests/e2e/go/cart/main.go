@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocql/gocql"
+	gocql "github.com/apache/cassandra-gocql-driver/v2"
 )
 
 func add(s *gocql.Session, cart gocql.UUID, thing string) error {

@@ -1,12 +1,10 @@
 package main
 
 import (
-	"io"
-	"log"
 	"sync/atomic"
 	"time"
 
-	"github.com/gocql/gocql"
+	gocql "github.com/apache/cassandra-gocql-driver/v2"
 )
 
 // A host that may be away for a while, or leave the cluster and come back as another member.
@@ -29,7 +27,7 @@ func connect(host string, port int) (*gocql.Session, error) {
 	cluster.Timeout = 3 * time.Second
 	cluster.ConnectTimeout = 3 * time.Second
 	cluster.ReconnectInterval = 500 * time.Millisecond
-	cluster.Logger = log.New(io.Discard, "", 0)
+	cluster.Logger = gocql.NewLogger(gocql.LogLevelNone)
 	cluster.HostFilter = gocql.WhiteListHostFilter(host)
 	return cluster.CreateSession()
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
-	"github.com/gocql/gocql"
+	gocql "github.com/apache/cassandra-gocql-driver/v2"
 )
 
 const (
