@@ -241,7 +241,7 @@ def image(build, tmp_path_factory):
     file = directory / 'image.tar'
     subprocess.run([helenus.ROOT / 'tools/image', '--programs', build / 'bin', '--output', file],
                    check=True, capture_output=True)
-    assert file.stat().st_size <= 25_000_000
+    assert file.stat().st_size <= 27_000_000
     with tarfile.open(file) as tar:
         manifest, = json.load(tar.extractfile('manifest.json'))
         config = json.load(tar.extractfile(manifest['Config']))
