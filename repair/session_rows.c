@@ -19,8 +19,8 @@
 #include <stdlib.h>
 
 enum {
-    WRITE_BYTES = 128
-        << 10, /* of one participant's slice: a mutation has no more, but for the last row */
+    /* Of one participant's slice: a mutation has no more, but for the last row. */
+    WRITE_BYTES = 128 << 10,
     ROWS_BYTES_MIN = 8 << 10,
     ROW_ROOM_MIN = 512,
     ROWS_BYTES_MAX = 64 << 10,

@@ -302,57 +302,16 @@ static err_t finish_varint_avg(const struct func *f, struct func_env *env, void 
 
 /* --- The table -------------------------------------------------------------------------------- */
 
-#define INTEGER(type)                  \
-    {"sum",                            \
-     NULL,                             \
-     1,                                \
-     {TYPE_##type},                    \
-     TYPE_##type,                      \
-     false,                            \
-     NULL,                             \
-     sizeof(struct integer_state),     \
-     add_integer,                      \
-     finish_integer_sum,               \
-     0},                               \
-        {"avg",                        \
-         NULL,                         \
-         1,                            \
-         {TYPE_##type},                \
-         TYPE_##type,                  \
-         false,                        \
-         NULL,                         \
-         sizeof(struct integer_state), \
-         add_integer,                  \
-         finish_integer_avg,           \
-         0}
-#define FLOATING(type)               \
-    {"sum",                          \
-     NULL,                           \
-     1,                              \
-     {TYPE_##type},                  \
-     TYPE_##type,                    \
-     false,                          \
-     NULL,                           \
-     sizeof(struct float_state),     \
-     add_float,                      \
-     finish_float_sum,               \
-     0},                             \
-        {"avg",                      \
-         NULL,                       \
-         1,                          \
-         {TYPE_##type},              \
-         TYPE_##type,                \
-         false,                      \
-         NULL,                       \
-         sizeof(struct float_state), \
-         add_float,                  \
-         finish_float_avg,           \
-         1}
-#define BIG(name, type, finish, is_average)                       \
-    {                                                             \
-        name,        NULL,   1,         {TYPE_##type},            \
-        TYPE_##type, false,  NULL,      sizeof(struct big_state), \
-        add_big,     finish, is_average}
+#define OF_TYPE(name, type, state, add, finish, data) \
+    {name, NULL, 1, {type}, type, false, NULL, sizeof(struct state), add, finish, data}
+#define INTEGER(type)                                                               \
+    OF_TYPE("sum", TYPE_##type, integer_state, add_integer, finish_integer_sum, 0), \
+        OF_TYPE("avg", TYPE_##type, integer_state, add_integer, finish_integer_avg, 0)
+#define FLOATING(type)                                                        \
+    OF_TYPE("sum", TYPE_##type, float_state, add_float, finish_float_sum, 0), \
+        OF_TYPE("avg", TYPE_##type, float_state, add_float, finish_float_avg, 1)
+#define BIG(name, type, finish, is_average) \
+    OF_TYPE(name, TYPE_##type, big_state, add_big, finish, is_average)
 #define COUNT(args_count, ...)                                                              \
     args_count, __VA_ARGS__, TYPE_BIGINT, false, NULL, sizeof(struct count_state), add_row, \
         finish_count, 0
