@@ -7,22 +7,41 @@
 #include "cql/data/reconcile.h"
 #include "cql/data/result_diff.h"
 
-static size_t key_index(const struct read_command *cmd, struct bytes pk)
+/* A partition, and where it stands in the order of a command. */
+struct place {
+    struct bytes pk;
+    struct token token; /* in a range */
+    size_t key;         /* else: its index, or keys_count if it is no key from first_key on */
+};
+
+static struct place place_of(const struct read_command *cmd, struct bytes pk, size_t first_key)
 {
-    size_t i = 0;
-    while (i < cmd->keys_count && !bytes_equal(cmd->keys[i], pk))
-        i++;
-    return i;
+    struct place p = {.pk = pk, .key = first_key};
+    if (cmd->is_range)
+        p.token = token_of_key(pk);
+    while (!cmd->is_range && p.key < cmd->keys_count && !bytes_equal(cmd->keys[p.key], pk))
+        p.key++;
+    return p;
+}
+
+static bool is_asked(const struct read_command *cmd, const struct place *p)
+{
+    return cmd->is_range ? read_command_range_has(cmd, p->token) : p->key < cmd->keys_count;
+}
+
+static int place_compare(const struct read_command *cmd, const struct place *a,
+                         const struct place *b)
+{
+    return cmd->is_range ? partition_compare(a->token, a->pk, b->token, b->pk)
+                         : (a->key > b->key) - (a->key < b->key);
 }
 
 static int pk_compare(const struct read_command *cmd, struct bytes a, struct bytes b)
 {
     if (bytes_equal(a, b))
         return 0;
-    if (cmd->is_range)
-        return partition_compare(token_of_key(a), a, token_of_key(b), b);
-    size_t x = key_index(cmd, a), y = key_index(cmd, b);
-    return (x > y) - (x < y);
+    struct place x = place_of(cmd, a, 0), y = place_of(cmd, b, 0);
+    return place_compare(cmd, &x, &y);
 }
 
 int read_position_compare(const struct read_command *cmd, const struct read_position *a,
@@ -132,7 +151,7 @@ struct side {
     const struct replica_answer *answer;
     struct result_iter it;
     bool has, chosen;
-    struct bytes pk, last_pk;
+    struct place at;
     struct bytes slice; /* the partition's bytes; empty when it is not `chosen` */
     struct buf cut;
 };
@@ -147,6 +166,7 @@ struct resolver {
     struct resolution *out;
     bool ends; /* some answer has an end: the least one is end */
     struct read_position end;
+    struct place end_place;
 };
 
 static uint32_t limit_of(const struct read_command *cmd)
@@ -154,40 +174,33 @@ static uint32_t limit_of(const struct read_command *cmd)
     return cmd->static_only ? 1 : cmd->partition_limit;
 }
 
-static bool in_range(const struct read_command *cmd, struct bytes pk)
-{
-    return read_command_range_has(cmd, token_of_key(pk));
-}
-
 static err_t side_next(const struct resolver *r, struct side *s)
 {
     struct cur ops;
-    s->last_pk = s->pk;
+    struct bytes pk;
+    struct place last = s->at;
     const uint8_t *from = s->it.cur.p;
-    s->has = result_next(&s->it, &s->pk, &ops);
+    s->has = result_next(&s->it, &pk, &ops);
     if (!s->has)
         return s->it.cur.bad ? ERR_CORRUPT : OK;
     TRY(result_skip(&s->it, &ops));
     s->slice = bytes_of(from, (size_t)(s->it.cur.p - from));
-    if (r->cmd->is_range ? !in_range(r->cmd, s->pk)
-                         : key_index(r->cmd, s->pk) == r->cmd->keys_count)
-        return ERR_CORRUPT;
-    if (s->last_pk.p && pk_compare(r->cmd, s->last_pk, s->pk) >= 0)
-        return ERR_CORRUPT;
-    return OK;
+    s->at = place_of(r->cmd, pk, last.key);
+    bool is_in_order = last.pk.p == NULL || place_compare(r->cmd, &last, &s->at) < 0;
+    return is_asked(r->cmd, &s->at) && is_in_order ? OK : ERR_CORRUPT;
 }
 
 /* The next partition of any side; false at the end. */
-static bool choose(struct resolver *r, struct bytes *pk)
+static bool choose(struct resolver *r, struct place *next)
 {
     bool any = false;
     for (size_t i = 0; i < r->count; i++)
-        if (r->sides[i].has && (!any || pk_compare(r->cmd, r->sides[i].pk, *pk) < 0)) {
-            *pk = r->sides[i].pk;
+        if (r->sides[i].has && (!any || place_compare(r->cmd, &r->sides[i].at, next) < 0)) {
+            *next = r->sides[i].at;
             any = true;
         }
     for (size_t i = 0; i < r->count; i++)
-        r->sides[i].chosen = r->sides[i].has && bytes_equal(r->sides[i].pk, *pk);
+        r->sides[i].chosen = r->sides[i].has && bytes_equal(r->sides[i].at.pk, next->pk);
     return any;
 }
 
@@ -404,14 +417,14 @@ static err_t resolve_partition(struct resolver *r, struct bytes pk, bool *stoppe
 
 static err_t resolve_all(struct resolver *r)
 {
-    struct bytes pk = BYTES_NULL;
+    struct place next = {0};
     for (size_t i = 0; i < r->count; i++)
         TRY(side_next(r, &r->sides[i]));
-    while (choose(r, &pk)) {
-        if (r->ends && pk_compare(r->cmd, r->end.pk, pk) < 0)
+    while (choose(r, &next)) {
+        if (r->ends && place_compare(r->cmd, &r->end_place, &next) < 0)
             break;
         bool stopped;
-        TRY(resolve_partition(r, pk, &stopped));
+        TRY(resolve_partition(r, next.pk, &stopped));
         if (stopped)
             return OK;
         for (size_t i = 0; i < r->count; i++)
@@ -430,14 +443,18 @@ static err_t find_end(struct resolver *r)
         const struct replica_answer *a = r->sides[i].answer;
         if (!a->more)
             continue;
-        if (!a->end.set || (cmd->is_range ? !in_range(cmd, a->end.pk)
-                                          : key_index(cmd, a->end.pk) == cmd->keys_count))
+        if (!a->end.set)
+            return ERR_CORRUPT;
+        struct place place = place_of(cmd, a->end.pk, 0);
+        if (!is_asked(cmd, &place))
             return ERR_CORRUPT;
         /* One that stands still would be asked for ever. */
         if (r->start->set && read_position_compare(cmd, &a->end, r->start) <= 0)
             return ERR_CORRUPT;
-        if (!r->ends || read_position_compare(cmd, &a->end, &r->end) < 0)
+        if (!r->ends || read_position_compare(cmd, &a->end, &r->end) < 0) {
             r->end = a->end;
+            r->end_place = place;
+        }
         r->ends = true;
     }
     return OK;
