@@ -505,7 +505,7 @@ struct run_stats {
 /* Memory and counters since the start, for admission, metrics and tests. */
 struct store_stats {
     size_t memtable_bytes, frozen_bytes, level_bytes;
-    uint64_t writes, reads, rows_read, tombstones_read, corrupt_values, flushes;
+    uint64_t writes, reads, rows_read, index_entries_read, tombstones_read, corrupt_values, flushes;
     /* 1 if store_is_damaged(). */
     uint64_t damaged_files;
     bool disk_full;

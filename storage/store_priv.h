@@ -146,7 +146,7 @@ struct store {
     uint64_t writes, reads, rows_read, tombstones_read, corrupt_values, flushes;
     /* How many of those writes were store_write_copied(). */
     uint64_t copied_writes;
-    uint64_t entries_read;
+    uint64_t entries_read, index_entries_read;
     /* If this is set, store_count_read() puts there what it would count. */
     struct read_sources *uncounted;
     struct table_counters counters;

@@ -119,6 +119,7 @@ void store_stats(const struct store *s, struct store_stats *out)
         .writes = s->writes,
         .reads = s->reads,
         .rows_read = s->rows_read,
+        .index_entries_read = s->index_entries_read,
         .tombstones_read = s->tombstones_read,
         .corrupt_values = s->corrupt_values,
         .damaged_files = store_is_damaged(s),

@@ -98,7 +98,48 @@ struct find {
      * the index's entries: see nearest.h. */
     const struct near *near;
     const struct nearest *nearest;
+    /* NULL, or all conditions of the search, of which a row must meet each. The fields above are
+     * those of the *leading* one, whose entries are listed. The others in `usable`, a set of bits,
+     * are *probed* for each of these entries. */
+    const struct find *conditions;
+    uint8_t conditions_count, leading, usable;
 };
+enum { FIND_CONDITIONS_MAX = 8 };
+
+/* Returns the conditions that are probed, as a set of bits. */
+static inline unsigned find_probed(const struct find *f)
+{
+    return f->usable & ~(1u << f->leading);
+}
+
+/* Returns the same search with another leading condition. */
+static inline struct find find_led_by(const struct find *f, unsigned leading)
+{
+    struct find led = f->conditions[leading];
+    led.or_fail = f->or_fail;
+    led.conditions = f->conditions;
+    led.conditions_count = f->conditions_count;
+    led.leading = (uint8_t)leading;
+    led.usable = f->usable;
+    return led;
+}
+
+/* Gives up the leading condition for the next one. Returns false if there is none. */
+static inline bool find_drop_leading(struct find *f)
+{
+    f->usable = (uint8_t)find_probed(f);
+    if (f->usable)
+        *f = find_led_by(f, (unsigned)__builtin_ctz(f->usable));
+    return f->usable != 0;
+}
+
+/* True if the answer is a *list*, which the coordinator compares with those of other replicas. Its
+ * rows have no bodies. A row that lacks the entries of some probed conditions is not left out,
+ * because another replica may have these. Its body is one byte, the set of these conditions. */
+static inline bool find_lists(const struct find *f)
+{
+    return f && f->or_fail && f->conditions;
+}
 
 struct read_command {
     const struct table *table;
@@ -118,7 +159,7 @@ struct read_command {
     const struct slice *slices;
     size_t slices_count;
     /* NULL, or which of them each key has for itself: key k those from key_slices[k] up to
-     * key_slices[k + 1]. Whoever reads key by key (read_command_of_key()) knows it, nobody else. */
+     * key_slices[k + 1]. A store does not know it, and gets read_command_of_key(). */
     const uint32_t *key_slices;
     /* True: the rows of each partition come in descending order. */
     bool reversed;

@@ -19,7 +19,10 @@ enum {
     COMMAND_NEAR = 512,
     COMMAND_PICK = 1024,
     COMMAND_NEAREST = 2048,
-    COMMAND_FLAGS = 4095,
+    COMMAND_CONDITIONS = 4096,
+    COMMAND_KEY_SLICES = 8192,
+    COMMAND_NO_BODIES = 16384,
+    COMMAND_FLAGS = 32767,
 };
 enum { SEARCH_OR_FAIL = 1, SEARCH_FLAGS = 1 };
 enum {
@@ -36,6 +39,7 @@ static unsigned find_flag(const struct find *f)
         return 0;
     return f->nearest                      ? COMMAND_NEAREST
            : f->near                       ? COMMAND_NEAR
+           : f->conditions                 ? COMMAND_CONDITIONS
            : f->or_fail || f->ranges_count ? COMMAND_SEARCH
                                            : COMMAND_FIND;
 }
@@ -45,7 +49,9 @@ static inline unsigned command_flags(const struct read_command *c)
     return (c->is_range ? COMMAND_RANGE : 0u) | (c->start_inclusive ? COMMAND_START_INCLUSIVE : 0) |
            (c->end_exclusive ? COMMAND_END_EXCLUSIVE : 0) | (c->reversed ? COMMAND_REVERSED : 0) |
            (c->static_only ? COMMAND_STATIC_ONLY : 0) | (c->want_static ? COMMAND_WANT_STATIC : 0) |
-           (c->with_tombstones ? COMMAND_TOMBSTONES : 0) | (c->shares_pick ? COMMAND_PICK : 0);
+           (c->with_tombstones ? COMMAND_TOMBSTONES : 0) | (c->shares_pick ? COMMAND_PICK : 0) |
+           (c->key_slices ? COMMAND_KEY_SLICES : 0) |
+           (c->bodies_unneeded && find_lists(c->find) ? COMMAND_NO_BODIES : 0);
 }
 
 static inline void encode_keys(const struct read_command *c, struct buf *out)
@@ -107,6 +113,15 @@ static void encode_find(const struct find *f, unsigned flag, struct buf *out)
         encode_nearest(f->nearest, out);
         return;
     }
+    if (flag == COMMAND_CONDITIONS) {
+        buf_u8(out, f->or_fail ? SEARCH_OR_FAIL : 0);
+        buf_u8(out, f->leading);
+        buf_u8(out, f->usable);
+        buf_u8(out, f->conditions_count);
+        for (uint8_t i = 0; i < f->conditions_count; i++)
+            encode_find(&f->conditions[i], COMMAND_SEARCH, out);
+        return;
+    }
     buf_varint(out, f->slot);
     if (flag == COMMAND_FIND) {
         buf_lstr(out, f->term);
@@ -144,7 +159,10 @@ void read_command_encode(const struct read_command *c, struct buf *out)
     } else {
         encode_keys(c, out);
     }
-    encode_slices(c->slices, c->slices_count, out);
+    if (c->key_slices == NULL)
+        encode_slices(c->slices, c->slices_count, out);
+    for (size_t i = 0; c->key_slices && i < c->keys_count; i++)
+        encode_slices(&c->slices[c->key_slices[i]], c->key_slices[i + 1] - c->key_slices[i], out);
     if (c->find)
         encode_find(c->find, by, out);
     if (c->shares_pick)
@@ -193,15 +211,34 @@ static err_t decode_slices(struct cur *c, struct arena *a, const struct slice **
     return OK;
 }
 
-static err_t decode_find(struct cur *c, bool is_search, struct arena *a, struct read_command *out)
+static err_t decode_key_slices(struct cur *c, struct arena *a, struct read_command *out)
 {
-    struct find *find = arena_new(a, struct find);
+    uint32_t *starts = arena_array(a, uint32_t, out->keys_count + 1);
+    struct buf all = buf_in(a);
+    for (size_t i = 0, count; i < out->keys_count; i++) {
+        const struct slice *slices;
+        TRY(decode_slices(c, a, &slices, &count));
+        if (count == 0 || starts[i] + count > READ_SLICES_MAX)
+            return ERR_CORRUPT;
+        buf_put(&all, slices, count * sizeof *slices);
+        starts[i + 1] = starts[i] + (uint32_t)count;
+    }
+    struct slice *slices = arena_array(a, struct slice, starts[out->keys_count]);
+    if (all.n)
+        memcpy(slices, all.p, all.n);
+    out->slices = slices;
+    out->slices_count = starts[out->keys_count];
+    out->key_slices = starts;
+    return OK;
+}
+
+static err_t decode_terms(struct cur *c, bool is_search, struct arena *a, struct find *find)
+{
     uint64_t slot = cur_varint(c);
     uint8_t flags = is_search ? cur_u8(c) : 0;
     find->slot = (uint32_t)slot;
     find->or_fail = flags & SEARCH_OR_FAIL;
     find->term = cur_lstr(c);
-    out->find = find;
     if (is_search) {
         find->part = cur_lstr(c);
         TRY(decode_slices(c, a, &find->ranges, &find->ranges_count));
@@ -209,6 +246,33 @@ static err_t decode_find(struct cur *c, bool is_search, struct arena *a, struct 
     return cur_ok(c) && slot <= UINT32_MAX && flags <= SEARCH_FLAGS &&
                    find->term.n <= TERM_BYTES_MAX
                ? OK
+               : ERR_CORRUPT;
+}
+
+static err_t decode_conditions(struct cur *c, struct arena *a, struct find *find)
+{
+    uint8_t flags = cur_u8(c), leading = cur_u8(c), usable = cur_u8(c), count = cur_u8(c);
+    if (flags > SEARCH_FLAGS || count > FIND_CONDITIONS_MAX || leading >= count || usable >> count)
+        return ERR_CORRUPT;
+    struct find *all = arena_array(a, struct find, count);
+    for (uint8_t i = 0; i < count; i++)
+        TRY(decode_terms(c, true, a, &all[i]));
+    *find = (struct find){.or_fail = flags & SEARCH_OR_FAIL,
+                          .conditions = all,
+                          .conditions_count = count,
+                          .usable = usable};
+    *find = find_led_by(find, leading);
+    return OK;
+}
+
+static err_t decode_find(struct cur *c, unsigned by, struct arena *a, struct read_command *out)
+{
+    struct find *find = arena_new(a, struct find);
+    out->find = find;
+    if (by != COMMAND_CONDITIONS)
+        return decode_terms(c, by == COMMAND_SEARCH, a, find);
+    return out->is_range && (out->table == NULL || out->table->base == NULL)
+               ? decode_conditions(c, a, find)
                : ERR_CORRUPT;
 }
 
@@ -318,8 +382,12 @@ err_t read_command_decode(struct bytes b, const struct schema *schema, struct ar
     } else {
         TRY(decode_keys(&c, a, out));
     }
-    TRY(decode_slices(&c, a, &out->slices, &out->slices_count));
-    unsigned by = flags & (COMMAND_FIND | COMMAND_SEARCH | COMMAND_NEAR | COMMAND_NEAREST);
+    unsigned by = flags & (COMMAND_FIND | COMMAND_SEARCH | COMMAND_NEAR | COMMAND_NEAREST |
+                           COMMAND_CONDITIONS);
+    if (flags & COMMAND_KEY_SLICES)
+        TRY(by || (out->table && out->table->base) ? ERR_CORRUPT : decode_key_slices(&c, a, out));
+    else
+        TRY(decode_slices(&c, a, &out->slices, &out->slices_count));
     if (out->slices_count == 0 || (by & (by - 1)))
         return ERR_CORRUPT;
     if (by == COMMAND_NEAR)
@@ -327,10 +395,12 @@ err_t read_command_decode(struct bytes b, const struct schema *schema, struct ar
     else if (by == COMMAND_NEAREST)
         TRY(decode_nearest(&c, a, out));
     else if (by)
-        TRY(decode_find(&c, by == COMMAND_SEARCH, a, out));
+        TRY(decode_find(&c, by, a, out));
     if (flags & COMMAND_PICK)
         TRY(by ? ERR_CORRUPT : decode_pick(&c, a, out));
-    if (!cur_ok(&c) || !cur_at_end(&c))
+    out->bodies_unneeded = flags & COMMAND_NO_BODIES;
+    if (!cur_ok(&c) || !cur_at_end(&c) ||
+        (out->bodies_unneeded && (!find_lists(out->find) || out->with_tombstones)))
         return ERR_CORRUPT;
     return table_err;
 }
@@ -355,6 +425,7 @@ void read_keys_encode(const struct read_command *c, struct buf *out)
 
 err_t read_keys_decode(struct cur *c, struct arena *a, struct read_command *out)
 {
+    out->key_slices = NULL;
     TRY(decode_keys(c, a, out));
     TRY(decode_slices(c, a, &out->slices, &out->slices_count));
     return out->slices_count ? OK : ERR_CORRUPT;

@@ -12,10 +12,13 @@ enum { READ_KEYS_MAX = 65536, READ_SLICES_MAX = 65536, READ_SPANS_MAX = 1024 };
  *   command = version u8 (1), table id 16 bytes, incarnation varint, flags varint, now_s zigzag,
  *             partition_limit varint,
  *             keys: count varint, pk lstr *   or, of a range: start be64, end be64
- *             slices: count varint, (lower lstr, upper lstr) *
+ *             slices: count varint, (lower lstr, upper lstr) *; with the flag of key_slices, one
+ *             such list for each key
  *             with the flag of a search: slot varint, term lstr
  *             with that of a search of many terms, or one that may fail: slot varint, flags u8,
  *             term lstr, part lstr, ranges: count varint, (lower lstr, upper lstr) *
+ *             with that of conditions: flags u8, leading u8, usable u8, count u8, and each
+ *             condition as a search of many terms
  *             with that of a shared pick: count varint, and twice as many keys, from and to:
  *             (column id varint, rank u8, path lstr) * */
 void read_command_encode(const struct read_command *c, struct buf *out);

@@ -25,6 +25,8 @@ struct coord_sink {
     bool any_order;
     /* Optional. Returns how many more bytes of rows are useful. */
     size_t (*bytes_wanted)(void *ctx);
+    /* Optional. Returns how many more keys are useful, if they are like the last one. */
+    uint32_t (*keys_wanted)(void *ctx);
     /* Optional. From ends_after on, it is asked after each chunk that had no live row. It has then
      * got all rows up to the position. If it returns true, the read ends there. */
     bool (*ends_at)(void *ctx, const struct read_position *passed);

@@ -5,17 +5,28 @@
  * the rows that it finds. Together these are all rows that can match, because one of the replicas
  * has the newest value of each cell. These rows are then read normally: with tombstones, merging
  * and read repair. A row that was deleted, or now has another value, is dropped when the whole
- * WHERE clause is checked. */
+ * WHERE clause is checked.
+ *
+ * With several conditions, one replica may have the new value of one and another replica that of
+ * the other. So all list the rows of the same leading condition, and say for each which probed
+ * conditions they lack. A row is left out only if all replicas have listed it, and all lack the same
+ * condition. If that leaves out nearly a whole chunk, the condition that has denied the most rows
+ * leads the next one.
+ *
+ * Replicas list most entries without reading their rows. Once a listed row has turned out to be
+ * dead, they read each, because they pass dead rows faster than two rounds do. */
 #include "server/coord/read_priv.h"
 
-#include "cql/base/order.h"
 #include "cql/schema/index.h"
 
 #include <stdlib.h>
 
-/* Each partition is looked at for each of the rows, whosever they are: beyond so many looks whole
- * partitions are read. */
-enum { LOOKS_MAX = 16384 };
+/* A list of which fewer rows are left out, for each row that is kept, is worth its cost. */
+enum { DENIED_PER_KEPT = 8 };
+/* The rows of a list: at least, and of all units together. */
+enum { LIST_ROWS_MIN = 128, LIST_ROWS_MAX = 1024 };
+/* The bytes of a list with denied rows. After each, another condition may lead. */
+enum { PROBED_BYTES_MAX = 32 * 1024 };
 
 struct found {
     struct arena arena;
@@ -24,13 +35,37 @@ struct found {
     /* Behind the partitions that were found. */
     bool more;
     struct read_position end;
+    size_t rows; /* that were listed */
+    bool has_met_dead;
 };
 
 void unit_fit_find(struct unit *u)
 {
     u->find = *u->command.find;
     u->find.or_fail = !u->lone;
+    if (u->view->features < FEATURE_CONDITIONS) {
+        u->find.conditions = NULL;
+        u->find.usable = 0;
+    }
     u->command.find = &u->find;
+}
+
+/* Each list of a range of terms costs all its entries, so those are longer. Without key_slices,
+ * the cost of reading the rows grows with the square of their partitions. */
+void unit_limit_list(struct unit *u)
+{
+    uint64_t rows = u->find.ranges_count ? CHUNK_ROWS_MAX : LIST_ROWS_MAX;
+    rows = u->find.conditions || !u->r->o.command->is_range ? rows / u->r->concurrency : 0;
+    u->budget.rows_max = (uint32_t)min_u64(u->budget.rows_max, max_u64(rows, LIST_ROWS_MIN));
+    if (find_probed(&u->find))
+        u->budget.bytes_max = min_u64(u->budget.bytes_max, PROBED_BYTES_MAX);
+}
+
+/* With a limit of tombstones, the outcome must not depend on which rows the replicas have read. */
+bool unit_trusts_entries(const struct unit *u)
+{
+    return find_lists(&u->find) && !(u->found && u->found->has_met_dead) &&
+           !too_many_tombstones(&u->r->o, UINT64_MAX);
 }
 
 void unit_search_key(struct unit *u)
@@ -42,182 +77,291 @@ void unit_search_key(struct unit *u)
 
 void unit_find_refused(struct unit *u)
 {
+    if (find_drop_leading(&u->find))
+        return;
     u->command.find = NULL;
     const struct read_command *c = u->r->o.command;
-    if (!c->is_range && bytes_equal(u->position.pk, c->keys[0])) {
-        u->command = *c;
+    for (size_t key = 0; !c->is_range && key < c->keys_count; key++) {
+        if (!bytes_equal(u->position.pk, c->keys[key]))
+            continue;
+        u->command = read_command_of_key(c, key);
         u->command.find = NULL;
         u->keyed = u->is_refused = true;
     }
 }
 
-static int by_place(const void *a, const void *b)
-{
-    const struct bytes *x = a, *y = b;
-    return partition_compare(token_of_key(*x), *x, token_of_key(*y), *y);
-}
+/* --- What the replicas have listed ------------------------------------------------------------ */
 
-/* Sorts and drops what is there twice. */
-static size_t sort(struct bytes *items, size_t count, int (*compare)(const void *, const void *))
-{
-    size_t kept = 0;
-    if (count > 1)
-        qsort(items, count, sizeof *items, compare);
-    for (size_t i = 0; i < count; i++)
-        if (kept == 0 || !bytes_equal(items[kept - 1], items[i]))
-            items[kept++] = items[i];
-    return kept;
-}
-
-struct places {
-    struct bytes *items;
-    size_t count, cap;
+/* A row, or a partition that is listed without rows. It points into an answer. */
+struct listed {
+    struct token token;
+    struct bytes pk, ck;
+    bool is_row;
+    uint8_t denied_by; /* a set of conditions */
 };
 
-static void add(struct places *p, struct arena *a, struct bytes item)
+struct found_list {
+    struct listed *items;
+    size_t count, cap;
+    size_t answers; /* that it is made of */
+    bool is_sorted;
+};
+
+static int by_place(const void *pa, const void *pb)
 {
-    if (p->count == p->cap) {
-        size_t cap = p->cap ? 2 * p->cap : 64;
-        struct bytes *items = arena_array(a, struct bytes, cap);
-        if (p->count)
-            memcpy(items, p->items, p->count * sizeof *items);
-        p->items = items;
-        p->cap = cap;
-    }
-    p->items[p->count++] = arena_dup(a, item);
+    const struct listed *a = pa, *b = pb;
+    int c = partition_compare(a->token, a->pk, b->token, b->pk);
+    return c ? c : a->is_row != b->is_row ? a->is_row - b->is_row : bytes_compare(a->ck, b->ck);
 }
 
-static int compare_ends(const struct read_position *a, const struct read_position *b)
+static bool same_partition(const struct listed *a, const struct listed *b)
 {
-    int c = by_place(&a->pk, &b->pk);
-    if (c || a->partition_done || b->partition_done)
-        return c ? c : a->partition_done - b->partition_done;
-    return a->rows_begun && b->rows_begun ? bytes_compare(a->ck, b->ck)
-                                          : a->rows_begun - b->rows_begun;
+    return a->token.value == b->token.value && bytes_equal(a->pk, b->pk);
 }
 
-/* The least place at which an answer ended early; NULL: none did. */
-static const struct read_position *least_end(const struct replica_answer *answers, size_t count)
+/* Returns the last place that a chunk with this end covers. */
+static struct listed place_of(const struct read_position *p)
+{
+    return (struct listed){token_of_key(p->pk), p->pk, p->partition_done ? slice_all.upper : p->ck,
+                           p->partition_done || p->rows_begun, 0};
+}
+
+/* Returns the least place at which an answer ended early; NULL: none did. */
+static const struct read_position *least_end(const struct read_command *c,
+                                             const struct replica_answer *answers, size_t count)
 {
     const struct read_position *least = NULL;
     for (size_t i = 0; i < count; i++)
-        if (answers[i].more && (least == NULL || compare_ends(&answers[i].end, least) < 0))
+        if (answers[i].more &&
+            (least == NULL || read_position_compare(c, &answers[i].end, least) < 0))
             least = &answers[i].end;
     return least;
 }
 
-/* The partitions of an answer up to `end`, and the clustering keys of their rows. */
-static err_t collect(const struct replica_answer *answer, const struct read_position *end,
-                     struct arena *a, struct places *keys, struct places *rows)
+static void add(struct found_list *l, const struct listed *item)
 {
-    struct result_ops it = result_ops(answer->result);
-    while (result_next_op(&it) && !(end && by_place(&it.pk, &end->pk) > 0)) {
-        if (it.op.kind == OP_ROW)
-            add(rows, a, it.op.ck);
-        else if (it.op.kind == OP_END)
-            add(keys, a, it.pk);
+    if (l->count == l->cap) {
+        l->cap = l->cap ? 2 * l->cap : 256;
+        l->items = xrealloc(l->items, l->cap * sizeof *l->items);
+    }
+    l->is_sorted &= l->count == 0 || by_place(&l->items[l->count - 1], item) < 0;
+    l->items[l->count++] = *item;
+}
+
+/* Adds what an answer lists, up to `end` if that is not NULL. */
+static err_t collect(const struct find *find, struct bytes answer, const struct listed *end,
+                     struct found_list *l)
+{
+    struct listed item = {0};
+    struct result_ops it = result_ops(answer);
+    l->answers++;
+    while (result_next_op(&it)) {
+        if (it.pk.p != item.pk.p)
+            item = (struct listed){token_of_key(it.pk), it.pk, bytes_str(""), false, 0};
+        if (it.op.kind == OP_ROW) {
+            item.ck = it.op.ck;
+            item.is_row = true;
+            item.denied_by = find_lists(find) && it.op.body.n ? it.op.body.p[0] : 0;
+        } else if (it.op.kind != OP_END || item.is_row) {
+            continue;
+        }
+        if (end && by_place(&item, end) > 0)
+            break;
+        add(l, &item);
     }
     return it.err;
 }
 
+/* Makes one sorted list of the answers. They are usually equal, and then one stands for all. */
+static err_t collect_all(const struct find *find, const struct replica_answer *answers,
+                         size_t count, const struct read_position *end, struct found_list *l)
+{
+    struct listed last = end ? place_of(end) : (struct listed){0};
+    for (size_t i = 0; i < count; i++)
+        if (i == 0 || !bytes_equal(answers[i].result, answers[0].result))
+            TRY(collect(find, answers[i].result, end ? &last : NULL, l));
+    if (!l->is_sorted)
+        qsort(l->items, l->count, sizeof *l->items, by_place);
+    return OK;
+}
+
+/* Leaves each row once, and none that all answers deny for the same condition. denials: how many
+ * rows each condition has taken out. */
+static void drop_denied(const struct find *find, struct found_list *l, size_t *denials)
+{
+    size_t kept = 0;
+    for (size_t i = 0, next; i < l->count; i = next) {
+        unsigned by = l->items[i].denied_by & find_probed(find);
+        for (next = i + 1; next < l->count && by_place(&l->items[i], &l->items[next]) == 0; next++)
+            by &= l->items[next].denied_by;
+        if (by == 0 || next - i < l->answers)
+            l->items[kept++] = l->items[i];
+        else
+            for (; by; by &= by - 1)
+                denials[__builtin_ctz(by)]++;
+    }
+    l->count = kept;
+}
+
+static void choose_leading(struct find *find, const size_t *denials, size_t kept)
+{
+    unsigned best = 0;
+    for (unsigned i = 1; i < FIND_CONDITIONS_MAX; i++)
+        best = denials[i] > denials[best] ? i : best;
+    if (denials[best] > DENIED_PER_KEPT * kept)
+        *find = find_led_by(find, best);
+}
+
+/* --- The read of these rows ------------------------------------------------------------------- */
+
 /* True if the rows that were found do not say which ones are to be read. With a limit a replica
  * names the first ones of a partition, and those may be deleted elsewhere. */
-static bool finds_partitions(const struct read_command *c)
+static bool finds_partitions(const struct read_command *c, const struct found_list *l)
 {
     const struct table *t = c->table;
-    if (c->partition_limit)
+    if (c->partition_limit || t->ck_count == 0)
         return true;
+    for (size_t i = 0; i < l->count; i++)
+        if (l->items[i].is_row && l->items[i].ck.n == 0)
+            return true;
     for (size_t i = 0; i < t->indexes_count; i++)
         if (t->indexes[i].slot == c->find->slot)
             return table_column_by_id(t, t->indexes[i].column_id)->kind == COLUMN_STATIC;
     return true;
 }
 
-/* The rows alone, where that can be. */
-static void narrow(struct read_command *c, struct arena *a, const struct places *rows,
-                   size_t keys_count)
+static struct read_position position_at(const struct listed *at, bool is_behind, struct arena *a)
 {
-    if (rows->count == 0 || rows->items[0].n == 0 || rows->count * keys_count > LOOKS_MAX)
-        return;
-    struct slice *slices = arena_array(a, struct slice, rows->count);
-    for (size_t i = 0; i < rows->count; i++) {
-        struct buf behind = buf_in(a);
-        buf_put_bytes(&behind, rows->items[i]);
-        buf_u8(&behind, 0);
-        slices[i] = (struct slice){rows->items[i], buf_bytes(&behind)};
+    return (struct read_position){.set = true,
+                                  .pk = arena_dup(a, at->pk),
+                                  .partition_done = is_behind,
+                                  .rows_begun = !is_behind,
+                                  .ck = is_behind ? BYTES_NULL : arena_dup(a, at->ck)};
+}
+
+/* The list is complete up to `last`. Sets where the chunk ends, and makes the list fit that. A
+ * partition in which it ends is read even without rows, because later chunks lack its static row.
+ * If the rows do not say where, that partition is left to the next chunk, or is read whole. */
+static void end_at(struct found *f, struct listed last, struct found_list *l, bool *whole)
+{
+    bool is_last_row = last.is_row && f->range.table->ck_count == 0;
+    bool is_inside = !is_last_row && !bytes_equal(last.ck, slice_all.upper);
+    bool by_rows = is_inside && !*whole && last.is_row;
+    if (is_inside && !by_rows) {
+        while (l->count && same_partition(&l->items[l->count - 1], &last))
+            l->count--;
+        is_inside = l->count == 0;
+        *whole |= is_inside;
+        last = is_inside ? last : l->items[l->count - 1];
     }
+    if (is_inside && (l->count == 0 || !same_partition(&l->items[l->count - 1], &last)))
+        add(l, &(struct listed){last.token, last.pk, bytes_str(""), false, 0});
+    f->end = position_at(&last, !by_rows, &f->arena);
+}
+
+static int by_lower(const void *a, const void *b)
+{
+    return bytes_compare(((const struct slice *)a)->lower, ((const struct slice *)b)->lower);
+}
+
+/* For nodes that know no key_slices: each key is looked at for the rows of all keys. */
+static void share_slices(struct read_command *c, struct slice *slices)
+{
+    size_t kept = 0;
+    qsort(slices, c->slices_count, sizeof *slices, by_lower);
+    for (size_t i = 0; i < c->slices_count; i++)
+        if (kept == 0 || by_lower(&slices[kept - 1], &slices[i]) != 0)
+            slices[kept++] = slices[i];
+    c->slices_count = kept;
+    c->key_slices = NULL;
+}
+
+/* Makes u's command read the partitions of the list, or only its rows. */
+static void read_listed(struct unit *u, const struct found_list *l, bool whole)
+{
+    struct read_command *c = &u->command;
+    struct arena *a = &u->found->arena;
+    struct bytes *keys = arena_array(a, struct bytes, l->count);
+    struct slice *slices = arena_array(a, struct slice, whole ? 0 : l->count);
+    uint32_t *starts = arena_array(a, uint32_t, l->count + 1), count = 0;
+    u->found->rows = 0;
+    for (uint32_t i = 0; i < l->count; i++) {
+        const struct listed *x = &l->items[i];
+        u->found->rows += x->is_row;
+        if (i == 0 || !same_partition(x - 1, x)) {
+            starts[count] = i;
+            keys[count++] = arena_dup(a, x->pk);
+        }
+        if (whole)
+            continue;
+        struct buf behind = buf_in(a);
+        buf_put_bytes(&behind, x->ck);
+        buf_u8(&behind, 0);
+        slices[i] = (struct slice){bytes_of(behind.p, x->ck.n),
+                                   bytes_of(behind.p, x->is_row ? behind.n : 0)};
+    }
+    starts[count] = (uint32_t)l->count;
+    c->find = NULL;
+    c->is_range = false;
+    c->keys = keys;
+    c->keys_count = count;
+    if (whole || count == 0)
+        return;
     c->slices = slices;
-    c->slices_count = rows->count;
+    c->slices_count = l->count;
+    c->key_slices = starts;
+    if (u->view->features < FEATURE_CONDITIONS)
+        share_slices(c, slices);
 }
 
-static void set_end(struct found *f, struct bytes pk)
+static void take_list(struct unit *u, struct found_list *l, const struct read_position *end)
 {
-    f->end = (struct read_position){.set = true, .pk = pk, .partition_done = true};
-}
-
-/* The answers end within the partition in which they begin: its rows are read up to there. */
-static void end_within(struct found *f, const struct read_position *end, struct places *keys,
-                       struct places *rows)
-{
-    f->end = (struct read_position){.set = true,
-                                    .rows_begun = true,
-                                    .pk = arena_dup(&f->arena, end->pk),
-                                    .ck = arena_dup(&f->arena, end->ck)};
-    while (rows->count && bytes_compare(rows->items[rows->count - 1], end->ck) > 0)
-        rows->count--;
-    if (rows->count)
-        add(keys, &f->arena, end->pk);
+    struct found *f = u->found;
+    size_t denials[FIND_CONDITIONS_MAX] = {0};
+    size_t most = 2 * max_u64(u->budget.rows_max, LIST_ROWS_MIN);
+    drop_denied(&u->find, l, denials);
+    bool whole = finds_partitions(&u->command, l), is_cut = l->count > most;
+    f->range = u->command;
+    f->more = end || is_cut;
+    if (end && !is_cut)
+        choose_leading(&u->find, denials, l->count);
+    l->count = is_cut ? most : l->count;
+    if (f->more)
+        end_at(f, is_cut ? l->items[most - 1] : place_of(end), l, &whole);
+    /* The chunk's position must be one of the keys. */
+    if (u->position.set && l->count && !bytes_equal(u->position.pk, l->items[0].pk)) {
+        struct listed first = {token_of_key(u->position.pk), u->position.pk, bytes_str(""), false,
+                               0};
+        add(l, &first);
+        memmove(l->items + 1, l->items, (l->count - 1) * sizeof *l->items);
+        l->items[0] = first;
+    }
+    read_listed(u, l, whole);
 }
 
 err_t unit_found(struct unit *u, const struct replica_answer *answers, size_t count)
 {
-    struct found *f = u->found;
-    if (f == NULL) {
-        f = u->found = xcalloc(1, sizeof *f);
-        arena_init(&f->arena, 0);
+    if (u->found == NULL) {
+        u->found = xcalloc(1, sizeof *u->found);
+        arena_init(&u->found->arena, 0);
     }
     if (u->out == 0)
-        arena_reset(&f->arena);
-    const struct read_position *end = least_end(answers, count);
-    struct places keys = {0}, rows = {0};
-    for (size_t i = 0; i < count; i++)
-        TRY(collect(&answers[i], end, &f->arena, &keys, &rows));
-    keys.count = sort(keys.items, keys.count, by_place);
-    rows.count = sort(rows.items, rows.count, order_bytes);
-    f->range = u->command;
-    f->more = end != NULL;
-    bool whole = finds_partitions(&u->command);
-    if (end && end->partition_done) {
-        set_end(f, arena_dup(&f->arena, end->pk));
-    } else if (end) {
-        /* Of the last partition there may be more: it is for the next chunk, or read whole. */
-        if (keys.count && bytes_equal(keys.items[keys.count - 1], end->pk))
-            keys.count--;
-        if (keys.count == 0 && !whole && end->rows_begun) {
-            end_within(f, end, &keys, &rows);
-        } else {
-            if (keys.count == 0) {
-                add(&keys, &f->arena, end->pk);
-                whole = true;
-            }
-            set_end(f, keys.items[keys.count - 1]);
-        }
-    }
-    /* The chunk's position must be one of the keys. */
-    if (u->position.set && keys.count)
-        add(&keys, &f->arena, u->position.pk);
-    keys.count = sort(keys.items, keys.count, by_place);
-    u->command.find = NULL;
-    u->command.is_range = false;
-    u->command.keys = keys.items;
-    u->command.keys_count = keys.count;
-    if (!whole)
-        narrow(&u->command, &f->arena, &rows, keys.count);
-    return OK;
+        arena_reset(&u->found->arena);
+    const struct read_position *end = least_end(&u->command, answers, count);
+    struct found_list l = {.is_sorted = true};
+    err_t err = collect_all(&u->find, answers, count, end, &l);
+    if (err == OK)
+        take_list(u, &l, end);
+    free(l.items);
+    return err;
 }
 
 bool unit_found_end(struct unit *u, const struct read_position **end)
 {
+    size_t live = 0;
+    for (struct result_ops it = result_ops(buf_bytes(&u->chunk)); result_next_row(&it);)
+        live++;
+    u->found->has_met_dead |= live < u->found->rows;
     u->command = u->found->range;
     *end = &u->found->end;
     return u->found->more;

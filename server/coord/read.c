@@ -289,6 +289,17 @@ static uint16_t keys_window(const struct coord_read *r)
     return n ? (uint16_t)n : 1;
 }
 
+/* Sends the keys for which there is room. */
+static void send_keys(struct coord_read *r, struct message_queue *out)
+{
+    size_t most = 1;
+    if (r->streams_count > 1)
+        most =
+            min_u64(r->streams_count, max_u64(read_keys_at_once(&r->o, r->key - r->first_key), 1));
+    while (r->next_key < r->o.command->keys_count && r->next_key - r->key < most)
+        send_key(r, r->next_key++, out);
+}
+
 static void start_keys(struct coord_read *r, const struct read_position *position, bool inside,
                        struct message_queue *out)
 {
@@ -300,8 +311,7 @@ static void start_keys(struct coord_read *r, const struct read_position *positio
     }
     if (inside)
         r->streams[0].message.position = *position;
-    for (uint16_t i = 0; i < r->streams_count; i++)
-        send_key(r, r->next_key++, out);
+    send_keys(r, out);
 }
 
 /* True if the node is alone, or every node has such a table for itself. */
@@ -584,8 +594,7 @@ static void take_keys(struct coord_read *r, struct message_queue *out)
         r->key++;
         s->tombstones = s->rows_bytes = 0;
         s->message.position = (struct read_position){0};
-        if (r->next_key < r->o.command->keys_count)
-            send_key(r, r->next_key++, out);
+        send_keys(r, out);
     }
 }
 

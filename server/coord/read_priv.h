@@ -5,6 +5,7 @@
 #define SERVER_COORD_READ_PRIV_H
 
 #include "cql/base/list.h"
+#include "cql/base/order.h"
 #include "cql/data/digest.h"
 #include "cql/data/resolve.h"
 #include "cql/data/stretch.h"
@@ -28,9 +29,6 @@ enum {
     /* The most keys that a query reads ahead, and the most queries of a shard that do so. */
     AHEAD_WINDOW = 128,
     AHEAD_READS_MAX = 16,
-    /* That a replica names of an index at a time: where many are asked, and of one partition. */
-    FOUND_ROWS_MAX = 128,
-    FOUND_ROWS_OF_KEY_MAX = 1024,
     /* So often replicas are asked again that disagree about an answer of one moment: most often
      * somebody was writing. Then what they say is merged: see coord_read_asks(). */
     WHOLE_TRIES = 3,
@@ -46,6 +44,20 @@ static inline uint32_t read_share(uint32_t wanted, uint32_t shards, uint32_t dev
     while ((root + 1) * (root + 1) <= mean)
         root++;
     return mean + deviations * root + deviations + 2;
+}
+
+/* Returns how many keys of a read may be under way, when `finished` are done. A read that begins
+ * inside a partition may need no other. Their number doubles with each round trip in any case,
+ * because the keys that follow a wide partition may have no rows. */
+static inline uint32_t read_keys_at_once(const struct coord_read_options *o, size_t finished)
+{
+    if (o->sink.keys_wanted == NULL)
+        return o->sink.rows_wanted(o->sink.ctx);
+    if (finished == 0)
+        return o->position->set && o->position->rows_begun && !o->position->partition_done
+                   ? 1
+                   : o->sink.rows_wanted(o->sink.ctx);
+    return (uint32_t)max_u64(o->sink.keys_wanted(o->sink.ctx), finished);
 }
 
 /* --- A cluster's ------------------------------------------------------------------------------ */
@@ -370,9 +382,13 @@ err_t sloppy_contacts(struct unit *u, struct contacts *out) MUST_USE;
 
 /* Gives u its own copy of the search. If several replicas are asked, each may refuse it. */
 void unit_fit_find(struct unit *u);
+/* Lowers u->budget to what a replica is to list at a time. */
+void unit_limit_list(struct unit *u);
+/* True if replicas may list the entries of u's search without reading their rows. */
+bool unit_trusts_entries(const struct unit *u);
 /* Goes on with u, which is of a key, as a search in its token. */
 void unit_search_key(struct unit *u);
-/* A replica cannot search so: from here on it is asked for all rows. */
+/* A replica cannot search so. From here on the next condition leads, or all rows are asked for. */
 void unit_find_refused(struct unit *u);
 /* Takes the answers to u's search: from now on u->command is of the rows that they name. It has no
  * keys where they name none. */

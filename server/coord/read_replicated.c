@@ -332,7 +332,7 @@ static void begin_keys(struct replicated *r)
 {
     const struct read_command *c = r->o.command;
     const struct read_position *from = r->o.position;
-    uint32_t rows = wanted(r);
+    uint32_t keys = c->keys_count > 1 ? read_keys_at_once(&r->o, 0) : 1;
     size_t key = 0;
     while (from->set && key < c->keys_count && !bytes_equal(c->keys[key], from->pk))
         key++;
@@ -341,7 +341,7 @@ static void begin_keys(struct replicated *r)
     r->planned_all = r->next_key >= c->keys_count;
     r->has_several_keys = c->keys_count > 1;
     r->window = KEYS_WINDOW;
-    r->concurrency = rows < KEYS_WINDOW ? rows : KEYS_WINDOW;
+    r->concurrency = keys < KEYS_WINDOW ? keys : KEYS_WINDOW;
     if (r->concurrency == 0 || r->next_key + 1 == c->keys_count) /* one has the memory of all */
         r->concurrency = 1;
 }
@@ -385,8 +385,13 @@ static void feed(struct replicated *r, struct bytes chunk, bool more)
  * there have been consecutive sparse ones, which doubles their number with each round trip. */
 static void guess_concurrency(struct replicated *r)
 {
-    if (!r->o.command->is_range || r->concurrency == r->window)
+    if (r->concurrency >= r->window)
         return;
+    if (!r->o.command->is_range) {
+        uint64_t keys = r->planned_all ? 0 : read_keys_at_once(&r->o, r->finished);
+        r->concurrency = (uint32_t)max_u64(r->concurrency, min_u64(keys, r->window));
+        return;
+    }
     uint64_t left = wanted(r), rows = r->returned - r->returned_before;
     r->returned_before = r->returned;
     r->sparse = 2 * rows * r->finished < r->returned ? r->sparse + 1 : 0;

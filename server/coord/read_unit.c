@@ -249,22 +249,18 @@ static void set_budget(struct unit *u)
         u->budget = read_whole_budget(&r->o.whole, r->whole_again);
         return;
     }
-    uint32_t surplus = u->command.with_tombstones ? u->surplus : 0;
-    uint64_t rows = (uint64_t)r->o.sink.rows_wanted(r->o.sink.ctx) + surplus;
-    set_limits(u, surplus);
+    uint64_t rows = (uint64_t)r->o.sink.rows_wanted(r->o.sink.ctx) + (u->lone ? 0 : u->surplus);
+    set_limits(u, u->command.with_tombstones ? u->surplus : 0);
     u->budget =
         (struct read_budget){.rows_max = rows == 0               ? 1
                                          : rows < CHUNK_ROWS_MAX ? (uint32_t)rows
                                                                  : CHUNK_ROWS_MAX,
                              .bytes_max = chunk_bytes(u),
                              .scanned_max = r->o.any_tombstones ? UINT32_MAX : CHUNK_SCANNED_MAX};
-    uint32_t most = UINT32_MAX;
     if (u->phase == UNIT_FIND)
-        most = r->o.command->is_range ? FOUND_ROWS_MAX : FOUND_ROWS_OF_KEY_MAX;
+        unit_limit_list(u);
     else if (u->keyed && r->o.command->find && !u->is_refused)
-        most = KEY_ROWS_FIRST;
-    if (u->budget.rows_max > most)
-        u->budget.rows_max = most;
+        u->budget.rows_max = (uint32_t)min_u64(u->budget.rows_max, KEY_ROWS_FIRST);
 }
 
 void unit_begin_round(struct unit *u, enum unit_phase phase)
@@ -380,7 +376,7 @@ static void read_without(struct unit *u, uint32_t without, struct message_queue 
     if (u->command.find && !u->lone)
         u->phase = UNIT_FIND;
     u->command.with_tombstones = u->lone ? r->o.keeps_tombstones : u->phase != UNIT_FIND;
-    u->command.bodies_unneeded = u->phase == UNIT_FIND; /* which rows there are is enough */
+    u->command.bodies_unneeded = u->phase == UNIT_FIND && unit_trusts_entries(u);
     u->command.shares_pick = may_share_pick(u);
     u->horizon_s = INT64_MIN;
     if (!u->lone && u->keyed && r->o.env->horizon_at)

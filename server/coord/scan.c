@@ -33,6 +33,7 @@ struct scan {
     struct deletion deletion; /* of the chunk's last partition */
     bool ends_live;           /* the last piece of that ends with a live row */
     err_t err;
+    uint64_t rows_read, entries_read; /* by the shards, if the scan is traced */
 };
 
 static void reply(struct sender *sender, struct message *m);
@@ -136,7 +137,7 @@ static err_t measure(struct scan *x, struct bytes pk, struct cur *ops, struct re
             end->ck = op.ck;
             x->ends_live = is_live;
             end->partition_rows += is_live;
-            x->rows += is_live;
+            x->rows += is_live && !(find_lists(c->find) && op.body.n); /* it is not denied */
             x->live_bytes += is_live ? op.ck.n + op.body.n : 0;
         }
         any_live |= is_live && (op.kind == OP_ROW || op.kind == OP_STATIC_ROW);
@@ -259,10 +260,38 @@ static uint32_t rows_wanted(void *ctx)
 
 /* --- The machine ------------------------------------------------------------------------------ */
 
+/* Asks the shards of a traced scan to note what they read. */
+static void trace_shards(struct scan *x)
+{
+    for (struct message *m = x->owner->out->head; m; m = m->next)
+        if (m->sender == &x->sender && m->verb == VERB_READ && !m->is_reply && m->trace == NULL)
+            m->trace = arena_new(&x->arena, struct message_trace);
+}
+
+static void take_trace(struct scan *x, struct message *m)
+{
+    for (const struct trace_mark *k = m->trace->marks; k < m->trace->marks + m->trace->count; k++) {
+        x->rows_read += k->step == STEP_READ ? k->a : 0;
+        x->entries_read += k->step == STEP_SEARCH ? k->a : 0;
+    }
+    m->trace = NULL;
+}
+
+static void trace_end(const struct scan *x, uint64_t tombstones)
+{
+    const struct coord_env *e = x->owner->env;
+    const struct find *find = x->m->command->find;
+    if (find && find->conditions) /* so the asker knows this step */
+        message_trace_mark(x->m->head.trace, e->now.mono, STEP_SEARCH, x->entries_read, 0);
+    message_trace_mark(x->m->head.trace, e->now.mono, STEP_READ, x->rows_read, tombstones);
+}
+
 static void end(struct scan *x, err_t err)
 {
     struct message_read *m = x->m;
     uint64_t tombstones = coord_read_tombstones(x->read);
+    if (m->head.trace && err == OK)
+        trace_end(x, tombstones);
     coord_read_end(x->read);
     m->more = err == OK && x->more && x->end.set;
     m->tombstones = tombstones;
@@ -286,7 +315,7 @@ static void begin(struct scans *s, struct message_read *m)
     s->count++;
     x->m = m;
     x->rows = 0;
-    x->live_bytes = 0;
+    x->live_bytes = x->rows_read = x->entries_read = 0;
     x->more = false;
     x->end = (struct read_position){0};
     struct coord_read_options o = {.env = s->env,
@@ -308,6 +337,8 @@ static void begin(struct scans *s, struct message_read *m)
                                    .epoch = m->head.epoch,
                                    .load = &m->load};
     x->read = read_start_local(&o, s->out);
+    if (m->head.trace)
+        trace_shards(x);
     if (coord_read_progress(x->read) == COORD_ENDED)
         end(x, coord_read_err(x->read, NULL));
 }
@@ -349,7 +380,11 @@ static void reply(struct sender *sender, struct message *m)
 {
     struct scan *x = container_of(sender, struct scan, sender);
     struct scans *s = x->owner;
+    if (m->trace)
+        take_trace(x, m);
     if (coord_read_reply(x->read, m, s->out) == COORD_ENDED)
         end(x, coord_read_err(x->read, NULL));
+    else if (x->m->head.trace)
+        trace_shards(x);
     let_in(s);
 }

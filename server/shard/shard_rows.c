@@ -92,12 +92,16 @@ static err_t read_if_short(struct shard *s, struct message_read *r, uint32_t ent
 static err_t traced_read(struct shard *s, struct message_read *r, uint64_t *seq)
 {
     struct store_stats before, after;
-    shard_trace(s, &r->head, r->command->is_range ? STEP_SCAN : STEP_PARTITION, 0, 0);
+    if (r->command->find == NULL || r->command->table->base)
+        shard_trace(s, &r->head, r->command->is_range ? STEP_SCAN : STEP_PARTITION, 0, 0);
     store_stats(s->store, &before);
     err_t err = read_store(s, r, seq);
     if (err != OK)
         return err;
     store_stats(s->store, &after);
+    if (r->command->find && r->command->table->base == NULL)
+        shard_trace(s, &r->head, STEP_SEARCH, after.index_entries_read - before.index_entries_read,
+                    0);
     shard_trace(s, &r->head, STEP_MERGED, 0, 0);
     shard_trace(s, &r->head, STEP_READ, after.rows_read - before.rows_read,
                 after.tombstones_read - before.tombstones_read);

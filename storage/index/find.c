@@ -1,44 +1,45 @@
 /* The search in a store's indexes (entries.h).
  *
- * A search goes over two lists of entries, those with the term and those with TERM_ANY, in the
- * order of the rows; where there are many terms find_terms.c makes one list of theirs. It reads
- * each row that they name, from all sources, as any read does: an entry may be stale, but
- * no row lacks one. */
+ * A search goes over the entries of its leading condition, in the order of the rows, and probes the
+ * other conditions for each. It reads each row that is left, from all sources, as any read does: an
+ * entry may be stale, but no row lacks one.
+ *
+ * An entry that a probed condition lacks is *denied*. If this replica answers alone, the search
+ * then skips to that condition's next entry. Otherwise it lists the denied row without reading it
+ * (find_lists()). If the command needs no bodies, most other rows are listed unread too, and only a
+ * sample is read to find stale entries. */
 #include "storage/index/find.h"
 
 #include <stdlib.h>
 
-enum { HITS_FIRST = 16, HITS_MAX = 256 };
 /* What the row of an entry costs, in rows that are read one after another. */
 enum { ROWS_OF_HIT = 8 };
-/* Entries of many terms that are put in order at a time: at first, at last, and how that grows. */
-enum { MANY_MIN = 128, MANY_FIRST_MAX = 4096, MANY_MAX = 32768, MANY_GROWTH = 8 };
+/* A range of terms is looked at whole, so it is probed only after so many entries. */
+enum { HITS_BEFORE_RANGES = 16 };
+/* So many bytes of rows that are read for a list count as one byte of it. */
+enum { BYTES_PER_LISTED = 16 };
 
-/* --- A list of entries ------------------------------------------------------------------------ */
-
-struct hit {
-    struct token token;
-    struct bytes pk, ck; /* ck empty: the whole partition */
+struct denied {
+    struct bytes ck;
+    uint8_t by; /* a set of conditions */
 };
 
-struct entries_list {
-    struct bytes term;
-    bool of_many; /* terms: then it has none, and its entries are without theirs */
-    /* Where to go on: the rest of an entry, behind the term. */
-    struct buf from;
-    bool at_end;
-    uint32_t wanted;
-    struct buf page;
-    struct cur ops;
-    bool has_hit;
-    struct hit hit;
-    struct arena arena; /* of the hits of a page */
+/* The entries that were taken of the partition in hand. */
+struct taken {
+    struct hit at; /* the last one */
+    bool whole;    /* the partition is to be read whole */
+    bool by_term;  /* all are of the leading condition's term */
+    bool unread;   /* their rows are listed without being read */
+    size_t count, denied_count;
+    struct bytes cks[HITS_MAX];
+    struct slice slices[HITS_MAX];
+    struct denied denied[HITS_MAX];
 };
 
 struct search {
     struct store *store;
     const struct read_command *cmd;
-    const struct index *index;
+    const struct find *find;
     struct read_position *pos;
     const struct read_budget *budget;
     struct arena *arena;
@@ -46,178 +47,100 @@ struct search {
     size_t out_start;
     uint64_t seq_used;
     struct read_sources rows;
-    uint64_t hits;
-    bool by_term; /* all entries of the partition in hand are of the term */
+    /* For a list: the rows of the partition in hand, and the bytes of all so far. */
+    struct buf read;
+    size_t read_bytes;
+    uint64_t rows_unread;
     /* The key of the last partition that is done, if there is one. */
     bool has_done;
     struct buf done_pk;
-    struct entries_list lists[2];
-    /* Clustering keys of the partition in hand, and the slices to read. */
-    struct bytes cks[HITS_MAX];
-    struct slice slices[HITS_MAX];
+    struct hits leading;
+    /* The conditions that are probed, and those whose cursor exists. */
+    unsigned probed, opened;
     struct arena partition;
+    /* What follows is not zeroed. */
+    struct taken taken;
+    struct hits probes[FIND_CONDITIONS_MAX];
 };
 
-static void begin_page(struct entries_list *l)
+/* Returns false if the index of the condition cannot be searched. */
+static bool open_hits(struct search *x, const struct find *f, bool is_probe, struct hits *out)
 {
-    struct result_iter it = result_iter(buf_bytes(&l->page));
-    struct bytes key;
-    if (!result_next(&it, &key, &l->ops))
-        l->ops = cur_of(bytes_str(""));
+    const struct table *t = x->cmd->table;
+    struct terms_search of = {.store = x->store,
+                              .cmd = x->cmd,
+                              .position = x->pos,
+                              .index = find_index(x->store, t, f->slot),
+                              .find = f,
+                              .leaves_cold = x->budget->leaves_cold,
+                              .is_probe = is_probe};
+    if (of.index == NULL || of.index->engine == INDEX_VIEW || index_is_of_vectors(t, of.index))
+        return false;
+    hits_init(out, &of, is_probe ? UINT32_MAX : x->budget->rows_max);
+    return true;
 }
 
-/* Does so where they are of many terms. All of these are looked at each time, so more and more are
- * kept where the first ones name too few rows. */
-static err_t read_many(struct search *x, struct entries_list *l)
-{
-    uint8_t end[11]; /* behind the last token */
-    bool more;
-    const struct read_command *cmd = x->cmd;
-    int64_t last = cmd->end_exclusive ? cmd->end.value - 1 : cmd->end.value;
-    memset(end, 0xFF, sizeof end);
-    if (last < INT64_MAX)
-        token_store((struct token){last + 1}, end);
-    struct terms_search s = {.store = x->store,
-                             .table = cmd->table,
-                             .index = x->index,
-                             .find = cmd->find,
-                             .now_s = cmd->now_s,
-                             .from = buf_bytes(&l->from),
-                             .to = bytes_of(end, last < INT64_MAX ? 8 : sizeof end),
-                             .leaves_cold = x->budget->leaves_cold};
-    TRY(find_terms(&s, l->wanted, &l->page, &more));
-    l->wanted *= l->wanted < MANY_MAX ? MANY_GROWTH : 1;
-    l->at_end = !more;
-    begin_page(l);
-    return OK;
-}
+/* --- Probes ----------------------------------------------------------------------------------- */
 
-/* Reads the next entries of a list. */
-static err_t read_page(struct search *x, struct entries_list *l)
+/* ERR_UNINDEXED: this condition cannot tell. */
+static err_t probe(struct search *x, unsigned i, const struct hit *row, bool *lacks)
 {
-    if (l->of_many)
-        return read_many(x, l);
-    struct read_sources sources = {0};
-    struct buf lower = buf_in(&l->arena), upper = buf_in(&l->arena);
-    uint64_t seq;
-    bool more;
-    l->page.n = 0;
-    arena_reset(&l->arena);
-    buf_put_bytes(&lower, l->term);
-    buf_put_bytes(&lower, buf_bytes(&l->from));
-    buf_put_bytes(&upper, l->term);
-    memset(buf_extend(&upper, 9), 0xFF, 9); /* behind every token */
-    struct bytes key = bytes_str("");
-    struct slice slice = {buf_bytes(&lower), buf_bytes(&upper)};
-    struct read_command cmd = {.table = x->index->entries,
-                               .now_s = x->cmd->now_s,
-                               .keys = &key,
-                               .keys_count = 1,
-                               .slices = &slice,
-                               .slices_count = 1,
-                               .bodies_unneeded = true};
-    struct read_budget budget = {.rows_max = l->wanted,
-                                 .bytes_max = SIZE_MAX,
-                                 .scanned_max = UINT32_MAX,
-                                 .leaves_cold = x->budget->leaves_cold};
-    struct read_position pos = {0};
-    TRY(store_read_sources(x->store, &sources, &cmd, &pos, &budget, &l->arena, &l->page, &more,
-                           &seq));
-    l->wanted = l->wanted < HITS_MAX ? 4 * l->wanted : HITS_MAX;
-    l->at_end = !more;
-    begin_page(l);
-    return OK;
-}
-
-/* Leads a list to its next entry. */
-static err_t list_next(struct search *x, struct entries_list *l)
-{
-    struct op op = {.kind = OP_END};
-    l->has_hit = false;
-    for (;;) {
-        if (!cur_at_end(&l->ops))
-            TRY(op_next(&l->ops, &op));
-        if (op.kind == OP_ROW)
-            break;
-        if (l->at_end)
+    const struct find *f = &x->find->conditions[i];
+    struct hits *h = &x->probes[i];
+    *lacks = false;
+    if (!(x->opened & 1u << i)) {
+        if (f->ranges_count && x->leading.count <= HITS_BEFORE_RANGES)
             return OK;
-        TRY(read_page(x, l));
-        op.kind = OP_END;
+        if (!open_hits(x, f, true, h))
+            return ERR_UNINDEXED;
+        x->opened |= 1u << i;
+        TRY(hits_seek(h, &(struct hit){row->token, row->pk, bytes_str("")}));
     }
-    struct bytes rest = bytes_skip(op.ck, l->term.n);
-    if (entry_read(rest, &l->hit.token, &l->hit.pk, &l->hit.ck) != OK) {
-        store_rebuild_index(x->store, x->index->slot);
-        return ERR_CORRUPT;
-    }
-    l->from.n = 0;
-    buf_put_bytes(&l->from, rest);
-    *buf_extend(&l->from, 1) = 0;
-    l->has_hit = true;
-    x->hits++;
+    TRY(hits_skip(h, row));
+    *lacks = !hits_have(h, row);
     return OK;
 }
 
-/* Leads the lists to the first entry at or behind a clustering key of a partition, or, where pk is
- * null, of a token. */
-static err_t lists_seek(struct search *x, struct token token, struct bytes pk, struct bytes ck)
+/* Gives the conditions that deny a row. */
+static err_t probe_all(struct search *x, const struct hit *row, unsigned *by)
 {
-    for (int i = 0; i < 2; i++) {
-        struct entries_list *l = &x->lists[i];
-        l->from.n = 0;
-        if (bytes_is_null(pk))
-            token_store(token, buf_extend(&l->from, 8));
+    *by = 0;
+    for (unsigned left = x->probed; left; left &= left - 1) {
+        unsigned i = (unsigned)__builtin_ctz(left);
+        bool lacks;
+        err_t err = probe(x, i, row, &lacks);
+        if (err == ERR_UNINDEXED)
+            x->probed &= ~(1u << i);
         else
-            entry_put_rest(&l->from, token, pk, ck);
-        l->at_end = false;
-        l->ops = cur_of(bytes_str(""));
-        TRY(list_next(x, l));
+            TRY(err);
+        *by |= (unsigned)lacks << i;
     }
     return OK;
 }
 
-static int hit_compare(const struct hit *a, const struct hit *b)
+/* Moves behind a denied entry, and behind all others that these conditions would deny next. */
+static err_t skip_denied(struct search *x, unsigned by)
 {
-    int c = partition_compare(a->token, a->pk, b->token, b->pk);
-    return c ? c : bytes_compare(a->ck, b->ck);
-}
-
-/* The first entry of both lists; NULL at their end. */
-static const struct hit *first_hit(const struct search *x)
-{
-    const struct entries_list *a = &x->lists[0], *b = &x->lists[1];
-    if (!a->has_hit || !b->has_hit)
-        return a->has_hit ? &a->hit : b->has_hit ? &b->hit : NULL;
-    return hit_compare(&a->hit, &b->hit) <= 0 ? &a->hit : &b->hit;
-}
-
-/* Moves behind the first entry, in both lists. */
-static err_t pass_hit(struct search *x)
-{
-    const struct hit *h = first_hit(x);
-    struct entries_list *l = h == &x->lists[0].hit ? &x->lists[0] : &x->lists[1];
-    struct entries_list *other = l == &x->lists[0] ? &x->lists[1] : &x->lists[0];
-    if (other->has_hit && hit_compare(&other->hit, h) == 0)
-        TRY(list_next(x, other));
-    return list_next(x, l);
+    TRY(hits_next(&x->leading));
+    for (; by && !find_lists(x->find); by &= by - 1) {
+        const struct hit *next = hits_first(&x->probes[__builtin_ctz(by)]);
+        if (next)
+            TRY(hits_skip(&x->leading, next));
+        else
+            hits_end(&x->leading);
+    }
+    return OK;
 }
 
 /* --- Reading the rows ------------------------------------------------------------------------- */
 
-static bool is_wanted(const struct read_command *cmd, struct bytes ck)
-{
-    for (size_t i = 0; i < cmd->slices_count; i++)
-        if (bytes_compare(cmd->slices[i].lower, ck) <= 0 &&
-            bytes_compare(ck, cmd->slices[i].upper) < 0)
-            return true;
-    return false;
-}
-
 static struct bytes behind(struct arena *a, struct bytes ck)
 {
-    struct buf b = buf_in(a);
-    buf_put_bytes(&b, ck);
-    *buf_extend(&b, 1) = 0;
-    return buf_bytes(&b);
+    uint8_t *p = arena_alloc(a, ck.n + 1);
+    if (ck.n)
+        memcpy(p, ck.p, ck.n);
+    p[ck.n] = 0;
+    return bytes_of(p, ck.n + 1);
 }
 
 /* True if no row from that one on is wanted. */
@@ -226,34 +149,11 @@ static bool is_behind_slices(const struct read_command *cmd, struct bytes ck)
     return ck.n && bytes_compare(ck, cmd->slices[cmd->slices_count - 1].upper) >= 0;
 }
 
-/* Takes the entries of the partition in hand. *whole: it is to be read whole. *count: how many rows
- * are to be read of it. */
-static err_t take_hits(struct search *x, struct token token, struct bytes pk, bool *whole,
-                       size_t *count)
+/* Returns the next entry if it is of the partition in hand. */
+static const struct hit *next_of_partition(const struct search *x)
 {
-    const struct hit *h;
-    *whole = false;
-    *count = 0;
-    x->by_term = true;
-    while (!*whole && *count < HITS_MAX && (h = first_hit(x)) && h->token.value == token.value &&
-           bytes_equal(h->pk, pk) && !is_behind_slices(x->cmd, h->ck)) {
-        *whole = h->ck.n == 0;
-        x->by_term &= h == &x->lists[0].hit;
-        if (!*whole && is_wanted(x->cmd, h->ck)) {
-            struct bytes after = behind(&x->partition, h->ck);
-            x->cks[*count] = bytes_of(after.p, after.n - 1);
-            x->slices[(*count)++] = (struct slice){bytes_of(after.p, after.n - 1), after};
-        }
-        TRY(pass_hit(x));
-    }
-    return OK;
-}
-
-/* True if the last entry that was taken is not the last of its partition. */
-static bool has_more_of(const struct search *x, struct bytes pk)
-{
-    const struct hit *h = first_hit(x);
-    return h && bytes_equal(h->pk, pk);
+    const struct hit *h = hits_first(&x->leading), *at = &x->taken.at;
+    return h && h->token.value == at->token.value && bytes_equal(h->pk, at->pk) ? h : NULL;
 }
 
 static uint32_t left(uint32_t max, uint64_t used)
@@ -261,140 +161,218 @@ static uint32_t left(uint32_t max, uint64_t used)
     return used >= max ? 1 : max - (uint32_t)used;
 }
 
+static uint64_t rows_used(const struct search *x)
+{
+    return x->rows.rows_read + x->rows_unread;
+}
+
+/* Takes the next entries of the partition in hand. */
+static err_t take_hits(struct search *x)
+{
+    struct taken *t = &x->taken;
+    const struct hit *h;
+    size_t most = t->unread ? left(x->budget->rows_max, rows_used(x)) : HITS_MAX;
+    t->whole = false;
+    t->by_term = true;
+    t->count = t->denied_count = 0;
+    while (!t->whole && t->count < most && t->count + t->denied_count < HITS_MAX &&
+           (h = next_of_partition(x)) && !is_behind_slices(x->cmd, h->ck)) {
+        bool is_row = h->ck.n > 0 || x->cmd->table->ck_count == 0;
+        unsigned by = 0;
+        if (h->ck.n && !read_command_slices_have(x->cmd, h->ck)) {
+            TRY(hits_next(&x->leading));
+            continue;
+        }
+        struct bytes after = behind(&x->partition, h->ck);
+        t->at.ck = bytes_of(after.p, after.n - 1);
+        if (is_row)
+            TRY(probe_all(x, &t->at, &by));
+        if (by) {
+            t->denied[t->denied_count++] = (struct denied){t->at.ck, (uint8_t)by};
+            TRY(skip_denied(x, by));
+            continue;
+        }
+        t->whole = h->ck.n == 0;
+        t->unread &= is_row;
+        t->by_term &= hits_first_is_of_term(&x->leading);
+        t->cks[t->count] = t->at.ck;
+        t->slices[t->count++] = (struct slice){t->at.ck, after};
+        TRY(hits_next(&x->leading));
+    }
+    return OK;
+}
+
 static uint64_t scanned(const struct search *x)
 {
-    return x->hits + x->rows.rows_read + x->rows.tombstones_read + x->rows.lapsed_read;
+    return x->leading.count + x->rows.rows_read + x->rows.tombstones_read + x->rows.lapsed_read;
+}
+
+static size_t bytes_used(const struct search *x)
+{
+    return x->out->n - x->out_start + x->read_bytes / BYTES_PER_LISTED;
 }
 
 static bool used_up(const struct search *x)
 {
-    return x->rows.rows_read >= x->budget->rows_max || scanned(x) >= x->budget->scanned_max ||
-           x->out->n - x->out_start >= x->budget->bytes_max;
+    return rows_used(x) >= x->budget->rows_max || scanned(x) >= x->budget->scanned_max ||
+           bytes_used(x) >= x->budget->bytes_max;
 }
 
-/* Reads what was found of a partition, from pos on, which says where a read of before stopped.
- * *more: this one stopped too. */
-static err_t read_found(struct search *x, struct token token, struct bytes pk, bool whole,
-                        size_t count, struct read_position *pos, bool *more)
+/* Marks the entries that were taken as dead if their rows, which were read, lack the term. */
+static err_t bury_untrue(struct search *x, struct bytes rows)
 {
-    struct read_command cmd = *x->cmd;
-    size_t begin = x->out->n, used = begin - x->out_start;
-    uint64_t seq = 0;
-    uint32_t tombstones = (uint32_t)x->rows.tombstones_read;
-    cmd.find = NULL;
-    cmd.is_range = false;
-    cmd.keys = &pk;
-    cmd.keys_count = 1;
-    if (!whole) {
-        cmd.slices = x->slices;
-        cmd.slices_count = count;
-    }
-    struct read_budget budget = {.rows_max = left(x->budget->rows_max, x->rows.rows_read),
-                                 .bytes_max =
-                                     used < x->budget->bytes_max ? x->budget->bytes_max - used : 1,
-                                 .scanned_max = left(x->budget->scanned_max, scanned(x)),
-                                 .leaves_cold = x->budget->leaves_cold};
-    TRY(store_read_sources(x->store, &x->rows, &cmd, pos, &budget, x->arena, x->out, more, &seq));
-    /* The tombstone that has made an entry stale must not count against the query's limit. */
-    uint64_t met = x->rows.tombstones_read - tombstones, hits = whole ? 1 : count;
-    x->rows.tombstones_read -= met < hits ? met : hits;
-    if (seq > x->seq_used)
-        x->seq_used = seq;
-    if (x->out->n > begin && x->budget->marks) {
-        struct read_mark *m = (void *)buf_extend(x->budget->marks, sizeof *m);
-        *m = (struct read_mark){token, (uint32_t)used, tombstones};
-    }
-    return OK;
-}
-
-/* Of what was read of a partition, which begins there in the answer. */
-static err_t bury_untrue(struct search *x, struct bytes pk, bool whole, size_t count, size_t begin)
-{
-    static const struct bytes none = {(const uint8_t *)"", 0};
-    const struct table *t = x->cmd->table;
-    const struct column *c = table_column_by_id(t, x->index->column_id);
-    if (c->kind == COLUMN_STATIC || x->cmd->static_only || x->cmd->bodies_unneeded ||
-        (whole && t->ck_count))
+    const struct taken *t = &x->taken;
+    const struct index *index = x->leading.of.index;
+    const struct table *table = x->cmd->table;
+    if (!t->by_term || table_column_by_id(table, index->column_id)->kind == COLUMN_STATIC ||
+        x->cmd->static_only || (t->whole && table->ck_count))
         return OK;
-    return find_bury(x->store, t, x->index, x->cmd->find->term, whole ? &none : x->cks,
-                     whole ? 1 : count, pk, bytes_of(x->out->p + begin, x->out->n - begin),
+    return find_bury(x->store, table, index, x->find->term, t->cks, t->count, t->at.pk, rows,
                      x->budget->leaves_cold, &x->partition);
 }
 
-static bool past_end(const struct read_command *cmd, struct token token)
+/* Reads the rows that were taken, from pos on, which says where a read of before stopped. *more:
+ * this one stopped too. */
+static err_t read_taken(struct search *x, bool seeks_stale, struct read_position *pos,
+                        struct buf *out, bool *more)
 {
-    return cmd->end_exclusive ? token.value >= cmd->end.value : token.value > cmd->end.value;
+    static const struct slice no_rows = {{(const uint8_t *)"", 0}, {(const uint8_t *)"", 0}};
+    const struct taken *t = &x->taken;
+    struct read_command cmd = *x->cmd;
+    size_t begin = out->n, used = bytes_used(x);
+    size_t bytes = used < x->budget->bytes_max ? x->budget->bytes_max - used : 1;
+    uint64_t seq = 0, tombstones = x->rows.tombstones_read;
+    bool is_first = !pos->set;
+    cmd.find = NULL;
+    cmd.bodies_unneeded &= !seeks_stale;
+    cmd.is_range = false;
+    cmd.keys = &t->at.pk;
+    cmd.keys_count = 1;
+    if (!t->whole) {
+        cmd.slices = t->count ? t->slices : &no_rows;
+        cmd.slices_count = t->count ? t->count : 1;
+    }
+    if (out != x->out && bytes < SIZE_MAX / BYTES_PER_LISTED)
+        bytes *= BYTES_PER_LISTED;
+    struct read_budget budget = {.rows_max = left(x->budget->rows_max, rows_used(x)),
+                                 .bytes_max = bytes,
+                                 .scanned_max = left(x->budget->scanned_max, scanned(x)),
+                                 .leaves_cold = x->budget->leaves_cold};
+    TRY(store_read_sources(x->store, &x->rows, &cmd, pos, &budget, x->arena, out, more, &seq));
+    /* The tombstone that has made an entry stale must not count against the query's limit. */
+    uint64_t met = x->rows.tombstones_read - tombstones;
+    x->rows.tombstones_read -= met < t->count ? met : t->count;
+    if (seq > x->seq_used)
+        x->seq_used = seq;
+    return seeks_stale && is_first && !*more ? bury_untrue(x, bytes_skip(buf_bytes(out), begin))
+                                             : OK;
 }
 
-/* Moves behind a partition that was read whole. */
-static err_t pass_partition(struct search *x, struct token token, struct bytes pk)
+/* Appends the denied rows from *next on, up to a clustering key. Null: all of them. */
+static void list_denied(struct search *x, size_t *next, struct bytes to)
 {
-    if (has_more_of(x, pk) && !x->lists[0].of_many)
-        return lists_seek(x, token, pk, bytes_str("\xFF"));
-    while (has_more_of(x, pk)) /* a new search would look at all entries again */
-        TRY(pass_hit(x));
-    return OK;
+    const struct taken *t = &x->taken;
+    for (; *next < t->denied_count; ++*next) {
+        const struct denied *d = &t->denied[*next];
+        if (!bytes_is_null(to) && bytes_compare(d->ck, to) > 0)
+            return;
+        op_put_row(x->out, d->ck, bytes_of(&d->by, 1));
+    }
 }
 
-/* Reads one partition. *stopped: the budget ended inside it, and x->pos says where. */
-static err_t read_partition(struct search *x, struct token token, struct bytes pk,
-                            struct read_position from, bool *stopped)
+/* Lists the rows that were read and those that were denied, up to `end` if that is not NULL. A
+ * partition of which only the static row was read is listed without rows. */
+static err_t list_taken(struct search *x, const struct read_position *end)
 {
-    bool whole, more = false;
-    size_t count, begin = x->out->n;
-    TRY(take_hits(x, token, pk, &whole, &count));
+    struct result_ops it = result_ops(buf_bytes(&x->read));
+    size_t next = 0;
+    const struct taken *t = &x->taken;
+    size_t unread = t->unread ? t->count : 0;
+    if (x->read.n == 0 && t->denied_count == 0 && unread == 0)
+        return OK;
+    x->read_bytes += x->read.n;
+    x->rows_unread += unread;
+    result_begin_partition(x->out, t->at.pk);
+    for (size_t i = 0; i < unread; i++) {
+        list_denied(x, &next, t->cks[i]);
+        op_put_row(x->out, t->cks[i], bytes_str(""));
+    }
+    while (result_next_row(&it)) {
+        list_denied(x, &next, it.op.ck);
+        op_put_row(x->out, it.op.ck, bytes_str(""));
+    }
+    if (end == NULL || end->rows_begun)
+        list_denied(x, &next, end ? end->ck : BYTES_NULL);
+    op_put_end(x->out);
+    return it.err;
+}
+
+/* Reads the partition in hand. *stopped: the chunk ends inside it, and x->pos says where. */
+static err_t read_partition(struct search *x, struct read_position from, bool *stopped)
+{
+    struct taken *t = &x->taken;
+    size_t begin = x->out->n;
+    uint32_t tombstones = (uint32_t)x->rows.tombstones_read;
+    bool lists = find_lists(x->find);
+    bool seeks_stale = store_seeks_stale(x->store, x->leading.of.index);
+    t->unread = lists && x->cmd->bodies_unneeded && !x->cmd->partition_limit && !seeks_stale;
+    TRY(take_hits(x));
+    const struct hit *next = next_of_partition(x);
+    bool has_rest = next && !t->whole && !is_behind_slices(x->cmd, next->ck);
+    x->read.n = 0;
     *stopped = false;
-    if (whole || count)
-        TRY(read_found(x, token, pk, whole, count, &from, &more));
-    if (!more && !from.set && x->by_term && !x->lists[0].of_many)
-        TRY(bury_untrue(x, pk, whole, count, begin));
-    if (more) {
+    /* Only the first chunk of a partition has its static row. */
+    if (!t->unread && (t->count || (has_rest && x->cmd->want_static)))
+        TRY(read_taken(x, seeks_stale, &from, lists ? &x->read : x->out, stopped));
+    if (lists)
+        TRY(list_taken(x, *stopped ? &from : NULL));
+    if (x->out->n > begin && x->budget->marks) {
+        struct read_mark *m = (void *)buf_extend(x->budget->marks, sizeof *m);
+        *m = (struct read_mark){t->at.token, (uint32_t)(begin - x->out_start), tombstones};
+    }
+    if (*stopped) {
         *x->pos = from;
-        *stopped = true;
         return OK;
     }
-    if (whole || (x->cmd->static_only && x->out->n > begin) ||
-        (has_more_of(x, pk) && is_behind_slices(x->cmd, first_hit(x)->ck)))
-        return pass_partition(x, token, pk);
-    if (count == 0 || !has_more_of(x, pk))
-        return OK;
+    if (!has_rest || (x->cmd->static_only && x->out->n > begin))
+        return next ? hits_leave(&x->leading, &t->at) : OK;
     /* The rest of a long partition is for the next call. */
     *x->pos = (struct read_position){.set = true,
-                                     .pk = arena_dup(x->arena, pk),
+                                     .pk = arena_dup(x->arena, t->at.pk),
                                      .rows_begun = true,
-                                     .ck = arena_dup(x->arena, x->cks[count - 1])};
+                                     .ck = arena_dup(x->arena, t->at.ck)};
     *stopped = true;
     return OK;
 }
 
-/* Leads the lists to where the position says. A partition that is to be read whole says so in its
+/* Leads the search to where the position says. A partition that is to be read whole says so in its
  * first entry. */
-static err_t begin(struct search *x, const struct read_position *from, bool *none)
+static err_t begin(struct search *x, const struct read_position *from)
 {
     const struct read_command *cmd = x->cmd;
-    struct token token = cmd->start;
-    *none = !from->set && !cmd->start_inclusive && token.value == INT64_MAX;
-    if (*none)
-        return OK;
+    struct hit at = {cmd->start, BYTES_NULL, BYTES_NULL};
     if (!from->set) {
-        token.value += !cmd->start_inclusive;
-        return lists_seek(x, token, BYTES_NULL, BYTES_NULL);
+        if (!cmd->start_inclusive && at.token.value == INT64_MAX)
+            return OK;
+        at.token.value += !cmd->start_inclusive;
+        return hits_seek(&x->leading, &at);
     }
-    token = token_of_key(from->pk);
+    at = (struct hit){token_of_key(from->pk), from->pk, bytes_str("")};
     if (from->partition_done)
-        return lists_seek(x, token, from->pk, bytes_str("\xFF"));
-    TRY(lists_seek(x, token, from->pk, bytes_str("")));
-    const struct hit *h = first_hit(x);
-    if (!from->rows_begun || (h && h->ck.n == 0 && bytes_equal(h->pk, from->pk)))
+        at.ck = bytes_str("\xFF");
+    TRY(hits_seek(&x->leading, &at));
+    if (from->partition_done || !from->rows_begun)
         return OK;
-    return lists_seek(x, token, from->pk, behind(&x->partition, from->ck));
+    at.ck = behind(&x->partition, from->ck);
+    if (x->find->ranges_count) /* a seek would look at all entries again */
+        return hits_skip(&x->leading, &at);
+    return hits_have(&x->leading, &at) ? OK : hits_seek(&x->leading, &at);
 }
 
 /* Of a search in one partition that goes on behind `from`: ERR_UNINDEXED if so many of the next
  * rows have the term that reading all of them costs less. */
 static err_t look_whether_dense(struct search *x, const struct read_position *from)
 {
-    const struct entries_list *l = &x->lists[0];
     struct read_position pos = *from;
     struct read_sources sources = {0};
     enum { ROWS = HITS_FIRST * ROWS_OF_HIT };
@@ -402,24 +380,16 @@ static err_t look_whether_dense(struct search *x, const struct read_position *fr
                                  .bytes_max = SIZE_MAX,
                                  .scanned_max = ROWS, /* deleted ones cost as much */
                                  .leaves_cold = x->budget->leaves_cold};
-    struct cur ops = l->ops;
-    struct op op, last = {0};
-    struct token token;
-    struct bytes pk, ck;
+    struct hit last;
     struct buf rows = {0};
     uint64_t seq;
     bool more = true;
-    if (!from->rows_begun || l->of_many || l->at_end || !l->has_hit)
+    if (!from->rows_begun || !hits_last_read(&x->leading, &last) || !bytes_equal(last.pk, from->pk))
         return OK;
-    while (op_next(&ops, &op) == OK && op.kind == OP_ROW)
-        last = op;
-    if (last.kind != OP_ROW || entry_read(bytes_skip(last.ck, l->term.n), &token, &pk, &ck) != OK ||
-        !bytes_equal(pk, from->pk))
-        return OK;
-    struct slice slice = {bytes_str(""), behind(&x->partition, ck)};
+    struct slice slice = {bytes_str(""), behind(&x->partition, last.ck)};
     struct read_command cmd = {.table = x->cmd->table,
                                .now_s = x->cmd->now_s,
-                               .keys = &pk,
+                               .keys = &last.pk,
                                .keys_count = 1,
                                .slices = &slice,
                                .slices_count = 1,
@@ -436,24 +406,28 @@ static void stop_behind(struct search *x, struct bytes pk)
         (struct read_position){.set = true, .pk = arena_dup(x->arena, pk), .partition_done = true};
 }
 
+static bool past_end(const struct read_command *cmd, struct token token)
+{
+    return cmd->end_exclusive ? token.value >= cmd->end.value : token.value > cmd->end.value;
+}
+
 static err_t search(struct search *x, bool *more)
 {
     struct read_position from = *x->pos;
     const struct hit *h;
-    bool none, stopped;
+    bool stopped;
     *more = false;
-    TRY(begin(x, &from, &none));
+    TRY(begin(x, &from));
     if (read_command_has_one_token(x->cmd))
         TRY(look_whether_dense(x, &from));
-    while (!none && (h = first_hit(x)) && !past_end(x->cmd, h->token)) {
-        struct token token = h->token;
+    while ((h = hits_first(&x->leading)) && !past_end(x->cmd, h->token)) {
         struct bytes pk = arena_dup(&x->partition, h->pk);
         bool resumes = from.set && !from.partition_done && bytes_equal(from.pk, pk);
         size_t out_n = x->out->n;
         struct buf *marks = x->budget->marks;
         size_t marks_n = marks ? marks->n : 0;
-        err_t err =
-            read_partition(x, token, pk, resumes ? from : (struct read_position){0}, &stopped);
+        x->taken.at = (struct hit){h->token, pk, BYTES_NULL};
+        err_t err = read_partition(x, resumes ? from : (struct read_position){0}, &stopped);
         /* Each partition may be on another cold page, so the chunk ends with what it has. No digest
          * is made of a search. */
         if (err == ERR_WOULD_BLOCK && x->has_done) {
@@ -466,7 +440,7 @@ static err_t search(struct search *x, bool *more)
         }
         TRY(err);
         from.set = false;
-        *more = stopped || (used_up(x) && first_hit(x));
+        *more = stopped || (used_up(x) && hits_first(&x->leading));
         if (*more && !stopped)
             stop_behind(x, pk);
         if (*more)
@@ -479,59 +453,59 @@ static err_t search(struct search *x, bool *more)
     return OK;
 }
 
-static uint32_t many_first(uint32_t rows_max)
+/* Searches with the leading condition of x->find. On an error nothing is done. */
+static err_t search_once(struct search *x, bool *more)
 {
-    return rows_max < MANY_MIN ? MANY_MIN : rows_max > MANY_FIRST_MAX ? MANY_FIRST_MAX : rows_max;
+    struct read_position from = *x->pos;
+    size_t marks = x->budget->marks ? x->budget->marks->n : 0;
+    if (!open_hits(x, x->find, false, &x->leading))
+        return ERR_UNINDEXED;
+    /* A replica names the first rows of a partition, and those may be denied. */
+    x->probed = x->cmd->partition_limit ? 0 : find_probed(x->find);
+    arena_init(&x->partition, 0);
+    err_t err = search(x, more);
+    if (x->store->has_writer || err != OK)
+        store_reader_reset(x->store);
+    if (err == OK) {
+        store_count_read(x->store, x->cmd->table, &x->rows);
+    } else { /* a page is cold, too many match, or a read of all rows will find the damage */
+        x->out->n = x->out_start;
+        *x->pos = from;
+        if (x->budget->marks)
+            x->budget->marks->n = marks;
+    }
+    hits_free(&x->leading);
+    for (unsigned open = x->opened; open; open &= open - 1)
+        hits_free(&x->probes[__builtin_ctz(open)]);
+    arena_free(&x->partition);
+    buf_free(&x->read);
+    buf_free(&x->done_pk);
+    return err == OK || err == ERR_WOULD_BLOCK ? err : ERR_UNINDEXED;
 }
 
 err_t store_find(struct store *s, const struct read_command *cmd, struct read_position *pos,
                  const struct read_budget *budget, struct arena *a, struct buf *out, bool *more,
                  uint64_t *seq_used)
 {
-    const struct index *index = find_index(s, cmd->table, cmd->find->slot);
-    if (index == NULL || index->engine == INDEX_VIEW || index_is_of_vectors(cmd->table, index) ||
-        !cmd->is_range || cmd->reversed || cmd->with_tombstones || cmd->partition_limit > 1)
+    if (!cmd->is_range || cmd->reversed || cmd->with_tombstones || cmd->partition_limit > 1)
         return ERR_UNINDEXED;
-    struct search *x = xcalloc(1, sizeof *x);
-    *x = (struct search){.store = s,
-                         .cmd = cmd,
-                         .index = index,
-                         .pos = pos,
-                         .budget = budget,
-                         .arena = a,
-                         .out = out,
-                         .out_start = out->n};
-    struct read_position from = *pos;
-    size_t marks = budget->marks ? budget->marks->n : 0;
-    x->lists[0].of_many = cmd->find->ranges_count > 0;
-    x->lists[0].term = x->lists[0].of_many ? bytes_str("") : cmd->find->term;
-    x->lists[1].term = TERM_ANY;
-    arena_init(&x->partition, 0);
-    for (int i = 0; i < 2; i++) {
-        x->lists[i].wanted = HITS_FIRST;
-        arena_init(&x->lists[i].arena, 0);
-    }
-    if (x->lists[0].of_many)
-        x->lists[0].wanted = many_first(budget->rows_max);
-    err_t err = search(x, more);
+    struct search *x = xmalloc(sizeof *x);
+    struct find find = *cmd->find;
+    err_t err;
+    /* Where several replicas answer, they must all have the same leading condition. */
+    do {
+        memset(x, 0, offsetof(struct search, taken));
+        x->store = s;
+        x->cmd = cmd;
+        x->find = &find;
+        x->pos = pos;
+        x->budget = budget;
+        x->arena = a;
+        x->out = out;
+        x->out_start = out->n;
+        err = search_once(x, more);
+    } while (err == ERR_UNINDEXED && !find.or_fail && find_drop_leading(&find));
     *seq_used = x->seq_used;
-    if (s->has_writer || err != OK)
-        store_reader_reset(s);
-    if (err == OK) {
-        store_count_read(s, cmd->table, &x->rows);
-    } else { /* a page is cold, too many match, or a read of all rows will find the damage */
-        out->n = x->out_start;
-        *pos = from;
-        if (budget->marks)
-            budget->marks->n = marks;
-    }
-    for (int i = 0; i < 2; i++) {
-        buf_free(&x->lists[i].from);
-        buf_free(&x->lists[i].page);
-        arena_free(&x->lists[i].arena);
-    }
-    arena_free(&x->partition);
-    buf_free(&x->done_pk);
     free(x);
-    return err == OK || err == ERR_WOULD_BLOCK ? err : ERR_UNINDEXED;
+    return err;
 }

@@ -3,7 +3,8 @@
  * They lie by terms, so all of them are looked at, and the first ones in the order of rows are
  * kept. Where so many match that reading the rows from the first on finds enough sooner, the search
  * is given up: it costs m looks, and a scan of n rows finds w of them after w * n / m. Some rows
- * are read first, as m may be so large that no look is worth it. */
+ * are read first, as m may be so large that no look is worth it. A search in one partition reads
+ * rows in step with its looks, and is also given up when the partition ends. */
 #include "storage/index/find.h"
 
 #include "cql/base/order.h"
@@ -13,6 +14,8 @@
 
 /* Bounds of what is looked at and kept at a time. A row that is scanned costs about 1.5 looks. */
 enum { LOOKS_MIN = 1024, LOOKS_MAX = 32768, ROWS_AT_ONCE = 1024, KEPT_BYTES_MAX = 4 << 20 };
+/* The first looks, before any row is read, and the most of a probe. */
+enum { LOOKS_FIRST = 128, PROBE_LOOKS_MAX = 2048 };
 /* The most entries that one search checks for being stale. */
 enum { VALIDATED_MAX = 4096 };
 /* Rows that tell how many looks there are, and how many of them one partition may have. */
@@ -135,37 +138,66 @@ static bool is_looked_at(const struct find *f, const struct terms *terms)
     return false;
 }
 
-/* How many of the rows from x->from on have such entries, of how many. */
-static err_t sample(const struct terms_search *x, struct arena *a, struct buf *page,
-                    uint64_t *found, uint64_t *of)
+/* The rows that were read, and how many of them have such entries. */
+struct sample {
+    struct read_position pos;
+    uint64_t found, of;
+    bool more;
+};
+
+static err_t sample_more(const struct terms_search *x, const struct read_command *cmd,
+                         uint32_t rows, struct arena *a, struct buf *page, struct sample *s)
 {
     struct read_sources sources = {0};
-    struct read_command cmd = read_command_of_table(x->table, x->now_s);
-    cmd.start = token_load(x->from.p);
-    cmd.want_static = true;
-    cmd.partition_limit = SAMPLE_OF_PARTITION;
-    struct read_budget budget = {.rows_max = SAMPLE_ROWS,
+    struct read_budget budget = {.rows_max = rows,
                                  .bytes_max = SAMPLE_BYTES,
-                                 .scanned_max = 4 * SAMPLE_ROWS,
+                                 .scanned_max = 4 * rows,
                                  .leaves_cold = x->leaves_cold};
-    struct read_position pos = {0};
     uint64_t seq;
-    bool more;
     page->n = 0;
-    *found = *of = 0;
-    TRY(store_read_sources(x->store, &sources, &cmd, &pos, &budget, a, page, &more, &seq));
+    TRY(store_read_sources(x->store, &sources, cmd, &s->pos, &budget, a, page, &s->more, &seq));
     struct result_ops it = result_ops(buf_bytes(page));
     while (result_next_op(&it)) {
         struct terms terms;
         bool is_static = it.op.kind == OP_STATIC_ROW;
         if (it.op.kind != OP_ROW && !is_static)
             continue;
-        TRY(terms_of_row(x->table, x->index, it.pk, is_static, is_static ? bytes_str("") : it.op.ck,
-                         it.op.body, a, &terms));
-        *found += is_looked_at(x->find, &terms);
-        ++*of;
+        TRY(terms_of_row(cmd->table, x->index, it.pk, is_static,
+                         is_static ? bytes_str("") : it.op.ck, it.op.body, a, &terms));
+        s->found += is_looked_at(x->find, &terms);
+        s->of++;
     }
     return it.err;
+}
+
+/* ERR_UNINDEXED if the table's rows from x->from on show that far more than `most` match. */
+static err_t sample_table(const struct terms_search *x, uint64_t most, struct arena *a,
+                          struct buf *page)
+{
+    struct read_command cmd = read_command_of_table(x->cmd->table, x->cmd->now_s);
+    uint64_t rows = store_count_rows(x->store, cmd.table);
+    struct sample s = {0};
+    if (rows <= 2 * most)
+        return OK;
+    cmd.start = token_load(x->from.p);
+    cmd.want_static = true;
+    cmd.partition_limit = SAMPLE_OF_PARTITION;
+    TRY(sample_more(x, &cmd, SAMPLE_ROWS, a, page, &s));
+    return s.of >= SAMPLE_ROWS_MIN && s.found >= SAMPLE_FOUND_MIN &&
+                   s.found * rows > 2 * most * s.of
+               ? ERR_UNINDEXED
+               : OK;
+}
+
+/* Reads the next rows of a search in one partition. ERR_UNINDEXED if a scan would be done. */
+static err_t sample_partition(const struct terms_search *x, uint32_t rows, size_t wanted,
+                              struct arena *a, struct buf *page, struct sample *s)
+{
+    struct read_command cmd = *x->cmd;
+    cmd.find = NULL;
+    cmd.bodies_unneeded = false;
+    TRY(sample_more(x, &cmd, rows, a, page, s));
+    return s->more && s->found < wanted ? OK : ERR_UNINDEXED;
 }
 
 /* --- The search ------------------------------------------------------------------------------- */
@@ -175,7 +207,7 @@ static err_t take_entries(const struct terms_search *x, const struct buf *page, 
 {
     struct result_ops it = result_ops(buf_bytes(page));
     while (result_next_row(&it)) {
-        size_t n = term_bytes(x->table, x->index, it.op.ck);
+        size_t n = term_bytes(x->cmd->table, x->index, it.op.ck);
         struct bytes rest = bytes_skip(it.op.ck, n);
         if (bytes_compare(rest, x->from) >= 0 && bytes_compare(rest, x->to) < 0 &&
             has_part(bytes_of(it.op.ck.p, n), x->find->part))
@@ -187,36 +219,29 @@ static err_t take_entries(const struct terms_search *x, const struct buf *page, 
 static err_t look_up_entries(const struct terms_search *x, struct arena *a, struct buf *page,
                              struct kept *k)
 {
-    struct read_sources sources = {0};
-    struct bytes key = bytes_str("");
-    struct read_command cmd = {.table = x->index->entries,
-                               .now_s = x->now_s,
-                               .keys = &key,
-                               .keys_count = 1,
-                               .slices = x->find->ranges,
-                               .slices_count = x->find->ranges_count,
-                               .bodies_unneeded = true};
-    struct read_budget budget = {.rows_max = ROWS_AT_ONCE,
-                                 .bytes_max = SIZE_MAX,
-                                 .scanned_max = 2 * ROWS_AT_ONCE,
-                                 .leaves_cold = x->leaves_cold};
+    struct read_sources met = {0};
     struct read_position pos = {0};
-    uint64_t seq, rows = store_count_rows(x->store, x->table), most = looks_max(rows, k->most),
-                  found, of;
-    bool more = true;
-    if (rows > 2 * most) {
-        TRY(sample(x, a, page, &found, &of));
-        if (of >= SAMPLE_ROWS_MIN && found >= SAMPLE_FOUND_MIN && found * rows > 2 * most * of)
-            return ERR_UNINDEXED;
-    }
-    while (more) {
-        page->n = 0;
-        TRY(store_read_sources(x->store, &sources, &cmd, &pos, &budget, a, page, &more, &seq));
+    struct sample partition = {.pos = *x->position};
+    uint64_t most = x->is_probe ? PROBE_LOOKS_MAX
+                                : looks_max(store_count_rows(x->store, x->cmd->table), k->most);
+    for (uint32_t looks = LOOKS_FIRST;; looks *= looks < ROWS_AT_ONCE ? 2 : 1) {
+        struct read_budget budget = {.rows_max = looks,
+                                     .bytes_max = SIZE_MAX,
+                                     .scanned_max = 2 * looks,
+                                     .leaves_cold = x->leaves_cold};
+        bool more;
+        TRY(find_read_entries(x->store, x->index, x->cmd->now_s, x->find->ranges,
+                              x->find->ranges_count, &pos, &budget, a, page, &more, &met));
         TRY(take_entries(x, page, k));
-        if (more && sources.rows_read + sources.tombstones_read / DEAD_PER_LOOK > most)
+        if (!more)
+            return OK;
+        if (met.rows_read + met.tombstones_read / DEAD_PER_LOOK > most)
             return ERR_UNINDEXED;
+        if (read_command_has_one_token(x->cmd) && !x->is_probe)
+            TRY(sample_partition(x, looks / 2, k->most, a, page, &partition));
+        if (looks == LOOKS_FIRST)
+            TRY(sample_table(x, most, a, page));
     }
-    return OK;
 }
 
 err_t find_terms(const struct terms_search *x, size_t wanted, struct buf *out, bool *more)
@@ -229,8 +254,8 @@ err_t find_terms(const struct terms_search *x, size_t wanted, struct buf *out, b
     shrink(&k);
     /* Also if there are too many, since they may all be stale. A row stays in the list in any case:
      * it may have another of the terms. */
-    for (size_t i = 0; i < k.count && i < VALIDATED_MAX && (err == OK || err == ERR_UNINDEXED);
-         i++) {
+    bool validates = !x->is_probe && (err == OK || err == ERR_UNINDEXED);
+    for (size_t i = 0; validates && i < k.count && i < VALIDATED_MAX; i++) {
         struct bytes rest = bytes_at(&k.bytes, &k.places[i]);
         arena_reset(&a);
         find_bury_entry(x, bytes_of(rest.p + rest.n, k.places[i].term_n), rest, &a);
@@ -256,25 +281,19 @@ static err_t count_entries(struct store *s, const struct index *index, const str
     struct arena a;
     struct buf page = {0};
     struct read_sources sources = {0};
-    struct bytes key = bytes_str("");
     struct slice one = {0};
     struct read_budget budget = {.rows_max = *count,
                                  .bytes_max = SIZE_MAX,
                                  .scanned_max = 2 * *count,
                                  .leaves_cold = leaves_cold};
     struct read_position pos = {0};
-    uint64_t seq;
     bool more;
     arena_init(&a, 0);
     if (f->ranges_count == 0)
         one = terms_alike(f->term, &a);
-    struct read_command cmd = {.table = index->entries,
-                               .keys = &key,
-                               .keys_count = 1,
-                               .slices = f->ranges_count ? f->ranges : &one,
-                               .slices_count = f->ranges_count ? f->ranges_count : 1,
-                               .bodies_unneeded = true};
-    err_t err = store_read_sources(s, &sources, &cmd, &pos, &budget, &a, &page, &more, &seq);
+    err_t err = find_read_entries(s, index, 0, f->ranges_count ? f->ranges : &one,
+                                  f->ranges_count ? f->ranges_count : 1, &pos, &budget, &a, &page,
+                                  &more, &sources);
     if (s->has_writer || err != OK)
         store_reader_reset(s);
     buf_free(&page);

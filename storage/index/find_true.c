@@ -80,8 +80,6 @@ err_t find_bury(struct store *s, const struct table *t, const struct index *x, s
     struct bytes key;
     struct cur ops = {0};
     bool has_term, any = result_next(&it, &key, &ops);
-    if (!store_seeks_stale(s, x))
-        return OK;
     for (size_t i = 0; i < count; i++) {
         has_term = false;
         if (any)
@@ -98,7 +96,7 @@ void find_bury_entry(const struct terms_search *x, struct bytes term, struct byt
     struct token token;
     struct bytes pk, ck;
     if (store_seeks_stale(x->store, x->index) && entry_read(rest, &token, &pk, &ck) == OK)
-        (void)bury(x->store, x->table, x->index, term, pk, ck, x->leaves_cold, a);
+        (void)bury(x->store, x->cmd->table, x->index, term, pk, ck, x->leaves_cold, a);
 }
 
 /* --- Of a view -------------------------------------------------------------------------------- */

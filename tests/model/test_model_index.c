@@ -242,6 +242,68 @@ static void check_search(struct world *w, const struct index *x, bool exact)
     arena_free(&a);
 }
 
+/* Returns the conditions that row i meets, by its own cells or by its partition's static row. */
+static unsigned conditions_met(const struct table *t, const struct rows *all, size_t i,
+                               const struct find *search, struct arena *a)
+{
+    size_t first = i;
+    unsigned met = 0;
+    while (first && bytes_equal(all->items[first - 1].pk, all->items[i].pk))
+        first--;
+    for (uint8_t k = 0; k < search->conditions_count; k++) {
+        const struct find *f = &search->conditions[k];
+        const struct index *x = t->indexes;
+        while (x->slot != f->slot)
+            x++;
+        if (is_wanted(t, x, &all->items[i], f, a) ||
+            (all->items[first].is_static && is_wanted(t, x, &all->items[first], f, a)))
+            met |= 1u << k;
+    }
+    return met;
+}
+
+/* A search alone gives each row that meets all conditions. A list has each that meets the leading
+ * one, and denies none for a condition that it meets. */
+static void check_conditions(struct world *w)
+{
+    struct arena a;
+    arena_init(&a, 0);
+    const struct table *t = node_find(&w->node, "t");
+    struct read_command cmd = read_command_of_table(t, wall_s(w->node.now.wall));
+    cmd.want_static = true;
+    struct rows all = read_rows(w, &cmd, &a);
+    struct find conditions[3];
+    struct find search = {.conditions = conditions,
+                          .conditions_count = (uint8_t)(2 + prng_below(&w->random, 2))};
+    for (uint8_t i = 0; i < search.conditions_count; i++)
+        conditions[i] =
+            random_find(w, t, &t->indexes[prng_below(&w->random, t->indexes_count)], &all, &a);
+    search.usable = (uint8_t)((1u << search.conditions_count) - 1);
+    search.or_fail =
+        store_index_is_built(w->node.store, t, conditions[0].slot) && prng_below(&w->random, 2);
+    search = find_led_by(&search, 0);
+    cmd.find = &search;
+    cmd.bodies_unneeded = search.or_fail && prng_below(&w->random, 2);
+    struct rows some = read_rows(w, &cmd, &a);
+    unsigned needed = search.or_fail ? 1 : search.usable;
+    for (size_t i = 0; i < all.count; i++) {
+        const struct found_row *r = &all.items[i], *f = some.items;
+        unsigned met = conditions_met(t, &all, i, &search, &a);
+        if (r->is_static || (met & needed) != needed)
+            continue;
+        while (f < some.items + some.count &&
+               (f->is_static || !bytes_equal(f->pk, r->pk) || !bytes_equal(f->ck, r->ck)))
+            f++;
+        if (f == some.items + some.count)
+            fail_msg("seed %s: a search by several conditions missed a row",
+                     getenv("FAILING_SEED"));
+        if (search.or_fail ? f->body.n && f->body.p[0] & met : !bytes_equal(f->body, r->body))
+            fail_msg("seed %s: a search by several conditions denied or changed a row",
+                     getenv("FAILING_SEED"));
+    }
+    arena_free(&a);
+}
+
 static void check_searches(struct world *w, bool exact)
 {
     const struct table *t = node_find(&w->node, "t");
@@ -277,6 +339,8 @@ static void run(uint64_t seed)
         else if (what < 83)
             while (prng_below(&w.random, 20) && node_run_job(&w.node))
                 ;
+        else if (what < 88 && node_find(&w.node, "t")->indexes_count)
+            check_conditions(&w);
         else
             check_searches(&w, false);
     }
@@ -285,8 +349,10 @@ static void run(uint64_t seed)
     flush_some(&w, true);
     node_compact_indexes(&w.node);
     assert_false(store_builds_indexes(w.node.store));
-    for (int i = 0; i < 10; i++)
+    for (int i = 0; i < 10; i++) {
         check_searches(&w, true);
+        check_conditions(&w);
+    }
     assert_true(w.found > 10);
     node_free(&w.node);
 }

@@ -93,6 +93,38 @@ static struct nearest *ask_for_nearest(struct fixture *f, struct read_command *c
     return n;
 }
 
+/* Conditions like the search f. */
+static struct find *random_conditions(struct fixture *f, const struct find *like)
+{
+    uint8_t count = (uint8_t)(1 + prng_below(&f->prng, FIND_CONDITIONS_MAX));
+    struct find *all = arena_array(&f->arena, struct find, count + 1), *search = &all[count];
+    for (uint8_t i = 0; i < count; i++) {
+        all[i] = *like;
+        all[i].slot += i;
+    }
+    *search = (struct find){.or_fail = coin(f),
+                            .conditions = all,
+                            .conditions_count = count,
+                            .usable = (uint8_t)prng_below(&f->prng, 1u << count)};
+    *search = find_led_by(search, (unsigned)prng_below(&f->prng, count));
+    return search;
+}
+
+/* Gives each key the command's slices. */
+static void slice_each_key(struct fixture *f, struct read_command *c)
+{
+    struct slice *slices = arena_array(&f->arena, struct slice, c->keys_count * c->slices_count);
+    uint32_t *starts = arena_array(&f->arena, uint32_t, c->keys_count + 1);
+    for (size_t i = 0; i < c->keys_count; i++) {
+        size_t count = 1 + prng_below(&f->prng, c->slices_count);
+        memcpy(slices + starts[i], c->slices, count * sizeof *slices);
+        starts[i + 1] = starts[i] + (uint32_t)count;
+    }
+    c->slices = slices;
+    c->slices_count = starts[c->keys_count];
+    c->key_slices = starts;
+}
+
 static struct read_command random_command(struct fixture *f)
 {
     struct read_command c = {
@@ -133,7 +165,12 @@ static struct read_command random_command(struct fixture *f)
             find->part = random_bytes(f, 5);
             find->or_fail = find->ranges_count == 0 || coin(f);
         }
-        c.find = coin(f) ? find : random_near(f);
+        c.find = coin(f)                 ? find
+                 : c.is_range && coin(f) ? random_conditions(f, find)
+                                         : random_near(f);
+        c.bodies_unneeded = find_lists(c.find) && !c.with_tombstones && coin(f);
+    } else if (c.keys_count && coin(f)) {
+        slice_each_key(f, &c);
     } else if (coin(f)) {
         struct row_pick *pick = arena_new(&f->arena, struct row_pick);
         struct cell_span *spans = arena_array(&f->arena, struct cell_span, 2);
@@ -187,6 +224,10 @@ static void same_find(const struct find *x, const struct find *y)
     assert_true(bytes_equal(x->term, y->term) && bytes_equal(x->part, y->part));
     assert_int_equal(x->ranges_count, y->ranges_count);
     same_slices(x->ranges, y->ranges, x->ranges_count);
+    assert_true(x->leading == y->leading && x->usable == y->usable);
+    assert_int_equal(x->conditions_count, y->conditions_count);
+    for (uint8_t i = 0; i < x->conditions_count; i++)
+        same_find(&x->conditions[i], &y->conditions[i]);
 }
 
 static void same_command(const struct read_command *x, const struct read_command *y)
@@ -209,6 +250,9 @@ static void same_command(const struct read_command *x, const struct read_command
                     cell_key_compare(&a->spans[i].to, &b->spans[i].to) == 0);
     assert_int_equal(x->slices_count, y->slices_count);
     same_slices(x->slices, y->slices, x->slices_count);
+    assert_true(x->bodies_unneeded == y->bodies_unneeded && !x->key_slices == !y->key_slices);
+    if (x->key_slices)
+        assert_memory_equal(x->key_slices, y->key_slices, (x->keys_count + 1) * sizeof(uint32_t));
     same_find(x->find, y->find);
 }
 
