@@ -206,11 +206,10 @@ err_t checks_selected(struct request *r, uint32_t rows)
     struct checks c = checks_of(r);
     struct read_extent x = {
         .run = r->run, .statement = r->statement, .rows = rows, .answer_bytes = r->rows.n};
-    if (r->read) {
-        x.read_bytes = coord_read_rows_bytes(r->read);
-        x.tombstones = coord_read_tombstones(r->read);
-        x.token = coord_read_tombstones_token(r->read);
-    }
+    struct read_met met = request_met(r);
+    x.read_bytes = met.bytes;
+    x.tombstones = met.tombstones;
+    x.token = met.token;
     /* The coordinator of reads has stopped any that went beyond these. */
     c.thresholds[CHECKED_READ_BYTES].fail = c.thresholds[CHECKED_TOMBSTONES].fail = 0;
     return checks_tell(r, c.guard.read(&c.guard, &r->env, &x));

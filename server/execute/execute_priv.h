@@ -42,6 +42,14 @@ void caller_leave_role(struct caller *c);
 struct request *request_take(struct execute_host *h, size_t bytes);
 /* Keeps a read that is decided until the request is done, which ends it. */
 void request_keep_read(struct request *r, struct coord_read *read);
+/* The most that one replica has met in a read, and whether a read was sloppy. */
+struct read_met {
+    uint64_t bytes, tombstones;
+    struct token token; /* of the key with these tombstones */
+    bool is_sloppy;
+};
+/* Returns that for the read in hand and those that it has followed. */
+struct read_met request_met(const struct request *r);
 /* Takes over a reference to a statement until the request is done. */
 void request_keep_statement(struct request *r, struct statement *s);
 /* Answers with an error if somebody still waits for it. request_done() then ends the request. */

@@ -22,7 +22,7 @@ static bool may_have_read_much(const struct request *r)
     if (r->caller && guardrails_any(r))
         return true;
     return r->read && l &&
-           (l->read_bytes_warn > 0 ||
+           (l->read_bytes_warn > 0 || r->met ||
             coord_read_tombstones(r->read) > (uint64_t)l->tombstones_warn);
 }
 
@@ -121,6 +121,11 @@ static uint32_t sink_rows_wanted(void *ctx)
     return select_rows_wanted(((struct request *)ctx)->run);
 }
 
+static uint32_t sink_keys_wanted(void *ctx)
+{
+    return select_keys_wanted(((struct request *)ctx)->run);
+}
+
 static bool sink_ends_at(void *ctx, const struct read_position *passed)
 {
     struct request *r = ctx;
@@ -178,6 +183,11 @@ static err_t select_start(struct request *r, const struct query_params *p)
             select_pick_find(r->run, h->count_found, h->count_ctx);
         TRY(execute_set_deadline(r, h->limits->range_timeout_us));
     }
+    bool is_serial = __builtin_expect(level_is_serial(r->consistency), 0);
+    if (is_serial && !c->is_range && s->base == NULL)
+        select_search_nothing(r->run);
+    if (!is_serial && s->base == NULL)
+        select_allow_reads(r->run);
     if (r->trace)
         trace_read(r);
     if (__builtin_expect(s->table->options.sloppy_quorum, 0) && !s->is_strict)
@@ -188,11 +198,10 @@ static err_t select_start(struct request *r, const struct query_params *p)
         execute_view(r, c, position);
         return OK;
     }
-    if (__builtin_expect(level_is_serial(r->consistency) && !c->is_range, 0)) {
+    if (is_serial && !c->is_range) {
         r->measured = LATENCY_CAS_READ;
         if (table_is_transactional(c->table))
             r->consistency = CL_SERIAL;
-        select_search_nothing(r->run);
         return begin_serial(r);
     }
     if (__builtin_expect(select_is_nearest(r->run), 0))
@@ -217,6 +226,7 @@ void execute_select_read(struct request *r, const struct read_command *c,
                                       .sink = {.ctx = r,
                                                .consume = sink_consume,
                                                .rows_wanted = sink_rows_wanted,
+                                               .keys_wanted = sink_keys_wanted,
                                                .any_order = select_any_order(r->run)},
                                       .deadline = r->deadline,
                                       .arena = &r->arena,
@@ -253,9 +263,12 @@ static bool pauses(struct request *r)
     return true;
 }
 
-/* Sets the read of a finished partition aside, so that nothing waits for its slow replicas. */
+/* Sets a read aside that another one follows, so that nothing waits for its slow replicas. */
 static void retire_read(struct request *r)
 {
+    struct read_met met = request_met(r);
+    r->met = r->met ? r->met : arena_new(&r->arena, struct read_met);
+    *r->met = met;
     if (coord_read_progress(r->read) == COORD_ENDED) {
         coord_read_end(r->read);
     } else {
@@ -306,6 +319,14 @@ static void select_answer(struct request *r)
                 read_next_partition(r);
             return;
         }
+        const struct read_command *c;
+        const struct read_position *position;
+        if (err == OK && select_next_read(r->run, &c, &position)) {
+            retire_read(r);
+            execute_select_read(r, c, position);
+            execute_select_progress(r, coord_read_progress(r->read));
+            return;
+        }
         if (__builtin_expect(err != OK, 0) && coord_read_is_refused(r->read)) {
             if (r->caller && r->caller->throws) {
                 r->host->counters.overloaded++;
@@ -315,7 +336,7 @@ static void select_answer(struct request *r)
             }
         }
         if (__builtin_expect(r->statement->table->options.sloppy_quorum, 0) && err == OK &&
-            coord_read_is_sloppy(r->read))
+            request_met(r).is_sloppy)
             report_sloppy(r);
         if (err != OK)
             execute_read_failure(r, err);

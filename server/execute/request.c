@@ -1,4 +1,5 @@
 /* A request's life, from the shard's pool to its answer and back: see request.h. */
+#include "cql/base/order.h"
 #include "server/execute/audit.h"
 #include "server/execute/query_log.h"
 #include "server/execute/report.h"
@@ -72,6 +73,20 @@ void request_keep_read(struct request *r, struct coord_read *read)
     k->read = read;
     k->next = r->older_reads;
     r->older_reads = k;
+}
+
+struct read_met request_met(const struct request *r)
+{
+    struct read_met met = r->met ? *r->met : (struct read_met){0};
+    if (r->read == NULL)
+        return met;
+    if (coord_read_tombstones(r->read) >= met.tombstones) {
+        met.tombstones = coord_read_tombstones(r->read);
+        met.token = coord_read_tombstones_token(r->read);
+    }
+    met.bytes = max_u64(met.bytes, coord_read_rows_bytes(r->read));
+    met.is_sloppy |= coord_read_is_sloppy(r->read);
+    return met;
 }
 
 void request_free(struct request *r)

@@ -81,6 +81,7 @@ struct request {
     struct coord_read *read;
     struct kept_read *older_reads; /* decided, but not everything of them is back */
     uint32_t reads_out;            /* reads of which something is out */
+    struct read_met *met;          /* NULL, or the most that the earlier reads have met */
     /* writes */
     struct modify_run *modify;
     struct coord_write write;

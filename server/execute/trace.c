@@ -194,7 +194,14 @@ void trace_step(struct request *r, enum trace_step step, uint64_t a, uint64_t b)
 void trace_read(struct request *r)
 {
     const struct read_command *c = select_command(r->run);
-    if (!c->is_range || table_is_made(c->table))
+    struct buf path = buf_in(&r->arena);
+    if (table_is_made(c->table))
+        return;
+    if (r->statement->base == NULL) {
+        select_put_path(r->run, &path);
+        note(r, read_clock(r->host).mono, STEP_PATH, buf_bytes(&path), 0, 0);
+    }
+    if (!c->is_range)
         return;
     trace_step(r, STEP_RANGES, 0, 0);
     trace_step(r, STEP_SUBMIT, r->host->topology->shards, r->host->topology->shards);

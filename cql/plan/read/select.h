@@ -50,11 +50,21 @@ err_t select_state_key(const struct table *t, struct bytes state, struct arena *
  * count in a sample, such as one shard. */
 typedef uint32_t select_count(void *ctx, const struct table *t, const struct find *f,
                               uint32_t most);
-/* Lets the read search by the condition that leaves the fewest rows, as far as `count` knows. */
+/* Lets the condition lead the search that leaves the fewest rows, as far as `count` knows. */
 void select_pick_find(struct select_run *r, select_count *count, void *ctx);
 
 /* Lets the read look at all rows, whatever an index could find. */
 void select_search_nothing(struct select_run *r);
+
+/* Appends the access path in words, such as "search of index users_city_idx". */
+void select_put_path(const struct select_run *r, struct buf *out);
+
+/* Lets the run use several reads, so that it can leave out rows behind a PER PARTITION LIMIT that
+ * replicas cannot count. The caller then asks select_next_read() whenever a read has succeeded. */
+void select_allow_reads(struct select_run *r);
+/* Gives what is to be read next, and returns false if nothing is. */
+bool select_next_read(struct select_run *r, const struct read_command **command,
+                      const struct read_position **position);
 
 struct pointer;
 /* Is told of each pointer in a directory whose row was not where it says. */
@@ -98,6 +108,8 @@ err_t select_nearest_next(struct select_run *r, err_t err,
 const struct read_command *select_command(const struct select_run *r);
 const struct read_position *select_position(const struct select_run *r);
 uint32_t select_rows_wanted(const struct select_run *r);
+/* Returns how many more partitions are useful, if they have as many rows as the last one. */
+uint32_t select_keys_wanted(const struct select_run *r);
 /* True if neither a page nor a LIMIT ends the read before its data does. */
 bool select_reads_all(const struct select_run *r);
 /* True if rows are only counted: chunks may then be given in any order. */

@@ -168,22 +168,15 @@ static err_t make_command(struct select_run *r)
     TRY(restrict_eval_slices(q->where, env, &slices, &c->slices_count));
     c->slices = slices;
     r->nothing |= c->slices_count == 0;
-    c->static_only = q->distinct;
     c->want_static = q->table->static_count > 0 && (q->needs_static || q->static_rows);
-    if (q->distinct)
-        c->partition_limit = 1;
-    else if (r->per_partition <= INT32_MAX && !q->where->filters && !q->groups)
-        c->partition_limit = (uint32_t)r->per_partition;
     TRY(filters_make(q->where, env, &r->filters));
     /* After an empty IN of clustering keys Cassandra still reads the static columns. */
     if (!r->nothing || (c->want_static && restrict_names_rows(q->where)))
         TRY(restrict_refuse_empty_keys(c->keys, c->keys_count, env));
     if (__builtin_expect(q->table->indexes_count > 0, 0) && select_may_search(r))
         TRY(select_find(r));
-    if (__builtin_expect(r->guard != NULL, 0)) { /* the first row may not be for the reader */
-        c->static_only = false;
-        c->partition_limit = 0;
-    }
+    if (q->distinct || q->groups || q->post_order || r->per_partition != NO_LIMIT)
+        select_limit(r);
     r->plainly = q->plain && r->filters.count == 0 && !q->groups && !q->is_aggregate &&
                  !q->distinct && !q->post_order && !q->ann && q->hiding_count == 0 &&
                  r->guard == NULL && r->masks == NULL;
@@ -246,7 +239,8 @@ err_t select_begin(const struct statement *s, struct exec_env *env, const struct
         r->aggregate_values = arena_array(env->arena, struct bytes, q->aggregates_count);
         aggregates_reset(r);
     }
-    r->finished = r->nothing || r->limit_left == 0;
+    r->finished =
+        r->nothing || r->limit_left == 0 || (r->filters.count && filters_reject_all(&r->filters));
     *out = r;
     return OK;
 }
@@ -278,32 +272,6 @@ bool select_any_order(const struct select_run *r)
         return false;
     return r->view_read ? select_view_any_order(r)
                         : counts_alone(r) || (r->select->ann && !r->command.want_static);
-}
-
-uint32_t select_rows_in_all(const struct select_run *r)
-{
-    if (!r->plainly)
-        return UINT32_MAX;
-    uint64_t rows = r->page_left < r->limit_left ? r->page_left : r->limit_left;
-    if (r->per_partition < rows)
-        rows = r->per_partition;
-    return rows < UINT32_MAX ? (uint32_t)rows : UINT32_MAX;
-}
-
-uint32_t select_rows_wanted(const struct select_run *r)
-{
-    const struct select *q = r->select;
-    if (r->view_read)
-        return select_view_rows_wanted(r);
-    if (r->rank)
-        return r->rank->nearest ? nearest_rows_wanted(r) : 4096;
-    if (q->is_aggregate || q->groups || q->post_order)
-        return 4096;
-    uint64_t wanted = r->page_left < r->limit_left ? r->page_left : r->limit_left;
-    /* Many will not match */
-    if (q->where->filters && wanted < 256)
-        wanted = 256;
-    return wanted < 4096 ? (uint32_t)wanted : 4096;
 }
 
 bool select_reads_all(const struct select_run *r)

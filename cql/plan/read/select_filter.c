@@ -318,6 +318,19 @@ bool filter_matches(const struct filter *f, struct bytes v, struct arena *scratc
     return false;
 }
 
+bool filters_reject_all(const struct filters *f)
+{
+    for (size_t i = 0; i < f->count; i++) {
+        const struct filter *x = &f->items[i];
+        size_t nulls = 0;
+        while (nulls < x->values_count && bytes_is_null(x->values[nulls]))
+            nulls++;
+        if (x->op == FILTER_IN && nulls == x->values_count)
+            return true;
+    }
+    return false;
+}
+
 err_t filters_match(const struct filters *f, const struct row_view *v, struct arena *scratch,
                     bool *out)
 {

@@ -1,26 +1,45 @@
-/* Which conditions of a SELECT an index is to find the rows of. Whatever it finds is checked
- * against every condition (select_filter.c), so one index is enough, and the best is the one that
- * few rows are in. What is known here is how conditions look; who has rows counts
- * (select_pick_find()). */
+/* The access path of a SELECT: which of its conditions indexes answer, and which of these leads the
+ * search (struct find). The choice does not depend on the order of the conditions. Whatever is
+ * found is checked against every condition (select_filter.c), so any subset of them will do. */
 #include "cql/plan/read/select_priv.h"
 #include "cql/plan/restrict_priv.h"
 
+#include "cql/base/order.h"
 #include "cql/data/terms.h"
 #include "cql/types/words.h"
 
 #include <stdlib.h>
 
-/* An IN of more values is left to a scan. Of several finds each is counted up to this. */
-enum { IN_MAX = 256, COUNT_MAX = 256 };
+/* An IN of more values is left to a scan. */
+enum { IN_MAX = 256 };
+/* So many conditions are counted, each up to so many entries. */
+enum { COUNTED_MAX = 32, COUNT_MAX = 256 };
 
-/* What the conditions on its column leave of an index. */
-struct found {
+struct candidate_condition {
     struct find find;
-    unsigned worth; /* the more, the fewer rows may be expected; 0: the index is of no use */
-    /* Of whole values. */
+    unsigned worth;   /* by its form: the more, the fewer rows may be expected */
+    uint32_t entries; /* as counted, up to COUNT_MAX */
+};
+
+/* The range of terms that the conditions on its column leave of an index. */
+struct found {
     struct slice range;
     unsigned bounds;
+    struct bytes part;
 };
+
+static void add_candidate(struct select_run *r, struct find find, unsigned worth)
+{
+    size_t count = r->candidates_count;
+    if ((count & (count - 1)) == 0) {
+        struct candidate_condition *more =
+            arena_array(r->env->arena, struct candidate_condition, count ? 2 * count : 1);
+        if (count)
+            memcpy(more, r->candidates, count * sizeof *more);
+        r->candidates = more;
+    }
+    r->candidates[r->candidates_count++] = (struct candidate_condition){find, worth, COUNT_MAX};
+}
 
 /* What is compared with = or CONTAINS, and so has one term. */
 static bool has_term(const struct filter *f, enum index_operator *op)
@@ -36,8 +55,8 @@ static bool has_term(const struct filter *f, enum index_operator *op)
 }
 
 /* Texts that are equal are so when both are folded, but not the other way round. */
-static void by_term(const struct select_run *r, const struct index *x, const struct filter *f,
-                    enum index_operator op, struct found *out)
+static void by_term(struct select_run *r, const struct index *x, const struct filter *f,
+                    enum index_operator op)
 {
     const struct table *t = r->select->table;
     if (!index_supports(t, x, f->column, op) || (f->folds && f->folds != x->folds))
@@ -48,11 +67,8 @@ static void by_term(const struct select_run *r, const struct index *x, const str
     case TYPE_TINYINT: worth = 7; break;
     default: break;
     }
-    if (worth <= out->worth)
-        return;
-    out->worth = worth;
-    out->find = (struct find){.slot = x->slot,
-                              .term = term_of_condition(t, x, f->key, f->value, r->env->arena)};
+    struct bytes term = term_of_condition(t, x, f->key, f->value, r->env->arena);
+    add_candidate(r, (struct find){.slot = x->slot, .term = term}, worth);
 }
 
 /* True if the index has values of the column as they are, and in their order. */
@@ -67,11 +83,10 @@ static int by_lower(const void *a, const void *b)
     return bytes_compare(((const struct slice *)a)->lower, ((const struct slice *)b)->lower);
 }
 
-static void by_values(const struct select_run *r, const struct index *x, const struct filter *f,
-                      struct found *out)
+static void by_values(struct select_run *r, const struct index *x, const struct filter *f)
 {
     size_t count = 0, kept = 0;
-    if (f->values_count > IN_MAX || out->worth >= 10)
+    if (f->values_count > IN_MAX)
         return;
     struct slice *ranges = arena_array(r->env->arena, struct slice, f->values_count);
     for (size_t i = 0; i < f->values_count; i++)
@@ -83,10 +98,11 @@ static void by_values(const struct select_run *r, const struct index *x, const s
     for (size_t i = 0; i < count; i++)
         if (kept == 0 || !bytes_equal(ranges[kept - 1].lower, ranges[i].lower))
             ranges[kept++] = ranges[i];
-    if (kept == 0)
-        return;
-    out->worth = 10;
-    out->find = (struct find){.slot = x->slot, .ranges = ranges, .ranges_count = kept};
+    if (kept == 1)
+        add_candidate(r, (struct find){.slot = x->slot, .term = ranges[0].lower}, 10);
+    else if (kept)
+        add_candidate(r, (struct find){.slot = x->slot, .ranges = ranges, .ranges_count = kept},
+                      10);
 }
 
 static void narrow(struct found *out, struct slice s, unsigned bounds)
@@ -100,7 +116,7 @@ static void narrow(struct found *out, struct slice s, unsigned bounds)
     out->bounds += bounds;
 }
 
-static void by_order(const struct select_run *r, const struct index *x, const struct filter *f,
+static void by_order(struct select_run *r, const struct index *x, const struct filter *f,
                      struct found *out)
 {
     const struct table *t = r->select->table;
@@ -126,31 +142,32 @@ static void by_order(const struct select_run *r, const struct index *x, const st
     case FILTER_LIKE_CONTAINS:
         if (same_texts && memchr(v.p, 0, v.n) == NULL && memchr(v.p, 1, v.n) == NULL) {
             narrow(out, terms_between(t, x, none, true, none, true, a), 1);
-            out->find.part = v; /* as it stands in a term: types/key.h */
+            out->part = v; /* as it stands in a term: types/key.h */
         }
         break;
-    case FILTER_IN: by_values(r, x, f, out); break;
+    case FILTER_IN: by_values(r, x, f); break;
     default: break;
     }
 }
 
-/* The longest word is likely the rarest. Ranges are not narrowed by each other, as a row may have
- * one word in each. */
-static void by_word(const struct select_run *r, const struct index *x, const struct filter *f,
-                    struct found *out)
+/* Each word is a condition. Of patterns only the longest counts, which is likely the rarest. Their
+ * ranges do not narrow each other, as a row may have one word in each. */
+static void by_words(struct select_run *r, const struct index *x, const struct filter *f,
+                     struct found *out)
 {
-    struct filter one = *f;
-    one.value.n = 0;
-    for (struct bytes rest = f->value, word; words_next(f->split, &rest, &word);)
-        if (word.n > one.value.n)
-            one.value = word;
-    if (f->op == FILTER_LIKE_MATCHES)
-        by_term(r, x, &one, INDEX_OP_LIKE_MATCHES, out);
-    else if (out->bounds == 0 && out->worth == 0)
-        by_order(r, x, &one, out);
+    struct filter one = *f, longest = *f;
+    longest.value.n = 0;
+    for (struct bytes rest = f->value; words_next(f->split, &rest, &one.value);) {
+        if (f->op == FILTER_LIKE_MATCHES)
+            by_term(r, x, &one, INDEX_OP_LIKE_MATCHES);
+        else if (one.value.n > longest.value.n)
+            longest = one;
+    }
+    if (f->op != FILTER_LIKE_MATCHES && out->bounds == 0)
+        by_order(r, x, &longest, out);
 }
 
-static void consider(const struct select_run *r, const struct index *x, const struct filters *all,
+static void consider(struct select_run *r, const struct index *x, const struct filters *all,
                      struct found *out)
 {
     const struct table *t = r->select->table;
@@ -160,36 +177,76 @@ static void consider(const struct select_run *r, const struct index *x, const st
         if (f->column->id != x->column_id || f->split != x->split)
             continue;
         if (x->split)
-            by_word(r, x, f, out);
+            by_words(r, x, f, out);
         else if (has_term(f, &op))
-            by_term(r, x, f, op, out);
+            by_term(r, x, f, op);
         else if (has_order(t, x))
             by_order(r, x, f, out);
     }
 }
 
-/* The range, where nothing better was found. */
-static void take_range(const struct select_run *r, const struct index *x, struct found *f)
+static void take_range(struct select_run *r, const struct index *x, const struct found *f)
 {
-    if (f->worth || f->bounds == 0)
+    if (f->bounds == 0)
         return;
     struct slice *range = arena_new(r->env->arena, struct slice);
     *range = f->range;
     if (bytes_compare(range->lower, range->upper) > 0)
         range->upper = range->lower; /* nothing can match */
-    f->worth = f->find.part.n ? 1 : f->bounds > 1 ? 6 : 3;
-    f->find.slot = x->slot;
-    f->find.ranges = range;
-    f->find.ranges_count = 1;
+    add_candidate(
+        r, (struct find){.slot = x->slot, .ranges = range, .ranges_count = 1, .part = f->part},
+        f->part.n       ? 1
+        : f->bounds > 1 ? 6
+                        : 3);
+}
+
+/* A search in a partition gives all partitions with its token, so a second key with that token
+ * would have its rows twice. */
+static bool has_distinct_tokens(const struct read_command *c, struct arena *a)
+{
+    int64_t *tokens = arena_array(a, int64_t, c->keys_count);
+    for (size_t i = 0; i < c->keys_count; i++)
+        tokens[i] = token_of_key(c->keys[i]).value;
+    qsort(tokens, c->keys_count, sizeof *tokens, order_i64);
+    for (size_t i = 1; i < c->keys_count; i++)
+        if (tokens[i - 1] == tokens[i])
+            return false;
+    return true;
 }
 
 bool select_may_search(const struct select_run *r)
 {
     const struct read_command *c = &r->command;
+    const struct select *q = r->select;
     if (r->nothing || c->is_range)
         return !r->nothing;
-    return (r->filters.count || r->select->ann) && c->keys_count == 1 && !c->reversed &&
-           !c->static_only && !c->partition_limit && c->table->ck_count;
+    return (q->ann ? c->keys_count == 1 : r->filters.count > 0) && !c->reversed && !q->distinct &&
+           c->table->ck_count;
+}
+
+static int by_promise(const void *pa, const void *pb)
+{
+    const struct candidate_condition *a = pa, *b = pb;
+    int c = order_unsigned(a->entries, b->entries);
+    c = c ? c : order_unsigned(b->worth, a->worth);
+    c = c ? c : order_unsigned(a->find.slot, b->find.slot);
+    c = c ? c : order_unsigned(b->find.term.n, a->find.term.n); /* long words are rare */
+    return c ? c : bytes_compare(a->find.term, b->find.term);
+}
+
+/* Makes the command search by the most promising candidates. */
+static void choose(struct select_run *r)
+{
+    size_t count = min_u64(r->candidates_count, FIND_CONDITIONS_MAX);
+    struct find *all = arena_array(r->env->arena, struct find, count + 1), *search = &all[count];
+    qsort(r->candidates, r->candidates_count, sizeof *r->candidates, by_promise);
+    for (size_t i = 0; i < count; i++)
+        all[i] = r->candidates[i].find;
+    *search = (struct find){.conditions = all,
+                            .conditions_count = (uint8_t)count,
+                            .usable = (uint8_t)((1u << count) - 1)};
+    *search = find_led_by(search, 0);
+    r->command.find = search;
 }
 
 err_t select_find(struct select_run *r)
@@ -197,10 +254,8 @@ err_t select_find(struct select_run *r)
     const struct table *t = r->select->where->table;
     const bool *included = r->select->where->included;
     struct filters sliced = {0};
-    unsigned *worth = arena_array(r->env->arena, unsigned, t->indexes_count);
     if (r->command.is_range)
         TRY(filters_of_slices(r->select->where, r->env, &sliced));
-    r->finds = arena_array(r->env->arena, struct find, t->indexes_count);
     for (size_t i = 0; i < t->indexes_count; i++) {
         const struct index *x = &t->indexes[i];
         struct found f = {0};
@@ -212,19 +267,10 @@ err_t select_find(struct select_run *r)
         consider(r, x, &r->filters, &f);
         consider(r, x, &sliced, &f);
         take_range(r, x, &f);
-        /* A range of terms is looked at whole, for whichever partition. */
-        if (f.worth == 0 || (f.find.ranges_count && !r->command.is_range))
-            continue;
-        size_t at = r->finds_count++;
-        for (; at > 0 && worth[at - 1] < f.worth; at--) {
-            worth[at] = worth[at - 1];
-            r->finds[at] = r->finds[at - 1];
-        }
-        worth[at] = f.worth;
-        r->finds[at] = f.find;
     }
-    if (r->finds_count)
-        r->command.find = &r->finds[0];
+    if (r->candidates_count &&
+        (r->command.keys_count < 2 || has_distinct_tokens(&r->command, r->env->arena)))
+        choose(r);
     return OK;
 }
 
@@ -235,12 +281,39 @@ void select_search_nothing(struct select_run *r)
 
 void select_pick_find(struct select_run *r, select_count *count, void *ctx)
 {
+    if (r->candidates_count < 2)
+        return;
     uint32_t least = COUNT_MAX;
-    for (size_t i = 0; r->finds_count > 1 && i < r->finds_count && least > 0; i++) {
-        uint32_t n = count(ctx, r->select->table, &r->finds[i], least);
-        if (n >= least)
-            continue;
-        least = n;
-        r->command.find = &r->finds[i];
+    for (size_t i = 0; i < r->candidates_count && i < COUNTED_MAX && least > 0; i++) {
+        uint32_t entries = count(ctx, r->select->table, &r->candidates[i].find, least);
+        if (entries < least)
+            r->candidates[i].entries = least = entries;
     }
+    choose(r);
+}
+
+void select_put_path(const struct select_run *r, struct buf *out)
+{
+    const struct read_command *c = &r->command;
+    const struct table *t = c->table;
+    const struct find *f = c->find;
+    if (select_is_nearest(r))
+        buf_put_str(out, "vector index, or ");
+    for (uint8_t i = 0; f && i < f->conditions_count; i++) {
+        const struct index *x = t->indexes;
+        while (x->slot != f->conditions[i].slot)
+            x++;
+        buf_printf(out, "%s index %.*s", i == 0 ? "search of" : ", intersected with",
+                   BYTES_FMT(x->name));
+    }
+    if (c->is_range)
+        buf_put_str(out, f ? "" : "scan of the token range");
+    else
+        buf_printf(out, "%s%zu partition%s by key", f ? ", in " : "", c->keys_count,
+                   c->keys_count == 1 ? "" : "s");
+    if (c->partition_limit)
+        buf_printf(out, ", %s%u row%s of each partition", r->skipping.limit ? "at first " : "",
+                   c->partition_limit, c->partition_limit == 1 ? "" : "s");
+    if (r->filters.count && f == NULL)
+        buf_put_str(out, ", filtered");
 }

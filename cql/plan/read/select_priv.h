@@ -238,15 +238,24 @@ err_t filters_make(const struct restrictions *r, struct exec_env *env,
 /* Gives as filters what the slices of the read see to. */
 err_t filters_of_slices(const struct restrictions *r, struct exec_env *env,
                         struct filters *out) MUST_USE;
+/* True if one of the filters is an IN without values. */
+bool filters_reject_all(const struct filters *f);
 /* True if a value, which is not null, passes a filter. scratch is only used for its folds. */
 bool filter_matches(const struct filter *f, struct bytes v, struct arena *scratch);
 err_t filters_match(const struct filters *f, const struct row_view *v, struct arena *scratch,
                     bool *out) MUST_USE;
 /* True if an index may find the rows: of a range, or, where there is something to look for beyond
- * the key, of one partition. */
+ * the keys, of some partitions. */
 bool select_may_search(const struct select_run *r);
 /* Sets which rows an index is to find, where one can. */
 err_t select_find(struct select_run *r) MUST_USE;
+
+/* Sets the limit for the rows of each partition that replicas get. */
+void select_limit(struct select_run *r);
+/* Ends the read in hand if the replicas may have cut the partition at hand short. */
+void select_check_cut(struct select_run *r);
+/* Ends it if it delivers too many rows that are not wanted. */
+void select_check_idle(struct select_run *r);
 
 struct page_state {
     struct read_position position;
@@ -267,6 +276,16 @@ err_t page_state_decode(struct bytes b, const struct table *t, struct page_state
 struct sort_row {
     size_t start, len; /* in rows */
     struct bytes *keys;
+};
+
+/* Of a run that may use several reads: see select_limit.c. */
+struct skipping {
+    bool is_allowed;
+    bool wants_read;     /* the read in hand is to end, and another to follow */
+    uint32_t limit;      /* the partition_limit of that read; 0: none */
+    uint32_t reads;      /* so far */
+    uint64_t taken;      /* rows of the partition at hand that the read in hand has delivered */
+    uint64_t used, idle; /* of all its rows: those before and behind the PER PARTITION LIMIT */
 };
 
 struct view_read; /* select_view.c */
@@ -290,9 +309,12 @@ struct select_run { /* the scratch block is right behind it */
     struct bytes next_form;
     bool may_split_place; /* a page may end between such rows */
     struct filters filters;
-    /* What indexes can find, the best by its looks first: command.find is one of them. */
-    struct find *finds;
-    size_t finds_count;
+    /* The conditions that indexes can answer, the most promising first. */
+    struct candidate_condition *candidates;
+    size_t candidates_count;
+    size_t key_at;          /* of a search in keys: the one that the rows have come to */
+    uint64_t rows_rejected; /* by the filters */
+    struct skipping skipping;
     struct bytes *slots;
     /* limits; UINT64_MAX: none */
     uint64_t limit_left, page_left, per_partition;

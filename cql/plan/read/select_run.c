@@ -26,7 +26,7 @@ void select_scratch_reset(struct select_run *r)
 
 static bool stopped(const struct select_run *r)
 {
-    return r->page_full || r->finished;
+    return r->page_full || r->finished || r->skipping.wants_read;
 }
 
 static void copy_to(struct buf *to, struct bytes from)
@@ -209,6 +209,7 @@ static err_t take_body(struct select_run *r, struct bytes body)
 {
     bool fits;
     TRY(filters_match(&r->filters, &r->view, &r->scratch, &fits));
+    r->rows_rejected += !fits;
     if (!fits)
         return OK;
     if (r->view_of)
@@ -233,7 +234,9 @@ static err_t take_body(struct select_run *r, struct bytes body)
 
 static err_t leave_partition(struct select_run *r)
 {
-    if (!r->in_partition)
+    if (__builtin_expect(r->skipping.limit != 0, 0))
+        select_check_cut(r);
+    if (!r->in_partition || r->skipping.wants_read)
         return OK;
     if (r->has_static && !r->partition_rows && r->select->static_rows && !r->partition_skip) {
         row_view_no_row(&r->view);
@@ -252,7 +255,7 @@ static err_t enter_partition(struct select_run *r, struct bytes pk)
     r->pk = buf_bytes(&r->pk_copy);
     r->in_partition = true;
     r->has_static = r->partition_rows = r->partition_skip = false;
-    r->partition_emitted = 0;
+    r->partition_emitted = r->skipping.taken = 0;
     r->position = (struct read_position){.set = true, .pk = r->pk, .ck = bytes_str("")};
     return row_view_partition(&r->view, r->pk);
 }
@@ -297,8 +300,11 @@ static err_t take_row(struct select_run *r, const struct op *op)
         r->rows_counted++;
         return OK;
     }
+    r->skipping.taken++;
+    r->skipping.idle += r->partition_skip;
     if (r->partition_skip)
         return OK;
+    r->skipping.used++;
     err_t err = row_view_row(&r->view, op->ck, op->body, &r->scratch);
     if (err == OK)
         err = take_body(r, op->body);
@@ -386,12 +392,17 @@ static err_t consume_partition(struct select_run *r, struct bytes pk, struct cur
     return OK;
 }
 
-/* True if a search in one partition has found another one with its token. */
-static bool is_of_another(const struct select_run *r, struct bytes pk)
+/* True if a search in a partition has found another one with its token. */
+static bool is_of_another(struct select_run *r, struct bytes pk)
 {
     const struct read_command *c = &r->command;
-    return (c->find || r->rank) && !c->is_range && c->keys_count == 1 &&
-           !bytes_equal(pk, c->keys[0]);
+    if (c->is_range || !(c->find || (r->rank && c->keys_count == 1)))
+        return false;
+    size_t key = r->key_at;
+    while (key < c->keys_count && !bytes_equal(pk, c->keys[key]))
+        key++;
+    r->key_at = key < c->keys_count ? key : r->key_at;
+    return key == c->keys_count;
 }
 
 static err_t consume(struct select_run *r, struct bytes result, bool more)
@@ -423,6 +434,8 @@ err_t select_consume_rows(struct select_run *r, struct bytes result, bool more, 
         copy_to(&r->position_ck, r->position.ck);
         r->position.ck = buf_bytes(&r->position_ck);
     }
+    if (__builtin_expect(r->skipping.is_allowed, 0) && more && !stopped(r))
+        select_check_idle(r);
     *want_more = err == OK && more && !stopped(r);
     return err;
 }

@@ -67,7 +67,7 @@ static void put_order_and_limits(const struct select_run *r, struct buf *out)
     uint64_t left = r->page_left < r->limit_left ? r->page_left : r->limit_left;
     if (left != UINT64_MAX)
         buf_printf(out, " LIMIT %llu", (unsigned long long)(left + r->emitted));
-    if (r->per_partition != UINT64_MAX)
+    if (r->select->per_partition_limit && r->per_partition != UINT64_MAX)
         buf_printf(out, " PER PARTITION LIMIT %llu", (unsigned long long)r->per_partition);
 }
 

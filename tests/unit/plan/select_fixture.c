@@ -318,11 +318,12 @@ static err_t run_page(struct data *d, const struct statement *s, const struct as
         .page_size = a->page_size, .paging_state = state, .page_bytes = d->page_bytes};
     err_t err = select_begin(s, &env, &o, &rows, &run);
     uint32_t count = 0;
-    if (err == OK && select_command(run)) {
-        struct reading r = {.d = d,
-                            .c = select_command(run),
-                            .position = *select_position(run),
-                            .rows_max = d->chunk_rows};
+    const struct read_command *command = err == OK ? select_command(run) : NULL;
+    const struct read_position *position = command ? select_position(run) : NULL;
+    if (command)
+        select_allow_reads(run);
+    while (command) {
+        struct reading r = {.d = d, .c = command, .position = *position, .rows_max = d->chunk_rows};
         bool want = true, more = true;
         d->commands++;
         while (err == OK && more && want) {
@@ -331,6 +332,7 @@ static err_t run_page(struct data *d, const struct statement *s, const struct as
             if (d->projects && r.c->projection.put) // then no more than is wanted
                 r.rows_max = d->chunk_rows && d->chunk_rows < wanted ? d->chunk_rows : wanted;
             more = read_chunk(&r);
+            d->rows_read += r.rows;
             // a copy of exact size, so that reading past its end or after it shows
             uint8_t *chunk = malloc(r.out.n + 1);
             memcpy(chunk, r.out.p ? r.out.p : (const uint8_t *)"", r.out.n);
@@ -340,6 +342,8 @@ static err_t run_page(struct data *d, const struct statement *s, const struct as
                 want = !select_end_among_dead(run, &r.position, d->hurry == HURRIES_EVEN_IF_EMPTY);
         }
         buf_free(&r.out);
+        if (err != OK || !select_next_read(run, &command, &position))
+            command = NULL;
     }
     *next = BYTES_NULL;
     if (err == OK)
@@ -357,7 +361,7 @@ static const char *ask_once(struct data *d, const char *cql, const struct asked 
     d->f.fail = (struct fail){.arena = &d->f.arena};
     d->f.warnings.n = 0;
     d->text.n = 0;
-    d->commands = d->projected = 0;
+    d->commands = d->rows_read = d->projected = 0;
     err_t err =
         statement_compile(bytes_str(cql), d->f.schema, bytes_str("ks"), NULL, &s, &d->f.fail);
     if (err != OK)

@@ -31,6 +31,7 @@ struct data {
     // After each chunk, the page is asked to end as it is among dead rows.
     enum { WAITS, HURRIES, HURRIES_EVEN_IF_EMPTY } hurry;
     uint32_t commands;  // reads of the last query
+    uint32_t rows_read; // … and the rows that they delivered
     bool projects;      // rows come as RESULT_PROJECTED where they can
     uint32_t projected; // … and did, in the last query
 };

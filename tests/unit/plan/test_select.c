@@ -241,6 +241,39 @@ static void test_paging(void **state)
     d->page_bytes = 0;
 }
 
+// Partition 3 has its first match behind the guessed limit, 4 has none, and 5 has it first.
+static void test_limits_that_replicas_cannot_count(void **state)
+{
+    struct data *d = *state;
+    char cql[128];
+    data_clear(d);
+    for (int k = 3; k <= 5; k++)
+        for (int c = 0; c < 100; c++) {
+            snprintf(cql, sizeof cql, "INSERT INTO t (k, c, d, s, v) VALUES (%d, %d, %d, %d, %d)",
+                     k, c / 25, c % 25, k, k == 5 || (k == 3 && c >= 90));
+            data_write(d, cql);
+        }
+    for (d->chunk_rows = 0; d->chunk_rows < 25; d->chunk_rows++) {
+        EQ("SELECT k, s, c, d FROM t WHERE k IN (3, 4, 5) AND v = 1 PER PARTITION LIMIT 2 "
+           "ALLOW FILTERING",
+           "3|3|3|15; 3|3|3|16; 5|5|0|0; 5|5|0|1");
+        PAGES("SELECT k, c, count(*) FROM t WHERE k IN (3, 5) GROUP BY k, c PER PARTITION LIMIT 2",
+              3, "3|0|25; 3|1|25; 5|0|25 / 5|1|25");
+        EQ("SELECT k, c, d FROM t WHERE k IN (3, 5) AND v = 1 ORDER BY c DESC, d DESC LIMIT 3 "
+           "ALLOW FILTERING",
+           "3|3|24; 5|3|24; 3|3|23");
+    }
+    d->chunk_rows = 0;
+    EQ("SELECT k, d FROM t WHERE k IN (3, 4, 5) ORDER BY c, d LIMIT 2", "3|0; 4|0");
+    assert_int_equal(d->rows_read, 6);
+    EQ("SELECT k, d FROM t WHERE k IN (3, 4, 5) GROUP BY k", "3|0; 4|0; 5|0");
+    assert_int_equal(d->rows_read, 3);
+    EQ("SELECT k FROM t WHERE k = 5 AND v = 1 PER PARTITION LIMIT 1 ALLOW FILTERING", "5");
+    assert_int_equal(d->rows_read, 20);
+    EQ("SELECT count(*) FROM t WHERE v IN () ALLOW FILTERING", "0");
+    assert_int_equal(d->commands, 0);
+}
+
 static void test_pages_that_end_among_dead_rows(void **state)
 {
     (void)state;
@@ -408,6 +441,8 @@ int main(void)
         cmocka_unit_test(test_aggregates),
         cmocka_unit_test(test_paging),
         cmocka_unit_test(test_pages_that_end_among_dead_rows),
+        cmocka_unit_test_setup_teardown(test_limits_that_replicas_cannot_count, open_data,
+                                        close_data),
         cmocka_unit_test(test_hostile_paging_state),
         cmocka_unit_test(test_binds),
         cmocka_unit_test(test_errors),
