@@ -45,6 +45,8 @@ list(APPEND wraps store_tree_sums leaf_stretch_at leaf_walk_next run_sums_step r
     runs_show store_tree_entries run_list_replace runs_others_horizon_s run_reader_begin)
 # For sim_stretches.c.
 list(APPEND wraps stretch_memory_note_write stretches_compare)
+# For plant_queries.c.
+list(APPEND wraps select_check_cut store_find)
 # For check_invariants.c.
 list(APPEND wraps saved_runs_open saved_level_link)
 list(APPEND wraps coord_read_reply coord_read_tick shard_end_turn control_message control_tick
@@ -100,6 +102,7 @@ simulate(sim_token_moves --only --small --token-moves --rows --cas --counters --
 simulate(sim_forced_purges --only --small --forced-purges --seeds 2)
 simulate(sim_catch_up --only --small --catch-up --rows --cas --counters --no-kills --seeds 3)
 simulate(sim_queue --only --small --queue --short-grace --joins --seeds 3)
+simulate(sim_queries --only --small --queries --partitions --no-one-node --seeds 3)
 simulate(sim_cidrs --only --small --cidrs --seeds 3)
 simulate(sim_repair_console --only --small --rows --kills --repair-console --seeds 2)
 simulate(sim_cidr_drain --small --token-moves --cidrs --seed 115000185)

@@ -496,7 +496,7 @@ extern const struct sim_workload workload_schema, workload_registers, workload_r
     workload_pressure, workload_shares, workload_functions, workload_backups, workload_snapshots,
     workload_vectors, workload_queue, workload_items, workload_item_lists, workload_item_streams,
     workload_item_tables, workload_item_restores, workload_ended_streams, workload_flood,
-    workload_contents;
+    workload_queries, workload_contents;
 /* All of them, in the order of set-up and verification, and NULL. */
 extern const struct sim_workload *const sim_workloads[];
 /* Chooses those of the run's mix, and the share of the operations that each gets. */
@@ -611,6 +611,7 @@ enum {
     MODEL_ITEM_TABLES,
     MODEL_ENDED_STREAMS,
     MODEL_QUEUE,
+    MODEL_QUERIES,
     MODELS_COUNT,
 };
 
