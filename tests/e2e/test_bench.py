@@ -50,9 +50,11 @@ def test_quick(tmp_path):
     assert done.returncode == 0, done.stdout + done.stderr
     result = json.loads((tmp_path / 'result.json').read_text())
     found = {(r['workload'], r['in_flight'], r['server']): r for r in result['results']}
+    connections = {('read-connections', 32), ('write-connections', 32)}
+    assert {(w, n) for w, n, s in found if s == 'echo'} == connections
     for server in ('helenus-durable', 'helenus-periodic'):
         assert {(w, n) for w, n, s in found if s == server} == (
-            {('load', 128), ('scan', 1), ('count', 1)}
+            {('load', 128), ('scan', 1), ('count', 1), *connections}
             | {(w, n) for w in ('read', 'slice', 'mixed', 'write', 'counter', 'lwt')
                for n in (1, 32, 128)})
         assert found['load', 128, server]['operations'] == 20_000

@@ -108,6 +108,7 @@ ALLOWED = {
     "client/copy": COPY,
     "client/shell": CLIENT + ["client/shell"],
     "tools/cluster": CLIENT_IO + DATA + TLS + OPTIONS + ["tools/cluster"],
+    "tools/echo": WIRE + ["tools/echo"],
     "tools/migrate": CLIENT + SSTABLE + ["client/shell", "tools/migrate"],
     "tools/nodetool": OPTIONS + ["tools/nodetool"],
     "tools/pod": OPTIONS + OS + ["tools/nodetool", "tools/pod"],

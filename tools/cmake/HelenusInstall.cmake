@@ -53,7 +53,7 @@ add_dependencies(plain watching_files)
 
 # All that is installed or in the image: cmake --build build/release --target programs
 add_custom_target(programs ALL DEPENDS ${pages})
-add_dependencies(programs watching_files helenus-pod)
+add_dependencies(programs watching_files helenus-pod helenus-echo)
 
 install(TARGETS ${INSTALLED} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(FILES LICENSE tools/install/debian/copyright server/config/helenus.yaml DESTINATION ${CMAKE_INSTALL_DOCDIR})

@@ -7,15 +7,18 @@ import platform
 from typing import Any
 
 from measure import large, process
-from measure.run import Bench
+from measure.run import CONNECTIONS, WITH_CONNECTIONS, Bench
 from measure.said import number
+from measure.servers import Echo
 
 TITLES = {
     "load": "Load: rows written in the order of their keys",
     "read": "Reads of one row",
+    "read-connections": "Reads of one row, each connection with one in flight",
     "slice": "Slices of 100 rows",
     "mixed": "Half reads, half overwrites",
     "write": "Overwrites at random",
+    "write-connections": "Overwrites at random, each connection with one in flight",
     "counter": "Updates of counters at random",
     "lwt": "Updates at random, each IF EXISTS",
     "scan": "Scans of the whole table (a row)",
@@ -47,7 +50,9 @@ COMPARED = (
     ("helenus-durable", "cassandra", "durable : periodic"),
     ("helenus-periodic", "cassandra", "both periodic"),
     ("helenus-durable", "cassandra-durable", "both durable"),
+    ("helenus-durable", Echo.name, "durable : echo"),
 )
+ABOVE_FLOOR = 1.3  # the goal for the CPU time with many connections, in that of the echo server
 STOLEN = 0.005  # of the time of all cores: less does not show in a p99
 
 
@@ -62,7 +67,7 @@ def ratio(ours: dict[str, Any], theirs: dict[str, Any], field: str, more: bool =
 class Report:
     def __init__(self, bench: Bench) -> None:
         self.bench, self.options = bench, bench.options
-        self.titles = {s.name: s.title for s in bench.servers}
+        self.titles = {s.name: s.title for s in bench.servers} | {Echo.name: Echo.title}
 
     def find(self, server: str, workload: str, in_flight: int) -> dict[str, Any] | None:
         wanted = (server, workload, in_flight)
@@ -151,7 +156,21 @@ class Report:
                 f"{'met   ' if g['factor'] >= g['wanted'] else 'MISSED'}  "
                 f"{g['goal']}: 1/{g['factor']:.1f} of Cassandra's, wanted 1/{g['wanted']}"
             )
-        return "\n".join(lines + self.doubts())
+        return "\n".join(lines + self.floor_goals() + self.doubts())
+
+    def floor_goals(self) -> list[str]:
+        lines = []
+        for workload in [] if self.options.quick else WITH_CONNECTIONS:
+            ours = self.find("helenus-durable", f"{workload}-connections", CONNECTIONS)
+            floor = self.find(Echo.name, f"{workload}-connections", CONNECTIONS)
+            if ours and floor and floor["cpu_us"]:
+                times = ours["cpu_us"] / floor["cpu_us"]
+                lines.append(
+                    f"{'met   ' if times <= ABOVE_FLOOR else 'MISSED'}  server CPU of a {workload} "
+                    f"with {CONNECTIONS} connections: {times:.2f} times the echo's, "
+                    f"wanted {ABOVE_FLOOR}"
+                )
+        return lines
 
     def doubts(self) -> list[str]:
         lines = []

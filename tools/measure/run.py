@@ -25,6 +25,7 @@ from measure.servers import (
     CassandraCluster,
     Cluster,
     DurableCassandra,
+    Echo,
     Helenus,
     HelenusCluster,
     Server,
@@ -37,6 +38,8 @@ PASSES = {"scan": "rows", "count": "counted"}
 # The measurements of the default benchmark, in the order in which they run.
 OF_ONE_NODE = ("load", "read", "slice", "scan", "count", "mixed", "counter", "lwt", "write")
 OF_CLUSTER = tuple(w for w in OF_ONE_NODE if w != "slice" and w not in PASSES)
+# These are measured with many connections too, each of which has one request in flight.
+WITH_CONNECTIONS, CONNECTIONS = ("read", "write"), 32
 BUILD = "tools/build programs"
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 
@@ -345,6 +348,23 @@ class Bench:
                         server, command, in_flight, *self.keys(table), *length, *arguments
                     )
                 self.record(server, workload, in_flight, found)
+        if workload in WITH_CONNECTIONS and not self.options.cluster:
+            self.measure_connections(workload, command, *self.keys(table), *length, *arguments)
+
+    def measure_connections(self, workload: str, command: str, *arguments: object) -> None:
+        """The same with many connections, and beside an echo server, which speaks no TLS."""
+        shape = "--connections", CONNECTIONS, "--in-flight", 1
+        floors = [] if self.certificate else [Echo(self, syncs=workload == "write")]
+        self.servers += floors
+        for echo in floors:
+            echo.start()
+        for server in self.servers:
+            with self.alone(server):
+                found = self.stress(server, command, CONNECTIONS, *arguments, *shape)
+            self.record(server, f"{workload}-connections", CONNECTIONS, found)
+        for echo in floors:
+            echo.stop()
+            self.servers.remove(echo)
 
     def passes(self, workload: str) -> None:
         """Whole scans and counts, one after another. Once before, uncounted."""

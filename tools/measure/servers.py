@@ -228,6 +228,44 @@ class Helenus(Server):
             shutil.rmtree(self.directory, ignore_errors=True)
 
 
+class Echo(Server):
+    """Answers without doing anything, or after a sync: see tools/echo."""
+
+    kind = name = "echo"
+    title = "an echo server"
+
+    def __init__(self, bench: Bench, syncs: bool) -> None:
+        super().__init__(bench)
+        self.directory = bench.directory / self.name
+        self.log = [str(self.directory / "log")] * syncs
+        self.process: subprocess.Popen[bytes] | None = None
+
+    def start(self) -> None:
+        beside = str(pathlib.Path(self.bench.stress_program).with_name("helenus-echo"))
+        program = self.bench.find("helenus-echo", beside, "HELENUS_ECHO")
+        self.port = process.free_port()
+        self.directory.mkdir()
+        self.process = subprocess.Popen(
+            [program, str(self.port), str(self.bench.options.value_size), *self.log],
+            stdin=subprocess.DEVNULL,
+            preexec_fn=process.die_with_parent,
+            start_new_session=True,
+        )
+        self.pids = [self.process.pid]
+        while not answers(self.port):
+            if self.process.poll() is not None:
+                raise Failure("helenus-echo did not start")
+            time.sleep(0.01)
+        self.pin(self.bench.server_cpus)
+
+    def stop(self, delete: bool = False) -> None:
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+        self.process, self.pids = None, []
+        shutil.rmtree(self.directory, ignore_errors=True)
+
+
 class Cluster(Server):
     """Three nodes, of which the last can be away."""
 
