@@ -9,6 +9,8 @@
 #include <stdlib.h>
 
 enum { TURN_US_MAX = 2000, SLICES_US = 500, YIELDING_US = 30, MESSAGES_PER_CLOCK = 64 };
+/* The memory of so many requests stays in the processor's cache from their start to their answers. */
+enum { BURST_REQUESTS_MAX = 32 };
 
 void turn_init(struct turn *t, struct machines *m, uint32_t thread, struct now now,
                struct mono_us (*clock)(const struct turn *t),
@@ -34,8 +36,10 @@ void turn_init(struct turn *t, struct machines *m, uint32_t thread, struct now n
     t->awake = xcalloc(shards, sizeof *t->awake);
     if (kind == TURN_LOOP)
         t->log_compressor = xcalloc(1, sizeof *t->log_compressor);
-    for (uint32_t i = thread; t->kind == TURN_LOOP && i < shards; i += loops)
+    for (uint32_t i = thread; t->kind == TURN_LOOP && i < shards; i += loops) {
+        m->shards[i].sessions.burst_max = BURST_REQUESTS_MAX;
         turn_awake(t, &m->shards[i]);
+    }
 }
 
 void turn_free(struct turn *t)
@@ -336,14 +340,29 @@ static void serve_gate(struct turn *t, struct gate *g)
     t->gate_due.us = now.us + (now.us - began.us);
 }
 
+/* Delivers what sessions have sent, and lets those go on that have paused for it. */
+static void deliver_requests(struct turn *t)
+{
+    for (bool is_first = true;; is_first = false) {
+        bool has_paused = false;
+        for (uint32_t i = 0; i < t->awake_count; i++) {
+            turn_route(t, &t->awake[i]->out);
+            has_paused |= sessions_have_paused(&t->awake[i]->sessions);
+        }
+        turn_deliver(t);
+        if (!has_paused || (!is_first && t->clock(t).us > t->now.mono.us + TURN_US_MAX))
+            return;
+        for (uint32_t i = 0; i < t->awake_count; i++)
+            sessions_continue(&t->awake[i]->sessions);
+    }
+}
+
 static void work_loop(struct turn *t)
 {
     struct gate *gate = &t->machines->gates[t->thread];
     /* What sessions sent is delivered before the shards end their turn: a write that came in this
      * turn goes to the log in this turn, not when the loop is next woken. */
-    for (uint32_t i = 0; i < t->awake_count; i++)
-        turn_route(t, &t->awake[i]->out);
-    turn_deliver(t);
+    deliver_requests(t);
     for (uint32_t i = 0; i < t->awake_count; i++) {
         struct shard *s = t->awake[i];
         shard_end_turn(s);
@@ -444,7 +463,8 @@ static bool has_cold_reads_left(const struct shard *s)
 
 static bool has_work_left(const struct shard *s)
 {
-    return s->out.head || s->gate->count || has_cold_reads_left(s);
+    return s->out.head || s->gate->count || sessions_have_paused(&s->sessions) ||
+           has_cold_reads_left(s);
 }
 
 bool turn_has_cold_reads_left(const struct turn *t)

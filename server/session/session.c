@@ -15,10 +15,11 @@ enum { STRANGER_BYTES_MAX = 64 * 1024, PASSWORD_BYTES_MAX = 8 * 1024 };
 
 void sessions_init(struct sessions *all, struct execute_host *host)
 {
-    *all = (struct sessions){.host = host, .look_due = MONO_NEVER};
+    *all = (struct sessions){.host = host, .burst_max = UINT32_MAX, .look_due = MONO_NEVER};
     list_init(&all->open);
     list_init(&all->starved);
     list_init(&all->paced);
+    list_init(&all->paused);
     list_init(&all->output_pending);
 }
 
@@ -74,6 +75,7 @@ struct session *session_open(struct sessions *all, const char *address, uint16_t
     list_init(&s->link_output);
     list_init(&s->link_starved);
     list_init(&s->link_paced);
+    list_init(&s->link_paused);
     list_push_back(&all->open, &s->link);
     admission_greet(&s->caller);
     return s;
@@ -84,6 +86,7 @@ void session_close(struct session *s)
     list_remove(&s->link);
     list_remove(&s->link_output);
     list_remove(&s->link_paced);
+    list_remove(&s->link_paused);
     session_sated(s);
     session_unreserve(s);
     s->caller.host->callers_bytes -= s->bytes_counted;
@@ -393,6 +396,12 @@ static inline bool may_begin_at_once(const struct session *s, const struct envel
 
 static inline enum admission admit(struct session *s, const struct envelope *e, bool whole)
 {
+    if (__builtin_expect(s->burst == s->all->burst_max, 0) && whole) {
+        if (list_empty(&s->link_paused))
+            list_push_back(&s->all->paused, &s->link_paused);
+        s->held = true;
+        return ADMISSION_LATER;
+    }
     if (__builtin_expect(may_begin_at_once(s, e, whole), 1))
         return ADMISSION_YES;
     return e->length > s->caller.host->limits->frame_bytes_max ? ADMISSION_NO
@@ -434,6 +443,7 @@ static size_t take_envelopes(struct session *s, struct bytes in)
         } else if (a == ADMISSION_LATER || !whole) {
             break;
         } else {
+            s->burst++;
             handle(s, &e, bytes_of(in.p + at + ENVELOPE_HEADER_BYTES, e.length));
         }
         if (__builtin_expect(s->reserved != 0, 0))
@@ -495,6 +505,8 @@ static size_t take_frames(struct session *s, struct bytes in)
 static size_t take_input(struct session *s, struct bytes in)
 {
     size_t at = 0, n;
+    if (list_empty(&s->link_paused))
+        s->burst = 0;
     do {
         struct bytes rest = bytes_skip(in, at);
         n = s->framing ? take_frames(s, rest) : take_envelopes(s, rest);
@@ -578,6 +590,17 @@ void session_resume(struct session *s)
     if (s->in.n == 0)
         buf_free(&s->in);
     check_kept(s);
+}
+
+void sessions_continue(struct sessions *all)
+{
+    const struct list *last = all->paused.prev;
+    for (bool more = sessions_have_paused(all); more;) {
+        struct session *s = container_of(all->paused.next, struct session, link_paused);
+        more = &s->link_paused != last;
+        list_remove(&s->link_paused);
+        session_resume(s);
+    }
 }
 
 void sessions_tick(struct sessions *all)

@@ -19,11 +19,21 @@ struct sessions {
     struct list open, output_pending;
     struct list starved; /* those that wait for memory, in their order */
     uint32_t starved_count;
-    struct list paced;       /* those that wait for their next request to be due */
+    struct list paced; /* those that wait for their next request to be due */
+    /* A session pauses after so many requests in a row, until sessions_continue(). */
+    uint32_t burst_max;
+    struct list paused;
     struct mono_us look_due; /* when sessions_tick() has to look at those that wait */
 };
 
 void sessions_init(struct sessions *all, struct execute_host *host);
+
+/* Lets each session that has paused begin its next requests. */
+void sessions_continue(struct sessions *all);
+static inline bool sessions_have_paused(const struct sessions *all)
+{
+    return !list_empty(&all->paused);
+}
 
 struct session;
 

@@ -44,8 +44,10 @@ struct session {
     bool let_in;            /* it is its turn to have memory */
     uint32_t rate_met;      /* it is refused for this limit on requests per second; 0: for memory */
     struct list link_paced; /* of all->paced, or alone */
-    uint32_t elsewhere;     /* the window is wider by so many: requests that wait for other nodes */
-    size_t reserved;        /* of a message that comes in parts: it has so much memory */
+    uint32_t burst;         /* requests that it has begun in a row */
+    struct list link_paused; /* of all->paused, or alone */
+    uint32_t elsewhere; /* the window is wider by so many: requests that wait for other nodes */
+    size_t reserved;    /* of a message that comes in parts: it has so much memory */
     struct list link_starved;     /* of all->starved, or alone */
     struct mono_us starved_since; /* 0: it does not wait for memory */
     size_t starved_bytes;
