@@ -1,4 +1,5 @@
 /* A store's reads: its reader of the level, and which sources or index a command is given to. */
+#include "storage/index/view_firsts.h"
 #include "storage/read_stretches.h"
 #include "storage/store_priv.h"
 
@@ -191,6 +192,8 @@ err_t store_read(struct store *s, const struct read_command *cmd, struct read_po
                  uint64_t *seq_used)
 {
     struct level_view view;
+    if (__builtin_expect(cmd->find != NULL, 0) && cmd->table->base && cmd->partition_limit)
+        return store_read_first_entries(s, cmd, pos, budget, a, out, more, seq_used);
     if (__builtin_expect(s->rebuilding || s->lost_count, 0) && store_lacks(s, cmd->table))
         return ERR_CORRUPT;
     struct read_sources sources = {.store = s};

@@ -78,6 +78,27 @@ static inline size_t view_entry_prefix_bytes(struct bytes pk)
 {
     return 1 + 8 + 2 + pk.n;
 }
+/* Returns that part of an entry, or all of a malformed one. */
+static inline struct bytes view_entry_prefix(struct bytes entry)
+{
+    size_t n = view_entry_prefix_bytes(BYTES_NULL);
+    if (entry.n >= n)
+        n += load_be16(entry.p + n - 2);
+    return n < entry.n ? bytes_of(entry.p, n) : entry;
+}
+/* Counts the consecutive entries of one partition. A zeroed one has seen none. */
+struct view_entry_counter {
+    struct bytes prefix;
+    uint64_t count;
+};
+/* Returns the entry's number in its partition, from 1. The last entry must still be valid. */
+static inline uint64_t view_entry_count(struct view_entry_counter *c, struct bytes entry)
+{
+    struct bytes prefix = view_entry_prefix(entry);
+    c->count = bytes_equal(prefix, c->prefix) ? c->count + 1 : 1;
+    c->prefix = prefix;
+    return c->count;
+}
 /* Appends where a view's entries of a token begin, or those behind it. */
 void view_entries_from(struct buf *out, struct token token, bool behind);
 /* Gives the key of the table's row that an entry of a view names. ERR_CORRUPT when it is

@@ -9,11 +9,15 @@
  * entries name sees which of them are true, so there is no repair here. If a response is an error
  * or is overdue, the listing begins again as soon as the replica plan has enough nodes that owe
  * none and have not failed. If an error leaves too few, the caller reads the table without
- * entries. */
+ * entries.
+ *
+ * With a partition_limit, only so many first entries of each of the view's partitions are needed.
+ * The first ones of all answers together are among the first ones of each. */
 #include "server/coord/read_priv.h"
 
 #include "cql/base/order.h"
 #include "cql/data/nearest.h"
+#include "cql/data/terms.h"
 
 #include <stdlib.h>
 
@@ -162,6 +166,15 @@ static void ask_for_entries(struct listing *l, uint32_t i, struct message_queue 
     message_push(out, &m->head);
 }
 
+/* Older nodes would apply the limit to all entries together. */
+static void drop_limit(struct listing *l)
+{
+    struct read_command *c = arena_new(l->o.arena, struct read_command);
+    *c = *l->o.command;
+    c->partition_limit = 0;
+    l->o.command = c;
+}
+
 struct listing *listing_start(struct coord_read *read, const struct coord_read_options *o,
                               bool all_nodes, struct message_queue *out)
 {
@@ -175,6 +188,8 @@ struct listing *listing_start(struct coord_read *read, const struct coord_read_o
     l->trip_us = FAR_TRIP_US;
     if (all_nodes) {
         l->view = view_ref(o->env->view);
+        if (o->command->partition_limit && l->view->features < FEATURE_STRETCHES)
+            drop_limit(l);
         err_t err = choose(l);
         if (err != OK) {
             l->count = 0;
@@ -283,6 +298,8 @@ static void put(const struct listing *l, struct entries *e, struct buf *out,
 {
     int (*order)(const void *, const void *) = l->o.command->reversed ? descending : order_bytes;
     const struct bytes *end = NULL;
+    uint32_t limit = l->o.command->partition_limit;
+    struct view_entry_counter counter = {0};
     *least = NULL;
     for (uint32_t i = 0; i < l->count; i++) {
         const struct message_read *m = &l->asked[i].message;
@@ -295,6 +312,8 @@ static void put(const struct listing *l, struct entries *e, struct buf *out,
         qsort(e->items, e->count, sizeof *e->items, order);
     for (size_t i = 0; i < e->count && (end == NULL || order(&e->items[i], end) <= 0); i++) {
         if (i > 0 && bytes_equal(e->items[i - 1], e->items[i]))
+            continue;
+        if (limit && view_entry_count(&counter, e->items[i]) > limit)
             continue;
         if (out->n == 0)
             result_begin_partition(out, l->o.command->keys[0]);

@@ -25,12 +25,6 @@
 
 #include <stdlib.h>
 
-/* So many bytes of rows are held at a time: where there are no pages, and beyond what a page has
- * room for. */
-enum { HELD_BYTES_MAX = 32 << 20, HELD_BYTES_MORE = 64 << 10 };
-/* What a row costs that is read by its key, in rows of a scan. */
-enum { ROWS_OF_LOOK = 16 };
-
 /* --- Compiling -------------------------------------------------------------------------------- */
 
 err_t select_view_compile(struct compile *c, struct statement *s)
@@ -116,18 +110,35 @@ static size_t count_wanted(const struct view_read *v, const struct order *o)
     return n;
 }
 
+/* Leaves out the rows behind those that complete their partition. */
+static void trim_partitions(struct view_read *v, const struct order *o)
+{
+    size_t kept = 0;
+    uint64_t rows = 0;
+    for (size_t i = 0; i < v->count; i++) {
+        const struct held *h = &v->held[i], *last = kept ? &v->held[kept - 1] : NULL;
+        rows = last && bytes_equal(pk_of(v, last), pk_of(v, h)) ? rows + 1 : 1;
+        if (rows <= v->partition_most || compare(last, h, (void *)o) == 0)
+            v->held[kept++] = *h;
+    }
+    v->count = kept;
+}
+
 /* Sorts what is held and leaves out what is not of use now. */
 static void shrink(struct select_run *r, struct view_read *v)
 {
     struct order o = {v, &r->command};
     if (v->count > 1)
         qsort_r(v->held, v->count, sizeof *v->held, compare_with_forms, &o);
+    size_t all = v->count;
+    if (v->partition_most != UINT64_MAX)
+        trim_partitions(v, &o);
     size_t count = count_wanted(v, &o);
-    if (v->bound)
+    if (v->bound || count < v->count)
         v->bound = count; /* they were sorted: the last one is another */
-    if (count == v->count)
+    if (count == all)
         return;
-    v->count = v->bound = count;
+    v->count = count;
     v->other.n = 0;
     for (size_t i = 0; i < v->count; i++) {
         struct held *h = &v->held[i];
@@ -331,17 +342,6 @@ err_t select_view_take(struct select_run *r, const struct row_view *row, struct 
 
 /* --- The run ---------------------------------------------------------------------------------- */
 
-/* How many rows can be of use; SIZE_MAX: nobody knows before they are looked at. */
-static size_t most_rows(const struct select_run *r)
-{
-    const struct select *q = r->select;
-    if (q->is_aggregate || q->groups || q->distinct || q->post_order ||
-        r->per_partition != UINT64_MAX)
-        return SIZE_MAX;
-    uint64_t most = r->page_left < r->limit_left ? r->page_left : r->limit_left;
-    return most < SIZE_MAX ? (size_t)most : SIZE_MAX;
-}
-
 /* True if a selector uses a column outside an aggregate, and so shows the first row. */
 static bool shows_first_row(const struct selector *s)
 {
@@ -367,10 +367,7 @@ static void let_go(struct select_run *r)
 {
     struct view_read *v = r->view_read;
     v->count = v->bound = v->rows.n = 0;
-    v->most = most_rows(r);
-    v->most_bytes = HELD_BYTES_MAX;
-    if (r->page_end != SIZE_MAX)
-        v->most_bytes = HELD_BYTES_MORE + (r->page_end > r->rows->n ? r->page_end - r->rows->n : 0);
+    view_limits_set(r);
 }
 
 static void sort_keys(struct select_run *r)
@@ -408,29 +405,92 @@ static err_t begin_base(struct select_run *r)
     return OK;
 }
 
-/* True if all of the base table is read sooner than what may still be looked at row by row: as many
- * as were, for each row that was of use, until a page is full. */
-static bool is_scan_cheaper(const struct select_run *r)
+/* Gives r some of the rows that are held, in the view's order. more: others may come behind
+ * them. */
+static err_t give(struct select_run *r, size_t from, size_t to, bool more, bool *want_more)
 {
-    const struct view_read *v = r->view_read;
-    const struct view_search *s = &v->search;
-    const struct select *q = r->select;
-    uint64_t rows = v->options.base_rows, wanted = most_rows(r), found = s->count - s->next, left;
-    if (s->source == SOURCE_NONE ||
-        (r->command.is_range && (q->is_aggregate || (!r->paged && r->limit_left == UINT64_MAX))))
-        return true;
-    if (rows == 0 || s->looks == 0 || s->source != SOURCE_LOCAL)
-        return false;
-    if (s->taken && wanted > v->most_bytes * s->taken / (s->taken_bytes + 1))
-        wanted = v->most_bytes * s->taken / (s->taken_bytes + 1);
-    left = wanted < rows ? wanted * s->looks / (s->taken + 1) : rows;
-    if (!s->more && left > found)
-        left = found;
-    if (!r->command.is_range && left > s->looks + found) /* a partition of which no end is seen */
-        left = s->looks + found;
-    if (left < min_u64(found, s->batch_rows)) /* the next batch is read as a whole */
-        left = min_u64(found, s->batch_rows);
-    return left * ROWS_OF_LOOK > rows;
+    struct view_read *v = r->view_read;
+    struct buf *chunk = &v->other;
+    chunk->n = 0;
+    r->view_read = NULL; /* select_consume() takes rows of the view again */
+    for (size_t i = from; i < to; i++) {
+        const struct held *h = &v->held[i];
+        bool first = i == from || !bytes_equal(pk_of(v, h), pk_of(v, h - 1));
+        if (first && i > from)
+            op_put_end(chunk);
+        if (first)
+            result_begin_partition(chunk, pk_of(v, h));
+        op_put_row(chunk, ck_of(v, h), body_of(v, h));
+    }
+    if (to > from)
+        op_put_end(chunk);
+    err_t err = select_consume(r, chunk->n ? buf_bytes(chunk) : BYTES_NULL, more, want_more);
+    r->view_read = v;
+    return err;
+}
+
+/* Gives r the rest of them, and holds nothing any more. */
+static err_t give_rest(struct select_run *r, size_t from, bool more, bool *want_more)
+{
+    err_t err = give(r, from, r->view_read->count, more, want_more);
+    let_go(r);
+    return err;
+}
+
+static int compare_to_cut(const struct view_read *v, size_t i, const struct view_cut *cut)
+{
+    const struct held *h = &v->held[i];
+    int c = partition_compare(h->token, pk_of(v, h), cut->token, cut->pk);
+    return c ? c : bytes_compare(ck_of(v, h), cut->ck);
+}
+
+/* Gives the rows up to each place at which entries were left out, as long as they complete its
+ * partition. *is_short: some did not, so that the search continues there. */
+static err_t give_up_to_cuts(struct select_run *r, size_t *given, bool *is_short, bool *more)
+{
+    struct view_read *v = r->view_read;
+    struct view_cut cut = {.next = v->search.first};
+    while (*more && !*is_short && view_search_next_cut(&v->search, &cut)) {
+        size_t from = *given;
+        if (v->bound && compare_to_cut(v, v->count - 1, &cut) < 0)
+            break; /* its rows are read again */
+        while (*given < v->count && compare_to_cut(v, *given, &cut) <= 0)
+            ++*given;
+        TRY(give(r, from, *given, true, more));
+        *is_short = !view_partition_is_complete(r) || !bytes_equal(r->pk, cut.pk);
+    }
+    if (*is_short)
+        view_search_enter(r, &cut);
+    return OK;
+}
+
+/* Gives the rows in hand and goes behind them. *more is cleared unless there may be others, and
+ * they are wanted. */
+static err_t pass(struct select_run *r, bool *more)
+{
+    struct view_read *v = r->view_read;
+    struct view_search *s = &v->search;
+    size_t given = 0;
+    bool is_short = false;
+    shrink(r, v);
+    if (s->reading == VIEW_ROWS)
+        TRY(give_up_to_cuts(r, &given, &is_short, more));
+    if (is_short || !*more) {
+        let_go(r);
+        return OK;
+    }
+    bool is_last = v->bound == 0 && s->reading == VIEW_ALL;
+    if (v->bound) {
+        const struct held *last = &v->held[v->count - 1];
+        view_search_go_to(r, last->key, pk_of(v, last), ck_of(v, last));
+    }
+    if (s->reading == VIEW_ROWS)
+        view_search_pass(r);
+    TRY(give_rest(r, given, !is_last, more));
+    *more &= !is_last;
+    if (*more && view_partition_is_complete(r))
+        view_search_skip(r, r->pk);
+    return OK;
 }
 
 /* Says what is read next; NULL: nothing. is_over: no read before is under way. */
@@ -445,7 +505,7 @@ static err_t go_on(struct select_run *r, bool is_over, const struct read_command
             *command = NULL;
             return OK;
         }
-        if (s->reading == VIEW_ALL || is_scan_cheaper(r)) {
+        if (s->reading == VIEW_ALL || view_scan_is_cheaper(r)) {
             *command = view_search_scan(r);
             return OK;
         }
@@ -456,8 +516,13 @@ static err_t go_on(struct select_run *r, bool is_over, const struct read_command
             return OK;
         }
         TRY(view_search_rows(r, is_over, &any));
+        bool more = true;
         if (!any)
-            view_search_pass(r);
+            TRY(pass(r, &more));
+        if (!more) {
+            *command = NULL;
+            return OK;
+        }
     }
     return OK;
 }
@@ -480,6 +545,7 @@ err_t select_view_begin(struct select_run *r, const struct select_view_options *
     TRY(begin_base(r));
     take_filters(r);
     view_search_init(r);
+    view_limits_init(r);
     let_go(r);
     *position = &v->search.start;
     return go_on(r, true, command);
@@ -491,43 +557,9 @@ size_t select_view_bytes(const struct select_run *r)
     return v ? v->rows.cap + v->other.cap + v->cap * sizeof *v->held : 0;
 }
 
-uint32_t select_view_rows_wanted(const struct select_run *r)
-{
-    const struct view_read *v = r->view_read;
-    size_t most =
-        v->search.reading == VIEW_ENTRIES && r->filters.count == 0 ? most_rows(r) : SIZE_MAX;
-    /* Some entries will not be true, and the more were not so far, the more are asked for. */
-    uint64_t untrue = v->search.looks - min_u64(v->search.taken, v->search.looks);
-    return most < 4000 ? (uint32_t)min_u64(most + most / 64 + 1 + 8 * untrue, 4096) : 4096;
-}
-
 bool select_view_any_order(const struct select_run *r)
 {
     return r->view_read->search.reading != VIEW_ENTRIES; /* they are put in order here */
-}
-
-/* Gives r the rows that are held, in the view's order. more: others may come behind them. */
-static err_t give(struct select_run *r, bool more, bool *want_more)
-{
-    struct view_read *v = r->view_read;
-    struct buf *chunk = &v->other;
-    chunk->n = 0;
-    r->view_read = NULL; /* select_consume() takes rows of the view again */
-    for (size_t i = 0; i < v->count; i++) {
-        const struct held *h = &v->held[i];
-        bool first = i == 0 || !bytes_equal(pk_of(v, h), pk_of(v, h - 1));
-        if (first && i)
-            op_put_end(chunk);
-        if (first)
-            result_begin_partition(chunk, pk_of(v, h));
-        op_put_row(chunk, ck_of(v, h), body_of(v, h));
-    }
-    if (v->count)
-        op_put_end(chunk);
-    err_t err = select_consume(r, chunk->n ? buf_bytes(chunk) : BYTES_NULL, more, want_more);
-    r->view_read = v;
-    let_go(r);
-    return err;
 }
 
 err_t select_view_consume(struct select_run *r, struct bytes result, bool more, bool *want_more)
@@ -540,25 +572,7 @@ err_t select_view_consume(struct select_run *r, struct bytes result, bool more, 
         return OK;
     }
     TRY(select_consume(v->base, result, more, want_more));
-    return v->count && has_no_order(r->select) ? give(r, true, &goes_on) : OK;
-}
-
-/* Gives the rows in hand and goes behind them. *more: there may be others, and they are wanted. */
-static err_t pass(struct select_run *r, bool *more)
-{
-    struct view_read *v = r->view_read;
-    struct view_search *s = &v->search;
-    shrink(r, v);
-    bool is_cut = v->bound > 0, is_last = !is_cut && s->reading == VIEW_ALL;
-    if (is_cut) {
-        const struct held *last = &v->held[v->count - 1];
-        view_search_go_to(r, last->key, pk_of(v, last), ck_of(v, last));
-    }
-    if (s->reading == VIEW_ROWS)
-        view_search_pass(r);
-    TRY(give(r, !is_last, more));
-    *more &= !is_last;
-    return OK;
+    return v->count && has_no_order(r->select) ? give_rest(r, 0, true, &goes_on) : OK;
 }
 
 err_t select_view_next(struct select_run *r, err_t err, bool is_over,
@@ -584,7 +598,7 @@ err_t select_view_next(struct select_run *r, err_t err, bool is_over,
 err_t select_view_finish(struct select_run *r)
 {
     bool want_more;
-    err_t err = give(r, false, &want_more);
+    err_t err = give_rest(r, 0, false, &want_more);
     r->view_read = NULL;
     return err;
 }

@@ -1,4 +1,4 @@
-/* What the files of a view's read share: select_view.c and view_search.c. */
+/* What the files of a view's read share: select_view.c, view_search.c and view_limits.c. */
 #ifndef CQL_PLAN_READ_VIEW_READ_H
 #define CQL_PLAN_READ_VIEW_READ_H
 
@@ -47,6 +47,7 @@ struct found_entry {
     uint32_t bytes, rest_bytes;
     int64_t stamp;
     bool is_doubted; /* its row is being read, and has not been seen in this place */
+    bool is_cut;     /* the entries that follow it in its partition were left out */
 };
 
 /* The entries of the view say which rows come next. These are read, and then the next ones. */
@@ -64,6 +65,11 @@ struct view_search {
     struct found_entry *items;
     size_t count, cap, first, next;
     bool more; /* there are entries behind them */
+    /* Not 0: a search of a range takes so many entries of each partition. If these do not complete
+     * a partition, is_inside is set, and the rest of it is searched alone. */
+    uint32_t quota;
+    bool is_inside;
+    uint64_t passed; /* entries of the partition that is searched alone */
     struct row_batch batch;
     /* Rows that were read one by one, and those of them that were of use. */
     uint64_t looks, taken, taken_bytes;
@@ -88,8 +94,20 @@ struct view_read {
     /* How many rows, and bytes of them, are of use at a time; what is behind held[bound - 1] was
      * left out, if bound is not 0. */
     size_t most, most_bytes, bound;
+    uint64_t partition_most; /* so many rows complete a partition; UINT64_MAX: that is not known */
     struct view_search search;
 };
+
+/* --- view_limits.c --- */
+
+/* Sets the limits for each partition. The filters must have been taken. */
+void view_limits_init(struct select_run *r);
+/* Sets how much may be held next. */
+void view_limits_set(struct select_run *r);
+/* True if r has been given all that it needs of the partition that it is in. */
+bool view_partition_is_complete(const struct select_run *r);
+/* True if scanning the base table costs less than reading the remaining rows by their entries. */
+bool view_scan_is_cheaper(const struct select_run *r);
 
 /* --- view_search.c --- */
 
@@ -122,5 +140,18 @@ void view_search_confirm(struct select_run *r, struct bytes pk, struct bytes ck,
 void view_search_go_to(struct select_run *r, size_t key, struct bytes pk, struct bytes ck);
 /* Goes behind the rows in hand. */
 void view_search_pass(struct select_run *r);
+/* Goes behind a partition, unless the search has left it already. */
+void view_search_skip(struct select_run *r, struct bytes pk);
+
+/* A place in the view, behind which entries of its partition were left out. */
+struct view_cut {
+    size_t next; /* index into view_search.items; begin with view_search.first */
+    struct token token;
+    struct bytes pk, ck;
+};
+/* Moves to the next such place among the rows in hand. Returns false if there is none. */
+bool view_search_next_cut(const struct view_search *s, struct view_cut *cut);
+/* Continues at that place instead of behind the rows in hand. */
+void view_search_enter(struct select_run *r, const struct view_cut *cut);
 
 #endif

@@ -114,7 +114,12 @@ static size_t slices_of_range(const struct select_run *r, const struct view_sear
     if (s->key > 0 || (c->end_exclusive && c->end.value == INT64_MIN))
         return 0;
     view_entries_from(&lower, c->start, !c->start_inclusive);
-    view_entries_from(&upper, c->end, !c->end_exclusive);
+    if (s->is_inside) {
+        buf_put_bytes(&upper, view_entry_prefix(buf_bytes(&s->from)));
+        buf_put_bytes(&upper, slice_all.upper);
+    } else {
+        view_entries_from(&upper, c->end, !c->end_exclusive);
+    }
     *out = (struct slice){buf_bytes(&lower), buf_bytes(&upper)};
     return narrow(r, s, out);
 }
@@ -174,6 +179,8 @@ err_t view_search_begin(struct select_run *r, bool *any)
                                        .slices = slices,
                                        .slices_count = count,
                                        .reversed = c->reversed};
+    if (s->quota && !s->is_inside) /* one more shows whether any are left out */
+        s->command.partition_limit = s->quota + 1;
     if (count && view_search_has_pointers(s))
         ask_directory(r, slices);
     else if (count && !c->is_range)
@@ -228,6 +235,7 @@ err_t view_search_take(struct select_run *r, struct bytes result, bool more)
 {
     struct view_search *s = &r->view_read->search;
     struct result_ops it = result_ops(result);
+    struct view_entry_counter counter = {0}; /* a listing comes in one piece */
     s->more = more;
     while (result_next_row(&it)) {
         if (s->found.n > FOUND_BYTES_MAX) {
@@ -236,6 +244,10 @@ err_t view_search_take(struct select_run *r, struct bytes result, bool more)
         }
         if (view_search_has_pointers(s)) {
             TRY(take_pointer(r, &it.op));
+            continue;
+        }
+        if (s->command.partition_limit && view_entry_count(&counter, it.op.ck) > s->quota) {
+            s->items[s->count - 1].is_cut = true;
             continue;
         }
         add_found(s, r->env->arena)->bytes = (uint32_t)it.op.ck.n;
@@ -293,6 +305,7 @@ const struct read_command *view_search_scan(struct select_run *r)
     struct view_search *s = &v->search;
     const struct read_command *all = select_command(v->base);
     s->reading = VIEW_ALL;
+    s->is_inside = false;
     s->until.n = 0;
     if (all == NULL || s->entries == NULL || r->command.is_range || r->command.keys_count != 1)
         return all;
@@ -344,11 +357,12 @@ err_t view_search_rows(struct select_run *r, bool is_over, bool *any)
     err_t err = choose(r);
     select_scratch_reset(r);
     TRY(err);
+    s->reading = VIEW_ROWS;
+    s->passed += s->next - s->first;
     *any = b->count > 0;
     if (!*any)
         return OK;
     s->looks += b->count;
-    s->reading = VIEW_ROWS;
     s->command = *select_command(v->base);
     row_batch_command(b, &s->command);
     return OK;
@@ -365,6 +379,8 @@ bool view_search_has(const struct select_run *r, size_t key, struct bytes pk, st
         return true;
     struct buf entry = buf_in(a);
     put_entry(&entry, pk, ck);
+    if (s->is_inside && !bytes_starts_with(buf_bytes(&entry), view_entry_prefix(from)))
+        return false;
     if (s->from_form.n && bytes_equal(buf_bytes(&entry), from))
         return bytes_compare(form, s->from_form) >= 0;
     int behind = r->command.reversed ? -1 : 1;
@@ -426,6 +442,20 @@ static void set_batch_rows(struct view_read *v)
     s->batch_rows = rows < 1 ? 1 : rows > BATCH_MAX ? BATCH_MAX : rows;
 }
 
+/* Goes behind the partition that is searched alone, or behind the range. */
+static void leave(struct view_search *s)
+{
+    if (s->is_inside) {
+        s->from.n = view_entry_prefix(buf_bytes(&s->from)).n;
+        buf_put_bytes(&s->from, slice_all.upper);
+    } else {
+        s->from.n = 0;
+        s->key++;
+    }
+    s->is_inside = false;
+    s->passed = s->from_form.n = s->count = s->first = s->next = 0;
+}
+
 void view_search_pass(struct select_run *r)
 {
     struct view_search *s = &r->view_read->search;
@@ -439,9 +469,52 @@ void view_search_pass(struct select_run *r)
             s->next--;
         return;
     }
+    if (s->until.n == 0) {
+        leave(s);
+        return;
+    }
     s->from.n = 0;
-    if (s->until.n)
-        buf_put_bytes(&s->from, buf_bytes(&s->until));
-    else
-        s->key++;
+    buf_put_bytes(&s->from, buf_bytes(&s->until));
+}
+
+void view_search_skip(struct select_run *r, struct bytes pk)
+{
+    struct view_search *s = &r->view_read->search;
+    const struct read_command *c = &r->command;
+    struct token token;
+    struct bytes from_pk, from_ck;
+    if (s->from.n == 0 ||
+        entry_read(bytes_skip(buf_bytes(&s->from), 1), &token, &from_pk, &from_ck) != OK ||
+        !bytes_equal(from_pk, pk))
+        return;
+    if (!c->is_range || s->is_inside) {
+        leave(s);
+        return;
+    }
+    view_search_go_to(r, 0, pk, slice_all.upper);
+    while (s->next < s->count && bytes_compare(found_entry(s, s->next), buf_bytes(&s->from)) < 0)
+        s->next++;
+}
+
+bool view_search_next_cut(const struct view_search *s, struct view_cut *cut)
+{
+    while (cut->next < s->next && !s->items[cut->next].is_cut)
+        cut->next++;
+    if (cut->next == s->next)
+        return false;
+    /* choose() has taken it apart before. */
+    struct bytes entry = found_entry(s, cut->next++);
+    ensure(entry_read(bytes_skip(entry, 1), &cut->token, &cut->pk, &cut->ck) == OK);
+    return true;
+}
+
+void view_search_enter(struct select_run *r, const struct view_cut *cut)
+{
+    struct view_search *s = &r->view_read->search;
+    set_batch_rows(r->view_read);
+    view_search_go_to(r, 0, cut->pk, cut->ck);
+    s->is_inside = s->more = true;
+    s->count = s->first = s->next = 0;
+    s->passed = s->quota;
+    s->quota *= 2; /* other partitions are likely to need more, too */
 }
