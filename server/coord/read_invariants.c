@@ -31,16 +31,18 @@ static void check_unit(const struct unit *u)
 
 void replicated_check_invariants(const struct replicated *r)
 {
-    uint32_t units = 0, out = 0;
+    uint32_t units = 0, ready = 0, out = 0;
     for (const struct unit *u = r->units; u; u = u->next) {
         units++;
+        ready += u->phase == UNIT_READY;
+        ensure(u->speculate_at.us >= r->earliest.us || r->stopped);
         out += u->out;
         if (!r->stopped)
             check_unit(u);
     }
     for (const struct unit *u = r->free_units; u; u = u->next)
         out += u->out;
-    ensure(units == r->units_count && out == r->out);
+    ensure(units == r->units_count && ready == r->ready_count && out == r->out);
     ensure(replica_plan_overdue(&r->plan) <= r->out);
     ensure(r->stopped || r->out > 0 || r->waiting || replicated_asks(r));
 }

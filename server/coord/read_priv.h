@@ -188,6 +188,11 @@ struct replicated {
     uint32_t mismatches;   /* see coord_read_mismatches() */
     bool has_chunks;       /* a unit had more than one: the replicas answer, and have much */
     bool has_several_keys;
+    /* These spare a read of many keys a walk over all units after each reply. */
+    uint32_t ready_count;         /* units in UNIT_READY */
+    struct mono_us earliest;      /* no unit has an earlier speculate_at */
+    size_t counted_bytes;         /* by the last walk of replicated_bytes() */
+    size_t come_bytes;            /* of the replies since then */
     bool reads_ahead;             /* see read_ahead.c */
     bool has_read_ahead;          /* it counts in o.env until it ends */
     struct unpaged_scan *unpaged; /* NULL: it does not count as one */
@@ -309,8 +314,8 @@ bool replicated_asks(const struct replicated *r);
 int64_t replicated_expiry(const struct replicated *r, int64_t after_s);
 enum coord_progress replicated_told(struct replicated *r, const struct coord_decision *d,
                                     struct message_queue *out);
-struct mono_us replicated_deadline(const struct replicated *r);
-size_t replicated_bytes(const struct replicated *r);
+struct mono_us replicated_deadline(struct replicated *r);
+size_t replicated_bytes(struct replicated *r);
 void replicated_end(struct replicated *r);
 /* Ends the read with err, of which r->fail says more. */
 void replicated_stop(struct replicated *r, err_t err);

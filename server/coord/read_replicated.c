@@ -406,6 +406,7 @@ static void remove_unit(struct replicated *r, struct unit *u)
     if (*p == NULL)
         r->units_end = p;
     r->units_count--;
+    r->ready_count--;
     r->finished++;
     release(r, u);
 }
@@ -413,7 +414,7 @@ static void remove_unit(struct replicated *r, struct unit *u)
 /* Of the first unit, or of any where the order is all the same. */
 static struct unit *next_ready(const struct replicated *r)
 {
-    for (struct unit *u = r->units; u; u = u->next) {
+    for (struct unit *u = r->units; u && r->ready_count; u = u->next) {
         if (u->phase == UNIT_READY)
             return u;
         if (!r->o.sink.any_order)
@@ -582,6 +583,7 @@ enum coord_progress replicated_reply(struct replicated *r, struct message *m,
         unit_repair_reply(w->unit, w, out);
     } else {
         struct contact *c = container_of((struct message_read *)m, struct contact, message);
+        r->come_bytes += c->message.result.cap;
         unit_reply(c->unit, c, out);
     }
     advance(r, out);
@@ -639,22 +641,27 @@ enum coord_progress replicated_told(struct replicated *r, const struct coord_dec
     return progress_since(r, decided_before);
 }
 
-struct mono_us replicated_deadline(const struct replicated *r)
+struct mono_us replicated_deadline(struct replicated *r)
 {
     struct mono_us d = MONO_NEVER;
     if (r->waiting)
         d.us = r->o.env->now.mono.us + TURN_POLL_US;
     else if (r->running)
         d.us = r->heard.us + SILENCE_US;
-    for (const struct unit *u = r->units; u && !r->stopped; u = u->next) {
-        if (u->speculate_at.us < d.us)
-            d = u->speculate_at;
-    }
-    return d;
+    if (r->stopped)
+        return d;
+    struct mono_us first = MONO_NEVER;
+    for (const struct unit *u = r->units; u && first.us > r->earliest.us; u = u->next)
+        if (u->speculate_at.us < first.us)
+            first = u->speculate_at;
+    r->earliest = first;
+    return first.us < d.us ? first : d;
 }
 
-size_t replicated_bytes(const struct replicated *r)
+size_t replicated_bytes(struct replicated *r)
 {
+    if (r->units_count > KEYS_WINDOW && r->come_bytes < SHARED_CHUNK_BYTES_MAX)
+        return r->counted_bytes + r->come_bytes;
     size_t n = 0;
     for (const struct unit *u = r->units; u; u = u->next) {
         n += u->chunk.cap;
@@ -662,6 +669,8 @@ size_t replicated_bytes(const struct replicated *r)
             if (!c->out)
                 n += c->message.result.cap;
     }
+    r->counted_bytes = n;
+    r->come_bytes = 0;
     return n;
 }
 

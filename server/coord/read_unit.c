@@ -270,6 +270,7 @@ static void set_budget(struct unit *u)
 void unit_begin_round(struct unit *u, enum unit_phase phase)
 {
     u->round++;
+    u->r->ready_count -= u->phase == UNIT_READY;
     u->phase = phase;
     u->asked = u->acked = 0;
     u->speculate_at = MONO_NEVER;
@@ -302,9 +303,16 @@ struct mono_us read_long_wait(const struct coord_read_options *o, int64_t trip_u
     return (struct mono_us){o->env->now.mono.us + (us > LONG_WAIT_US_MIN ? us : LONG_WAIT_US_MIN)};
 }
 
+static void speculate_at(struct unit *u, int64_t us)
+{
+    u->speculate_at.us = us;
+    if (us < u->r->earliest.us)
+        u->r->earliest.us = us;
+}
+
 void unit_plan_long_wait(struct unit *u)
 {
-    u->speculate_at = read_long_wait(&u->r->o, u->trip_us);
+    speculate_at(u, read_long_wait(&u->r->o, u->trip_us).us);
 }
 
 bool read_may_speculate(const struct coord_read_options *o)
@@ -322,7 +330,7 @@ static void plan_policy_delay(struct unit *u, const struct retry_policy *p)
             bounded_wait_us(&r->o, latency_percentile_us(r->o.env->latency, p->percentile));
     int64_t delay_us = retry_policy_delay_us(p, percentile_us, timeout_us / WAITING_PART);
     if (delay_us < timeout_us)
-        u->speculate_at.us = r->o.env->now.mono.us + delay_us;
+        speculate_at(u, r->o.env->now.mono.us + delay_us);
 }
 
 /* Decides when to ask another replica. If the table's policy gives no delay for this read, or only
@@ -465,6 +473,7 @@ static void end_round(struct unit *u, enum unit_phase next)
 
 void unit_ready(struct unit *u)
 {
+    u->r->ready_count++;
     end_round(u, UNIT_READY);
 }
 
@@ -938,7 +947,7 @@ static void speculate(struct unit *u, struct message_queue *out)
     struct mono_us now = u->r->o.env->now.mono;
     uint16_t next = unit_another(u, 0);
     if (next != UINT16_MAX && !unit_may_ask_more(u, next)) {
-        u->speculate_at.us = (now.us / SPECULATE_AGAIN_US + 1) * SPECULATE_AGAIN_US;
+        speculate_at(u, (now.us / SPECULATE_AGAIN_US + 1) * SPECULATE_AGAIN_US);
         return;
     }
     for (struct contact *c = u->contacts; c; c = c->next)
