@@ -17,6 +17,8 @@
 #include "server/coord/window.h"
 
 enum { POSITION_ARENA_BYTES = 512, SPARES_BYTES_MAX = 256 * 1024, STREAM_BYTES_MIN = 2048 };
+/* A partition is wide if so much of it is read from its shard alone. */
+enum { WIDE_BYTES_MIN = 8 * 1024 };
 
 struct stream {
     struct message_read message;
@@ -47,6 +49,7 @@ struct coord_read {
     size_t held; /* bytes of buffers that came with chunks */
     struct stream *streams;
     struct stream *inside; /* NULL, or the stream that reads the rest of a partition alone */
+    size_t inside_bytes;   /* that the last such read has given */
     uint16_t streams_count, out_count;
     const struct read_position *goes_on; /* see read_local_goes_on() */
     bool fed;                            /* the sink has something */
@@ -132,6 +135,9 @@ static void send_stream(struct coord_read *r, struct stream *s, uint16_t to,
     bool is_shared = !whole_answer && s != r->inside;
     if (is_shared && wanted < UINT32_MAX)
         wanted = read_share(wanted, n, 2);
+    /* A served scan ends after a few wide partitions, so most shards only show their next token. */
+    if (is_shared && r->o.load && r->inside_bytes >= WIDE_BYTES_MIN)
+        wanted = 1;
     s->message.is_awaited_alone = !whole_answer && r->fed && r->out_count == 0;
     s->message.head = (struct message){.sender = r->o.sender,
                                        .part = r,
@@ -258,6 +264,7 @@ static bool send_inside(struct coord_read *r, const struct read_position *p,
     if (t.value <= c->start.value || t.value >= c->end.value)
         return false;
     r->inside = &r->streams[topology_shard(r->topology, t)];
+    r->inside_bytes = 0;
     r->inside->command.end = t;
     r->inside->command.end_exclusive = false;
     send_stream(r, r->inside, shard_of(r, r->inside), out);
@@ -539,6 +546,7 @@ static void merge(struct coord_read *r, struct message_queue *out)
 static void take_inside(struct coord_read *r, struct message_queue *out)
 {
     struct stream *s = r->inside;
+    r->inside_bytes += s->message.result.n;
     r->goes_on = s->message.more ? &s->message.position : NULL;
     if (s->message.result.n)
         feed(r, buf_bytes(&s->message.result), true);

@@ -7,6 +7,7 @@
 #include "server/coord/scan.h"
 
 #include "cql/base/list.h"
+#include "cql/base/order.h"
 #include "cql/data/reconcile.h"
 #include "server/coord/read_priv.h"
 
@@ -251,10 +252,16 @@ static size_t bytes_wanted(void *ctx)
     return is_full(x) ? 0 : x->m->budget.bytes_max - x->live_bytes;
 }
 
+/* No more are wanted than fit, if they are as large as those so far. */
 static uint32_t rows_wanted(void *ctx)
 {
     const struct scan *x = ctx;
-    return is_full(x) ? 1 : x->m->budget.rows_max - x->rows;
+    if (is_full(x))
+        return 1;
+    uint32_t rows = x->m->budget.rows_max - x->rows;
+    return x->live_bytes
+               ? (uint32_t)min_u64(rows, bytes_wanted(ctx) / (x->live_bytes / x->rows + 1) + 1)
+               : rows;
 }
 
 /* --- The machine ------------------------------------------------------------------------------ */
