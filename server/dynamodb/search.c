@@ -9,8 +9,11 @@
 
 enum {
     KEY_VALUES_MAX = 2 * ITEM_KEY_HALF_MAX + 2,
+    /* Replicas read by rows, in chunks of 512 KiB, and what is left of a chunk was read in vain.
+     * So the first page ends within one, and shows how many items the next one should have. */
+    FIRST_PAGE_ROWS = 256,
+    FIRST_PAGE_BYTES = 448 << 10,
     PAGE_ROWS_MAX = 20000,
-    /* The text of an item is longer than its size, by a factor that only the first page shows. */
     PAGE_BYTES_MIN = 16 << 10,
     PAGE_BYTES_MAX = 4 << 20,
     RESPONSE_BYTES_MAX = 16 << 20,
@@ -34,6 +37,7 @@ struct search {
     bool has_start;
 
     struct bytes paging_state;
+    uint64_t rows_wanted; /* of the next page */
     int64_t count, scanned_count;
     size_t scanned_bytes, text_bytes;
     bool is_full;
@@ -147,6 +151,7 @@ static err_t begin(struct call *c, enum item_search_kind kind)
     TRY(item_search_read(kind, c->parameters, &c->arena, &s->asked, &c->fail));
     TRY(call_count_error(c, read_select(c, s)));
     TRY(find_source(c, s));
+    s->rows_wanted = FIRST_PAGE_ROWS;
     s->text = buf_in(&c->arena);
     buf_put_str(&s->text, "SELECT item, size FROM " DYNAMODB_KEYSPACE ".");
     buf_put_quoted(&s->text, '"', s->index ? s->index->view : s->table->name);
@@ -232,11 +237,21 @@ static err_t keep_passed_key(struct call *c)
     return OK;
 }
 
+/* Expects the next items to be as large as those of the last page. */
+static void guess_rows(struct search *s, uint32_t last_rows, size_t last_bytes)
+{
+    if (s->is_full || last_bytes == 0)
+        return;
+    uint64_t rows = (ITEM_PAGE_BYTES_MAX - s->scanned_bytes) * last_rows / last_bytes;
+    s->rows_wanted = min_u64(rows + rows / 32 + 2, PAGE_ROWS_MAX);
+}
+
 static err_t take_page(struct call *c, const struct request *r, const struct request_result *answer)
 {
     struct search *s = c->state;
     struct cur rows = cur_of(answer->rows);
     struct bytes last = BYTES_NULL;
+    size_t bytes_before = s->scanned_bytes;
     if (answer->kind == ANSWER_ERROR)
         return call_fail_as(c, r);
     for (uint32_t i = 0; i < answer->rows_count && !s->is_full; i++) {
@@ -248,6 +263,7 @@ static err_t take_page(struct call *c, const struct request *r, const struct req
         s->is_full = s->scanned_count == s->limit || s->scanned_bytes >= ITEM_PAGE_BYTES_MAX ||
                      c->out.n >= RESPONSE_BYTES_MAX;
     }
+    guess_rows(s, answer->rows_count, s->scanned_bytes - bytes_before);
     s->paging_state = arena_dup(&c->arena, answer->paging_state);
     bool has_more = !bytes_is_null(s->paging_state);
     if (has_more && answer->rows_count == 0 && s->index == NULL)
@@ -276,10 +292,12 @@ static err_t respond(struct call *c)
     return OK;
 }
 
+/* The text of an item differs from its size, by a factor that only the first page shows. */
 static uint32_t wanted_page_bytes(const struct search *s)
 {
-    uint64_t left = ITEM_PAGE_BYTES_MAX - s->scanned_bytes;
-    uint64_t bytes = s->scanned_bytes ? left * s->text_bytes / s->scanned_bytes : left;
+    if (s->scanned_bytes == 0)
+        return FIRST_PAGE_BYTES;
+    uint64_t bytes = (ITEM_PAGE_BYTES_MAX - s->scanned_bytes) * s->text_bytes / s->scanned_bytes;
     return (uint32_t)min_u64(bytes + PAGE_BYTES_MIN, PAGE_BYTES_MAX);
 }
 
@@ -295,7 +313,7 @@ static err_t read_page(struct call *c)
     TRY(own_statement(c->host, buf_bytes(&s->text), &statement, &c->fail));
     p.values = s->values;
     p.values_count = s->values_count;
-    p.page_size = (int32_t)min_u64((uint64_t)(s->limit - s->scanned_count), PAGE_ROWS_MAX);
+    p.page_size = (int32_t)min_u64((uint64_t)(s->limit - s->scanned_count), s->rows_wanted);
     p.paging_state = bytes_is_null(s->paging_state) && s->has_start
                          ? select_state_after(statement->table, s->start, &c->arena)
                          : s->paging_state;
