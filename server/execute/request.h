@@ -68,7 +68,8 @@ struct request {
     bool knows_columns;      /* its client has the statement's result columns */
     bool page_may_be_empty;  /* see select_end_among_dead() */
     uint32_t page_bytes;     /* a page ends with the row that makes it so large; 0: the default */
-    const struct items_basis *basis; /* of a schema change: see struct message_change */
+    const struct attribute_names *attributes; /* see struct select_view_options */
+    const struct items_basis *basis;          /* of a schema change: see struct message_change */
     /* These go with the answer. Each may be empty. */
     struct buf warnings;      /* value_put() each */
     struct bytes told_id;     /* the request id that a write has had */

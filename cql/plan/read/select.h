@@ -62,8 +62,15 @@ struct stale_pointer_sink {
     void (*take)(struct stale_pointer_sink *sink, const struct table *base,
                  const struct index *view, const struct pointer *p);
 };
+struct attribute_names {
+    const struct bytes *names;
+    size_t count;
+};
 struct select_view_options {
-    uint64_t base_rows; /* about how many rows the base table has; 0: nobody knows */
+    uint64_t base_rows;  /* about how many rows the base table has; 0: nobody knows */
+    uint64_t base_bytes; /* that they take on disk; 0: nobody knows */
+    /* NULL, or the attributes of items that the reader looks at. Items may come without others. */
+    const struct attribute_names *attributes;
     bool may_use_directory;
     /* All nodes read the paging state of a page that ends between keys such as 1.5 and 1.50. */
     bool may_split_place;

@@ -8,8 +8,9 @@
 /* So many bytes of rows are held at a time: where there are no pages, and beyond what a page has
  * room for. */
 enum { HELD_BYTES_MAX = 32 << 20, HELD_BYTES_MORE = 64 << 10 };
-/* What a row costs that is read by its key, in rows of a scan. */
-enum { ROWS_OF_LOOK = 16 };
+/* What a row costs beyond its bytes, if it is scanned and if it is read by its key. The unit is the
+ * cost of one stored byte. */
+enum { SCANNED_ROW_COST = 64, LOOK_COST = 1024 };
 /* The most entries of one search, and how many more it asks for for each one that was of no use. */
 enum { ENTRIES_MAX = 4096, ENTRIES_GROWTH = 8 };
 
@@ -103,7 +104,8 @@ bool view_scan_is_cheaper(const struct select_run *r)
         left = s->looks + found;
     if (left < min_u64(found, s->batch_rows)) /* the next batch is read as a whole */
         left = min_u64(found, s->batch_rows);
-    return left * ROWS_OF_LOOK > rows;
+    uint64_t row_bytes = v->options.base_bytes / rows;
+    return left * (LOOK_COST + row_bytes) > rows * (SCANNED_ROW_COST + row_bytes);
 }
 
 uint32_t select_view_rows_wanted(const struct select_run *r)
