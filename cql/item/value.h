@@ -69,6 +69,11 @@ err_t item_load(struct bytes text, struct arena *a, struct item_value *out) MUST
  * it exists and has this type, which is S, N or B. Accepts any bytes as text. */
 bool item_load_scalar(struct bytes text, struct bytes name, enum item_type type, struct arena *a,
                       struct item_value *out);
+/* Appends the text of an item with only those top-level attributes that `keeps` accepts. It gets
+ * each name as the text has it, in quotes. Accepts any bytes as text, and returns false if they do
+ * not look like an item. */
+bool item_text_keep(struct bytes text, bool (*keeps)(const void *ctx, struct bytes quoted),
+                    const void *ctx, struct buf *out);
 
 /* These append canonical text: {"S":"x"} for a value, and {"a":{"S":"x"}} for an item. */
 void item_value_put(struct buf *out, const struct item_value *v);

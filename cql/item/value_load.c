@@ -61,3 +61,25 @@ bool item_load_scalar(struct bytes text, struct bytes name, enum item_type type,
     } while (cur_u8(&c) == ',');
     return false;
 }
+
+bool item_text_keep(struct bytes text, bool (*keeps)(const void *ctx, struct bytes quoted),
+                    const void *ctx, struct buf *out)
+{
+    struct cur c = cur_of(text);
+    uint8_t next = cur_u8(&c);
+    if (next != '{')
+        return false;
+    buf_u8(out, '{');
+    for (size_t begin = out->n; next == '{' || next == ','; next = cur_u8(&c)) {
+        struct bytes name = take_text(&c);
+        if (cur_u8(&c) != ':')
+            return false;
+        take_text(&c);
+        if (!keeps(ctx, name))
+            continue;
+        buf_put(out, ",", out->n > begin);
+        buf_put(out, name.p, (size_t)(c.p - name.p));
+    }
+    buf_u8(out, '}');
+    return next == '}' && cur_at_end(&c);
+}

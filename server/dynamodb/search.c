@@ -301,6 +301,27 @@ static uint32_t wanted_page_bytes(const struct search *s)
     return (uint32_t)min_u64(bytes + PAGE_BYTES_MIN, PAGE_BYTES_MAX);
 }
 
+/* Returns copies of the names that an index projects, or NULL if whole items are needed. */
+static const struct attribute_names *attributes_needed(const struct search *s, struct arena *a)
+{
+    const struct item_key_schema *own = item_table_key(s->table->items);
+    const struct item_index *x = s->index;
+    if (x == NULL || x->projection == ITEM_PROJECT_ALL ||
+        (!x->is_global && (s->select == SELECT_ALL || s->asked.filter || s->asked.projection)))
+        return NULL;
+    struct bytes *names =
+        arena_array(a, struct bytes, own->count + s->key->count + x->included_count);
+    struct attribute_names *all = arena_new(a, struct attribute_names);
+    all->names = names;
+    for (size_t i = 0; i < own->count; i++)
+        names[all->count++] = arena_dup(a, own->attributes[i].name);
+    for (size_t i = 0; i < s->key->count; i++)
+        names[all->count++] = arena_dup(a, s->key->attributes[i].name);
+    for (size_t i = 0; i < x->included_count; i++)
+        names[all->count++] = arena_dup(a, x->included[i]);
+    return all;
+}
+
 static err_t after_page(struct call *c);
 
 static err_t read_page(struct call *c)
@@ -319,6 +340,7 @@ static err_t read_page(struct call *c)
                          : s->paging_state;
     struct request *r = call_request(c, 0);
     r->page_bytes = wanted_page_bytes(s);
+    r->attributes = attributes_needed(s, &r->arena);
     r->page_may_be_empty = s->index == NULL;
     c->then = after_page;
     call_select(r, statement, &p);

@@ -1,5 +1,6 @@
 /* A shard as a replica: the reads and writes of its data, and the epochs by which they are
  * judged. */
+#include "cql/data/item_pick.h"
 #include "server/shard/attached.h"
 #include "server/shard/overload.h"
 #include "server/shard/sampler.h"
@@ -318,6 +319,8 @@ static inline bool read_stored(struct shard *s, struct message_read *r, uint32_t
     r->horizon_s = own_s;
     if (__builtin_expect(s->sampler != NULL, 0))
         sampler_note_read(s->sampler, r);
+    if (__builtin_expect(item_pick_applies(r->command, r->result.n), 0) && err == OK)
+        err = item_pick_apply(r->command, &r->result);
     if (read_is_far_ahead(r) && err == OK)
         err = coord_read_limit_ahead(r);
     if (r->digest_wanted && r->command->with_tombstones && err == OK)

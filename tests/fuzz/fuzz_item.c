@@ -26,6 +26,19 @@ static void check_scalar(struct bytes text, const struct item_member *m, struct 
     ensure(item_value_equal(&v, &m->value));
 }
 
+static bool keeps_all(const void *ctx, struct bytes quoted)
+{
+    (void)ctx;
+    (void)quoted;
+    return true;
+}
+
+static void check_kept(struct bytes text, struct arena *a)
+{
+    struct buf kept = buf_in(a);
+    ensure(!item_text_keep(text, keeps_all, NULL, &kept) || kept.n == text.n);
+}
+
 static void check_item(const struct item_value *item, struct arena *a)
 {
     struct buf once = buf_in(a), twice = buf_in(a);
@@ -48,6 +61,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct fail fail = {.arena = &a};
     struct item_value item;
     item_load_scalar(bytes_of(data, size), bytes_str("n"), ITEM_N, &a, &item);
+    check_kept(bytes_of(data, size), &a);
     item_of_column_value(ITEM_N, bytes_of(data, size), &a, &item);
     const struct json *j = parse(bytes_of(data, size), &a);
     if (j)

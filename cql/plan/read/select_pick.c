@@ -1,6 +1,9 @@
 /* Which cells of a row a select looks at (cql/data/pick.h): those of the columns that it needs, and
  * of a set or map that it only takes elements or slices of, these. */
-#include "cql/plan/read/select_priv.h"
+#include "cql/plan/read/view_read.h"
+
+#include "cql/data/item_pick.h"
+#include "cql/schema/items.h"
 
 /* What the selectors do with the columns. */
 struct uses {
@@ -33,6 +36,11 @@ static void find_uses(const struct selector *s, struct uses *u)
                 find_uses(s->args[i], u);
 }
 
+static bool may_be_large(const struct column *x)
+{
+    return type_is_multicell(x->type) || x->type->id == TYPE_BLOB;
+}
+
 void select_pick_compile(struct compile *c, struct select *q)
 {
     const struct table *t = q->table;
@@ -58,7 +66,7 @@ void select_pick_compile(struct compile *c, struct select *q)
         bool is_whole = u.whole[x->index] || !in_parts[x->index] || q->masks;
         bool is_left = !q->needed[x->index] || !is_whole;
         leaves_out |= is_left;
-        q->leaves_much |= is_left && (type_is_multicell(x->type) || x->type->id == TYPE_BLOB);
+        q->leaves_much |= is_left && may_be_large(x);
         if (q->needed[x->index])
             spans[count++] = is_whole ? span_of_column(x->id) : span_of_deletion(x->id);
     }
@@ -99,4 +107,63 @@ void select_pick(struct select_run *r)
     }
     *pick = row_pick_of(spans, pick->count);
     r->command.projection.pick = pick;
+}
+
+/* --- Of a view -------------------------------------------------------------------------------- */
+
+/* The view's key is computed from attributes too. */
+static struct row_pick pick_attributes(const struct select_run *r)
+{
+    const struct view_read *v = r->view_read;
+    const struct table *t = r->select->table;
+    size_t count = v->options.attributes->count;
+    struct bytes *names = arena_array(r->env->arena, struct bytes, count + t->columns_count);
+    memcpy(names, v->options.attributes->names, count * sizeof *names);
+    for (const struct column *x = t->columns; x < t->columns + t->columns_count; x++) {
+        struct computed_key k;
+        if (view_computed_key(v->search.entries, x->id, &k))
+            names[count++] = k.attribute.name;
+    }
+    return item_pick_of(v->base->select->table, names, count, r->env->arena);
+}
+
+/* True if the query, the view's key or the view's WHERE needs a column of the base table. */
+static bool view_needs(const struct select_run *r, const struct column *x)
+{
+    const struct mview *view = r->view_read->view;
+    const struct column *own = table_column_by_id(r->select->table, x->id);
+    bool is_needed = own && (own->kind != COLUMN_REGULAR || r->select->needed[own->index]);
+    for (size_t i = 0; i < view->relations_count; i++)
+        is_needed |= view->relations[i].columns[0] == x->id;
+    return is_needed;
+}
+
+/* Returns false unless it leaves out a column that may well be large. */
+static bool pick_columns(const struct select_run *r, struct row_pick *out)
+{
+    const struct table *t = r->view_read->base->select->table;
+    bool leaves_much = false;
+    if (t->items || t->has_forms || r->select->table->has_forms)
+        return false;
+    struct cell_span *spans = arena_array(r->env->arena, struct cell_span, t->columns_count);
+    size_t count = 0;
+    for (const struct column *x = t->columns; x < t->columns + t->columns_count; x++) {
+        if (x->kind == COLUMN_REGULAR && view_needs(r, x))
+            spans[count++] = span_of_column(x->id);
+        else if (x->kind == COLUMN_REGULAR)
+            leaves_much |= may_be_large(x);
+    }
+    *out = row_pick_of(spans, count);
+    return leaves_much;
+}
+
+void view_pick(struct select_run *r)
+{
+    struct view_read *v = r->view_read;
+    struct row_pick *pick = arena_new(r->env->arena, struct row_pick);
+    if (v->options.attributes && v->base->select->table->items)
+        *pick = pick_attributes(r);
+    else if (!pick_columns(r, pick))
+        return;
+    v->projection = (struct projection){.pick = pick, .leaves_much = true};
 }

@@ -546,6 +546,7 @@ err_t select_view_begin(struct select_run *r, const struct select_view_options *
     take_filters(r);
     view_search_init(r);
     view_limits_init(r);
+    view_pick(r);
     let_go(r);
     *position = &v->search.start;
     return go_on(r, true, command);

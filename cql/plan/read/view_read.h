@@ -1,4 +1,5 @@
-/* What the files of a view's read share: select_view.c, view_search.c and view_limits.c. */
+/* What the files of a view's read share: select_view.c, view_search.c, view_limits.c and
+ * select_pick.c. */
 #ifndef CQL_PLAN_READ_VIEW_READ_H
 #define CQL_PLAN_READ_VIEW_READ_H
 
@@ -95,8 +96,12 @@ struct view_read {
      * left out, if bound is not 0. */
     size_t most, most_bytes, bound;
     uint64_t partition_most; /* so many rows complete a partition; UINT64_MAX: that is not known */
+    struct projection projection; /* of the rows that are read by their entries */
     struct view_search search;
 };
+
+/* select_pick.c: sets view_read.projection. */
+void view_pick(struct select_run *r);
 
 /* --- view_limits.c --- */
 

@@ -364,6 +364,7 @@ err_t view_search_rows(struct select_run *r, bool is_over, bool *any)
         return OK;
     s->looks += b->count;
     s->command = *select_command(v->base);
+    s->command.projection = v->projection;
     row_batch_command(b, &s->command);
     return OK;
 }

@@ -192,12 +192,42 @@ static void stored_texts(void **state)
     assert_int_equal(item_load(bytes_str("{"), &arena, &item), ERR_CORRUPT);
 }
 
+static bool is_short(const void *ctx, struct bytes quoted)
+{
+    (void)ctx;
+    return quoted.n == 3;
+}
+
+static void parts_of_stored_texts(void **state)
+{
+    (void)state;
+    static const char *const rows[][2] = {
+        {"{'a':{'S':'x'},'bb':{'N':'1'},'c':{'L':[]}}", "{'a':{'S':'x'},'c':{'L':[]}}"},
+        {"{'aa':{'M':{'b':{'S':'},'}}},'c':{'S':'\\'{'}}", "{'c':{'S':'\\'{'}}"},
+        {"{'aa':{'S':'x'}}", "{}"},
+        {"{'a':{'S':'x'}", NULL},
+        {"{'a':{'S':'x'}}}", NULL},
+        {"{'a'", NULL},
+        {"", NULL},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct buf kept = buf_in(&arena);
+        bool is_item = item_text_keep(double_quoted(rows[i][0]), is_short, NULL, &kept);
+        assert_int_equal(is_item, rows[i][1] != NULL);
+        assert_true(!is_item || bytes_equal(buf_bytes(&kept), double_quoted(rows[i][1])));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(numbers),         cmocka_unit_test(texts),
-        cmocka_unit_test(limits),          cmocka_unit_test(sizes),
-        cmocka_unit_test(numbers_as_keys), cmocka_unit_test(stored_texts),
+        cmocka_unit_test(numbers),
+        cmocka_unit_test(texts),
+        cmocka_unit_test(limits),
+        cmocka_unit_test(sizes),
+        cmocka_unit_test(numbers_as_keys),
+        cmocka_unit_test(stored_texts),
+        cmocka_unit_test(parts_of_stored_texts),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }
