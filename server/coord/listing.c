@@ -22,6 +22,8 @@
 #include <stdlib.h>
 
 enum { FAR_TRIP_US = 100 * 1000, WANTED_GROWTH = 8 };
+/* If all entries are on the same nodes after all, it takes so many listings instead of one. */
+enum { SPREAD_MAX = 4 };
 /* The candidates of all nodes together, and the least share of one. */
 enum { CANDIDATES_BYTES_MAX = 8 << 20, CANDIDATES_SHARE_MIN = 128 << 10 };
 
@@ -44,6 +46,7 @@ struct listing {
     int64_t trip_us; /* FAR_TRIP_US, or the time of the slowest late answer */
     struct read_position start;
     uint32_t wanted; /* entries */
+    uint32_t spread; /* a node is expected to have one in so many of them */
     size_t held;
     bool stopped;
     err_t err;
@@ -105,6 +108,9 @@ static err_t choose(struct listing *l)
         for (uint8_t i = 0; i < c.count; i++)
             add(l, all.nodes[c.replicas[i]]);
     } while (key.n == 0 && after.value < INT64_MAX);
+    /* Every node has the first entries of a large partition of the view. */
+    bool is_spread = key.n == 0 && l->o.command->partition_limit == 0 && all.count > 0;
+    l->spread = is_spread ? (uint32_t)min_u64(l->view->members_count / all.count, SPREAD_MAX) : 1;
     return OK;
 }
 
@@ -130,6 +136,8 @@ static void ask_for_entries(struct listing *l, uint32_t i, struct message_queue 
     uint32_t wanted = l->wanted;
     if (l->view == NULL)
         wanted = read_share(wanted, l->count, 3);
+    else if (l->spread > 1) /* nodes own unequal parts of the ring */
+        wanted = (uint32_t)min_u64(read_share(wanted + wanted / 8, l->spread, 3), wanted);
     read_borrow(l->o.spares, m);
     m->head = (struct message){.sender = l->o.sender,
                                .part = l->read,
