@@ -23,7 +23,7 @@ set(wraps store_tree_stream coord_write_reply commitlog_sync store_synced_seq co
     job_step_returned backups_work share_split shard_sweep repair_put_prepared repair_plan_grid_bits
     section_is_useful section_take_check repair_replica_request
     upkeep_check_ended store_check_end overload_serve turn_end
-    view_search_has pointers_write level_is_possible proposal_pointers_send pointer_of_row
+    view_search_has view_search_next_cut pointers_write level_is_possible proposal_pointers_send pointer_of_row
     view_refuses_without_pointers own_request_read pointers_may_be_missing change_begin
     directories_hold pointer_is_superseded pointer_put_removal
     round_state_limit round_state_unsettled voter_complete leftover_rows_write
@@ -36,7 +36,7 @@ set(wraps store_tree_stream coord_write_reply commitlog_sync store_synced_seq co
     search_effort control_time_is_unsure items_check_basis change_check_unprotected
     shard_own_change timestamps_next restore_items_prepare_copy restore_items_check_target
     item_stream_begin items_drop_table
-    call_fail_as call_select item_action_read item_load_scalar execute_items
+    call_fail_as call_select item_action_read item_load_scalar item_pick_of execute_items
     shard_iterator_read streams_at leftovers_expect leftovers_pin receipt_recall seals_earliest)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})
@@ -130,7 +130,7 @@ if(NOT HELENUS_SANITIZE)
         credit-too-long expired-by-clock outlived-by-own-ttl long-ttl-taken raise-unconfirmed
         limit-without-look bound-without-credit look-too-soon
         unavailable-unreported unavailable-kept behind-unreported
-        candidates-asked-once ranked-twice rounds-not-reserved first-votes-unnoted
+        first-entries-trusted candidates-asked-once ranked-twice rounds-not-reserved first-votes-unnoted
         unknown-as-refused item-read-at-one item-condition-ignored token-ignored seal-ignored
         streams-share-tag drop-unsettled
         record-skipped generation-kept item-not-indexed expiry-unconditional expiry-unmarked

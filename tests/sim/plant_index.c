@@ -1,5 +1,6 @@
 /* More planted bugs, of indexes: see plant.c. */
 #include "cql/data/resolve.h"
+#include "cql/plan/read/view_read.h"
 #include "storage/index/entries.h"
 #include "tests/sim/sim.h"
 #include "tests/wrap.h"
@@ -24,6 +25,14 @@ err_t __wrap_entries_merge(struct level_writer *w, const struct merge_watch *wat
 {
     *done = (plant_is(PLANT_ENTRIES_KEPT) || plant_is(PLANT_SEARCHES_MISS)) && w->table->rows > 0;
     return *done ? OK : __real_entries_merge(w, watch, p, pos, work_max, work, done);
+}
+
+/* --- The first entries of a view's partition are trusted to give its first rows ----------------- */
+
+WRAPS(view_search_next_cut);
+bool __wrap_view_search_next_cut(const struct view_search *s, struct view_cut *cut)
+{
+    return !plant_is(PLANT_FIRST_ENTRIES_TRUSTED) && __real_view_search_next_cut(s, cut);
 }
 
 /* --- No bug: a situation ---------------------------------------------------------------------- */

@@ -1,4 +1,5 @@
 /* Planted bugs of DynamoDB's API: see plant.c. */
+#include "cql/data/item_pick.h"
 #include "cql/data/streams.h"
 #include "cql/plan/write/items.h"
 #include "server/dynamodb/streams.h"
@@ -109,6 +110,15 @@ bool __wrap_item_load_scalar(struct bytes text, struct bytes name, enum item_typ
                      (plant_is(PLANT_EXPIRY_OVERLOOKS) && bytes_equal_str(name, "t"));
     return !(overlooks && __real_item_load_scalar(text, bytes_str("n"), ITEM_N, a, out)) &&
            __real_item_load_scalar(text, name, type, a, out);
+}
+
+/* Replicas keep only the key attributes of large items, although the index projects others. */
+WRAPS(item_pick_of);
+struct row_pick __wrap_item_pick_of(const struct table *t, const struct bytes *names, size_t count,
+                                    struct arena *a)
+{
+    enum { KEY_ATTRIBUTES = 4 };
+    return __real_item_pick_of(t, names, plant_is(PLANT_INCLUDED_LOST) ? KEY_ATTRIBUTES : count, a);
 }
 
 WRAPS(execute_items);

@@ -4,6 +4,7 @@
  * The table `sorted` has a local and a global index. `plain` gets its global index under load. At
  * the end no expired item may be left, and a Query of each index must agree with a Scan.
  * The items of `cold` are written once, so only the replicas can finish what stays open there. */
+#include "cql/data/item_pick.h"
 #include "cql/schema/items.h"
 #include "tests/sim/item_history.h"
 
@@ -54,6 +55,10 @@ static void end(struct sim *s)
 #define ATTRIBUTE(name, type) "{'AttributeName':'" name "','AttributeType':'" type "'}"
 #define INDEX(name, keys) \
     "{'IndexName':'" name "','Projection':{'ProjectionType':'ALL'},'KeySchema':[" keys "]}"
+/* It projects all attributes but the padding. */
+#define PARTIAL_INDEX(name, keys)                                       \
+    "{'IndexName':'" name "','Projection':{'ProjectionType':'INCLUDE'," \
+    "'NonKeyAttributes':['w','t','n']},'KeySchema':[" keys "]}"
 #define CREATE(table)                                           \
     ITEMS_API("CreateTable")                                    \
     "{'TableName':'" table "','BillingMode':'PAY_PER_REQUEST'," \
@@ -70,7 +75,7 @@ static const char *const definitions[] = {
         "'AttributeDefinitions':[" ATTRIBUTE("p", "S") "," ATTRIBUTE("s", "N") ","
                                    ATTRIBUTE("g", "N") "," ATTRIBUTE("v", "N") "],"
         "'LocalSecondaryIndexes':[" INDEX("by_value", KEY("p", "HASH") "," KEY("v", "RANGE")) "],"
-        "'GlobalSecondaryIndexes':[" INDEX("by_group", KEY("g", "HASH") "," KEY("v", "RANGE")) "]}",
+        "'GlobalSecondaryIndexes':[" PARTIAL_INDEX("by_group", KEY("g", "HASH") "," KEY("v", "RANGE")) "]}",
     CREATE("cold") "'KeySchema':[" KEY("p", "HASH") "],"
         "'AttributeDefinitions':[" ATTRIBUTE("p", "N") "]}",
     EXPIRE("plain"),
@@ -168,6 +173,8 @@ static void say_access(struct sim *s, struct sim_op *op, const struct item_acces
         say_number(op, "v", x->given.value);
         say_number(op, "t", x->given.expires_s);
     }
+    if (x->kind == ACCESS_PUT && op->kind == ACCESS && table_of_key(x->key))
+        sim_op_say(op, ",'padding':{'S':'%0*d'}", ITEM_PICK_BYTES_MIN, 0);
     sim_op_say(op, "}");
     if (x->condition != ANY_VERSION)
         sim_op_say(op,
