@@ -48,6 +48,7 @@ def queries(rows, limit):
     some = sorted(row for row in rows if row[0] in SOME)
     groups = first_of_each(rows, 2, 1)
     yield 'SELECT DISTINCT v FROM ks.by_v', [row[:1] for row in first_of_each(rows, 1, 1)]
+    yield 'SELECT DISTINCT count(v) FROM ks.by_v', [(len({row[0] for row in rows}),)]
     yield f'{every} GROUP BY v', first_of_each(rows, 1, 1)
     yield f'{every} GROUP BY v, g LIMIT {limit}', groups[:limit]
     yield f'{every} PER PARTITION LIMIT {limit}', first_of_each(rows, 1, limit)

@@ -359,7 +359,7 @@ static bool has_no_order(const struct select *q)
     for (size_t i = 0; i < q->selectors_count; i++)
         if (!q->selectors[i]->has_aggregate || shows_first_row(q->selectors[i]))
             return false;
-    return q->is_aggregate;
+    return q->is_aggregate && !q->distinct; /* which needs the rows of a partition together */
 }
 
 /* Holds nothing any more. */

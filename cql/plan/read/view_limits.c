@@ -17,8 +17,7 @@ enum { ENTRIES_MAX = 4096, ENTRIES_GROWTH = 8 };
 /* True for DISTINCT, and for a GROUP BY of the partition key without aggregates. */
 static bool shows_first_rows(const struct select *q)
 {
-    return q->distinct ? !q->is_aggregate
-                       : q->groups && q->group_ck == 0 && q->aggregates_count == 0;
+    return q->distinct || (q->groups && q->group_ck == 0 && q->aggregates_count == 0);
 }
 
 /* Returns the fewest rows that complete a partition, or UINT64_MAX. A group ends with the first row
