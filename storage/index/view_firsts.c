@@ -1,6 +1,6 @@
-/* See view_firsts.h. The entries are read in steps. A step that ends in a partition that has reached
- * its limit is followed by a seek behind that partition. Steps grow while partitions are small, so
- * that these need no seek each. */
+/* See view_firsts.h. The entries are read in steps. A step that ends in a partition that has
+ * reached its limit is followed by a seek behind that partition. Steps grow while partitions are
+ * small, so that these need no seek each. */
 #include "storage/index/view_firsts.h"
 
 #include "cql/base/order.h"

@@ -27,7 +27,7 @@ err_t __wrap_entries_merge(struct level_writer *w, const struct merge_watch *wat
     return *done ? OK : __real_entries_merge(w, watch, p, pos, work_max, work, done);
 }
 
-/* --- The first entries of a view's partition are trusted to give its first rows ----------------- */
+/* --- The first entries of a view's partition are trusted to give its first rows --------------- */
 
 WRAPS(view_search_next_cut);
 bool __wrap_view_search_next_cut(const struct view_search *s, struct view_cut *cut)

@@ -110,7 +110,7 @@ static void search(struct sim *s, struct sim_op *op, int32_t v)
         op->page_size = (int32_t)sim_between(&s->work, 1, 30);
 }
 
-/* --- The first rows of the view's partitions --------------------------------------------------- */
+/* --- The first rows of the view's partitions -------------------------------------------------- */
 
 #define OF_ALL_VALUES " WHERE v IN (0, 1, 2, 3, 4, 5, 6, 7)"
 

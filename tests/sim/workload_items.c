@@ -75,7 +75,8 @@ static const char *const definitions[] = {
         "'AttributeDefinitions':[" ATTRIBUTE("p", "S") "," ATTRIBUTE("s", "N") ","
                                    ATTRIBUTE("g", "N") "," ATTRIBUTE("v", "N") "],"
         "'LocalSecondaryIndexes':[" INDEX("by_value", KEY("p", "HASH") "," KEY("v", "RANGE")) "],"
-        "'GlobalSecondaryIndexes':[" PARTIAL_INDEX("by_group", KEY("g", "HASH") "," KEY("v", "RANGE")) "]}",
+        "'GlobalSecondaryIndexes':["
+            PARTIAL_INDEX("by_group", KEY("g", "HASH") "," KEY("v", "RANGE")) "]}",
     CREATE("cold") "'KeySchema':[" KEY("p", "HASH") "],"
         "'AttributeDefinitions':[" ATTRIBUTE("p", "N") "]}",
     EXPIRE("plain"),
