@@ -9,15 +9,21 @@
  * entries name sees which of them are true, so there is no repair here. If a response is an error
  * or is overdue, the listing begins again as soon as the replica plan has enough nodes that owe
  * none and have not failed. If an error leaves too few, the caller reads the table without
- * entries. */
+ * entries.
+ *
+ * With a partition_limit, only so many first entries of each of the view's partitions are needed.
+ * The first ones of all answers together are among the first ones of each. */
 #include "server/coord/read_priv.h"
 
 #include "cql/base/order.h"
 #include "cql/data/nearest.h"
+#include "cql/data/terms.h"
 
 #include <stdlib.h>
 
 enum { FAR_TRIP_US = 100 * 1000, WANTED_GROWTH = 8 };
+/* If all entries are on the same nodes after all, it takes so many listings instead of one. */
+enum { SPREAD_MAX = 4 };
 /* The candidates of all nodes together, and the least share of one. */
 enum { CANDIDATES_BYTES_MAX = 8 << 20, CANDIDATES_SHARE_MIN = 128 << 10 };
 
@@ -40,6 +46,7 @@ struct listing {
     int64_t trip_us; /* FAR_TRIP_US, or the time of the slowest late answer */
     struct read_position start;
     uint32_t wanted; /* entries */
+    uint32_t spread; /* a node is expected to have one in so many of them */
     size_t held;
     bool stopped;
     err_t err;
@@ -101,6 +108,9 @@ static err_t choose(struct listing *l)
         for (uint8_t i = 0; i < c.count; i++)
             add(l, all.nodes[c.replicas[i]]);
     } while (key.n == 0 && after.value < INT64_MAX);
+    /* Every node has the first entries of a large partition of the view. */
+    bool is_spread = key.n == 0 && l->o.command->partition_limit == 0 && all.count > 0;
+    l->spread = is_spread ? (uint32_t)min_u64(l->view->members_count / all.count, SPREAD_MAX) : 1;
     return OK;
 }
 
@@ -126,6 +136,8 @@ static void ask_for_entries(struct listing *l, uint32_t i, struct message_queue 
     uint32_t wanted = l->wanted;
     if (l->view == NULL)
         wanted = read_share(wanted, l->count, 3);
+    else if (l->spread > 1) /* nodes own unequal parts of the ring */
+        wanted = (uint32_t)min_u64(read_share(wanted + wanted / 8, l->spread, 3), wanted);
     read_borrow(l->o.spares, m);
     m->head = (struct message){.sender = l->o.sender,
                                .part = l->read,
@@ -162,6 +174,15 @@ static void ask_for_entries(struct listing *l, uint32_t i, struct message_queue 
     message_push(out, &m->head);
 }
 
+/* Older nodes would apply the limit to all entries together. */
+static void drop_limit(struct listing *l)
+{
+    struct read_command *c = arena_new(l->o.arena, struct read_command);
+    *c = *l->o.command;
+    c->partition_limit = 0;
+    l->o.command = c;
+}
+
 struct listing *listing_start(struct coord_read *read, const struct coord_read_options *o,
                               bool all_nodes, struct message_queue *out)
 {
@@ -175,6 +196,8 @@ struct listing *listing_start(struct coord_read *read, const struct coord_read_o
     l->trip_us = FAR_TRIP_US;
     if (all_nodes) {
         l->view = view_ref(o->env->view);
+        if (o->command->partition_limit && l->view->features < FEATURE_STRETCHES)
+            drop_limit(l);
         err_t err = choose(l);
         if (err != OK) {
             l->count = 0;
@@ -283,6 +306,8 @@ static void put(const struct listing *l, struct entries *e, struct buf *out,
 {
     int (*order)(const void *, const void *) = l->o.command->reversed ? descending : order_bytes;
     const struct bytes *end = NULL;
+    uint32_t limit = l->o.command->partition_limit;
+    struct view_entry_counter counter = {0};
     *least = NULL;
     for (uint32_t i = 0; i < l->count; i++) {
         const struct message_read *m = &l->asked[i].message;
@@ -295,6 +320,8 @@ static void put(const struct listing *l, struct entries *e, struct buf *out,
         qsort(e->items, e->count, sizeof *e->items, order);
     for (size_t i = 0; i < e->count && (end == NULL || order(&e->items[i], end) <= 0); i++) {
         if (i > 0 && bytes_equal(e->items[i - 1], e->items[i]))
+            continue;
+        if (limit && view_entry_count(&counter, e->items[i]) > limit)
             continue;
         if (out->n == 0)
             result_begin_partition(out, l->o.command->keys[0]);
