@@ -9,9 +9,9 @@
  *
  * With several conditions, one replica may have the new value of one and another replica that of
  * the other. So all list the rows of the same leading condition, and say for each which probed
- * conditions they lack. A row is left out only if all replicas have listed it, and all lack the same
- * condition. If that leaves out nearly a whole chunk, the condition that has denied the most rows
- * leads the next one.
+ * conditions they lack. A row is left out only if all replicas have listed it, and all lack the
+ * same condition. If that leaves out nearly a whole chunk, the condition that has denied the most
+ * rows leads the next one.
  *
  * Replicas list most entries without reading their rows. Once a listed row has turned out to be
  * dead, they read each, because they pass dead rows faster than two rounds do. */

@@ -196,7 +196,7 @@ struct listing *listing_start(struct coord_read *read, const struct coord_read_o
     l->trip_us = FAR_TRIP_US;
     if (all_nodes) {
         l->view = view_ref(o->env->view);
-        if (o->command->partition_limit && l->view->features < FEATURE_STRETCHES)
+        if (o->command->partition_limit && l->view->features < FEATURE_CONDITIONS)
             drop_limit(l);
         err_t err = choose(l);
         if (err != OK) {

@@ -260,9 +260,8 @@ static uint32_t rows_wanted(void *ctx)
     if (is_full(x))
         return 1;
     uint32_t rows = x->m->budget.rows_max - x->rows;
-    return x->live_bytes
-               ? (uint32_t)min_u64(rows, bytes_wanted(ctx) / (x->live_bytes / x->rows + 1) + 1)
-               : rows;
+    return x->rows ? (uint32_t)min_u64(rows, bytes_wanted(ctx) / (x->live_bytes / x->rows + 1) + 1)
+                   : rows;
 }
 
 /* --- The machine ------------------------------------------------------------------------------ */

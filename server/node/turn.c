@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 enum { TURN_US_MAX = 2000, SLICES_US = 500, YIELDING_US = 30, MESSAGES_PER_CLOCK = 64 };
-/* The memory of so many requests stays in the processor's cache from their start to their answers. */
+/* The memory of so many requests stays in the processor's cache until they are answered. */
 enum { BURST_REQUESTS_MAX = 32 };
 
 void turn_init(struct turn *t, struct machines *m, uint32_t thread, struct now now,

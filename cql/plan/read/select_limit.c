@@ -20,17 +20,18 @@ enum { READS_MAX = 256 };
 
 /* --- Rows of each partition ------------------------------------------------------------------- */
 
+bool select_shows_first_rows(const struct select *q)
+{
+    return q->distinct || (q->groups && q->group_ck == 0 && q->aggregates_count == 0);
+}
+
 /* Returns how many live rows of a partition give all its results; 0 if that depends on the rows. */
 static uint64_t rows_needed(const struct select_run *r)
 {
     const struct select *q = r->select;
-    if (q->distinct) /* its filters are on the partition */
-        return 1;
-    if (q->where->filters)
+    if (q->where->filters && !q->distinct) /* whose filters are on the partition */
         return 0;
-    if (q->groups)
-        return q->group_ck == 0 && q->aggregates_count == 0;
-    return r->per_partition;
+    return select_shows_first_rows(q) ? 1 : q->groups ? 0 : r->per_partition;
 }
 
 void select_limit(struct select_run *r)
@@ -115,7 +116,7 @@ bool select_next_read(struct select_run *r, const struct read_command **command,
 
 /* --- Rows and keys at a time ------------------------------------------------------------------ */
 
-static uint64_t results_left(const struct select_run *r)
+uint64_t select_results_left(const struct select_run *r)
 {
     return min_u64(r->page_left, r->limit_left);
 }
@@ -124,7 +125,7 @@ uint32_t select_rows_in_all(const struct select_run *r)
 {
     if (!r->plainly)
         return UINT32_MAX;
-    return (uint32_t)min_u64(min_u64(results_left(r), r->per_partition), UINT32_MAX);
+    return (uint32_t)min_u64(min_u64(select_results_left(r), r->per_partition), UINT32_MAX);
 }
 
 /* As many rows are added as have given no result so far, so chunks double while few rows match. */
@@ -137,7 +138,7 @@ uint32_t select_rows_wanted(const struct select_run *r)
         return r->rank->nearest ? nearest_rows_wanted(r) : ROWS_AT_ONCE;
     if (q->is_aggregate || q->post_order)
         return ROWS_AT_ONCE;
-    uint64_t rows = min_u64(results_left(r), ROWS_AT_ONCE);
+    uint64_t rows = min_u64(select_results_left(r), ROWS_AT_ONCE);
     if (r->plainly && !r->skipping.is_allowed)
         return (uint32_t)rows;
     if (q->groups)
@@ -154,5 +155,5 @@ uint32_t select_keys_wanted(const struct select_run *r)
     if (r->view_read || r->rank)
         return UINT32_MAX;
     uint64_t rows = max_u64(r->partition_emitted, 1);
-    return (uint32_t)min_u64(results_left(r) / rows, UINT32_MAX - 1) + 1;
+    return (uint32_t)min_u64(select_results_left(r) / rows, UINT32_MAX - 1) + 1;
 }

@@ -250,6 +250,10 @@ bool select_may_search(const struct select_run *r);
 /* Sets which rows an index is to find, where one can. */
 err_t select_find(struct select_run *r) MUST_USE;
 
+/* True for DISTINCT, and for a GROUP BY of the partition key without aggregates. */
+bool select_shows_first_rows(const struct select *q);
+/* Returns how many more result rows the page has room for. */
+uint64_t select_results_left(const struct select_run *r);
 /* Sets the limit for the rows of each partition that replicas get. */
 void select_limit(struct select_run *r);
 /* Ends the read in hand if the replicas may have cut the partition at hand short. */

@@ -14,18 +14,12 @@ enum { SCANNED_ROW_COST = 64, LOOK_COST = 1024 };
 /* The most entries of one search, and how many more it asks for for each one that was of no use. */
 enum { ENTRIES_MAX = 4096, ENTRIES_GROWTH = 8 };
 
-/* True for DISTINCT, and for a GROUP BY of the partition key without aggregates. */
-static bool shows_first_rows(const struct select *q)
-{
-    return q->distinct || (q->groups && q->group_ck == 0 && q->aggregates_count == 0);
-}
-
 /* Returns the fewest rows that complete a partition, or UINT64_MAX. A group ends with the first row
  * of the next one. */
 static uint64_t partition_rows(const struct select_run *r)
 {
     const struct select *q = r->select;
-    if (shows_first_rows(q))
+    if (select_shows_first_rows(q))
         return 1;
     if (q->is_aggregate || r->per_partition == UINT64_MAX || (q->groups && q->group_ck == 0))
         return UINT64_MAX;
@@ -36,11 +30,9 @@ void view_limits_init(struct select_run *r)
 {
     struct view_read *v = r->view_read;
     const struct select *q = r->select;
-    /* Each partition is read in the order of the result. */
-    if (q->post_order && r->limit_left < r->per_partition)
-        r->per_partition = r->limit_left;
     uint64_t rows = partition_rows(r);
-    bool is_exact = (!q->groups || shows_first_rows(q)) && v->filters.count == r->filters.count;
+    bool is_exact =
+        (!q->groups || select_shows_first_rows(q)) && v->filters.count == r->filters.count;
     v->partition_most = is_exact ? rows : UINT64_MAX;
     if (r->command.is_range && q->table->ck_count && rows < ENTRIES_MAX)
         v->search.quota = (uint32_t)rows;
@@ -48,8 +40,8 @@ void view_limits_init(struct select_run *r)
 
 bool view_partition_is_complete(const struct select_run *r)
 {
-    return r->in_partition && (r->partition_skip ||
-                               (shows_first_rows(r->select) && r->select->groups && r->group_open));
+    return r->in_partition && (r->partition_skip || (select_shows_first_rows(r->select) &&
+                                                     r->select->groups && r->group_open));
 }
 
 /* Returns how many more result rows are wanted, or UINT64_MAX. */
@@ -57,7 +49,7 @@ static uint64_t results_left(const struct select_run *r)
 {
     if (r->select->is_aggregate || r->select->post_order)
         return UINT64_MAX;
-    return min_u64(r->page_left, r->limit_left);
+    return select_results_left(r);
 }
 
 void view_limits_set(struct select_run *r)
