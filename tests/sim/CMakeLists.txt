@@ -23,7 +23,8 @@ set(wraps store_tree_stream coord_write_reply commitlog_sync store_synced_seq co
     job_step_returned backups_work share_split shard_sweep repair_put_prepared repair_plan_grid_bits
     section_is_useful section_take_check repair_replica_request
     upkeep_check_ended store_check_end overload_serve turn_end
-    view_search_has view_search_next_cut pointers_write level_is_possible proposal_pointers_send pointer_of_row
+    view_search_has view_search_next_cut
+    pointers_write level_is_possible proposal_pointers_send pointer_of_row
     view_refuses_without_pointers own_request_read pointers_may_be_missing change_begin
     directories_hold pointer_is_superseded pointer_put_removal
     round_state_limit round_state_unsettled voter_complete leftover_rows_write
@@ -46,7 +47,7 @@ list(APPEND wraps store_tree_sums leaf_stretch_at leaf_walk_next run_sums_step r
 # For sim_stretches.c.
 list(APPEND wraps stretch_memory_note_write stretches_compare)
 # For plant_queries.c.
-list(APPEND wraps select_check_cut store_find)
+list(APPEND wraps select_allow_reads select_next_read)
 # For check_invariants.c.
 list(APPEND wraps saved_runs_open saved_level_link)
 list(APPEND wraps coord_read_reply coord_read_tick shard_end_turn control_message control_tick
@@ -133,7 +134,8 @@ if(NOT HELENUS_SANITIZE)
         credit-too-long expired-by-clock outlived-by-own-ttl long-ttl-taken raise-unconfirmed
         limit-without-look bound-without-credit look-too-soon
         unavailable-unreported unavailable-kept behind-unreported
-        first-entries-trusted candidates-asked-once ranked-twice rounds-not-reserved first-votes-unnoted
+        first-entries-trusted cut-unnoticed
+        candidates-asked-once ranked-twice rounds-not-reserved first-votes-unnoted
         unknown-as-refused item-read-at-one item-condition-ignored token-ignored seal-ignored
         streams-share-tag drop-unsettled
         record-skipped generation-kept item-not-indexed expiry-unconditional expiry-unmarked

@@ -1,31 +1,34 @@
 /* The planted bugs and situations of conditions and limits that replicas evaluate: see plant.c. */
-#include "cql/plan/read/select_priv.h"
-#include "storage/store_priv.h"
+#include "cql/plan/read/select.h"
 #include "tests/sim/sim.h"
 #include "tests/wrap.h"
 
-/* A partition that has reached the guessed limit passes for a whole one. */
-WRAPS(select_check_cut);
-void __wrap_select_check_cut(struct select_run *r)
+/* Replicas cut a partition before the guessed limit, so it passes for a whole one. */
+WRAPS(select_allow_reads);
+void __wrap_select_allow_reads(struct select_run *r)
 {
-    if (!plant_is(PLANT_CUT_UNNOTICED))
-        __real_select_check_cut(r);
-    if (r->skipping.wants_read)
-        coverage_reach(SITUATION_LIMIT_RAISED);
+    struct read_command *cmd = (struct read_command *)select_command(r);
+    uint32_t exact = cmd->partition_limit;
+    __real_select_allow_reads(r);
+    if (plant_is(PLANT_CUT_UNNOTICED) && cmd->partition_limit != exact)
+        cmd->partition_limit--;
 }
 
-/* A replica intersects the conditions by itself, and lists no row that it denies. */
-WRAPS(store_find);
-err_t __wrap_store_find(struct store *s, const struct read_command *cmd, struct read_position *pos,
-                        const struct read_budget *budget, struct arena *a, struct buf *out,
-                        bool *more, uint64_t *seq_used)
+WRAPS(select_next_read);
+bool __wrap_select_next_read(struct select_run *r, const struct read_command **command,
+                             const struct read_position **position)
 {
-    if (!plant_is(PLANT_INTERSECTED_ALONE) || !find_lists(cmd->find))
-        return __real_store_find(s, cmd, pos, budget, a, out, more, seq_used);
-    struct read_budget unmarked = *budget;
+    bool follows = __real_select_next_read(r, command, position);
+    if (follows)
+        coverage_reach(SITUATION_LIMIT_RAISED);
+    return follows;
+}
+
+void plant_drop_denied(struct buf *out, size_t begin)
+{
     struct buf list = {0};
-    unmarked.marks = NULL;
-    err_t err = __real_store_find(s, cmd, pos, &unmarked, a, &list, more, seq_used);
+    buf_put(&list, out->p + begin, out->n - begin);
+    out->n = begin;
     const uint8_t *begun = NULL;
     for (struct result_ops it = result_ops(buf_bytes(&list)); result_next_op(&it);) {
         bool is_kept = it.op.kind == OP_ROW && it.op.body.n == 0;
@@ -39,5 +42,4 @@ err_t __wrap_store_find(struct store *s, const struct read_command *cmd, struct 
             op_put_end(out);
     }
     buf_free(&list);
-    return err;
 }

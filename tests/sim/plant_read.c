@@ -145,6 +145,14 @@ err_t __wrap_store_read(struct store *s, const struct read_command *cmd, struct 
         err_t err = __real_store_read(s, cmd, pos, &b, a, out, more, seq_used);
         return err == ERR_WOULD_BLOCK ? OK : err;
     }
+    if (plant_is(PLANT_INTERSECTED_ALONE) && cmd->find && !cmd->table->base &&
+        find_lists(cmd->find)) {
+        size_t begin = out->n;
+        b.marks = NULL;
+        err_t err = __real_store_read(s, cmd, pos, &b, a, out, more, seq_used);
+        plant_drop_denied(out, begin);
+        return err;
+    }
     struct sim_node *n = sim_level_writer();
     if (n == NULL || n->sim->options.entry_us == 0 || cmd->table->ks->is_system)
         return __real_store_read(s, cmd, pos, &b, a, out, more, seq_used);

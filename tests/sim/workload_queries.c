@@ -120,7 +120,8 @@ static bool next_write(struct sim *s, struct sim_op *op)
         APPEND(op, "DELETE FROM ks.asked USING TIMESTAMP %lld WHERE k = %d AND c >= %d AND c < %d",
                at, k, from, to);
     else
-        APPEND(op, "UPDATE ks.asked USING TIMESTAMP %lld SET s = %d, %c = %d WHERE k = %d AND c IN (",
+        APPEND(op,
+               "UPDATE ks.asked USING TIMESTAMP %lld SET s = %d, %c = %d WHERE k = %d AND c IN (",
                at, k, names[column], v, k);
     for (int32_t c = from; c < to && c < rows_in(k); c++) {
         int32_t row = row_of(k, c);
@@ -208,11 +209,13 @@ static void next_query(struct sim *s, struct sim_op *op)
     q->is_sorted = is_in && sim_chance(&s->work, 50);
     APPEND(op, "%s", q->is_sorted ? " ORDER BY c DESC" : "");
     if (sim_chance(&s->work, searches ? 25 : 60))
-        APPEND(op, " PER PARTITION LIMIT %u", q->per_partition = (uint32_t)sim_between(&s->work, 1, 4));
+        APPEND(op, " PER PARTITION LIMIT %u",
+               q->per_partition = (uint32_t)sim_between(&s->work, 1, 4));
     if (sim_chance(&s->work, q->is_sorted ? 80 : 20))
         APPEND(op, " LIMIT %u", q->limit = (uint32_t)sim_between(&s->work, 1, 12));
     APPEND(op, " ALLOW FILTERING");
-    op->page_size = !q->is_sorted && sim_chance(&s->work, 50) ? (int32_t)sim_between(&s->work, 1, 12) : -1;
+    op->page_size =
+        !q->is_sorted && sim_chance(&s->work, 50) ? (int32_t)sim_between(&s->work, 1, 12) : -1;
 }
 
 /* True if the row must have had one of these values in the column throughout the query. */
@@ -285,7 +288,8 @@ static void see_row(struct sim *s, const struct sim_op *op, const struct bytes *
 /* True if a limit may have left out the row. The order of partitions is not known here. */
 static bool is_beyond_limit(const struct query *q, int32_t k, int32_t c)
 {
-    bool is_behind = q->rows_of[k] == 0 || (q->is_sorted ? c < q->last_c_of[k] : c > q->last_c_of[k]);
+    bool is_behind =
+        q->rows_of[k] == 0 || (q->is_sorted ? c < q->last_c_of[k] : c > q->last_c_of[k]);
     if (q->rows_of[k] == q->per_partition && is_behind)
         return true;
     if (q->rows < q->limit)
