@@ -98,7 +98,8 @@ def test_a_trace_names_the_path_and_what_was_read(tables):
              'scan of the token range, at first 20 rows of each partition, filtered', 'live rows'),
             ('WHERE p0 IN (1, 2) PER PARTITION LIMIT 3',
              '2 partitions by key, 3 rows of each partition', 'Read 3 live rows')):
-        result = session.execute(statement(f'SELECT * FROM small.wide {text}', 'QUORUM'), trace=True)
+        query = statement(f'SELECT * FROM small.wide {text}', 'QUORUM')
+        result = session.execute(query, trace=True)
         events = result.get_query_trace(max_wait_sec=20).events
         assert f'Access path: {path}' in [e.description for e in events]
         assert len({e.source for e in events if step in e.description}) >= 2
@@ -133,7 +134,8 @@ def queries_with_results(rows):
 @pytest.mark.slow
 def test_replicas_that_each_have_a_part_of_the_updates(make_cluster):
     """No read repairs them, and the lists and partitions are longer than a chunk."""
-    cluster = make_cluster({'dc': 3}, 'hinted_handoff_enabled=false', 'auto_repair={enabled: false}')
+    cluster = make_cluster({'dc': 3}, 'hinted_handoff_enabled=false',
+                           'auto_repair={enabled: false}')
     draw = random.Random(SEED)
     cluster.wire(cluster.nodes[0]).query(KEYSPACE % 'ks')
     c = connection_to(cluster, 'ks')

@@ -32,7 +32,8 @@ RARE_CONDITION = r'\bv[0124] ((=|>=?|CONTAINS) 10\d|IN \((10\d(, )?)*\))'
 
 def is_filtered(text):
     """True if rows are rejected by a column without an index, and no index finds few of them."""
-    return (text.endswith('ALLOW FILTERING') and re.search(r'WHERE .*\b(v3|[pc]\d)\b[ ,)]+[<>=I]', text)
+    return (text.endswith('ALLOW FILTERING')
+            and re.search(r'WHERE .*\b(v3|[pc]\d)\b[ ,)]+[<>=I]', text)
             and not re.search(RARE_CONDITION, text))
 
 
