@@ -4,7 +4,9 @@
     tools/measure/real_size.py --bytes 15G --memory 4G --cassandra 10
 
 It runs once with a time series and once with random rows. In each step, clients write 2,000 new
-rows and read 200 old ones a second. At the end, the node that joined must have every row."""
+rows and read 200 old ones a second. A step's totals include that. Its note has what the clients
+alone cost in as much time, on the nodes that served them before the step. At the end, the node that
+joined must have every row."""
 
 from __future__ import annotations
 
@@ -24,7 +26,7 @@ from typing import Any
 
 sys.path[0] = str(pathlib.Path(__file__).resolve().parents[1])
 from measure import course, memory, process  # noqa: E402
-from measure.course import Course, Node, Spent, expect  # noqa: E402
+from measure.course import Course, Node, Spent, Step, expect  # noqa: E402
 from measure.said import Failure  # noqa: E402
 from measure.servers import CASSANDRA, CASSANDRA_SETTINGS  # noqa: E402
 
@@ -46,6 +48,7 @@ class Table:
     is_series: bool
     rounds: int = 0  # that are written
     loaded: int = 0  # of those, before the clients began. No replica misses these.
+    alone: Step | None = None  # the clients' last step without other work, and the rows they wrote
 
     def shape(self, rounds: int) -> tuple[object, ...]:
         """The options of helenus-stress for a table with so many rounds."""
@@ -128,10 +131,17 @@ def latency(name: str, windows: list[dict[str, Any]]) -> str:
     return f"{name} {statistics.median(p99):,.1f} ms, at worst {max(p99):,.0f}"
 
 
+def clients_part(alone: Step, rows: int) -> str:
+    """What the clients cost without a step, while they write so many rows."""
+    times = rows / alone.work
+    cpu_s, written_mb = alone.spent.cpu_s * times, alone.spent.written_bytes * times / 1e6
+    return f"the clients alone: {cpu_s:,.1f} s CPU, {written_mb:,.0f} MB"
+
+
 @contextlib.contextmanager
-def under_load(c: Course, table: Table, node: Node, name: str) -> Iterator[None]:
+def under_load(c: Course, table: Table, node: Node, name: str) -> Iterator[Step]:
     """A step whose note has the clients' p99 in the median window, and in the worst one."""
-    has_ended = False
+    has_ended, rounds = False, table.rounds
 
     def repeat(is_writer: bool) -> list[dict[str, Any]]:
         windows: list[dict[str, Any]] = []
@@ -144,15 +154,24 @@ def under_load(c: Course, table: Table, node: Node, name: str) -> Iterator[None]
         writes, reads = pool.submit(repeat, True), pool.submit(repeat, False)
         begun = time.monotonic()
         try:
-            yield
+            yield step
         finally:
             has_ended, step.wall_s = True, time.monotonic() - begun
         step.note = f"p99 of {latency('writes', writes.result())}; {latency('reads', reads.result())}"
+        if table.alone:
+            step.note += f"; {clients_part(table.alone, (table.rounds - rounds) * ROUND)}"
 
 
 def idle(c: Course, table: Table, node: Node, name: str) -> None:
-    with under_load(c, table, node, name):
+    table.alone, rounds = None, table.rounds
+    with under_load(c, table, node, name) as step:
         time.sleep(6 * WINDOW_S - 1)
+    table.alone = dataclasses.replace(step, work=(table.rounds - rounds) * ROUND)
+
+
+def wait_for_compactions(node: Node) -> None:
+    while not re.search(r"pending tasks:? +0\b", node.nodetool("compactionstats")):
+        time.sleep(1)
 
 
 def wait_until_up(first: Node, count: int) -> None:
@@ -168,6 +187,7 @@ def move(c: Course, table: Table, title: str, size: int, is_cassandra: bool) -> 
     with c.step(f"{title}: load", rounds * ROUND):
         table.write(first, rounds, *MANY)
         first.nodetool("flush")
+        wait_for_compactions(first)
     table.loaded = rounds
     idle(c, table, first, f"{title}: the clients alone")
     if is_cassandra:
@@ -178,6 +198,9 @@ def move(c: Course, table: Table, title: str, size: int, is_cassandra: bool) -> 
     with under_load(c, table, first, f"{title}: join"):
         second.start()
         wait_until_up(first, 2)
+    with c.step(f"{title}: compactions after the join", table.rounds * ROUND):
+        wait_for_compactions(first)
+        wait_for_compactions(second)
     idle(c, table, first, f"{title}: the clients alone, on two nodes")
     with under_load(c, table, first, f"{title}: first repair"):
         first.nodetool("repair", "stress")
