@@ -630,7 +630,7 @@ static err_t set_config(struct config_values *v, struct config *c)
     struct machine machine = machine_of_process();
     uint32_t loops = config_fit_cores(v, machine);
     config_fit_memory(v, machine.memory_bytes, loops);
-    *c = (struct config){.loops = loops};
+    *c = (struct config){.loops = loops, .memory_bytes = machine.memory_bytes};
     set_fields(v, c);
     log_set_format(c->log_format); /* what follows may warn */
     TRY(config_set_s3(v, c));

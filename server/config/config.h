@@ -64,6 +64,8 @@ struct config {
     int64_t flush_writers, compactors;
     bool allow_open_access, allow_stale_start, recover_lost_files;
     enum rolled_back_start rolled_back_start;
+    /* What the process could use of its machine when it started. */
+    uint64_t memory_bytes;
     /* Of the whole node; each shard has a part. */
     size_t memtable_bytes;
     size_t vector_index_bytes;

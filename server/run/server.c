@@ -128,7 +128,7 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
     size_t map_bytes = s->config->level_map_bytes ? s->config->level_map_bytes : default_bytes;
     shard_fault_watch();
     /* Memtables and requests take about a quarter. */
-    size_t cache_bytes = (size_t)(machine_of_process().memory_bytes / 4 * 3);
+    size_t cache_bytes = (size_t)(s->config->memory_bytes / 4 * 3);
     kv_ahead_share_memory(cache_bytes, count);
     /* A flush into a larger file rewrites its pages at random, even if they are all cached. */
     size_t sparse_bytes = 4 * s->config->memtable_bytes;
@@ -641,7 +641,7 @@ static err_t open_admin(struct server *s, struct fail *fail)
     struct admin_options o = {
         .control = control,
         .lanes = (uint16_t)(s->machines.loops_count + 1),
-        .memory_bytes = machine_of_process().memory_bytes,
+        .memory_bytes = s->config->memory_bytes,
         .sender = &s->admin_sender,
         .process = process_of,
         .driver = &server_admin_driver,
