@@ -14,8 +14,11 @@ static int64_t earlier(int64_t a, int64_t b)
     return a == 0 || (b && b < a) ? b : a;
 }
 
+/* The time 0 is none, and stays so. */
 static int64_t with_margin(int64_t us, int64_t now_us)
 {
+    if (us == 0)
+        return 0;
     us = us < now_us ? us - (now_us - us) / MARGIN_PART : now_us;
     return us > 0 ? us : 1;
 }
@@ -47,15 +50,13 @@ void repairer_choose_hints(const struct repairer *r, struct wall_us equal_until,
                            struct repair_session_options *o)
 {
     const struct coord_env *e = repairer_env(r);
-    int64_t now_us = e->now.wall.us, repaired = repaired_us(r, o);
+    int64_t now_us = e->now.wall.us, repaired = with_margin(repaired_us(r, o), now_us);
+    /* It has no margin, which would reach the copied rows in the level (repair_shard.c). */
     int64_t copied = equal_until.us ? repair_in_flight_since_us(equal_until) : 0;
-    int64_t known = earlier(first_missed_us(e->view, o), copied);
-    int64_t likely = known ? known : repair_in_flight_since_us(e->now.wall);
+    int64_t known = earlier(with_margin(first_missed_us(e->view, o), now_us), copied);
+    int64_t likely = known ? known : with_margin(repair_in_flight_since_us(e->now.wall), now_us);
     o->is_behind = known != 0;
     /* What was missed before the last repair has been delivered by it. */
-    o->since_us[0] = with_margin(likely > repaired ? likely : repaired, now_us);
-    /* A margin would reach the copied rows that went into the level (repair_shard.c). */
-    if (likely == copied && likely > repaired && likely > 0 && likely < now_us)
-        o->since_us[0] = copied;
-    o->since_us[1] = with_margin(repaired ? repaired : likely, now_us);
+    o->since_us[0] = likely > repaired ? likely : repaired;
+    o->since_us[1] = repaired ? repaired : with_margin(likely, now_us);
 }
