@@ -141,13 +141,13 @@ enum tree_expiry {
     TREE_UNKNOWN,
 };
 /* Finds out whether all atoms of the leaves [first, end) expire. If so, *expiry_s is raised to a
- * second by which all of them have. */
+ * second by which all of them have. With TREE_UNDYING, *leaf is the first with such an atom. */
 enum tree_expiry store_tree_expiry(struct store *s, const struct table *t, uint32_t first,
-                                   uint32_t end, int64_t *expiry_s);
-/* After TREE_UNDYING: searches these leaves for a row with such an atom. *out lives until the next
+                                   uint32_t end, int64_t *expiry_s, uint32_t *leaf);
+/* After TREE_UNDYING: searches that leaf for a row with such an atom. *out lives until the next
  * call, which tries that row first. *is_new is false if the last call has found it too. Returns
  * ERR_BUSY if the search needs another call, and ERR_NOT_FOUND if it has ended without a row. */
-err_t store_find_undying(struct store *s, const struct table *t, uint32_t first, uint32_t end,
+err_t store_find_undying(struct store *s, const struct table *t, uint32_t leaf,
                          struct tree_entry *out, bool *is_new) MUST_USE;
 
 /* --- Checks: begin, steps, end --- */

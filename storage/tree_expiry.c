@@ -8,7 +8,6 @@
 /* Entries of one call. */
 enum { SCANNED_MAX = 1024 };
 
-/* *leaf is the one that has an undying atom, if any. */
 static enum tree_expiry expiry_of_leaves(const struct tree_view *v, const struct table *t,
                                          uint32_t first, uint32_t end, int64_t *expiry_s,
                                          uint32_t *leaf)
@@ -34,14 +33,13 @@ static enum tree_expiry expiry_of_leaves(const struct tree_view *v, const struct
 }
 
 enum tree_expiry store_tree_expiry(struct store *s, const struct table *t, uint32_t first,
-                                   uint32_t end, int64_t *expiry_s)
+                                   uint32_t end, int64_t *expiry_s, uint32_t *leaf)
 {
     struct tree_view v;
-    uint32_t leaf;
     bool has;
     err_t err = tree_view_begin(s, t, &v, &has);
     enum tree_expiry found = err != OK || (has && v.leaves < end) ? TREE_UNKNOWN
-                             : has ? expiry_of_leaves(&v, t, first, end, expiry_s, &leaf)
+                             : has ? expiry_of_leaves(&v, t, first, end, expiry_s, leaf)
                                    : TREE_EXPIRES;
     tree_view_end(s, &v, TOKEN_MIN, TOKEN_MAX, err);
     return found;
@@ -82,17 +80,14 @@ static err_t search_leaf(struct undying_search *x, struct tree_view *v, uint32_t
     return err;
 }
 
-err_t store_find_undying(struct store *s, const struct table *t, uint32_t first, uint32_t end,
+err_t store_find_undying(struct store *s, const struct table *t, uint32_t leaf,
                          struct tree_entry *out, bool *is_new)
 {
     struct undying_search *x = &s->undying;
     struct tree_view v;
-    int64_t expiry_s = 0;
-    uint32_t leaf;
     bool has;
     err_t err = tree_view_begin(s, t, &v, &has);
-    if (err == OK && (!has || v.leaves < end ||
-                      expiry_of_leaves(&v, t, first, end, &expiry_s, &leaf) != TREE_UNDYING))
+    if (err == OK && !has)
         err = ERR_NOT_FOUND;
     if (err == OK) {
         x->behind.begun &= uuid_equal(&x->table_id, &t->id) && tree_leaf(x->behind.token) == leaf;

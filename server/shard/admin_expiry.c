@@ -31,11 +31,12 @@ static bool has_all_older_writes(struct shard *s, const struct table *t)
     return false;
 }
 
-/* Values without a TTL are reported at once, because the user must do something about them. */
-static enum expiry_wait look(struct shard *s, const struct table *t, uint32_t leaf,
-                             int64_t *expiry_s)
+/* Values without a TTL are reported at once, because the user must do something about them. *leaf
+ * is then the one that has them. */
+static enum expiry_wait look(struct shard *s, const struct table *t, uint32_t first,
+                             int64_t *expiry_s, uint32_t *leaf)
 {
-    enum tree_expiry found = store_tree_expiry(s->store, t, leaf, leaf + EXPIRY_LEAVES, expiry_s);
+    enum tree_expiry found = store_tree_expiry(s->store, t, first, first + EXPIRY_LEAVES, expiry_s, leaf);
     if (found == TREE_UNDYING)
         return EXPIRY_AWAITS_DELETION;
     if (!has_all_older_writes(s, t))
@@ -61,7 +62,7 @@ static void name_row(struct shard *s, const struct table *t, uint32_t leaf, stru
 {
     struct tree_entry row;
     bool is_new;
-    err_t err = store_find_undying(s->store, t, leaf, leaf + EXPIRY_LEAVES, &row, &is_new);
+    err_t err = store_find_undying(s->store, t, leaf, &row, &is_new);
     json_object_set_new(m->result, "is_searching", json_boolean(err == ERR_BUSY));
     if (err != OK)
         return;
@@ -80,8 +81,8 @@ void admin_expiry(struct shard *s, struct message_admin *m)
 {
     const struct table *t = admin_find_table(s->host.schema, text_at(m->args, "table"));
     int64_t expiry_s = 0;
-    uint32_t leaf = (uint32_t)number_at(m->args, "leaf");
-    enum expiry_wait wait = t ? look(s, t, leaf, &expiry_s) : EXPIRY_AWAITS_TREE;
+    uint32_t first = (uint32_t)number_at(m->args, "leaf"), leaf = 0;
+    enum expiry_wait wait = t ? look(s, t, first, &expiry_s, &leaf) : EXPIRY_AWAITS_TREE;
     m->result = json_pack("{s:i,s:I}", "wait", (int)wait, "expiry_s", (json_int_t)expiry_s);
     if (wait == EXPIRY_AWAITS_DELETION)
         name_row(s, t, leaf, m);

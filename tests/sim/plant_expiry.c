@@ -41,11 +41,11 @@ struct schema *__wrap_schema_advance_ttl_limits(const struct schema *s,
 
 WRAPS(store_tree_expiry);
 enum tree_expiry __wrap_store_tree_expiry(struct store *s, const struct table *t, uint32_t first,
-                                          uint32_t end, int64_t *expiry_s)
+                                          uint32_t end, int64_t *expiry_s, uint32_t *leaf)
 {
     if (plant_is(PLANT_LIMIT_WITHOUT_LOOK))
         return TREE_EXPIRES;
-    enum tree_expiry found = __real_store_tree_expiry(s, t, first, end, expiry_s);
+    enum tree_expiry found = __real_store_tree_expiry(s, t, first, end, expiry_s, leaf);
     if (*expiry_s && plant_is(PLANT_BOUND_WITHOUT_CREDIT))
         *expiry_s -= t->purged.credit_s;
     return found;
