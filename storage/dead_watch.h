@@ -13,6 +13,9 @@
 struct dead_watch {
     /* True if it has seen a dead row since dead_watch_reset(). */
     bool is_used;
+    /* Set by the caller while its read leaves out a stretch. A replica that has flushed has no rows
+     * that a partition or range tombstone covers, so these count only then. */
+    bool counts_covered;
     /* Of the sequence in hand: its dead rows, and the live rows of the partition before it. */
     uint32_t length, live_rows;
     /* Its first bound, the one up to which it is reported, and the next candidate for that. */

@@ -349,13 +349,12 @@ static err_t project_rows(struct reader *r)
     return OK;
 }
 
-/* Tells the watch of a dead row or a range tombstone. A replica that has flushed has no covered
- * rows, so these count only in a read that leaves out a stretch anyway, which divides its slice. */
+/* Tells the watch of a dead row or a range tombstone. */
 static __attribute__((noinline)) err_t watch_dead(struct reader *r, struct bytes ck,
                                                   bool is_covered)
 {
     struct dead_place at = {ck, r->live_rows, BYTES_NULL};
-    if (r->from->watch == NULL || (is_covered && r->cmd->slices_count == 1))
+    if (r->from->watch == NULL || (is_covered && !r->from->watch->counts_covered))
         return OK;
     if (r->live_rows == r->live_rows_before)
         at.slice_from = r->cmd->reversed ? r->slice->upper : r->slice->lower;

@@ -382,7 +382,9 @@ err_t read_around_stretches(const struct stretch_read *x)
     plan_begin(&p, x, x->pos);
     if (may_use)
         plan_read(&p);
+    x->store->watch.counts_covered = p.stretches_count > 0;
     err_t err = read_slices(&p);
+    x->store->watch.counts_covered = false;
     if (x->store->watch.is_used)
         err = learn_found(&p, err, may_use);
     if (err == OK)
