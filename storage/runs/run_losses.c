@@ -10,11 +10,6 @@ static bool is_replicated(const struct table *t)
            replication_factor_total(&t->ks->replication) > 1;
 }
 
-static size_t word_of(const struct table *t)
-{
-    return t->slot / 64 % ALONE_WORDS;
-}
-
 void store_runs_tell_others(struct store *s, int64_t now_s,
                             bool (*is_alone)(void *ctx, const struct keyspace *ks), void *ctx)
 {
@@ -24,23 +19,24 @@ void store_runs_tell_others(struct store *s, int64_t now_s,
     uint64_t alone[ALONE_WORDS] = {0};
     bool answer = false;
     for (size_t i = 0; i < s->tables.runs.count; i++) {
-        const struct table *t = store_table_of_runs(s, &s->tables.runs.items[i]);
+        const struct run_list *l = &s->tables.runs.items[i];
+        const struct table *t = store_table_of_runs(s, l);
         if (t == NULL || !is_replicated(t))
             continue;
         if (t->ks != asked)
             answer = is_alone(ctx, asked = t->ks);
-        alone[word_of(t)] |= (uint64_t)answer << t->slot % 64;
+        alone[l->kv_slot / 64] |= (uint64_t)answer << l->kv_slot % 64;
     }
     for (size_t i = 0; i < ALONE_WORDS; i++)
         __atomic_store_n(&s->runs.alone[i], alone[i], __ATOMIC_RELAXED);
     __atomic_store_n(&s->runs.told_s, now_s, __ATOMIC_RELAXED);
 }
 
-int64_t runs_others_horizon_s(const struct store *s, const struct table *t)
+int64_t runs_others_horizon_s(const struct store *s, const struct table *t, uint32_t kv_slot)
 {
     int64_t now_s = __atomic_load_n(&s->runs.told_s, __ATOMIC_RELAXED);
-    uint64_t alone = __atomic_load_n(&s->runs.alone[word_of(t)], __ATOMIC_RELAXED);
-    if (!is_replicated(t) || (alone >> t->slot % 64 & 1))
+    uint64_t alone = __atomic_load_n(&s->runs.alone[kv_slot / 64], __ATOMIC_RELAXED);
+    if (!is_replicated(t) || (alone >> kv_slot % 64 & 1))
         return INT64_MIN;
     return now_s ? horizon_of_anyone(t, now_s) : INT64_MAX - 1;
 }
@@ -52,7 +48,7 @@ static struct token_set doubted_tokens(const struct store *s, const struct table
     struct token_set tokens = {0};
     const struct map_loss *losses;
     size_t count = entry_map_losses(m, &losses);
-    int64_t horizon_s = count ? runs_others_horizon_s(s, t) : INT64_MIN;
+    int64_t horizon_s = count ? runs_others_horizon_s(s, t, m->slot) : INT64_MIN;
     for (size_t i = 0; i < count && horizon_s != INT64_MIN; i++)
         if (losses[i].first_deletion_s <= horizon_s)
             token_set_include(&tokens, token_before(level_token(losses[i].from)),

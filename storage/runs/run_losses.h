@@ -10,8 +10,9 @@
 #include "storage/runs/run_list.h"
 #include "storage/store.h"
 
-/* Returns the second up to which another replica may have purged, or INT64_MIN. */
-int64_t runs_others_horizon_s(const struct store *s, const struct table *t);
+/* Returns the second up to which another replica may have purged, or INT64_MIN. kv_slot is the
+ * table's in the level. */
+int64_t runs_others_horizon_s(const struct store *s, const struct table *t, uint32_t kv_slot);
 
 /* Takes the place of level_writer_end() for a writer of the store's level, on that writer's thread.
  *

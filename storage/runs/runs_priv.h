@@ -54,7 +54,7 @@ struct run_pin {
     struct uuid session;
     uint64_t last;
 };
-enum { RUN_PINS_MAX = 64, ALONE_WORDS = 64 };
+enum { RUN_PINS_MAX = 64, ALONE_WORDS = LEVEL_SLOTS_MAX / 64 };
 
 struct store_runs {
     /* Where the files are; malloc'ed. */
@@ -67,7 +67,7 @@ struct store_runs {
     /* The wall second of the last look for work. */
     int64_t wall_s;
     /* What store_runs_tell_others() last said, for jobs to read atomically: its second, or 0, and a
-     * bit for each table whose rows may have no other replica, by its slot modulo the bits. */
+     * bit for each table whose rows may have no other replica, by its kv slot. */
     int64_t told_s;
     uint64_t alone[ALONE_WORDS];
     /* True if the last flush found no room for a run. */

@@ -91,9 +91,9 @@ void __wrap_run_list_replace(struct run_list *l, const struct run *output)
 
 /* Planted: the level keeps the rows that the tombstones of a lost run have covered. */
 WRAPS(runs_others_horizon_s);
-int64_t __wrap_runs_others_horizon_s(const struct store *s, const struct table *t)
+int64_t __wrap_runs_others_horizon_s(const struct store *s, const struct table *t, uint32_t kv_slot)
 {
-    return plant_is(PLANT_LOST_RUN_UNCOVERS) ? INT64_MIN : __real_runs_others_horizon_s(s, t);
+    return plant_is(PLANT_LOST_RUN_UNCOVERS) ? INT64_MIN : __real_runs_others_horizon_s(s, t, kv_slot);
 }
 
 /* Planted: a sweep also makes the runs void that were written after it began. */

@@ -285,6 +285,7 @@ static void test_an_only_replica_of_another_keyspace(void **state)
     (void)state;
     struct bench *b = lose_tombstones(100 * GRACE_S, false);
     add_replicated_keyspace(b, b->node.schema, "other");
+    b->node.schema->next_slot = table_of(b)->slot + (1 << 16); /* as after many drops */
     const struct table *other = node_table_in(&b->node, "other", "t", NULL, NULL);
     for (int64_t ts = 1; ts <= 2; ts++) { /* the first flush goes into the level */
         put_simple(&b->node, other, bytes_str("p"), bytes_str("c"), ts, bytes_str("v"));
@@ -293,7 +294,8 @@ static void test_an_only_replica_of_another_keyspace(void **state)
     assert_int_equal(store_run_stats(b->node.store, other).count, 1);
     pass_s(b, 1);
     store_runs_tell_others(b->node.store, wall_s(b->node.now.wall), is_other, NULL);
-    assert_true(runs_others_horizon_s(b->node.store, other) == INT64_MIN);
+    uint32_t kv_slot = catalogue_record(&b->node.store->tables, other)->kv_slot;
+    assert_true(runs_others_horizon_s(b->node.store, other, kv_slot) == INT64_MIN);
     find_damage(b, BY_SWEEP);
     assert_int_equal(count_returned(b), 0);
     bench_free(b);
