@@ -409,8 +409,6 @@ err_t store_vectors_failure(const struct store *s);
 
 /* --- Blocks --- */
 
-/* While `defers` holds, no table gets its first Bloom filter (level/level_filter.h). */
-void store_defer_filters(struct store *s, bool defers);
 /* True if a walk is to begin now, and not to pause: an index is to be built, rows are to be packed
  * in another way, damage was met, or an eighth of what is stored can be purged. Where only the
  * memtable keeps that from being purged, it makes store_flush_wanted() true instead. */

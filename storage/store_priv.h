@@ -90,9 +90,8 @@ struct store {
      * those of them that were passed by the thousand. */
     uint64_t covered_read, covered_in_bulk;
 
-    /* Atomic: see store_allow_file_version() and store_defer_filters(). */
+    /* Atomic: see store_allow_file_version(). */
     uint32_t file_version_max;
-    bool defers_filters;
     /* True if the file is larger than its share of the page cache. Only then do filters pay. */
     bool exceeds_cache;
     /* A sum that changes with each new hole, and is 0 without any; and when it was seen to. */

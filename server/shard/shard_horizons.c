@@ -94,19 +94,11 @@ static void forget_records(struct shard *s, const struct schema *schema)
     horizons_forget(s->horizons, schema);
 }
 
-/* A joining node is not read from, and would build its Bloom filters again at each doubling. */
-static bool is_being_filled(const struct view *v)
-{
-    const struct member *self = view_self(v);
-    return self == NULL || (self->is_joining && v->changes.step != CHANGE_BOTH);
-}
-
 /* Tells the store what a view means for it. While members change nothing is forgotten that a node
  * may lack which copies ranges. Nor is anything by a clock that may be years ahead. */
 static void tell_store(struct shard *s, const struct view *v)
 {
     store_allow_file_version(s->store, features_file_version(v->features));
-    store_defer_filters(s->store, is_being_filled(v));
     horizons_doubt_clock(s->horizons, v->changes.time_is_unsure);
     horizons_stand(s->horizons, v->changes.since_epoch      ? v->changes.since_s
                                 : v->changes.time_is_unsure ? 0

@@ -109,7 +109,8 @@ bool chores_purged(struct level_table *t, const struct table *table, enum store_
     s->repacked = repacks ? 0 : s->repacked;
     /* The bounds of a filter's pieces are keys, which may have been purged. */
     bool refilters = renewal == RENEW_BLOCKS && t->filter.state != FILTER_NONE;
-    t->filter.state = refilters ? FILTER_OUTDATED : t->filter.state;
+    if (refilters)
+        t->filter = (struct level_filter){.state = FILTER_OUTDATED};
     return renews || repacks || refilters;
 }
 

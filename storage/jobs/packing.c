@@ -30,8 +30,8 @@ static bool wants_filter(const struct store *s, const struct level_table *t,
 {
     if (t->filter.state != FILTER_NONE)
         return level_filter_is_due(&t->filter);
-    return s->options.runs && !__atomic_load_n(&s->defers_filters, __ATOMIC_RELAXED) &&
-           !table_is_local(table) && t->blocks.block_bytes > s->options.runs->filter_bytes_min;
+    return s->options.runs && !table_is_local(table) &&
+           t->blocks.block_bytes > s->options.runs->filter_bytes_min;
 }
 
 bool store_wants_upkeep(const struct store *s, const struct level_table *t,
@@ -67,12 +67,6 @@ void store_table_may_need_upkeep(struct store *s, const struct table *table)
 {
     const struct level_table *t = catalogue_record(&s->tables, table);
     s->purge->needs_upkeep |= t && store_wants_upkeep(s, t, table);
-}
-
-void store_defer_filters(struct store *s, bool defers)
-{
-    if (__atomic_exchange_n(&s->defers_filters, defers, __ATOMIC_RELAXED) != defers)
-        store_upkeep_look(s);
 }
 
 void store_renew(struct store *s, enum store_renewal renewal)

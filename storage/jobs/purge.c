@@ -394,7 +394,7 @@ struct purge_progress store_purge_progress(const struct store *s)
         if (table && t->blocks.repacks)
             return (struct purge_progress){table->base ? table->base : table, WALK_REPACKS,
                                            t->blocks.repacked};
-        if (table && t->filter.state == FILTER_BUILDING)
+        if (table && t->filter.state >= FILTER_BUILDING)
             return (struct purge_progress){table->base ? table->base : table, WALK_BUILDS_FILTER,
                                            (uint8_t)t->filter.progress};
         if (table == NULL || table->base || p.table || i < s->purge->at.slot)

@@ -58,6 +58,17 @@ void bloom_finish(struct buf *filter, uint64_t seed)
         store_be32(filter->p + at + BITS_BYTES, line_sum(filter->p + at, at, seed));
 }
 
+uint64_t bloom_set_bits(struct bytes filter)
+{
+    uint64_t count = 0;
+    for (; filter.n >= LINE_BYTES; filter = bytes_skip(filter, LINE_BYTES)) {
+        for (size_t at = 0; at < LINE_BYTES; at += 8)
+            count += (uint64_t)__builtin_popcountll(load_be64(filter.p + at));
+        count -= (uint64_t)__builtin_popcountll(load_be32(filter.p + BITS_BYTES));
+    }
+    return count;
+}
+
 struct bytes bloom_line(struct bytes filter, struct token token)
 {
     return bytes_of(filter.p + line_at(filter.n, token), filter.n < LINE_BYTES ? 0 : LINE_BYTES);

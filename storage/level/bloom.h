@@ -11,12 +11,16 @@
 #include "cql/data/token.h"
 
 enum { BLOOM_LINE_BYTES = 64 };
+/* About so many bits are set for each token, in a filter that has room. */
+enum { BLOOM_BITS_OF_TOKEN = 5 };
 
 /* Makes an empty filter for at most so many partitions in *filter, which is empty. */
 void bloom_begin(struct buf *filter, uint64_t partitions);
 /* Returns true if it has set a new bit. */
 bool bloom_add(struct buf *filter, struct token token);
 void bloom_finish(struct buf *filter, uint64_t seed);
+/* Returns how many bits are set, without those of the checksums. */
+uint64_t bloom_set_bits(struct bytes filter);
 
 /* Returns the token's line without touching it. It is empty if the filter has none. */
 struct bytes bloom_line(struct bytes filter, struct token token);

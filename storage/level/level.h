@@ -67,11 +67,12 @@ static inline bool level_ck_is_long(const struct level_prefix *p, struct bytes c
 
 /* The state of a table's Bloom filter (level_filter.h). */
 struct level_filter {
-    /* An outdated filter is valid, but is to be built again. */
+    /* An outdated filter is valid, but all of its pieces are to be replaced. */
     enum filter_state { FILTER_NONE, FILTER_BUILT, FILTER_BUILDING, FILTER_OUTDATED } state;
     /* Of a build: the first byte of its last key. */
     uint32_t progress;
-    /* How many keys the last build has found, and how many were added since it began. */
+    /* About how many keys the last build has found, and how many were added since it began. Those
+     * of crowded pieces count several times. */
     uint64_t keys, added_keys;
 };
 

@@ -15,6 +15,14 @@ enum {
     /* One in so many keys has its piece fetched if that is cold. Where the filter does not fit in
      * memory, fetching each would double the reads of existing rows. */
     FETCH_EACH = 4,
+    /* Percentages of a piece's bits. A new piece has about 30 set, and 50 when its keys have
+     * doubled. Above the first, a build replaces it. Above the second, it is *crowded*. */
+    WORN_PERCENT = 42,
+    CROWDED_PERCENT = 55,
+    /* A key that goes into a crowded piece counts so many times towards the next build. */
+    CROWDED_WEIGHT = 16,
+    /* After so many entries of one key, a build searches for the next key. */
+    REPEATS_MAX = 256,
     /* Where the clustering key of an index's entry begins, as its partition key is empty. */
     ENTRY_AT = LEVEL_PK_AT + 1,
 };
@@ -94,10 +102,9 @@ void level_filter_note(struct level_writer *w, const struct level_prefix *p, str
     (void)note_key(w, key_of(w, p->b, ck));
 }
 
-/* True if so many bits are set that a new key may look like a known one. */
-static bool is_crowded(const struct buf *bits)
+static bool is_fuller(struct bytes bits, uint64_t percent)
 {
-    return __builtin_popcountll(load_be64(bits->p)) > 52;
+    return 100 * bloom_set_bits(bits) > percent * 8 * bits.n;
 }
 
 /* Takes the next key, and those after it that are in the same piece. A damaged piece is emptied, as
@@ -107,7 +114,7 @@ static err_t add_to_piece(struct level_writer *w, struct cur *keys, struct buf *
     const struct entry_map *m = &w->view.map;
     uint8_t space[KV_KEY_MAX];
     struct bytes first = cur_lstr(keys), piece_key, value, payload;
-    uint64_t added = 0;
+    uint64_t count = 0, added = 0;
     err_t err = find_piece(m, first, &piece_key, &value);
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
@@ -121,9 +128,12 @@ static err_t add_to_piece(struct level_writer *w, struct cur *keys, struct buf *
     for (struct bytes key = first; cur_ok(&next) && bytes_compare(first, key) <= 0 &&
                                    bytes_compare(key, bytes_skip(piece_key, PIECES.n)) <= 0;
          key = cur_lstr(&next)) {
-        added += bits->n == 0 || bloom_add(bits, hash_of(w, key)) || is_crowded(bits);
+        added += bits->n == 0 || bloom_add(bits, hash_of(w, key));
+        count++;
         *keys = next;
     }
+    if (is_fuller(buf_bytes(bits), CROWDED_PERCENT)) /* a new key may look like a known one */
+        added = CROWDED_WEIGHT * count;
     if (added == 0)
         return OK;
     w->table->filter.added_keys += added;
@@ -169,13 +179,15 @@ static err_t scan_keys(struct level_writer *w, struct bytes after, size_t bytes_
     struct bytes entry;
     kv_cursor_walks(w->view.map.kv);
     err_t err = seek_behind(w, after, &entry);
-    for (; err == OK && (left-- > 0 || *count == 0);
-         err = entry_map_next(&w->view.map, MAP_ROWS, &entry)) {
+    for (uint64_t repeats = 0; err == OK && (left-- > 0 || *count == 0);) {
         give_way(1);
-        if (entry.n < ENTRY_AT)
-            continue;
-        struct bytes key = key_of(w, entry.p, bytes_skip(entry, ENTRY_AT));
-        *count += bytes_compare(key, after) > 0 && note_key(w, key);
+        struct bytes key =
+            entry.n < ENTRY_AT ? bytes_str("") : key_of(w, entry.p, bytes_skip(entry, ENTRY_AT));
+        bool is_new = bytes_compare(key, after) > 0 && note_key(w, key);
+        *count += is_new;
+        repeats = is_new ? 1 : repeats + (repeats > 0);
+        err = repeats == REPEATS_MAX && key.n ? seek_behind(w, key, &entry)
+                                              : entry_map_next(&w->view.map, MAP_ROWS, &entry);
     }
     return err;
 }
@@ -219,31 +231,65 @@ static err_t put_piece(struct level_writer *w, struct cur *keys, uint64_t count,
     return err;
 }
 
+/* Moves *after, which lies in `space`, behind the pieces that are not worn. Returns ERR_BUSY if it
+ * has passed bytes_max of them, or the last one. */
+static err_t pass_good_pieces(struct level_writer *w, size_t bytes_max, uint8_t space[KV_KEY_MAX],
+                              struct bytes *after)
+{
+    const struct entry_map *m = &w->view.map;
+    for (size_t passed = 0; passed <= bytes_max && !bytes_equal(*after, LAST_BOUND);) {
+        uint8_t from[KV_KEY_MAX];
+        struct bytes piece_key, value, bits;
+        err_t err = find_piece(m, join(from, *after, bytes_of("", 1)), &piece_key, &value);
+        if (err != OK)
+            return err == ERR_NOT_FOUND ? OK : err;
+        if (value_decode(piece_key, kv_cursor_checked(m->kv, piece_key, value), &bits) != OK ||
+            bits.n == 0 || is_fuller(bits, WORN_PERCENT))
+            return OK;
+        give_way(1);
+        w->table->filter.keys += 1 + bloom_set_bits(bits) / BLOOM_BITS_OF_TOKEN;
+        passed += bits.n;
+        *after = join(space, bytes_skip(piece_key, PIECES.n), bytes_str(""));
+    }
+    return ERR_BUSY;
+}
+
+/* Replaces the pieces from *after on, for about bytes_max of the table. */
+static err_t replace_pieces(struct level_writer *w, size_t bytes_max, struct bytes *after)
+{
+    uint64_t count = 0;
+    err_t err = scan_keys(w, *after, bytes_max, &count);
+    bool is_done = err == ERR_NOT_FOUND;
+    TRY(is_done ? OK : err);
+    TRY(entry_map_finish(&w->view.map));
+    w->table->filter.keys += count;
+    struct cur keys = cur_of(buf_bytes(&w->filter_keys));
+    do {
+        uint64_t n = count < PIECE_KEYS ? count : PIECE_KEYS;
+        count -= n;
+        TRY(put_piece(w, &keys, n, is_done && count == 0, after));
+    } while (count);
+    w->filter_keys.n = 0;
+    return OK;
+}
+
 err_t level_filter_build(struct level_writer *w, size_t bytes_max)
 {
     const struct entry_map *m = &w->view.map;
     struct level_filter *f = &w->table->filter;
     uint8_t space[KV_KEY_MAX];
     struct bytes after = bytes_str(""), place;
-    uint64_t count = 0;
-    if (f->state == FILTER_BUILDING && map_own_get(m, PLACE_KEY, &place) == OK &&
+    bool is_outdated = f->state == FILTER_OUTDATED;
+    if (f->state >= FILTER_BUILDING && f->keys && map_own_get(m, PLACE_KEY, &place) == OK &&
         place.n <= TERM_BYTES_MAX)
         after = join(space, place, after);
     else
-        *f = (struct level_filter){.state = FILTER_BUILDING};
-    err_t err = scan_keys(w, after, bytes_max, &count);
-    bool is_done = err == ERR_NOT_FOUND;
-    TRY(is_done ? OK : err);
-    TRY(entry_map_finish(m));
-    f->keys += count;
-    struct cur keys = cur_of(buf_bytes(&w->filter_keys));
-    do {
-        uint64_t n = count < PIECE_KEYS ? count : PIECE_KEYS;
-        count -= n;
-        TRY(put_piece(w, &keys, n, is_done && count == 0, &after));
-    } while (count);
-    w->filter_keys.n = 0;
-    f->state = is_done ? FILTER_BUILT : FILTER_BUILDING;
+        *f = (struct level_filter){.state = is_outdated ? FILTER_OUTDATED : FILTER_BUILDING};
+    err_t err = is_outdated ? OK : pass_good_pieces(w, bytes_max, space, &after);
+    if (err != ERR_BUSY)
+        TRY(err == OK ? replace_pieces(w, bytes_max, &after) : err);
+    bool is_done = bytes_equal(after, LAST_BOUND);
+    f->state = is_done ? FILTER_BUILT : f->state;
     f->progress = after.p[0];
     return map_own_put(m, PLACE_KEY, is_done ? BYTES_NULL : after);
 }

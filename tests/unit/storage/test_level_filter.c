@@ -86,22 +86,68 @@ static void test_it_is_built_again_when_the_keys_have_doubled(void **state)
     node_free(&n);
 }
 
-/* As on a node that is still being filled. */
-static void test_a_deferred_filter_is_built_afterwards(void **state)
+/* Returns how many steps the upkeep took. */
+static uint32_t keep_up(struct node *n)
+{
+    uint32_t steps = 0;
+    for (bool done; store_wants_walk(n->store, n->now); steps++) {
+        struct purge_job *j = store_purge_begin(n->store, n->now, 0);
+        assert_int_equal(purge_job_step(j, 0, &done, &(struct fail){0}), OK);
+        assert_int_equal(store_purge_end(n->store, j), OK);
+    }
+    return steps;
+}
+
+static uint32_t steps_of_whole_build(struct node *n)
+{
+    record_of(n)->filter = (struct level_filter){.state = FILTER_OUTDATED};
+    store_upkeep_look(n->store);
+    return keep_up(n);
+}
+
+/* As on a node that joins. The parts do not arrive in the order of their tokens. */
+static void test_it_follows_a_stream_and_reads_each_part_once(void **state)
 {
     (void)state;
+    enum { ALL = 24 * KEYS, PARTS = 16 };
     struct node n;
-    node_init_as(&n, 64 << 20, FORM_PLAIN);
+    uint32_t steps = 0;
+    node_init_as(&n, 256 << 20, FORM_PLAIN);
     node_table(&n, "t", NULL, NULL);
     node_allow_runs(&n, (struct run_policy){.fan_in = 2, .shard_bytes_min = SIZE_MAX});
-    store_defer_filters(n.store, true);
-    flush_rows(&n, 0, KEYS);
-    node_purge(&n);
-    assert_int_equal(record_of(&n)->filter.state, FILTER_NONE);
-    store_defer_filters(n.store, false);
-    assert_true(store_wants_walk(n.store, n.now));
-    node_purge(&n);
-    assert_filters(&n, KEYS, 10);
+    for (uint32_t part = 0; part < PARTS; part++) {
+        for (uint32_t i = 0; i < ALL; i++) {
+            uint8_t key[4];
+            store_be32(key, i);
+            if ((uint64_t)token_of_key(bytes_of(key, 4)).value >> 60 == part * 3 % PARTS)
+                put_simple(&n, table_of(&n), bytes_of(key, 4), ONE_CK, 1, bytes_of(key, 4));
+        }
+        node_flush(&n);
+        steps += keep_up(&n);
+        assert_in_range(passing(&n, false, ABSENT, ABSENT + 1000), 0, 50);
+    }
+    assert_filters(&n, ALL, 50);
+    assert_in_range(steps, PARTS, 2 * PARTS + 3 * steps_of_whole_build(&n) / 2);
+    assert_filters(&n, ALL, 10);
+    node_free(&n);
+}
+
+static void test_a_build_passes_over_large_partitions(void **state)
+{
+    (void)state;
+    enum { PARTITIONS = 4 };
+    struct node n;
+    begin(&n, false);
+    uint32_t steps = steps_of_whole_build(&n);
+    for (uint32_t i = 0; i < PARTITIONS * 4 * KEYS; i++) {
+        uint8_t key[4], ck[4];
+        store_be32(key, KEYS + i % PARTITIONS);
+        store_be32(ck, i);
+        put_simple(&n, table_of(&n), bytes_of(key, 4), bytes_of(ck, 4), 1, bytes_of(key, 4));
+    }
+    node_flush(&n);
+    assert_in_range(steps_of_whole_build(&n), steps, steps + 1);
+    assert_filters(&n, KEYS + PARTITIONS, 10);
     node_free(&n);
 }
 
@@ -174,7 +220,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_it_is_built_again_when_the_keys_have_doubled),
-        cmocka_unit_test(test_a_deferred_filter_is_built_afterwards),
+        cmocka_unit_test(test_it_follows_a_stream_and_reads_each_part_once),
+        cmocka_unit_test(test_a_build_passes_over_large_partitions),
         cmocka_unit_test(test_growing_terms),
         cmocka_unit_test(test_writes_and_restarts_during_a_build),
         cmocka_unit_test(test_a_damaged_piece_hides_no_key),
