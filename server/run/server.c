@@ -135,6 +135,8 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
     size_t runs_from = (sparse_bytes < cache_bytes ? sparse_bytes : cache_bytes) / count;
     s->run_policy = run_policy_default(
         s->config->runs_from_bytes < 0 ? runs_from : (size_t)s->config->runs_from_bytes);
+    if (s->config->runs_from_bytes >= 0)
+        s->run_policy.small_age_max_s = 0;
     s->run_policy.cached_bytes_max = cache_bytes / count;
     s->run_policy.maps_max = machine_maps_max();
     struct job_threads jobs = config_job_threads(s->config, count);

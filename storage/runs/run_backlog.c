@@ -70,7 +70,9 @@ static uint64_t backlog_of(const struct store *s, const struct table *t, const s
 /* The clock may have been set back. */
 static bool is_old(const struct store *s, const struct run_list *l, int64_t now_s)
 {
-    int64_t made_s = l->runs[0].made_s, age_max_s = s->options.runs->age_max_s;
+    const struct run_policy *p = s->options.runs;
+    int64_t made_s = l->runs[0].made_s;
+    int64_t age_max_s = store_is_large(s) ? p->age_max_s : p->small_age_max_s;
     return made_s <= now_s - age_max_s || made_s >= now_s + age_max_s;
 }
 

@@ -6,12 +6,17 @@
 /* A run needs room for itself, and later for its rows in the level. */
 enum { ROOM_TIMES = 4 };
 
+bool store_is_large(const struct store *s)
+{
+    return kv_bytes(s->env) > s->options.runs->shard_bytes_min;
+}
+
 bool table_may_have_runs(const struct store *s, const struct table *t)
 {
     const struct run_policy *p = s->options.runs;
     const struct level_table *record = catalogue_record(&s->tables, t);
     return p && record && record->blocks.block_bytes > p->table_bytes_min && !table_is_local(t) &&
-           kv_bytes(s->env) > p->shard_bytes_min;
+           (p->small_age_max_s || store_is_large(s));
 }
 
 /* Each partition changes a block at least. If the last merge has changed more, so will this one. */
@@ -33,13 +38,27 @@ static bool has_maps(const struct run_policy *p, size_t planned, uint32_t quarte
            __atomic_load_n(&p->runs_count, __ATOMIC_RELAXED) + planned < p->maps_max / 4 * quarters;
 }
 
+/* A repair flushes memtables long before they are full, and again for each session. In the level
+ * their rows would rewrite a block each, and the search for recent entries would then read the
+ * heads of all blocks. The runs must not become dense, because a sweep would disturb the repair. */
+static bool helps_repair(const struct store *s, const struct table *t, const struct run_list *l,
+                         uint64_t bytes, uint64_t partitions)
+{
+    for (size_t i = 0; l && i < l->count; i++)
+        bytes += l->runs[i].content.blocks.entry_bytes;
+    return s->runs.pins_count && !repair_must_sweep(s, t) &&
+           partitions * BLOCK_BYTES > s->options.runs->table_bytes_min &&
+           !rows_are_dense(s, t, bytes, partitions);
+}
+
 /* A table that has runs goes on with them, since rows that overtake them would rewrite the
  * level before its sweep. */
 static bool wants_run(const struct store *s, const struct table *t, uint64_t bytes,
                       uint64_t partitions, size_t planned)
 {
     const struct run_list *l = catalogue_runs(&s->tables, t);
-    if (partitions == 0 || !table_may_have_runs(s, t))
+    if (partitions == 0 || !table_may_have_runs(s, t) ||
+        !(store_is_large(s) || helps_repair(s, t, l, bytes, partitions)))
         return false;
     if (l && l->count)
         return l->count < RUNS_MAX && has_maps(s->options.runs, planned, 3);

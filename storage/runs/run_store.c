@@ -16,6 +16,7 @@ struct run_policy run_policy_default(size_t shard_bytes_min)
                                .fan_in = 8,
                                .slice_rows = 256,
                                .age_max_s = 30 * 24 * 3600,
+                               .small_age_max_s = 10 * 60,
                                .sweeps_max = 1};
 }
 

@@ -28,6 +28,9 @@ struct run_policy {
     uint32_t slice_rows;
     /* A table is swept when its oldest run has this age. */
     int64_t age_max_s;
+    /* Unless this is 0, a smaller shard uses runs too, but only during a repair. It sweeps them at
+     * this age. */
+    int64_t small_age_max_s;
     /* So many stores may sweep on their own account at once: at least one. */
     uint32_t sweeps_max;
     /* How many memory maps the process may have; 0: any number. Each run takes one. */

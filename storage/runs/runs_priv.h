@@ -174,6 +174,10 @@ struct run_flush {
 };
 /* True if the table's rows may be in runs, as far as its own properties and size go. */
 bool table_may_have_runs(const struct store *s, const struct table *t);
+/* True if the shard writes runs also outside repairs. */
+bool store_is_large(const struct store *s);
+/* True if a repair cannot compare the table's runs where they are. */
+bool repair_must_sweep(const struct store *s, const struct table *t);
 /* True if so many bytes of entries, in at least so many partitions, are dense for the table. */
 bool rows_are_dense(const struct store *s, const struct table *t, uint64_t bytes,
                     uint64_t partitions);

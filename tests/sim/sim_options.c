@@ -271,6 +271,10 @@ static void draw_runs(struct sim *s, struct prng *r)
                                   .fan_in = (uint32_t)sim_between(r, 2, 4),
                                   .slice_rows = 1u << sim_between(r, 1, 7),
                                   .age_max_s = sim_between(r, 2, 40)};
+    if (s->seed % 7 == 3) { /* only repairs make runs */
+        o->runs.shard_bytes_min = SIZE_MAX;
+        o->runs.small_age_max_s = o->runs.age_max_s;
+    }
 }
 
 static void draw_clocks(struct sim *s, struct prng *r)

@@ -72,6 +72,37 @@ static void test_a_file_that_must_stay_old_is_swept(void **state)
     bench_free(b);
 }
 
+static void test_a_small_shard_has_runs_only_for_a_repair(void **state)
+{
+    (void)state;
+    struct bench *b = bench_for_repair(RUNS_ALWAYS);
+    struct uuid session = {{1}};
+    b->node.runs.shard_bytes_min = SIZE_MAX;
+    b->node.runs.table_bytes_min = 4 * BLOCK_BYTES;
+    b->node.runs.small_age_max_s = 600;
+    b->node.runs.dense_permille = 600;
+    put_run(b, 0, 100, 2);
+    store_runs_pin(b->node.store, &session);
+    put_run(b, 0, 4, 3); /* too few to be worth a file */
+    assert_int_equal(runs_of(b).count, 0);
+    put_run(b, 0, 100, 4);
+    put_run(b, 200, KEYS, 4); /* as a run, these would make a sweep due */
+    sum_runs(b, &session);
+    store_runs_unpin(b->node.store, &session);
+    put_run(b, 50, 60, 5);
+    pass_s(b, 599);
+    run_all_jobs(b);
+    assert_int_equal(runs_of(b).count, 1);
+    assert_int_equal(runs_of(b).sweep_written_bytes, 0);
+    pass_s(b, 1);
+    run_all_jobs(b);
+    assert_int_equal(runs_of(b).count, 0);
+    assert_rows(b, 0, 50, 4);
+    assert_rows(b, 50, 60, 5);
+    assert_rows(b, 200, KEYS, 4);
+    bench_free(b);
+}
+
 static void test_a_session_ignores_later_runs(void **state)
 {
     (void)state;
@@ -260,6 +291,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_sums_need_no_sweep_and_are_computed_once),
         cmocka_unit_test(test_a_file_that_must_stay_old_is_swept),
+        cmocka_unit_test(test_a_small_shard_has_runs_only_for_a_repair),
         cmocka_unit_test(test_a_session_ignores_later_runs),
         cmocka_unit_test(test_only_a_large_deletion_is_swept),
         cmocka_unit_test(test_a_search_skips_the_leaves_without_recent_stamps),
