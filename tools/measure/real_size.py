@@ -35,6 +35,8 @@ WRITES_PER_S, READS_PER_S, WINDOW_S = 2000, 200, 5
 # Rows are written in rounds of this many. A series gets one point in each round.
 ROUND = WRITES_PER_S * WINDOW_S
 ROW_OVERHEAD = 20
+# An idle node writes less in a window.
+STILL_BYTES = 4 << 20
 # Two replicas, a snapshot or a backup, and the commit logs, runs and free pages.
 COPIES_ON_DISK = 3.7
 # What a node misses while it is down is left to the repair that is measured.
@@ -170,8 +172,14 @@ def idle(c: Course, table: Table, node: Node, name: str) -> None:
 
 
 def wait_for_compactions(node: Node) -> None:
-    while not re.search(r"pending tasks:? +0\b", node.nodetool("compactionstats")):
-        time.sleep(1)
+    """The compaction of a data file is no pending task before it begins, so the node must also have
+    stopped writing."""
+    while True:
+        written = node.spent().written_bytes
+        time.sleep(WINDOW_S)
+        is_still = node.spent().written_bytes - written < STILL_BYTES
+        if is_still and re.search(r"pending tasks:? +0\b", node.nodetool("compactionstats")):
+            return
 
 
 def wait_until_up(first: Node, count: int) -> None:
