@@ -36,7 +36,8 @@ static bool has_all_older_writes(struct shard *s, const struct table *t)
 static enum expiry_wait look(struct shard *s, const struct table *t, uint32_t first,
                              int64_t *expiry_s, uint32_t *leaf)
 {
-    enum tree_expiry found = store_tree_expiry(s->store, t, first, first + EXPIRY_LEAVES, expiry_s, leaf);
+    enum tree_expiry found =
+        store_tree_expiry(s->store, t, first, first + EXPIRY_LEAVES, expiry_s, leaf);
     if (found == TREE_UNDYING)
         return EXPIRY_AWAITS_DELETION;
     if (!has_all_older_writes(s, t))

@@ -171,8 +171,9 @@ static err_t pass_damage(struct run_job *j, struct table_merge *m, uint64_t work
     struct token_span passed = d.lost;
     bool empties = false;
     for (size_t i = 0; i < l->count; i++)
-        empties |= d.ends[i].value != d.lost.after.value &&
-                   first_deletion_s(&l->runs[i]) <= runs_others_horizon_s(j->store, j->table, l->kv_slot);
+        empties |=
+            d.ends[i].value != d.lost.after.value &&
+            first_deletion_s(&l->runs[i]) <= runs_others_horizon_s(j->store, j->table, l->kv_slot);
     if (empties)
         TRY(empty_span(m, work_max, &passed));
     for (size_t i = 0; i < l->count; i++) {

@@ -93,7 +93,8 @@ void __wrap_run_list_replace(struct run_list *l, const struct run *output)
 WRAPS(runs_others_horizon_s);
 int64_t __wrap_runs_others_horizon_s(const struct store *s, const struct table *t, uint32_t kv_slot)
 {
-    return plant_is(PLANT_LOST_RUN_UNCOVERS) ? INT64_MIN : __real_runs_others_horizon_s(s, t, kv_slot);
+    return plant_is(PLANT_LOST_RUN_UNCOVERS) ? INT64_MIN
+                                             : __real_runs_others_horizon_s(s, t, kv_slot);
 }
 
 /* Planted: a sweep also makes the runs void that were written after it began. */

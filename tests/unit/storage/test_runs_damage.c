@@ -287,6 +287,7 @@ static void test_an_only_replica_of_another_keyspace(void **state)
     add_replicated_keyspace(b, b->node.schema, "other");
     b->node.schema->next_slot = table_of(b)->slot + (1 << 16); /* as after many drops */
     const struct table *other = node_table_in(&b->node, "other", "t", NULL, NULL);
+    assert_int_equal(other->slot, table_of(b)->slot + (1 << 16));
     for (int64_t ts = 1; ts <= 2; ts++) { /* the first flush goes into the level */
         put_simple(&b->node, other, bytes_str("p"), bytes_str("c"), ts, bytes_str("v"));
         node_flush(&b->node);
