@@ -128,13 +128,15 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
     size_t map_bytes = s->config->level_map_bytes ? s->config->level_map_bytes : default_bytes;
     shard_fault_watch();
     /* Memtables and requests take about a quarter. */
-    size_t cache_bytes = (size_t)(machine_of_process().memory_bytes / 4 * 3);
+    size_t cache_bytes = (size_t)(s->config->memory_bytes / 4 * 3);
     kv_ahead_share_memory(cache_bytes, count);
     /* A flush into a larger file rewrites its pages at random, even if they are all cached. */
     size_t sparse_bytes = 4 * s->config->memtable_bytes;
     size_t runs_from = (sparse_bytes < cache_bytes ? sparse_bytes : cache_bytes) / count;
     s->run_policy = run_policy_default(
         s->config->runs_from_bytes < 0 ? runs_from : (size_t)s->config->runs_from_bytes);
+    if (s->config->runs_from_bytes >= 0)
+        s->run_policy.small_age_max_s = 0;
     s->run_policy.cached_bytes_max = cache_bytes / count;
     s->run_policy.maps_max = machine_maps_max();
     struct job_threads jobs = config_job_threads(s->config, count);
@@ -641,7 +643,7 @@ static err_t open_admin(struct server *s, struct fail *fail)
     struct admin_options o = {
         .control = control,
         .lanes = (uint16_t)(s->machines.loops_count + 1),
-        .memory_bytes = machine_of_process().memory_bytes,
+        .memory_bytes = s->config->memory_bytes,
         .sender = &s->admin_sender,
         .process = process_of,
         .driver = &server_admin_driver,

@@ -54,7 +54,7 @@ struct run_pin {
     struct uuid session;
     uint64_t last;
 };
-enum { RUN_PINS_MAX = 64, ALONE_WORDS = 64 };
+enum { RUN_PINS_MAX = 64, ALONE_WORDS = LEVEL_SLOTS_MAX / 64 };
 
 struct store_runs {
     /* Where the files are; malloc'ed. */
@@ -67,7 +67,7 @@ struct store_runs {
     /* The wall second of the last look for work. */
     int64_t wall_s;
     /* What store_runs_tell_others() last said, for jobs to read atomically: its second, or 0, and a
-     * bit for each table whose rows may have no other replica, by its slot modulo the bits. */
+     * bit for each table whose rows may have no other replica, by its kv slot. */
     int64_t told_s;
     uint64_t alone[ALONE_WORDS];
     /* True if the last flush found no room for a run. */
@@ -174,6 +174,10 @@ struct run_flush {
 };
 /* True if the table's rows may be in runs, as far as its own properties and size go. */
 bool table_may_have_runs(const struct store *s, const struct table *t);
+/* True if the shard writes runs also outside repairs. */
+bool store_is_large(const struct store *s);
+/* True if a repair cannot compare the table's runs where they are. */
+bool repair_must_sweep(const struct store *s, const struct table *t);
 /* True if so many bytes of entries, in at least so many partitions, are dense for the table. */
 bool rows_are_dense(const struct store *s, const struct table *t, uint64_t bytes,
                     uint64_t partitions);
