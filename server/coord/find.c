@@ -239,14 +239,22 @@ static struct read_position position_at(const struct listed *at, bool is_behind,
                                   .ck = is_behind ? BYTES_NULL : arena_dup(a, at->ck)};
 }
 
+static bool shares_slices(const struct unit *u)
+{
+    return u->view->features < FEATURE_CONDITIONS;
+}
+
 /* The list is complete up to `last`. Sets where the chunk ends, and makes the list fit that. A
  * partition in which it ends is read even without rows, because later chunks lack its static row.
- * If the rows do not say where, that partition is left to the next chunk, or is read whole. */
-static void end_at(struct found *f, struct listed last, struct found_list *l, bool *whole)
+ * If the rows do not say where, that partition is left to the next chunk, or is read whole. It is
+ * also left if it would share the slices of other partitions, which may lie behind the end. */
+static void end_at(struct unit *u, struct listed last, struct found_list *l, bool *whole)
 {
+    struct found *f = u->found;
     bool is_last_row = last.is_row && f->range.table->ck_count == 0;
     bool is_inside = !is_last_row && !bytes_equal(last.ck, slice_all.upper);
-    bool by_rows = is_inside && !*whole && last.is_row;
+    bool has_own_slices = !shares_slices(u) || l->count == 0 || same_partition(l->items, &last);
+    bool by_rows = is_inside && !*whole && last.is_row && has_own_slices;
     if (is_inside && !by_rows) {
         while (l->count && same_partition(&l->items[l->count - 1], &last))
             l->count--;
@@ -310,7 +318,7 @@ static void read_listed(struct unit *u, const struct found_list *l, bool whole)
     c->slices = slices;
     c->slices_count = l->count;
     c->key_slices = starts;
-    if (u->view->features < FEATURE_CONDITIONS)
+    if (shares_slices(u))
         share_slices(c, slices);
 }
 
@@ -327,7 +335,7 @@ static void take_list(struct unit *u, struct found_list *l, const struct read_po
         choose_leading(&u->find, denials, l->count);
     l->count = is_cut ? most : l->count;
     if (f->more)
-        end_at(f, is_cut ? l->items[most - 1] : place_of(end), l, &whole);
+        end_at(u, is_cut ? l->items[most - 1] : place_of(end), l, &whole);
     /* The chunk's position must be one of the keys. */
     if (u->position.set && l->count && !bytes_equal(u->position.pk, l->items[0].pk)) {
         struct listed first = {token_of_key(u->position.pk), u->position.pk, bytes_str(""), false,
