@@ -74,10 +74,17 @@ void select_check_cut(struct select_run *r)
     s->wants_read = true;
 }
 
+/* A further search looks up all entries of a range again, and drops the keys that are under way. */
+static uint64_t idle_hits_max(const struct read_command *c)
+{
+    bool is_cheap = c->is_range ? !c->find || c->find->ranges_count == 0 : c->keys_count == 1;
+    return is_cheap ? IDLE_HITS_MAX : IDLE_ROWS_MAX;
+}
+
 void select_check_idle(struct select_run *r)
 {
     struct skipping *s = &r->skipping;
-    bool is_wasteful = s->limit == 0 ? r->partition_skip && s->taken >= IDLE_HITS_MAX
+    bool is_wasteful = s->limit == 0 ? r->partition_skip && s->taken >= idle_hits_max(&r->command)
                                      : s->limit > first_guess(r) && s->idle >= IDLE_ROWS_MAX &&
                                            s->idle > GUESS_GROWTH * s->used;
     if (!is_wasteful)

@@ -13,6 +13,8 @@ enum { HELD_BYTES_MAX = 32 << 20, HELD_BYTES_MORE = 64 << 10 };
 enum { SCANNED_ROW_COST = 64, LOOK_COST = 1024 };
 /* The most entries of one search, and how many more it asks for for each one that was of no use. */
 enum { ENTRIES_MAX = 4096, ENTRIES_GROWTH = 8 };
+/* So many rows are read by their entries before they count as a sample. */
+enum { SAMPLE_LOOKS = 512 };
 
 /* Returns the fewest rows that complete a partition, or UINT64_MAX. A group ends with the first row
  * of the next one. */
@@ -36,6 +38,7 @@ void view_limits_init(struct select_run *r)
     v->partition_most = is_exact ? rows : UINT64_MAX;
     if (r->command.is_range && q->table->ck_count && rows < ENTRIES_MAX)
         v->search.quota = (uint32_t)rows;
+    v->begun = r->position.set ? token_of_key(r->position.pk) : r->command.start;
 }
 
 bool view_partition_is_complete(const struct select_run *r)
@@ -73,6 +76,21 @@ static uint64_t rows_left(const struct select_run *r)
     return (results + 1) * min_u64(group_rows, INT32_MAX);
 }
 
+/* Returns how many more rows the entries probably name. Those of one partition may end at any
+ * time. Partitions are spread evenly over a range, so the part that has been passed is a sample. */
+static uint64_t looks_ahead(const struct select_run *r)
+{
+    const struct view_read *v = r->view_read;
+    const struct view_search *s = &v->search;
+    struct token at;
+    if (!r->command.is_range || s->looks < SAMPLE_LOOKS || s->is_inside ||
+        !view_search_token(s, &at) || at.value == v->begun.value)
+        return s->looks;
+    uint64_t passed = (uint64_t)at.value - (uint64_t)v->begun.value;
+    uint64_t rest = (uint64_t)r->command.end.value - (uint64_t)at.value;
+    return s->looks * min_u64(max_u64(rest / passed, 1), INT32_MAX);
+}
+
 bool view_scan_is_cheaper(const struct select_run *r)
 {
     const struct view_read *v = r->view_read;
@@ -91,8 +109,8 @@ bool view_scan_is_cheaper(const struct select_run *r)
     left = wanted < rows ? wanted * s->looks / (s->taken + 1) : rows;
     if (!s->more && left > found)
         left = found;
-    if (!reads_on && left > s->looks + found) /* the entries may end at any time */
-        left = s->looks + found;
+    if (!reads_on)
+        left = min_u64(left, looks_ahead(r) + found);
     if (left < min_u64(found, s->batch_rows)) /* the next batch is read as a whole */
         left = min_u64(found, s->batch_rows);
     uint64_t row_bytes = v->options.base_bytes / rows;

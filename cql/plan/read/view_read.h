@@ -96,6 +96,7 @@ struct view_read {
      * left out, if bound is not 0. */
     size_t most, most_bytes, bound;
     uint64_t partition_most; /* so many rows complete a partition; UINT64_MAX: that is not known */
+    struct token begun;      /* where a range's read has begun */
     struct projection projection; /* of the rows that are read by their entries */
     struct view_search search;
 };
@@ -122,6 +123,8 @@ static inline bool view_search_has_pointers(const struct view_search *s)
 }
 /* Looks whether r can be read by entries, and where it begins. */
 void view_search_init(struct select_run *r);
+/* Gives the token that the search has reached, and returns false if it is at its start. */
+bool view_search_token(const struct view_search *s, struct token *token);
 /* Makes the next search. *any is false if nothing is left. */
 err_t view_search_begin(struct select_run *r, bool *any) MUST_USE;
 /* Takes the entries that were found. */

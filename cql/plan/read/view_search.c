@@ -478,6 +478,12 @@ void view_search_pass(struct select_run *r)
     buf_put_bytes(&s->from, buf_bytes(&s->until));
 }
 
+bool view_search_token(const struct view_search *s, struct token *token)
+{
+    struct bytes pk, ck;
+    return s->from.n && entry_read(bytes_skip(buf_bytes(&s->from), 1), token, &pk, &ck) == OK;
+}
+
 void view_search_skip(struct select_run *r, struct bytes pk)
 {
     struct view_search *s = &r->view_read->search;
