@@ -467,8 +467,9 @@ static void take_joined(struct session *s)
 static size_t take_frames(struct session *s, struct bytes in)
 {
     size_t at = 0;
-    /* What an earlier frame left behind, when the session did not want input. */
-    if (s->envelopes.n)
+    /* What an earlier frame left behind, when the session did not want input. The session may still
+     * be held for a heartbeat that has been answered since. */
+    if (s->envelopes.n || s->held)
         take_joined(s);
     while (session_wants_input(s)) {
         size_t used;

@@ -1,5 +1,7 @@
 """Requests that arrive together are all answered, although a session pauses between them."""
 
+import threading
+
 import cqlwire
 import pytest
 
@@ -23,4 +25,20 @@ def test_each_request_is_answered(server, keyspace, version, kinds):
     answers = {stream: opcode for _, _, stream, opcode, _ in (c.receive() for _ in asked)}
     assert answers == {n: cqlwire.OP['ERROR' if kind == 'e' else 'RESULT']
                        for n, kind in asked.items()}
+    c.close()
+
+
+@pytest.mark.sanitized
+@pytest.mark.parametrize('version', [4, 5])
+def test_a_pause_at_a_heartbeat_ends(server, version):
+    """Each request has a frame of its own, and more of them wait than a session keeps."""
+    c = server.connect(version)
+    streams = range(1, 20001)
+    frame = cqlwire.frame_v5 if version == 5 else bytes
+    data = b''.join(frame(cqlwire.envelope(version, cqlwire.OP['OPTIONS'], b'', n))
+                    for n in streams)
+    sender = threading.Thread(target=c.sock.sendall, args=[data], daemon=True)
+    sender.start()
+    assert sorted(c.receive()[2] for _ in streams) == list(streams)
+    sender.join()
     c.close()
