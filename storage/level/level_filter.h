@@ -8,8 +8,8 @@
  * "perhaps".
  *
  * A walk builds the pieces. It goes over them again when the keys have doubled, or when a sixteenth
- * more have gone into crowded pieces, as those of a stream do. It then replaces only the pieces that
- * have become too full, and reads only their part of the table. */
+ * more have gone into crowded pieces, as those of a stream do. It then replaces only the pieces
+ * that have become too full, and reads only their part of the table. */
 #ifndef STORAGE_LEVEL_LEVEL_FILTER_H
 #define STORAGE_LEVEL_LEVEL_FILTER_H
 

@@ -154,7 +154,7 @@ static void test_a_write_and_a_read(void **state)
                         "'x')|ONE|SERIAL|3600|3600");
     a = traced(&f, "SELECT c FROM k.t WHERE a = 7");
     ASSERT_EVENTS(&f, id_of(&f, &a), "|Parsing SELECT c FROM k.t WHERE a = 7|Shard-0",
-                  "|Preparing statement|Shard-0",
+                  "|Preparing statement|Shard-0", "|Access path: 1 partition by key|Shard-0",
                   shard_event(&f, "Executing single-partition query on t", 7),
                   shard_event(&f, "Merged data from memtables and level", 7),
                   shard_event(&f, "Read 1 live rows and 0 tombstone cells", 7));
@@ -206,8 +206,9 @@ static void test_a_scan_notes_every_shard(void **state)
     }
     struct answer a = traced(&f, "SELECT * FROM k.t");
     uint32_t n = events(&f, id_of(&f, &a), rows, 64);
-    assert_string_equal(rows[2], "|Computing ranges to query|Shard-0");
-    assert_string_equal(rows[3],
+    assert_string_equal(rows[2], "|Access path: scan of the token range|Shard-0");
+    assert_string_equal(rows[3], "|Computing ranges to query|Shard-0");
+    assert_string_equal(rows[4],
                         "|Submitting range requests on 4 shards with a concurrency of 4|Shard-0");
     assert_int_equal(count_of(rows, n, "Executing seq scan on t"), 4);
     for (int i = 0; i < WORLD_SHARDS; i++) {
@@ -259,7 +260,7 @@ static void test_an_answer_does_not_wait_for_its_trace(void **state)
         message_push(&f.w.queue, message_pop(&f.w.log_queue));
     world_pump(&f.w);
     char rows[16][256];
-    assert_int_equal(events(&f, id_of(&f, &a), rows, 16), 5);
+    assert_int_equal(events(&f, id_of(&f, &a), rows, 16), 6);
     stop_nodes(&f);
 }
 
