@@ -164,9 +164,9 @@ static void send_stream(struct coord_read *r, struct stream *s, uint16_t to,
         allow_cut(r, s, to);
     if (s->message.budget.rows_max == 0)
         s->message.budget.rows_max = 1;
-    if (__builtin_expect(r->o.command->find != NULL, 0) && s->command.find == NULL &&
-        s->message.budget.rows_max > KEY_ROWS_FIRST)
-        s->message.budget.rows_max = KEY_ROWS_FIRST;
+    if (__builtin_expect(r->o.command->find != NULL, 0) && s->command.find == NULL)
+        s->message.budget.rows_max =
+            (uint32_t)min_u64(s->message.budget.rows_max, rows_before_search(r->o.command));
     s->message.result.n = s->message.marks.n = 0;
     s->message.tombstones = 0;
     s->mark = s->marks_count = 0;

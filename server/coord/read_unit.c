@@ -260,7 +260,8 @@ static void set_budget(struct unit *u)
     if (u->phase == UNIT_FIND)
         unit_limit_list(u);
     else if (u->keyed && r->o.command->find && !u->is_refused)
-        u->budget.rows_max = (uint32_t)min_u64(u->budget.rows_max, KEY_ROWS_FIRST);
+        u->budget.rows_max =
+            (uint32_t)min_u64(u->budget.rows_max, rows_before_search(r->o.command));
 }
 
 void unit_begin_round(struct unit *u, enum unit_phase phase)
