@@ -65,7 +65,11 @@ struct coord_whole {
      * moment of the read. A cluster reads by agreed_s, and asks its caller about an answer in which
      * something expires until near_s. 0: it goes by the second of the command. */
     int64_t agreed_s, near_s;
+    /* Null, or what a majority of the voters has answered to coord_put_look_command(). */
+    struct bytes looked;
 };
+/* Appends the encoded command that voters answer for a SERIAL read of one row. */
+void coord_put_look_command(const struct read_command *c, struct buf *out);
 /* The most that such a chunk may have. */
 #define COORD_WHOLE_BYTES_MAX ((size_t)64 * 1024 * 1024)
 

@@ -85,11 +85,6 @@ static bool is_per_dc(uint16_t cl, const struct replication *r)
     return cl == CL_EACH_QUORUM && r->class == REPLICATION_NETWORK_TOPOLOGY;
 }
 
-static bool is_changing(const struct replicas *all)
-{
-    return all->before != all->after || all->replication != all->next_replication;
-}
-
 static const struct member *member_of(const struct replicas *all, uint16_t replica)
 {
     return &all->view->members[all->nodes[replica]];
@@ -146,7 +141,7 @@ static bool next_term(struct terms *t, struct term *out)
     const struct replicas *all = t->all;
     const struct replication *r = t->is_after ? all->next_replication : all->replication;
     if (t->next == (is_per_dc(t->cl, r) ? r->dcs_count : 1)) {
-        if (t->is_after || !is_changing(all))
+        if (t->is_after || !replicas_are_changing(all))
             return false;
         t->is_after = true;
         t->next = 0;
@@ -178,7 +173,8 @@ void level_note(uint16_t cl, struct replicas *all)
     struct terms terms = {.cl = cl, .all = all};
     struct term t;
     all->noted.needed = 0;
-    if (is_changing(all) || is_per_dc(cl, all->replication) || !next_term(&terms, &t) || t.by)
+    if (replicas_are_changing(all) || is_per_dc(cl, all->replication) || !next_term(&terms, &t) ||
+        t.by)
         return;
     all->noted.cl = cl;
     all->noted.needed = t.needed;
@@ -235,7 +231,7 @@ bool level_awaits_view(uint16_t cl, const struct replicas *all, uint32_t failed,
 {
     struct replicas old = *all, new = *all;
     uint32_t refused = 0;
-    if (!is_changing(all))
+    if (!replicas_are_changing(all))
         return false;
     for (uint16_t i = 0; i < all->count; i++)
         if ((failed >> i & 1) && errs[i] != OK && !outcome_is_silence(errs[i]))

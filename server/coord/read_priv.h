@@ -7,6 +7,7 @@
 #include "cql/base/list.h"
 #include "cql/base/order.h"
 #include "cql/data/digest.h"
+#include "cql/data/read_wire.h"
 #include "cql/data/resolve.h"
 #include "cql/data/stretch.h"
 #include "server/coord/coord.h"
@@ -233,6 +234,16 @@ static inline struct read_budget read_whole_budget(const struct coord_whole *w, 
                                 .bytes_max = again ? COORD_WHOLE_BYTES_MAX : w->bytes_max,
                                 .scanned_max = UINT32_MAX};
 }
+
+/* True if it is worth having the replicas leave out what the reader does not look at. */
+static inline bool read_pick_is_worth_sharing(const struct read_command *c)
+{
+    return c->projection.leaves_much && c->projection.pick->count <= READ_SPANS_MAX;
+}
+
+/* read_looked.c: gives the live part of o->whole.looked. Returns false if the replicas have to be
+ * read after all: something expires about now, or a limit or a report needs their answers. */
+bool read_looked_rows(const struct coord_read_options *o, struct bytes *live_out);
 
 /* True if the sink is to be asked whether the read ends among dead rows. */
 static inline bool read_may_end_early(const struct coord_read_options *o)

@@ -534,8 +534,11 @@ void replicated_start(struct coord_read *read, const struct coord_read_options *
         begin_range(r);
     else
         begin_keys(r);
+    struct bytes looked;
     if (r->planned_all)
         feed(r, BYTES_NULL, false);
+    else if (__builtin_expect(o->whole.looked.p != NULL, 0) && read_looked_rows(o, &looked))
+        feed(r, looked, false);
     if (r->stopped)
         return;
     if (o->command->is_range) {

@@ -356,13 +356,6 @@ static void plan_speculation(struct unit *u, uint32_t passed_over, struct messag
         unit_plan_long_wait(u);
 }
 
-/* True if it is worth having the replicas leave out what the reader does not look at. */
-static bool may_share_pick(const struct unit *u)
-{
-    const struct projection *p = &u->command.projection;
-    return p->leaves_much && p->pick->count <= READ_SPANS_MAX && (u->keyed || u->lone);
-}
-
 static void read_without(struct unit *u, uint32_t without, struct message_queue *out)
 {
     struct replicated *r = u->r;
@@ -386,7 +379,7 @@ static void read_without(struct unit *u, uint32_t without, struct message_queue 
         u->phase = UNIT_FIND;
     u->command.with_tombstones = u->lone ? r->o.keeps_tombstones : u->phase != UNIT_FIND;
     u->command.bodies_unneeded = u->phase == UNIT_FIND && unit_trusts_entries(u);
-    u->command.shares_pick = may_share_pick(u);
+    u->command.shares_pick = read_pick_is_worth_sharing(&u->command) && (u->keyed || u->lone);
     u->horizon_s = INT64_MIN;
     if (!u->lone && u->keyed && r->o.env->horizon_at)
         u->horizon_s = r->o.env->horizon_at(r->o.env->horizon_ctx, u->command.table, u->token,

@@ -156,6 +156,15 @@ static inline uint32_t bit(uint32_t replica)
 {
     return UINT32_C(1) << replica;
 }
+/* Returns the first replica of a set that is not empty. */
+static inline uint32_t lowest_bit(uint32_t set)
+{
+    return (uint32_t)__builtin_ctz(set);
+}
+static inline bool replicas_are_changing(const struct replicas *all)
+{
+    return all->before != all->after || all->replication != all->next_replication;
+}
 /* Finds the replicas of a token under a view: this node alone for LocalStrategy, none for a
  * keyspace that the view does not have. */
 void replicas_in(const struct view *v, const struct keyspace *ks, struct token token,

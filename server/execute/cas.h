@@ -57,6 +57,8 @@ struct message_cas {
     size_t statements_count;
     /* Of a read: 0, or the second that is to be recorded for the partition at least. */
     int64_t wanted_s;
+    /* Of a read of one row: empty, or the encoded command that the voters answer too. */
+    struct bytes command;
     /* Of a read: a voter wants its pins closed (server/paxos/pins.h), which takes a decision. */
     bool closes;
     uint64_t taken_epoch; /* of the view in which the shard that judges it has taken it */
@@ -64,6 +66,9 @@ struct message_cas {
     struct cas_verdict verdict;
     /* Of a read: what was decided last. Unknown, and without a time, if another node has looked. */
     struct coord_decision decided;
+    /* Null, or the answer to `command` that a majority has given while nothing was open. */
+    struct bytes rows;
+    bool has_large_rows;  /* so that they were not kept */
     struct bytes specs;   /* null, or the verdict's columns as the client gets them */
     enum cas_stage stage; /* with an error */
     uint16_t contentions; /* when it is late: how often its round gave way to another */

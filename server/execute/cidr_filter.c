@@ -98,7 +98,7 @@ void cidr_filter_free(struct execute_host *h)
 
 static int64_t clock_us(const struct execute_host *h)
 {
-    return (h->clock ? h->clock() : h->now).mono.us;
+    return execute_read_clock(h).mono.us;
 }
 
 static void log_violation(struct execute_host *h, const struct cidr_check *x)

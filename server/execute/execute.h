@@ -72,8 +72,7 @@ struct execute_host {
     struct bytes address;
     uint16_t port;  /* storage_port */
     struct now now; /* set by the shard before each step */
-    /* Reads the clocks within a turn. It is for traces only, which would else show every step of a
-     * turn at one time. NULL: `now` serves. */
+    /* NULL, or reads the clocks within a turn: see execute_read_clock(). */
     struct now (*clock)(void);
     uint64_t trace_share;         /* of 2^64: requests traced unasked, see execute_host_trace() */
     struct timestamps timestamps; /* of writes whose clients give none */
@@ -134,6 +133,12 @@ struct execute_host {
         struct histogram batches[3];
     } counters;
 };
+/* Returns the time now. `now` is that of the turn's beginning, which a trace would show for every
+ * step, and which may be from before an answer that the turn takes. */
+static inline struct now execute_read_clock(const struct execute_host *h)
+{
+    return h->clock ? h->clock() : h->now;
+}
 
 /* True if clients must log in. */
 static inline bool host_authenticates(const struct execute_host *h)

@@ -13,6 +13,8 @@
 #include "server/execute/seal.h"
 
 enum { CAS_ARENA_BYTES = 4096 };
+/* After voters have sent a large row in vain, so many SERIAL reads of its table ask for none. */
+enum { ROWLESS_LOOKS = 16 };
 /* DynamoDB's API has no error for a write that is decided, but not yet on a quorum. Such a write is
  * answered as done, once the replicas have had the time to finish it by themselves
  * (server/paxos/leftovers.h). Its shard may learn that it is decided only at the deadline. */
@@ -279,10 +281,31 @@ static void new_look(struct request *r, const struct read_command *c)
     m->token = token_of_key(m->key);
 }
 
+static uint8_t *rowless_looks(struct request *r)
+{
+    return &table_metrics_of(&r->host->coord.tables, r->cas->table->slot)->rowless_looks;
+}
+
+/* Has the voters answer a read of one row with their first look. */
+static void ask_for_rows(struct request *r, const struct read_command *c)
+{
+    if (r->cas->env == NULL || r->env.is_now_given || c->table->ks->is_system ||
+        select_position(r->run)->set || !select_shape(r->statement).is_one_row)
+        return;
+    if (*rowless_looks(r)) {
+        --*rowless_looks(r);
+        return;
+    }
+    struct buf command = buf_in(&r->cas->memory);
+    coord_put_look_command(c, &command);
+    r->cas->command = buf_bytes(&command);
+}
+
 err_t execute_barrier(struct request *r, const struct read_command *c)
 {
     struct replicas all;
     new_look(r, c);
+    ask_for_rows(r, c);
     replicas_of(&r->host->coord, c->table->ks, r->cas->token, &all);
     TRY(check_replicas(r->cas, &all, &r->fail));
     send(r);
@@ -318,6 +341,7 @@ bool execute_look_again(struct request *r)
     r->cas->stays = coord_read_expiry(r->read, 0) != INT64_MAX || !table_has_read_repair(c->table);
     r->cas->wanted_s = wanted_s;
     r->cas->decided = (struct coord_decision){0};
+    r->cas->command = r->cas->rows = BYTES_NULL;
     arena_reset(&r->cas->answer);
     send(r);
     return true;
@@ -332,6 +356,8 @@ struct coord_whole execute_whole(struct request *r, const struct read_command *c
     bool may_be_short = select_may_be_short(r->run);
     int64_t recorded_s = r->cas ? r->cas->decided.time_s : 0, now_s = r->env.now_s;
     bool keeps_time = !r->env.is_now_given && !c->table->ks->is_system;
+    if (r->cas && r->cas->has_large_rows)
+        *rowless_looks(r) = ROWLESS_LOOKS;
     return (struct coord_whole){
         .rows_max = rows,
         .bytes_max = may_be_short && rows != UINT32_MAX ? page_bytes : COORD_WHOLE_BYTES_MAX,
@@ -340,7 +366,8 @@ struct coord_whole execute_whole(struct request *r, const struct read_command *c
         .is_unvoted = r->cas == NULL,
         .decided = r->cas ? r->cas->decided : COORD_NOTHING_DECIDED,
         .agreed_s = keeps_time ? cas_agreed_time(now_s, recorded_s) : 0,
-        .near_s = keeps_time ? now_s + NODES_APART_S : 0};
+        .near_s = keeps_time ? now_s + NODES_APART_S : 0,
+        .looked = r->cas ? r->cas->rows : BYTES_NULL};
 }
 
 static void respond(struct request *r)

@@ -62,11 +62,6 @@ struct coord_sources *report_sources(struct request *r)
 
 /* --- Messages --------------------------------------------------------------------------------- */
 
-static struct now read_clock(const struct execute_host *h)
-{
-    return h->clock ? h->clock() : h->now;
-}
-
 static struct report_part *part_of(const struct report *x, const struct message *m)
 {
     for (uint32_t i = 0; i < x->count; i++)
@@ -87,8 +82,10 @@ static const struct table *table_of(const struct request *r, const struct messag
 static void note(struct request *r, const struct message *m)
 {
     struct report *x = r->report;
-    struct report_part p = {
-        .message = m, .member = m->node, .epoch = m->epoch, .sent_us = read_clock(r->host).mono.us};
+    struct report_part p = {.message = m,
+                            .member = m->node,
+                            .epoch = m->epoch,
+                            .sent_us = execute_read_clock(r->host).mono.us};
     if (m->verb == VERB_WRITE) {
         const struct message_write *w =
             container_of((struct message *)m, struct message_write, head);
@@ -135,7 +132,7 @@ void report_take(struct request *r, const struct message *m)
         return;
     p->message = NULL;
     p->err = m->err;
-    p->took_us = read_clock(r->host).mono.us - p->sent_us;
+    p->took_us = execute_read_clock(r->host).mono.us - p->sent_us;
 }
 
 /* --- The answer ------------------------------------------------------------------------------- */

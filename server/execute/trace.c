@@ -7,11 +7,6 @@
 
 enum { TRACE_BYTES = TRACE_MARKS_MAX * 64 + TRACE_PARTS_MAX * 512 + 2 * TRACE_TEXT_MAX };
 
-static struct now read_clock(const struct execute_host *h)
-{
-    return h->clock ? h->clock() : h->now;
-}
-
 void execute_host_trace(struct execute_host *h, double probability)
 {
     if (probability >= 1)
@@ -35,7 +30,7 @@ void trace_begin(struct request *r, bool asked)
     h->requests_bytes += TRACE_BYTES;
     struct trace *t = arena_new(&r->arena, struct trace);
     t->told = asked;
-    t->started = read_clock(h);
+    t->started = execute_read_clock(h);
     uuid_of_ticks(func_next_ticks(t->started.wall, &h->timeuuid.last_ticks),
                   h->timeuuid.clock_seq_node, t->id);
     if (type_from_text(type_native(TYPE_INET), bytes_str(r->caller->address), &r->arena, &t->client,
@@ -188,7 +183,7 @@ void trace_batch(struct request *r, const struct request_batch *b)
 
 void trace_step(struct request *r, enum trace_step step, uint64_t a, uint64_t b)
 {
-    note(r, read_clock(r->host).mono, step, BYTES_NULL, a, b);
+    note(r, execute_read_clock(r->host).mono, step, BYTES_NULL, a, b);
 }
 
 void trace_read(struct request *r)
@@ -199,7 +194,7 @@ void trace_read(struct request *r)
         return;
     if (r->statement->base == NULL) {
         select_put_path(r->run, &path);
-        note(r, read_clock(r->host).mono, STEP_PATH, buf_bytes(&path), 0, 0);
+        note(r, execute_read_clock(r->host).mono, STEP_PATH, buf_bytes(&path), 0, 0);
     }
     if (!c->is_range)
         return;
@@ -301,7 +296,7 @@ void trace_take(struct request *r, struct message *m)
 void trace_answer(struct request *r)
 {
     struct trace *t = r->trace;
-    t->ended = read_clock(r->host).mono;
+    t->ended = execute_read_clock(r->host).mono;
     t->answered = true;
     if (t->told)
         r->told_trace = bytes_of(t->id, sizeof t->id);
@@ -311,7 +306,7 @@ void trace_end(struct request *r)
 {
     struct trace *t = r->trace;
     if (!t->answered)
-        t->ended = read_clock(r->host).mono;
+        t->ended = execute_read_clock(r->host).mono;
     if (t->lost)
         t->marks[t->count++] = (struct trace_mark){
             .at = t->ended, .step = STEP_LOST, .a = t->lost, .endpoint = r->host->shard};
