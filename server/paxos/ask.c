@@ -56,7 +56,7 @@ void ask_put(struct buf *out, const struct ask *a)
         buf_varint(out, a->rows_bytes_max);
     }
     if (a->what == ROUND_PREPARE || ask_is_release(a->what) ||
-        (a->what == ROUND_LOOK && (a->is_joint || !ballot_is_none(a->ballot)))) {
+        (a->what == ROUND_LOOK && (a->is_joint || a->command.n || !ballot_is_none(a->ballot)))) {
         ballot_encode(out, a->ballot);
         if (has_more) {
             buf_u8(out, a->wants_pin);

@@ -48,6 +48,31 @@ static struct bytes command_of(struct batch *b)
     return combined_command(commands, count, has_pick ? &pick : NULL, &b->asker.told);
 }
 
+/* The voters answer the command of the first read. Others that have the same one profit too. A
+ * voter that cannot read the rows fails the look, so later attempts do without them. */
+static void look_with_command(struct batch *b)
+{
+    const struct round *r = &b->round;
+    struct bytes command = container_of(b->operations.next, struct operation, turn)->cas->command;
+    if (!r->is_read || r->contentions || command.n == 0)
+        return;
+    b->command = arena_dup(&b->asker.told, command);
+    b->electorate.looked = arena_array(&b->asker.told, struct bytes, b->electorate.all.count);
+}
+
+void batch_give_rows(const struct batch *b, struct message_cas *c)
+{
+    uint32_t quiet = b->round.quiet;
+    if (quiet == 0 || c->command.n == 0 || !bytes_equal(c->command, b->command))
+        return;
+    const struct bytes *looked = b->electorate.looked;
+    for (uint32_t left = quiet; left; left &= left - 1)
+        c->has_large_rows |= bytes_is_null(looked[lowest_bit(left)]);
+    struct bytes rows = looked[lowest_bit(quiet)];
+    if (!c->has_large_rows && combined_are_equal(looked, quiet))
+        c->rows = rows.n ? arena_dup(&c->answer, rows) : bytes_str("");
+}
+
 static struct bytes receipts_of(struct batch *b)
 {
     struct buf ids = buf_in(&b->asker.told);
@@ -73,18 +98,24 @@ static void ask(struct round *r, enum round_ask what, uint32_t voters)
     if (is_first && (what == ROUND_PREPARE || what == ROUND_LOOK)) {
         arena_reset(&b->asker.told);
         b->is_picked = false;
-        electorate_begin_telling(&b->electorate);
+        b->command = BYTES_NULL;
+        electorate_begin_telling(&b->electorate, r->near);
     }
     if (what == ROUND_PREPARE) {
         a.command = command_of(b);
         a.receipts = receipts_of(b);
     }
-    if (what == ROUND_LOOK)
+    if (what == ROUND_LOOK) {
+        look_with_command(b);
+        a.command = b->command;
         a.ballot = b->refused = b->proposer->refused;
-    if (what == ROUND_ACCEPT || what == ROUND_COMMIT)
+    }
+    if (what == ROUND_ACCEPT || what == ROUND_OFFER || what == ROUND_COMMIT)
         a.proposal = r->proposal;
-    if (what == ROUND_ACCEPT)
+    if (what == ROUND_ACCEPT || what == ROUND_OFFER)
         a.base = r->base;
+    if (what == ROUND_OFFER)
+        b->asker.offer_limit = proposer_limit_offer(b->proposer, &b->operations);
     if (is_first)
         b->asker.asked = b->proposer->shard->host.now.mono;
     /* An update lays claim only once it was refused: one that is not applied would not give it
@@ -227,8 +258,13 @@ static bool can_carry(struct round *r)
            mutation_decode(r->open.mutation, &m) == OK && m.incarnation == of_round(r)->incarnation;
 }
 
+static uint32_t far_voters(struct round *r)
+{
+    return offers_far_voters(&of_round(r)->electorate, r->yes);
+}
+
 static const struct round_calls calls = {ask,       is_majority, is_written, next_ballot,
-                                         can_carry, can_refuse,  judge};
+                                         can_carry, can_refuse,  judge,      far_voters};
 
 /* --- Answers ---------------------------------------------------------------------------------- */
 
@@ -266,6 +302,7 @@ static bool renew_voters(struct batch *b)
     r->voters = electorate_find(e, ks);
     r->replicas = replicas_up(&e->all);
     r->first = r->contentions || r->must_decide ? 0 : electorate_nearest(e, r->voters);
+    r->near = r->attempt ? 0 : offers_near_voters(e, r->voters);
     r->everybody = level_voters(b->asker.serial, &e->all);
     b->again_at = MONO_NEVER;
     b->is_too_large = b->is_certain = false;

@@ -132,10 +132,12 @@ bool asker_can_refuse(struct asker *a, struct ballot promised)
     return true;
 }
 
-struct mono_us asker_widens_at(const struct asker *a, bool for_all)
+struct mono_us asker_widens_at(const struct asker *a, enum round_patience patience)
 {
-    int64_t us = 4 * a->proposer->trip_us;
-    int64_t least_us = for_all ? PATIENCE_US_WITH_ALL : PATIENCE_US_MIN;
+    int64_t trip_us = patience == WAITS_FOR_DEPUTIES ? a->offer_us : a->proposer->trip_us;
+    int64_t us = patience == WAITS_FOR_NEAR ? 0 : 4 * trip_us;
+    bool is_patient = patience == WAITS_FOR_ALL || patience == WAITS_FOR_DEPUTIES;
+    int64_t least_us = is_patient ? PATIENCE_US_WITH_ALL : PATIENCE_US_MIN;
     us = a->asked.us + (us < least_us ? least_us : us);
     /* The shards of a thread wake it together. */
     return (struct mono_us){(us / PATIENCE_US_MIN + 1) * PATIENCE_US_MIN};
@@ -200,6 +202,7 @@ static void leave_hints(struct electorate *e)
 
 void electorate_end(struct electorate *e)
 {
+    offers_end(e, false);
     leave_hints(e);
     buf_free(&e->decided);
     proposal_pointers_release(e);
@@ -217,10 +220,12 @@ static void note_decision(struct electorate *e, struct bytes mutation)
     buf_put_bytes(&e->decided, mutation);
 }
 
-void electorate_begin_telling(struct electorate *e)
+void electorate_begin_telling(struct electorate *e, uint32_t near)
 {
     struct asker *a = e->asker;
+    offers_end(e, false);
     e->receipts = buf_in(&a->told);
+    e->looked = NULL;
     e->write_back = (struct write_back){.shard = a->proposer->shard,
                                         .sender = &a->sender,
                                         .view = a->view,
@@ -230,7 +235,8 @@ void electorate_begin_telling(struct electorate *e)
                                         .key = e->key,
                                         .arena = &a->told,
                                         .attempt = *a->attempt,
-                                        .rows = e->rows};
+                                        .rows = e->rows,
+                                        .near = near};
 }
 
 void messages_lose(struct shard *s, struct message_queue *messages)
@@ -242,16 +248,14 @@ void messages_lose(struct shard *s, struct message_queue *messages)
     }
 }
 
-struct message electorate_message(const struct electorate *e, member_number to,
-                                  struct sender *sender)
+struct message voter_message(const struct shard *s, const struct view *v, struct token token,
+                             member_number to, struct sender *sender)
 {
-    const struct shard *s = e->asker->proposer->shard;
-    const struct view *v = e->asker->view;
     bool is_self = view_self(v) && view_self(v)->number == to;
     return (struct message){
         .sender = sender,
         .from = s->id,
-        .to = is_self ? topology_shard(s->host.topology, e->token) : ENDPOINT_TOKEN,
+        .to = is_self ? topology_shard(s->host.topology, token) : ENDPOINT_TOKEN,
         .node = is_self ? 0 : to,
         .verb = VERB_PAXOS,
         .needs_reply = true,
@@ -260,44 +264,72 @@ struct message electorate_message(const struct electorate *e, member_number to,
     };
 }
 
-void electorate_ask(struct electorate *e, uint32_t voters, struct ask *ask)
+struct question *electorate_question(struct electorate *e, uint32_t voter, enum round_ask what)
 {
     struct asker *a = e->asker;
-    struct shard *s = a->proposer->shard;
-    const struct replicas *all = &e->all;
-    const struct question *first = NULL;
+    const struct shard *s = a->proposer->shard;
+    struct question *q = question_new(a->proposer);
+    q->electorate = e;
+    q->attempt = *a->attempt;
+    q->voter = (uint8_t)voter;
+    q->what = (uint8_t)what;
+    q->member = electorate_member(e, voter)->number;
+    q->asked = s->host.now.mono;
+    q->message.head = voter_message(s, a->view, e->token, q->member, &a->sender);
+    a->out++;
+    return q;
+}
+
+/* Voters of the previous release are asked for neither pins nor receipts. */
+static void make_questions(struct electorate *e, uint32_t voters, struct ask *ask,
+                           struct message_queue *questions)
+{
+    const struct question *last = NULL;
+    bool wants_pin = ask->wants_pin, was_newer = false;
+    struct bytes receipts = ask->receipts;
+    for (uint32_t left = voters; left; left &= left - 1) {
+        struct question *q = electorate_question(e, lowest_bit(left), ask->what);
+        bool is_newer =
+            member_knows(e->all.view, electorate_member(e, q->voter), FEATURE_CONFIRMED);
+        ask->wants_pin = wants_pin && is_newer;
+        ask->receipts = is_newer ? receipts : BYTES_NULL;
+        if (ask->wants_pin)
+            q->pinned = ask->ballot;
+        if (last && is_newer == was_newer)
+            buf_put_bytes(&q->message.request, buf_bytes(&last->message.request));
+        else
+            ask_put(&q->message.request, ask);
+        last = q;
+        was_newer = is_newer;
+        message_push(questions, &q->message.head);
+    }
+}
+
+void electorate_ask(struct electorate *e, uint32_t voters, struct ask *ask)
+{
     struct message_queue questions = {0};
+    bool is_offer = ask->what == ROUND_OFFER;
+    if (is_offer) {
+        ask->what = ROUND_ACCEPT;
+        /* Nobody has looked at the age of the base. A voter that restarts writes it once more, and
+         * must not take it for recent. */
+        e->write_back.old = ask->base.ballot;
+    }
     ask->token = e->token;
     ask->table_id = e->table_id;
     ask->key = e->key;
     ask->is_recent = write_back_is_recent(&e->write_back, ask);
-    if (ask->what == ROUND_COMMIT)
+    if (ask->what == ROUND_COMMIT) {
+        offers_end(e, true);
         note_decision(e, ask->proposal.mutation);
-    bool wants_pins = pinning_see_ask(e, ask), was_newer = false;
-    struct bytes receipts = ask->receipts;
-    for (uint32_t left = voters; left; left &= left - 1, a->out++) {
-        struct question *q = question_new(a->proposer);
-        q->electorate = e;
-        q->attempt = *a->attempt;
-        q->voter = (uint8_t)__builtin_ctz(left);
-        q->what = ask->what;
-        const struct member *m = &all->view->members[all->nodes[q->voter]];
-        q->member = m->number;
-        q->asked = s->host.now.mono;
-        bool is_newer = member_knows(all->view, m, FEATURE_CONFIRMED);
-        ask->wants_pin = wants_pins && is_newer;
-        ask->receipts = is_newer ? receipts : BYTES_NULL;
-        if (ask->wants_pin)
-            q->pinned = ask->ballot;
-        if (first && is_newer == was_newer)
-            buf_put_bytes(&q->message.request, buf_bytes(&first->message.request));
-        else
-            ask_put(&q->message.request, ask);
-        first = q;
-        was_newer = is_newer;
-        q->message.head = electorate_message(e, q->member, &a->sender);
-        message_push(&questions, &q->message.head);
     }
+    ask->wants_pin = pinning_see_ask(e, ask);
+    if (ask->what == ROUND_PREPARE && voters == e->write_back.near)
+        offers_keep_prepare(e, ask);
+    if (is_offer)
+        offers_make(e, ask, &questions);
+    else
+        make_questions(e, voters, ask, &questions);
     pinning_send(e, ask, &questions);
 }
 
@@ -347,13 +379,28 @@ static void pass_on(struct electorate *e, uint32_t attempt)
         e->asker->answer(e, voter, reply);
 }
 
+/* Copies a reply into the asker's arena, and decodes it. */
+static err_t keep_reply(struct electorate *e, const struct question *q, struct round_reply *out)
+{
+    struct bytes reply = buf_bytes(&q->message.reply), rows = BYTES_NULL;
+    bool is_looked = e->looked && q->what == ROUND_LOOK;
+    if (is_looked && reply.n > ROWS_COMPARED_BYTES_MAX)
+        TRY(ask_get_reply(reply, out, &rows));
+    bool is_large = rows.n > ROWS_COMPARED_BYTES_MAX;
+    reply.n -= is_large ? rows.n : 0;
+    TRY(ask_get_reply(arena_dup(&e->asker->told, reply), out, &rows));
+    e->rows[q->voter] = is_looked ? bytes_str("") : rows;
+    if (is_looked)
+        e->looked[q->voter] = is_large ? BYTES_NULL : rows;
+    return OK;
+}
+
 /* *out and the voter's rows point into the asker's arena. */
 static err_t read_answer(struct electorate *e, const struct question *q, struct round_reply *out)
 {
     const struct execute_host *h = &e->asker->proposer->shard->host;
     TRY(q->message.head.err);
-    struct bytes bytes = arena_dup(&e->asker->told, buf_bytes(&q->message.reply));
-    TRY(ask_get_reply(bytes, out, &e->rows[q->voter]));
+    TRY(keep_reply(e, q, out));
     pinning_see_reply(&e->pinning, out);
     if (out->receipts.n)
         buf_put_bytes(&e->receipts, out->receipts);
@@ -370,7 +417,7 @@ static void take_answer(struct electorate *e, const struct question *q)
     struct round_reply reply;
     int64_t trip_us = a->proposer->shard->host.now.mono.us - a->asked.us;
     err_t err = read_answer(e, q, &reply);
-    bool is_yes = err == OK && !reply.refused;
+    bool is_yes = err == OK && !reply.refused, is_of_offer = e->offering.is_open;
     e->write_back.full |= (uint32_t)(err == ERR_DISK_FULL) << q->voter;
     if (is_yes && q->attempt == e->write_back.attempt) {
         a->out += write_back_take(&e->write_back, q->voter, &reply);
@@ -383,8 +430,25 @@ static void take_answer(struct electorate *e, const struct question *q)
     /* It has ended the step. A refusal may come from nearby, however far away a majority is: it
      * shows only how long a trip takes at least. */
     a->trip_us = trip_us > a->trip_us ? trip_us : a->trip_us;
-    if (is_yes)
+    if (is_yes && !is_of_offer && !e->offering.is_open) /* else it has come from nearby */
         note_trip(q);
+}
+
+/* Gives the machine a deputy's report as the answers of its voters. */
+static void take_report(struct electorate *e, const struct question *q)
+{
+    static const struct round_reply yes;
+    struct asker *a = e->asker;
+    struct round_reply refusal;
+    uint32_t accepted = offers_take_report(e, q, &refusal);
+    if (accepted || refusal.refused) {
+        note_trip(q);
+        a->trip_us = question_age_us(q) > a->trip_us ? question_age_us(q) : a->trip_us;
+    }
+    for (uint32_t left = q->offered; left && asker_is_at(a, q->attempt); left &= left - 1) {
+        uint32_t voter = lowest_bit(left);
+        a->answer(e, voter, accepted & bit(voter) ? &yes : refusal.refused ? &refusal : NULL);
+    }
 }
 
 static bool take_written_back(struct asker *a, struct message *m)
@@ -408,9 +472,13 @@ bool asker_take(struct asker *a, struct message *m)
     bool is_current = asker_is_at(a, q->attempt) && q->what != ROUND_FORGET;
     if (q->what == ROUND_COMMIT && q->attempt == e->decided_attempt && m->err == OK)
         e->unwritten &= ~(UINT32_C(1) << q->voter);
-    pinning_see_return(e, q);
-    if (is_current)
-        take_answer(e, q);
+    if (q->what == ROUND_OFFER) {
+        take_report(e, q);
+    } else {
+        pinning_see_return(e, q);
+        if (is_current)
+            take_answer(e, q);
+    }
     question_end(a->proposer, q);
     return is_current;
 }

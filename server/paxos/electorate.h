@@ -7,8 +7,12 @@
 #ifndef SERVER_PAXOS_ELECTORATE_H
 #define SERVER_PAXOS_ELECTORATE_H
 
+#include "server/paxos/offers.h"
 #include "server/paxos/pinning.h"
 #include "server/paxos/write_back.h"
+
+/* Larger rows take the usual round trips, in which fewer copies of them travel. */
+enum { ROWS_COMPARED_BYTES_MAX = 64 * 1024 };
 
 struct electorate;
 struct message_cas;
@@ -28,11 +32,13 @@ struct asker {
     struct mono_us asked; /* when the first voters of this step were asked */
     /* It may propose a new write; it closes what a voter has left open (leftovers.h). */
     bool may_write, closes;
-    bool ignores_answers; /* the machine has ended in its last attempt */
+    struct mono_us offer_limit; /* before ROUND_OFFER is asked: see proposer_limit_offer() */
+    bool ignores_answers;       /* the machine has ended in its last attempt */
 
     struct view *view; /* that judges this attempt */
     struct arena told; /* what voters have told in this attempt, and what was made of it */
     int64_t trip_us;   /* the longest until enough voters had answered */
+    int64_t offer_us;  /* the longest that its deputies have recently taken */
     uint32_t out;      /* messages */
 };
 
@@ -48,14 +54,18 @@ struct electorate {
     struct bytes rows[ROUND_VOTERS_MAX]; /* what each voter has told in this step */
     struct buf receipts;                 /* that they have found in this step */
     struct write_back write_back;
+    /* NULL, or where the rows of this step go instead, which are then neither merged nor written
+     * back. Those of more than ROWS_COMPARED_BYTES_MAX are left out, and are null there. */
+    struct bytes *looked;
     /* What was decided last, in which attempt, and which replicas have not written it. */
     struct buf decided;
     uint32_t decided_attempt, unwritten;
     struct proposal_pointers *pointers; /* of the last proposal that needed any, or NULL */
     struct pinning pinning;
+    struct offering offering;
 };
 
-/* A question to one voter. */
+/* A question to one voter, or an offer to one deputy. */
 struct question {
     struct message_bytes message;
     struct electorate *electorate;
@@ -64,6 +74,7 @@ struct question {
     member_number member;
     struct mono_us asked;
     struct ballot pinned; /* of a PREPARE that asks for a pin; else none */
+    uint32_t offered;     /* the voters that a deputy is to ask */
     struct question *next_spare;
 };
 /* Gives messages that were held back to their senders, as if they had been lost. */
@@ -103,20 +114,27 @@ struct ballot asker_ballot(struct asker *a, struct ballot above, uint32_t conten
 /* Returns true if LOOKs with the proposer's `refused` have voters refuse all up to that promise
  * from now on. */
 bool asker_can_refuse(struct asker *a, struct ballot promised);
-/* Returns when those that were asked take too long. for_all: more than a majority is wanted. */
-struct mono_us asker_widens_at(const struct asker *a, bool for_all);
+/* Returns when those that were asked take too long. */
+struct mono_us asker_widens_at(const struct asker *a, enum round_patience patience);
 /* Returns its claim. Unless it `lays` that, the claim only says how long it has waited. */
 struct claim asker_claim(const struct asker *a, bool lays);
 
+static inline const struct member *electorate_member(const struct electorate *e, uint32_t replica)
+{
+    return &e->all.view->members[e->all.nodes[replica]];
+}
 /* Finds the replicas by the newest view, and returns the live ones that vote. */
 uint32_t electorate_find(struct electorate *e, const struct keyspace *ks);
 /* Returns the nearest majority of the voters; 0: all are to be asked at once. */
 uint32_t electorate_nearest(const struct electorate *e, uint32_t voters);
-/* Begins a step whose answers show rows, and are held for write-back. */
-void electorate_begin_telling(struct electorate *e);
-/* Returns the head of a VERB_PAXOS to a replica of the partition. */
-struct message electorate_message(const struct electorate *e, member_number to,
-                                  struct sender *sender);
+/* Begins a step whose answers show rows, and are held for write-back. near: 0, or the voters that
+ * are asked first, for an offer. */
+void electorate_begin_telling(struct electorate *e, uint32_t near);
+/* Returns the head of a VERB_PAXOS to a replica of the token. */
+struct message voter_message(const struct shard *s, const struct view *v, struct token token,
+                             member_number to, struct sender *sender);
+/* Returns a question of the current attempt, with an empty request. It must be sent. */
+struct question *electorate_question(struct electorate *e, uint32_t voter, enum round_ask what);
 /* Asks these replicas. It fills in the partition and is_recent. */
 void electorate_ask(struct electorate *e, uint32_t voters, struct ask *ask);
 bool electorate_is_majority(const struct electorate *e, uint32_t voters);

@@ -14,7 +14,6 @@
 #include "cql/base/list.h"
 #include "cql/plan/write/transaction.h"
 #include "server/execute/cas_wire.h"
-#include "server/paxos/peer_clock.h"
 
 #include <stdlib.h>
 
@@ -25,13 +24,8 @@ enum {
     SLOW_US = 600 * 1000,
     SLOW_US_MAX = 1500 * 1000,
     TRIPS = 6,
-    /* Each time that it is silent again it is left alone for twice as long. */
-    AVOIDED_US = 5 * 1000 * 1000,
-    AVOIDED_US_MAX = 60 * 1000 * 1000,
-    AVOIDED_MAX = 8,
     /* A leader is not probed for so long after an answer. */
     ALIVE_US = 50 * 1000,
-    CLOCKS = 64,
 };
 
 struct forwards {
@@ -41,20 +35,9 @@ struct forwards {
     struct list sent;
     uint32_t serving;
     struct mono_us due;
-    struct avoided {
-        member_number member;
-        struct mono_us until;
-        int64_t for_us;
-    } avoided[AVOIDED_MAX];
-    struct known_clock {
-        member_number member;
-        struct peer_clock clock;
-        int64_t took_us; /* for an operation, at the most; forgotten with the next ones */
-        struct mono_us answered, alive_until;
-    } clocks[CLOCKS]; /* by number, modulo */
-    /* Updates that may have been applied, and may be yet: they wait for their time to be up. */
-    struct list lost;
-    int64_t trip_us; /* the last one that is known */
+    struct peers *peers;
+    struct list held; /* struct held_answer */
+    int64_t trip_us;  /* the last one that is known */
 };
 
 /* One that another node judges. */
@@ -71,6 +54,14 @@ struct sent {
     struct mono_us began, slow_at;
 };
 
+/* The failure of an update that another node may still begin. */
+struct held_answer {
+    struct list link;
+    struct message_cas *cas;
+    err_t err;
+    struct mono_us until;
+};
+
 /* Another node's; or the twin of a read of this one. */
 struct served {
     struct sender sender;
@@ -80,22 +71,23 @@ struct served {
     struct message_cas cas;
 };
 
-struct forwards *forwards_new(struct shard *s, void (*take)(void *ctx, struct message_cas *c),
-                              void *ctx)
+struct forwards *forwards_new(struct shard *s, struct peers *peers,
+                              void (*take)(void *ctx, struct message_cas *c), void *ctx)
 {
     struct forwards *f = xcalloc(1, sizeof *f);
     f->shard = s;
+    f->peers = peers;
     f->take = take;
     f->ctx = ctx;
     f->due = MONO_NEVER;
     list_init(&f->sent);
-    list_init(&f->lost);
+    list_init(&f->held);
     return f;
 }
 
 bool forwards_are_idle(const struct forwards *f)
 {
-    return list_empty(&f->sent) && list_empty(&f->lost) && f->serving == 0;
+    return list_empty(&f->sent) && list_empty(&f->held) && f->serving == 0;
 }
 
 void forwards_free(struct forwards *f)
@@ -106,40 +98,11 @@ void forwards_free(struct forwards *f)
 
 /* --- To others -------------------------------------------------------------------------------- */
 
-static bool is_avoided(const struct forwards *f, member_number member)
-{
-    for (size_t i = 0; i < AVOIDED_MAX; i++)
-        if (f->avoided[i].member == member && f->avoided[i].until.us > f->shard->host.now.mono.us)
-            return true;
-    return false;
-}
-
-static void avoid(struct forwards *f, member_number member)
-{
-    struct avoided *oldest = &f->avoided[0];
-    for (size_t i = 0; i < AVOIDED_MAX; i++) {
-        struct avoided *a = &f->avoided[i];
-        if (a->member == member) {
-            oldest = a;
-            break;
-        }
-        if (a->until.us < oldest->until.us)
-            oldest = a;
-    }
-    int64_t now_us = f->shard->host.now.mono.us, us = AVOIDED_US;
-    if (oldest->member == member && oldest->until.us > now_us)
-        us = oldest->for_us;
-    else if (oldest->member == member && oldest->until.us &&
-             now_us - oldest->until.us < AVOIDED_US_MAX)
-        us = 2 * oldest->for_us < AVOIDED_US_MAX ? 2 * oldest->for_us : AVOIDED_US_MAX;
-    *oldest = (struct avoided){member, {now_us + us}, us};
-}
-
 bool forwards_can(const struct forwards *f, const struct message_cas *c, const struct member *m)
 {
     return !c->stays && c->env && m->up &&
            (!c->has_receipt || member_knows(f->shard->host.coord.view, m, FEATURE_CONFIRMED)) &&
-           !is_avoided(f, m->number);
+           !peers_avoids(f->peers, m->number);
 }
 
 static void lead_here(struct forwards *f, struct message_cas *c)
@@ -148,22 +111,9 @@ static void lead_here(struct forwards *f, struct message_cas *c)
     f->take(f->ctx, c);
 }
 
-static struct known_clock *known_of(struct forwards *f, member_number member)
-{
-    struct known_clock *k = &f->clocks[member % CLOCKS];
-    if (k->member != member)
-        *k = (struct known_clock){.member = member};
-    return k;
-}
-
-static struct peer_clock *clock_of(struct forwards *f, member_number member)
-{
-    return &known_of(f, member)->clock;
-}
-
 static int64_t slow_us(struct forwards *f, member_number member)
 {
-    int64_t us = 2 * known_of(f, member)->took_us, trips_us = TRIPS * f->trip_us;
+    int64_t us = 2 * peers_find(f->peers, member)->took_us, trips_us = TRIPS * f->trip_us;
     us = us < trips_us ? trips_us : us;
     return us < SLOW_US ? SLOW_US : us < SLOW_US_MAX ? us : SLOW_US_MAX;
 }
@@ -176,34 +126,34 @@ void forwards_note_trip(struct forwards *f, int64_t took_us)
 /* It has judged an operation: it was not as slow as it seemed. */
 static void has_answered(struct forwards *f, const struct sent *x)
 {
-    struct known_clock *k = known_of(f, x->member);
-    int64_t took_us = f->shard->host.now.mono.us - x->began.us;
+    struct known_peer *k = peers_find(f->peers, x->member);
     k->answered = f->shard->host.now.mono;
-    k->took_us -= k->took_us / 8;
-    if (took_us > k->took_us)
-        k->took_us = took_us;
-    for (size_t i = 0; i < AVOIDED_MAX; i++)
-        if (f->avoided[i].member == x->member)
-            f->avoided[i].until.us = 0;
+    k->took_us = peers_longest_us(k->took_us, k->answered.us - x->began.us);
+    peers_readmit(f->peers, x->member);
 }
 
 /* Returns the outcome that an answer brings, or null if nothing was done. */
 static struct bytes open_reply(struct sent *x)
 {
-    struct execute_host *h = &x->forwards->shard->host;
     struct bytes reply = buf_bytes(&x->message.reply);
     if (reply.n < PEER_CLOCK_BYTES)
         return bytes_str("");
-    /* The answer may have come after this turn began. */
-    struct now now = h->clock ? h->clock() : h->now;
-    peer_clock_take(clock_of(x->forwards, x->member), reply.p, now.mono);
+    peers_take_clock(x->forwards->peers, x->member, reply.p);
     return reply.n == PEER_CLOCK_BYTES ? BYTES_NULL : bytes_skip(reply, PEER_CLOCK_BYTES);
 }
 
-static void answer_unknown(struct forwards *f, struct message_cas *c)
+void forwards_answer_unknown(struct forwards *f, struct message_cas *c, err_t err,
+                             struct mono_us not_before)
 {
     c->stage = CAS_UNKNOWN;
-    message_reply(&f->shard->out, &c->head, ERR_TIMED_OUT);
+    if (not_before.us <= f->shard->host.now.mono.us) {
+        message_reply(&f->shard->out, &c->head, err);
+        return;
+    }
+    struct held_answer *x = xmalloc(sizeof *x);
+    *x = (struct held_answer){.cas = c, .err = err, .until = not_before};
+    list_push_back(&f->held, &x->link);
+    f->due = not_before.us < f->due.us ? not_before : f->due;
 }
 
 /* The leader has said its word. Unless that is the answer, the twin's is waited for. */
@@ -218,8 +168,7 @@ static void end_race(struct sent *x, struct bytes outcome)
     message_reply(&x->forwards->shard->out, &c->head, OK);
 }
 
-/* Returns true if x is kept until its operation's time is up. */
-static bool take_outcome(struct sent *x, struct message *m)
+static void take_outcome(struct sent *x, struct message *m)
 {
     struct forwards *f = x->forwards;
     struct message_cas *c = x->cas;
@@ -227,66 +176,54 @@ static bool take_outcome(struct sent *x, struct message *m)
     /* ERR_INVALID also takes the place of an answer that is too long for a message. */
     bool is_unknown = (is_lost || m->err == ERR_INVALID) && !m->is_unsent && !x->is_probe;
     if (is_lost)
-        avoid(f, x->member);
+        peers_avoid(f->peers, x->member);
     struct bytes outcome = m->err == OK ? open_reply(x) : BYTES_NULL;
     if (m->err == OK)
-        known_of(f, x->member)->alive_until.us = f->shard->host.now.mono.us + ALIVE_US;
+        peers_find(f->peers, x->member)->alive_until.us = f->shard->host.now.mono.us + ALIVE_US;
     if (m->err == OK && !x->is_probe)
         has_answered(f, x);
     if (x->twin)
         end_race(x, outcome);
     if (c == NULL)
-        return false;
+        return;
     if (m->err != OK && (!is_unknown || cas_only_reads(c))) {
         lead_here(f, c);
-        return false;
-    }
-    if (is_unknown && c->head.deadline.us > f->shard->host.now.mono.us && !f->shard->draining) {
-        list_push_back(&f->lost, &x->link);
-        f->due = c->head.deadline.us < f->due.us ? c->head.deadline : f->due;
-        return true;
-    }
-    if (m->err == OK && bytes_is_null(outcome)) { /* once more, now that its clock is known */
+    } else if (is_unknown) {
+        forwards_answer_unknown(f, c, ERR_TIMED_OUT, c->head.deadline);
+    } else if (bytes_is_null(outcome)) { /* once more, now that its clock is known */
         f->take(f->ctx, c);
-        return false;
+    } else {
+        err_t err = cas_take_outcome(outcome, c);
+        if (err == ERR_CORRUPT)
+            forwards_answer_unknown(f, c, ERR_TIMED_OUT, f->shard->host.now.mono);
+        else
+            message_reply(&f->shard->out, &c->head, err);
     }
-    err_t err = is_unknown ? ERR_CORRUPT : cas_take_outcome(outcome, c);
-    if (err == ERR_CORRUPT)
-        answer_unknown(f, c);
-    else
-        message_reply(&f->shard->out, &c->head, err);
-    return false;
 }
 
 static void take_reply(struct sender *sender, struct message *m)
 {
     struct sent *x = container_of(sender, struct sent, sender);
     list_remove(&x->link);
-    bool is_kept = take_outcome(x, m);
+    take_outcome(x, m);
     buf_free(&x->message.request);
     buf_free(&x->message.reply);
-    if (!is_kept)
-        free(x);
+    free(x);
 }
 
-static void answer_lost(struct forwards *f, struct mono_us until)
+static void answer_held(struct forwards *f)
 {
-    list_for_each_safe(it, tmp, &f->lost)
+    list_for_each_safe(it, tmp, &f->held)
     {
-        struct sent *x = container_of(it, struct sent, link);
-        if (x->cas->head.deadline.us > until.us) {
-            f->due = x->cas->head.deadline.us < f->due.us ? x->cas->head.deadline : f->due;
+        struct held_answer *x = container_of(it, struct held_answer, link);
+        if (x->until.us > f->shard->host.now.mono.us) {
+            f->due = x->until.us < f->due.us ? x->until : f->due;
             continue;
         }
         list_remove(&x->link);
-        answer_unknown(f, x->cas);
+        message_reply(&f->shard->out, &x->cas->head, x->err);
         free(x);
     }
-}
-
-void forwards_drain(struct forwards *f)
-{
-    answer_lost(f, MONO_NEVER);
 }
 
 void forwards_send(struct forwards *f, struct message_cas *c, const struct member *m, bool is_sole)
@@ -298,13 +235,14 @@ void forwards_send(struct forwards *f, struct message_cas *c, const struct membe
     x->cas = c;
     x->member = m->number;
     x->is_probe =
-        c->run && !is_sole && known_of(f, m->number)->alive_until.us < s->host.now.mono.us;
+        c->run && !is_sole && peers_find(f->peers, m->number)->alive_until.us < s->host.now.mono.us;
     x->is_joint = cas_is_joint(c);
     x->began = s->host.now.mono;
     x->slow_at.us = x->began.us + slow_us(f, m->number);
     cas_put(&x->message.request, c, s->host.topology->local_dc);
     const struct peer_clock unknown = {0};
-    peer_clock_put_limit(&x->message.request, x->is_probe ? &unknown : clock_of(f, m->number),
+    peer_clock_put_limit(&x->message.request,
+                         x->is_probe ? &unknown : &peers_find(f->peers, m->number)->clock,
                          c->head.deadline, s->host.now.mono);
     x->message.head = (struct message){.sender = &x->sender,
                                        .from = s->id,
@@ -396,20 +334,20 @@ void forwards_tick(struct forwards *f)
     if (now_us < f->due.us)
         return;
     f->due = MONO_NEVER;
-    answer_lost(f, f->shard->host.now.mono);
+    answer_held(f);
     list_for_each(it, &f->sent)
     {
         struct sent *x = container_of(it, struct sent, link);
         struct message_cas *c = x->cas;
         /* A transaction waits there for its turn: whoever answers others meanwhile is at work. */
-        int64_t at_work_until_us = known_of(f, x->member)->answered.us + SLOW_US_MAX;
+        int64_t at_work_until_us = peers_find(f->peers, x->member)->answered.us + SLOW_US_MAX;
         if (x->is_joint && !x->is_probe && x->slow_at.us < at_work_until_us)
             x->slow_at.us = at_work_until_us;
         if (x->slow_at.us > now_us) { /* those behind it may be with a member that is closer */
             f->due = x->slow_at.us < f->due.us ? x->slow_at : f->due;
             continue;
         }
-        avoid(f, x->member);
+        peers_avoid(f->peers, x->member);
         if (c && c->run == NULL)
             begin_race(x);
         if (c && x->is_probe) {

@@ -6,7 +6,7 @@
 
 #include "cql/plan/write/transaction.h"
 #include "server/execute/cas.h"
-#include "server/shard/shard.h"
+#include "server/paxos/peers.h"
 
 /* True for a transaction over several partitions, which always takes rounds. */
 static inline bool cas_is_joint(const struct message_cas *c)
@@ -18,8 +18,8 @@ static inline bool cas_is_joint(const struct message_cas *c)
 struct forwards;
 /* take() gets each operation that is to be judged here: another node's, or one that comes back
  * undone. Such an operation stays. */
-struct forwards *forwards_new(struct shard *s, void (*take)(void *ctx, struct message_cas *c),
-                              void *ctx);
+struct forwards *forwards_new(struct shard *s, struct peers *peers,
+                              void (*take)(void *ctx, struct message_cas *c), void *ctx);
 /* Nothing may be out. */
 void forwards_free(struct forwards *f);
 /* True if c may go to that member, which is another one. */
@@ -32,8 +32,10 @@ void forwards_note_trip(struct forwards *f, int64_t took_us);
 /* Judges another node's operation, a struct message_bytes. */
 void forwards_serve(struct forwards *f, struct message *m);
 void forwards_tick(struct forwards *f);
-/* Answers those that wait for their time to be up. */
-void forwards_drain(struct forwards *f);
+/* Tells an update that its outcome is unknown, but not while another node may still begin it: its
+ * client could read that it is absent, and see it appear. That holds for a node that drains too. */
+void forwards_answer_unknown(struct forwards *f, struct message_cas *c, err_t err,
+                             struct mono_us not_before);
 struct mono_us forwards_deadline(const struct forwards *f);
 bool forwards_are_idle(const struct forwards *f);
 

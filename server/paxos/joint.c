@@ -20,6 +20,7 @@ static void begin_step(struct joint *j, enum joint_step step)
     ensure(j->step != JOINT_END || step == JOINT_END);
     j->step = step;
     j->attempt++;
+    j->is_near = j->is_offering = false;
 }
 
 /* The attempt has come to nothing in that part. */
@@ -50,7 +51,7 @@ static void ask(struct joint *j, struct joint_part *p, enum round_ask what, uint
     p->is_wanted = true;
     p->is_refused = p->needs_everybody = p->has_changed = false;
     p->bound = (struct ballot){INT64_MAX, UINT64_MAX};
-    j->calls->ask(j, index_of(j, p), what, voters);
+    j->calls->ask(j, index_of(j, p), j->is_offering ? ROUND_OFFER : what, voters);
 }
 
 /* Those that have just answered are asked next. */
@@ -61,21 +62,24 @@ static uint32_t same_voters(const struct joint_part *p)
 
 static void propose(struct joint *j, struct joint_part *p, struct proposal what)
 {
-    /* Only under a ballot, and after a majority has answered. */
+    /* Only under a ballot, and after a majority has answered or through deputies. */
     ensure(!ballot_is_none(j->ballot));
-    ensure(p->is_gone || j->calls->is_majority(j, index_of(j, p), p->yes));
+    ensure(j->is_offering || p->is_gone || j->calls->is_majority(j, index_of(j, p), p->yes));
     p->proposal = what;
     p->proposal.ballot = j->ballot;
     p->proposal.time_s = proposals_time(&p->base, &p->open);
     if (p->proposal.time_s < j->time_s)
         p->proposal.time_s = j->time_s;
-    ask(j, p, ROUND_ACCEPT, same_voters(p));
+    ask(j, p, ROUND_ACCEPT, j->is_offering ? p->takers & ~p->yes : same_voters(p));
 }
 
 static void begin_asking(struct joint *j, enum joint_step step)
 {
+    bool is_near = j->attempt == 0 && step == JOINT_PREPARE && j->leads;
     ensure(!j->is_decided);
     begin_step(j, step);
+    each_part(p, j) is_near &= p->near != 0;
+    j->is_near = is_near;
     j->is_claimed = j->meets_intent = false;
     j->ballot = step == JOINT_LOOK ? (struct ballot){0} : j->calls->next_ballot(j, j->highest);
     each_part(p, j)
@@ -83,7 +87,8 @@ static void begin_asking(struct joint *j, enum joint_step step)
         p->base = p->open = (struct proposal){0};
         p->promised = (struct ballot){0};
         p->is_wanted = false;
-        ask(j, p, step == JOINT_LOOK ? ROUND_LOOK : ROUND_PREPARE, p->first ? p->first : p->voters);
+        uint32_t voters = is_near ? p->near : p->first ? p->first : p->voters;
+        ask(j, p, step == JOINT_LOOK ? ROUND_LOOK : ROUND_PREPARE, voters);
     }
 }
 
@@ -258,11 +263,12 @@ static void confirm(struct joint *j)
     }
 }
 
-static void propose_intents(struct joint *j)
+static void propose_intents(struct joint *j, bool as_offers)
 {
     /* While an earlier id may be committed there is no second one. */
     ensure(j->leads && j->step == JOINT_PREPARE && ballot_is_none(j->id));
     begin_step(j, JOINT_ACCEPT);
+    j->is_offering = as_offers;
     j->id = j->ballot;
     j->commits = true;
     each_part(p, j)
@@ -277,20 +283,24 @@ static void propose_intents(struct joint *j)
     }
 }
 
-static void judge(struct joint *j)
+/* Returns true if the transaction writes anything. */
+static bool judge_writes(struct joint *j)
 {
-    bool writes = false, must_record = false;
+    bool writes = false;
     each_part(p, j) p->mutation = BYTES_NULL;
     j->err = j->calls->judge(j);
-    each_part(p, j)
-    {
-        writes |= p->mutation.n > 0;
-        must_record |= p->must_record;
-    }
+    each_part(p, j) writes |= p->mutation.n > 0;
+    return writes;
+}
+
+static void judge(struct joint *j)
+{
+    bool writes = judge_writes(j), must_record = false;
+    each_part(p, j) must_record |= p->must_record;
     if (j->err != OK)
         end_with(j, ROUND_NOT_DONE);
     else if (writes)
-        propose_intents(j);
+        propose_intents(j, false);
     else if (must_record && j->step == JOINT_LOOK)
         begin_asking(j, JOINT_PREPARE);
     else
@@ -452,12 +462,44 @@ static bool is_enough(const struct joint *j, const struct joint_part *p, uint32_
                               : j->calls->is_majority(j, index_of(j, p), voters);
 }
 
+static void ask_more(struct joint *j, struct joint_part *p, uint32_t voters)
+{
+    p->asked |= voters;
+    if (voters)
+        j->calls->ask(j, index_of(j, p), p->what, voters);
+}
+
 static void ask_others(struct joint *j, struct joint_part *p)
 {
-    uint32_t others = p->voters & ~p->asked;
-    p->asked |= others;
-    if (others)
-        j->calls->ask(j, index_of(j, p), p->what, others);
+    ask_more(j, p, p->voters & ~p->asked);
+}
+
+static bool find_takers(struct joint *j)
+{
+    each_part(p, j)
+    {
+        uint32_t far = p->yes && !p->is_refused ? j->calls->far_voters(j, index_of(j, p)) : 0;
+        if (far == 0)
+            return false;
+        p->takers = p->yes | far;
+    }
+    return true;
+}
+
+/* The near voters have answered, or take too long. See near_prepared() in round.c. */
+static void near_prepared(struct joint *j)
+{
+    j->is_near = false;
+    if (find_takers(j) && judge_writes(j) && j->err == OK) {
+        propose_intents(j, true);
+        return;
+    }
+    j->err = OK;
+    each_part(p, j)
+    {
+        p->is_wanted = true;
+        ask_more(j, p, voters_behind_near(p->voters, p->first, p->near, p->yes));
+    }
 }
 
 static void fail_in(struct joint *j, struct joint_part *p)
@@ -489,7 +531,13 @@ void joint_answer(struct joint *j, uint32_t attempt, uint32_t part, uint32_t vot
         commit_own(j);
         return;
     }
-    uint32_t possible = p->voters & ~p->no;
+    if (j->is_near) {
+        p->is_wanted = (p->yes | p->no) != p->near;
+        if (!is_any_wanted(j))
+            near_prepared(j);
+        return;
+    }
+    uint32_t possible = (j->is_offering ? p->takers : p->voters) & ~p->no;
     p->is_wanted = p->is_wanted && !is_enough(j, p, p->yes);
     p->lacks_level = p->lacks_level && !j->calls->is_written(j, part, p->yes);
     if ((p->is_wanted && !is_enough(j, p, possible)) ||
@@ -497,6 +545,8 @@ void joint_answer(struct joint *j, uint32_t attempt, uint32_t part, uint32_t vot
         fail_in(j, p);
     else if (j->step == JOINT_COMMIT)
         see_commits(j);
+    else if (p->is_wanted && j->is_offering)
+        ask_more(j, p, voters_behind_deputies(p->takers, p->asked, p->yes));
     else if (p->is_wanted && p->no)
         ask_others(j, p);
     else if (!is_any_wanted(j))
@@ -504,9 +554,10 @@ void joint_answer(struct joint *j, uint32_t attempt, uint32_t part, uint32_t vot
 }
 
 /* Only a voter that keeps silent could still help it on. */
-static bool is_stuck(const struct joint_part *p)
+static bool is_stuck(const struct joint *j, const struct joint_part *p)
 {
-    return p->is_wanted && p->asked == p->voters && (p->is_refused || p->needs_everybody);
+    return p->is_wanted &&
+           (j->is_offering || (p->asked == p->voters && (p->is_refused || p->needs_everybody)));
 }
 
 bool joint_can_widen(const struct joint *j)
@@ -515,19 +566,30 @@ bool joint_can_widen(const struct joint *j)
         return false;
     each_part(p, j)
     {
-        if (is_stuck(p) || (p->is_wanted && (p->voters & ~p->asked)))
+        if (is_stuck(j, p) || (p->is_wanted && (p->voters & ~p->asked)))
             return true;
     }
     return false;
+}
+
+enum round_patience joint_patience(const struct joint *j)
+{
+    if (j->is_near || j->is_offering)
+        return j->is_near ? WAITS_FOR_NEAR : WAITS_FOR_DEPUTIES;
+    return j->step == JOINT_CONFIRM ? WAITS_FOR_ALL : WAITS_FOR_MAJORITY;
 }
 
 void joint_widen(struct joint *j)
 {
     if (!joint_can_widen(j))
         return;
+    if (j->is_near) {
+        near_prepared(j);
+        return;
+    }
     each_part(p, j)
     {
-        if (is_stuck(p)) {
+        if (is_stuck(j, p)) {
             fail_in(j, p);
             return;
         }

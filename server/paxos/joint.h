@@ -21,6 +21,9 @@
  * transaction. If all had accepted under a lower ballot, every majority shows the intent or a
  * witness; and what was missed under this ballot cannot be accepted under a lower one any more.
  *
+ * Between datacenters, the first attempt prepares only the near voters, and its intents are offers
+ * as in round.h. An offer that fails is like an ACCEPT that was refused.
+ *
  * The order is strict: nothing else is decided in a partition between its promise and its intent,
  * so all that was read was true together. Who writes nothing confirms instead that each partition
  * is still as it was, and that nothing older can come any more. */
@@ -32,7 +35,7 @@
 struct joint_part {
     /* The caller sets these before each attempt; they mean what they do in struct round, and all
      * voters get what was decided. */
-    uint32_t voters, first, everybody;
+    uint32_t voters, first, near, everybody;
     /* Its keyspace was dropped: it agrees to everything. That may be only while `id` is set. */
     bool is_gone;
 
@@ -43,6 +46,7 @@ struct joint_part {
     /* What was asked in this step, of whom, and what they have said. */
     enum round_ask what;
     uint32_t asked, yes, no;
+    uint32_t takers; /* while j->is_offering: the only voters that may be asked to accept */
     bool is_wanted, is_refused, needs_everybody;
     bool lacks_level; /* of a commit */
     /* What the first step of the attempt has shown. */
@@ -73,6 +77,8 @@ struct joint_calls {
     err_t (*judge)(struct joint *j);
     /* True if the rows that the part's `yes` have told now are those that were judged. */
     bool (*has_same_rows)(struct joint *j, uint32_t part);
+    /* As in struct round_calls, for the part's `yes`. */
+    uint32_t (*far_voters)(struct joint *j, uint32_t part);
 };
 
 struct joint {
@@ -106,6 +112,8 @@ struct joint {
     /* Answers to earlier ones do not count. */
     uint32_t attempt;
     struct ballot ballot, highest; /* of this attempt, none if it only looks; heard of */
+    /* This step waits for the promises of the near voters; for the fate of offers. */
+    bool is_near, is_offering;
     /* Some replica knows that it was committed; what is being accepted commits it; it is. */
     bool is_witnessed, commits, is_decided;
     bool is_forgotten;
@@ -126,6 +134,7 @@ void joint_answer(struct joint *j, uint32_t attempt, uint32_t part, uint32_t vot
                   const struct round_reply *a);
 /* True if something else can be done than to wait for those that were asked. */
 bool joint_can_widen(const struct joint *j);
+enum round_patience joint_patience(const struct joint *j);
 /* Does that, as they take long. */
 void joint_widen(struct joint *j);
 /* Ends it, as time is up. Nothing is asked after that but FORGET. */

@@ -36,7 +36,7 @@ static void begin_telling(struct lead *l)
         struct lead_part *part = &l->parts[i];
         part->command = BYTES_NULL;
         part->is_too_large = false;
-        electorate_begin_telling(&part->electorate);
+        electorate_begin_telling(&part->electorate, l->joint.is_near ? l->joint.parts[i].near : 0);
     }
     if (ballot_is_none(l->joint.id))
         lead_find_commands(l);
@@ -53,10 +53,12 @@ static void ask(struct joint *j, uint32_t i, enum round_ask what, uint32_t voter
         a.ballot = what == ROUND_LOOK ? l->proposer->refused : j->ballot;
         a.command = part->command;
     }
-    if (what == ROUND_ACCEPT || what == ROUND_COMMIT)
+    if (what == ROUND_ACCEPT || what == ROUND_OFFER || what == ROUND_COMMIT)
         a.proposal = j->parts[i].proposal;
-    if (what == ROUND_ACCEPT)
+    if (what == ROUND_ACCEPT || what == ROUND_OFFER)
         a.base = j->parts[i].base;
+    if (what == ROUND_OFFER)
+        l->asker.offer_limit = proposer_limit_offer(l->proposer, &l->operations);
     /* After a decision the next ones of its queue may have a claim. */
     if (what == ROUND_COMMIT || what == ROUND_FORGET)
         a.claim.who = 0;
@@ -110,14 +112,19 @@ static bool has_same_rows(struct joint *j, uint32_t i)
            bytes_equal(rows, l->parts[i].rows);
 }
 
-static const struct joint_calls calls = {ask,        is_majority, is_written,   next_ballot,
-                                         can_refuse, judge,       has_same_rows};
+static uint32_t far_voters(struct joint *j, uint32_t i)
+{
+    return offers_far_voters(&of_joint(j)->parts[i].electorate, j->parts[i].yes);
+}
+
+static const struct joint_calls calls = {ask,        is_majority, is_written,    next_ballot,
+                                         can_refuse, judge,       has_same_rows, far_voters};
 
 /* --- Progress --------------------------------------------------------------------------------- */
 
 static struct mono_us widens_at(const struct lead *l)
 {
-    return asker_widens_at(&l->asker, l->joint.step == JOINT_CONFIRM);
+    return asker_widens_at(&l->asker, joint_patience(&l->joint));
 }
 
 /* Is called whenever something has happened to the machine. */
@@ -243,7 +250,7 @@ static void renew_voters(struct lead *l, struct lead_part *part, struct joint_pa
 {
     const struct table *rounds = schema_table_by_id(l->asker.view->schema, &part->rounds_id);
     p->is_gone = rounds == NULL && !ballot_is_none(l->joint.id);
-    p->voters = 0;
+    p->voters = p->near = 0;
     if (rounds == NULL)
         return;
     p->voters = electorate_find(&part->electorate, rounds->ks);
@@ -252,6 +259,8 @@ static void renew_voters(struct lead *l, struct lead_part *part, struct joint_pa
     p->first = l->joint.contentions || !l->joint.leads
                    ? 0
                    : electorate_nearest(&part->electorate, p->voters);
+    if (l->joint.leads && l->joint.contentions == 0)
+        p->near = offers_near_voters(&part->electorate, p->voters);
 }
 
 /* A lead keeps its intents between attempts. Meanwhile a floor may have passed them, which a new

@@ -11,12 +11,15 @@
 #include "cql/schema/items.h"
 #include "cql/schema/rounds.h"
 #include "server/execute/cas.h"
+#include "server/paxos/ask.h"
+#include "server/paxos/deputies.h"
 #include "server/paxos/forward.h"
 #include "server/paxos/proposer.h"
 #include "server/paxos/receipts.h"
 #include "server/paxos/settler.h"
 #include "server/paxos/voter.h"
 #include "server/shard/attached.h"
+#include "server/shard/sampler.h"
 #include "storage/cursor.h"
 
 #include <stdlib.h>
@@ -38,7 +41,9 @@ struct operations {
     /* Operations, and questions to the voter, that found the memtables full. */
     struct message_queue parked;
     struct cursor rows;
+    struct peers peers;
     struct forwards *forwards;
+    struct deputies deputies;
     struct proposer *proposer;
     struct leftovers *leftovers;
     struct voter *voter;
@@ -231,18 +236,35 @@ static void take_operation(void *ctx, struct message_cas *c)
 
 /* --- The part --------------------------------------------------------------------------------- */
 
+/* Rows that a voter tells count for nodetool toppartitions as those of any read. */
+static void sample_read(struct shard *s, struct message *m)
+{
+    struct ask a;
+    if (ask_get(buf_bytes(&container_of(m, struct message_bytes, head)->request), &a) != OK)
+        return;
+    const struct read_command c = {
+        .table = schema_table_by_id(s->host.schema, &a.table_id), .keys = &a.key, .keys_count = 1};
+    if (a.command.n && c.table)
+        sampler_note_read(s->sampler, &(struct message_read){.command = &c});
+}
+
 static bool take_message(struct part *p, struct message *m)
 {
     struct operations *o = of_part(p);
     bool is_seal = m->verb == VERB_SEAL || m->verb == VERB_SEAL_SHARD;
-    if (m->verb != VERB_CAS && m->verb != VERB_PAXOS && m->verb != VERB_JUDGE && !is_seal)
+    if (m->verb != VERB_CAS && m->verb != VERB_PAXOS && m->verb != VERB_JUDGE &&
+        m->verb != VERB_OFFER && !is_seal)
         return false;
     if (shard_keeps_early(o->shard, m))
         return true;
+    if (__builtin_expect(o->shard->sampler != NULL, 0) && m->verb == VERB_PAXOS)
+        sample_read(o->shard, m);
     if (m->verb == VERB_CAS)
         take_operation(o, container_of(m, struct message_cas, head));
     else if (m->verb == VERB_JUDGE)
         forwards_serve(o->forwards, m);
+    else if (m->verb == VERB_OFFER)
+        deputies_serve(&o->deputies, m);
     else if (is_seal)
         seals_serve(voter_seals(o->voter), m);
     else if (!voter_serve(o->voter, m))
@@ -314,15 +336,14 @@ static void drain(struct part *p)
     for (struct message *m; (m = message_pop(&o->parked));)
         message_reply(&o->shard->out, m, ERR_TIMED_OUT);
     proposer_drain(o->proposer);
-    forwards_drain(o->forwards);
 }
 
 static bool is_idle(const struct part *p)
 {
     const struct operations *o = of_part(p);
     return o->parked.head == NULL && proposer_is_idle(o->proposer) &&
-           forwards_are_idle(o->forwards) && leftovers_are_idle(o->leftovers) &&
-           voter_seals(o->voter)->gatherings == 0;
+           forwards_are_idle(o->forwards) && o->deputies.count == 0 &&
+           leftovers_are_idle(o->leftovers) && voter_seals(o->voter)->gatherings == 0;
 }
 
 static void free_part(struct part *p)
@@ -331,6 +352,7 @@ static void free_part(struct part *p)
     ensure(is_idle(p));
     proposer_free(o->proposer);
     forwards_free(o->forwards);
+    peers_free(&o->peers);
     voter_free(o->voter);
     floor_store_free(&o->floors);
     leftovers_free(o->leftovers);
@@ -357,8 +379,9 @@ struct operations *operations_new(struct shard *s)
     struct operations *o = xcalloc(1, sizeof *o);
     o->part.calls = &operations_calls;
     o->shard = s;
-    o->forwards = forwards_new(s, take_operation, o);
-    o->proposer = proposer_new(s, o->forwards);
+    o->peers.shard = o->deputies.shard = s;
+    o->forwards = forwards_new(s, &o->peers, take_operation, o);
+    o->proposer = proposer_new(s, o->forwards, &o->peers);
     o->leftovers = leftovers_new(s, o->proposer);
     floor_store_init(&o->floors, s->store, s->horizons, s->host.schema);
     o->voter = voter_new(s, o->leftovers, &o->floors);

@@ -2,10 +2,11 @@
 #include "server/paxos/peer_clock.h"
 
 enum {
-    /* Clocks run apart, by 500 µs a second at most: so what was heard serves for so long, and a
-     * slower answer replaces it only after the first of these. */
+    /* Clocks run apart by a microsecond in so many at most, which a limit allows for. What was
+     * heard serves for SERVES_US, and a slower answer replaces it only after BEST_US. */
+    DRIFT_PART = 2000,
     BEST_US = 10 * 1000 * 1000,
-    SERVES_US = 60 * 1000 * 1000,
+    SERVES_US = 600 * 1000 * 1000,
     /* No machine begins anew within so little. */
     SAME_US = 1000 * 1000,
 };
@@ -43,11 +44,17 @@ void peer_clock_take(struct peer_clock *p, const uint8_t *b, struct mono_us now)
     *p = (struct peer_clock){mono_us - now.us, began, now};
 }
 
+bool peer_clock_is_known(const struct peer_clock *p, struct mono_us now)
+{
+    return p->heard.us && now.us - p->heard.us < SERVES_US;
+}
+
 void peer_clock_put_limit(struct buf *out, const struct peer_clock *p, struct mono_us limit,
                           struct mono_us now)
 {
-    bool serves = p->heard.us && now.us - p->heard.us < SERVES_US;
-    buf_be64(out, serves ? (uint64_t)(limit.us + p->ahead_us) : 0);
+    bool serves = peer_clock_is_known(p, now);
+    int64_t drift_us = (now.us - p->heard.us) / DRIFT_PART;
+    buf_be64(out, serves ? (uint64_t)(limit.us + p->ahead_us - drift_us) : 0);
     buf_be64(out, serves ? (uint64_t)p->began_us : 0);
 }
 

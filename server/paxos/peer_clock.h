@@ -27,6 +27,8 @@ enum { PEER_CLOCK_BYTES = 16 };
 void peer_clock_put(struct buf *out, struct now now);
 /* Takes PEER_CLOCK_BYTES of an answer that came no later than now. */
 void peer_clock_take(struct peer_clock *p, const uint8_t *b, struct mono_us now);
+/* True if it was heard recently enough to give a limit. */
+bool peer_clock_is_known(const struct peer_clock *p, struct mono_us now);
 /* Appends the limit of what is sent to the node of that clock. */
 void peer_clock_put_limit(struct buf *out, const struct peer_clock *p, struct mono_us limit,
                           struct mono_us now);

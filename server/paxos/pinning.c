@@ -40,7 +40,7 @@ static struct message *release_new(struct electorate *e, member_number member, e
                                                .table_id = e->table_id,
                                                .key = e->key,
                                                .ballot = ballot});
-    r->message.head = electorate_message(e, member, &r->sender);
+    r->message.head = voter_message(p->shard, e->asker->view, e->token, member, &r->sender);
     return &r->message.head;
 }
 
@@ -95,16 +95,20 @@ static struct held *held_new(struct electorate *e)
     return h;
 }
 
-void pinning_send(struct electorate *e, const struct ask *ask, struct message_queue *questions)
+/* The majority that accepts writes the base, but with weighted votes it need not be a quorum. */
+bool pinning_may_hold(const struct electorate *e, const struct proposal *base)
 {
     const struct replicas *all = &e->all;
-    struct bytes base = ask->base.mutation;
-    /* The majority that accepts writes the base, but with weighted votes it need not be a
-     * quorum. */
-    if (ask->what != ROUND_ACCEPT || !attached_any(base) || questions->head == NULL ||
-        !(all->replication->votes.count || replicas_lack_attached(all, e->token, base)) ||
-        (e->pinning.holders_count && !e->pinning.has_older) ||
-        !items_have_stream_in(all->view->schema, &e->table_id)) {
+    return attached_any(base->mutation) &&
+           (all->replication->votes.count ||
+            replicas_lack_attached(all, e->token, base->mutation)) &&
+           items_have_stream_in(all->view->schema, &e->table_id);
+}
+
+void pinning_send(struct electorate *e, const struct ask *ask, struct message_queue *questions)
+{
+    if (ask->what != ROUND_ACCEPT || questions->head == NULL || !pinning_may_hold(e, &ask->base) ||
+        (e->pinning.holders_count && !e->pinning.has_older)) {
         proposal_pointers_send(e, ask, questions);
         return;
     }
@@ -112,7 +116,7 @@ void pinning_send(struct electorate *e, const struct ask *ask, struct message_qu
     h->electorate = e;
     h->messages = *questions;
     buf_put_bytes(&h->mutation, ask->proposal.mutation);
-    missed_write_records(&e->asker->proposer->missed, base, &h->waiter);
+    missed_write_records(&e->asker->proposer->missed, ask->base.mutation, &h->waiter);
 }
 
 /* --- Following the rounds --------------------------------------------------------------------- */
@@ -151,16 +155,26 @@ static void note_holder(struct electorate *e, member_number member, struct ballo
 }
 
 /* A release is sent only to a voter that has answered, or it might overtake the PREPARE. */
-static void see_promise(struct electorate *e, const struct question *q)
+void pinning_see_promise(struct electorate *e, member_number member, struct ballot pinned)
 {
     const struct pinning *p = &e->pinning;
-    if (ballot_compare(q->pinned, p->settled) <= 0)
-        release(e, q->member, ROUND_SETTLE, p->settled);
-    else if (ballot_compare(q->pinned, p->proposed) > 0 &&
-             ballot_compare(q->pinned, p->unused) != 0)
-        release(e, q->member, ROUND_WITHDRAW, q->pinned);
+    if (ballot_compare(pinned, p->settled) <= 0)
+        release(e, member, ROUND_SETTLE, p->settled);
+    else if (ballot_compare(pinned, p->proposed) > 0 && ballot_compare(pinned, p->unused) != 0)
+        release(e, member, ROUND_WITHDRAW, pinned);
     else
-        note_holder(e, q->member, q->pinned);
+        note_holder(e, member, pinned);
+}
+
+/* A voter's pin has the time of the ballot, unless it has been sealed beyond that. */
+int64_t pinning_expect_far_pins(struct electorate *e)
+{
+    struct pinning *p = &e->pinning;
+    int64_t now_us = e->asker->proposer->shard->host.now.wall.us;
+    int64_t us = p->unused.us < now_us ? p->unused.us : now_us;
+    if (us > p->earliest_us)
+        p->earliest_us = us;
+    return p->earliest_us;
 }
 
 static void see_commit(struct electorate *e)
@@ -187,7 +201,7 @@ static void see_commit(struct electorate *e)
 void pinning_see_return(struct electorate *e, const struct question *q)
 {
     if (!ballot_is_none(q->pinned))
-        see_promise(e, q);
+        pinning_see_promise(e, q->member, q->pinned);
     else if (q->what == ROUND_COMMIT)
         see_commit(e);
 }

@@ -4,6 +4,7 @@
 #ifndef SERVER_PAXOS_PINNING_H
 #define SERVER_PAXOS_PINNING_H
 
+#include "server/cluster/view.h"
 #include "server/message/message.h"
 #include "server/paxos/ask.h"
 
@@ -35,6 +36,13 @@ bool pinning_see_ask(struct electorate *e, const struct ask *ask);
 /* Sends the questions that were made of `ask`. An ACCEPT may have to wait for the records of the
  * decision before it, whose mutation nobody has once a later one is decided. */
 void pinning_send(struct electorate *e, const struct ask *ask, struct message_queue *questions);
+/* True if an ACCEPT on top of that decision may have to wait so. */
+bool pinning_may_hold(const struct electorate *e, const struct proposal *base);
+/* Raises earliest_us to the time that voters which are yet to promise will probably pin, and
+ * returns it. It stays 0 if no pins were asked for. */
+int64_t pinning_expect_far_pins(struct electorate *e);
+/* Notes that a member may have pinned that ballot, and will not do so later. */
+void pinning_see_promise(struct electorate *e, member_number member, struct ballot pinned);
 /* Sees a question that has come back, whether or not the machine still wants it. */
 void pinning_see_return(struct electorate *e, const struct question *q);
 /* Sees a voter's answer to the current attempt. */

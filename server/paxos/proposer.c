@@ -34,11 +34,12 @@ enum {
     TOLD_CHUNK_BYTES = 8 * 1024,
 };
 
-struct proposer *proposer_new(struct shard *s, struct forwards *f)
+struct proposer *proposer_new(struct shard *s, struct forwards *f, struct peers *peers)
 {
     struct proposer *p = xcalloc(1, sizeof *p);
     p->shard = s;
     p->forwards = f;
+    p->peers = peers;
     p->missed.shard = s;
     p->due = MONO_NEVER;
     p->partitions.seed = prng_u64(&s->host.random);
@@ -157,9 +158,12 @@ static void leave(struct batch *b, struct operation *o)
 void proposer_answer(struct proposer *p, struct operation *o, err_t err, enum cas_stage stage)
 {
     struct message_cas *c = o->cas;
+    struct mono_us offered_until = o->offered_until;
     c->stage = stage;
     free(o);
-    if (err == OK && c->run && c->verdict.wants_first)
+    if (stage == CAS_UNKNOWN)
+        forwards_answer_unknown(p->forwards, c, err, offered_until);
+    else if (err == OK && c->run && c->verdict.wants_first)
         first_row_read(p, c);
     else if (err != OK || !proposer_awaits_logs(p, c, 0))
         message_reply(&p->shard->out, &c->head, err);
@@ -241,6 +245,7 @@ static void answer_one(struct batch *b, struct operation *o)
             o->cas->decided =
                 (struct coord_decision){true, r->base.ballot.us, r->base.ballot.proposer, 0};
         o->cas->decided.time_s = round_recorded_s(r);
+        batch_give_rows(b, o->cas);
         leave(b, o);
         proposer_answer(b->proposer, o, r->err ? r->err : o->err, CAS_NOTHING_DONE);
         return;
@@ -608,8 +613,7 @@ void proposer_take_outcome(struct batch *b)
     }
     if (r->outcome == ROUND_GOES_ON) {
         if (round_can_widen(r))
-            proposer_be_due(b->proposer,
-                            asker_widens_at(&b->asker, round_waits_for_all(&b->round)));
+            proposer_be_due(b->proposer, asker_widens_at(&b->asker, round_patience(&b->round)));
         if (r->step == AT_AGAIN && b->again_at.us == INT64_MAX)
             wait_for_others(b);
         return;
@@ -719,6 +723,18 @@ bool proposer_is_late(struct proposer *p, const struct operation *o)
     return false;
 }
 
+struct mono_us proposer_limit_offer(const struct proposer *p, struct list *operations)
+{
+    struct mono_us limit = {now_of(p).us + OFFER_US_MAX};
+    list_for_each(it, operations)
+    {
+        struct mono_us deadline = container_of(it, struct operation, turn)->deadline;
+        limit = deadline.us < limit.us ? deadline : limit;
+    }
+    list_for_each(it, operations) container_of(it, struct operation, turn)->offered_until = limit;
+    return limit;
+}
+
 void proposer_end_late(struct proposer *p, struct partition *partition)
 {
     list_for_each_safe(it, tmp, &partition->waiting)
@@ -747,7 +763,7 @@ static void tick_batch(struct proposer *p, struct batch *b)
         return;
     }
     if (round_can_widen(&b->round)) {
-        if (asker_widens_at(&b->asker, round_waits_for_all(&b->round)).us <= now_of(p).us)
+        if (asker_widens_at(&b->asker, round_patience(&b->round)).us <= now_of(p).us)
             round_widen(&b->round);
         proposer_take_outcome(b);
         return;

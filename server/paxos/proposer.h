@@ -12,7 +12,7 @@
 #include "server/shard/shard.h"
 
 struct proposer;
-struct proposer *proposer_new(struct shard *s, struct forwards *f);
+struct proposer *proposer_new(struct shard *s, struct forwards *f, struct peers *peers);
 /* No operation may be left. */
 void proposer_free(struct proposer *p);
 /* Takes an operation, which is answered when its outcome is known or its time is up. */

@@ -22,6 +22,7 @@ enum {
 struct proposer {
     struct shard *shard;
     struct forwards *forwards;
+    struct peers *peers;
     struct map partitions; /* by table id and key: those that somebody waits for, or is led */
     struct list batches, leads;
     struct map finishing; /* leads, by the id of the transaction that they finish for others */
@@ -60,6 +61,7 @@ struct operation {
     struct message_cas *cas;
     int64_t since_us; /* about when its client asked, by the time of ballots */
     struct mono_us deadline;
+    struct mono_us offered_until; /* 0, or the limit of an offer that it was part of */
     /* Of a transaction over several partitions, while it is led: which parts of its lead they
      * are. */
     uint8_t *parts;
@@ -102,6 +104,7 @@ struct batch {
     struct bytes keyspace;   /* behind this struct, as are the key and the datacenter */
     struct mono_us again_at; /* the next attempt */
     struct ballot refused;   /* the newest LOOK asked voters to refuse that */
+    struct bytes command;    /* that the voters answer with it, in asker.told; or empty */
     struct meeting meeting;
     bool lays_claim; /* its newest question does */
     /* Some voter of this attempt was asked for picked cells only; that has once been too little. */
@@ -118,6 +121,8 @@ struct batch {
 /* Begins the first attempt, or the next one. */
 void batch_begin(struct batch *b);
 void batch_again(struct batch *b);
+/* Gives a read that may go ahead the rows that the voters have told, if they answer it. */
+void batch_give_rows(const struct batch *b, struct message_cas *c);
 
 /* proposer.c */
 
@@ -139,6 +144,9 @@ err_t proposer_may_begin(const struct proposer *p, const struct operation *o);
 void proposer_put_back(struct partition *partition, struct operation *o);
 /* True if an operation's time is up. Else the proposer is due when it is. */
 bool proposer_is_late(struct proposer *p, const struct operation *o);
+/* Returns the limit of an offer of these operations. None of them is told of an unknown outcome
+ * before then. */
+struct mono_us proposer_limit_offer(const struct proposer *p, struct list *operations);
 /* Answers those that wait for the partition and whose time is up. */
 void proposer_end_late(struct proposer *p, struct partition *partition);
 /* Who led the partition is done with it: the next ones go. It may be freed. */

@@ -9,7 +9,7 @@ static void begin_attempt(struct round *r, int step)
     ensure(r->outcome == ROUND_GOES_ON);
     r->attempt++;
     r->step = (__typeof__(r->step))step;
-    r->yes = r->no = 0;
+    r->yes = r->no = r->takers = 0;
     r->promised = (struct ballot){0};
     r->bound = (struct ballot){INT64_MAX, UINT64_MAX};
     r->waits = r->is_late = r->is_opposed = r->is_claimed = r->meets_intent = false;
@@ -29,7 +29,7 @@ static void prepare(struct round *r)
     r->looks = 0;
     r->ballot = r->calls->next_ballot(r, r->highest);
     ensure(!ballot_is_none(r->ballot) && (r->first & ~r->voters) == 0);
-    ask_first(r, ROUND_PREPARE, r->first ? r->first : r->voters);
+    ask_first(r, ROUND_PREPARE, r->near ? r->near : r->first ? r->first : r->voters);
 }
 
 static void begin_look(struct round *r)
@@ -47,12 +47,16 @@ void round_begin(struct round *r)
         prepare(r);
 }
 
+static void ask_more(struct round *r, uint32_t voters)
+{
+    r->asked |= voters;
+    if (voters)
+        r->calls->ask(r, r->step == AT_PREPARE ? ROUND_PREPARE : ROUND_ACCEPT, voters);
+}
+
 static void ask_others(struct round *r)
 {
-    uint32_t others = r->voters & ~r->asked;
-    r->asked |= others;
-    if (others)
-        r->calls->ask(r, r->step == AT_PREPARE ? ROUND_PREPARE : ROUND_ACCEPT, others);
+    ask_more(r, r->voters & ~r->asked);
 }
 
 bool round_looks_again(const struct round *r)
@@ -79,6 +83,7 @@ static void give_up(struct round *r)
 {
     r->contentions++;
     r->attempt++;
+    r->near = r->takers = 0;
     r->step = AT_AGAIN;
 }
 
@@ -104,17 +109,14 @@ static void commit(struct round *r, uint32_t have)
     r->step = AT_COMMIT;
     r->attempt++;
     r->yes = have;
-    r->no = 0;
+    r->no = r->takers = 0;
     ask_first(r, ROUND_COMMIT, r->replicas & ~have);
 }
 
-/* To those that have promised. */
-static void propose(struct round *r)
+static void begin_accept(struct round *r)
 {
-    uint32_t voters = r->first ? r->yes : r->voters;
-    /* Only what a majority has promised is proposed, and an intent only by joint.c. */
-    ensure(r->step == AT_PREPARE && r->calls->is_majority(r, r->yes));
-    ensure(!proposal_is_intent(&r->proposal));
+    /* An intent is proposed only by joint.c. */
+    ensure(r->step == AT_PREPARE && !proposal_is_intent(&r->proposal));
     r->step = AT_ACCEPT;
     r->attempt++;
     r->yes = r->no = 0;
@@ -122,7 +124,25 @@ static void propose(struct round *r)
     r->proposal.time_s = proposals_time(&r->base, &r->open);
     if (r->proposal.time_s < r->time_s)
         r->proposal.time_s = r->time_s;
+}
+
+/* To those that have promised, which must be a majority. */
+static void propose(struct round *r)
+{
+    uint32_t voters = r->first ? r->yes : r->voters;
+    ensure(r->calls->is_majority(r, r->yes));
+    begin_accept(r);
     ask_first(r, ROUND_ACCEPT, voters);
+}
+
+/* Makes the proposal that of this operation. */
+static void add_own(struct round *r, struct bytes mutation)
+{
+    r->proposal.mutation = mutation;
+    r->is_own = true;
+    r->settled = r->mine_count;
+    r->mine[r->mine_count++] = r->ballot;
+    proposal_add(&r->proposal, r->ballot);
 }
 
 /* A majority has accepted. */
@@ -207,6 +227,7 @@ static void catch_up(struct round *r)
         if ((r->yes >> i & 1) && ballot_compare(r->commits[i], r->base.ballot) == 0)
             have |= UINT32_C(1) << i;
     if (r->calls->is_majority(r, have)) {
+        r->quiet = r->step == AT_LOOK && !r->has_passed ? have : 0;
         r->outcome = ROUND_JUDGED;
         return;
     }
@@ -265,17 +286,12 @@ static void judge(struct round *r)
     bool writes = r->err == OK && mutation.n > 0;
     r->is_judged = true;
     r->proposal = r->carries ? r->open : proposal_behind(&r->base);
-    if (writes)
-        r->proposal.mutation = mutation;
     if (writes && r->mine_count == ROUND_ATTEMPTS_MAX) {
         r->outcome = ROUND_UNKNOWN;
         return;
     }
     if (writes) {
-        r->is_own = true;
-        r->settled = r->mine_count;
-        r->mine[r->mine_count++] = r->ballot;
-        proposal_add(&r->proposal, r->ballot);
+        add_own(r, mutation);
         propose(r);
     } else if (is_open(r) || needs_decision(r)) {
         if (!wait_for_others(r))
@@ -372,6 +388,51 @@ static void looked(struct round *r)
         prepare(r);
 }
 
+/* --- Offers ----------------------------------------------------------------------------------- */
+
+/* The near voters have answered, or take too long. Their rows may be outdated, so a verdict that
+ * writes nothing does not count: nobody would check it. */
+static void near_prepared(struct round *r)
+{
+    uint32_t near = r->near, far = r->yes && !r->is_opposed ? r->calls->far_voters(r) : 0;
+    struct bytes mutation = BYTES_NULL;
+    ensure(r->step == AT_PREPARE && r->mine_count == 0 && !r->is_read);
+    r->near = 0;
+    err_t err = far ? r->calls->judge(r, &mutation) : OK;
+    if (err == ERR_BUSY) {
+        prepare(r);
+    } else if (err != OK || mutation.n == 0) {
+        ask_more(r, voters_behind_near(r->voters, r->first, near, r->yes));
+    } else {
+        r->is_judged = true;
+        r->takers = r->yes | far;
+        r->proposal = proposal_behind(&r->base);
+        add_own(r, mutation);
+        begin_accept(r);
+        ask_first(r, ROUND_OFFER, far);
+    }
+}
+
+/* The offer still counts as proposed, and its ballot is not used again. */
+static void offer_failed(struct round *r)
+{
+    r->first = 0;
+    if (r->is_opposed)
+        give_up(r);
+    else
+        prepare(r);
+}
+
+static void offer_answered(struct round *r)
+{
+    if (r->calls->is_majority(r, r->yes))
+        decided(r);
+    else if (!r->calls->is_majority(r, r->takers & ~r->no))
+        offer_failed(r);
+    else
+        ask_more(r, voters_behind_deputies(r->takers, r->asked, r->yes));
+}
+
 /* --- Answers ---------------------------------------------------------------------------------- */
 
 static void take_reply_of_voter(struct round *r, uint32_t voter, const struct round_reply *a)
@@ -405,7 +466,9 @@ static bool may_be_refused(const struct round *r)
     return r->outcome == ROUND_GOES_ON && (r->step == AT_PREPARE || r->step == AT_ACCEPT);
 }
 
-bool round_waits_for_all(const struct round *r)
+/* True if a majority has answered, or a refusal has left the decision to voters that may be
+ * hanging. */
+static bool waits_for_all(const struct round *r)
 {
     if (r->waits)
         return r->outcome == ROUND_GOES_ON;
@@ -414,17 +477,28 @@ bool round_waits_for_all(const struct round *r)
 
 bool round_can_widen(const struct round *r)
 {
-    return round_waits_for_all(r) || (may_be_refused(r) && (r->voters & ~r->asked));
+    return waits_for_all(r) || (may_be_refused(r) && (r->takers || (r->voters & ~r->asked)));
+}
+
+enum round_patience round_patience(const struct round *r)
+{
+    if (r->near || r->takers)
+        return r->near ? WAITS_FOR_NEAR : WAITS_FOR_DEPUTIES;
+    return waits_for_all(r) ? WAITS_FOR_ALL : WAITS_FOR_MAJORITY;
 }
 
 void round_widen(struct round *r)
 {
     if (!round_can_widen(r))
         return;
-    if (r->waits) {
+    if (r->near) {
+        near_prepared(r);
+    } else if (r->takers) {
+        offer_failed(r);
+    } else if (r->waits) {
         r->is_late = true;
         go_on(r);
-    } else if (round_waits_for_all(r)) {
+    } else if (waits_for_all(r)) {
         give_up(r);
     } else {
         ask_others(r);
@@ -448,6 +522,15 @@ void round_answer(struct round *r, uint32_t attempt, uint32_t voter, const struc
         r->yes |= bit;
         if (r->step == AT_LOOK || r->step == AT_PREPARE)
             take_reply_of_voter(r, voter, a);
+    }
+    if (r->near) {
+        if ((r->yes | r->no) == r->near)
+            near_prepared(r);
+        return;
+    }
+    if (r->takers) {
+        offer_answered(r);
+        return;
     }
     if (r->waits && !r->no && r->yes != r->everybody)
         return;

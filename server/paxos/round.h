@@ -17,6 +17,10 @@
  * accepted anything, and all now refuse the ballots that were promised. Nothing is written in that
  * case, so a partition that never had an update stores no votes.
  *
+ * Between datacenters, the first attempt prepares only the near voters, and is evaluated on their
+ * rows. If it writes, its ACCEPT is an *offer*: deputies obtain the missing promises and then pass
+ * it on (deputy.h). Otherwise the PREPARE goes on to the distant voters.
+ *
  * The intent of a transaction is neither included nor decided here. It ends the attempt, and the
  * caller has that transaction finished (joint.h). */
 #ifndef SERVER_PAXOS_ROUND_H
@@ -35,7 +39,31 @@ enum round_ask {
     /* No machine asks these, which release pins (pinning.h). */
     ROUND_SETTLE,
     ROUND_WITHDRAW,
+    /* An ACCEPT that goes to these voters through deputies, together with the last PREPARE. */
+    ROUND_OFFER,
 };
+
+/* For whom a machine waits, which says how long it does so. */
+enum round_patience {
+    WAITS_FOR_MAJORITY,
+    WAITS_FOR_ALL,
+    WAITS_FOR_NEAR,
+    WAITS_FOR_DEPUTIES,
+};
+
+/* Returns the voters that a PREPARE goes on to if no offer follows the answers of the near ones.
+ * `first` is 0, or a majority that is to be asked before the others. */
+static inline uint32_t voters_behind_near(uint32_t voters, uint32_t first, uint32_t near,
+                                          uint32_t near_yes)
+{
+    return (first && near_yes == near ? first : voters) & ~near;
+}
+/* Returns the near voters that are to get the ACCEPT of an offer now. Before a distant voter has
+ * accepted, no majority is known to have promised. */
+static inline uint32_t voters_behind_deputies(uint32_t takers, uint32_t asked, uint32_t yes)
+{
+    return yes ? takers & ~asked : 0;
+}
 
 /* What a voter answers. What it points to must live until the next LOOK or PREPARE. */
 struct round_reply {
@@ -93,6 +121,9 @@ struct round_calls {
      * r->carries. *mutation has then both; it is empty when the operation writes nothing. It sets
      * r->time_s and r->must_record. With ERR_BUSY it asks for another PREPARE, to read more. */
     err_t (*judge)(struct round *r, struct bytes *mutation);
+    /* Returns the distant voters that can be offered what is judged on the answers of r->yes, which
+     * are near ones. It is 0 unless offer_basis_holds() for all these answers. */
+    uint32_t (*far_voters)(struct round *r);
 };
 
 struct round {
@@ -102,6 +133,9 @@ struct round {
     /* Those of the voters whose promises are asked for first, a majority: the others are asked when
      * one of these says no or nothing. 0: all are asked at once. */
     uint32_t first;
+    /* 0, or the voters in the proposer's datacenter, which are no majority, for an offer. The
+     * machine clears it when it no longer waits for their promises. */
+    uint32_t near;
     /* All who may have accepted something, also those that are away. 0: that is not known. */
     uint32_t everybody;
     /* It changes nothing: a read follows, which must see all that was decided. */
@@ -127,6 +161,7 @@ struct round {
     /* Answers to earlier ones do not count. */
     uint32_t attempt;
     uint32_t asked, yes, no;
+    uint32_t takers;               /* 0, or the only voters that may be asked to accept an offer */
     struct ballot ballot, highest; /* of this attempt; heard of */
     struct proposal base, open, proposal;
     struct ballot promised, bound; /* the highest promise, and the lowest bound, of r->yes */
@@ -149,6 +184,9 @@ struct round {
     bool has_passed;
     struct ballot seen_promised, seen_open; /* by its last look */
     uint32_t looks;                         /* of a read, since its last PREPARE */
+    /* Of a read that goes ahead after a look: 0, or a majority that has the last decision and had
+     * nothing open. If these voters have told the same rows, the read needs no others. */
+    uint32_t quiet;
     /* Ballots under which it was proposed. */
     struct ballot mine[ROUND_ATTEMPTS_MAX];
     uint32_t mine_count;
@@ -157,16 +195,14 @@ struct round {
     uint32_t contentions;
 };
 
-/* Begins. r is zeroed but for calls, voters, first, replicas and is_read. */
+/* Begins. r is zeroed but for calls, voters, first, near, replicas and is_read. */
 void round_begin(struct round *r);
 /* Takes the answer of a voter to what was asked in an attempt. NULL: there will be none. */
 void round_answer(struct round *r, uint32_t attempt, uint32_t voter, const struct round_reply *a);
-/* True if it waits for voters that it could do without: a majority has answered, or a refusal has
- * left the decision to voters that may be hanging. */
-bool round_waits_for_all(const struct round *r);
-/* True in that case, or if there are voters that were not asked yet whether they promise or
- * accept. */
+/* True if it waits for voters that it could do without, or if there are voters that were not asked
+ * yet whether they promise or accept. */
 bool round_can_widen(const struct round *r);
+enum round_patience round_patience(const struct round *r);
 /* Asks these too, or waits for nobody any more, as the others take long. */
 void round_widen(struct round *r);
 /* Tries again after AT_AGAIN: the caller waits a little before, and brings voters and replicas up

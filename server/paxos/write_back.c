@@ -36,23 +36,18 @@ static bool is_majority(const struct write_back *w, uint32_t voters)
     return voters_are_quorum(w->serial, w->all, voters);
 }
 
-static uint32_t lowest(uint32_t voters)
-{
-    return (uint32_t)__builtin_ctz(voters);
-}
-
 /* --- What is shown ---------------------------------------------------------------------------- */
 
 static void find_base(const struct write_back *w, struct shown *s)
 {
     for (uint32_t left = w->told; left; left &= left - 1) {
-        const struct proposal *committed = &w->replies[lowest(left)]->committed;
+        const struct proposal *committed = &w->replies[lowest_bit(left)]->committed;
         int order = ballot_compare(committed->ballot, s->base.ballot);
         if (order > 0) {
             s->base = *committed;
             s->have_base = 0;
         }
-        s->have_base |= order >= 0 ? bit(lowest(left)) : 0;
+        s->have_base |= order >= 0 ? bit(lowest_bit(left)) : 0;
     }
     /* The clock of a voter may be ahead. */
     int64_t us = w->shard->host.now.wall.us + (int64_t)NODES_APART_S * 1000000;
@@ -164,14 +159,14 @@ static err_t judge_told(struct write_back *w)
     if (!combined_are_equal(w->rows, w->told))
         TRY(combined_merge(w->rows, w->told, w->key, w->arena, &s.rows));
     for (uint32_t left = w->told; left; left &= left - 1) {
-        uint32_t voter = lowest(left);
+        uint32_t voter = lowest_bit(left);
         TRY(find_lack(w, &s, voter, &lacks[voter]));
         whole |= lacks[voter].n || lacks_old_base(w, &s, voter) ? 0 : bit(voter);
     }
     w->is_stable = is_majority(w, whole);
     for (uint32_t left = w->told & ~(whole | w->mending | w->failed); left && !w->is_stable;
          left &= left - 1)
-        TRY(mend_voter(w, &s, lowest(left), lacks[lowest(left)]));
+        TRY(mend_voter(w, &s, lowest_bit(left), lacks[lowest_bit(left)]));
     return OK;
 }
 
@@ -230,10 +225,11 @@ uint32_t write_back_reply(struct write_back *w, struct message *m)
 
 bool write_back_next(struct write_back *w, uint32_t *voter, const struct round_reply **reply)
 {
-    uint32_t failed = w->held & w->failed, ready = failed ? failed : w->is_stable ? w->held : 0;
+    bool may_pass = w->is_stable || (w->told & ~w->near) == 0;
+    uint32_t failed = w->held & w->failed, ready = failed ? failed : may_pass ? w->held : 0;
     if (ready == 0)
         return false;
-    *voter = lowest(ready);
+    *voter = lowest_bit(ready);
     *reply = failed ? NULL : w->replies[*voter];
     w->held &= ~bit(*voter);
     w->told &= ~(failed & bit(*voter));

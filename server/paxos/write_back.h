@@ -34,6 +34,8 @@ struct write_back {
     uint32_t attempt;
     /* By voter: the rows that it has, which the operation is judged on. */
     struct bytes *rows;
+    /* Voters that are no majority. Their answers are not held while no other one has come. */
+    uint32_t near;
 
     const struct round_reply *replies[ROUND_VOTERS_MAX];
     /* Have said yes; those of them whose answers are held. */

@@ -1,48 +1,9 @@
 // See joint_world.h. Here are those who ask, the network, and the schedule. Plants bend what the
 // machines send and hear.
-#include "tests/unit/paxos/joint_world_priv.h"
+#include "tests/unit/paxos/joint_schedule.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-
-enum { STEPS = 1500, CLIENTS = 4, ATTEMPTS = 7 };
-
-// Somebody who leads operations, or finishes a transaction.
-struct task {
-    struct schedule *s;
-    bool is_round, is_over, is_dead;
-    struct joint joint;
-    struct joint_part parts[PARTS];
-    struct round round;
-    uint8_t part_of[PARTS];
-    struct op *ops[TOGETHER];
-    uint32_t ops_count, epoch, attempts, offsets[PARTS];
-    struct rows told[PARTS][VOTERS], judged[PARTS];
-    // Of an IF: how it was judged for each of its proposals.
-    struct op *verdicts[ROUND_ATTEMPTS_MAX + 1];
-    // Of plants.
-    struct bytes carried[PARTS];
-    bool has_met;
-};
-
-struct schedule {
-    struct joint_world w;
-    struct joint_sums *sums;
-    struct task *tasks[TASKS];
-    uint32_t tasks_count;
-    struct mail *net[MAIL], *held[MAIL];
-    uint32_t net_count, held_count;
-    int64_t clock_us;
-    struct ballot refused;
-    // Of a thousand.
-    uint32_t loss, late, slow[PARTS], deaths, reads, skew, sweeps, repairs, outages, ifs;
-    uint32_t floors, lost_disks;
-    // Decisions reach back to one operation only, as if many others came between any two.
-    bool is_forgetful;
-    bool moves, is_copied, drops, is_healed, is_traced;
-    uint32_t clients, left[CLIENTS];
-    struct op *asked[CLIENTS];
-};
 
 // --- Sending -------------------------------------------------------------------------------------
 
@@ -55,13 +16,14 @@ static const struct proposal *as_sent(struct task *t, const struct proposal *p, 
     return sent;
 }
 
-static void post(struct task *t, struct mail m, uint32_t voters)
+void post(struct task *t, struct mail m, uint32_t voters)
 {
     struct schedule *s = t->s;
     // A whole question is late more often than one of its messages.
     bool is_held = chance(&s->w, s->slow[m.part] / 2);
     m.task = t;
-    m.epoch = t->epoch;
+    if (m.errand == NULL || m.what == ROUND_OFFER) // a deputy passes on the proposer's
+        m.epoch = t->epoch;
     for (; voters; voters &= voters - 1) {
         m.voter = (uint8_t)__builtin_ctz(voters);
         for (int copies = chance(&s->w, 30) ? 2 : 1; copies--;) {
@@ -129,6 +91,9 @@ static void end_op(struct schedule *s, struct op *x, int outcome)
         return;
     if (s->is_traced)
         printf("op %d ends: %d\n", (int)(x - s->w.ops) + 1, outcome);
+    // The limit of its offer passes first.
+    if (outcome == OP_UNKNOWN && s->steps < x->offered_until && !IS_PLANTED(&s->w, TOLD_EARLY))
+        s->steps = x->offered_until;
     x->ended = ++s->w.now;
     x->outcome = (__typeof__(x->outcome))outcome;
     ++*(outcome == OP_DONE       ? &s->sums->done
@@ -173,15 +138,15 @@ static void ask_jointly(struct joint *j, uint32_t index, enum round_ask what, ui
     if (IS_PLANTED(w, OWN_BALLOTS) && what == ROUND_PREPARE && voters == p->asked)
         t->offsets[index] = draw(w, 12);
     m.ballot.us += what == ROUND_PREPARE ? t->offsets[index] : 0;
-    if (what == ROUND_ACCEPT || what == ROUND_COMMIT) {
+    if (what == ROUND_ACCEPT || what == ROUND_OFFER || what == ROUND_COMMIT) {
         bool is_bent = ballot_compare(p->proposal.ballot, j->ballot) == 0;
         m.proposal = as_sent(t, &p->proposal, is_bent ? t->offsets[index] : 0);
     }
-    if (what == ROUND_ACCEPT)
+    if (what == ROUND_ACCEPT || what == ROUND_OFFER)
         m.base = as_sent(t, &p->base, 0);
     if (is_skipped(t, p, what))
         m.proposal = NULL;
-    post(t, m, voters);
+    (what == ROUND_OFFER ? offers_post : post)(t, m, voters);
     if (what == ROUND_COMMIT && j->step == JOINT_COMMIT && IS_PLANTED(w, FORGETS_EARLY))
         ask_jointly(j, index, ROUND_FORGET, voters);
 }
@@ -245,9 +210,14 @@ static bool has_joint_same_rows(struct joint *j, uint32_t index)
     return IS_PLANTED(&t->s->w, FIRST_ROWS) || memcmp(&now, &t->judged[index], sizeof now) == 0;
 }
 
+static uint32_t far_joint_voters(struct joint *j, uint32_t index)
+{
+    return offers_far(task_of_joint(j), index, j->parts[index].yes, j->parts[index].voters);
+}
+
 static const struct joint_calls joint_calls = {
-    ask_jointly,      is_joint_majority, is_joint_written,   next_joint_ballot,
-    can_joint_refuse, judge_jointly,     has_joint_same_rows};
+    ask_jointly,      is_joint_majority, is_joint_written,    next_joint_ballot,
+    can_joint_refuse, judge_jointly,     has_joint_same_rows, far_joint_voters};
 
 // --- IFs and SERIAL reads ------------------------------------------------------------------------
 
@@ -264,11 +234,11 @@ static void ask_in_round(struct round *r, enum round_ask what, uint32_t voters)
                      .what = (uint8_t)what,
                      .wants_rows = true,
                      .ballot = what == ROUND_LOOK ? t->s->refused : r->ballot};
-    if (what == ROUND_ACCEPT || what == ROUND_COMMIT)
+    if (what == ROUND_ACCEPT || what == ROUND_OFFER || what == ROUND_COMMIT)
         m.proposal = as_sent(t, &r->proposal, 0);
-    if (what == ROUND_ACCEPT)
+    if (what == ROUND_ACCEPT || what == ROUND_OFFER)
         m.base = as_sent(t, &r->base, 0);
-    post(t, m, voters);
+    (what == ROUND_OFFER ? offers_post : post)(t, m, voters);
 }
 
 static bool is_round_majority(const struct round *r, uint32_t voters)
@@ -284,7 +254,13 @@ static bool is_round_majority(const struct round *r, uint32_t voters)
 
 static struct ballot next_round_ballot(struct round *r, struct ballot above)
 {
-    return new_ballot(task_of_round(r)->s, above);
+    struct task *t = task_of_round(r);
+    struct ballot offered = t->offered;
+    t->offered = (struct ballot){0};
+    if (!ballot_is_none(offered) && IS_PLANTED(&t->s->w, OFFER_FORGOTTEN))
+        r->mine_count = 0;
+    bool is_reused = !ballot_is_none(offered) && IS_PLANTED(&t->s->w, BALLOT_REUSED);
+    return is_reused ? offered : new_ballot(t->s, above);
 }
 
 static bool can_round_carry(struct round *r)
@@ -318,14 +294,35 @@ static err_t judge_in_round(struct round *r, struct bytes *mutation)
         memcpy(arena_new(&w->arena, struct op), t->ops[0], sizeof(struct op));
     if (t->ops[0]->is_applied)
         *mutation = buf_bytes(&writes[part]);
+    else if (t->judges_near && IS_PLANTED(w, FAILS_ON_NEAR_ROWS))
+        end_op(t->s, t->ops[0], OP_DONE);
+    t->judges_near = false;
     mutation_note_birth(w, *mutation,
                         r->carries ? mutation_birth_us(w, r->open.mutation) : r->ballot.us);
     return OK;
 }
 
+static uint32_t far_round_voters(struct round *r)
+{
+    return offers_far(task_of_round(r), 0, r->yes, r->voters);
+}
+
 static const struct round_calls round_calls = {
     ask_in_round,    is_round_majority, is_round_majority, next_round_ballot,
-    can_round_carry, can_round_refuse,  judge_in_round};
+    can_round_carry, can_round_refuse,  judge_in_round,    far_round_voters};
+
+// Returns true if the rows that came with the look answer a SERIAL read.
+static bool read_from_look(struct task *t)
+{
+    uint32_t quiet = t->s->datacenters ? t->round.quiet : 0;
+    struct rows all = merged(t, 0, quiet);
+    for (uint32_t i = 0; i < VOTERS; i++)
+        if ((quiet >> i & 1) && memcmp(&all, &t->told[0][i], sizeof all) != 0)
+            return false;
+    t->ops[0]->read[t->part_of[0]] = all;
+    t->s->sums->looked_reads += quiet != 0;
+    return quiet != 0;
+}
 
 // What a SERIAL read shows after its round.
 static bool read_at_quorum(struct task *t)
@@ -355,7 +352,7 @@ static void see_round(struct task *t)
     if (r->outcome == ROUND_APPLIED && x->ended == 0)
         *x = *t->verdicts[r->settled];
     if (r->outcome == ROUND_JUDGED && r->is_read)
-        end_op(t->s, x, read_at_quorum(t) ? OP_DONE : OP_NOT_DONE);
+        end_op(t->s, x, read_from_look(t) || read_at_quorum(t) ? OP_DONE : OP_NOT_DONE);
     else if (r->outcome == ROUND_JUDGED || r->outcome == ROUND_APPLIED)
         end_op(t->s, x, OP_DONE);
     else if (r->outcome != ROUND_GOES_ON)
@@ -410,14 +407,18 @@ static void begin_attempt(struct task *t)
     if (t->is_round) {
         choose_voters(t, t->part_of[0], &r->voters, &r->first, &r->everybody);
         r->replicas = r->voters;
+        r->near = offers_near(t, t->part_of[0], r->voters);
         (t->attempts++ ? round_again : round_begin)(r);
         return;
     }
-    if (IS_PLANTED(w, AGAIN_AT_ONCE) && j->leads && !j->is_decided)
+    bool drops_offer =
+        IS_PLANTED(w, OFFERED_INTENTS_DROPPED) && ballot_compare(j->id, t->offered) == 0;
+    if ((IS_PLANTED(w, AGAIN_AT_ONCE) || drops_offer) && j->leads && !j->is_decided)
         j->id = (struct ballot){0};
     for (uint32_t i = 0; i < j->count; i++) {
         struct joint_part *p = &j->parts[i];
         choose_voters(t, t->part_of[i], &p->voters, &p->first, &p->everybody);
+        p->near = offers_near(t, t->part_of[i], p->voters);
         p->is_gone = w->last == KEYSPACE_DROPPED && is_dropped(w, t->part_of[i]) &&
                      !ballot_is_none(j->id) && (p->is_gone || t->s->is_healed || chance(w, 600));
         t->carried[i] = BYTES_NULL;
@@ -436,6 +437,7 @@ static struct task *new_task(struct schedule *s, uint32_t parts)
         return NULL;
     struct task *t = s->tasks[s->tasks_count++] = arena_new(&s->w.arena, struct task);
     t->s = s;
+    t->home = s->datacenters ? draw(&s->w, VOTERS) : 0;
     t->round.calls = &round_calls;
     t->joint.calls = &joint_calls;
     t->joint.parts = t->parts;
@@ -490,7 +492,7 @@ static void try_again(struct task *t)
     }
 }
 
-static void take_mail(struct task *t, const struct mail *m, const struct round_reply *r)
+void take_mail(struct task *t, const struct mail *m, const struct round_reply *r)
 {
     if (t->is_dead || t->is_over)
         return;
@@ -545,7 +547,8 @@ static void bend_reply(struct task *t, const struct mail *m, struct round_reply 
         t->carried[m->index] = r->accepted.mutation;
         r->accepted = (struct proposal){0};
     }
-    if (IS_PLANTED(w, OPEN_PROMISES) && !t->is_round)
+    if (IS_PLANTED(w, OPEN_PROMISES) ? !t->is_round
+                                     : IS_PLANTED(w, READ_IGNORES_PROMISE) && t->round.is_read)
         r->promised = (struct ballot){0};
 }
 
@@ -584,6 +587,11 @@ static void deliver(struct schedule *s)
     struct task *t = m->task;
     struct round_reply r = {0};
     memmove(&s->net[at], &s->net[at + 1], (--s->net_count - at) * sizeof *s->net);
+    s->steps++;
+    if (m->errand) {
+        offers_deliver(m);
+        return;
+    }
     bool is_skip = (m->what == ROUND_ACCEPT || m->what == ROUND_COMMIT) && m->proposal == NULL;
     bool is_answered = is_skip || (!m->is_lost && replica_serve(w, m, &r));
     if (s->is_traced)
@@ -598,6 +606,8 @@ static void deliver(struct schedule *s)
     if (counts && m->what <= ROUND_PREPARE && !(heard >> m->voter & 1)) {
         t->told[m->index][m->voter] = w->replicas[m->part][m->voter].rows;
         bend_reply(t, m, &r);
+        if (s->datacenters)
+            t->replies[m->index][m->voter] = memcpy(arena_alloc(&w->arena, sizeof r), &r, sizeof r);
     }
     take_mail(t, m, &r);
 }
@@ -688,9 +698,6 @@ static void let_clients_ask(struct schedule *s)
 
 // --- The schedule --------------------------------------------------------------------------------
 
-#define ONE_OF(w, ...) \
-    ((const uint32_t[]){__VA_ARGS__})[draw(w, sizeof (uint32_t[]){__VA_ARGS__} / sizeof(uint32_t))]
-
 // A transaction whose leader has died while its intents were on their way.
 static void leave_orphan(struct schedule *s)
 {
@@ -713,7 +720,7 @@ static void leave_orphan(struct schedule *s)
     }
 }
 
-static void draw_world(struct schedule *s)
+static void draw_world(struct schedule *s, bool has_offers)
 {
     struct joint_world *w = &s->w;
     w->parts = ONE_OF(w, 2, 2, 3);
@@ -739,7 +746,9 @@ static void draw_world(struct schedule *s)
     s->clients = ONE_OF(w, 2, 3, 3, 4);
     for (uint32_t i = 0; i < s->clients; i++)
         s->left[i] = ONE_OF(w, 1, 2, 2, 3, 5);
-    if (chance(w, 500))
+    if (has_offers)
+        offers_draw(s);
+    if (chance(w, has_offers ? 100 : 500))
         leave_orphan(s);
 }
 
@@ -810,7 +819,7 @@ static struct task *some_task(struct schedule *s)
     return NULL;
 }
 
-static void kill_task(struct task *t)
+void kill_task(struct task *t)
 {
     t->is_dead = true;
     for (uint32_t i = 0; i < t->ops_count; i++)
@@ -956,8 +965,8 @@ const char *joint_world_play(uint64_t seed, enum joint_plant plant, struct joint
     s.w.plant = plant;
     prng_init(&s.w.random, seed);
     arena_init(&s.w.arena, 64 * 1024);
-    draw_world(&s);
-    if (seed >= FLOOR_SEEDS)
+    draw_world(&s, seed >= OFFER_SEEDS);
+    if (seed >= OFFER_SEEDS ? seed % 2 : seed >= FLOOR_SEEDS)
         draw_floors(&s, seed);
     play(&s);
     if (s.w.broken == NULL)

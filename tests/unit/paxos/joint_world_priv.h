@@ -36,13 +36,17 @@ struct op {
     bool has_condition;     // that the lists which it reads are of an even length together
     uint32_t began, ended;  // 0: it has not ended
     enum { OP_UNKNOWN, OP_DONE, OP_NOT_DONE } outcome;
+    uint32_t offered_until; // in steps
     // How it was judged last.
     bool is_applied;
     struct rows read[PARTS];
 };
 
+enum { MAIL_REPORT = ROUND_OFFER + 1 }; // from a deputy
+
 struct mail {
     struct task *task;
+    struct errand *errand; // NULL, or the deputy that gets it or has sent it
     uint32_t attempt, epoch;
     uint8_t part, index, voter, what; // index: of the part in its transaction
     bool is_lost, wants_rows;

@@ -433,7 +433,7 @@ static bool can_refuse(struct round *r)
 }
 
 static const struct round_calls calls = {ask,       is_majority, is_written, next_ballot,
-                                         can_carry, can_refuse,  judge};
+                                         can_carry, can_refuse,  judge,      NULL};
 
 static void end(struct operation *o, int told)
 {

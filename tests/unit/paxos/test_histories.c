@@ -102,7 +102,7 @@ static err_t judge(struct round *r, struct bytes *mutation)
 }
 
 static const struct round_calls calls = {ask,       is_majority, is_written, next_ballot,
-                                         can_carry, can_refuse,  judge};
+                                         can_carry, can_refuse,  judge,      NULL};
 
 static void write_rows(struct replica *v, const struct proposal *p)
 {

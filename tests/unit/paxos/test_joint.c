@@ -32,8 +32,15 @@ static void play_schedules(uint64_t first)
            " unknown; %" PRIu64 " rounds of several; others committed %" PRIu64
            " times, and aborted %" PRIu64 " times; votes were erased %" PRIu64 " times\n",
            count, s.done, s.not_done, s.unknown, s.together, s.finished, s.aborted, s.erased);
+    if (first >= OFFER_SEEDS)
+        printf("%" PRIu64 " offers, %" PRIu64 " reports of acceptances, %" PRIu64
+               " reads in one trip\n",
+               s.offers, s.offers_accepted, s.looked_reads);
     // A world in which nothing gets done proves nothing.
-    if (count >= 1000)
+    if (count >= 1000 && first >= OFFER_SEEDS)
+        assert_true(s.offers > count && s.offers_accepted > count / 2 &&
+                    s.looked_reads > count / 20);
+    else if (count >= 1000)
         assert_true(s.done > 2 * count && s.together > count / 4 && s.finished > count / 4 &&
                     s.aborted > count / 4 && (first < FLOOR_SEEDS || s.erased > 2 * count));
 }
@@ -43,8 +50,10 @@ static void no_schedule_breaks_a_promise(void **state)
     (void)state;
     uint64_t first = number_of("SEED", 1);
     play_schedules(first);
-    if (first < FLOOR_SEEDS)
-        play_schedules(FLOOR_SEEDS + first);
+    if (first >= FLOOR_SEEDS)
+        return;
+    play_schedules(FLOOR_SEEDS + first);
+    play_schedules(OFFER_SEEDS + first);
 }
 
 static void each_plant_is_found(void **state)
@@ -64,7 +73,7 @@ static void each_plant_is_found(void **state)
     for (size_t i = 0; i < sizeof plants / sizeof *plants; i++) {
         if (plants[i].seed == 0)
             continue;
-        uint64_t first = plants[i].seed < FLOOR_SEEDS ? 1 : FLOOR_SEEDS + 1;
+        uint64_t first = plants[i].seed / FLOOR_SEEDS * FLOOR_SEEDS + 1;
         uint64_t seed = count ? first : plants[i].seed, end = seed + (count ? count : 100000);
         const char *broken = NULL;
         while (seed < end && (broken = joint_world_play(seed, plants[i].plant, &sums)) == NULL)

@@ -97,8 +97,8 @@ static bool are_as_read(struct joint *j, uint32_t index)
 
 static struct actor *new_actor(uint8_t first_part, uint32_t count, int64_t ballot_us)
 {
-    static const struct joint_calls calls = {note_question, are_most,      are_most,   own_ballot,
-                                             cannot_refuse, append_number, are_as_read};
+    static const struct joint_calls calls = {note_question, are_most,      are_most,    own_ballot,
+                                             cannot_refuse, append_number, are_as_read, NULL};
     struct actor *x = arena_new(&world.arena, struct actor);
     x->joint = (struct joint){
         .calls = &calls, .parts = x->parts, .count = count, .names = bytes_str("pq")};

@@ -48,12 +48,12 @@ static void a_limit_ends_no_later_there(void **state)
     struct peer_clock p = {0};
     assert_int_equal(limit(&p, 3 * S, 2 * S, there(2 * S)), INT64_MIN); /* nothing was heard */
     hear(&p, 1 * S, 1 * S + 900);
-    assert_int_equal(limit(&p, 3 * S, 2 * S, there(2 * S)), 3 * S - 900);
-    assert_int_equal(limit(&p, 3 * S, 2 * S, there(9 * S)), 3 * S - 900); /* it was held up */
+    assert_int_equal(limit(&p, 3 * S, 2 * S, there(2 * S)), 3 * S - 900 - 499); /* 499: drift */
+    assert_int_equal(limit(&p, 3 * S, 2 * S, there(9 * S)), 3 * S - 900 - 499); /* it was held up */
     hear(&p, 2 * S, 4 * S); /* so was an answer, which tells less */
-    assert_int_equal(limit(&p, 6 * S, 5 * S, there(5 * S)), 6 * S - 900);
+    assert_int_equal(limit(&p, 6 * S, 5 * S, there(5 * S)), 6 * S - 900 - 1999);
     hear(&p, 5 * S, 5 * S + 100);
-    assert_int_equal(limit(&p, 7 * S, 6 * S, there(6 * S)), 7 * S - 100);
+    assert_int_equal(limit(&p, 7 * S, 6 * S, there(6 * S)), 7 * S - 100 - 499);
 }
 
 static void old_clocks_do_not_count(void **state)
@@ -61,9 +61,10 @@ static void old_clocks_do_not_count(void **state)
     (void)state;
     struct peer_clock p = {0};
     hear(&p, 1 * S, 1 * S);
-    assert_int_equal(limit(&p, 62 * S, 61 * S, there(61 * S)), INT64_MIN);
+    assert_int_equal(limit(&p, 602 * S, 601 * S, there(601 * S)), INT64_MIN);
+    assert_int_equal(limit(&p, 62 * S, 61 * S, there(61 * S)), 62 * S - 30000);
     hear(&p, 61 * S, 61 * S + 700); /* tells less, but clocks may have run apart since */
-    assert_int_equal(limit(&p, 63 * S, 62 * S, there(62 * S)), 63 * S - 700);
+    assert_int_equal(limit(&p, 63 * S, 62 * S, there(62 * S)), 63 * S - 700 - 499);
 }
 
 static void who_began_anew_knows_no_limit(void **state)
