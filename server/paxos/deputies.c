@@ -37,7 +37,8 @@ static void ask(struct errand *x, uint32_t voters, struct bytes question)
         struct message_bytes *q = &x->questions[voter];
         q->request.n = q->reply.n = 0;
         buf_put_bytes(&q->request, question);
-        q->head = voter_message(s, s->host.coord.view, x->offer.token, x->offer.voters[voter], &x->sender);
+        q->head = voter_message(s, s->host.coord.view, x->offer.token, x->offer.voters[voter],
+                                &x->sender);
         q->head.epoch = x->epoch;
         q->head.deadline = x->deadline;
         message_push(&s->out, &q->head);

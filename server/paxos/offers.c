@@ -98,7 +98,8 @@ uint32_t offers_near_voters(struct electorate *e, uint32_t voters)
     for (; unknown; unknown &= unknown - 1) {
         if (peer_of(e, lowest_bit(unknown))->silent_since.us)
             continue;
-        struct question *q = question_for(e, lowest_bit(unknown), &(struct offer){.token = e->token});
+        struct question *q =
+            question_for(e, lowest_bit(unknown), &(struct offer){.token = e->token});
         message_push(&e->asker->proposer->shard->out, &q->message.head);
     }
     return deputies ? near : 0;

@@ -67,6 +67,11 @@ uint32_t offers_near(struct task *t, uint32_t part, uint32_t voters)
         (part == 0 && t->epoch == 1) || !t->joint.leads || t->joint.only_reads)
         return 0;
     uint32_t near = datacenter_of(t->s, t->home, voters);
+    // Hints bring the rows of decisions without their votes.
+    for (uint32_t i = 0; near && t->s->repairs && i < VOTERS; i++)
+        if ((voters >> i & 1) && chance(w, 500))
+            replica_repair(w, part, &w->replicas[part][__builtin_ctz(near)], &w->replicas[part][i],
+                           false);
     return is_majority_by(w, part, t->epoch, near) || near == voters ? 0 : near;
 }
 
@@ -78,8 +83,9 @@ static struct bytes bytes_of_rows(const struct rows *r)
 static struct offer_basis basis_of(struct task *t, uint32_t index)
 {
     uint32_t voter = (uint32_t)__builtin_ctz(t->near_yes[index]);
-    return (struct offer_basis){.decision = t->replies[index][voter]->committed.ballot,
-.rows = arena_dup(&t->s->w.arena, bytes_of_rows(&t->told[index][voter]))};
+    return (struct offer_basis){
+        .decision = t->replies[index][voter]->committed.ballot,
+        .rows = arena_dup(&t->s->w.arena, bytes_of_rows(&t->told[index][voter]))};
 }
 
 uint32_t offers_far(struct task *t, uint32_t index, uint32_t near, uint32_t voters)
@@ -117,14 +123,15 @@ void offers_post(struct task *t, struct mail m, uint32_t far)
     struct schedule *s = t->s;
     t->offers[m.index] = memcpy(arena_new(&s->w.arena, struct mail), &m, sizeof m);
     t->offered = m.ballot;
-    for (uint32_t i = 0; i < t->ops_count; i++)
+    for (uint32_t i = 0; m.index == 0 && i < t->ops_count; i++)
         t->ops[i]->offered_until = s->steps + s->offer_steps;
     for (bool is_late = chance(&s->w, 80); far;) {
         uint32_t deputy = (uint32_t)__builtin_ctz(far), voters = datacenter_of(s, deputy, far);
         struct errand *x = m.errand = arena_new(&s->w.arena, struct errand);
-        x->deputy = (struct deputy){.basis = basis_of(t, m.index), .voters = voters,
-.needed =                                     count_needed(t, m.part, t->near_yes[m.index], voters),
-                                    .limit = {s->steps + s->offer_steps}};
+        x->deputy = (struct deputy){.basis = basis_of(t, m.index),
+                                    .voters = voters,
+                                    .needed = count_needed(t, m.part, t->near_yes[m.index], voters),
+                                    .limit = {t->ops[0]->offered_until}};
         if (IS_PLANTED(&s->w, NO_LIMIT))
             x->deputy.limit = MONO_NEVER;
         post_perhaps_late(t, m, 1u << deputy, is_late);
@@ -216,10 +223,13 @@ static void take_answer(const struct mail *m, struct round_reply *r)
 void offers_deliver(const struct mail *m)
 {
     struct round_reply r = {0};
-    if (m->what == ROUND_OFFER && !m->is_lost)
+    if (m->what == ROUND_OFFER && !m->is_lost) {
         take_offer(m);
-    else if (m->what == MAIL_REPORT && !m->is_lost)
+    } else if (m->what == MAIL_REPORT && !m->is_lost) {
         take_report(m);
-    else if (m->what < ROUND_COMMIT)
-        take_answer(m, !m->is_lost && replica_serve(&m->task->s->w, m, &r) ? &r : NULL);
+    } else if (m->what < ROUND_COMMIT) {
+        bool is_answered = !m->is_lost && replica_serve(&m->task->s->w, m, &r);
+        trace_mail(m, is_answered ? &r : NULL);
+        take_answer(m, is_answered ? &r : NULL);
+    }
 }

@@ -43,7 +43,7 @@ struct schedule {
     // Of a thousand.
     uint32_t loss, late, slow[PARTS], deaths, reads, skew, sweeps, repairs, outages, ifs;
     uint32_t floors, lost_disks;
-    const uint8_t *datacenters; // by voter; NULL: there is one
+    const uint8_t *datacenters;  // by voter; NULL: there is one
     uint32_t steps, offer_steps; // the clock for the limits of offers, and how long these last
     // Decisions reach back to one operation only, as if many others came between any two.
     bool is_forgetful;
@@ -62,6 +62,8 @@ void post(struct task *t, struct mail m, uint32_t voters);
 void take_mail(struct task *t, const struct mail *m, const struct round_reply *r);
 // Its clients are told that the outcome is unknown. What it has sent is still on its way.
 void kill_task(struct task *t);
+// Prints a question and its answer, if the schedule is traced.
+void trace_mail(const struct mail *m, const struct round_reply *r);
 
 // joint_offers.c
 

@@ -563,10 +563,13 @@ static void trace_proposal(const char *what, const struct proposal *p)
     printf(")");
 }
 
-static void trace(const struct mail *m, const struct round_reply *r)
+void trace_mail(const struct mail *m, const struct round_reply *r)
 {
     static const char *const names[] = {"look", "prepare", "accept", "commit", "forget"};
     const struct task *t = m->task;
+    if (!t->s->is_traced)
+        return;
+    printf("%s", m->errand ? "deputy of " : "");
     printf("op %d, epoch %u: %s %d about %d at %c%d",
            t->ops[0] ? (int)(t->ops[0] - t->s->w.ops) + 1 : 0, m->epoch, names[m->what],
            (int)m->ballot.us, (int)m->about.us, 'p' + m->part, m->voter);
@@ -594,8 +597,7 @@ static void deliver(struct schedule *s)
     }
     bool is_skip = (m->what == ROUND_ACCEPT || m->what == ROUND_COMMIT) && m->proposal == NULL;
     bool is_answered = is_skip || (!m->is_lost && replica_serve(w, m, &r));
-    if (s->is_traced)
-        trace(m, is_answered ? &r : NULL);
+    trace_mail(m, is_answered ? &r : NULL);
     if (!is_answered || chance(w, s->loss / 2)) {
         if (s->is_healed || chance(w, 500))
             take_mail(t, m, NULL);

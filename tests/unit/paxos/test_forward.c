@@ -171,7 +171,7 @@ static void what_was_held_up_is_not_judged(void **state)
     check_what_comes(30 * S, false);
 }
 
-static void check_unknown_after(err_t err)
+static void check_unknown_after(err_t err, bool drains)
 {
     struct world w;
     struct client c;
@@ -179,6 +179,9 @@ static void check_unknown_after(err_t err)
     update(&w, &c);
     int64_t left_us = asked->deadline.us - w.now.mono.us;
     message_reply(&w.queue, asked, err);
+    world_pump(&w);
+    for (uint16_t i = 0; drains && i < WORLD_SHARDS; i++)
+        shard_drain_parts(&w.shards[i]);
     world_advance(&w, left_us - 1000);
     assert_false(client_receive(&c).arrived);
     world_advance(&w, 2000);
@@ -192,8 +195,9 @@ static void check_unknown_after(err_t err)
 static void nobody_gives_up_what_may_be_judged(void **state)
 {
     (void)state;
-    check_unknown_after(ERR_LOST);
-    check_unknown_after(ERR_INVALID); /* the lane's word for an answer that was too long */
+    check_unknown_after(ERR_LOST, false);
+    check_unknown_after(ERR_LOST, true);
+    check_unknown_after(ERR_INVALID, false); /* the lane's word for an answer that was too long */
 }
 
 /* Sends a SERIAL read to the neighbour, who is slow: it is led here, too. */
