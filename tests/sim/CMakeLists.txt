@@ -10,7 +10,7 @@ set(wraps store_tree_stream coord_write_reply commitlog_sync store_synced_seq co
     replicas_have view_new schema_ask_replication missed_add catch_up_tick
     link_clock_moment gate_judge gate_put store_read_whole shard_message window_answered latency_score_us latency_is_silent
     round_state_promise proposal_has rounds_follow_tables rounds_reserve_missing first_votes_note common_time_judge
-    joint_answer joint_attempt round_answer ask_put proposer_finish
+    joint_answer joint_attempt round_answer ask_put proposer_finish deputy_take_promise
     proposal_decode modify_element_ticks write_back_take view_refuses_outdated
     kv_write_begin kv_slot_empty kv_copy_note store_copy_end reserve_lend reserve_is_enough
     shard_place_attached replicas_lack_attached mend_send change_log_attach uuid_of_ticks
@@ -98,6 +98,7 @@ simulate(sim_dynamodb_ring --only --small --dynamodb --joins --directories --no-
 simulate(sim_dynamodb_purges --only --small --dynamodb --short-grace --floors --no-faults --seeds 1)
 simulate(sim_dynamodb_clocks --only --small --dynamodb --wrong-clock --downtime --no-datacenters --seeds 1)
 simulate(sim_dynamodb_upgrade --only --small --dynamodb --upgrade --access --pauses --no-datacenters --seeds 2)
+simulate(sim_offers --only --small --datacenters --cas --transactions --dynamodb --late-messages --seeds 3)
 simulate(sim_floors --only --small --floors --cas --transactions --no-one-node --seeds 4)
 simulate(sim_token_moves --only --small --token-moves --rows --cas --counters --seeds 2)
 simulate(sim_forced_purges --only --small --forced-purges --seeds 2)
@@ -115,7 +116,7 @@ simulate(sim_rehearsal --rehearsal --seeds 2)
 simulate(sim_deletions --deletions --cause forcecompact --seeds 12)
 simulate(sim_ttl_limits --deletions --cause ttl_limit --seeds 12)
 # A run deletes the last value without a TTL, for which a new TTL limit waits.
-simulate(sim_ttl_limit_with_runs --deletions --runs --seed 74 --seeds 1)
+simulate(sim_ttl_limit_with_runs --deletions --runs --no-datacenters --seed 74 --seeds 1)
 if(NOT HELENUS_SANITIZE)
     # Five passes through all pairs of a source of old data and a cause of a purge. The long tier
     # runs more seeds of this test and of the next.
@@ -125,7 +126,7 @@ if(NOT HELENUS_SANITIZE)
     # Cheap bugs of different checks. Most seeds find them, and each may take 500.
     helenus_test(sim_plants sim NEEDS helenus-sim COMMAND ${Python3_EXECUTABLE}
         ${CMAKE_CURRENT_SOURCE_DIR}/plants.py $<TARGET_FILE:helenus-sim> --jobs 1
-        ack-before-sync acknowledged-one-short hint-dropped no-fence promise-forgotten
+        ack-before-sync acknowledged-one-short hint-dropped no-fence promise-forgotten far-rows-ignored
         counter-sent-again entries-kept no-speculation parked-read-without-timer
         snapshot-before-flush only-recent-writes-repaired
         purge-passes-floor floor-not-raised written-below-floor

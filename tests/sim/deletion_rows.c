@@ -86,6 +86,17 @@ static uint64_t say_write(struct hunt *h, struct sim_op *op, const struct row_wr
     return rows;
 }
 
+/* A shard makes offers only if it knows the clocks of the deputies, which time skips outdate. An
+ * update whose condition fails has it ask for them. */
+static void learn_clocks(struct hunt *h, const struct row_write *w)
+{
+    char text[96];
+    snprintf(text, sizeof text, "UPDATE ks.t SET v = '' WHERE p = %u AND c = %u IF v = ''",
+             h->first_key + h->rows[w->row].partition, w->row);
+    operator_execute(w->coordinator, CL_ONE, text, NULL);
+    operator_wait(h->sim, SECOND_US / 10);
+}
+
 void rows_write(struct hunt *h, struct row_write w)
 {
     struct sim_op op = {0};
@@ -97,6 +108,9 @@ void rows_write(struct hunt *h, struct row_write w)
             h->sets.expires_us[i] = sim_true_wall_us(h->sim) + ttl_s * SECOND_US - EXPIRY_SLACK_US;
     h->sets.written |= rows;
     h->rows[w.row].group = is_paxos ? rows : 0;
+    w.coordinator = w.coordinator ? w.coordinator : hunt_draw_node(h, ALL_NODES);
+    if (is_paxos && h->sim->options.dcs_count > 1)
+        learn_clocks(h, &w);
     if (w.loss.nodes) {
         sim_trace(h->sim, "messages for row %u to nodes %#x are lost%s", w.row, w.loss.nodes,
                   w.loss.start == LOSS_FROM_ACCEPT   ? ", from ACCEPT on"
@@ -106,8 +120,7 @@ void rows_write(struct hunt *h, struct row_write w)
         lost_messages_begin(w.loss);
         h->has_single_copies |= is_paxos;
     }
-    if (operator_execute(w.coordinator ? w.coordinator : hunt_draw_node(h, ALL_NODES), w.level,
-                         op.text, NULL))
+    if (operator_execute(w.coordinator, w.level, op.text, NULL))
         h->sets.present |= rows;
     /* The remaining messages arrive, and all clocks pass the timestamp. */
     operator_wait(h->sim, SECOND_US / 5 + 2 * h->sim->options.skew_us_max);

@@ -35,9 +35,17 @@ void step_set_grace(struct hunt *h, struct grace grace)
         operator_start(absent);
 }
 
+void step_say_replication(struct hunt *h, const char *verb, uint32_t factor)
+{
+    uint32_t elsewhere = h->sim->options.dcs_count - 1;
+    hunt_change_schema(h,
+                       "%s ks WITH replication = {'class': 'NetworkTopologyStrategy', 'dc1': %u%s}",
+                       verb, factor - elsewhere, elsewhere ? ", 'dc2': 1, 'dc3': 1" : "");
+}
+
 void step_set_replication(struct hunt *h, uint32_t factor)
 {
-    hunt_change_schema(h, "ALTER KEYSPACE ks WITH " REPLICATION_FORMAT, factor);
+    step_say_replication(h, "ALTER KEYSPACE", factor);
 }
 
 void step_end_transactions(struct hunt *h)

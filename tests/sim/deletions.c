@@ -25,12 +25,20 @@ static enum outcome { NOT_REACHED, PURGED, HELD } outcome;
 
 /* --- Setup ------------------------------------------------------------------------------------ */
 
+/* With datacenters, each has one replica, so that Paxos makes offers. A spare node is in the first.
+ * Batches would lack a batchlog there, and a range could not move while its replica is down. */
 static void draw_cluster(struct hunt *h, struct sim_options *o)
 {
+    bool is_spread = h->has_paxos && sim_has(h->sim, MIX(DATACENTERS)) &&
+                     h->source != &source_batch && h->source != &source_regained_range;
+    o->dcs_count = is_spread ? FACTOR : 1;
+    o->dc_latency_us /= 10;
+    for (uint32_t d = 0; d < SIM_DCS_MAX; d++)
+        o->factor[d] = d < o->dcs_count ? FACTOR / o->dcs_count : 0;
     o->nodes_count = FACTOR + (h->source->needs_spare_node || hunt_chance(h, 60));
-    o->factor[0] = FACTOR;
     o->num_tokens = (uint32_t)hunt_between(h, 1, 2);
     for (uint32_t i = 0; i < o->nodes_count; i++) {
+        o->node_dc[i] = (uint8_t)(i % o->dcs_count);
         o->node_rack[i] = 0;
         o->node_shards[i] = (uint16_t)hunt_between(h, 1, 2);
         o->node_loops[i] = 1;
@@ -82,7 +90,7 @@ static void create_table(struct hunt *h)
 {
     operator_await_agreement(h->sim);
     operator_await_changes(h->sim);
-    hunt_change_schema(h, "CREATE KEYSPACE IF NOT EXISTS ks WITH " REPLICATION_FORMAT, FACTOR);
+    step_say_replication(h, "CREATE KEYSPACE IF NOT EXISTS", FACTOR);
     hunt_change_schema(h,
                        "CREATE TABLE IF NOT EXISTS ks.t (p int, c int, v text, PRIMARY KEY (p, c)) "
                        "WITH " GRACE_FORMAT "%s",

@@ -50,7 +50,6 @@ static inline bool grace_follows_clock(struct grace g)
     "'propagation_delay_in_seconds': '%lld'} AND default_time_to_live = %lld"
 #define GRACE_FMT(g) \
     (long long)(g).seconds, (g).mode, (long long)(g).delay_s, (long long)(g).default_ttl_s
-#define REPLICATION_FORMAT "replication = {'class': 'NetworkTopologyStrategy', 'dc1': %u}"
 
 /* A time to which a continuous backup is restored, and the model at that time. */
 struct moment {
@@ -194,6 +193,8 @@ void step_repair(struct hunt *h, enum repair_scope scope);
 void step_nodetool(struct hunt *h, struct sim_node *n, const char *name);
 void step_set_grace(struct hunt *h, struct grace grace);
 /* Does not wait for the streaming. */
+/* Creates or alters the keyspace, so that it has that many replicas in all. */
+void step_say_replication(struct hunt *h, const char *verb, uint32_t factor);
 void step_set_replication(struct hunt *h, uint32_t factor);
 void step_end_transactions(struct hunt *h);
 void step_hold_hints(struct hunt *h, bool holds);

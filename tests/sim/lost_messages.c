@@ -34,10 +34,17 @@ static bool matches(const struct message *m)
         return w->kind != WRITE_LOCAL && w->kind != WRITE_REPAIR &&
                has_marker(w->mutation, loss.marker);
     }
-    if (m->verb != VERB_PAXOS || loss.start == LOSS_OF_WRITES_ONLY)
+    if ((m->verb != VERB_PAXOS && m->verb != VERB_OFFER) || loss.start == LOSS_OF_WRITES_ONLY)
         return false;
+    struct bytes request = buf_bytes(&container_of(m, struct message_bytes, head)->request);
+    if (m->verb == VERB_OFFER) {
+        /* Nobody accepts an offer that is lost everywhere, so it reaches one deputy. */
+        bool was_lost = loses_paxos;
+        loses_paxos |= loss.start == LOSS_FROM_ACCEPT && has_marker(request, loss.marker);
+        return was_lost;
+    }
     struct ask a;
-    ensure(ask_get(buf_bytes(&container_of(m, struct message_bytes, head)->request), &a) == OK);
+    ensure(ask_get(request, &a) == OK);
     loses_paxos |= a.what == (loss.start == LOSS_FROM_ACCEPT ? ROUND_ACCEPT : ROUND_COMMIT) &&
                    has_marker(a.proposal.mutation, loss.marker);
     return loses_paxos;

@@ -38,9 +38,10 @@ static mix_set all_faults(void)
 
 /* --- Rules ------------------------------------------------------------------------------------ */
 
-#define DEPARTURES (MIX(LEAVES) | MIX(REMOVALS) | MIX(REPLACEMENTS))
-#define LOSSES     (MIX(DAMAGE) | MIX(LOST_FILES))
-#define REPAIRING  (MIX(REPAIRS) | MIX(AUTO_REPAIR) | MIX(SHORT_GRACE))
+#define DEPARTURES   (MIX(LEAVES) | MIX(REMOVALS) | MIX(REPLACEMENTS))
+#define LOSSES       (MIX(DAMAGE) | MIX(LOST_FILES))
+#define PLAIN_SHAPES (MIX(SMALL) | MIX(COLD_PAGES) | MIX(RUNS) | MIX(SLICES))
+#define REPAIRING    (MIX(REPAIRS) | MIX(AUTO_REPAIR) | MIX(SHORT_GRACE))
 
 static mix_set needs_all(enum mix_feature f)
 {
@@ -106,9 +107,8 @@ static mix_set excludes(enum mix_feature f)
     case MIX_SPACE: /* it leads one node through stages, and gives it a disk of its own size */
         return MIX(DATACENTERS) | MIX(ORACLE) | MIX(SLOPPY) | MIX(NODETOOL) | MIX(SNAPSHOTS) |
                MIX(REPAIR_CONSOLE) | MIX(DOWNTIME) | quiet;
-    case MIX_REHEARSAL:
-    case MIX_DELETIONS: /* their steps must not be disturbed */
-        return ~(MIX(SMALL) | MIX(COLD_PAGES) | MIX(RUNS) | MIX(SLICES));
+    case MIX_REHEARSAL: /* the steps of these two must not be disturbed */ return ~PLAIN_SHAPES;
+    case MIX_DELETIONS: return ~(PLAIN_SHAPES | MIX(DATACENTERS));
     case MIX_PRESSURE:
     case MIX_SHARES: /* these are measurements */ return ~(mix_set)0;
     case MIX_OUTAGES:

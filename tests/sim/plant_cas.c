@@ -1,4 +1,5 @@
 /* Planted bugs of votes on conditional updates: see plant.c. */
+#include "server/paxos/deputy.h"
 #include "server/paxos/first_votes.h"
 #include "server/paxos/state.h"
 #include "tests/sim/sim.h"
@@ -20,6 +21,21 @@ WRAPS(proposal_has);
 bool __wrap_proposal_has(const struct proposal *p, struct ballot b)
 {
     return !plant_is(PLANT_JUDGED_ANEW) && __real_proposal_has(p, b);
+}
+
+/* --- A deputy counts a voter with other rows, or one whose stream is sealed beyond the write -- */
+
+WRAPS(deputy_take_promise);
+uint32_t __wrap_deputy_take_promise(struct deputy *d, uint32_t voter, const struct round_reply *r,
+                                    struct bytes rows, struct mono_us now)
+{
+    if (r && plant_is(PLANT_FAR_ROWS_IGNORED)) {
+        d->basis.decision = r->committed.ballot;
+        rows = d->basis.rows;
+    }
+    if (plant_is(PLANT_FAR_SEAL_IGNORED))
+        d->basis.earliest_us = INT64_MAX;
+    return __real_deputy_take_promise(d, voter, r, rows, now);
 }
 
 /* --- The first conditional update of a keyspace has to create its table of rounds ------------- */

@@ -166,6 +166,19 @@ static void contend(struct sim_options *o)
     o->every_us[MIX_RESETS] = 50000;
 }
 
+/* Three datacenters with one replica each, so that first attempts are offers. */
+static void offer_far(struct sim_options *o)
+{
+    make_small(o, 3);
+    set_load(o, 6, 800, 30);
+    o->dcs_count = 3;
+    o->dc_latency_us = 30000;
+    for (uint8_t i = 0; i < 3; i++) {
+        o->node_dc[i] = i;
+        o->factor[i] = 1;
+    }
+}
+
 /* The datacenters are so far apart that contention would excuse a timeout, but there is little. */
 static void work_alone_and_far(struct sim_options *o)
 {
@@ -544,6 +557,8 @@ void plant_options(struct sim_options *o)
         [PLANT_INCARNATION_UNCHECKED] = empty_tables,
         [PLANT_BEHIND_IGNORED] = come_back_behind,
         [PLANT_OLD_VOTES_DROPPED] = vote_apart,
+        [PLANT_FAR_ROWS_IGNORED] = offer_far,
+        [PLANT_FAR_SEAL_IGNORED] = offer_far,
         [PLANT_INTENT_OVERTAKEN] = contend,
         [PLANT_INTENT_CARRIED] = overtake_transactions,
         [PLANT_READS_UNLOCKED] = leave_to_finishers,

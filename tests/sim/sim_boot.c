@@ -589,6 +589,8 @@ static void note_situations(struct sim_node *n)
             [SITUATION_REPLICA_REPLACED] = m.coord.replacements,
             [SITUATION_SLOPPY_QUORUM] = m.coord.sloppy,
             [SITUATION_READ_SHED] = m.coord.refused_by_gate + m.coord.refused_by_limit,
+            [SITUATION_OFFER_DECIDED] = m.coord.paxos_offers - m.coord.paxos_offers_failed,
+            [SITUATION_OFFER_FAILED] = m.coord.paxos_offers_failed,
             [SITUATION_READ_PARKED] = m.coord.parked_reads,
         };
         for (int k = 0; k < SITUATION_COUNT; k++)
