@@ -38,14 +38,12 @@ uint32_t job_pace_choose_thread(const struct job_pace *p, uint32_t first, uint32
 void job_pace_enter_thread(struct job_pace *p, uint32_t index);
 void job_pace_leave_thread(struct job_pace *p, uint32_t index);
 
-/* Notes that a job of a shard has worked, and returns its share. requests: store_requests() now.
- * *seen is what that was the last time: a shard without requests has nobody to spare. */
-static inline uint32_t job_pace_share(struct job_pace *p, uint64_t requests, uint64_t *seen)
+/* Notes that a job of a shard has worked, and returns its share. A shard without clients has nobody
+ * to spare. */
+static inline uint32_t job_pace_share(struct job_pace *p, bool has_clients)
 {
-    bool is_idle = requests == *seen;
-    *seen = requests;
     __atomic_store_n(&p->has_worked, true, __ATOMIC_RELAXED);
-    return is_idle ? JOB_SHARE_ALL : __atomic_load_n(&p->share, __ATOMIC_RELAXED);
+    return has_clients ? __atomic_load_n(&p->share, __ATOMIC_RELAXED) : JOB_SHARE_ALL;
 }
 
 /* Returns the rest that follows so much work. */

@@ -126,7 +126,8 @@ uint32_t shard_job_share(struct shard *s)
     if (s->pace.due.us <= s->host.now.mono.us) {
         uint64_t requests = store_requests(s->store);
         s->pace.has_clients = requests != s->pace.requests;
-        s->pace.share = job_pace_share(s->node->job_pace, requests, &s->pace.requests);
+        s->pace.requests = requests;
+        s->pace.share = job_pace_share(s->node->job_pace, s->pace.has_clients);
         s->pace.due.us = s->host.now.mono.us + SHARE_PERIOD_US;
     }
     return s->pace.share;

@@ -10,16 +10,15 @@
 enum { USUAL_US = 2000, REQUESTS = 1000 };
 
 static struct job_pace pace;
-static uint64_t requests, seen;
 
 /* Returns the share after so many seconds in which jobs worked beside clients. */
 static uint32_t share_after(int seconds, int64_t p99_us)
 {
     for (int i = 0; i < seconds; i++) {
-        (void)job_pace_share(&pace, ++requests, &seen);
+        (void)job_pace_share(&pace, true);
         assert_true(job_pace_note_latency(&pace, p99_us, REQUESTS, true));
     }
-    return job_pace_share(&pace, ++requests, &seen);
+    return job_pace_share(&pace, true);
 }
 
 static void test_share(void **state)
@@ -33,7 +32,7 @@ static void test_share(void **state)
     assert_int_equal(share_after(1, 3 * USUAL_US), JOB_SHARE_HALF);
     assert_int_equal(share_after(100, 3 * USUAL_US), JOB_SHARE_LEAST);
     assert_int_equal(job_rest_us(1000, JOB_SHARE_LEAST), 3000);
-    assert_int_equal(job_pace_share(&pace, requests, &seen), JOB_SHARE_ALL);
+    assert_int_equal(job_pace_share(&pace, false), JOB_SHARE_ALL);
     assert_int_equal(share_after(10, USUAL_US), JOB_SHARE_ALL);
 }
 
