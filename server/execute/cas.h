@@ -68,7 +68,7 @@ struct message_cas {
     struct coord_decision decided;
     /* Null, or the answer to `command` that a majority has given while nothing was open. */
     struct bytes rows;
-    bool has_large_rows;  /* so that they were not kept */
+    bool has_large_rows;  /* their copies have cost more than a second round trip would */
     struct bytes specs;   /* null, or the verdict's columns as the client gets them */
     enum cas_stage stage; /* with an error */
     uint16_t contentions; /* when it is late: how often its round gave way to another */

@@ -13,8 +13,9 @@
 #include "server/execute/seal.h"
 
 enum { CAS_ARENA_BYTES = 4096 };
-/* After voters have sent a large row in vain, so many SERIAL reads of its table ask for none. */
-enum { ROWLESS_LOOKS = 16 };
+/* While the voters find large rows in a table, only one of so many SERIAL reads asks them for
+ * any. */
+enum { ROWLESS_LOOKS = 32 };
 /* DynamoDB's API has no error for a write that is decided, but not yet on a quorum. Such a write is
  * answered as done, once the replicas have had the time to finish it by themselves
  * (server/paxos/leftovers.h). Its shard may learn that it is decided only at the deadline. */
@@ -292,10 +293,12 @@ static void ask_for_rows(struct request *r, const struct read_command *c)
     if (r->cas->env == NULL || r->env.is_now_given || c->table->ks->is_system ||
         select_position(r->run)->set || !select_shape(r->statement).is_one_row)
         return;
-    if (*rowless_looks(r)) {
-        --*rowless_looks(r);
+    uint8_t *left = rowless_looks(r);
+    if (*left > 1) {
+        --*left;
         return;
     }
+    *left = *left ? ROWLESS_LOOKS : 0;
     struct buf command = buf_in(&r->cas->memory);
     coord_put_look_command(c, &command);
     r->cas->command = buf_bytes(&command);
@@ -356,8 +359,8 @@ struct coord_whole execute_whole(struct request *r, const struct read_command *c
     bool may_be_short = select_may_be_short(r->run);
     int64_t recorded_s = r->cas ? r->cas->decided.time_s : 0, now_s = r->env.now_s;
     bool keeps_time = !r->env.is_now_given && !c->table->ks->is_system;
-    if (r->cas && r->cas->has_large_rows)
-        *rowless_looks(r) = ROWLESS_LOOKS;
+    if (r->cas && (r->cas->has_large_rows || r->cas->rows.p))
+        *rowless_looks(r) = r->cas->has_large_rows ? ROWLESS_LOOKS : 0;
     return (struct coord_whole){
         .rows_max = rows,
         .bytes_max = may_be_short && rows != UINT32_MAX ? page_bytes : COORD_WHOLE_BYTES_MAX,

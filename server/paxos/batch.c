@@ -7,6 +7,9 @@
 #include "server/paxos/proposer_priv.h"
 #include "server/paxos/receipts.h"
 
+/* Within one datacenter, a copy of a larger row from each voter costs more than a second round. */
+enum { LOCAL_ROWS_BYTES_MAX = 2048 };
+
 static struct batch *of_round(const struct round *r)
 {
     return container_of((struct round *)r, struct batch, round);
@@ -60,16 +63,23 @@ static void look_with_command(struct batch *b)
     b->electorate.looked = arena_array(&b->asker.told, struct bytes, b->electorate.all.count);
 }
 
+static bool are_all_kept(const struct bytes *looked, uint32_t voters)
+{
+    while (voters && !bytes_is_null(looked[lowest_bit(voters)]))
+        voters &= voters - 1;
+    return voters == 0;
+}
+
 void batch_give_rows(const struct batch *b, struct message_cas *c)
 {
     uint32_t quiet = b->round.quiet;
     if (quiet == 0 || c->command.n == 0 || !bytes_equal(c->command, b->command))
         return;
     const struct bytes *looked = b->electorate.looked;
-    for (uint32_t left = quiet; left; left &= left - 1)
-        c->has_large_rows |= bytes_is_null(looked[lowest_bit(left)]);
     struct bytes rows = looked[lowest_bit(quiet)];
-    if (!c->has_large_rows && combined_are_equal(looked, quiet))
+    bool is_local = electorate_local(&b->electorate, b->round.voters) == b->round.voters;
+    c->has_large_rows = bytes_is_null(rows) || (is_local && rows.n > LOCAL_ROWS_BYTES_MAX);
+    if (are_all_kept(looked, quiet) && combined_are_equal(looked, quiet))
         c->rows = rows.n ? arena_dup(&c->answer, rows) : bytes_str("");
 }
 

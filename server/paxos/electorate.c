@@ -53,9 +53,14 @@ uint32_t electorate_find(struct electorate *e, const struct keyspace *ks)
     replicas_of(&a->proposer->shard->host.coord, ks, e->token, &e->all);
     e->all.local_dc = a->local_dc;
     uint32_t voters = replicas_up(&e->all);
-    for (uint16_t i = 0; a->serial == CL_LOCAL_SERIAL && i < e->all.count; i++)
-        voters &= ~((uint32_t)!a->view->members[e->all.nodes[i]].is_local_dc << i);
-    return voters;
+    return a->serial == CL_LOCAL_SERIAL ? electorate_local(e, voters) : voters;
+}
+
+uint32_t electorate_local(const struct electorate *e, uint32_t replicas)
+{
+    for (uint16_t i = 0; i < e->all.count; i++)
+        replicas &= electorate_member(e, i)->is_local_dc ? UINT32_MAX : ~bit(i);
+    return replicas;
 }
 
 bool electorate_is_majority(const struct electorate *e, uint32_t voters)

@@ -125,6 +125,8 @@ static inline const struct member *electorate_member(const struct electorate *e,
 }
 /* Finds the replicas by the newest view, and returns the live ones that vote. */
 uint32_t electorate_find(struct electorate *e, const struct keyspace *ks);
+/* Returns those of the replicas that are in this node's datacenter. */
+uint32_t electorate_local(const struct electorate *e, uint32_t replicas);
 /* Returns the nearest majority of the voters; 0: all are to be asked at once. */
 uint32_t electorate_nearest(const struct electorate *e, uint32_t voters);
 /* Begins a step whose answers show rows, and are held for write-back. near: 0, or the voters that

@@ -87,9 +87,7 @@ static struct question *question_for(struct electorate *e, uint32_t deputy, cons
 
 uint32_t offers_near_voters(struct electorate *e, uint32_t voters)
 {
-    uint32_t near = 0, unknown;
-    for (uint32_t left = voters; left; left &= left - 1)
-        near |= electorate_member(e, lowest_bit(left))->is_local_dc ? bit(lowest_bit(left)) : 0;
+    uint32_t near = electorate_local(e, voters), unknown;
     if (near == 0 || near == voters || e->asker->serial != CL_SERIAL || !e->asker->may_write ||
         replicas_are_changing(&e->all) || electorate_is_majority(e, near))
         return 0;

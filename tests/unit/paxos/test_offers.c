@@ -110,7 +110,8 @@ static void begin(uint32_t far_count, uint32_t features)
     char text[128];
     snprintf(text, sizeof text,
              "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
-             "'replication_factor': %u}", 1 + far_count);
+             "'replication_factor': %u}",
+             1 + far_count);
     client_query(&c, text);
     client_query(&c, "CREATE TABLE k.t (a int, b int, v int, PRIMARY KEY (a, b))");
     show(far_count, features);
@@ -288,10 +289,8 @@ static const struct mono_us limit = {100}, in_time = {99};
 
 static struct deputy two_of_three(void)
 {
-    return (struct deputy){.basis = {{7, 1}, bytes_str("rows"), 50},
-                           .voters = 7,
-                           .needed = 2,
-                           .limit = limit};
+    return (struct deputy){
+        .basis = {{7, 1}, bytes_str("rows"), 50}, .voters = 7, .needed = 2, .limit = limit};
 }
 
 static void it_counts_only_voters_that_agree(void **state)
