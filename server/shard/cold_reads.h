@@ -2,7 +2,9 @@
  * that the shard's thread goes on with other requests, and many disk reads are in flight at once.
  *
  * Nothing announces that a page has arrived, so the shard polls the oldest one. The read is then
- * served again from its position, like a new one. A parked read holds nothing of the store.
+ * served again from its position, like a new one. A parked read holds nothing of the store. A page
+ * may be late, or be evicted before the poll has seen it. The poll passes over such reads, so that
+ * they do not hold up those behind them.
  *
  * Requests that read before they write (counter updates, votes, conditional updates) and the reads
  * of repair are parked in the same way. The shard gets their messages a second time, so they must
@@ -50,6 +52,9 @@ struct cold_reads {
     struct mono_us due;
     /* How long the last page took to arrive. 0: none has yet. */
     int64_t fetch_us;
+    /* How long the quicker pages take lately. It falls at once and rises slowly, so that late pages
+     * do not hide each other. */
+    int64_t usual_us;
     /* Reads block instead of being parked. The driver sets this before the first turn if the file
      * system ignores requests for pages. It is also set when the shard drains. */
     bool is_off;

@@ -17,13 +17,16 @@ static struct world w;
 static struct client c, other;
 /* So many more questions are answered with "in memory". */
 static int64_t answers_in_memory;
-static uint32_t remote_reads;
+static uint32_t remote_reads, questions;
+/* The page of the last question, and one that is never in memory. */
+static const void *last_page, *late_page;
 
 int mincore(void *address, size_t bytes, unsigned char *in_memory)
 {
-    (void)address;
     (void)bytes;
-    *in_memory = answers_in_memory > 0;
+    questions++;
+    last_page = address;
+    *in_memory = answers_in_memory > 0 && address != late_page;
     answers_in_memory -= *in_memory;
     return 0;
 }
@@ -56,6 +59,7 @@ static int begin(void **state)
     prng_init(&random, 1);
     answers_in_memory = INT64_MAX;
     remote_reads = 0;
+    late_page = NULL;
     world_start(&w);
     w.remote = remote;
     client_open(&c, &w, 0, 4);
@@ -154,6 +158,47 @@ static void a_read_blocks_if_its_page_never_arrives(void **state)
     }
     assert_rows(client_receive(&c), 1);
     send_cold("SELECT v FROM k.t WHERE a = 0 AND b = 300");
+    assert_rows(let_pages_arrive(), 1);
+}
+
+/* Parks a read of another table, whose page does not arrive. */
+static void park_late_read(void)
+{
+    answers_in_memory = INT64_MAX;
+    client_query(&other, "CREATE TABLE k.late (a int PRIMARY KEY)");
+    client_query(&other, "INSERT INTO k.late (a) VALUES (0)");
+    flush_and_evict();
+    client_query_send(&other, "SELECT a FROM k.late WHERE a = 0");
+    assert_false(client_receive(&other).arrived);
+    late_page = last_page;
+}
+
+static void a_late_page_holds_up_no_other_read(void **state)
+{
+    (void)state;
+    park_late_read();
+    world_advance(&w, POLL_US);
+    send_cold("SELECT v FROM k.t WHERE a = 0 AND b = 300");
+    answers_in_memory = INT64_MAX;
+    world_advance(&w, 500);
+    assert_rows(client_receive(&c), 1);
+    assert_int_equal(parked(), 1);
+    late_page = NULL;
+    world_advance(&w, POLL_US);
+    assert_rows(client_receive(&other), 1);
+}
+
+static void a_slow_disk_is_polled_once_for_all_reads(void **state)
+{
+    (void)state;
+    send_cold("SELECT v FROM k.t WHERE a = 0 AND b = 0");
+    assert_rows(let_pages_arrive(), 1);
+    answers_in_memory = 0;
+    for (int i = 0; i < 4; i++)
+        send_cold("SELECT v FROM k.t WHERE a = 0 AND b = 300");
+    questions = 0;
+    world_advance(&w, POLL_US);
+    assert_int_equal(questions, 1);
     assert_rows(let_pages_arrive(), 1);
 }
 
@@ -352,6 +397,8 @@ int main(void)
         TEST(a_read_that_is_parked_midway_returns_each_row_once),
         TEST(a_scan_that_is_parked_midway_returns_each_row_once),
         TEST(a_read_blocks_if_its_page_never_arrives),
+        TEST(a_late_page_holds_up_no_other_read),
+        TEST(a_slow_disk_is_polled_once_for_all_reads),
         TEST(no_read_waits_if_parking_is_off),
         TEST(a_read_that_is_parked_at_the_gate_has_a_timer),
         TEST(disk_reads_are_bounded),
