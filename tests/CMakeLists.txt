@@ -38,6 +38,7 @@ target_link_options(test_parts_ranges_given_up PRIVATE -Wl,--wrap=store_state_pu
 target_link_options(test_parts_upkeep PRIVATE
     -Wl,--wrap=store_room,--wrap=store_has_room_to_compact,--wrap=store_compact_begin)
 target_link_options(test_paxos_first_votes PRIVATE -Wl,--wrap=schema_use_rounds)
+target_link_options(test_paxos_room PRIVATE -Wl,--wrap=store_write_as)
 foreach(test forward proposer)
     target_link_options(test_paxos_${test} PRIVATE
         -Wl,--wrap=rounds_follow_tables,--wrap=rounds_reserve_missing)

@@ -269,11 +269,15 @@ static void view_changed(struct part *p)
 static void end_turn(struct part *p)
 {
     struct operations *o = of_part(p);
-    while (o->parked.head) {
+    bool yields = shard_owes_room(o->shard);
+    while (o->parked.head &&
+           (!yields || o->parked.head->deadline.us <= o->shard->host.now.mono.us)) {
         struct message *m = message_pop(&o->parked);
         if (m->verb == VERB_PAXOS ? voter_serve(o->voter, m)
-                                  : try_operation(o, container_of(m, struct message_cas, head)))
+                                  : try_operation(o, container_of(m, struct message_cas, head))) {
+            o->shard->writes_go_first = o->shard->queued_writes > 0;
             continue;
+        }
         message_push_first(&o->parked, m);
         return;
     }

@@ -25,7 +25,8 @@
  * other than the default shares is active. They have a line for each shard, which takes turns with
  * those of short reads, and they are never refused. When flushes cannot keep up, the limit is the
  * room in the memtables and not the time. The last of that room is therefore kept for the role with
- * the most shares, and the others get only their proportion of the bytes that it writes.
+ * the most shares, and the others get only their proportion of the bytes that it writes. Paxos
+ * votes wait for room elsewhere, and take turns with the writes here (shard_owes_room()).
  *
  * What repair reads is not queued here, but the loop's shards share its time: after a slice of it
  * the turn ends, and repair rests for as long as it has been asked to.

@@ -184,12 +184,15 @@ static void return_to_sender(struct shard *s, struct gate_pick *p, struct mono_u
 /* Returns false if the write has to wait for room. One that belongs to no role has no quota. */
 static bool apply_write(struct shard *s, const struct gate_pick *p, struct mono_us now)
 {
-    if (p->message->verb == VERB_COUNTER)
-        return shard_lead_counter(s, p->message);
-    struct message_write *w = container_of(p->message, struct message_write, head);
-    return (w->role == ROLE_NOBODY || !store_is_short_of_room(s->store) ||
-            gate_takes_room(s->gate, p, w->mutation.n, now)) &&
-           shard_write(s, &w->head);
+    struct message *m = p->message;
+    struct message_write *w =
+        m->verb == VERB_WRITE ? container_of(m, struct message_write, head) : NULL;
+    bool has_quota = w == NULL || w->role == ROLE_NOBODY || !store_is_short_of_room(s->store) ||
+                     gate_takes_room(s->gate, p, w->mutation.n, now);
+    bool is_done = has_quota && (w ? shard_write(s, m) : shard_lead_counter(s, m));
+    if (is_done || !has_quota) /* nobody is to leave room to a write that may not use it */
+        s->writes_go_first = false;
+    return is_done;
 }
 
 static bool serve_write(struct shard *s, struct gate_pick *p, struct mono_us now)

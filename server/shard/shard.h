@@ -50,6 +50,9 @@ struct shard {
     struct message_queue waiting;
     /* So many of its writes and counter updates wait at the gate, for their turn or for room. */
     uint32_t queued_writes;
+    /* Votes and conditional updates wait for room in their own queue. This is set when one of them
+     * has had its turn, and until a write at the gate has had one. */
+    bool writes_go_first;
     /* The last mutation that shard_place_attached() has made. */
     struct buf placed;
     /* Messages of a later epoch than the shard's view. They wait for that. */
@@ -245,6 +248,11 @@ enum shard_read_outcome shard_read(struct shard *s, struct message_read *r, uint
 static inline bool shard_may_park(const struct shard *s)
 {
     return s->cold.tries < COLD_TRIES_MAX && !s->cold.is_off;
+}
+/* True if the next room in the memtables is to be left to the writes at the gate. */
+static inline bool shard_owes_room(const struct shard *s)
+{
+    return s->queued_writes && s->writes_go_first;
 }
 /* Tells the commit log what it may forget. */
 void shard_trim_log(struct shard *s);
