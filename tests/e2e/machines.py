@@ -1,54 +1,26 @@
-"""Nodes in network namespaces (ip netns, veth pairs on bridges): links are cut as cables are, and
-datacenters can be far apart. Needs root and the right to make namespaces; `machines` in conftest.py
-skips with the reason elsewhere."""
+"""Helenus nodes in network namespaces (networks.py): links are cut as cables are, and datacenters
+can be far apart. Needs root and the right to make namespaces; `machines` in conftest.py skips with
+the reason elsewhere."""
 
-import collections
 import contextlib
-import ctypes
-import fcntl
 import ipaddress
 import json
 import os
-import select
-import shutil
-import struct
 import subprocess
-import time
 
 import clusters
 import helenus
+import networks
+from networks import ip
 
 # Reserved for tests of networks (RFC 2544): no machine elsewhere has such an address.
 NETS = [f'198.18.{n}' for n in range(256)]
 
 
-def ip(*arguments, check=True):
-    done = subprocess.run(['ip', *arguments], capture_output=True, text=True)
-    if check and done.returncode:
-        raise RuntimeError(f'ip {" ".join(arguments)}: {done.stderr.strip()}')
-    return done.stdout
-
-
 def why_not():
     if os.environ.get('HELENUS_E2E_HOST'):
         return 'needs processes of its own'
-    if os.geteuid() != 0:
-        return 'not root: no network namespaces'
-    if not shutil.which('ip'):
-        return 'there is no ip command'
-    name = f'hx{os.getpid()}'
-    try:
-        ip('netns', 'add', name)
-        try:
-            ip('link', 'add', name, 'type', 'bridge')
-            ip('link', 'del', name)
-            ip('link', 'add', f'{name}a', 'type', 'veth', 'peer', 'name', f'{name}b', 'netns', name)
-        finally:
-            ip('link', 'del', f'{name}a', check=False)
-            ip('netns', 'del', name, check=False)
-    except RuntimeError as e:
-        return f'no network namespaces here: {e}'
-    return None
+    return networks.why_not()
 
 
 def is_unknown(net):
@@ -60,111 +32,15 @@ def is_unknown(net):
         ipaddress.ip_network(f'{net}.0/24')) for k in known)
 
 
-def enter(namespace):
-    if ctypes.CDLL(None, use_errno=True).setns(namespace, 0x40000000):  # CLONE_NEWNET
-        raise OSError(ctypes.get_errno(), 'setns')
-
-
-@contextlib.contextmanager
-def only_loopback():
-    """Moves this thread, and the processes that it starts, into a new network namespace."""
-    with open('/proc/thread-self/ns/net') as own:
-        if ctypes.CDLL(None, use_errno=True).unshare(0x40000000):  # CLONE_NEWNET
-            raise OSError(ctypes.get_errno(), 'unshare')
-        try:
-            ip('link', 'set', 'lo', 'up')
-            yield
-        finally:
-            enter(own.fileno())
-
-
-class DelayLine:
-    """Joins two bridges: a frame of one comes out on the other so many seconds later, in order.
-    (Where the kernel has netem, that does the same.)"""
-
-    def __init__(self, bridges, delay_s):
-        self.delay_s = delay_s
-        self.ends = [self.tap(bridge) for bridge in bridges]
-        self.process = os.fork()
-        if self.process == 0:
-            with contextlib.suppress(KeyboardInterrupt):
-                self.run()
-            os._exit(0)
-
-    @staticmethod
-    def tap(bridge):
-        """A device of that bridge, whose frames are read and written here."""
-        end = os.open('/dev/net/tun', os.O_RDWR | os.O_NONBLOCK)
-        name = f'{bridge}t'
-        fcntl.ioctl(end, 0x400454CA, struct.pack('16sH22x', name.encode(), 0x1002))  # TAP, bare
-        ip('link', 'set', name, 'master', bridge, 'up')
-        return end
-
-    def run(self):
-        waiting = {end: collections.deque() for end in self.ends}
-        other = dict(zip(self.ends, reversed(self.ends)))
-        while True:
-            now = time.monotonic()
-            due = [q[0][0] for q in waiting.values() if q]
-            left = max(0.0, min(due) - now) if due else None
-            for end in select.select(self.ends, [], [], left)[0]:
-                with contextlib.suppress(BlockingIOError):
-                    for _ in range(256):
-                        frame = os.read(end, 65536)
-                        waiting[other[end]].append((time.monotonic() + self.delay_s, frame))
-            now = time.monotonic()
-            for end, frames in waiting.items():
-                while frames and frames[0][0] <= now:
-                    with contextlib.suppress(OSError):  # a full queue loses frames, as any does
-                        os.write(end, frames.popleft()[1])
-
-    def close(self):
-        os.kill(self.process, 9)
-        os.waitpid(self.process, 0)
-        for end in self.ends:
-            os.close(end)
-
-
-class Machines:
-    """Nodes n = 0, 1, … at net.(n + 1), each in a namespace behind a bridge of the host, which has
-    net.254; the net is one that no other run has. With distance_ms, the round trip between two
-    datacenters, each has a bridge of its own and a line joins them that takes so long."""
+class Machines(networks.Network):
+    """A Helenus node on each machine of a network, whose addresses no other run has."""
 
     def __init__(self, directory, datacenters, *options, distance_ms=0):
-        self.prefix = f'h{os.getpid() % 100000}'
+        super().__init__(helenus.claim_one(NETS, is_unknown), datacenters, distance_ms)
         self.directory = directory
-        self.datacenters = [dc for dc, n in datacenters.items() for _ in range(n)]
-        self.net = helenus.claim_one(NETS, is_unknown)
-        self.addresses = [f'{self.net}.{i + 1}' for i in range(len(self.datacenters))]
         self.options = options
         self.processes = {}
         self.drivers = []
-        self.sides = list(dict.fromkeys(self.datacenters)) if distance_ms else [None]
-        self.line = None
-        for side in self.sides:
-            ip('link', 'add', self.bridge(side), 'type', 'bridge')
-            ip('link', 'set', self.bridge(side), 'up')
-        ip('addr', 'add', f'{self.net}.254/24', 'dev', self.bridge(self.sides[0]))
-        for i, address in enumerate(self.addresses):
-            space = self.space(i)
-            ip('netns', 'add', space)
-            ip('link', 'add', self.link(i), 'type', 'veth', 'peer', 'name', 'eth0', 'netns', space)
-            ip('link', 'set', self.link(i), 'master',
-               self.bridge(self.datacenters[i] if distance_ms else None), 'up')
-            ip('-n', space, 'addr', 'add', f'{address}/24', 'dev', 'eth0')
-            ip('-n', space, 'link', 'set', 'eth0', 'up')
-            ip('-n', space, 'link', 'set', 'lo', 'up')
-        if distance_ms:
-            self.line = DelayLine([self.bridge(side) for side in self.sides], distance_ms / 2000)
-
-    def bridge(self, side):
-        return self.prefix + (str(self.sides.index(side)) if side else '')
-
-    def space(self, i):
-        return f'{self.prefix}n{i}'
-
-    def link(self, i):
-        return f'{self.prefix}v{i}'
 
     def launch(self, i):
         """Starts node i, also after it was killed."""
@@ -216,19 +92,6 @@ class Machines:
             for address in self.addresses:
                 ip('-n', self.space(i), 'neigh', 'del', address, 'dev', 'eth0', check=False)
 
-    @contextlib.contextmanager
-    def inside(self, i):
-        """What this thread connects meanwhile, it connects from node i's machine."""
-        here = os.open('/proc/thread-self/ns/net', os.O_RDONLY)
-        there = os.open(f'/var/run/netns/{self.space(i)}', os.O_RDONLY)
-        try:
-            enter(there)
-            yield
-        finally:
-            enter(here)
-            os.close(here)
-            os.close(there)
-
     def session(self, i):
         from cassandra.cluster import EXEC_PROFILE_DEFAULT, Cluster, ExecutionProfile
         from cassandra.policies import FallthroughRetryPolicy, WhiteListRoundRobinPolicy
@@ -247,11 +110,5 @@ class Machines:
                 driver.shutdown()
         for process in self.processes.values():
             clusters.terminate(process)
-        if self.line:
-            self.line.close()
-        for i in range(len(self.addresses)):
-            ip('netns', 'del', self.space(i), check=False)
-            ip('link', 'del', self.link(i), check=False)
-        for side in self.sides:
-            ip('link', 'del', self.bridge(side), check=False)
+        super().close()
         helenus.release(self.net)

@@ -17,6 +17,7 @@ import dynamo
 import generated_requests
 import helenus
 import machines
+import networks
 import pages
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
@@ -75,7 +76,7 @@ def moto_source(tmp_path_factory):
 def offline():
     if reason := machines.why_not():
         pytest.skip(reason)
-    with machines.only_loopback():
+    with networks.only_loopback():
         yield
 
 

@@ -16,6 +16,7 @@ import pytest
 import clusters
 import helenus
 import machines
+import networks
 
 CLONE_NEWNET = 0x40000000
 ENTER = """
@@ -60,7 +61,7 @@ class Pod:
         # Only this thread is in the pod's network, so it makes the sockets and the processes.
         self.thread = stack.enter_context(concurrent.futures.ThreadPoolExecutor(1))
         assert self.inside(ctypes.CDLL(None).unshare, CLONE_NEWNET) == 0
-        self.inside(machines.ip, 'link', 'set', 'lo', 'up')
+        self.inside(networks.ip, 'link', 'set', 'lo', 'up')
         subprocess.run(['openssl', 'req', '-x509', '-newkey', 'ed25519', '-nodes', '-subj',
                         '/CN=api', '-addext', 'subjectAltName=IP:127.0.0.1', '-keyout', 'key',
                         '-out', 'ca.crt'], cwd=directory, check=True, capture_output=True)
