@@ -13,6 +13,7 @@ import types
 import pytest
 
 import helenus
+import machines
 
 sys.path.insert(0, str(helenus.ROOT / 'tools'))
 from measure import warm as bench_warm  # noqa: E402
@@ -134,6 +135,20 @@ def test_dynamodb(tmp_path, nodes):
 
 
 @pytest.mark.long
+def test_round_trips(tmp_path):
+    if reason := machines.why_not():
+        pytest.skip(reason)
+    done = subprocess.run(command(tmp_path, '--round-trips', '--quick'), capture_output=True,
+                          text=True, timeout=280)
+    assert done.returncode == 0, done.stdout + done.stderr
+    *requests, contended = json.loads((tmp_path / 'result.json').read_text())['results']
+    # Each needs another datacenter, so no machine is fast enough for less.
+    assert len(requests) == 8 and all(r['round_trips'] >= 1 for r in requests)
+    assert contended['per_s'] > 0
+    assert 'consistent GetItem' in done.stdout and processes_of(tmp_path) == []
+
+
+@pytest.mark.long
 def test_tables(tmp_path):
     done = subprocess.run(command(tmp_path, '--tables', '--quick', '--rows', '5000'),
                           capture_output=True, text=True, timeout=280)
@@ -199,6 +214,8 @@ def test_refusals(tmp_path):
                             (['--large', '--workload', 'read'], '--scaled'),
                             (['--cluster', '--workload', 'scan'], 'read, mixed'),
                             (['--tables', '--cluster'], '--tables'),
+                            (['--round-trips', '--cluster'], 'no other measurement'),
+                            (['--distance', '30'], 'goes with --round-trips'),
                             (['--only', 'cassandra-durable', '--large'], 'one node')):
         done = subprocess.run([BENCH, *arguments], capture_output=True, text=True, timeout=60)
         assert done.returncode == 2 and word in done.stderr

@@ -208,7 +208,7 @@ class Report:
                 name: getattr(o, name)
                 for name in (
                     *("rows", "value_size", "seconds", "large", "cluster", "memory_bytes"),
-                    *("heap", "tls", "quick", "cassandra_version"),
+                    *("heap", "tls", "quick", "cassandra_version", "distance"),
                 )
             },
             "servers": [
@@ -222,5 +222,5 @@ class Report:
             ],
             "warm_ups": bench.warm_ups,
             "results": bench.results,
-            "goals": [] if o.quick or o.dynamodb or is_special else self.goals(),
+            "goals": [] if o.quick or o.dynamodb or o.round_trips or is_special else self.goals(),
         }

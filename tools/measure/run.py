@@ -71,7 +71,7 @@ class Bench:
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="run.", dir=base))
         self.certificate = self.make_certificate() if options.tls else None
         cpus = sorted(os.sched_getaffinity(0))
-        pin = options.pin and len(cpus) > 1 and not options.cluster
+        pin = options.pin and len(cpus) > 1 and not options.cluster and not options.round_trips
         self.all_cpus = set(cpus)
         self.client_cpus = {cpus[-1]} if pin else set(cpus)
         self.server_cpus = set(cpus[:-1]) if pin else set(cpus)
@@ -80,7 +80,9 @@ class Bench:
         self.results: list[dict[str, Any]] = []
         self.warm_ups: list[dict[str, Any]] = []
         default = ["helenus-durable"] if options.dynamodb else ["helenus", "cassandra"]
-        self.servers = self.wanted_servers(set(options.only or default))
+        self.wanted = set(options.only or default)
+        # --round-trips adds its nodes as it starts them.
+        self.servers = [] if options.round_trips else self.wanted_servers(self.wanted)
 
     def wanted_servers(self, wanted: set[str]) -> list[Server]:
         found: list[Server] = []

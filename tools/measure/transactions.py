@@ -19,6 +19,7 @@ from measure.servers import Server
 if TYPE_CHECKING:
     from measure.run import Bench
 
+CASSANDRA_WITH_TRANSACTIONS = "6.0-alpha2"
 IN_FLIGHT, BURST_S = 32, 5
 ADD = "UPDATE bench.accounts SET n += 1 WHERE k = ?; "
 LET = "LET x = (SELECT n FROM bench.accounts WHERE k = ?); "
