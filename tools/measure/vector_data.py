@@ -16,6 +16,7 @@ from measure.servers import ROOT
 
 WANTED, QUERIES, TOPICS = 10, 1000, 64
 CHUNK_ROWS = 20_000
+LATENT = 24  # the dimensions in which synthetic vectors vary
 CACHE = ROOT / "build/embeddings"
 TIE = 1e-6  # similarities that differ by less are equal
 
@@ -33,13 +34,20 @@ def computed(count: int) -> pathlib.Path:
     return path
 
 
-def synthetic(count: int) -> numpy.ndarray:
-    """Random vectors around a few centers."""
+def synthetic(count: int, dimension: int) -> numpy.ndarray:
+    """Like embeddings, these lie in overlapping topics near a curved surface of few dimensions, so
+    neighbors come closer as the rows grow. Random Fourier features give the surface."""
     random = numpy.random.default_rng(1)
-    centers = random.standard_normal((TOPICS, 384), numpy.float32)
-    x = centers[random.integers(TOPICS, size=count)]
-    x += random.standard_normal(x.shape, numpy.float32)
-    return x / numpy.linalg.norm(x, axis=1, keepdims=True)
+    centers = random.standard_normal((TOPICS, LATENT), numpy.float32)
+    waves = random.standard_normal((LATENT, dimension), numpy.float32) / 4
+    phases = 2 * numpy.pi * random.random(dimension, numpy.float32)
+    x = numpy.empty((count, dimension), numpy.float32)
+    for part in numpy.split(x, range(CHUNK_ROWS, count, CHUNK_ROWS)):
+        latent = centers[random.integers(TOPICS, size=len(part))]
+        latent += 0.6 * random.standard_normal(latent.shape, numpy.float32)
+        numpy.cos(latent @ waves + phases, out=part)
+        part /= numpy.linalg.norm(part, axis=1, keepdims=True)
+    return x
 
 
 def read(path: pathlib.Path, count: int) -> numpy.ndarray:
@@ -59,8 +67,8 @@ class Data:
 
     def __init__(self, options: argparse.Namespace) -> None:
         count = options.rows + QUERIES
-        if options.quick and not options.embeddings:
-            x, self.source = synthetic(count), "random vectors"
+        if options.synthetic or (options.quick and not options.embeddings):
+            x, self.source = synthetic(count, options.synthetic or 384), "synthetic vectors"
         else:
             path = pathlib.Path(options.embeddings) if options.embeddings else computed(count)
             x, self.source = read(path, count), f"the embeddings in {path.name}"
