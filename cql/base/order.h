@@ -59,6 +59,7 @@ ORDER_OF(order_u16, uint16_t)
 ORDER_OF(order_u32, uint32_t)
 ORDER_OF(order_u64, uint64_t)
 ORDER_OF(order_i64, int64_t)
+ORDER_OF(order_float, float) /* without NaN */
 #undef ORDER_OF
 
 #endif

@@ -12,19 +12,13 @@
 /* The median share of so many latest searches is compared with that of so many first ones. */
 enum { LATEST_SAMPLES = 9, FIRST_SAMPLES = 33, COSTLY_TIMES = 3 };
 
-static int ascending(const void *a, const void *b)
-{
-    float x = *(const float *)a, y = *(const float *)b;
-    return (x > y) - (x < y);
-}
-
 /* Of the latest samples, which are at least one. Those that were not tried count as 0. */
 static float median_share(const struct tuning_ring *r, uint64_t count)
 {
     float shares[TUNING_SAMPLES];
     for (uint64_t i = 0; i < count; i++)
         shares[i] = r->samples[(r->added - 1 - i) % TUNING_SAMPLES].share;
-    qsort(shares, count, sizeof *shares, ascending);
+    qsort(shares, count, sizeof *shares, order_float);
     return shares[count / 2];
 }
 
