@@ -75,13 +75,13 @@ struct vector_search {
     int64_t work_left;
 };
 
-struct search_effort search_effort(float recall, float reach)
+struct search_effort search_effort(float recall, float reach, uint32_t lists)
 {
     /* 1.5 for a recall of 0.95, and 2.9 for 0.999. */
     float sigmas = reach > 0 ? 1.5f : EXACT_SIGMAS;
     for (float missed = 0.04f; sigmas < EXACT_SIGMAS && missed > 1 - recall; missed /= 2)
         sigmas += 0.24f;
-    return (struct search_effort){.reach = reach, .sigmas = sigmas};
+    return (struct search_effort){.reach = reach, .sigmas = sigmas, .lists = lists};
 }
 
 /* --- What was found --------------------------------------------------------------------------- */

@@ -26,8 +26,8 @@ struct search_effort {
     /* True if it goes on far beyond its reach, to find what that misses. */
     bool overshoots;
 };
-/* Returns the effort with which an index reaches its recall. reach: as above. */
-struct search_effort search_effort(float recall, float reach);
+/* Returns the effort with which an index reaches its recall. reach, lists: as above. */
+struct search_effort search_effort(float recall, float reach, uint32_t lists);
 enum search_kind search_kind_of(const struct nearest *question);
 
 struct vector_search;

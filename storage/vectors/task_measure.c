@@ -256,8 +256,7 @@ struct vector_task *task_measure(struct vector_upkeep *u, struct kept_index *x,
     query->question.wanted = (uint32_t)max_u64(query->question.wanted, m->wanted);
     m->question = query->question;
     m->period = m->question.wanted / NEIGHBORS;
-    m->effort = search_effort(g->recall, k->tuned[query->kind].reach);
-    m->effort.lists = k->tuned[query->kind].lists;
+    m->effort = search_effort(g->recall, k->tuned[query->kind].reach, k->tuned[query->kind].lists);
     k->measure_began = u->now;
     k->is_measuring = true;
     g->wanted_kinds = 0;

@@ -390,7 +390,7 @@ static struct probe random_probe(struct world *w, const struct index *x, float *
 static bool search_once(struct world *w, struct vector_set *set, const struct index *x,
                         const struct nearest *q, struct bytes rows, struct best *found)
 {
-    struct vector_search *search = vector_search_begin(set, q, search_effort(1, 0));
+    struct vector_search *search = vector_search_begin(set, q, search_effort(1, 0, 0));
     struct map keys = {0};
     err_t err = OK;
     is_inside = plant == SEARCH_SKIPS_TAILS;

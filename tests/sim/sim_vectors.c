@@ -48,11 +48,11 @@ void sim_vectors_boot(struct sim_node *n)
 
 /* Only exact searches show a row that the index has lost. So most runs ignore the tuning. */
 WRAPS(search_effort);
-struct search_effort __wrap_search_effort(float recall, float reach)
+struct search_effort __wrap_search_effort(float recall, float reach, uint32_t lists)
 {
     if (is_approximate && reach > 0)
         coverage_reach(SITUATION_VECTORS_APPROXIMATE);
-    return __real_search_effort(recall, is_approximate ? reach : 0);
+    return __real_search_effort(recall, is_approximate ? reach : 0, lists);
 }
 
 /* --- Files ------------------------------------------------------------------------------------ */

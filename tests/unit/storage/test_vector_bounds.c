@@ -38,7 +38,7 @@ static float *draw(struct vector_fixture *f, enum shape shape, uint32_t dimensio
 static void check_search(struct vector_fixture *f, const struct vector_rows *rows,
                          const struct nearest *question, struct tally *tally)
 {
-    struct vector_search *s = vector_search_begin(f->set, question, search_effort(1, 0));
+    struct vector_search *s = vector_search_begin(f->set, question, search_effort(1, 0, 0));
     if (s == NULL) { /* the caller then reads all rows */
         float squares = question->probe.squares;
         assert_false(squares > 1e-20f && squares < 1e20f);

@@ -144,7 +144,7 @@ static err_t search_segment(uint32_t *crc)
     TRY(segment_open(&f.directory, &segment_file, &f.generation->book, 1, &segment));
     struct vector_set *set = vector_set_of_segments(f.generation, &segment, 1);
     struct nearest question = vectors_question(SIMILARITY_COSINE, query, DIMENSION, 10);
-    struct vector_search *s = vector_search_begin(set, &question, search_effort(1, 0));
+    struct vector_search *s = vector_search_begin(set, &question, search_effort(1, 0, 0));
     err_t err = vectors_finish(s);
     struct candidates found = err == OK ? vector_search_result(s) : (struct candidates){0};
     assert_int_equal(f.generation->is_broken, err != OK);
