@@ -195,9 +195,9 @@ static void load_tuning(struct vector_upkeep *u, struct kept_generation *k)
     if (cache_file_load(&u->directory, &name, &f) == OK && f.content.n == sizeof k->tuning)
         memcpy(&k->tuning, f.content.p, f.content.n);
     cache_file_close(&f);
-    upkeep_tune(u, k);
     for (enum search_kind kind = 0; kind < SEARCH_KINDS; kind++)
-        k->saved_reaches[kind] = k->tuned[kind].reach;
+        upkeep_tune(k, kind);
+    k->saved = k->tuned;
 }
 
 /* Keeps the generation if it is the oldest complete one of its index so far. A successor beside it

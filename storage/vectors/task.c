@@ -204,7 +204,7 @@ struct vector_task *task_remove(struct vector_upkeep *u)
 struct saving {
     struct vector_task task;
     struct tuning tuning;
-    float reaches[SEARCH_KINDS];
+    struct tuned_kinds tuned;
 };
 
 static err_t save_step(struct vector_task *t, int64_t budget_us, bool *done)
@@ -224,7 +224,7 @@ static enum task_need save_next(struct vector_task *t, err_t err)
     if (k == NULL)
         upkeep_trash(t->upkeep, t->generation, tuning_name(t->generation), NULL);
     else if (err == OK)
-        memcpy(k->saved_reaches, ((const struct saving *)t)->reaches, sizeof k->saved_reaches);
+        k->saved = ((const struct saving *)t)->tuned;
     task_report(t, err);
     return TASK_HAS_ENDED;
 }
@@ -236,13 +236,12 @@ struct vector_task *task_save_tuning(struct vector_upkeep *u, struct kept_index 
     static const struct task_calls calls = {save_next, save_step, NULL, NULL};
     bool has_changed = false;
     for (enum search_kind kind = 0; kind < SEARCH_KINDS; kind++)
-        has_changed |= fabsf(k->tuned[kind].reach - k->saved_reaches[kind]) >
-                       k->saved_reaches[kind] / CHANGE_PARTS;
+        has_changed |= fabsf(k->tuned.of[kind].reach - k->saved.of[kind].reach) >
+                       k->saved.of[kind].reach / CHANGE_PARTS;
     if (k->queries.n || !has_changed)
         return NULL;
     struct saving *s = task_new(u, &calls, sizeof *s, x, kept_generation(k));
     s->tuning = k->tuning;
-    for (enum search_kind kind = 0; kind < SEARCH_KINDS; kind++)
-        s->reaches[kind] = k->tuned[kind].reach;
+    s->tuned = k->tuned;
     return &s->task;
 }

@@ -133,7 +133,7 @@ static void take_result(struct measure *m, struct kept_generation *k)
     uint64_t searches = generation_totals(g).searches;
     if (g->book.copies > 1 && m->sample.count) {
         tuning_add(&k->tuning, m->query->kind, &m->sample);
-        upkeep_tune(m->task.upkeep, k);
+        upkeep_tune(k, m->query->kind);
     }
     if (m->query->kind == SEARCH_OF_ROW)
         return;
@@ -256,7 +256,8 @@ struct vector_task *task_measure(struct vector_upkeep *u, struct kept_index *x,
     query->question.wanted = (uint32_t)max_u64(query->question.wanted, m->wanted);
     m->question = query->question;
     m->period = m->question.wanted / NEIGHBORS;
-    m->effort = search_effort(g->recall, k->tuned[query->kind].reach, k->tuned[query->kind].lists);
+    struct tuned tuned = upkeep_tuned(u, k, query->kind);
+    m->effort = search_effort(g->recall, tuned.reach, tuned.lists);
     k->measure_began = u->now;
     k->is_measuring = true;
     g->wanted_kinds = 0;

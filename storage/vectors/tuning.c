@@ -38,8 +38,9 @@ bool tuning_is_costly(const struct tuning *t, enum search_kind kind)
            (double)median_share(r, LATEST_SAMPLES) >= COSTLY_TIMES * t->first_share;
 }
 
-static struct tuned result_of(const struct tuning_ring *r, float recall)
+struct tuned tuning_result(const struct tuning *t, enum search_kind kind, float recall)
 {
+    const struct tuning_ring *r = &t->kinds[kind];
     const struct tuning_sample *end = r->samples + min_u64(r->added, TUNING_SAMPLES);
     struct tuned out = {0};
     uint64_t lists = 0;
@@ -67,13 +68,12 @@ static struct tuned result_of(const struct tuning_ring *r, float recall)
     return out;
 }
 
-struct tuned tuning_result(const struct tuning *t, enum search_kind kind, float recall,
-                           uint32_t enough)
+struct tuned tuning_choose(const struct tuning *t, const struct tuned_kinds *results,
+                           enum search_kind kind, uint32_t enough)
 {
-    struct tuned own = result_of(&t->kinds[kind], recall);
+    struct tuned own = results->of[kind], rows = results->of[SEARCH_OF_ROW];
     if (t->kinds[kind].added >= enough)
         return own;
-    struct tuned rows = result_of(&t->kinds[SEARCH_OF_ROW], recall);
     own.reach = t->kinds[SEARCH_OF_ROW].added >= enough ? fmaxf(own.reach, rows.reach) : 0;
     own.lists = own.lists ? own.lists : rows.lists;
     return own;

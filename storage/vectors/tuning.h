@@ -32,17 +32,23 @@ struct tuning {
 void tuning_add(struct tuning *t, enum search_kind kind, const struct tuning_sample *s);
 
 struct tuned {
-    /* 0 while too little is known. */
+    /* 0 if too little is known. */
     float reach;
     /* The mean of the samples that were tried, or 0. */
     uint32_t lists;
     /* How many neighbors these had, and have found. */
     uint32_t neighbors, found;
 };
-/* Returns what gives this recall with a margin. A kind with fewer than `enough` samples has at
- * least the reach of the searches for stored vectors. */
-struct tuned tuning_result(const struct tuning *t, enum search_kind kind, float recall,
-                           uint32_t enough);
+/* What the samples of each kind say by themselves. A zeroed one goes with a zeroed tuning. */
+struct tuned_kinds {
+    struct tuned of[SEARCH_KINDS];
+};
+/* Returns what gives this recall with a margin, by the samples of one kind. */
+struct tuned tuning_result(const struct tuning *t, enum search_kind kind, float recall);
+/* Returns what a search of that kind is to use. With fewer than `enough` samples, it has at least
+ * the reach of the searches for stored vectors. */
+struct tuned tuning_choose(const struct tuning *t, const struct tuned_kinds *results,
+                           enum search_kind kind, uint32_t enough);
 /* True if the latest searches of that kind have scanned several times as large a share of the
  * index as its first searches for stored vectors. */
 bool tuning_is_costly(const struct tuning *t, enum search_kind kind);

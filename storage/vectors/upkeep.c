@@ -49,11 +49,15 @@ void kept_generation_free(struct kept_generation *k)
     free(k);
 }
 
-void upkeep_tune(const struct vector_upkeep *u, struct kept_generation *k)
+void upkeep_tune(struct kept_generation *k, enum search_kind kind)
 {
-    for (enum search_kind kind = 0; kind < SEARCH_KINDS; kind++)
-        k->tuned[kind] =
-            tuning_result(&k->tuning, kind, kept_generation(k)->recall, u->policy.samples / 2);
+    k->tuned.of[kind] = tuning_result(&k->tuning, kind, kept_generation(k)->recall);
+}
+
+struct tuned upkeep_tuned(const struct vector_upkeep *u, const struct kept_generation *k,
+                          enum search_kind kind)
+{
+    return tuning_choose(&k->tuning, &k->tuned, kind, u->policy.samples / 2);
 }
 
 bool upkeep_has_new_vectors(const struct generation *g)
@@ -185,7 +189,7 @@ static bool is_broken(const struct kept_generation *k)
 static bool can_take_over(const struct kept_generation *k)
 {
     return k && generation_totals(kept_generation(k)).all & SHARD_IS_DURABLE && k->queries.n == 0 &&
-           (k->tuned[SEARCH_OF_ROW].reach == 0 || k->saved_reaches[SEARCH_OF_ROW] > 0);
+           (k->tuned.of[SEARCH_OF_ROW].reach == 0 || k->saved.of[SEARCH_OF_ROW].reach > 0);
 }
 
 /* Returns true if the generations have changed. */
@@ -247,7 +251,8 @@ static enum search_kind worst_kind(const struct vector_upkeep *u, const struct k
     enum search_kind worst = SEARCH_OF_ROW;
     for (enum search_kind kind = 0; kind < SEARCH_KINDS; kind++)
         if (k->tuning.kinds[kind].tried > u->policy.samples / REPORTED_PARTS &&
-            (worst == SEARCH_OF_ROW || recall_of(k->tuned[kind]) < recall_of(k->tuned[worst])))
+            (worst == SEARCH_OF_ROW ||
+             recall_of(k->tuned.of[kind]) < recall_of(k->tuned.of[worst])))
             worst = kind;
     return worst;
 }
@@ -259,13 +264,14 @@ static void tell_generation(const struct vector_upkeep *u, const struct kept_ind
     struct generation_totals t = generation_totals(g);
     bool is_small = upkeep_vectors(t) < u->policy.exact_vectors;
     for (enum search_kind kind = 0; kind < SEARCH_KINDS; kind++) {
-        g->reaches[kind] = is_small ? 0 : k->tuned[kind].reach;
-        g->lists_scanned[kind] = is_small ? 0 : k->tuned[kind].lists;
+        struct tuned tuned = is_small ? (struct tuned){0} : upkeep_tuned(u, k, kind);
+        g->reaches[kind] = tuned.reach;
+        g->lists_scanned[kind] = tuned.lists;
     }
     enum search_kind worst = worst_kind(u, k);
     g->worst_kind = worst;
-    g->measured_recall = recall_of(k->tuned[worst]);
-    g->measured_neighbors = k->tuned[worst].neighbors;
+    g->measured_recall = recall_of(k->tuned.of[worst]);
+    g->measured_neighbors = k->tuned.of[worst].neighbors;
     g->offer_period = g->book.copies > 1 && !x->successor ? 1 + t.entries / GROWTH_PER_SAMPLE : 0;
     g->wanted_kinds = wanted_kinds(u, k);
     g->is_alone = g->is_alone || !has_earlier_files(u, g);

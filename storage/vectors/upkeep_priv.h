@@ -18,9 +18,8 @@ struct kept_generation {
         const struct segment *first, *last;
     } claims[VECTOR_LANES];
     struct tuning tuning;
-    /* What the tuning says now, and the reaches of the one on disk. */
-    struct tuned tuned[SEARCH_KINDS];
-    float saved_reaches[SEARCH_KINDS];
+    /* What the tuning says now, and what the one on disk says. */
+    struct tuned_kinds tuned, saved;
     /* Vectors of rows for the next measurements, one after another. */
     struct buf queries;
     /* When the last measurement began; 0 once the pause behind it is known. */
@@ -88,8 +87,11 @@ void upkeep_publish(struct vector_upkeep *u);
 /* Takes over the reference to the set. */
 struct kept_generation *kept_generation_new(struct vector_set *set);
 void kept_generation_free(struct kept_generation *k);
-/* Derives k->tuned from its tuning. */
-void upkeep_tune(const struct vector_upkeep *u, struct kept_generation *k);
+/* Derives one kind of k->tuned from its samples. */
+void upkeep_tune(struct kept_generation *k, enum search_kind kind);
+/* Returns what an approximate search of that kind is to use. */
+struct tuned upkeep_tuned(const struct vector_upkeep *u, const struct kept_generation *k,
+                          enum search_kind kind);
 /* True if the entries have grown enough since the training to justify a refresh, should the lists
  * not fit them. */
 bool upkeep_has_new_vectors(const struct generation *g);

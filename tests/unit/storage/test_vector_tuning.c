@@ -32,7 +32,10 @@ static void add(enum search_kind kind, int count, float most, float share)
 
 static float reach_of(enum search_kind kind)
 {
-    return tuning_result(&t, kind, RECALL, ENOUGH).reach;
+    struct tuned_kinds results;
+    for (enum search_kind each = 0; each < SEARCH_KINDS; each++)
+        results.of[each] = tuning_result(&t, each, RECALL);
+    return tuning_choose(&t, &results, kind, ENOUGH).reach;
 }
 
 static void the_reach_leaves_a_margin(void **state)
@@ -42,7 +45,7 @@ static void the_reach_leaves_a_margin(void **state)
     assert_true(reach_of(SEARCH_PLAIN) == 0);
     t = (struct tuning){0};
     add(SEARCH_PLAIN, ENOUGH, 1, 0.01f);
-    struct tuned x = tuning_result(&t, SEARCH_PLAIN, RECALL, ENOUGH);
+    struct tuned x = tuning_result(&t, SEARCH_PLAIN, RECALL);
     assert_float_equal(x.reach, 0.975f, 0.002f);
     assert_true(x.lists == 7 && x.neighbors == 1000 && x.found == 900);
     assert_true(reach_of(SEARCH_WIDE) == 0);
