@@ -78,7 +78,7 @@ static struct vector_search *begin(struct shard *s, const struct read_command *c
     struct vector_search *search = vector_search_begin(set, question, effort);
     atomic_fetch_add_explicit(&g->shards[s->id].searches, 1, memory_order_relaxed);
     if (search && g->wanted_kinds >> kind & 1)
-        generation_offer(g, kind, question);
+        generation_offer(g, offered_new(kind, question));
     return search;
 }
 

@@ -199,19 +199,12 @@ bool vectors_build_must_wait(const struct store *s, const struct index_status *x
 }
 
 /* Searches alone would show too late that new rows are unlike the old ones. */
-static void offer_row(struct generation *g, const struct index *x, const struct op *row,
-                      struct arena *scratch)
+static void offer_row(struct generation *g, const struct index *x, const struct op *row)
 {
     struct vector_cells cells = vector_cells_of(index_column(x), row->body);
     struct bytes value;
-    if (!vector_cells_next(&cells, &value))
-        return;
-    float *floats = arena_alloc(scratch, value.n);
-    vector_floats(value, floats);
-    struct nearest question =
-        nearest_of_all(probe_of(x->similarity, floats, g->book.space.dimension), 1);
-    generation_offer(g, SEARCH_OF_ROW, &question);
-    arena_reset(scratch);
+    if (vector_cells_next(&cells, &value))
+        generation_offer(g, offered_of_row(&g->book.space, value));
 }
 
 /* Returns false if the tail has grown too long, because it cannot be packed. */
@@ -232,7 +225,7 @@ static bool write_part(struct store *s, struct vector_part *p, const struct inde
         vectors_append(s, p, buf_bytes(&state->ops));
         if (period && state->ops.n &&
             (p->end.number + period * s->options.shard / g->shards_count) % period == 0)
-            offer_row(g, x, &op, &state->scratch);
+            offer_row(g, x, &op);
         state->ops.n = 0;
     }
     return true;

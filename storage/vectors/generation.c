@@ -85,6 +85,16 @@ struct offered *offered_new(enum search_kind kind, const struct nearest *q)
     return o;
 }
 
+struct offered *offered_of_row(const struct vector_space *space, struct bytes value)
+{
+    float *floats = xmalloc(value.n);
+    vector_floats(value, floats);
+    struct nearest q = nearest_of_all(probe_of(space->similarity, floats, space->dimension), 1);
+    struct offered *o = offered_new(SEARCH_OF_ROW, &q);
+    free(floats);
+    return o;
+}
+
 void offered_free(struct offered *o)
 {
     if (o)
@@ -92,10 +102,10 @@ void offered_free(struct offered *o)
     free(o);
 }
 
-void generation_offer(struct generation *g, enum search_kind kind, const struct nearest *question)
+void generation_offer(struct generation *g, struct offered *o)
 {
-    struct offered *none = NULL, *o = g->offered ? NULL : offered_new(kind, question);
-    if (o && !atomic_compare_exchange_strong(&g->offered, &none, o))
+    struct offered *none = NULL;
+    if (!atomic_compare_exchange_strong(&g->offered, &none, o))
         offered_free(o);
 }
 

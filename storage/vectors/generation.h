@@ -52,6 +52,8 @@ struct offered {
 };
 /* Copies the question. */
 struct offered *offered_new(enum search_kind kind, const struct nearest *question);
+/* Makes the search for a stored vector, whose value must fit the space. */
+struct offered *offered_of_row(const struct vector_space *space, struct bytes value);
 /* o may be NULL. */
 void offered_free(struct offered *o);
 
@@ -106,8 +108,8 @@ struct generation_totals {
     uint64_t entries, bytes, rows, searches;
 };
 struct generation_totals generation_totals(const struct generation *g);
-/* Offers a copy of a question, unless another one is waiting. */
-void generation_offer(struct generation *g, enum search_kind kind, const struct nearest *question);
+/* Takes over the search, and drops it if another one is waiting. */
+void generation_offer(struct generation *g, struct offered *o);
 
 struct vector_set {
     atomic_uint refs;

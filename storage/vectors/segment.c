@@ -53,6 +53,16 @@ void segment_unref(struct segment *s)
     free(s);
 }
 
+uint32_t segment_list_of(const struct segment *s, uint64_t code)
+{
+    uint32_t low = 0, high = s->lists;
+    while (high - low > 1) {
+        uint32_t middle = low + (high - low) / 2;
+        *(s->starts[middle].code <= code ? &low : &high) = middle;
+    }
+    return low;
+}
+
 /* The list's last block begins at the next list's offset at the latest. */
 void segment_prefetch(const struct segment *s, uint32_t list)
 {

@@ -50,6 +50,8 @@ static inline struct segment_cursor segment_cursor(const struct segment *s, uint
     return (struct segment_cursor){s, s->starts[first].code, s->starts[end].code,
                                    s->starts[first].offset};
 }
+/* Returns the list that has the code of this number, which is below segment_codes(). */
+uint32_t segment_list_of(const struct segment *s, uint64_t code);
 /* Starts to read the beginning of a list into memory. */
 void segment_prefetch(const struct segment *s, uint32_t list);
 

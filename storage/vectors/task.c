@@ -12,10 +12,10 @@ typedef struct vector_task *task_of_generation(struct vector_upkeep *u, struct k
                                                struct kept_generation *k);
 
 /* The kinds of task of each lane, the more urgent first. */
-static task_of_generation *const kinds[VECTOR_LANES][2] = {
+static task_of_generation *const kinds[VECTOR_LANES][3] = {
     [LANE_PACK] = {task_pack, task_save_tuning},
     [LANE_MERGE] = {task_merge},
-    [LANE_STUDY] = {task_refresh, task_measure}};
+    [LANE_STUDY] = {task_refresh, task_measure, task_draw}};
 
 static struct vector_task *task_of_index(struct vector_upkeep *u, struct kept_index *x,
                                          enum vector_lane lane)
@@ -238,7 +238,7 @@ struct vector_task *task_save_tuning(struct vector_upkeep *u, struct kept_index 
     for (enum search_kind kind = 0; kind < SEARCH_KINDS; kind++)
         has_changed |= fabsf(k->tuned.of[kind].reach - k->saved.of[kind].reach) >
                        k->saved.of[kind].reach / CHANGE_PARTS;
-    if (k->queries.n || !has_changed)
+    if (upkeep_needs_samples(u, k) || !has_changed)
         return NULL;
     struct saving *s = task_new(u, &calls, sizeof *s, x, kept_generation(k));
     s->tuning = k->tuning;

@@ -58,7 +58,7 @@ static void take(struct vector_task *t, struct bytes pk, struct bytes ck, struct
     struct neighbor n = m->best[m->count];
     uint32_t at = m->count;
     m->rows_found++;
-    if (!vector_is_rankable(value, m->question.probe.similarity) || isnan(similarity) ||
+    if (!vector_is_rankable(value, m->question.probe.similarity) ||
         (at == m->wanted && similarity <= m->best[at - 1].similarity))
         return;
     n.similarity = similarity;
@@ -118,12 +118,11 @@ static void note_tuned(struct measure *m)
 
 /* Searches are costly if they are unlike the rows, or if the lists do not fit the rows. A search
  * for the vector of a neighbor tells which. */
-static void try_neighbor(const struct measure *m, struct kept_generation *k)
+static void try_neighbor(const struct measure *m, const struct kept_generation *k)
 {
-    const struct buf *value = &m->best[0].value;
-    if (m->count && upkeep_has_new_vectors(m->task.generation) &&
-        tuning_is_costly(&k->tuning, m->query->kind))
-        vector_floats(buf_bytes(value), (float *)(void *)buf_extend(&k->queries, value->n));
+    struct generation *g = m->task.generation;
+    if (m->count && upkeep_has_new_vectors(g) && tuning_is_costly(&k->tuning, m->query->kind))
+        generation_offer(g, offered_of_row(&g->book.space, buf_bytes(&m->best[0].value)));
 }
 
 /* A client's search reads about a third of the rows that this one does. */
@@ -179,13 +178,6 @@ static bool needs_more(const struct measure *m)
            m->question.wanted * NEAREST_GROWTH <= NEAREST_WANTED_MAX;
 }
 
-/* True if the vector was a row's, and the rows around it are gone or have other vectors by now. It
- * would take long, and tell nothing about those that are stored. */
-static bool is_outdated(const struct measure *m)
-{
-    return m->query->kind == SEARCH_OF_ROW && m->question.wanted > NEAREST_GROWTH * m->wanted;
-}
-
 static enum task_need next(struct vector_task *t, err_t err)
 {
     struct measure *m = (struct measure *)t;
@@ -195,8 +187,6 @@ static enum task_need next(struct vector_task *t, err_t err)
         return begin_search(m, m->query->question.wanted);
     if (!m->has_truth && read_more(m))
         return TASK_READS;
-    if (needs_more(m) && is_outdated(m))
-        return TASK_HAS_ENDED;
     if (needs_more(m))
         return begin_search(m, m->question.wanted * NEAREST_GROWTH);
     if (m->has_truth) {
@@ -225,28 +215,13 @@ static void measure_free(struct vector_task *t)
     offered_free(m->query);
 }
 
-static struct offered *take_query(struct kept_generation *k)
-{
-    struct generation *g = kept_generation(k);
-    const struct vector_space *space = &g->book.space;
-    if (k->queries.n == 0)
-        return atomic_exchange(&g->offered, NULL);
-    k->queries.n -= space->dimension * sizeof(float);
-    const float *floats = (const float *)(const void *)(k->queries.p + k->queries.n);
-    struct nearest question =
-        nearest_of_all(probe_of(space->similarity, floats, space->dimension), 1);
-    struct offered *o = offered_new(SEARCH_OF_ROW, &question);
-    if (k->queries.n == 0)
-        buf_free(&k->queries);
-    return o;
-}
-
 struct vector_task *task_measure(struct vector_upkeep *u, struct kept_index *x,
                                  struct kept_generation *k)
 {
     static const struct task_calls calls = {next, step, take, measure_free};
     struct generation *g = kept_generation(k);
-    struct offered *query = generation_totals(g).all & SHARD_IS_COMPLETE ? take_query(k) : NULL;
+    bool is_complete = generation_totals(g).all & SHARD_IS_COMPLETE;
+    struct offered *query = is_complete ? atomic_exchange(&g->offered, NULL) : NULL;
     if (query == NULL)
         return NULL;
     struct measure *m = task_new(u, &calls, sizeof *m, x, g);

@@ -40,7 +40,6 @@ struct refresh {
 
     /* How many of the keys had a vector. */
     uint64_t found;
-    struct buf queries;
     struct training *training;
 };
 
@@ -122,17 +121,11 @@ static err_t step(struct vector_task *t, int64_t budget_us, bool *done)
 
 /* --- Reading the rows ------------------------------------------------------------------------- */
 
-/* Some vectors are kept out of the training, to measure the recall with. */
 static void take(struct vector_task *t, struct bytes pk, struct bytes ck, struct bytes value)
 {
     struct refresh *r = (struct refresh *)t;
-    (void)pk;
-    (void)ck;
-    uint64_t live = r->count * upkeep_vectors(r->totals) / r->totals.entries;
-    size_t period = 2 + live / t->upkeep->policy.samples;
-    if (++r->found % period == 0 && r->copies > 1)
-        vector_floats(value, (float *)(void *)buf_extend(&r->queries, value.n));
-    else
+    r->found++;
+    if (r->copies == 1 || !upkeep_is_held_out(t->generation, pk, ck))
         training_add(r->training, value);
 }
 
@@ -160,8 +153,6 @@ static void install(struct refresh *r, struct kept_index *x)
     struct vector_upkeep *u = r->task.upkeep;
     struct generation *g = r->task.generation;
     struct kept_generation *k = kept_generation_new(vector_set_of_segments(g, NULL, 0));
-    k->queries = r->queries;
-    r->queries = (struct buf){0};
     if (x->current && 2 * g->trained < 3 * r->trained_before)
         x->refresh_due.us = u->now.us + u->policy.refresh_pause_us;
     *(x->current ? &x->successor : &x->current) = k;
@@ -211,7 +202,6 @@ static void refresh_free(struct vector_task *t)
     struct refresh *r = (struct refresh *)t;
     vector_set_unref(r->source);
     buf_free(&r->keys);
-    buf_free(&r->queries);
     free(r->drawn);
     training_free(r->training);
 }

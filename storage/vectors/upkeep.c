@@ -2,6 +2,7 @@
  * upkeep.h. */
 #include "storage/vectors/upkeep_priv.h"
 
+#include "cql/base/hash.h"
 #include "cql/base/heap.h"
 #include "cql/base/order.h"
 
@@ -14,6 +15,8 @@ enum { MEASURE_PAUSE_TIMES = 50, MEASURE_PAUSE_US_MAX = 600 * 1000 * 1000 };
 /* The recall of a kind of search is reported once it has been tried on this part of the samples. */
 enum { REPORTED_PARTS = 8 };
 enum { NEW_VECTORS_PARTS = 4 };
+/* This part of the rows is held out. A drawn one may be gone, so a sample has so many tries. */
+enum { HELD_OUT_PARTS = 16, DRAWS_PER_SAMPLE = 8 };
 
 struct vector_policy vector_policy_default(size_t memory_bytes)
 {
@@ -45,7 +48,6 @@ void kept_generation_free(struct kept_generation *k)
     if (k == NULL)
         return;
     vector_set_unref(k->set);
-    buf_free(&k->queries);
     free(k);
 }
 
@@ -58,6 +60,18 @@ struct tuned upkeep_tuned(const struct vector_upkeep *u, const struct kept_gener
                           enum search_kind kind)
 {
     return tuning_choose(&k->tuning, &k->tuned, kind, u->policy.samples / 2);
+}
+
+bool upkeep_needs_samples(const struct vector_upkeep *u, const struct kept_generation *k)
+{
+    return kept_generation(k)->book.copies > 1 && k->set->segments_count &&
+           k->tuning.kinds[SEARCH_OF_ROW].added < u->policy.samples &&
+           k->draws < DRAWS_PER_SAMPLE * u->policy.samples;
+}
+
+bool upkeep_is_held_out(const struct generation *g, struct bytes pk, struct bytes ck)
+{
+    return hash_bytes(ck, hash_bytes(pk, g->id)) % HELD_OUT_PARTS == 0;
 }
 
 bool upkeep_has_new_vectors(const struct generation *g)
@@ -186,9 +200,10 @@ static bool is_broken(const struct kept_generation *k)
     return k && kept_generation(k)->is_broken;
 }
 
-static bool can_take_over(const struct kept_generation *k)
+static bool can_take_over(const struct vector_upkeep *u, const struct kept_generation *k)
 {
-    return k && generation_totals(kept_generation(k)).all & SHARD_IS_DURABLE && k->queries.n == 0 &&
+    return k && generation_totals(kept_generation(k)).all & SHARD_IS_DURABLE &&
+           !upkeep_needs_samples(u, k) &&
            (k->tuned.of[SEARCH_OF_ROW].reach == 0 || k->saved.of[SEARCH_OF_ROW].reach > 0);
 }
 
@@ -204,7 +219,7 @@ static bool replace_generations(struct vector_upkeep *u, struct kept_index *x)
                    BYTES_FMT(x->index->name));
     if (is_broken(x->successor))
         upkeep_retire(u, &x->successor);
-    if (!is_broken(x->current) && !can_take_over(x->successor))
+    if (!is_broken(x->current) && !can_take_over(u, x->successor))
         return has_broken;
     upkeep_retire(u, &x->current);
     x->current = x->successor;

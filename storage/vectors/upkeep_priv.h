@@ -20,8 +20,8 @@ struct kept_generation {
     struct tuning tuning;
     /* What the tuning says now, and what the one on disk says. */
     struct tuned_kinds tuned, saved;
-    /* Vectors of rows for the next measurements, one after another. */
-    struct buf queries;
+    /* How many rows have been drawn for its first measurements. */
+    uint32_t draws;
     /* When the last measurement began; 0 once the pause behind it is known. */
     struct mono_us measure_began, measure_due;
     bool is_measuring;
@@ -92,6 +92,11 @@ void upkeep_tune(struct kept_generation *k, enum search_kind kind);
 /* Returns what an approximate search of that kind is to use. */
 struct tuned upkeep_tuned(const struct vector_upkeep *u, const struct kept_generation *k,
                           enum search_kind kind);
+/* True while rows are to be drawn and measured, because the tuning has too few samples. */
+bool upkeep_needs_samples(const struct vector_upkeep *u, const struct kept_generation *k);
+/* True if the row is left out of the generation's training. A search for one that is in it would
+ * seem too easy. */
+bool upkeep_is_held_out(const struct generation *g, struct bytes pk, struct bytes ck);
 /* True if the entries have grown enough since the training to justify a refresh, should the lists
  * not fit them. */
 bool upkeep_has_new_vectors(const struct generation *g);
@@ -160,6 +165,8 @@ struct vector_task *task_refresh(struct vector_upkeep *u, struct kept_index *x,
                                  struct kept_generation *k);
 struct vector_task *task_measure(struct vector_upkeep *u, struct kept_index *x,
                                  struct kept_generation *k);
+struct vector_task *task_draw(struct vector_upkeep *u, struct kept_index *x,
+                              struct kept_generation *k);
 struct vector_task *task_save_tuning(struct vector_upkeep *u, struct kept_index *x,
                                      struct kept_generation *k);
 struct vector_task *task_remove(struct vector_upkeep *u);

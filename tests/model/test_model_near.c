@@ -188,46 +188,12 @@ static void change_schema(struct world *w, struct schema *schema)
 
 static void create_table(struct world *w)
 {
-    struct fail f = {.arena = &w->n.arena};
-    struct schema_env env = {.nodes_count = 1, .new_table_id = {{0xAB, 1}}};
-    const struct type *blob = type_native(TYPE_BLOB);
-    struct schema_column_def columns[] = {
-        {bytes_str("p"), blob, false},
-        {bytes_str("c"), blob, false},
-        {bytes_str("v1"), type_vector(&w->n.arena, type_native(TYPE_FLOAT), w->dimension), false}};
-    struct bytes pk = bytes_str("p"), ck = bytes_str("c");
-    struct schema_table_def table = {.keyspace = bytes_str("ks"),
-                                     .name = bytes_str("t"),
-                                     .columns = columns,
-                                     .columns_count = 3,
-                                     .pk = &pk,
-                                     .pk_count = 1,
-                                     .ck = &ck,
-                                     .ck_count = 1};
-    struct schema_change change = {0};
-    check_ok(schema_create_table(w->n.schema, &table, &env, &change, &f), &f, "table");
-    change_schema(w, change.schema);
+    change_schema(w, schema_with_table(&w->n, w->dimension));
 }
 
 static void create_index(struct world *w)
 {
-    struct fail f = {.arena = &w->n.arena};
-    struct schema_env env = {.nodes_count = 1, .new_table_id = {{0xAC, ++w->indexes_made}}};
-    struct schema_index_target target = {bytes_str("v1"), INDEX_VALUE};
-    struct option_pair pair = {bytes_str("similarity_function"), bytes_str(w->similarity)};
-    struct schema_property options = {
-        .name = bytes_str("options"), .is_map = true, .map = {&pair, 1}};
-    struct schema_index_def index = {.keyspace = bytes_str("ks"),
-                                     .table = bytes_str("t"),
-                                     .name = bytes_str("x"),
-                                     .is_custom = true,
-                                     .class_name = bytes_str("sai"),
-                                     .targets = &target,
-                                     .targets_count = 1,
-                                     .with = {&options, 1}};
-    struct schema_change change = {0};
-    check_ok(schema_create_index(w->n.schema, &index, &env, &change, &f), &f, "index");
-    change_schema(w, change.schema);
+    change_schema(w, schema_with_index(&w->n, w->similarity, ++w->indexes_made));
 }
 
 static void drop_index(struct world *w)

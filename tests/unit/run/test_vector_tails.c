@@ -63,9 +63,8 @@ static void *run_shard(void *arg)
         for (uint32_t shard = 0; shard < SHARDS; shard++)
             read_tail(set, shard);
         vector_set_unref(set);
-        float vector = (float)w->shard;
-        struct nearest question = nearest_of_all(probe_of(SIMILARITY_EUCLIDEAN, &vector, 1), 1);
-        generation_offer(generation, SEARCH_OF_ROW, &question);
+        uint8_t value[sizeof(float)] = {(uint8_t)w->shard};
+        generation_offer(generation, offered_of_row(&generation->book.space, bytes_of(value, 4)));
     }
     tail_unref(end);
     vector_state_unref(w->state);

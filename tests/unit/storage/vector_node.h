@@ -1,4 +1,4 @@
-/* A node for tests/model/test_model_near.c: several stores and one upkeep of vector indexes, on a
+/* A node for the tests of vector indexes: several stores and one upkeep of vector indexes, on a
  * simulated disk. Each function takes one step of one of the node's threads, so the caller decides
  * their order, and may crash the node between any two. */
 #ifndef TESTS_UNIT_STORAGE_VECTOR_NODE_H
@@ -43,31 +43,78 @@ struct vector_node {
 #define each_shard(s, n) \
     for (struct vector_shard *s = (n)->shards; s < (n)->shards + (n)->count; s++)
 
-static uint64_t draw(struct vector_node *n, uint64_t below)
+static inline uint64_t draw(struct vector_node *n, uint64_t below)
 {
     return prng_below(&n->random, below);
 }
 
-static const struct table *table_in(const struct schema *schema)
+static inline const struct table *table_in(const struct schema *schema)
 {
     return schema_table(schema, bytes_str("ks"), bytes_str("t"));
 }
 
-static struct vector_shard *shard_of(struct vector_node *n, struct bytes pk)
+static inline struct vector_shard *shard_of(struct vector_node *n, struct bytes pk)
 {
     return &n->shards[(uint64_t)token_of_key(pk).value % n->count];
 }
 
-static void pass_time(struct vector_node *n, int64_t us)
+static inline void pass_time(struct vector_node *n, int64_t us)
 {
     n->now.mono.us += us;
     n->now.wall.us += us;
     each_shard(s, n) s->node.now = n->now;
 }
 
+/* --- The schema ------------------------------------------------------------------------------- */
+
+static inline struct schema *schema_with_table(struct vector_node *n, uint32_t dimension)
+{
+    struct fail f = {.arena = &n->arena};
+    struct schema_env env = {.nodes_count = 1, .new_table_id = {{0xAB, 1}}};
+    const struct type *blob = type_native(TYPE_BLOB);
+    struct schema_column_def columns[] = {
+        {bytes_str("p"), blob, false},
+        {bytes_str("c"), blob, false},
+        {bytes_str("v1"), type_vector(&n->arena, type_native(TYPE_FLOAT), dimension), false}};
+    struct bytes pk = bytes_str("p"), ck = bytes_str("c");
+    struct schema_table_def table = {.keyspace = bytes_str("ks"),
+                                     .name = bytes_str("t"),
+                                     .columns = columns,
+                                     .columns_count = 3,
+                                     .pk = &pk,
+                                     .pk_count = 1,
+                                     .ck = &ck,
+                                     .ck_count = 1};
+    struct schema_change change = {0};
+    check_ok(schema_create_table(n->schema, &table, &env, &change, &f), &f, "table");
+    return change.schema;
+}
+
+static inline struct schema *schema_with_index(struct vector_node *n, const char *similarity,
+                                        uint8_t serial)
+{
+    struct fail f = {.arena = &n->arena};
+    struct schema_env env = {.nodes_count = 1, .new_table_id = {{0xAC, serial}}};
+    struct schema_index_target target = {bytes_str("v1"), INDEX_VALUE};
+    struct option_pair pair = {bytes_str("similarity_function"), bytes_str(similarity)};
+    struct schema_property options = {
+        .name = bytes_str("options"), .is_map = true, .map = {&pair, 1}};
+    struct schema_index_def index = {.keyspace = bytes_str("ks"),
+                                     .table = bytes_str("t"),
+                                     .name = bytes_str("x"),
+                                     .is_custom = true,
+                                     .class_name = bytes_str("sai"),
+                                     .targets = &target,
+                                     .targets_count = 1,
+                                     .with = {&options, 1}};
+    struct schema_change change = {0};
+    check_ok(schema_create_index(n->schema, &index, &env, &change, &f), &f, "index");
+    return change.schema;
+}
+
 /* --- The shards ------------------------------------------------------------------------------- */
 
-static void step_follow(struct vector_node *n, struct vector_shard *s)
+static inline void step_follow(struct vector_node *n, struct vector_shard *s)
 {
     if (s->node.schema != n->schema)
         node_use_schema(&s->node, schema_ref(n->schema));
@@ -75,19 +122,19 @@ static void step_follow(struct vector_node *n, struct vector_shard *s)
     (void)store_follow_vectors(s->node.store);
 }
 
-static void end_flush(struct vector_shard *s, err_t err)
+static inline void end_flush(struct vector_shard *s, err_t err)
 {
     store_flush_end(s->node.store, s->flush, err);
     s->flush = NULL;
 }
 
-static void end_turn_of_walk(struct vector_shard *s)
+static inline void end_turn_of_walk(struct vector_shard *s)
 {
     check_ok(store_purge_end(s->node.store, s->walk), NULL, "end of a walk's turn");
     s->walk = NULL;
 }
 
-static void step_flush(struct vector_node *n, struct vector_shard *s, bool is_forced)
+static inline void step_flush(struct vector_node *n, struct vector_shard *s, bool is_forced)
 {
     struct fail f = {.arena = &n->arena};
     bool done;
@@ -104,7 +151,7 @@ static void step_flush(struct vector_node *n, struct vector_shard *s, bool is_fo
 }
 
 /* A flush that is under way, or has failed, has an older memtable. */
-static void flush_all(struct vector_node *n, struct vector_shard *s)
+static inline void flush_all(struct vector_node *n, struct vector_shard *s)
 {
     for (int flushes = 0; flushes < 2; flushes++)
         do
@@ -113,7 +160,7 @@ static void flush_all(struct vector_node *n, struct vector_shard *s)
 }
 
 /* A turn ends in a later step than its work, so that the shard can change in between. */
-static void step_walk(struct vector_node *n, struct vector_shard *s, bool is_forced)
+static inline void step_walk(struct vector_node *n, struct vector_shard *s, bool is_forced)
 {
     struct fail f = {.arena = &n->arena};
     bool done;
@@ -133,7 +180,7 @@ static void step_walk(struct vector_node *n, struct vector_shard *s, bool is_for
     }
 }
 
-static void step_runs(struct vector_shard *s)
+static inline void step_runs(struct vector_shard *s)
 {
     if (!store_is_busy(s->node.store))
         (void)node_run_job(&s->node);
@@ -141,12 +188,12 @@ static void step_runs(struct vector_shard *s)
 
 /* --- The upkeep ------------------------------------------------------------------------------- */
 
-static void step_look(struct vector_node *n)
+static inline void step_look(struct vector_node *n)
 {
     (void)vector_upkeep_look(n->upkeep, n->shards[0].node.schema, n->now.mono);
 }
 
-static err_t read_for_task(struct vector_node *n, struct vector_task *t)
+static inline err_t read_for_task(struct vector_node *n, struct vector_task *t)
 {
     const struct read_command *command = vector_task_command(t, wall_s(n->now.wall));
     struct buf rows = {0};
@@ -162,13 +209,13 @@ static err_t read_for_task(struct vector_node *n, struct vector_task *t)
     return err == ERR_CORRUPT ? ERR_UNAVAILABLE : err;
 }
 
-static void go_on(struct vector_lane_task *l, err_t err)
+static inline void go_on(struct vector_lane_task *l, err_t err)
 {
     if ((l->need = vector_task_next(l->task, err)) == TASK_HAS_ENDED)
         l->task = NULL;
 }
 
-static void step_task(struct vector_node *n, enum vector_lane lane)
+static inline void step_task(struct vector_node *n, enum vector_lane lane)
 {
     struct vector_lane_task *l = &n->lanes[lane];
     bool done;
@@ -187,7 +234,7 @@ static void step_task(struct vector_node *n, enum vector_lane lane)
 
 /* --- Starting and stopping -------------------------------------------------------------------- */
 
-static void open_stores(struct vector_node *n)
+static inline void open_stores(struct vector_node *n)
 {
     each_shard(s, n)
     {
@@ -197,7 +244,7 @@ static void open_stores(struct vector_node *n)
 }
 
 /* The stores are open. */
-static void start(struct vector_node *n)
+static inline void start(struct vector_node *n)
 {
     struct store *stores[SHARDS_MAX];
     struct vector_options o = {n->policy, disk_sim_disk(n->disk), DIRECTORY, NULL,
@@ -210,7 +257,7 @@ static void start(struct vector_node *n)
 }
 
 /* Writes that were not synced are lost. */
-static void crash(struct vector_node *n, bool loses_power)
+static inline void crash(struct vector_node *n, bool loses_power)
 {
     struct disk_sim *after = loses_power ? disk_sim_power_loss(n->disk, &n->random) : NULL;
     disk_sim_fail_at(n->disk, 0, ERR_IO, true); /* so that cancelled tasks leave their files */
@@ -234,7 +281,7 @@ static void crash(struct vector_node *n, bool loses_power)
 }
 
 /* Makes a node that is down, and has a keyspace. */
-static void vector_node_init(struct vector_node *n, uint64_t seed)
+static inline void vector_node_init(struct vector_node *n, uint64_t seed)
 {
     struct node first;
     node_init(&first, 1 << 20);
@@ -266,7 +313,7 @@ static void vector_node_init(struct vector_node *n, uint64_t seed)
     }
 }
 
-static void vector_node_free(struct vector_node *n)
+static inline void vector_node_free(struct vector_node *n)
 {
     crash(n, false);
     each_shard(s, n) node_free(&s->node);
