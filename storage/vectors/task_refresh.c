@@ -236,6 +236,7 @@ static bool awaits_load(const struct vector_upkeep *u, const struct kept_generat
            u->now.us - k->packed.us < LOAD_PAUSE_US;
 }
 
+/* Waste needs no pause: searches have already spent what the refresh costs, and go on doing so. */
 static bool is_due(const struct vector_upkeep *u, const struct kept_index *x,
                    struct generation_totals t)
 {
@@ -245,8 +246,8 @@ static bool is_due(const struct vector_upkeep *u, const struct kept_index *x,
     bool is_wasteful = x->current->wasted_rows >= t.rows + u->policy.exact_vectors;
     bool is_unfit = upkeep_has_new_vectors(kept_generation(x->current)) &&
                     tuning_is_costly(&x->current->tuning, SEARCH_OF_ROW);
-    return t.any & SHARD_WANTS_SUCCESSOR ||
-           ((has_grown || is_wasteful || is_unfit) && u->now.us >= x->refresh_due.us);
+    return t.any & SHARD_WANTS_SUCCESSOR || is_wasteful ||
+           ((has_grown || is_unfit) && u->now.us >= x->refresh_due.us);
 }
 
 struct vector_task *task_refresh(struct vector_upkeep *u, struct kept_index *x,

@@ -24,7 +24,7 @@ struct vector_policy {
     uint64_t exact_vectors;
     /* So many measured searches tune an index. At most TUNING_SAMPLES. */
     uint32_t samples;
-    /* A refresh that found the index no larger delays the next one by so long. */
+    /* A refresh that found the index no larger delays one for further writes by so long. */
     int64_t refresh_pause_us;
     /* For the sample of a training, and as much again for the tails of an index. */
     size_t memory_bytes;

@@ -6,6 +6,7 @@
 #include "storage/vectors/search.h"
 
 enum { ROWS = 8000, DIMENSION = 16, TOPICS = 40, SEARCHES = 100, ROUNDS_MAX = 50000 };
+enum { PAUSE_US = 1000 * 1000 * 1000 };
 
 static struct vector_node n;
 /* The model: the centers of its topics, and how much the lengths of its vectors vary. */
@@ -139,6 +140,7 @@ static void begin(const char *similarity, float lengths_vary)
     n.policy = vector_policy_default(0);
     n.policy.pack_entries = 256;
     n.policy.exact_vectors = ROWS / 16;
+    n.policy.refresh_pause_us = PAUSE_US;
     stretch = lengths_vary;
     choose_model(0);
     use_schema(schema_with_table(&n, DIMENSION));
@@ -278,11 +280,64 @@ static void an_earlier_tuning_is_ignored_and_measured_again(void **state)
     vector_node_free(&n);
 }
 
+/* Each search may be measured. Returns true if the generation was replaced meanwhile. */
+static bool search_for_a_while(int searches)
+{
+    uint64_t id = current()->id;
+    for (int i = 0; i < searches && current()->id == id; i++) {
+        pass_time(&n, 10 * 1000 * 1000);
+        step_look(&n);
+        search(SEARCHES, false);
+        settle();
+    }
+    return current()->id != id;
+}
+
+static void deletions_cause_a_refresh_also_in_the_pause_after_one(void **state)
+{
+    (void)state;
+    begin("cosine", 0);
+    assert_false(search_for_a_while(5));
+    write_rows(0, ROWS / 2, false);
+    assert_true(search_for_a_while(20));
+    write_rows(ROWS / 2, ROWS * 7 / 8, false);
+    check_recall(false);
+    assert_true(search_for_a_while(20));
+    assert_int_equal(generation_totals(current()).entries, ROWS / 8);
+    check_recall(false);
+    vector_node_free(&n);
+}
+
+/* The upkeep keeps pace with the writes, so it trains a successor on vectors of both models. */
+static void a_slow_change_of_the_model_ends_with_lists_that_fit(void **state)
+{
+    enum { STEPS = 100 };
+    (void)state;
+    begin("cosine", 0);
+    write_rows(0, ROWS / 4, true);
+    settle();
+    uint64_t id = current()->id;
+    choose_model(2);
+    for (uint32_t step = 0; step < STEPS; step++) {
+        write_rows(ROWS * step / STEPS, ROWS * (step + 1) / STEPS, true);
+        pass_time(&n, PAUSE_US);
+        settle();
+        assert_true(step < STEPS / 2 || current()->id != id);
+    }
+    uint64_t scanned = check_recall(false);
+    each_shard(s, &n) store_rebuild_index(s->node.store, table_in(n.schema)->indexes->slot);
+    assert_true(search_for_a_while(1));
+    assert_in_range(scanned, 1, 2 * check_recall(false));
+    vector_node_free(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_similarity_has_its_recall),
         cmocka_unit_test(an_earlier_tuning_is_ignored_and_measured_again),
+        cmocka_unit_test(deletions_cause_a_refresh_also_in_the_pause_after_one),
+        cmocka_unit_test(a_slow_change_of_the_model_ends_with_lists_that_fit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
