@@ -5,8 +5,6 @@
 #include "cql/base/heap.h"
 #include "storage/vectors/lanes.h"
 
-#include <float.h>
-
 /* A write computes the distances of so many groups, looks into the nearest of these, and computes
  * the distances of so many centroids in them. */
 enum { WRITE_CENTERS = 8, WRITE_GROUPS = 6, WRITE_CENTROIDS = 12 };
@@ -413,14 +411,6 @@ float codebook_distance(const struct codebook_query *q, uint32_t list)
     const struct points *p = &q->book->centroids;
     uint32_t width = q->table.width;
     return point_distance(q->point, points_at(p, list, width), p->sizes[list].scale, width);
-}
-
-/* An estimate may be too low, and the dot product's rows may be longer than the typical one. */
-float codebook_euclidean(const struct codebook_query *q, float distance)
-{
-    const struct codebook *b = q->book;
-    float own = b->biases ? b->length * b->length : 0;
-    return fmaxf(distance + own, fmaxf(own / 16, FLT_MIN));
 }
 
 float codebook_similarity(const struct codebook_query *q, float distance)

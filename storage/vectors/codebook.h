@@ -95,8 +95,6 @@ bool codebook_query(const struct codebook *b, const struct probe *p, struct aren
 struct least codebook_rank(const struct codebook_query *q, uint32_t count, struct arena *a);
 /* Returns the squared distance of the query from a list's centroid. */
 float codebook_distance(const struct codebook_query *q, uint32_t list);
-/* Returns about the squared euclidean distance of a row at this distance. It is positive. */
-float codebook_euclidean(const struct codebook_query *q, float distance);
 /* Returns the highest result of similarity_to() that a row at this distance can have. */
 float codebook_similarity(const struct codebook_query *q, float distance);
 

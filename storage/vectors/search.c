@@ -339,19 +339,22 @@ static void choose_lists(struct vector_search *s, uint32_t goal)
 
 static void look_at_rows(struct vector_search *s)
 {
-    double values = 0, rows = 0;
+    double values = 0, distances = 0, rows = 0;
     s->looked = s->lists_done;
     s->work_left -= (int64_t)s->count * BYTES_OF_FOUND;
     tighten(s);
     for (const struct found *f = s->found; f < s->found + s->count; f++)
         if (f->likely <= s->limit && isfinite(s->lists[f->rank].value)) {
             values += (double)s->lists[f->rank].value;
+            distances += (double)s->lists[f->rank].distance;
             rows++;
         }
     if (s->limit == INFINITY || rows == 0)
         return;
     s->mean_value = (float)(values / rows);
-    s->rows_distance = codebook_euclidean(&s->query, s->limit);
+    /* A dot product does not tell how far a row is, because the best rows are the longest. */
+    bool is_dot = s->question->probe.similarity == SIMILARITY_DOT_PRODUCT;
+    s->rows_distance = fmaxf(is_dot ? (float)(distances / rows) : s->limit, FLT_MIN);
 }
 
 /* Returns the reach that the next list takes, by the last look. With these powers, the reach that

@@ -235,13 +235,14 @@ static uint64_t check_recall(bool is_restricted)
 
 /* --- The tests -------------------------------------------------------------------------------- */
 
-static void each_similarity_has_its_recall(void **state)
+/* The vectors differ in length. */
+static void each_similarity_has_its_recall_and_scans_little(void **state)
 {
     static const char *const similarities[] = {"cosine", "dot_product", "euclidean"};
     (void)state;
     for (size_t i = 0; i < 3; i++) {
-        begin(similarities[i], 0.5f);
-        assert_in_range(check_recall(false), 1, SEARCHES * ROWS / 4);
+        begin(similarities[i], 0.4f);
+        assert_in_range(check_recall(false), 1, SEARCHES * ROWS / 10);
         check_recall(true);
         vector_node_free(&n);
     }
@@ -334,7 +335,7 @@ static void a_slow_change_of_the_model_ends_with_lists_that_fit(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_similarity_has_its_recall),
+        cmocka_unit_test(each_similarity_has_its_recall_and_scans_little),
         cmocka_unit_test(an_earlier_tuning_is_ignored_and_measured_again),
         cmocka_unit_test(deletions_cause_a_refresh_also_in_the_pause_after_one),
         cmocka_unit_test(a_slow_change_of_the_model_ends_with_lists_that_fit),
