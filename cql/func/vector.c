@@ -6,14 +6,6 @@
 
 #define PARAMS "vector<float, n>, vector<float, n>"
 
-static bool is_zero(struct bytes v)
-{
-    for (size_t i = 0; i < v.n; i++)
-        if (v.p[i] & (i % 4 ? 0xFF : 0x7F)) /* but for the sign */
-            return false;
-    return true;
-}
-
 static err_t call_similarity(const struct func *f, struct func_env *env, const struct bytes *args,
                              struct bytes *out)
 {
@@ -21,7 +13,7 @@ static err_t call_similarity(const struct func *f, struct func_env *env, const s
     if (bytes_is_null(args[0]) || bytes_is_null(args[1]))
         return OK;
     enum similarity similarity = (enum similarity)f->data;
-    if (similarity == SIMILARITY_COSINE && (is_zero(args[0]) || is_zero(args[1])))
+    if (similarity == SIMILARITY_COSINE && (vector_is_zero(args[0]) || vector_is_zero(args[1])))
         return fail_set(env->fail, ERR_INVALID,
                         "Function system.%.*s doesn't support all-zero vectors.",
                         BYTES_FMT(f->name));

@@ -155,10 +155,15 @@ static float largest_magnitude(struct bytes v)
     return f;
 }
 
+bool vector_is_zero(struct bytes v)
+{
+    return largest_magnitude(v) == 0;
+}
+
 bool vector_is_rankable(struct bytes v, enum similarity similarity)
 {
     float largest = largest_magnitude(v);
-    return largest <= ELEMENT_MAX && (largest > 0 || similarity != SIMILARITY_COSINE);
+    return largest <= ELEMENT_MAX && (largest * largest > 0 || similarity != SIMILARITY_COSINE);
 }
 
 err_t vector_check_rankable(struct bytes v, enum similarity similarity, struct fail *fail)

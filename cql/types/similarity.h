@@ -28,8 +28,9 @@ struct probe probe_of(enum similarity similarity, const float *floats, uint32_t 
  * the last digits only. */
 float similarity_to(const struct probe *p, struct bytes v);
 
+bool vector_is_zero(struct bytes v);
 /* True if an index with that function can rank the value. It cannot if an element is NaN, infinite
- * or so large that sums overflow, nor by cosine if all are zeros. */
+ * or so large that sums overflow, nor by cosine if the squares of all are zeros. */
 bool vector_is_rankable(struct bytes v, enum similarity similarity);
 /* Returns ERR_INVALID and says why, unless the value is rankable or empty. */
 err_t vector_check_rankable(struct bytes v, enum similarity similarity, struct fail *fail) MUST_USE;

@@ -397,7 +397,7 @@ def test_vectors_that_cannot_be_ranked(make_node, similarity):
               '[1, -Infinity]': r'non-finite value at vector\[1\]=-Infinity',
               '[2e17, 1]': r'Out-of-bounds value at vector\[0\]=.*E17'}
     if similarity == 'cosine':
-        flawed['[0, -0.0]'] = 'Zero vectors'
+        flawed['[0, -0.0]'] = flawed['[1e-30, 0]'] = 'Zero vectors'
     c.query(KEYSPACE % 1)
     c.query('CREATE TABLE k.t (p int, c int, v vector<float, 2>, PRIMARY KEY (p, c))')
     for i, vector in enumerate(['[1, 1]', '[-1, -1]', *flawed]):

@@ -75,9 +75,6 @@ err_t rank_begin(struct select_run *r, int32_t page_size)
     float *wanted = arena_array(a, float, dimension);
     vector_floats(v, wanted);
     k->near.probe = probe_of(q->ann_similarity, wanted, dimension);
-    if (q->ann_similarity == SIMILARITY_COSINE && k->near.probe.squares == 0)
-        return fail_set(r->env->fail, ERR_INVALID,
-                        "Zero vectors cannot be indexed or queried with cosine similarity");
     k->limit = (uint32_t)r->limit_left;
     k->heap = arena_array(a, struct ranked, k->limit);
     r->rank = k;
