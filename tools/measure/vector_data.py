@@ -77,11 +77,13 @@ class Data:
 
     def bars(self, ids: numpy.ndarray, queries: numpy.ndarray) -> numpy.ndarray:
         """For each query, the similarity of the last of its true neighbors among these rows."""
-        best = numpy.empty((len(queries), 0), numpy.float32)
+        wanted = min(WANTED, len(ids))
+        best = numpy.full((len(queries), wanted), -numpy.inf, numpy.float32)
         for at in range(0, len(ids), CHUNK_ROWS):
-            best = numpy.hstack([best, queries @ self.rows[ids[at : at + CHUNK_ROWS]].T])
-            if best.shape[1] > WANTED:
-                best = numpy.partition(best, -WANTED, axis=1)[:, -WANTED:]
+            some = queries @ self.rows[ids[at : at + CHUNK_ROWS]].T
+            gain = some.max(axis=1) > best.min(axis=1)
+            both = numpy.hstack([best[gain], some[gain]])
+            best[gain] = numpy.partition(both, -wanted, axis=1)[:, -wanted:]
         return best.min(axis=1)
 
     def recall(
