@@ -28,7 +28,7 @@ enum { PREFETCH_LISTS = 64, PREFETCH_US = 60, FOUND_MIN = 128 };
 /* What a microsecond is enough for, in bytes of blocks. A code that is kept, or an entry of a tail,
  * costs as much as so many. */
 enum { BYTES_PER_US = 8000, BYTES_OF_FOUND = 400, BYTES_OF_TAIL_ENTRY = 300 };
-enum { BYTES_OF_RANKED_LIST = 1500 };
+enum { BYTES_OF_RANKED_LIST = 1500, BYTES_OF_TOKEN = 100 };
 
 struct found {
     float bound, likely; /* distances */
@@ -40,7 +40,8 @@ struct ranked_list {
     uint32_t id;
     /* As codebook_rank() has it; -INFINITY if the list was not ranked. */
     float value;
-    /* Once it is scanned: the query's distance from its centroid, and the reach that it took. */
+    /* The query's distance from its centroid, or NAN until that is needed; and the reach that it
+     * took, once it is scanned. */
     float distance, reach;
 };
 
@@ -67,6 +68,9 @@ struct vector_search {
     struct segment_cursor cursor;
     uint32_t shard;
     struct tail_place place;
+    /* True if the cursor's list has no filter yet, and the tokens that it has had so far. */
+    bool makes_filter;
+    struct token_filter filter;
 
     float limit;
     struct found *found;
@@ -196,25 +200,45 @@ static void add_uncoded(struct vector_search *s, struct bytes key)
     add(s, 0, -INFINITY, 0, key);
 }
 
-static void scan_block(struct vector_search *s, uint32_t list, const struct code_scan *scan,
+static struct code_scan scan_of(struct vector_search *s, struct ranked_list *l)
+{
+    if (isnan(l->distance))
+        l->distance = is_uncoded(s, l->id) ? 0 : codebook_distance(&s->query, l->id);
+    return code_scan_of(&s->query.table, l->distance, s->effort.sigmas);
+}
+
+static void scan_block(struct vector_search *s, struct ranked_list *l,
                        const struct segment_block *b)
 {
     uint32_t width = s->query.table.width;
+    struct code_scan scan = scan_of(s, l);
     float bounds[CODE_LANES];
     s->scanned += b->end - b->first;
     s->work_left -= (int64_t)code_block_bytes(width);
-    if (is_uncoded(s, list)) {
+    if (is_uncoded(s, l->id)) {
         for (uint32_t lane = b->first; lane < b->end; lane++)
             add_uncoded(s, segment_key(b, lane));
         return;
     }
-    uint32_t lanes = code_scan_block(scan, b->codes, s->limit, bounds);
+    uint32_t lanes = code_scan_block(&scan, b->codes, s->limit, bounds);
     lanes &= UINT32_MAX << b->first & UINT32_MAX >> (CODE_LANES - b->end);
     for (; lanes; lanes &= lanes - 1) {
         uint32_t lane = (uint32_t)__builtin_ctz(lanes);
         add(s, s->lists_done, bounds[lane],
-            code_margin(scan, code_block_factors(b->codes, width, lane)), segment_key(b, lane));
+            code_margin(&scan, code_block_factors(b->codes, width, lane)), segment_key(b, lane));
     }
+}
+
+/* Adds a block's tokens to the filter, and gives that to the segment after the list's last one. */
+static void make_filter(struct vector_search *s, uint32_t list, const struct segment_block *b)
+{
+    struct bytes pk, ck;
+    for (uint32_t lane = b->first; lane < b->end; lane++)
+        if (row_key_read(segment_key(b, lane), &pk, &ck) == OK)
+            token_filter_add(&s->filter, token_of_key(pk));
+    s->work_left -= (int64_t)(b->end - b->first) * BYTES_OF_TOKEN;
+    if (s->cursor.code == s->cursor.end)
+        segment_set_filter(s->set->segments[s->segment - 1], list, &s->filter);
 }
 
 /* The processor does not foresee where the next list begins. */
@@ -229,23 +253,42 @@ static void warm_next_list(const struct vector_search *s, const struct segment *
         __builtin_prefetch((const void *)((uintptr_t)segment->file.content.p + next->offset + at));
 }
 
+/* Returns what the filter of a list says, if the search is within one partition. */
+static enum token_presence presence_in(const struct vector_search *s, const struct segment *segment,
+                                       uint32_t list)
+{
+    const struct nearest *q = s->question;
+    return q->first.value == q->last.value ? segment_find_token(segment, list, q->first)
+                                           : TOKEN_MAY_BE_PRESENT;
+}
+
+static void open_next_segment(struct vector_search *s, uint32_t list)
+{
+    const struct segment *segment = s->set->segments[s->segment++];
+    enum token_presence presence = presence_in(s, segment, list);
+    s->work_left -= BYTES_OF_TOKEN;
+    if (presence == TOKEN_IS_ABSENT)
+        return;
+    s->cursor = segment_cursor(segment, list, list + 1);
+    if ((s->makes_filter = presence == TOKEN_IS_UNKNOWN))
+        s->filter = (struct token_filter){0};
+    warm_next_list(s, segment);
+}
+
 /* Goes on with the list in hand, while there is work left. Sets *done at its end. */
 static err_t scan_list(struct vector_search *s, bool may_wait, bool *done)
 {
     struct ranked_list *l = &s->lists[s->lists_done];
-    uint32_t list = l->id;
     struct segment_block b;
-    if (s->segment == 0)
-        l->distance = is_uncoded(s, list) ? 0 : codebook_distance(&s->query, list);
-    struct code_scan scan = code_scan_of(&s->query.table, l->distance, s->effort.sigmas);
     s->work_left -= s->query.table.width;
     while (s->work_left > 0) {
         if (s->cursor.code < s->cursor.end) {
             TRY(segment_next(&s->cursor, may_wait, &b));
-            scan_block(s, list, &scan, &b);
+            scan_block(s, l, &b);
+            if (s->makes_filter)
+                make_filter(s, l->id, &b);
         } else if (s->segment < s->set->segments_count) {
-            s->cursor = segment_cursor(s->set->segments[s->segment++], list, list + 1);
-            warm_next_list(s, s->cursor.segment);
+            open_next_segment(s, l->id);
         } else {
             s->segment = 0;
             *done = true;
@@ -262,8 +305,7 @@ static void scan_entry(struct vector_search *s, const struct tail_entry *e)
         uint32_t list = e->lists[copy], rank = s->ranks[list] - 1;
         if (rank >= s->lists_done)
             continue;
-        struct code_scan scan =
-            code_scan_of(&s->query.table, s->lists[rank].distance, s->effort.sigmas);
+        struct code_scan scan = scan_of(s, &s->lists[rank]);
         float bound = code_scan_one(&scan, tail_entry_bits(e, copy), e->factors[copy]);
         s->scanned++;
         s->work_left -= s->query.table.width;
@@ -298,7 +340,11 @@ static void prefetch(struct vector_search *s, int64_t budget_us)
         s->lists_prefetched = s->lists_done;
     for (; s->lists_prefetched < end && budget_us > 0; s->lists_prefetched++)
         for (size_t i = 0; i < s->set->segments_count; i++, budget_us -= PREFETCH_US)
-            segment_prefetch(s->set->segments[i], s->lists[s->lists_prefetched].id);
+        {
+            uint32_t list = s->lists[s->lists_prefetched].id;
+            if (presence_in(s, s->set->segments[i], list) != TOKEN_IS_ABSENT)
+                segment_prefetch(s->set->segments[i], list);
+        }
 }
 
 /* --- Which lists ------------------------------------------------------------------------------ */
@@ -312,7 +358,7 @@ static void choose(struct vector_search *s, uint32_t list, float value)
 {
     if (s->ranks[list])
         return;
-    s->lists[s->lists_count++] = (struct ranked_list){.id = list, .value = value};
+    s->lists[s->lists_count++] = (struct ranked_list){.id = list, .value = value, .distance = NAN};
     s->ranks[list] = s->lists_count;
 }
 

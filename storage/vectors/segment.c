@@ -50,6 +50,7 @@ void segment_unref(struct segment *s)
         return;
     cache_file_close(&s->file);
     free(s->starts);
+    free((void *)s->filters);
     free(s);
 }
 
@@ -61,6 +62,45 @@ uint32_t segment_list_of(const struct segment *s, uint64_t code)
         *(s->starts[middle].code <= code ? &low : &high) = middle;
     }
     return low;
+}
+
+/* A token's lowest bits choose its word, and its two bits in that. */
+static size_t word_of(struct token token)
+{
+    return (uint64_t)token.value % TOKEN_FILTER_WORDS;
+}
+
+static uint64_t bits_of(struct token token)
+{
+    uint64_t t = (uint64_t)token.value;
+    return UINT64_C(1) << (t >> 8 & 63) | UINT64_C(1) << (t >> 16 & 63);
+}
+
+void token_filter_add(struct token_filter *f, struct token token)
+{
+    f->words[word_of(token)] |= bits_of(token);
+}
+
+enum token_presence segment_find_token(const struct segment *s, uint32_t list, struct token token)
+{
+    _Atomic uint64_t *words = atomic_load_explicit(&s->filters, memory_order_acquire);
+    if (s->starts[list].code == s->starts[list + 1].code)
+        return TOKEN_IS_ABSENT;
+    size_t at = (size_t)list * TOKEN_FILTER_WORDS + word_of(token);
+    uint64_t word = words ? atomic_load_explicit(&words[at], memory_order_relaxed) : 0;
+    return word == 0 ? TOKEN_IS_UNKNOWN : ~word & bits_of(token) ? TOKEN_IS_ABSENT : TOKEN_MAY_BE_PRESENT;
+}
+
+void segment_set_filter(struct segment *s, uint32_t list, const struct token_filter *f)
+{
+    if (s->filters == NULL) {
+        _Atomic uint64_t *none = NULL, *words = xcalloc(s->lists, sizeof *f);
+        if (!atomic_compare_exchange_strong(&s->filters, &none, words))
+            free((void *)words);
+    }
+    _Atomic uint64_t *words = s->filters + (size_t)list * TOKEN_FILTER_WORDS;
+    for (size_t i = 0; i < TOKEN_FILTER_WORDS; i++)
+        atomic_store_explicit(&words[i], f->words[i] | 1, memory_order_relaxed);
 }
 
 /* The list's last block begins at the next list's offset at the latest. */

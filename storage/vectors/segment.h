@@ -3,6 +3,7 @@
 #ifndef STORAGE_VECTORS_SEGMENT_H
 #define STORAGE_VECTORS_SEGMENT_H
 
+#include "cql/data/token.h"
 #include "storage/vectors/cache_file.h"
 #include "storage/vectors/tail.h"
 
@@ -17,6 +18,14 @@ struct list_start {
     uint64_t code, offset;
 };
 
+/* A Bloom filter of the tokens of a list's rows. Each word is complete by itself, and is 0 while
+ * the filter is unknown. */
+enum { TOKEN_FILTER_WORDS = 8 };
+struct token_filter {
+    uint64_t words[TOKEN_FILTER_WORDS];
+};
+void token_filter_add(struct token_filter *f, struct token token);
+
 struct segment {
     atomic_uint refs;
     struct cache_file file;
@@ -24,6 +33,8 @@ struct segment {
     /* One for each list, and one for the end. */
     struct list_start *starts;
     struct coverage *shards;
+    /* The words of a token_filter for each list, or NULL. Searches make them, only in memory. */
+    _Atomic uint64_t *_Atomic filters;
 };
 
 /* On success, the caller has the only reference. */
@@ -52,6 +63,11 @@ static inline struct segment_cursor segment_cursor(const struct segment *s, uint
 }
 /* Returns the list that has the code of this number, which is below segment_codes(). */
 uint32_t segment_list_of(const struct segment *s, uint64_t code);
+enum token_presence { TOKEN_IS_UNKNOWN, TOKEN_IS_ABSENT, TOKEN_MAY_BE_PRESENT };
+/* Tells whether a list has rows of that token. That is unknown until it has got its filter. */
+enum token_presence segment_find_token(const struct segment *s, uint32_t list, struct token token);
+/* The filter must have the tokens of all rows of the list. */
+void segment_set_filter(struct segment *s, uint32_t list, const struct token_filter *f);
 /* Starts to read the beginning of a list into memory. */
 void segment_prefetch(const struct segment *s, uint32_t list);
 

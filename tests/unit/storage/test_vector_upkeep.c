@@ -248,6 +248,17 @@ static void each_similarity_has_its_recall_and_scans_little(void **state)
     }
 }
 
+/* Most queries are about other topics, whose lists come first. */
+static void a_search_of_a_partition_skips_the_lists_without_its_rows(void **state)
+{
+    (void)state;
+    begin("cosine", 0);
+    struct outcome first = search(SEARCHES, true), again = search(SEARCHES, true);
+    assert_int_equal(again.found, first.found);
+    assert_in_range(check_recall(true), 1, SEARCHES * 3 * CODEBOOK_COPIES_MAX * ROWS / TOPICS);
+    vector_node_free(&n);
+}
+
 /* Its layout had 128 samples of ten list numbers and three counts, and then their number. */
 static void an_earlier_tuning_is_ignored_and_measured_again(void **state)
 {
@@ -336,6 +347,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_similarity_has_its_recall_and_scans_little),
+        cmocka_unit_test(a_search_of_a_partition_skips_the_lists_without_its_rows),
         cmocka_unit_test(an_earlier_tuning_is_ignored_and_measured_again),
         cmocka_unit_test(deletions_cause_a_refresh_also_in_the_pause_after_one),
         cmocka_unit_test(a_slow_change_of_the_model_ends_with_lists_that_fit),
