@@ -142,12 +142,34 @@ float similarity_to(const struct probe *p, struct bytes v)
     return product == 0 ? 0 : (1 + (float)((double)s.dot / sqrt(product))) / 2;
 }
 
+#ifdef __x86_64__
+/* Returns how many bytes it has read. */
+__attribute__((target("avx2"))) static size_t largest_avx2(struct bytes v, uint32_t *largest)
+{
+    words8 most = {0};
+    size_t i = 0;
+    for (; i + sizeof most <= v.n; i += sizeof most) {
+        bytes32 b = *(const bytes32 *)(v.p + i);
+        words8 bits = (words8)SWAPPED(b) & INT32_MAX, is_more = (words8)(bits > most);
+        most = (bits & is_more) | (most & ~is_more);
+    }
+    for (int k = 0; k < LANES; k++)
+        *largest = most[k] > *largest ? most[k] : *largest;
+    return i;
+}
+#endif
+
 /* Without their signs, the bits of floats are in the order of their sizes, with NaN last. */
 static float largest_magnitude(struct bytes v)
 {
     uint32_t largest = 0;
+    size_t i = 0;
     float f;
-    for (size_t i = 0; i + 4 <= v.n; i += 4) {
+#ifdef __x86_64__
+    if (__builtin_cpu_supports("avx2"))
+        i = largest_avx2(v, &largest);
+#endif
+    for (; i + 4 <= v.n; i += 4) {
         uint32_t bits = load_be32(v.p + i) & INT32_MAX;
         largest = bits > largest ? bits : largest;
     }
