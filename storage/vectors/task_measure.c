@@ -112,8 +112,9 @@ static void note_tuned(struct measure *m)
     for (uint32_t i = first_neighbor(m); i < m->count; i++)
         m->sample.found += place_of(m, &m->best[i]) >= 0;
     m->sample.lists = vector_search_lists(m->search);
-    m->sample.share = (float)vector_search_scanned(m->search) /
-                      (float)(g->book.copies * (generation_totals(g).entries + 1));
+    double vectors = (double)upkeep_vectors(generation_totals(g)) + 1;
+    m->sample.share = (float)((double)vector_search_scanned(m->search) /
+                              (g->book.copies * sqrt(vectors * (double)(g->trained + 1))));
 }
 
 /* Searches are costly if they are unlike the rows, or if the lists do not fit the rows. A search

@@ -10,7 +10,7 @@
  * and for the error of the sample. */
 #define LISTS_MAY_MISS 0.5f
 /* The median share of so many latest searches is compared with that of so many first ones. */
-enum { LATEST_SAMPLES = 9, FIRST_SAMPLES = 33, COSTLY_TIMES = 3 };
+enum { LATEST_SAMPLES = 15, FIRST_SAMPLES = 33, COSTLY_TIMES = 3 };
 
 /* Of the latest samples, which are at least one. Those that were not tried count as 0. */
 static float median_share(const struct tuning_ring *r, uint64_t count)

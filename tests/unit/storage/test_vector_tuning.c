@@ -77,7 +77,7 @@ static void most_of_the_latest_searches_decide_what_is_costly(void **state)
     add(SEARCH_OF_ROW, ENOUGH, 1, 0.01f);
     add(SEARCH_OF_ROW, 3 * TUNING_SAMPLES, 1, 0.025f);
     add(SEARCH_PLAIN, ENOUGH, 1, 0.5f);
-    add(SEARCH_OF_ROW, 4, 1, 0.5f);
+    add(SEARCH_OF_ROW, 7, 1, 0.5f);
     assert_true(tuning_is_costly(&t, SEARCH_PLAIN));
     assert_false(tuning_is_costly(&t, SEARCH_OF_ROW));
     add(SEARCH_OF_ROW, 1, 1, 0.035f);

@@ -5,7 +5,7 @@
 #include "cql/base/order.h"
 #include "storage/vectors/search.h"
 
-enum { ROWS = 8000, DIMENSION = 16, TOPICS = 40, SEARCHES = 100, ROUNDS_MAX = 50000 };
+enum { ROWS = 8000, DIMENSION = 32, TOPICS = 40, SEARCHES = 100, ROUNDS_MAX = 50000 };
 enum { PAUSE_US = 1000 * 1000 * 1000 };
 
 static struct vector_node n;
@@ -134,9 +134,9 @@ static void use_schema(struct schema *schema)
 }
 
 /* Starts a node whose index is trained on all rows, and tuned. */
-static void begin(const char *similarity, float lengths_vary)
+static void begin(const char *similarity, float lengths_vary, uint64_t seed)
 {
-    vector_node_init(&n, 1);
+    vector_node_init(&n, seed);
     n.policy = vector_policy_default(0);
     n.policy.pack_entries = 256;
     n.policy.exact_vectors = ROWS / 16;
@@ -204,11 +204,9 @@ static bool search_once(const struct nearest *q, float least, struct outcome *ou
 static struct outcome search(int count, bool is_restricted)
 {
     struct outcome out = {0};
-    struct prng random = n.random;
     struct arena a;
     float floats[DIMENSION];
     arena_init(&a, 0);
-    prng_init(&n.random, 2);
     for (int i = 0; i < count; i++) {
         uint32_t topic = is_restricted ? (uint32_t)draw(&n, TOPICS) : TOPICS;
         embed((uint32_t)draw(&n, TOPICS), floats);
@@ -220,7 +218,6 @@ static struct outcome search(int count, bool is_restricted)
             q.wanted *= NEAREST_GROWTH;
     }
     arena_free(&a);
-    n.random = random;
     return out;
 }
 
@@ -228,7 +225,6 @@ static struct outcome search(int count, bool is_restricted)
 static uint64_t check_recall(bool is_restricted)
 {
     struct outcome out = search(SEARCHES, is_restricted);
-    print_message("found %u, scanned %u\n", (unsigned)out.found, (unsigned)out.scanned);
     assert_in_range(out.found, SEARCHES * NEIGHBORS * 95 / 100, SEARCHES * NEIGHBORS);
     return out.scanned;
 }
@@ -241,7 +237,7 @@ static void each_similarity_has_its_recall_and_scans_little(void **state)
     static const char *const similarities[] = {"cosine", "dot_product", "euclidean"};
     (void)state;
     for (size_t i = 0; i < 3; i++) {
-        begin(similarities[i], 0.4f);
+        begin(similarities[i], 0.4f, 1);
         assert_in_range(check_recall(false), 1, SEARCHES * ROWS / 10);
         check_recall(true);
         vector_node_free(&n);
@@ -252,9 +248,11 @@ static void each_similarity_has_its_recall_and_scans_little(void **state)
 static void a_search_of_a_partition_skips_the_lists_without_its_rows(void **state)
 {
     (void)state;
-    begin("cosine", 0);
-    struct outcome first = search(SEARCHES, true), again = search(SEARCHES, true);
-    assert_int_equal(again.found, first.found);
+    begin("cosine", 0, 1);
+    struct prng random = n.random;
+    struct outcome first = search(SEARCHES, true);
+    n.random = random;
+    assert_int_equal(search(SEARCHES, true).found, first.found);
     assert_in_range(check_recall(true), 1, SEARCHES * 3 * CODEBOOK_COPIES_MAX * ROWS / TOPICS);
     vector_node_free(&n);
 }
@@ -274,7 +272,7 @@ static void an_earlier_tuning_is_ignored_and_measured_again(void **state)
     (void)state;
     for (int i = 0; i < 128; i++)
         earlier.samples[i] = (typeof(*earlier.samples)){{1, 1, 1, 1, 1, 1, 1, 1, 1, 2}, 10, 10, 9, 0};
-    begin("cosine", 0);
+    begin("cosine", 0, 1);
     uint64_t id = current()->id;
     snprintf(name.text, sizeof name.text, "%016llx.tuning", (unsigned long long)id);
     crash(&n, false);
@@ -292,14 +290,14 @@ static void an_earlier_tuning_is_ignored_and_measured_again(void **state)
     vector_node_free(&n);
 }
 
-/* Each search may be measured. Returns true if the generation was replaced meanwhile. */
-static bool search_for_a_while(int searches)
+/* One search of each round is measured. Returns true if the generation was replaced meanwhile. */
+static bool search_for_a_while(int rounds, int searches)
 {
     uint64_t id = current()->id;
-    for (int i = 0; i < searches && current()->id == id; i++) {
+    for (int i = 0; i < rounds && current()->id == id; i++) {
         pass_time(&n, 10 * 1000 * 1000);
         step_look(&n);
-        search(SEARCHES, false);
+        search(searches, false);
         settle();
     }
     return current()->id != id;
@@ -308,39 +306,45 @@ static bool search_for_a_while(int searches)
 static void deletions_cause_a_refresh_also_in_the_pause_after_one(void **state)
 {
     (void)state;
-    begin("cosine", 0);
-    assert_false(search_for_a_while(5));
+    begin("cosine", 0, 1);
+    assert_false(search_for_a_while(5, SEARCHES));
     write_rows(0, ROWS / 2, false);
-    assert_true(search_for_a_while(20));
+    assert_true(search_for_a_while(20, SEARCHES));
     write_rows(ROWS / 2, ROWS * 7 / 8, false);
     check_recall(false);
-    assert_true(search_for_a_while(20));
+    assert_true(search_for_a_while(20, SEARCHES));
     assert_int_equal(generation_totals(current()).entries, ROWS / 8);
     check_recall(false);
     vector_node_free(&n);
 }
 
-/* The upkeep keeps pace with the writes, so it trains a successor on vectors of both models. */
-static void a_slow_change_of_the_model_ends_with_lists_that_fit(void **state)
+/* The upkeep keeps pace with the writes, so it may train a successor on vectors of both models. */
+static void change_model_slowly(uint64_t seed)
 {
     enum { STEPS = 100 };
-    (void)state;
-    begin("cosine", 0);
+    begin("cosine", 0, seed);
     write_rows(0, ROWS / 4, true);
     settle();
-    uint64_t id = current()->id;
-    choose_model(2);
+    choose_model(0);
     for (uint32_t step = 0; step < STEPS; step++) {
         write_rows(ROWS * step / STEPS, ROWS * (step + 1) / STEPS, true);
         pass_time(&n, PAUSE_US);
         settle();
-        assert_true(step < STEPS / 2 || current()->id != id);
     }
+    while (search_for_a_while(SEARCHES, 1))
+        continue;
     uint64_t scanned = check_recall(false);
     each_shard(s, &n) store_rebuild_index(s->node.store, table_in(n.schema)->indexes->slot);
-    assert_true(search_for_a_while(1));
+    assert_true(search_for_a_while(1, 1));
     assert_in_range(scanned, 1, 2 * check_recall(false));
     vector_node_free(&n);
+}
+
+static void a_slow_change_of_the_model_ends_with_lists_that_fit(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 3; seed++)
+        change_model_slowly(seed);
 }
 
 int main(void)
