@@ -4,6 +4,7 @@
  * always has its entries on disk. */
 #include "storage/index/index_priv.h"
 
+#include "cql/base/hash.h"
 #include "cql/base/order.h"
 #include "cql/data/nearest.h"
 
@@ -223,8 +224,9 @@ static bool write_part(struct store *s, struct vector_part *p, const struct inde
         vectors_put_row(&state->ops, g, x, m->pk, &op, p->is_complete ? s->synced_seq : 0,
                         INT64_MIN, &state->scratch);
         vectors_append(s, p, buf_bytes(&state->ops));
-        if (period && state->ops.n &&
-            (p->end.number + period * s->options.shard / g->shards_count) % period == 0)
+        /* The period grows with the entries, so their numbers would keep in step with it. */
+        struct bytes number = bytes_of(&p->end.number, sizeof p->end.number);
+        if (period && state->ops.n && hash_bytes(number, g->id + s->options.shard) % period == 0)
             offer_row(g, x, &op);
         state->ops.n = 0;
     }

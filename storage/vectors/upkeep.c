@@ -8,7 +8,7 @@
 
 enum { MEMORY_BYTES_MIN = 32 << 20 };
 /* The recall is measured once more whenever the index has grown by this part. */
-enum { GROWTH_PER_SAMPLE = 100 };
+enum { GROWTH_PER_SAMPLE = 40 };
 /* The pause before the next search is measured, in multiples of the time that the last one took.
  * It has a limit, because the node may have been suspended meanwhile. */
 enum { MEASURE_PAUSE_TIMES = 50, MEASURE_PAUSE_US_MAX = 600 * 1000 * 1000 };

@@ -318,6 +318,24 @@ static void deletions_cause_a_refresh_also_in_the_pause_after_one(void **state)
     vector_node_free(&n);
 }
 
+/* The entries double, which is 28 times 2.5 %. */
+static void writes_are_measured_as_the_index_grows(void **state)
+{
+    enum { STEPS = 200 };
+    (void)state;
+    for (uint64_t seed = 1; seed <= 3; seed++) {
+        uint32_t offers = 0;
+        begin("cosine", 0, seed);
+        for (uint32_t step = 0; step < STEPS; step++) {
+            write_rows(ROWS * step / STEPS, ROWS * (step + 1) / STEPS, true);
+            offers += current()->offered != NULL;
+            settle();
+        }
+        assert_in_range(offers, 14, 42);
+        vector_node_free(&n);
+    }
+}
+
 /* The upkeep keeps pace with the writes, so it may train a successor on vectors of both models. */
 static void change_model_slowly(uint64_t seed)
 {
@@ -354,6 +372,7 @@ int main(void)
         cmocka_unit_test(a_search_of_a_partition_skips_the_lists_without_its_rows),
         cmocka_unit_test(an_earlier_tuning_is_ignored_and_measured_again),
         cmocka_unit_test(deletions_cause_a_refresh_also_in_the_pause_after_one),
+        cmocka_unit_test(writes_are_measured_as_the_index_grows),
         cmocka_unit_test(a_slow_change_of_the_model_ends_with_lists_that_fit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
