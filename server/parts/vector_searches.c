@@ -74,7 +74,8 @@ static struct vector_search *begin(struct shard *s, const struct read_command *c
     if (g == NULL || g->is_broken || !(generation_totals(g).all & SHARD_IS_SEARCHABLE))
         return NULL;
     enum search_kind kind = search_kind_of(question);
-    struct search_effort effort = search_effort(g->recall, g->reaches[kind], g->lists_scanned[kind]);
+    struct search_effort effort =
+        search_effort(g->recall, g->reaches[kind], g->lists_scanned[kind]);
     struct vector_search *search = vector_search_begin(set, question, effort);
     atomic_fetch_add_explicit(&g->shards[s->id].searches, 1, memory_order_relaxed);
     if (search && g->wanted_kinds >> kind & 1)

@@ -339,8 +339,7 @@ static void prefetch(struct vector_search *s, int64_t budget_us)
     if (s->lists_prefetched < s->lists_done)
         s->lists_prefetched = s->lists_done;
     for (; s->lists_prefetched < end && budget_us > 0; s->lists_prefetched++)
-        for (size_t i = 0; i < s->set->segments_count; i++, budget_us -= PREFETCH_US)
-        {
+        for (size_t i = 0; i < s->set->segments_count; i++, budget_us -= PREFETCH_US) {
             uint32_t list = s->lists[s->lists_prefetched].id;
             if (presence_in(s, s->set->segments[i], list) != TOKEN_IS_ABSENT)
                 segment_prefetch(s->set->segments[i], list);

@@ -88,7 +88,9 @@ enum token_presence segment_find_token(const struct segment *s, uint32_t list, s
         return TOKEN_IS_ABSENT;
     size_t at = (size_t)list * TOKEN_FILTER_WORDS + word_of(token);
     uint64_t word = words ? atomic_load_explicit(&words[at], memory_order_relaxed) : 0;
-    return word == 0 ? TOKEN_IS_UNKNOWN : ~word & bits_of(token) ? TOKEN_IS_ABSENT : TOKEN_MAY_BE_PRESENT;
+    return word == 0                ? TOKEN_IS_UNKNOWN
+           : ~word & bits_of(token) ? TOKEN_IS_ABSENT
+                                    : TOKEN_MAY_BE_PRESENT;
 }
 
 void segment_set_filter(struct segment *s, uint32_t list, const struct token_filter *f)

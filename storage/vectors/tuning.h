@@ -12,9 +12,9 @@ struct tuning_sample {
     /* For each neighbor: the reach that it takes to meet it. */
     float reaches[NEIGHBORS];
     /* A search with the reach of the time was tried if `lists` is not 0. It has scanned so many
-     * lists and this share of the codes, and has found so many of the neighbors. The share is of the
-     * geometric mean of the codes now and at the training, because a refresh would leave lists that
-     * have grown by the root too. */
+     * lists and this share of the codes, and has found so many of the neighbors. The share is of
+     * the geometric mean of the codes now and at the training: after a refresh, lists would also
+     * have grown by the root of the growth. */
     uint32_t lists;
     float share;
     uint16_t count, found;

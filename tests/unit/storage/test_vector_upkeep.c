@@ -210,8 +210,8 @@ static struct outcome search(int count, bool is_restricted)
     for (int i = 0; i < count; i++) {
         uint32_t topic = is_restricted ? (uint32_t)draw(&n, TOPICS) : TOPICS;
         embed((uint32_t)draw(&n, TOPICS), floats);
-        struct nearest q =
-            nearest_of_all(probe_of(current()->book.space.similarity, floats, DIMENSION), NEIGHBORS);
+        struct nearest q = nearest_of_all(
+            probe_of(current()->book.space.similarity, floats, DIMENSION), NEIGHBORS);
         if (is_restricted)
             q.first = q.last = token_of_key(pk_of(topic));
         for (float least = least_of_neighbors(&q.probe, topic, &a); !search_once(&q, least, &out);)
@@ -271,7 +271,8 @@ static void an_earlier_tuning_is_ignored_and_measured_again(void **state)
     struct cache_name name;
     (void)state;
     for (int i = 0; i < 128; i++)
-        earlier.samples[i] = (typeof(*earlier.samples)){{1, 1, 1, 1, 1, 1, 1, 1, 1, 2}, 10, 10, 9, 0};
+        earlier.samples[i] =
+            (typeof(*earlier.samples)){{1, 1, 1, 1, 1, 1, 1, 1, 1, 2}, 10, 10, 9, 0};
     begin("cosine", 0, 1);
     uint64_t id = current()->id;
     snprintf(name.text, sizeof name.text, "%016llx.tuning", (unsigned long long)id);

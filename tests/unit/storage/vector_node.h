@@ -91,7 +91,7 @@ static inline struct schema *schema_with_table(struct vector_node *n, uint32_t d
 }
 
 static inline struct schema *schema_with_index(struct vector_node *n, const char *similarity,
-                                        uint8_t serial)
+                                               uint8_t serial)
 {
     struct fail f = {.arena = &n->arena};
     struct schema_env env = {.nodes_count = 1, .new_table_id = {{0xAC, serial}}};
