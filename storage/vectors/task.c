@@ -15,7 +15,7 @@ typedef struct vector_task *task_of_generation(struct vector_upkeep *u, struct k
 static task_of_generation *const kinds[VECTOR_LANES][3] = {
     [LANE_PACK] = {task_pack, task_save_tuning},
     [LANE_MERGE] = {task_merge},
-    [LANE_STUDY] = {task_refresh, task_measure, task_draw}};
+    [LANE_STUDY] = {task_refresh, task_draw, task_measure}};
 
 static struct vector_task *task_of_index(struct vector_upkeep *u, struct kept_index *x,
                                          enum vector_lane lane)

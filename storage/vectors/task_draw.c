@@ -73,7 +73,8 @@ struct vector_task *task_draw(struct vector_upkeep *u, struct kept_index *x,
 {
     static const struct task_calls calls = {next, step, take, draw_free};
     struct generation *g = kept_generation(k);
-    if (!upkeep_needs_samples(u, k) || !(generation_totals(g).all & SHARD_IS_COMPLETE))
+    if (!upkeep_needs_samples(u, k) || g->offered ||
+        !(generation_totals(g).all & SHARD_IS_COMPLETE))
         return NULL;
     struct draw *d = task_new(u, &calls, sizeof *d, x, g);
     row_batch_clear(&d->task.batch, 1, &d->task.arena);

@@ -319,6 +319,21 @@ static void deletions_cause_a_refresh_also_in_the_pause_after_one(void **state)
     vector_node_free(&n);
 }
 
+static void a_successor_is_tuned_while_searches_wait_to_be_measured(void **state)
+{
+    (void)state;
+    begin("cosine", 0, 1);
+    uint64_t id = current()->id;
+    each_shard(s, &n) store_rebuild_index(s->node.store, table_in(n.schema)->indexes->slot);
+    for (int rounds = 0; current()->id == id; rounds++) {
+        struct bytes value = bytes_of(rows->value, sizeof rows->value);
+        assert_in_range(rounds, 0, ROUNDS_MAX);
+        generation_offer(current(), offered_of_row(&current()->book.space, value));
+        step_threads();
+    }
+    vector_node_free(&n);
+}
+
 /* The entries double, which is 28 times 2.5 %. */
 static void writes_are_measured_as_the_index_grows(void **state)
 {
@@ -373,6 +388,7 @@ int main(void)
         cmocka_unit_test(a_search_of_a_partition_skips_the_lists_without_its_rows),
         cmocka_unit_test(an_earlier_tuning_is_ignored_and_measured_again),
         cmocka_unit_test(deletions_cause_a_refresh_also_in_the_pause_after_one),
+        cmocka_unit_test(a_successor_is_tuned_while_searches_wait_to_be_measured),
         cmocka_unit_test(writes_are_measured_as_the_index_grows),
         cmocka_unit_test(a_slow_change_of_the_model_ends_with_lists_that_fit),
     };
