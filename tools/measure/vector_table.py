@@ -156,9 +156,10 @@ class Table:
 
     def warm_up(self, queries: numpy.ndarray, tags: Sequence[int | None] = (None,)) -> None:
         end = time.monotonic() + self.options.seconds
-        for query, tag in zip(queries, itertools.cycle(tags)):
-            if time.monotonic() < end:
-                self.search(query, tag)
+        for query, tag in zip(itertools.cycle(queries), itertools.cycle(tags)):
+            if time.monotonic() >= end:
+                break
+            self.search(query, tag)
         if self.server.kind == "cassandra" and self.options.steady:
             self.warm_up_java(queries)
         self.wait_until_quiet()
