@@ -6,6 +6,9 @@
 
 #include <stdlib.h>
 
+/* After so many partitions, the order of the input is taken to defeat the pivots. */
+enum { ROUNDS_MAX = 64 };
+
 static int compare(const void *a, const void *b)
 {
     const struct valued *x = a, *y = b;
@@ -32,12 +35,11 @@ static uint32_t partition(struct valued *items, uint32_t low, uint32_t high)
 
 void least_trim(struct least *l)
 {
-    enum { ROUNDS_MAX = 64 };
     uint32_t low = 0, high = l->count, last = l->wanted - 1;
     if (l->count < l->wanted)
         return;
     for (int round = 0; high - low > 1; round++) {
-        if (round == ROUNDS_MAX) { /* the order of the input defeats the pivots */
+        if (round == ROUNDS_MAX) {
             qsort(l->items + low, high - low, sizeof *l->items, compare);
             break;
         }
@@ -49,10 +51,28 @@ void least_trim(struct least *l)
     l->limit = l->items[last].value;
 }
 
+/* A search may rank all lists, for which qsort() is several times slower. */
+static void sort(struct valued *items, uint32_t count)
+{
+    struct range {
+        uint32_t low, high, rounds;
+    } waiting[ROUNDS_MAX + 1] = {{0, count, 0}};
+    for (size_t left = 1; left > 0;) {
+        struct range r = waiting[--left];
+        while (r.high - r.low > 1 && r.rounds < ROUNDS_MAX) {
+            uint32_t at = partition(items, r.low, r.high);
+            waiting[left++] = (struct range){at + 1, r.high, ++r.rounds};
+            r.high = at;
+        }
+        if (r.high - r.low > 1)
+            qsort(items + r.low, r.high - r.low, sizeof *items, compare);
+    }
+}
+
 void least_sort(struct least *l)
 {
     least_trim(l);
-    qsort(l->items, l->count, sizeof *l->items, compare);
+    sort(l->items, l->count);
 }
 
 /* --- Minima of lanes -------------------------------------------------------------------------- */
