@@ -4,6 +4,7 @@
  * always has its entries on disk. */
 #include "storage/index/index_priv.h"
 
+#include "cql/base/hash.h"
 #include "cql/base/order.h"
 #include "cql/data/nearest.h"
 
@@ -199,19 +200,12 @@ bool vectors_build_must_wait(const struct store *s, const struct index_status *x
 }
 
 /* Searches alone would show too late that new rows are unlike the old ones. */
-static void offer_row(struct generation *g, const struct index *x, const struct op *row,
-                      struct arena *scratch)
+static void offer_row(struct generation *g, const struct index *x, const struct op *row)
 {
     struct vector_cells cells = vector_cells_of(index_column(x), row->body);
     struct bytes value;
-    if (!vector_cells_next(&cells, &value))
-        return;
-    float *floats = arena_alloc(scratch, value.n);
-    vector_floats(value, floats);
-    struct nearest question =
-        nearest_of_all(probe_of(x->similarity, floats, g->book.space.dimension), 1);
-    generation_offer(g, SEARCH_OF_ROW, &question);
-    arena_reset(scratch);
+    if (vector_cells_next(&cells, &value))
+        generation_offer(g, offered_of_row(&g->book.space, value));
 }
 
 /* Returns false if the tail has grown too long, because it cannot be packed. */
@@ -230,9 +224,10 @@ static bool write_part(struct store *s, struct vector_part *p, const struct inde
         vectors_put_row(&state->ops, g, x, m->pk, &op, p->is_complete ? s->synced_seq : 0,
                         INT64_MIN, &state->scratch);
         vectors_append(s, p, buf_bytes(&state->ops));
-        if (period && state->ops.n &&
-            (p->end.number + period * s->options.shard / g->shards_count) % period == 0)
-            offer_row(g, x, &op, &state->scratch);
+        /* The period grows with the entries, so their numbers would keep in step with it. */
+        struct bytes number = bytes_of(&p->end.number, sizeof p->end.number);
+        if (period && state->ops.n && hash_bytes(number, g->id + s->options.shard) % period == 0)
+            offer_row(g, x, &op);
         state->ops.n = 0;
     }
     return true;

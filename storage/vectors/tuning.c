@@ -10,13 +10,7 @@
  * and for the error of the sample. */
 #define LISTS_MAY_MISS 0.5f
 /* The median share of so many latest searches is compared with that of so many first ones. */
-enum { LATEST_SAMPLES = 9, FIRST_SAMPLES = 33, COSTLY_TIMES = 3 };
-
-static int ascending(const void *a, const void *b)
-{
-    float x = *(const float *)a, y = *(const float *)b;
-    return (x > y) - (x < y);
-}
+enum { LATEST_SAMPLES = 15, FIRST_SAMPLES = 33, COSTLY_TIMES = 3 };
 
 /* Of the latest samples, which are at least one. Those that were not tried count as 0. */
 static float median_share(const struct tuning_ring *r, uint64_t count)
@@ -24,7 +18,7 @@ static float median_share(const struct tuning_ring *r, uint64_t count)
     float shares[TUNING_SAMPLES];
     for (uint64_t i = 0; i < count; i++)
         shares[i] = r->samples[(r->added - 1 - i) % TUNING_SAMPLES].share;
-    qsort(shares, count, sizeof *shares, ascending);
+    qsort(shares, count, sizeof *shares, order_float);
     return shares[count / 2];
 }
 
@@ -44,8 +38,9 @@ bool tuning_is_costly(const struct tuning *t, enum search_kind kind)
            (double)median_share(r, LATEST_SAMPLES) >= COSTLY_TIMES * t->first_share;
 }
 
-static struct tuned result_of(const struct tuning_ring *r, float recall)
+struct tuned tuning_result(const struct tuning *t, enum search_kind kind, float recall)
 {
+    const struct tuning_ring *r = &t->kinds[kind];
     const struct tuning_sample *end = r->samples + min_u64(r->added, TUNING_SAMPLES);
     struct tuned out = {0};
     uint64_t lists = 0;
@@ -73,13 +68,12 @@ static struct tuned result_of(const struct tuning_ring *r, float recall)
     return out;
 }
 
-struct tuned tuning_result(const struct tuning *t, enum search_kind kind, float recall,
-                           uint32_t enough)
+struct tuned tuning_choose(const struct tuning *t, const struct tuned_kinds *results,
+                           enum search_kind kind, uint32_t enough)
 {
-    struct tuned own = result_of(&t->kinds[kind], recall);
+    struct tuned own = results->of[kind], rows = results->of[SEARCH_OF_ROW];
     if (t->kinds[kind].added >= enough)
         return own;
-    struct tuned rows = result_of(&t->kinds[SEARCH_OF_ROW], recall);
     own.reach = t->kinds[SEARCH_OF_ROW].added >= enough ? fmaxf(own.reach, rows.reach) : 0;
     own.lists = own.lists ? own.lists : rows.lists;
     return own;

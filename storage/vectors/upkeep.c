@@ -2,18 +2,21 @@
  * upkeep.h. */
 #include "storage/vectors/upkeep_priv.h"
 
+#include "cql/base/hash.h"
 #include "cql/base/heap.h"
 #include "cql/base/order.h"
 
 enum { MEMORY_BYTES_MIN = 32 << 20 };
 /* The recall is measured once more whenever the index has grown by this part. */
-enum { GROWTH_PER_SAMPLE = 100 };
+enum { GROWTH_PER_SAMPLE = 40 };
 /* The pause before the next search is measured, in multiples of the time that the last one took.
  * It has a limit, because the node may have been suspended meanwhile. */
 enum { MEASURE_PAUSE_TIMES = 50, MEASURE_PAUSE_US_MAX = 600 * 1000 * 1000 };
 /* The recall of a kind of search is reported once it has been tried on this part of the samples. */
 enum { REPORTED_PARTS = 8 };
 enum { NEW_VECTORS_PARTS = 4 };
+/* This part of the rows is held out. A drawn one may be gone, so a sample has so many tries. */
+enum { HELD_OUT_PARTS = 16, DRAWS_PER_SAMPLE = 8 };
 
 struct vector_policy vector_policy_default(size_t memory_bytes)
 {
@@ -45,15 +48,30 @@ void kept_generation_free(struct kept_generation *k)
     if (k == NULL)
         return;
     vector_set_unref(k->set);
-    buf_free(&k->queries);
     free(k);
 }
 
-void upkeep_tune(const struct vector_upkeep *u, struct kept_generation *k)
+void upkeep_tune(struct kept_generation *k, enum search_kind kind)
 {
-    for (enum search_kind kind = 0; kind < SEARCH_KINDS; kind++)
-        k->tuned[kind] =
-            tuning_result(&k->tuning, kind, kept_generation(k)->recall, u->policy.samples / 2);
+    k->tuned.of[kind] = tuning_result(&k->tuning, kind, kept_generation(k)->recall);
+}
+
+struct tuned upkeep_tuned(const struct vector_upkeep *u, const struct kept_generation *k,
+                          enum search_kind kind)
+{
+    return tuning_choose(&k->tuning, &k->tuned, kind, u->policy.samples / 2);
+}
+
+bool upkeep_needs_samples(const struct vector_upkeep *u, const struct kept_generation *k)
+{
+    return kept_generation(k)->book.copies > 1 && k->set->segments_count &&
+           k->tuning.kinds[SEARCH_OF_ROW].added < u->policy.samples &&
+           k->draws < DRAWS_PER_SAMPLE * u->policy.samples;
+}
+
+bool upkeep_is_held_out(const struct generation *g, struct bytes pk, struct bytes ck)
+{
+    return hash_bytes(ck, hash_bytes(pk, g->id)) % HELD_OUT_PARTS == 0;
 }
 
 bool upkeep_has_new_vectors(const struct generation *g)
@@ -182,10 +200,11 @@ static bool is_broken(const struct kept_generation *k)
     return k && kept_generation(k)->is_broken;
 }
 
-static bool can_take_over(const struct kept_generation *k)
+static bool can_take_over(const struct vector_upkeep *u, const struct kept_generation *k)
 {
-    return k && generation_totals(kept_generation(k)).all & SHARD_IS_DURABLE && k->queries.n == 0 &&
-           (k->tuned[SEARCH_OF_ROW].reach == 0 || k->saved_reaches[SEARCH_OF_ROW] > 0);
+    return k && generation_totals(kept_generation(k)).all & SHARD_IS_DURABLE &&
+           !upkeep_needs_samples(u, k) &&
+           (k->tuned.of[SEARCH_OF_ROW].reach == 0 || k->saved.of[SEARCH_OF_ROW].reach > 0);
 }
 
 /* Returns true if the generations have changed. */
@@ -200,7 +219,7 @@ static bool replace_generations(struct vector_upkeep *u, struct kept_index *x)
                    BYTES_FMT(x->index->name));
     if (is_broken(x->successor))
         upkeep_retire(u, &x->successor);
-    if (!is_broken(x->current) && !can_take_over(x->successor))
+    if (!is_broken(x->current) && !can_take_over(u, x->successor))
         return has_broken;
     upkeep_retire(u, &x->current);
     x->current = x->successor;
@@ -247,7 +266,8 @@ static enum search_kind worst_kind(const struct vector_upkeep *u, const struct k
     enum search_kind worst = SEARCH_OF_ROW;
     for (enum search_kind kind = 0; kind < SEARCH_KINDS; kind++)
         if (k->tuning.kinds[kind].tried > u->policy.samples / REPORTED_PARTS &&
-            (worst == SEARCH_OF_ROW || recall_of(k->tuned[kind]) < recall_of(k->tuned[worst])))
+            (worst == SEARCH_OF_ROW ||
+             recall_of(k->tuned.of[kind]) < recall_of(k->tuned.of[worst])))
             worst = kind;
     return worst;
 }
@@ -259,13 +279,14 @@ static void tell_generation(const struct vector_upkeep *u, const struct kept_ind
     struct generation_totals t = generation_totals(g);
     bool is_small = upkeep_vectors(t) < u->policy.exact_vectors;
     for (enum search_kind kind = 0; kind < SEARCH_KINDS; kind++) {
-        g->reaches[kind] = is_small ? 0 : k->tuned[kind].reach;
-        g->lists_scanned[kind] = is_small ? 0 : k->tuned[kind].lists;
+        struct tuned tuned = is_small ? (struct tuned){0} : upkeep_tuned(u, k, kind);
+        g->reaches[kind] = tuned.reach;
+        g->lists_scanned[kind] = tuned.lists;
     }
     enum search_kind worst = worst_kind(u, k);
     g->worst_kind = worst;
-    g->measured_recall = recall_of(k->tuned[worst]);
-    g->measured_neighbors = k->tuned[worst].neighbors;
+    g->measured_recall = recall_of(k->tuned.of[worst]);
+    g->measured_neighbors = k->tuned.of[worst].neighbors;
     g->offer_period = g->book.copies > 1 && !x->successor ? 1 + t.entries / GROWTH_PER_SAMPLE : 0;
     g->wanted_kinds = wanted_kinds(u, k);
     g->is_alone = g->is_alone || !has_earlier_files(u, g);
