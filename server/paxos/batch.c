@@ -160,9 +160,9 @@ static bool can_refuse(struct round *r)
 
 /* --- Judging ---------------------------------------------------------------------------------- */
 
-static void keep_verdict(struct operation *o, uint32_t judged_as)
+static void keep_verdict(struct operation *o)
 {
-    if (!o->is_judged || o->judged_as == judged_as) /* that was proposed to nobody */
+    if (!o->is_judged || o->judged_as == JUDGED_AS_NONE)
         return;
     struct verdict *v = arena_new(&o->cas->answer, struct verdict);
     *v = (struct verdict){o->earlier, o->judged_as, o->err, o->cas->verdict};
@@ -201,17 +201,16 @@ static err_t judge_one(struct batch *b, struct operation *o, const struct combin
                               : OK;
 }
 
-/* The verdicts of this attempt become those of a proposal that is never made. */
-static err_t want_whole_rows(struct batch *b)
+/* An earlier judgement that led to no proposal may have been on the rows of a minority, or on too
+ * few cells. Its verdicts must not pass for those of this one, which may end before their turn. */
+static void drop_unproposed_verdicts(struct batch *b)
 {
     list_for_each(it, &b->operations)
     {
         struct operation *o = container_of(it, struct operation, turn);
         if (o->judged_as == b->round.mine_count)
-            o->judged_as = UINT32_MAX;
+            o->judged_as = JUDGED_AS_NONE;
     }
-    b->wants_whole = true;
-    return ERR_BUSY;
 }
 
 /* Judges all of them in turn. An operation that is refused does not disturb the others. */
@@ -221,6 +220,7 @@ static err_t judge_all(struct batch *b, struct combined *c, struct bytes *mutati
     bool writes = false;
     bool is_merged = b->is_picked && (b->round.carries || b->electorate.write_back.has_merged ||
                                       !combined_are_equal(b->electorate.rows, b->round.yes));
+    drop_unproposed_verdicts(b);
     list_for_each(it, &b->operations)
     {
         struct operation *o = container_of(it, struct operation, turn);
@@ -228,14 +228,16 @@ static err_t judge_all(struct batch *b, struct combined *c, struct bytes *mutati
         if (writes &&
             (c->bytes > TOGETHER_BYTES_MAX || arena_bytes(&b->asker.told) > TOLD_BYTES_MAX))
             break;
-        keep_verdict(o, as);
+        keep_verdict(o);
         /* Its client may have given it up, and have read since that it is not there. */
         bool is_late = o->deadline.us <= b->proposer->shard->host.now.mono.us;
         o->err = is_late ? ERR_TIMED_OUT : judge_one(b, o, c, is_merged || writes);
         o->judged_as = as;
         o->is_judged = true;
-        if (o->err == ERR_BUSY && b->is_picked)
-            return want_whole_rows(b);
+        if (o->err == ERR_BUSY && b->is_picked) {
+            b->wants_whole = true;
+            return ERR_BUSY;
+        }
         if (o->err != OK || !v->applied || v->mutation.bytes.n == 0)
             continue;
         o->is_proposed = true;

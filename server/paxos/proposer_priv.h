@@ -55,6 +55,9 @@ struct partition {
     struct bytes key; /* behind this struct: table id, then the partition's key */
 };
 
+/* In operation.judged_as: its last verdict is in no proposal. */
+#define JUDGED_AS_NONE UINT32_MAX
+
 /* What one client wants. */
 struct operation {
     struct list turn; /* in its partition's queue, or among a batch's operations */

@@ -20,6 +20,7 @@ static struct client c;
 static struct message_queue offers;
 static uint32_t prepares;
 static bool voters_are_silent;
+static struct buf far_rows;
 static struct message *answer;
 
 static struct message_bytes *bytes_of_message(struct message *m)
@@ -41,7 +42,7 @@ static void report(struct message *m, uint32_t accepted)
     message_reply(&w.queue, m, OK);
 }
 
-/* The distant voters have no rows, and say yes to all. */
+/* The distant voters have far_rows, and say yes to all. */
 static void remote(struct world *world, struct message *m)
 {
     struct ask a;
@@ -55,7 +56,8 @@ static void remote(struct world *world, struct message *m)
         message_reply(&world->queue, m, ERR_CORRUPT);
     } else {
         prepares += a.what == ROUND_PREPARE;
-        ask_put_reply(&bytes_of_message(m)->reply, &(struct round_reply){0}, bytes_str(""));
+        ask_put_reply(&bytes_of_message(m)->reply, &(struct round_reply){0},
+                      a.command.n ? buf_bytes(&far_rows) : BYTES_NULL);
         message_reply(&world->queue, m, OK);
     }
 }
@@ -113,7 +115,7 @@ static void begin(uint32_t far_count, uint32_t features)
              "'replication_factor': %u}",
              1 + far_count);
     client_query(&c, text);
-    client_query(&c, "CREATE TABLE k.t (a int, b int, v int, PRIMARY KEY (a, b))");
+    client_query(&c, "CREATE TABLE k.t (a int, b int, v int, t text, PRIMARY KEY (a, b))");
     show(far_count, features);
     client_query(&c, "INSERT INTO k.t (a, b) VALUES (1, 0) IF NOT EXISTS");
     assert_null(offers.head);
@@ -211,6 +213,41 @@ static void what_would_be_unsafe_is_not_offered(void **state)
     assert_true(client_receive(&c).arrived);
     client_query(&c, "INSERT INTO k.t (a, b, v) VALUES (1, 5, 1) USING TTL 2");
     assert_false(send("UPDATE k.t SET v = 2 WHERE a = 1 AND b = 5 IF v = 1")); /* it expires */
+    end();
+}
+
+static void accept_offers(void)
+{
+    for (struct message *m; (m = message_pop(&offers)); world_pump(&w))
+        report(m, 1);
+}
+
+/* Two updates fail on the near rows, which are outdated. On those of a majority the first one fills
+ * the round, so the second is not evaluated again in it. */
+static void a_verdict_on_near_rows_reaches_no_client(void **state)
+{
+    (void)state;
+    struct buf rows = {0}, large = {0};
+    begin(2, FEATURES_KNOWN);
+    client_query(&c, "INSERT INTO k.t (a, b) VALUES (1, 9) USING TIMESTAMP 1");
+    assert_true(send("UPDATE k.t SET v = 1 WHERE a = 1 AND b = 9 IF EXISTS"));
+    buf_put_bytes(&rows, offer_of(offers.head).basis.rows);
+    end();
+
+    begin(2, FEATURES_KNOWN);
+    assert_true(send(INSERT)); /* the others wait for it, and then go together */
+    buf_printf(&large, "UPDATE k.t SET t = '%*s' WHERE a = 1 AND b = 9 IF EXISTS%c", 70000, "", 0);
+    send((const char *)large.p);
+    send("UPDATE k.t SET v = 2 WHERE a = 1 AND b = 9 IF EXISTS");
+    far_rows = rows;
+    accept_offers();
+    for (int i = 0; i < 3; i++) {
+        struct answer a = client_receive(&c);
+        assert_true(a.arrived && a.e.opcode == OPCODE_RESULT);
+        assert_int_equal(a.body.p[a.body.n - 1], true);
+    }
+    buf_free(&far_rows);
+    buf_free(&large);
     end();
 }
 
@@ -337,6 +374,7 @@ int main(void)
         cmocka_unit_test(a_failed_offer_is_followed_by_a_round),
         cmocka_unit_test(silent_deputies_delay_one_update_only),
         cmocka_unit_test(what_would_be_unsafe_is_not_offered),
+        cmocka_unit_test(a_verdict_on_near_rows_reaches_no_client),
         cmocka_unit_test(older_nodes_are_no_deputies),
         cmocka_unit_test(a_node_that_drains_waits_for_the_limit),
         cmocka_unit_test(any_bytes_get_an_answer),
