@@ -33,7 +33,7 @@ struct table_metrics {
     uint64_t over_work_us;
     /* Its keys are not read ahead before then, as it has large rows (read_ahead.c). */
     struct mono_us read_ahead_after;
-    /* 0, or it has large rows, and only the last of so many more SERIAL reads asks voters for one. */
+    /* 0, or its rows are large: only the last of so many more SERIAL reads asks voters for one. */
     uint8_t rowless_looks;
     bool is_dropped;
 };
