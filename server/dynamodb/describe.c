@@ -20,6 +20,27 @@ static void set_text(struct arena *a, struct json *map, const char *name, const 
     json_set(a, map, name, json_of_text(a, bytes_str(text)));
 }
 
+/* Terraform waits for its status. What was not given is the provisioned capacity, or what DynamoDB
+ * gives a new table on demand. */
+static struct json *warm_throughput(struct arena *a, const struct json *owner, const char *status)
+{
+    static const struct {
+        const char *name, *provisioned;
+        int64_t on_demand;
+    } units[] = {{"ReadUnitsPerSecond", "ReadCapacityUnits", 12000},
+                 {"WriteUnitsPerSecond", "WriteCapacityUnits", 4000}};
+    const struct json *given = json_get(owner, "WarmThroughput");
+    struct json *warm = json_new(a, JSON_MAP);
+    for (size_t i = 0; i < sizeof units / sizeof *units; i++) {
+        int64_t usual = json_get_integer(json_get(owner, "ProvisionedThroughput"),
+                                         units[i].provisioned, units[i].on_demand);
+        json_set(a, warm, units[i].name,
+                 json_of_integer(a, json_get_integer(given, units[i].name, usual)));
+    }
+    set_text(a, warm, "Status", status);
+    return warm;
+}
+
 static void set_capacity(struct arena *a, struct json *out, const struct json *owner,
                          const char *status)
 {
@@ -31,11 +52,7 @@ static void set_capacity(struct arena *a, struct json *out, const struct json *o
         json_set(a, throughput, names[i], json_of_integer(a, json_get_integer(given, names[i], 0)));
     json_set(a, out, "ProvisionedThroughput", throughput);
     json_set(a, out, "OnDemandThroughput", json_get(owner, "OnDemandThroughput"));
-    if (json_get(owner, "WarmThroughput")) {
-        struct json *warm = json_copy_map(a, json_get(owner, "WarmThroughput"));
-        set_text(a, warm, "Status", status);
-        json_set(a, out, "WarmThroughput", warm);
-    }
+    json_set(a, out, "WarmThroughput", warm_throughput(a, owner, status));
 }
 
 /* Sets ItemCount and the size of t or of one of its indexes. `stored` has their rows, or is NULL if

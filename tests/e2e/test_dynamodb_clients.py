@@ -102,6 +102,31 @@ def test_javascript(node_modules, environment):
     run('node', FILES / 'main.js', env=environment)
 
 
+def test_terraform(environment, tmp_path):
+    folder = helenus.ROOT / 'build/opentofu'
+    environment |= {'TF_VAR_endpoint': environment['AWS_ENDPOINT_URL'], 'HOME': str(tmp_path),
+                    'AWS_EC2_METADATA_DISABLED': 'true'}
+    db = dynamo.client(environment['AWS_ENDPOINT_URL'], key=environment['AWS_ACCESS_KEY_ID'],
+                       secret=environment['AWS_SECRET_ACCESS_KEY'])
+
+    def tofu(*words):
+        run(str(folder / 'bin/tofu'), *words, '-no-color', cwd=tmp_path, env=environment)
+
+    shutil.copy(FILES / 'tables.tf', tmp_path)
+    tofu('init', f'-plugin-dir={folder / "plugins"}')
+    tables = []
+    for changed in 'false', 'true':
+        environment['TF_VAR_changed'] = changed
+        tofu('apply', '-auto-approve')
+        tofu('plan', '-detailed-exitcode')  # its status is 2 unless the plan is empty
+        tables.append(db.describe_table(TableName='prod-orders')['Table'])
+    assert tables[0]['TableId'] == tables[1]['TableId']
+    assert [x['IndexName'] for t in tables for x in t['GlobalSecondaryIndexes']] == [
+        'by-status', 'by-product']
+    tofu('destroy', '-auto-approve')
+    assert db.list_tables()['TableNames'] == []
+
+
 def test_pynamodb(python, environment, tmp_path):
     run(python, '-m', 'pytest', shutil.copy(FILES / 'models.py', tmp_path), cwd=tmp_path,
         env=environment)
