@@ -15,6 +15,7 @@ import pytest
 
 import cqlwire
 import dynamo
+import pages
 from clusters import eventually
 from dynamo import S, refused, values
 from test_cidrs import ENFORCE, nodetool, options as cidr_options
@@ -427,6 +428,25 @@ def test_tls(make_site):
     site.url = site.url.replace('http:', 'https:')
     assert site.client(key, verify=str(FILES / 'ca.pem')).list_tables()['TableNames'] == []
     refused(WRONG, site.client((key[0], 'wrong'), verify=str(FILES / 'ca.pem')).list_tables)
+
+
+def test_the_first_key_of_the_manual_can_create_a_table(make_cluster):
+    cluster = make_cluster({'datacenter1': 3}, 'authenticator=PasswordAuthenticator',
+                           f'dynamodb_port={dynamo.PORT}')
+    root = cluster.wire(cluster.nodes[0], login=('cassandra', 'cassandra'))
+    steps = pages.block((pages.MANUAL / 'authentication.md').read_text(),
+                        'CREATE KEYSPACE IF NOT EXISTS dynamodb')
+    results = [root.query(statement) for statement in steps.split(';')[:-1]]
+    key, secret = (value.decode() for value in results[-1].rows[0])
+    db = dynamo.client(dynamo.url_of(cluster.nodes[0]), key=key, secret=secret)
+    table = db.create_table(
+        TableName='Orders', BillingMode='PAY_PER_REQUEST',
+        KeySchema=[{'AttributeName': 'id', 'KeyType': 'HASH'}],
+        AttributeDefinitions=[{'AttributeName': 'id', 'AttributeType': 'S'}])['TableDescription']
+    assert table['WarmThroughput']['ReadUnitsPerSecond'] == 12000
+    assert db.describe_table(TableName='Orders')['Table']['WarmThroughput']['Status'] == 'ACTIVE'
+    eventually(lambda: b"'datacenter1': '3'" in
+               root.query('DESCRIBE ONLY KEYSPACE dynamodb').rows[0][-1])
 
 
 def test_all_nodes_know_a_key(make_cluster):
