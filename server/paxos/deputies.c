@@ -84,37 +84,43 @@ static void take_reply(struct sender *sender, struct message *m)
     errand_free(x);
 }
 
-static void begin(struct deputies *d, struct message *m, uint8_t count)
+/* Takes over the request, which the offer points into. */
+static void begin(struct deputies *d, struct message *m, struct buf request,
+                  const struct offer *offer, struct mono_us limit)
 {
-    struct errand *x = xcalloc(1, sizeof *x + count * sizeof *x->questions);
+    struct errand *x = xcalloc(1, sizeof *x + offer->count * sizeof *x->questions);
     x->sender.reply = take_reply;
     x->deputies = d;
     x->asked = m;
     x->epoch = m->epoch;
     x->deadline = m->deadline;
-    buf_put_bytes(&x->request, buf_bytes(&container_of(m, struct message_bytes, head)->request));
-    err_t err = offer_get(buf_bytes(&x->request), d->shard->host.now, &x->offer, &x->deputy.limit);
-    ensure(err == OK);
-    x->deputy.basis = x->offer.basis;
-    x->deputy.voters = UINT32_MAX >> (ROUND_VOTERS_MAX - count);
-    x->deputy.needed = x->offer.needed;
+    x->request = request;
+    x->offer = *offer;
+    x->deputy.limit = limit;
+    x->deputy.basis = offer->basis;
+    x->deputy.voters = UINT32_MAX >> (ROUND_VOTERS_MAX - offer->count);
+    x->deputy.needed = offer->needed;
     d->count++;
-    ask(x, x->deputy.voters, x->offer.prepare);
+    ask(x, x->deputy.voters, offer->prepare);
 }
 
 void deputies_serve(struct deputies *d, struct message *m)
 {
     struct shard *s = d->shard;
+    struct buf request = {0};
     struct offer offer;
     struct mono_us limit;
-    err_t err = offer_get(buf_bytes(&container_of(m, struct message_bytes, head)->request),
-                          s->host.now, &offer, &limit);
+    buf_put_bytes(&request, buf_bytes(&container_of(m, struct message_bytes, head)->request));
+    err_t err = offer_get(buf_bytes(&request), s->host.now, &offer, &limit);
     for (uint8_t i = 0; err == OK && i < offer.count; i++)
         err = view_member(s->host.coord.view, offer.voters[i]) ? OK : ERR_STALE_EPOCH;
-    if (err != OK)
-        message_reply(&s->out, m, err);
-    else if (offer.count == 0 || limit.us <= s->host.now.mono.us)
+    if (err == OK && offer.count > 0 && limit.us > s->host.now.mono.us) {
+        begin(d, m, request, &offer, limit);
+        return;
+    }
+    buf_free(&request);
+    if (err == OK)
         report(s, m, &(struct deputy){0});
     else
-        begin(d, m, offer.count);
+        message_reply(&s->out, m, err);
 }
