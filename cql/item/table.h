@@ -1,8 +1,9 @@
 /* The definition of a table of items. It is the JSON of a CreateTable request, as later requests
  * have changed it, with these additions: Revision, CreationDateTime,
- * LastUpdateToPayPerRequestDateTime, TimeToLiveAttribute and the members of its streams (stream.h).
- * The table option `dynamodb` stores it, and the table's views follow from it (cql/schema/items.h).
- * Stored definitions must stay readable, so no check here may become stricter. */
+ * LastUpdateToPayPerRequestDateTime, TimeToLiveAttribute, RecoveryPeriodInDays and the members of
+ * its streams (stream.h). The table option `dynamodb` stores it, and the table's views follow from
+ * it (cql/schema/items.h). Stored definitions must stay readable, so no check here may become
+ * stricter. */
 #ifndef CQL_ITEM_TABLE_H
 #define CQL_ITEM_TABLE_H
 

@@ -275,6 +275,8 @@ void admin_see_to_clients(struct admin *a, struct now now);
 /* Follows the setting of the continuous backup, and notes when the schema changes. It is called in
  * each turn, and is in server/backup/commands/continuous.c. */
 void admin_see_to_backup(struct admin *a, struct now now);
+/* Returns the reply to ADMIN_RECOVERY (server/shard/admin_recovery.h). */
+struct bytes admin_recovery_window(struct admin *a, struct now now, struct arena *arena);
 struct mono_us admin_deadline(const struct admin *a);
 /* Calls then() at the given time, as it would be called after a question. The sleep ends early when
  * the client goes away, and at admin_wake() or admin_wake_all(). */

@@ -337,6 +337,8 @@ struct control_listener {
     bool (*before_schema)(void *ctx, struct now now, struct schema *was, struct schema *is);
     /* Returns the reply to ADMIN_SNAPSHOTS (server/shard/admin_snapshots.h). */
     struct bytes (*snapshots)(void *ctx, struct arena *a);
+    /* Returns the reply to ADMIN_RECOVERY (server/shard/admin_recovery.h). */
+    struct bytes (*recovery)(void *ctx, struct now now, struct arena *a);
     void *ctx;
 };
 void control_set_listener(struct control *c, struct control_listener listener);

@@ -149,6 +149,9 @@ void control_admin(struct control *c, struct message *m)
     if (a->call == ADMIN_SNAPSHOTS)
         a->data =
             c->listener.snapshots ? c->listener.snapshots(c->listener.ctx, &a->arena) : BYTES_NULL;
+    else if (a->call == ADMIN_RECOVERY)
+        a->data = c->listener.recovery ? c->listener.recovery(c->listener.ctx, c->now, &a->arena)
+                                       : BYTES_NULL;
     else
         a->result = control_gossip_json(c, c->now);
     message_reply(&c->out, m, OK);

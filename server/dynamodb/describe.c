@@ -216,19 +216,6 @@ err_t serve_list_tags_of_resource(struct call *c)
     return call_respond_with(c, "Tags", tags ? tags : json_new(&c->arena, JSON_LIST));
 }
 
-/* Tools such as Terraform ask this of every table. Backups are made with nodetool instead. */
-err_t serve_describe_continuous_backups(struct call *c)
-{
-    struct bytes name = json_get_text(c->parameters, "TableName");
-    if (call_table_in(c, c->schema, name) == NULL)
-        return call_fail(c, API_TABLE_NOT_FOUND, "Table not found: %.*s", BYTES_FMT(name));
-    buf_put_str(&c->out, "{\"ContinuousBackupsDescription\":{"
-                         "\"ContinuousBackupsStatus\":\"ENABLED\","
-                         "\"PointInTimeRecoveryDescription\":"
-                         "{\"PointInTimeRecoveryStatus\":\"DISABLED\"}}}");
-    return OK;
-}
-
 /* The client is to keep the endpoint that it uses, which may be a load balancer. */
 err_t serve_describe_endpoints(struct call *c)
 {

@@ -635,6 +635,11 @@ static struct bytes snapshots_of(void *ctx, struct arena *a)
     return snapshot_list_entries(&all, a);
 }
 
+static struct bytes recovery_of(void *ctx, struct now now, struct arena *a)
+{
+    return admin_recovery_window(&((struct server *)ctx)->admin, now, a);
+}
+
 static err_t open_admin(struct server *s, struct fail *fail)
 {
     struct thread *t = server_thread_of(s, ENDPOINT_CONTROL);
@@ -662,8 +667,8 @@ static err_t open_admin(struct server *s, struct fail *fail)
     };
     admin_init(&s->admin, &o, thread_clocks());
     s->machines.admin = &s->admin_sender;
-    control_set_listener(control,
-                         (struct control_listener){check_loss, before_schema, snapshots_of, s});
+    control_set_listener(control, (struct control_listener){check_loss, before_schema, snapshots_of,
+                                                            recovery_of, s});
     if (s->admin_http == NULL)
         return OK;
     TRY(admin_http_open(s->admin_http, s->config, &s->admin, send_questions, s, &s->arena, fail));

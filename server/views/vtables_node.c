@@ -2,6 +2,7 @@
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_cidrs.h"
 #include "server/shard/admin_metrics.h"
+#include "server/shard/admin_recovery.h"
 #include "server/shard/admin_snapshots.h"
 #include "server/shard/shard.h"
 #include "server/views/vtables_make.h"
@@ -344,6 +345,25 @@ static void make_snapshots(struct maker *mk, const struct table *t, const struct
         put_snapshot(mk, t, &entries[i]);
 }
 
+/* --- continuous_backup ------------------------------------------------------------------------ */
+
+static void make_recovery(struct maker *mk, const struct table *t, const struct view *v,
+                          const struct asked_table *x, const struct asked_answers *answers)
+{
+    (void)v, (void)x;
+    if (answers->data_count == 0)
+        return;
+    const struct recovery_window *w = (const void *)answers->data[0].p;
+    struct made_row r = row_new(t, &mk->arena);
+    set_str(&r, "key", "cluster");
+    set(&r, "keep_seconds", value_of_i64(r.a, w->keep_s));
+    if (w->latest_ms) {
+        set(&r, "earliest", value_of_i64(r.a, w->earliest_ms));
+        set(&r, "latest", value_of_i64(r.a, w->latest_ms));
+    }
+    vtables_put_row(mk, t, r.values);
+}
+
 static const struct asked_table tables[] = {
     {"thread_pools", ADMIN_METRICS, .all = true, .make_of = make_pools},
     {"batch_metrics", ADMIN_METRICS, .all = true, .make_of = make_batches},
@@ -354,6 +374,7 @@ static const struct asked_table tables[] = {
     {"queries", ADMIN_QUERIES, .all = true, .make = make_queries},
     {"lost_writes", ADMIN_LOST_WRITES, .all = true, .make = make_lost_writes},
     {"snapshots", ADMIN_SNAPSHOTS, ENDPOINT_CONTROL, .make_of = make_snapshots},
+    {"continuous_backup", ADMIN_RECOVERY, ENDPOINT_CONTROL, .make_of = make_recovery},
     {"sstable_tasks", ADMIN_UPKEEP, .all = true, .make = make_tasks},
     {"compaction_history", ADMIN_COMPACTION_HISTORY, .all = true, .keyspace = "system",
      .make = make_history},

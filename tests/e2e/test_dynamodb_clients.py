@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import sys
 import tarfile
+import urllib.parse
 
 import pytest
 
@@ -19,6 +20,7 @@ import helenus
 import machines
 import networks
 import pages
+from test_backup import nodetool
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 FILES = helenus.HERE / 'dynamodb'
@@ -113,6 +115,8 @@ def test_terraform(environment, tmp_path):
         run(str(folder / 'bin/tofu'), *words, '-no-color', cwd=tmp_path, env=environment)
 
     shutil.copy(FILES / 'tables.tf', tmp_path)
+    nodetool(urllib.parse.urlsplit(db.meta.endpoint_url).hostname, '-u', 'cassandra', '-pw',
+             'cassandra', 'backup', '--continuous', tmp_path / 'backups')
     tofu('init', f'-plugin-dir={folder / "plugins"}')
     tables = []
     for changed in 'false', 'true':

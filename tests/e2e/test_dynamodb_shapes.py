@@ -17,6 +17,7 @@ import pytest
 import dynamo
 from clusters import eventually
 from dynamo import INVALID, N, S, definitions, index, key_schema, values
+from test_cidrs import nodetool
 
 SHAPES = pathlib.Path(__file__).parents[2] / 'server/dynamodb/shapes.def'
 # What cannot change an outcome, and why.
@@ -25,7 +26,8 @@ WITHOUT_EFFECT = {
     'ShardFilter.ShardId': 'no shard has children',
 }
 VARYING = {'TableId', 'CreationDateTime', 'LastUpdateToPayPerRequestDateTime', 'LatestStreamLabel',
-           'LatestStreamArn', 'NextShardIterator', 'IndexStatus', 'Backfilling', 'Status'}
+           'LatestStreamArn', 'NextShardIterator', 'IndexStatus', 'Backfilling', 'Status',
+           'EarliestRestorableDateTime', 'LatestRestorableDateTime'}
 ABSENT = object()
 
 
@@ -147,6 +149,8 @@ def table_examples():
     yield 'DeleteTable', OLD
     yield 'UpdateTimeToLive', {**OLD,
                                'TimeToLiveSpecification': {'Enabled': True, 'AttributeName': 't'}}
+    yield 'UpdateContinuousBackups', {**OLD, 'PointInTimeRecoverySpecification': {
+        'PointInTimeRecoveryEnabled': True, 'RecoveryPeriodInDays': 7}}
     yield 'TagResource', {'ResourceArn': arn('old'), 'Tags': [{'Key': 'c', 'Value': 'd'}]}
     yield 'UntagResource', {'ResourceArn': arn('old'), 'TagKeys': ['a']}
 
@@ -349,8 +353,9 @@ def find_ignored(examples):
 
 
 @pytest.mark.slow
-def test_every_member_and_enum_value_is_used_or_refused():
+def test_every_member_and_enum_value_is_used_or_refused(tmp_path):
     with dynamo.own_node('--auto-snapshot', 'false') as node:
+        nodetool(node, 'backup', '--continuous', tmp_path)
         site = Site(node.url)
         site.must('CreateTable', {**THINGS, **INDEXED})
         for name in 'stream1', 'stream2':

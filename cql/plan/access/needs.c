@@ -68,7 +68,8 @@ static bool is_readable_by_all(const struct table *t)
     for (size_t i = 0; i < sizeof system / sizeof *system; i++)
         if (bytes_equal_str(t->keyspace, "system") && bytes_equal_str(t->name, system[i]))
             return true;
-    return false;
+    return bytes_equal_str(t->keyspace, "system_views") &&
+           bytes_equal_str(t->name, "continuous_backup");
 }
 
 /* A view, and a log, shows what its base table holds. */

@@ -9,6 +9,7 @@
 #include "server/backup/commands/backup_io.h"
 #include "server/backup/documents/progress.h"
 #include "server/backup/documents/setting.h"
+#include "server/shard/admin_recovery.h"
 
 /* Returns the cluster's setting in the arena, or NULL if it has none. */
 const struct backup_setting *continuous_setting(const struct admin *a, struct arena *arena);
@@ -18,6 +19,8 @@ struct continuous_health {
     /* The newest moment to which all keyspaces can be restored, and when the newest base with all
      * of them began. Both are 0 before the first base. */
     int64_t restorable_ms, base_ms;
+    /* It ends with the newest moment that the logs cover, and has no gap in any node's log. */
+    struct recovery_window window;
     const char *problem; /* on any node; NULL if all is well */
 };
 /* Returns false if the cluster has no continuous backup. */
@@ -101,6 +104,8 @@ void continuous_set_problem(struct continuous *c, struct continuous_loop *loop, 
 void continuous_announce(struct continuous *c);
 /* Returns the size of the logs that all members have archived since the newest base. */
 uint64_t continuous_log_bytes(const struct continuous *c);
+/* Returns the first moment from which no member knows of a gap in its log, or 0 without a base. */
+int64_t continuous_earliest_ms(const struct continuous *c);
 /* Is called at each epoch. True if the logs will never have all writes since the last base,
  * although no node has lost a part of its own. */
 bool continuous_is_broken_by_epoch(struct continuous *c);

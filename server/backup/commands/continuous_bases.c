@@ -128,10 +128,14 @@ static bool can_complete_base(const struct continuous *c)
 /* The base is newer than any that was noted before. */
 static void note_base(struct continuous *c, const struct manifest_head *base)
 {
+    struct archive_progress *p = &c->progress;
     names_free(&c->left_out);
     names_add_all(&c->left_out, &base->left_out);
-    if (base->left_out.count == 0)
-        c->progress.base_ms = base->created_ms;
+    if (base->left_out.count)
+        return;
+    if (p->earliest_ms == 0 || p->base_ms < p->gap_ms)
+        p->earliest_ms = base->finished_ms + BASE_MARGIN_MS;
+    p->base_ms = base->created_ms;
 }
 
 /* known_ms: the base that the node knew before it noted some. */
@@ -149,6 +153,8 @@ void continuous_note_base(struct admin *a, const char *location, const struct ma
         base->created_ms < c->setting->since_ms || base->created_ms < c->progress.base_ms)
         return;
     int64_t known_ms = c->progress.base_ms;
+    if (c->progress.earliest_ms == 0) /* it has not listed the bases that others have taken */
+        c->progress.earliest_ms = continuous_earliest_ms(c);
     note_base(c, base);
     restart_count(c, known_ms);
 }
@@ -159,7 +165,8 @@ static const struct catalog_entry *note_bases(struct continuous *c, int64_t now_
 {
     const struct catalog_entry *newest = NULL;
     int64_t known_ms = c->progress.base_ms;
-    note_base(c, &(struct manifest_head){0});
+    names_free(&c->left_out);
+    c->progress.base_ms = c->progress.earliest_ms = 0;
     catalog_for_each (b, &c->catalog) {
         if (!b->head.is_base || strcmp(b->head.cluster.id, c->setting->cluster_id) != 0)
             continue;

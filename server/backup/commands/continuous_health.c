@@ -38,6 +38,7 @@ static struct archive_report own_report(const struct continuous *c, struct arena
                                    .covered_ms =
                                        p->gap_ms > p->base_ms ? p->gap_began_ms : p->from_ms,
                                    .base_ms = p->base_ms,
+                                   .earliest_ms = p->earliest_ms,
                                    .log_bytes = p->log_bytes,
                                    .problem = own_problem(c, a)};
 }
@@ -85,6 +86,18 @@ uint64_t continuous_log_bytes(const struct continuous *c)
     }
     arena_free(&a);
     return bytes;
+}
+
+int64_t continuous_earliest_ms(const struct continuous *c)
+{
+    const struct view *v = control_view(c->admin->control);
+    struct arena a = {0};
+    int64_t ms = c->progress.earliest_ms;
+    for (uint32_t i = 0; i < v->members_count; i++)
+        if (i != v->self)
+            ms = later_of(ms, report_of(c, &v->members[i], &a).earliest_ms);
+    arena_free(&a);
+    return ms;
 }
 
 /* Returns up to when enough of these replicas have archived their logs. */
@@ -190,6 +203,16 @@ static const char *problem_of_age(const struct continuous *c, const struct keysp
     return NULL;
 }
 
+/* Another node may have removed the bases from before the time that is kept. */
+static struct recovery_window window_of(const struct continuous *c, int64_t latest_ms)
+{
+    int64_t keep_s = c->setting->keep_s, earliest_ms = continuous_earliest_ms(c),
+            from_ms = later_of(earliest_ms, c->admin->now.wall.us / 1000 - keep_s * 1000);
+    return earliest_ms && from_ms <= latest_ms
+               ? (struct recovery_window){keep_s, from_ms, latest_ms}
+               : (struct recovery_window){.keep_s = keep_s};
+}
+
 bool continuous_health(const struct admin *a, struct arena *arena, struct continuous_health *out)
 {
     const struct continuous *c = a->continuous;
@@ -214,6 +237,7 @@ bool continuous_health(const struct admin *a, struct arena *arena, struct contin
     const struct keyspace *last = find_last_keyspace(v, covered_ms, &all_ms);
     int64_t moment_ms = later_of(all_ms - SETTLE_MS, out->base_ms);
     out->restorable_ms = out->base_ms ? moment_ms : 0;
+    out->window = window_of(c, all_ms - SETTLE_MS);
     if (out->problem == NULL)
         out->problem = problem_of_age(c, last, later_of(moment_ms, c->setting->since_ms), arena);
     return true;
@@ -231,4 +255,11 @@ json_t *continuous_status(const struct admin *a, struct arena *arena)
                      (int)c->setting->by_volume, "sent_ms", (json_int_t)c->progress.from_ms,
                      "unsent_bytes", c->unsent_bytes, "restorable_ms", (json_int_t)h.restorable_ms,
                      "base_ms", (json_int_t)h.base_ms, "problem", h.problem);
+}
+
+struct bytes admin_recovery_window(struct admin *a, struct now now, struct arena *arena)
+{
+    struct continuous_health *h = arena_new(arena, struct continuous_health);
+    a->now = now;
+    return continuous_health(a, arena, h) ? bytes_of(&h->window, sizeof h->window) : BYTES_NULL;
 }

@@ -19,6 +19,8 @@ void archive_progress_members(struct codec *c, void *value)
         codec_time(c, "base_ms", &p->base_ms);
         codec_time(c, "gap_began_ms", &p->gap_began_ms);
     }
+    if (codec_has(c, "earliest_ms", p->earliest_ms != 0))
+        codec_time(c, "earliest_ms", &p->earliest_ms);
     if (codec_has(c, "log_bytes", p->log_bytes != 0))
         codec_count(c, "log_bytes", &p->log_bytes);
 }
@@ -29,6 +31,8 @@ void archive_report_members(struct codec *c, void *value)
     codec_text(c, "id", &p->setting_id, NULL);
     codec_time(c, "base_ms", &p->base_ms);
     codec_time(c, "covered_ms", &p->covered_ms);
+    if (codec_has(c, "earliest_ms", p->earliest_ms != 0))
+        codec_time(c, "earliest_ms", &p->earliest_ms);
     if (codec_has(c, "log_bytes", p->log_bytes != 0))
         codec_count(c, "log_bytes", &p->log_bytes);
     codec_optional_text(c, "problem", &p->problem, NULL);

@@ -18,6 +18,8 @@ struct archive_progress {
     int64_t gap_ms;
     /* When the newest base with all keyspaces began, and when the first gap after it did; or 0. */
     int64_t base_ms, gap_began_ms;
+    /* The first moment that the bases up to that one serve without a gap in this log; or 0. */
+    int64_t earliest_ms;
     /* The size of the chunks that the node has stored since it learned of that base. */
     uint64_t log_bytes;
     /* The epoch of the last state that was sent, and 1 if a later one is still to be sent. */
@@ -30,7 +32,8 @@ struct archive_report {
     const char *setting_id;
     int64_t base_ms;
     int64_t covered_ms;  /* the node's log is archived without a gap from that base to this time */
-    uint64_t log_bytes;  /* as in struct archive_progress */
+    int64_t earliest_ms; /* as in struct archive_progress */
+    uint64_t log_bytes;  /* likewise */
     const char *problem; /* or NULL */
 };
 

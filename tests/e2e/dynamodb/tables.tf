@@ -69,4 +69,9 @@ resource "aws_dynamodb_table" "orders" {
     attribute_name = "expires"
     enabled        = !var.changed
   }
+
+  point_in_time_recovery {
+    enabled                 = true
+    recovery_period_in_days = var.changed ? 7 : null
+  }
 }

@@ -102,11 +102,11 @@ static const struct sample {
      .optional = "'key_file'"},
     {.members = archive_progress_members,
      .text = "{'id':" RUN ",'lacks_state':0,'epoch':1,'from_ms':2,'segment':3,'offset':4,"
-             "'part':5,'gap_ms':6,'base_ms':7,'gap_began_ms':8}",
-     .optional = "'epoch' 'base_ms'"},
+             "'part':5,'gap_ms':6,'base_ms':7,'gap_began_ms':8,'earliest_ms':9}",
+     .optional = "'epoch' 'base_ms' 'earliest_ms'"},
     {.members = archive_report_members,
-     .text = "{'id':" RUN ",'base_ms':1,'covered_ms':2,'problem':'p'}",
-     .optional = "'problem'"},
+     .text = "{'id':" RUN ",'base_ms':1,'covered_ms':2,'earliest_ms':3,'problem':'p'}",
+     .optional = "'earliest_ms' 'problem'"},
     {.members = restore_progress_members,
      .text = "{'command':'a','source':'b','targets':'c','began_ms':1,'done':2,"
              "'generation':0,'consistency':'ONE',"
