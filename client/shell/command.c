@@ -313,7 +313,11 @@ struct bytes command_select_keyspace(const struct splitter *s, const struct stat
 
 bool command_is_secret(const struct splitter *s, const struct statement *st)
 {
+    enum { NEW_KEY_TOKENS = 6 }; /* CREATE ACCESS KEY FOR role ; */
     bool login = is_word(splitter_token(s, st->first), "login"), password = false;
+    if (st->end - st->first > NEW_KEY_TOKENS && is_word(splitter_token(s, st->first), "create") &&
+        is_word(splitter_token(s, st->first + 1), "access"))
+        return true;
     for (size_t i = st->first; i < st->end; i++) {
         enum token_kind kind = s->tokens[i].kind;
         if (kind == TOKEN_IDENTIFIER && is_word(splitter_token(s, i), "password"))

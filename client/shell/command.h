@@ -53,7 +53,7 @@ void command_parse(const struct splitter *s, const struct statement *st, struct 
 struct bytes command_select_keyspace(const struct splitter *s, const struct statement *st,
                                      struct arena *a);
 /* Must this statement stay out of the history? It holds a password: LOGIN with one, PASSWORD =
- * '…'. */
+ * '…', or a CREATE ACCESS KEY with more than its role. */
 bool command_is_secret(const struct splitter *s, const struct statement *st);
 
 #endif

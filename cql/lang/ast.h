@@ -667,10 +667,11 @@ struct ast_identity {
     bool if_exists;
 };
 
-/* CREATE ACCESS KEY FOR role, LIST ACCESS KEYS [FOR role] and DROP ACCESS KEY [IF EXISTS] 'id'. */
+/* CREATE ACCESS KEY FOR role, CREATE ACCESS KEY 'id' FOR role WITH PASSWORD = 'secret',
+ * LIST ACCESS KEYS [FOR role] and DROP ACCESS KEY [IF EXISTS] 'id'. */
 struct ast_access_key {
     struct ast_name role;
-    struct bytes id;
+    struct bytes id, secret; /* null unless they are given */
     bool if_exists;
 };
 

@@ -6,6 +6,7 @@
  * so the whole stays linear in the text. */
 #include "cql/lang/grammar.h"
 #include "cql/lang/parse_priv.h"
+#include "cql/lang/redact.h"
 
 /* --- Looking ahead ---------------------------------------------------------------------------- */
 
@@ -228,7 +229,13 @@ err_t cql_parse(struct bytes text, struct arena *arena, struct ast_statement **o
                 struct fail *fail)
 {
     struct parse p = {.arena = arena, .fail = fail};
-    TRY(run(&p, 0, text));
+    err_t err = run(&p, 0, text);
+    if (err != OK && cql_mentions_new_key(text))
+        return fail_set(fail, err,
+                        "Expected CREATE ACCESS KEY FOR <role>, or CREATE ACCESS KEY '<id>' FOR "
+                        "<role> WITH PASSWORD = '<secret>'. The statement is not quoted, because "
+                        "it may contain a secret");
+    TRY(err);
     ensure(p.statement != NULL);
     p.statement->markers = p.markers.items;
     p.statement->markers_count = p.markers.count;

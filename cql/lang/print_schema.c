@@ -598,12 +598,17 @@ static void print_identity(struct buf *out, const struct ast_statement *s)
 static void print_access_key(struct buf *out, const struct ast_statement *s)
 {
     put_text(out, ast_statement_text(s->kind));
-    if (s->kind == AST_DROP_ACCESS_KEY) {
+    if (!bytes_is_null(s->access_key.id)) {
         put_text(out, s->access_key.if_exists ? " IF EXISTS " : " ");
         cql_quote_string(out, s->access_key.id);
-    } else if (ast_name_present(s->access_key.role)) {
+    }
+    if (ast_name_present(s->access_key.role)) {
         put_text(out, " FOR ");
         print_role_name(out, s->access_key.role);
+    }
+    if (!bytes_is_null(s->access_key.secret)) {
+        put_text(out, " WITH PASSWORD = ");
+        cql_quote_string(out, s->access_key.secret);
     }
 }
 

@@ -5,14 +5,43 @@
 #include "cql/lang/grammar.h"
 #include "cql/lang/parse_priv.h"
 
-/* Returns the offset after the first "password", or 0 if there is none. */
+/* Returns the offset after the words if they stand at `at`, and otherwise 0. The words are in lower
+ * case, and a blank in them matches any white space. */
+static size_t end_of_words(struct bytes text, size_t at, const char *words)
+{
+    for (; *words; words++) {
+        size_t from = at;
+        while (*words == ' ' && at < text.n && text.p[at] <= ' ')
+            at++;
+        if (*words != ' ' && at < text.n && (text.p[at] | 0x20) == *words)
+            at++;
+        if (at == from)
+            return 0;
+    }
+    return at;
+}
+
+/* Returns the offset after the first occurrence of the words, or 0 if there is none. */
+static size_t find_words(struct bytes text, const char *words)
+{
+    for (size_t i = 0, end; i < text.n; i++)
+        if ((text.p[i] | 0x20) == *words && (end = end_of_words(text, i, words)))
+            return end;
+    return 0;
+}
+
+#define CREATE_KEY "create access key"
+
+/* Returns the offset after which a password may stand, or 0 if there is none. */
 static size_t end_of_keyword(struct bytes text)
 {
-    const struct bytes word = bytes_str("password");
-    for (size_t i = 0; i + word.n <= text.n; i++)
-        if ((text.p[i] | 0x20) == 'p' && bytes_equal_nocase(bytes_of(text.p + i, word.n), word))
-            return i + word.n;
-    return 0;
+    size_t password = find_words(text, "password"), key = find_words(text, CREATE_KEY);
+    return key && (password == 0 || key < password) ? key : password;
+}
+
+bool cql_mentions_new_key(struct bytes text)
+{
+    return find_words(text, CREATE_KEY) != 0;
 }
 
 bool cql_mentions_password(struct bytes text)

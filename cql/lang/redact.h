@@ -4,12 +4,15 @@
 
 #include "cql/base/arena.h"
 
-/* True if the text has the word "password", in any case. The text may be anything. Quotes and
- * tokens are ignored, because a mistyped statement contains its password all the same. */
+/* True if the text has the word "password", in any case, or cql_mentions_new_key(). The text may be
+ * anything. Quotes and tokens are ignored, because a mistyped statement contains its password all
+ * the same. */
 bool cql_mentions_password(struct bytes text);
+/* True if it has the words CREATE ACCESS KEY, behind which a secret may be in any place. */
+bool cql_mentions_new_key(struct bytes text);
 
 /* Returns text, or if it mentions a password, a copy in a that ends with "PASSWORD *******", as in
- * Cassandra's audit log. */
+ * Cassandra's audit log, or with "CREATE ACCESS KEY *******". */
 struct bytes cql_redact(struct bytes text, struct arena *a);
 
 /* Returns a valid statement with the same meaning, in which asterisks replace each sequence of

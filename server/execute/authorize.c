@@ -193,11 +193,19 @@ static err_t ask_for_hash(struct request *r, struct bytes name, struct bytes key
                                                     .keyspace = arena_dup(&r->arena, keyspace)});
 }
 
+/* A given secret reaches control as a generated one does, and not as a part of the text. */
 static err_t ask_for_key(struct request *r)
 {
-    return ask_to_make(r,
-                       (struct message_password){.key = arena_new(&r->arena, struct access_key),
-                                                 .role = r->statement->ast->access_key.role.text});
+    const struct ast_statement *s = r->statement->ast;
+    struct message_password m = {.key = arena_new(&r->arena, struct access_key),
+                                 .role = s->access_key.role.text};
+    if (bytes_is_null(s->access_key.id))
+        return ask_to_make(r, m);
+    TRY(access_given_key(s, m.key, &r->fail));
+    r->password = arena_new(&r->arena, struct message_password);
+    *r->password = m;
+    execute_change(r, access_text_without_secret(s, &r->arena), BYTES_NULL);
+    return OK;
 }
 
 void access_execute(struct request *r, struct bytes text, struct bytes keyspace)
@@ -259,7 +267,7 @@ static void respond_with_key(struct request *r, const struct access_key *key)
 void access_respond_changed(struct request *r)
 {
     const struct ast_statement *s = r->statement->ast;
-    if (s->kind == AST_CREATE_ACCESS_KEY) {
+    if (s->kind == AST_CREATE_ACCESS_KEY && bytes_is_null(s->access_key.id)) {
         respond_with_key(r, r->password->key);
         return;
     }

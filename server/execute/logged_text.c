@@ -4,6 +4,7 @@
 
 #include "cql/access/access.h"
 #include "cql/lang/redact.h"
+#include "cql/plan/access/access_change.h"
 
 static bool uses_system_auth(const struct statement *s)
 {
@@ -22,6 +23,10 @@ struct logged_text logged_text(const struct statement *s, struct bytes text, str
                                     .hides_error = cql_mentions_password(text)};
     if (s->ast->kind == AST_DROP_ACCESS_KEY && !access_is_key_id(s->ast->access_key.id))
         return (struct logged_text){.text = bytes_str("DROP ACCESS KEY *******")};
+    if (s->ast->kind == AST_CREATE_ACCESS_KEY)
+        return (struct logged_text){.text = bytes_is_null(s->ast->access_key.id)
+                                                ? text
+                                                : access_text_without_secret(s->ast, a)};
     if (s->kind == STATEMENT_ACCESS || s->kind == STATEMENT_ACCESS_LIST)
         return (struct logged_text){.text = cql_redact(text, a)};
     return (struct logged_text){text, .is_replayable = true};

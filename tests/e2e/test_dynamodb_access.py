@@ -1,6 +1,7 @@
 """Access keys, signatures and permissions in DynamoDB's API."""
 
 import base64
+import concurrent.futures
 import datetime
 import email.utils
 import hashlib
@@ -18,7 +19,7 @@ import dynamo
 import pages
 from clusters import eventually
 from dynamo import S, refused, values
-from test_cidrs import ENFORCE, nodetool, options as cidr_options
+from test_cidrs import ENFORCE, nodetool, options as cidr_options, run
 from test_tls import FILES, options as tls_options
 
 PASSWORDS = ('--authenticator', 'PasswordAuthenticator')
@@ -27,6 +28,7 @@ DENIED, WRONG, UNKNOWN = ('AccessDeniedException', 'InvalidSignatureException',
                           'UnrecognizedClientException')
 INCOMPLETE = 'IncompleteSignatureException'
 NO_KEY = ('AKIAIOSFODNN7EXAMPLE', 'x' * 40)
+KEPT = ('AKIAMADEUPMADEUP0001', 'hush/Made+Up' + '0' * 28)
 ITEM = {'p': S('a')}
 
 
@@ -161,6 +163,62 @@ def test_keys_are_managed_like_passwords(site):
     site.cql(f"DROP ACCESS KEY '{given[0]}'", role='ann')
     site.cql(f"DROP ACCESS KEY '{own[0]}'", role='bob')
     assert site.listed('FOR ann') == [(ann[0], 'ann')]
+
+
+def given(key, of):
+    return f"CREATE ACCESS KEY '{key[0]}' FOR {of} WITH PASSWORD = '{key[1]}'"
+
+
+def test_only_a_superuser_gives_a_role_a_key_that_nobody_has(make_site):
+    site = make_site('--authorizer', 'AllowAllAuthorizer')
+    ann, _ = site.user('ann'), site.user('bob')
+    with pytest.raises(cqlwire.CqlError, match='Only superusers'):
+        site.cql(given(KEPT, 'ann'), role='ann')
+    for key, of, why in [
+            ((ann[0], KEPT[1]), 'bob', f'Access key {ann[0]} already exists'),
+            ((ann[0], KEPT[1]), 'ann', f'Access key {ann[0]} already exists'),
+            (KEPT, 'nobody', "Role nobody doesn't exist"),
+            *(((id, KEPT[1]), 'bob', '20 capital letters')
+              for id in ('', KEPT[0][1:], KEPT[0] + 'A', KEPT[0].lower())),
+            *(((KEPT[0], secret), 'bob', '40 characters')
+              for secret in ('', KEPT[1][1:], KEPT[1] + 'a', KEPT[1][1:] + ' ', 'é' * 20))]:
+        with pytest.raises(cqlwire.CqlError, match=why):
+            site.cql(given(key, of))
+    site.client(ann).list_tables()
+    refused(WRONG, site.client((ann[0], KEPT[1])).list_tables)
+    refused(UNKNOWN, site.client(KEPT).list_tables)
+    assert not site.cql(given(KEPT, 'bob')).rows
+    assert site.listed('FOR bob')[1:] == [(KEPT[0], 'bob')]
+    site.node.kill()
+    site.node.start()
+    site.client(KEPT).list_tables()
+
+
+def test_of_those_who_race_for_an_id_one_gets_it(make_cluster):
+    cluster = make_cluster({'dc1': 3}, 'authenticator=PasswordAuthenticator',
+                           f'dynamodb_port={dynamo.PORT}')
+    roots = [cluster.wire(node, login=('cassandra', 'cassandra')) for node in cluster.nodes]
+    for i in range(3):
+        roots[0].query(f'CREATE ROLE r{i} WITH LOGIN = true')
+
+    def create(key, i):
+        try:
+            return roots[i].query(given(key, f'r{i}')) is not None
+        except cqlwire.CqlError as e:
+            assert e.message == f'Access key {key[0]} already exists'
+            return False
+
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        for turn in range(5):
+            keys = [(f'{turn:020}', str(i) * 40) for i in range(3)]
+            won = list(pool.map(create, keys, range(3)))
+            assert won.count(True) == 1
+            i = won.index(True)
+            assert [row[1].decode() for row in roots[i].query('LIST ACCESS KEYS').rows
+                    if row[0].decode() == keys[i][0]] == [f'r{i}']
+            for key, has_won in zip(keys, won):
+                db = dynamo.client(dynamo.url_of(cluster.nodes[i]), 'dynamodb', *key)
+                db.list_tables() if has_won else refused(WRONG, db.list_tables)
 
 
 def test_signatures(site):
@@ -398,7 +456,7 @@ def test_secrets_stay_in_the_metadata(make_site, tmp_path):
     nodetool(node, 'backup', tmp_path / 'backup')
     nodetool(node, 'snapshot')
     nodetool(node, 'disablecontinuousbackup')
-    secret = key[1].encode()
+    secret = key[1][:12].encode()
     for schema in 'system_schema', 'system_virtual_schema':
         tables = site.cql(f'SELECT keyspace_name, table_name FROM {schema}.tables').rows
         for keyspace, table in tables:
@@ -419,7 +477,8 @@ def test_secrets_stay_in_the_metadata(make_site, tmp_path):
                      said)
     assert other.listed() == []
     refused(UNKNOWN, other.client(key).list_tables)
-    other.client(other.key('app')).put_item(TableName='things', Item=ITEM)
+    other.cql(given(key, 'app'))
+    other.client(key).put_item(TableName='things', Item=ITEM)
 
 
 def test_tls(make_site):

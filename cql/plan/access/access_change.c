@@ -273,12 +273,54 @@ static err_t grant_role(struct change *c)
 
 /* --- Access keys ------------------------------------------------------------------------------ */
 
+static err_t check_key_id(struct bytes id, struct fail *fail)
+{
+    return access_is_key_id(id)
+               ? OK
+               : fail_set(fail, ERR_INVALID,
+                          "The id of an access key has %d capital letters or digits",
+                          ACCESS_KEY_ID_BYTES);
+}
+
+err_t access_given_key(const struct ast_statement *s, struct access_key *out, struct fail *fail)
+{
+    static const char base64[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    struct bytes id = s->access_key.id, secret = s->access_key.secret;
+    bool is_secret = secret.n == ACCESS_KEY_SECRET_BYTES;
+    TRY(check_key_id(id, fail));
+    for (size_t i = 0; is_secret && i < secret.n; i++)
+        is_secret = memchr(base64, secret.p[i], strlen(base64)) != NULL;
+    if (!is_secret)
+        return fail_set(fail, ERR_INVALID,
+                        "The secret of an access key has %d characters, which are letters, digits, "
+                        "+ or /",
+                        ACCESS_KEY_SECRET_BYTES);
+    *out = (struct access_key){.has_secret = true};
+    memcpy(out->id, id.p, id.n);
+    memcpy(out->secret, secret.p, secret.n);
+    return OK;
+}
+
+struct bytes access_text_without_secret(const struct ast_statement *s, struct arena *a)
+{
+    struct ast_statement copy = *s;
+    struct buf text = buf_in(a);
+    copy.access_key.secret = bytes_str("*******");
+    if (!access_is_key_id(s->access_key.id))
+        copy.access_key.id = copy.access_key.secret;
+    ast_print(&text, &copy);
+    return buf_bytes(&text);
+}
+
 static err_t create_key(struct change *c)
 {
     struct bytes name = c->s->access_key.role.text;
     const struct access_role *role = access_role_named(c->who->access, name);
+    const struct access_key *other = access_find_key(c->who->access, access_key_id(c->new_key));
     if (role == NULL)
         return invalid(c, "Role ", name, " doesn't exist");
+    if (other)
+        return invalid(c, "Access key ", access_key_id(other), " already exists");
     struct access_key key = *c->new_key;
     key.created_s = wall_s(c->env->now);
     c->next = access_copy(c->who->access);
@@ -294,10 +336,7 @@ static err_t drop_key(struct change *c)
 {
     struct bytes id = c->s->access_key.id;
     const struct access_key *key = access_find_key(c->who->access, id);
-    if (!access_is_key_id(id))
-        return fail_set(c->fail, ERR_INVALID,
-                        "The id of an access key has %d capital letters or digits",
-                        ACCESS_KEY_ID_BYTES);
+    TRY(check_key_id(id, c->fail));
     if (key == NULL)
         return c->s->access_key.if_exists ? OK : invalid(c, "Access key ", id, " doesn't exist");
     c->next = access_copy(c->who->access);

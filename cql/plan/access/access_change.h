@@ -34,6 +34,14 @@ err_t access_generate_name(const struct ast_statement *s, struct prng *random, s
 struct bytes access_hashed_text(const struct ast_statement *s, struct bytes name, struct bytes hash,
                                 struct arena *a);
 
+/* Reads the id and the secret that a CREATE ACCESS KEY gives. Returns ERR_INVALID, with a message
+ * that repeats neither, if they lack the form that generated ones have. */
+err_t access_given_key(const struct ast_statement *s, struct access_key *out,
+                       struct fail *fail) MUST_USE;
+/* Returns the text of such a statement, in a, with asterisks for its secret. An id of the wrong
+ * form is replaced too, as it may be the secret. */
+struct bytes access_text_without_secret(const struct ast_statement *s, struct arena *a);
+
 /* Makes the rows of LIST. With none of them, Cassandra answers without a result. */
 err_t plan_access_list(const struct ast_statement *s, const struct schema *schema,
                        const struct requester *who, struct arena *a, struct describe_result *out,

@@ -482,6 +482,14 @@ static err_t need_credentials(const struct check *c, struct bytes name)
                : OK;
 }
 
+/* Anybody else could choose a weak secret, or take the id of a key that is still to be restored. */
+static err_t check_create_key(const struct check *c, const struct ast_access_key *k)
+{
+    return bytes_is_null(k->id) || is_super(c)
+               ? need_credentials(c, k->role.text)
+               : refuse(c, "Only superusers can create an access key with a given id and secret");
+}
+
 static err_t check_drop_key(const struct check *c, struct bytes id)
 {
     const struct access_key *key = access_find_key(c->who->access, id);
@@ -619,7 +627,7 @@ static err_t check_access(const struct check *c, const struct ast_statement *s)
     case AST_REVOKE_ROLE: return check_grant_role(c, &s->grant_role);
     case AST_GRANT_PERMISSIONS:
     case AST_REVOKE_PERMISSIONS: return check_permissions(c, &s->permissions);
-    case AST_CREATE_ACCESS_KEY: return need_credentials(c, s->access_key.role.text);
+    case AST_CREATE_ACCESS_KEY: return check_create_key(c, &s->access_key);
     case AST_DROP_ACCESS_KEY: return check_drop_key(c, s->access_key.id);
     default: return OK;
     }

@@ -266,7 +266,8 @@ static void report_keys(struct job *j, const struct access *now, const struct ac
     if (ids.n)
         job_warn(j,
                  "access keys of the role %.*s were not restored, because a backup does not "
-                 "contain their secrets: %.*s. Create new ones with CREATE ACCESS KEY",
+                 "contain their secrets: %.*s. Create each again with CREATE ACCESS KEY '<id>' "
+                 "FOR <role> WITH PASSWORD = '<secret>', or create new ones",
                  BYTES_FMT(saved->name), BYTES_FMT(buf_bytes(&ids)));
 }
 

@@ -499,6 +499,7 @@ static void dump_rest(struct buf *out, const struct ast_statement *s)
     case AST_LIST_ACCESS_KEYS:
         dump_name(out, s->access_key.role);
         dump_bytes(out, s->access_key.id);
+        dump_bytes(out, s->access_key.secret);
         buf_printf(out, "if%d ", s->access_key.if_exists);
         break;
     case AST_GRANT_ROLE:

@@ -28,6 +28,13 @@ static void test_passwords_are_hidden(void **state)
          "USE k; ALTER ROLE bob WITH PASSWORD *******"},
         {"CREATE ROLE bob", "CREATE ROLE bob"},
         {"password", "password *******"},
+        {"Create\n access  KEY 'secret' FOR a WITH PASSWORD = 'id'",
+         "Create\n access  KEY *******"},
+        {"CREATE ACCESS KEY 'id' FOR a WITH SECRET 'secret'", "CREATE ACCESS KEY *******"},
+        {"CREATE ACESS KEY 'id' WITH PASSWORD 'secret'",
+         "CREATE ACESS KEY 'id' WITH PASSWORD *******"},
+        {"LIST ACCESS KEYS FOR a", "LIST ACCESS KEYS FOR a"},
+        {"create access ke", "create access ke"},
     };
     struct arena a;
     arena_init(&a, 0);

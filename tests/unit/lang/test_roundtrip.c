@@ -41,7 +41,7 @@ static const char *const rules[][2] = {
      "ALTER TABLE $table ALTER $ie? $new CHECK $check& | ALTER TABLE $new ALTER $column DROP CHECK "
      "| "
      "CREATE ACCESS KEY FOR $new | DROP ACCESS KEY $ie? 'it''s' | LIST ACCESS KEYS | "
-     "LIST ACCESS KEYS FOR $new | "
+     "LIST ACCESS KEYS FOR $new | CREATE ACCESS KEY 'id' FOR $new WITH PASSWORD = 'it''s' | "
      "CREATE GENERATED ROLE WITH GENERATED PASSWORD | ALTER USER $new WITH GENERATED PASSWORD"},
     {"new", "a | between | check | column | comment | comments | field | for | generated | indexes "
             "| label | labels | security | superusers | transaction | let | then | end | commit"},

@@ -216,6 +216,9 @@ static void test_secrets(void **state)
         {"select password from t", false},
         {"select 'password' from t", false},
         {"select 'x' from t", false},
+        {"create access key for app;", false},
+        {"create access key 'id' for app with password = 'x';", true},
+        {"CREATE ACCESS KEY id FOR app WITH SECRET x;", true},
     };
     struct parsed p = {0};
     arena_init(&p.a, 0);
