@@ -1,6 +1,11 @@
 /* See table_label.h. */
 #include "cql/schema/table_label.h"
 
+#include "cql/base/ascii.h"
+#include "cql/schema/items.h"
+
+enum { OWN_NAME_BYTES_MIN = 3, OWN_NAME_BYTES_MAX = 255 };
+
 struct bytes table_label(const struct table *t, struct arena *a)
 {
     const struct table_traits *traits = table_traits(t);
@@ -12,4 +17,41 @@ struct bytes table_label(const struct table *t, struct arena *a)
     const uint8_t *hyphen = memchr(t->name.p, '-', t->name.n);
     struct bytes owner = hyphen ? bytes_of(t->name.p, (size_t)(hyphen - t->name.p)) : t->name;
     return arena_printf(a, "%s of %.*s", traits->name, BYTES_FMT(owner));
+}
+
+static bool may_be_own_name(const struct schema *s, struct bytes keyspace, struct bytes name)
+{
+    struct bytes log = bytes_str("_cdc_log");
+    return bytes_equal_str(keyspace, DYNAMODB_KEYSPACE) && !schema_table(s, keyspace, name) &&
+           !schema_view(s, keyspace, name) &&
+           !(name.n >= log.n && bytes_equal(bytes_skip(name, name.n - log.n), log));
+}
+
+/* True of a name that DynamoDB's API allows, and CQL does not. */
+static bool is_only_of_api(struct bytes name)
+{
+#define WORD "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
+    return name.n >= OWN_NAME_BYTES_MIN && name.n <= OWN_NAME_BYTES_MAX &&
+           ascii_trim(name, WORD).n && ascii_trim(name, WORD "-.").n == 0;
+#undef WORD
+}
+
+struct bytes table_cql_name(const struct schema *s, struct bytes keyspace, struct bytes name,
+                            struct arena *a)
+{
+    if (!may_be_own_name(s, keyspace, name))
+        return name;
+    struct bytes hashed = item_table_cql_name(name, a);
+    const struct table *t = schema_table(s, keyspace, hashed);
+    if (t)
+        return t->kind == TABLE_KIND_ITEMS && bytes_equal(t->items->name, name) ? hashed : name;
+    return is_only_of_api(name) && !schema_view(s, keyspace, hashed) ? hashed : name;
+}
+
+struct bytes table_shown_name(const struct schema *s, struct bytes keyspace, struct bytes cql_name)
+{
+    const struct table *t = schema_table(s, keyspace, cql_name);
+    return t && t->kind == TABLE_KIND_ITEMS && may_be_own_name(s, keyspace, t->items->name)
+               ? t->items->name
+               : cql_name;
 }

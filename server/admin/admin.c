@@ -8,6 +8,7 @@
 #include "server/admin/node_states.h"
 #include "server/admin/relay.h"
 #include "server/admin/route_tools.h"
+#include "server/admin/table_names.h"
 #include "server/admin/view_names.h"
 #include "server/backup/commands/job.h"
 #include "server/backup/commands/step.h"
@@ -210,6 +211,7 @@ void admin_answer_text(struct admin_request *r, uint32_t status, const char *con
 
 void admin_answer_status(struct admin_request *r, uint32_t status, json_t *object)
 {
+    object = table_names_show(r, object);
     command_log_answer(r, status, object);
     r->body.n = 0;
     if (!json_put(&r->body, object, JSON_COMPACT)) {
@@ -276,6 +278,7 @@ static void run_command(struct admin_request *r)
 {
     struct fail fail = {.arena = &r->arena};
     command_log_begin(r);
+    table_names_resolve(r);
     if (admin_authorize(r, &fail) != OK)
         admin_refuse_err(r, ERR_UNAUTHORIZED, fail.message);
     else if (json_object_get(r->args, RELAY_ARGUMENT))

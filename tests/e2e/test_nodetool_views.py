@@ -49,7 +49,7 @@ def with_view(make_node):
     return node, c
 
 
-def test_no_command_is_forgotten():
+def commands_with_tables():
     rows = re.findall(r'^([A-Z]+)\((.*?), (?:[A-Z]+, )?"(.*?)"', COMMANDS.read_text(), re.M)
     taking, command = set(), None
     for kind, name, arguments in rows:
@@ -57,7 +57,12 @@ def test_no_command_is_forgotten():
             command = name
         if 'FLAG' not in name and re.search(r'\b(tables?|cfnames?|ktlist)\b', arguments):
             taking.add(command)
-    assert taking == {line.split()[0] for line in ACCEPTED + REFUSED + INDIFFERENT + NOT_RESOLVED}
+    return taking
+
+
+def test_no_command_is_forgotten():
+    assert commands_with_tables() == {line.split()[0]
+                                      for line in ACCEPTED + REFUSED + INDIFFERENT + NOT_RESOLVED}
 
 
 def test_commands_apply_to_the_base_table(with_view):

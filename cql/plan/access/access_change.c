@@ -367,7 +367,7 @@ static void warn_of(struct change *c, const char *what, uint32_t permissions, st
             any = true;
         }
     buf_put_str(&text, " on ");
-    resource_print(resource, &text);
+    needs_print_resource(resource, c->schema, &text);
     value_put(c->env->warnings, buf_bytes(&text));
 }
 

@@ -256,7 +256,7 @@ static void add_grants(struct list *l, const struct access_role *r, struct bytes
         if (!is_wanted(l, resource, g->resource))
             continue;
         struct buf text = buf_in(l->a);
-        resource_print(g->resource, &text);
+        needs_print_resource(g->resource, l->schema, &text);
         for (int p = 0; p < PERMISSION_COUNT; p++) {
             if (!(g->permissions & l->s->permissions.permissions & 1u << p))
                 continue;

@@ -9,6 +9,7 @@
 #include "cql/plan/write/transaction_priv.h"
 #include "cql/schema/cdc.h"
 #include "cql/schema/index.h"
+#include "cql/schema/table_label.h"
 
 struct check {
     const struct requester *who;
@@ -43,7 +44,7 @@ static err_t need(const struct check *c, enum permission p, struct bytes resourc
     if (is_permitted(c, p, resource))
         return OK;
     struct buf text = buf_in(c->arena);
-    resource_print(resource, &text);
+    needs_print_resource(resource, c->schema, &text);
     return fail_set(
         c->fail, ERR_UNAUTHORIZED, "User %.*s has no %s permission on %.*s or any of its parents",
         BYTES_FMT(requester_name(c->who)), permission_name(p), BYTES_FMT(buf_bytes(&text)));
@@ -564,6 +565,25 @@ bool needs_resource_exists(struct bytes resource, const struct schema *s, const 
            (bytes_is_null(table) || schema_table(s, ks, table) || schema_view(s, ks, table));
 }
 
+void needs_print_resource(struct bytes resource, const struct schema *s, struct buf *out)
+{
+    struct bytes ks = resource_keyspace(resource), table = resource_table(resource);
+    struct arena a;
+    arena_init(&a, 0);
+    if (!bytes_is_null(table))
+        resource = resource_data(&a, ks, table_shown_name(s, ks, table));
+    resource_print(resource, out);
+    arena_free(&a);
+}
+
+/* A table that does not exist keeps the name that was given, for the message. */
+static struct bytes table_resource(const struct schema *s, struct bytes ks, struct bytes given,
+                                   struct arena *a)
+{
+    struct bytes name = table_cql_name(s, ks, given, a);
+    return resource_data(a, ks, schema_table(s, ks, name) ? name : given);
+}
+
 struct bytes needs_resource(const struct ast_resource *r, const struct schema *s,
                             struct bytes keyspace, struct arena *a)
 {
@@ -574,7 +594,7 @@ struct bytes needs_resource(const struct ast_resource *r, const struct schema *s
     case AST_RESOURCE_NONE: return BYTES_NULL;
     case AST_RESOURCE_ALL_KEYSPACES: return bytes_str("data");
     case AST_RESOURCE_KEYSPACE: return resource_data(a, ks, BYTES_NULL);
-    case AST_RESOURCE_TABLE: return resource_data(a, ks, r->name.name.text);
+    case AST_RESOURCE_TABLE: return table_resource(s, ks, r->name.name.text, a);
     case AST_RESOURCE_ALL_TABLES_IN: return resource_data(a, ks, bytes_str("*"));
     case AST_RESOURCE_ALL_ROLES: return bytes_str("roles");
     case AST_RESOURCE_ROLE: return resource_role(a, r->name.name.text);

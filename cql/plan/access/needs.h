@@ -40,6 +40,8 @@ bool needs_is_access_list(enum ast_statement_kind kind);
  * keyspace are taken to be in that one. */
 struct bytes needs_resource(const struct ast_resource *r, const struct schema *s,
                             struct bytes keyspace, struct arena *a);
+/* Appends a resource as resource_print() does, but a table under its table_shown_name(). */
+void needs_print_resource(struct bytes resource, const struct schema *s, struct buf *out);
 /* True if there is such a thing. */
 bool needs_resource_exists(struct bytes resource, const struct schema *s, const struct access *a);
 /* Returns the name of who asks, for messages. */

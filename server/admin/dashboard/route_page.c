@@ -152,12 +152,14 @@ static json_t *members_json(struct admin_request *r)
     return list;
 }
 
-static json_t *tables_json(const struct snapshot *s)
+static json_t *tables_json(const struct admin *a, const struct snapshot *s)
 {
+    const struct schema *schema = control_view(a->control)->schema;
     json_t *list = json_array();
     for (uint32_t i = 0; i < s->tables_count; i++) {
         const struct snapshot_table *t = &s->tables[i];
-        json_array_append_new(list, json_pack("[o,o,I,I,I]", json_of(t->keyspace), json_of(t->name),
+        struct bytes name = table_shown_name(schema, t->keyspace, t->name);
+        json_array_append_new(list, json_pack("[o,o,I,I,I]", json_of(t->keyspace), json_of(name),
                                               (json_int_t)t->numbers[FIGURE_reads],
                                               (json_int_t)t->numbers[FIGURE_writes],
                                               (json_int_t)t->numbers[FIGURE_disk_bytes]));
@@ -218,7 +220,7 @@ static void overview_answer(struct admin_request *r)
                (json_int_t)s->shards.sessions, "members", members_json(r), "hints",
                hints_json(a, s), "repair", s->ages, "autorepair", autorepair_json(&s->shards),
                "health", health_judge(a, s, NULL, NULL), "history", hour_json(a), "tables",
-               tables_json(s), "ownership", ownership_json(r), "labels", labels_json(r)));
+               tables_json(a, s), "ownership", ownership_json(r), "labels", labels_json(r)));
 }
 
 /* What the page shows: "members": [{"host_id", "address", "dc", "rack", "up", "self", "down_s",

@@ -20,13 +20,16 @@ err_t restore_items_check_target(const struct table *t, struct fail *fail)
                     BYTES_FMT(t->items->ttl_attribute));
 }
 
-static struct bytes plain_definition(const struct json *saved, struct arena *a)
+static struct bytes plain_definition(const struct json *saved, struct bytes own_name,
+                                     struct arena *a)
 {
     struct json *kept = json_copy_map(a, saved);
     struct buf text = buf_in(a);
     for (const char *const *name = item_stream_members; *name; name++)
         json_set(a, kept, *name, NULL);
     json_set(a, kept, "TimeToLiveAttribute", NULL);
+    if (own_name.n)
+        json_set(a, kept, "TableName", json_of_text(a, own_name));
     json_put_canonical(&text, kept);
     return buf_bytes(&text);
 }
@@ -43,14 +46,17 @@ static void replace_definition(struct option_map *extensions, struct bytes text,
 }
 
 struct restore_items_warnings restore_items_prepare_copy(const struct table *saved,
-                                                         struct table *copy, struct arena *a)
+                                                         struct table *copy, struct bytes own_name,
+                                                         struct arena *a)
 {
     const struct item_table *was = saved->items;
     struct restore_items_warnings out = {0};
     if (was == NULL)
         return out;
-    struct bytes name = bytes_equal(saved->name, copy->name) ? was->name : copy->name;
-    replace_definition(&copy->options.extensions, plain_definition(was->json, a), a);
+    struct bytes name = own_name.n                             ? own_name
+                        : bytes_equal(saved->name, copy->name) ? was->name
+                                                               : copy->name;
+    replace_definition(&copy->options.extensions, plain_definition(was->json, own_name, a), a);
     if (items_have_stream(saved))
         copy->options.changes = (struct cdc_option){0};
     if (!items_are_served(copy)) { /* the commands below would change another table */

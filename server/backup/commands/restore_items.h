@@ -15,8 +15,10 @@ struct restore_items_warnings {
     size_t count;
 };
 /* Takes the TTL and the stream out of the options of `copy`, a shallow copy of a saved table that
- * already has its new name. Other kinds of table stay as they are. */
+ * already has its new name. own_name is null, or the name in the API for which that one stands.
+ * Other kinds of table stay as they are. */
 struct restore_items_warnings restore_items_prepare_copy(const struct table *saved,
-                                                         struct table *copy, struct arena *a);
+                                                         struct table *copy, struct bytes own_name,
+                                                         struct arena *a);
 
 #endif

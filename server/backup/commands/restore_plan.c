@@ -3,7 +3,9 @@
 
 #include "cql/base/ascii.h"
 #include "cql/schema/describe/describe.h"
+#include "cql/schema/table_label.h"
 #include "server/admin/route_tools.h"
+#include "server/admin/table_names.h"
 #include "server/admin/view_names.h"
 #include "server/backup/commands/permissions.h"
 #include "server/backup/commands/restore_check.h"
@@ -187,6 +189,9 @@ static void choose(struct restore_plan *p, struct job *j, const char *text, cons
         job_fail(j, ERR_INVALID, "%s", view_names_refusal(v, j->arena));
         return;
     }
+    struct bytes given = t ? table_names_given(j->request, t->name) : BYTES_NULL;
+    if (given.n && !bytes_equal(table_shown_name(p->was, t->keyspace, t->name), given))
+        t = NULL; /* another table had the CQL name for that one */
     if (ks == NULL || (from.table.p && t == NULL)) {
         job_fail(j, ERR_NOT_FOUND, "there is no %s %s in %s/%s",
                  from.table.p ? "table" : "keyspace", text, j->io.place.location, j->io.tag);
@@ -195,6 +200,12 @@ static void choose(struct restore_plan *p, struct job *j, const char *text, cons
     if (!from.table.p != !to.table.p) {
         job_fail(j, ERR_INVALID, "--into must name a %s, because %s is one",
                  t ? "table as keyspace.table" : "keyspace", text);
+        return;
+    }
+    p->statements.own_name = t && into ? table_names_given(j->request, to.table) : BYTES_NULL;
+    if (p->statements.own_name.n && t->items == NULL) {
+        job_fail(j, ERR_INVALID, "only a DynamoDB table can have the name %s, and %s is none", into,
+                 text);
         return;
     }
     check_target(p, j, ks, to.keyspace);

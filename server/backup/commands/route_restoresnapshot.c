@@ -76,11 +76,7 @@ static err_t plan_table(struct admin_request *r, const struct snapshot_manifest 
 {
     struct restoring *x = r->state;
     const char *name = entry->name;
-    if (*was == NULL) {
-        struct bytes bytes;
-        TRY(files(r)->schema(m->directory, &r->arena, &bytes, fail));
-        TRY(schema_decode(bytes, was, fail));
-    }
+    TRY(snapshot_read_schema(r, m, was, fail));
     const struct table *t = admin_find_table(*was, name);
     bool exists = admin_find_table(x->statements.is, name) != NULL;
     if (t == NULL || (!exists && !table_traits(t)->is_in_backups))

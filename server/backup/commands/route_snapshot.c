@@ -6,6 +6,7 @@
 #include "server/backup/commands/route_snapshot.h"
 
 #include "cql/schema/describe/describe.h"
+#include "cql/schema/table_label.h"
 #include "cql/types/calendar.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
@@ -71,6 +72,16 @@ struct snapshot_tables snapshot_asked_tables(struct admin_request *r,
         if (is_asked(r, t->name))
             asked.items[asked.count++] = *t;
     return asked;
+}
+
+err_t snapshot_read_schema(struct admin_request *r, const struct snapshot_manifest *m,
+                           struct schema **was, struct fail *fail)
+{
+    struct bytes bytes;
+    if (*was)
+        return OK;
+    TRY(files(r)->schema(m->directory, &r->arena, &bytes, fail));
+    return schema_decode(bytes, was, fail);
 }
 
 bool snapshot_parse_duration(struct admin_request *r, const char *value, int64_t *out)
@@ -566,6 +577,20 @@ static json_t *time_text(struct admin_request *r, int64_t ms)
     return json_stringn(b.n ? (const char *)b.p : "", b.n);
 }
 
+/* Only the schema of its snapshot, which is read into *was unless it has been, still has the own
+ * name of a DynamoDB table that was deleted. */
+static struct bytes listed_name(struct admin_request *r, const struct snapshot_manifest *m,
+                                const char *table, struct schema **was)
+{
+    struct bytes name = bytes_str(strchr(table, '.') + 1);
+    struct fail fail = {.arena = &r->arena};
+    if (!starts_with_keyspace(table, DYNAMODB_KEYSPACE) ||
+        admin_find_table(control_view(r->admin->control)->schema, table) ||
+        snapshot_read_schema(r, m, was, &fail) != OK)
+        return name;
+    return table_shown_name(*was, bytes_str(DYNAMODB_KEYSPACE), name);
+}
+
 /* ?no_ttl: {"snapshots": [{"tag", "keyspace", "table", "true_bytes", "disk_bytes", "created",
  * "expires": text or "", "directory"}], "true_bytes": of all}. The true size counts a linked file
  * once, and not at all while it is live. It is not known how many blocks a clone still shares. */
@@ -580,17 +605,21 @@ void route_listsnapshots(struct admin_request *r)
     snapshot_list_for_each (m, &all) {
         if (no_ttl && m->expires_ms)
             continue;
+        struct schema *was = NULL;
         snapshot_tables_for_each (t, &m->tables) {
             const char *dot = strchr(t->name, '.');
             json_int_t bytes = (json_int_t)(t->bytes - t->shared_bytes);
             sum += bytes;
             json_array_append_new(
-                list, json_pack("{s:s,s:o,s:s,s:I,s:I,s:o,s:o,s:s}", "tag", m->tag, "keyspace",
-                                json_stringn(t->name, (size_t)(dot - t->name)), "table", dot + 1,
-                                "true_bytes", bytes, "disk_bytes", (json_int_t)t->bytes, "created",
+                list, json_pack("{s:s,s:o,s:o,s:I,s:I,s:o,s:o,s:s}", "tag", m->tag, "keyspace",
+                                json_stringn(t->name, (size_t)(dot - t->name)), "table",
+                                json_of(listed_name(r, m, t->name, &was)), "true_bytes", bytes,
+                                "disk_bytes", (json_int_t)t->bytes, "created",
                                 time_text(r, m->created_ms), "expires", time_text(r, m->expires_ms),
                                 "directory", m->directory));
         }
+        if (was)
+            schema_unref(was);
     }
     admin_answer(r, json_pack("{s:o,s:I}", "snapshots", list, "true_bytes", sum));
 }

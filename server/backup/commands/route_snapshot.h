@@ -31,6 +31,9 @@ bool snapshot_has_files(struct admin_request *r);
  * names nothing selects all. */
 struct snapshot_tables snapshot_asked_tables(struct admin_request *r,
                                              const struct snapshot_manifest *m);
+/* Reads the schema of a snapshot into *was, as one reference, unless *was is set. */
+err_t snapshot_read_schema(struct admin_request *r, const struct snapshot_manifest *m,
+                           struct schema **was, struct fail *fail) MUST_USE;
 /* Returns the node's snapshots, in the arena. There are none if it has no directory for them. */
 struct snapshot_list snapshot_list_all(const struct admin *a, struct arena *arena);
 /* Asks all shards, and lends them the data, which must live as long as the request. */

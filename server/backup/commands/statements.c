@@ -255,7 +255,8 @@ static void add_table_itself(struct statements *s, const struct table *t, struct
     if (s->is && !exists) {
         use_proven_limit(s, &copy);
         add_masks(s, t, &copy);
-        struct restore_items_warnings lacks = restore_items_prepare_copy(t, &copy, s->arena);
+        struct restore_items_warnings lacks =
+            restore_items_prepare_copy(t, &copy, s->own_name, s->arena);
         for (size_t i = 0; i < lacks.count; i++)
             json_array_append_new(s->warnings, json_of_text(lacks.texts[i]));
     }

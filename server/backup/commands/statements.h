@@ -28,6 +28,8 @@ struct statements {
     bool are_views_optional;
     /* Null, or the name of a role that exists, but is restored as if it were missing. */
     struct bytes replaced_role;
+    /* Null, or the own name of a DynamoDB table that is restored under the CQL name for it. */
+    struct bytes own_name;
     /* An array that gets a text for each table that is not created as it was. It is needed if
      * `is` is set. */
     json_t *warnings;
