@@ -367,6 +367,8 @@ err_t authenticate(struct credentials *known, const struct http_message *m, stru
     if (!host_authenticates(c->host))
         return OK;
     TRY(note_outcome(c, &x, check_signature(known, m, c, &x)));
+    memcpy(known->id, x.key->id, sizeof known->id);
+    c->caller->access_key = bytes_of(known->id, sizeof known->id);
     return take_role(c, x.key);
 }
 

@@ -15,6 +15,7 @@ enum { UNCHECKED_BODY_BYTES_MAX = HTTP_HEAD_BYTES_MAX };
 
 /* The key that a connection has derived for its last signature. It is zeroed at first. */
 struct credentials {
+    char id[ACCESS_KEY_ID_BYTES]; /* the caller's access_key points here */
     char secret[ACCESS_KEY_SECRET_BYTES];
     char scope[REGION_BYTES_MAX + sizeof "20150830//dynamodb/aws4_request"];
     size_t scope_bytes;

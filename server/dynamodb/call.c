@@ -3,6 +3,7 @@
 
 #include "cql/base/utf8.h"
 #include "server/dynamodb/shapes.h"
+#include "server/execute/audit.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +20,11 @@ static const struct {
 #include "server/dynamodb/errors.def"
 #undef X
 };
+
+const char *api_error_name(enum api_error e)
+{
+    return strchr(errors[e].type, '#') + 1;
+}
 
 void api_error_put(enum api_error e, struct bytes message, struct bytes members, struct buf *out)
 {
@@ -95,6 +101,11 @@ err_t call_fail_as(struct call *c, const struct request *r)
                               : call_fail(c, e, "%.*s", BYTES_FMT(r->fail.message));
 }
 
+static struct bytes error_message(const struct call *c)
+{
+    return c->fail.err == c->err ? c->fail.message : bytes_str(err_text(c->err));
+}
+
 static void respond_with_error(struct call *c)
 {
     if (c->err != ERR_CANCELLED)
@@ -102,8 +113,7 @@ static void respond_with_error(struct call *c)
                    : c->err == ERR_SYNTAX ? API_SERIALIZATION
                                           : API_INTERNAL;
     c->out.n = 0;
-    api_error_put(c->error, c->fail.err == c->err ? c->fail.message : bytes_str(err_text(c->err)),
-                  c->error_members, &c->out);
+    api_error_put(c->error, error_message(c), c->error_members, &c->out);
     c->status = errors[c->error].status;
 }
 
@@ -127,6 +137,7 @@ struct call *call_new(struct caller *caller, struct buf *body)
                        .host = caller->host,
                        .schema = schema_ref(caller->host->schema),
                        .began = caller->host->now.wall,
+                       .began_mono = caller->host->now.mono,
                        .body = *body,
                        .fail.arena = &c->arena};
     *body = (struct buf){0};
@@ -143,15 +154,25 @@ static const struct operation {
 #include "server/dynamodb/operations.def"
 #undef X
 };
-enum { OPERATIONS = sizeof operations / sizeof *operations };
 
-err_t call_begin(struct call *c, struct bytes target)
+enum api_operation api_operation_of(struct bytes target)
 {
-    const struct operation *o = operations;
+    enum api_operation i = 0;
+    while (i < API_OPERATIONS && !bytes_equal_str(target, operations[i].target))
+        i++;
+    return i;
+}
+
+const char *api_operation_name(enum api_operation operation)
+{
+    return operation < API_OPERATIONS ? operations[operation].name : "Unknown";
+}
+
+err_t call_begin(struct call *c, enum api_operation operation, struct bytes target)
+{
+    const struct operation *o = operations + operation;
     struct json_error error;
-    while (o < operations + OPERATIONS && !bytes_equal_str(target, o->target))
-        o++;
-    if (o == operations + OPERATIONS)
+    if (operation == API_OPERATIONS)
         return call_fail(c, API_UNKNOWN_OPERATION, "Helenus does not support the operation %.*s",
                          BYTES_FMT(target));
     if (!json_parse_strict(buf_bytes(&c->body), ITEM_REQUEST_VALUES_MAX, &c->arena, &c->parameters,
@@ -166,6 +187,7 @@ struct request *call_request(struct call *c, int32_t tag)
     struct request *r = request_new(c->caller, 0);
     r->tag = tag;
     c->pending++;
+    c->has_requests = true;
     return r;
 }
 
@@ -251,6 +273,17 @@ err_t call_find_named_table(struct call *c, const struct table **out)
     return *out ? OK
                 : call_fail(c, API_NOT_FOUND, "Requested resource not found: Table: %.*s not found",
                             BYTES_FMT(name));
+}
+
+void call_audit(struct call *c)
+{
+    if (c->has_requests)
+        return;
+    const struct table *t =
+        c->parameters ? call_table_in(c, c->schema, json_get_text(c->parameters, "TableName"))
+                      : NULL;
+    audit_api_call(c->caller, t ? t->name : BYTES_NULL, c->err ? error_message(c) : BYTES_NULL,
+                   c->err && c->error == API_ACCESS_DENIED);
 }
 
 /* --- Responses -------------------------------------------------------------------------------- */

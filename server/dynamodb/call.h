@@ -10,13 +10,8 @@
 #include "cql/item/refusal.h"
 #include "cql/schema/items.h"
 #include "cql/types/json_tree.h"
+#include "server/dynamodb/api.h"
 #include "server/execute/request.h"
-
-enum api_error {
-#define X(name, ...) API_##name,
-#include "server/dynamodb/errors.def"
-#undef X
-};
 
 struct call {
     struct request_loan loan; /* the call itself, and its arena */
@@ -24,6 +19,7 @@ struct call {
     struct execute_host *host;
     struct schema *schema; /* the host's when the call began; a reference */
     struct wall_us began;
+    struct mono_us began_mono;
     struct arena arena;
     struct buf body;
     const struct json *parameters; /* they have the operation's shape (shapes.h) */
@@ -37,6 +33,7 @@ struct call {
     err_t (*then)(struct call *c);
     void *state;
     uint32_t pending;
+    bool has_requests; /* it has started any */
 
     struct fail fail;
     err_t err;
@@ -54,8 +51,10 @@ struct call {
 
 /* Returns a call with one holder. It takes over the body. */
 struct call *call_new(struct caller *caller, struct buf *body);
-/* Parses the body, and runs the operation that the header X-Amz-Target names. */
-err_t call_begin(struct call *c, struct bytes target) MUST_USE;
+/* Parses the body, and runs the operation, which is api_operation_of() the target. */
+err_t call_begin(struct call *c, enum api_operation operation, struct bytes target) MUST_USE;
+/* Writes the audit log's line for a call that has its response, unless its requests have lines. */
+void call_audit(struct call *c);
 void call_take(struct call *c, const struct request *r, const struct request_result *result);
 /* Takes the outcome of a step, and runs further steps until the call waits or has its response. */
 void call_continue(struct call *c, err_t err);

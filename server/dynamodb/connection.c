@@ -10,6 +10,7 @@
 #include "cql/wire/notation.h"
 #include "server/dynamodb/authenticate.h"
 #include "server/dynamodb/call.h"
+#include "server/dynamodb/metrics.h"
 #include "server/execute/admission.h"
 #include "server/execute/rates.h"
 #include "server/http/connection.h"
@@ -23,6 +24,7 @@ enum { LOOK_US = 250 * 1000 };
 enum { CROWDED_IDLE_US = 1000 * 1000 };
 /* A body is also held as a tree, as items and as mutations. */
 enum { BODY_COPIES = 4 };
+enum { AGENT_BYTES_MAX = 64 };
 
 struct dynamodb_connection {
     struct caller caller;
@@ -32,12 +34,17 @@ struct dynamodb_connection {
     void *driver;
     struct call *call; /* NULL: none is under way */
     struct credentials credentials;
-    size_t reserved_bytes;      /* for the request that is being read or served */
-    size_t large_bytes;         /* of a response that http_respond_large() has taken */
-    size_t counted_bytes;       /* its part of the host's callers_bytes */
-    struct mono_us last_output; /* or when it was opened */
-    uint32_t crc;               /* of the response that is being made */
-    bool is_throttled;          /* the refusal of the head is for lack of memory */
+    size_t reserved_bytes;        /* for the request that is being read or served */
+    size_t large_bytes;           /* of a response that http_respond_large() has taken */
+    size_t counted_bytes;         /* its part of the host's callers_bytes */
+    struct mono_us last_output;   /* or when it was opened */
+    uint32_t crc;                 /* of the response that is being made */
+    bool is_throttled;            /* the refusal of the head is for lack of memory */
+    bool is_authenticated;        /* of the call */
+    enum api_operation operation; /* of the request that is being served or refused */
+    uint64_t requests;
+    char agent[AGENT_BYTES_MAX];           /* the caller's driver_name and driver_version */
+    const char *tls_protocol, *tls_cipher; /* NULL: without TLS */
 };
 
 static struct dynamodb_connection *of_http(const struct http_connection *http)
@@ -70,6 +77,54 @@ void dynamodb_touch_output(struct dynamodb_connection *c)
     count_bytes(c);
     if (list_empty(&c->link_output))
         list_push_back(&c->all->output_pending, &c->link_output);
+}
+
+/* --- What operators see ----------------------------------------------------------------------- */
+
+/* User-Agent begins with the SDK, as in "Boto3/1.42.0 md/Botocore#1.42.0". */
+static void take_agent(struct dynamodb_connection *c)
+{
+    struct http_field f;
+    for (size_t at = 0; http_next_field(&c->http.message, &at, &f);) {
+        if (!bytes_equal_str(f.name, "user-agent"))
+            continue;
+        snprintf(c->agent, sizeof c->agent, "%.*s", BYTES_FMT(f.value));
+        c->caller.driver_version = bytes_of(c->agent, strcspn(c->agent, " "));
+        c->caller.driver_name = ascii_cut(&c->caller.driver_version, '/');
+    }
+}
+
+/* Takes a head that is complete. Of one that is refused earlier, no header may be read. */
+static void begin_request(struct dynamodb_connection *c)
+{
+    if (c->requests == 0)
+        take_agent(c);
+    c->operation = api_operation_of(http_header(&c->http.message, HEADER_AMZ_TARGET));
+    c->is_authenticated = false;
+    c->caller.access_key = BYTES_NULL;
+    if (c->caller.host->audit)
+        c->caller.api_operation = bytes_str(api_operation_name(c->operation));
+}
+
+static void count_response(struct dynamodb_connection *c, struct mono_us began, bool has_failed,
+                           enum api_error e)
+{
+    struct execute_host *h = c->caller.host;
+    struct operation_metrics *m = &c->all->metrics->operations[c->operation];
+    metrics_note(&h->coord.metrics, LATENCY_API, began, 1, &m->latency, h->now.mono);
+    c->operation = API_OPERATIONS;
+    c->requests++;
+    if (has_failed)
+        m->errors[e]++;
+}
+
+static void describe(const struct caller *caller, struct client_info *info)
+{
+    const struct dynamodb_connection *c = container_of(caller, struct dynamodb_connection, caller);
+    info->is_dynamodb = info->ready = true;
+    info->requests = c->requests;
+    info->tls_protocol = c->tls_protocol;
+    info->tls_cipher = c->tls_cipher;
 }
 
 /* --- Responses -------------------------------------------------------------------------------- */
@@ -123,6 +178,9 @@ static void finish_call(struct dynamodb_connection *c)
     if (call->status == 0)
         return;
     c->call = NULL;
+    count_response(c, call->began_mono, call->err != OK, call->error);
+    if (c->caller.host->audit && c->is_authenticated) /* or else its login has a line */
+        call_audit(call);
     respond(c, call->status, &call->out);
     request_loan_release(&call->loan);
 }
@@ -143,6 +201,7 @@ static void refuse(struct http_connection *http, uint32_t status, const char *te
                                        : API_MALFORMED_HTTP;
     if (e == API_TOO_LARGE)
         text = "Request size exceeded 16777216 bytes";
+    count_response(c, c->caller.host->now.mono, true, e);
     api_error_put(e, bytes_str(text), BYTES_NULL, &body);
     respond(c, status, &body);
     buf_free(&body);
@@ -168,6 +227,8 @@ static bool check_head(struct http_connection *http)
     struct dynamodb_connection *c = of_http(http);
     struct execute_host *h = c->caller.host;
     const struct http_message *m = &http->message;
+    if (m->method == METHOD_POST)
+        begin_request(c);
     if (m->seen[HEADER_TRANSFER_ENCODING])
         return http_refuse_head(http, 411, "A request needs a Content-Length");
     if (m->method == METHOD_OTHER)
@@ -221,11 +282,12 @@ static void serve(struct http_connection *http)
     call->invocation_id = http_header(m, HEADER_INVOCATION_ID);
     err_t err = authenticate(&c->credentials, m, call);
     if (err == OK) {
+        c->is_authenticated = true;
         admission_know(&c->caller);
         err = check_rate(call);
     }
     if (err == OK)
-        err = call_begin(call, http_header(m, HEADER_AMZ_TARGET));
+        err = call_begin(call, c->operation, http_header(m, HEADER_AMZ_TARGET));
     call_continue(call, err);
     finish_call(c);
 }
@@ -297,6 +359,11 @@ void dynamodb_init(struct dynamodb_connections *all, struct execute_host *host,
     list_init(&all->output_pending);
 }
 
+void dynamodb_free(struct dynamodb_connections *all)
+{
+    free(all->metrics);
+}
+
 struct dynamodb_connection *dynamodb_open(struct dynamodb_connections *all, const char *address,
                                           uint16_t port, void *driver)
 {
@@ -304,7 +371,8 @@ struct dynamodb_connection *dynamodb_open(struct dynamodb_connections *all, cons
                                               .released = ignore_release,
                                               .end = end_caller,
                                               .is_logging_in = is_logging_in,
-                                              .transfer_bytes = transfer_bytes};
+                                              .transfer_bytes = transfer_bytes,
+                                              .describe = describe};
     static const struct http_protocol protocol = {.body_bytes_max = ITEM_REQUEST_BYTES_MAX,
                                                   .check_head = check_head,
                                                   .serve = serve,
@@ -316,10 +384,14 @@ struct dynamodb_connection *dynamodb_open(struct dynamodb_connections *all, cons
     c->caller.throws = true;
     http_begin(&c->http, &protocol, all->host->now, ignore_response, c);
     c->all = all;
+    c->operation = API_OPERATIONS;
     c->driver = driver;
     c->last_output = all->host->now.mono;
     list_init(&c->link_output);
     list_push_back(&all->open, &c->link);
+    all->open_count++;
+    if (all->metrics == NULL)
+        all->metrics = xcalloc(1, sizeof *all->metrics);
     admission_greet(&c->caller);
     return c;
 }
@@ -327,6 +399,7 @@ struct dynamodb_connection *dynamodb_open(struct dynamodb_connections *all, cons
 void dynamodb_close(struct dynamodb_connection *c)
 {
     list_remove(&c->link);
+    c->all->open_count--;
     list_remove(&c->link_output);
     c->caller.host->callers_bytes -= c->counted_bytes;
     caller_close(&c->caller);
@@ -364,8 +437,10 @@ void *dynamodb_driver(const struct dynamodb_connection *c)
     return c->driver;
 }
 
-void dynamodb_set_tls(struct dynamodb_connection *c)
+void dynamodb_set_tls(struct dynamodb_connection *c, const char *protocol, const char *cipher)
 {
+    c->tls_protocol = protocol;
+    c->tls_cipher = cipher;
     http_secured(&c->http);
 }
 

@@ -16,7 +16,9 @@ struct dynamodb_connections {
     char date[DATE_HEADER_BYTES + 1];
     int64_t date_s;
     struct list open, output_pending;
-    struct mono_us look_due; /* when dynamodb_tick() next looks at the deadlines */
+    uint32_t open_count;
+    struct mono_us look_due;     /* when dynamodb_tick() next looks at the deadlines */
+    struct api_metrics *metrics; /* see metrics.h. NULL until the first connection */
 };
 
 struct dynamodb_connection;
@@ -24,6 +26,8 @@ struct dynamodb_connection;
 /* The hosts count only on a node without an authenticator. Elsewhere, Host is signed. */
 void dynamodb_init(struct dynamodb_connections *all, struct execute_host *host,
                    struct http_hosts hosts);
+/* All connections must have been closed. */
+void dynamodb_free(struct dynamodb_connections *all);
 /* Ends the connections that are idle or too slow. */
 void dynamodb_tick(struct dynamodb_connections *all);
 /* Continues the calls whose requests have been answered. Returns the next connection that its
@@ -34,7 +38,7 @@ struct dynamodb_connection *dynamodb_open(struct dynamodb_connections *all, cons
                                           uint16_t port, void *driver);
 void dynamodb_close(struct dynamodb_connection *c);
 void *dynamodb_driver(const struct dynamodb_connection *c);
-void dynamodb_set_tls(struct dynamodb_connection *c);
+void dynamodb_set_tls(struct dynamodb_connection *c, const char *protocol, const char *cipher);
 void dynamodb_receive(struct dynamodb_connection *c, struct bytes in);
 struct bytes dynamodb_output(struct dynamodb_connection *c);
 void dynamodb_sent(struct dynamodb_connection *c, size_t n);

@@ -2,6 +2,7 @@
 #include "server/execute/audit.h"
 
 #include "cql/base/utf8.h"
+#include "cql/schema/table_label.h"
 #include "cql/types/type.h"
 #include "server/execute/execute_priv.h"
 #include "server/execute/logged_text.h"
@@ -56,7 +57,15 @@ struct source {
     struct bytes user;
     const char *address;
     uint16_t port;
+    struct bytes api_operation, access_key;
 };
+
+static struct source source_of(const struct caller *c, bool is_known)
+{
+    is_known &= !bytes_is_null(c->role_name);
+    return (struct source){is_known ? c->role_name : bytes_str("anonymous"), c->address, c->port,
+                           c->api_operation, c->access_key};
+}
 
 static void put_entry(struct execute_host *h, const struct source *s, const struct entry *e,
                       struct bytes keyspace, struct bytes batch)
@@ -83,25 +92,26 @@ static void put_entry(struct execute_host *h, const struct source *s, const stru
     put_field(out, "batch", batch);
     put_field(out, "ks", keyspace);
     put_field(out, "scope", e->scope);
+    put_field(out, "api", s->api_operation);
+    put_field(out, "access_key", s->access_key);
     put_field(out, "operation", e->operation);
     buf_u8(out, '\n');
 }
 
-static void put_line(struct request *r, const struct entry *e, struct bytes batch)
+static void put_line(const struct caller *s, const struct entry *e, struct bytes batch)
 {
-    const struct caller *s = r->caller;
-    const struct audit_filter *keyspaces = &r->host->audit->keyspaces;
-    struct bytes user = bytes_is_null(s->role_name) ? bytes_str("anonymous") : s->role_name;
+    const struct audit_filter *keyspaces = &s->host->audit->keyspaces;
+    struct source source = source_of(s, true);
     /* The caller's keyspace excludes nothing: else `USE system` would hide what is done to
      * roles. */
     struct bytes keyspace = e->keyspace.n ? e->keyspace : s->keyspace;
     if (e->keyspace.n ? !is_filtered(keyspaces, keyspace) : is_included(keyspaces, keyspace))
-        put_entry(r->host, &(struct source){user, s->address, s->port}, e, keyspace, batch);
+        put_entry(s->host, &source, e, keyspace, batch);
 }
 
 void audit_command(struct execute_host *h, const struct audit_command *c)
 {
-    put_entry(h, &(struct source){c->user, c->address, c->port},
+    put_entry(h, &(struct source){c->user, c->address, .port = c->port},
               &(struct entry){c->type, c->category, .operation = c->operation}, BYTES_NULL,
               BYTES_NULL);
 }
@@ -116,7 +126,7 @@ static struct entry login_entry(bool has_failed)
 void audit_login(const struct caller *c, struct bytes failure)
 {
     bool has_failed = !bytes_is_null(failure);
-    struct source s = {has_failed ? bytes_str("anonymous") : c->role_name, c->address, c->port};
+    struct source s = source_of(c, !has_failed);
     struct entry e = login_entry(has_failed);
     struct buf text = {0};
     buf_put_bytes(&text, e.operation);
@@ -251,11 +261,15 @@ static void set_statement(struct request *r, struct entry *e, const struct state
     }
 }
 
-static void set_error(struct request *r, struct entry *e)
+static void set_failure(struct entry *e, bool is_refused)
 {
-    bool is_refused = r->fail.err == ERR_UNAUTHORIZED;
     e->type = is_refused ? "UNAUTHORIZED_ATTEMPT" : "REQUEST_FAILURE";
     e->category = is_refused ? "AUTH" : "ERROR";
+}
+
+static void set_error(struct request *r, struct entry *e)
+{
+    set_failure(e, r->fail.err == ERR_UNAUTHORIZED);
     if (r->kind == REQUEST_LOGIN)
         *e = login_entry(true);
     /* What is wrong with a text may quote the password in it. */
@@ -275,7 +289,7 @@ static void put_batch(struct request *r)
     uuid_print(bytes, &id);
     for (struct kept_statement *k = r->kept; k; k = k->next)
         count++;
-    put_line(r,
+    put_line(r->caller,
              &(struct entry){.type = "BATCH",
                              .category = "DML",
                              .operation = arena_printf(&r->arena,
@@ -289,7 +303,7 @@ static void put_batch(struct request *r)
     for (; i < count; i++) {
         struct entry e = {0};
         set_statement(r, &e, statements[i]);
-        put_line(r, &e, buf_bytes(&id));
+        put_line(r->caller, &e, buf_bytes(&id));
     }
 }
 
@@ -301,7 +315,7 @@ static void put_transaction(struct request *r, struct entry *e)
         if (!is_filtered(&r->host->audit->keyspaces, e->keyspace))
             break;
     }
-    put_line(r, e, BYTES_NULL);
+    put_line(r->caller, e, BYTES_NULL);
 }
 
 /* The text is "IMPORT keyspace.table". */
@@ -341,5 +355,21 @@ void audit_request(struct request *r, bool has_failed)
     if (r->statement && r->statement->kind == STATEMENT_TRANSACTION && r->statement->table == NULL)
         put_transaction(r, &e);
     else
-        put_line(r, &e, BYTES_NULL);
+        put_line(r->caller, &e, BYTES_NULL);
+}
+
+void audit_api_call(const struct caller *c, struct bytes table, struct bytes failure,
+                    bool is_unauthorized)
+{
+    struct entry e = {.keyspace = bytes_str(DYNAMODB_KEYSPACE), .scope = table};
+    struct buf text = {0};
+    set_kind(&e, AST_DESCRIBE);
+    buf_put_bytes(&text, c->api_operation);
+    if (!bytes_is_null(failure)) {
+        set_failure(&e, is_unauthorized);
+        buf_printf(&text, "; %.*s", BYTES_FMT(failure));
+    }
+    e.operation = buf_bytes(&text);
+    put_line(c, &e, BYTES_NULL);
+    buf_free(&text);
 }

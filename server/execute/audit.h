@@ -3,6 +3,8 @@
  *
  *   user:U|host:H|source:S|port:P|timestamp:T|type:X|category:C|batch:B|ks:K|scope:S|operation:O
  *
+ * A request of DynamoDB's API also has |api:A|access_key:I before the operation.
+ *
  * Backslashes, bars, control characters and ill-formed UTF-8 in a client's text are escaped, so
  * that nobody can forge a line or a field, or send commands to a reader's terminal. Passwords are
  * left out. The executor composes the lines; the driver writes them. */
@@ -34,6 +36,11 @@ struct caller;
 /* Appends the line of a login that is not a request. `failure` is the reason, or null if the caller
  * has logged in. */
 void audit_login(const struct caller *c, struct bytes failure);
+
+/* Appends the line of a request of DynamoDB's API that has run no statement, as it only reads the
+ * schema or has been refused before. `failure` is the reason, or null. `table` may be empty. */
+void audit_api_call(const struct caller *c, struct bytes table, struct bytes failure,
+                    bool is_unauthorized);
 
 /* A line about a command of the admin interface. */
 struct audit_command {

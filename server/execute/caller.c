@@ -84,3 +84,22 @@ void caller_close(struct caller *c)
     free((void *)c->keyspace.p);
     free((void *)c->role_name.p);
 }
+
+void caller_list_clients(struct execute_host *h,
+                         void (*row)(void *ctx, const struct client_info *i), void *ctx)
+{
+    list_for_each(it, &h->callers)
+    {
+        const struct caller *c = container_of(it, struct caller, link);
+        if (c->calls->describe == NULL)
+            continue;
+        struct client_info info = {.address = c->address,
+                                   .port = c->port,
+                                   .driver_name = c->driver_name,
+                                   .driver_version = c->driver_version,
+                                   .keyspace = c->keyspace,
+                                   .role = c->role_name};
+        c->calls->describe(c, &info);
+        row(ctx, &info);
+    }
+}

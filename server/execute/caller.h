@@ -9,6 +9,19 @@ struct caller;
 struct request;
 struct request_result;
 
+/* What operators see of a client's connection. */
+struct client_info {
+    const char *address;
+    uint16_t port;
+    struct bytes driver_name, driver_version, keyspace;
+    struct bytes role; /* null: nobody was asked */
+    bool is_dynamodb;
+    uint8_t protocol_version; /* of the native protocol; 0 for DynamoDB's API */
+    uint64_t requests;
+    bool ready;
+    const char *tls_protocol, *tls_cipher; /* NULL: without TLS */
+};
+
 struct caller_calls {
     /* Takes the answer to r, at most once. The result and r's warnings are valid during the
      * call. */
@@ -24,6 +37,8 @@ struct caller_calls {
      * the client: for the rest of a request, or for it to read its answers. */
     bool (*is_logging_in)(const struct caller *c);
     size_t (*transfer_bytes)(const struct caller *c);
+    /* Adds what only the protocol knows. It is NULL without a connection. */
+    void (*describe)(const struct caller *c, struct client_info *info);
 };
 
 /* A call that does nothing, for a caller without a connection. */
@@ -51,6 +66,9 @@ struct caller {
     uint32_t drained; /* how often all its answers had been sent: see heard.c */
     struct bytes driver_name, driver_version;
     size_t moved_bytes; /* it adds what it receives and sends */
+    /* For the audit log: the operation of DynamoDB's API that is being served, and the id of the
+     * access key that has signed it. Each may be empty. */
+    struct bytes api_operation, access_key;
 
     /* See admission.h. */
     struct newcomer newcomer;
@@ -84,5 +102,8 @@ void caller_set_owner(struct caller *c);
 void caller_set_server(struct caller *c, const char *name);
 /* Frees what the caller holds. Its requests in flight end without an answer. */
 void caller_close(struct caller *c);
+/* Calls row for each caller that has a connection. */
+void caller_list_clients(struct execute_host *h,
+                         void (*row)(void *ctx, const struct client_info *i), void *ctx);
 
 #endif

@@ -1,6 +1,7 @@
 /* See turn.h. */
 #include "server/node/turn.h"
 
+#include "server/dynamodb/metrics.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_metrics.h"
 #include "server/shard/ahead.h"
@@ -143,6 +144,7 @@ static const struct shard_metrics *sum_shards(struct turn *t, struct arena *a)
         turn_awake(t, &m->shards[i]);
         shard_metrics_take(&m->shards[i], &one);
         shard_metrics_add(sum, &one);
+        api_metrics_add(&sum->api, m->shards[i].dynamodb.metrics, a);
     }
     return sum;
 }

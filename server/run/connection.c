@@ -126,10 +126,8 @@ static ssize_t take_tls(struct connection *c)
     }
     ssize_t n = stream_receive(c->stream, t->read_buffer, READ_BYTES);
     int error = errno;
-    if (is_new && stream_is_agreed(c->stream) && c->session)
-        session_set_tls(c->session, stream_protocol(c->stream), stream_cipher(c->stream));
-    else if (is_new && stream_is_agreed(c->stream))
-        dynamodb_set_tls(c->dynamodb);
+    if (is_new && stream_is_agreed(c->stream))
+        CLIENT(c, set_tls, stream_protocol(c->stream), stream_cipher(c->stream));
     if (stream_waits(c->stream))
         ev_io_start(t->ev, &c->out);
     errno = error;
@@ -284,9 +282,14 @@ static struct connection *next_output(struct shard *shard)
 
 void connections_write(struct thread *t)
 {
-    for (uint32_t i = 0; i < t->turn.awake_count; i++)
+    for (uint32_t i = 0; i < t->turn.awake_count; i++) {
+        struct coord_metrics *m = &t->turn.awake[i]->host.coord.metrics;
         for (struct connection *c; (c = next_output(t->turn.awake[i]));)
             connection_write(c);
+        /* Calls of DynamoDB's API end in next_output(), after the turn has settled its notes. */
+        if (m->notes_count)
+            metrics_settle(m, t->turn.clock(&t->turn));
+    }
 }
 
 void connections_drop_answered(struct thread *t)

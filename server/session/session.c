@@ -46,12 +46,23 @@ static size_t transfer_bytes(const struct caller *c)
     return s->over ? 0 : s->held ? output_bytes(&s->output) : s->bytes_counted;
 }
 
+static void describe(const struct caller *c, struct client_info *info)
+{
+    const struct session *s = container_of(c, struct session, caller);
+    info->protocol_version = c->version;
+    info->requests = s->requests;
+    info->ready = s->ready;
+    info->tls_protocol = s->tls_protocol;
+    info->tls_cipher = s->tls_cipher;
+}
+
 static const struct caller_calls session_calls = {.answer = session_answer,
                                                   .released = request_released,
                                                   .checked = login_checked,
                                                   .end = end_caller,
                                                   .is_logging_in = is_logging_in,
-                                                  .transfer_bytes = transfer_bytes};
+                                                  .transfer_bytes = transfer_bytes,
+                                                  .describe = describe};
 
 struct session *session_of_request(const struct request *r)
 {
@@ -620,25 +631,5 @@ void sessions_tick(struct sessions *all)
             continue;
         s->caller.closing = true; /* once the client has read what it was answered */
         session_touch_output(s);
-    }
-}
-
-void session_list(struct sessions *all, void (*row)(void *ctx, const struct session_info *i),
-                  void *ctx)
-{
-    list_for_each(it, &all->open)
-    {
-        struct session *s = container_of(it, struct session, link);
-        row(ctx, &(struct session_info){.address = s->caller.address,
-                                        .port = s->caller.port,
-                                        .driver_name = s->caller.driver_name,
-                                        .driver_version = s->caller.driver_version,
-                                        .keyspace = s->caller.keyspace,
-                                        .role = s->caller.role_name,
-                                        .protocol_version = s->caller.version,
-                                        .requests = s->requests,
-                                        .ready = s->ready,
-                                        .tls_protocol = s->tls_protocol,
-                                        .tls_cipher = s->tls_cipher});
     }
 }

@@ -79,18 +79,4 @@ void sessions_tell(struct sessions *all, const struct view_event *events, uint32
 /* Lets sessions go on that have waited, and closes those that are idle. */
 void sessions_tick(struct sessions *all);
 
-/* Calls row for each session: they are the rows of system_views.clients. */
-struct session_info {
-    const char *address;
-    uint16_t port;
-    struct bytes driver_name, driver_version, keyspace;
-    struct bytes role; /* null: nobody was asked */
-    uint8_t protocol_version;
-    uint64_t requests;
-    bool ready;
-    const char *tls_protocol, *tls_cipher; /* NULL: without TLS */
-};
-void session_list(struct sessions *all, void (*row)(void *ctx, const struct session_info *i),
-                  void *ctx);
-
 #endif

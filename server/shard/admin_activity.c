@@ -1,5 +1,6 @@
 /* What a shard's clients do, for the node's page: who they are, and what was slow. The answer stays
  * small however many are connected. */
+#include "server/execute/caller.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/shard.h"
 
@@ -7,7 +8,7 @@ enum { GROUPS_MAX = 64, NAME_BYTES_MAX = 80 };
 
 /* Connections of one address, role and driver. */
 struct group {
-    struct session_info first;
+    struct client_info first;
     uint64_t connections, requests;
 };
 
@@ -17,15 +18,15 @@ struct groups {
     uint64_t others; /* connections of groups for which there is no room */
 };
 
-static bool is_alike(const struct session_info *a, const struct session_info *b)
+static bool is_alike(const struct client_info *a, const struct client_info *b)
 {
     return strcmp(a->address, b->address) == 0 && bytes_equal(a->role, b->role) &&
            bytes_equal(a->driver_name, b->driver_name) &&
-           bytes_equal(a->driver_version, b->driver_version) &&
+           bytes_equal(a->driver_version, b->driver_version) && a->is_dynamodb == b->is_dynamodb &&
            !a->tls_protocol == !b->tls_protocol;
 }
 
-static void add_client(void *ctx, const struct session_info *i)
+static void add_client(void *ctx, const struct client_info *i)
 {
     struct groups *g = ctx;
     uint32_t at = 0;
@@ -53,13 +54,13 @@ static json_t *text_of(struct bytes b, size_t bytes_max)
 
 static json_t *group_json(const struct group *g)
 {
-    const struct session_info *i = &g->first;
-    return json_pack("{s:s,s:o,s:o,s:o,s:b,s:I,s:I}", "address", i->address, "user",
+    const struct client_info *i = &g->first;
+    return json_pack("{s:s,s:o,s:o,s:o,s:b,s:b,s:I,s:I}", "address", i->address, "user",
                      text_of(i->role, NAME_BYTES_MAX), "driver_name",
                      text_of(i->driver_name, NAME_BYTES_MAX), "driver_version",
                      text_of(i->driver_version, NAME_BYTES_MAX), "tls", i->tls_protocol != NULL,
-                     "connections", (json_int_t)g->connections, "requests",
-                     (json_int_t)g->requests);
+                     "dynamodb", (int)i->is_dynamodb, "connections", (json_int_t)g->connections,
+                     "requests", (json_int_t)g->requests);
 }
 
 static void add_slow(void *ctx, const struct slow_statement *i)
@@ -72,14 +73,14 @@ static void add_slow(void *ctx, const struct slow_statement *i)
 }
 
 /* {"clients": [{"address": "ip", "user", "driver_name", "driver_version": each may be empty, "tls",
- * "connections", "requests": of these}], "other_connections": those that are not among them,
+ * "dynamodb", "connections", "requests": of these}], "other_connections": those that are not among them,
  * "slow": [{"text", "keyspace", "in_batch", "count", "max_us", "ago_us"}], "slow_us": the bound; 0:
  * none} */
 void admin_activity(struct shard *s, struct message_admin *m)
 {
     struct groups *g = arena_new(&m->arena, struct groups);
     json_t *clients = json_array(), *slow = json_array();
-    session_list(&s->sessions, add_client, g);
+    caller_list_clients(&s->host, add_client, g);
     for (uint32_t i = 0; i < g->count; i++)
         json_array_append_new(clients, group_json(&g->all[i]));
     execute_list_slow(&s->host, add_slow, slow);

@@ -51,6 +51,9 @@ struct shard_metrics {
     /* Of automatic repair. Zeros while this node is no member. */
     struct schedule_stats schedule;
     struct rebuild_stats rebuild;
+    /* NULL if DynamoDB's port has had no client. It is large, so only the sums of threads and of
+     * the node have it: shard_metrics_take() and shard_metrics_add() leave it out. */
+    struct api_metrics *api;
 };
 
 /* Writes what a shard counts, on its thread and in its turn. Somebody asks every ten seconds

@@ -2,6 +2,7 @@
  * tell its clients. Settings last until the node's next start. */
 #include "server/shard/admin_settings.h"
 
+#include "server/execute/caller.h"
 #include "server/execute/guardrails.h"
 #include "server/shard/admin_call.h"
 
@@ -212,25 +213,25 @@ void admin_flush(struct shard *s, struct message_admin *m)
     shard_flush(s, &m->head);
 }
 
-static void put_client(void *ctx, const struct session_info *i)
+static void put_client(void *ctx, const struct client_info *i)
 {
     bool v6 = strchr(i->address, ':') != NULL;
     json_array_append_new(
         ctx,
-        json_pack("{s:o,s:i,s:o,s:o,s:I,s:o,s:o,s:b,s:s?,s:s?}", "address",
+        json_pack("{s:o,s:i,s:b,s:o,s:o,s:I,s:o,s:o,s:b,s:s?,s:s?}", "address",
                   json_sprintf("%s%s%s:%u", v6 ? "[" : "", i->address, v6 ? "]" : "", i->port),
-                  "protocol", (int)i->protocol_version, "user",
+                  "protocol", (int)i->protocol_version, "dynamodb", (int)i->is_dynamodb, "user",
                   text(bytes_is_null(i->role) ? bytes_str("anonymous") : i->role), "keyspace",
                   text(i->keyspace), "requests", (json_int_t)i->requests, "driver_name",
                   text(i->driver_name), "driver_version", text(i->driver_version), "ready",
                   (int)i->ready, "tls_protocol", i->tls_protocol, "tls_cipher", i->tls_cipher));
 }
 
-/* [{"address": "ip:port", "protocol", "user", "keyspace", "requests", "driver_name",
+/* [{"address": "ip:port", "protocol", "dynamodb": bool, "user", "keyspace", "requests", "driver_name",
  * "driver_version", "ready": bool, "tls_protocol", "tls_cipher": null without TLS}] */
 void admin_clients(struct shard *s, struct message_admin *m)
 {
     m->result = json_array();
-    session_list(&s->sessions, put_client, m->result);
+    caller_list_clients(&s->host, put_client, m->result);
     message_reply(&s->out, &m->head, OK);
 }

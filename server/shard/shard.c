@@ -88,6 +88,7 @@ void shard_free(struct shard *s)
     shard_free_parts(s);
     cold_reads_free(&s->cold);
     scans_free(&s->scans);
+    dynamodb_free(&s->dynamodb);
     execute_host_free(&s->host);
     shard_settings_free(s);
     buf_free(&s->log.batch);

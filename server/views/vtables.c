@@ -7,6 +7,7 @@
 #include "cql/base/utf8.h"
 #include "cql/schema/cdc.h"
 #include "cql/schema/describe/vtables.h"
+#include "server/execute/caller.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/shard.h"
 
@@ -449,7 +450,7 @@ static void set_repaired(struct made_row *r, const char *column, struct bytes te
     set(r, column, bytes_is_null(text) ? text : buf_bytes(&repaired));
 }
 
-static void client_row(void *ctx, const struct session_info *i)
+static void client_row(void *ctx, const struct client_info *i)
 {
     struct made_row *r = ctx;
     memset(r->values, 0, sizeof *r->values * r->t->columns_count);
@@ -461,7 +462,8 @@ static void client_row(void *ctx, const struct session_info *i)
     set_str(r, "hostname", i->address);
     set_repaired(r, "username", bytes_is_null(i->role) ? bytes_str("anonymous") : i->role);
     set_str(r, "connection_stage", i->ready ? "ready" : "established");
-    set_int(r, "protocol_version", i->protocol_version);
+    if (!i->is_dynamodb)
+        set_int(r, "protocol_version", i->protocol_version);
     set_repaired(r, "driver_name", i->driver_name);
     set_repaired(r, "driver_version", i->driver_version);
     set(r, "keyspace_name", i->keyspace);
@@ -479,7 +481,7 @@ struct client_rows {
     struct buf *out;
 };
 
-static void client_encode(void *ctx, const struct session_info *i)
+static void client_encode(void *ctx, const struct client_info *i)
 {
     struct client_rows *c = ctx;
     client_row(&c->row, i);
@@ -494,7 +496,7 @@ static void admin_client_rows(struct shard *s, struct message_admin *m)
         schema_table(s->host.schema, bytes_str("system_views"), bytes_str("clients"));
     struct buf rows = buf_in(&m->arena);
     struct client_rows c = {.row = row_new(t, &m->arena), .out = &rows};
-    session_list(&s->sessions, client_encode, &c);
+    caller_list_clients(&s->host, client_encode, &c);
     m->data = buf_bytes(&rows);
     message_reply(&s->out, &m->head, OK);
 }

@@ -15,6 +15,7 @@ from selenium.common.exceptions import StaleElementReferenceException
 from selenium.webdriver.common.by import By
 
 import admin
+import dynamo
 from clusters import eventually
 from test_admin import ask, be_slow, slow_queries
 from test_backup import nodetool
@@ -322,15 +323,21 @@ def test_the_page_of_a_cluster(make_cluster, page, tmp_path):
 
 @pytest.mark.slow
 def test_the_page_of_one_node_with_a_backup(make_cluster, page, tmp_path):
-    cluster = make_cluster({'dc1': 1})
+    cluster = make_cluster({'dc1': 1}, f'dynamodb_port={dynamo.PORT}')
     node, = cluster.nodes
     session = cluster.session(node)
     cluster.keyspace(session, 'ks')
     session.execute('CREATE TABLE ks.things (k int PRIMARY KEY, v int)')
+    db = dynamo.client(dynamo.url_of(node))
+    dynamo.create(db, 'prod-orders')
     nodetool(node, 'backup', '--continuous', str(tmp_path / '<img src=x>'))
     page.visit(node)
     page.awaits('[data-fact="Restorable up to"]', 'ago')
     assert '<img src=x>' in page.texts('#backups')[0] and not page.texts('img')
+    db.list_tables()
+    page.awaits('#clients tr', 'DynamoDB')
+    assert any('DynamoDB' in row and 'Boto3' in row for row in page.texts('#clients tr'))
+    page.awaits('#tables tr', 'prod-orders')
     page.check_layout(tmp_path / '1-node')
     nodetool(node, 'drain')
     page.awaits('#replication', 'this node is drained')

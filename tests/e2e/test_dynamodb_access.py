@@ -117,6 +117,12 @@ def send(connection, headers, body=b'{}', path='/'):
     return answer.get('__type', '#OK').split('#')[1], answer.get('message', ''), response
 
 
+def metrics_of(node, query=''):
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
+            f'http://{node.host}:{node.admin_port}/metrics{query}') as page:
+        return page.read().decode()
+
+
 def edited(headers, old, new):
     return [(name, value.replace(old, new)) for name, value in headers]
 
@@ -417,6 +423,9 @@ def test_audit_log(make_site):
     db = site.client(key)
     db.list_tables()
     refused(DENIED, db.get_item, TableName='things', Key=ITEM)
+    refused(dynamo.INVALID, db.put_item, TableName='things')
+    site.cql('GRANT SELECT ON dynamodb.things TO app')
+    db.describe_table(TableName='things')
     refused(WRONG, site.client((key[0], 'wrong')).list_tables)
     site.listed()
     site.cql(f"DROP ACCESS KEY '{key[0]}'")
@@ -434,19 +443,60 @@ def test_audit_log(make_site):
             ('anonymous', 'LOGIN_ERROR', 'AUTH',
              f'LOGIN FAILURE; Access key {key[0]} does not exist')]:
         assert seen.count(line) == 1, (line, seen)
-    assert [x[1] for x in seen if x[0] == 'app'] == ['LOGIN_SUCCESS', 'UNAUTHORIZED_ATTEMPT']
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
-            f'http://{site.node.host}:{site.node.admin_port}/metrics?names=cassandra') as page:
-        assert re.search(r':client:authfailure:count".*} 2\n', page.read().decode())
+    assert [(x['type'], x['api'], x['access_key'], x.get('scope'))
+            for x in lines if x['user'] == 'app'] == [
+        ('LOGIN_SUCCESS', 'ListTables', key[0], None), ('DESCRIBE', 'ListTables', key[0], None),
+        ('UNAUTHORIZED_ATTEMPT', 'GetItem', key[0], 'things'),
+        ('REQUEST_FAILURE', 'PutItem', key[0], 'things'),
+        ('DESCRIBE', 'DescribeTable', key[0], 'things')]
+    assert [(x['api'], x['access_key']) for x in lines if x['type'] == 'CREATE_TABLE'] == [
+        ('CreateTable', site.listed('FOR cassandra')[0][0])]
+    # A key that has not proved itself is not named as the request's key.
+    assert not any('access_key' in x for x in lines if x['type'] == 'LOGIN_ERROR')
+    assert not any('api' in x for x in lines if x['category'] == 'DCL')
+    assert re.search(r':client:authfailure:count".*} 2\n', metrics_of(site.node, '?names=cassandra'))
 
 
-def test_secrets_stay_in_the_metadata(make_site, tmp_path):
+def give_with_mistakes(site, key, home):
+    """Sends a key's secret in every way, and returns all that has come back."""
+    right, said = given(key, 'app'), []
+    c = site.node.connect(login=('cassandra', 'cassandra'))
+    wrong = (given(key[::-1], 'app'), given((key[0], key[1] + '!'), 'app'), given(key, 'nobody'),
+             right.replace('PASSWORD', 'SECRET'), right.replace(' =', ''), right.replace("'", '"'),
+             right.replace("'", ''), right[:-1], right + ' AND', right.replace('ACCESS', 'ACESS'),
+             f"CREATE ACCESS KEY '{key[0]}' '{key[1]}' FOR app", f'USE dynamodb; {right}',
+             f'BEGIN BATCH {right}; APPLY BATCH')
+    for send in c.query, lambda t: c.execute(c.prepare(t)), lambda t: c.batch([(t, [])]):
+        for text in (*wrong, right, right):
+            try:
+                said.append(str(send(text).rows))
+                assert text == right
+            except cqlwire.CqlError as e:
+                said.append(e.message)
+        send(f"-- {right}\nINSERT INTO dynamodb.plain (k) VALUES (1)")
+    with pytest.raises(cqlwire.CqlError, match='Only superusers'):
+        site.cql(right, role='app')
+    script = home / 'keys.cql'
+    script.write_text(''.join(f'{text};\n' for text in wrong[:6]))
+    said.append(run('cqlsh', site.node.directory / 'cql.sock', '-f', script, status=2))
+    script.unlink()
+    return '\n'.join(said)
+
+
+@pytest.mark.parametrize('is_given', [False, True])
+def test_secrets_stay_in_the_metadata(make_site, tmp_path, is_given):
     site = make_site(*AUDITED, '--slow-query-log-timeout', '1ms')
     node = site.node
     nodetool(node, 'enablefullquerylog', '--path', tmp_path / 'queries')
     nodetool(node, 'settraceprobability', '1')
     nodetool(node, 'backup', '--continuous', tmp_path / 'continuous')
     key = site.with_table().user('app', 'MODIFY ON dynamodb.things')
+    if is_given:
+        key = KEPT
+        site.cql('CREATE TABLE dynamodb.plain (k int PRIMARY KEY)')
+        assert key[1][:4] not in give_with_mistakes(site, key, tmp_path)
+        site.audit(f"operation:{given((key[0], '*******'), 'app')}\n")
+        eventually(lambda: key[0] in str(site.cql('SELECT * FROM system_traces.sessions').rows))
     site.client(key).put_item(TableName='things', Item=ITEM)
     # The id and the secret are mixed up.
     assert send(dynamo.connect(site.url), sign(site.url, key[::-1]))[0] in (UNKNOWN, INCOMPLETE)

@@ -277,7 +277,10 @@ static void put_connections(struct nodetool *n, const json_t *list, bool with_op
         table_cell(&t, *protocol ? "true" : "false");
         table_cell(&t, "%s", *protocol ? cipher : "undefined");
         table_cell(&t, "%s", *protocol ? protocol : "undefined");
-        table_cell(&t, "%lld", (long long)json_int(v, "protocol"));
+        if (json_flag(v, "dynamodb"))
+            table_cell(&t, "DynamoDB");
+        else
+            table_cell(&t, "%lld", (long long)json_int(v, "protocol"));
         table_cell(&t, "%s", json_text(v, "user"));
         table_cell(&t, "%s", json_text(v, "keyspace"));
         table_cell(&t, "%lld", (long long)json_int(v, "requests"));
@@ -320,8 +323,11 @@ static void put_protocols(struct nodetool *n, const json_t *list)
     table_row(&t, "Protocol-Version", "IP-Address", "Last-Seen", NULL);
     json_array_foreach((json_t *)list, i, v)
     {
-        table_cell(&t, "%lld/v%lld", (long long)json_int(v, "protocol"),
-                   (long long)json_int(v, "protocol"));
+        if (json_flag(v, "dynamodb"))
+            table_cell(&t, "DynamoDB");
+        else
+            table_cell(&t, "%lld/v%lld", (long long)json_int(v, "protocol"),
+                       (long long)json_int(v, "protocol"));
         table_cell(&t, "%s", print_address(n, json_text(v, "address")));
         table_cell(&t, "connected");
     }
@@ -330,8 +336,8 @@ static void put_protocols(struct nodetool *n, const json_t *list)
     buf_u8(n->out, '\n');
 }
 
-/* GET clientstats: {"clients": [{"address": "ip:port", "protocol": 3 … 5, "user", "keyspace",
- * "requests", "driver_name", "driver_version"}]} */
+/* GET clientstats: {"clients": [{"address": "ip:port", "protocol": 3 … 5, "dynamodb": bool, "user",
+ * "keyspace", "requests", "driver_name", "driver_version"}]} */
 int command_clientstats(struct nodetool *n)
 {
     if (nodetool_without(n, "--clear-history", "disconnected clients are not recorded"))

@@ -110,6 +110,7 @@ static const struct {
     {"Requests", "helenus_coordinator helenus_request helenus_quorum helenus_speculative "
                  "helenus_lost_writes helenus_digest helenus_read_repair "},
     {"Clients", "helenus_client helenus_prepared "},
+    {"DynamoDB's API", "helenus_dynamodb "},
     {"Tables", "helenus_table "},
     {"Hints and batches", "helenus_hint helenus_batches "},
     {"Repair", "helenus_repair helenus_autorepair "},
@@ -158,6 +159,8 @@ static json_t *title_of(const struct metric *m)
     const char *name = m->name;
     if (strncmp(name, "helenus_", 8) == 0)
         name += 8;
+    if (strncmp(name, "dynamodb_", 9) == 0) /* the title of the row says it */
+        name += 9;
     snprintf(title, sizeof title, "%s", name);
     for (size_t i = 0; i < COUNT(ends); i++)
         if (ends_with(title, ends[i]))
@@ -184,16 +187,21 @@ static json_t *targets_of(const struct metric *m)
 {
 #define OF "{instance=~\"$instance\"}"
     bool of_table = strncmp(m->name, "helenus_table_", 14) == 0;
+#define QUANTILE(id, name, q, label)                                            \
+    target(id, name " {{" label "}}",                                           \
+           "histogram_quantile(" q ", sum by (le, " label ") (rate(@_bucket" OF \
+           "[$__rate_interval])))",                                             \
+           metric)
+#define QUANTILES(label) \
+    json_pack("[o,o]", QUANTILE('A', "p99", "0.99", label), QUANTILE('B', "p50", "0.5", label))
+    const char *metric = m->name;
+    bool of_api = strncmp(metric, "helenus_dynamodb_", 17) == 0;
     if (m->type == histogram)
-        return json_pack("[o,o]",
-                         target('A', "p99 {{kind}}",
-                                "histogram_quantile(0.99, sum by (le, kind) (rate(@_bucket" OF
-                                "[$__rate_interval])))",
-                                m->name),
-                         target('B', "p50 {{kind}}",
-                                "histogram_quantile(0.5, sum by (le, kind) (rate(@_bucket" OF
-                                "[$__rate_interval])))",
-                                m->name));
+        return of_api ? QUANTILES("operation") : QUANTILES("kind");
+    if (m->type == counter && of_api)
+        return json_pack(
+            "[o]", target('A', "{{operation}} {{error}}",
+                          "sum by (operation, error) (rate(@" OF "[$__rate_interval]))", metric));
     const char *query =
         m->type == counter ? of_table ? "topk(10, sum by (keyspace, table) (rate(@" OF
                                         "[$__rate_interval])))"
@@ -204,6 +212,8 @@ static json_t *targets_of(const struct metric *m)
         : ends_with(m->name, "_time_seconds")      ? "1000 * @" OF
                                                    : "@" OF;
     return json_pack("[o]", target('A', "__auto", query, m->name));
+#undef QUANTILES
+#undef QUANTILE
 #undef OF
 }
 

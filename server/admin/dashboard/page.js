@@ -409,12 +409,12 @@ function showSlow(shards) {
 }
 
 function clientsOf(shards) {
-  return merged(shards.flatMap(s => s.clients), c => [c.address, c.user, c.driver_name, c.driver_version, c.tls],
+  return merged(shards.flatMap(s => s.clients), c => [c.address, c.user, c.driver_name, c.driver_version, c.tls, c.dynamodb],
     (a, b) => ({ connections: a.connections + b.connections, requests: a.requests + b.requests }));
 }
 
 function showClients(clients, others) {
-  showList('clients', [['address', c => [c.address, make('small', {}, c.tls ? ' TLS' : '')]], ['role', c => c.user], ['driver', c => `${c.driver_name} ${c.driver_version}`.trim()],
+  showList('clients', [['address', c => [c.address, make('small', {}, (c.dynamodb ? ' DynamoDB' : '') + (c.tls ? ' TLS' : ''))]], ['role', c => c.user], ['driver', c => `${c.driver_name} ${c.driver_version}`.trim()],
     ['connections', c => whole(c.connections), 'number'], ['requests', c => shown(c.requests_rate, rate), 'number']],
   clients.sort((a, b) => b.requests_rate - a.requests_rate || b.connections - a.connections), 'No clients are connected.', others ? `${count(others, 'more connection')} from other clients.` : '');
 }

@@ -8,6 +8,7 @@
 #include "server/admin/metrics/snapshot.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/continuous.h"
+#include "server/dynamodb/metrics.h"
 
 #include "cql/data/consistency.h"
 
@@ -77,6 +78,27 @@ static void put_requests(struct prometheus *p, const struct admin *a, const stru
     put_one(p, METRIC_helenus_read_repair_ratio, ratio(recent.digest_mismatches, recent.reads, 0));
     prometheus_family(p, METRIC_helenus_ideal_consistency_latency_seconds);
     prometheus_put_histogram(p, &m->ideal_latency, NULL, NULL);
+}
+
+static void put_api(struct prometheus *p, const struct api_metrics *m)
+{
+    uint32_t count = m ? API_OPERATIONS + 1 : 0;
+    prometheus_family(p, METRIC_helenus_dynamodb_requests_total);
+    for (uint32_t o = 0; o < count; o++)
+        if (m->operations[o].latency.count)
+            prometheus_put(p, (double)m->operations[o].latency.count, "operation",
+                           api_operation_name(o), NULL);
+    prometheus_family(p, METRIC_helenus_dynamodb_errors_total);
+    for (uint32_t o = 0; o < count; o++)
+        for (int e = 0; e < API_ERRORS; e++)
+            if (m->operations[o].errors[e])
+                prometheus_put(p, (double)m->operations[o].errors[e], "operation",
+                               api_operation_name(o), "error", api_error_name(e), NULL);
+    prometheus_family(p, METRIC_helenus_dynamodb_latency_seconds);
+    for (uint32_t o = 0; o < count; o++)
+        if (m->operations[o].latency.count)
+            prometheus_put_histogram(p, &m->operations[o].latency, "operation",
+                                     api_operation_name(o));
 }
 
 static void put_overload(struct prometheus *p, const struct snapshot *s)
@@ -423,6 +445,7 @@ static void put_counted(struct prometheus *p, struct admin_request *r, const str
 {
     put_latencies(p, &s->shards.coord);
     put_requests(p, r->admin, &s->shards.coord);
+    put_api(p, s->shards.api);
     put_overload(p, s);
     put_figures(p, &s->shards);
     put_hints(p, r, s);

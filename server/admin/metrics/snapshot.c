@@ -4,6 +4,7 @@
 #include "cql/base/order.h"
 #include "cql/schema/index.h"
 #include "cql/schema/rounds.h"
+#include "server/dynamodb/metrics.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,8 +32,10 @@ static void take_counters(struct admin_request *r)
         struct thread_metrics *x = &s->threads[i];
         ensure(data.n == sizeof *x);
         memcpy(x, data.p, data.n);
-        if (x->shards)
+        if (x->shards) {
             shard_metrics_add(&s->shards, x->shards);
+            api_metrics_add(&s->shards.api, x->shards->api, &r->arena);
+        }
         x->shards = NULL; /* it goes with the answer */
     }
     go_on(r);
