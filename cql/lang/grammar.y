@@ -1603,7 +1603,8 @@ access_statement(A) ::= CREATE(K) ACCESS KEY FOR role_name(N). {
     A->access_key = (struct ast_access_key){.role = N};
 }
 /* The word is PASSWORD, because all logs and shells hide what follows it: see redact.h. */
-access_statement(A) ::= CREATE(K) ACCESS KEY STRING(I) FOR role_name(N) WITH PASSWORD EQ STRING(S). {
+access_statement(A) ::= CREATE(K) ACCESS KEY STRING(I) FOR role_name(N)
+                        WITH PASSWORD EQ STRING(S). {
     A = build_statement(p, AST_CREATE_ACCESS_KEY, K.p);
     A->access_key =
         (struct ast_access_key){.role = N, .id = build_string(p, I), .secret = build_string(p, S)};

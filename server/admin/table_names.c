@@ -34,7 +34,8 @@ static void resolve(struct admin_request *r, json_t *value)
         return;
     json_object_set_new(json_member(r->args, GIVEN, json_object), arena_cstr(&r->arena, name),
                         json_of(own));
-    json_string_set(value, (const char *)arena_printf(&r->arena, "%s%.*s", prefix, BYTES_FMT(name)).p);
+    json_string_set(value,
+                    (const char *)arena_printf(&r->arena, "%s%.*s", prefix, BYTES_FMT(name)).p);
 }
 
 static void resolve_argument(struct admin_request *r, const char *name)
@@ -121,8 +122,8 @@ static json_t *shown_value(struct admin_request *r, json_t *value, bool is_in_ke
     if (json_is_array(value)) {
         copy = json_array();
         for (size_t i = 0; i < json_array_size(value); i++)
-            json_array_append_new(copy,
-                                  shown_value(r, json_array_get(value, i), is_in_keyspace, scratch));
+            json_array_append_new(
+                copy, shown_value(r, json_array_get(value, i), is_in_keyspace, scratch));
         return copy;
     }
     if (!json_is_object(value))

@@ -13,8 +13,8 @@ void table_names_resolve(struct admin_request *r);
 /* Returns the own name from which table_names_resolve() has made this CQL name, or null. It is
  * known even if there is no such table. */
 struct bytes table_names_given(const struct admin_request *r, struct bytes cql_name);
-/* Returns the answer with own names in place of CQL names, and takes over the reference. Paths, tags,
- * keys and CQL statements in it stay as they are. */
+/* Returns the answer with own names in place of CQL names, and takes over the reference. Paths,
+ * tags, keys and CQL statements in it stay as they are. */
 json_t *table_names_show(struct admin_request *r, json_t *answer);
 
 #endif

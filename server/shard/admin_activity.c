@@ -73,9 +73,9 @@ static void add_slow(void *ctx, const struct slow_statement *i)
 }
 
 /* {"clients": [{"address": "ip", "user", "driver_name", "driver_version": each may be empty, "tls",
- * "dynamodb", "connections", "requests": of these}], "other_connections": those that are not among them,
- * "slow": [{"text", "keyspace", "in_batch", "count", "max_us", "ago_us"}], "slow_us": the bound; 0:
- * none} */
+ * "dynamodb", "connections", "requests": of these}], "other_connections": those that are not among
+ * them, "slow": [{"text", "keyspace", "in_batch", "count", "max_us", "ago_us"}], "slow_us": the
+ * bound; 0: none} */
 void admin_activity(struct shard *s, struct message_admin *m)
 {
     struct groups *g = arena_new(&m->arena, struct groups);

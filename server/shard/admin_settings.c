@@ -227,8 +227,9 @@ static void put_client(void *ctx, const struct client_info *i)
                   (int)i->ready, "tls_protocol", i->tls_protocol, "tls_cipher", i->tls_cipher));
 }
 
-/* [{"address": "ip:port", "protocol", "dynamodb": bool, "user", "keyspace", "requests", "driver_name",
- * "driver_version", "ready": bool, "tls_protocol", "tls_cipher": null without TLS}] */
+/* [{"address": "ip:port", "protocol", "dynamodb": bool, "user", "keyspace", "requests",
+ * "driver_name", "driver_version", "ready": bool, "tls_protocol", "tls_cipher": null without
+ * TLS}] */
 void admin_clients(struct shard *s, struct message_admin *m)
 {
     m->result = json_array();

@@ -454,7 +454,8 @@ def test_audit_log(make_site):
     # A key that has not proved itself is not named as the request's key.
     assert not any('access_key' in x for x in lines if x['type'] == 'LOGIN_ERROR')
     assert not any('api' in x for x in lines if x['category'] == 'DCL')
-    assert re.search(r':client:authfailure:count".*} 2\n', metrics_of(site.node, '?names=cassandra'))
+    assert re.search(r':client:authfailure:count".*} 2\n',
+                     metrics_of(site.node, '?names=cassandra'))
 
 
 def give_with_mistakes(site, key, home):

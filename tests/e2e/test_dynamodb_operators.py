@@ -23,7 +23,8 @@ TAKING = (
     'datapaths dynamodb.{t}', 'disableautocompaction dynamodb {t}',
     'enableautocompaction dynamodb {t}', 'flush dynamodb {t}', 'forcecompact dynamodb {t} a',
     'garbagecollect dynamodb {t}', 'getcompactionthreshold dynamodb {t}',
-    'getendpoints dynamodb {t} a', 'profileload dynamodb {t} 1', 'rebuild_index dynamodb {t} {view}',
+    'getendpoints dynamodb {t} a', 'profileload dynamodb {t} 1',
+    'rebuild_index dynamodb {t} {view}',
     'recompress_sstables dynamodb {t}', 'repair dynamodb {t}', 'scrub dynamodb {t}',
     'snapshot -t a{t} -cf {t} dynamodb', 'snapshot -t b{t} -kt dynamodb.{t}',
     'restoresnapshot -t b{t} -kt dynamodb.{t}',
@@ -46,7 +47,7 @@ def hashed(name):
 
 
 def run(node, *words):
-    done = subprocess.run([program(), '-h', node.host, '-p', str(node.admin_port), *map(str, words)],
+    done = subprocess.run([program(), '-p', str(node.admin_port), *map(str, words)],
                           capture_output=True, text=True, timeout=120)
     return done.returncode, done.stdout + done.stderr
 
@@ -95,7 +96,7 @@ def test_nodetool_takes_both_names_and_shows_the_own_one(node, tmp_path):
 
     for line in (*TAKING, *REFUSING):
         for given in name, hashed(name):
-            words = [w.format(t=given, directory=tmp_path, view=view.decode()) for w in line.split()]
+            words = line.format(t=given, directory=tmp_path, view=view.decode()).split()
             said = nodetool(node, *words, status=int(line in REFUSING))
             assert REFUSING.get(line, '').format(t=name) in said
             if words[0] != 'snapshot':  # it repeats its arguments
@@ -147,7 +148,8 @@ def test_restores(node, tmp_path):
 
     for into in 'dynamodb.../x', 'dynamodb.a-', 'dynamodb.' + 'x-' * 128, 'other.a-b':
         restore('prod-orders', into, status=1)
-    assert 'only a DynamoDB table can have the name dynamodb.a-b' in restore('plain', 'dynamodb.a-b', 1)
+    said = restore('plain', 'dynamodb.a-b', 1)
+    assert 'only a DynamoDB table can have the name dynamodb.a-b' in said
     # Another table has the name that CQL would give these.
     restore('prod-orders', 'dynamodb.not-here', status=1)
     assert sorted(db.list_tables()['TableNames']) == names

@@ -591,6 +591,8 @@ def test_terminal_session(terminal, keyspace, tmp_path):
     assert re.search(r'k \| v\n-+\+-+\n +1 \| x\n\n\(1 rows\)', out)
     t.run('USE system;', 'cqlsh:system> ')
     t.run('ALTER ROLE x WITH PASSWORD = \'hidden\';', 'cqlsh:system> ')
+    for secret in "PASSWORD = 'hidden'", 'SECRET hidden':
+        t.run(f"CREATE ACCESS KEY 'id' FOR x WITH {secret};", 'cqlsh:system> ')
     t.run('BOGUS;', 'cqlsh:system> ')
     out = t.run('HISTORY 3', 'cqlsh:system> ')
     assert 'SELECT * FROM t;\nUSE system;\nBOGUS;\n' in out
