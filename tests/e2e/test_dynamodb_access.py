@@ -1,6 +1,7 @@
 """Access keys, signatures and permissions in DynamoDB's API."""
 
 import base64
+import concurrent.futures
 import datetime
 import email.utils
 import hashlib
@@ -18,7 +19,7 @@ import dynamo
 import pages
 from clusters import eventually
 from dynamo import S, refused, values
-from test_cidrs import ENFORCE, nodetool, options as cidr_options
+from test_cidrs import ENFORCE, nodetool, options as cidr_options, run
 from test_tls import FILES, options as tls_options
 
 PASSWORDS = ('--authenticator', 'PasswordAuthenticator')
@@ -27,6 +28,7 @@ DENIED, WRONG, UNKNOWN = ('AccessDeniedException', 'InvalidSignatureException',
                           'UnrecognizedClientException')
 INCOMPLETE = 'IncompleteSignatureException'
 NO_KEY = ('AKIAIOSFODNN7EXAMPLE', 'x' * 40)
+KEPT = ('AKIAMADEUPMADEUP0001', 'hush/Made+Up' + '0' * 28)
 ITEM = {'p': S('a')}
 
 
@@ -115,6 +117,12 @@ def send(connection, headers, body=b'{}', path='/'):
     return answer.get('__type', '#OK').split('#')[1], answer.get('message', ''), response
 
 
+def metrics_of(node, query=''):
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
+            f'http://{node.host}:{node.admin_port}/metrics{query}') as page:
+        return page.read().decode()
+
+
 def edited(headers, old, new):
     return [(name, value.replace(old, new)) for name, value in headers]
 
@@ -161,6 +169,62 @@ def test_keys_are_managed_like_passwords(site):
     site.cql(f"DROP ACCESS KEY '{given[0]}'", role='ann')
     site.cql(f"DROP ACCESS KEY '{own[0]}'", role='bob')
     assert site.listed('FOR ann') == [(ann[0], 'ann')]
+
+
+def given(key, of):
+    return f"CREATE ACCESS KEY '{key[0]}' FOR {of} WITH PASSWORD = '{key[1]}'"
+
+
+def test_only_a_superuser_gives_a_role_a_key_that_nobody_has(make_site):
+    site = make_site('--authorizer', 'AllowAllAuthorizer')
+    ann, _ = site.user('ann'), site.user('bob')
+    with pytest.raises(cqlwire.CqlError, match='Only superusers'):
+        site.cql(given(KEPT, 'ann'), role='ann')
+    for key, of, why in [
+            ((ann[0], KEPT[1]), 'bob', f'Access key {ann[0]} already exists'),
+            ((ann[0], KEPT[1]), 'ann', f'Access key {ann[0]} already exists'),
+            (KEPT, 'nobody', "Role nobody doesn't exist"),
+            *(((id, KEPT[1]), 'bob', '20 capital letters')
+              for id in ('', KEPT[0][1:], KEPT[0] + 'A', KEPT[0].lower())),
+            *(((KEPT[0], secret), 'bob', '40 characters')
+              for secret in ('', KEPT[1][1:], KEPT[1] + 'a', KEPT[1][1:] + ' ', 'é' * 20))]:
+        with pytest.raises(cqlwire.CqlError, match=why):
+            site.cql(given(key, of))
+    site.client(ann).list_tables()
+    refused(WRONG, site.client((ann[0], KEPT[1])).list_tables)
+    refused(UNKNOWN, site.client(KEPT).list_tables)
+    assert not site.cql(given(KEPT, 'bob')).rows
+    assert site.listed('FOR bob')[1:] == [(KEPT[0], 'bob')]
+    site.node.kill()
+    site.node.start()
+    site.client(KEPT).list_tables()
+
+
+def test_of_those_who_race_for_an_id_one_gets_it(make_cluster):
+    cluster = make_cluster({'dc1': 3}, 'authenticator=PasswordAuthenticator',
+                           f'dynamodb_port={dynamo.PORT}')
+    roots = [cluster.wire(node, login=('cassandra', 'cassandra')) for node in cluster.nodes]
+    for i in range(3):
+        roots[0].query(f'CREATE ROLE r{i} WITH LOGIN = true')
+
+    def create(key, i):
+        try:
+            return roots[i].query(given(key, f'r{i}')) is not None
+        except cqlwire.CqlError as e:
+            assert e.message == f'Access key {key[0]} already exists'
+            return False
+
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        for turn in range(5):
+            keys = [(f'{turn:020}', str(i) * 40) for i in range(3)]
+            won = list(pool.map(create, keys, range(3)))
+            assert won.count(True) == 1
+            i = won.index(True)
+            assert [row[1].decode() for row in roots[i].query('LIST ACCESS KEYS').rows
+                    if row[0].decode() == keys[i][0]] == [f'r{i}']
+            for key, has_won in zip(keys, won):
+                db = dynamo.client(dynamo.url_of(cluster.nodes[i]), 'dynamodb', *key)
+                db.list_tables() if has_won else refused(WRONG, db.list_tables)
 
 
 def test_signatures(site):
@@ -359,6 +423,9 @@ def test_audit_log(make_site):
     db = site.client(key)
     db.list_tables()
     refused(DENIED, db.get_item, TableName='things', Key=ITEM)
+    refused(dynamo.INVALID, db.put_item, TableName='things')
+    site.cql('GRANT SELECT ON dynamodb.things TO app')
+    db.describe_table(TableName='things')
     refused(WRONG, site.client((key[0], 'wrong')).list_tables)
     site.listed()
     site.cql(f"DROP ACCESS KEY '{key[0]}'")
@@ -376,19 +443,61 @@ def test_audit_log(make_site):
             ('anonymous', 'LOGIN_ERROR', 'AUTH',
              f'LOGIN FAILURE; Access key {key[0]} does not exist')]:
         assert seen.count(line) == 1, (line, seen)
-    assert [x[1] for x in seen if x[0] == 'app'] == ['LOGIN_SUCCESS', 'UNAUTHORIZED_ATTEMPT']
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
-            f'http://{site.node.host}:{site.node.admin_port}/metrics?names=cassandra') as page:
-        assert re.search(r':client:authfailure:count".*} 2\n', page.read().decode())
+    assert [(x['type'], x['api'], x['access_key'], x.get('scope'))
+            for x in lines if x['user'] == 'app'] == [
+        ('LOGIN_SUCCESS', 'ListTables', key[0], None), ('DESCRIBE', 'ListTables', key[0], None),
+        ('UNAUTHORIZED_ATTEMPT', 'GetItem', key[0], 'things'),
+        ('REQUEST_FAILURE', 'PutItem', key[0], 'things'),
+        ('DESCRIBE', 'DescribeTable', key[0], 'things')]
+    assert [(x['api'], x['access_key']) for x in lines if x['type'] == 'CREATE_TABLE'] == [
+        ('CreateTable', site.listed('FOR cassandra')[0][0])]
+    # A key that has not proved itself is not named as the request's key.
+    assert not any('access_key' in x for x in lines if x['type'] == 'LOGIN_ERROR')
+    assert not any('api' in x for x in lines if x['category'] == 'DCL')
+    assert re.search(r':client:authfailure:count".*} 2\n',
+                     metrics_of(site.node, '?names=cassandra'))
 
 
-def test_secrets_stay_in_the_metadata(make_site, tmp_path):
+def give_with_mistakes(site, key, home):
+    """Sends a key's secret in every way, and returns all that has come back."""
+    right, said = given(key, 'app'), []
+    c = site.node.connect(login=('cassandra', 'cassandra'))
+    wrong = (given(key[::-1], 'app'), given((key[0], key[1] + '!'), 'app'), given(key, 'nobody'),
+             right.replace('PASSWORD', 'SECRET'), right.replace(' =', ''), right.replace("'", '"'),
+             right.replace("'", ''), right[:-1], right + ' AND', right.replace('ACCESS', 'ACESS'),
+             f"CREATE ACCESS KEY '{key[0]}' '{key[1]}' FOR app", f'USE dynamodb; {right}',
+             f'BEGIN BATCH {right}; APPLY BATCH')
+    for send in c.query, lambda t: c.execute(c.prepare(t)), lambda t: c.batch([(t, [])]):
+        for text in (*wrong, right, right):
+            try:
+                said.append(str(send(text).rows))
+                assert text == right
+            except cqlwire.CqlError as e:
+                said.append(e.message)
+        send(f"-- {right}\nINSERT INTO dynamodb.plain (k) VALUES (1)")
+    with pytest.raises(cqlwire.CqlError, match='Only superusers'):
+        site.cql(right, role='app')
+    script = home / 'keys.cql'
+    script.write_text(''.join(f'{text};\n' for text in wrong[:6]))
+    said.append(run('cqlsh', site.node.directory / 'cql.sock', '-f', script, status=2))
+    script.unlink()
+    return '\n'.join(said)
+
+
+@pytest.mark.parametrize('is_given', [False, True])
+def test_secrets_stay_in_the_metadata(make_site, tmp_path, is_given):
     site = make_site(*AUDITED, '--slow-query-log-timeout', '1ms')
     node = site.node
     nodetool(node, 'enablefullquerylog', '--path', tmp_path / 'queries')
     nodetool(node, 'settraceprobability', '1')
     nodetool(node, 'backup', '--continuous', tmp_path / 'continuous')
     key = site.with_table().user('app', 'MODIFY ON dynamodb.things')
+    if is_given:
+        key = KEPT
+        site.cql('CREATE TABLE dynamodb.plain (k int PRIMARY KEY)')
+        assert key[1][:4] not in give_with_mistakes(site, key, tmp_path)
+        site.audit(f"operation:{given((key[0], '*******'), 'app')}\n")
+        eventually(lambda: key[0] in str(site.cql('SELECT * FROM system_traces.sessions').rows))
     site.client(key).put_item(TableName='things', Item=ITEM)
     # The id and the secret are mixed up.
     assert send(dynamo.connect(site.url), sign(site.url, key[::-1]))[0] in (UNKNOWN, INCOMPLETE)
@@ -398,7 +507,7 @@ def test_secrets_stay_in_the_metadata(make_site, tmp_path):
     nodetool(node, 'backup', tmp_path / 'backup')
     nodetool(node, 'snapshot')
     nodetool(node, 'disablecontinuousbackup')
-    secret = key[1].encode()
+    secret = key[1][:12].encode()
     for schema in 'system_schema', 'system_virtual_schema':
         tables = site.cql(f'SELECT keyspace_name, table_name FROM {schema}.tables').rows
         for keyspace, table in tables:
@@ -419,7 +528,8 @@ def test_secrets_stay_in_the_metadata(make_site, tmp_path):
                      said)
     assert other.listed() == []
     refused(UNKNOWN, other.client(key).list_tables)
-    other.client(other.key('app')).put_item(TableName='things', Item=ITEM)
+    other.cql(given(key, 'app'))
+    other.client(key).put_item(TableName='things', Item=ITEM)
 
 
 def test_tls(make_site):
