@@ -89,11 +89,37 @@ def environment(offline, make_cluster):
                            f'dynamodb_port={dynamo.PORT}')
     root = cluster.wire(cluster.nodes[0], login=('cassandra', 'cassandra'))
     (key, secret), = root.query('CREATE ACCESS KEY FOR cassandra').rows
+    return environment_of(dynamo.url_of(cluster.nodes[0]), key.decode(), secret.decode())
+
+
+def environment_of(url, key, secret):
     inherited = {name: value for name, value in os.environ.items()
                  if not name.lower().endswith('_proxy') and name != 'AWS_SESSION_TOKEN'}
-    return inherited | {'AWS_ENDPOINT_URL': dynamo.url_of(cluster.nodes[0]),
-                        'AWS_REGION': 'us-east-1', 'AWS_DEFAULT_REGION': 'us-east-1',
-                        'AWS_ACCESS_KEY_ID': key.decode(), 'AWS_SECRET_ACCESS_KEY': secret.decode()}
+    return inherited | {'AWS_ENDPOINT_URL': url, 'AWS_REGION': 'us-east-1',
+                        'AWS_DEFAULT_REGION': 'us-east-1', 'AWS_ACCESS_KEY_ID': key,
+                        'AWS_SECRET_ACCESS_KEY': secret}
+
+
+class Terraform:
+    """OpenTofu with the AWS provider and dynamodb/tables.tf, whose state is in `folder`."""
+    INSTALLED = helenus.ROOT / 'build/opentofu'
+
+    def __init__(self, environment, folder):
+        self.folder = folder
+        self.environment = environment | {
+            'TF_VAR_endpoint': environment['AWS_ENDPOINT_URL'], 'HOME': str(folder),
+            'AWS_EC2_METADATA_DISABLED': 'true'}
+        shutil.copy(FILES / 'tables.tf', folder)
+        self.run('init', f'-plugin-dir={self.INSTALLED / "plugins"}')
+
+    def run(self, *words):
+        run(str(self.INSTALLED / 'bin/tofu'), *words, '-no-color', cwd=self.folder,
+            env=self.environment)
+
+    def apply(self, changed):
+        self.environment['TF_VAR_changed'] = json.dumps(changed)
+        self.run('apply', '-auto-approve')
+        self.run('plan', '-detailed-exitcode')  # its status is 2 unless the plan is empty
 
 
 def test_java(class_path, environment):
@@ -105,29 +131,18 @@ def test_javascript(node_modules, environment):
 
 
 def test_terraform(environment, tmp_path):
-    folder = helenus.ROOT / 'build/opentofu'
-    environment |= {'TF_VAR_endpoint': environment['AWS_ENDPOINT_URL'], 'HOME': str(tmp_path),
-                    'AWS_EC2_METADATA_DISABLED': 'true'}
     db = dynamo.client(environment['AWS_ENDPOINT_URL'], key=environment['AWS_ACCESS_KEY_ID'],
                        secret=environment['AWS_SECRET_ACCESS_KEY'])
-
-    def tofu(*words):
-        run(str(folder / 'bin/tofu'), *words, '-no-color', cwd=tmp_path, env=environment)
-
-    shutil.copy(FILES / 'tables.tf', tmp_path)
     nodetool(urllib.parse.urlsplit(db.meta.endpoint_url).hostname, '-u', 'cassandra', '-pw',
              'cassandra', 'backup', '--continuous', tmp_path / 'backups')
-    tofu('init', f'-plugin-dir={folder / "plugins"}')
-    tables = []
-    for changed in 'false', 'true':
-        environment['TF_VAR_changed'] = changed
-        tofu('apply', '-auto-approve')
-        tofu('plan', '-detailed-exitcode')  # its status is 2 unless the plan is empty
+    terraform, tables = Terraform(environment, tmp_path), []
+    for changed in False, True:
+        terraform.apply(changed)
         tables.append(db.describe_table(TableName='prod-orders')['Table'])
     assert tables[0]['TableId'] == tables[1]['TableId']
     assert [x['IndexName'] for t in tables for x in t['GlobalSecondaryIndexes']] == [
         'by-status', 'by-product']
-    tofu('destroy', '-auto-approve')
+    terraform.run('destroy', '-auto-approve')
     assert db.list_tables()['TableNames'] == []
 
 
