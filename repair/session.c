@@ -179,13 +179,13 @@ void repair_session_progress(const struct repair_session *s, struct repair_progr
         [PHASE_CHECK] = 97,  [PHASE_SETTLE] = 97, [PHASE_CONFIRM] = 98,     [PHASE_RAISE] = 98,
         [PHASE_ERASE] = 98,  [PHASE_END] = 99,    [PHASE_OVER] = 100};
     out->percent = begins[s->phase];
-    if (s->phase == PHASE_LEAVES)
-        out->percent = (uint16_t)(15 + 5 * s->empty_next / s->empty.count);
     if (s->phase == PHASE_ROWS && s->leaves.count)
-        out->percent = (uint16_t)(30 + 65 * recent_progress(s, (double)s->leaf_next /
-                                                                   (double)s->leaves.count));
+        out->percent = (uint16_t)(30 + 65 * recent_progress(s, entries_progress(s)));
     if (s->phase < PHASE_ROWS && s->passes_done)
         out->percent = (uint16_t)(30 + 65 * recent_progress(s, 0));
+    uint16_t copied = (uint16_t)(15 + 80 * (s->copied_share < 1 ? s->copied_share : 1));
+    if (s->phase >= PHASE_LEAVES && out->percent < copied)
+        out->percent = copied;
 }
 
 void repair_session_outcome(const struct repair_session *s, struct repair_outcome *out)

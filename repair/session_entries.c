@@ -48,6 +48,14 @@ bool entries_done(const struct repair_session *s)
     return s->leaf_next == s->leaves.count;
 }
 
+double entries_progress(const struct repair_session *s)
+{
+    size_t done = s->leaf_next;
+    for (size_t i = 0; i < s->lanes_count; i++)
+        done -= s->lanes[i].leaf_end - s->lanes[i].leaf;
+    return (double)done / (double)s->leaves.count;
+}
+
 /* Takes the next leaves. */
 static void lane_begin(struct repair_session *s, struct lane *l)
 {

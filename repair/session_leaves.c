@@ -62,6 +62,8 @@ void leaves_begin(struct repair_session *s)
         s->leaves_lanes_count = LEAVES_LANES_MAX;
     if (s->leaves_lanes_count < LANES_MIN || s->o.is_gentle)
         s->leaves_lanes_count = LANES_MIN;
+    s->differing_share = repair_ranges_share(s->empty.items, s->empty.count) +
+                         repair_ranges_share(s->leaves.items, s->leaves.count);
     s->empty_next = 0;
     group_begin(s);
     for (size_t i = 0; i < LEAVES_LANES_MAX; i++)
@@ -120,26 +122,41 @@ static bool is_within(const struct repair_session *s, struct token first, struct
     return at < count && ranges[at].after.value < first.value;
 }
 
-static bool is_asked_for(const struct repair_session *s, struct bytes item)
+static bool is_asked_for(const struct repair_session *s, struct bytes item, struct token *last_out)
 {
     struct stream_piece p;
     struct mutation m;
     if (item_is_piece(item))
         return s->o.receiver.shards && stream_piece_decode(item, &p) == OK &&
-               is_within(s, p.first, p.last);
+               is_within(s, p.first, *last_out = p.last);
     return mutation_decode(item, &m) == OK && uuid_equal(&m.table_id, &s->o.table->id) &&
-           m.incarnation == s->o.table->incarnation && is_within(s, m.token, m.token);
+           m.incarnation == s->o.table->incarnation && is_within(s, m.token, *last_out = m.token);
 }
 
-/* True if the items are of the table and the ranges. The shard that writes them checks the rest. */
-static bool are_asked_for(const struct repair_session *s, struct bytes items)
+/* True if the items are of the table and the ranges. The shard that writes them checks the rest.
+ * If there are any, *last_out gets the last token. */
+static bool are_asked_for(const struct repair_session *s, struct bytes items,
+                          struct token *last_out)
 {
     for (struct cur c = cur_of(items); !cur_at_end(&c);) {
         struct bytes item = cur_take(&c, cur_be32(&c));
-        if (!cur_ok(&c) || !is_asked_for(s, item))
+        if (!cur_ok(&c) || !is_asked_for(s, item, last_out))
             return false;
     }
     return true;
+}
+
+/* Each part has rows all over the ranges, in the order of their tokens. The participant is assumed
+ * to have as many parts as this node has shards. */
+static void note_progress(struct repair_session *s, struct leaves_lane *l, struct token last)
+{
+    const struct repair_range *ranges = s->empty.items + s->empty_first;
+    size_t at = ranges_find(ranges, s->empty_next - s->empty_first, last);
+    double passed = repair_ranges_share(ranges, at) +
+                    repair_ranges_share(&(struct repair_range){ranges[at].after, last}, 1);
+    s->copied_share += (passed - (passed < l->passed ? 0 : l->passed)) /
+                       (s->o.receiver.shards ? s->o.receiver.shards : 1) / s->differing_share;
+    l->passed = passed;
 }
 
 /* Where the lane goes on, or that it does not: another one has that part. */
@@ -169,18 +186,20 @@ void leaves_reply(struct repair_session *s, struct now now, uint32_t lane, struc
 {
     struct leaves_lane *l = &s->leaves_lanes[lane];
     struct bytes position, mutations;
+    struct token last = {0};
     size_t rows;
     bool more;
     l->asks = false;
     if (repair_leaves_decode(body, &more, &position, &rows, &mutations) != OK ||
         (more && (position.n < 2 || bytes_equal(position, buf_bytes(&l->position)))) ||
-        !are_asked_for(s, mutations)) {
+        !are_asked_for(s, mutations, &last)) {
         repair_session_fail(s, 1, ERR_CORRUPT, "sent malformed rows");
         return;
     }
     lane_move(s, l, more, position);
     if (mutations.n == 0)
         return;
+    note_progress(s, l, last);
     s->progress.rows_differed += rows;
     s->progress.rows_moved += rows;
     s->progress.bytes_moved += mutations.n;

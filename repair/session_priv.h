@@ -197,6 +197,7 @@ struct leaves_lane {
     bool part_is_known; /* the participant has said which one it goes on with */
     uint32_t takes;     /* mutations that are being written */
     struct buf position;
+    double passed; /* the share of the ring in the ranges up to its last row */
 };
 
 struct repair_session {
@@ -232,6 +233,8 @@ struct repair_session {
      * is found that some of it cannot be read there. */
     struct spans empty;
     size_t empty_first, empty_next; /* under way: from the first on, up to the next */
+    /* The share of the ring that differs, and about how much of that has been copied in bulk. */
+    double differing_share, copied_share;
     /* The first part of the participant that no lane has; not known while one asks for it. */
     uint32_t source_part;
     bool source_part_is_known, source_parts_end;
@@ -336,6 +339,8 @@ void entries_begin(struct repair_session *s);
 void entries_pump(struct repair_session *s);
 void entries_reply(struct repair_session *s, uint32_t lane, size_t part, struct bytes body);
 bool entries_done(const struct repair_session *s);
+/* Returns the share of the leaves that are through. There must be some. */
+double entries_progress(const struct repair_session *s);
 void entries_free(struct repair_session *s);
 
 /* session_rows.c */

@@ -236,7 +236,8 @@ static void info_of(const struct command *c, struct repair_command_info *out)
     for (size_t i = 0; i < c->plan.groups_count; i++)
         all = all && c->plan.groups[i].all_replicas;
     out->all_replicas = all && c->options.preview == REPAIR_PREVIEW_NONE;
-    /* A large table counts by the part of the ring that its ended sessions have passed. */
+    /* A large table counts by the part of the ring that its ended sessions have passed, and by how
+     * far the running one is with its part. */
     double ended = (double)c->ended;
     list_for_each(it, &c->repairer->sessions)
     {
@@ -246,7 +247,8 @@ static void info_of(const struct command *c, struct repair_command_info *out)
             continue;
         repair_session_progress(x->machine, &p);
         progress_add(&out->progress, &p);
-        ended += repair_ranges_share(&(struct repair_range){TOKEN_MIN, x->after}, 1);
+        ended += repair_ranges_share(&(struct repair_range){TOKEN_MIN, x->after}, 1) +
+                 repair_ranges_share(&(struct repair_range){x->after, x->end}, 1) * p.percent / 100;
     }
     out->progress.percent =
         (uint16_t)(out->sessions_count ? 100 * ended / (double)out->sessions_count : 100);
