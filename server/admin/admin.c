@@ -69,6 +69,9 @@ void admin_free(struct admin *a)
     arena_free(&a->query_log_in);
     if (a->keeping)
         schema_unref(a->keeping);
+    json_decref(a->lost_quorums);
+    if (a->quorums_view)
+        view_unref(a->quorums_view);
     hour_free(a->hour);
     mbean_server_free(a->mbeans);
 }

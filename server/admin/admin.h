@@ -182,6 +182,9 @@ struct admin {
     struct log_files query_log;
     struct arena query_log_in;
     bool is_changing_query_log;
+    /* health_lost_quorums() of this view, which is a reference. Both are NULL at first. */
+    json_t *lost_quorums;
+    struct view *quorums_view;
     bool is_stopping; /* see admin_stop() */
 };
 
@@ -275,6 +278,8 @@ void admin_see_to_clients(struct admin *a, struct now now);
 /* Follows the setting of the continuous backup, and notes when the schema changes. It is called in
  * each turn, and is in server/backup/commands/continuous.c. */
 void admin_see_to_backup(struct admin *a, struct now now);
+/* Logs the quorums that a new view has lost or regained. It is called in each turn. */
+void admin_see_to_quorums(struct admin *a);
 /* Returns the reply to ADMIN_RECOVERY (server/shard/admin_recovery.h). */
 struct bytes admin_recovery_window(struct admin *a, struct now now, struct arena *arena);
 struct mono_us admin_deadline(const struct admin *a);

@@ -195,6 +195,7 @@ err_t control_init(struct control *c, const struct control_options *o, struct sc
     c->timeuuid.clock_seq_node = (prng_u64(&c->random) & 0x3fffffffffffffff) | 0x8000010000000000;
     TRY(moves_check_left(c, fail));
     TRY(start_metadata(c, schema, fail));
+    c->has_restarted = metadata_current(c->metadata) != NULL;
     TRY(identity_load(c, fail));
     peers_load(c);
     missed_load(c);

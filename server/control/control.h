@@ -319,6 +319,10 @@ struct message_queue *control_out(struct control *c);
 struct node_events *control_node_events(struct control *c);
 void control_log(struct control *c, enum event_kind kind, enum event_level level, const char *fmt,
                  ...) __attribute__((format(printf, 4, 5)));
+/* True unless this is the first start at which the node is in a cluster. */
+bool control_has_restarted(const struct control *c);
+/* True once a member that seems down is not just one that has yet to answer this node. */
+bool control_knows_liveness(const struct control *c);
 /* Random numbers for all that runs on control's thread. */
 struct prng *control_random(struct control *c);
 /* True if no view and no schema change is under way. */

@@ -26,6 +26,16 @@ struct node_events *control_node_events(struct control *c)
     return &c->log;
 }
 
+bool control_has_restarted(const struct control *c)
+{
+    return c->has_restarted;
+}
+
+bool control_knows_liveness(const struct control *c)
+{
+    return c->knows_liveness;
+}
+
 struct member_name member_name(const struct member *m)
 {
     struct member_name name;
@@ -219,6 +229,7 @@ void events_tick(struct control *c)
 {
     const struct view *v = c->view;
     bool has_waited = c->now.mono.us - c->started.us >= FIRST_CONTACT_US;
+    c->knows_liveness |= control_is_ready(c) && (has_waited || !v->has_down);
     for (uint32_t i = 0; has_waited && v->has_down && i < v->members_count; i++)
         if (c->now.mono.us - v->members[i].down_since.us >= FIRST_CONTACT_US)
             log_liveness(c, &v->members[i]);

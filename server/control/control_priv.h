@@ -145,6 +145,8 @@ struct control {
     struct common_time time;
     struct mono_us time_due; /* when it is judged next */
     struct mono_us started;
+    bool has_restarted;  /* the directory knew its cluster at the start */
+    bool knows_liveness; /* see control_knows_liveness() */
     /* True if it was a member before, and may lack what was written since it stopped. */
     bool is_back;
     /* control_identity.c */

@@ -130,20 +130,25 @@ static void put_ages(const struct shard *s, const struct own_ranges *own, const 
  *   repair (null: some of it was never repaired), "bins": the same for each 32nd of the ring
  *   (false: not of this node), "ranges": the first 64 as [after, to, seconds or null],
  *   "ttl_limit_s": only if one is in force,
- *   "floor_s": only of a table of rounds, its lowest Paxos floor or null}] */
+ *   "floor_s": only of a table of rounds, its lowest Paxos floor or null}]
+ *
+ * Without grace there is nothing that a repair must come in time for. Users' tables whose
+ * gc_grace_seconds is 0 are therefore listed only with the argument "graceless": true. */
 void auto_repair_ages(const struct auto_repair *a, struct shard *s, struct message_admin *m)
 {
     const struct view *v = s->host.coord.view;
     const struct uuid *ids = (const void *)m->data.p;
     struct own_ranges own = {0};
+    bool wants_graceless = json_is_true(json_object_get(m->args, "graceless"));
     m->result = json_array();
     for (size_t i = 0; i < m->data.n / sizeof *ids; i++) {
         const struct table *t = schema_table_by_id(s->host.schema, &ids[i]);
         const struct view_keyspace *placed = t ? view_keyspace(v, t->keyspace) : NULL;
-        /* Without grace there is nothing that a repair must come in time for. Request tokens are
-         * never deleted, and expire on each replica by themselves. */
-        if (placed == NULL || placed->placement == NULL || t->options.gc_grace_seconds <= 0 ||
-            t->kind == TABLE_KIND_TOKENS || table_is_reserved(t))
+        /* Request tokens are never deleted, and expire on each replica by themselves. */
+        if (placed == NULL || placed->placement == NULL || t->kind == TABLE_KIND_TOKENS ||
+            table_is_reserved(t))
+            continue;
+        if (t->options.gc_grace_seconds <= 0 && (t->is_system || !wants_graceless))
             continue;
         if (own.placement != placed->placement)
             find_ranges(&own, v, placed->placement);

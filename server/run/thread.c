@@ -328,6 +328,7 @@ static void see_to_node(struct thread *t)
     maybe_open(t);
     admin_see_to_clients(a, t->turn.now);
     admin_see_to_backup(a, t->turn.now);
+    admin_see_to_quorums(a);
     note_alive(t);
     if (admin_deadline(a).us <= t->turn.now.mono.us)
         admin_tick(a, t->turn.now);

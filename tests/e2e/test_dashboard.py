@@ -22,7 +22,7 @@ from test_backup import nodetool
 
 
 class Page(webdriver.Chrome):
-    """The page is redrawn every few seconds, so elements are found and used in one script."""
+    """The page changes every few seconds, so elements are found and used in one script."""
 
     def visit(self, node):
         self.get(f'http://{node}:7199/')
@@ -46,7 +46,7 @@ class Page(webdriver.Chrome):
             self.find_element(By.ID, 'role').clear()
             self.find_element(By.ID, 'role').send_keys(role)
         self.find_element(By.ID, 'secret').send_keys(secret + '\n')
-        self.awaits('#operator', outcome)
+        self.awaits('#operator, #outcome', outcome)
 
     def resize(self, width):
         self.execute_cdp_cmd('Emulation.setDeviceMetricsOverride', {
@@ -78,6 +78,7 @@ def page(tmp_path):
                      f'--user-data-dir={tmp_path}/profile', '--window-size=1300,1150',
                      '--hide-scrollbars'):
         options.add_argument(argument)
+    options.accept_insecure_certs = True
     options.set_capability('goog:loggingPrefs', {'browser': 'ALL'})
     with Page(options=options, service=webdriver.ChromeService(executable_path=driver)) as browser:
         yield browser
@@ -165,7 +166,7 @@ def test_the_page_of_two_datacenters(make_cluster, page, tmp_path):
         link.click()
         top, links_end = page.execute_script("""return [
             document.querySelector(`${location.hash} h2`).getBoundingClientRect().top,
-            $('sections').getBoundingClientRect().bottom]""")
+            $('bar').getBoundingClientRect().bottom]""")
         assert 0 < links_end <= top < 880, link.text
 
 
@@ -276,7 +277,7 @@ def test_the_page_of_a_cluster(make_cluster, page, tmp_path):
                                     f'dc2 3 nodes in 1 rack · 1 down · version {version}']
     assert len(texts('#ring path')) == 6 and other in texts('#items')[0]
     page.awaits('#replication', 'any one node')
-    assert texts('#replication s') == ['ALL', 'ALL']
+    assert texts('#replication .failed') == ['ALL fails', 'ALL fails']
     assert texts('#replication [data-label="can be stopped"]') == ['any one node', 'none']
     page.awaits('#repair p', 'Automatic repair: on (5 nodes)')
     assert texts('#missing') == [f'No report from {other} (it is down).']

@@ -1,4 +1,5 @@
-// Fills the page from the routes that refresh() lists, every five seconds. Texts go in as text, never as markup.
+// Shows the state below, which refresh() renews every five seconds. Whatever changes the state calls show(), which
+// describes the whole page, and put() changes only what differs. Texts go in as text, never as markup.
 'use strict';
 
 const KINDS = ['read', 'range', 'write', 'batch', 'counter_write', 'cas_read', 'cas_write'];
@@ -7,19 +8,67 @@ const PERIOD_MS = 5000, WAIT_MS = 15000, ROWS_SHOWN = 10;
 const BYTES_A_SECOND = 20000;
 const $ = id => document.getElementById(id);
 
-function make(tag, attributes = {}, ...children) {
-  const e = document.createElement(tag);
-  for (const [name, value] of Object.entries(attributes)) e.setAttribute(name, value);
-  e.append(...children.map(c => c instanceof Node ? c : document.createTextNode(c)));
+// --- The state
+
+let last = null; // the last answers, and what was worked out of them
+let failure = null; // why the last refresh got no answers
+const timeline = { rows: null, missing: [], error: null, next_at: 0 }; // rows is null until the first answer
+const choices = {}; // what the buttons have set
+let pointed = null; // where the pointer is in a chart: { title, at_s }
+// The credentials live only in this variable. The browser stores none that it could add to a request from another site.
+let operator = null; // { name, authorization }
+let isPosting = false, posted_at = 0; // when the last command was answered
+let outcome = null; // of the last command: { text, style, until }, or while it goes on { follow }, which returns that
+
+// --- Elements
+
+const HANDLERS = ['onclick', 'onpointermove', 'onpointerleave'];
+const nodesOf = children => children.filter(c => c !== '').map(c => c instanceof Node ? c : new Text(c));
+
+// The content security policy allows no attribute `style`, but it allows the property.
+function setAttribute(e, name, value) {
+  if (name === 'style') e.style.cssText = value ?? '';
+  else if (HANDLERS.includes(name)) e[name] = value;
+  else if (value === null) e.removeAttribute(name);
+  else e.setAttribute(name, value);
+}
+
+function fill(e, attributes, children) {
+  for (const [name, value] of Object.entries(attributes)) setAttribute(e, name, value);
+  e.append(...nodesOf(children));
   return e;
 }
 
-function draw(tag, attributes, ...children) {
-  const e = document.createElementNS('http://www.w3.org/2000/svg', tag);
-  for (const [name, value] of Object.entries(attributes)) e.setAttribute(name, value);
-  e.append(...children);
-  return e;
+const make = (tag, attributes = {}, ...children) => fill(document.createElement(tag), attributes, children);
+const draw = (tag, attributes, ...children) => fill(document.createElementNS('http://www.w3.org/2000/svg', tag), attributes, children);
+
+// Makes the children of an element like the wanted ones. It keeps each node that has the tag and the data-key of a
+// wanted one, so that the focus, a selection and the scroll position last.
+function patch(parent, wanted) {
+  const keyOf = node => `${node.nodeName} ${node.dataset?.key}`, old = Map.groupBy(parent.childNodes, keyOf);
+  const nodes = wanted.map(node => updated(old.get(keyOf(node))?.shift(), node));
+  for (const node of [...old.values()].flat()) node.remove();
+  nodes.forEach((node, i) => node === parent.childNodes[i] || parent.insertBefore(node, parent.childNodes[i] ?? null));
 }
+
+function updated(old, wanted) {
+  if (old instanceof Text) {
+    if (old.data !== wanted.data) old.data = wanted.data;
+  } else if (old) {
+    for (const name of new Set([...old.getAttributeNames(), ...wanted.getAttributeNames()]))
+      if (old.getAttribute(name) !== wanted.getAttribute(name)) setAttribute(old, name, wanted.getAttribute(name));
+    for (const name of HANDLERS) old[name] = wanted[name];
+    patch(old, [...wanted.childNodes]);
+  }
+  return old ?? wanted;
+}
+
+const put = (id, ...children) => patch($(id), nodesOf(children));
+
+// A button's key says what it does, so the one that has the focus never turns into another.
+const button = (key, label, onclick, attributes = {}) => make('button', { 'data-key': JSON.stringify(key), onclick, ...attributes }, label);
+
+// --- Texts, tables and buttons
 
 // A no-break space keeps each number on one line with its unit.
 function duration(s) {
@@ -55,25 +104,18 @@ const whole = n => n.toLocaleString('en');
 const timeOfDay = ms => new Date(ms).toLocaleTimeString('en-GB'); // 24 hours, in the browser's time zone
 const shown = (value, text) => Number.isFinite(value) ? text(value) : '–';
 
-// What is selected stays as it is, so that it can be copied.
-function put(id, ...children) {
-  const selection = getSelection();
-  if (selection.isCollapsed || !$(id).contains(selection.anchorNode)) $(id).replaceChildren(...children);
-}
-
 // A column: [heading, what a row has in it, its class or a function of the row that gives one].
-function table(columns, rows, attributesOf = () => ({})) {
+function table(columns, rows, attributesOf = row => ({ 'data-key': row.key ?? null })) {
   const classOf = (style = '', row) => typeof style === 'string' ? style : `number ${row ? style(row) : ''}`;
   return make('table', { class: 'list' }, make('tr', { class: 'head' }, ...columns.map(([name, , style]) => make('th', { class: classOf(style) }, name))),
     ...rows.map(row => make('tr', attributesOf(row), ...columns.map(([name, of, style], i) =>
-      make('td', { class: classOf(style, row), ...(i ? { 'data-label': name } : {}) }, ...[of(row)].flat().filter(x => x !== ''))))));
+      make('td', { class: classOf(style, row), ...(i ? { 'data-label': name } : {}) }, ...[of(row)].flat())))));
 }
 
 // A text of any length on one line. Its tooltip has all of it.
 const clipped = text => make('span', { class: 'clipped', title: text }, text);
 const note = (text, style = '') => make('p', { class: `empty ${style}` }, text);
 const isSystemKeyspace = name => /^system(_|$)/.test(name);
-const choices = {}; // what the buttons have set
 
 // CQL does not know hidden tables, so the page shows their labels: "Paxos state", or in a text "ks (Paxos state)".
 const labelOf = name => last.o.labels[name];
@@ -81,13 +123,10 @@ const tableName = (keyspace, name) => name === '*' ? 'all tables' : labelOf(`${k
 const labelled = text => text.replace(/(\w+)\.[\w-]+/g, (name, keyspace) => labelOf(name) ? `${keyspace} (${labelOf(name)})` : name);
 
 function choice(name, value, label) {
-  const button = make('button', { 'aria-pressed': choices[name] === value }, label);
-  button.addEventListener('click', () => {
+  return button([name, value], label, () => {
     choices[name] = choices[name] === value && value === true ? false : value;
-    getSelection().removeAllRanges();
     show();
-  });
-  return button;
+  }, { 'aria-pressed': choices[name] === value });
 }
 
 // Returns the first items, or all if they were asked for, and the button that asks for them.
@@ -113,16 +152,20 @@ function addRates(rows, before, seconds, ...counters) {
 // --- Health and the node itself
 
 function showNode(o) {
-  $('cluster').textContent = o.cluster;
+  put('cluster', o.cluster);
   document.title = `${o.address} · ${o.cluster}`;
-  $('node').textContent = `${o.address} · ${o.dc} ${o.rack} · version ${o.version} · up ${duration(o.uptime_s)} · ${count(o.connections, 'client connection')} · ` +
-    `${size(o.rss_bytes)} memory · ${size(o.level_bytes)} stored · ${size(o.disk_free_bytes)} free`;
+  put('node', `${o.address} · ${o.dc} ${o.rack} · version ${o.version} · up ${duration(o.uptime_s)} · ${count(o.connections, 'client connection')} · ` +
+    `${size(o.rss_bytes)} memory · ${size(o.level_bytes)} stored · ${size(o.disk_free_bytes)} free`);
+}
+
+function showStatus() {
+  const status = failure ? 'error' : last.o.health.status;
+  document.body.classList.toggle('stale', Boolean(failure));
+  $('status').className = `badge ${status}`;
+  put('status', failure ? `no answer${last ? ` for ${duration((performance.now() - last.at) / 1000)}` : ''} (${failure})` : { ok: 'healthy', warn: 'warning', error: 'error' }[status]);
 }
 
 function showHealth(health) {
-  const badge = $('status');
-  badge.className = `badge ${health.status}`;
-  badge.textContent = { ok: 'healthy', warn: 'warning', error: 'error' }[health.status];
   $('health').hidden = health.items.length === 0;
   const having = status => health.items.filter(i => i.status === status), notes = having('ok');
   const [problems, more] = fold('health', [...having('error'), ...having('warn')], 4);
@@ -138,6 +181,12 @@ $('sections').append(...[...document.querySelectorAll('main section[id]')].map(s
 
 function showLinks() {
   for (const link of $('sections').children) link.hidden = document.querySelector(link.hash).hidden;
+}
+
+// The browser has looked for the section in the address before the page had its content.
+function goToSection() {
+  $(location.hash.slice(1))?.scrollIntoView();
+  return scrollY;
 }
 
 // --- Totals
@@ -199,8 +248,8 @@ function datacenterTable(dc, members) {
   const [rows, more] = fold(`nodes of ${dc}`, members.length > most ? members.sort((a, b) => urgency(b) - urgency(a)) : members, most);
   const summary = [`${count(members.length, 'node')} in ${count(racks, 'rack')}`, down && `${down} down`,
     versions.length && (versions.length > 1 ? count(versions.length, 'version') : `version ${versions[0]}`)];
-  return make('div', { class: 'dc' }, make('h3', {}, `${dc} `, make('small', {}, summary.filter(Boolean).join(' · '))),
-    table(memberColumns(versions.length > 1), rows, m => ({ class: (m.up ? 'up' : 'down') + (m.self ? ' self' : ''), 'data-node': m.address })), toolbar(more));
+  return make('div', { class: 'dc', 'data-key': dc }, make('h3', {}, `${dc} `, make('small', {}, summary.filter(Boolean).join(' · '))),
+    table(memberColumns(versions.length > 1), rows, m => ({ class: (m.up ? 'up' : 'down') + (m.self ? ' self' : ''), 'data-node': m.address, 'data-key': m.host_id })), toolbar(more));
 }
 
 function arc(from, to, radius) {
@@ -216,11 +265,7 @@ const byRack = (a, b) => a.rack.localeCompare(b.rack, 'en', { numeric: true }) |
 const DOWN_COLOUR = '#d8453f';
 const rackColour = (rack, lightness) => `hsl(${(152 + rack * 53) % 360} 42% ${lightness}%)`;
 
-function swatch(colour, text) {
-  const box = make('i');
-  box.style.background = colour;
-  return make('span', {}, box, text);
-}
+const swatch = (colour, text) => make('span', {}, make('i', { style: `background: ${colour}` }), text);
 
 // Effective ownership depends on the replication: there is a button for one keyspace of each.
 function ownershipNote(ownership) {
@@ -257,7 +302,7 @@ function showRing(all, ownership) {
   const up = members.filter(m => m.up).length;
   shapes.push(draw('text', { 'text-anchor': 'middle', y: 2, 'font-size': 22, fill: 'currentColor', 'font-weight': 600 }, `${up}/${members.length}`),
     draw('text', { 'text-anchor': 'middle', y: 17, 'font-size': 10, fill: 'currentColor' }, 'up'));
-  $('ring').replaceChildren(...shapes);
+  put('ring', ...shapes);
   put('ring-legend', ...legend, make('p', {}, swatch(`repeating-linear-gradient(90deg, ${DOWN_COLOUR} 0 3px, transparent 3px 4px)`, 'node is down')),
     make('p', {}, 'Each arc is a node, sized by its ownership.'));
   put('members', ...dcs.map(dc => datacenterTable(dc, members.filter(m => m.dc === dc).sort(byRack))), ownershipNote(ownership));
@@ -274,16 +319,16 @@ function stoppable(name, members, isNeeded) {
 function showReplication(members, { groups, error }) {
   if (error) return put('replication', note(`Not known: ${error}.`, 'attention'));
   const unmet = r => Object.values(r.levels).filter(met => !met).length;
-  const rows = groups.flatMap(g => g.dcs.filter(d => d.factor).map(d => ({ ...g, ...d, needed: new Set(Object.values(g.needed)) })));
+  const rows = groups.flatMap(g => g.dcs.filter(d => d.factor).map(d => ({ ...g, ...d, key: `${g.keyspaces[0]} ${d.dc}`, needed: new Set(Object.values(g.needed)) })));
   const names = r => {
-    const [first, more] = fold(`keyspaces like ${r.keyspaces[0]}`, r.keyspaces, 3);
+    const [first, more] = fold(`keyspaces like ${r.key}`, r.keyspaces, 3);
     return [first.join(', '), more];
   };
-  const levels = r => Object.entries(r.levels).map(([name, met]) => make(met ? 'span' : 's', { class: 'level', title: met ? 'can be met' : 'fails on some token ranges' }, name));
+  const levels = r => Object.entries(r.levels).map(([name, met]) => make('span', { class: met ? 'level' : 'level failed' }, met ? name : `${name} fails`));
   showList('replication', [['keyspaces', names], ['datacenter', r => r.dc], ['replicas', r => `${r.factor}${r.simple ? ' in all' : ''}`, 'number'], ['levels', levels],
-    ['can be stopped', r => stoppable(`stoppable ${r.keyspaces[0]} ${r.dc}`, members.filter(m => m.dc === r.dc), m => r.needed.has(m.host_id))]],
+    ['can be stopped', r => stoppable(`stoppable ${r.key}`, members.filter(m => m.dc === r.dc), m => r.needed.has(m.host_id))]],
   rows.sort((a, b) => a.levels.LOCAL_QUORUM - b.levels.LOCAL_QUORUM || unmet(b) - unmet(a)), 'No user keyspaces.',
-  'A level that is struck out fails on some token ranges. ', make('code', {}, 'nodetool canstop'), ' checks all keyspaces, also for several nodes at once.');
+  'A level fails if some token range cannot meet it. ', make('code', {}, 'nodetool canstop'), ' checks all keyspaces, also for several nodes at once.');
 }
 
 function showRoundTrips(nodes) {
@@ -296,7 +341,6 @@ function showRoundTrips(nodes) {
 // --- The last hour
 
 const WIDTH = 360, HEIGHT = 100;
-let pointed = null; // where the pointer is: { title, at_s }, over whatever is drawn next
 
 // What the samples span so far, an hour at most, so that a young node's lines can be read.
 function spanOf(at, now) {
@@ -312,11 +356,8 @@ function line(values, place) {
   return d;
 }
 
-// The index of the sample nearest to the pointer; the last one when it is elsewhere.
-function pointedAt(title, at) {
-  if (!pointed || pointed.title !== title) return at.length - 1;
-  return at.reduce((best, t, i) => Math.abs(t - pointed.at_s) < Math.abs(at[best] - pointed.at_s) ? i : best, 0);
-}
+// Returns the index of the sample nearest to the pointer.
+const pointedAt = at => at.reduce((best, t, i) => Math.abs(t - pointed.at_s) < Math.abs(at[best] - pointed.at_s) ? i : best, 0);
 
 // Returns the top of a value axis: an even, round number, so that its half is a whole number too.
 function axisTop(most) {
@@ -332,50 +373,39 @@ function timeTicks(span, now) {
   return ticks;
 }
 
-function timeAxis(ticks) {
-  return make('div', { class: 'times' }, ...ticks.map(({ left, text }) => {
-    const label = make('span', {}, text);
-    label.style.left = `${100 * left}%`;
-    return label;
-  }));
+const timeAxis = ticks => make('div', { class: 'times' }, ...ticks.map(({ left, text }) => make('span', { style: `left: ${100 * left}%` }, text)));
+
+function point(to) {
+  pointed = to;
+  showCharts(last.o.history, last.o.now_s);
 }
 
+// The legend has the values of the sample under the pointer, or else of the last one.
 function chart(title, series, text, at, now) {
   const span = spanOf(at, now), most = Math.max(...series.flatMap(s => s.values.filter(v => v !== null)), 0), top = axisTop(most), ticks = timeTicks(span, now);
-  const place = { x: i => WIDTH - (now - at[i]) / span * WIDTH, y: v => HEIGHT - 1 - v / top * (HEIGHT - 2) };
-  const svg = draw('svg', { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: 'none', role: 'img', 'aria-label': title });
-  const values = [top, top / 2, 0];
-  for (const y of values.map(place.y)) svg.append(draw('line', { x1: 0, x2: WIDTH, y1: y, y2: y }));
-  for (const x of ticks.map(t => t.left * WIDTH)) svg.append(draw('line', { x1: x, x2: x, y1: 0, y2: HEIGHT }));
-  for (const s of series) svg.append(draw('path', { d: line(s.values, place), class: s.name }));
-  const cursor = draw('line', { y1: 0, y2: HEIGHT, class: 'cursor' });
-  svg.append(cursor);
-  const when = make('span'), legend = make('div', { class: 'legend' });
-  const point = () => {
-    const i = pointedAt(title, at), here = pointed && pointed.title === title && at.length > 0;
-    cursor.setAttribute('visibility', here ? 'visible' : 'hidden');
-    if (here) for (const end of ['x1', 'x2']) cursor.setAttribute(end, place.x(i));
-    when.textContent = here ? timeOfDay(at[i] * 1000) : most ? `max ${text(most)}` : '';
-    legend.replaceChildren(...series.map(s => make('span', {}, make('i', { class: s.name }), `${s.name} ${i < 0 || s.values[i] === null ? '–' : text(s.values[i])}`)));
+  const place = { x: i => WIDTH - (now - at[i]) / span * WIDTH, y: v => HEIGHT - 1 - v / top * (HEIGHT - 2) }, values = [top, top / 2, 0];
+  const isPointed = pointed?.title === title && at.length > 0, i = isPointed ? pointedAt(at) : at.length - 1;
+  const upright = (x, style = '') => draw('line', { x1: x, x2: x, y1: 0, y2: HEIGHT, class: style });
+  const onpointermove = e => {
+    const box = e.currentTarget.getBoundingClientRect();
+    point({ title, at_s: now - span * (1 - (e.clientX - box.left) / box.width) });
   };
-  svg.addEventListener('pointermove', e => {
-    const box = svg.getBoundingClientRect();
-    pointed = { title, at_s: now - span * (1 - (e.clientX - box.left) / box.width) };
-    point();
-  });
-  svg.addEventListener('pointerleave', () => { pointed = null; point(); });
-  point();
-  return make('div', { class: 'chart' }, make('h3', {}, title, when),
-    make('div', { class: 'values' }, ...values.map(v => make('span', {}, text(v).replace(/\.0+(?!\d)/, '')))), svg, timeAxis(ticks), legend);
+  return make('div', { class: 'chart' }, make('h3', {}, title, make('span', {}, isPointed ? timeOfDay(at[i] * 1000) : most ? `max ${text(most)}` : '')),
+    make('div', { class: 'values' }, ...values.map(v => make('span', {}, text(v).replace(/\.0+(?!\d)/, '')))),
+    draw('svg', { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: 'none', role: 'img', 'aria-label': title, onpointermove, onpointerleave: () => point(null) },
+      ...values.map(place.y).map(y => draw('line', { x1: 0, x2: WIDTH, y1: y, y2: y })), ...ticks.map(t => upright(t.left * WIDTH)),
+      ...series.map(s => draw('path', { d: line(s.values, place), class: s.name })), isPointed ? upright(place.x(i), 'cursor') : ''),
+    timeAxis(ticks), make('div', { class: 'legend' }, ...series.map(s => make('span', {}, make('i', { class: s.name }), `${s.name} ${shown(s.values[i], text)}`))));
 }
 
 function showCharts(history, now) {
   const of = field => KINDS.map(name => ({ name, values: history[name][field] })).filter(s => s.name === 'read' || s.name === 'write' || s.values.some(v => v));
-  $('charts').replaceChildren(
+  put('charts',
     chart('Requests', of('rate'), rate, history.at_s, now),
     chart('Latency, median', of('p50_us'), latency, history.at_s, now),
     chart('Latency, 99th percentile', of('p99_us'), latency, history.at_s, now),
     chart('Failed requests', [{ name: 'failures', values: history.failures }], rate, history.at_s, now));
+  put('hints-chart', chart('Hints stored on this node', [{ name: 'hints', values: history.hints }], n => whole(Math.round(n)), history.at_s, now));
 }
 
 // --- Tables, slow queries, clients, what is under way
@@ -440,7 +470,7 @@ function operationsOf(o, { replication }, { nodes, tasks }, backups) {
     ...(replication ? [{ name: 'Replication change', text: replication }] : []),
     ...Object.entries(tasks).map(([name, t]) => ({ name, fraction: t.fraction < 0 ? null : t.fraction, text: `running on ${count(t.shards, 'shard')}` })),
     ...backups.jobs.map(j => ({ name: `${j.command} ${j.directory} ${j.tag || ''}`, fraction: j.fraction || null, text: `${j.phase}, ${size(j.bytes)} in ${duration(j.seconds)}` })),
-    ...nodes.flatMap(n => n.repairs.filter(r => !r.moves).map(r => ({ name: `${r.automatic ? 'Automatic repair' : 'Repair'} of ${r.keyspace}`, id: r.id, host_id: n.host_id, repairs: r.keyspace,
+    ...nodes.flatMap(n => n.repairs.filter(r => !r.moves).map(r => ({ name: `${r.automatic ? 'Automatic repair' : 'Repair'} of ${r.keyspace}`, id: r.id, automatic: r.automatic, host_id: n.host_id, repairs: r.keyspace,
       fraction: r.progress.percent / 100, text: `on ${n.address}, ${count(r.progress.rows_moved, 'row')} transferred in ${duration(Math.max(0, o.now_s - r.started_ms / 1000))}` })))], o.now_s);
 }
 
@@ -457,7 +487,7 @@ function showRunning(operations) {
 
 // A fact: [its name, its content, a class].
 const facts = list => make('dl', {}, ...list.filter(Boolean).flatMap(([name, content, style = '']) =>
-  [make('dt', {}, name), make('dd', { class: style, 'data-fact': name }, ...[content].flat())]));
+  [make('dt', { 'data-key': name }, name), make('dd', { class: style, 'data-fact': name, 'data-key': name }, ...[content].flat())]));
 
 function showBackups({ continuous: c }, now) {
   if (!c) return put('backups', note('Continuous backup is off. nodetool listbackups lists the backups at a location.'));
@@ -469,21 +499,27 @@ function showBackups({ continuous: c }, now) {
 
 // --- Hints
 
-function showHints(o) {
-  const name = id => (o.members.find(m => m.host_id === id) || { address: id }).address;
-  const columns = [['target node', h => name(h.host_id)], ['hints', h => whole(h.count), 'number'], ['oldest', h => duration(h.oldest_s), 'number']];
-  const [hints, more] = fold('hints', o.hints);
-  put('hints', hints.length ? table(columns, hints) : note('No hints are pending.'), toolbar(more),
-    chart('Pending hints', [{ name: 'hints', values: o.history.hints }], n => Math.round(n).toLocaleString('en'), o.history.at_s, o.now_s));
+// A node of an earlier version does not report its hints.
+function showHints(members, { nodes, missing, error }) {
+  const name = id => members.find(m => m.host_id === id)?.address ?? id;
+  const hints = merged(nodes.flatMap(n => (n.hints ?? []).map(h => ({ ...h, holders: [n.address] }))), h => h.host_id,
+    (a, b) => ({ count: a.count + b.count, oldest_s: Math.max(a.oldest_s, b.oldest_s), holders: [...a.holders, ...b.holders] }));
+  const unknown = [...missing, ...nodes.filter(n => !n.hints).map(n => ({ address: n.address, error: 'it runs an earlier version' }))];
+  const columns = [['target node', h => name(h.host_id)], ['stored on', h => h.holders.length > 2 ? count(h.holders.length, 'node') : h.holders.join(', ')],
+    ['hints', h => whole(h.count), 'number'], ['oldest', h => duration(h.oldest_s), 'number']];
+  const [first, more] = fold('hints', hints);
+  put('hints', missingNote({ missing: unknown, error }, 'missing-hints'),
+    hints.length ? table(columns, first) : error ? '' : note(`No hints are pending${unknown.length ? ' on the nodes that report' : ''}.`), toolbar(more));
 }
 
 // --- Repair
 
 // Returns the class and the description of a part of the ring. The age of one that was never repaired is that of its table.
+// A table without grace is never overdue.
 function heatOf(age, grace, isRepaired) {
-  const share = Math.max(0, age) / (grace || 1);
+  const share = grace ? Math.max(0, age) / grace : 0;
   if (!isRepaired) return [share > 1 ? 'late' : 'never', `never repaired with all replicas; created ${duration(age)} ago`];
-  return [share > 1 ? 'late' : `a${Math.min(3, Math.floor(share * 4))}`, `repaired ${duration(age)} ago, ${Math.round(share * 100)} % of gc_grace`];
+  return [share > 1 ? 'late' : `a${Math.min(3, Math.floor(share * 4))}`, `repaired ${duration(age)} ago, ${grace ? `${Math.round(share * 100)} % of gc_grace` : 'gc_grace is 0'}`];
 }
 
 const HEAT_KEY = [['a0', 'under 25 % of gc_grace'], ['a1', '25–50 %'], ['a2', '50–75 %'], ['a3', '75–100 %'], ['late', 'overdue'], ['never', 'never repaired'], ['none', 'not reported']];
@@ -505,30 +541,35 @@ function repairRing({ name, parts, oldest: { at } }, now) {
 // A forced repair has the time 0, and does not wait for a window.
 function nextRepair(keyspace, next, node, now) {
   const obstacle = !node.enabled ? 'automatic repair is off' : node.paused ? 'paused' : next.at && !node.in_window ? 'waits for a repair window'
-    : { replica_down: 'waits for a replica that is down', backing_off: 'waits to retry' }[next.state];
+    : { replica_down: 'waits for a replica that is down', backing_off: 'waits to retry',
+      due: next.at ? '' : 'waits for its turn, which takes a minute after a restart' }[next.state];
   return `${tableName(keyspace, next.table)}, due ${next.at > now ? `in ${duration(next.at - now)}` : 'now'} on ${node.address}${obstacle ? ` (${obstacle})` : ''}`;
 }
 
 // A button that does what nodetool autorepair ACTION --cluster does.
-const scheduleButton = (label, action, args, success) => commandButton(label, 'autorepair', { action, ...args, run_on: 'all' }, success);
+const scheduleButton = (label, action, args, outcomeOf) => commandButton(label, 'autorepair', { action, ...args, run_on: 'all' }, outcomeOf);
+
+// A failure no longer counts once all ranges have been repaired after it.
+const isUnmended = (k, failed) => Boolean(failed) && !(k.oldest.at >= Math.floor(failed.at));
+const hasFailed = k => isUnmended(k, k.failed) || (k.manual?.state === 'failed' && isUnmended(k, k.manual));
 
 function repairCard(k, nodes, now) {
   const { name: keyspace, next, failed, manual, forced } = k, [running, more] = fold(`repairs of ${keyspace}`, k.running, 3);
   const nodeOf = x => nodes.find(n => n.host_id === x.host_id), when = x => `${duration(Math.max(0, now - x.at))} ago on ${nodeOf(x).address}`;
-  const cancelled = `The repair of ${keyspace} was cancelled.`, requested = `A repair of ${keyspace} was requested.`;
-  return make('article', { 'data-keyspace': keyspace }, repairRing(k, now), make('div', {}, make('h3', {}, keyspace), facts([
+  const cancelled = done(`The repair of ${keyspace} was cancelled.`), isManualBad = manual?.state === 'failed' && isUnmended(k, manual);
+  return make('article', { 'data-keyspace': keyspace, 'data-key': keyspace }, repairRing(k, now), make('div', {}, make('h3', {}, keyspace), facts([
     forced && ['Requested', [`${count(forced, 'range')} left`, scheduleButton('Cancel all', 'cancel', { keyspace }, cancelled)]],
     ...running.map(x => ['Running', [...progressOf(x), commandButton('Cancel', 'repair_cancel', { id: x.id, run_on: x.host_id }, cancelled)]]),
     ['Next', next ? nextRepair(keyspace, next, nodeOf(next), now) : 'nothing is scheduled'],
-    failed && ['Failed', `${tableName(keyspace, failed.table)}, ${when(failed)}: ${labelled(failed.error)}`, 'bad'],
-    manual && ['Manual', `${manual.state} ${when(manual)}${manual.state === 'failed' ? `: ${labelled(manual.error)}` : ''}`, manual.state === 'failed' ? 'bad' : '']]),
+    isUnmended(k, failed) && ['Failed', `${tableName(keyspace, failed.table)}, ${when(failed)}: ${labelled(failed.error)}`, 'bad'],
+    manual && ['Manual', `${manual.state} ${when(manual)}${isManualBad ? `: ${labelled(manual.error)}` : manual.state === 'failed' ? '; repaired since' : ''}`, isManualBad ? 'bad' : '']]),
   toolbar(k.tables.length ? choice(`tables of ${keyspace}`, true, count(k.tables.length, 'table')) : '', more,
-    nodes.some(n => n.enabled) ? scheduleButton('Repair all nodes', 'force', { keyspace, primary: true }, requested) : '',
-    k.tables.length ? commandButton('Repair this node', 'repair', { keyspace, options: { incremental: true } }, requested) : '')));
+    nodes.some(n => n.enabled) ? scheduleButton('Repair all nodes', 'force', { keyspace, primary: true }, answer => forcedRepair(keyspace, answer)) : '',
+    k.tables.length ? commandButton('Repair this node', 'repair', { keyspace, options: { incremental: true } }, answer => manualRepair(keyspace, answer)) : '')));
 }
 
 function heatTable(tables, now) {
-  const rows = tables.map(t => make('tr', { 'data-table': `${t.keyspace}.${t.table}` }, make('td', {}, labelled(`${t.keyspace}.${t.table}`)),
+  const rows = tables.map(t => make('tr', { 'data-table': `${t.keyspace}.${t.table}`, 'data-key': `${t.keyspace}.${t.table}` }, make('td', {}, labelled(`${t.keyspace}.${t.table}`)),
     make('td', { class: 'number' }, duration(t.gc_grace_s)), ...t.bins.map((b, i) => {
       const [style, text] = b === false ? ['none', 'not replicated on this node'] : heatOf(now - (b ?? t.born_s), t.gc_grace_s, b !== null);
       return make('td', { class: `cell ${style}` }, make('div', { title: labelled(`${t.keyspace}.${t.table}, part ${i + 1} of ${t.bins.length}: ${text}`) }));
@@ -539,7 +580,7 @@ function heatTable(tables, now) {
 
 // Users' keyspaces come first, and among them those that have failed or need repair most.
 function repairedKeyspaces(o, { keyspaces }, operations) {
-  const urgency = k => k.failed || k.manual?.state === 'failed' ? severity('late') : Math.max(...k.parts.map(p => severity(p.style)));
+  const urgency = k => hasFailed(k) ? severity('late') : Math.max(...k.parts.map(p => severity(p.style)));
   return Object.entries(keyspaces).map(([name, k]) => ({ ...k, name, parts: k.parts.map(p => ringPart(name, p)), tables: o.repair.filter(t => t.keyspace === name), running: operations.filter(x => x.repairs === name) }))
     .sort((a, b) => isSystemKeyspace(a.name) - isSystemKeyspace(b.name) || urgency(b) - urgency(a) || a.name.localeCompare(b.name));
 }
@@ -549,8 +590,8 @@ function scheduleNote(nodes) {
   const running = sum(nodes.map(n => n.running)), late = nodes.filter(n => n.overdue).length;
   const parts = [...present.map(s => `${s} (${count(states.filter(x => x === s).length, 'node')})`), running && `${count(running, 'range')} in progress`, late && `overdue on ${count(late, 'node')}`];
   const line = note(`Automatic repair: ${parts.filter(Boolean).join(', ')}.`, states.every(s => s === 'on') && !late ? '' : 'attention');
-  if (present.includes('on')) line.append(scheduleButton('Pause', 'pause', {}, 'No node starts automatic repairs until you resume them.'));
-  if (present.includes('paused')) line.append(scheduleButton('Resume', 'resume', {}, 'Automatic repair has resumed on all nodes.'));
+  if (present.includes('on')) line.append(scheduleButton('Pause', 'pause', {}, done('No node starts automatic repairs until you resume them.')));
+  if (present.includes('paused')) line.append(scheduleButton('Resume', 'resume', {}, done('Automatic repair has resumed on all nodes.')));
   return line;
 }
 
@@ -571,7 +612,6 @@ function showRepair(o, cluster, operations) {
 // --- Events
 
 const EVENTS_PERIOD_MS = 10000, EVENTS_SHOWN = 15;
-const timeline = { rows: null, missing: [], error: null, next_at: 0 }; // rows is null until the first answer
 
 function eventTime(ms) {
   const date = new Date(ms), isToday = date.toDateString() === new Date().toDateString();
@@ -580,15 +620,15 @@ function eventTime(ms) {
 
 function showEvents() {
   const { rows, missing, error } = timeline;
-  const failure = error ? note(`The events could not be ${rows ? 'updated' : 'loaded'}: ${error}.`, 'attention') : '';
-  if (!rows) return put('events', failure || note('Loading.'));
-  const kinds = [...new Set(rows.map(r => r.kind))].sort();
+  const problem = error ? note(`The events could not be ${rows ? 'updated' : 'loaded'}: ${error}.`, 'attention') : '';
+  if (!rows) return put('events', problem || note('Loading.'));
+  const kinds = [...new Set(rows.map(r => r.kind))].filter(kind => kind !== 'gap').sort();
   if (!kinds.includes(choices.kind)) choices.kind = 'all';
-  const [first, more] = fold('events', rows.filter(r => choices.kind === 'all' || r.kind === choices.kind), EVENTS_SHOWN);
+  const [first, more] = fold('events', rows.filter(r => choices.kind === 'all' || [choices.kind, 'gap'].includes(r.kind)), EVENTS_SHOWN);
   const columns = [['time', r => eventTime(r.at_ms)], ['kind', r => r.kind], ['event', r => labelled(r.text)],
     ['reported by', r => r.nodes_count > 1 ? make('span', { title: `first by ${r.node}` }, count(r.nodes_count, 'node')) : r.node]];
-  put('events', failure, missingNote({ missing }, 'missing-events'), toolbar(...(kinds.length > 1 ? ['all', ...kinds].map(k => choice('kind', k, k)) : [])),
-    rows.length ? table(columns, first, r => ({ class: r.level === 'warn' ? 'warn' : '' })) : note('No events have been reported.'), toolbar(more));
+  put('events', problem, missingNote({ missing }, 'missing-events'), toolbar(...(kinds.length > 1 ? ['all', ...kinds].map(k => choice('kind', k, k)) : [])),
+    rows.length ? table(columns, first, r => ({ class: r.kind === 'gap' ? 'gap' : r.level === 'warn' ? 'warn' : '', 'data-key': `${r.node} ${r.text}` })) : note('No events have been reported.'), toolbar(more));
 }
 
 // The rest of the page neither waits for this request nor fails with it.
@@ -602,20 +642,56 @@ async function refreshEvents() {
     timeline.error = e.message;
   }
   timeline.next_at = performance.now() + EVENTS_PERIOD_MS;
-  showEvents();
+  show();
 }
 
 // --- Commands
 
-// The credentials live only in this variable. The browser stores none that it could add to a request from another site.
-let operator = null; // { name, authorization }
+const DONE_SHOWN_MS = 10000;
+const done = text => () => ({ text, until: performance.now() + DONE_SHOWN_MS });
+const bad = text => ({ text, style: 'bad' });
 
-function tell(text, style = '') {
-  $('outcome').textContent = text;
-  $('outcome').className = style;
+// The nodes count the ranges that are still forced. They also end if somebody cancels them, or a node restarts.
+function forcedRepair(keyspace, { units }) {
+  if (units === 0) return bad(`Nothing will be repaired, because automatic repair is off for the tables of ${keyspace}. Use "Repair this node" on each node.`);
+  const since_s = Math.floor(last.o.now_s + (posted_at - last.at) / 1000) - 1;
+  return { follow: ({ o, cluster, operations }) => {
+    const k = cluster.keyspaces[keyspace];
+    if (k?.forced) {
+      const running = sum(operations.filter(x => x.repairs === keyspace && x.automatic).map(x => x.fraction)), waits = k.next?.at === 0 && !running;
+      return { fraction: Math.max(0, Math.min(1, (units - k.forced + running) / units)), style: isUnmended(k, k.failed) ? 'bad' : '',
+        text: `the repair of ${keyspace} has ${count(k.forced, 'range')} left${waits ? `. Next: ${nextRepair(keyspace, k.next, cluster.nodes.find(n => n.host_id === k.next.host_id), o.now_s)}` : ''}.` };
+    }
+    if (cluster.error || cluster.missing.length) return { fraction: null, text: `The repair of ${keyspace} cannot be followed, because not all nodes report.`, style: 'bad' };
+    return k?.oldest.at >= since_s ? { text: `The repair of ${keyspace} has completed.` } : bad(`The repair of ${keyspace} has ended, but not all of its ranges were repaired.`);
+  } };
 }
 
-// Returns the answer, or null after it has shown the error.
+function manualRepair(keyspace, { id, message }) {
+  if (!id) return bad(message);
+  return { follow: ({ cluster, operations }) => {
+    const running = operations.find(x => x.id === id), ended = cluster.keyspaces[keyspace]?.manual;
+    if (running) return { ...running, text: `the repair of ${keyspace} is running ${running.text}.` };
+    if (ended?.id !== id) return bad(`The result of the repair of ${keyspace} is not known: see nodetool repair_admin list --all.`);
+    return ended.state === 'failed' ? bad(`The repair of ${keyspace} has failed: ${labelled(ended.error)}`) : { text: `The repair of ${keyspace} ${ended.state === 'completed' ? 'has' : 'was'} ${ended.state}.` };
+  } };
+}
+
+// Only answers to later questions know of a command. What follow() returns is final unless it has a fraction.
+function currentOutcome() {
+  if (outcome?.until < performance.now()) outcome = null;
+  if (!outcome?.follow) return outcome;
+  const now = last.asked_at > posted_at ? outcome.follow(last) : { fraction: null, text: 'The repair was requested.' };
+  return 'fraction' in now ? now : outcome = now;
+}
+
+function showOutcome() {
+  const x = currentOutcome();
+  $('outcome').className = x?.style ?? '';
+  put('outcome', ...(x ? [make('span', {}, ...progressOf(x)), button('close', 'Close', () => { outcome = null; show(); })] : []));
+}
+
+// Returns the answer, or null if the outcome is an error.
 async function post(command, args, authorization) {
   try {
     const answer = await fetch(`${location.origin}/api/v1/${command}`, { method: 'POST', credentials: 'omit', body: JSON.stringify(args),
@@ -623,24 +699,25 @@ async function post(command, args, authorization) {
     const result = await answer.json();
     if (answer.ok) return result;
     if (answer.status === 401) operator = null;
-    tell(result.error, 'bad');
+    outcome = bad(result.error);
   } catch (e) {
-    tell(`The node has not answered (${e.message}).`, 'bad');
+    outcome = bad(`The node has not answered (${e.message}).`);
   }
   return null;
 }
 
-function commandButton(label, command, args, success) {
-  if (!operator) return '';
-  const button = make('button', { class: 'command', 'data-command': args.action || command }, label);
-  button.addEventListener('click', async () => {
-    button.disabled = true;
-    getSelection().removeAllRanges();
-    const result = await post(command, args, operator.authorization);
-    if (result) tell(result.message || success);
+// outcomeOf() takes the command's answer. A button that is `disabled` would lose the focus.
+function commandButton(label, command, args, outcomeOf) {
+  return operator ? button([command, args], label, async () => {
+    if (isPosting) return;
+    [isPosting, outcome] = [true, null];
+    show();
+    const answer = await post(command, args, operator.authorization);
+    [isPosting, posted_at] = [false, performance.now()];
+    if (answer) outcome = outcomeOf(answer);
+    show();
     await refresh();
-  });
-  return button;
+  }, { class: 'command', 'data-command': args.action || command, 'aria-disabled': isPosting }) : '';
 }
 
 function showLogin(hasRoles) {
@@ -648,7 +725,7 @@ function showLogin(hasRoles) {
   $('logout').hidden = !operator;
   $('role').hidden = !hasRoles;
   $('secret').placeholder = $('secret').ariaLabel = hasRoles ? 'password' : 'content of admin.token';
-  $('who').textContent = operator ? `Logged in as ${operator.name}.` : isSecureContext ? 'Log in to control repairs:' : 'To control repairs, open this page over HTTPS or on a loopback address.';
+  put('who', operator ? `Logged in as ${operator.name}.` : isSecureContext ? 'Log in to control repairs:' : 'To control repairs, open this page over HTTPS or on a loopback address.');
 }
 
 $('login').addEventListener('submit', async event => {
@@ -657,23 +734,27 @@ $('login').addEventListener('submit', async event => {
   const candidate = last.activity.has_roles ? { name, authorization: `Basic ${btoa(String.fromCharCode(...new TextEncoder().encode(`${name}:${secret}`)))}` }
     : { name: 'owner', authorization: `Bearer ${encodeURIComponent(secret.trim())}` };
   $('secret').value = '';
-  tell('');
+  outcome = null;
   if (await post('login', {}, candidate.authorization)) operator = candidate;
   show();
 });
 
 $('logout').addEventListener('click', () => {
-  operator = null;
-  tell('');
-  getSelection().removeAllRanges();
+  operator = outcome = null;
   show();
 });
 
 // --- Asking
 
-let last = null; // the last answers, and what was worked out of them
-
+// A button that has moved to another place keeps the focus too.
 function show() {
+  const focused = document.activeElement?.dataset.key;
+  showStatus();
+  if (last) showAnswers();
+  if (focused && document.activeElement === document.body) document.querySelector(`button[data-key="${CSS.escape(focused)}"]`)?.focus({ preventScroll: true });
+}
+
+function showAnswers() {
   const { o, activity, availability, backups, cluster, operations, tables, clients } = last;
   showNode(o);
   showHealth(o.health);
@@ -689,9 +770,10 @@ function show() {
   showEvents();
   showRoundTrips(cluster.nodes);
   showBackups(backups, o.now_s);
-  showHints(o);
+  showHints(o.members, cluster);
   showRepair(o, cluster, operations);
   showLogin(activity.has_roles);
+  showOutcome();
 }
 
 // A command that the node's state forbids (409) is answered with its error, which its section shows.
@@ -701,33 +783,36 @@ async function ask(command) {
   return answer.text();
 }
 
-// Returns the time until the next refresh.
+async function askAll() {
+  const asked_at = performance.now();
+  const texts = [await ask('maintenance?run_on=all'), await ask('overview'), await ask('activity'), await ask('availability'), await ask('backupstatus')];
+  const [reports, o, activity, availability, backups] = texts.map(t => JSON.parse(t));
+  if (last?.asked_at > asked_at) return last; // a later refresh has overtaken this one
+  const cluster = { keyspaces: {}, tasks: {}, nodes: [], missing: [], ...reports };
+  const at = performance.now(), seconds = last && (at - last.at) / 1000;
+  const tables = o.tables.map(([keyspace, name, reads, writes, bytes]) => ({ key: `${keyspace}.${name}`, reads, writes, bytes }));
+  return { o, activity, availability, backups, cluster, asked_at, at, bytes: sum(texts.map(t => t.length)), operations: operationsOf(o, activity, cluster, backups),
+    tables: addRates(tables, last?.tables, seconds, 'reads', 'writes'), clients: addRates(clientsOf(activity.shards), last?.clients, seconds, 'requests') };
+}
+
 async function refresh() {
-  let period = PERIOD_MS;
+  const isFirst = !last;
   try {
-    const texts = [await ask('maintenance?run_on=all'), await ask('overview'), await ask('activity'), await ask('availability'), await ask('backupstatus')];
-    const [reports, o, activity, availability, backups] = texts.map(t => JSON.parse(t));
-    const cluster = { keyspaces: {}, tasks: {}, nodes: [], missing: [], ...reports };
-    const at = performance.now(), seconds = last && (at - last.at) / 1000;
-    const tables = o.tables.map(([keyspace, name, reads, writes, bytes]) => ({ key: `${keyspace}.${name}`, reads, writes, bytes }));
-    last = { o, activity, availability, backups, cluster, at, operations: operationsOf(o, activity, cluster, backups),
-      tables: addRates(tables, last?.tables, seconds, 'reads', 'writes'), clients: addRates(clientsOf(activity.shards), last?.clients, seconds, 'requests') };
-    period = Math.max(period, sum(texts.map(t => t.length)) / BYTES_A_SECOND * 1000);
-    show();
-    refreshEvents();
-    document.body.classList.remove('stale');
-    document.body.dataset.loaded = 'yes';
+    [last, failure] = [await askAll(), null];
   } catch (e) {
-    document.body.classList.add('stale');
-    $('status').className = 'badge error';
-    $('status').textContent = `no answer${last ? ` for ${duration((performance.now() - last.at) / 1000)}` : ''} (${e.message})`;
+    failure = e.message;
   }
-  return period;
+  show();
+  if (failure) return;
+  const position = isFirst && goToSection();
+  refreshEvents().then(() => position === scrollY && goToSection());
+  document.body.dataset.loaded = 'yes';
 }
 
 // A hidden tab costs the node nothing.
-async function poll() {
-  setTimeout(() => document.hidden ? document.addEventListener('visibilitychange', poll, { once: true }) : poll(), await refresh());
+function poll() {
+  refresh().finally(() => setTimeout(() => document.hidden ? document.addEventListener('visibilitychange', poll, { once: true }) : poll(),
+    Math.max(PERIOD_MS, failure ? 0 : last.bytes / BYTES_A_SECOND * 1000)));
 }
 
 poll();

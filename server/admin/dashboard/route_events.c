@@ -84,23 +84,33 @@ void events_merge(json_t *sum, json_t *answer)
     buf_free(&entries);
 }
 
+static void put_event(struct admin_request *r, int64_t at_us, enum event_level level,
+                      const char *kind, const char *text)
+{
+    json_array_append_new(json_object_get(r->kept, "events"),
+                          json_pack("{s:I,s:o,s:i,s:s,s:s,s:o}", "at_ms",
+                                    (json_int_t)(at_us / 1000), "node",
+                                    json_of_address(r->admin->node->internode), "nodes_count", 1,
+                                    "level", level == EVENT_WARN ? "warn" : "info", "kind", kind,
+                                    "text", json_of_text(bytes_str(text))));
+}
+
 static void add_event(void *ctx, const struct event *e)
 {
-    struct admin_request *r = ctx;
-    json_array_append_new(
-        json_object_get(r->kept, "events"),
-        json_pack("{s:I,s:o,s:i,s:s,s:s,s:o}", "at_ms", (json_int_t)(e->at.us / 1000), "node",
-                  json_of_address(r->admin->node->internode), "nodes_count", 1, "level",
-                  e->level == EVENT_WARN ? "warn" : "info", "kind", name_of_event_kind(e->kind),
-                  "text", json_of_text(bytes_str(e->text))));
+    put_event(ctx, e->at.us, e->level, name_of_event_kind(e->kind), e->text);
 }
 
 /* → {"events": [{"at_ms", "node": "ip:port" of the first that has logged it, "nodes_count": how
- * many have, "level": "info" or "warn", "kind", "text"}]}, the newest first. */
+ * many have, "level": "info" or "warn", "kind", "text"}]}, the newest first. The kind "gap" marks
+ * the restart of a node, which keeps its events only in memory. */
 void route_events(struct admin_request *r)
 {
+    const struct admin *a = r->admin;
     json_t *answer = json_object();
     r->kept = json_pack("{s:[]}", "events");
+    if (control_has_restarted(a->control))
+        put_event(r, a->now.wall.us - (a->now.mono.us - a->started.us), EVENT_INFO, "gap",
+                  "this node has restarted; its earlier events are only in its server log");
     node_events_visit(control_node_events(r->admin->control), add_event, r);
     events_merge(answer, r->kept);
     admin_answer(r, answer);

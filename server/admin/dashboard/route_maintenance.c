@@ -8,10 +8,11 @@
 /* A part of the ring is an array of these. */
 enum { PART_TABLE, PART_AGE_S, PART_GRACE_S, PART_IS_REPAIRED };
 
-/* A part that was never repaired ranks just below those that nodetool health reports as late. */
+/* A part that was never repaired ranks just below those that nodetool health reports as late. One
+ * without grace is never late. */
 static double urgency(double age_s, double grace_s, bool is_repaired)
 {
-    return fmax(age_s / fmax(grace_s, 1), is_repaired ? 0 : 0.749);
+    return fmax(grace_s > 0 ? age_s / grace_s : 0, is_repaired ? 0 : 0.749);
 }
 
 static double urgency_of(const json_t *part)
@@ -135,10 +136,10 @@ static void take_schedule(struct admin_request *r)
 
 static void add_manual(struct admin_request *r, const json_t *repair)
 {
-    json_t *entry =
-        json_pack("{s:O,s:f,s:O,s:O}", "host_id", json_object_get(own_node(r), "host_id"), "at",
-                  (double)number_at(repair, "ended_ms") / 1000, "state",
-                  json_object_get(repair, "state"), "error", json_object_get(repair, "error"));
+    json_t *entry = json_pack(
+        "{s:O,s:O,s:f,s:O,s:O}", "id", json_object_get(repair, "id"), "host_id",
+        json_object_get(own_node(r), "host_id"), "at", (double)number_at(repair, "ended_ms") / 1000,
+        "state", json_object_get(repair, "state"), "error", json_object_get(repair, "error"));
     offer(own_keyspace(r, text_at(repair, "keyspace")), "manual", entry, true);
     json_decref(entry);
 }
@@ -200,6 +201,17 @@ static json_t *round_trips(struct admin_request *r)
     return all;
 }
 
+static json_t *hints_json(const struct snapshot *s)
+{
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < s->hints_count; i++)
+        json_array_append_new(
+            list, json_pack("{s:o,s:I,s:I}", "host_id", json_of(s->hints[i].host_id), "count",
+                            (json_int_t)s->hints[i].count, "oldest_s",
+                            (json_int_t)((s->taken.us - s->hints[i].oldest.us) / 1000000)));
+    return list;
+}
+
 static void take_ages(struct admin_request *r)
 {
     const struct snapshot *s = r->state;
@@ -208,9 +220,10 @@ static void take_ages(struct admin_request *r)
     size_t i;
     json_array_foreach(s->ages, i, ages) add_table(
         json_member(keyspaces, text_at(ages, "keyspace"), json_object), ages, wall_s(s->taken));
-    keep(r, json_pack("{s:o,s:[{s:o,s:o,s:o,s:o}]}", "keyspaces", keyspaces, "nodes", "host_id",
-                      json_of_uuid(&n->host_id), "address", json_of_ip(n->internode), "dc",
-                      json_of(n->data_center), "round_trips", round_trips(r)));
+    keep(r,
+         json_pack("{s:o,s:[{s:o,s:o,s:o,s:o,s:o}]}", "keyspaces", keyspaces, "nodes", "host_id",
+                   json_of_uuid(&n->host_id), "address", json_of_ip(n->internode), "dc",
+                   json_of(n->data_center), "round_trips", round_trips(r), "hints", hints_json(s)));
     admin_ask_shard(r, 0, ADMIN_REPAIR_LIST, NULL, take_repairs);
 }
 
@@ -220,14 +233,15 @@ static void take_ages(struct admin_request *r)
  *              the ring equally. Each is null, or describes the table that needs repair most there:
  *              [name, seconds since its repair or else its creation, gc_grace_seconds, true if it
  *              was ever repaired]. "oldest" is the oldest repair of any range: {"at": 0 for never}.
- *              "manual" is the last manual repair that has ended: {"host_id", "at", "state",
+ *              "manual" is the last manual repair that has ended: {"id", "host_id", "at", "state",
  *              "error"}. The others are as in the outlook of ADMIN_AUTO_STATUS, with the "host_id"
  *              of the coordinator.
  *   tasks      {name: {"fraction": negative if it is unknown, "shards"}}, such as index builds
  *   nodes      [{"host_id", "address", "dc", "round_trips": {datacenter: {"min_us", "max_us"}},
+ *              "hints": [{"host_id" of their target, "count", "oldest_s"}],
  *              "repairs": the running ones of ADMIN_REPAIR_LIST; and from ADMIN_AUTO_STATUS
  *              "enabled", "paused", "in_window", "running" and "overdue"}] */
 void route_maintenance(struct admin_request *r)
 {
-    snapshot_take_only(r, SNAPSHOT_REPAIR, take_ages);
+    snapshot_take_only(r, SNAPSHOT_REPAIR | SNAPSHOT_GRACELESS | SNAPSHOT_HINTS, take_ages);
 }

@@ -183,44 +183,23 @@ static json_t *labels_json(struct admin_request *r)
     return labels;
 }
 
-static json_t *hints_json(const struct admin *a, const struct snapshot *s)
-{
-    json_t *list = json_array();
-    for (uint32_t i = 0; i < s->hints_count; i++)
-        json_array_append_new(
-            list, json_pack("{s:o,s:I,s:I}", "host_id", json_of(s->hints[i].host_id), "count",
-                            (json_int_t)s->hints[i].count, "oldest_s",
-                            (json_int_t)((a->now.wall.us - s->hints[i].oldest.us) / 1000000)));
-    return list;
-}
-
-static json_t *autorepair_json(const struct shard_metrics *x)
-{
-    const struct schedule_stats *s = &x->schedule;
-    return json_pack("{s:b,s:b,s:I,s:I,s:I}", "enabled", (int)s->enabled, "paused", (int)s->paused,
-                     "running", (json_int_t)s->running, "overdue", (json_int_t)s->overdue,
-                     "rows_moved", (json_int_t)x->repair.moved.rows_moved);
-}
-
 static void overview_answer(struct admin_request *r)
 {
     const struct admin *a = r->admin;
     const struct snapshot *s = r->state;
     const struct node *n = a->node;
     admin_answer(
-        r, json_pack(
-               "{s:o,s:o,s:o,s:o,s:o,s:I,s:I,s:I,s:I,s:I,s:I,s:o,s:o,s:O,s:o,s:o,s:o,s:o,s:o,s:o}",
-               "cluster", json_of(n->cluster_name), "address", json_of_ip(n->internode), "dc",
-               json_of(n->data_center), "rack", json_of(n->rack), "version",
-               json_of(n->product_version), "now_s", (json_int_t)wall_s(a->now.wall), "uptime_s",
-               (json_int_t)((a->now.mono.us - a->started.us) / 1000000), "rss_bytes",
-               (json_int_t)s->process.rss_bytes, "level_bytes",
-               (json_int_t)store_stats_load(&s->shards.store), "disk_free_bytes",
-               (json_int_t)s->process.disk_free_bytes, "connections",
-               (json_int_t)s->shards.sessions, "members", members_json(r), "hints",
-               hints_json(a, s), "repair", s->ages, "autorepair", autorepair_json(&s->shards),
-               "health", health_judge(a, s, NULL, NULL), "history", hour_json(a), "tables",
-               tables_json(a, s), "ownership", ownership_json(r), "labels", labels_json(r)));
+        r, json_pack("{s:o,s:o,s:o,s:o,s:o,s:I,s:I,s:I,s:I,s:I,s:I,s:o,s:O,s:o,s:o,s:o,s:o,s:o}",
+                     "cluster", json_of(n->cluster_name), "address", json_of_ip(n->internode), "dc",
+                     json_of(n->data_center), "rack", json_of(n->rack), "version",
+                     json_of(n->product_version), "now_s", (json_int_t)wall_s(a->now.wall),
+                     "uptime_s", (json_int_t)((a->now.mono.us - a->started.us) / 1000000),
+                     "rss_bytes", (json_int_t)s->process.rss_bytes, "level_bytes",
+                     (json_int_t)store_stats_load(&s->shards.store), "disk_free_bytes",
+                     (json_int_t)s->process.disk_free_bytes, "connections",
+                     (json_int_t)s->shards.sessions, "members", members_json(r), "repair", s->ages,
+                     "health", health_judge(a, s, NULL, NULL), "history", hour_json(a), "tables",
+                     tables_json(a, s), "ownership", ownership_json(r), "labels", labels_json(r)));
 }
 
 /* What the page shows: "members": [{"host_id", "address", "dc", "rack", "up", "self", "down_s",
@@ -228,15 +207,14 @@ static void overview_answer(struct admin_request *r)
  * "clock_behind_s", "tokens", "schema_agrees", "troubles": {name: cause}, "state": "NORMAL",
  * "JOINING", "LEAVING" or "MOVING", "progress": how far that is, "fraction": of a join, from 0 to
  * 1, "version", "load_bytes", "free_bytes", "vitals": see hour.h; each null where there is none}],
- * "hints": [{"host_id", "count", "more", "oldest_s"}], "repair": as ADMIN_REPAIR_AGES,
- * "autorepair": {"enabled", "paused", "running", "overdue": ranges, "rows_moved"}, "health": as
+ * "repair": as ADMIN_REPAIR_AGES, "health": as
  * health_judge(), "history": as hour_json(), "tables": [[keyspace, name, reads, writes: as a
  * replica, since the start, bytes on disk]], "ownership": [{"keyspace", "owns": [percent as in
  * `nodetool status KEYSPACE`, or null, for each member]}], "labels": {"keyspace.table":
  * table_label()} of the hidden tables, and the node itself. */
 void route_overview(struct admin_request *r)
 {
-    snapshot_take(r, SNAPSHOT_TABLES | SNAPSHOT_HEALTH, overview_answer);
+    snapshot_take(r, SNAPSHOT_TABLES | SNAPSHOT_HEALTH | SNAPSHOT_GRACELESS, overview_answer);
 }
 
 static void activity_answer(struct admin_request *r)

@@ -673,7 +673,8 @@ static void judge_repair(struct judge *j)
         const json_t *oldest = json_object_get(t, "oldest_s");
         if (!json_is_integer(oldest)) /* some of it never was */
             oldest = json_object_get(t, "born_s");
-        judge_age(j, t, wall_s(j->a->now.wall) - json_integer_value(oldest));
+        if (number_at(t, "gc_grace_s") > 0)
+            judge_age(j, t, wall_s(j->a->now.wall) - json_integer_value(oldest));
     }
 }
 

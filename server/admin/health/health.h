@@ -19,5 +19,8 @@ enum health_item {
  * status; items, HEALTH_ITEMS of HEALTH_OK or NULL, to that of each. */
 json_t *health_judge(const struct admin *a, const struct snapshot *s, enum health *worst,
                      enum health *items);
+/* Returns {quorum: {keyspace: true}} of the quorums that users' keyspaces lack on some token range
+ * because nodes are down. A quorum is "QUORUM" or "LOCAL_QUORUM in datacenter NAME". */
+json_t *health_lost_quorums(const struct view *v);
 
 #endif

@@ -13,6 +13,7 @@ struct keyspaces {
     const struct view *v;
     struct arena arena;
     struct map judged; /* the address of a placement → struct availability */
+    json_t *lost;      /* for health_lost_quorums(), which has no judge */
 };
 
 /* Returns NULL if every node has its own copy of the keyspace. Keyspaces with the same placement
@@ -164,7 +165,20 @@ static void note_quorum(struct keyspaces *k, const struct keyspace *ks, const st
         "removedatacenter");
 }
 
-static void judge_quorums(struct keyspaces *k, const struct keyspace *ks)
+static void note_if_lost(struct keyspaces *k, const struct keyspace *ks, const struct ring_dc *dc,
+                         struct quorum_ranges q)
+{
+    if (q.lost == 0)
+        return;
+    struct bytes quorum =
+        dc ? arena_printf(&k->arena, "LOCAL_QUORUM in datacenter %.*s", BYTES_FMT(dc->name))
+           : bytes_str("QUORUM");
+    json_object_set(json_member(k->lost, (const char *)quorum.p, json_object),
+                    arena_cstr(&k->arena, ks->name), json_true());
+}
+
+static void judge_quorums(struct keyspaces *k, const struct keyspace *ks,
+                          typeof(note_quorum) *report)
 {
     const struct availability *found = availability(k, ks);
     enum health worst = HEALTH_OK;
@@ -174,12 +188,24 @@ static void judge_quorums(struct keyspaces *k, const struct keyspace *ks)
         struct quorum_ranges q = found->dcs[d].local_quorum;
         if (severity(q) == HEALTH_OK || !relies_on_local_quorum(k->v, ks, found, d))
             continue;
-        note_quorum(k, ks, &k->v->ring->dcs[d], q);
+        report(k, ks, &k->v->ring->dcs[d], q);
         worst = severity(q) > worst ? severity(q) : worst;
     }
     /* With one datacenter, QUORUM and LOCAL_QUORUM are the same. */
     if (severity(found->quorum) > (k->v->ring->dcs_count == 1 ? worst : HEALTH_OK))
-        note_quorum(k, ks, NULL, found->quorum);
+        report(k, ks, NULL, found->quorum);
+}
+
+json_t *health_lost_quorums(const struct view *v)
+{
+    struct keyspaces k = {.v = v, .lost = json_object()};
+    const struct keyspace *ks;
+    for (size_t i = 0; v->has_down && (ks = schema_next_keyspace(v->schema, &i));)
+        if (!ks->is_system)
+            judge_quorums(&k, ks, note_if_lost);
+    map_free(&k.judged);
+    arena_free(&k.arena);
+    return k.lost;
 }
 
 /* --- Requests that fail ----------------------------------------------------------------------- */
@@ -285,7 +311,7 @@ void health_judge_keyspaces(struct judge *j)
             judge_factors(&k, ks);
         judge_single_replica(&k, ks);
         if (k.v->has_down)
-            judge_quorums(&k, ks);
+            judge_quorums(&k, ks, note_quorum);
     }
     judge_requests(&k);
     map_free(&k.judged);

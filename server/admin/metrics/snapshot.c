@@ -193,7 +193,9 @@ static void go_on(struct admin_request *r)
     if (t->what & SNAPSHOT_TABLES) {
         snapshot_ask_figures(r, next_ids(t), FIGURES_COUNTS, take_tables);
     } else if (t->what & SNAPSHOT_REPAIR) {
-        admin_ask_shard(r, 0, ADMIN_REPAIR_AGES, NULL, take_ages);
+        admin_ask_shard(r, 0, ADMIN_REPAIR_AGES,
+                        json_pack("{s:b}", "graceless", (t->what & SNAPSHOT_GRACELESS) != 0),
+                        take_ages);
         admin_lend(r, next_ids(t));
     } else if (t->what & SNAPSHOT_HINTS) {
         t->what &= ~(unsigned)SNAPSHOT_HINTS;

@@ -48,6 +48,8 @@ enum {
     /* Leaves out the threads that write to the disk, which may be slow to answer. */
     SNAPSHOT_NO_WRITERS = 8,
     SNAPSHOT_VECTORS = 16,
+    /* SNAPSHOT_REPAIR also covers users' tables whose gc_grace_seconds is 0. */
+    SNAPSHOT_GRACELESS = 32,
     /* What health_judge() needs. */
     SNAPSHOT_HEALTH = SNAPSHOT_HINTS | SNAPSHOT_REPAIR | SNAPSHOT_VECTORS,
 };
