@@ -93,8 +93,9 @@ helenus_library(repairer   server/repairer   LAYERS paxos)
 helenus_library(admin      server/admin      LAYERS node http
     ALSO server/backup/commands server/backup/documents)
 helenus_library(os         server/os         LAYERS base)
+helenus_library(objects    server/objects    LAYERS types os http           LIBRARIES crypto curl expat jansson pthread)
 helenus_library(config     server/config     LAYERS repairer os             LIBRARIES yaml)
-helenus_library(run        server/run        LAYERS admin config tls        LIBRARIES ev ssl crypto curl expat pthread
+helenus_library(run        server/run        LAYERS admin config tls objects LIBRARIES ev ssl crypto pthread
     ALSO server/backup/files)
 helenus_library(options    client/options    LAYERS base)
 helenus_library(connection client/connection LAYERS wire)

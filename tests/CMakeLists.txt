@@ -6,7 +6,6 @@ set(HELENUS_TEST_ENVIRONMENT
     "TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1")
 
 helenus_fuzz_targets(tests/fuzz)
-target_link_libraries(fuzz_s3 PRIVATE run)
 target_link_options(fuzz_s3 PRIVATE -Wl,--wrap=http_call)
 if(HELENUS_FUZZ)
     return()

@@ -4,7 +4,7 @@
 #define SERVER_CONFIG_CONFIG_H
 
 #include "server/config/config_types.h"
-#include "server/config/s3_options.h"
+#include "server/objects/s3_options.h"
 #include "server/config/seeds.h"
 #include "server/control/control.h"
 #include "server/internode/lane.h"

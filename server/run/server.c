@@ -6,7 +6,7 @@
  * → memtables flushed → threads joined → stores closed. */
 #include "server/run/server.h"
 
-#include "server/backup/files/s3/http_client.h"
+#include "server/objects/s3/http_client.h"
 #include "server/backup/files/snapshots.h"
 #include "server/config/config_address.h"
 #include "server/config/machine.h"

@@ -2,7 +2,7 @@
 #include "server/run/thread.h"
 
 #include "cql/base/give_way.h"
-#include "server/backup/files/s3/http_client.h"
+#include "server/objects/s3/http_client.h"
 #include "server/os/log.h"
 #include "server/os/monotonic.h"
 #include "server/os/yield.h"

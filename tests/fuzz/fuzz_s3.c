@@ -1,10 +1,10 @@
 /* The responses of S3, and of the services that give credentials. The first byte of the input
  * chooses an operation. Each line after it is a response: a byte that chooses its status, and its
  * body. The linker replaces http_call(), so no request is sent. */
-#include "server/backup/files/objects.h"
-#include "server/backup/files/s3/credentials.h"
-#include "server/backup/files/s3/http_client.h"
-#include "server/config/s3_options.h"
+#include "server/objects/objects.h"
+#include "server/objects/s3/credentials.h"
+#include "server/objects/s3/http_client.h"
+#include "server/objects/s3_options.h"
 
 #include <stdlib.h>
 

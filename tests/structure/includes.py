@@ -50,8 +50,9 @@ PAXOS = NODE + ["server/paxos"]
 REPAIRER = PAXOS + ["server/repairer"]
 ADMIN = NODE + HTTP + ["server/admin"]
 OS = BASE + ["server/os"]
-CONFIG = REPAIRER + OS + ["server/config"]
-RUN = ADMIN + OS + ["server/repairer", "server/config", "server/run", "cql/tls", "cql/sstable"]
+OBJECTS = TYPES + OS + ["server/objects", "server/http/sigv4.h"]
+CONFIG = REPAIRER + OS + ["server/config", "server/objects/s3_options.h"]
+RUN = ADMIN + OBJECTS + ["server/repairer", "server/config", "server/run", "cql/tls", "cql/sstable"]
 OPTIONS = BASE + ["client/options"]
 CONNECTION = WIRE + ["client/connection"]
 CLIENT_IO = CONNECTION + ["client/io"]
@@ -98,6 +99,7 @@ ALLOWED = {
     "server/dynamodb": DYNAMODB,
     "server/admin": ADMIN,
     "server/os": OS,
+    "server/objects": OBJECTS,
     "server/config": CONFIG,
     "server/run": RUN,
     "client/options": OPTIONS,
@@ -127,7 +129,7 @@ INSIDE = {
 # Folders that belong to a layer elsewhere.
 BELONGS_TO = {"server/backup/commands": "server/admin", "server/backup/rows": "server/parts",
               "server/backup/documents": "server/admin",
-              "server/backup/files": "server/run", "server/backup/files/s3": "server/run"}
+              "server/backup/files": "server/run"}
 # Layers whose private headers are for all of their folders.
 SHARE_PRIVATE = {"storage", "cql/plan", "cql/schema", "server/admin", "server/parts"}
 # Lists that are data, not code: whoever prints names (DESCRIBE) quotes by the keywords, what
@@ -140,7 +142,7 @@ ANYONE = {"cql/lang/keywords.def", "server/admin/metrics/metrics.def",
           "cql/schema/options/table_options.def"}
 
 # system header → the only files that may include it (regular expressions over paths)
-IO = r"^(server/(run|config|os|backup/files)/|client/io/|client/shell/|tools/)"
+IO = r"^(server/(run|config|os|objects|backup/files)/|client/io/|client/shell/|tools/)"
 FILES = IO + r"|^storage/(log/disk|kv/)|^cql/sstable/files"
 SYSTEM = {
     "ev.h": IO,

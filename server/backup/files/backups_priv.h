@@ -3,7 +3,8 @@
 #define SERVER_BACKUP_FILES_BACKUPS_PRIV_H
 
 #include "server/backup/commands/name_set.h"
-#include "server/backup/files/objects.h"
+#include "server/backup/commands/backup_io.h"
+#include "server/objects/objects.h"
 #include "server/backup/files/seal.h"
 
 #define PIECES_FOLDER   "pieces"

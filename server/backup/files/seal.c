@@ -3,7 +3,7 @@
 
 #include "cql/base/ascii.h"
 #include "cql/base/sha256.h"
-#include "server/backup/files/objects.h"
+#include "server/objects/objects.h"
 #include "server/os/whole_file.h"
 
 #include <errno.h>

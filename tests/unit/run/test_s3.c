@@ -1,7 +1,7 @@
 // The signature of S3 requests, and the addresses of the credential services. Nothing here sends a
 // request.
-#include "server/backup/files/s3/credentials.h"
-#include "server/backup/files/s3/signature.h"
+#include "server/objects/s3/credentials.h"
+#include "server/objects/s3/signature.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

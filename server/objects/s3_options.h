@@ -1,7 +1,7 @@
 /* The node's options for S3. A text that is NULL is taken from the environment, as the AWS tools
  * do. */
-#ifndef SERVER_CONFIG_S3_OPTIONS_H
-#define SERVER_CONFIG_S3_OPTIONS_H
+#ifndef SERVER_OBJECTS_S3_OPTIONS_H
+#define SERVER_OBJECTS_S3_OPTIONS_H
 
 #include <stdbool.h>
 

@@ -1,10 +1,10 @@
 /* AWS Signature Version 4 for S3. libcurl can sign too, but its version 7.88 sorts two headers
  * wrongly if the name of one is a prefix of the other, as those for SSE-KMS are. */
-#ifndef SERVER_BACKUP_FILES_S3_SIGNATURE_H
-#define SERVER_BACKUP_FILES_S3_SIGNATURE_H
+#ifndef SERVER_OBJECTS_S3_SIGNATURE_H
+#define SERVER_OBJECTS_S3_SIGNATURE_H
 
-#include "server/backup/files/s3/credentials.h"
-#include "server/backup/files/s3/http_client.h"
+#include "server/objects/s3/credentials.h"
+#include "server/objects/s3/http_client.h"
 
 #include <time.h>
 

@@ -1,8 +1,7 @@
 /* See signature.h. */
-#include "server/backup/files/s3/signature.h"
+#include "server/objects/s3/signature.h"
 
 #include "cql/base/ascii.h"
-#include "server/backup/files/seal.h"
 #include "server/http/sigv4.h"
 
 #include <stdio.h>
@@ -17,12 +16,6 @@ PURE static struct bytes name_of(const char *header)
 static int compare_names(const void *a, const void *b)
 {
     return bytes_compare(name_of(*(const char *const *)a), name_of(*(const char *const *)b));
-}
-
-/* Without a key, the name of a piece is its SHA-256 in hexadecimal digits. */
-static void hash_text(struct bytes b, char out[PIECE_NAME_BYTES + 1])
-{
-    seal_name(&(struct seal_key){0}, b.p ? b : bytes_str(""), out);
 }
 
 /* Returns the host and port, without the default port, which a proxy might remove. */
@@ -77,10 +70,10 @@ static size_t gather_headers(const struct http_call *call, bool has_token,
 void s3_sign(const struct http_call *call, const struct s3_credentials *c, const char *region,
              time_t now, struct s3_signed_headers *out)
 {
-    char date[17], scope[96], body_hash[PIECE_NAME_BYTES + 1], signature[SIGV4_DIGITS];
+    char date[17], scope[96], body_hash[SIGV4_DIGITS + 1] = {0}, signature[SIGV4_DIGITS];
     struct buf names = {0};
     strftime(date, sizeof date, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &(struct tm){0}));
-    hash_text(call->body, body_hash);
+    sigv4_hash(call->body, body_hash);
     snprintf(out->host, sizeof out->host, "host:%.*s", BYTES_FMT(host_of(call->url)));
     snprintf(out->date, sizeof out->date, "x-amz-date:%s", date);
     snprintf(out->hash, sizeof out->hash, "x-amz-content-sha256:%s", body_hash);

@@ -1,6 +1,6 @@
 /* See objects.h: each object is a file. The files are kept out of the page cache, where a backup
  * would displace the rows that clients read. */
-#include "server/backup/files/objects.h"
+#include "server/objects/objects.h"
 
 #include "server/os/whole_file.h"
 

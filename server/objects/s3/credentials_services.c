@@ -1,12 +1,12 @@
 /* The services that give temporary credentials: STS, the container endpoint of ECS and EKS Pod
  * Identity, and the instance metadata service of EC2 (IMDSv2). The variables and the default
  * addresses are those of the AWS SDK for Python (botocore). See credentials_priv.h. */
-#include "server/backup/files/s3/credentials_priv.h"
+#include "server/objects/s3/credentials_priv.h"
 
 #include "cql/base/ascii.h"
 #include "cql/types/calendar.h"
-#include "server/backup/files/s3/http_client.h"
-#include "server/backup/files/s3/xml.h"
+#include "server/objects/s3/http_client.h"
+#include "server/objects/s3/xml.h"
 #include "server/os/monotonic.h"
 
 #include <arpa/inet.h>

@@ -1,12 +1,13 @@
-/* The objects of a backup location, which is a directory or a prefix in an S3 bucket. A key is a
+/* The objects of a location, which is a directory or a prefix in an S3 bucket. A key is a
  * path below the location. An object that exists is complete and durable. All functions block, and
  * any thread may call them.
  *
  * ERR_TIMED_OUT says that the store could not be reached, or kept failing. */
-#ifndef SERVER_BACKUP_FILES_OBJECTS_H
-#define SERVER_BACKUP_FILES_OBJECTS_H
+#ifndef SERVER_OBJECTS_OBJECTS_H
+#define SERVER_OBJECTS_OBJECTS_H
 
-#include "server/backup/commands/backup_io.h"
+#include "cql/base/buf.h"
+#include "server/objects/s3_options.h"
 
 enum { OBJECT_BYTES_MAX = 512 << 20, OBJECTS_REMOVED_MAX = 1000 };
 

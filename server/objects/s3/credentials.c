@@ -1,8 +1,8 @@
 /* See credentials.h. */
-#include "server/backup/files/s3/credentials_priv.h"
+#include "server/objects/s3/credentials_priv.h"
 
 #include "cql/base/ascii.h"
-#include "server/backup/files/s3/xml.h"
+#include "server/objects/s3/xml.h"
 #include "server/os/log.h"
 #include "server/os/whole_file.h"
 

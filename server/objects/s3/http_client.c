@@ -1,9 +1,9 @@
 /* See http_client.h. */
-#include "server/backup/files/s3/http_client.h"
+#include "server/objects/s3/http_client.h"
 
 #include "cql/base/ascii.h"
 #include "cql/base/backoff.h"
-#include "server/backup/files/s3/xml.h"
+#include "server/objects/s3/xml.h"
 #include "server/os/monotonic.h"
 
 #define CURL_DISABLE_TYPECHECK

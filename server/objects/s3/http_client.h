@@ -1,8 +1,8 @@
 /* HTTP requests through libcurl. The library is loaded at the first request, because it and its
  * dependencies would multiply the time that a node takes to start. Connections are kept for later
  * requests. The functions block, and any thread may call them. */
-#ifndef SERVER_BACKUP_FILES_S3_HTTP_CLIENT_H
-#define SERVER_BACKUP_FILES_S3_HTTP_CLIENT_H
+#ifndef SERVER_OBJECTS_S3_HTTP_CLIENT_H
+#define SERVER_OBJECTS_S3_HTTP_CLIENT_H
 
 #include "cql/base/buf.h"
 

@@ -1,8 +1,8 @@
 /* What credentials.c and credentials_services.c share. */
-#ifndef SERVER_BACKUP_FILES_S3_CREDENTIALS_PRIV_H
-#define SERVER_BACKUP_FILES_S3_CREDENTIALS_PRIV_H
+#ifndef SERVER_OBJECTS_S3_CREDENTIALS_PRIV_H
+#define SERVER_OBJECTS_S3_CREDENTIALS_PRIV_H
 
-#include "server/backup/files/s3/credentials.h"
+#include "server/objects/s3/credentials.h"
 
 /* Copies a value without the blanks and quotes around it. Returns false if it is too long, or has
  * a character that is not safe in an HTTP header. */

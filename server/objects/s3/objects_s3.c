@@ -1,14 +1,13 @@
 /* See objects.h: the requests GetObject, HeadObject, PutObject, DeleteObject, DeleteObjects and
  * ListObjectsV2 of the S3 API. No object is large enough to need a multipart upload. */
-#include "server/backup/files/objects.h"
+#include "server/objects/objects.h"
 
 #include "cql/base/list.h"
 #include "cql/base/md5.h"
-#include "server/backup/files/s3/credentials.h"
-#include "server/backup/files/s3/http_client.h"
-#include "server/backup/files/s3/signature.h"
-#include "server/backup/files/s3/xml.h"
-#include "server/config/s3_options.h"
+#include "server/objects/s3/credentials.h"
+#include "server/objects/s3/http_client.h"
+#include "server/objects/s3/signature.h"
+#include "server/objects/s3/xml.h"
 #include "server/os/monotonic.h"
 
 #include <openssl/evp.h>

@@ -1,6 +1,6 @@
 /* Reads the XML responses of S3 and STS with Expat. */
-#ifndef SERVER_BACKUP_FILES_S3_XML_H
-#define SERVER_BACKUP_FILES_S3_XML_H
+#ifndef SERVER_OBJECTS_S3_XML_H
+#define SERVER_OBJECTS_S3_XML_H
 
 #include "cql/base/buf.h"
 

@@ -1,5 +1,5 @@
 /* See xml.h. */
-#include "server/backup/files/s3/xml.h"
+#include "server/objects/s3/xml.h"
 
 #include <expat.h>
 #include <limits.h>

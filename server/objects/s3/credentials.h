@@ -1,8 +1,8 @@
 /* The credentials for S3. They are looked for anew for each request, so a file may be replaced
  * while the node runs. No message contains them. The functions block, and any thread may call
  * them. */
-#ifndef SERVER_BACKUP_FILES_S3_CREDENTIALS_H
-#define SERVER_BACKUP_FILES_S3_CREDENTIALS_H
+#ifndef SERVER_OBJECTS_S3_CREDENTIALS_H
+#define SERVER_OBJECTS_S3_CREDENTIALS_H
 
 #include "cql/base/buf.h"
 
