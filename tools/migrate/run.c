@@ -364,9 +364,10 @@ static int finish(struct run *r, const struct state *state)
             "Correct them at TO%s",
             (unsigned long long)t->left,
             r->options->mirror ? "" : ", or run with --mirror if no client has written to TO yet");
+    refusals_say(r, "rows");
     if (r->stop)
         fprintf(stderr, "the copy is incomplete: run the same command again to resume it\n");
-    return r->stop || t->left;
+    return r->stop || t->left || r->refusals.count;
 }
 
 static err_t prepare(struct run *r, struct schema *s, struct state *state, struct fail *fail)
@@ -385,6 +386,8 @@ static err_t prepare(struct run *r, struct schema *s, struct state *state, struc
     }
     TRY(schema_find_tables(s, fail));
     TRY(schema_check_refused(s, fail));
+    if (r->state_path)
+        TRY(refusals_begin(r, (struct refusals){0}, s->arena, fail));
     return o->schema_only ? OK : plan(r, s, state, fail);
 }
 

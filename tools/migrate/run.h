@@ -4,6 +4,7 @@
 #define TOOLS_MIGRATE_RUN_H
 
 #include "tools/migrate/pace.h"
+#include "tools/migrate/refusals.h"
 #include "tools/migrate/schema.h"
 #include "tools/migrate/state.h"
 
@@ -38,7 +39,7 @@ struct run {
     const struct server *servers[SIDES];
     _Atomic bool stop;
     struct pace pace;
-    const char *state_path; /* of a copy between two clusters; NULL with --verify */
+    const char *state_path; /* NULL with --verify and --sstables */
     int64_t started_us;     /* wall clock */
 
     pthread_mutex_t lock; /* of what follows */
@@ -47,6 +48,7 @@ struct run {
     bool resumed;  /* a part was copied by the run before */
     bool revisits; /* the rest is done, and that part is being compared again */
     struct totals totals;
+    struct refusals refusals;
     char failure[FAILURE_BYTES]; /* why the run cannot go on, "" */
     bool line;                   /* the terminal shows a line of progress */
 };

@@ -10,6 +10,14 @@
 
 enum { CHECKPOINT_WRITES = 2000, CHECKPOINT_BYTES = 1 << 20, CHECKPOINT_MS = 500 };
 
+/* A row that has been compared, until TO has answered its writes. */
+struct pending_row {
+    struct bytes key, before, after; /* in the baseline */
+    const struct bytes *values;      /* of its key, if it has writes */
+    bool statics, counts_as_written;
+    struct bytes refusal;
+};
+
 struct worker {
     struct run *run;
     uint32_t number, turn;
@@ -22,6 +30,8 @@ struct worker {
     uint32_t range;
     int64_t reached, last; /* the tokens that are left: reached < token <= last */
     struct baseline baseline;
+    struct buf pending; /* struct pending_row each; a row's place is the number of its writes */
+    struct arena pending_arena;
     struct buf key;           /* of the current row in the baseline */
     bool has_unconfirmed;     /* there were writes since the last checkpoint */
     bool needs_check, checks; /* the second reading of worker.h */
@@ -102,19 +112,25 @@ static err_t ready(struct worker *w, struct job *job, struct fail *fail)
 
 /* --- rows ------------------------------------------------------------------------------------- */
 
-static void name_row(struct worker *w, const struct bytes *row, bool partition_only,
-                     const char *what)
+static struct bytes row_name(struct worker *w, const struct bytes *row, bool partition_only)
 {
     const struct table *t = w->job->table;
     struct buf key = buf_in(&w->arena);
+    buf_printf(&key, "%.*s.%.*s ", BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
     for (uint16_t i = 0; i < (partition_only ? t->partition_count : t->keys_count); i++) {
         buf_put_str(&key, i ? " AND " : "");
         identifier_print(t->columns[i].name, &key);
         buf_put_str(&key, " = ");
         type_to_literal(t->columns[i].type, row[i], &key);
     }
-    run_say(w->run, stdout, "%.*s.%.*s %.*s: %s%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name),
-            BYTES_FMT(buf_bytes(&key)), what, BYTES_FMT(buf_bytes(&w->text)));
+    return buf_bytes(&key);
+}
+
+static void name_row(struct worker *w, const struct bytes *row, bool partition_only,
+                     const char *what)
+{
+    struct bytes name = row_name(w, row, partition_only);
+    run_say(w->run, stdout, "%.*s: %s%.*s", BYTES_FMT(name), what, BYTES_FMT(buf_bytes(&w->text)));
 }
 
 static struct diff_rules rules(const struct worker *w)
@@ -147,10 +163,66 @@ static struct bytes key_of(struct worker *w, const struct rows *r, bool statics)
     return buf_bytes(&w->key);
 }
 
-/* Waits until TO has all writes, and records them in the baseline. */
+static uint32_t pending_count(const struct worker *w)
+{
+    return (uint32_t)(w->pending.n / sizeof(struct pending_row));
+}
+
+static struct pending_row *pending_at(struct worker *w, uint32_t number)
+{
+    return (struct pending_row *)w->pending.p + number;
+}
+
+static void forget_pending(struct worker *w)
+{
+    w->pending.n = 0;
+    arena_reset(&w->pending_arena);
+}
+
+static void take_answer(void *context, uint32_t number, struct bytes refusal)
+{
+    struct worker *w = context;
+    if (refusal.n)
+        pending_at(w, number)->refusal = arena_dup(&w->pending_arena, refusal);
+}
+
+static bool counts_as_written(const struct diff *d)
+{
+    return d->found & (FOUND_MISSING | FOUND_OLDER | FOUND_OTHER);
+}
+
+static void add_pending(struct worker *w, struct bytes key, struct bytes before,
+                        const struct diff *d, const struct bytes *row, bool statics)
+{
+    struct arena *a = &w->pending_arena;
+    struct pending_row p = {.key = arena_dup(a, key), .after = arena_dup(a, d->baseline),
+                            .statics = statics, .counts_as_written = counts_as_written(d)};
+    if (d->count) {
+        struct bytes *values = arena_array(a, struct bytes, w->job->table->keys_count);
+        for (uint16_t i = 0; i < w->job->table->keys_count; i++)
+            values[i] = arena_dup(a, row[i]);
+        p.values = values;
+        p.before = arena_dup(a, before);
+    }
+    buf_put(&w->pending, &p, sizeof p);
+}
+
+/* Waits until TO has answered all writes, and records them in the baseline. A refused row keeps its
+ * old record, or else the next run would take its absence for a deletion at TO. */
 static err_t confirm(struct worker *w, struct fail *fail)
 {
     TRY(writer_drain(&w->writer, fail));
+    for (uint32_t i = 0; i < pending_count(w); i++) {
+        const struct pending_row *p = pending_at(w, i);
+        struct bytes record = p->refusal.n ? p->before : p->after;
+        if (p->refusal.n) {
+            refusals_add(w->run, row_name(w, p->values, p->statics), p->refusal);
+            w->totals.written -= p->counts_as_written;
+        }
+        if (record.n)
+            baseline_put(&w->baseline, p->key, record);
+    }
+    forget_pending(w);
     w->has_unconfirmed = false;
     return w->job->baseline ? baseline_commit(&w->baseline, fail) : OK;
 }
@@ -166,7 +238,7 @@ static void report(struct worker *w, const struct diff_rules *r, const struct di
     if (is_left || (r->verifies && d->found))
         name_row(w, row, statics, w->text.n ? "" : "changed or deleted at TO");
     w->totals.left += is_left;
-    w->totals.written += (d->found & (FOUND_MISSING | FOUND_OLDER | FOUND_OTHER)) != 0;
+    w->totals.written += counts_as_written(d);
     w->totals.extra += (d->found & FOUND_EXTRA) != 0;
     w->totals.newer += (d->found & FOUND_NEWER) != 0;
 }
@@ -193,10 +265,9 @@ static err_t settle(struct worker *w, const struct bytes *from, const struct byt
     w->needs_check |= w->run->options->mirror ? d.keeps || d.overrides || d.is_undecided
                                               : d.keeps && !to && w->job->was_empty;
     w->has_unconfirmed |= d.count > 0;
-    TRY(writer_put(&w->writer, &d, fail));
-    if (d.baseline.n)
-        baseline_put(&w->baseline, key, d.baseline);
-    return w->baseline.pending.n < CHECKPOINT_BYTES ? OK : confirm(w, fail);
+    add_pending(w, key, r.baseline, &d, from ? from : to, statics);
+    TRY(writer_put(&w->writer, &d, pending_count(w) - 1, fail));
+    return w->pending.n + arena_bytes(&w->pending_arena) < CHECKPOINT_BYTES ? OK : confirm(w, fail);
 }
 
 /* The partition that is next on one side or on both. */
@@ -287,6 +358,7 @@ static bool try_again(struct worker *w, const struct job *job, err_t err, const 
     w->needs_check |= t->counters && w->has_unconfirmed;
     baseline_close(&w->baseline);
     disconnect(w);
+    forget_pending(w);
     return run_try_again(w->run, &w->tries, err,
                          arena_printf(fail->arena, "%.*s.%.*s: %.*s", BYTES_FMT(t->keyspace),
                                       BYTES_FMT(t->name), BYTES_FMT(fail->message)));
@@ -339,6 +411,8 @@ struct worker *worker_start(struct run *run, uint32_t number)
     w->checkpoint_ns = clock_mono_ns();
     arena_init(&w->statements, 0);
     arena_init(&w->arena, 0);
+    arena_init(&w->pending_arena, 0);
+    w->writer.owner = (struct writer_owner){w, take_answer};
     for (int side = FROM; side < SIDES; side++)
         arena_init(&w->rows[side].page, 0);
     ensure(pthread_create(&w->thread, NULL, work, w) == 0);
@@ -353,6 +427,8 @@ void worker_join(struct worker *w)
         rows_free(&w->rows[side]);
     arena_free(&w->statements);
     arena_free(&w->arena);
+    arena_free(&w->pending_arena);
+    buf_free(&w->pending);
     buf_free(&w->text);
     buf_free(&w->key);
     free(w);

@@ -10,7 +10,7 @@ enum {
     BATCH_MAX = 20000, /* statements, but for those that must stay together */
     BATCH_UNLOGGED = 1,
     BATCH_COUNTER = 2,
-    TAG = 1, /* which write it was does not matter */
+    FIRST_TAG = 1, /* that of the number 0 */
 };
 #define LOOK_S 0.2 /* how often a wait looks at the clock */
 
@@ -25,7 +25,7 @@ static void set_failure(struct writer *w, err_t err, struct bytes why)
 static void on_answer(void *context, struct connection *c, const struct connection_answer *a)
 {
     struct writer *w = context;
-    if (a->tag != TAG)
+    if (a->tag < FIRST_TAG || a->tag - FIRST_TAG > UINT32_MAX)
         return;
     w->in_flight--;
     w->answered_ns = clock_mono_ns();
@@ -34,14 +34,21 @@ static void on_answer(void *context, struct connection *c, const struct connecti
         set_failure(w, ERR_LOST, failure ? failure->message : bytes_str("the connection was lost"));
         return;
     }
-    if (a->envelope.opcode != OPCODE_ERROR)
+    uint32_t number = (uint32_t)(a->tag - FIRST_TAG);
+    if (a->envelope.opcode != OPCODE_ERROR) {
+        w->owner.answered(w->owner.context, number, BYTES_NULL);
         return;
+    }
     struct arena arena;
     arena_init(&arena, 0);
     struct fail fail = {.arena = &arena};
     struct response r;
     err_t err = response_decode(&a->envelope, a->body, &arena, &r, &fail);
-    set_failure(w, err == OK ? r.error.err : err, err == OK ? r.error.message : fail.message);
+    if (err == OK && r.error.err == ERR_INVALID)
+        w->owner.answered(w->owner.context, number,
+                          r.error.message.n ? r.error.message : bytes_str(err_text(ERR_INVALID)));
+    else
+        set_failure(w, err == OK ? r.error.err : err, err == OK ? r.error.message : fail.message);
     arena_free(&arena);
 }
 
@@ -50,7 +57,7 @@ err_t writer_open(struct writer *w, const struct server *s, struct net *n, uint3
 {
     if (w->connection)
         return OK;
-    *w = (struct writer){.server = s, .net = n, .cancelled = cancelled};
+    *w = (struct writer){.owner = w->owner, .server = s, .net = n, .cancelled = cancelled};
     return server_connect(s, n, turn, (struct connection_owner){w, on_answer}, &w->connection,
                           fail);
 }
@@ -117,18 +124,37 @@ static err_t prepare(struct writer *w, const struct change *c, const struct resp
     return OK;
 }
 
+/* Waiting for half of the answers lets many writes share a system call. */
+static err_t wait_for_room(struct writer *w, struct fail *fail)
+{
+    return wait_for(w, w->in_flight < IN_FLIGHT_MAX ? IN_FLIGHT_MAX : IN_FLIGHT_MAX / 2, fail);
+}
+
+static err_t begin_write(struct writer *w, uint8_t opcode, uint32_t number, struct buf **out,
+                         struct fail *fail)
+{
+    *out = connection_begin(net_machine(w->connection), opcode, 0, (uint64_t)number + FIRST_TAG);
+    return *out ? OK : fail_set(fail, ERR_LOST, "%s: the connection was lost", w->server->label);
+}
+
+static void end_write(struct writer *w)
+{
+    connection_end(net_machine(w->connection));
+    net_flush(w->connection);
+    w->in_flight++;
+    w->since_drain++;
+}
+
 static err_t send(struct writer *w, const struct diff *d, uint32_t first, uint32_t count,
-                  struct fail *fail)
+                  uint32_t number, struct fail *fail)
 {
     const struct response **statements = arena_array(d->arena, const struct response *, count);
     for (uint32_t i = 0; i < count; i++)
         TRY(prepare(w, &d->changes[first + i], &statements[i], fail));
-    struct connection *c = net_machine(w->connection);
-    uint8_t version = connection_version(c);
+    uint8_t version = connection_version(net_machine(w->connection));
     struct query_params p = query_params_of(w->server->consistency);
-    struct buf *out = connection_begin(c, count == 1 ? OPCODE_EXECUTE : OPCODE_BATCH, 0, TAG);
-    if (!out)
-        return fail_set(fail, ERR_LOST, "%s: the connection was lost", w->server->label);
+    struct buf *out;
+    TRY(begin_write(w, count == 1 ? OPCODE_EXECUTE : OPCODE_BATCH, number, &out, fail));
     if (count == 1) {
         p.values = d->changes[first].values;
         p.values_count = d->changes[first].values_count;
@@ -146,22 +172,31 @@ static err_t send(struct writer *w, const struct diff *d, uint32_t first, uint32
                                              .values = d->changes[first + i].values};
         request_put_batch(out, &b, version);
     }
-    connection_end(c);
-    net_flush(w->connection);
-    w->in_flight++;
-    w->since_drain++;
+    end_write(w);
     return OK;
 }
 
-err_t writer_put(struct writer *w, const struct diff *d, struct fail *fail)
+err_t writer_put(struct writer *w, const struct diff *d, uint32_t number, struct fail *fail)
 {
     for (uint32_t first = 0, end; first < d->count; first = end) {
         end = first + 1;
         while (end < d->count && (d->changes[end].joined || end - first < BATCH_MAX))
             end++;
-        TRY(wait_for(w, IN_FLIGHT_MAX - 1, fail));
-        TRY(send(w, d, first, end - first, fail));
+        TRY(wait_for_room(w, fail));
+        TRY(send(w, d, first, end - first, number, fail));
     }
+    return OK;
+}
+
+err_t writer_import(struct writer *w, struct bytes head, struct bytes rest, uint32_t number,
+                    struct fail *fail)
+{
+    struct buf *out;
+    TRY(wait_for_room(w, fail));
+    TRY(begin_write(w, OPCODE_IMPORT, number, &out, fail));
+    buf_put_bytes(out, head);
+    buf_put_bytes(out, rest);
+    end_write(w);
     return OK;
 }
 
