@@ -4,15 +4,22 @@
 
 #include "cql/schema/expiry.h"
 #include "cql/types/key_form.h"
+#include "cql/types/value.h"
 
 enum { VERSION = 1, BEHIND_ALL = 0xFF };
-enum { FLAG_UNSIGNED_TIMES = 1, FLAG_LEAVES_OUT = 2, FLAG_MAY_OMIT_FROZEN = 4 };
+enum {
+    FLAG_UNSIGNED_TIMES = 1,
+    FLAG_LEAVES_OUT = 2,
+    FLAG_MAY_OMIT_FROZEN = 4,
+    FLAG_LISTS_REFUSALS = 8
+};
+enum { REFUSED_NAME_BYTES_MAX = 2048 };
 
 struct walk {
     struct conversion x;
     struct piece_rows *out;
     size_t bytes; /* of the mutations that are done */
-    bool has_bad_ranges;
+    bool has_bad_ranges, lists_refusals;
     /* The partition at hand: its mutation, whose operations begin at ops_at. */
     struct bytes *key_parts;
     struct token token;
@@ -31,7 +38,8 @@ void piece_put_head(struct buf *out, const struct piece_head *h)
     buf_u8(out, VERSION);
     buf_u8(out,
            (uint8_t)(h->has_unsigned_times * FLAG_UNSIGNED_TIMES | h->leaves_out * FLAG_LEAVES_OUT |
-                     h->may_omit_frozen * FLAG_MAY_OMIT_FROZEN));
+                     h->may_omit_frozen * FLAG_MAY_OMIT_FROZEN |
+                     h->lists_refusals * FLAG_LISTS_REFUSALS));
     buf_lstr(out, h->header);
     buf_lstr(out, h->drops);
 }
@@ -48,9 +56,10 @@ static bool read_head(struct cur *c, struct piece_head *out)
     out->has_unsigned_times = flags & FLAG_UNSIGNED_TIMES;
     out->leaves_out = flags & FLAG_LEAVES_OUT;
     out->may_omit_frozen = flags & FLAG_MAY_OMIT_FROZEN;
+    out->lists_refusals = flags & FLAG_LISTS_REFUSALS;
     out->header = cur_lstr(c);
     out->drops = cur_lstr(c);
-    return cur_ok(c) && version == VERSION && flags < FLAG_MAY_OMIT_FROZEN << 1 &&
+    return cur_ok(c) && version == VERSION && flags < FLAG_LISTS_REFUSALS << 1 &&
            out->drops.n <= 2 * LAYOUT_HEADER_BYTES_MAX;
 }
 
@@ -97,6 +106,29 @@ static err_t encode_key(struct walk *w, const struct layout_item *item)
     return OK;
 }
 
+static void list_refusal(struct walk *w, const struct layout_item *item)
+{
+    struct conversion *x = &w->x;
+    const struct table *t = x->to->table;
+    struct buf name = {0};
+    buf_printf(&name, "%.*s.%.*s ", BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+    for (uint16_t i = 0; i < t->pk_count + item->values_count; i++) {
+        bool is_pk = i < t->pk_count;
+        const struct column *c = is_pk ? table_pk(t, i) : table_ck(t, i - t->pk_count);
+        buf_put_str(&name, i ? " AND " : "");
+        identifier_print(c->name, &name);
+        buf_put_str(&name, " = ");
+        type_to_literal(c->type, is_pk ? w->key_parts[i] : x->layout.values[i - t->pk_count],
+                        &name);
+    }
+    value_put(&w->out->refusals,
+              bytes_of(name.p, name.n < REFUSED_NAME_BYTES_MAX ? name.n : REFUSED_NAME_BYTES_MAX));
+    value_put(&w->out->refusals, x->fail->message);
+    w->out->refusals_count++;
+    x->is_refused = false;
+    buf_free(&name);
+}
+
 static err_t take_row(struct walk *w, const struct layout_item *item)
 {
     struct conversion *x = &w->x;
@@ -104,7 +136,12 @@ static err_t take_row(struct walk *w, const struct layout_item *item)
         return fail_set(x->fail, ERR_INVALID,
                         "it is of a materialized view, whose rows come with those of its table");
     TRY(encode_key(w, item));
-    TRY(conversion_row(x, item));
+    err_t err = conversion_row(x, item);
+    if (x->is_refused && w->lists_refusals) {
+        list_refusal(w, item);
+        return OK;
+    }
+    TRY(err);
     if (x->body.n && item->kind == LAYOUT_STATIC_ROW && !x->statics_are_row)
         op_put_static_row(&w->mutation, buf_bytes(&x->body));
     else if (x->body.n)
@@ -210,7 +247,7 @@ static err_t take_data(struct walk *w, struct cur *c)
         if (!layout_next(&w->x.layout, is_within, c, &item))
             return ERR_CORRUPT;
         TRY(take_item(w, &item));
-        TRY(conversion_check_size(&w->x, w->bytes + w->mutation.n));
+        TRY(conversion_check_size(&w->x, w->bytes + w->mutation.n + w->out->refusals.n));
         is_within = item.kind != LAYOUT_END;
         w->is_first = item.kind == LAYOUT_PARTITION;
     }
@@ -231,6 +268,7 @@ static err_t convert(struct walk *w, struct bytes piece)
                         "its data was sent in a format that this node does not support");
     TRY(layout_read(head.header, head.has_unsigned_times, x->arena, &x->layout, x->fail));
     TRY(conversion_match(x, &head));
+    w->lists_refusals = head.lists_refusals;
     err_t err = take_data(w, &c);
     if (err == ERR_CORRUPT)
         return fail_set(x->fail, err,
@@ -260,7 +298,8 @@ static err_t convert_guessing(struct bytes piece, const struct piece_target *to,
                      .token = TOKEN_MIN,
                      .key_parts = arena_array(a, struct bytes, to->table->pk_count)};
     *out = (struct piece_rows){.mutations =
-                                   arena_alloc(a, PIECE_PARTITIONS_MAX * sizeof *out->mutations)};
+                                   arena_alloc(a, PIECE_PARTITIONS_MAX * sizeof *out->mutations),
+                               .refusals = buf_in(a)};
     err_t err = convert(&w, piece);
     struct buf *const room[] = {&w.mutation, &w.ck,      &w.forms,  &w.lower,       &w.x.body,
                                 &w.x.cells,  &w.x.spans, &w.x.path, &w.x.cell_form, &w.x.counter};

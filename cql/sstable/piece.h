@@ -21,6 +21,7 @@ enum { PIECE_PARTITIONS_MAX = 2048 };
 struct piece_head {
     bool has_unsigned_times; /* see layout.h */
     bool leaves_out;         /* see reader.h */
+    bool lists_refusals;     /* see reader.h */
     /* See version.h. Older nodes refuse a piece with this flag, so it is set only if the header has
      * a column to which it applies. */
     bool may_omit_frozen;
@@ -44,6 +45,10 @@ struct piece_rows {
     size_t count;
     /* A line for the user about what was left out or mended; empty if nothing was. */
     struct bytes warning;
+    /* The rows that were refused, if the piece lists them: the table with the row's key as CQL, and
+     * the reason, each as a value of the native protocol. */
+    struct buf refusals;
+    uint32_t refusals_count;
 };
 /* Makes the mutations of a piece, which may be any bytes, in a. Columns are matched by their names,
  * and every key and value is checked against its type. Returns ERR_INVALID with a message that

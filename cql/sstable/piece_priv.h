@@ -34,6 +34,7 @@ struct conversion {
     /* Of the row at hand: the forms of its key, and what it becomes. */
     struct bytes form;
     struct buf body;
+    bool is_refused; /* it is sound, but the table does not take it */
     /* Room for piece_row.c. */
     struct buf cells, spans, path, cell_form, counter;
 };

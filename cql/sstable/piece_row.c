@@ -108,10 +108,12 @@ static bool is_long_expired(const struct conversion *x, int64_t seconds)
 }
 
 /* Checks the TTL of an atom that is no tombstone, and renews it as a deletion is renewed. */
-static err_t take_ttl(const struct conversion *x, int64_t expiry_s, int32_t *ttl_s)
+static err_t take_ttl(struct conversion *x, int64_t expiry_s, int32_t *ttl_s)
 {
     const struct table *t = x->to->table;
-    TRY(table_check_loaded(t, *ttl_s, expiry_s, wall_s(x->to->now), x->fail));
+    err_t err = table_check_loaded(t, *ttl_s, expiry_s, wall_s(x->to->now), x->fail);
+    x->is_refused = err != OK;
+    TRY(err);
     *ttl_s = bucket_renewed_ttl(expiry_s, *ttl_s, table_buckets(t), x->least_deletion_s);
     return OK;
 }

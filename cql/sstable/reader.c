@@ -77,6 +77,7 @@ err_t sstable_open(const struct components *files, const struct sstable_options 
     put_drops(o->schema, &drops);
     struct piece_head head = {.has_unsigned_times = out->version->has_unsigned_times,
                               .leaves_out = o->leaves_out,
+                              .lists_refusals = o->lists_refusals,
                               .may_omit_frozen = out->version->may_omit_frozen &&
                                                  layout_has_user_cells(&out->layout),
                               .header = statistics.header,

@@ -4,7 +4,9 @@
  * The answer is void, with a warning if something was left out. It waits for all replicas
  * that are up, not only for the level: so an import goes no faster than the slowest of them, and
  * leaves no hints behind. INVALID says that something is wrong with the piece's file. As with
- * the rows of a backup, no guardrail, constraint or denylist applies: it is for superusers. */
+ * the rows of a backup, no guardrail, constraint or denylist applies: it is for superusers.
+ *
+ * If the piece lists refusals and there are some, the answer has them as its rows. */
 #include "cql/types/value.h"
 #include "server/coord/import.h"
 #include "server/execute/trace.h"
@@ -23,7 +25,7 @@ static err_t find_table(struct request *r, struct bytes keyspace, struct bytes n
                            BYTES_FMT(keyspace), BYTES_FMT(name));
 }
 
-static void charge(struct request *r)
+void execute_import_charge(struct request *r)
 {
     size_t bytes = arena_bytes(&r->arena);
     if (bytes > r->bytes_charged) {
@@ -32,10 +34,24 @@ static void charge(struct request *r)
     }
 }
 
+void execute_import_respond(struct request *r, const char *const names[2], struct bytes rows,
+                            uint32_t count)
+{
+    struct column_spec columns[2];
+    for (size_t i = 0; i < 2; i++)
+        columns[i] = (struct column_spec){bytes_str(""), bytes_str(""), bytes_str(names[i]),
+                                          type_native(TYPE_BLOB)};
+    request_answer(r, &(struct request_result){.kind = ANSWER_ROWS,
+                                               .columns = columns,
+                                               .columns_count = 2,
+                                               .rows_count = count,
+                                               .rows = rows});
+}
+
 static err_t begin(struct request *r, const struct table *t, struct bytes piece)
 {
     struct execute_host *h = r->host;
-    struct bytes warning;
+    struct piece_rows rows;
     struct coord_write_options o = {.env = &h->coord,
                                     .cl = r->consistency,
                                     .type = r->write_type,
@@ -43,15 +59,28 @@ static err_t begin(struct request *r, const struct table *t, struct bytes piece)
                                     .deadline = {r->deadline.us - LATER_US},
                                     .arena = &r->arena,
                                     .sender = &r->sender};
-    TRY(import_convert(t, piece, &o, &warning, &r->fail));
-    if (warning.n)
-        value_put(&r->warnings, warning);
+    TRY(import_convert(t, piece, &o, &rows, &r->fail));
+    if (rows.warning.n)
+        value_put(&r->warnings, rows.warning);
+    buf_put_bytes(&r->rows, buf_bytes(&rows.refusals));
     if (o.count == 0)
         return OK;
     TRY(coord_write_start(&r->write, &o, h->out, &r->fail));
     coord_write_keep_schema(&r->write, h->schema);
-    charge(r);
+    execute_import_charge(r);
     return r->write.pending ? OK : coord_write_err(&r->write, &r->fail);
+}
+
+static void respond(struct request *r)
+{
+    uint32_t values_count = 0;
+    for (struct cur c = cur_of(buf_bytes(&r->rows)); !cur_at_end(&c); values_count++)
+        value_take(&c);
+    if (values_count)
+        execute_import_respond(r, (const char *[]){"row", "reason"}, buf_bytes(&r->rows),
+                               values_count / 2);
+    else
+        execute_respond_void(r);
 }
 
 static void go_on(struct request *r, err_t err)
@@ -60,7 +89,7 @@ static void go_on(struct request *r, err_t err)
     if (err != OK)
         request_fail(r, err);
     else if (r->refs == 0)
-        execute_respond_void(r);
+        respond(r);
     execute_finish(r);
 }
 

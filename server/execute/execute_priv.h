@@ -175,6 +175,14 @@ void execute_write_tick(struct request *r);
 
 /* execute_import.c */
 void execute_import_reply(struct request *r, struct message *m);
+/* Charges the host with the memory that r's arena has taken. */
+void execute_import_charge(struct request *r);
+/* Answers r with so many rows of two blobs. */
+void execute_import_respond(struct request *r, const char *const names[2], struct bytes rows,
+                            uint32_t count);
+
+/* execute_import_item.c: answers r, which has a verdict on items, if it imports one. */
+bool execute_import_item_respond(struct request *r);
 
 /* execute_select.c */
 void execute_select(struct request *r, const struct query_params *p);

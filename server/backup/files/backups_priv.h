@@ -2,10 +2,10 @@
 #ifndef SERVER_BACKUP_FILES_BACKUPS_PRIV_H
 #define SERVER_BACKUP_FILES_BACKUPS_PRIV_H
 
-#include "server/backup/commands/name_set.h"
 #include "server/backup/commands/backup_io.h"
-#include "server/objects/objects.h"
+#include "server/backup/commands/name_set.h"
 #include "server/backup/files/seal.h"
+#include "server/objects/objects.h"
 
 #define PIECES_FOLDER   "pieces"
 #define RECORDS_FOLDER  ".unfinished"

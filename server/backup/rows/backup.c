@@ -450,13 +450,13 @@ static err_t map_partitions(struct task *t, const struct coord_mutation **out, s
 /* A piece of an SSTable is one batch. */
 static err_t convert_piece(struct task *t, struct coord_write_options *o)
 {
-    struct bytes warning;
+    struct piece_rows rows;
     t->next = t->source->rows.n;
     if (t->at == t->next)
         return OK;
-    TRY(import_convert(t->table, t->source->rows, o, &warning, &t->ask->fail));
-    if (warning.n && t->ask->result == NULL)
-        t->ask->result = json_pack("{s:s#}", "warning", warning.p, (int)warning.n);
+    TRY(import_convert(t->table, t->source->rows, o, &rows, &t->ask->fail));
+    if (rows.warning.n && t->ask->result == NULL)
+        t->ask->result = json_pack("{s:s#}", "warning", rows.warning.p, (int)rows.warning.n);
     if (t->source->only_checks)
         o->count = 0;
     return OK;
