@@ -27,6 +27,9 @@ struct objects_calls {
     err_t (*list)(struct objects *o, const char *folder, objects_visitor *visit, void *ctx);
     /* Visits the key of each folder directly below a folder, which is empty for the location. */
     err_t (*list_folders)(struct objects *o, const char *folder, objects_visitor *visit, void *ctx);
+    /* Opens an object of any size as a file, which the caller closes. One that is not a file is
+     * downloaded into the directory `scratch`, under no name. ERR_NOT_FOUND: it does not exist. */
+    err_t (*open)(struct objects *o, const char *key, const char *scratch, int *fd_out);
 };
 
 struct objects {
@@ -34,6 +37,7 @@ struct objects {
     const char *location; /* without a slash at its end */
     /* Describes each error. Its arena also holds the struct. */
     struct fail *fail;
+    size_t bytes_max; /* get() refuses a larger object. It is OBJECT_BYTES_MAX at first. */
 };
 
 /* Returns the objects of a directory, which is made when the first object is written. */

@@ -38,9 +38,9 @@ static err_t read_all(const struct objects *o, int fd, const char *path, struct 
     struct stat st;
     if (fstat(fd, &st) != 0)
         return whole_file_fail(o->fail, "read", path);
-    if (!S_ISREG(st.st_mode) || st.st_size > OBJECT_BYTES_MAX)
-        return fail_set(o->fail, ERR_CORRUPT, "%s is not a regular file of at most %d MiB", path,
-                        OBJECT_BYTES_MAX >> 20);
+    if (!S_ISREG(st.st_mode) || (size_t)st.st_size > o->bytes_max)
+        return fail_set(o->fail, ERR_CORRUPT, "%s is not a regular file of at most %zu MiB", path,
+                        o->bytes_max >> 20);
     out->n = 0;
     buf_reserve(out, (size_t)st.st_size);
     while (out->n < (size_t)st.st_size) {
@@ -65,6 +65,18 @@ static err_t get(struct objects *o, const char *key, struct buf *out)
     (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
     close(fd);
     return err;
+}
+
+static err_t open_file(struct objects *o, const char *key, const char *scratch, int *fd_out)
+{
+    char path[PATH_MAX];
+    struct stat st;
+    (void)scratch;
+    TRY(path_of(o, key, path));
+    if (stat(path, &st) == 0 && !S_ISREG(st.st_mode))
+        return fail_set(o->fail, ERR_CORRUPT, "%s is not a regular file", path);
+    *fd_out = open(path, O_RDONLY | O_CLOEXEC);
+    return *fd_out >= 0 ? OK : fail_to_open(o, path);
 }
 
 /* Makes the location, but not its parents, and the folders of the key. */
@@ -168,12 +180,14 @@ static err_t list_folders(struct objects *o, const char *folder, objects_visitor
 err_t objects_in_directory(const char *path, const struct s3_options *options, struct objects **out,
                            struct fail *fail)
 {
-    static const struct objects_calls calls = {get, put, remove_files, list, list_folders};
+    static const struct objects_calls calls = {get,  put,          remove_files,
+                                               list, list_folders, open_file};
     struct objects *o = *out = arena_new(fail->arena, struct objects);
     (void)options;
     size_t length = strlen(path);
     while (length && path[length - 1] == '/')
         length--;
-    *o = (struct objects){&calls, arena_cstr(fail->arena, bytes_of(path, length)), fail};
+    *o = (struct objects){&calls, arena_cstr(fail->arena, bytes_of(path, length)), fail,
+                          OBJECT_BYTES_MAX};
     return OK;
 }

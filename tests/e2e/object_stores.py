@@ -230,6 +230,10 @@ class Mock(Server, Client):
         if q.command == 'DELETE':
             self.objects.pop(key, None)
             return 204, b''
+        if key in self.objects and 'Range' in q.headers:
+            first, last = map(int, q.headers['Range'].removeprefix('bytes=').split('-'))
+            part = self.objects[key][first:last + 1]
+            return (206, part) if part else error(416, 'InvalidRange')
         return (200, self.objects[key]) if key in self.objects else error(404, 'NoSuchKey')
 
     def answer(self, q, body):

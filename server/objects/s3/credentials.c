@@ -138,7 +138,7 @@ static err_t from_variables(struct s3_credentials *c, struct fail *fail)
         credential_set(c->key_id, sizeof c->key_id, variable_or_empty("AWS_ACCESS_KEY_ID")) &&
         credential_set(c->secret, sizeof c->secret, variable_or_empty("AWS_SECRET_ACCESS_KEY")) &&
         credential_set(c->token, sizeof c->token, variable_or_empty("AWS_SESSION_TOKEN"));
-    return credentials_check(c, is_well_formed, "the node's environment", fail);
+    return credentials_check(c, is_well_formed, "the environment", fail);
 }
 
 /* --- Temporary credentials -------------------------------------------------------------------- */
@@ -225,7 +225,7 @@ err_t s3_credentials_find(const struct s3_identity *who, struct s3_credentials *
     if (who->uses_instance_profile)
         return from_service(credentials_ask_instance, who, out, fail);
     return fail_set(fail, ERR_CONFIG,
-                    "the node has no credentials for S3: set its option backup_s3_credentials_file "
-                    "or backup_s3_use_instance_profile, or start it with AWS_ACCESS_KEY_ID and "
-                    "AWS_SECRET_ACCESS_KEY");
+                    "there are no credentials for S3: set AWS_ACCESS_KEY_ID and "
+                    "AWS_SECRET_ACCESS_KEY or, on a node, the option backup_s3_credentials_file or "
+                    "backup_s3_use_instance_profile");
 }

@@ -242,9 +242,11 @@ static err_t attempt(CURL *h, struct http_call *c, char *error, struct fail *fai
     case CURLE_OK: break;
     case CURLE_PEER_FAILED_VERIFICATION:
     case CURLE_SSL_CACERT_BADFILE:
-        return fail_set(fail, ERR_CONFIG,
-                        "the certificate of %.*s is not trusted (see backup_s3_ca_file): %s",
-                        BYTES_FMT(server), why);
+        return fail_set(
+            fail, ERR_CONFIG,
+            "the certificate of %.*s is not trusted (see backup_s3_ca_file on a node, or "
+            "AWS_CA_BUNDLE): %s",
+            BYTES_FMT(server), why);
     case CURLE_URL_MALFORMAT:
         return fail_set(fail, ERR_CONFIG, "%.*s is not a valid address: %s", BYTES_FMT(server),
                         why);
@@ -292,7 +294,7 @@ err_t http_call(struct http_call *c, struct fail *fail)
     CURL *h = take_handle();
     if (h == NULL)
         return fail_set(fail, ERR_CONFIG,
-                        "backups in S3 need libcurl 7.88 or later (libcurl.so.4) on the node; "
+                        "S3 needs libcurl 7.88 or later (libcurl.so.4); "
                         "tools/image --s3 puts it into the container image");
     for (const char *const *line = c->headers; *line; line++)
         ensure((headers = curl.slist_append(headers, *line)) != NULL);

@@ -9,16 +9,21 @@
 #include "server/objects/s3/signature.h"
 #include "server/objects/s3/xml.h"
 #include "server/os/monotonic.h"
+#include "server/os/whole_file.h"
 
+#include <fcntl.h>
 #include <openssl/evp.h>
 #include <stdio.h>
 #include <strings.h>
+#include <unistd.h>
 
 enum {
     /* A key has at most 1,024 bytes, of which a tag and a file name may take 215. */
     PREFIX_BYTES_MAX = 800,
     /* Of a listing or an error. */
     DOCUMENT_BYTES_MAX = 16 << 20,
+    /* Of each request of a download. */
+    PART_BYTES = 8 << 20,
     /* A page of a listing may be empty, but not without end. */
     EMPTY_PAGES_MAX = 1000,
 };
@@ -45,6 +50,7 @@ struct request {
     const char *key;   /* NULL: the request is for the bucket */
     const char *query; /* NULL, or in canonical form */
     bool is_exclusive; /* of a PUT */
+    const char *range; /* of a GET: NULL, or the header that asks for PART_BYTES */
     struct bytes body;
     struct buf *response;
     int64_t deadline_ms; /* as in struct http_call; 0: after HTTP_RETRY_MS */
@@ -74,8 +80,10 @@ static void note_error(const struct bucket *b, struct request *q, const struct h
     s3_describe_error(q->status, buf_bytes(q->response),
                       (const char *[]){c->key_id, c->secret, c->token, NULL}, &text);
     if (*call->bucket_region && strcmp(call->bucket_region, b->identity.region) != 0)
-        buf_printf(&text, " (the bucket is in the region %s: set backup_s3_region)",
-                   call->bucket_region);
+        buf_printf(
+            &text,
+            " (the bucket is in the region %s: set backup_s3_region on a node, or AWS_REGION)",
+            call->bucket_region);
     snprintf(q->reason, sizeof q->reason, "%.*s", BYTES_FMT(buf_bytes(&text)));
     buf_free(&text);
 }
@@ -94,6 +102,8 @@ static void make_headers(const struct bucket *b, const struct request *q,
     bool is_put = strcmp(q->method, "PUT") == 0;
     uint8_t digest[16];
     *out = (struct request_headers){.checksum = "content-md5:"};
+    if (q->range)
+        *next++ = q->range;
     if (bytes_is_null(q->body))
         return;
     md5(q->body, digest);
@@ -123,7 +133,9 @@ static err_t send_signed(struct bucket *b, struct request *q, const struct s3_cr
                              .ca_file = b->identity.ca_file,
                              .deadline_ms = q->deadline_ms,
                              .response = q->response,
-                             .response_bytes_max = q->key ? OBJECT_BYTES_MAX : DOCUMENT_BYTES_MAX};
+                             .response_bytes_max = q->range ? PART_BYTES
+                                                   : q->key ? b->objects.bytes_max
+                                                            : DOCUMENT_BYTES_MAX};
     s3_sign(&call, c, b->identity.region, time(NULL), &all);
     call.headers = all.lines;
     err_t err = http_call(&call, b->objects.fail);
@@ -171,6 +183,13 @@ static err_t judge(struct bucket *b, const struct request *q, const char *verb, 
 
 /* --- Objects ---------------------------------------------------------------------------------- */
 
+static err_t judge_read(struct objects *o, const struct request *q)
+{
+    if (q->status == 404 && strcmp(q->code, "NoSuchBucket") != 0)
+        return fail_set(o->fail, ERR_NOT_FOUND, "%s/%s is missing", o->location, q->key);
+    return judge(bucket_of(o), q, "read", q->key);
+}
+
 static err_t get(struct objects *o, const char *key, struct buf *out)
 {
     struct request q = {.method = out ? "GET" : "HEAD", .key = key, .response = out};
@@ -180,9 +199,48 @@ static err_t get(struct objects *o, const char *key, struct buf *out)
         q.method = "GET";
         TRY(exchange(bucket_of(o), &q));
     }
-    if (q.status == 404 && strcmp(q.code, "NoSuchBucket") != 0)
-        return fail_set(o->fail, ERR_NOT_FOUND, "%s/%s is missing", o->location, key);
-    return judge(bucket_of(o), &q, "read", key);
+    return judge_read(o, &q);
+}
+
+/* The status 416 says that the range begins at the end, and 200 that the store has sent all. */
+static err_t download_parts(struct objects *o, const char *key, int fd, const char *path,
+                            struct buf *part)
+{
+    for (unsigned long long at = 0;; at += PART_BYTES) {
+        char range[64];
+        snprintf(range, sizeof range, "range:bytes=%llu-%llu", at, at + PART_BYTES - 1);
+        struct request q = {.method = "GET", .key = key, .range = range, .response = part};
+        TRY(exchange(bucket_of(o), &q));
+        if (q.status == 416)
+            return OK;
+        TRY(judge_read(o, &q));
+        for (size_t done = 0; done < part->n;) {
+            ssize_t n = pwrite(fd, part->p + done, part->n - done, (off_t)(at + done));
+            if (n < 0)
+                return whole_file_fail(o->fail, "write", path);
+            done += (size_t)n;
+        }
+        if (q.status != 206 || part->n < PART_BYTES)
+            return OK;
+    }
+}
+
+static err_t download(struct objects *o, const char *key, const char *scratch, int *fd_out)
+{
+    char *path =
+        arena_cstr(o->fail->arena, arena_printf(o->fail->arena, "%s/download-XXXXXX", scratch));
+    struct buf part = {0};
+    int fd = mkostemp(path, O_CLOEXEC);
+    if (fd < 0)
+        return whole_file_fail(o->fail, "create", path);
+    unlink(path);
+    err_t err = download_parts(o, key, fd, path, &part);
+    buf_free(&part);
+    if (err == OK)
+        *fd_out = fd;
+    else
+        close(fd);
+    return err;
 }
 
 static err_t put(struct objects *o, const char *key, struct bytes body, bool is_exclusive)
@@ -410,7 +468,7 @@ static err_t parse_location(const char *location, struct bytes *name, struct buc
         (name->n < rest.n && rest.p[name->n] != '/'))
         return fail_set(fail, ERR_INVALID,
                         "the location must be s3://bucket or s3://bucket/prefix; the endpoint and "
-                        "the credentials are options of the node");
+                        "the credentials are options of the node, or environment variables");
     const char *path =
         (const char *)arena_printf(fail->arena, "%.*s/", BYTES_FMT(bytes_skip(rest, name->n))).p;
     if (strlen(path) > PREFIX_BYTES_MAX || strstr(path, "//") || strstr(path, "/./") ||
@@ -430,13 +488,15 @@ static err_t find_url(struct bucket *b, struct bytes name, const struct s3_optio
     const char *region = b->identity.region, *style = options->addressing_style;
     const char *endpoint = first_of(options->endpoint, "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL");
     if (strlen(region) > 63 || region[strspn(region, NAME_CHARACTERS)])
-        return fail_set(fail, ERR_CONFIG, "backup_s3_region must be a name such as eu-west-1");
+        return fail_set(fail, ERR_CONFIG,
+                        "backup_s3_region or AWS_REGION must be a name such as eu-west-1");
     /* A name with dots does not match the wildcard certificate of AWS. */
     b->is_path_style = strcasecmp(style, "auto") == 0
                            ? endpoint || strspn((const char *)name.p, HOST_CHARACTERS) < name.n
                            : strcasecmp(style, "path") == 0;
     if (endpoint)
-        TRY(http_check_endpoint("backup_s3_endpoint", endpoint, fail));
+        TRY(http_check_endpoint(options->endpoint ? "backup_s3_endpoint" : "AWS_ENDPOINT_URL",
+                                endpoint, fail));
     else
         endpoint = (const char *)arena_printf(fail->arena, "https://s3.%s.amazonaws.com%s", region,
                                               strncmp(region, "cn-", 3) == 0 ? ".cn" : "")
@@ -461,11 +521,12 @@ static const char *header_or_null(struct arena *a, const char *name, const char 
 err_t objects_in_s3(const char *location, const struct s3_options *options, struct objects **out,
                     struct fail *fail)
 {
-    static const struct objects_calls calls = {get, put, remove_objects, list, list_folders};
+    static const struct objects_calls calls = {get,  put,          remove_objects,
+                                               list, list_folders, download};
     struct bucket *b = arena_new(fail->arena, struct bucket);
     const char *region = first_of(options->region, "AWS_REGION", "AWS_DEFAULT_REGION");
     struct bytes name;
-    b->objects = (struct objects){.calls = &calls, .fail = fail};
+    b->objects = (struct objects){.calls = &calls, .fail = fail, .bytes_max = OBJECT_BYTES_MAX};
     b->identity = (struct s3_identity){.file = options->credentials_file,
                                        .uses_instance_profile = options->uses_instance_profile,
                                        .region = region ? region : "us-east-1",
