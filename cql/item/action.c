@@ -78,10 +78,15 @@ err_t item_action_bind(struct item_action *action, struct item_keys keys, struct
     return action->update ? item_update_check(action->update, keys, fail) : OK;
 }
 
+static bool compares_images(const struct item_action *action)
+{
+    return action->import && !(action->import & ITEM_OVERWRITES);
+}
+
 bool item_action_reads(const struct item_action *action)
 {
     return action->kind == ITEM_GET || action->condition || action->returns != ITEM_RETURN_NONE ||
-           (action->update && item_update_reads(action->update));
+           compares_images(action) || (action->update && item_update_reads(action->update));
 }
 
 bool item_action_is_idempotent(const struct item_action *action)
@@ -163,6 +168,11 @@ err_t item_action_apply(const struct item_action *action, struct item_keys keys,
         apply_update(action, keys, &item, a, out);
     } else if (action->kind == ITEM_DELETE) {
         out->text = BYTES_NULL;
+    }
+    if (compares_images(action) && !bytes_equal(old, action->old_image) &&
+        !bytes_equal(old, out->text) && (exists || !(action->import & ITEM_MAY_BE_MISSING))) {
+        *out = (struct item_outcome){.reason = ITEM_CONDITION_FAILED, .text = old};
+        return OK;
     }
     if (exists && action->projection) {
         struct item_value projected = item_project(action->projection, &item, a);

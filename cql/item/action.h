@@ -27,6 +27,13 @@ enum item_returns {
     ITEM_RETURN_UPDATED_NEW,
 };
 
+/* The bits of an action that is a record of an export (export.h). They travel between nodes. */
+enum item_import {
+    ITEM_IS_IMPORTED = 1,
+    ITEM_OVERWRITES = 2,     /* it has no condition */
+    ITEM_MAY_BE_MISSING = 4, /* the table's TTL may have deleted its old item */
+};
+
 struct item_condition;
 struct item_update;
 struct item_projection;
@@ -42,6 +49,8 @@ struct item_action {
     enum item_returns returns;
     bool returns_old_on_failure; /* ReturnValuesOnConditionCheckFailure */
     struct bytes key[2];         /* CQL values of the primary key, after item_action_bind() */
+    uint8_t import;              /* enum item_import; 0 for a client's action */
+    struct bytes old_image;      /* of a record: the text of the item before it, or null */
 };
 
 /* Reads the parameters that an action of this kind has, from a JSON object, and ignores any others:

@@ -316,3 +316,22 @@ err_t item_table_parse(struct bytes text, struct bytes cql_name, struct arena *a
                         BYTES_FMT(error.message));
     return item_table_read(j, cql_name, a, out, fail);
 }
+
+void item_table_put_cql(const struct item_table *t, bool creates, struct buf *out)
+{
+    const struct item_key_schema *key = item_table_key(t);
+    struct buf json = {0};
+    if (creates) {
+        for (size_t i = 0; i < key->count; i++) {
+            buf_put_str(out, i ? ", sk " : " (pk ");
+            type_print(type_native(item_column_type(key->attributes[i].type)), out);
+        }
+        buf_printf(out, ", item text, size int, PRIMARY KEY (pk%s))", key->count > 1 ? ", sk" : "");
+    }
+    json_put_canonical(&json, t->json);
+    buf_put_str(out, " WITH " ITEMS_OPTION " = ");
+    buf_put_quoted(out, '\'', buf_bytes(&json));
+    if (creates)
+        buf_put_str(out, " AND transactional_mode = 'mixed_reads'");
+    buf_free(&json);
+}

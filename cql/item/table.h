@@ -9,6 +9,9 @@
 #include "cql/item/key.h"
 #include "cql/item/stream.h"
 
+#define ITEMS_OPTION      "dynamodb"
+#define DYNAMODB_KEYSPACE "dynamodb"
+
 enum item_projection_type { ITEM_PROJECT_ALL, ITEM_PROJECT_KEYS_ONLY, ITEM_PROJECT_INCLUDE };
 
 struct item_index {
@@ -45,6 +48,10 @@ err_t item_table_read(const struct json *j, struct bytes cql_name, struct arena 
 /* The same from its text. */
 err_t item_table_parse(struct bytes text, struct bytes cql_name, struct arena *a,
                        struct item_table *out, struct fail *fail) MUST_USE;
+
+/* Appends what follows the table's name in its CREATE TABLE, or else in the ALTER TABLE that gives
+ * it this definition. The option cdc, for a stream, is left to the caller. */
+void item_table_put_cql(const struct item_table *t, bool creates, struct buf *out);
 
 /* Returns the CQL name of a table. A name that CQL cannot hold, or that could be that of another
  * kind of table, is shortened and given a hash. */

@@ -14,9 +14,6 @@
 #include "cql/item/table.h"
 #include "cql/schema/change.h"
 
-#define ITEMS_OPTION      "dynamodb"
-#define DYNAMODB_KEYSPACE "dynamodb"
-
 /* Each keyspace with tables of items has one hidden table of items for the ClientRequestTokens of
  * transactions. No user's table can have a hyphen in its name. */
 #define ITEMS_TOKENS_TABLE "request-tokens"

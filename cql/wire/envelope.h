@@ -13,6 +13,8 @@ enum opcode {
 };
 /* In place of the consistency level of an IMPORT: it only asks whether the import is safe. */
 enum { IMPORT_CHECK = 0xffff };
+/* Likewise: it is about a record of a DynamoDB export. */
+enum { IMPORT_ITEM = 0xfffe };
 
 enum {
     ENVELOPE_HEADER_BYTES = 9,

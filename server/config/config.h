@@ -4,10 +4,10 @@
 #define SERVER_CONFIG_CONFIG_H
 
 #include "server/config/config_types.h"
-#include "server/objects/s3_options.h"
 #include "server/config/seeds.h"
 #include "server/control/control.h"
 #include "server/internode/lane.h"
+#include "server/objects/s3_options.h"
 #include "server/os/log.h"
 #include "server/parts/partition_denylist.h"
 #include "server/repairer/auto_repair.h"

@@ -83,30 +83,12 @@ static struct buf begin_statement(struct call *c, const char *verb)
     return text;
 }
 
-static void put_columns(struct buf *text, const struct item_table *t)
-{
-    const struct item_key_schema *key = item_table_key(t);
-    buf_put_str(text, " (");
-    for (size_t i = 0; i < key->count; i++) {
-        buf_printf(text, "%s ", items_key_column(t, key, i));
-        type_print(type_native(item_column_type(key->attributes[i].type)), text);
-        buf_put_str(text, ", ");
-    }
-    buf_printf(text, "item text, size int, PRIMARY KEY (pk%s))", key->count > 1 ? ", sk" : "");
-}
-
 static err_t write_definition(struct call *c)
 {
     const struct table_change *x = c->state;
-    struct buf text = begin_statement(c, x->table ? "ALTER" : "CREATE"), json = buf_in(&c->arena);
+    struct buf text = begin_statement(c, x->table ? "ALTER" : "CREATE");
     bool had_stream = x->table && items_have_stream(x->table);
-    if (x->table == NULL)
-        put_columns(&text, &x->read);
-    json_put_canonical(&json, x->definition);
-    buf_put_str(&text, " WITH " ITEMS_OPTION " = ");
-    buf_put_quoted(&text, '\'', buf_bytes(&json));
-    if (x->table == NULL)
-        buf_put_str(&text, " AND transactional_mode = 'mixed_reads'");
+    item_table_put_cql(&x->read, x->table == NULL, &text);
     if (had_stream != (x->read.stream_view_type.n > 0))
         buf_printf(&text, " AND cdc = {'enabled': %s, 'preimage': 'full', 'ttl': %d}",
                    had_stream ? "false" : "true", ITEM_STREAM_RETENTION_S);

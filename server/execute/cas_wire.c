@@ -2,6 +2,7 @@
 #include "server/execute/cas_wire.h"
 
 #include "cql/base/md5.h"
+#include "cql/item/export.h"
 #include "cql/plan/write/round_calls.h"
 #include "cql/schema/items.h"
 #include "server/execute/checks.h"
@@ -15,6 +16,8 @@ enum { ARENA_BYTES = 4096, PARTS_MAX = 65535 };
 enum { IS_READ = 1, IS_MASKED = 2, TELLS_ALL = 4, HAS_CHECKS = 8, HAS_NOW = 16, HAS_CALLS = 32 };
 enum { IS_OF_ITEMS = 64, HAS_RECEIPT = 128 };
 enum { STEP_WANTS_IMAGES = 1, STEP_IS_EXPIRY = 2 };
+/* A node that does not know imports refuses such a kind. It would ignore a flag. */
+enum { KIND_OF_RECORD = 128 };
 enum { VALUE_NULL, VALUE_UNSET, VALUE_BYTES };
 enum {
     OUTCOME_ANSWER,
@@ -90,7 +93,7 @@ static void put_steps(struct buf *out, const struct item_step *steps, size_t cou
     buf_varint(out, count);
     for (const struct item_step *s = steps; s < steps + count; s++) {
         put_table(out, s->table);
-        buf_u8(out, (uint8_t)s->action.kind);
+        buf_u8(out, s->action.import ? KIND_OF_RECORD | s->action.import : (uint8_t)s->action.kind);
         buf_u8(out,
                (s->wants_images ? STEP_WANTS_IMAGES : 0) | (s->is_expiry ? STEP_IS_EXPIRY : 0));
         json.n = 0;
@@ -223,6 +226,17 @@ static err_t take_update(struct execute_host *h, struct cur *in, enum modify_bat
     return has_partition(c) && bytes_equal(sum, bytes_of(own, own_bytes)) ? OK : ERR_NOT_FOUND;
 }
 
+static err_t take_action(uint8_t kind, const struct json *parameters, struct arena *a,
+                         struct item_step *s, struct fail *fail)
+{
+    const struct item_table *t = s->table->items;
+    if (kind & KIND_OF_RECORD)
+        return item_record_read(parameters, item_table_key(t), kind - KIND_OF_RECORD, a, &s->action,
+                                fail);
+    TRY(item_action_read(kind, parameters, a, &s->action, fail));
+    return item_action_bind(&s->action, t->keys, a, fail);
+}
+
 /* An error of the action means that the table has other indexes here. */
 static err_t take_step(struct execute_host *h, struct cur *in, struct message_cas *c,
                        struct item_step *s)
@@ -236,13 +250,12 @@ static err_t take_step(struct execute_host *h, struct cur *in, struct message_ca
     s->wants_images = flags & STEP_WANTS_IMAGES;
     s->is_expiry = flags & STEP_IS_EXPIRY;
     struct bytes text = cur_lstr(in);
-    if (!cur_ok(in) || kind >= ITEM_ACTION_KINDS ||
+    if (!cur_ok(in) || (kind >= ITEM_ACTION_KINDS && kind < KIND_OF_RECORD) ||
         !json_parse_strict(text, ITEM_REQUEST_VALUES_MAX, &c->memory, &parameters, &error))
         return ERR_CORRUPT;
     if (s->table == NULL || s->table->items == NULL ||
-        item_action_read(kind, parameters, &c->memory, &s->action, &fail) != OK ||
-        item_action_bind(&s->action, s->table->items->keys, &c->memory, &fail) != OK ||
-        own_statement_of_action(h, s->table, kind, &statement, &fail) != OK)
+        take_action(kind, parameters, &c->memory, s, &fail) != OK ||
+        own_statement_of_action(h, s->table, s->action.kind, &statement, &fail) != OK)
         return ERR_NOT_FOUND;
     s->statement = c->statements[c->statements_count++] = statement_ref(statement);
     return OK;

@@ -12,7 +12,8 @@
  *               64: it is of items. After the timestamp come count varint and so many steps |
  *               128: the id of its receipt, 16 bytes, follows its steps
  *   step      = table id 16 bytes, incarnation varint, kind of action u8, u8 (1: it wants
- *               images | 2: it is an expiry), the action's parameters as JSON lstr
+ *               images | 2: it is an expiry), the action's parameters as JSON lstr. A record of an
+ *               export has 128 | its enum item_import as its kind, and itself as its parameters
  *   value     = 0: null, 1: unset, or its length + 2 as a varint and its bytes
  *   outcome   = 0, answer
  *             | 1 (late), stage u8 and, if there were any or more follows, contentions be16;

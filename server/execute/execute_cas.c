@@ -377,6 +377,8 @@ static void respond(struct request *r)
 {
     const struct cas_verdict *v = &r->cas->verdict;
     take_warnings(r);
+    if (r->cas_kind == CAS_OF_ITEMS && execute_import_item_respond(r))
+        return;
     if (r->cas_kind == CAS_OF_PLAIN ||
         (r->cas_kind == CAS_OF_TRANSACTION && r->statement->result_count == 0)) {
         execute_respond_void(r);
@@ -493,7 +495,8 @@ static err_t begin_items(struct request *r, struct item_step *steps, size_t coun
     struct exec_env env = new_update(r, CL_SERIAL);
     struct message_cas *c = r->cas;
     c->loan = loan;
-    loan->holders++;
+    if (loan)
+        loan->holders++;
     c->has_receipt =
         count == 1 && r->request_id.n == sizeof c->receipt.b && view_seals(r->host->coord.view);
     if (c->has_receipt)

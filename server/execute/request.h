@@ -161,8 +161,9 @@ void execute_batch(struct request *r, const struct request_batch *b);
 /* Executes a SELECT of own_statement(). The parameters have the values of its bind variables. */
 void execute_own(struct request *r, struct statement *s, const struct query_params *p);
 /* Runs actions on items as one transaction, and sets the statements of the steps. Their tables are
- * those of the host's schema, and their memory is part of the loan. The answer has a row for each
- * step, for item_result_read(). One step with a request_id of 16 bytes is applied at most once. */
+ * those of the host's schema, and their memory is part of the loan, or of r's arena if the loan is
+ * NULL. The answer has a row for each step, for item_result_read(). One step with a request_id of
+ * 16 bytes is applied at most once. */
 struct item_step;
 void execute_items(struct request *r, struct item_step *steps, size_t count,
                    struct request_loan *loan);
@@ -179,6 +180,10 @@ void execute_import(struct request *r, uint16_t consistency, struct bytes keyspa
  * back rows that were deleted from the table. */
 void execute_import_check(struct request *r, struct bytes keyspace, struct bytes table,
                           struct wall_us oldest);
+/* Writes a record of a DynamoDB export to a table of items, or describes that table.
+ * execute_import_item.c defines `rest`. */
+void execute_import_item(struct request *r, struct bytes keyspace, struct bytes table,
+                         struct bytes rest);
 /* Gives r's caller that role, if the password is right. Neither contains a NUL, and the password is
  * overwritten afterwards. */
 void execute_login(struct request *r, struct bytes role, struct bytes password);

@@ -1,9 +1,9 @@
 /* What the admin interface has the server do besides asking its shards: take clients or not, end,
  * tell more or less in its log. On control's thread. */
 #include "server/backup/files/backups.h"
-#include "server/objects/s3/http_client.h"
 #include "server/backup/files/snapshots.h"
 #include "server/backup/files/sstables.h"
+#include "server/objects/s3/http_client.h"
 #include "server/os/log.h"
 #include "server/run/admin_http.h"
 #include "server/run/aside.h"

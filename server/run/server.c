@@ -6,11 +6,11 @@
  * → memtables flushed → threads joined → stores closed. */
 #include "server/run/server.h"
 
-#include "server/objects/s3/http_client.h"
 #include "server/backup/files/snapshots.h"
 #include "server/config/config_address.h"
 #include "server/config/machine.h"
 #include "server/config/superuser_file.h"
+#include "server/objects/s3/http_client.h"
 #include "server/os/log.h"
 #include "server/os/monotonic.h"
 #include "server/parts/upkeep.h"

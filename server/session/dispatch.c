@@ -44,6 +44,8 @@ static void handle_options(struct session *s, const struct envelope *e)
     put_option(out, &count, "CQL_VERSION", bytes_str("3.4.7"));
     put_option(out, &count, "HELENUS_IMPORT", bytes_str("1"));
     put_option(out, &count, "HELENUS_IMPORT_CHECK", bytes_str("1"));
+    put_option(out, &count, "HELENUS_IMPORT_REFUSALS", bytes_str("1"));
+    put_option(out, &count, "HELENUS_IMPORT_ITEM", bytes_str("1"));
     /* Shard-aware drivers (scylla-driver and its kin) route by these; the values are what they
      * parse. */
     struct arena a;
@@ -177,7 +179,9 @@ inline struct request *session_request(struct session *s, const struct envelope 
  *   body = [consistency], keyspace [string], table [string], the piece to the end
  *
  * If SUPPORTED has HELENUS_IMPORT_CHECK, the consistency may be IMPORT_CHECK. The piece is then
- * replaced by the oldest timestamp of the files, as a [long]: see execute_import_check(). */
+ * replaced by the oldest timestamp of the files, as a [long]: see execute_import_check().
+ * If it has HELENUS_IMPORT_REFUSALS, the piece may list refusals (cql/sstable/piece.h).
+ * If it has HELENUS_IMPORT_ITEM, the consistency may be IMPORT_ITEM: see execute_import_item(). */
 static err_t start_import(struct request *r, struct bytes body)
 {
     struct cur c = cur_of(body);
@@ -188,6 +192,8 @@ static err_t start_import(struct request *r, struct bytes body)
         return fail_set(&r->fail, ERR_PROTOCOL, "Malformed IMPORT message");
     if (consistency == IMPORT_CHECK)
         execute_import_check(r, keyspace, table, (struct wall_us){oldest_us});
+    else if (consistency == IMPORT_ITEM)
+        execute_import_item(r, keyspace, table, bytes_of(c.p, cur_left(&c)));
     else
         execute_import(r, consistency, keyspace, table, bytes_of(c.p, cur_left(&c)));
     return OK;
