@@ -111,7 +111,7 @@ ALLOWED = {
     "client/shell": CLIENT + ["client/shell"],
     "tools/cluster": CLIENT_IO + DATA + TLS + OPTIONS + ["tools/cluster"],
     "tools/echo": WIRE + ["tools/echo"],
-    "tools/migrate": CLIENT + SSTABLE + ["client/shell", "tools/migrate"],
+    "tools/migrate": CLIENT + SSTABLE + OBJECTS + ["client/shell", "tools/migrate"],
     "tools/nodetool": OPTIONS + ["tools/nodetool"],
     "tools/pod": OPTIONS + OS + ["tools/nodetool", "tools/pod"],
     "tools/stress": CLIENT_IO + DATA + OPTIONS + ["tools/stress"],

@@ -47,18 +47,44 @@ static void merge_login(struct arguments *login, const struct arguments *both)
 #undef X
 }
 
+/* Refuses an option that the source would ignore. */
+static err_t check_export_options(const struct migrate_options *o, struct fail *fail)
+{
+    const struct {
+        const char *name;
+        bool is_given, is_for_exports;
+    } rows[] = {{"--describe-table", o->describe_table != NULL, true},
+                {"--table", o->table != NULL, true},
+                {"--overwrite", o->overwrite, true},
+                {"--allow-expiry", o->allow_expiry, true},
+                {"--sstables", o->sstables != NULL, false},
+                {"--verify", o->verify, false},
+                {"--mirror", o->mirror, false},
+                {"--allow-unmasked-values", o->allow_unmasked_values, false},
+                {"--consistency", o->consistency != NULL, false},
+                {"--latency", o->has_latency, false},
+                {"a keyspace", o->keyspaces_count > 0, false}};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        if (rows[i].is_given && rows[i].is_for_exports != (o->dynamodb_export != NULL))
+            return fail_set(fail, ERR_CONFIG, "%s %s --dynamodb-export", rows[i].name,
+                            rows[i].is_for_exports ? "needs" : "cannot be given with");
+    return OK;
+}
+
 /* The first of the names, which are all taken for keyspaces so far, are the servers. */
 static err_t take_hosts(struct migrate_options *o, struct fail *fail)
 {
-    for (int side = o->sstables ? TO : FROM; side < SIDES; side++) {
+    bool reads_files = o->sstables || o->dynamodb_export;
+    for (int side = reads_files ? TO : FROM; side < SIDES; side++) {
         if (o->keyspaces_count == 0)
             return fail_set(fail, ERR_CONFIG, "%s; see --help",
-                            o->sstables
+                            reads_files
                                 ? "TO is missing: the server to copy to"
                                 : "FROM and TO are missing: the servers to copy from and to");
         o->hosts[side] = *o->keyspaces++;
         o->keyspaces_count--;
     }
+    TRY(check_export_options(o, fail));
     if (o->allow_reappearing_rows && !o->sstables)
         return fail_set(fail, ERR_CONFIG, "--allow-reappearing-rows needs --sstables");
     if ((o->sstables || o->schema_only) && (o->verify || o->mirror))
@@ -81,6 +107,8 @@ err_t migrate_options_parse(int args_count, const char *const *args, struct aren
         TRY(options_next(&p));
         if (p.option == NULL)
             out->keyspaces[out->keyspaces_count++] = p.arg;
+        else
+            out->has_latency |= p.option->offset == offsetof(struct migrate_options, latency);
     }
     merge_login(&out->login[FROM], &out->both);
     merge_login(&out->login[TO], &out->both);
@@ -92,14 +120,17 @@ void migrate_options_help(struct buf *out)
     buf_put_str(out, "helenus-migrate [OPTION]... FROM TO [KEYSPACE]...: copies the schema and "
                      "rows from one running CQL cluster to another\n"
                      "helenus-migrate [OPTION]... --sstables DIRECTORY TO [KEYSPACE]...: copies "
-                     "them from Cassandra's SSTables to Helenus\n\n"
+                     "them from Cassandra's SSTables to Helenus\n"
+                     "helenus-migrate [OPTION]... --dynamodb-export LOCATION TO: imports the "
+                     "exports of a DynamoDB table into Helenus\n\n"
                      "FROM is the source and TO is the target. Each is HOST[:PORT], or a "
                      "comma-separated list of nodes of\none cluster. If no keyspace is given, all "
                      "keyspaces except the system keyspaces are copied.\n\n"
                      "An interrupted copy resumes where it stopped when you run the same command "
                      "again. A further run\ncopies what was written in the meantime. With "
                      "--mirror, it also deletes rows. Rows that cannot be\ncopied safely are left "
-                     "alone, and are listed on standard output.\n");
+                     "alone, and are listed on standard output. Rows that the target refuses are "
+                     "listed in a file.\n");
     options_put_help(out, &syntax, HELP_COLUMN);
     buf_put_str(out,
                 "\nThe login, TLS and timeout options apply to both clusters. To set one for a "

@@ -9,7 +9,7 @@ enum side { FROM, TO, SIDES };
 
 struct migrate_options {
     bool help;
-    const char *hosts[SIDES]; /* "HOST[:PORT],…"; with sstables FROM is NULL */
+    const char *hosts[SIDES]; /* "HOST[:PORT],…"; FROM is NULL if the source is files */
     const char **keyspaces;   /* as they are in the schema; none: all that are the users' */
     uint32_t keyspaces_count;
     struct arguments login[SIDES]; /* as cqlsh takes them */
@@ -18,7 +18,10 @@ struct migrate_options {
     bool verify, schema_only, leave_out, mirror;
     bool allow_reappearing_rows, allow_unmasked_values;
     const char *sstables, *tag, *replication, *state, *consistency; /* NULL: not given */
+    const char *dynamodb_export, *describe_table, *table;
+    bool overwrite, allow_expiry;
     int64_t threads, rate, latency, interval;
+    bool has_latency; /* it was given */
 };
 
 /* args: with the program's name. What out points to is in args or in a. ERR_CONFIG with a message

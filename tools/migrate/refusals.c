@@ -13,7 +13,8 @@ enum { SHOWN_MAX = 10 };
 err_t refusals_begin(struct run *r, struct refusals kept, struct arena *a, struct fail *fail)
 {
     r->refusals = kept;
-    const char *path = r->refusals.path = arena_cstr(a, arena_printf(a, "%s.refused", r->state_path));
+    const char *path = r->refusals.path =
+        arena_cstr(a, arena_printf(a, "%s.refused", r->state_path));
     if ((kept.bytes ? truncate(path, (off_t)kept.bytes) : unlink(path)) != 0 && errno != ENOENT)
         return fail_set(fail, ERR_IO, "%s cannot be written: %s", path, strerror(errno));
     return OK;
@@ -49,6 +50,8 @@ void refusals_add(struct run *r, struct bytes row, struct bytes why)
 void refusals_say(struct run *r, const char *noun)
 {
     if (r->refusals.count)
-        run_say(r, stderr, "helenus-migrate: TO has refused %llu of the %s. Their keys and the reasons are in %s",
-                (unsigned long long)r->refusals.count, noun, r->refusals.path);
+        run_say(
+            r, stderr,
+            "helenus-migrate: TO has refused %llu of the %s. Their keys and the reasons are in %s",
+            (unsigned long long)r->refusals.count, noun, r->refusals.path);
 }

@@ -105,3 +105,26 @@ err_t replicas_check(struct schema *s, struct fail *fail)
     }
     return OK;
 }
+
+err_t replicas_create_keyspace(struct schema *s, const char *keyspace, struct fail *fail)
+{
+    struct buf text = buf_in(s->arena);
+    struct response answer;
+    struct nodes nodes;
+    const char *there;
+    TRY(replication_at(s, TO, bytes_str(keyspace), &there, fail));
+    if (there)
+        return OK;
+    TRY(read_nodes(s, &nodes, fail));
+    buf_printf(&text, "CREATE KEYSPACE IF NOT EXISTS %s", keyspace);
+    if (s->options->replication) {
+        buf_printf(&text, " WITH replication = %s", s->options->replication);
+    } else {
+        long local = count_in(&nodes, nodes.dcs[0]);
+        buf_put_str(&text, " WITH replication = {'class': 'NetworkTopologyStrategy', ");
+        buf_put_quoted(&text, '\'', nodes.dcs[0]);
+        buf_printf(&text, ": %ld} AND automatic_replication = true", local < 3 ? local : 3);
+    }
+    return server_query(s->servers[TO], s->connections[TO], buf_bytes(&text), s->arena, &answer,
+                        fail);
+}

@@ -4,6 +4,7 @@
 #include "client/shell/files.h"
 #include "cql/base/backoff.h"
 #include "tools/migrate/baseline.h"
+#include "tools/migrate/dynamodb/import.h"
 #include "tools/migrate/replicas.h"
 #include "tools/migrate/rows.h"
 #include "tools/migrate/say.h"
@@ -101,6 +102,7 @@ static bool may_pass(err_t err)
     case ERR_OVERLOADED:
     case ERR_BOOTSTRAPPING:
     case ERR_WRITE_TIMEOUT:
+    case ERR_CAS_WRITE_UNKNOWN:
     case ERR_READ_TIMEOUT:
     case ERR_READ_FAILURE:
     case ERR_WRITE_FAILURE:
@@ -126,6 +128,58 @@ bool run_try_again(struct run *r, uint32_t *tries, err_t err, struct bytes why)
     for (int64_t us = backoff_after_us(backoff, *tries); us > 0 && !r->stop; us -= 100000)
         nanosleep(&(struct timespec){.tv_nsec = 100000000}, NULL);
     return true;
+}
+
+void run_leave(struct run *r)
+{
+    pthread_mutex_lock(&r->lock);
+    r->workers--;
+    pthread_mutex_unlock(&r->lock);
+}
+
+static bool has_workers(struct run *r)
+{
+    pthread_mutex_lock(&r->lock);
+    bool left = r->workers > 0;
+    pthread_mutex_unlock(&r->lock);
+    return left;
+}
+
+/* --- for imports of files --------------------------------------------------------------------- */
+
+void run_threads(struct run *r, void *(*work)(void *), void *shared,
+                 void (*each_second)(void *context, int64_t second), void *context)
+{
+    enum { LOOK_NS = 10 * 1000 * 1000, SECOND_NS = 1000 * 1000 * 1000 };
+    uint32_t count = r->workers = (uint32_t)r->options->threads;
+    pthread_t *threads = xcalloc(count, sizeof *threads);
+    int64_t started_ns = clock_mono_ns();
+    for (uint32_t i = 0; i < count; i++)
+        ensure(pthread_create(&threads[i], NULL, work, shared) == 0);
+    for (int64_t second = 0; second == 0 || has_workers(r);) {
+        if (clock_mono_ns() - started_ns >= second * SECOND_NS)
+            each_second(context, second++);
+        nanosleep(&(struct timespec){.tv_nsec = LOOK_NS}, NULL);
+    }
+    for (uint32_t i = 0; i < count; i++)
+        pthread_join(threads[i], NULL);
+    free(threads);
+}
+
+void run_say_progress(struct run *r, int64_t second, const char *format, ...)
+{
+    bool is_terminal = isatty(STDERR_FILENO);
+    va_list args;
+    if (!is_terminal && second % r->options->interval)
+        return;
+    va_start(args, format);
+    pthread_mutex_lock(&r->lock);
+    fputs(is_terminal ? "\r\033[K" : "", stderr);
+    vfprintf(stderr, format, args);
+    fputs(is_terminal ? "" : "\n", stderr);
+    r->line = is_terminal;
+    pthread_mutex_unlock(&r->lock);
+    va_end(args);
 }
 
 /* --- progress --------------------------------------------------------------------------------- */
@@ -292,14 +346,6 @@ static void watch_latency(struct run *r, struct schema *s)
     arena_free(&a);
 }
 
-bool run_has_workers(struct run *r)
-{
-    pthread_mutex_lock(&r->lock);
-    bool left = r->workers > 0;
-    pthread_mutex_unlock(&r->lock);
-    return left;
-}
-
 /* Until every range is through, or the run is ended. */
 static void go_through(struct run *r, struct schema *s, const struct state *state,
                        struct progress *p)
@@ -309,7 +355,7 @@ static void go_through(struct run *r, struct schema *s, const struct state *stat
     struct worker **workers = arena_array(s->arena, struct worker *, r->workers);
     for (uint32_t i = 0; i < (uint32_t)r->options->threads; i++)
         workers[i] = worker_start(r, i);
-    for (unsigned tick = 1; run_has_workers(r); tick++) {
+    for (unsigned tick = 1; has_workers(r); tick++) {
         nanosleep(&(struct timespec){.tv_nsec = tick < 10 ? 1000000 * tick : TICK_MS * 1000000},
                   NULL);
         if (!r->stop)
@@ -418,7 +464,7 @@ int migrate_run(const struct migrate_options *o)
     int status = USAGE;
     pthread_mutex_init(&r.lock, NULL);
     pace_init(&r.pace, o->rate, o->latency, (uint32_t)o->threads, &r.stop);
-    err_t err = o->sstables ? OK : server_load(o, FROM, &a, &servers[FROM], &fail);
+    err_t err = !o->hosts[FROM] ? OK : server_load(o, FROM, &a, &servers[FROM], &fail);
     if (err == OK)
         err = server_load(o, TO, &a, &servers[TO], &fail);
     if (err == OK) {
@@ -426,10 +472,12 @@ int migrate_run(const struct migrate_options *o)
         signal(SIGINT, on_signal);
         signal(SIGTERM, on_signal);
         struct schema s = {.options = o, .arena = &a, .net = net_new(NULL)};
-        for (int side = o->sstables ? TO : FROM; side < SIDES; side++)
+        for (int side = o->hosts[FROM] ? FROM : TO; side < SIDES; side++)
             s.servers[side] = r.servers[side] = &servers[side];
         status = 1;
-        err = o->sstables ? sstables_run(&r, &s, &status, &fail) : copy(&r, &s, &status, &fail);
+        err = (o->sstables          ? sstables_run
+               : o->dynamodb_export ? import_run
+                                    : copy)(&r, &s, &status, &fail);
         if (err == OK && o->schema_only)
             say("the schema was created at TO, and no rows were copied");
         if (err == OK && s.lacks_rows)

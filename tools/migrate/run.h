@@ -39,7 +39,7 @@ struct run {
     const struct server *servers[SIDES];
     _Atomic bool stop;
     struct pace pace;
-    const char *state_path; /* NULL with --verify and --sstables */
+    const char *state_path; /* NULL with --verify */
     int64_t started_us;     /* wall clock */
 
     pthread_mutex_t lock; /* of what follows */
@@ -68,6 +68,15 @@ void run_fail(struct run *r, struct bytes why);
 /* Takes a failure and its text, and counts it. If it may pass, it waits the longer the more tries
  * there were and returns true; else, and after too many, it ends the run. */
 bool run_try_again(struct run *r, uint32_t *tries, err_t err, struct bytes why);
-bool run_has_workers(struct run *r);
+/* A thread calls this last. */
+void run_leave(struct run *r);
+
+/* Runs work(shared) on --threads threads, until all have left. Meanwhile it calls each_second(), at
+ * once for the second 0. */
+void run_threads(struct run *r, void *(*work)(void *), void *shared,
+                 void (*each_second)(void *context, int64_t second), void *context);
+/* Shows a line of progress, if that second is one for it. */
+void run_say_progress(struct run *r, int64_t second, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 
 #endif

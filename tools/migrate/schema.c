@@ -68,6 +68,18 @@ static err_t read_hosts(struct schema *s, enum side side, struct bytes local, st
     return text.n ? OK : fail_set(fail, ERR_PROTOCOL, "%s has no host ID", s->servers[side]->label);
 }
 
+err_t schema_connect_for_import(struct schema *s, const char *option, const char *what,
+                                struct fail *fail)
+{
+    TRY(server_connect(s->servers[TO], s->net, 0, (struct connection_owner){0}, &s->connections[TO],
+                       fail));
+    if (bytes_is_null(connection_supported(net_machine(s->connections[TO]), option)))
+        return fail_set(fail, ERR_CONFIG,
+                        "TO does not accept %s: it is not Helenus, or it is an older version",
+                        what);
+    return OK;
+}
+
 err_t schema_check_servers(struct schema *s, struct fail *fail)
 {
     struct response r;

@@ -83,10 +83,14 @@ static err_t send_piece(struct sender *s, struct fail *fail)
     return OK;
 }
 
-static void note_answered(struct sender *s, const struct slot *slot)
+static void note_answered(struct sender *s, const struct slot *slot, struct response *answer)
 {
-    uint64_t length = s->files.reader.chunks.data_bytes;
+    uint64_t length = s->files.reader.chunks.data_bytes, refused = 0;
+    for (struct bytes row[2]; answer->metadata.columns_count == 2 && server_row(answer, row);
+         refused++)
+        refusals_add(s->run, row[0], row[1]);
     pthread_mutex_lock(&s->run->lock);
+    s->parcel->has_refusals |= refused > 0;
     s->tries = slot->position > s->parcel->position ? 0 : s->tries;
     s->parcel->position = slot->position == length ? POSITION_DONE : slot->position;
     s->parcel->share = (double)slot->position / (double)length;
@@ -117,7 +121,7 @@ static err_t take_answer(struct sender *s, struct fail *fail)
             run_say(s->run, stderr, "%s: %.*s", s->parcel->file->path,
                     BYTES_FMT(answer.warnings[0]));
         s->has_warned |= answer.warnings_count > 0;
-        note_answered(s, slot);
+        note_answered(s, slot, &answer);
     }
     arena_free(&a);
     return err;
@@ -130,6 +134,7 @@ static err_t open_file(struct sender *s, struct fail *fail)
     struct sstable_options o = {.schema = f->table->schema,
                                 .leaves_out =
                                     f->table->may_lack_columns || s->run->options->leave_out,
+                                .lists_refusals = s->all->lists_refusals,
                                 .ranges = f->ranges,
                                 .position = s->parcel->position};
     if (f->table->local_shards.is_summed)
@@ -215,8 +220,6 @@ void *sender_work(void *sending)
         deliver(&s);
     net_free(s.net);
     buf_free(&s.piece);
-    pthread_mutex_lock(&s.run->lock);
-    s.run->workers--;
-    pthread_mutex_unlock(&s.run->lock);
+    run_leave(s.run);
     return NULL;
 }

@@ -15,6 +15,7 @@ struct parcel {
     uint64_t position;
     double share; /* the same from 0 to 1 */
     bool has_failed;
+    bool has_refusals; /* its position is then not saved, so that the next run sends it again */
 };
 
 struct sending {
@@ -22,7 +23,9 @@ struct sending {
     struct parcel *parcels;
     size_t count, taken; /* taken is under the run's lock */
     int64_t started_ns;
-    int64_t began_s; /* the wall time of the first of the runs that this one resumes */
+    bool lists_refusals; /* TO can do that */
+    int64_t began_s;     /* the wall time of the first of the runs that this one resumes */
+    bool has_warned;     /* that this was long ago */
 };
 
 /* The function of a thread: takes parcels until none is left or the run ends. A file that cannot be

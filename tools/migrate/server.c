@@ -118,19 +118,44 @@ err_t server_connect(const struct server *s, struct net *n, uint32_t turn,
     return OK;
 }
 
+static err_t take_error(const struct server *s, err_t err, const struct response *answer,
+                        struct bytes why, struct fail *fail)
+{
+    if (err == OK && answer->opcode == OPCODE_ERROR) {
+        err = answer->error.err;
+        why = answer->error.message;
+    }
+    return err == OK ? OK : fail_set(fail, err, "%s: %.*s", s->label, BYTES_FMT(why));
+}
+
+err_t server_query_at(const struct server *s, struct net_connection *c, uint16_t consistency,
+                      struct bytes text, struct arena *a, struct response *out, struct fail *fail)
+{
+    struct query_params p = query_params_of(consistency);
+    struct fail why = {.arena = a};
+    err_t err = net_query(c, text, &p, 0, QUERY_TIMEOUT_S, NULL, a, out, &why);
+    return take_error(s, err, out, why.message, fail);
+}
+
 err_t server_query(const struct server *s, struct net_connection *c, struct bytes text,
                    struct arena *a, struct response *out, struct fail *fail)
 {
-    struct query_params p = query_params_of(CL_LOCAL_ONE);
+    return server_query_at(s, c, CL_LOCAL_ONE, text, a, out, fail);
+}
+
+err_t server_import(const struct server *s, struct net_connection *c, struct bytes body,
+                    struct arena *a, struct response *out, struct fail *fail)
+{
+    uint64_t tag = net_tag(c);
     struct fail why = {.arena = a};
-    err_t err = net_query(c, text, &p, 0, QUERY_TIMEOUT_S, NULL, a, out, &why);
-    if (err == OK && out->opcode == OPCODE_ERROR) {
-        err = out->error.err;
-        why.message = out->error.message;
-    }
-    if (err != OK)
-        return fail_set(fail, err, "%s: %.*s", s->label, BYTES_FMT(why.message));
-    return OK;
+    struct buf *request = connection_begin(net_machine(c), OPCODE_IMPORT, 0, tag);
+    if (request == NULL)
+        return fail_set(fail, ERR_LOST, "%s: the connection was lost", s->label);
+    buf_put_bytes(request, body);
+    connection_end(net_machine(c));
+    net_flush(c);
+    err_t err = net_wait(c, tag, s->timeout_s, NULL, a, out, &why);
+    return take_error(s, err, out, why.message, fail);
 }
 
 bool server_row(struct response *r, struct bytes *values)

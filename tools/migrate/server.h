@@ -26,6 +26,13 @@ err_t server_connect(const struct server *s, struct net *n, uint32_t turn,
  * message. */
 err_t server_query(const struct server *s, struct net_connection *c, struct bytes text,
                    struct arena *a, struct response *out, struct fail *fail) MUST_USE;
+/* The same at another level than LOCAL_ONE. */
+err_t server_query_at(const struct server *s, struct net_connection *c, uint16_t consistency,
+                      struct bytes text, struct arena *a, struct response *out,
+                      struct fail *fail) MUST_USE;
+/* The same for an IMPORT with that body. */
+err_t server_import(const struct server *s, struct net_connection *c, struct bytes body,
+                    struct arena *a, struct response *out, struct fail *fail) MUST_USE;
 /* The next row of an answer with so many columns; false at its end. */
 bool server_row(struct response *r, struct bytes *values);
 

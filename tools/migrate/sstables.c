@@ -13,12 +13,10 @@
 #include <errno.h>
 #include <sys/stat.h>
 #include <time.h>
-#include <unistd.h>
 
 #define HEADING "helenus-migrate 1 sstables\n"
 #define BEGAN   "began "
 
-enum { LOOK_NS = 10 * 1000 * 1000, SECOND_NS = 1000 * 1000 * 1000 };
 /* TO keeps an imported deletion for at least a day. */
 enum { DELETIONS_KEPT_S = 24 * 60 * 60, RESUME_WITHIN_S = DELETIONS_KEPT_S / 2 };
 
@@ -91,7 +89,7 @@ static void save_state(struct sending *all, const char *path, bool has_ended)
         buf_printf(&text, BEGAN "%lld\n", (long long)all->began_s);
     pthread_mutex_lock(&all->run->lock);
     for (size_t i = 0; i < all->count && !has_ended; i++) {
-        if (all->parcels[i].position == 0)
+        if (all->parcels[i].position == 0 || all->parcels[i].has_refusals)
             continue;
         buf_printf(&text, "%llu", (unsigned long long)all->parcels[i].position);
         put_identity(all->parcels[i].file, &text);
@@ -128,15 +126,21 @@ static struct tally tally_of(struct sending *all)
     return t;
 }
 
-static void say_progress(struct sending *all, bool is_terminal)
+static void each_second(void *context, int64_t second)
 {
+    struct sending *all = context;
+    if (!all->has_warned && all->began_s < time(NULL) - DELETIONS_KEPT_S / 2) {
+        run_say(all->run, stderr,
+                "the import began more than 12 hours ago. If it will take more than a day, "
+                "raise gc_grace_seconds at TO now, so that the imported deletions are kept");
+        all->has_warned = true;
+    }
+    if (second == 0)
+        return;
+    save_state(all, all->run->state_path, false);
     struct tally t = tally_of(all);
-    pthread_mutex_lock(&all->run->lock);
-    fprintf(stderr, "%s%.0f %%, %zu of %zu SSTables; %llu rows, %.0f rows/s%s",
-            is_terminal ? "\r\033[K" : "", t.percent, t.done, all->count, t.rows,
-            (double)t.rows / t.seconds, is_terminal ? "" : "\n");
-    all->run->line = is_terminal;
-    pthread_mutex_unlock(&all->run->lock);
+    run_say_progress(all->run, second, "%.0f %%, %zu of %zu SSTables; %llu rows, %.0f rows/s",
+                     t.percent, t.done, all->count, t.rows, (double)t.rows / t.seconds);
 }
 
 /* --- The run ---------------------------------------------------------------------------------- */
@@ -159,34 +163,6 @@ static void plan(struct sending *all, const struct found *f, struct arena *a)
     qsort(all->parcels, all->count, sizeof *all->parcels, compare_parcels);
 }
 
-static void go(struct sending *all, const char *path, struct arena *a)
-{
-    struct run *r = all->run;
-    bool is_terminal = isatty(STDERR_FILENO), has_warned = false;
-    uint32_t count = r->workers = (uint32_t)r->options->threads;
-    pthread_t *threads = arena_array(a, pthread_t, count);
-    all->started_ns = clock_mono_ns();
-    for (uint32_t i = 0; i < count; i++)
-        ensure(pthread_create(&threads[i], NULL, sender_work, all) == 0);
-    for (int64_t second = 1; run_has_workers(r);) {
-        if (!has_warned && all->began_s < time(NULL) - DELETIONS_KEPT_S / 2) {
-            run_say(r, stderr,
-                    "the import began more than 12 hours ago. If it will take more than a day, "
-                    "raise gc_grace_seconds at TO now, so that the imported deletions are kept");
-            has_warned = true;
-        }
-        nanosleep(&(struct timespec){.tv_nsec = LOOK_NS}, NULL);
-        if (clock_mono_ns() - all->started_ns < second * SECOND_NS)
-            continue;
-        save_state(all, path, false);
-        if (is_terminal || second % r->options->interval == 0)
-            say_progress(all, is_terminal);
-        second++;
-    }
-    for (uint32_t i = 0; i < count; i++)
-        pthread_join(threads[i], NULL);
-}
-
 static int finish(struct sending *all, const struct found *f, const char *path)
 {
     struct run *r = all->run;
@@ -199,6 +175,7 @@ static int finish(struct sending *all, const struct found *f, const char *path)
     if (t.failed + f->problems)
         run_say(r, stderr, "%zu could not be read or imported: each is listed above",
                 t.failed + f->problems);
+    refusals_say(r, "rows");
     if (r->failure[0])
         run_say(r, stderr, "helenus-migrate: %s", r->failure);
     if (!has_ended)
@@ -208,18 +185,7 @@ static int finish(struct sending *all, const struct found *f, const char *path)
             r, stderr,
             "the import has taken more than a day, so deleted rows may have reappeared, unless you "
             "have raised gc_grace_seconds at TO. Otherwise raise it, and run the command again");
-    return t.done < all->count || f->problems || r->failure[0] || is_late;
-}
-
-static err_t connect_to(struct schema *s, struct fail *fail)
-{
-    TRY(server_connect(s->servers[TO], s->net, 0, (struct connection_owner){0}, &s->connections[TO],
-                       fail));
-    if (bytes_is_null(connection_supported(net_machine(s->connections[TO]), "HELENUS_IMPORT")))
-        return fail_set(
-            fail, ERR_CONFIG,
-            "TO does not accept SSTables: it is not Helenus, or it is an older version");
-    return OK;
+    return t.done < all->count || f->problems || r->failure[0] || is_late || r->refusals.count;
 }
 
 /* A file that cannot be opened is reported when its turn comes. */
@@ -236,22 +202,14 @@ static int64_t oldest_write_us(const struct found *f, const struct found_table *
 static err_t check_purges_of(struct schema *s, const struct found_table *t, int64_t oldest_us,
                              struct fail *fail)
 {
-    struct net_connection *to = s->connections[TO];
-    uint64_t tag = net_tag(to);
+    struct buf body = buf_in(s->arena);
     struct response answer;
-    struct buf *out = connection_begin(net_machine(to), OPCODE_IMPORT, 0, tag);
-    if (out == NULL)
-        return fail_set(fail, ERR_LOST, "TO: the connection was lost");
-    buf_be16(out, IMPORT_CHECK);
-    wire_put_string(out, t->keyspace);
-    wire_put_string(out, t->name);
-    buf_be64(out, (uint64_t)oldest_us);
-    connection_end(net_machine(to));
-    net_flush(to);
-    TRY(net_wait(to, tag, s->servers[TO]->timeout_s, NULL, s->arena, &answer, fail));
-    return answer.opcode == OPCODE_ERROR
-               ? fail_set(fail, answer.error.err, "TO: %.*s", BYTES_FMT(answer.error.message))
-               : OK;
+    buf_be16(&body, IMPORT_CHECK);
+    wire_put_string(&body, t->keyspace);
+    wire_put_string(&body, t->name);
+    buf_be64(&body, (uint64_t)oldest_us);
+    return server_import(s->servers[TO], s->connections[TO], buf_bytes(&body), s->arena, &answer,
+                         fail);
 }
 
 /* For a run that resumes another one, only the purges since that one's check count. */
@@ -284,9 +242,9 @@ err_t sstables_run(struct run *r, struct schema *s, int *status, struct fail *fa
     const char *directory = arena_cstr(a, bytes_str(real));
     free(real);
     TRY(found_below(directory, o, a, &f, fail));
-    TRY(connect_to(s, fail));
+    TRY(schema_connect_for_import(s, "HELENUS_IMPORT", "SSTables", fail));
     struct bytes from = arena_printf(a, "sstables-%08x", crc32c(0, directory, strlen(directory)));
-    const char *path = state_file_path(o, (const char *)from.p, a);
+    const char *path = r->state_path = state_file_path(o, (const char *)from.p, a);
     TRY(state_file_lock(path, a, fail));
     TRY(schema_make_found(s, &f, fail));
     TRY(schema_check_refused(s, fail));
@@ -298,13 +256,17 @@ err_t sstables_run(struct run *r, struct schema *s, int *status, struct fail *fa
     all.began_s = time(NULL);
     TRY(load_state(&all, path, a, fail));
     TRY(check_purges(&all, s, &f, fail));
+    TRY(refusals_begin(r, (struct refusals){0}, a, fail));
+    all.lists_refusals = !bytes_is_null(
+        connection_supported(net_machine(s->connections[TO]), "HELENUS_IMPORT_REFUSALS"));
     if (r->resumed)
         run_say(r, stderr, "the last run did not finish: resuming it");
     /* Several tags can hold both the input and the output of a compaction, which must not be added
      * to each other. Files with local shards are then refused. */
     err_t err = o->tag && strchr(o->tag, ',') ? OK : found_sum_local_shards(&f, &r->stop, fail);
     if (err == OK) {
-        go(&all, path, a);
+        all.started_ns = clock_mono_ns();
+        run_threads(r, sender_work, &all, each_second, &all);
         *status = finish(&all, &f, path);
     }
     for (size_t i = 0; i < f.tables_count; i++)

@@ -10,12 +10,17 @@
 
 const char *state_file_path(const struct migrate_options *o, const char *from, struct arena *a)
 {
+    return state_file_named(o, (const char *)arena_printf(a, "%s-to-%s", from, o->hosts[TO]).p, a);
+}
+
+const char *state_file_named(const struct migrate_options *o, const char *words, struct arena *a)
+{
     if (o->state)
         return o->state;
     const char *home = getenv("XDG_STATE_HOME");
     if (!home || *home != '/')
         home = path_expand(bytes_str("~/.local/state"), a);
-    struct bytes path = arena_printf(a, "%s/helenus/migrate-%s-to-%s", home, from, o->hosts[TO]);
+    struct bytes path = arena_printf(a, "%s/helenus/migrate-%s", home, words);
     char *name = arena_cstr(a, path);
     for (char *p = name + strlen(home) + sizeof "/helenus"; *p; p++)
         if (*p == '/')

@@ -6,6 +6,8 @@
 
 /* Returns the file of the state, in a: the user's, or one that is named after `from` and TO. */
 const char *state_file_path(const struct migrate_options *o, const char *from, struct arena *a);
+/* The same with one that is named after these words. */
+const char *state_file_named(const struct migrate_options *o, const char *words, struct arena *a);
 /* Refuses a second run at a time, which would count counters twice. The lock ends with the
  * process. */
 err_t state_file_lock(const char *path, struct arena *a, struct fail *fail) MUST_USE;

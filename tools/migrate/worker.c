@@ -195,8 +195,10 @@ static void add_pending(struct worker *w, struct bytes key, struct bytes before,
                         const struct diff *d, const struct bytes *row, bool statics)
 {
     struct arena *a = &w->pending_arena;
-    struct pending_row p = {.key = arena_dup(a, key), .after = arena_dup(a, d->baseline),
-                            .statics = statics, .counts_as_written = counts_as_written(d)};
+    struct pending_row p = {.key = arena_dup(a, key),
+                            .after = arena_dup(a, d->baseline),
+                            .statics = statics,
+                            .counts_as_written = counts_as_written(d)};
     if (d->count) {
         struct bytes *values = arena_array(a, struct bytes, w->job->table->keys_count);
         for (uint16_t i = 0; i < w->job->table->keys_count; i++)
@@ -393,9 +395,7 @@ static void *work(void *context)
             persist(w, job, after);
     }
     disconnect(w);
-    pthread_mutex_lock(&w->run->lock);
-    w->run->workers--;
-    pthread_mutex_unlock(&w->run->lock);
+    run_leave(w->run);
     return NULL;
 }
 

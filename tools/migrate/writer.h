@@ -36,7 +36,8 @@ void writer_close(struct writer *w);
 void writer_set_table(struct writer *w, const struct table *t, struct arena *a);
 /* Sends the changes of one row, in one or more writes with that number. Waits while too many writes
  * are under way. */
-err_t writer_put(struct writer *w, const struct diff *d, uint32_t number, struct fail *fail) MUST_USE;
+err_t writer_put(struct writer *w, const struct diff *d, uint32_t number,
+                 struct fail *fail) MUST_USE;
 /* Does that for one IMPORT, whose body is the two parts. */
 err_t writer_import(struct writer *w, struct bytes head, struct bytes rest, uint32_t number,
                     struct fail *fail) MUST_USE;

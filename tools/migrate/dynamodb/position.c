@@ -1,0 +1,68 @@
+/* See position.h. */
+#include "tools/migrate/dynamodb/position.h"
+
+#include "cql/types/json_tree.h"
+
+#include <stdlib.h>
+
+#define FORMAT "helenus-migrate 1 dynamodb"
+
+static void put_digits(struct buf *out, struct bytes b)
+{
+    for (size_t i = 0; i < b.n; i++)
+        buf_printf(out, "%02x", b.p[i]);
+}
+
+struct bytes position_digits(struct bytes b, struct arena *a)
+{
+    struct buf digits = buf_in(a);
+    put_digits(&digits, b);
+    return buf_bytes(&digits);
+}
+
+void position_print(const struct position *p, struct bytes identity, struct buf *out)
+{
+    buf_put_str(out, "{\"format\":\"" FORMAT "\",\"table\":\"");
+    put_digits(out, identity);
+    buf_put_str(out, "\",\"source\":");
+    json_put_string(out, p->source);
+    buf_put_str(out, ",\"manifest\":");
+    json_put_string(out, p->manifest);
+    buf_printf(out,
+               ",\"reached_ms\":%lld,\"begun_ms\":%lld,\"left_out\":%lld,\"left_out_bytes\":%lld,"
+               "\"done\":[",
+               (long long)p->reached_ms, (long long)p->begun_ms, (long long)p->left_out,
+               (long long)p->left_out_bytes);
+    for (size_t i = 0; i < p->files_count; i++)
+        buf_printf(out, "%s%lld", i ? "," : "", (long long)p->done[i]);
+    buf_put_str(out, "]}\n");
+}
+
+bool position_parse(struct bytes text, struct bytes identity, struct arena *a, struct position *out)
+{
+    const struct json *j;
+    struct json_error error;
+    *out = (struct position){0};
+    if (!json_parse_strict(text, text.n, a, &j, &error) ||
+        !bytes_equal_str(json_get_text(j, "format"), FORMAT))
+        return false;
+    if (!bytes_equal(json_get_text(j, "table"), position_digits(identity, a)))
+        return true;
+    const struct json *done = json_get(j, "done");
+    *out = (struct position){.source = json_get_text(j, "source"),
+                             .reached_ms = json_get_integer(j, "reached_ms", -1),
+                             .begun_ms = json_get_integer(j, "begun_ms", -1),
+                             .manifest = json_get_text(j, "manifest"),
+                             .done = arena_array(a, int64_t, json_count(done)),
+                             .left_out = json_get_integer(j, "left_out", -1),
+                             .left_out_bytes = json_get_integer(j, "left_out_bytes", -1)};
+    json_each(e, done)
+    {
+        int64_t count = e->kind == JSON_NUMBER ? strtoll(arena_cstr(a, e->text), NULL, 10) : -1;
+        if (count < 0)
+            return false;
+        out->done[out->files_count++] = count;
+    }
+    return out->reached_ms >= 0 && out->begun_ms >= 0 && out->left_out >= 0 &&
+           out->left_out_bytes >= 0;
+}
