@@ -412,6 +412,7 @@ def test_the_script_of_the_manual_copies_a_table(node, db, make_node, tmp_path):
                    GlobalSecondaryIndexes=[index('by_g', 'g')],
                    LocalSecondaryIndexes=[index('local', 'p', 'g')])
     items = [{**key('a', s), 'g': S('x'), 'v': {'B': bytes(300_000)}} for s in range(6)]
+    items += [{**key('a', 6), 'n': {'NS': ['-' + '9' * 38, '1E-130', '9' * 38 + 'E88']}}]
     for item in items:
         db.put_item(TableName=table, Item=item)
     other = make_node()
@@ -420,10 +421,24 @@ def test_the_script_of_the_manual_copies_a_table(node, db, make_node, tmp_path):
     (tmp_path / 'config').write_text(''.join(
         f'[profile {name}]\nendpoint_url = {at}\nregion = us-east-1\naws_access_key_id = madeup\n'
         'aws_secret_access_key = madeup\n' for name, at in (('old', node.url), ('new', url))))
-    script = pages.block((pages.MANUAL / 'dynamodb.md').read_text(), 'import sys, boto3')
-    subprocess.run([sys.executable, '-c', script, table, 'old', 'new'], check=True,
-                   env={'AWS_CONFIG_FILE': tmp_path / 'config', 'AWS_EC2_METADATA_DISABLED': 'true',
-                        'AWS_SHARED_CREDENTIALS_FILE': os.devnull})
+    script = pages.block((pages.MANUAL / 'moving-from-dynamodb.md').read_text(), 'import conc')
+
+    def run():
+        return subprocess.run(
+            [sys.executable, '-c', script, table, 'old', 'new'], stdout=subprocess.PIPE, text=True,
+            env={'AWS_CONFIG_FILE': tmp_path / 'config', 'AWS_EC2_METADATA_DISABLED': 'true',
+                 'AWS_SHARED_CREDENTIALS_FILE': os.devnull})
+
     copy = dynamo.client(url)
-    assert dynamo.items_of(copy.scan, TableName=table) == items
+    assert run().returncode == 0
+    items = dynamo.items_of(db.scan, TableName=table)
+    assert dynamo.items_of(copy.scan, TableName=table) == items and len(items) == 7
     assert len(dynamo.items_of(copy.scan, TableName=table, IndexName='by_g')) == 6
+    # A second run brings what is missing, and names what the copy refuses.
+    copy.delete_item(TableName=table, Key=key('a', 0))
+    copy.update_table(TableName=table, AttributeDefinitions=definitions(h='S'),
+                      GlobalSecondaryIndexUpdates=[{'Create': index('by_h', 'h')}])
+    db.put_item(TableName=table, Item={**key('misfit'), 'h': N(1)})
+    done = run()
+    assert done.returncode == 1 and 'misfit' in done.stdout
+    assert dynamo.items_of(copy.scan, TableName=table) == items
