@@ -27,7 +27,7 @@ struct sstable_options {
     struct bytes schema;
     /* Columns that the table lacks are left out. Else they are a reason to refuse the file. */
     bool leaves_out;
-    /* A row that the table refuses is listed and left out. Else it is a reason to refuse the piece. */
+    /* A row that the table refuses is listed and left out. Else its whole piece is refused. */
     bool lists_refusals;
     /* Partitions outside of these ranges are skipped; NULL: none is. They outlive the reader, and
      * apply only to a file of the Murmur3Partitioner. */

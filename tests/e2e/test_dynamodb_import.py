@@ -72,7 +72,7 @@ class Move:
         with subprocess.Popen(self.command(*words), env=self.env, text=True,
                               stderr=subprocess.PIPE) as process:
             try:
-                eventually(has_begun, 60)
+                eventually(lambda: has_begun() or process.poll() is not None, 60)
                 yield process
             finally:
                 process.kill()
@@ -202,7 +202,7 @@ def test_what_is_refused_before_the_first_write(move, node):
 
     (folder / 'manifest-files.md5').rename(folder / 'manifest-files.checksum')
     for _ in range(2):  # the state file knows of the truncation
-        node.connect().query('TRUNCATE dynamodb."{}"'.format(cql_name(node, move.name)))
+        node.connect().query(f'TRUNCATE dynamodb."{cql_name(node, move.name)}"')
         move.run()
         assert move.items() == items(100)
 
@@ -210,8 +210,8 @@ def test_what_is_refused_before_the_first_write(move, node):
 def cql_name(node, name):
     rows = node.connect().query("SELECT table_name FROM system_schema.tables "
                                 "WHERE keyspace_name = 'dynamodb'").rows
-    [found] = [row[0].decode() for row in rows if row[0].decode().startswith(name.replace('-', '_'))]
-    return found
+    [found] = [each for each, in rows if each.decode().startswith(name.replace('-', '_'))]
+    return found.decode()
 
 
 def test_damaged_files_are_named_and_the_others_imported(move):
@@ -261,8 +261,8 @@ def test_refused_items_are_listed_and_hold_back_later_exports(move):
 @pytest.mark.unsanitized('measures memory')
 def test_memory_is_bounded(move):
     move.create()
-    move.amazon.full([item(0), b'x' * (150 << 20), item(1)], files=1)
-    limited = ['prlimit', f'--data={100 << 20}', *move.command('--threads', 1)]
+    move.amazon.full([item(0), b'x' * (80 << 20), item(1)], files=1)
+    limited = ['prlimit', f'--data={80 << 20}', *move.command('--threads', 1)]
     done = subprocess.run(limited, env=move.env, capture_output=True, text=True, timeout=100)
     assert done.returncode == 1 and 'far too large' in done.stderr, done.stderr
     assert move.items() == items(2)
@@ -317,7 +317,8 @@ def test_a_ttl(make_node, tmp_path):
 
 def test_permissions(make_node, tmp_path):
     node = make_node('--authenticator', 'PasswordAuthenticator',
-                     '--authorizer', 'CassandraAuthorizer')
+                     '--authorizer', 'CassandraAuthorizer',
+                     '--audit-logging-options.enabled', 'true')
     url = dynamo.open_port(node)
     root = node.start().connect(login=('cassandra', 'cassandra'))
     root.query("CREATE ROLE mover WITH LOGIN = true AND PASSWORD = 'mover'")
@@ -332,13 +333,15 @@ def test_permissions(make_node, tmp_path):
         root.query(f'GRANT {permission} ON dynamodb.orders TO mover')
     move.run(*table, *login)
     assert len(root.query('SELECT pk FROM dynamodb.orders').rows) == 3
+    eventually(lambda: sum(len(re.findall(r'user:mover.*type:UPDATE.*scope:orders', f.read_text()))
+                           for f in (node.directory / 'audit').iterdir()) >= 3)
 
 
 def test_a_killed_import_resumes_and_remembers_its_refusals(move):
     move.create()
     move.amazon.full([{'p': S('keyless')}, *items(3000)], files=3)
-    with move.running('--rate', 200, '--threads', 2, '-i', 1) as process:
-        next(line for line in process.stderr if re.match(r'\d+ % of export 1 of 1; .* of 3001', line))
+    with move.running('--rate', 50, '--threads', 2, '-i', 1) as process:
+        assert any(re.match(r'\d+ % of export 1 of 1; .* of 3001', line) for line in process.stderr)
     said = move.run(status=1)
     assert 'resuming' in said and int(re.search(r'(\d+) items written', said)[1]) < 3000
     assert len(move.refusals(said)) == 1 and move.items() == items(3000)
@@ -346,8 +349,8 @@ def test_a_killed_import_resumes_and_remembers_its_refusals(move):
 
 def test_a_truncation_ends_the_import(move, node):
     move.create()
-    move.amazon.full(items(20_000), files=1)
-    with move.running('--rate', 200) as process:
+    move.amazon.full(items(10_000), files=1)
+    with move.running('--rate', 100) as process:
         node.connect().query(f'TRUNCATE dynamodb."{cql_name(node, move.name)}"')
         assert 'truncated during the import' in process.stderr.read() and process.wait() == 1
 

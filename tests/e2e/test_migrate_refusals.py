@@ -42,7 +42,8 @@ def test_each_run_lists_them_until_they_are_mended(pair, sides):  # noqa: F811
     fill(source, 100, lasting={7, 50})
     for options in (), (), ('--mirror',):
         done = pair.run(*options, 'ks', status=1)
-        assert refused_keys(done.stderr) == [7, 50] and 'k = 50' in done.stderr and done.stdout == ''
+        assert refused_keys(done.stderr) == [7, 50]
+        assert 'k = 50' in done.stderr and done.stdout == ''
         assert sorted(numbers(target, 'SELECT k FROM ks.t')) == sorted({*range(100)} - {7, 50})
     # One that was copied before keeps its baseline.
     source.query('UPDATE ks.t USING TTL 0 SET v = 2 WHERE k = 8 AND c = 0')
@@ -56,7 +57,7 @@ def test_each_run_lists_them_until_they_are_mended(pair, sides):  # noqa: F811
 def test_a_resumed_run_lists_those_of_the_killed_one(pair, sides):  # noqa: F811
     lasting = range(0, 1200, 10)
     fill(sides[0], 1200, lasting)
-    with subprocess.Popen(pair.command('--rate', 200, 'ks'), stderr=subprocess.DEVNULL) as process:
+    with subprocess.Popen(pair.command('--rate', 30, 'ks'), stderr=subprocess.DEVNULL) as process:
         try:
             eventually(lambda: list(pair.state.parent.glob('*.refused')), 60)
             state = pathlib.Path(f'{pair.state}False')
@@ -73,8 +74,8 @@ def test_the_rest_of_an_sstable_is_imported(node, tmp_path):
     until = int(time.time()) + 80000
     rows = (write.row(0, b'v') if k % 1000 == 7 else expiring_key(0, 86400, until)
             for k in range(5000))
-    place = tmp_path / 'ks/t'
-    write.write(place, 1, b''.join(write.partition(k) + row + write.END for k, row in enumerate(rows)))
+    data = b''.join(write.partition(k) + row + write.END for k, row in enumerate(rows))
+    write.write(tmp_path / 'ks/t', 1, data)
     words = node, tmp_path / 'ks', '--state', tmp_path / 'state', '--allow-reappearing-rows'
     for _ in range(2):
         assert refused_keys(migrate(*words, status=1)) == list(range(7, 5000, 1000))

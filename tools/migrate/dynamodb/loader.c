@@ -9,10 +9,10 @@
 #include "tools/migrate/writer.h"
 
 enum { BATCH_RECORDS = 2048, KEY_SHOWN_BYTES_MAX = 32 << 10 };
-/* If so many records at the start of a file all lack the table's key, the table is the wrong one. */
+/* If the first so many records of a file all lack the table's key, it is the wrong table. */
 enum { KEYLESS_RECORDS_MAX = 20 };
 /* A node may not have heard yet that the table was created or truncated. */
-enum { OUTDATED_TRIES = 5 };
+enum { OUTDATED_TRIES = 4 };
 
 struct loader {
     struct loading *all;

@@ -1,6 +1,6 @@
 /* The manifests of an export ("DynamoDB table export output format" in Amazon's developer guide).
- * Pure. The parsers accept any bytes, and return ERR_CORRUPT with a message that follows the name of
- * the file. What they give is in the arena or in the text. */
+ * Pure. The parsers accept any bytes, and return ERR_CORRUPT with a message that follows the name
+ * of the file. What they give is in the arena or in the text. */
 #ifndef TOOLS_MIGRATE_DYNAMODB_MANIFEST_H
 #define TOOLS_MIGRATE_DYNAMODB_MANIFEST_H
 

@@ -52,7 +52,7 @@ static bool is_readable(const struct table_export *e)
     return bytes_equal_str(e->format, "DYNAMODB_JSON");
 }
 
-/* Of several, it takes the one that reaches furthest. ends_ms is 0, or the end that it must have. */
+/* Of several, it takes the one that ends last. ends_ms is 0, or the end that it must have. */
 static const struct table_export *find_next(struct exports all, int64_t reached_ms, int64_t ends_ms)
 {
     const struct table_export *best = NULL;

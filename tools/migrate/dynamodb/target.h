@@ -22,7 +22,7 @@ err_t target_find(struct schema *s, struct bytes name, struct target *out,
 /* Creates the table, and its keyspace if need be, and finds it. */
 err_t target_create(struct schema *s, const struct described *d, struct target *t,
                     struct fail *fail) MUST_USE;
-/* Fails if the table has another key than the described one, and names the indexes that it lacks. */
+/* Fails if the table has another key than the described one. Names the indexes that it lacks. */
 err_t target_compare(const struct target *t, const struct described *d, struct fail *fail) MUST_USE;
 err_t target_check_empty(struct schema *s, const struct target *t, struct fail *fail) MUST_USE;
 
