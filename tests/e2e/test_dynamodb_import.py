@@ -194,6 +194,9 @@ def test_what_is_refused_before_the_first_write(move, node):
     refused('its key has other attributes', *move.describe())
     refused('do not have the key of the table')
     move.db.delete_table(TableName=move.name)
+    move.create(types={'p': 'S'})  # only the first write can show that this key is too short
+    refused('refused 85 of the items', '--overwrite')
+    move.db.delete_table(TableName=move.name)
     move.create()
     move.db.put_item(TableName=move.name, Item=item(1000))
     refused('has items')

@@ -202,6 +202,10 @@ static bool import_export(struct import *x, struct arena *a)
         run_fail(r, fail.message);
         return false;
     }
+    /* A full export begins with an empty table. If it meets an item there, the table's key may be
+     * too short to tell the items apart, which the user must see before they replace each other. */
+    bool overwrites = r->options->overwrite && (l->export->is_incremental || p->begun_ms);
+    l->head = target_head(&x->target, overwrites, r->options->allow_expiry, a);
     begin_position(x, position_digits(bytes_of(md5, sizeof md5), a), a);
     save_state(x);
     run_threads(r, loader_work, l, each_second, x);

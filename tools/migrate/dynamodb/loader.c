@@ -111,7 +111,7 @@ static err_t send_unanswered(struct loader *l, struct fail *fail)
     TRY(writer_open(&l->writer, l->run->servers[TO], l->net, l->turn, &l->run->stop, fail));
     for (uint32_t i = 0; i < l->count; i++)
         if (!l->outcomes[i].is_known)
-            TRY(writer_import(&l->writer, l->all->target->head, l->records[i], i, fail));
+            TRY(writer_import(&l->writer, l->all->head, l->records[i], i, fail));
     return writer_drain(&l->writer, fail);
 }
 

@@ -13,6 +13,7 @@ struct loading {
     const struct target *target;
     const struct table_export *export;
     struct listed_files files;
+    struct bytes head;   /* of target_head() */
     const char *scratch; /* the directory for downloads */
 
     /* These are under the run's lock. position->done stays before a file's first refused record. */

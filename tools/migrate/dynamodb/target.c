@@ -16,10 +16,22 @@ static bool is_table_name(struct bytes name, struct arena *a)
            strspn(arena_cstr(a, name), allowed) == name.n;
 }
 
+struct bytes target_head(const struct target *t, bool overwrites, bool allows_expiry,
+                         struct arena *a)
+{
+    struct buf head = buf_in(a);
+    buf_be16(&head, IMPORT_ITEM);
+    wire_put_string(&head, bytes_str(DYNAMODB_KEYSPACE));
+    wire_put_string(&head, t->cql_name);
+    buf_u8(&head,
+           (overwrites ? IMPORT_OVERWRITES : 0) | (allows_expiry ? IMPORT_ALLOWS_EXPIRY : 0));
+    if (t->identity.n)
+        buf_put_bytes(&head, t->identity);
+    return buf_bytes(&head);
+}
+
 err_t target_find(struct schema *s, struct bytes name, struct target *out, struct fail *fail)
 {
-    const struct migrate_options *o = s->options;
-    struct buf head = buf_in(s->arena);
     struct response answer;
     struct bytes row[2];
     if (!is_table_name(name, s->arena))
@@ -28,20 +40,13 @@ err_t target_find(struct schema *s, struct bytes name, struct target *out, struc
                         "hyphens and underscores",
                         BYTES_FMT(name));
     *out = (struct target){.name = name, .cql_name = item_table_cql_name(name, s->arena)};
-    buf_be16(&head, IMPORT_ITEM);
-    wire_put_string(&head, bytes_str(DYNAMODB_KEYSPACE));
-    wire_put_string(&head, out->cql_name);
-    buf_u8(&head,
-           (o->overwrite ? IMPORT_OVERWRITES : 0) | (o->allow_expiry ? IMPORT_ALLOWS_EXPIRY : 0));
-    TRY(server_import(s->servers[TO], s->connections[TO], buf_bytes(&head), s->arena, &answer,
-                      fail));
+    struct bytes question = target_head(out, false, s->options->allow_expiry, s->arena);
+    TRY(server_import(s->servers[TO], s->connections[TO], question, s->arena, &answer, fail));
     if (answer.metadata.columns_count != 2 || !server_row(&answer, row))
         return OK;
     if (row[0].n < ID_BYTES)
         return fail_set(fail, ERR_PROTOCOL, "TO: its description of the table is malformed");
     out->identity = row[0];
-    buf_put_bytes(&head, out->identity);
-    out->head = buf_bytes(&head);
     return item_table_parse(row[1], out->cql_name, s->arena, &out->table, fail);
 }
 

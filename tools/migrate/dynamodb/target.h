@@ -11,14 +11,15 @@ struct target {
      * truncated. */
     struct bytes identity;
     struct item_table table;
-    /* What precedes a record in the body of an IMPORT. */
-    struct bytes head;
 };
 
 /* Asks TO for the table. Fails if it exists, but could not take items: because of the role's
  * permissions, a TTL, or its kind. */
 err_t target_find(struct schema *s, struct bytes name, struct target *out,
                   struct fail *fail) MUST_USE;
+/* Returns what precedes a record in the body of an IMPORT. */
+struct bytes target_head(const struct target *t, bool overwrites, bool allows_expiry,
+                         struct arena *a);
 /* Creates the table, and its keyspace if need be, and finds it. */
 err_t target_create(struct schema *s, const struct described *d, struct target *t,
                     struct fail *fail) MUST_USE;
