@@ -15,8 +15,6 @@
 #include "cql/schema/change.h"
 #include "cql/schema/table_label.h"
 
-#define ITEMS_OPTION "dynamodb"
-
 /* Each keyspace with tables of items has one hidden table of items for the ClientRequestTokens of
  * transactions. No user's table can have a hyphen in its name. */
 #define ITEMS_TOKENS_TABLE "request-tokens"

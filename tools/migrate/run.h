@@ -4,6 +4,7 @@
 #define TOOLS_MIGRATE_RUN_H
 
 #include "tools/migrate/pace.h"
+#include "tools/migrate/refusals.h"
 #include "tools/migrate/schema.h"
 #include "tools/migrate/state.h"
 
@@ -38,7 +39,7 @@ struct run {
     const struct server *servers[SIDES];
     _Atomic bool stop;
     struct pace pace;
-    const char *state_path; /* of a copy between two clusters; NULL with --verify */
+    const char *state_path; /* NULL with --verify */
     int64_t started_us;     /* wall clock */
 
     pthread_mutex_t lock; /* of what follows */
@@ -47,6 +48,7 @@ struct run {
     bool resumed;  /* a part was copied by the run before */
     bool revisits; /* the rest is done, and that part is being compared again */
     struct totals totals;
+    struct refusals refusals;
     char failure[FAILURE_BYTES]; /* why the run cannot go on, "" */
     bool line;                   /* the terminal shows a line of progress */
 };
@@ -66,6 +68,15 @@ void run_fail(struct run *r, struct bytes why);
 /* Takes a failure and its text, and counts it. If it may pass, it waits the longer the more tries
  * there were and returns true; else, and after too many, it ends the run. */
 bool run_try_again(struct run *r, uint32_t *tries, err_t err, struct bytes why);
-bool run_has_workers(struct run *r);
+/* A thread calls this last. */
+void run_leave(struct run *r);
+
+/* Runs work(shared) on --threads threads, until all have left. Meanwhile it calls each_second(), at
+ * once for the second 0. */
+void run_threads(struct run *r, void *(*work)(void *), void *shared,
+                 void (*each_second)(void *context, int64_t second), void *context);
+/* Shows a line of progress, if that second is one for it. */
+void run_say_progress(struct run *r, int64_t second, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 
 #endif

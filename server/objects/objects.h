@@ -1,12 +1,13 @@
-/* The objects of a backup location, which is a directory or a prefix in an S3 bucket. A key is a
+/* The objects of a location, which is a directory or a prefix in an S3 bucket. A key is a
  * path below the location. An object that exists is complete and durable. All functions block, and
  * any thread may call them.
  *
  * ERR_TIMED_OUT says that the store could not be reached, or kept failing. */
-#ifndef SERVER_BACKUP_FILES_OBJECTS_H
-#define SERVER_BACKUP_FILES_OBJECTS_H
+#ifndef SERVER_OBJECTS_OBJECTS_H
+#define SERVER_OBJECTS_OBJECTS_H
 
-#include "server/backup/commands/backup_io.h"
+#include "cql/base/buf.h"
+#include "server/objects/s3_options.h"
 
 enum { OBJECT_BYTES_MAX = 512 << 20, OBJECTS_REMOVED_MAX = 1000 };
 
@@ -26,6 +27,9 @@ struct objects_calls {
     err_t (*list)(struct objects *o, const char *folder, objects_visitor *visit, void *ctx);
     /* Visits the key of each folder directly below a folder, which is empty for the location. */
     err_t (*list_folders)(struct objects *o, const char *folder, objects_visitor *visit, void *ctx);
+    /* Opens an object of any size as a file, which the caller closes. One that is not a file is
+     * downloaded into the directory `scratch`, under no name. ERR_NOT_FOUND: it does not exist. */
+    err_t (*open)(struct objects *o, const char *key, const char *scratch, int *fd_out);
 };
 
 struct objects {
@@ -33,6 +37,7 @@ struct objects {
     const char *location; /* without a slash at its end */
     /* Describes each error. Its arena also holds the struct. */
     struct fail *fail;
+    size_t bytes_max; /* get() refuses a larger object. It is OBJECT_BYTES_MAX at first. */
 };
 
 /* Returns the objects of a directory, which is made when the first object is written. */
