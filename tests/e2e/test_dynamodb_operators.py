@@ -166,7 +166,7 @@ def test_restores(node, tmp_path):
     assert origin_of(db, 'prod-orders') == 'prod-orders'
 
 
-def test_grants(site):
+def test_grants(site):  # noqa: F811
     root, app = site.client(site.key('cassandra')), site.client(site.user('app'))
     log = 'things_scylla_cdc_log'
     fill(root, 'things', StreamSpecification={'StreamEnabled': True, 'StreamViewType': 'KEYS_ONLY'})
@@ -211,7 +211,7 @@ def test_grants(site):
         site.cql('GRANT SELECT ON dynamodb."a.b" TO app', role='lead')
 
 
-def test_metrics_and_clients(site):
+def test_metrics_and_clients(site):  # noqa: F811
     key = site.user('app', 'ALL ON ALL KEYSPACES')
     db, other = site.client(key), site.client((key[0], 'wrong'))
     create(db, 'things', {'p': 'S'})
