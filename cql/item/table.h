@@ -8,6 +8,7 @@
 #define CQL_ITEM_TABLE_H
 
 #include "cql/item/key.h"
+#include "cql/item/keyspace.h"
 #include "cql/item/stream.h"
 
 #define ITEMS_OPTION "dynamodb"

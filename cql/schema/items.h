@@ -13,7 +13,6 @@
 
 #include "cql/item/table.h"
 #include "cql/schema/change.h"
-#include "cql/schema/table_label.h"
 
 /* Each keyspace with tables of items has one hidden table of items for the ClientRequestTokens of
  * transactions. No user's table can have a hyphen in its name. */

@@ -2,9 +2,8 @@
 #ifndef CQL_SCHEMA_TABLE_LABEL_H
 #define CQL_SCHEMA_TABLE_LABEL_H
 
+#include "cql/item/keyspace.h"
 #include "cql/schema/schema.h"
-
-#define DYNAMODB_KEYSPACE "dynamodb"
 
 /* Returns the name of a visible table. For a hidden one, returns its kind, such as "Paxos state" or
  * "view directory of by_name". The result lives as long as both the table and the arena. */

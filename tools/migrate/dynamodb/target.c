@@ -1,6 +1,5 @@
 /* See target.h. server/execute/execute_import_item.c defines the request and its answers. */
 #include "tools/migrate/dynamodb/target.h"
-#include "cql/schema/table_label.h"
 
 #include "cql/data/consistency.h"
 #include "cql/item/export.h"
