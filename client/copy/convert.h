@@ -1,6 +1,6 @@
 /* CSV cells as serialised values, the way cqlsh's COPY FROM reads them (its behaviour was recorded
  * in tests/unit/copy/convert.def, and where that loses data without a word this does not: see
- * tools/manual/copy.md). Pure; one thread. */
+ * tools/manual/reference-cqlsh.md). Pure; one thread. */
 #ifndef CLIENT_COPY_CONVERT_H
 #define CLIENT_COPY_CONVERT_H
 

@@ -1,5 +1,5 @@
 /* A line of the full query log, which nodes write and helenus-stress replays.
- * tools/manual/full-query-log.md describes the format. */
+ * tools/manual/reference-security.md describes the format. */
 #ifndef CQL_WIRE_QUERY_RECORD_H
 #define CQL_WIRE_QUERY_RECORD_H
 

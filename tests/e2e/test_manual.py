@@ -86,6 +86,14 @@ def test_the_examples_of_cassandra_6(cqlsh):
                  "'replication_factor': 1}; USE k;" + ''.join(examples)) == ''
 
 
+def test_the_examples_of_data_modeling_and_time_series(cqlsh):
+    examples = [text for page in ('data-modeling.md', 'time-series.md')
+                for text in blocks((MANUAL / page).read_text(), ('CREATE ', 'INSERT ', 'ALTER '))]
+    assert len(examples) == 4
+    assert cqlsh("CREATE KEYSPACE shop WITH replication = {'class': 'SimpleStrategy', "
+                 "'replication_factor': 1};" + ''.join(examples)) == ''
+
+
 def test_what_cql_refuses_is_what_it_lists(cqlsh):
     assert cqlsh("""
         CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1};
@@ -101,7 +109,7 @@ def test_what_cql_refuses_is_what_it_lists(cqlsh):
         CREATE FUNCTION bits (n int) CALLED ON NULL INPUT RETURNS int LANGUAGE java
             AS 'return new BitSet(n).size();'""") == ''
     errors = []
-    for _, statement, says in table(section('differences-from-cassandra.md', 'Unsupported CQL')):
+    for _, statement, says in table(section('reference-cql-differences.md', 'Unsupported CQL')):
         errors.append(cqlsh('USE k; ' + statement.strip('`').replace(
             '<id>', str(uuid.uuid1()))))
         assert says.strip('`') in errors[-1], statement

@@ -21,7 +21,7 @@ STATEMENTS = int(os.environ.get('RANDOM_STATEMENTS', 3000))
 
 
 def test_the_manual_lists_exactly_the_intended_differences():
-    page = (MANUAL / 'differences-from-cassandra.md').read_text()
+    page = (MANUAL / 'reference-cql-differences.md').read_text()
     section = page.split('\n## CQL that behaves differently\n')[1].split('\n## ')[0]
     items = [' '.join(x.split()) for x in re.findall(r'^- .*(?:\n  .*)*', section, re.M)]
     quoted = []

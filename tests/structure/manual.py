@@ -5,7 +5,8 @@
 
 Rules: the index links every page. A page links only to pages beside it and headings that they have.
 The pages that are made of lists are up to date. A limit that names an option is that option's
-default. One violation of each rule on texts is planted first.
+default. The guide, which is all that the index lists before its reference, keeps to its length.
+One violation of each rule on texts is planted first.
 """
 import pathlib
 import re
@@ -13,6 +14,7 @@ import subprocess
 import sys
 
 LIMITS = "sizing-and-limits.md"
+GUIDE_WORDS_MAX = 40_000
 
 
 def anchors(text: str) -> set[str]:
@@ -34,6 +36,10 @@ def problems(pages: dict[str, str]) -> list[str]:
                 found.append(f"{name} links {page}, which is not installed with it")
             elif anchor and anchor not in anchors(pages[page or name]):
                 found.append(f"{name} links {page}#{anchor}, which is no heading")
+    guide = {"README.md", *(page for page, _ in links(pages["README.md"].split("## Reference")[0]))}
+    words = sum(len(pages.get(name, "").split()) for name in guide)
+    if words > GUIDE_WORDS_MAX:
+        found.append(f"the guide has {words} words: move exact rules to the reference")
     defaults = dict(re.findall(r"^\| `(\S+)` \|[^|]*\| `(.*?)` \|", pages["options.md"], re.M))
     limits = re.findall(r"\| (\S+) \| `(\S+)` \|$", pages[LIMITS], re.M)
     return found + [f"{LIMITS}: {option} is {defaults.get(option)}, not {value}"
@@ -47,7 +53,7 @@ def prove() -> None:
     if problems(fine):
         sys.exit(f"good pages are refused: {problems(fine)}")
     for name, text in (("alone.md", ""), (LIMITS, "[a](../README.md)"),
-                       (LIMITS, "[a](options.md#top)"),
+                       (LIMITS, "[a](options.md#top)"), (LIMITS, "word " * GUIDE_WORDS_MAX),
                        (LIMITS, "| a | 2KiB | `size` |")):
         if len(problems({**fine, name: fine.get(name, "") + text})) != 1:
             sys.exit(f"planted in {name} and not found: {text}")

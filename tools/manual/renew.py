@@ -135,7 +135,7 @@ def nodetool_page() -> str:
     return f"""# nodetool commands
 
 This page lists every command of `nodetool`. To see the options of a command, run
-`nodetool help COMMAND`. [Monitoring](monitoring.md) explains how `nodetool` logs in and what its
+`nodetool help COMMAND`. [Its reference](reference-monitoring.md#nodetool) says how it logs in and what its
 exit statuses mean.
 
 A setting that you change with `nodetool` lasts until the node restarts, except for the settings of
@@ -228,7 +228,7 @@ def cql_page() -> str:
 This page gives the syntax of each CQL statement with an example, in alphabetical order. It also
 covers the [data types](#types), their literals and the [built-in functions](#functions). In cqlsh,
 `HELP` followed by a heading of this page prints the same text. See also the
-[features of Cassandra 6](cql6.md) and the [unsupported features](differences-from-cassandra.md).
+[features of Cassandra 6](cql6.md) and the [unsupported features](reference-cql-differences.md).
 
 In the syntax, `<name>` is a placeholder, `[ ]` encloses an optional part, `|` separates
 alternatives, and `...` repeats the preceding item.

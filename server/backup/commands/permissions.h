@@ -7,7 +7,7 @@
  *   - A copy of a table is protected as the original is now, not as it was in the backup.
  *
  * Requests with the admin token, the node's own requests and superusers may do everything.
- * tools/manual/authentication.md lists the permissions. */
+ * tools/manual/reference-security.md lists the permissions. */
 #ifndef SERVER_BACKUP_COMMANDS_PERMISSIONS_H
 #define SERVER_BACKUP_COMMANDS_PERMISSIONS_H
 
