@@ -515,8 +515,8 @@ static err_t begin_items(struct request *r, struct item_step *steps, size_t coun
     return check_partitions(r);
 }
 
-void execute_items(struct request *r, struct item_step *steps, size_t count,
-                   struct request_loan *loan)
+void execute_items_until(struct request *r, struct item_step *steps, size_t count,
+                         struct request_loan *loan, struct mono_us limit)
 {
     struct query_params p = query_params_of(CL_QUORUM);
     r->kind = REQUEST_CAS;
@@ -524,8 +524,16 @@ void execute_items(struct request *r, struct item_step *steps, size_t count,
     r->is_batch = count > 1;
     r->consistency = p.consistency;
     r->deadline.us = r->started.us + r->host->limits->write_timeout_us;
+    if (limit.us < r->deadline.us)
+        r->deadline = limit;
     execute_set_env(r, &p);
     start(r, begin_items(r, steps, count, loan));
+}
+
+void execute_items(struct request *r, struct item_step *steps, size_t count,
+                   struct request_loan *loan)
+{
+    execute_items_until(r, steps, count, loan, (struct mono_us){INT64_MAX});
 }
 
 /* --- Outcomes --------------------------------------------------------------------------------- */

@@ -34,16 +34,16 @@ void execute_import_charge(struct request *r)
     }
 }
 
-void execute_import_respond(struct request *r, const char *const names[2], struct bytes rows,
-                            uint32_t count)
+void execute_import_respond(struct request *r, const char *const *names, uint16_t names_count,
+                            struct bytes rows, uint32_t count)
 {
-    struct column_spec columns[2];
-    for (size_t i = 0; i < 2; i++)
+    struct column_spec *columns = arena_array(&r->arena, struct column_spec, names_count);
+    for (size_t i = 0; i < names_count; i++)
         columns[i] = (struct column_spec){bytes_str(""), bytes_str(""), bytes_str(names[i]),
                                           type_native(TYPE_BLOB)};
     request_answer(r, &(struct request_result){.kind = ANSWER_ROWS,
                                                .columns = columns,
-                                               .columns_count = 2,
+                                               .columns_count = names_count,
                                                .rows_count = count,
                                                .rows = rows});
 }
@@ -77,7 +77,7 @@ static void respond(struct request *r)
     for (struct cur c = cur_of(buf_bytes(&r->rows)); !cur_at_end(&c); values_count++)
         value_take(&c);
     if (values_count)
-        execute_import_respond(r, (const char *[]){"row", "reason"}, buf_bytes(&r->rows),
+        execute_import_respond(r, (const char *[]){"row", "reason"}, 2, buf_bytes(&r->rows),
                                values_count / 2);
     else
         execute_respond_void(r);

@@ -2,14 +2,18 @@
  * items. helenus-migrate sends it.
  *
  *   rest     = options u8 (enum import_option), and unless it only asks for the table:
- *              identity, the record as JSON to the end
+ *              identity, limit be64, the record as JSON to the end
  *   identity = table id 16 bytes, incarnation be64
  *
  * The record is one transaction, like a PutItem, with the same permissions, guardrails and stream
  * records. Its answer is void. INVALID refuses that record alone, and CONFIG the whole import.
  *
- * A question is answered with a row of the table's identity and definition, or with none if there
- * is no such table. It fails if no record could be written. */
+ * The limit is a time of this node's monotonic clock, in microseconds, after which the write is not
+ * begun. Otherwise a record that was held up could bring back an item that a later export has
+ * deleted.
+ *
+ * A question is answered with a row of the table's identity, its definition and the time of that
+ * clock, or with none if there is no such table. It fails if no record could be written. */
 #include "cql/item/export.h"
 #include "cql/schema/items.h"
 #include "cql/types/number.h"
@@ -23,6 +27,7 @@ struct import {
     struct request *request;
     const struct table *table; /* NULL: there is none */
     bool overwrites, allows_expiry;
+    struct mono_us limit;
 };
 
 static struct bytes identity_of(const struct table *t, struct arena *a)
@@ -62,7 +67,7 @@ static err_t describe(const struct import *x)
 {
     struct request *r = x->request;
     const struct table *t = x->table;
-    struct buf row = buf_in(&r->arena), definition = buf_in(&r->arena);
+    struct buf row = buf_in(&r->arena), definition = buf_in(&r->arena), clock = buf_in(&r->arena);
     if (t) {
         TRY(check_table(x));
         TRY(check_permission(x, ITEM_PUT));
@@ -70,9 +75,11 @@ static err_t describe(const struct import *x)
         value_put(&row, identity_of(t, &r->arena));
         json_put_canonical(&definition, t->items->json);
         value_put(&row, buf_bytes(&definition));
+        buf_be64(&clock, (uint64_t)r->host->now.mono.us);
+        value_put(&row, buf_bytes(&clock));
     }
-    execute_import_respond(r, (const char *[]){"identity", "definition"}, buf_bytes(&row),
-                           t != NULL);
+    execute_import_respond(r, (const char *[]){"identity", "definition", "clock"}, 3,
+                           buf_bytes(&row), t != NULL);
     execute_finish(r);
     return OK;
 }
@@ -97,6 +104,9 @@ static err_t write_record(const struct import *x, struct bytes identity, struct 
         return fail_set(&r->fail, ERR_CONFIG,
                         "the table was deleted or truncated during the import");
     TRY(check_table(x));
+    if (x->limit.us <= r->host->now.mono.us)
+        return fail_set(&r->fail, ERR_OVERLOADED,
+                        "a record took longer than --request-timeout to reach the node");
     if (!json_parse_strict(text, ITEM_REQUEST_VALUES_MAX, &r->arena, &record, &error))
         return fail_set(&r->fail, ERR_INVALID, "The record is not JSON: %.*s",
                         BYTES_FMT(error.message));
@@ -107,7 +117,7 @@ static err_t write_record(const struct import *x, struct bytes identity, struct 
     if (may_have_expired(x, step->action.old_image))
         step->action.import |= ITEM_MAY_BE_MISSING;
     execute_import_charge(r);
-    execute_items(r, step, 1, NULL);
+    execute_items_until(r, step, 1, NULL, x->limit);
     return OK;
 }
 
@@ -116,10 +126,13 @@ void execute_import_item(struct request *r, struct bytes keyspace, struct bytes 
 {
     struct cur c = cur_of(rest);
     uint8_t options = cur_u8(&c);
-    struct import x = {r, schema_table(r->host->schema, keyspace, table),
-                       options & IMPORT_OVERWRITES, options & IMPORT_ALLOWS_EXPIRY};
     bool only_asks = cur_at_end(&c);
     struct bytes identity = cur_take(&c, only_asks ? 0 : IDENTITY_BYTES);
+    struct import x = {.request = r,
+                       .table = schema_table(r->host->schema, keyspace, table),
+                       .overwrites = options & IMPORT_OVERWRITES,
+                       .allows_expiry = options & IMPORT_ALLOWS_EXPIRY,
+                       .limit = {only_asks ? 0 : (int64_t)cur_be64(&c)}};
     struct buf text = buf_in(&r->arena);
     buf_put_str(&text, "IMPORT ");
     buf_put_bytes(&text, keyspace);

@@ -177,9 +177,9 @@ void execute_write_tick(struct request *r);
 void execute_import_reply(struct request *r, struct message *m);
 /* Charges the host with the memory that r's arena has taken. */
 void execute_import_charge(struct request *r);
-/* Answers r with so many rows of two blobs. */
-void execute_import_respond(struct request *r, const char *const names[2], struct bytes rows,
-                            uint32_t count);
+/* Answers r with so many rows of blobs. */
+void execute_import_respond(struct request *r, const char *const *names, uint16_t names_count,
+                            struct bytes rows, uint32_t count);
 
 /* execute_import_item.c: answers r, which has a verdict on items, if it imports one. */
 bool execute_import_item_respond(struct request *r);
@@ -236,6 +236,9 @@ bool execute_look_again(struct request *r);
  * returns zeros. */
 struct coord_whole execute_whole(struct request *r, const struct read_command *c,
                                  size_t page_bytes);
+/* Is execute_items(), but the write is not begun after the limit. */
+void execute_items_until(struct request *r, struct item_step *steps, size_t count,
+                         struct request_loan *loan, struct mono_us limit);
 /* Is called at its deadline. Returns true if it has got a later one. */
 bool execute_cas_waits(struct request *r);
 /* Answers one that is out of time. */

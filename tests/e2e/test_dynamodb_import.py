@@ -8,7 +8,10 @@ import os
 import pathlib
 import random
 import re
+import select
+import socket
 import subprocess
+import threading
 import uuid
 
 import pytest
@@ -348,6 +351,61 @@ def test_a_killed_import_resumes_and_remembers_its_refusals(move):
     said = move.run(status=1)
     assert 'resuming' in said and int(re.search(r'(\d+) items written', said)[1]) < 3000
     assert len(move.refusals(said)) == 1 and move.items() == items(3000)
+
+
+class Stall:
+    """A relay to a node. It holds up the first request that has the word, as a stopped node does."""
+
+    def __init__(self, node, word):
+        self.node, self.word = node, word
+        self.has_held = threading.Event()
+        self.listener = socket.create_server(('127.0.0.1', 0))
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        with contextlib.suppress(OSError):
+            while client := self.listener.accept()[0]:
+                threading.Thread(target=self.relay, args=(client,), daemon=True).start()
+
+    def relay(self, client):
+        server = socket.create_connection((self.node.host, self.node.port), 60)
+        with contextlib.suppress(OSError):
+            while data := (ready := select.select([client, server], [], [])[0][0]).recv(65536):
+                if ready is client and self.word in data and not self.has_held.is_set():
+                    self.held = client, server, data
+                    return self.has_held.set()
+                (server if ready is client else client).sendall(data)
+        client.close()
+        server.close()
+
+    def release(self):
+        """Returns when the node has answered."""
+        client, server, data = self.held
+        with self.listener, client, server:
+            server.sendall(data)
+            assert server.recv(1)
+            self.listener.shutdown(socket.SHUT_RDWR)
+
+
+@pytest.mark.parametrize('ending', ['timeout', 'lost connection', 'kill'])
+def test_a_record_that_was_held_up_brings_no_item_back(move, node, ending):
+    move.create()
+    move.amazon.full([item(0, 'held up')], files=1)
+    move.amazon.incremental([(item(0, 'held up'), None)])
+    stall = Stall(node, b'held up')
+    move.hosts = f'127.0.0.1:{stall.listener.getsockname()[1]}'
+    with subprocess.Popen(move.command('--request-timeout', 3), env=move.env) as process:
+        assert stall.has_held.wait(60)
+        if ending == 'lost connection':
+            stall.held[0].shutdown(socket.SHUT_RDWR)
+        if ending == 'kill':
+            process.kill()
+    if ending == 'kill':
+        move.run()
+    else:
+        assert process.returncode == 0
+    stall.release()
+    assert move.items() == []
 
 
 def test_a_truncation_ends_the_import(move, node):

@@ -125,7 +125,7 @@ static err_t prepare(struct writer *w, const struct change *c, const struct resp
 }
 
 /* Waiting for half of the answers lets many writes share a system call. */
-static err_t wait_for_room(struct writer *w, struct fail *fail)
+err_t writer_wait_for_room(struct writer *w, struct fail *fail)
 {
     return wait_for(w, w->in_flight < IN_FLIGHT_MAX ? IN_FLIGHT_MAX : IN_FLIGHT_MAX / 2, fail);
 }
@@ -182,7 +182,7 @@ err_t writer_put(struct writer *w, const struct diff *d, uint32_t number, struct
         end = first + 1;
         while (end < d->count && (d->changes[end].joined || end - first < BATCH_MAX))
             end++;
-        TRY(wait_for_room(w, fail));
+        TRY(writer_wait_for_room(w, fail));
         TRY(send(w, d, first, end - first, number, fail));
     }
     return OK;
@@ -192,7 +192,6 @@ err_t writer_import(struct writer *w, struct bytes head, struct bytes rest, uint
                     struct fail *fail)
 {
     struct buf *out;
-    TRY(wait_for_room(w, fail));
     TRY(begin_write(w, OPCODE_IMPORT, number, &out, fail));
     buf_put_bytes(out, head);
     buf_put_bytes(out, rest);

@@ -38,7 +38,8 @@ void writer_set_table(struct writer *w, const struct table *t, struct arena *a);
  * are under way. */
 err_t writer_put(struct writer *w, const struct diff *d, uint32_t number,
                  struct fail *fail) MUST_USE;
-/* Does that for one IMPORT, whose body is the two parts. */
+err_t writer_wait_for_room(struct writer *w, struct fail *fail) MUST_USE;
+/* Sends one IMPORT, whose body is the two parts, at once. Call writer_wait_for_room() first. */
 err_t writer_import(struct writer *w, struct bytes head, struct bytes rest, uint32_t number,
                     struct fail *fail) MUST_USE;
 /* Waits until every write is acknowledged. */

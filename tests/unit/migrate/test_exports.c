@@ -192,7 +192,8 @@ static void test_position(void **state)
                          .done = (int64_t[]){0, 7, FILE_IS_DONE},
                          .files_count = 3,
                          .left_out = 1,
-                         .left_out_bytes = 9},
+                         .left_out_bytes = 9,
+                         .limit_ms = 10},
                     back;
     struct buf text = buf_in(&arena), again = buf_in(&arena);
     position_print(&p, bytes_str("one"), &text);

@@ -12,6 +12,7 @@
 
 #include <errno.h>
 #include <libgen.h>
+#include <time.h>
 #include <unistd.h>
 
 struct import {
@@ -184,6 +185,28 @@ static void begin_position(struct import *x, struct bytes manifest, struct arena
             l->export->folder, (unsigned long long)l->export->items_count);
 }
 
+/* An earlier run may have left records under way, and this one will. */
+static void begin_limits(struct import *x)
+{
+    struct loading *l = &x->loading;
+    struct position *p = &x->position;
+    double timeout_ms = x->run->servers[TO]->timeout_s * 1000;
+    l->limit_ms = timeout_ms < LIMIT_MS_MAX ? (int64_t)timeout_ms : LIMIT_MS_MAX;
+    l->doubt_ns = clock_mono_ns() + p->limit_ms * 1000000;
+    if (p->limit_ms < l->limit_ms)
+        p->limit_ms = l->limit_ms;
+}
+
+/* Waits until no record can be written any more, unless the run is stopped. */
+static void outwait_limits(struct import *x)
+{
+    int64_t doubt_ns = x->loading.doubt_ns;
+    while (clock_mono_ns() < doubt_ns && !x->run->stop)
+        nanosleep(&(struct timespec){.tv_nsec = 100000000}, NULL);
+    if (clock_mono_ns() >= doubt_ns)
+        x->position.limit_ms = 0;
+}
+
 /* Returns true if the export is complete. A refused record holds back the later exports, because it
  * could not be tried again after them. */
 static bool import_export(struct import *x, struct arena *a)
@@ -207,9 +230,12 @@ static bool import_export(struct import *x, struct arena *a)
     bool overwrites = r->options->overwrite && (l->export->is_incremental || p->begun_ms);
     l->head = target_head(&x->target, overwrites, r->options->allow_expiry, a);
     begin_position(x, position_digits(bytes_of(md5, sizeof md5), a), a);
+    begin_limits(x);
     save_state(x);
     run_threads(r, loader_work, l, each_second, x);
-    bool is_complete = l->ended == l->files.count && !r->failure[0] &&
+    save_state(x);
+    outwait_limits(x);
+    bool is_complete = l->ended == l->files.count && !r->failure[0] && p->limit_ms == 0 &&
                        (r->refusals.count == (uint64_t)p->left_out || r->options->leave_out);
     if (is_complete)
         *p = (struct position){.source = p->source,

@@ -1,11 +1,16 @@
 /* See loader.h. The records are sent in batches. After a failure that may pass, those of the batch
- * that have no answer are sent again, so a file is read only once. */
+ * that have no answer are sent again, so a file is read only once.
+ *
+ * The first copy of such a record may still wait in a node that has stalled. So each record has a
+ * time limit, and an export is not complete before the limits of those copies have passed. A limit
+ * is in the node's own clock, so no clocks need to agree. */
 #include "tools/migrate/dynamodb/loader.h"
 
 #include "cql/item/export.h"
 #include "cql/types/json_tree.h"
 #include "tools/migrate/dynamodb/data_file.h"
 #include "tools/migrate/dynamodb/exports.h"
+#include "tools/migrate/rows.h"
 #include "tools/migrate/writer.h"
 
 enum { BATCH_RECORDS = 2048, KEY_SHOWN_BYTES_MAX = 32 << 10 };
@@ -20,6 +25,7 @@ struct loader {
     struct net *net;
     struct writer writer;
     uint32_t turn, tries;
+    int64_t limit_ns; /* of the last record that was sent */
     /* The file at hand. */
     size_t place;
     const char *path;
@@ -108,11 +114,29 @@ static void take_answer(void *context, uint32_t number, struct bytes refusal)
 
 static err_t send_unanswered(struct loader *l, struct fail *fail)
 {
+    struct buf head = buf_in(&l->arena);
+    int64_t ahead_us;
     TRY(writer_open(&l->writer, l->run->servers[TO], l->net, l->turn, &l->run->stop, fail));
-    for (uint32_t i = 0; i < l->count; i++)
-        if (!l->outcomes[i].is_known)
-            TRY(writer_import(&l->writer, l->all->head, l->records[i], i, fail));
+    TRY(target_ask_clock(l->all->target, l->run, l->writer.connection, &ahead_us, fail));
+    buf_put_bytes(&head, l->all->head);
+    for (uint32_t i = 0; i < l->count; i++) {
+        if (l->outcomes[i].is_known)
+            continue;
+        TRY(writer_wait_for_room(&l->writer, fail));
+        l->limit_ns = clock_mono_ns() + l->all->limit_ms * 1000000;
+        head.n = l->all->head.n;
+        buf_be64(&head, (uint64_t)(l->limit_ns / 1000) + (uint64_t)ahead_us);
+        TRY(writer_import(&l->writer, buf_bytes(&head), l->records[i], i, fail));
+    }
     return writer_drain(&l->writer, fail);
+}
+
+static void note_doubt(struct loader *l)
+{
+    pthread_mutex_lock(&l->run->lock);
+    if (l->all->doubt_ns < l->limit_ns)
+        l->all->doubt_ns = l->limit_ns;
+    pthread_mutex_unlock(&l->run->lock);
 }
 
 /* Returns false if the run is over. */
@@ -125,9 +149,11 @@ static bool deliver(struct loader *l)
                 : (struct outcome){true, bytes_str("The record is far too large for an item")};
     for (;;) {
         struct fail fail = {.arena = &l->arena};
+        l->limit_ns = 0;
         err_t err = send_unanswered(l, &fail);
         if (err == OK)
             return true;
+        note_doubt(l);
         writer_close(&l->writer);
         l->turn++;
         if (err == ERR_CONFIG && l->tries < OUTDATED_TRIES)

@@ -15,6 +15,7 @@ struct loading {
     struct listed_files files;
     struct bytes head;   /* of target_head() */
     const char *scratch; /* the directory for downloads */
+    int64_t limit_ms;    /* after it is sent, in which a record may be written */
 
     /* These are under the run's lock. position->done stays before a file's first refused record. */
     struct position *position;
@@ -22,6 +23,7 @@ struct loading {
     size_t ended, failed;   /* files that were read to their ends; that could not be */
     uint64_t records_count; /* that are dealt with, also by earlier runs */
     uint32_t turn;          /* of TO's hosts */
+    int64_t doubt_ns;       /* until when a record without an answer may be written */
 };
 
 /* The function of a thread: takes files until none is left or the run ends. It names a file that it

@@ -30,9 +30,9 @@ void position_print(const struct position *p, struct bytes identity, struct buf 
     json_put_string(out, p->manifest);
     buf_printf(out,
                ",\"reached_ms\":%lld,\"begun_ms\":%lld,\"left_out\":%lld,\"left_out_bytes\":%lld,"
-               "\"done\":[",
+               "\"limit_ms\":%lld,\"done\":[",
                (long long)p->reached_ms, (long long)p->begun_ms, (long long)p->left_out,
-               (long long)p->left_out_bytes);
+               (long long)p->left_out_bytes, (long long)p->limit_ms);
     for (size_t i = 0; i < p->files_count; i++)
         buf_printf(out, "%s%lld", i ? "," : "", (long long)p->done[i]);
     buf_put_str(out, "]}\n");
@@ -55,7 +55,8 @@ bool position_parse(struct bytes text, struct bytes identity, struct arena *a, s
                              .manifest = json_get_text(j, "manifest"),
                              .done = arena_array(a, int64_t, json_count(done)),
                              .left_out = json_get_integer(j, "left_out", -1),
-                             .left_out_bytes = json_get_integer(j, "left_out_bytes", -1)};
+                             .left_out_bytes = json_get_integer(j, "left_out_bytes", -1),
+                             .limit_ms = json_get_integer(j, "limit_ms", 0)};
     json_each(e, done)
     {
         int64_t count = e->kind == JSON_NUMBER ? strtoll(arena_cstr(a, e->text), NULL, 10) : -1;
@@ -64,5 +65,5 @@ bool position_parse(struct bytes text, struct bytes identity, struct arena *a, s
         out->done[out->files_count++] = count;
     }
     return out->reached_ms >= 0 && out->begun_ms >= 0 && out->left_out >= 0 &&
-           out->left_out_bytes >= 0;
+           out->left_out_bytes >= 0 && out->limit_ms >= 0 && out->limit_ms <= LIMIT_MS_MAX;
 }

@@ -2,7 +2,7 @@
  *
  *   {"format": "helenus-migrate 1 dynamodb", "table": identity in hexadecimal digits,
  *    "source": …, "reached_ms": …, "begun_ms": …, "manifest": in hexadecimal digits,
- *    "done": […], "left_out": …, "left_out_bytes": …} */
+ *    "done": […], "left_out": …, "left_out_bytes": …, "limit_ms": …} */
 #ifndef TOOLS_MIGRATE_DYNAMODB_POSITION_H
 #define TOOLS_MIGRATE_DYNAMODB_POSITION_H
 
@@ -10,6 +10,7 @@
 
 /* In place of a number of records: the whole file is in the table, and its count was right. */
 #define FILE_IS_DONE INT64_MAX
+enum { LIMIT_MS_MAX = 3600 * 1000 };
 
 struct position {
     struct bytes source; /* the tableId of the exports; null before the first */
@@ -22,6 +23,8 @@ struct position {
     size_t files_count;
     /* The items on which --leave-out has given up, and the bytes of their lines (refusals.h). */
     int64_t left_out, left_out_bytes;
+    /* Unanswered records may be written for so long after the run's end; 0: there are none. */
+    int64_t limit_ms;
 };
 
 /* `identity` is that of the table at TO, which changes if it is truncated or created again. */

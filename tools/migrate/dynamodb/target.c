@@ -3,10 +3,12 @@
 
 #include "cql/data/consistency.h"
 #include "cql/item/export.h"
+#include "cql/types/value.h"
 #include "tools/migrate/replicas.h"
+#include "tools/migrate/rows.h"
 #include "tools/migrate/say.h"
 
-enum { NAME_BYTES_MIN = 3, NAME_BYTES_MAX = 255, ID_BYTES = 16 };
+enum { NAME_BYTES_MIN = 3, NAME_BYTES_MAX = 255, ID_BYTES = 16, COLUMNS = 3 };
 
 static bool is_table_name(struct bytes name, struct arena *a)
 {
@@ -33,7 +35,7 @@ struct bytes target_head(const struct target *t, bool overwrites, bool allows_ex
 err_t target_find(struct schema *s, struct bytes name, struct target *out, struct fail *fail)
 {
     struct response answer;
-    struct bytes row[2];
+    struct bytes row[COLUMNS];
     if (!is_table_name(name, s->arena))
         return fail_set(fail, ERR_INVALID,
                         "\"%.*s\" is not a table name, which has 3 to 255 letters, digits, dots, "
@@ -42,12 +44,26 @@ err_t target_find(struct schema *s, struct bytes name, struct target *out, struc
     *out = (struct target){.name = name, .cql_name = item_table_cql_name(name, s->arena)};
     struct bytes question = target_head(out, false, s->options->allow_expiry, s->arena);
     TRY(server_import(s->servers[TO], s->connections[TO], question, s->arena, &answer, fail));
-    if (answer.metadata.columns_count != 2 || !server_row(&answer, row))
+    if (answer.metadata.columns_count != COLUMNS || !server_row(&answer, row))
         return OK;
     if (row[0].n < ID_BYTES)
         return fail_set(fail, ERR_PROTOCOL, "TO: its description of the table is malformed");
     out->identity = row[0];
     return item_table_parse(row[1], out->cql_name, s->arena, &out->table, fail);
+}
+
+err_t target_ask_clock(const struct target *t, const struct run *r, struct net_connection *c,
+                       int64_t *ahead_us_out, struct fail *fail)
+{
+    struct target unknown = {.cql_name = t->cql_name};
+    struct response answer;
+    struct bytes row[COLUMNS];
+    struct bytes question = target_head(&unknown, false, r->options->allow_expiry, fail->arena);
+    TRY(server_import(r->servers[TO], c, question, fail->arena, &answer, fail));
+    if (answer.metadata.columns_count != COLUMNS || !server_row(&answer, row) || row[2].n != 8)
+        return fail_set(fail, ERR_CONFIG, "TO: the table was deleted during the import");
+    *ahead_us_out = (int64_t)((uint64_t)value_i64(row[2]) - (uint64_t)(clock_mono_ns() / 1000));
+    return OK;
 }
 
 static struct buf begin_statement(const char *words, const struct target *t, struct arena *a)

@@ -3,6 +3,7 @@
 #define TOOLS_MIGRATE_DYNAMODB_TARGET_H
 
 #include "tools/migrate/dynamodb/described.h"
+#include "tools/migrate/run.h"
 #include "tools/migrate/schema.h"
 
 struct target {
@@ -26,5 +27,9 @@ err_t target_create(struct schema *s, const struct described *d, struct target *
 /* Fails if the table has another key than the described one. Names the indexes that it lacks. */
 err_t target_compare(const struct target *t, const struct described *d, struct fail *fail) MUST_USE;
 err_t target_check_empty(struct schema *s, const struct target *t, struct fail *fail) MUST_USE;
+/* Finds how far the node's monotonic clock is ahead of this machine's. The answer's way makes the
+ * result too small, never too large. */
+err_t target_ask_clock(const struct target *t, const struct run *r, struct net_connection *c,
+                       int64_t *ahead_us_out, struct fail *fail) MUST_USE;
 
 #endif
